@@ -212,6 +212,7 @@ export async function startJobs(host: Host): Promise<RunningPlugin> {
       ),
     inputs: files && jobInputs(files, check),
     ...(!localJobs.isClosed && { jobs: localJobs }),
+    interimJobs: () => localJobs.resumeInterim(),
     archive,
     units: openUnitStore(database),
     registry: openControllerStore(database),

@@ -12,7 +12,7 @@ const ACTIONS: ReadonlyMap<string, string> = new Map([
 ])
 
 /** The fields that can name a statement's object, best first. */
-const OBJECTS = ['keys', 'member', 'group', 'node', 'ticket']
+const OBJECTS = ['keys', 'member', 'group', 'node', 'machine', 'ticket']
 const DETAILS = [
   'role',
   'group',
@@ -31,6 +31,8 @@ const DETAILS = [
   'isClient',
   'nodes',
   'drainUntilMs',
+  'generation',
+  'isRetiring',
 ]
 
 /** Presents a roster statement as an audit record. The roster is itself signed, hash-chained and on every node. */

@@ -17,6 +17,7 @@ export const LATER_COMMANDS: ReadonlySet<string> = new Set([
   'history',
   'metrics',
   'prometheus',
+  'recover',
   'rerun',
   'sql',
   'ssh',

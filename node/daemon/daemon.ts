@@ -25,6 +25,7 @@ import { DaemonMembership, declareDeparture, declareMode } from './membership/in
 import { observe } from './observe.ts'
 import type { DaemonOptions } from './options.ts'
 import { startPlugins } from './plugins.ts'
+import { followRecoveryOrders, lazyRecovery, listOutdated } from './recovery.ts'
 import { SelfDescription } from './self-description.ts'
 import { DaemonConsole } from './web-console.ts'
 import { startIdleGc } from './idle-gc.ts'
@@ -137,7 +138,9 @@ async function start(
   const policies = await startPolicies(policy, { vo, network, nodes: discovery, data, log })
   const applications = await DaemonApplications.start({ isClient, data, network, discovery, trust: vo.trust, log })
   cleanups.push(() => applications.stop())
+  const outdated = (): string[] => listOutdated(link, discovery)
   const groups = new DaemonGroups({
+    outdated,
     isClient,
     network,
     applications: applications.of({ type: 'plugin', plugin: GROUPS_OWNER }),
@@ -145,6 +148,11 @@ async function start(
     log,
   })
   cleanups.push(() => groups.stop())
+  cleanups.push(
+    followRecoveryOrders({ vo, groups, network }, maintenance, () =>
+      discovery.update({ attributes: self.attributes() }),
+    ),
+  )
   const quota = await startQuotas({ vo, groups, nodes: discovery, runtime: network.runtime, log, isClient })
   cleanups.push(quota.stop)
   const tunnels = new Tunnels({
@@ -199,7 +207,17 @@ async function start(
   const sessions = new DaemonSessions({ vo, link, network, discovery, enrolment, guests })
   const reconnection = new Reconnection({ options, network, discovery, vo, addressBook, log })
   cleanups.push(await reconnection.start())
+  const membership = new DaemonMembership({
+    sessions,
+    surface: served.promise,
+    vo,
+    link,
+    discovery,
+    userName: options.userName,
+  })
+  const recovery = lazyRecovery({ vo, network, nodes: discovery, groups, quotas: quota.admin, membership, outdated })
   const core = new DaemonCore({
+    recovery,
     reconnection,
     quotas: quota.admin,
     client,
@@ -222,7 +240,8 @@ async function start(
     core,
     machines: lazyMachines({ vo, network, nodes: discovery, audit, core, lending, maintenance, self, isClient }),
     lending: isClient ? undefined : lending,
-    vo: new DaemonMembership({ sessions, surface: served.promise, vo, link, discovery, userName: options.userName }),
+    vo: membership,
+    recovery,
     policies: policies.surface,
     quotas: quota.admin,
     applications: {

@@ -47,12 +47,21 @@ export async function startDiscovery(
  * Connects discovery to the real network. Descriptors supply dial addresses, lost connections trigger probes, and
  * rejected messages count against the sender's score.
  */
-async function startGossip({ options, contacts, self, stateStore, network, log }: DiscoveryParts): Promise<Discovery> {
+async function startGossip({
+  options,
+  contacts,
+  self,
+  stateStore,
+  network,
+  vo,
+  log,
+}: DiscoveryParts): Promise<Discovery> {
   const discovery = createDiscovery(
     {
       host: network,
       onAddress: (peer, addresses) => network.know(peer, addresses),
       store: (kept) => void stateStore.saveDiscovery(kept),
+      isRemoved: (peer) => vo.roster.view.isRetired(peer),
       onEvent: (event) => {
         if (event.type === 'refused') network.penalize(event.peer, event)
         logEvent(log, event)

@@ -5,9 +5,12 @@ import type { NodeStateStore } from './state-store.ts'
 
 /** The maximum number of maintenance windows. All are scanned whenever the node checks whether it accepts work. */
 const WINDOWS_COUNT_MAX = 100
+const RETIREMENT: MaintenanceWindow = { fromMs: 0, reason: 'being removed with `roost node rm`', movesOut: true }
 
 /** The periods in which this node accepts no work, as set by its owner. They persist across restarts. */
 export class MaintenancePlan implements Maintenance {
+  /** Whether an admin is removing this machine from the grid, which drains it. */
+  isRetiring = false
   readonly #stateStore: Pick<NodeStateStore, 'maintenance' | 'saveMaintenance'>
   readonly #runtime: Pick<Runtime, 'wallMs'>
   #windows: readonly MaintenanceWindow[] = []
@@ -23,6 +26,10 @@ export class MaintenancePlan implements Maintenance {
   }
 
   windows(): readonly MaintenanceWindow[] {
+    return this.isRetiring ? [RETIREMENT, ...this.#planned()] : this.#planned()
+  }
+
+  #planned(): readonly MaintenanceWindow[] {
     const { wallMs } = this.#runtime
     return this.#windows.filter(({ untilMs = Infinity }) => wallMs < untilMs)
   }
@@ -64,7 +71,7 @@ export class MaintenancePlan implements Maintenance {
   /** Persists a change and then applies it. If the write fails, nothing changes. */
   #change(changed: (windows: readonly MaintenanceWindow[]) => readonly MaintenanceWindow[]): Promise<void> {
     return this.#mutex.run(async () => {
-      const windows = changed(this.windows())
+      const windows = changed(this.#planned())
       await this.#stateStore.saveMaintenance(windows)
       this.#windows = windows
     })

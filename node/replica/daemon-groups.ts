@@ -1,20 +1,16 @@
-import type {
-  AnyService,
-  ApplicationDirectory,
-  GroupAsker,
-  Groups,
-  GroupState,
-  Log,
-} from '../../overlay/contract/index.ts'
+import type { ApplicationDirectory, GroupAsker, Groups, GroupState, Log } from '../../overlay/contract/index.ts'
 import {
   asRoostError,
+  GroupRecovery,
   Mutex,
   replicaCallWire,
   Replicas,
   replicaWire,
   RoostError,
+  splitGroupId,
   type GroupConfiguration,
   type GroupEnv,
+  type GroupKind,
   type PeerId,
   type ProtocolHost,
   type ReplicaEvent,
@@ -42,6 +38,8 @@ export interface DaemonGroupsParts {
   readonly applications: ApplicationDirectory
   readonly database: GroupDatabase
   readonly log: Log
+  /** Lists the live daemons of the first release. */
+  readonly outdated: () => readonly PeerId[]
 }
 
 /**
@@ -49,10 +47,14 @@ export interface DaemonGroupsParts {
  * accepted for registered kinds, and each leader publishes its group in the application directory.
  */
 export class DaemonGroups {
+  readonly recovery: GroupRecovery
   readonly #parts: DaemonGroupsParts
-  readonly #replicas = new Replicas()
+  readonly #replicas: Replicas = new Replicas({
+    onStray: (from, message) => this.recovery.onStray(from, message),
+    successorOf: (group) => this.recovery.successorOf(group),
+  })
   readonly #env: GroupEnv
-  readonly #kinds = new Map<string, () => AnyService>()
+  readonly #kinds = new Map<string, GroupKind>()
   /** Groups that are being loaded or created. */
   readonly #opening = new Set<string>()
   readonly #published = new Set<string>()
@@ -64,25 +66,42 @@ export class DaemonGroups {
     this.#parts = parts
     parts.network.mount(replicaWire, this.#replicas, (event) => this.#onEvent(event))
     this.#env = parts.network.serve(replicaCallWire, this.#replicas)
+    const { database, log, outdated } = parts
+    this.recovery = new GroupRecovery({
+      env: this.#env,
+      kinds: this.#kinds,
+      log,
+      outdated,
+      stored: () => database.list().map(({ group }) => group),
+      replica: (group) => this.#replicas.replica(group),
+      load: async (group) => {
+        if (!database.has(group)) await database.add(group, splitGroupId(group).kind)
+        return database.load(group)
+      },
+      open: (group) => this.#open(group),
+      close: (group) => this.#close(group),
+      delete: (group) => database.forget(group),
+    })
   }
 
   /** Returns one plugin's view of the groups. The argument receives the cleanups to run when the plugin stops. */
   for(onRelease: (end: () => void) => void): Groups {
     return {
-      register: async (kind, make) => {
+      register: async (kind, make, hooks) => {
         checkName(kind)
         if (this.#parts.isClient) return
         if (this.#kinds.has(kind))
           throw new RoostError('CONFLICT', `another plugin has registered the group kind ${kind}`)
-        this.#kinds.set(kind, make)
+        this.#kinds.set(kind, { ...hooks, make })
         onRelease(() => this.#unregister(kind))
         for (const { group } of this.#parts.database.list().filter((stored) => stored.kind === kind))
-          await this.#open(group, make)
+          await this.#open(group)
       },
       create: (kind, name, options) => this.#create({ kind, name }, options?.members ?? []),
       client: (kind, name, reply) => this.#client({ kind: checkName(kind), name: checkName(name) }, reply),
       find: (kind, { timeoutMs, onIncomplete }) => this.#find(checkName(kind), timeoutMs, onIncomplete),
       list: () => this.list(),
+      recovery: this.recovery,
     }
   }
 
@@ -91,7 +110,20 @@ export class DaemonGroups {
       const status = this.#replicas.status(id)
       if (status === undefined) return []
       const { role, leader, configuration, appliedIndex, term } = status
-      return [{ id, ...parseGroupId(id)!, role, leader, configuration, appliedIndex, term }]
+      const hasFreshQuorum = this.#replicas.replica(id)?.leadership?.hasFreshQuorum
+      return [{ id, ...parseGroupId(id)!, role, leader, configuration, appliedIndex, term, hasFreshQuorum }]
+    })
+  }
+
+  /** Lists the groups in the directory, as `kind.name`. A record outlives its leader for a while. */
+  async published(timeoutMs: number): Promise<{ group: string; members: readonly PeerId[] }[]> {
+    const { applications } = await this.#parts.applications.find(`${GROUP_ATTRIBUTE} =!= undefined`, {
+      count: FOUND_COUNT_MAX,
+      timeoutMs,
+    })
+    return applications.flatMap(({ attributes }) => {
+      const [id, members] = [parseGroupId(String(attributes[GROUP_ATTRIBUTE])), attributes[MEMBERS_ATTRIBUTE]]
+      return id && Array.isArray(members) ? { group: applicationOf(id), members: members.map(String) } : []
     })
   }
 
@@ -133,6 +165,7 @@ export class DaemonGroups {
       applications: this.#parts.applications,
       local: this.#replicas,
       reply,
+      rebuild: () => this.recovery.rebuildOf(fullName),
       ownId: () => this.#replicas.groups.find((id) => applicationOf(parseGroupId(id)!) === fullName),
     })
   }
@@ -152,10 +185,14 @@ export class DaemonGroups {
     const name = { kind: checkName(named.kind), name: checkName(named.name) }
     const fullName = applicationOf(name)
     if (this.#parts.isClient) throw new RoostError('DENIED', `a client cannot host group ${fullName}`)
-    const make = this.#kinds.get(name.kind)
+    const make = this.#kinds.get(name.kind)?.make
     if (make === undefined) throw new RoostError('USAGE', `no plugin has registered the group kind ${name.kind}`)
     const isHere = database.list().some(({ group }) => applicationOf(parseGroupId(group)!) === fullName)
-    if (isHere || (await applications.resolve(fullName, { mustAnswer: true })).length > 0)
+    if (
+      isHere ||
+      this.recovery.rebuildOf(fullName) ||
+      (await applications.resolve(fullName, { mustAnswer: true })).length > 0
+    )
       throw new RoostError('CONFLICT', `group ${fullName} already exists`)
     const group = makeGroupId(name, network.runtime.rng)
     this.#opening.add(group)
@@ -185,6 +222,7 @@ export class DaemonGroups {
   #onEvent(event: ReplicaEvent): void {
     const { log } = this.#parts
     const { group } = event
+    this.recovery.onEvent(event)
     switch (event.type) {
       case 'leading':
         log.info({ group, term: event.term }, 'became leader of a replica group')
@@ -213,27 +251,28 @@ export class DaemonGroups {
   #join(group: string, from: PeerId): void {
     const { database, log } = this.#parts
     const id = parseGroupId(group)
-    const make = id && this.#kinds.get(id.kind)
-    if (make === undefined || this.#opening.has(group) || this.#reopenings.has(group)) return
+    if (!id || !this.#kinds.has(id.kind) || !this.recovery.mayOpen(group)) return
+    if (this.#opening.has(group) || this.#reopenings.has(group)) return
     void (async () => {
       if (!database.has(group)) {
         log.info({ group, from }, 'joining a replica group')
-        await database.add(group, id!.kind)
+        await database.add(group, id.kind)
       }
-      await this.#open(group, make)
+      await this.#open(group)
     })().catch((error: unknown) => log.warn({ group, from, error }, 'failed to join a replica group'))
   }
 
   /** Starts a replica from its stored state, and schedules a retry if the disk fails. */
-  async #open(group: string, make: () => AnyService): Promise<void> {
+  async #open(group: string): Promise<void> {
+    const kind = this.recovery.hooksOf(group)
+    if (!kind || !this.recovery.mayOpen(group)) return
     if (this.#opening.has(group) || this.#replicas.groups.includes(group) || this.#isStopped) return
     this.#opening.add(group)
     try {
       const { storage, stored } = await this.#parts.database.load(group)
-      const id = parseGroupId(group)
-      // The plugin may have stopped in the meantime.
-      if (id && this.#kinds.get(id.kind) === make && !this.#isStopped)
-        this.#replicas.open(group, { service: make(), storage }, stored)
+      // The plugin may have stopped, or the group been rebuilt, in the meantime.
+      if (this.recovery.hooksOf(group) === kind && this.recovery.mayOpen(group) && !this.#isStopped)
+        this.#replicas.open(group, { service: kind.make(), storage }, stored)
     } catch (thrown) {
       this.#parts.log.error({ group, error: asRoostError(thrown) }, 'failed to open a replica; will retry')
       this.#reopenLater(group)
@@ -247,10 +286,7 @@ export class DaemonGroups {
     const before = this.#reopenings.get(group)
     clearTimeout(before?.timer)
     const delayMs = before ? Math.min(2 * before.delayMs, REOPEN_MS_MAX) : REOPEN_MS_MIN
-    const timer = setTimeout(() => {
-      const make = this.#kinds.get(parseGroupId(group)?.kind ?? '')
-      if (make) void this.#open(group, make)
-    }, delayMs)
+    const timer = setTimeout(() => void this.#open(group), delayMs)
     this.#reopenings.set(group, { timer, delayMs })
   }
 

@@ -1,5 +1,13 @@
 import type { ApplicationDirectory, AskOptions, ChangeOptions, GroupAsker } from '../../overlay/contract/index.ts'
-import { GroupClient, RoostError, type GroupEnv, type PeerId, type Replicas, type Shape } from '../../overlay/index.ts'
+import {
+  GroupClient,
+  RoostError,
+  type GroupEnv,
+  type PeerId,
+  type Rebuild,
+  type Replicas,
+  type Shape,
+} from '../../overlay/index.ts'
 import { applicationOf, type GroupId } from './group-id.ts'
 
 /** The timeout for one directory lookup. */
@@ -14,6 +22,8 @@ export interface GroupAskerDependencies<Reply> {
   readonly reply: Shape<Reply>
   /** Returns the group's id if this node has a replica of it. */
   readonly ownId: () => string | undefined
+  /** Returns the order in force if the group has been rebuilt. No other generation may be asked then. */
+  readonly rebuild: () => Rebuild | undefined
 }
 
 /** The attribute in which a leader publishes its group's id. */
@@ -25,6 +35,7 @@ export class NamedGroup<Command, Reply, Query> implements GroupAsker<Command, Re
   readonly #dependencies: GroupAskerDependencies<Reply>
   readonly #name: GroupId
   #client: GroupClient<Command, Reply, Query> | undefined
+  #successor: string | undefined
 
   constructor(name: GroupId, dependencies: GroupAskerDependencies<Reply>) {
     this.#name = name
@@ -48,6 +59,11 @@ export class NamedGroup<Command, Reply, Query> implements GroupAsker<Command, Re
     options: AskOptions,
     ask: (client: GroupClient<Command, Reply, Query>, left: AskOptions) => Promise<Result>,
   ): Promise<Result> {
+    const successor = this.#dependencies.rebuild()?.successor
+    if (successor !== this.#successor) {
+      this.#successor = successor
+      this.#client = successor === undefined ? undefined : this.#clientOf(successor)
+    }
     if (this.#client) return ask(this.#client, options)
     const { env } = this.#dependencies
     const untilMs = env.nowMs + options.timeoutMs
@@ -57,21 +73,22 @@ export class NamedGroup<Command, Reply, Query> implements GroupAsker<Command, Re
   }
 
   #clientOf(group: string): GroupClient<Command, Reply, Query> {
-    const { env, local, reply } = this.#dependencies
+    const { env, local, reply, rebuild } = this.#dependencies
     const resolve = async (): Promise<readonly PeerId[]> => {
       const own = local.status(group)
       const ofLog = own ? own.configuration.voters.map(({ peer }) => peer) : []
       if (own?.leader !== undefined) return [own.leader, ...ofLog]
       const published = (await this.#published()).filter(({ id }) => id === group)
-      return [...new Set([...published.flatMap(({ members }) => members), ...ofLog])]
+      const rebuilder = rebuild()?.node
+      return [...new Set([...published.flatMap(({ members }) => members), ...ofLog, ...(rebuilder ? [rebuilder] : [])])]
     }
     return new GroupClient<Command, Reply, Query>({ group, env, resolve, reply, local })
   }
 
   async #find(untilMs: number, signal: AskOptions['signal']): Promise<string> {
-    const { env, ownId } = this.#dependencies
+    const { env, ownId, rebuild } = this.#dependencies
     for (;;) {
-      const own = ownId()
+      const own = rebuild()?.successor ?? ownId()
       if (own !== undefined) return own
       const ids = new Set((await this.#published().catch(() => [])).map(({ id }) => id))
       const fullName = applicationOf(this.#name)

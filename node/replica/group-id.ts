@@ -1,4 +1,4 @@
-import { RoostError } from '../../overlay/index.ts'
+import { RoostError, splitGroupId } from '../../overlay/index.ts'
 
 /**
  * The named parts of a group id. They tell an invited node which service to open. The full id ends in a random suffix,
@@ -26,7 +26,8 @@ export function checkName(text: string): string {
  */
 export function makeGroupId({ kind, name }: GroupId, rng: { next(): number }): string {
   const hex = (digitCount: number): string => rng.next().toString(16).padStart(8, '0').slice(0, digitCount)
-  return `${applicationOf({ kind, name })}.${hex(8)}${hex(4)}`
+  const id = `${applicationOf({ kind, name })}.${hex(8)}${hex(4)}`
+  return splitGroupId(id).isRebuilt ? makeGroupId({ kind, name }, rng) : id
 }
 
 /** Parses a group id, which may come from a peer. Returns undefined if it is invalid. */

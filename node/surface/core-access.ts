@@ -58,6 +58,16 @@ export const CORE_ACCESS: AccessTable = {
   'POST /console/links': { callers: ['owner'], console: false },
   'DELETE /console': { callers: ['owner'], console: false },
 
+  // Recovery
+  'GET /vo/recovery': { callers: LOCAL },
+  'POST /vo/recovery': { callers: ['owner'], role: 'admin', console: false },
+  'GET /vo/retirements/{node}': { callers: ['owner'], role: 'admin' },
+  'POST /vo/retirements/{node}': { callers: ['owner'], role: 'admin' },
+  'DELETE /vo/retirements/{node}': { callers: ['owner'], role: 'admin' },
+  'POST /node/replicas': { callers: ['owner', 'peer'] },
+  'POST /node/set-aside/export': { callers: ['owner'], console: false },
+  'DELETE /node/set-aside': { callers: ['owner'], console: false },
+
   // Audit log
   'GET /vo/audit': { callers: LOCAL, signed: 'vo.audit' },
   'GET /vo/audit/verification': { callers: LOCAL, signed: 'vo.audit' },

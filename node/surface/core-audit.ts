@@ -20,6 +20,13 @@ export const CORE_AUDIT: AuditTable = {
   'POST /shutdown': { action: 'node.down' },
   'POST /leave': { action: 'vo.leave' },
 
+  'POST /vo/recovery': { action: 'vo.rebuild' },
+  'POST /vo/retirements/{node}': { action: 'vo.retire', fields: ['force'] },
+  'DELETE /vo/retirements/{node}': { action: 'vo.retire' },
+  'POST /node/replicas': READ,
+  'POST /node/set-aside/export': { action: 'node.export' },
+  'DELETE /node/set-aside': { action: 'node.discard' },
+
   'POST /vo/sessions': { action: 'vo.login' },
   'POST /vo/sessions/admins': { action: 'vo.role' },
   'POST /vo/credentials': { action: 'vo.credential' },

@@ -110,3 +110,4 @@ export {
   type SurfaceDependencies,
 } from './surface.ts'
 export { guestSurface } from './guest-surface.ts'
+export type { ExportReport, RecoveryReport, RecoverySurface, ReplicasQuery, RetirementReport } from './routes/index.ts'

@@ -18,6 +18,7 @@ import {
   machineRoutes,
   policyRoutes,
   quotaRoutes,
+  recoveryRoutes,
   sessionRoutes,
   voRoutes,
   type ApplicationSurface,
@@ -28,6 +29,7 @@ import {
   type MachineSurface,
   type PolicySurface,
   type QuotaSurface,
+  type RecoverySurface,
   type VoSurface,
 } from './routes/index.ts'
 import { CORE_AUDIT } from './core-audit.ts'
@@ -51,6 +53,7 @@ export interface SurfaceDependencies {
   readonly audit: AuditSurface
   readonly lending?: LendingSurface | undefined
   readonly machines: () => Promise<MachineSurface>
+  readonly recovery: () => Promise<RecoverySurface>
   readonly policies: PolicySurface
   readonly applications: ApplicationSurface
   readonly webConsole: ConsoleSurface
@@ -74,6 +77,7 @@ export function createSurface({
   quotas,
   lending,
   machines,
+  recovery,
   policies,
   applications,
   audit,
@@ -90,6 +94,7 @@ export function createSurface({
     '/',
     healthRoutes(async () => (await machines()).health),
   )
+  described.route('/', recoveryRoutes(recovery))
   described.route('/', auditRoutes(audit))
   described.route('/', consoleRoutes(webConsole))
   const app = new Hono<RouteBindings>()

@@ -18,6 +18,7 @@ import type {
   Appointment,
   MemberRole,
   PeerId,
+  Rebuild,
   RosterSigner,
   RosterTicket,
   RosterView,
@@ -161,6 +162,15 @@ export class VoAdmin {
   /** Replaces a quota, or the quota ledger. */
   async set(setting: Omit<ActOf<'quota'>, 'replaces'> | Omit<ActOf<'ledger'>, 'replaces'>): Promise<void> {
     await this.#commit([{ ...setting, replaces: currentIds(this.#view, setting) }])
+  }
+
+  async rebuild(orders: readonly Rebuild[]): Promise<void> {
+    await this.#commit(orders.map((order) => ({ type: 'rebuild', ...order })))
+  }
+
+  async setRetiring(machine: PeerId, isRetiring: boolean): Promise<void> {
+    const setting = { type: 'retire', machine } as const
+    await this.#commit([{ ...setting, isRetiring, replaces: currentIds(this.#view, setting) }])
   }
 
   /** Cancels a ticket. Members may cancel their own. */

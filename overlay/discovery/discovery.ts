@@ -64,6 +64,8 @@ export interface DiscoveryDependencies {
   readonly onAddress: (peer: PeerId, addresses: readonly string[]) => void
   /** Persists state, to be passed as `kept` at the next start. Called at most every few seconds. */
   readonly store?: (kept: Plain) => void
+  /** Returns whether a node has been removed for good. `list` leaves it out, so that it is not reported as down. */
+  readonly isRemoved?: (peer: PeerId) => boolean
   /** Receives discovery events, for logging and metrics. */
   readonly onEvent?: (event: DiscoveryEvent) => void
 }
@@ -176,6 +178,7 @@ export function createDiscovery(dependencies: DiscoveryDependencies, options: Di
 class MountedDiscovery implements GossipDiscovery {
   readonly #runtime: Runtime
   readonly #store: (kept: Plain) => void
+  readonly #isRemoved: DiscoveryDependencies['isRemoved']
   readonly #onEvent: (event: DiscoveryEvent) => void
   readonly #owner: DescriptorOwner
   readonly #offers: Offers
@@ -209,6 +212,7 @@ class MountedDiscovery implements GossipDiscovery {
     this.#runtime = host.runtime
     this.#store = dependencies.store ?? (() => {})
     this.#onEvent = dependencies.onEvent ?? (() => {})
+this.#isRemoved = dependencies.isRemoved
     this.#startedAtMs = host.runtime.nowMs
     this.#seeds = options.seeds ?? []
     const kept = this.#readStoredState(options.kept)
@@ -396,7 +400,9 @@ class MountedDiscovery implements GossipDiscovery {
   }
 
   list(): readonly NodeInfo[] {
-    return [this.#ownInfo(), ...[...this.#membership.members()].map(infoOf)]
+    const others = [...this.#membership.members()].map(infoOf)
+    const isRemoved = this.#isRemoved
+    return [this.#ownInfo(), ...(isRemoved ? others.filter(({ id }) => !isRemoved(id)) : others)]
   }
 
   get(id: PeerId): NodeInfo | undefined {

@@ -13,3 +13,4 @@ export type {
 export { Quotas, type QuotaDependencies } from './quotas.ts'
 export { QuotaRules, type QuotaRoster } from './rules.ts'
 export { quotaAmountText } from './text.ts'
+export { LEDGER_KIND } from './messages.ts'

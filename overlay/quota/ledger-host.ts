@@ -146,9 +146,12 @@ export class LedgerHost {
       isRemoved,
       isNeutral,
     } = this.#parts
-    const isGone = (node: PeerId): boolean => isRemoved(node) || this.#absences.awayMs(node) > REPLACE_MS
+    const isRetiring = (node: PeerId): boolean => this.#parts.groups.recovery?.retiring.has(node) === true
+    const isGone = (node: PeerId): boolean =>
+      isRemoved(node) || isRetiring(node) || this.#absences.awayMs(node) > REPLACE_MS
     const [voters, { learners }] = [votersOf(group), group.configuration]
-    const surplus = voters.length > REPLICAS_COUNT ? voters.filter((node) => node !== runtime.self) : []
+    const surplus =
+      voters.length > REPLICAS_COUNT ? voters.filter((node) => node !== runtime.self || isRetiring(node)) : []
     const leaving = [...learners, ...surplus].find(isGone) ?? surplus[0]
     if (leaving !== undefined) return client.change('remove', leaving, { ...ASK, votersCountMin: REPLICAS_COUNT })
     const missingCount = REPLICAS_COUNT - voters.filter((node) => !isGone(node)).length
@@ -156,8 +159,11 @@ export class LedgerHost {
     const query = { where: `${QUOTAS_ATTRIBUTE} == true`, count: CANDIDATES_COUNT }
     const { candidates } = await nodes.find(query, { ...ASK, except: new Set(voters) })
     const spares = candidates.map(({ id }) => id).filter((id) => !voters.includes(id) && nodes.get(id) && !isGone(id))
+    const retiring = voters.find(isRetiring)
+    if (retiring !== undefined && spares.length === 0 && voters.length > 1)
+      return client.change('remove', retiring, ASK)
     // Two replicas are less available than one, because both must be up.
-    if (spares.length < missingCount) return
+    if (spares.length < missingCount && retiring === undefined) return
     const ranked = shuffle(spares, runtime.rng).toSorted(
       (one, other) => Number(isNeutral(other)) - Number(isNeutral(one)),
     )

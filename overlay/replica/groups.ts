@@ -1,6 +1,7 @@
 import type { PeerId } from '../env/index.ts'
 import type { AskOptions, ChangeOptions } from './client/index.ts'
 import type { AnyService, GroupConfiguration } from './model/index.ts'
+import type { GroupHooks, RecoveryView } from './recovery/index.ts'
 
 /**
  * Raft groups: state that is replicated on a few nodes and available while a majority of them is up. A plugin registers
@@ -21,7 +22,7 @@ export interface Groups {
    * if the kind is already registered. Kinds and names have 1 to 24 characters from `a-z`, `0-9` and `-`, and start and
    * end with a letter or digit.
    */
-  register(kind: string, make: () => AnyService): Promise<void>
+  register(kind: string, make: () => AnyService, hooks?: GroupHooks): Promise<void>
   /**
    * Creates a group with this node as its only voter. `members` become voters as they respond; they must have
    * registered the kind too. Returns the group's id once it has a leader and can be found. Throws `CONFLICT` if the
@@ -44,6 +45,8 @@ export interface Groups {
   ): Promise<readonly string[]>
   /** The replicas that this node has open. */
   list(): readonly GroupState[]
+  /** Absent on hosts that neither rebuild groups nor retire nodes. */
+  readonly recovery?: RecoveryView
 }
 
 /**
@@ -73,4 +76,6 @@ export interface GroupState {
   readonly appliedIndex: number
   /** The replica's Raft term. */
   readonly term?: number
+  /** On the leader, whether a majority has answered the latest heartbeat. */
+  readonly hasFreshQuorum?: boolean | undefined
 }

@@ -7,6 +7,7 @@ import {
   type AnyService,
   type Heartbeat,
   type GroupConfiguration,
+  type GroupMessage,
   type ReplicaEnv,
   type ReplicaEvent,
   type ReplicaMessage,
@@ -37,6 +38,10 @@ export interface ReplicasDependencies {
   readonly mayTakePart?: (group: string, peer: PeerId) => boolean
   /** Decides whether a peer may change a group's membership or leader. Default: only members may. */
   readonly mayManage?: (group: string, peer: PeerId, configuration: GroupConfiguration) => boolean
+  /** Receives the messages for groups that are not open here. */
+  readonly onStray?: (from: PeerId, message: GroupMessage) => void
+  /** Returns the group that answers client requests for one that is not open here. */
+  readonly successorOf?: (group: string) => string | undefined
 }
 
 /**
@@ -132,7 +137,8 @@ export class Replicas
     else if (message.type === 'acks') this.#receiveAcks(from, message.acks)
     else {
       const replica = this.#replicaFor(message.group, from, message.type === 'append' || message.type === 'chunk')
-      replica?.receive(from, message)
+      if (replica) replica.receive(from, message)
+      else this.#dependencies.onStray?.(from, message)
     }
   }
 
@@ -147,7 +153,9 @@ export class Replicas
   /** Handles a client request. */
   answer(from: PeerId, request: ReplicaRequest): Promise<ReplicaReply> {
     return new Promise((resolve) => {
-      const { group } = request
+      const group = this.#replicas.has(request.group)
+        ? request.group
+        : (this.#dependencies.successorOf?.(request.group) ?? request.group)
       const replica = this.#replicas.get(group)
       if (replica) answerRequest(replica, from, request, this.#mayManage(replica, group, from), resolve)
       else resolve({ type: this.#replicas.has(group) ? 'busy' : 'no-member' })

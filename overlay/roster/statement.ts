@@ -1,4 +1,5 @@
 import { shape, type Crypto, type PeerId, type Plain, type Shape, type ShapeOf } from '../env/index.ts'
+import { rebuildShape } from '../replica/index.ts'
 import {
   exactBytes,
   isMemberName,
@@ -159,6 +160,9 @@ const actShape = shape.union({
     createdAtMs: time,
     replaces: ids,
   }),
+  rebuild: rebuildShape,
+  /** Starts or cancels moving everything off a node, before it is revoked. */
+  retire: shape.record({ machine: shape.peerId, isRetiring: shape.boolean, replaces: ids }),
   dissolve: shape.record({}),
   /** See `Handover`. */
   handover: shape.record({

@@ -41,7 +41,7 @@ export interface RosterTicket extends ActOf<'ticket'> {
 export type KeyStanding = 'active' | 'revoked' | 'void' | 'unknown'
 
 type Stated<Type extends Act['type']> = ActOf<Type> & { readonly id: string }
-type Setting = Stated<'handover' | 'rename' | 'role' | 'group' | 'policy' | 'quota' | 'ledger'>
+type Setting = Stated<'handover' | 'rename' | 'role' | 'group' | 'policy' | 'quota' | 'ledger' | 'retire'>
 
 /** The membership that follows from a set of statements. It does not depend on any clock. */
 export class RosterView {
@@ -61,6 +61,8 @@ export class RosterView {
   readonly loggedOutNodes = new Map<PeerId, string>()
   /** The members whose volumes and jobs belong to someone else now. They are also in `removed`. */
   readonly handovers: ReadonlyMap<PeerId, Handover> = new Map()
+  /** The orders to rebuild replica groups, including those that later ones have replaced. */
+  readonly rebuilds: ActOf<'rebuild'>[] = []
   readonly isDissolved: boolean = false
   readonly #authority: PeerId
   readonly #keyHolders = new Map<PeerId, ReadonlyMap<string, KeyHolder>>()
@@ -136,6 +138,20 @@ export class RosterView {
 
   get ledger(): ActOf<'ledger'> | undefined {
     return this.setting({ type: 'ledger' }).find((act) => act.type === 'ledger')
+  }
+
+  /** The nodes that are being retired, or have been. */
+  get retiring(): Set<PeerId> {
+    return new Set(
+      [...this.#settings.values()].flatMap(([act]) => (act?.type === 'retire' && act.isRetiring ? act.machine : [])),
+    )
+  }
+
+  /** Returns whether a node's retirement is complete. */
+  isRetired(node: PeerId): boolean {
+    if (this.standingOf('node', node) !== 'revoked') return false
+    const [act] = this.setting({ type: 'retire', machine: node })
+    return act?.type === 'retire' && act.isRetiring
   }
 
   /** The groups that have active members. */
@@ -234,6 +250,7 @@ export class RosterView {
       const { id, act, log } = entry
       this.valid.add(entry)
       if (act?.type === 'appoint') this.#addMember(act.member, act.name, [])
+      if (act?.type === 'rebuild') this.rebuilds.push(act)
       if (act && 'replaces' in act) settings.push({ ...act, id })
       if (act?.type !== 'revoke') continue
       for (const key of act.keys) {
@@ -401,8 +418,9 @@ export interface SettingName {
   readonly type: Setting['type']
   readonly member?: PeerId
   readonly group?: string
+  readonly machine?: PeerId
 }
 
-function settingKey({ type, member, group }: SettingName): string {
-  return [type, member, group].join(' ')
+function settingKey({ type, member, group, machine }: SettingName): string {
+  return [type, member, group, machine].join(' ')
 }

@@ -5,6 +5,7 @@ import { STATEMENT_CONTEXT, statementToSign } from '../../overlay/vo/index.ts'
 import {
   Capabilities,
   RepairLoop,
+CatalogInspector,
   Collector,
   Copies,
   FileHandles,
@@ -112,7 +113,8 @@ export class FileMachine {
       runtime,
       nodes,
       groups: {
-        register: (kind, make) => groups.register(kind, () => observeService(self, make())),
+        register: (kind, make, hooks) => groups.register(kind, () => observeService(self, make()), hooks),
+recovery: groups.recovery,
         create: (kind, name, options) => groups.create(kind, name, options),
         client: (kind, name, reply) => groups.client(kind, name, reply),
         find: (kind) => groups.find(kind),
@@ -152,7 +154,7 @@ export class FileMachine {
       health: (volume) => repair.health(volume),
       damaged: (volume, copy) => repair.damaged(volume, copy),
       requestRepair: () => repairLoop.checkSoon(),
-    })
+}, new CatalogInspector(host, stores, store))
     nodes.offer('xfs', () => ({
       [FREE_SPACE_ATTRIBUTE]: this.disk.isFull || this.isLeaving ? 0 : FREE_BYTES,
       ...(this.isLeaving && { [DRAINING_ATTRIBUTE]: true }),

@@ -2,19 +2,24 @@ import type { PeerId } from '../../overlay/env/index.ts'
 import { RoostError } from '../../overlay/error/index.ts'
 import {
   GroupClient,
+  GroupRecovery,
   MemoryDisk,
   replicaCallWire,
   Replicas,
   replicaWire,
+  splitGroupId,
   type AnyService,
   type GroupAsker,
   type GroupEnv,
+  type GroupHooks,
+  type GroupKind,
   type Groups,
   type GroupState,
   type ReplicaEvent,
   type ReplicaParts,
 } from '../../overlay/replica/index.ts'
 import { DiskTimers, type NodeHost } from '../engine/index.ts'
+import { SILENT } from './silent.ts'
 
 const SYNC_MS = 2
 const RETRY_MS = 100
@@ -29,26 +34,44 @@ export interface MachineGroupsParts {
   readonly disks: Map<string, MemoryDisk>
   readonly directory: GroupDirectory
   readonly onEvent: (event: ReplicaEvent) => void
+  /** Lists the nodes that behave like the first release, which follows no recovery orders. */
+  readonly outdated?: () => readonly PeerId[]
 }
 
 /** The `Groups` service that a simulated daemon gives to a plugin. */
 export class MachineGroups implements Groups {
+  readonly recovery: GroupRecovery
   readonly #parts: MachineGroupsParts
-  readonly #replicas = new Replicas()
+  readonly #replicas: Replicas = new Replicas({
+    onStray: (from, message) => this.recovery.onStray(from, message),
+    successorOf: (group) => this.recovery.successorOf(group),
+  })
   readonly #env: GroupEnv
   readonly #services = new Map<string, AnyService>()
-  readonly #kinds = new Map<string, () => AnyService>()
+  readonly #kinds = new Map<string, GroupKind>()
 
   constructor(parts: MachineGroupsParts) {
     this.#parts = parts
     parts.node.mount(replicaWire, this.#replicas, (event) => this.#observe(event))
     this.#env = parts.node.serve(replicaCallWire, this.#replicas)
+    const { disks, outdated = () => [] } = parts
+    this.recovery = new GroupRecovery({
+      env: this.#env,
+      kinds: this.#kinds,
+      log: SILENT,
+      outdated,
+      stored: () => [...disks.keys()],
+      replica: (id) => this.#replicas.replica(id),
+      load: async (id) => ({ storage: this.#storageOf(id), stored: disks.get(id)?.stored }),
+      open: async (id) => this.#open(id),
+      close: (id) => this.#replicas.close(id),
+      delete: async (id) => void disks.delete(id),
+    })
   }
 
-  async register(kind: string, make: () => AnyService): Promise<void> {
-    this.#kinds.set(kind, make)
-    for (const [id, { stored }] of this.#parts.disks)
-      if (stored && kindOf(id) === kind) this.#replicas.open(id, this.#partsOf(id), stored)
+  async register(kind: string, make: () => AnyService, hooks?: GroupHooks): Promise<void> {
+    this.#kinds.set(kind, { ...hooks, make })
+    for (const [id, { stored }] of this.#parts.disks) if (stored && kindOf(id) === kind) this.#open(id)
   }
 
   async create(
@@ -68,7 +91,25 @@ export class MachineGroups implements Groups {
     name: string,
     reply: (value: unknown, path: string) => Reply,
   ): GroupAsker<Command, Reply, Query> {
-    const group = `${kind}.${name}`
+    const clients = new Map<string, GroupAsker<Command, Reply, Query>>()
+    const current = (): GroupAsker<Command, Reply, Query> => {
+      const id = this.recovery.rebuildOf(`${kind}.${name}`)?.successor ?? `${kind}.${name}`
+      const client = clients.get(id) ?? this.#clientOf<Command, Reply, Query>(id, reply)
+      clients.set(id, client)
+      return client
+    }
+    return {
+      execute: (command, options) => current().execute(command, options),
+      read: (query, options) => current().read(query, options),
+      change: (action, peer, options) => current().change(action, peer, options),
+      handOver: (to, options) => current().handOver(to, options),
+    }
+  }
+
+  #clientOf<Command, Reply, Query>(
+    group: string,
+    reply: (value: unknown, path: string) => Reply,
+  ): GroupAsker<Command, Reply, Query> {
     const resolve = async (): Promise<readonly PeerId[]> => {
       const own = this.#replicas.status(group)
       const ofLog = own ? own.configuration.voters.map(({ peer }) => peer) : []
@@ -79,7 +120,8 @@ export class MachineGroups implements Groups {
   }
 
   async find(kind: string): Promise<readonly string[]> {
-    return [...this.#parts.directory.keys()].filter((id) => kindOf(id) === kind).map((id) => id.slice(kind.length + 1))
+    const ids = [...this.#parts.directory.keys()].filter((id) => kindOf(id) === kind)
+    return [...new Set(ids.map((id) => splitGroupId(id).name))]
   }
 
   list(): readonly GroupState[] {
@@ -88,16 +130,17 @@ export class MachineGroups implements Groups {
       const status = this.#replicas.status(id)
       if (status === undefined) continue
       const { role, leader, configuration, appliedIndex, term } = status
-      const dot = id.indexOf('.')
+      const { kind, name } = splitGroupId(id)
       states.push({
         id,
-        kind: id.slice(0, dot),
-        name: id.slice(dot + 1),
+        kind,
+        name,
         role,
         leader,
         configuration,
         appliedIndex,
         term,
+        hasFreshQuorum: this.#replicas.replica(id)?.leadership?.hasFreshQuorum,
       })
     }
     return states
@@ -112,8 +155,8 @@ export class MachineGroups implements Groups {
     const { node, directory, disks, onEvent } = this.#parts
     const { group } = event
     onEvent(event)
-    if (event.type === 'invited' && this.#kinds.has(kindOf(group)) && !this.#replicas.groups.includes(group))
-      this.#replicas.open(group, this.#partsOf(group), diskOf(disks, group).stored)
+    this.recovery.onEvent(event)
+    if (event.type === 'invited') this.#open(group)
     if (event.type === 'removed') {
       this.#replicas.close(group)
       this.#services.delete(group)
@@ -125,17 +168,23 @@ export class MachineGroups implements Groups {
     directory.set(group, { id: group, members })
   }
 
+  #open(group: string): void {
+    if (this.#kinds.has(kindOf(group)) && this.recovery.mayOpen(group) && !this.#replicas.groups.includes(group))
+      this.#replicas.open(group, this.#partsOf(group), diskOf(this.#parts.disks, group).stored)
+  }
+
   #partsOf(group: string): ReplicaParts {
-    const { timers, disks, node } = this.#parts
-    const service = this.#kinds.get(kindOf(group))!()
+    const service = this.#kinds.get(kindOf(group))!.make()
     this.#services.set(group, service)
-    return {
-      service,
-      storage: diskOf(disks, group).storage({
-        after: (delayMs, run) => timers.after(delayMs, run),
-        delayMs: (what) => (what === 'read' ? 0.5 : 1) * SYNC_MS * (1 + 0.5 * node.runtime.rng.real()),
-      }),
-    }
+    return { service, storage: this.#storageOf(group) }
+  }
+
+  #storageOf(group: string): ReplicaParts['storage'] {
+    const { timers, disks, node } = this.#parts
+    return diskOf(disks, group).storage({
+      after: (delayMs, run) => timers.after(delayMs, run),
+      delayMs: (what) => (what === 'read' ? 0.5 : 1) * SYNC_MS * (1 + 0.5 * node.runtime.rng.real()),
+    })
   }
 }
 

@@ -91,6 +91,7 @@ export class JobNodes implements JobsGrid {
     const service: JobAgent = new JobAgent({
       ...parts,
       ...(!localJobs.isClosed && { jobs: localJobs }),
+      interimJobs: () => localJobs.resumeInterim(),
       nodes,
       check: trustRequest,
       capacity: { cores, memoryBytes: MEMORY_BYTES },
@@ -169,6 +170,26 @@ export class JobNodes implements JobsGrid {
     ask()
   }
 
+  /** Submits a job once and without an idempotency key, so that a node without a quorum may accept it. */
+  async submitOnce(at: PeerId, description: Plain, user: string): Promise<JobId> {
+    const statement = {
+      action: SUBMIT_ACTION,
+      body: { controller: at, description, inputs: [] },
+      signer: user,
+      nonce: this.#nonce++,
+    }
+    const jobId = jobIdOf(statement, this.#crypto!)
+    this.keys.set(jobId, jobId)
+    this.#submitNodeOfJob.set(jobId, this.#submitNodeAt(at))
+    this.acknowledged.set(await this.#acceptSubmission(at, statement, true), at)
+    return jobId
+  }
+
+  /** Returns a node's replica groups, or undefined if it is down. */
+  groupsAt(id: PeerId): MachineGroups | undefined {
+    return this.#daemons.get(id)?.groups
+  }
+
   replicasOf(origin: PeerId): readonly (readonly PeerId[])[] {
     return this.#submitNodeAt(origin).holders
   }
@@ -231,18 +252,18 @@ export class JobNodes implements JobsGrid {
   }
 
   /** Accepts a submission as a daemon does: locally, or by forwarding it to the controller of the node's jobs. */
-  async #acceptSubmission(at: PeerId, statement: Plain & {}): Promise<JobId> {
+  async #acceptSubmission(at: PeerId, statement: Plain & {}, mayBeInterim = false): Promise<JobId> {
     const daemon = this.#daemons.get(at)
     if (!daemon?.isOpen || daemon.bufferedExits)
       throw new RoostError('PEER_UNREACHABLE', 'the submit node is unavailable')
-    const leader = await daemon.logGroups.ownLeader()
+    const { leader, isInterim } = await daemon.logGroups.routeSubmission({ mayBeInterim })
     const requireReachable = (): void => {
       if (this.#daemons.get(at) !== daemon || !this.#reaches(at, leader))
         throw new RoostError('PEER_UNREACHABLE', 'the controller is unreachable')
     }
     requireReachable()
     const service = this.services.get(leader)!
-    const { id } = await service.submit(service.verify(statement))
+    const { id } = await service.submit(service.verify(statement), { isInterim })
     requireReachable()
     return id
   }

@@ -19,13 +19,13 @@ export class SubmitNode {
   takeoverCount = 0
   /** The number of submissions here that are not yet acknowledged. */
   unansweredCount = 0
-  readonly #group: string
+  readonly #name: string
   readonly #view: GroupView
 
   constructor(id: PeerId, crypto: Crypto, view: GroupView) {
     this.id = this.controller = id
     this.holders = [[id]]
-    this.#group = `${LOG_GROUP_KIND}.${logGroupNameOf(id, crypto)}`
+    this.#name = `${LOG_GROUP_KIND}.${logGroupNameOf(id, crypto)}`
     this.#view = view
   }
 
@@ -70,6 +70,11 @@ export class SubmitNode {
   /** The replicas of the job log, as last reported by its leader. */
   get members(): readonly PeerId[] {
     return [...new Set(this.#view.directory.get(this.#group)?.members)]
+  }
+
+  /** The id of the latest generation of the job log to have had a leader. */
+  get #group(): string {
+    return [...this.#view.directory.keys()].findLast((id) => id.startsWith(this.#name)) ?? this.#name
   }
 
   readonly #isUp = (id: PeerId): boolean => this.#view.groupsAt(id) !== undefined

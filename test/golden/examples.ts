@@ -551,6 +551,7 @@ const catalogCommands: Examples<Exclude<CatalogCommand, { type: 'set-heir' }>> =
   rebalance: { type: 'rebalance', ...said },
   revoke: { type: 'revoke', ...said },
   rebalanced: { type: 'rebalanced', ...said },
+  'restore-quorum': { type: 'restore-quorum', ...said },
   batch: { type: 'batch', ...said, changes: [{ type: 'remove', place: filePlace, isDirectory: false }] },
   trimmed: { type: 'trimmed', ...said },
   'make-snapshot': { type: 'make-snapshot', ...said, name: 'monday' },

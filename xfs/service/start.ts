@@ -5,6 +5,7 @@ import { parseBytes, RoostError } from '../../overlay/index.ts'
 import {
   advertiseLeaderless,
   Capabilities,
+  CatalogInspector,
   RepairLoop,
   Collector,
   Copies,
@@ -82,11 +83,14 @@ export async function startFiles(pluginHost: Host): Promise<RunningPlugin> {
   const repair = new Repair(parts)
   const copies = new Copies(parts)
   const repairLoop = new RepairLoop({ host, volumes, repair, copies, stores })
-  await volumes.keep({
-    health: (volume) => repair.health(volume),
-    damaged: (volume, copy) => repair.damaged(volume, copy),
-    requestRepair: () => repairLoop.checkSoon(),
-  })
+  await volumes.keep(
+    {
+      health: (volume) => repair.health(volume),
+      damaged: (volume, copy) => repair.damaged(volume, copy),
+      requestRepair: () => repairLoop.checkSoon(),
+    },
+    new CatalogInspector(host, stores, store),
+  )
   // The collector rejects when the node stops.
   new Collector({ host, store, volumes, losses }).run().catch(() => {})
   const stopOffering = host.nodes.offer('xfs', () => ({

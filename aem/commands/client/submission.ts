@@ -148,11 +148,16 @@ function grantVolumes(
   )
 }
 
-/** Warns if the grid is too small to replicate the job log fully. */
+/** Warns if the grid is too small, or too much of it is down, to replicate the job fully. */
 export function warnIfUnderReplicated(
   { output }: CommandContext,
-  { copies, copiesWanted, gateway = 'this machine' }: Submitted,
+  { copies, copiesWanted, isInterim, gateway = 'this machine' }: Submitted,
 ): void {
+  if (isInterim)
+    return output.progress(
+      `the job log has no quorum, so this job is stored only on ${gateway} until the other replicas return; if they are lost for good, run \`roost recover\``,
+      'warning',
+    )
   if (copies >= copiesWanted) return
   const now =
     copies === 1

@@ -84,9 +84,12 @@ export class Ledger {
     this.#waiting.delete(leadership.origin)
   }
 
-  async #write(records: readonly UsageRecord[], { delegation }: Leadership): Promise<void> {
+  async #write(
+    records: readonly UsageRecord[],
+    { delegation, replicas = delegation?.holders }: Leadership,
+  ): Promise<void> {
     const { self } = this.#context.runtime
-    const others = delegation?.holders.filter((replica) => replica !== self) ?? []
+    const others = replicas?.filter((replica) => replica !== self) ?? []
     const copies = [
       this.#store.put(records),
       ...others.map((replica) => this.#context.ask(replica, { type: 'keep-usage', mandate: delegation!, records })),

@@ -1,4 +1,5 @@
 import { RoostError, type PeerId } from '../../../overlay/index.ts'
+import { parseUnitId, submittedIdOf, type UnitId } from '../base/index.ts'
 import type { JobController } from '../controller/index.ts'
 import type { Leadership, LeaderContext } from '../ports/index.ts'
 
@@ -15,9 +16,12 @@ export interface HostedController {
 export class ControllerSet {
   /** Controllers by origin. */
   readonly #held = new Map<PeerId, HostedController>()
+  /** The controller of the jobs that this node accepted while its log had no quorum. It is not ready while they move. */
+  interim: HostedController | undefined
 
   add(held: HostedController): void {
-    this.#held.set(held.leadership.origin, held)
+    if (held.leadership.isInterim) this.interim = held
+    else this.#held.set(held.leadership.origin, held)
   }
 
   get(origin: PeerId): HostedController | undefined {
@@ -40,7 +44,22 @@ export class ControllerSet {
   }
 
   ready(): readonly JobController[] {
-    return [...this.#held.values()].filter(({ isReady }) => isReady).map(({ controller }) => controller)
+    return [...this.#held.values(), this.interim].flatMap((held) => (held?.isReady ? held.controller : []))
+  }
+
+  /** Returns the controller that answers for a unit. Throws `BUSY` while the unit's job may be moving between two. */
+  requireFor(origin: PeerId, unitId: UnitId): HostedController {
+    const { interim } = this
+    if (interim?.leadership.origin !== origin) return this.requireLeadership(origin)
+    if (!interim.isReady) throw new RoostError('BUSY', "this node's jobs are moving to the replicated job log")
+    return interim.controller.jobs.view(submittedIdOf(parseUnitId(unitId)!.jobId))
+      ? interim
+      : this.requireLeadership(origin)
+  }
+
+  requireInterim(): HostedController {
+    if (this.interim?.isReady) return this.interim
+    throw new RoostError('CONTROLLER_SUPERSEDED', "this node's jobs have moved to the replicated job log")
   }
 
   requireOrigin(origin: PeerId, self: PeerId): HostedController {

@@ -67,19 +67,20 @@ export class RequestDispatcher {
         // A node that is not the leader throws an error rather than telling the worker to stop the unit.
         return this.#applyReport(from, request)
       case 'unit-sample':
-        return this.#controllers.requireLeadership(request.home).controller.requests.unitSample(from, request)
+        return this.#controllers.requireFor(request.home, request.unitId).controller.requests.unitSample(from, request)
       case 'keep-usage':
         await this.#ledger.keep(from, request)
         return { type: 'noted' }
       case 'unit-event':
-        return this.#controllers.requireLeadership(request.home).controller.requests.unitEvent(from, request)
+        return this.#controllers.requireFor(request.home, request.unitId).controller.requests.unitEvent(from, request)
       case 'unit-resize':
-        return this.#controllers.requireLeadership(request.home).controller.requests.unitResize(from, request)
+        return this.#controllers.requireFor(request.home, request.unitId).controller.requests.unitResize(from, request)
       case 'unit-move':
-        return this.#controllers.requireLeadership(request.home).controller.requests.unitMove(from, request)
+        return this.#controllers.requireFor(request.home, request.unitId).controller.requests.unitMove(from, request)
       case 'unit-preempt':
-        return this.#controllers.requireLeadership(request.home).controller.requests.unitPreempt(from, request)
+        return this.#controllers.requireFor(request.home, request.unitId).controller.requests.unitPreempt(from, request)
       case 'renew':
+        if (this.#controllers.interim) return this.#renewEach(from, request)
         return this.#controllers.requireLeadership(request.home).controller.requests.renew(from, request)
       case 'who-controls': {
         const replicas = this.#controllers.has(request.home) ? [] : (this.#ports.replicasOf?.(request.home) ?? [])
@@ -95,9 +96,24 @@ export class RequestDispatcher {
     }
   }
 
+  /** Renews leases at the controller of each unit. A worker of the first release mixes interim jobs with others. */
+  async #renewEach(from: PeerId, request: JobRequest & { type: 'renew' }): Promise<JobReply> {
+    const batches = Map.groupBy(
+      request.units,
+      (unitId) => this.#controllers.requireFor(request.home, unitId).controller,
+    )
+    const replies = await Promise.all(
+      [...batches].map(([{ requests }, units]) => requests.renew(from, { ...request, units })),
+    )
+    return { type: 'renewed', unwanted: replies.flatMap((reply) => (reply.type === 'renewed' ? reply.unwanted : [])) }
+  }
+
   /** Stores a unit's events and its usage record. The worker resends the report until both are stored. */
   async #applyReport(from: PeerId, report: JobRequest & { type: 'unit-report' }): Promise<JobReply> {
-    const { controller, leadership } = this.#controllers.requireLeadership(report.home ?? this.#context.runtime.self)
+    const { controller, leadership } = this.#controllers.requireFor(
+      report.home ?? this.#context.runtime.self,
+      report.unitId,
+    )
     const ownerOf = (jobId: JobId): string | undefined => controller.jobs.view(jobId)?.owner
     const [reply] = await Promise.all([
       controller.reports.unitReport(from, report),

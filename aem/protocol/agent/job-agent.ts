@@ -93,7 +93,8 @@ export class JobAgent implements Service<JobRequest, JobReply> {
       quotas: this.#ports.quotas,
     })
     const host = (this.#host = new UnitHost(context, this.#ports))
-    const own = this.#ports.jobs && this.#hold({ origin: env.self, epoch: 1 }, this.#ports.jobs)
+    const jobs = this.#ports.jobs ?? (await this.#ports.interimJobs?.())
+    const own = jobs && this.#hold({ origin: env.self, epoch: 1, ...(!this.#ports.jobs && { isInterim: true }) }, jobs)
     await own?.controller.jobs.recover()
     await host.recover()
     this.#isOpen = true
@@ -110,11 +111,32 @@ export class JobAgent implements Service<JobRequest, JobReply> {
 
   /** Starts a controller for an origin from its job log, replacing any earlier one on this node. */
   async lead(leadership: Leadership, jobs: JobStore): Promise<void> {
-    this.yield(leadership.origin)
+    if (!leadership.isInterim) this.yield(leadership.origin)
     const held = this.#hold(leadership, jobs)
     await held.controller.jobs.recover()
     held.isReady = true
     held.controller.lifecycle.resumeAll()
+  }
+
+  /** The state of the controller for jobs that were accepted without a quorum; see `InterimJobs`. */
+  get interim(): 'running' | 'paused' | undefined {
+    const { interim } = this.#controllers
+    return interim && (interim.isReady ? 'running' : 'paused')
+  }
+
+  leadInterim(jobs: JobStore): Promise<void> {
+    return this.lead({ origin: this.#context!.runtime.self, epoch: 1, isInterim: true }, jobs)
+  }
+
+  /** Stops the interim controller. Until it is restarted or ended, its workers are told to retry. */
+  pauseInterim(): void {
+    const { interim } = this.#controllers
+    interim?.context.end()
+    if (interim) interim.isReady = false
+  }
+
+  endInterim(): void {
+    this.#controllers.interim = undefined
   }
 
   /** Stops this node's controller for an origin. */
@@ -200,8 +222,8 @@ export class JobAgent implements Service<JobRequest, JobReply> {
    * job with the same idempotency key. Fails with `CONFLICT` if the key belongs to a different job, `JOB_MALFORMED` if the
    * request is too large, `STATEMENT_STALE`, `BUSY` at `JOBS_COUNT_MAX`, or an error of the store.
    */
-  submit(verified: VerifiedSubmission): Promise<JobView> {
-    return this.#isOpen ? this.#intake!.submit(verified) : Promise.reject(notReady())
+  submit(verified: VerifiedSubmission, { isInterim = false } = {}): Promise<JobView> {
+    return this.#isOpen ? this.#intake!.submit(verified, isInterim) : Promise.reject(notReady())
   }
 
   /** Returns the existing job with this submission's id or idempotency key, including archived jobs. */
@@ -244,7 +266,8 @@ export class JobAgent implements Service<JobRequest, JobReply> {
     const { crypto, rng } = this.#context!.runtime
     const requestId = jobIdOf([unitId, rng.real(), rng.real()], crypto)
     const request = requestOf({ unitId, home: order.controller, wish: requestId })
-    const reply = await this.#context!.ask(this.controllerOf(order.controller), request)
+    const controller = this.#host?.get(unitId)?.isInterim ? order.controller : this.controllerOf(order.controller)
+    const reply = await this.#context!.ask(controller, request)
     if (reply.type !== 'noted')
       throw new RoostError('CONFLICT', 'reason' in reply ? reply.reason : 'the controller rejected the request')
   }

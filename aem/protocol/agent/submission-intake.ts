@@ -36,15 +36,18 @@ export class SubmissionIntake {
     this.#options = options
   }
 
-  async submit(verified: VerifiedSubmission): Promise<JobView> {
+  async submit(verified: VerifiedSubmission, isInterim: boolean): Promise<JobView> {
     const { statement, submission } = verified
     requireSizeLimit(statement, this.#options.statementBytesMax ?? STATEMENT_BYTES_MAX)
     const jobId = jobIdOf(statement, this.#runtime.crypto)
     const existing = this.#findControlled(jobId, verified)
     if (existing) return existing
     // These checks come before the nonce is used, because a submission that fails them may be sent again.
-    const { controller, leadership } = this.#controllers.requireOrigin(submission.controller, this.#runtime.self)
-    if (leadership.delegation) requireSizeLimit(statement, REPLICATED_STATEMENT_BYTES_MAX)
+    const { controller, leadership } =
+      isInterim && submission.controller === this.#runtime.self
+        ? this.#controllers.requireInterim()
+        : this.#controllers.requireOrigin(submission.controller, this.#runtime.self)
+    if (leadership.delegation || isInterim) requireSizeLimit(statement, REPLICATED_STATEMENT_BYTES_MAX)
     const { quotas } = this.#options
     if (quotas) requireWithinQuota(quotas, verified.owner, submission.description, this.#runtime.wallMs)
     if (!this.#retryable.has(jobId)) verified.consumeNonce()

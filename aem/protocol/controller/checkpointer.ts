@@ -56,10 +56,10 @@ export class Checkpointer {
   }
 
   async #make(job: ControlledJob, checkpoint: number): Promise<void> {
-    const { origin, delegation } = this.#leadership
+    const { origin, delegation, replicas } = this.#leadership
     const round: Round = {
       checkpoint,
-      keepers: [...new Set([origin, ...(delegation?.holders ?? [])])],
+      keepers: [...new Set(replicas ?? [origin, ...(delegation?.holders ?? [])])],
       failure: undefined,
     }
     const units = savedUnits(job.view)

@@ -1,4 +1,4 @@
-import type { Crypto, GroupAsker, Groups, Log, Nodes, PeerId, Runtime } from '../../../overlay/index.ts'
+import type { Crypto, GroupAsker, Groups, GroupState, Log, Nodes, PeerId, Runtime } from '../../../overlay/index.ts'
 import type { JobId } from '../base/index.ts'
 import type { JobView } from '../model/index.ts'
 import type { JobStore, Leadership } from '../ports/index.ts'
@@ -29,11 +29,21 @@ export function logGroupNameOf(origin: PeerId, crypto: Pick<Crypto, 'hash'>): st
 
 const NAME_DIGITS = 20
 
+/** Returns a group's voters and learners. */
+export function membersOf(group: GroupState | undefined): readonly PeerId[] {
+  const { voters = [], learners = [] } = group?.configuration ?? {}
+  return [...voters.map(({ peer }) => peer), ...learners]
+}
+
 /** Starts and stops this node's job controllers as the leadership of job log groups changes. */
 export interface ControllerHost {
   readonly leaderships: readonly Leadership[]
   lead(leadership: Leadership, jobs: JobStore): Promise<void>
   yield(origin: PeerId): void
+  readonly interim: 'running' | 'paused' | undefined
+  leadInterim(jobs: JobStore): Promise<void>
+  pauseInterim(): void
+  endInterim(): void
   views(): readonly JobView[]
   forget(jobId: JobId): Promise<void>
 }

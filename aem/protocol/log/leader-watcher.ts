@@ -16,9 +16,13 @@ export interface LogReplica {
   /** Undefined until the replica knows its origin. */
   readonly jobLog: ReplicatedJobLog | undefined
   readonly client: LogClient
+  /** Whether this node would lead without a delegation, because the origin has been retired. */
+  readonly adopts?: boolean
 }
 
 export interface LeaderCallbacks {
+  /** Returns `Leadership.replicas`. */
+  readonly replicasOf?: (origin: PeerId) => readonly PeerId[] | undefined
   readonly onError: (jobLog: string, error: unknown) => void
   /** Runs after this node has claimed a log, and before its controller starts. */
   readonly onTaken?: (origin: PeerId, store: JobStore) => Promise<void>
@@ -72,10 +76,19 @@ export class LeaderWatcher {
     }
   }
 
-  async #take({ name, jobLog, client }: LogReplica, term: LeaderTerm): Promise<void> {
+  /** Stops the controller of a log. If this node still leads the group, the next look claims the log again. */
+  release(name: string): void {
+    const term = this.#held.get(name)
+    if (term) this.#release(name, term)
+  }
+
+  async #take({ name, jobLog, client, adopts }: LogReplica, term: LeaderTerm): Promise<void> {
     const before = this.#takenFrom.get(name) ?? jobLog!.head!.holder
     if (before !== undefined) this.#takenFrom.set(name, before)
-    const { epoch, holder: leader } = await client.execute({ type: 'lead' }, { timeoutMs: LOG_REQUEST_MS })
+    const { epoch, holder: leader } = await client.execute(
+      { type: 'lead', ...(adopts && { adopts }) },
+      { timeoutMs: LOG_REQUEST_MS },
+    )
     const { home: origin } = jobLog!.head!.mandate
     if (this.#held.get(name) !== term) return
     term.home = origin
@@ -83,10 +96,14 @@ export class LeaderWatcher {
     const onSuperseded = (): void => this.#release(name, term)
     const store = new ReplicatedJobStore(jobLog!, client, { epoch, onSuperseded })
     await this.#actions.onTaken?.(origin, store)
+    const { replicasOf } = this.#actions
     const leadership: Leadership = {
       origin,
       epoch,
       predecessor: before === leader ? undefined : before,
+      get replicas() {
+        return replicasOf?.(origin)
+      },
       // A getter, because the origin signs a new delegation whenever a replica is replaced.
       get delegation() {
         return jobLog!.head!.mandate

@@ -21,6 +21,7 @@ export class LocalJobStore implements JobStore {
   readonly #mark: ReplicationMarker
   readonly #writing = new Set<Promise<void>>()
   #isClosed: boolean
+  #interim: LocalJobStore | undefined
 
   constructor(logs: JobStore, mark: ReplicationMarker) {
     this.#logs = logs
@@ -55,6 +56,20 @@ export class LocalJobStore implements JobStore {
     await this.#mark.set()
     this.#isClosed = true
     await Promise.allSettled(this.#writing)
+  }
+
+  /** Opens the same logs again, for the jobs that are accepted while the replicated log has no quorum. */
+  openInterim(): JobStore {
+    return (this.#interim = new LocalJobStore(this.#logs, { isSet: false, set: async () => {} }))
+  }
+
+  /** Opens the interim store if an earlier run has left jobs in it. */
+  async resumeInterim(): Promise<JobStore | undefined> {
+    return (await this.list()).length > 0 ? this.openInterim() : undefined
+  }
+
+  async closeInterim(): Promise<void> {
+    await this.#interim?.close()
   }
 
   async #write(write: () => Promise<void>): Promise<void> {

@@ -1,7 +1,9 @@
 import {
   asRoostError,
   RoostError,
+  splitGroupId,
   type CallEnv,
+  type GroupHooks,
   type GroupState,
   type PeerId,
   type Plain,
@@ -11,12 +13,22 @@ import type { JobDescription } from '../jobspec/index.ts'
 import { isFinal, viewOf, type JobEvent, type JobView, type Delegation } from '../model/index.ts'
 import type { JobStore } from '../ports/index.ts'
 import { elementEvents } from './element-log.ts'
-import { logGroupNameOf, LOG_GROUP_KIND, type LogHost, type ControllerHost, type LogGroupClient } from './group.ts'
+import {
+  logGroupNameOf,
+  LOG_GROUP_KIND,
+  membersOf,
+  type LogHost,
+  type ControllerHost,
+  type LogGroupClient,
+} from './group.ts'
 import { InputCopier, type InputReplicator } from './input-copier.ts'
+import { InterimJobs } from './interim-jobs.ts'
 import { LeaderWatcher, type LogReplica } from './leader-watcher.ts'
 import type { LocalJobStore } from './local-store.ts'
+import { jobLogInspector } from './log-inspector.ts'
 import { describeUnavailableLog, type JobLogStatus } from './log-status.ts'
 import { moveLocalJobs, requireReplicable } from './move-local-jobs.ts'
+import { nextOrphanChange } from './orphaned-log.ts'
 import { oddUpTo, OwnLogGroup } from './own-group.ts'
 import { ReplicaFormats } from './replica-formats.ts'
 import { logReply, ReplicatedJobLog, type LogListeners } from './replicated-log.ts'
@@ -26,6 +38,11 @@ const READY_MS_MAX = 30_000
 /** How long a starting daemon waits for its jobs to get a controller. It covers one election. */
 const TAKE_UP_MS_MAX = 3_000
 const POLL_MS = 25
+/** How long a submission waits for replicas that membership knows nothing about, as after a restart. */
+const UNKNOWN_MS_MAX = 8_000
+/** How long a leader whose followers have gone quiet waits for their confirmation, before it looks again. */
+const CONFIRM_MS = 2_000
+const CHANGE_MS = 10_000
 /** How long submissions wait for the group to be created. After that they are stored locally and replicated later. */
 const CREATE_MS_MAX = 2_000
 /** The interval of group maintenance. `LEADER_CHECK_MS` is the interval of the check for a premature leader change. */
@@ -62,9 +79,12 @@ export class LogGroups {
   readonly #own: string
   readonly #logs = new Map<string, ReplicatedJobLog>()
   readonly #clients = new Map<string, LogGroupClient>()
+  /** The logs of other origins whose membership this node is changing. */
+  readonly #changing = new Set<string>()
   readonly #ownGroup: OwnLogGroup
   readonly #inputCopier: InputCopier
   readonly #formats: ReplicaFormats
+  readonly #interim: InterimJobs
   #env: Sleeper | undefined
   #watcher: LeaderWatcher | undefined
   #isPolling = false
@@ -77,6 +97,7 @@ export class LogGroups {
     const { host, copiesCount } = dependencies
     this.#own = this.#nameOf(host.self)
     this.#inputCopier = new InputCopier(dependencies)
+    this.#interim = new InterimJobs(dependencies.agent, dependencies.localJobs)
     this.#formats = new ReplicaFormats(host.nodes, () => this.#ownViews().map(({ description }) => description))
     this.#ownGroup = new OwnLogGroup({
       host,
@@ -85,6 +106,7 @@ export class LogGroups {
       client: () => this.#client(this.#own),
       head: () => this.#logs.get(this.#own)?.head,
       isUnfit: (peer) => this.#formats.isUnfit(peer),
+      hasInterimJobs: () => dependencies.agent.interim !== undefined,
       sleep: (delayMs) => this.#env!.sleep(delayMs),
       copyInputs: (others) => this.#inputCopier.copy(this.#logs.get(this.#own), others),
     })
@@ -97,6 +119,8 @@ export class LogGroups {
 
   /** Returns the known number of replicas of an origin's log. It is 1 until the origin has delegated to the others. */
   copiesOf(origin: PeerId): number {
+    const { agent, host } = this.#dependencies
+    if (origin === host.self && agent.interim !== undefined) return 1
     return this.replicasOf(origin).length > 1 ? (this.#groupOf(origin)?.configuration.voters.length ?? 1) : 1
   }
 
@@ -113,6 +137,7 @@ export class LogGroups {
     const { host, agent, localJobs, inputs, archive } = this.#dependencies
     this.#env = env
     const listeners: LogListeners = {
+      self: host.self,
       onOrigin: (origin, jobLog) => this.#logs.set(this.#nameOf(origin), jobLog),
       onRemoved: (jobId, log, origin) => {
         if (!this.#isSubmittedAt(origin, jobId, log)) return
@@ -124,14 +149,26 @@ export class LogGroups {
     }
     const watcher = (this.#watcher = new LeaderWatcher(agent, () => this.#replicas(), {
       onError: (jobLog, error) => this.#logError(jobLog, error),
+      replicasOf: (origin) => this.#remainingReplicasOf(origin),
       onTaken: (origin, store) =>
-        origin === host.self ? moveLocalJobs(this.#dependencies, this.#ownGroup, store) : Promise.resolve(),
+        origin === host.self
+          ? this.#interim.whilePaused(() => moveLocalJobs(this.#dependencies, this.#ownGroup, store))
+          : Promise.resolve(),
     }))
-    await host.groups.register(LOG_GROUP_KIND, () => {
+    const hooks: GroupHooks = {
+      inspector: jobLogInspector(host.runtime.crypto),
+      onSetAside: (name) => {
+        watcher.release(name)
+        this.#logs.delete(name)
+      },
+      unreplicated: () => (this.#hasLocalJobs ? 'the jobs that are stored only on that machine' : undefined),
+    }
+    const make = (): ReplicatedJobLog => {
       this.#startPolling()
       return new ReplicatedJobLog(listeners)
-    })
-    if (this.#unfinished().length > 0) this.#startPolling()
+    }
+    await host.groups.register(LOG_GROUP_KIND, make, hooks)
+    if (this.#hasLocalJobs) this.#startPolling()
     const untilMs = host.runtime.nowMs + TAKE_UP_MS_MAX
     while (localJobs.isClosed && this.#leader() === undefined && host.runtime.nowMs < untilMs) {
       watcher.look()
@@ -164,20 +201,67 @@ export class LogGroups {
    * quorum.
    */
   async ownLeader(): Promise<PeerId> {
-    const { host, localJobs } = this.#dependencies
+    return (await this.routeSubmission({ mayBeInterim: false })).leader
+  }
+
+  /**
+   * Chooses the controller for a new job, like `ownLeader`. With `mayBeInterim`, it falls back to the interim controller
+   * instead of failing. Pass that only for a job that cannot be in the replicated log already, or it could run twice.
+   */
+  async routeSubmission({
+    mayBeInterim,
+  }: {
+    readonly mayBeInterim: boolean
+  }): Promise<{ readonly leader: PeerId; readonly isInterim: boolean }> {
+    const { host, agent, localJobs } = this.#dependencies
     this.#startPolling()
     if (!localJobs.isClosed && this.#ownGroup.reachableCount > 1) await this.#waitForCreation()
-    const untilMs = host.runtime.nowMs + READY_MS_MAX
+    const startMs = host.runtime.nowMs
     for (;;) {
+      const waitedMs = host.runtime.nowMs - startMs
+      if (mayBeInterim && localJobs.isClosed && (agent.interim === 'running' || this.#isUnavailable(waitedMs))) {
+        await this.#interim.open()
+        return { leader: host.self, isInterim: true }
+      }
       const leader = this.#leader()
-      if (leader !== undefined) return leader
-      if (host.runtime.nowMs > untilMs) throw this.#unavailableError()
+      if (leader !== undefined && (!mayBeInterim || leader !== host.self || (await this.#canCommit())))
+        return { leader, isInterim: false }
+      if (waitedMs > READY_MS_MAX) throw this.#unavailableError()
       await this.#env!.sleep(POLL_MS)
     }
   }
 
+  #isUnavailable(waitedMs: number): boolean {
+    return (
+      waitedMs > READY_MS_MAX ||
+      this.#ownGroup.lacksQuorum((state) => (state ? state !== 'alive' : waitedMs > UNKNOWN_MS_MAX))
+    )
+  }
+
+  /** Checks that this leader has not just lost its followers. A job that it failed to commit could not become interim. */
+  async #canCommit(): Promise<boolean> {
+    if (!this.#dependencies.localJobs.isClosed || this.#ownGroup.group?.hasFreshQuorum) return true
+    return this.#client(this.#own)
+      .read({}, { timeoutMs: CONFIRM_MS })
+      .then(
+        () => true,
+        () => false,
+      )
+  }
+
+  get #hasLocalJobs(): boolean {
+    const { agent, host, localJobs } = this.#dependencies
+    return localJobs.isClosed
+      ? agent.interim !== undefined
+      : agent.views().some(({ controller }) => controller === host.self)
+  }
+
   /** Throws unless every replica of this node's log can read this job. Call it before `ownLeader`. */
   admit(description: JobDescription): void {
+    if (this.#ownGroup.isRetiring)
+      throw new RoostError('CONFLICT', 'this machine is being removed from the grid, and accepts no jobs', {
+        hint: 'submit the job on another machine',
+      })
     this.#formats.admit(description, this.#ownGroup.members())
   }
 
@@ -192,7 +276,7 @@ export class LogGroups {
     const replicas = this.#ownGroup.group?.configuration.voters.map(({ peer }) => peer) ?? []
     return new RoostError('GROUP_UNREACHABLE', describeUnavailableLog({ home: host.self, replicas }, host), {
       certain: true,
-      hint: 'start the machines that are down (see `roost nodes`), then try again',
+      hint: 'start the machines that are down (see `roost nodes`); if they are lost for good, run `roost recover`. Until then, only new jobs without --key are accepted',
     })
   }
 
@@ -265,7 +349,17 @@ export class LogGroups {
 
   /** Returns the nodes that may lead an origin's log. Empty if this node has no replica of it. */
   replicasOf(origin: PeerId): readonly PeerId[] {
-    return this.#logs.get(this.#nameOf(origin))?.head?.mandate.holders ?? []
+    return this.#remainingReplicasOf(origin) ?? this.#logs.get(this.#nameOf(origin))?.head?.mandate.holders ?? []
+  }
+
+  /** Returns the members of a group whose delegation may be out of date, because of a rebuild or a retirement. */
+  #remainingReplicasOf(origin: PeerId): readonly PeerId[] | undefined {
+    const group = this.#groupOf(origin)
+    const delegates = group && this.#logs.get(group.name)?.head?.mandate.holders
+    if (!delegates) return undefined
+    const retiring = this.#dependencies.host.groups.recovery?.retiring
+    const isAffected = splitGroupId(group.id).isRebuilt || delegates.some((peer) => retiring?.has(peer))
+    return isAffected ? group.configuration.voters.map(({ peer }) => peer) : undefined
   }
 
   /**
@@ -309,12 +403,22 @@ export class LogGroups {
     return groups
       .list()
       .filter(({ kind }) => kind === LOG_GROUP_KIND)
-      .map(({ name, role }) => ({
-        name,
-        isLeader: role === 'leader',
-        jobLog: this.#mayLead(name) ? this.#logs.get(name) : undefined,
-        client: this.#client(name),
-      }))
+      .map((group) => {
+        const { name, role } = group
+        const [jobLog, isDelegated] = [this.#logs.get(name), this.#mayLead(name)]
+        const isOrphan = groups.recovery?.retiring.has(jobLog?.head?.mandate.home ?? '') === true
+        const adopts =
+          !isDelegated &&
+          isOrphan &&
+          !membersOf(group).some((peer) => peer === jobLog?.head?.mandate.home || this.#formats.isOutdated(peer))
+        return {
+          name,
+          isLeader: role === 'leader',
+          jobLog: isDelegated || adopts ? jobLog : undefined,
+          client: this.#client(name),
+          adopts,
+        }
+      })
   }
 
   #unfinished(): readonly JobView[] {
@@ -333,12 +437,43 @@ export class LogGroups {
     for (let look = 1; ; look++) {
       await env.sleep(LEADER_CHECK_MS)
       try {
-        if (this.#ownGroup.hasWrongLeader) await this.#ownGroup.reclaimLeadership()
-        if (look % (MAINTENANCE_MS / LEADER_CHECK_MS) === 0) await this.#maintainOnce()
+        this.#maintainOrphans()
+        await this.#takeOwnLog()
+        if (look % (MAINTENANCE_MS / LEADER_CHECK_MS) === 0 || this.#ownGroup.hasRetiringMember)
+          await this.#maintainOnce()
       } catch (error) {
         if (asRoostError(error).code === 'CANCELLED') throw error
         this.#dependencies.host.log.debug({ error }, 'job log maintenance failed')
       }
+    }
+  }
+
+  /** Claims this node's log again if local jobs have to move into it. */
+  async #takeOwnLog(): Promise<void> {
+    const { agent, host } = this.#dependencies
+    const { role, leader } = this.#ownGroup.group ?? {}
+    const hasInterim = agent.interim === 'running'
+    if (hasInterim && agent.leaderships.some(({ origin }) => origin === host.self)) this.#watcher?.release(this.#own)
+    if (this.#ownGroup.hasWrongLeader || (hasInterim && role === 'follower' && leader !== undefined))
+      await this.#ownGroup.reclaimLeadership()
+  }
+
+  #maintainOrphans(): void {
+    const { host } = this.#dependencies
+    for (const group of host.groups.list()) {
+      const { kind, name, role } = group
+      const jobLog = kind === LOG_GROUP_KIND && role === 'leader' && name !== this.#own && this.#logs.get(name)
+      const change =
+        jobLog &&
+        !this.#changing.has(name) &&
+        nextOrphanChange(host, group, jobLog, (peer) => this.#formats.isOutdated(peer))
+      if (!change) continue
+      this.#changing.add(name)
+      void Promise.all(
+        change.peers.map((peer) => this.#client(name).change(change.action, peer, { timeoutMs: CHANGE_MS })),
+      )
+        .catch((thrown: unknown) => this.#logError(name, thrown))
+        .finally(() => this.#changing.delete(name))
     }
   }
 
@@ -349,7 +484,9 @@ export class LogGroups {
     } else if (
       !this.#dependencies.localJobs.isClosed &&
       this.#ownGroup.reachableCount > 1 &&
-      (this.#unfinished().length > 0 || this.#ownGroup.group !== undefined)
+      (this.#unfinished().length > 0 ||
+        this.#ownGroup.group !== undefined ||
+        (this.#ownGroup.isRetiring && this.#hasLocalJobs))
     )
       this.#create()
     await this.#forgetOld()

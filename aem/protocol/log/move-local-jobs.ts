@@ -1,6 +1,6 @@
 import { asRoostError, RoostError } from '../../../overlay/index.ts'
 import { REPLICATED_STATEMENT_BYTES_MAX, plainBytes, type JobId } from '../base/index.ts'
-import type { JobView } from '../model/index.ts'
+import type { JobEvent, JobView } from '../model/index.ts'
 import type { JobStore } from '../ports/index.ts'
 import type { LogHost, ControllerHost } from './group.ts'
 import type { LocalJobStore } from './local-store.ts'
@@ -15,6 +15,7 @@ interface MoveDependencies {
   readonly agent: ControllerHost
   readonly localJobs: LocalJobStore
   readonly jobLogs: JobStore
+  readonly archive: (jobId: JobId, log: readonly JobEvent[]) => Promise<void>
 }
 
 /**
@@ -41,8 +42,10 @@ export async function moveLocalJobs(
   ownGroup: OwnLogGroup,
   jobLog: JobStore,
 ): Promise<void> {
-  if (ownGroup.isShared) return
   const { jobLogs, localJobs, host, agent } = dependencies
+  // Another leader would run a job that is only partly copied, or that is still in the local store as well.
+  if (agent.interim !== undefined) await ownGroup.unshare()
+  else if (ownGroup.isShared) return
   await localJobs.close()
   agent.yield(host.self)
   const jobIds = [...(await jobLogs.list())]
@@ -54,7 +57,7 @@ export async function moveLocalJobs(
   await ownGroup.share()
 }
 
-async function moveJob({ jobLogs, host }: MoveDependencies, jobId: JobId, jobLog: JobStore): Promise<void> {
+async function moveJob({ jobLogs, archive, host }: MoveDependencies, jobId: JobId, jobLog: JobStore): Promise<void> {
   const there = await jobLog.read(jobId, 1)
   try {
     for (const events of inAppends(await jobLogs.read(jobId, there.length + 1))) await jobLog.append(jobId, events)
@@ -64,7 +67,8 @@ async function moveJob({ jobLogs, host }: MoveDependencies, jobId: JobId, jobLog
       { job: jobId, error },
       'finished job is too large for the replicated job log and will no longer be listed',
     )
-    return
+    await archive(jobId, await jobLogs.read(jobId, 1))
+    return jobLogs.remove(jobId)
   }
   await jobLogs.remove(jobId)
   host.log.info({ job: jobId }, 'moved job to the replicated job log')

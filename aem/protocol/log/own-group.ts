@@ -8,7 +8,7 @@ import {
   type Rng,
 } from '../../../overlay/index.ts'
 import { REPLICAS_COUNT_MAX, signDelegation } from '../model/index.ts'
-import { LOG_GROUP_KIND, type LogHost, type LogGroupClient } from './group.ts'
+import { LOG_GROUP_KIND, membersOf, type LogHost, type LogGroupClient } from './group.ts'
 import type { LogHead } from './replicated-log.ts'
 
 /** How long the first members may take to join before others are tried. Jobs are stored locally in the meantime. */
@@ -29,6 +29,8 @@ const LEARN_MS_MAX = 10 * 60_000
 /** The delay between attempts to copy input files, which may be large, to a new member. */
 const COPY_RETRY_MS = 60_000
 const ASK_MS = 10_000
+/** How many other nodes a retiring origin leaves its log to. */
+const SUCCESSORS_COUNT = 3
 
 export interface OwnLogGroupDependencies {
   readonly host: LogHost
@@ -41,6 +43,8 @@ export interface OwnLogGroupDependencies {
   readonly head: () => LogHead | undefined
   /** Returns whether a node cannot read the log's jobs, and so must not be a member. */
   readonly isUnfit: (peer: PeerId) => boolean
+  /** Returns whether jobs are waiting to move into the log, which the delegation must not change under. */
+  readonly hasInterimJobs?: () => boolean
   readonly sleep: (delayMs: number) => Promise<void>
   /** Copies the jobs' input files to other members. Fails if they do not reach a majority. */
   readonly copyInputs: (others: readonly PeerId[]) => Promise<void>
@@ -72,7 +76,32 @@ export class OwnLogGroup {
   get reachableCount(): number {
     const { host, copiesCount } = this.#dependencies
     const livingCount = 1 + this.#eligible().filter(({ id }) => id !== host.self).length
+    if (this.isRetiring) return Math.min(SUCCESSORS_COUNT + 1, livingCount)
     return oddUpTo(Math.min(copiesCount, REPLICAS_COUNT_MAX, livingCount))
+  }
+
+  /** Whether this node is being retired, and must leave its log to others. */
+  get isRetiring(): boolean {
+    return this.#isRetiring(this.#dependencies.host.self)
+  }
+
+  /** Whether a retirement is waiting for a change to this group. */
+  get hasRetiringMember(): boolean {
+    return this.isRetiring || this.members().some((peer) => this.#isRetiring(peer))
+  }
+
+  /** Returns whether the group has no leader, and half or more of its voters are in a state that `isDown` accepts. */
+  lacksQuorum(isDown: (state: NodeInfo['state'] | undefined) => boolean): boolean {
+    const { group } = this
+    if (!group || (group.leader !== undefined && group.role !== 'candidate')) return false
+    const { voters } = group.configuration
+    return (
+      2 * voters.filter(({ peer }) => isDown(this.#dependencies.host.nodes.get(peer)?.state)).length >= voters.length
+    )
+  }
+
+  #isRetiring(peer: PeerId): boolean {
+    return this.#dependencies.host.groups.recovery?.retiring.has(peer) === true
   }
 
   /** Whether the local replica has applied the command that creates the log. */
@@ -106,12 +135,33 @@ export class OwnLogGroup {
     await this.#delegate(members)
   }
 
+  /** Lets only this node lead, until `share` is called. Input files are copied first, to keep that time short. */
+  async unshare(): Promise<void> {
+    await this.#copyInputs(this.members())
+    await this.#delegate([this.#dependencies.host.self])
+  }
+
   /** Grows the group if possible, and replaces a member that has been down for too long. */
   async repair(): Promise<void> {
     if (!this.isShared && this.members().length > 1) return
     // A replacement takes two steps: add the new member, then remove the old one.
     if (await this.#changeOnce()) await this.#changeOnce()
     await this.#copyToNewMembers()
+    if (this.isRetiring) await this.#leave()
+  }
+
+  /** Leaves the group once the other members can run its jobs. */
+  async #leave(): Promise<void> {
+    const { self } = this.#dependencies.host
+    const others = this.members().filter((peer) => peer !== self)
+    const upCount = others.filter((peer) => this.#absences.awayMs(peer) === 0).length
+    const isReady = this.#mayChange && this.isShared && this.#awaitingInputs.size === 0
+    if (isReady && 2 * upCount > others.length) await this.#change('remove', [self])
+  }
+
+  get #mayChange(): boolean {
+    const { host, hasInterimJobs } = this.#dependencies
+    return this.isCreated && this.members().includes(host.self) && !hasInterimJobs?.()
   }
 
   async #copyToNewMembers(): Promise<void> {
@@ -140,16 +190,22 @@ export class OwnLogGroup {
   /** Makes one membership change and signs the matching delegation. Returns false if no change is needed. */
   async #changeOnce(): Promise<boolean> {
     const { host, isUnfit } = this.#dependencies
+    if (!this.#mayChange) return false
     const members = this.members()
     const others = members.filter((peer) => peer !== host.self)
     const { reachableCount } = this
     const change = nextChange(others, {
-      awayMs: (peer) => Math.max(this.#absences.awayMs(peer), isUnfit(peer) ? REPLACE_MS + 1 : 0),
+      awayMs: (peer) =>
+        Math.max(
+          this.#absences.awayMs(peer),
+          isUnfit(peer) ? REPLACE_MS + 1 : 0,
+          this.#isRetiring(peer) ? SHRINK_MS + 1 : 0,
+        ),
       spares: this.#choose(reachableCount, new Set(members)),
       reachableCount,
     })
     const { fresh } = change
-    const leaving = fresh.length > 0 ? undefined : this.#leavingFor(change.leaving)
+    const leaving = fresh.length > 0 ? undefined : this.#leavingFor(this.isRetiring ? undefined : change.leaving)
     const replicas = [...members.filter((peer) => peer !== leaving), ...fresh]
     // This also repairs an interrupted change. Otherwise a member without a delegation could become the Raft leader.
     if (!this.#isDelegated(replicas)) await this.#delegate(replicas)
@@ -196,7 +252,7 @@ export class OwnLogGroup {
     const untilMs = host.runtime.nowMs + JOIN_MS_MAX
     for (;;) {
       const { voters = [], learners = [] } = this.group?.configuration ?? {}
-      if (voters.length > 1 && voters.length % 2 === 1 && learners.length === 0) return
+      if (voters.length > 1 && (voters.length % 2 === 1 || this.isRetiring) && learners.length === 0) return
       if (host.runtime.nowMs > untilMs || learners.some((peer) => this.#absences.awayMs(peer) > 0)) {
         await this.#change('remove', learners)
         throw new RoostError('GROUP_UNREACHABLE', `${learners.length} nodes did not join job log group ${name}`)
@@ -222,14 +278,14 @@ export class OwnLogGroup {
   }
 
   #eligible(): readonly NodeInfo[] {
-    const { host, isUnfit } = this.#dependencies
-    return host.nodes.list().filter(({ id, state }) => state === 'alive' && !isUnfit(id))
+    const { host, name, isUnfit } = this.#dependencies
+    const mayHost = (id: PeerId): boolean => host.groups.recovery?.mayHost(LOG_GROUP_KIND, name, id) ?? true
+    return host.nodes.list().filter(({ id, state }) => state === 'alive' && !isUnfit(id) && mayHost(id))
   }
 
   /** Returns the voters and learners. */
   members(): readonly PeerId[] {
-    const { voters = [], learners = [] } = this.group?.configuration ?? {}
-    return [...voters.map(({ peer }) => peer), ...learners]
+    return membersOf(this.group)
   }
 }
 

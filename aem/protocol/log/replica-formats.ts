@@ -26,7 +26,7 @@ export class ReplicaFormats {
 
   /** Returns whether a node may not replicate this node's log. It is replaced once an upgraded node is available. */
   isUnfit(peer: PeerId): boolean {
-    if (!this.#isOutdated(peer)) return false
+    if (!this.isOutdated(peer)) return false
     if (!this.#usesFormat2 && !this.#hasCheckedOwnJobs) {
       const jobs = this.#ownJobs()
       this.#hasCheckedOwnJobs = jobs.length > 0
@@ -39,7 +39,7 @@ export class ReplicaFormats {
   admit(description: JobDescription, replicas: readonly PeerId[]): void {
     if (!needsFormat2(description)) return
     this.#usesFormat2 = true
-    const names = replicas.filter((peer) => this.#isOutdated(peer)).map((peer) => this.#nodes.get(peer)?.name ?? peer)
+    const names = replicas.filter((peer) => this.isOutdated(peer)).map((peer) => this.#nodes.get(peer)?.name ?? peer)
     if (names.length === 0) return
     throw new RoostError(
       'JOB_FIELD_UNSUPPORTED',
@@ -51,7 +51,7 @@ export class ReplicaFormats {
     )
   }
 
-  #isOutdated(peer: PeerId): boolean {
+  isOutdated(peer: PeerId): boolean {
     const { attributes = {} } = this.#nodes.get(peer) ?? {}
     return !(JOB_FORMAT_ATTRIBUTE in attributes) && PLUGIN_ATTRIBUTES.some((name) => name in attributes)
   }

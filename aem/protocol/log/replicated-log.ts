@@ -46,12 +46,17 @@ export class ReplicatedJobLog implements ReplicatedService<LogCommand, LogReply,
     return events
   }
 
+  admit(command: LogCommand, peer: PeerId): void {
+    if (command.type === 'lead' && command.adopts && peer !== this.#listeners.self)
+      throw new RoostError('DENIED', "only the leader of a job log's group may adopt it")
+  }
+
   apply(command: LogCommand, { peer, index }: ApplyContext): LogReply {
     switch (command.type) {
       case 'found':
         return this.#create(command, peer)
       case 'lead':
-        return this.#lead(peer, index)
+        return this.#lead(command, peer, index)
       case 'append':
         return this.#append(command, peer)
       case 'remove':
@@ -73,6 +78,7 @@ export class ReplicatedJobLog implements ReplicatedService<LogCommand, LogReply,
     this.#lengths = undefined
     return (chunk) => {
       take(chunk)
+      this.#lengths = undefined
       if (this.head) this.#listeners.onOrigin?.(this.head.mandate.home, this)
     }
   }
@@ -88,11 +94,11 @@ export class ReplicatedJobLog implements ReplicatedService<LogCommand, LogReply,
     return this.read()
   }
 
-  #lead(peer: PeerId, index: number): LogReply {
+  #lead({ adopts }: LogCommand & { type: 'lead' }, peer: PeerId, index: number): LogReply {
     const head = this.head
     if (!head) throw new RoostError('CONFLICT', 'the job log has not been created yet')
     const { home: origin, holders: replicas } = head.mandate
-    if (peer !== origin && !replicas.includes(peer))
+    if (!adopts && peer !== origin && !replicas.includes(peer))
       throw new RoostError('DENIED', `${peer} may not lead the job log of ${origin}`)
     this.#setHead({ ...head, epoch: index, holder: peer })
     return this.read()
@@ -201,6 +207,7 @@ const HEAD = 'head'
 
 /** Callbacks from a replica to its node. They must not throw. */
 export interface LogListeners {
+  readonly self?: PeerId
   /** Called when the replica learns its origin. */
   readonly onOrigin?: (origin: PeerId, jobLog: ReplicatedJobLog) => void
   /** Called with a job's log when the job is removed. */
@@ -232,8 +239,8 @@ const row = ((value: unknown, path: string) =>
 
 const logCommand = shape.union({
   found: shape.record({ mandate: delegationShape }),
-  /** Makes the sender the only writer, under a new epoch. */
-  lead: shape.record({}),
+  /** Makes the sender the only writer, under a new epoch. It `adopts` the log of a retired origin without a delegation. */
+  lead: shape.record({ adopts: shape.optional(shape.boolean) }),
   append: shape.record({ epoch, serial, jobId, events: shape.list(event, APPENDED_COUNT_MAX) }),
   remove: shape.record({ epoch, jobId, others: shape.optional(shape.list(jobId, REMOVED_COUNT_MAX)) }),
 })

@@ -171,6 +171,7 @@ export function orderOf(submission: Submission, owner: string, assignment: Assig
     ...(description.workdir !== undefined && { workdir: description.workdir }),
     controller,
     ...(replicas && { holders: replicas }),
+    ...(assignment.isInterim && { isInterim: true }),
     owner,
     peers,
     ...(absent && { absent }),

@@ -58,6 +58,8 @@ export interface Assignment {
   readonly controller: PeerId
   /** The job log replicas, which may become the controller. */
   readonly holders?: readonly PeerId[]
+  /** Set if the origin accepted the job while its log had no quorum, and controls it whichever node leads that log. */
+  readonly isInterim?: boolean
   /** The signed submission. */
   readonly statement: NonNullable<Plain>
   /** The signed request that changed the reservation's period, if any. */
@@ -80,6 +82,7 @@ export const assignmentFields = {
   ...peerListFields,
   controller: shape.peerId,
   holders: shape.optional(shape.list(shape.peerId, REPLICAS_COUNT_MAX)),
+  isInterim: shape.optional(shape.boolean),
   statement,
   modified: shape.optional(statement),
   leaseMs: shape.optional(leaseMs),

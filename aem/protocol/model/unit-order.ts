@@ -133,6 +133,8 @@ export interface UnitOrder extends SupervisionOrder {
   readonly controller: PeerId
   /** The job log replicas, which may become the controller. */
   readonly holders?: readonly PeerId[]
+  /** Set if the origin accepted the job while its log had no quorum, and controls it whichever node leads that log. */
+  readonly isInterim?: boolean
   /** The user's key id. */
   readonly owner: string
   /** The node of each unit, by index. */
@@ -236,6 +238,7 @@ export const unitOrder: Shape<UnitOrder> = shape.record({
   workdir: shape.optional(path),
   controller: shape.peerId,
   holders: shape.optional(shape.list(shape.peerId, REPLICAS_COUNT_MAX)),
+  isInterim: shape.optional(shape.boolean),
   owner: shape.peerId,
   peers: shape.list(shape.peerId, NODES_MAX),
   absent: shape.optional(shape.list(unitIndex, NODES_MAX)),

@@ -136,6 +136,7 @@ export class WorkerClient {
       ...((job.view.size !== undefined || modification) && { absent: absentUnits(job.view) }),
       controller: this.#leadership.origin,
       ...(this.#leadership.delegation && { holders: this.#leadership.delegation.holders }),
+      ...(this.#leadership.isInterim && { isInterim: true }),
       statement: job.statement,
       ...(modified !== undefined && { modified }),
       ...(leaseMs !== undefined && { leaseMs }),

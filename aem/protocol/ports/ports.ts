@@ -29,6 +29,8 @@ export interface JobPorts {
   readonly inputs?: JobInputs | undefined
   /** The store for this node's own jobs if they are not replicated. The node then controls them from start-up. */
   readonly jobs?: JobStore
+  /** Returns the store of the jobs that were accepted without a quorum, if an earlier run has left any. */
+  readonly interimJobs?: () => Promise<JobStore | undefined>
   readonly archive?: JobArchive
   readonly units: UnitStore
   readonly registry: ControllerStore

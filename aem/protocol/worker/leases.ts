@@ -1,6 +1,5 @@
-import type { PeerId } from '../../../overlay/index.ts'
 import { Backoff, LEASE_BACKOFF, LEASE_RENEWALS, Waker } from '../base/index.ts'
-import { RENEWED_COUNT_MAX } from '../model/index.ts'
+import { RENEWED_COUNT_MAX, type UnitOrder } from '../model/index.ts'
 import { inBackground, isStopping, retryForever, type JobContext, type Launcher } from '../ports/index.ts'
 import { discoverController, type ControllerLookup } from './controller-search.ts'
 import type { UnitRecord } from './unit-record.ts'
@@ -22,8 +21,8 @@ export class UnitLeases {
   readonly #context: JobContext
   readonly #launcher: Launcher
   readonly #actions: LeaseActions
-  /** The waker of each origin's renewal loop. */
-  readonly #origins = new Map<PeerId, Waker>()
+  /** The waker of each renewal loop, by `leaseBatchOf`. */
+  readonly #batches = new Map<string, Waker>()
   /** The loops whose renewal is due and has not succeeded yet. */
   readonly #overdue = new Set<Waker>()
 
@@ -45,16 +44,16 @@ export class UnitLeases {
 
   /** Keeps renewing a unit's lease until the unit ends. */
   keep({ order }: UnitRecord): void {
-    const origin = order.controller
+    const batch = leaseBatchOf(order)
     if (order.leaseMs === undefined) return
-    const waker = this.#origins.get(origin)
+    const waker = this.#batches.get(batch)
     if (waker) return waker.wake()
     const fresh = new Waker(this.#context.sleep)
-    this.#origins.set(origin, fresh)
+    this.#batches.set(batch, fresh)
     inBackground(
       this.#context,
-      origin,
-      this.#keepAll(origin, fresh).finally(() => this.#origins.delete(origin)),
+      batch,
+      this.#keepAll(batch, fresh).finally(() => this.#batches.delete(batch)),
     )
   }
 
@@ -63,10 +62,10 @@ export class UnitLeases {
     for (const waker of this.#overdue) waker.wake()
   }
 
-  async #keepAll(origin: PeerId, waker: Waker): Promise<void> {
+  async #keepAll(batch: string, waker: Waker): Promise<void> {
     const backoff = new Backoff(this.#context.runtime.rng, LEASE_BACKOFF)
     for (;;) {
-      const units = this.#actions.leasedOf(origin)
+      const units = this.#actions.leasedOf(batch)
       this.#overdue.delete(waker)
       if (units.length === 0) return
       const dueInMs = Math.min(...units.map(renewalDueMs)) - this.#launcher.uptimeMs
@@ -125,14 +124,19 @@ export class UnitLeases {
   }
 }
 
+/** Names the units that share a renewal request. An interim job may have another controller than its origin's other jobs. */
+export function leaseBatchOf({ controller: origin, unitId, isInterim }: UnitOrder): string {
+  return isInterim ? unitId : origin
+}
+
 /** Returns when the next renewal is due, by `Launcher.uptimeMs`. */
 function renewalDueMs({ order, leasedUntilMs = -Infinity }: UnitRecord): number {
   return leasedUntilMs - order.leaseMs! * (1 - 1 / LEASE_RENEWALS)
 }
 
 export interface LeaseActions extends ControllerLookup {
-  /** Returns an origin's starting and running units that need their leases renewed. */
-  leasedOf(origin: PeerId): readonly UnitRecord[]
+  /** Returns a batch's starting and running units that need their leases renewed. */
+  leasedOf(batch: string): readonly UnitRecord[]
   /** Stops a unit that its controller no longer wants. */
   giveUp(unit: UnitRecord, reason: string): Promise<void>
 }

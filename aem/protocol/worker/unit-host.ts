@@ -4,6 +4,7 @@ import type { Assignment, JobReply, UnitOrder } from '../model/index.ts'
 import { inBackground, retryForever, type JobPorts, type JobContext, type RemovalDeadline } from '../ports/index.ts'
 import { authorizeOrder } from '../policy/index.ts'
 import { ControllerRegistry } from './controller-registry.ts'
+import { routingInterimUnits } from './interim-units.ts'
 import { isWithheld, visibleEvents } from './eviction.ts'
 import { NodeResources } from './node-resources.ts'
 import { Reclaimer } from './reclaimer.ts'
@@ -42,8 +43,8 @@ export class UnitHost {
   /** Confirmations that are being written. Other requests for these units wait for them. */
   readonly #confirming = new Map<UnitId, Promise<JobReply>>()
 
-  constructor(context: JobContext, ports: JobPorts) {
-    this.#context = context
+  constructor(direct: JobContext, ports: JobPorts) {
+    const context = (this.#context = routingInterimUnits(direct, this.#units))
     this.#ports = ports
     this.#kept = new UnitRetention(context, ports, (unitId) => this.#units.delete(unitId))
     this.#registry = new ControllerRegistry(ports.registry, context.runtime.crypto, (origin) =>
@@ -149,7 +150,7 @@ export class UnitHost {
       return known.status.phase === 'released' ? refused('the unit was stopped') : confirmed(known.order, this.#ports)
     }
     if (this.#isUnloaded(unitId)) return refused('the unit has ended')
-    this.#registry.require(assignment.controller, from)
+    if (!assignment.isInterim || from !== assignment.controller) this.#registry.require(assignment.controller, from)
     const order = verifyOrder(assignment, this.#context.runtime, this.#ports)
     const deciding = isAllowed ? undefined : authorizeOrder(order, this.#context.runtime.self, this.#ports)
     // Anything may change while an authorisation program runs, so repeat the checks afterwards.
@@ -328,7 +329,10 @@ export class UnitHost {
   }
 
   #require(unit: UnitRecord, from: PeerId): void {
+    if (unit.isInterim && from === unit.order.controller) return
     this.#registry.require(unit.order.controller, from)
+    // Another controller can know the unit only if its job has moved into the replicated log.
+    unit.isInterim = false
   }
 
   #hasUnitsOf(origin: PeerId): boolean {

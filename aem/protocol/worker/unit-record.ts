@@ -37,6 +37,8 @@ export class UnitRecord {
   leasedUntilMs: number | undefined
   /** When the quota grant ends, by the same clock. Also unknown after a restart. */
   grantedUntilMs: number | undefined = Infinity
+  /** Whether the origin controls the unit outside its replicated log, as far as this daemon run knows. */
+  isInterim: boolean
   isKilling = false
   /** Whether the unit has lost its lease or its resources, so that it cannot have a long grace period. */
   isEvicted = false
@@ -66,6 +68,7 @@ export class UnitRecord {
   constructor(events: readonly UnitEvent[], store: UnitStore, runtime: Runtime, sleep: Sleep) {
     this.#status = events.reduce<UnitStatus | undefined>(applyUnitEvent, undefined)!
     this.id = this.#status.order.unitId
+    this.isInterim = this.#status.order.isInterim === true
     this.#store = store
     this.#runtime = runtime
     this.unitEvents = events.map(toReportedEvent)

@@ -13,7 +13,7 @@ import { watchAlerts } from './alert-watching.ts'
 import type { ControllerRegistry } from './controller-registry.ts'
 import type { RegisterController } from './controller-search.ts'
 import { evictionOf } from './eviction.ts'
-import { UnitLeases } from './leases.ts'
+import { leaseBatchOf, UnitLeases } from './leases.ts'
 import type { NodeResources } from './node-resources.ts'
 import { sampleUnit } from './sampler.ts'
 import { UnitGrants } from './unit-grants.ts'
@@ -61,8 +61,8 @@ export class UnitRunner {
       controllerOf,
       registerController,
       giveUp,
-      leasedOf: (origin) =>
-        this.#resources.allocated().filter((unit) => unit.order.controller === origin && isLeased(unit)),
+      leasedOf: (batch) =>
+        this.#resources.allocated().filter((unit) => leaseBatchOf(unit.order) === batch && isLeased(unit)),
     })
     this.grants = ports.quotas && new UnitGrants({ context, ports, quotas: ports.quotas, units, end: giveUp })
     this.saver = new UnitSaver(context, {

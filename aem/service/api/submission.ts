@@ -39,6 +39,7 @@ export async function submitJob(
   form: SubmittedForm,
   verified: VerifiedSubmission,
   dependencies: SubmitDependencies,
+  { isInterim = false } = {},
 ): Promise<JobView> {
   const { agent, inputs, crypto } = dependencies
   const jobId = jobIdOf(form.statement, crypto)
@@ -58,11 +59,11 @@ export async function submitJob(
   dependencies.policyOf({ owner: verified.owner, description }).require()
   // A job that resumes from a checkpoint finds its folder there.
   if (description.stage.snapshot && !description.checkpoint?.from)
-    await dependencies.folders.keep(form.statement, dependencies.logGroups.replicasOf(origin))
+    await dependencies.folders.keep(form.statement, isInterim ? [] : dependencies.logGroups.replicasOf(origin))
   await inputs.write(jobId, files, bytesByName(files, form))
-  if (files.length > 0) await spread(form, origin, dependencies)
+  if (files.length > 0 && !isInterim) await spread(form, origin, dependencies)
   try {
-    return await agent.submit(verified)
+    return await agent.submit(verified, { isInterim })
   } catch (thrown) {
     const error = asRoostError(thrown)
     // If the outcome is uncertain, the job may exist and need its files. The sweep at the next start removes orphans.

@@ -1,6 +1,6 @@
 import { setTimeout as pause } from 'node:timers/promises'
 import { asRoostError, RoostError, type Audit, type PeerId } from '../../../overlay/index.ts'
-import { SUBMIT_ACTION, VerifiedSubmission, type JobView, type JobDescription } from '../../protocol/index.ts'
+import { jobIdOf, SUBMIT_ACTION, VerifiedSubmission, type JobView, type JobDescription } from '../../protocol/index.ts'
 import { boundedJson, formOf, JOB_BYTES_MAX, readForm, type Submitted } from '../http/index.ts'
 import type { ApiDependencies, ApiRequest } from './context.ts'
 import { copyInputs, submitJob, type SubmitDependencies } from './submission.ts'
@@ -19,6 +19,9 @@ const RETRYABLE_CODES: ReadonlySet<string> = new Set([
   'CANCELLED',
 ])
 
+/** How many recent submissions are remembered as possibly being in the replicated log. */
+const OFFERED_COUNT_MAX = 1_000
+
 const NO_MAIL = 'this node is not set up to send mail; see `plugins.aem.mail` in docs/reference/configuration.md'
 
 type Dependencies = SubmitDependencies & { readonly audit?: Audit | undefined } & Pick<
@@ -29,6 +32,7 @@ type Dependencies = SubmitDependencies & { readonly audit?: Audit | undefined } 
 /** Receives submissions, and forwards them if another node leads the job log. */
 export class SubmitApi {
   readonly #dependencies: Dependencies
+  readonly #offered = new Set<string>()
 
   constructor(dependencies: Dependencies) {
     this.#dependencies = dependencies
@@ -36,7 +40,7 @@ export class SubmitApi {
 
   /** Accepts a job, or forwards it if another node currently controls this node's jobs. */
   async submit(request: Request, { caller, signal }: ApiRequest): Promise<Submitted> {
-    const { logGroups, self, controllers, check } = this.#dependencies
+    const { logGroups, self, controllers, check, crypto } = this.#dependencies
     const form = await readForm(request)
     // Verify before storing anything. The nonce is used up only when the job is accepted.
     const verified = VerifiedSubmission.verify(form.statement, check)
@@ -61,9 +65,17 @@ export class SubmitApi {
     }
     logGroups.admit(verified.submission.description)
     const late = AbortSignal.timeout(LEADER_WAIT_MS_MAX)
-    for (;;)
+    const jobId = jobIdOf(form.statement, crypto)
+    for (;;) {
+      const wasOffered = this.#offered.has(jobId)
       try {
-        const leader = await logGroups.ownLeader()
+        // Only the log's leader can tell whether it has a key, or a job that was sent to it before.
+        const mayBeInterim = verified.submission.key === undefined && !wasOffered && !logGroups.view(jobId)
+        const { leader, isInterim } = await logGroups.routeSubmission({ mayBeInterim })
+        if (isInterim)
+          return { ...(await submitted(await submitJob(form, verified, this.#dependencies, { isInterim }))), isInterim }
+        this.#offered.add(jobId)
+        if (this.#offered.size > OFFERED_COUNT_MAX) this.#offered.delete(this.#offered.keys().next().value!)
         if (leader === self) return submitted(await submitJob(form, verified, this.#dependencies))
         // The leader may have an older policy, or run a release that has none for jobs.
         this.#dependencies.policyOf({ owner: verified.owner, description: verified.submission.description }).require()
@@ -73,10 +85,12 @@ export class SubmitApi {
         return submitted((await boundedJson(response, JOB_BYTES_MAX)) as Submitted)
       } catch (thrown) {
         const { code, certain } = asRoostError(thrown)
+        if (certain && !wasOffered) this.#offered.delete(jobId)
         const isRetryable = RETRYABLE_CODES.has(code) || (code === 'GROUP_UNREACHABLE' && !certain)
         if (late.aborted || signal.aborted || !isRetryable) throw thrown
         await pause(LEADER_RETRY_MS, undefined, { signal })
       }
+    }
   }
 
   /** Returns a line for each thing that a job needs and the grid lacks. */

@@ -40,7 +40,7 @@ interface Dependencies {
   /** Returns a job that this node controls or replicates. */
   readonly view: (jobId: JobId) => JobView | undefined
   readonly controllerOf: (origin: PeerId) => PeerId
-  readonly logGroups: () => Pick<LogGroups, 'admit' | 'mayGive' | 'ownLeader' | 'replicasOf'>
+  readonly logGroups: () => Pick<LogGroups, 'admit' | 'mayGive' | 'routeSubmission' | 'replicasOf'>
 }
 
 /** What a verified request allows. `jobId` is set if the request is the job's submission. */
@@ -165,7 +165,8 @@ export class FolderService implements FolderAccess {
     await this.#requireStored(permit)
     // Fail as the submission would if the replicas are too old for jobs with folders.
     logGroups().admit(readDescription({ run: 'true', stage: { here: true } }))
-    const leader = await logGroups().ownLeader()
+    const { leader, isInterim } = await logGroups().routeSubmission({ mayBeInterim: true })
+    if (isInterim) return
     const others = logGroups()
       .replicasOf(host.self)
       .filter((node) => node !== host.self)

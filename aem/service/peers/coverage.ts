@@ -1,4 +1,4 @@
-import type { Nodes } from '../../../overlay/contract/index.ts'
+import type { Groups, Nodes } from '../../../overlay/contract/index.ts'
 import { asRoostError, type PeerId } from '../../../overlay/index.ts'
 import { describeUnavailableLog, type JobLogStatus } from '../../protocol/index.ts'
 import type { JobList } from '../http/index.ts'
@@ -10,6 +10,7 @@ export type UnreachedNode = Coverage['unreached'][number]
 interface GridView {
   readonly self: PeerId
   readonly nodes: Pick<Nodes, 'list' | 'get'>
+  readonly groups?: Pick<Groups, 'recovery'>
 }
 
 /** Codes that mean an outage. A node that answers with an error, for example because it runs no jobs, is not one. */
@@ -26,12 +27,15 @@ export function unreachedNode(node: PeerId, thrown: unknown): UnreachedNode {
  * are normal in a grid, so the answer is degraded only if at least half are missing. Nodes that shut down cleanly are
  * listed, but do not count towards that half.
  */
-export function nodeCoverage(failed: readonly UnreachedNode[], { nodes }: GridView): Coverage {
+export function nodeCoverage(failed: readonly UnreachedNode[], { nodes, groups }: GridView): Coverage {
   const members = nodes.list()
   const missing = new Map(failed.map((entry) => [entry.node, entry]))
   for (const { id, state } of members)
     if (state === 'left') missing.set(id, { node: id, reason: 'it has shut down' })
     else if (state !== 'alive') missing.set(id, { node: id, code: 'PEER_UNREACHABLE', reason: 'it is down' })
+  for (const [node, { code }] of missing)
+    if (OUTAGE_CODES.has(code) && nodes.get(node)?.state !== 'alive' && groups?.recovery?.isGivenUp(node))
+      missing.set(node, { node, reason: 'it was lost or removed' })
   const unreached = [...missing.values()].map((entry) => withName(entry, nodes))
   const outageCount = unreached.filter(({ code }) => OUTAGE_CODES.has(code)).length
   const isDegraded = outageCount > 0 && 2 * outageCount >= members.filter(({ state }) => state !== 'left').length

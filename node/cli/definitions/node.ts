@@ -4,6 +4,7 @@ import { addGuestCommands } from './account.ts'
 import { actions } from '../commands/index.ts'
 import { addOfferCommands } from './offer.ts'
 import { addNodePolicyCommands } from './policy.ts'
+import { addRecoveryCommands } from './recover.ts'
 
 /** Declares `roost node` and its subcommands, with which the owner of a machine controls it. */
 export function addNodeCommands(
@@ -83,6 +84,7 @@ export function addNodeCommands(
     .addHelpText('after', examples('node undrain'))
     .argument('[node]', 'must be this node')
     .action(lazily(actions.undrainNode))
+  addRecoveryCommands({ program, node }, lazily, examples)
   addGuestCommands(node, lazily, examples)
   addOfferCommands(node, lazily, examples)
 }

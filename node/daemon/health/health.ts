@@ -24,6 +24,7 @@ export interface HealthDependencies extends NetCheckDependencies {
   readonly link: Pick<RosterLink, 'outdated' | 'neighbours' | 'copies'>
   readonly plugins: PluginHost
   readonly quotas: Pick<QuotaAdmin, 'checks'>
+  readonly recovery: () => Promise<{ checks(): Promise<Check[]> }>
   readonly sensors: Pick<Sensors, 'states'>
   readonly about: { readonly dataDir: string }
 }
@@ -58,6 +59,7 @@ export async function checkHealth(parts: HealthDependencies): Promise<DoctorRepl
         parts.network.self,
         parts.link.outdated().map((id) => parts.discovery.get(id)?.name ?? id),
       ),
+      ...(parts.client ? [] : await (await parts.recovery()).checks()),
       ...(await parts.quotas.checks()),
       ...(await checkPlugins(parts)),
       ...checkSensors(parts),

@@ -108,3 +108,11 @@ export {
 export { glueRoutes } from './glue-routes.ts'
 export { doctorReplySchema } from './core-schemas.ts'
 export { healthRoutes, type GridDoctorReply } from './health-routes.ts'
+export {
+  recoveryRoutes,
+  type ExportReport,
+  type RecoveryReport,
+  type RecoverySurface,
+  type ReplicasQuery,
+  type RetirementReport,
+} from './recovery-routes.ts'

@@ -77,6 +77,11 @@ export class Leader {
   get isStopped(): boolean {
     return this.#isStopped
   }
+  /** Whether a majority has answered the latest heartbeat that it has had time to answer. */
+  get hasFreshQuorum(): boolean {
+    const { env, options } = this.#core
+    return env.nowMs - this.#heardMs < 1.25 * options.heartbeatMs
+  }
   /** Whether a snapshot is being sent to any follower. */
   get isTransferring(): boolean {
     return [...this.#followers.values()].some((follower) => follower.isTransferring)

@@ -28,6 +28,10 @@ export class StateMachine {
     this.#service = service
   }
 
+  get service(): AnyService {
+    return this.#service
+  }
+
   get appliedIndex(): number {
     return this.#appliedIndex
   }

@@ -72,4 +72,15 @@ describe('with two of three machines down', () => {
     expect(stderr).toMatch(/this machine's job log needs 2 of .* are down/)
     expect(status).toBeGreaterThan(0)
   })
+
+  test('a new job runs with a warning, and is replicated when the others return', { timeout: 300_000 }, async () => {
+    const { status, stdout, stderr } = await first.run('run', '--', 'echo', 'alone')
+    expect({ status, stdout }).toEqual({ status: 0, stdout: 'alone\n' })
+    expect(stderr).toContain('this job is stored only on this machine')
+    const { id } = (await first.ask('/aem/jobs?all=true')).jobs[0]
+    await Promise.all(members.slice(1).map(({ machine }) => machine.up()))
+    const isWhole = async (): Promise<boolean> =>
+      (await first.ask('/aem/jobs?all=true')).jobs.length === 2 && (await first.ask(`/aem/jobs/${id}`)).copies === 3
+    await until('both jobs are in the log', () => isWhole().catch(() => false), 120_000)
+  })
 })

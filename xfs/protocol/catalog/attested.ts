@@ -10,9 +10,10 @@ import type { Volume } from './rows.ts'
  */
 export function requireAttested(
   { stores, extents, signatures = [] }: Attested,
-  { id: volume, quorumCount, keyId, isAttested }: Volume,
+  { id: volume, quorumCount: advertisedCount, lowered, keyId, isAttested }: Volume,
   crypto: Pick<Crypto, 'verify'>,
 ): void {
+  const quorumCount = lowered?.toCount ?? advertisedCount
   for (const [index, { hash, bytes, stores: places }] of extents.entries()) {
     if (places.some((at) => at >= stores.length) || (hash !== '' && new Set(places).size < quorumCount))
       throw new RoostError('USAGE', `each object must be on ${quorumCount} stores before it can be added to a file`)

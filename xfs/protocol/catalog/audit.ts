@@ -24,6 +24,7 @@ const ACTIONS: Readonly<Partial<Record<CatalogCommand['type'], string | null>>> 
   'drop-copy': null,
   trimmed: null,
   rebalanced: null,
+  'restore-quorum': null,
   tidy: null,
   // The roster records the handover.
   'set-heir': null,

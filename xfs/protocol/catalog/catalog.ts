@@ -35,6 +35,7 @@ import {
   removeVolume,
   renameEntry,
   requireReplaceable,
+  restoreQuorum,
   setAccess,
   setAttributes,
   setGroup,
@@ -83,7 +84,9 @@ export class Catalog implements ReplicatedService<CatalogCommand, CatalogReply, 
     this.snapshots = this.#state.snapshots
   }
 
-  admit(command: CatalogCommand): void {
+  admit(command: CatalogCommand, peer?: PeerId): void {
+    if (command.type === 'restore-quorum' && peer !== this.#state.host.runtime.self)
+      throw new RoostError('DENIED', "only the catalog's leader may restore the write quorum")
     if (command.type === 'set-heir') return admitHeir(this.#state, command)
     if ('word' in command) this.#requireSession(command, command.word.login)
     if ('loan' in command)
@@ -120,6 +123,7 @@ export class Catalog implements ReplicatedService<CatalogCommand, CatalogReply, 
     if (command.type === 'drop-copy') return dropCopy(this.#state, command)
     if (command.type === 'trimmed') return clearMaintenanceFlag(this.#state, 'hasSurplus')
     if (command.type === 'rebalanced') return clearMaintenanceFlag(this.#state, 'isUneven')
+    if (command.type === 'restore-quorum') return restoreQuorum(this.#state)
     if (command.type === 'vouch') return authorizeNode(this.#state, command, { peer, atMs })
     if (command.type === 'borrow') return acceptGrant(this.#state, command, { peer, atMs })
     this.#state.authorizations.require(peer, command.by, atMs)
@@ -212,6 +216,9 @@ export class Catalog implements ReplicatedService<CatalogCommand, CatalogReply, 
         this.#allowances?.of(this)?.requirePossible(writeGrowthOf(this.#state, query))
         return { type: 'done' }
       case 'held':
+        // Without this list, a store of the first release collects no garbage.
+        if (peer !== this.#state.host.runtime.self && this.#state.host.mayHoldSetAside?.(volume.id, peer))
+          throw new RoostError('CONFLICT', 'the volume has been rebuilt; upgrade roost on this node')
         return listStoredObjects(this.#state, query.from, peer)
       case 'damaged':
         this.#state.host.damaged(volume.id, { store: peer, hash: query.hash })

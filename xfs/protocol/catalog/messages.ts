@@ -185,6 +185,8 @@ export const catalogCommand = shape.union({
   /** Requests rebalancing. `rebalanced` records that it has finished. */
   rebalance: shape.record(by),
   rebalanced: shape.record(by),
+  /** Raises a write quorum that a recovery has lowered. Rebuilt catalogs have no replicas of the first release. */
+  'restore-quorum': shape.record(by),
   /** Creates a named, read-only snapshot of the whole tree. */
   'make-snapshot': shape.record({ ...by, name: text }),
   'remove-snapshot': shape.record({ ...by, name: text }),

@@ -24,6 +24,8 @@ export interface Volume extends Tuning {
   /** The number of replicas of each object. `quorumCount` of them must exist before a write succeeds. */
   readonly copiesCount: number
   readonly quorumCount: number
+  /** Set while a recovery has lowered the write quorum. Writes with `toCount` replicas are accepted until it is cleared. */
+  readonly lowered?: { readonly fromCount: number; readonly toCount: number; readonly raisedAtMs?: number }
   /** The limit on the total size of all files. */
   readonly quotaBytes?: number
   /** Identifies the key of an encrypted volume without revealing anything about it. */
@@ -145,6 +147,7 @@ const volume = shape.record({
   owner: number,
   copiesCount: number,
   quorumCount: number,
+  lowered: shape.optional(shape.record({ fromCount: number, toCount: number, raisedAtMs: shape.optional(shape.real) })),
   ...tuning,
   quotaBytes: shape.optional(number),
   keyId: shape.optional(shape.bytes(KEY_ID_BYTES)),

@@ -88,6 +88,7 @@ const ACTIONS: Readonly<
   'drop-copy': undefined,
   trimmed: undefined,
   rebalanced: undefined,
+  'restore-quorum': undefined,
   tidy: undefined,
   'set-heir': undefined,
 }

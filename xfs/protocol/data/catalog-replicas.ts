@@ -22,7 +22,9 @@ export function chooseCatalogReplicas(
   except: ReadonlySet<PeerId> = new Set([host.self]),
   among: readonly { readonly id: PeerId }[] = host.nodes.list(),
 ): PeerId[] {
-  const spares = among.filter(({ id }) => host.nodes.get(id)?.state === 'alive' && !except.has(id))
+  const spares = among.filter(
+    ({ id }) => host.nodes.get(id)?.state === 'alive' && !except.has(id) && !host.groups.recovery?.retiring.has(id),
+  )
   const wantedCount = CATALOG_REPLICAS_COUNT - except.size
   if (except.size === 1 && spares.length < wantedCount) return []
   const drawn = shuffle(spares, host.runtime.rng).map(({ id }) => ({ id, zone: zoneOf(host, id) }))
@@ -80,28 +82,55 @@ export async function maintainCatalogReplicas(
   const { host } = dependencies
   const { group, name } = volume
   if (group?.role !== 'leader') return false
-  const { fresh, going } = await nextChange(dependencies, group)
+  const retirement = nextRetirement(host, group)
+  const { fresh, going } = retirement ?? (await nextChange(dependencies, group))
   if (fresh.length === 0 && going === undefined) return false
   // The choice is random, so a later round can find an upgraded node.
   if (needsCurrentFormat && fresh.some((peer) => isOutdated(host.nodes.get(peer)))) return false
   await Promise.all(fresh.map((peer) => volume.change('add', peer)))
-  // A single replica may hand over to another single one, but a catalog with three never drops below three.
-  const leftCountMin = group.configuration.voters.length < CATALOG_REPLICAS_COUNT ? 1 : CATALOG_REPLICAS_COUNT
+  // A single replica may hand over to another single one, but a catalog with three drops below three only for a retirement.
+  const leftCountMin =
+    retirement || group.configuration.voters.length < CATALOG_REPLICAS_COUNT ? 1 : CATALOG_REPLICAS_COUNT
   if (going !== undefined) await volume.change('remove', going, leftCountMin)
   host.log.info({ volume: name, fresh, going }, 'changed the catalog replicas of a volume')
   return true
 }
 
-async function nextChange(
-  { host, absences, stores }: CatalogReplicasContext,
-  { configuration: { voters, learners } }: GroupState,
-): Promise<Change> {
+/** Lists the nodes that may be given a replica of a catalog. */
+function eligibleFor(
+  { groups }: Runtime,
+  { kind, name }: GroupState,
+  among: readonly Pick<NodeInfo, 'id'>[],
+): Pick<NodeInfo, 'id'>[] {
+  return among.filter(({ id }) => groups.recovery?.mayHost(kind, name, id) ?? true)
+}
+
+/** Replaces a replica on a retiring node. Without a spare node, removes it if a majority of the others is up. */
+function nextRetirement(host: Runtime, group: GroupState): Change | undefined {
+  const { voters, learners } = group.configuration
+  const members = [...learners, ...voters.map(({ peer }) => peer)]
+  const going = members.find((peer) => host.groups.recovery?.retiring.has(peer))
+  if (going === undefined) return undefined
+  if (learners.length > 0) return learners.includes(going) ? { fresh: [], going } : undefined
+  const staying = members.filter((peer) => peer !== going)
+  const spares = eligibleFor(host, group, host.nodes.list())
+  const fresh = staying.length < CATALOG_REPLICAS_COUNT ? chooseCatalogReplicas(host, new Set(staying), spares) : []
+  const next = [...staying, ...fresh]
+  const upCount = next.filter((peer) => host.nodes.get(peer)?.state === 'alive').length
+  return 2 * upCount > next.length ? { fresh, going } : NO_CHANGE
+}
+
+async function nextChange({ host, absences, stores }: CatalogReplicasContext, group: GroupState): Promise<Change> {
+  const { voters, learners } = group.configuration
   const isGone = (peer: PeerId): boolean => absences.awayMs(peer) > REPLACE_MS
   // A replica is already joining. Wait for it unless it has failed.
   if (learners.length > 0) return { fresh: [], going: learners.find(isGone) }
   const replicas = new Set(voters.map(({ peer }) => peer))
   const gone = [...replicas].find(isGone)
-  const more = gone === undefined && replicas.size < CATALOG_REPLICAS_COUNT ? chooseCatalogReplicas(host, replicas) : []
+  const more =
+    gone === undefined && replicas.size < CATALOG_REPLICAS_COUNT
+      ? chooseCatalogReplicas(host, replicas, eligibleFor(host, group, host.nodes.list()))
+      : []
   if (more.length > 0) return { fresh: more }
   const [going] = gone === undefined ? await filterDraining(host, replicas) : [gone]
   // Four replicas tolerate no more failures than three.
@@ -114,7 +143,7 @@ async function nextChange(
   const [spare] = chooseCatalogReplicas(
     host,
     staying,
-    among.filter(({ id }) => id !== going),
+    eligibleFor(host, group, among).filter(({ id }) => id !== going),
   )
   if (spare !== undefined) return { fresh: [spare], going }
   // Two replicas are less available than one, because both must be up.

@@ -101,9 +101,9 @@ export class Collector {
   }
 
   async #deleteUnreferenced(volume: VolumeId, wanted: ReadonlySet<number>, orphanMs: number): Promise<void> {
-    const { store, host } = this.#dependencies
+    const { store, host, volumes } = this.#dependencies
     const { runtime } = host
-    if (!(await this.#isComplete(volume))) return
+    if (volumes.of(volumeNameOf(volume)).mayHoldSetAside() || !(await this.#isComplete(volume))) return
     let removedCount = 0
     for await (const name of store.names(volume)) {
       const key = `${volume}/${name.hash}`

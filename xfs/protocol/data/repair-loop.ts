@@ -36,6 +36,7 @@ export class RepairLoop {
   /** When each volume is next due, by name. A volume without an entry is due now. */
   #dueMs = new Map<string, number>()
   #isStopped = false
+  #retiringCount = 0
 
   constructor(dependencies: RepairLoopDependencies) {
     this.#dependencies = dependencies
@@ -67,7 +68,10 @@ export class RepairLoop {
   }
 
   async #checkDueVolumes(): Promise<void> {
-    const { runtime } = this.#dependencies.host
+    const { runtime, groups } = this.#dependencies.host
+    const retiringCount = groups.recovery?.retiring.size ?? 0
+    if (retiringCount !== this.#retiringCount) this.checkSoon()
+    this.#retiringCount = retiringCount
     const led = this.#dependencies.volumes.led()
     for (const name of this.#dueMs.keys()) if (!led.some(({ volume }) => volume.name === name)) this.#dueMs.delete(name)
     for (const { volume, catalog } of led) {
@@ -87,6 +91,9 @@ export class RepairLoop {
       // Move catalog replicas first, so that a node is safe to remove once the health report shows no objects on it.
       const format = { needsCurrentFormat: catalog.volume?.heirs !== undefined }
       if (await maintainCatalogReplicas({ host, absences: this.#absences, stores }, volume, format)) return 0
+      const lowered = catalog.volume?.lowered
+      if (lowered && (await stores.offersFor(lowered.fromCount)).length >= lowered.fromCount)
+        await volume.execute('done', { type: 'restore-quorum', by: host.self, atMs: Math.floor(host.runtime.wallMs) })
       if (catalog.hasGarbage) await this.#collectGarbage(volume)
       const startMs = host.runtime.nowMs
       const isComplete = await repair.round(volume, catalog)

@@ -22,7 +22,7 @@ const COPY_EFFORT_BYTES = 262_144
 const DAMAGED_COUNT_MAX = 10_000
 
 export interface RepairDependencies {
-  readonly host: Pick<DataHost, 'self' | 'nodes' | 'runtime' | 'log' | 'sleep'>
+  readonly host: Pick<DataHost, 'self' | 'nodes' | 'groups' | 'runtime' | 'log' | 'sleep'>
   readonly objects: Objects
   readonly stores: Stores
 }
@@ -102,7 +102,8 @@ export class Repair {
     const { id, isUneven } = catalog.volume
     const balance = isUneven ? offers : undefined
     const isDamaged = (store: PeerId, hash: string): boolean => this.#damagedIn(id).has(`${store} ${hash}`)
-    const survey = new Survey(host, catalog, { sinceMs: this.#sinceMs, draining, balance, isDamaged })
+    const retiring = host.groups.recovery?.retiring
+    const survey = new Survey(host, catalog, { sinceMs: this.#sinceMs, draining, retiring, balance, isDamaged })
     return { volume, id, replicasKey: catalog.replicasKey, survey, balance, fromMs }
   }
 
@@ -191,7 +192,7 @@ export class Repair {
   async #targetsFor({ survey, balance }: Round, { hash, available, leaving }: ObjectStatus): Promise<PeerId[]> {
     const { stores, host } = this.#dependencies
     const offers = (balance ?? (await stores.offers())).filter(
-      ({ id }) => survey.isAvailable(id) && !available.includes(id),
+      ({ id }) => survey.isAvailable(id) && !available.includes(id) && !host.groups.recovery?.retiring.has(id),
     )
     const zones = available.filter((store) => !leaving.includes(store)).map((store) => zoneOf(host, store))
     return stores.sortHealthyFirst(rankStores(hash, offers, zones))

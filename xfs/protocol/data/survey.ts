@@ -29,6 +29,8 @@ export interface SurveyOptions {
   readonly sinceMs: number
   /** The draining stores. */
   readonly draining: ReadonlySet<PeerId>
+  /** The stores that are being retired. They count as draining while they are up, and as lost once they are down. */
+  readonly retiring?: ReadonlySet<PeerId> | undefined
   /** Set during rebalancing: objects should be placed as if they were written to these stores now. */
   readonly balance: readonly StoreOffer[] | undefined
   isDamaged(store: PeerId, hash: string): boolean
@@ -70,15 +72,19 @@ export class Survey {
 
   #statusOf(place: ExtentPosition, { hash, bytes, stores: numbers }: Extent): ObjectStatus {
     const { copiesCount, quorumCount } = this.#catalog.volume!
-    const { draining, isDamaged } = this.#options
+    const { draining, retiring, isDamaged } = this.#options
     const stores = numbers.map((store) => this.#catalog.peerOf(store))
     const available = stores.filter((store) => this.isAvailable(store) && !isDamaged(store, hash))
     const graceMs = available.length < quorumCount ? 0 : LOST_MS
-    const lost = stores.filter((store) => isDamaged(store, hash) || this.#isAway(store, graceMs))
+    const lost = stores.filter(
+      (store) => isDamaged(store, hash) || this.#isAway(store, retiring?.has(store) ? 0 : graceMs),
+    )
     // Extra replicas were placed deliberately, so such objects are not moved.
     const mayMove = available.length === stores.length && stores.length === copiesCount
     const misplaced = mayMove ? this.#misplaced(hash, place, available) : []
-    const leaving = available.filter((store) => draining.has(store) || misplaced.includes(store))
+    const leaving = available.filter(
+      (store) => draining.has(store) || retiring?.has(store) || misplaced.includes(store),
+    )
     const shortfall = copiesCount - (stores.length - lost.length - leaving.length)
     // Do not drop a readable replica on the strength of one that is only expected to come back.
     const movingCount = Math.min(leaving.length, copiesCount - (available.length - leaving.length))

@@ -2,6 +2,8 @@ import {
   asRoostError,
   RoostError,
   type GroupAsker,
+  type GroupHooks,
+  type GroupInspector,
   type GroupState,
   type PeerId,
   type Rng,
@@ -80,18 +82,29 @@ export class Volumes {
   }
 
   /** Starts hosting catalog replicas: those on disk, and any that this node is chosen for later. */
-  async keep(dependencies: Pick<CatalogHost, 'health' | 'damaged' | 'requestRepair'>): Promise<void> {
+  async keep(
+    dependencies: Pick<CatalogHost, 'health' | 'damaged' | 'requestRepair'>,
+    inspector?: GroupInspector,
+  ): Promise<void> {
     const { groups, runtime, trust, policy } = this.#host
     const members = (volume: VolumeId): readonly PeerId[] =>
       this.of(volumeNameOf(volume)).group?.configuration.voters.map(({ peer }) => peer) ?? []
     const allowances = this.#host.quotas && new Allowances(this.#host, this.#host.quotas, this)
-    await groups.register(VOLUMES_KIND, () => {
+    const hooks: GroupHooks = {
+      servesOriginalId: true,
+      onSetAside: (name) => {
+        this.#catalogs = this.#catalogs.filter(({ volumeIds }) => !volumeIds.some((id) => volumeNameOf(id) === name))
+      },
+      ...(inspector && { inspector }),
+    }
+    const make = (): Catalog => {
       const catalog = new Catalog({
         runtime,
         vo: trust.vo,
         audit: this.#host.audit,
         handovers: trust.handovers,
         hasOutdatedReplica: (id) => hasOutdatedReplica(this.#host, this.of(volumeNameOf(id)).group),
+        mayHoldSetAside: (id, store) => this.of(volumeNameOf(id)).mayHoldSetAside(store),
         requireSession: trust.requireSession,
         policy,
         members,
@@ -100,7 +113,8 @@ export class Volumes {
       })
       this.#catalogs.push(catalog)
       return catalog
-    })
+    }
+    await groups.register(VOLUMES_KIND, make, hooks)
   }
 
   /** This node's catalog replicas, oldest first. Some may have been closed. */
@@ -320,6 +334,11 @@ export class Volume {
   /** The state of the catalog's replica group, if this node is a member. */
   get group(): GroupState | undefined {
     return this.#host.groups.list().find(({ kind, name }) => kind === VOLUMES_KIND && name === this.name)
+  }
+
+  /** Returns whether a store may have objects that only a set-aside replica of the catalog refers to. */
+  mayHoldSetAside(store: PeerId = this.#host.self): boolean {
+    return this.#host.groups.recovery?.mayHoldSetAside(VOLUMES_KIND, this.name, store) === true
   }
 
   /** Adds or removes a catalog replica. A removal must leave at least `votersCountMin` voters. */

@@ -20,6 +20,9 @@ export const submittedSchema = z
     id: answeredJobId,
     copies,
     copiesWanted: z.int(),
+    isInterim: z.boolean().optional().openapi({
+      description: 'Set if the job log has no quorum, so that only the submit node stores the job for now.',
+    }),
     gateway: z.string().optional().openapi({ description: 'On a client, the name of the node that accepted the job.' }),
     lacks: z.string().optional().openapi({
       description: 'Warnings, one per line: a feature that this node lacks, or why no node can run the job.',

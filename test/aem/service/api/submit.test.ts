@@ -1,8 +1,8 @@
-import { expect, test } from 'vitest'
+import { expect, test, vi } from 'vitest'
 import { SubmitApi } from '../../../../aem/service/api/submit.ts'
 import { formOf } from '../../../../aem/service/http/submitted-form.ts'
 import { RoostError, type PeerId } from '../../../../overlay/index.ts'
-import { peerIds } from '../../../overlay/descriptor/manual-env.ts'
+import { ManualEnv, peerIds } from '../../../overlay/descriptor/manual-env.ts'
 
 const [origin, other] = peerIds(2) as [PeerId, PeerId]
 
@@ -20,7 +20,8 @@ test('a submission is retried across a leader change', async () => {
     new RoostError('CONNECTION_LOST', 'no answer', { certain: false }),
     Response.json({ id: 'job' }),
   ]
-  const logGroups = { admit: () => {}, ownLeader: async () => other, copiesOf: () => 3, copiesWanted: 3 }
+  const routeSubmission = vi.fn(async (_options: { mayBeInterim: boolean }) => ({ leader: other }))
+  const logGroups = { admit: () => {}, view: () => undefined, routeSubmission, copiesOf: () => 3, copiesWanted: 3 }
   const policyOf = () => ({ require: () => {} })
   const controllers = {
     ask: async () => {
@@ -29,9 +30,18 @@ test('a submission is retried across a leader change', async () => {
       return answer
     },
   }
-  const jobs = new SubmitApi({ self: origin, logGroups, controllers, check, policyOf } as never)
+  const jobs = new SubmitApi({
+    self: origin,
+    logGroups,
+    controllers,
+    check,
+    policyOf,
+    crypto: new ManualEnv(origin).crypto,
+  } as never)
   const asking = { caller: { via: 'user' }, signal: new AbortController().signal }
   expect(await jobs.submit(submission(), asking as never)).toMatchObject({ id: 'job', copies: 3 })
+  // After the lost connection, the job may be in the log.
+  expect(routeSubmission.mock.calls.map(([{ mayBeInterim }]) => mayBeInterim)).toEqual([true, true, false])
   answers.push(new RoostError('DENIED', 'not you'))
   await expect(jobs.submit(submission(), asking as never)).rejects.toMatchObject({ code: 'DENIED' })
 })

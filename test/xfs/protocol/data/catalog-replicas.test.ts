@@ -16,7 +16,7 @@ test('spreads catalog replicas across zones', () => {
     attributes: { Zone: id[0] },
   }))
   const nodes = { list: () => all, get: (id: string) => all.find((node) => node.id === id) }
-  const host = { self: 'a1', nodes, runtime: { rng: seededRng(1) } } as never
+  const host = { self: 'a1', nodes, groups: {}, runtime: { rng: seededRng(1) } } as never
   const chosen = Array.from({ length: 30 }, () => chooseCatalogReplicas(host).sort().join())
   expect(new Set(chosen)).toEqual(new Set(['b1,c1', 'b2,c1', 'b3,c1']))
 })

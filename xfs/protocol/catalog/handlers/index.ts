@@ -4,6 +4,7 @@ export {
   collectGarbage,
   createVolume,
   removeVolume,
+  restoreQuorum,
   setGroup,
   setPolicy,
 } from './volume-commands.ts'

@@ -51,6 +51,7 @@ export function describeVolume(
     secret: _secret,
     hasSurplus: _hasSurplus,
     isUneven: _isUneven,
+    lowered: _lowered,
     isAttested: _isAttested,
     heirs,
     owner,

@@ -34,6 +34,8 @@ export interface CatalogHost {
   readonly handovers?: (() => ReadonlyMap<PeerId, { readonly heir: PeerId }>) | undefined
   /** Returns whether a replica runs the first release, which would skip newer commands and diverge. */
   hasOutdatedReplica?(volume: VolumeId): boolean
+  /** Returns whether a store may have objects that only a set-aside replica of the catalog refers to. */
+  mayHoldSetAside?(volume: VolumeId, store: PeerId): boolean
   /** Returns the nodes that replicate the volume's catalog. */
   members(volume: VolumeId): readonly PeerId[]
   /** Returns the result of this node's latest repair round. */

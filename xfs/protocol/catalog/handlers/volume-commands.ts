@@ -11,6 +11,8 @@ import type { CatalogState, CommandOf, Moment } from './state.ts'
 
 /** Rows removed by one garbage collection command. This blocks other commands for a few milliseconds. */
 const COLLECTED_COUNT_MAX = 1_000
+/** How long writes that began under a lowered write quorum are still accepted. */
+const QUORUM_NOTICE_MS = 10 * 60_000
 
 export function createVolume(
   state: CatalogState,
@@ -48,7 +50,7 @@ export function setPolicy(
   { type: _type, by: _by, atMs: _atMs, quotaBytes, ...policy }: CommandOf<'set-policy'>,
   by: number,
 ): CatalogReply {
-  const { quotaBytes: quotaBefore, ...before } = state.requireVolumeOwner(by)
+  const { quotaBytes: quotaBefore, lowered, ...before } = state.requireVolumeOwner(by)
   const volume = { ...before, ...policy }
   const hasSurplus = volume.copiesCount < before.copiesCount || (volume.spareCount ?? 0) < (before.spareCount ?? 0)
   requireQuorum(volume)
@@ -58,6 +60,20 @@ export function setPolicy(
     ...volume,
     ...(quota && { quotaBytes: quota }),
     ...(hasSurplus && { hasSurplus }),
+    ...(lowered && policy.quorumCount === undefined && { lowered }),
+  })
+  return { type: 'done' }
+}
+
+/** Undoes a recovery's lowering of the write quorum. The first command tells writers, and a later one enforces it. */
+export function restoreQuorum(state: CatalogState): CatalogReply {
+  const { lowered, ...volume } = state.requireVolume()
+  if (!lowered) return { type: 'done' }
+  const { fromCount, raisedAtMs = state.atMs } = lowered
+  state.rows.volume.set('', {
+    ...volume,
+    quorumCount: Math.min(fromCount, volume.copiesCount),
+    ...(state.atMs - raisedAtMs < QUORUM_NOTICE_MS && { lowered: { ...lowered, raisedAtMs } }),
   })
   return { type: 'done' }
 }

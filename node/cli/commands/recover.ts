@@ -1,0 +1,77 @@
+import { resolve } from 'node:path'
+import { asRoostError, EXIT, RoostError } from '../../../overlay/index.ts'
+import type { ExportReport, RecoveryReport } from '../../surface/index.ts'
+import type { Flags } from '../action.ts'
+import { get, send } from '../request.ts'
+import type { Session } from '../session.ts'
+
+const HEADLINES = { lost: 'no quorum', rebuilt: 'rebuilt', unrecoverable: 'cannot be rebuilt' } as const
+
+/** `roost recover`: shows the groups that have lost their quorum and, with `--yes`, rebuilds them. */
+export async function recover(session: Session, _args: readonly string[], flags: Flags): Promise<void> {
+  const { output } = session
+  if (typeof flags['export'] === 'string') return exportTo(session, flags['export'])
+  if (flags['discard']) return discard(session)
+  const report = await (flags['yes'] ? rebuild(session) : get<RecoveryReport>(session, '/vo/recovery'))
+  const { groups, setAside, warnings } = report
+  output.document(report)
+  for (const group of groups) printGroup(session, group)
+  if (groups.length === 0)
+    output.line('nothing to recover: every job log and volume on the reachable machines has a quorum')
+  for (const { title } of setAside) output.line(`${title}: this machine has set aside changes that a recovery left out`)
+  if (setAside.length > 0)
+    output.progress('save them with `roost recover --export DIR`, then run `roost recover --discard`')
+  for (const warning of warnings) output.progress(`warning: ${warning}`)
+  const states = new Set(groups.map(({ state }) => state))
+  if (states.has('lost'))
+    output.progress(
+      'nothing was changed. If the missing machines can be started, do that: it loses nothing. Otherwise run `roost recover --yes`',
+    )
+  if (states.has('rebuilt'))
+    output.progress('next, remove each lost machine with `roost node rm NAME`, and add new ones with `roost invite`')
+  if (!states.has('unrecoverable')) return
+  output.progress('without a surviving replica, start one of the missing machines or restore it from a backup')
+  if (flags['yes']) session.exit(EXIT.unreachable)
+}
+
+async function rebuild(session: Session): Promise<RecoveryReport> {
+  session.output.progress('examining the replicas on all machines')
+  try {
+    return await send<RecoveryReport>(session, 'POST', '/vo/recovery')
+  } catch (cause) {
+    const { code, message } = asRoostError(cause)
+    if (code !== 'DENIED') throw cause
+    throw new RoostError(code, message, {
+      cause,
+      hint: "ask an admin, or become one with `roost vo recover FILE`; `roost recover --export DIR` saves this machine's files without either",
+    })
+  }
+}
+
+function printGroup({ output }: Session, group: RecoveryReport['groups'][number]): void {
+  const { title, state, replicas, missing, source, contents, mayLose, warnings } = group
+  output.line(`${title}: ${HEADLINES[state]}`)
+  if (replicas.length > 0)
+    output.line(
+      `  replicas     ${replicas.map((name) => (missing.includes(name) ? `${name} (missing)` : name)).join(', ')}`,
+    )
+  if (source) output.line(`  best copy    on ${source}${contents ? `, with ${contents}` : ''}`)
+  for (const loss of mayLose) output.line(`  may be lost  ${loss}`)
+  for (const warning of warnings) output.line(`  note         ${warning}`)
+}
+
+async function exportTo(session: Session, directory: string): Promise<void> {
+  const report = await send<ExportReport>(session, 'POST', '/node/set-aside/export', { directory: resolve(directory) })
+  const { filesCount, skippedCount, skipped } = report
+  session.output.document(report)
+  for (const { path, reason } of skipped) session.output.progress(`skipped ${path}: ${reason}`)
+  session.output.line(`wrote ${filesCount} of ${filesCount + skippedCount} files to ${report.directory}`)
+  if (skippedCount > 0) session.exit(EXIT.failed)
+}
+
+async function discard(session: Session): Promise<void> {
+  const report = await send<{ discarded: RecoveryReport['setAside'] }>(session, 'DELETE', '/node/set-aside')
+  session.output.document(report)
+  for (const { title } of report.discarded) session.output.line(`${title}: deleted the set-aside replica`)
+  if (report.discarded.length === 0) session.output.line('this machine has no set-aside changes')
+}

@@ -1,0 +1,83 @@
+import { setTimeout as sleep } from 'node:timers/promises'
+import { EXIT, RoostError } from '../../../overlay/index.ts'
+import type { RetirementReport } from '../../surface/index.ts'
+import type { Flags } from '../action.ts'
+import { parseDurationMs } from '../quantity.ts'
+import { get, send } from '../request.ts'
+import type { Session } from '../session.ts'
+
+/** The shortest pause between two polls. A poll scans every catalog, so a slow one is followed by a longer pause. */
+const POLL_MS = 500
+const REST_FACTOR = 2
+
+/** `roost node rm NODE`: moves everything off a machine, and then revokes it. */
+export async function removeNode(session: Session, [name = '']: readonly string[], flags: Flags): Promise<void> {
+  const { output } = session
+  if (/^\.*$/.test(name)) throw new RoostError('USAGE', 'no machine was named', { hint: 'give its name or id' })
+  const stallMs = parseDurationMs(String(flags['timeout']), '--timeout')
+  if (flags['dryRun']) return preview(session, await get<RetirementReport>(session, pathOf(name)))
+  let report = await (flags['cancel']
+    ? send<RetirementReport>(session, 'DELETE', pathOf(name))
+    : send<RetirementReport>(session, 'POST', pathOf(name), { force: flags['force'] }))
+  if (report.state === 'retiring')
+    output.progress(
+      `retiring ${report.node.name}; if you interrupt this, repeat the command to finish, or add --cancel`,
+    )
+  while (report.state === 'retiring') {
+    await waitUntilMoved(session, report.node, stallMs)
+    report = await send<RetirementReport>(session, 'POST', pathOf(report.node.id), {})
+  }
+  output.document(report)
+  output.line(
+    report.state === 'removed'
+      ? `${report.node.name} has been removed from the grid`
+      : `${report.node.name} stays in the grid`,
+  )
+  for (const warning of report.warnings) output.progress(`warning: ${warning}`)
+}
+
+/** Returns once nothing is left to move, or an obstacle has appeared in two polls in a row. */
+async function waitUntilMoved(
+  session: Session,
+  { id, name }: RetirementReport['node'],
+  stallMs: number,
+): Promise<void> {
+  let [shown, changedMs, wasBlocked] = ['', performance.now(), false]
+  for (;;) {
+    const askedMs = performance.now()
+    const report = await get<RetirementReport>(session, pathOf(id))
+    if (report.state === 'active') throw new RoostError('CANCELLED', `an admin has cancelled the removal of ${name}`)
+    const [pending, isBlocked] = [pendingOf(report).join('; '), report.obstacles.length > 0]
+    if (isBlocked ? wasBlocked : pending === '') return
+    if (pending !== shown && pending !== '') session.output.progress(`waiting for ${pending}`)
+    if (pending !== shown || report.runningCount > 0) changedMs = askedMs
+    if (askedMs - changedMs > stallMs)
+      throw new RoostError('CALL_TIMEOUT', `${name} is not removed yet; no progress with ${pending}`, {
+        hint: 'check `roost fs df`, `roost ps` and `roost doctor`, then repeat the command; --cancel keeps the machine',
+      })
+    shown = pending
+    wasBlocked = isBlocked
+    await sleep(Math.max(POLL_MS, REST_FACTOR * (performance.now() - askedMs)))
+  }
+}
+
+function preview(session: Session, report: RetirementReport): void {
+  const { output } = session
+  const { node, state, obstacles, warnings } = report
+  output.document(report)
+  output.line(
+    `${node.name} ${state === 'removed' ? 'has been' : obstacles.length > 0 ? 'cannot be' : 'can be'} removed`,
+  )
+  for (const obstacle of obstacles) output.line(`  obstacle   ${obstacle}`)
+  for (const pending of pendingOf(report)) output.line(`  waits for  ${pending}`)
+  for (const warning of warnings) output.line(`  note       ${warning}`)
+  if (obstacles.length > 0) session.exit(EXIT.conflict)
+}
+
+function pendingOf({ moving, runningCount }: RetirementReport): string[] {
+  return [...moving, ...(runningCount > 0 ? [`running units: ${runningCount}`] : [])]
+}
+
+function pathOf(node: string): string {
+  return `/vo/retirements/${encodeURIComponent(node)}`
+}

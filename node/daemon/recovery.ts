@@ -1,0 +1,34 @@
+import type { Nodes, PeerId, RosterView } from '../../overlay/index.ts'
+import type { DaemonRecovery, RecoveryDependencies } from '../recovery/index.ts'
+import type { MaintenancePlan } from './maintenance.ts'
+import type { RosterLink } from './membership/index.ts'
+
+/** Returns a function that loads the recovery routes' implementation when it is first needed. */
+export function lazyRecovery(parts: RecoveryDependencies): () => Promise<DaemonRecovery> {
+  let loading: Promise<DaemonRecovery> | undefined
+  return () => (loading ??= import('../recovery/index.ts').then((module) => new module.DaemonRecovery(parts)))
+}
+
+/** Applies the roster's rebuilds and retirements, now and whenever it changes. Returns a function that stops that. */
+export function followRecoveryOrders(
+  { vo: { roster }, groups, network }: Pick<RecoveryDependencies, 'vo' | 'groups' | 'network'>,
+  maintenance: MaintenancePlan,
+  onDrainChanged: () => void,
+): () => void {
+  const follow = ({ rebuilds, retiring }: RosterView): void => {
+    groups.recovery.follow({ rebuilds, retiring })
+    if (maintenance.isRetiring === retiring.has(network.self)) return
+    maintenance.isRetiring = !maintenance.isRetiring
+    onDrainChanged()
+  }
+  follow(roster.view)
+  return roster.watch(() => follow(roster.view))
+}
+
+/** Lists the live daemons of the first release: those that are connected, and those whose attributes show it. */
+export function listOutdated(link: Pick<RosterLink, 'outdated'>, nodes: Pick<Nodes, 'list'>): PeerId[] {
+  const known = nodes
+    .list()
+    .filter(({ state, attributes }) => state === 'alive' && 'Volumes' in attributes && !('JobFormat' in attributes))
+  return [...new Set([...link.outdated(), ...known.map(({ id }) => id)])]
+}

@@ -1,0 +1,64 @@
+import type { PluginCheck } from '../../overlay/contract/index.ts'
+import { listSetAside } from './set-aside.ts'
+import { GridSurvey, type RecoveryDependencies } from './survey.ts'
+
+const ASK_MS = 2_000
+/** In a larger grid, only the groups that have a replica on this machine are checked. */
+const SURVEYED_COUNT_MAX = 64
+
+/** Returns the problems with replica groups for `roost doctor`. */
+export async function checkRecovery(parts: RecoveryDependencies): Promise<PluginCheck[]> {
+  const { view } = parts.vo.roster
+  const local = parts.groups.list()
+  const isSmall = view.nodes.size <= SURVEYED_COUNT_MAX
+  const among = [
+    ...new Set([
+      parts.network.self,
+      ...local.flatMap(({ configuration }) => configuration.voters.map(({ peer }) => peer)),
+    ]),
+  ]
+  const survey = await GridSurvey.take(parts, { timeoutMs: ASK_MS, ...(!isSmall && { among }) })
+  const lost = survey.quorums.filter(
+    ({ group, hasQuorum }) => !hasQuorum && (isSmall || local.some(({ id }) => id.startsWith(`${group}.`))),
+  )
+  const missing = survey.namesOf(new Set(lost.flatMap((one) => one.missing))).join(', ')
+  const checks: PluginCheck[] = []
+  const add = (
+    name: string,
+    state: PluginCheck['state'],
+    subjects: readonly string[],
+    problem: string,
+    hint: string,
+  ): void => {
+    if (subjects.length > 0) checks.push({ name, state, detail: `${subjects.join(', ')}: ${problem}`, hint })
+  }
+  add(
+    'quorum',
+    'failed',
+    lost.map(({ group }) => survey.titleOf(group)),
+    `no quorum without the replicas on ${missing}`,
+    'start those machines; if they or their disks are lost for good, run `roost recover`',
+  )
+  add(
+    'set-aside replicas',
+    'warning',
+    (await listSetAside(parts)).map(({ title }) => title),
+    'this machine has changes that a recovery left out',
+    'save them with `roost recover --export DIR`, then run `roost recover --discard`',
+  )
+  add(
+    'rebuilt groups',
+    'warning',
+    view.rebuilds.length > 0 ? survey.namesOf(parts.outdated()) : [],
+    'an older roost cannot hold replicas of rebuilt groups, or submit to a rebuilt job log',
+    'upgrade roost there',
+  )
+  add(
+    'retiring nodes',
+    'warning',
+    survey.namesOf([...view.retiring].filter((id) => view.standingOf('node', id) === 'active')),
+    'the removal is not finished',
+    'repeat `roost node rm NAME`, or add --cancel to keep the machine',
+  )
+  return checks
+}

@@ -1,0 +1,54 @@
+import type { PluginCheck } from '../../overlay/contract/index.ts'
+import { Mutex, RoostError } from '../../overlay/index.ts'
+import type { ExportReport, RecoveryReport, RecoverySurface, ReplicasQuery } from '../surface/index.ts'
+import { checkRecovery } from './checks.ts'
+import { recoverGroups } from './rebuild.ts'
+import { Retirement } from './retirement.ts'
+import { discardSetAside, exportReplicas } from './set-aside.ts'
+import { reportReplicas, type RecoveryDependencies } from './survey.ts'
+
+/** How many peers' requests may read replicas at once. Each can hold a whole catalog in memory. */
+const DESCRIBING_COUNT_MAX = 4
+
+/** Implements the routes behind `roost recover` and `roost node rm`. */
+export class DaemonRecovery implements RecoverySurface {
+  readonly #parts: RecoveryDependencies
+  readonly #mutex = new Mutex()
+  #describingCount = 0
+
+  constructor(parts: RecoveryDependencies) {
+    this.#parts = parts
+  }
+
+  preview(): Promise<RecoveryReport> {
+    return recoverGroups(this.#parts, { isConfirmed: false })
+  }
+
+  rebuild(): Promise<RecoveryReport> {
+    return this.#mutex.run(() => recoverGroups(this.#parts, { isConfirmed: true }))
+  }
+
+  export(directory: string): Promise<ExportReport> {
+    return this.#mutex.run(() => exportReplicas(this.#parts, directory))
+  }
+
+  discard(): Promise<RecoveryReport['setAside']> {
+    return this.#mutex.run(() => discardSetAside(this.#parts))
+  }
+
+  retirementOf(node: string): Retirement {
+    return new Retirement(this.#parts, node)
+  }
+
+  async replicas(query: ReplicasQuery): Promise<object> {
+    if (!query.describe) return reportReplicas(this.#parts, query)
+    if (this.#describingCount >= DESCRIBING_COUNT_MAX)
+      throw new RoostError('BUSY', 'too many replicas are being examined')
+    this.#describingCount++
+    return reportReplicas(this.#parts, query).finally(() => this.#describingCount--)
+  }
+
+  checks(): Promise<PluginCheck[]> {
+    return checkRecovery(this.#parts)
+  }
+}

@@ -1,0 +1,2 @@
+export { DaemonRecovery } from './daemon-recovery.ts'
+export type { RecoveryDependencies } from './survey.ts'

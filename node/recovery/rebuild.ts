@@ -1,0 +1,115 @@
+import { setTimeout as sleep } from 'node:timers/promises'
+import { LEDGER_KIND, orderRebuild, RoostError, type GroupQuorum } from '../../overlay/index.ts'
+import type { RecoveryReport } from '../surface/index.ts'
+import { listSetAside } from './set-aside.ts'
+import { GridSurvey, type RecoveryDependencies } from './survey.ts'
+
+/** How long a recovery waits for the rebuilt groups to have leaders. */
+const READY_MS_MAX = 120_000
+const POLL_MS = 200
+const FIND_MS = 2_000
+
+type LostGroup = RecoveryReport['groups'][number]
+
+/** Reports the groups that have lost their quorum. With `isConfirmed`, also rebuilds them and waits until they work. */
+export async function recoverGroups(
+  parts: RecoveryDependencies,
+  { isConfirmed }: { readonly isConfirmed: boolean },
+): Promise<RecoveryReport> {
+  const survey = await GridSurvey.take(parts)
+  const { quorums } = survey
+  const lost = quorums.filter(({ hasQuorum }) => !hasQuorum)
+  const groups = [...(await describeLost(survey, lost)), ...(await findVanished(parts, survey))]
+  if (isConfirmed) {
+    const orders = lost.flatMap((quorum) =>
+      quorum.best ? orderRebuild(quorum.best, quorum, parts.network.runtime.rng) : [],
+    )
+    if (orders.length > 0) await parts.vo.admin.rebuild(orders)
+    // Also wait for the rebuilds of an interrupted run.
+    const earlier = quorums.flatMap(({ best, rebuild }) => (rebuild && best?.state === 'rebuilding' ? rebuild : []))
+    await waitForLeaders(
+      parts,
+      [...earlier, ...orders].map(({ group }) => group),
+      [...survey.reports.keys()],
+    )
+    // The rebuilt ledger may lack grants. A new one takes over its history, and counts all jobs and volumes again.
+    if (groups.some(({ name }) => name.startsWith(`${LEDGER_KIND}.`))) await parts.quotas.recover(true)
+    for (const group of groups) if (group.state === 'lost') group.state = 'rebuilt'
+  }
+  const silent = survey.namesOf(survey.silent).join(', ')
+  const warnings = silent
+    ? [`the replicas on ${silent} were not examined; upgrade roost there, or try again if it is busy`]
+    : []
+  return { groups, setAside: await listSetAside(parts), warnings }
+}
+
+async function describeLost(survey: GridSurvey, lost: readonly GroupQuorum[]): Promise<LostGroup[]> {
+  const contents = await survey.describe(lost.flatMap(({ best }) => best ?? []))
+  return lost.map(({ group: name, best, voters, missing, rebuild }) => {
+    const about = {
+      name,
+      title: survey.titleOf(name),
+      replicas: survey.namesOf(voters),
+      missing: survey.namesOf(missing),
+    }
+    if (!best) return { ...about, ...withoutSurvivor(name) }
+    const [source = ''] = survey.namesOf([best.node])
+    const { summary, losses = [], warnings = [] } = contents.get(best.id) ?? {}
+    const isRollback = rebuild !== undefined && best.state === 'set-aside'
+    const changes = isRollback ? 'all changes since the previous recovery' : `changes that never reached ${source}`
+    return { ...about, state: 'lost', source, contents: summary, mayLose: [changes, ...losses], warnings }
+  })
+}
+
+/** Lists the groups that the roster or the directory still names, but of which no reachable machine has a replica. */
+export async function findVanished({ groups, vo }: RecoveryDependencies, survey: GridSurvey): Promise<LostGroup[]> {
+  const { ledger, retiring } = vo.roster.view
+  const published = await groups.published(FIND_MS)
+  const known = new Set(survey.quorums.map(({ group }) => group))
+  const vanished = published.filter(
+    ({ group, members }) =>
+      !group.startsWith(`${LEDGER_KIND}.`) &&
+      !members.some((id) => survey.isUp(id)) &&
+      !members.every((id) => retiring.has(id)),
+  )
+  if (ledger && survey.silent.size === 0) vanished.push({ group: `${LEDGER_KIND}.${ledger.name}`, members: [] })
+  return [...new Map(vanished.map(({ group, members }) => [group, survey.namesOf(members)]))]
+    .filter(([name]) => !known.has(name))
+    .map(([name, replicas]) => ({
+      name,
+      title: survey.titleOf(name),
+      replicas,
+      missing: replicas,
+      ...withoutSurvivor(name),
+    }))
+}
+
+function withoutSurvivor(name: string): Pick<LostGroup, 'state' | 'mayLose' | 'warnings'> {
+  return name.startsWith(`${LEDGER_KIND}.`)
+    ? { state: 'lost', mayLose: ['the record of core-hours used'], warnings: [] }
+    : { state: 'unrecoverable', mayLose: ['everything: no reachable machine has a replica'], warnings: [] }
+}
+
+async function waitForLeaders(
+  parts: RecoveryDependencies,
+  groups: readonly string[],
+  among: readonly string[],
+): Promise<void> {
+  const { runtime } = parts.network
+  const untilMs = runtime.nowMs + READY_MS_MAX
+  for (let pending = groups; pending.length > 0;) {
+    await sleep(POLL_MS)
+    const survey = await GridSurvey.take(parts, { among })
+    const led = survey.quorums.filter(({ hasQuorum, best }) => hasQuorum && best?.state === 'leader')
+    pending = pending.filter((name) => !led.some(({ group }) => group === name))
+    if (pending.length > 0 && runtime.nowMs > untilMs)
+      throw new RoostError(
+        'GROUP_UNREACHABLE',
+        `not rebuilt yet: ${pending.map((name) => survey.titleOf(name)).join(', ')}`,
+        {
+          certain: false,
+          hint: 'run `roost doctor` on the surviving machines, then repeat `roost recover --yes`',
+        },
+      )
+  }
+}

@@ -1,0 +1,160 @@
+import { nearest, RoostError, type GroupQuorum, type PeerId } from '../../overlay/index.ts'
+import type { RetirementReport } from '../surface/index.ts'
+import { findVanished } from './rebuild.ts'
+import { GridSurvey, type RecoveryDependencies } from './survey.ts'
+
+const FIND_MS = 5_000
+
+/**
+ * Retires a machine. A roster statement marks it as retiring, upon which it drains and each group's own maintenance moves
+ * its replicas. This class only watches that, and revokes the machine when nothing is left, so any step can be repeated.
+ */
+export class Retirement {
+  readonly #parts: RecoveryDependencies
+  readonly #node: RetirementReport['node']
+
+  constructor(parts: RecoveryDependencies, nameOrId: string) {
+    this.#parts = parts
+    this.#node = resolveMachine(parts, nameOrId)
+  }
+
+  /** Reports what has yet to move, and what stands in the way. It changes nothing. */
+  async status(): Promise<RetirementReport> {
+    const { id, name } = this.#node
+    const report = this.#emptyReport()
+    if (report.state === 'removed') return report
+    const survey = await GridSurvey.take(this.#parts)
+    const { quorums } = survey
+    const contents = await survey.describe(
+      quorums.flatMap(({ best }) => best ?? []),
+      id,
+    )
+    for (const quorum of quorums) {
+      const { group, best, voters } = quorum
+      const { losses = [], warnings = [], moving } = contents.get(best?.id ?? '') ?? {}
+      const isMember = [...voters, ...(best?.learners ?? [])].includes(id)
+      const obstacle = isMember || moving ? this.#obstacleIn(quorum, survey) : undefined
+      const titled = (text: string): string => `${survey.titleOf(group)}: ${text}`
+      report.obstacles.push(...(obstacle ? [obstacle] : losses).map(titled))
+      report.warnings.push(...warnings.map(titled))
+      // Only a leader's configuration shows that the group works without the machine.
+      const isSettling =
+        report.state === 'retiring' &&
+        quorum.hasQuorum &&
+        best &&
+        best.state !== 'leader' &&
+        !survey.silent.has(best.leader ?? '')
+      if (isMember || isSettling) report.moving.push(titled(isMember ? 'its replica' : 'an election'))
+      if (moving) report.moving.push(titled(moving))
+    }
+    if (survey.isUp(id)) await this.#inspectLiveMachine(survey, report)
+    else
+      for (const { title, replicas } of await findVanished(this.#parts, survey))
+        if (replicas.includes(name))
+          report.obstacles.push(`${title}: no other reachable machine has a replica; start ${name} first`)
+    this.#checkFirstMachine(survey, report)
+    return report
+  }
+
+  /** Starts the retirement, and completes it if nothing is left to move. Throws `CONFLICT` if something would be lost. */
+  async advance({ force }: { readonly force: boolean }): Promise<RetirementReport> {
+    const { vo, membership } = this.#parts
+    const { id, name } = this.#node
+    const report = await this.status()
+    if (report.state === 'removed') return report
+    const isRevoked = vo.roster.view.standingOf('node', id) === 'revoked'
+    if (!isRevoked) vo.admin.previewRevocation([id], {})
+    const { obstacles, moving, runningCount } = report
+    if (obstacles.length > 0 && !force)
+      throw new RoostError('CONFLICT', `cannot remove ${name}: ${obstacles.join('. ')}`, {
+        data: { obstacles },
+        hint: `fix that and repeat the command, or add --force to accept the loss${report.state === 'retiring' ? '; --cancel keeps the machine' : ''}`,
+      })
+    if (report.state === 'active') await vo.admin.setRetiring(id, true)
+    if (!force && (report.state === 'active' || moving.length + runningCount > 0))
+      return { ...report, state: 'retiring' }
+    const { warnings = [] } = isRevoked ? {} : await membership.revoke({ targets: [id], force: true })
+    return { ...report, state: 'removed', warnings: [...obstacles, ...report.warnings, ...warnings] }
+  }
+
+  async cancel(): Promise<RetirementReport> {
+    const { state } = this.#emptyReport()
+    if (state === 'removed')
+      throw new RoostError('CONFLICT', `${this.#node.name} has already been removed`, {
+        hint: 'join it again with an empty data directory',
+      })
+    if (state === 'retiring') await this.#parts.vo.admin.setRetiring(this.#node.id, false)
+    return this.#emptyReport()
+  }
+
+  #emptyReport(): RetirementReport {
+    const { view } = this.#parts.vo.roster
+    const node = this.#node
+    const state = view.isRetired(node.id) ? 'removed' : view.retiring.has(node.id) ? 'retiring' : 'active'
+    return { node, state, moving: [], runningCount: 0, obstacles: [], warnings: [] }
+  }
+
+  #obstacleIn({ hasQuorum, voters, missing, best }: GroupQuorum, survey: GridSurvey): string | undefined {
+    const { id } = this.#node
+    const list = (nodes: readonly PeerId[]): string => survey.namesOf(nodes).join(', ')
+    if (!hasQuorum) return `it has no quorum; start ${list(missing)}, or run \`roost recover\``
+    const [staying, down] = [
+      voters.filter((one) => one !== id),
+      voters.filter((one) => one !== id && !survey.isUp(one)),
+    ]
+    if (down.length > 0 && 2 * down.length >= staying.length)
+      return `it would lose its quorum; first start or remove ${list(down)}`
+    if (best?.leader && this.#parts.outdated().includes(best.leader))
+      return `its leader cannot move it; upgrade roost on ${list([best.leader])}`
+    return staying.length === 0 && survey.reports.size < 2 ? 'no other machine can take it; add one first' : undefined
+  }
+
+  async #inspectLiveMachine(survey: GridSurvey, report: RetirementReport): Promise<void> {
+    const { id, name } = this.#node
+    const own = survey.reports.get(id)
+    if (this.#parts.outdated().includes(id))
+      report.obstacles.push(`${name} runs an older roost, which cannot hand over its data; upgrade it or stop it`)
+    const {
+      candidates: [live],
+    } = await this.#parts.nodes.find({ where: 'true', count: 1 }, { timeoutMs: FIND_MS, among: new Set([id]) })
+    report.runningCount = Number(live?.attributes['RunningJobs']) || 0
+    report.moving.push(...(own?.unreplicated ?? []))
+    if (report.state === 'retiring' && !own?.isRetiring) report.moving.push(`a confirmation from ${name}`)
+    if (own?.hasSetAside)
+      report.obstacles.push(`${name} has changes that a recovery left out; run \`roost recover\` there`)
+  }
+
+  /** The first machine holds the grid's recovery key, and signs the certificates of the first release's daemons. */
+  #checkFirstMachine(survey: GridSurvey, { obstacles }: RetirementReport): void {
+    const { id, name } = this.#node
+    const { founding, appointments } = this.#parts.vo.roster.view
+    if (founding?.node !== id) return
+    if (survey.isUp(id) && !appointments[0]?.isBackup)
+      obstacles.push(`${name} has the only copy of the grid's recovery key; run \`roost vo backup FILE\` there`)
+    const outdated = survey.namesOf(this.#parts.outdated()).join(', ')
+    if (outdated) obstacles.push(`older daemons depend on the certificates of ${name}; upgrade roost on ${outdated}`)
+  }
+}
+
+/** Finds a machine by name, id or id prefix. Removed machines match only if no other does. */
+function resolveMachine(parts: RecoveryDependencies, text: string): RetirementReport['node'] {
+  const { view } = parts.vo.roster
+  const all = Array.from(new GridSurvey(parts).names, ([id, name]) => ({ id, name }))
+  const named = all.filter(({ name }) => name === text)
+  // All ids start with the same 8 characters.
+  const matching = named.length > 0 ? named : all.filter(({ id }) => text.length > 8 && id.startsWith(text))
+  const current = matching.filter(({ id }) => view.standingOf('node', id) !== 'revoked')
+  if (current.length > 1)
+    throw new RoostError('ID_AMBIGUOUS', `"${text}" matches ${current.length} machines`, {
+      hint: `give one id: ${current.map(({ id }) => `${id} (${parts.nodes.get(id)?.state ?? 'down'})`).join(', ')}`,
+    })
+  const machine = current[0] ?? matching[0]
+  if (machine) return machine
+  const guess = nearest(
+    text,
+    all.map(({ name }) => name),
+  )
+  throw new RoostError('NODE_NOT_FOUND', `no machine has the name or id "${text}"`, {
+    hint: guess ? `did you mean ${guess}?` : 'list them with `roost vo members`',
+  })
+}

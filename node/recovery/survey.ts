@@ -1,0 +1,177 @@
+import { boundedJson } from '../../http/index.ts'
+import {
+  asRoostError,
+  assessQuorums,
+  GROUP_COUNT_MAX,
+  LEDGER_KIND,
+  replicaReportShape,
+  Semaphore,
+  shape,
+  splitGroupId,
+} from '../../overlay/index.ts'
+import type { GroupContents, GroupQuorum, Nodes, PeerId, ShapeOf, SurveyedReplica } from '../../overlay/index.ts'
+import type { Network } from '../net/index.ts'
+import type { QuotaAdmin } from '../quota/index.ts'
+import { parseGroupId, type DaemonGroups } from '../replica/index.ts'
+import type { ReplicasQuery, VoSurface } from '../surface/index.ts'
+import type { Vo } from '../vo/index.ts'
+
+const ASK_MS = 8_000
+/** The timeout for describing replicas, which may mean reading them from disk. */
+const DESCRIBE_MS = 120_000
+const ASKED_AT_ONCE = 64
+const REPLY_BYTES_MAX = 4 * 1024 ** 2
+
+export interface RecoveryDependencies {
+  readonly vo: Vo
+  readonly network: Pick<Network, 'self' | 'runtime' | 'peerFetch'>
+  readonly nodes: Nodes
+  readonly groups: DaemonGroups
+  readonly quotas: QuotaAdmin
+  readonly membership: Pick<VoSurface, 'revoke'>
+  /** Lists the live daemons of the first release. */
+  readonly outdated: () => readonly PeerId[]
+}
+
+const text = shape.text(500)
+const texts = shape.list(text, 16)
+const nodeReportShape = shape.record({
+  replicas: shape.list(replicaReportShape, 2 * GROUP_COUNT_MAX),
+  contents: shape.list(
+    shape.record({ id: text, summary: text, losses: texts, warnings: texts, moving: shape.optional(text) }),
+    GROUP_COUNT_MAX,
+  ),
+  unreplicated: texts,
+  isRetiring: shape.boolean,
+  hasSetAside: shape.boolean,
+})
+type NodeReport = ShapeOf<typeof nodeReportShape>
+
+/** Describes this node's replicas, and the contents of those that the query names. It reveals no names of files or jobs. */
+export async function reportReplicas(
+  { groups: { recovery }, network }: RecoveryDependencies,
+  { describe = [], down = [], leaving }: ReplicasQuery,
+): Promise<NodeReport> {
+  const replicas = await recovery.reports()
+  const contents = []
+  for (const { id, state } of replicas) {
+    const inspector = recovery.hooksOf(id)?.inspector
+    const service = describe.includes(id) && state !== 'rebuilding' && (await recovery.inspect(id))
+    if (!service || !inspector) continue
+    const { moving, ...rest } = await inspector.describe(service, { down: new Set(down), leaving })
+    contents.push({ id, ...rest, ...(moving && { moving }) })
+  }
+  const hasSetAside = replicas.some(({ id }) => {
+    const { kind, name } = splitGroupId(id)
+    return kind !== LEDGER_KIND && recovery.mayHoldSetAside(kind, name, network.self)
+  })
+  return {
+    replicas,
+    contents,
+    hasSetAside,
+    unreplicated: recovery.unreplicated(),
+    isRetiring: recovery.retiring.has(network.self),
+  }
+}
+
+/** The state of the grid's replica groups at one moment, collected from every machine. */
+export class GridSurvey {
+  /** The names of all machines, including former ones. */
+  readonly names: ReadonlyMap<PeerId, string>
+  readonly reports = new Map<PeerId, NodeReport>()
+  /** The machines that are up but gave no report, usually because they run the first release. */
+  readonly silent = new Set<PeerId>()
+  readonly #parts: RecoveryDependencies
+
+  constructor(parts: RecoveryDependencies) {
+    this.#parts = parts
+    const known = [...parts.vo.roster.view.nodes.values(), ...parts.nodes.list()]
+    this.names = new Map(known.map(({ id, name }) => [id, name ?? id]))
+  }
+
+  /** Asks the machines, even those that membership takes for dead. `among` limits the survey to some of them. */
+  static async take(
+    parts: RecoveryDependencies,
+    { among, timeoutMs = ASK_MS }: { readonly among?: readonly PeerId[]; readonly timeoutMs?: number } = {},
+  ): Promise<GridSurvey> {
+    const survey = new GridSurvey(parts)
+    const { view } = parts.vo.roster
+    const semaphore = new Semaphore(ASKED_AT_ONCE)
+    const machines = (among ?? [...survey.names.keys()]).filter(
+      (id) => ['active', 'unknown'].includes(view.standingOf('node', id)) && !view.nodes.get(id)?.isClient,
+    )
+    await Promise.all(machines.map((id) => semaphore.run(() => survey.#visit(id, timeoutMs))))
+    return survey
+  }
+
+  /** The groups that the grid needs. */
+  get quorums(): GroupQuorum[] {
+    const { rebuilds, ledger, retiring } = this.#parts.vo.roster.view
+    const replicas = [...this.reports].flatMap(([node, report]) =>
+      report.replicas.filter(({ id }) => parseGroupId(id)).map((replica) => ({ ...replica, node })),
+    )
+    return assessQuorums(replicas, this.silent, rebuilds).filter(({ group, best, voters }) => {
+      const { kind, name } = splitGroupId(group)
+      return (
+        (kind !== LEDGER_KIND || name === ledger?.name) &&
+        (best !== undefined || voters.some((id) => !retiring.has(id)))
+      )
+    })
+  }
+
+  isUp(node: PeerId): boolean {
+    return this.reports.has(node) || this.silent.has(node)
+  }
+
+  namesOf(nodes: Iterable<PeerId>): string[] {
+    return Array.from(nodes, (id) => this.names.get(id) ?? id).sort()
+  }
+
+  titleOf(id: string): string {
+    const { group, kind, name } = splitGroupId(id)
+    if (kind === LEDGER_KIND) return 'quota ledger'
+    return this.#parts.groups.recovery.hooksOf(id)?.inspector?.title(name, this.names) ?? `group ${group}`
+  }
+
+  /** Returns the contents of replicas by id. Throws if one of their machines does not answer. */
+  async describe(replicas: readonly SurveyedReplica[], leaving?: PeerId): Promise<Map<string, GroupContents>> {
+    const down = [...this.names.keys()].filter((id) => !this.isUp(id))
+    const described = new Map<string, GroupContents>()
+    await Promise.all(
+      [...Map.groupBy(replicas, ({ node }) => node)].map(async ([node, some]) => {
+        const describe = some.map(({ id }) => id)
+        const { contents } = await this.#ask(node, { describe, down, leaving }, DESCRIBE_MS)
+        for (const { id, losses, warnings, ...rest } of contents)
+          if (describe.includes(id)) described.set(id, { ...rest, losses: [...losses], warnings: [...warnings] })
+      }),
+    )
+    return described
+  }
+
+  async #visit(node: PeerId, timeoutMs: number): Promise<void> {
+    try {
+      this.reports.set(node, await this.#ask(node, {}, timeoutMs))
+    } catch (thrown) {
+      const { code } = asRoostError(thrown)
+      // A slow machine must not be taken for a lost one.
+      const isAlive =
+        this.#parts.nodes.get(node)?.state === 'alive' && code !== 'PEER_UNREACHABLE' && code !== 'CONNECTION_LOST'
+      if (isAlive || code === 'MESSAGE_MALFORMED') this.silent.add(node)
+    }
+  }
+
+  async #ask(node: PeerId, query: ReplicasQuery, timeoutMs: number): Promise<NodeReport> {
+    const { network } = this.#parts
+    if (node === network.self) return reportReplicas(this.#parts, query)
+    const response = await network.peerFetch(node)('http://peer/node/replicas', {
+      method: 'POST',
+      headers: { 'content-type': 'application/json' },
+      body: JSON.stringify(query),
+      signal: AbortSignal.timeout(timeoutMs),
+    })
+    return nodeReportShape(
+      await boundedJson(response, REPLY_BYTES_MAX),
+      `the replica report of ${this.names.get(node)}`,
+    )
+  }
+}

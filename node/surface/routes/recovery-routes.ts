@@ -1,0 +1,130 @@
+import { createRoute, OpenAPIHono, z } from '@hono/zod-openapi'
+import type { RouteBindings } from '../../../overlay/contract/index.ts'
+import { GROUP_COUNT_MAX } from '../../../overlay/index.ts'
+import { body, json, refuseInvalid } from './openapi.ts'
+
+const name = z.string().min(1).max(256)
+const text = z.string()
+const texts = z.array(text)
+const count = z.int()
+const setAside = z.array(z.object({ id: text, title: text }))
+
+const recoverySchema = z
+  .object({
+    groups: z.array(
+      z.object({
+        name: text,
+        title: text,
+        state: z.enum(['lost', 'rebuilt', 'unrecoverable']),
+        replicas: texts,
+        missing: texts,
+        source: text.optional().openapi({ description: 'The machine with the most up-to-date surviving replica.' }),
+        contents: text.optional(),
+        mayLose: texts,
+        warnings: texts,
+      }),
+    ),
+    setAside: setAside.openapi({ description: "This machine's replicas with changes that a recovery left out." }),
+    warnings: texts,
+  })
+  .openapi('Recovery')
+const retirementSchema = z
+  .object({
+    node: z.object({ id: text, name: text }),
+    state: z.enum(['active', 'retiring', 'removed']),
+    moving: texts.openapi({ description: 'What the removal is waiting for, besides running units.' }),
+    runningCount: count,
+    obstacles: texts,
+    warnings: texts,
+  })
+  .openapi('Retirement')
+const exportSchema = z.object({
+  directory: text,
+  filesCount: count,
+  skippedCount: count,
+  skipped: z.array(z.object({ path: text, reason: text })),
+})
+const replicasQuerySchema = z.object({
+  describe: z.array(name).max(GROUP_COUNT_MAX).optional(),
+  down: z.array(name).max(100_000).optional(),
+  leaving: name.optional(),
+})
+
+export type RecoveryReport = z.infer<typeof recoverySchema>
+export type RetirementReport = z.infer<typeof retirementSchema>
+export type ExportReport = z.infer<typeof exportSchema>
+export type ReplicasQuery = z.infer<typeof replicasQuerySchema>
+
+export interface RecoverySurface {
+  preview(): Promise<RecoveryReport>
+  rebuild(): Promise<RecoveryReport>
+  export(directory: string): Promise<ExportReport>
+  discard(): Promise<RecoveryReport['setAside']>
+  replicas(query: ReplicasQuery): Promise<object>
+  retirementOf(node: string): {
+    status(): Promise<RetirementReport>
+    advance(options: { readonly force: boolean }): Promise<RetirementReport>
+    cancel(): Promise<RetirementReport>
+  }
+}
+
+const recovery = { path: '/vo/recovery', responses: json(recoverySchema, 'The groups that had no quorum') } as const
+const retirement = {
+  path: '/vo/retirements/{node}',
+  request: { params: z.object({ node: name }) },
+  responses: json(retirementSchema, 'The progress of the removal'),
+} as const
+const routes = {
+  preview: createRoute({ ...recovery, method: 'get', summary: 'List the replica groups that have lost their quorum' }),
+  rebuild: createRoute({ ...recovery, method: 'post', summary: 'Rebuild those groups from their surviving replicas' }),
+  status: createRoute({ ...retirement, method: 'get', summary: 'Show what removing a machine has to move' }),
+  advance: createRoute({
+    ...retirement,
+    method: 'post',
+    summary: 'Start removing a machine, or finish once nothing is left to move',
+    request: { ...retirement.request, ...body(z.object({ force: z.boolean().optional() })) },
+  }),
+  cancel: createRoute({ ...retirement, method: 'delete', summary: 'Cancel an unfinished removal' }),
+  export: createRoute({
+    method: 'post',
+    path: '/node/set-aside/export',
+    summary: "Write this machine's set-aside changes, and its replicas without a quorum, to a directory",
+    request: body(z.object({ directory: text.min(1).max(4_096) })),
+    responses: json(exportSchema, 'What was written'),
+  }),
+  discard: createRoute({
+    method: 'delete',
+    path: '/node/set-aside',
+    summary: "Delete this machine's set-aside replicas",
+    responses: json(z.object({ discarded: setAside }), 'What was deleted'),
+  }),
+  replicas: createRoute({
+    method: 'post',
+    path: '/node/replicas',
+    summary: "Describe this machine's replicas",
+    request: body(replicasQuerySchema),
+    responses: json(z.object({}), 'The position and members of each replica'),
+  }),
+}
+
+export function recoveryRoutes(load: () => Promise<RecoverySurface>): OpenAPIHono<RouteBindings> {
+  const app = new OpenAPIHono<RouteBindings>({ defaultHook: refuseInvalid })
+  app.openapi(routes.preview, async (context) => context.json(await (await load()).preview(), 200))
+  app.openapi(routes.rebuild, async (context) => context.json(await (await load()).rebuild(), 200))
+  for (const action of ['status', 'cancel'] as const)
+    app.openapi(routes[action], async (context) =>
+      context.json(await (await load()).retirementOf(context.req.valid('param').node)[action](), 200),
+    )
+  app.openapi(routes.advance, async (context) => {
+    const { force = false } = context.req.valid('json')
+    return context.json(await (await load()).retirementOf(context.req.valid('param').node).advance({ force }), 200)
+  })
+  app.openapi(routes.export, async (context) =>
+    context.json(await (await load()).export(context.req.valid('json').directory), 200),
+  )
+  app.openapi(routes.discard, async (context) => context.json({ discarded: await (await load()).discard() }, 200))
+  app.openapi(routes.replicas, async (context) =>
+    context.json(await (await load()).replicas(context.req.valid('json')), 200),
+  )
+  return app
+}

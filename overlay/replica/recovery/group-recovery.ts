@@ -1,0 +1,267 @@
+import { Mutex, type Log, type PeerId } from '../../env/index.ts'
+import { RoostError } from '../../error/index.ts'
+import type { GroupEnv } from '../client/index.ts'
+import type { AnyService, GroupMessage, ReplicaEvent, ReplicaStorage, StoredReplica } from '../model/index.ts'
+import type { Replica } from '../raft/index.ts'
+import { inheritedFrom, latestRebuilds, splitGroupId, type Rebuild, type RecoveryOrders } from './generations.ts'
+import type { GroupHooks, RecoveryView } from './hooks.ts'
+import type { ReplicaReport } from './quorums.ts'
+import { ReleaseFence } from './release-fence.ts'
+import { ReplicaCopy, writeGeneration } from './replica-copy.ts'
+
+export interface GroupKind extends GroupHooks {
+  make(): AnyService
+}
+
+/** A node's replicas and their storage, by group id. */
+export interface RecoveryHost {
+  readonly env: GroupEnv
+  readonly log: Log
+  readonly kinds: ReadonlyMap<string, GroupKind>
+  /** Lists the live daemons of the first release. */
+  outdated(): readonly PeerId[]
+  stored(): readonly string[]
+  replica(id: string): Replica | undefined
+  /** Reads a replica that is not open, and allocates its storage if it has none. */
+  load(id: string): Promise<{ readonly storage: ReplicaStorage; readonly stored: StoredReplica | undefined }>
+  /** Starts a stored replica, unless it is open or `mayOpen` forbids it. */
+  open(id: string): Promise<void>
+  close(id: string): void
+  delete(id: string): Promise<void>
+}
+
+/**
+ * Carries out the orders to rebuild groups that have lost their quorum. Like etcd's `--force-new-cluster`, a rebuild
+ * makes one surviving replica the only voter. Unlike it, the result is a group with a new id, so the old replicas can
+ * neither vote in it nor be overwritten by it. A node that knows the order opens no other generation and sends no request
+ * to one. Its own old replica is set aside: it stays on disk, closed. See docs/design/recovery.md.
+ */
+export class GroupRecovery implements RecoveryView {
+  readonly #host: RecoveryHost
+  readonly #mutex = new Mutex()
+  /** The successors that this run has started to build. Building one twice would give its id two histories. */
+  readonly #started = new Set<string>()
+  readonly #building = new Set<string>()
+  /** The fences of the groups that this node has led, by original id. */
+  readonly #fences = new Map<string, ReleaseFence>()
+  /** The set-aside replicas that are known to have nothing that the current generation lacks. */
+  readonly #redundant = new Set<string>()
+  #orders: RecoveryOrders = { rebuilds: [], retiring: new Set() }
+  #latest: ReadonlyMap<string, Rebuild> = new Map()
+  #run: number | undefined
+
+  constructor(host: RecoveryHost) {
+    this.#host = host
+  }
+
+  get retiring(): ReadonlySet<PeerId> {
+    return this.#orders.retiring
+  }
+
+  /** Adopts the latest orders. Superseded replicas stop at once; rebuilding continues in the background. */
+  follow(orders: RecoveryOrders): void {
+    const key = ({ rebuilds }: RecoveryOrders): string => rebuilds.map(({ successor }) => successor).join()
+    const isSame = key(orders) === key(this.#orders)
+    this.#orders = orders
+    if (isSame) return
+    const host = this.#host
+    const before = this.#superseded()
+    this.#latest = latestRebuilds(orders.rebuilds)
+    this.#redundant.clear()
+    for (const id of this.#superseded().filter((one) => !before.includes(one))) {
+      host.close(id)
+      this.hooksOf(id)?.onSetAside?.(splitGroupId(id).name)
+    }
+    for (const rebuild of this.#latest.values()) {
+      const { node, run, successor } = rebuild
+      if (node !== host.env.self || run !== this.#run || this.#started.has(successor)) continue
+      this.#started.add(successor)
+      this.#building.add(successor)
+      this.#inBackground(() => this.#rebuild(rebuild))
+    }
+    for (const id of before) if (this.isCurrent(id)) this.#inBackground(() => host.open(id))
+    this.#inBackground(() => this.#dropRedundant())
+  }
+
+  /** Returns the order in force for `kind.name`. */
+  rebuildOf(group: string): Rebuild | undefined {
+    return this.#latest.get(group)
+  }
+
+  /** Returns whether an id is its group's current generation. A successor is not until its order has arrived. */
+  isCurrent(id: string): boolean {
+    const { group, isRebuilt } = splitGroupId(id)
+    const rebuild = this.#latest.get(group)
+    return rebuild ? rebuild.successor === id : !isRebuilt
+  }
+
+  mayOpen(id: string): boolean {
+    return this.isCurrent(id) && !this.#building.has(id)
+  }
+
+  isGivenUp(peer: PeerId): boolean {
+    return this.retiring.has(peer) || [...this.#latest.values()].some(({ lost }) => lost.includes(peer))
+  }
+
+  mayHost(kind: string, name: string, peer: PeerId): boolean {
+    return !this.retiring.has(peer) && !this.#isUnaware(`${kind}.${name}`, peer)
+  }
+
+  mayHoldSetAside(kind: string, name: string, peer: PeerId): boolean {
+    const group = `${kind}.${name}`
+    if (peer !== this.#host.env.self) return this.#isUnaware(group, peer)
+    return this.#superseded().some((id) => splitGroupId(id).group === group && !this.#redundant.has(id))
+  }
+
+  /** Returns the group that answers client requests for an id that is not open here. */
+  successorOf(id: string): string | undefined {
+    const rebuild = this.#latest.get(splitGroupId(id).group)
+    return rebuild?.original === id && this.hooksOf(id)?.servesOriginalId ? rebuild.successor : undefined
+  }
+
+  hooksOf(id: string): GroupKind | undefined {
+    return this.#host.kinds.get(splitGroupId(id).kind)
+  }
+
+  /** Describes what this node would have to put into groups before it is retired. */
+  unreplicated(): string[] {
+    return [...this.#host.kinds.values()].flatMap((kind) => kind.unreplicated?.() ?? [])
+  }
+
+  onEvent({ type, group: id }: ReplicaEvent): void {
+    const host = this.#host
+    const [rebuild, replica] = [this.#latest.get(splitGroupId(id).group), host.replica(id)]
+    if (rebuild?.successor !== id || !replica) return
+    if (type === 'members') this.#inBackground(() => this.#dropRedundant())
+    if (type !== 'leading') return
+    const fence = new ReleaseFence(rebuild.original, replica, host.env)
+    this.#fences.set(rebuild.original, fence)
+    const lost = this.#orders.rebuilds.flatMap((one) => (one.group === rebuild.group ? one.lost : []))
+    // The loop rejects only when the node stops.
+    fence.run(() => host.outdated(), lost).catch(() => {})
+  }
+
+  /** Handles a message for a group that is not open here. */
+  onStray(from: PeerId, message: GroupMessage): void {
+    if (message.type === 'mismatch') this.#fences.get(message.group)?.receive(from, message)
+  }
+
+  /** Describes this node's replicas. Those of plugins that are not running are left out. */
+  async reports(): Promise<ReplicaReport[]> {
+    const host = this.#host
+    const run = (this.#run ??= host.env.rng.next())
+    const building = [...this.#building]
+    const empty = { lastIndex: 0, lastTerm: 0, voters: [host.env.self], learners: [], run }
+    const reports: ReplicaReport[] = building.map((id) => ({ id, state: 'rebuilding', ...empty }))
+    for (const id of host.stored()) {
+      const replica = host.replica(id)
+      const isReadable = replica || (!this.isCurrent(id) && this.hooksOf(id) && host.stored().includes(id))
+      if (!isReadable || building.some((one) => splitGroupId(one).group === splitGroupId(id).group)) continue
+      const { lastIndex, lastTerm, configuration } = replica?.core.log ?? (await this.copyOf(id))
+      const voters = configuration.voters.map(({ peer }) => peer)
+      const leader = replica?.core.leader
+      reports.push({
+        id,
+        state: stateOf(replica),
+        lastIndex,
+        lastTerm,
+        voters,
+        learners: configuration.learners,
+        run,
+        ...(leader && { leader }),
+      })
+    }
+    return reports
+  }
+
+  /** Lists the set-aside replicas that have changes that the current generation lacks, after `afterIndex`. */
+  setAside(): Promise<{ readonly id: string; readonly afterIndex: number }[]> {
+    return this.#mutex.run(() => this.#findDiverged())
+  }
+
+  /** Deletes a set-aside replica. */
+  async discard(id: string): Promise<void> {
+    if (!this.isCurrent(id)) await this.#host.delete(id)
+  }
+
+  /** Reads one of this node's replicas, whether it is open or not. */
+  async copyOf(id: string): Promise<ReplicaCopy> {
+    const replica = this.#host.replica(id)
+    if (replica) return ReplicaCopy.of(replica)
+    if (!this.#host.stored().includes(id)) throw new RoostError('CONFLICT', `this node has no replica of group ${id}`)
+    const { storage, stored } = await this.#host.load(id)
+    return new ReplicaCopy(storage, stored)
+  }
+
+  /** Returns a replica's latest state for reading, or undefined if its kind has no inspector. */
+  async inspect(id: string): Promise<AnyService | undefined> {
+    const inspector = this.hooksOf(id)?.inspector
+    if (!inspector) return undefined
+    const core = this.#host.replica(id)?.core
+    if (core?.isCurrent && core.log.termAt(core.commitIndex) === core.term && core.leader === core.self)
+      return core.machine.service
+    const service = inspector.blank()
+    await (await this.copyOf(id)).replay(service, () => this.#host.env.sleep(0))
+    return service
+  }
+
+  async #rebuild({ source, successor, generation }: Rebuild): Promise<void> {
+    const host = this.#host
+    const kind = this.hooksOf(source)
+    try {
+      if (!kind) throw new RoostError('CONFLICT', `no running plugin can read group ${source}`)
+      const service = kind.make()
+      const machine = await (await this.copyOf(source)).replay(service, () => host.env.sleep(0))
+      await kind.inspector?.adapt?.(service)
+      await writeGeneration(machine, (await host.load(successor)).storage, generation, host.env)
+    } finally {
+      kind?.onSetAside?.(splitGroupId(source).name)
+      this.#building.delete(successor)
+    }
+    host.log.warn({ source, group: successor }, 'rebuilt a replica group that had lost its quorum')
+    await host.open(successor)
+    // The successor has all of it, including any entries that arrived after the order was signed.
+    if (this.isCurrent(successor)) await this.discard(source)
+  }
+
+  /** Deletes the set-aside replicas that have nothing of their own, once this node votes in their successors. */
+  async #dropRedundant(): Promise<void> {
+    await this.#findDiverged()
+    for (const id of this.#redundant) {
+      const successor = this.#latest.get(splitGroupId(id).group)?.successor
+      if (successor && this.#host.replica(successor)?.core.isVoter) await this.discard(id)
+    }
+  }
+
+  async #findDiverged(): Promise<{ id: string; afterIndex: number }[]> {
+    const diverged = []
+    for (const id of this.#superseded().filter((one) => !this.#redundant.has(one))) {
+      const afterIndex = (await this.copyOf(id)).divergenceFrom(inheritedFrom(id, this.#orders.rebuilds))
+      if (afterIndex === undefined) this.#redundant.add(id)
+      else diverged.push({ id, afterIndex })
+    }
+    return diverged
+  }
+
+  #superseded(): string[] {
+    return this.#host.stored().filter((id) => !this.isCurrent(id))
+  }
+
+  /** Returns whether a group has been rebuilt and a node's daemon is too old to know. */
+  #isUnaware(group: string, peer: PeerId): boolean {
+    return this.#latest.has(group) && this.#host.outdated().includes(peer)
+  }
+
+  #inBackground(work: () => Promise<void>): void {
+    this.#mutex
+      .run(work)
+      .catch((error: unknown) => this.#host.log.error({ error }, 'failed to recover a replica group'))
+  }
+}
+
+function stateOf(replica: Replica | undefined): ReplicaReport['state'] {
+  if (!replica) return 'set-aside'
+  const { core, leadership } = replica
+  if (leadership?.hasFreshQuorum && core.isCurrent && core.log.termAt(core.commitIndex) === core.term) return 'leader'
+  return core.isVoter ? 'voter' : 'learner'
+}

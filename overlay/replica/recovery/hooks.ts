@@ -1,0 +1,59 @@
+import type { PeerId } from '../../env/index.ts'
+import type { AnyService } from '../model/index.ts'
+
+/** What a plugin needs to know about rebuilt groups and retiring nodes. */
+export interface RecoveryView {
+  /** The nodes that are being retired, or have been. Their replicas must move. */
+  readonly retiring: ReadonlySet<PeerId>
+  /** Returns whether an admin has retired a node or recovered from its loss, so that its absence is no outage. */
+  isGivenUp(peer: PeerId): boolean
+  /** Returns whether a node may be given a replica of a group. */
+  mayHost(kind: string, name: string, peer: PeerId): boolean
+  /** Returns whether a node may hold changes to a group that a rebuild has left out. Their data must be kept. */
+  mayHoldSetAside(kind: string, name: string, peer: PeerId): boolean
+}
+
+/** How a kind of group takes part in `roost recover` and `roost node rm`. A kind without hooks can be rebuilt too. */
+export interface GroupHooks {
+  /** Whether a rebuilt group answers requests for its first id, which daemons of the first release keep using. */
+  readonly servesOriginalId?: boolean
+  /** Called when the state machines made for this name so far are no longer valid. */
+  onSetAside?(name: string): void
+  /** Describes data that a retiring node still has to put into a group. */
+  unreplicated?(): string | undefined
+  readonly inspector?: GroupInspector
+}
+
+export interface GroupInspector<Service extends AnyService = AnyService> {
+  /** Names a group for people. `nodes` maps the ids of the grid's nodes to their names. */
+  title(name: string, nodes: ReadonlyMap<PeerId, string>): string
+  /** Returns an empty state machine that has no effect on the node. */
+  blank(): Service
+  /** Describes the state, given the nodes that are down and the node, if any, that is about to leave. */
+  describe(service: Service, outage: Outage): Promise<GroupContents>
+  /** Changes the state from which a group is rebuilt, so that it works with the nodes that are left. */
+  adapt?(service: Service): Promise<void>
+  /** Lists the state as files, including at least everything that has changed after a log index. */
+  files(service: Service, afterIndex: number): Iterable<ExportedFile>
+}
+
+export interface Outage {
+  readonly down: ReadonlySet<PeerId>
+  readonly leaving?: PeerId | undefined
+}
+
+export interface GroupContents {
+  readonly summary: string
+  /** What is lost or stops working. For a node that is about to leave, these are reasons to refuse. */
+  readonly losses: string[]
+  readonly warnings: string[]
+  /** What has yet to move off the node that is about to leave. */
+  readonly moving?: string | undefined
+}
+
+export interface ExportedFile {
+  /** The segments of a relative path. They are untrusted. */
+  readonly path: readonly string[]
+  /** Yields the contents. Throws if this node cannot provide them. */
+  read(): AsyncIterable<Uint8Array | string> | Iterable<string>
+}

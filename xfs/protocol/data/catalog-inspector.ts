@@ -1,0 +1,137 @@
+import {
+  RoostError,
+  type ExportedFile,
+  type GroupContents,
+  type GroupInspector,
+  type Outage,
+  type PeerId,
+} from '../../../overlay/index.ts'
+import { BLOCK_BYTES, Catalog, ROOT, type Extent, type Inode } from '../catalog/index.ts'
+import { OBJECT_BYTES_MAX } from '../objects.ts'
+import type { DataHost } from './data-host.ts'
+import type { ObjectStore } from './object-store.ts'
+import type { Stores } from './stores.ts'
+
+/** Reads catalogs for `roost recover` and `roost node rm`. It needs no quorum. */
+export class CatalogInspector implements GroupInspector<Catalog> {
+  readonly #host: DataHost
+  readonly #stores: Pick<Stores, 'offersFor'>
+  readonly #store: Pick<ObjectStore, 'get'>
+
+  constructor(host: DataHost, stores: Pick<Stores, 'offersFor'>, store: Pick<ObjectStore, 'get'>) {
+    this.#host = host
+    this.#stores = stores
+    this.#store = store
+  }
+
+  title(name: string): string {
+    return `volume ${name}`
+  }
+
+  blank(): Catalog {
+    const { runtime, trust, policy } = this.#host
+    return new Catalog({
+      runtime,
+      vo: trust.vo,
+      policy,
+      members: () => [],
+      health: () => undefined,
+      damaged: () => {},
+      requestRepair: () => {},
+    })
+  }
+
+  async describe(catalog: Catalog, { down, leaving }: Outage): Promise<GroupContents> {
+    const isStaying = (store: PeerId): boolean =>
+      store !== leaving && !down.has(store) && !(leaving && this.#host.groups.recovery?.retiring.has(store))
+    const targets = (await this.#stores.offersFor(Infinity)).map(({ id }) => id).filter(isStaying)
+    if (!catalog.volume) return { summary: 'nothing: the volume was removed', losses: [], warnings: [] }
+    const { copiesCount, quorumCount } = catalog.volume
+    const canMove = leaving !== undefined && !down.has(leaving) && targets.length > 0
+    const damagedMaps = new Set<number>()
+    let [movingCount, thinCount] = [0, 0]
+    for (const { place, extent } of catalog.maps.extentsFrom('')) {
+      const stores = extent.stores.map((store) => catalog.peerOf(store))
+      const keptCount = stores.filter(isStaying).length
+      if (keptCount >= copiesCount || (leaving !== undefined && !stores.includes(leaving))) continue
+      if (keptCount === 0 && !canMove) damagedMaps.add(place.map)
+      else if (targets.some((target) => !stores.includes(target))) movingCount++
+      else thinCount++
+    }
+    let filesCount = 0
+    const damaged = new Set<number>()
+    for (const { inode } of filesOf(catalog)) {
+      filesCount++
+      if (inode.map !== undefined && damagedMaps.has(inode.map)) damaged.add(inode.map)
+    }
+    const inSnapshots = [...catalog.rows.kept.entriesFrom('')].filter(([, map]) => damagedMaps.has(map)).length
+    const { losses, warnings }: Pick<GroupContents, 'losses' | 'warnings'> = { losses: [], warnings: [] }
+    if (damaged.size > 0) losses.push(`${filesText(damaged.size)} with data that no remaining machine has`)
+    if (inSnapshots > 0) losses.push(`${filesText(inSnapshots)} in snapshots with data that no remaining machine has`)
+    if (thinCount > 0) warnings.push(`files have fewer than ${copiesCount} copies until more machines join`)
+    if (targets.length < quorumCount && leaving !== undefined)
+      (down.has(leaving) ? warnings : losses).push(
+        `writes need ${quorumCount} stores and ${targets.length} would be left; add a machine, or lower the quorum with \`roost fs policy\``,
+      )
+    else if (Math.max(1, targets.length) < quorumCount)
+      warnings.push(
+        `the write quorum drops from ${quorumCount} to ${Math.max(1, targets.length)} until more machines join`,
+      )
+    return {
+      summary: filesText(filesCount),
+      losses,
+      warnings,
+      moving: movingCount > 0 ? `file data (chunks left: ${movingCount})` : undefined,
+    }
+  }
+
+  /** Lowers the write quorum to the number of stores that are left. */
+  async adapt(catalog: Catalog): Promise<void> {
+    const storesCount = Math.max(1, (await this.#stores.offersFor(Infinity)).length)
+    const { volume } = catalog
+    if (!volume || volume.quorumCount <= storesCount) return
+    const lowered = { fromCount: volume.lowered?.fromCount ?? volume.quorumCount, toCount: storesCount }
+    catalog.rows.volume.set('', { ...volume, quorumCount: storesCount, lowered })
+  }
+
+  *files(catalog: Catalog, afterIndex: number): Iterable<ExportedFile> {
+    if (!catalog.volume) return
+    const { id, keyId } = catalog.volume
+    for (const { path, inode } of filesOf(catalog))
+      if (inode.version > afterIndex)
+        yield {
+          path,
+          read: () => {
+            if (keyId) throw new RoostError('DENIED', 'the volume is encrypted')
+            return this.#read(id, catalog, inode)
+          },
+        }
+  }
+
+  async *#read(volume: string, { maps }: Catalog, { map, sizeBytes }: Inode): AsyncIterable<Uint8Array> {
+    for (let offset = 0; offset < sizeBytes; offset += OBJECT_BYTES_MAX) {
+      const block: readonly Extent[] = map === undefined ? [] : maps.block(map, Math.floor(offset / BLOCK_BYTES))
+      const extent = block[(offset % BLOCK_BYTES) / OBJECT_BYTES_MAX]
+      const chunk = new Uint8Array(Math.min(OBJECT_BYTES_MAX, sizeBytes - offset))
+      if (extent?.hash)
+        chunk.set(
+          (await this.#store.get({ volume, hash: extent.hash })).subarray(0, Math.min(extent.bytes, chunk.length)),
+        )
+      yield chunk
+    }
+  }
+}
+
+function* filesOf({ tree }: Catalog): Generator<{ path: readonly string[]; inode: Inode }> {
+  const directories = [{ number: ROOT, path: [] as string[] }]
+  for (let next = directories.pop(); next; next = directories.pop())
+    for (const [name, number] of tree.entriesAfter(next.number, '')) {
+      const [inode, path] = [tree.inode(number), [...next.path, name]]
+      if (inode.type === 'directory') directories.push({ number, path })
+      else if (inode.type === 'file') yield { path, inode }
+    }
+}
+
+function filesText(count: number): string {
+  return count === 1 ? '1 file' : `${count} files`
+}
