@@ -269,6 +269,7 @@ export async function startJobs(host: Host): Promise<RunningPlugin> {
       spreadFolder: (statement, others) => folders.keep(statement, others),
       remove: (jobId) => inputs.remove(jobId),
     },
+    hasUnsentResults: () => results.hasUnsentBackups,
     originOf,
     archive: (jobId, events) => archive.put(jobId, events),
     expired: (ended) => expiredJobs(ended, host.runtime.wallMs),

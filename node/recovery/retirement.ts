@@ -118,6 +118,9 @@ export class Retirement {
       candidates: [live],
     } = await this.#parts.nodes.find({ where: 'true', count: 1 }, { timeoutMs: FIND_MS, among: new Set([id]) })
     report.runningCount = Number(live?.attributes['RunningJobs']) || 0
+    report.warnings.push(
+      `job output is not moved; what ${name} stores stays available only if another machine has a copy`,
+    )
     report.moving.push(...(own?.unreplicated ?? []))
     if (report.state === 'retiring' && !own?.isRetiring) report.moving.push(`a confirmation from ${name}`)
     if (own?.hasSetAside)

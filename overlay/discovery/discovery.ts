@@ -212,7 +212,7 @@ class MountedDiscovery implements GossipDiscovery {
     this.#runtime = host.runtime
     this.#store = dependencies.store ?? (() => {})
     this.#onEvent = dependencies.onEvent ?? (() => {})
-this.#isRemoved = dependencies.isRemoved
+    this.#isRemoved = dependencies.isRemoved
     this.#startedAtMs = host.runtime.nowMs
     this.#seeds = options.seeds ?? []
     const kept = this.#readStoredState(options.kept)

@@ -5,7 +5,7 @@ import { STATEMENT_CONTEXT, statementToSign } from '../../overlay/vo/index.ts'
 import {
   Capabilities,
   RepairLoop,
-CatalogInspector,
+  CatalogInspector,
   Collector,
   Copies,
   FileHandles,
@@ -114,7 +114,7 @@ export class FileMachine {
       nodes,
       groups: {
         register: (kind, make, hooks) => groups.register(kind, () => observeService(self, make()), hooks),
-recovery: groups.recovery,
+        recovery: groups.recovery,
         create: (kind, name, options) => groups.create(kind, name, options),
         client: (kind, name, reply) => groups.client(kind, name, reply),
         find: (kind) => groups.find(kind),
@@ -150,11 +150,14 @@ recovery: groups.recovery,
     const repair = new Repair(parts)
     const copies = new Copies(parts)
     const repairLoop = new RepairLoop({ host, volumes, repair, copies, stores })
-    void volumes.keep({
-      health: (volume) => repair.health(volume),
-      damaged: (volume, copy) => repair.damaged(volume, copy),
-      requestRepair: () => repairLoop.checkSoon(),
-}, new CatalogInspector(host, stores, store))
+    void volumes.keep(
+      {
+        health: (volume) => repair.health(volume),
+        damaged: (volume, copy) => repair.damaged(volume, copy),
+        requestRepair: () => repairLoop.checkSoon(),
+      },
+      new CatalogInspector(host, stores, store),
+    )
     nodes.offer('xfs', () => ({
       [FREE_SPACE_ATTRIBUTE]: this.disk.isFull || this.isLeaving ? 0 : FREE_BYTES,
       ...(this.isLeaving && { [DRAINING_ATTRIBUTE]: true }),

@@ -65,6 +65,8 @@ export interface LogGroupsDependencies {
   readonly originOf: (statement: Plain & {}) => unknown
   /** Archives a job that was removed from a replicated log. */
   readonly archive: (jobId: JobId, log: readonly JobEvent[]) => Promise<void>
+  /** Returns whether results of local units have yet to be backed up. A retirement waits for them. */
+  readonly hasUnsentResults?: () => boolean
   /** Selects the finished jobs that are past their retention. */
   readonly expired: (ended: readonly JobView[]) => readonly JobId[]
 }
@@ -161,7 +163,10 @@ export class LogGroups {
         watcher.release(name)
         this.#logs.delete(name)
       },
-      unreplicated: () => (this.#hasLocalJobs ? 'the jobs that are stored only on that machine' : undefined),
+      unreplicated: () =>
+        this.#hasLocalJobs || this.#dependencies.hasUnsentResults?.()
+          ? 'the jobs and results that are stored only on that machine'
+          : undefined,
     }
     const make = (): ReplicatedJobLog => {
       this.#startPolling()

@@ -200,6 +200,11 @@ export class ControllerClient {
     try {
       response = await this.#host.peerFetch(node)(`http://peer/aem${path}`, init)
     } catch (thrown) {
+      // Callers fall back on backups and other replicas only for a node that is gone.
+      if (thrown instanceof RoostError && thrown.code === 'CREDENTIAL_REVOKED' && thrown.message.includes(node))
+        throw new RoostError('PEER_UNREACHABLE', `node ${this.#nameOf(node)} has been removed from the grid`, {
+          cause: thrown,
+        })
       if (thrown instanceof RoostError) throw thrown
       if (init.signal?.aborted)
         throw new RoostError('CALL_TIMEOUT', `node ${this.#nameOf(node)} did not answer in time`, {

@@ -88,6 +88,11 @@ export class BackupSender {
     return this.#stored.has(unitId)
   }
 
+  /** Whether a backup is waiting for its first attempt. */
+  get hasUnsent(): boolean {
+    return [...this.#pending].some(({ triesCount }) => triesCount === 0)
+  }
+
   async stop(): Promise<void> {
     await waitAtMost(this.#start([...this.#pending].filter(({ triesCount }) => triesCount === 0)), HOLD_MS)
     this.#stopped.abort()

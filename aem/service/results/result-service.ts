@@ -80,6 +80,10 @@ export class ResultService {
     return this.#sender.isBackedUp(unitId)
   }
 
+  get hasUnsentBackups(): boolean {
+    return this.#sender.hasUnsent
+  }
+
   /** Applies a lowered disk limit to the stored backups. */
   trim(): Promise<void> {
     return this.#store.trim()

@@ -33,7 +33,7 @@ class Grid {
 
   static async start(seed = 1, count = 4): Promise<[Grid, PeerId, PeerId, PeerId, PeerId]> {
     const grid = new Grid(seed)
-    while (grid.#grid.nodesCount < 3) grid.#grid.add()
+    while (grid.#grid.nodesCount < Math.min(3, count)) grid.#grid.add()
     await grid.sim.run(1_000)
     await grid.submit(10)
     while (grid.#grid.nodesCount < count) grid.#grid.add()
@@ -68,7 +68,7 @@ class Grid {
   /** Retires a node, and switches it off once it has left the group. */
   async retire(id: PeerId): Promise<void> {
     this.#order({ retiring: new Set([...this.#orders.retiring, id]) })
-    expect(await this.sim.until(() => !this.log.members.includes(id), 60_000)).toBe(true)
+    expect(await this.sim.until(() => this.log.members.length > 0 && !this.log.members.includes(id), 60_000)).toBe(true)
     if (this.sim.isUp(id)) this.crash(id)
   }
 
@@ -197,4 +197,16 @@ test.each(['alive', 'dead'])('a log outlives all its replicas if its submit node
   grid.expectWhole()
   expect(grid.log.members.toSorted()).toEqual(grid.sim.ids.slice(3).sort())
   expect([...grid.nodes.services.values()].filter((agent) => agent.view(jobId))).toHaveLength(1)
+})
+
+test('a retiring node hands over the jobs that it alone has stored', async () => {
+  const [grid, origin, other] = await Grid.start(1, 2)
+  await grid.retire(origin)
+  await grid.sim.run(5_000)
+  expect(
+    grid.nodes.services
+      .get(other)!
+      .views()
+      .map(({ id }) => id),
+  ).toEqual([...grid.nodes.acknowledged.keys()])
 })

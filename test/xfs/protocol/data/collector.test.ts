@@ -43,7 +43,10 @@ async function collect(orphanMs: number): Promise<void> {
   const log = { debug: () => {}, info: () => {}, warn: () => {}, error: () => {} }
   const volumes = {
     list: async () => ['home'],
-    of: () => ({ mayHoldSetAside: () => false, query: async (_type: string, query: CatalogQuery) => fixture.query(query) }),
+    of: () => ({
+      mayHoldSetAside: () => false,
+      query: async (_type: string, query: CatalogQuery) => fixture.query(query),
+    }),
   } as unknown as Volumes
   const host = { runtime: now as never, log, sleep: async () => {} }
   await new Collector({ host, store, volumes, losses: new Losses(volumes) }).collect(orphanMs)

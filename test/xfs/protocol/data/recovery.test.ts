@@ -14,19 +14,30 @@ async function startGrid(policy: VolumePolicy) {
   const sim = new Simulation({ seed: 1 })
   const ids = [sim.drawId(), sim.drawId(), sim.drawId()] as const
   const runtime = { key: undefined, directory: new Map(), ids: () => ids, onGroupEvent() {}, onRemove() {} }
-  const machines = new Map(ids.map((id) => [id, new FileMachine({ ...runtime, observeService: (_at, service) => service })]))
+  const machines = new Map(
+    ids.map((id) => [id, new FileMachine({ ...runtime, observeService: (_at, service) => service })]),
+  )
   for (const [id, machine] of machines) sim.addNode({ id, mount: (node) => machine.mount(node) })
   const groupsAt = (id: PeerId): MachineGroups => machines.get(id)!.daemon!.groups as MachineGroups
-  const at = <Result>(id: PeerId, act: (daemon: FileDaemon) => Promise<Result>): Promise<Result> => sim.runTask(() => act(machines.get(id)!.daemon!), 4 * SETTLE_MS)
+  const at = <Result>(id: PeerId, act: (daemon: FileDaemon) => Promise<Result>): Promise<Result> =>
+    sim.runTask(() => act(machines.get(id)!.daemon!), 4 * SETTLE_MS)
   await sim.run(5_000)
   await at(ids[0], ({ volumes, member }) => volumes.make(VOLUME, member, policy))
   await at(ids[0], ({ volume }) => volume.execute('entry', { type: 'set', place: { path: '/' }, mode: 0o777 }))
   return {
-    sim, ids, at, groupsAt,
+    sim,
+    ids,
+    at,
+    groupsAt,
     objectsAt: (id: PeerId): number => [...machines.get(id)!.disk.names].length,
     catalogAt: (id: PeerId): Catalog => machines.get(id)!.daemon!.volumes.catalogs.at(-1)!,
     write: (id: PeerId, path: string) =>
-      at(id, ({ writer, volume }) => writer.write(volume, path, ReadableStream.from([new TextEncoder().encode(path)]), { mode: 0o644, signal: new Abort() })),
+      at(id, ({ writer, volume }) =>
+        writer.write(volume, path, ReadableStream.from([new TextEncoder().encode(path)]), {
+          mode: 0o644,
+          signal: new Abort(),
+        }),
+      ),
     async order(among: readonly PeerId[], orders: Partial<RecoveryOrders>): Promise<void> {
       for (const id of among) groupsAt(id).recovery.follow({ rebuilds: [], retiring: new Set(), ...orders })
       await sim.run(SETTLE_MS)
@@ -34,13 +45,18 @@ async function startGrid(policy: VolumePolicy) {
     describe: (id: PeerId, down: readonly PeerId[], leaving?: PeerId): Promise<GroupContents> =>
       at(id, async () => {
         const [{ recovery }, group] = [groupsAt(id), `volume.${VOLUME}`]
-        return recovery.hooksOf(group)!.inspector!.describe((await recovery.inspect(group))!, { down: new Set(down), leaving })
+        return recovery
+          .hooksOf(group)!
+          .inspector!.describe((await recovery.inspect(group))!, { down: new Set(down), leaving })
       }),
   }
 }
 
 test('a rebuilt volume accepts writes on one store, regains its quorum, and keeps set-aside data', async () => {
-  const { sim, ids, at, write, order, groupsAt, catalogAt, objectsAt } = await startGrid({ copiesCount: 3, quorumCount: 2 })
+  const { sim, ids, at, write, order, groupsAt, catalogAt, objectsAt } = await startGrid({
+    copiesCount: 3,
+    quorumCount: 2,
+  })
   const [survivor, lost] = ids
   await write(survivor, '/before')
   await sim.run(1_000)
