@@ -5,6 +5,7 @@ import module from 'node:module'
 import { resolve } from 'node:path'
 import { shape, type Shape } from '../overlay/env/index.ts'
 import { nearest, RoostError } from '../overlay/error/index.ts'
+import { requireNode } from './old-node.ts'
 
 const GUIDE_HINT = 'see docs/guides/experiments.md and examples/sim/ in the roost-grid package'
 const IS_BUILT = import.meta.url.endsWith('.js')
@@ -32,6 +33,7 @@ export function moduleFileOf(text: string): string | undefined {
  * copy of roost, wherever that is installed. Throws `USAGE`.
  */
 export function loadDefault<Definition>(file: string, define: (value: Definition) => Definition): Definition {
+  requireNode(24, `loading ${file} by its path`)
   const hooks = module.registerHooks({
     resolve: (specifier, context, next) =>
       specifier === 'roost-grid/sim' ? { url: LIBRARY_URL, shortCircuit: true } : next(specifier, context),

@@ -1,5 +1,5 @@
-import { RoostError } from '../overlay/error/index.ts'
 import { refuseUnknown } from './modules.ts'
+import { polyfillForDiscovery, requireNode } from './old-node.ts'
 import { play, type Report } from './play.ts'
 import { defineProtocol, type DiscoveryProtocol } from './protocols/index.ts'
 import { type Scenario, SCENARIOS, type SettingName } from './scenario/index.ts'
@@ -19,16 +19,16 @@ export interface SimulateOptions extends Readonly<Partial<Record<Exclude<Setting
   readonly progress?: (line: string) => void
 }
 
-const NODE_MAJOR_MIN = 24
-
 /**
  * Runs a scenario, given as an object, a name or the path of a module. Rejects with `USAGE` for invalid options, and with
  * `SIMULATION_VIOLATION` if an invariant fails.
  */
 export async function simulate(which: string | Scenario, options: SimulateOptions = {}): Promise<Report> {
-  requireCurrentNode()
+  requireNode(20, 'the simulator')
+  polyfillForDiscovery()
   refuseUnknown('options', options, ['nodes', 'seed', 'parameters', 'strict', 'progress', ...SETTING_NAMES])
   const scenario = typeof which === 'string' ? findScenario(SCENARIOS, which) : defineScenario(which)
+  if (typeof which === 'string' && scenario.settings.protocol === undefined) requireNode(24, `the scenario ${which}`)
   const { nodes = scenario.nodes.default, seed = 1, protocol, parameters, strict, progress = () => {} } = options
   const supplied = protocol === undefined || typeof protocol === 'string' ? undefined : defineProtocol(protocol)
   const given: Partial<Record<SettingName, string>> = {}
@@ -43,13 +43,5 @@ export async function simulate(which: string | Scenario, options: SimulateOption
     given,
     protocol: supplied,
     progress,
-  })
-}
-
-function requireCurrentNode(): void {
-  const { node } = process.versions
-  if (Number.parseInt(node) >= NODE_MAJOR_MIN) return
-  throw new RoostError('NODE_TOO_OLD', `the simulator needs Node.js ${NODE_MAJOR_MIN} or newer, but this is ${node}`, {
-    hint: 'run the script with the Node.js that roost-grid installs: node_modules/.bin/node SCRIPT',
   })
 }

@@ -88,7 +88,8 @@ test("runs a user's protocol and scenario from the command line and from a scrip
   await run(app, 'cp', '-r', join(installed, 'examples/sim'), 'study')
   const args = ['study/outage.mjs', '--protocol', 'study/flood.mjs', '--nodes', '20', '--seed', '1', '--json']
   expect(JSON.parse(await roost('sim', 'run', ...args))).toMatchObject({ selection: { wrong: 0 }, outage: {} })
-  expect((await run(app, 'node_modules/.bin/node', 'study/compare.mjs')).stdout).toMatch(/^flood: recall \d/m)
+  for (const node of ['node', 'node_modules/.bin/node'])
+    expect((await run(app, node, 'study/compare.mjs')).stdout).toMatch(/^flood: recall \d/m)
 })
 
 test.runIf(machines && queries)("answers real queries on simulated Grid'5000 machines", () => {

@@ -15,13 +15,17 @@ const WORKLOADS = [
     title: 'All of few matches, with realistic machines',
     options: { ...COMMON, population: 'synthetic', share: 0.0125, want: 'all' },
   },
+  {
+    title: '50 of many matches, with realistic machines and handshakes',
+    options: { ...COMMON, population: 'synthetic', share: 0.125, want: 50, connections: 'tcp' },
+  },
 ]
 
 export const comparison: Figure = {
   name: 'comparison',
-  jobs: WORKLOADS.flatMap(({ options }) =>
+  jobs: WORKLOADS.flatMap(({ options }, index) =>
     PROTOCOL_NAMES.map((protocol) => ({
-      label: `${protocol} on ${options.population}`,
+      label: `${protocol} in table ${index + 1}`,
       weight: options.nodes * (protocol === 'roost' ? 30 : 5),
       run: async () => [{ Protocol: `\`${protocol}\``, ...costsOf(await simulate('churn', { ...options, protocol })) }],
     })),

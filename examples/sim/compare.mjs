@@ -1,5 +1,5 @@
 // Runs one scenario with three protocols.
-//   node_modules/.bin/node compare.mjs
+//   node compare.mjs
 import { simulate } from 'roost-grid/sim'
 import flood from './flood.mjs'
 import outage from './outage.mjs'

@@ -27,6 +27,16 @@ export class Connections {
     return Math.max(0, readyAt - nowTicks)
   }
 
+  peersOf(index: number): number[] {
+    return [...this.#of(index).keys()]
+  }
+
+  /** Connects two nodes without a handshake. */
+  open(one: number, other: number): void {
+    this.#of(one).set(other, 0)
+    this.#of(other).set(one, 0)
+  }
+
   closeAll(index: number): void {
     for (const peer of this.#of(index).keys()) this.#of(peer).delete(index)
     this.#readyAt[index] = undefined

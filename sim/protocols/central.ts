@@ -13,7 +13,7 @@ import {
   type Found,
   type NodeContext,
   type Profile,
-  REPLY_MS,
+  CALL_OPTIONS,
   type ServerContext,
 } from './protocol.ts'
 import { callWire, messageWire } from './wires.ts'
@@ -102,16 +102,16 @@ function startMachine(node: NodeContext, heartbeatMs: number): DiscoveryNode {
 
 async function lookUp(node: NodeContext, env: CallEnv<Lookup, readonly Address[]>, query: FindRequest): Promise<Found> {
   const deadlineMs = env.nowMs + query.timeoutMs
-  const results = new Confirmations(node, query)
+  const results = new Confirmations(node, env, query)
   let roundTripCount = 0
   while (results.missingCount > 0 && env.nowMs < deadlineMs) {
     roundTripCount++
     const count = Math.ceil(results.missingCount * SPARE_FACTOR)
     const lookup = { where: query.where, count, except: [...results.seen] }
-    const candidates = await env.call(node.server!, lookup, { timeoutMs: REPLY_MS }).catch(() => undefined)
+    const candidates = await env.call(node.server!, lookup, CALL_OPTIONS).catch(() => undefined)
     if (candidates === undefined) continue
     results.add(candidates)
-    await results.drain()
+    while (results.isWaiting) await results.changed()
     if (candidates.length < count) break
   }
   return { peers: results.confirmed, contactCount: 1, checkCount: results.checkCount, roundTripCount }

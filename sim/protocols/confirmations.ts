@@ -1,4 +1,5 @@
-import type { PeerId } from '../../overlay/env/index.ts'
+import { SEARCH_DEFAULTS } from '../../overlay/discovery/index.ts'
+import type { CallEnv, PeerId } from '../../overlay/env/index.ts'
 import type { FindRequest, NodeContext, Profile } from './protocol.ts'
 
 /** The part of a profile that is needed to reach a machine. */
@@ -8,16 +9,23 @@ export function addressOf({ peer, addresses }: Profile): Address {
   return { peer, addresses }
 }
 
-/** Confirms a query's candidates in parallel, asking no more of them than are still needed. */
+type Clock = Pick<CallEnv<never, unknown>, 'sleep'>
+
+/** Confirms candidates in parallel. Like roost, it asks no more than it needs, but hedges a slow request with another. */
 export class Confirmations {
   readonly confirmed: PeerId[] = []
   readonly #node: NodeContext
   readonly #query: FindRequest
   readonly #seen = new Set<PeerId>()
   readonly #queue: PeerId[] = []
-  readonly #open = new Set<Promise<void>>()
+  readonly #clock: Clock
+  /** The candidates whose requests are open and not yet slow. */
+  readonly #prompt = new Set<PeerId>()
+  #openCount = 0
+  #onChange = (): void => {}
 
-  constructor(node: NodeContext, query: FindRequest) {
+  constructor(node: NodeContext, clock: Clock, query: FindRequest) {
+    this.#clock = clock
     this.#node = node
     this.#query = query
   }
@@ -31,9 +39,17 @@ export class Confirmations {
     return this.#seen.size - this.#queue.length
   }
 
-  /** The number of results that are missing even if all open requests succeed. */
+  /** The number of results that are missing even if all prompt requests succeed. */
   get missingCount(): number {
-    return this.#query.count - this.confirmed.length - this.#open.size
+    return Math.max(0, this.#query.count - this.confirmed.length - this.#prompt.size)
+  }
+
+  get isComplete(): boolean {
+    return this.confirmed.length === this.#query.count
+  }
+
+  get isWaiting(): boolean {
+    return this.#openCount > 0 && !this.isComplete
   }
 
   add(candidates: readonly Address[]): void {
@@ -44,19 +60,26 @@ export class Confirmations {
     this.#askMore()
   }
 
-  /** Waits until no request is open. */
-  async drain(): Promise<void> {
-    while (this.#open.size > 0) await Promise.all(this.#open)
+  /** Resolves when a request ends or becomes slow. Only the latest caller is woken. */
+  changed(): Promise<void> {
+    return new Promise((resolve) => (this.#onChange = resolve))
   }
 
   #askMore(): void {
     for (const peer of this.#queue.splice(0, this.missingCount)) {
-      const request = this.#node.confirm(peer, this.#query.where).then((isMatch) => {
-        this.#open.delete(request)
-        if (isMatch) this.confirmed.push(peer)
-        else this.#askMore()
+      const release = (): void => {
+        this.#prompt.delete(peer)
+        this.#askMore()
+        this.#onChange()
+      }
+      this.#prompt.add(peer)
+      this.#openCount++
+      this.#clock.sleep(SEARCH_DEFAULTS.slowMs).then(release, () => {})
+      void this.#node.confirm(peer, this.#query.where).then((isMatch) => {
+        this.#openCount--
+        if (isMatch && !this.isComplete) this.confirmed.push(peer)
+        release()
       })
-      this.#open.add(request)
     }
   }
 }

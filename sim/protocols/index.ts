@@ -9,7 +9,7 @@ export {
   type NodeContext,
   type ParameterRange,
   type Profile,
-  REPLY_MS,
+  CALL_OPTIONS,
   type ServerContext,
 } from './protocol.ts'
 export { callWire, messageWire } from './wires.ts'

@@ -1,5 +1,5 @@
 import type { Attributes } from '../../overlay/attributes/index.ts'
-import type { PeerId, ProtocolHost } from '../../overlay/env/index.ts'
+import type { CallOptions, PeerId, ProtocolHost } from '../../overlay/env/index.ts'
 
 /**
  * A discovery protocol that the query scenarios can run in place of roost's. To be reproducible, it must take time,
@@ -95,5 +95,6 @@ export interface Found {
 
 /** How long the baselines wait for a reply, the same as roost's searches. */
 export const REPLY_MS = 2_000
+export const CALL_OPTIONS: CallOptions = { timeoutMs: REPLY_MS, excludesHandshake: true }
 /** The query timeout of the sequential baselines. It is long, so that slowness shows as latency and not as lost recall. */
 export const PATIENT_MS = 300_000

@@ -14,7 +14,7 @@ import {
   type Found,
   type NodeContext,
   PATIENT_MS,
-  REPLY_MS,
+  CALL_OPTIONS,
 } from './protocol.ts'
 import { callWire } from './wires.ts'
 
@@ -72,17 +72,18 @@ export const randomWalk: DiscoveryProtocol<'walkers' | 'coverage' | keyof typeof
 
 async function walk({ node, env, walkers, stepCountMax }: Walk, query: FindRequest, first: Step): Promise<Found> {
   const deadlineMs = env.nowMs + query.timeoutMs
-  const results = new Confirmations(node, query)
+  const results = new Confirmations(node, env, query)
   const known = new Set([env.self])
   /** Unvisited nodes, newest last, so that a walker continues from where it is and backtracks at a dead end. */
-  const frontier: PeerId[] = []
+  const frontier: { readonly peer: PeerId; readonly depth: number }[] = []
   let contactCount = 0
   let failedCount = 0
   let roundTripCount = 0
-  const take = ({ matches, next }: Step): void => {
+  const steps = new Set<Promise<unknown>>()
+  const take = ({ matches, next }: Step, depth: number): void => {
     results.add(matches)
     for (const { peer } of next) {
-      if (!known.has(peer)) frontier.push(peer)
+      if (!known.has(peer)) frontier.push({ peer, depth: depth + 1 })
       known.add(peer)
     }
   }
@@ -91,18 +92,22 @@ async function walk({ node, env, walkers, stepCountMax }: Walk, query: FindReque
     frontier.length > 0 &&
     contactCount - failedCount < stepCountMax &&
     env.nowMs < deadlineMs
-  const runWalker = async (): Promise<number> => {
-    let stepCount = 0
-    for (; mayStep(); stepCount++) {
+  take(first, 0)
+  while (!results.isComplete && (mayStep() || steps.size > 0 || results.isWaiting)) {
+    while (mayStep() && steps.size < walkers) {
+      const { peer, depth } = frontier.pop()!
       contactCount++
-      await env.call(frontier.pop()!, query.where, { timeoutMs: REPLY_MS }).then(take, () => failedCount++)
+      roundTripCount = Math.max(roundTripCount, depth)
+      const step: Promise<unknown> = env
+        .call(peer, query.where, CALL_OPTIONS)
+        .then(
+          (reply) => take(reply, depth),
+          () => failedCount++,
+        )
+        .then(() => steps.delete(step))
+      steps.add(step)
     }
-    return stepCount
+    await Promise.race([...steps, results.changed()])
   }
-  take(first)
-  do {
-    roundTripCount += Math.max(...(await Promise.all(Array.from({ length: walkers }, runWalker))))
-    await results.drain()
-  } while (mayStep())
   return { peers: results.confirmed, contactCount, checkCount: results.checkCount, roundTripCount }
 }

@@ -11,7 +11,8 @@ import { HeapCollector } from './heap-collector.ts'
  * With 64,000 nodes that marking starts every 15 s and takes 18 s.
  */
 export function collectByHeapSize(): void {
-  setFlagsFromString('--external-memory-accounted-in-global-limit')
+  // A user's script may run on an older Node.js, which would print an error for this flag.
+  if (Number.parseInt(process.versions.node) >= 24) setFlagsFromString('--external-memory-accounted-in-global-limit')
 }
 
 /**

@@ -107,7 +107,10 @@ export class Router {
   async #forward(profile: Profile, subquery: Subquery): Promise<Result | undefined> {
     for (let timeoutCount = 0; timeoutCount < TIMEOUT_COUNT_MAX;)
       try {
-        const reply = await this.#env.call(profile.peer, subquery, { timeoutMs: KEEPALIVE_MS + REPLY_MS })
+        const reply = await this.#env.call(profile.peer, subquery, {
+          timeoutMs: KEEPALIVE_MS + REPLY_MS,
+          excludesHandshake: true,
+        })
         if (reply !== 'working') return reply
         timeoutCount = 0
       } catch (thrown) {

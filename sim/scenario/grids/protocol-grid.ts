@@ -9,7 +9,7 @@ import {
   type FindRequest,
   type Found,
   type NodeContext,
-  REPLY_MS,
+  CALL_OPTIONS,
   type ServerContext,
 } from '../../protocols/index.ts'
 import { WANT_ALL } from '../../queries/index.ts'
@@ -99,7 +99,7 @@ export class ProtocolGrid extends QueryGrid {
     const env = host.serve(liveWire, live)
     return async (peer, where) => {
       if (peer === host.self) return live.answer(peer, { where }).type === 'match'
-      const reply = await env.call(peer, { where }, { timeoutMs: REPLY_MS }).catch(() => undefined)
+      const reply = await env.call(peer, { where }, CALL_OPTIONS).catch(() => undefined)
       return reply?.type === 'match'
     }
   }

@@ -58,8 +58,9 @@ export async function savedTables(
       mkdirSync(dirname(file), { recursive: true })
       accessSync(dirname(file), constants.W_OK)
     })
-    const grid = await grow({ ...context, simulation: new Simulation({ seed: simulation.seed, ...network }) })
-    const bytes = encodeGrid({ parameters, tables: captureTables(grid) })
+    const apart = new Simulation({ seed: simulation.seed, ...network })
+    const grid = await grow({ ...context, simulation: apart })
+    const bytes = encodeGrid({ parameters, tables: captureTables(grid, apart.network) })
     withFile('write', file, () => writeAtomically(file, bytes))
   }
   const tables = decodeGrid(
@@ -81,6 +82,7 @@ async function parametersOf(
     seed: `--seed ${simulation.seed}`,
     latency: `--latency ${network.latency}`,
     loss: `--loss ${network.lossShare}`,
+    connections: `--connections ${simulation.network.connections ? 'tcp' : 'instant'}`,
     population: `a --population with checksum ${digestOf(machines)}`,
     protocols: `revision ${await protocolRevision()} of roost's protocols`,
   }

@@ -2,6 +2,7 @@ import type { Descriptor } from '../../../overlay/descriptor/index.ts'
 import type { Layout } from '../../../overlay/layout/index.ts'
 import { signLayout } from '../../../overlay/layout/layout.ts'
 import { Cell } from '../../../overlay/selection/index.ts'
+import type { Network } from '../../engine/index.ts'
 import type { DiscoveryGrid } from '../grids/discovery-grid.ts'
 import { anHourAgo, settleAll } from '../phases/established.ts'
 import type { ScenarioContext } from '../scenario.ts'
@@ -21,10 +22,12 @@ export interface NodeTables {
   readonly cells: readonly { readonly depth: number; readonly members: number; readonly contacts: Uint32Array }[]
   /** The peer sampling view, followed by the sample from which layouts are learned. */
   readonly sample: Uint32Array
+  /** The nodes to which a connection is open, with `--connections tcp`. */
+  readonly connected: Uint32Array
 }
 
 /** Copies the tables of a grid whose nodes are all up. */
-export function captureTables(grid: DiscoveryGrid): GridTables {
+export function captureTables(grid: DiscoveryGrid, { connections }: Network): GridTables {
   const layouts: Layout[] = []
   const memberLists: Uint32Array[] = []
   const listNumbers = new Map<string, number>()
@@ -46,6 +49,7 @@ export function captureTables(grid: DiscoveryGrid): GridTables {
         contacts: indexesOf(contacts),
       })),
       sample: indexesOf([...grid.discoveryAt(index).shuffled(), ...sample]),
+      connected: new Uint32Array(connections?.peersOf(index) ?? []),
     }
   })
   return { layouts, memberLists, nodes }
@@ -53,6 +57,9 @@ export function captureTables(grid: DiscoveryGrid): GridTables {
 
 /** Starts the nodes of an empty grid with saved tables. */
 export async function restoreTables(context: ScenarioContext, grid: DiscoveryGrid, tables: GridTables): Promise<void> {
+  const { connections } = context.simulation.network
+  for (const [index, { connected }] of tables.nodes.entries())
+    for (const peer of connected) connections?.open(index, peer)
   const everyone = tables.nodes.map(() => grid.discoveryAt(grid.add()).own())
   const descriptorsAt = (indexes: Uint32Array): Descriptor[] => Array.from(indexes, (index) => everyone[index]!)
   // The clock starts again, so the saved layouts would lie in the future.

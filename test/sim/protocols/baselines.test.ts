@@ -26,6 +26,11 @@ describe.each(['xtreemos', 'random-walk', 'central'])('%s', (protocol) => {
     expect(recallSettled).toBeGreaterThan(0.9)
   })
 
+  test('answers although a handshake takes longer than a reply may', async () => {
+    const { satisfied } = await measure({ protocol, nodes: 30, want: 2, connections: 'tcp', latency: 'constant:200' })
+    expect(satisfied).toBe(1)
+  })
+
   test('loses results in a partition and recovers', async () => {
     const { sections } = await simulate('partition', { ...SMALL, nodes: 16, cycles: 40, protocol })
     expect(sections['selection']!['recall']).toBeLessThan(1)

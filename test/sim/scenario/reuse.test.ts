@@ -43,6 +43,7 @@ test.each([
   [{ seed: 2 }, 'was grown with --seed 1, but this run has --seed 2'],
   [{ loss: 0.1 }, 'was grown with --loss 0, but'],
   [{ latency: 'constant:5' }, 'but this run has --latency constant:5'],
+  [{ connections: 'tcp' }, 'was grown with --connections instant'],
   [{ population: 'synthetic' }, 'was grown with a --population'],
   [{ protocol: 'central' }, 'cannot be combined with --protocol central'],
   [{ attackers: 0.1 }, 'cannot be combined with --attackers'],
@@ -70,20 +71,29 @@ test.each<[string, (text: string) => string, string]>([
   expect(readFileSync(reuse, 'latin1')).toBe(text)
 })
 
-function emptyGrid(nodesCount: number): [ScenarioContext, DiscoveryGrid] {
-  const simulation = new Simulation({ seed: 1 })
+function emptyGrid(nodesCount: number, connections: 'instant' | 'tcp' = 'instant'): [ScenarioContext, DiscoveryGrid] {
+  const simulation = new Simulation({ seed: 1, connections })
   const context = { simulation, nodesCount, settings: {}, samples: drawsFor(1, 'story'), progress: () => {} }
   return [context, new DiscoveryGrid(simulation, { population: uniformPopulation(2, 1) })]
 }
+
+test('a restored grid keeps its open connections', async () => {
+  const [context, original] = emptyGrid(40, 'tcp')
+  await establish(context, original, 40)
+  for (let peer = 1; peer < 40; peer++) context.simulation.network.connections!.open(0, peer)
+  const [later, restored] = emptyGrid(40, 'tcp')
+  await restoreTables(later, restored, captureTables(original, context.simulation.network))
+  expect(later.simulation.network.connections!.peersOf(0)).toHaveLength(39)
+})
 
 test('a grid of several cells keeps its layout and cells, and queries use them at once', async () => {
   const nodesCount = 520
   const [context, original] = emptyGrid(nodesCount)
   await establish(context, original, nodesCount)
-  const saved = captureTables(original)
+  const saved = captureTables(original, context.simulation.network)
   const [later, restored] = emptyGrid(nodesCount)
   await restoreTables(later, restored, decodeGrid(encodeGrid({ parameters: {}, tables: saved }), file, {}))
-  const { layouts, memberLists } = captureTables(restored)
+  const { layouts, memberLists } = captureTables(restored, later.simulation.network)
   expect(memberLists.length).toBeGreaterThan(3)
   expect(memberLists).toEqual(saved.memberLists)
   expect(layouts).toEqual(saved.layouts)
