@@ -24,9 +24,11 @@ function version(): string {
 
 function refuseOldNode(): void {
   const command = isBuilt ? 'npx roost' : './roost'
+  const hint = ['linux x64', 'linux arm64'].includes(`${process.platform} ${process.arch}`)
+    ? `run \`${command} ${args.join(' ')}\` in the installation directory to use the bundled Node.js`
+    : 'roost supports Linux on x86-64 and arm64, and bundles no Node.js for this system; install one to try it anyway'
   process.stderr.write(
-    `roost: Node.js ${NODE_MAJOR_MIN} or newer is required, but this is ${process.versions.node} (NODE_TOO_OLD)\n` +
-      `run \`${command} ${args.join(' ')}\` in the installation directory to use the bundled Node.js\n`,
+    `roost: Node.js ${NODE_MAJOR_MIN} or newer is required, but this is ${process.versions.node} (NODE_TOO_OLD)\n${hint}\n`,
   )
   process.exitCode = 1
 }

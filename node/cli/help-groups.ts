@@ -12,7 +12,7 @@ const GROUPS: Readonly<Record<string, readonly string[]>> = {
   'Setup and administration:': [
     'up',
     'down',
-    'status',
+    'service', 'status',
     'doctor',
     'recover',
     'invite',

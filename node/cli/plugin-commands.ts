@@ -19,6 +19,7 @@ export const LATER_COMMANDS: ReadonlySet<string> = new Set([
   'prometheus',
   'recover',
   'rerun',
+  'service',
   'sql',
   'ssh',
   'ui',

@@ -9,6 +9,7 @@ import {
   addGridPolicyCommands,
   addMembershipCommands,
   addNodeCommands,
+  addServiceCommands,
   addUiCommand,
 } from './definitions/index.ts'
 import { actions } from './commands/index.ts'
@@ -69,6 +70,8 @@ export function createProgram(session: Session): Command {
     .addOption(setting('api-port', '<number>'))
     .addOption(setting('log-level', '<level>'))
     .option('--detach', 'run in the background, and return once the daemon is ready')
+    .addOption(new Option('--service', 'for supervisors: repeat the last manual start, and never create a grid').conflicts(['detach', 'join', 'grid', 'client']))
+    .addOption(new Option('--watchdog <duration>', 'kill the daemon if it hangs for this long').conflicts('detach'))
     .action(lazily(actions.up))
   program
     .command('down')
@@ -140,6 +143,7 @@ export function createProgram(session: Session): Command {
     .description('leave the grid, stop the daemon and delete its credentials')
     .addHelpText('after', examples('leave'))
     .action(lazily(actions.leave))
+  addServiceCommands(program, lazily, examples)
   addUiCommand(program, lazily, examples)
   addContextCommands(program, lazily, examples)
   const vo = program

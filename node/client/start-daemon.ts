@@ -21,6 +21,8 @@ export interface StartOptions {
 export interface StartedDaemon {
   readonly pid: number
   readonly status: Status
+  /** Set if the daemon did not have to be started. */
+  readonly wasRunning?: boolean
 }
 
 /**

@@ -1,3 +1,4 @@
+export { changedSettings } from './changes.ts'
 export { durationMs } from './duration.ts'
 export { parseLabel } from './label.ts'
 export { defaultPaths, type DefaultPaths, type Environment } from './paths.ts'

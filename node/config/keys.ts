@@ -35,6 +35,8 @@ export const SETTING_KEYS = {
   },
   discovery: { env: undefined, flag: undefined, about: 'cell size and layout interval, for experiments' },
   'log-level': { env: 'ROOST_LOG_LEVEL', flag: '--log-level', about: 'debug, info, warn or error' },
+  'log-size': { env: 'ROOST_LOG_SIZE', flag: undefined, about: 'size at which the log is rotated' },
+  'log-files': { env: 'ROOST_LOG_FILES', flag: undefined, about: 'number of rotated logs to keep' },
 } as const satisfies Record<string, { env: string | undefined; flag: string | undefined; about: string }>
 
 export type SettingKey = keyof typeof SETTING_KEYS

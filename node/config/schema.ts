@@ -1,6 +1,6 @@
 import { isIP } from 'node:net'
 import { z } from 'zod'
-import { isAttributeName } from '../../overlay/index.ts'
+import { isAttributeName, parseBytes } from '../../overlay/index.ts'
 import { parseAnnounceAddress } from './announce.ts'
 import { durationMs } from './duration.ts'
 
@@ -16,6 +16,14 @@ const duration = (min: string): z.ZodType<number, string> =>
     context.addIssue(`expected a duration of at least ${min}, such as 30s or 5m`)
     return z.NEVER
   })
+
+/** The upper limit bounds the time for which a rotation blocks the daemon. */
+const logSize = z.union([z.string(), z.number()]).transform((value, context) => {
+  const bytes = typeof value === 'string' ? parseBytes(value) : value
+  if (typeof bytes === 'number' && bytes >= 1_000 && bytes <= 256 * 1024 ** 2) return bytes
+  context.addIssue('expected a size from 1kB to 256MiB, such as 10MiB')
+  return z.NEVER
+})
 
 const announceAddress = z.string().transform((text, context) => {
   const address = parseAnnounceAddress(text)
@@ -85,6 +93,8 @@ export const layerSchema = z.strictObject({
     .partial()
     .optional(),
   'log-level': z.enum(['debug', 'info', 'warn', 'error']).optional(),
+  'log-size': logSize.optional(),
+  'log-files': z.int('expected a whole number').min(0, 'must be at least 0').max(100, 'must be at most 100').optional(),
 })
 
 export type Layer = z.infer<typeof layerSchema>

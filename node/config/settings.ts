@@ -11,7 +11,7 @@ import { DEFAULT_LISTEN, DEFAULT_PORT, DEFAULT_SOFTWARE } from './defaults.ts'
 import { contextDataDir, type Context } from './contexts.ts'
 
 /** The daemon options that are merged from flags, environment variables and configuration files. */
-export type Settings = Omit<DaemonOptions, 'ticket' | 'gridName' | 'logFormat'> & {
+export type Settings = Omit<DaemonOptions, 'ticket' | 'gridName' | 'logFormat' | 'configuration'> & {
   /** The name of the context, unless it is the first one. */
   readonly context?: string
   readonly ui?: Layer['ui']
@@ -72,6 +72,8 @@ export async function loadSettings(sources: SettingsSources): Promise<Settings> 
       discovery: { cellSize: discovery['cell-size'], layoutIntervalMs: discovery['layout-interval'] },
     }),
     logLevel: first('log-level') ?? 'info',
+    logSize: first('log-size') ?? 10 * 1024 ** 2,
+    logFiles: first('log-files') ?? 5,
   }
 }
 
@@ -133,6 +135,7 @@ function convert(key: SettingKey, text: string, warn?: Warn): unknown {
   switch (key) {
     case 'port':
     case 'api-port':
+    case 'log-files':
       return /^\d+$/.test(text) ? Number(text) : text
     case 'mdns':
       return /^(true|1|yes|on)$/i.test(text) || (/^(false|0|no|off)$/i.test(text) ? false : text)

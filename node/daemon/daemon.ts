@@ -25,6 +25,8 @@ import { DaemonMembership, declareDeparture, declareMode } from './membership/in
 import { observe } from './observe.ts'
 import type { DaemonOptions } from './options.ts'
 import { startPlugins } from './plugins.ts'
+import type { LogFile } from './log-file.ts'
+import { Reloader } from './reload.ts'
 import { followRecoveryOrders, lazyRecovery, listOutdated } from './recovery.ts'
 import { SelfDescription } from './self-description.ts'
 import { DaemonConsole } from './web-console.ts'
@@ -43,6 +45,7 @@ const CLIENT_OPTIONS = { listen: [], announce: [], sensors: {}, software: [] } a
 
 export interface DaemonDependencies {
   readonly log: Logger
+  readonly logFile?: LogFile | undefined
   readonly builtInPlugins: BuiltInPlugins
   readonly version: string
   /** Called when an API client asks the daemon to shut down or to leave the grid. */
@@ -55,6 +58,8 @@ export interface Daemon {
   readonly grid: string
   readonly addresses: readonly string[]
   readonly api: string
+  /** Applies the current configuration files, as far as that is possible without a restart. */
+  reload(): Promise<void>
   /** Stops all components in reverse start order, and leaves the grid if requested. Idempotent. */
   stop(how: 'shutdown' | 'leave'): Promise<void>
 }
@@ -103,6 +108,7 @@ async function start(
   cleanups.push(() => network.stop())
   await switchGridState(data, vo.fingerprint)
   await saveClientMode(data.path, isClient)
+  await options.onJoined?.().catch((error: unknown) => log.warn({ error }, 'failed to record the flags for a service'))
   declareMode({ vo, network, log }, isClient)
 
   const stateStore = new NodeStateStore(data, log)
@@ -133,6 +139,7 @@ async function start(
   )
   const sensors = new Sensors(options.sensors, { discovery, log })
   cleanups.push(() => sensors.stop())
+  const reloader = new Reloader(options.configuration, { ...dependencies, isClient, self, sensors, discovery })
   cleanups.push(startPeriodicTasks({ discovery, network, link, self, log }))
 
   const policies = await startPolicies(policy, { vo, network, nodes: discovery, data, log })
@@ -231,6 +238,7 @@ async function start(
     lending,
     policy,
     sensors,
+    reloader,
     stop: dependencies.onStop,
     about: { version: dependencies.version, dataDir: data.path, startedAtMs, api: () => listeners?.api ?? '' },
   })
@@ -279,6 +287,7 @@ async function start(
     groups,
     intake,
     log,
+    reloader,
     ends: cleanups,
     api: listeners.api,
   })
@@ -287,6 +296,7 @@ async function start(
 interface RunningParts extends DrainedParts {
   options: DaemonOptions
   vo: Vo
+  reloader: Reloader
   ends: (() => void | Promise<void>)[]
   api: string
 }
@@ -300,6 +310,7 @@ function runningDaemon(parts: RunningParts): Daemon {
     grid: vo.name,
     addresses: network.addresses(),
     api,
+    reload: () => stopping ?? parts.reloader.reload(),
     stop(how) {
       stopping ??= (async () => {
         await drain(parts)

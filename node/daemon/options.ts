@@ -1,6 +1,7 @@
 import type { AttributeValue, CellSettings } from '../../overlay/index.ts'
 import type { SensorOptions } from '../sensors/index.ts'
 import type { OfferChange } from '../lending/index.ts'
+import type { Configuration } from './reload.ts'
 
 /** The daemon's start-up options, after flags, environment and configuration files have been merged. */
 export interface DaemonOptions {
@@ -41,4 +42,14 @@ export interface DaemonOptions {
   readonly logLevel: 'debug' | 'info' | 'warn' | 'error'
   /** JSON lines, or human-readable lines for a terminal. */
   readonly logFormat: 'json' | 'pretty'
+  /** The size in bytes at which `daemon.log` is rotated, and the number of older files to keep. */
+  readonly logSize: number
+  readonly logFiles: number
+  /** Whether to log to `daemon.log` even if stderr goes elsewhere. */
+  readonly isService?: boolean
+  /** How long the event loop may stall before the process is killed. */
+  readonly watchdogMs?: number | undefined
+  readonly configuration: Configuration
+  /** Called once the daemon holds its data directory and is in a grid. */
+  readonly onJoined?: () => Promise<void>
 }

@@ -1,10 +1,12 @@
 import { flushCompileCache } from 'node:module'
+import { isatty } from 'node:tty'
 import { EXIT } from '../../overlay/index.ts'
 import type { BuiltInPlugins } from '../host/index.ts'
-import { startDaemon } from './daemon.ts'
+import { startDaemon, type Daemon } from './daemon.ts'
 import { relaxHeapWhileBusy } from './heap-growth.ts'
-import { createLog } from './log.ts'
+import { createLog, openLogFile } from './log.ts'
 import type { DaemonOptions } from './options.ts'
+import { skippingRepeatedJoin } from './repeated-join.ts'
 import { handleUncaughtErrors } from './uncaught-errors.ts'
 
 /** The process is forced to exit if a graceful shutdown takes longer than this. */
@@ -31,21 +33,40 @@ export async function runDaemon(
   parts: { builtInPlugins: BuiltInPlugins; version: string },
 ): Promise<number> {
   Buffer.poolSize = BUFFER_POOL_BYTES
-  const log = await createLog(options)
+  const logFile = openLogFile(options)
+  const log = await createLog(options, logFile)
+  const notifySocket = process.env['NOTIFY_SOCKET']
+  // Child processes must not speak for the daemon.
+  for (const name of ['NOTIFY_SOCKET', 'WATCHDOG_PID', 'WATCHDOG_USEC']) delete process.env[name]
   let stop: (how: 'shutdown' | 'leave') => void = () => {}
   const asked = new Promise<'shutdown' | 'leave'>((resolve) => (stop = resolve))
   const onSignal = (): void => stop('shutdown')
+  const started = Promise.withResolvers<Daemon>()
+  const terminals = [0, 1, 2].filter(isatty)
+  const onHangUp = (): void => {
+    // A foreground daemon ends with its terminal.
+    if (!terminals.every(isatty)) return onSignal()
+    try {
+      logFile?.reopen()
+    } catch (error) {
+      log.error({ error }, 'failed to reopen the log')
+    }
+    void started.promise.then((daemon) => daemon.reload())
+  }
   const errorHandler = handleUncaughtErrors(log, () => process.exit(EXIT.failed))
-  process.on('SIGINT', onSignal).on('SIGTERM', onSignal).on('SIGHUP', onSignal)
+  process.on('SIGINT', onSignal).on('SIGTERM', onSignal).on('SIGHUP', onHangUp)
   let abandoning: NodeJS.Timeout | undefined
   void asked.then(() => (abandoning = setTimeout(() => process.exit(EXIT.interrupted), ABANDON_START_MS)))
   try {
-    const daemon = await startDaemon(options, { ...parts, log, onStop: (how) => setImmediate(() => stop(how)) })
+    const daemon = await skippingRepeatedJoin(options, (chosen) => startDaemon(chosen, { ...parts, log, logFile, onStop: (how) => setImmediate(() => stop(how)) }))
+    started.resolve(daemon)
     const { id, name, grid, addresses, api } = daemon
     log.info({ id, name, grid, addresses, api }, 'ready')
     // Node.js writes the cache only on a clean exit, which for a daemon may be weeks away or never happen.
     flushCompileCache()
     relaxHeapWhileBusy()
+    if (notifySocket) (await import('./watchdog.ts')).notifySystemd(notifySocket, log)
+    if (options.watchdogMs) (await import('./watchdog.ts')).startWatchdog(options.watchdogMs, log)
     const how = await asked
     clearTimeout(abandoning)
     log.info({ how }, 'stopping')
@@ -53,9 +74,12 @@ export async function runDaemon(
     await daemon.stop(how)
     log.info({}, 'stopped')
     return EXIT.ok
+  } catch (error) {
+    if (options.isService) log.error({ error }, 'the daemon failed')
+    throw error
   } finally {
     clearTimeout(abandoning)
     errorHandler.release()
-    process.off('SIGINT', onSignal).off('SIGTERM', onSignal).off('SIGHUP', onSignal)
+    process.off('SIGINT', onSignal).off('SIGTERM', onSignal).off('SIGHUP', onHangUp)
   }
 }

@@ -11,7 +11,7 @@ import type { DaemonOptions } from './options.ts'
 export class SelfDescription {
   readonly gpus = new MachineGpus()
   readonly #stateStore: NodeStateStore
-  readonly #options: Pick<DaemonOptions, 'name' | 'dataDir' | 'software' | 'labels'>
+  #options: Pick<DaemonOptions, 'name' | 'dataDir' | 'software' | 'labels'>
   readonly #maintenance: Pick<MaintenancePlan, 'attributes'>
   #static: Attributes = {}
   #changes: LabelChanges = { set: {}, removed: [] }
@@ -37,6 +37,21 @@ export class SelfDescription {
     const { name, dataDir, software } = this.#options
     const [measured] = await Promise.all([measureStatic({ dataDir, software, labels: {} }), this.gpus.detect()])
     this.#static = { Name: name, ...measured }
+  }
+
+  /** Replaces the configured labels and software, and calls `publish`. If that throws, nothing changes. */
+  async configure({ labels, software }: Pick<DaemonOptions, 'labels' | 'software'>, publish: () => void): Promise<void> {
+    const measured = await measureStatic({ dataDir: this.#options.dataDir, software, labels: {} })
+    const [options, attributes] = [this.#options, this.#static]
+    this.#options = { ...options, labels, software }
+    this.#static = { Name: options.name, ...measured }
+    try {
+      publish()
+    } catch (error) {
+      this.#options = options
+      this.#static = attributes
+      throw error
+    }
   }
 
   get #measured(): Attributes {

@@ -45,21 +45,36 @@ const CGROUP_VERSIONS: readonly CgroupVersion[] = [
  * `root` is the directory that contains `proc` and `sys`.
  */
 export function cgroupFreeBytes(root: string): number {
+  return leastInAncestors(root, headroomBytes)
+}
+
+/** Returns the smallest memory limit of this process's cgroup and its ancestors, such as a systemd slice. */
+export function cgroupLimitBytes(root: string): number {
+  return leastInAncestors(root, readLimitBytes)
+}
+
+function leastInAncestors(root: string, measure: (directory: string, version: CgroupVersion) => number): number {
   const memberships = readSystemFile(join(root, 'proc/self/cgroup'))
-  let freeBytes = Infinity
+  let bytes = Infinity
   for (const version of CGROUP_VERSIONS) {
     const path = version.membership.exec(memberships)?.[1]?.split('/').filter(Boolean)
     if (path === undefined) continue
     for (let depth = 0; depth <= path.length; depth++)
-      freeBytes = Math.min(freeBytes, headroomBytes(join(root, version.mount, ...path.slice(0, depth)), version))
+      bytes = Math.min(bytes, measure(join(root, version.mount, ...path.slice(0, depth)), version))
   }
-  return freeBytes
+  return bytes
 }
 
-function headroomBytes(directory: string, { limitFiles, usageFile, reclaimable }: CgroupVersion): number {
-  const read = (file: string): string => readSystemFile(join(directory, file))
+function readLimitBytes(directory: string, { limitFiles }: CgroupVersion): number {
+  const limits = limitFiles.map((file) => Number.parseInt(readSystemFile(join(directory, file)), 10))
   // "No limit" is `max` in cgroup v2 and a number close to 2^63 in v1.
-  const limitBytes = Math.min(...limitFiles.map((file) => Number.parseInt(read(file), 10)).filter(Number.isSafeInteger))
+  return Math.min(...limits.filter(Number.isSafeInteger))
+}
+
+function headroomBytes(directory: string, version: CgroupVersion): number {
+  const { usageFile, reclaimable } = version
+  const read = (file: string): string => readSystemFile(join(directory, file))
+  const limitBytes = readLimitBytes(directory, version)
   if (limitBytes === Infinity) return Infinity
   const usedBytes = Math.max(0, Number(read(usageFile)) - sumCounters(read('memory.stat'), reclaimable))
   return Math.max(0, limitBytes - usedBytes)

@@ -1,10 +1,10 @@
 import { totalmem } from 'node:os'
+import { cgroupLimitBytes } from './free-memory.ts'
 import { readSystemFile } from './system-file.ts'
 
 /** Returns the bytes of memory available to this process, without and with swap, capped by its cgroup. */
 export function measureMemory(): { Memory: number; VirtualMemory: number } {
-  const constrained = process.constrainedMemory()
-  const memory = constrained > 0 ? Math.min(constrained, totalmem()) : totalmem()
+  const memory = Math.min(totalmem(), process.constrainedMemory() || Infinity, cgroupLimitBytes('/'))
   return { Memory: memory, VirtualMemory: memory + Math.min(swapBytes(), cgroupSwapBytes()) }
 }
 

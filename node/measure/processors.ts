@@ -13,11 +13,12 @@ const JSDL_ARCHITECTURES: Readonly<Partial<Record<NodeJS.Architecture, string>>>
 }
 
 /** Describes the processors. `Cores` respects this process's CPU affinity and cgroup quota. */
-export function measureProcessors(): {
+export function measureProcessors(architecture: NodeJS.Architecture = arch()): {
   Cores: number
   CpuSpeed?: number
   CpuModel?: string
   Arch: string
+  ArmBits?: number
 } {
   const processors = cpus()
   const speedMhz = fastestMhz() ?? Math.max(0, ...processors.map((cpu) => cpu.speed))
@@ -26,7 +27,8 @@ export function measureProcessors(): {
     Cores: availableParallelism(),
     ...(speedMhz > 0 && { CpuSpeed: speedMhz }),
     ...(model && model !== 'unknown' && { CpuModel: model }),
-    Arch: JSDL_ARCHITECTURES[arch()] ?? 'other',
+    Arch: JSDL_ARCHITECTURES[architecture] ?? 'other',
+    ...(architecture.startsWith('arm') && { ArmBits: architecture === 'arm64' ? 64 : 32 }),
   }
 }
 

@@ -1,4 +1,5 @@
 import { setTimeout as sleep } from 'node:timers/promises'
+import { isDeepStrictEqual } from 'node:util'
 import { asRoostError, type Attributes, type Discovery } from '../../overlay/index.ts'
 import type { Log } from '../../overlay/contract/index.ts'
 import { readSensor, type SensorOptions } from './sensor.ts'
@@ -25,14 +26,31 @@ export interface SensorsDependencies {
 export class Sensors {
   readonly #dependencies: SensorsDependencies
   readonly #states = new Map<string, SensorState>()
-  readonly #stopping = new AbortController()
+  readonly #running = new Map<string, { readonly options: SensorOptions; readonly stopping: AbortController; readonly withdraw: () => void }>()
 
   constructor(options: Readonly<Record<string, SensorOptions>>, dependencies: SensorsDependencies) {
     this.#dependencies = dependencies
-    for (const [name, sensor] of Object.entries(options)) {
+    this.configure(options)
+  }
+
+  /** Starts, restarts and removes sensors to match `wanted`. Unchanged ones keep their readings. */
+  configure(wanted: Readonly<Record<string, SensorOptions>>): void {
+    const { discovery } = this.#dependencies
+    for (const [name, { options, stopping, withdraw }] of this.#running) {
+      if (isDeepStrictEqual(options, wanted[name])) continue
+      stopping.abort()
+      withdraw()
+      this.#running.delete(name)
+      this.#states.delete(name)
+      discovery.update({})
+    }
+    for (const [name, options] of Object.entries(wanted)) {
+      if (this.#running.has(name)) continue
       this.#states.set(name, { name, reading: {} })
-      dependencies.discovery.offer(`sensor ${name}`, () => this.#states.get(name)!.reading)
-      void this.#poll(name, sensor)
+      const withdraw = discovery.offer(`sensor ${name}`, () => this.#states.get(name)!.reading)
+      const stopping = new AbortController()
+      this.#running.set(name, { options, stopping, withdraw })
+      void this.#poll(name, options, stopping.signal)
     }
   }
 
@@ -41,15 +59,15 @@ export class Sensors {
   }
 
   stop(): void {
-    this.#stopping.abort()
+    for (const { stopping } of this.#running.values()) stopping.abort()
   }
 
-  async #poll(name: string, options: SensorOptions): Promise<void> {
-    const { signal } = this.#stopping
+  async #poll(name: string, options: SensorOptions, signal: AbortSignal): Promise<void> {
     let failuresCount = 0
     while (!signal.aborted) {
       try {
         const reading = await readSensor(name, options, signal)
+        if (signal.aborted) return
         failuresCount = 0
         this.#record({ name, reading })
       } catch (thrown) {

@@ -31,6 +31,8 @@ export const KNOWN_ATTRIBUTES: readonly KnownAttribute[] = [
   ...known(false, 'integer', 'logical CPUs', 'Cores'),
   ...known(false, 'real', 'MHz', 'CpuSpeed'),
   ...known(false, 'text', undefined, 'Name', 'CpuModel', 'Arch', 'GpuModel', 'Os', 'Site', 'Country', 'Zone'),
+  // 32 or 64, if `Arch` is `arm`.
+  ...known(false, 'integer', undefined, 'ArmBits'),
   // The reason why the node accepts no work. Absent if it does accept work.
   ...known(false, 'text', undefined, 'Maintenance'),
   ...known(false, 'integer', 'bytes', 'Memory', 'VirtualMemory', 'Disk', 'GpuMemory'),

@@ -252,6 +252,16 @@ export const ERROR_CODES = {
     meaning: 'the daemon exited during start-up',
     hint: 'run `roost up` in the foreground to see the cause',
   },
+  SERVICE_FAILED: {
+    exit: EXIT.failed,
+    meaning: 'the service could not be installed, started or stopped',
+    hint: 'see `roost service status`',
+  },
+  NOT_JOINED: {
+    exit: EXIT.notFound,
+    meaning: 'this machine is not in a grid, and was not asked to create one',
+    hint: 'run `roost join TICKET`, or create a new grid with `roost up --grid NAME`',
+  },
   PORT_TAKEN: {
     exit: EXIT.conflict,
     meaning: 'the port is already in use',

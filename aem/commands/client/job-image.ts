@@ -21,11 +21,19 @@ export async function withPinnedImage(
     env: job.isSelfContained ? undefined : process.env,
     signal,
   })
-  const names = new Set(architectures.map((one) => NODE_ARCHITECTURES.get(one) ?? 'other'))
-  const condition = [...names].map((one) => `Arch == "${one}"`).join(' || ')
+  const condition = architectureCondition(architectures)
   // The newline ends any trailing comment. A job that is run again already has the condition.
   const restricted = where === 'true' ? condition : `(${where}\n) && (${condition})`
   const isNew = condition !== '' && where !== condition && !where.endsWith(` && (${condition})`)
   const raw = mergeFields(job.raw as JobFields, { container, ...(isNew && { where: restricted }) })
   return { ...job, raw, registryLogin: login }
+}
+
+/** Returns the condition for nodes that run one of these OCI architectures. Older nodes do not report `ArmBits`. */
+export function architectureCondition(architectures: readonly string[]): string {
+  const conditions = architectures.map((one) => {
+    const name = NODE_ARCHITECTURES.get(one) ?? 'other'
+    return name === 'arm' ? `(Arch == "arm" && ArmBits =!= ${one === 'arm' ? 64 : 32})` : `Arch == "${name}"`
+  })
+  return [...new Set(conditions)].join(' || ')
 }

@@ -19,7 +19,7 @@ const MACHINE_ATTRIBUTES: ReadonlyMap<string, string> = new Map(
     'gpus totalgpus': 'Gpus',
     'machine name': 'Name',
     opsys: 'Os',
-    arch: '(Arch == "x86_64" ? "X86_64" : Arch == "x86_32" ? "INTEL" : Arch)',
+    arch: '(Arch == "x86_64" ? "X86_64" : Arch == "x86_32" ? "INTEL" : ArmBits =?= 64 ? "aarch64" : Arch)',
     mips: 'CpuSpeed',
     kflops: '(CpuSpeed * 1000)',
     'loadavg totalloadavg': 'Load',

@@ -1,4 +1,4 @@
-import { constants } from 'node:fs'
+import { constants, existsSync } from 'node:fs'
 import { access, mkdir, rmdir } from 'node:fs/promises'
 import { basename, dirname, join } from 'node:path'
 import type { CgroupDriver } from './cgroup.ts'
@@ -23,6 +23,8 @@ interface FoundCgroups {
 const UNITS_NAME = 'roost-units'
 /** The leaf that the daemon moves into, because v2 allows processes only in leaves. */
 const DAEMON_NAME = 'roost-daemon'
+/** The leaf for the process that keeps a separately delegated group in existence. */
+const IDLE_NAME = 'roost-idle'
 
 interface CgroupFiles {
   /** The contents of `/proc/self/mountinfo`. */
@@ -34,6 +36,17 @@ interface CgroupFiles {
 export async function findCgroups(places: CgroupFiles | undefined = readCgroupFiles()): Promise<FoundCgroups> {
   if (places === undefined) return { driver: undefined, missing: ['this system has no control groups'] }
   const trees = treesOf(places)
+  // A service names another group, relative to the daemon's, that is delegated to it (see node/service/systemd-units.ts).
+  const delegated = process.env['ROOST_CGROUP']
+  delete process.env['ROOST_CGROUP']
+  for (const [name, own] of trees) {
+    if (!delegated) break
+    const group = join(own, delegated)
+    if (existsSync(group)) trees.set(name, group)
+    // Controllers in the service's own v2 group would keep it from restarting.
+    else if (name === '') trees.delete(name)
+    if (name === '') await moveMembers(group, IDLE_NAME).catch(() => undefined)
+  }
   const v1 = await findVersion1(trees)
   const v2Directory = trees.get('')
   // If both versions are mounted, v1 has the controllers and v2 usually has none.
@@ -41,7 +54,7 @@ export async function findCgroups(places: CgroupFiles | undefined = readCgroupFi
   if (driver === undefined)
     return {
       driver,
-      missing: ['cannot create control groups; run as root, or under systemd with `Delegate=yes`'],
+      missing: ['cannot create control groups; run as root, or as a service (`roost service install`)'],
     }
   const features = ['memory', 'cpu', 'processes', 'freeze'] as const
   return {
@@ -109,9 +122,13 @@ async function moveToLeaf(own: string): Promise<void> {
   const isTop = readGroupFile(join(own, 'cgroup.type')) === undefined
   const members = membersOf(own)
   if (isTop || members.length !== 1 || members[0] !== process.pid) return
-  const leaf = join(own, DAEMON_NAME)
+  await moveMembers(own, DAEMON_NAME)
+}
+
+async function moveMembers(group: string, leafName: string): Promise<void> {
+  const leaf = join(group, leafName)
   await ensureDirectory(leaf)
-  await tryToWrite(join(leaf, 'cgroup.procs'), process.pid)
+  for (const pid of membersOf(group)) await tryToWrite(join(leaf, 'cgroup.procs'), pid)
 }
 
 /** Checks write access. Moving a process requires it in the common ancestor of the two groups. */

@@ -1,5 +1,5 @@
 import { execFile } from 'node:child_process'
-import { chown, mkdir, mkdtemp, realpath, rm } from 'node:fs/promises'
+import { chown, mkdir, mkdtemp, readFile, realpath, rm } from 'node:fs/promises'
 import { join } from 'node:path'
 import { promisify } from 'node:util'
 import { Bubblewrap } from './bubblewrap.ts'
@@ -62,8 +62,14 @@ export async function findIsolation(
   return none(
     isolators.length === 0
       ? "neither bubblewrap nor util-linux's unshare and setpriv are installed"
-      : `${isolators.map(({ name }) => name).join(' and ')} cannot create namespaces on this machine`,
+      : `${isolators.map(({ name }) => name).join(' and ')} cannot create namespaces on this machine${await appArmorAdvice()}`,
   )
+}
+
+/** Names the remedy if AppArmor denies user namespaces to programs without a profile, as on Ubuntu 24.04. */
+async function appArmorAdvice(): Promise<string> {
+  const setting = await readFile('/proc/sys/kernel/apparmor_restrict_unprivileged_userns', 'utf8').catch(() => '')
+  return setting.trim() === '1' ? ' (AppArmor restricts them; run `sudo roost service apparmor`)' : ''
 }
 
 /** Returns the outermost private directories that are inside system directories. */

@@ -7,6 +7,7 @@ import { QuietExit } from '../failure.ts'
 import { get } from '../request.ts'
 import type { Session } from '../session.ts'
 import { localChecks, type Check } from './doctor-checks.ts'
+import { serviceChecks } from './service-check.ts'
 
 /** `roost doctor`: prints the local checks, then the daemon's. Exits with 1 if any check failed. */
 export async function doctor(session: Session, _args: readonly string[], flags: Flags): Promise<void> {
@@ -25,6 +26,7 @@ export async function doctor(session: Session, _args: readonly string[], flags: 
   // The daemon's check replaces a local check of the same name.
   const reported = new Set(daemon.checks.map((check) => check.name))
   const checks = [...local.filter((check) => !reported.has(check.name)), ...daemon.checks]
+  checks.push(...(await serviceChecks(location.dataDir, session.host.env)))
   if (flags['grid']) return doctorGrid(session, shared ? [] : checks)
   session.output.document({ checks })
   const rows = checks.map(({ name, state, detail }) => ({ state, check: name, detail }))

@@ -54,3 +54,4 @@ export const loadAccountActions = (): Promise<typeof import('./accounts/index.ts
 export const loadQuotaActions = (): Promise<typeof import('./quota.ts')> => import('./quota.ts')
 export const loadVoActions = (): Promise<typeof import('./vo.ts')> => import('./vo.ts')
 export const loadContextActions = (): Promise<typeof import('./context.ts')> => import('./context.ts')
+export const loadServiceActions = (): Promise<typeof import('./service.ts')> => import('./service.ts')

@@ -1,16 +1,18 @@
 import { existsSync } from 'node:fs'
 import { parseTicket, RoostError } from '../../../overlay/index.ts'
+import { gridIn } from '../../config/index.ts'
+import { hasGrid } from '../../data/index.ts'
 import type { Flags } from '../action.ts'
 import { readSecretFile } from '../secret-file.ts'
 import type { Session } from '../session.ts'
 import { enterGrid } from './accounts/index.ts'
-import { ownDaemonStatus } from './own-daemon.ts'
-import { reportStart } from './start-report.ts'
-import { ownSettings, startDetached } from './up.ts'
+import { markPendingJoin } from './pending-join.ts'
+import { ensureRunning, findOrStart, ownSettings } from './up.ts'
 import { inContextFor } from './enter-context.ts'
 
 /** `roost join TICKET`: redeems the ticket and leaves the daemon running in the background. */
 export async function join(session: Session, [argument]: readonly string[], flags: Flags): Promise<void> {
+  if ((argument ?? flags['ticketFile'] ?? session.host.env['ROOST_TICKET']) !== undefined) await markPendingJoin(session)
   await enter(session, await readTicket(session, argument, flags['ticketFile']), flags, true)
 }
 
@@ -26,23 +28,19 @@ export async function login(session: Session, [argument]: readonly string[], fla
 
 async function enter(session: Session, text: string, flags: Flags, isJoin: boolean): Promise<void> {
   const ticket = parseTicket(text)
-  await inContextFor(session, { grid: ticket, flags }, (chosen) =>
-    enterGrid(chosen, { ticket, flags, isJoin, start: () => redeem(chosen, text, flags) }),
-  )
+  await inContextFor(session, { grid: ticket, flags }, async (chosen) => {
+    // On a machine that is in the grid, a login goes through its daemon.
+    if (isJoin && ticket.isLogin) {
+      const { dataDir } = await chosen.settings()
+      if (hasGrid(dataDir) && gridIn(dataDir)?.fingerprint === ticket.fingerprint)
+        await findOrStart(chosen, await ownSettings(chosen, flags), flags)
+    }
+    await enterGrid(chosen, { ticket, flags, isJoin, start: () => redeem(chosen, text, flags) })
+  })
 }
 
 async function redeem(session: Session, ticket: string, flags: Flags): Promise<void> {
-  const settings = await ownSettings(session, flags)
-  const running = await ownDaemonStatus(settings.dataDir, session.signal)
-  if (running?.grid.isRevoked)
-    throw new RoostError('CREDENTIAL_REVOKED', `this machine was removed from the grid ${running.grid.name}`)
-  if (running)
-    throw new RoostError('ALREADY_JOINED', `this machine is already in the grid ${running.grid.name}`, {
-      data: { grid: running.grid.name, fingerprint: running.grid.fingerprint },
-      hint: 'see `roost status`; to join another grid, run `roost leave` first or add `--context NEW-NAME`',
-    })
-  const started = await startDetached(session, settings, { ...flags, join: ticket.trim() })
-  await reportStart(session, started, { hasJoined: true })
+  await ensureRunning(session, await ownSettings(session, flags), { ...flags, join: ticket.trim() })
   session.output.progress('list the other machines with `roost nodes`; stop the daemon with `roost down`')
 }
 

@@ -15,7 +15,7 @@ import { describeOffer } from './offer.ts'
  */
 export async function reportStart(
   { output, signal }: Session,
-  { pid, status }: StartedDaemon,
+  { pid, status, wasRunning = false }: StartedDaemon,
   { hasJoined }: { readonly hasJoined: boolean },
 ): Promise<void> {
   const { dataDir } = status
@@ -35,6 +35,7 @@ export async function reportStart(
     id: status.id,
     name: status.name,
     pid,
+    wasRunning,
     dataDir: status.dataDir,
     addresses: status.addresses,
     grid: status.grid,

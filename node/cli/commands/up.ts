@@ -1,25 +1,36 @@
 import { existsSync } from 'node:fs'
 import { resolve } from 'node:path'
 import { asRoostError, EXIT, parseTicket, RoostError } from '../../../overlay/index.ts'
-import { makeDataDir, startDaemon, type StartedDaemon } from '../../client/index.ts'
-import type { SettingKey, Settings } from '../../config/index.ts'
+import { describeProcess, makeDataDir, startDaemon, type StartedDaemon } from '../../client/index.ts'
+import type { SettingKey, Settings, SettingTexts } from '../../config/index.ts'
+import type { DaemonOptions } from '../../daemon/index.ts'
 import { QuietExit } from '../failure.ts'
 import type { Flags } from '../action.ts'
-import { isDataExplicit, type Session } from '../session.ts'
+import { createSession, isDataExplicit, type Session } from '../session.ts'
 import { OFFER_FLAGS, readOfferFlags } from './offer-flags.ts'
 import { reportStart } from './start-report.ts'
 import { CLIENT_MARKER, hasGrid, requireNotGuest } from '../../data/index.ts'
 import { inContextFor } from './enter-context.ts'
+import { applyLaunch, findService, keptVariables, readLaunch, saveLaunch } from '../../service/index.ts'
+import { parseDurationMs } from '../quantity.ts'
+import { isAlreadyJoined, requireNotRemoved, reuseDaemon } from './already-running.ts'
+import { runningDaemon, waitForDaemon } from './own-daemon.ts'
+import { clearPendingJoin, markPendingJoin, requireNoPendingJoin } from './pending-join.ts'
+import { startableService, startService } from './service-start.ts'
 
 /** The value of `--join` that stands for `$ROOST_TICKET`. Any local user can read a daemon's arguments. */
 const FROM_ENVIRONMENT = 'env'
+/** A shorter limit could fire between two heartbeats. */
+const WATCHDOG_MS_MIN = 3_000
 
 /** `roost up`: runs the daemon in the foreground until interrupted, or in the background with `--detach`. */
 export async function up(session: Session, _args: readonly string[], typed: Flags): Promise<void> {
   const flags = typed['join'] === FROM_ENVIRONMENT ? { ...typed, join: session.host.env['ROOST_TICKET'] ?? '' } : typed
   // The daemon's child processes must not inherit the ticket.
   delete process.env['ROOST_TICKET']
+  if (flags['service']) return runAsService(session, flags)
   const { join: ticket, grid: name } = flags
+  if (ticket !== undefined) await markPendingJoin(session)
   const grid = typeof ticket === 'string' ? parseTicket(ticket) : typeof name === 'string' ? { name } : undefined
   // Unlike `join`, this command adds a context only for `--context`, not for `ROOST_CONTEXT`.
   if (!grid || session.globals.context === undefined) return start(session, flags)
@@ -37,15 +48,55 @@ async function start(session: Session, flags: Flags): Promise<void> {
     throw new RoostError('USAGE', 'a machine becomes a client when it joins a grid', {
       hint: 'run `roost join --client TICKET`; if it is already a node of that grid, run `roost leave` first',
     })
-  if (flags['detach']) {
-    await reportStart(session, await startDetached(session, settings, flags), { hasJoined: 'join' in flags })
-    return
-  }
+  const { dataDir } = settings
+  if (!flags['join'] && !flags['grid']) requireNoPendingJoin(dataDir)
+  // A process that `startDetached` has started must become the daemon or fail.
+  if (flags['detach'] || (isAlreadyJoined(dataDir, flags) && !process.send && (await runningDaemon(dataDir))))
+    return ensureRunning(session, settings, flags)
+  await run(session, settings, flags, settingTexts(flags), { onJoined: () => recordStart(session, dataDir, flags) })
+}
+
+async function recordStart(session: Session, dataDir: string, flags: Flags): Promise<void> {
+  const { host, globals } = session
+  clearPendingJoin(dataDir)
+  // A plain `roost up`, as for debugging, does not reconfigure a service.
+  const kept = !hasSettings(session, flags) && findService(dataDir, host.env) ? readLaunch(dataDir) : undefined
+  await saveLaunch(dataDir, {
+    flags: kept?.flags ?? settingTexts(flags),
+    config: globals.config === undefined ? kept?.config : resolve(globals.config),
+    env: { ...keptVariables(host.env), ...kept?.env },
+  })
+}
+
+/** `roost up --service`: repeats the last manual start. */
+async function runAsService({ host, globals, settings }: Session, flags: Flags): Promise<void> {
+  const dataDir = resolve(globals.data ?? (await settings()).dataDir)
+  if (!hasGrid(dataDir)) throw new RoostError('NOT_JOINED', `the node in ${dataDir} is not in a grid`)
+  const launch = readLaunch(dataDir)
+  if (launch) applyLaunch(launch, process.env)
+  const session = createSession(host, { ...(launch?.config && { config: launch.config }), ...globals, data: dataDir })
+  const texts = { ...launch?.flags, ...settingTexts(flags) }
+  await run(session, await session.settings(texts), flags, texts, { isService: true })
+}
+
+async function run(
+  session: Session,
+  settings: Settings,
+  flags: Flags,
+  texts: SettingTexts,
+  extra: Pick<DaemonOptions, 'isService' | 'onJoined'>,
+): Promise<void> {
+  const watchdogMs = typeof flags['watchdog'] === 'string' ? parseDurationMs(flags['watchdog'], '--watchdog') : undefined
+  if (watchdogMs !== undefined && watchdogMs < WATCHDOG_MS_MIN)
+    throw new RoostError('USAGE', `--watchdog: expected at least ${WATCHDOG_MS_MIN / 1_000}s`)
   const offer = await readOfferFlags(flags)
   makeDataDir(settings.dataDir)
   const status = await reportErrorsToParent(() =>
     session.host.runDaemon({
       ...settings,
+      ...extra,
+      watchdogMs,
+      configuration: { initial: settings, read: () => session.settings(texts) },
       ...(offer && { offer }),
       ...(typeof flags['join'] === 'string' && { ticket: flags['join'] }),
       ...(typeof flags['grid'] === 'string' && { gridName: flags['grid'] }),
@@ -56,10 +107,44 @@ async function start(session: Session, flags: Flags): Promise<void> {
   if (status !== EXIT.ok) throw new QuietExit(status)
 }
 
+/** Starts the daemon in the background unless it is already running as requested, and reports its state. */
+export async function ensureRunning(session: Session, settings: Settings, flags: Flags): Promise<void> {
+  const wasJoined = isAlreadyJoined(settings.dataDir, flags)
+  const daemon = await findOrStart(session, settings, flags)
+  if (daemon.wasRunning) await reuseDaemon(session, daemon.status, flags, settingTexts(flags))
+  if (wasJoined) {
+    requireNotRemoved(daemon.status)
+    session.output.progress(`this machine is already in the grid ${daemon.status.grid.name}`)
+  }
+  if (daemon.wasRunning) session.output.progress('the daemon is already running')
+  await reportStart(session, daemon, { hasJoined: 'join' in flags && !wasJoined })
+}
+
+/** Returns the running daemon, or starts one: through its service, if it has one. */
+export async function findOrStart(session: Session, settings: Settings, flags: Flags): Promise<StartedDaemon> {
+  const { dataDir } = settings
+  const offer = await readOfferFlags(flags)
+  const running = await runningDaemon(dataDir)
+  if (running) return { pid: running.pid, status: running, wasRunning: true }
+  const service = await startableService(session, dataDir)
+  const isPlain = hasGrid(dataDir) && !offer && !flags['join'] && !flags['grid'] && !hasSettings(session, flags)
+  if (service && isPlain) return startService(session, service)
+  // This daemon joins and records the flags, even if the service then takes over.
+  const started = await startDetached(session, settings, flags).catch(async (thrown: unknown): Promise<StartedDaemon> => {
+    const { code, data } = asRoostError(thrown)
+    if (code !== 'DAEMON_RUNNING') throw thrown
+    // Another daemon is starting or stopping.
+    const pid = data?.['pid']
+    const isAlive = (): boolean => typeof pid !== 'number' || describeProcess(pid) !== undefined
+    const status = await waitForDaemon(dataDir, isAlive, session.signal)
+    return status ? { pid: status.pid, status, wasRunning: true } : startDetached(session, settings, flags)
+  })
+  return service && !started.wasRunning ? startService(session, service) : started
+}
+
 /** Runs `roost up` with the same flags in a background process, and waits until it is ready. */
-export async function startDetached(session: Session, settings: Settings, flags: Flags): Promise<StartedDaemon> {
+async function startDetached(session: Session, settings: Settings, flags: Flags): Promise<StartedDaemon> {
   const { host, globals, signal } = session
-  await readOfferFlags(flags)
   session.output.progress('starting the daemon')
   return startDaemon({
     entry: host.entry,
@@ -72,7 +157,7 @@ export async function startDetached(session: Session, settings: Settings, flags:
       ...(globals.config === undefined ? [] : ['--config', resolve(globals.config)]),
       ...(globals.verbose ? ['--verbose'] : []),
     ],
-    env: { ...process.env, ...(typeof flags['join'] === 'string' && { ROOST_TICKET: flags['join'] }) },
+    env: { ...process.env, NOTIFY_SOCKET: undefined, ...(typeof flags['join'] === 'string' && { ROOST_TICKET: flags['join'] }) },
     dataDir: settings.dataDir,
     signal,
   })
@@ -97,10 +182,15 @@ export async function ownSettings(session: Session, flags: Flags): Promise<Setti
     throw new RoostError('USAGE', 'ROOST_DEV_DIR is set, so this shell uses a dev grid', {
       hint: 'use `roost dev up` or `roost dev restart K`, or unset ROOST_DEV_DIR',
     })
-  return session.settings({
-    ...Object.fromEntries(given(flags, SETTING_FLAGS)),
-    ...(flags['mdns'] === true && { mdns: 'true' }),
-  })
+  return session.settings(settingTexts(flags))
+}
+
+function settingTexts(flags: Flags): SettingTexts {
+  return { ...Object.fromEntries(given(flags, SETTING_FLAGS)), ...(flags['mdns'] === true && { mdns: 'true' }) }
+}
+
+function hasSettings({ globals }: Session, flags: Flags): boolean {
+  return globals.config !== undefined || Object.keys(settingTexts(flags)).length > 0
 }
 
 /** Returns the name and value of each of these flags that was given. Commander stores them under camel-case names. */
@@ -112,9 +202,9 @@ function given<Name extends string>(flags: Flags, names: readonly Name[]): [Name
 }
 
 /** Runs the daemon, and sends any error to the parent process over IPC, where `startDaemon` receives it. */
-async function reportErrorsToParent(run: () => Promise<number>): Promise<number> {
+async function reportErrorsToParent(runDaemon: () => Promise<number>): Promise<number> {
   try {
-    return await run()
+    return await runDaemon()
   } catch (error) {
     if (process.send) await new Promise((resolve) => process.send!(asRoostError(error).toJSON(), resolve))
     throw error

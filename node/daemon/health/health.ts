@@ -7,6 +7,7 @@ import type { QuotaAdmin } from '../../quota/index.ts'
 import type { Vo } from '../../vo/index.ts'
 import { checkCertificate, checkRenewal } from './certificate-check.ts'
 import { checkClock } from './clock-check.ts'
+import { watchInstallation } from './installation-check.ts'
 import { checkMembership } from './membership-check.ts'
 import type { RosterLink } from '../membership/index.ts'
 import { checkReach, type NetCheckDependencies } from './net-check.ts'
@@ -26,12 +27,15 @@ export interface HealthDependencies extends NetCheckDependencies {
   readonly quotas: Pick<QuotaAdmin, 'checks'>
   readonly recovery: () => Promise<{ checks(): Promise<Check[]> }>
   readonly sensors: Pick<Sensors, 'states'>
+  readonly reloader: { readonly checks: readonly Check[] }
   readonly about: { readonly dataDir: string }
 }
 
 const FREE_BYTES_WARN = 1024 ** 3
 /** The free space below which the disk check fails, because the database cannot write and jobs cannot store output. */
 const FREE_BYTES_FAIL = 16 * 1024 ** 2
+
+const checkInstallation = watchInstallation()
 
 /** Runs the daemon's read-only health checks for `roost doctor`. */
 export async function checkHealth(parts: HealthDependencies): Promise<DoctorReply> {
@@ -63,6 +67,8 @@ export async function checkHealth(parts: HealthDependencies): Promise<DoctorRepl
       ...(await parts.quotas.checks()),
       ...(await checkPlugins(parts)),
       ...checkSensors(parts),
+      ...parts.reloader.checks,
+      ...checkInstallation(),
     ],
   }
 }

@@ -222,10 +222,7 @@ describe('tickets', () => {
 
     const { ticket: good } = await first.json('invite')
     expect((await joined(good)).status).toBe(0)
-    expect(await joined((await first.json('invite')).ticket)).toMatchObject({
-      status: 7,
-      stderr: expect.stringContaining('ALREADY_JOINED'),
-    })
+    expect(await joined(brief)).toMatchObject({ status: 0, stderr: expect.stringContaining('already in the grid') })
     await outsider.run('down')
   })
 })

@@ -16,7 +16,7 @@ function machineOf(settings: Readonly<Record<string, string>> = {}): Machine {
 }
 
 describe('shutdown', () => {
-  test.each(['SIGTERM', 'SIGINT', 'SIGHUP'] as const)('exits gracefully with status 0 on %s', async (signal) => {
+  test.each(['SIGTERM', 'SIGINT'] as const)('exits gracefully with status 0 on %s', async (signal) => {
     const machine = machineOf()
     const daemon = await machine.up()
     await machine.kill(daemon, signal)

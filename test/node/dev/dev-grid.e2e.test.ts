@@ -166,7 +166,7 @@ describe("the user's own daemon", () => {
 
   test('reports a data directory or port that is already in use', async () => {
     expect((await run(['up', '--detach', '--data', data(), '--port', '0', '--grid', 'mine'], own)).status).toBe(0)
-    expect(await run(['up', '--detach', '--data', data(), '--port', '0'], own)).toMatchObject({
+    expect(await run(['up', '--detach', '--data', data(), '--port', '0', '--name', 'other'], own)).toMatchObject({
       status: 7,
       stderr: expect.stringContaining('DAEMON_RUNNING'),
     })

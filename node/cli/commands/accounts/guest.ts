@@ -7,6 +7,7 @@ import { GUEST_FILE, writeFileAtomic } from '../../../data/index.ts'
 import { openUser, removeLogin, storeMemberCertificate } from '../../../keys/index.ts'
 import { requestAdmission, selfSign } from '../../../vo/index.ts'
 import type { Session } from '../../session.ts'
+import { clearPendingJoin } from '../pending-join.ts'
 import type { SharedDaemon } from './shared-daemon.ts'
 
 const REPLY_BYTES_MAX = 16_384
@@ -51,4 +52,5 @@ export async function rememberDaemon(session: Session, { uid, account, node, gri
   const { dataDir } = await session.settings()
   makeDataDir(dataDir)
   await writeFileAtomic(join(dataDir, GUEST_FILE), `${JSON.stringify({ uid, account, node, grid }, undefined, 2)}\n`)
+  clearPendingJoin(dataDir)
 }

@@ -60,11 +60,17 @@ export async function enterGrid(session: Session, { ticket, flags, isJoin, start
       hint: 'leave out the flags that configure a daemon; if you have one, add `--context NEW-NAME`',
     })
   if (isOtherGrid || wantsDaemon) requireNotGuest(dataDir)
-  if (hasGrid(dataDir))
-    return isOtherGrid || (ticket && !ticket.isLogin) ? start() : logInAsOwner(session, ticket, flags)
+  if (hasGrid(dataDir)) {
+    if (isOtherGrid || (ticket && !ticket.isLogin)) return start()
+    return logInAsOwner(session, ticket, flags).catch(async (thrown: unknown) => {
+      const isRepeated = isJoin && ['TICKET_USED', 'TICKET_EXPIRED'].includes(asRoostError(thrown).code)
+      if (!isRepeated || !(await currentMember(session.fetch))) throw thrown
+      await logInAsOwner(session, undefined, {})
+    })
+  }
 
   const { daemon, others = [] } = wantsDaemon ? {} : await chooseSharedDaemon(session, { ticket, via, chosen })
-  if (daemon) return enterAsGuest(session, daemon, ticket, flags)
+  if (daemon) return enterAsGuest(session, daemon, { ticket, flags, isJoin })
   // Any user can offer a daemon, so this must not keep a machine from joining.
   if (others.length > 0 && isJoin)
     session.output.progress(
@@ -97,15 +103,14 @@ async function logInAsOwner(session: Session, ticket: Ticket | undefined, flags:
 async function enterAsGuest(
   session: Session,
   daemon: SharedDaemon,
-  ticket: Ticket | undefined,
-  flags: Flags,
+  { ticket, flags, isJoin }: Omit<Entry, 'start'>,
 ): Promise<void> {
   const { node, nodeName, grid, account } = daemon
   const { userDir } = await session.settings()
   const current = await currentMember(
     (await loadGuestClient()).guestFetch(daemon, { userDir, env: session.host.env, signal: session.signal }),
   )
-  if (current && (ticket || flags['sshKey']))
+  if (current && !isJoin && (ticket || flags['sshKey']))
     throw new RoostError('ALREADY_JOINED', `you are already logged in as ${current.name}`, {
       hint: `run \`roost vo login --via ${account}\` to use that session, or \`roost vo logout\` to end it`,
     })

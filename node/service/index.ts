@@ -1,0 +1,5 @@
+export { appArmorProfile, installAppArmorProfile, needsAppArmorProfile } from './apparmor.ts'
+export { canManage, findService, managerOf, newService, removeService, writeService } from './installed.ts'
+export { applyLaunch, keptVariables, readLaunch, saveLaunch, type Launch } from './launch.ts'
+export { lookUpAccount, type Account } from './programs.ts'
+export type { Service, ServiceDefinition, ServiceState } from './service.ts'

@@ -1,0 +1,63 @@
+import { existsSync, readFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { RoostError } from '../../overlay/index.ts'
+import { SETTING_KEYS, type Environment, type SettingTexts } from '../config/index.ts'
+import { writeFileAtomic } from '../data/index.ts'
+
+/**
+ * How the daemon was last started by hand. A service repeats it, so that a node keeps the name and addresses with which
+ * it joined. The record is in the private data directory, because a proxy's URL can contain a password.
+ */
+export interface Launch {
+  readonly flags: SettingTexts
+  /** The absolute path given with `--config`. */
+  readonly config?: string | undefined
+  readonly env: Environment
+}
+
+const FILE = 'launch.json'
+const VERSION = 1
+
+/** The variables, other than settings, that decide what the daemon finds and offers. */
+const KEPT =
+  /^(PATH|LANG|TZ|XDG_(CONFIG|DATA|STATE)_HOME|ROOST_(CONFIG|SHARED)_DIR|(https?|no)_proxy|\w+_VISIBLE_DEVICES|NODE_EXTRA_CA_CERTS|MODULE(PATH|SHOME)|LMOD_CMD|SLURM_CONF|SGE_(ROOT|CELL)|CONDOR_CONFIG)$/i
+
+export function keptVariables(env: Environment): Environment {
+  const settings: readonly unknown[] = Object.values(SETTING_KEYS).map((key) => key.env)
+  const isKept = (name: string): boolean => KEPT.test(name) || (name !== 'ROOST_DATA' && settings.includes(name))
+  return Object.fromEntries(Object.entries(env).filter(([name]) => isKept(name)))
+}
+
+/** Sets the recorded variables. Those that an administrator has set in the service take precedence, except `PATH`. */
+export function applyLaunch({ env }: Launch, target: NodeJS.ProcessEnv): void {
+  for (const [name, value] of Object.entries(env))
+    if (name === 'PATH' || target[name] === undefined) target[name] = value
+}
+
+/** Returns the record, if there is one. Throws `CONFIG_MALFORMED`. */
+export function readLaunch(dataDir: string): Launch | undefined {
+  const file = join(dataDir, FILE)
+  if (!existsSync(file)) return undefined
+  try {
+    const { version, flags, config, env } = JSON.parse(readFileSync(file, 'utf8').trim()) as Launch & { version: number }
+    const texts = [config ?? '', ...Object.values(flags), ...Object.values(env)]
+    if (version !== VERSION || texts.some((text) => typeof text !== 'string')) throw new Error('unknown format')
+    const known = Object.entries(flags).filter(([key]) => Object.hasOwn(SETTING_KEYS, key))
+    return { flags: Object.fromEntries(known), config, env: keptVariables(env) }
+  } catch (cause) {
+    throw new RoostError('CONFIG_MALFORMED', `${file} is damaged, or from a newer roost`, {
+      cause,
+      file,
+      hint: 'delete it, and run `roost up --detach` with the flags that the daemon should have',
+    })
+  }
+}
+
+/** Stores the record. Returns whether it changed. */
+export async function saveLaunch(dataDir: string, { flags, config, env }: Launch): Promise<boolean> {
+  const file = join(dataDir, FILE)
+  const text = `${JSON.stringify({ version: VERSION, flags, config, env }, undefined, 2)}\n`
+  if (existsSync(file) && readFileSync(file, 'utf8') === text) return false
+  await writeFileAtomic(file, text)
+  return true
+}

@@ -1,0 +1,83 @@
+import { existsSync } from 'node:fs'
+import { mkdir, rm, symlink } from 'node:fs/promises'
+import { dirname, join } from 'node:path'
+import { runProgram } from './programs.ts'
+import type { Service, ServiceManager } from './service.ts'
+import { daemonUnit, jobsUnit, targetOf, unitNames } from './systemd-units.ts'
+
+export const systemd: ServiceManager = {
+  paths: (service) => unitNames(service).map((name) => join(service.directory, name)),
+  render: (service) => [daemonUnit(service), jobsUnit(service)],
+
+  async problem({ scope }) {
+    // This is the test of sd_booted(3).
+    if (!existsSync('/run/systemd/system')) return 'systemd is not running on this machine'
+    if (scope === 'user' && !existsSync(join(runtimeDirectory(), 'systemd/private')))
+      return 'systemd is not running for your user; log in directly, or have root run `roost service install --run-as USER`'
+    return undefined
+  },
+
+  async enable(service) {
+    // Unlike `systemctl --user enable`, this also works while an image is being built.
+    const link = linkOf(service)
+    await mkdir(dirname(link), { recursive: true })
+    await rm(link, { force: true })
+    await symlink(join(service.directory, unitNames(service)[0]), link)
+    // Without lingering, a user's services stop at logout. `state` reports whether this has worked.
+    if (service.scope === 'user' && !(await this.problem(service)))
+      await runProgram('loginctl', ['--no-ask-password', 'enable-linger', uid()]).catch(() => undefined)
+  },
+
+  async disable(service) {
+    if (!(await this.problem(service))) {
+      await systemctl(service, 'stop', `${service.name}.slice`)
+      await systemctl(service, 'reset-failed', ...unitNames(service)).catch(() => undefined)
+    }
+    await rm(linkOf(service), { force: true })
+  },
+
+  async refresh(service) {
+    if (!(await this.problem(service))) await systemctl(service, 'daemon-reload')
+  },
+
+  async restart(service) {
+    await systemctl(service, 'restart', unitNames(service)[0])
+  },
+
+  async state(service) {
+    const problem = await this.problem(service)
+    const shown = problem ? '' : await systemctl(service, 'show', unitNames(service)[0])
+    const property = (name: string): string | undefined => new RegExp(`^${name}=(.*)$`, 'm').exec(shown)?.[1]
+    const startsAtBoot = service.scope === 'system' || (!problem && (await isLingering()))
+    return {
+      state: problem ?? `${property('ActiveState')} (${property('SubState')})`,
+      pid: Number(property('MainPID')) || undefined,
+      startsAt: existsSync(linkOf(service)) ? (startsAtBoot ? 'boot' : 'login') : 'never',
+      restartsCount: Number(property('NRestarts') ?? 0),
+    }
+  },
+}
+
+function systemctl({ scope, name }: Service, ...args: readonly string[]): Promise<string> {
+  return runProgram('systemctl', [`--${scope}`, '--no-ask-password', ...args], {
+    env: { XDG_RUNTIME_DIR: runtimeDirectory() },
+    hint: `see \`journalctl -e --${scope === 'user' ? 'user-' : ''}unit ${name}\``,
+  })
+}
+
+async function isLingering(): Promise<boolean> {
+  return (await runProgram('loginctl', ['show-user', uid()]).catch(() => '')).includes('Linger=yes')
+}
+
+function linkOf(service: Service): string {
+  return join(service.directory, `${targetOf(service)}.wants`, unitNames(service)[0])
+}
+
+/** `su` and `sudo` leave the variable unset. */
+function runtimeDirectory(): string {
+  return process.env['XDG_RUNTIME_DIR'] || `/run/user/${uid()}`
+}
+
+function uid(): string {
+  return String(process.getuid?.())
+}
