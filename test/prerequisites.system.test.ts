@@ -40,3 +40,7 @@ test.runIf(process.env['ROOST_TEST_STRICT'])('the machine has Chromium', () => {
 test.runIf(process.env['ROOST_TEST_STRICT'])('the machine has Prometheus and OpenSSL', () => {
   expect(whyUnavailable(['prometheus', 'promtool', 'openssl'])).toBeUndefined()
 })
+
+test.runIf(process.env['ROOST_TEST_STRICT'])('the machine can check packages, units and man pages', () => {
+  expect(whyUnavailable(['apt', 'dpkg-deb', 'systemd-analyze', 'man', 'nsenter', 'runuser'])).toBeUndefined()
+})

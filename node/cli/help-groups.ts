@@ -12,7 +12,8 @@ const GROUPS: Readonly<Record<string, readonly string[]>> = {
   'Setup and administration:': [
     'up',
     'down',
-    'service', 'status',
+    'service',
+    'status',
     'doctor',
     'recover',
     'invite',

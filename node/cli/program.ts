@@ -70,7 +70,14 @@ export function createProgram(session: Session): Command {
     .addOption(setting('api-port', '<number>'))
     .addOption(setting('log-level', '<level>'))
     .option('--detach', 'run in the background, and return once the daemon is ready')
-    .addOption(new Option('--service', 'for supervisors: repeat the last manual start, and never create a grid').conflicts(['detach', 'join', 'grid', 'client']))
+    .addOption(
+      new Option('--service', 'for supervisors: repeat the last manual start, and never create a grid').conflicts([
+        'detach',
+        'join',
+        'grid',
+        'client',
+      ]),
+    )
     .addOption(new Option('--watchdog <duration>', 'kill the daemon if it hangs for this long').conflicts('detach'))
     .action(lazily(actions.up))
   program

@@ -26,7 +26,11 @@ export async function createLog({ logLevel, logFormat }: DaemonOptions, file?: L
     base: null,
     serializers: { error: pino.stdSerializers.err, cause: pino.stdSerializers.err },
   }
-  if (file) return pino(options, lossyStderr((bytes) => file.write(bytes)))
+  if (file)
+    return pino(
+      options,
+      lossyStderr((bytes) => file.write(bytes)),
+    )
   if (logFormat === 'json') return pino(options, lossyStderr())
   const { default: pretty } = await import('pino-pretty')
   return pino(

@@ -58,7 +58,9 @@ export async function runDaemon(
   let abandoning: NodeJS.Timeout | undefined
   void asked.then(() => (abandoning = setTimeout(() => process.exit(EXIT.interrupted), ABANDON_START_MS)))
   try {
-    const daemon = await skippingRepeatedJoin(options, (chosen) => startDaemon(chosen, { ...parts, log, logFile, onStop: (how) => setImmediate(() => stop(how)) }))
+    const daemon = await skippingRepeatedJoin(options, (chosen) =>
+      startDaemon(chosen, { ...parts, log, logFile, onStop: (how) => setImmediate(() => stop(how)) }),
+    )
     started.resolve(daemon)
     const { id, name, grid, addresses, api } = daemon
     log.info({ id, name, grid, addresses, api }, 'ready')

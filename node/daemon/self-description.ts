@@ -40,7 +40,10 @@ export class SelfDescription {
   }
 
   /** Replaces the configured labels and software, and calls `publish`. If that throws, nothing changes. */
-  async configure({ labels, software }: Pick<DaemonOptions, 'labels' | 'software'>, publish: () => void): Promise<void> {
+  async configure(
+    { labels, software }: Pick<DaemonOptions, 'labels' | 'software'>,
+    publish: () => void,
+  ): Promise<void> {
     const measured = await measureStatic({ dataDir: this.#options.dataDir, software, labels: {} })
     const [options, attributes] = [this.#options, this.#static]
     this.#options = { ...options, labels, software }

@@ -26,7 +26,10 @@ export interface SensorsDependencies {
 export class Sensors {
   readonly #dependencies: SensorsDependencies
   readonly #states = new Map<string, SensorState>()
-  readonly #running = new Map<string, { readonly options: SensorOptions; readonly stopping: AbortController; readonly withdraw: () => void }>()
+  readonly #running = new Map<
+    string,
+    { readonly options: SensorOptions; readonly stopping: AbortController; readonly withdraw: () => void }
+  >()
 
   constructor(options: Readonly<Record<string, SensorOptions>>, dependencies: SensorsDependencies) {
     this.#dependencies = dependencies

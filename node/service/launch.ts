@@ -39,7 +39,9 @@ export function readLaunch(dataDir: string): Launch | undefined {
   const file = join(dataDir, FILE)
   if (!existsSync(file)) return undefined
   try {
-    const { version, flags, config, env } = JSON.parse(readFileSync(file, 'utf8').trim()) as Launch & { version: number }
+    const { version, flags, config, env } = JSON.parse(readFileSync(file, 'utf8').trim()) as Launch & {
+      version: number
+    }
     const texts = [config ?? '', ...Object.values(flags), ...Object.values(env)]
     if (version !== VERSION || texts.some((text) => typeof text !== 'string')) throw new Error('unknown format')
     const known = Object.entries(flags).filter(([key]) => Object.hasOwn(SETTING_KEYS, key))

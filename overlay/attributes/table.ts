@@ -130,7 +130,7 @@ function times(factor: number): (value: AttributeValue) => AttributeValue {
 /** The built-in attributes that the first release lacks, in lower case. */
 const LATER_KEYS: ReadonlySet<string> = new Set([
   ...'gpudevices jobcores jobmemory modulenames modulefilter jobformat freegpus freegpumemory'.split(' '),
-  ...'alertchannels catalogformat nodepolicy owneronly quotas quotaledger leaderlessvolumes'.split(' '),
+  ...'alertchannels armbits catalogformat nodepolicy owneronly quotas quotaledger leaderlessvolumes'.split(' '),
 ])
 
 /**

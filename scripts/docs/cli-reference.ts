@@ -19,14 +19,24 @@ export interface ListedCommand {
   readonly command: Command
 }
 
+export interface CommandHelp {
+  readonly words: readonly string[]
+  readonly help: string
+}
+
 /** Returns the text of docs/reference/cli.md, with the `--help` output of every command. */
 export async function cliReference(): Promise<string> {
-  const sections: string[] = []
+  return withGeneratedPart('reference/cli.md', (await allHelp()).map(section).join('\n\n'))
+}
+
+/** Returns the `--help` output of every command. */
+export async function allHelp(): Promise<CommandHelp[]> {
+  const all: CommandHelp[] = []
   for (const { words } of await listCommands()) {
-    if (words[0] === 'sim') sections.push(...simulatorSections(words))
-    else sections.push(section(words, await helpOf(words)))
+    if (words[0] === 'sim') all.push(...simulatorSections(words))
+    else all.push({ words, help: await helpOf(words) })
   }
-  return withGeneratedPart('reference/cli.md', sections.join('\n\n'))
+  return all
 }
 
 /** Lists the root command and all its descendants alphabetically, including those of the built-in plugins. */
@@ -51,14 +61,14 @@ async function helpOf(words: readonly string[]): Promise<string> {
 }
 
 /** Collects the simulator's help from child processes, because it has its own parser that writes to the real stdout. */
-function simulatorSections(words: readonly string[]): string[] {
+function simulatorSections(words: readonly string[]): CommandHelp[] {
   const help = execFileSync(process.execPath, [ENTRY, ...words, '--help'], { encoding: 'utf8' })
   const commandList = /^Commands:\n(?:.+\n)+/m.exec(help)?.[0] ?? ''
   const children = commandList.match(/(?<=^ {2})(?!help )[a-z-]+/gm) ?? []
-  return [section(words, help), ...children.toSorted().flatMap((child) => simulatorSections([...words, child]))]
+  return [{ words, help }, ...children.toSorted().flatMap((child) => simulatorSections([...words, child]))]
 }
 
-function section(words: readonly string[], help: string): string {
+function section({ words, help }: CommandHelp): string {
   return `${words.length > 1 ? '###' : '##'} ${['roost', ...words].join(' ')}\n\n\`\`\`text\n${help.trim()}\n\`\`\``
 }
 

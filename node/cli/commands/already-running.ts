@@ -18,9 +18,13 @@ export function isAlreadyJoined(dataDir: string, flags: Flags): boolean {
   if (gridIn(dataDir)?.fingerprint !== fingerprint) return false
   const isClient = existsSync(join(dataDir, CLIENT_MARKER))
   if (isClient === (flags['client'] === true)) return true
-  throw new RoostError('ALREADY_JOINED', `this machine is already a ${isClient ? 'client' : 'node'} of the grid ${name}`, {
-    hint: `${isClient ? 'add' : 'leave out'} --client to keep it so, or run \`roost leave\` first`,
-  })
+  throw new RoostError(
+    'ALREADY_JOINED',
+    `this machine is already a ${isClient ? 'client' : 'node'} of the grid ${name}`,
+    {
+      hint: `${isClient ? 'add' : 'leave out'} --client to keep it so, or run \`roost leave\` first`,
+    },
+  )
 }
 
 /** Checks that a running daemon is the one that `up` or `join` asks for, and applies the offer's flags to it. */
@@ -34,10 +38,14 @@ export async function reuseDaemon(session: Session, status: Status, flags: Flags
     })
   const differing = await differingFlags(session, status, texts)
   if (differing.length > 0)
-    throw new RoostError('DAEMON_RUNNING', `the daemon is already running with a different ${differing.join(' and ')}`, {
-      data: { path: dataDir, pid: status.pid },
-      hint: 'run `roost down`, then repeat this command',
-    })
+    throw new RoostError(
+      'DAEMON_RUNNING',
+      `the daemon is already running with a different ${differing.join(' and ')}`,
+      {
+        data: { path: dataDir, pid: status.pid },
+        hint: 'run `roost down`, then repeat this command',
+      },
+    )
   const offer = await readOfferFlags(flags)
   const fetch = socketFetch(join(dataDir, SOCKET_NAME), { signal: session.signal, unreachableHint: 'try again' })
   if (offer) await send({ fetch }, 'PUT', '/node/offer', offer)

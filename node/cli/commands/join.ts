@@ -12,7 +12,8 @@ import { inContextFor } from './enter-context.ts'
 
 /** `roost join TICKET`: redeems the ticket and leaves the daemon running in the background. */
 export async function join(session: Session, [argument]: readonly string[], flags: Flags): Promise<void> {
-  if ((argument ?? flags['ticketFile'] ?? session.host.env['ROOST_TICKET']) !== undefined) await markPendingJoin(session)
+  if ((argument ?? flags['ticketFile'] ?? session.host.env['ROOST_TICKET']) !== undefined)
+    await markPendingJoin(session)
   await enter(session, await readTicket(session, argument, flags['ticketFile']), flags, true)
 }
 

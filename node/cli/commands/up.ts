@@ -86,7 +86,8 @@ async function run(
   texts: SettingTexts,
   extra: Pick<DaemonOptions, 'isService' | 'onJoined'>,
 ): Promise<void> {
-  const watchdogMs = typeof flags['watchdog'] === 'string' ? parseDurationMs(flags['watchdog'], '--watchdog') : undefined
+  const watchdogMs =
+    typeof flags['watchdog'] === 'string' ? parseDurationMs(flags['watchdog'], '--watchdog') : undefined
   if (watchdogMs !== undefined && watchdogMs < WATCHDOG_MS_MIN)
     throw new RoostError('USAGE', `--watchdog: expected at least ${WATCHDOG_MS_MIN / 1_000}s`)
   const offer = await readOfferFlags(flags)
@@ -130,15 +131,17 @@ export async function findOrStart(session: Session, settings: Settings, flags: F
   const isPlain = hasGrid(dataDir) && !offer && !flags['join'] && !flags['grid'] && !hasSettings(session, flags)
   if (service && isPlain) return startService(session, service)
   // This daemon joins and records the flags, even if the service then takes over.
-  const started = await startDetached(session, settings, flags).catch(async (thrown: unknown): Promise<StartedDaemon> => {
-    const { code, data } = asRoostError(thrown)
-    if (code !== 'DAEMON_RUNNING') throw thrown
-    // Another daemon is starting or stopping.
-    const pid = data?.['pid']
-    const isAlive = (): boolean => typeof pid !== 'number' || describeProcess(pid) !== undefined
-    const status = await waitForDaemon(dataDir, isAlive, session.signal)
-    return status ? { pid: status.pid, status, wasRunning: true } : startDetached(session, settings, flags)
-  })
+  const started = await startDetached(session, settings, flags).catch(
+    async (thrown: unknown): Promise<StartedDaemon> => {
+      const { code, data } = asRoostError(thrown)
+      if (code !== 'DAEMON_RUNNING') throw thrown
+      // Another daemon is starting or stopping.
+      const pid = data?.['pid']
+      const isAlive = (): boolean => typeof pid !== 'number' || describeProcess(pid) !== undefined
+      const status = await waitForDaemon(dataDir, isAlive, session.signal)
+      return status ? { pid: status.pid, status, wasRunning: true } : startDetached(session, settings, flags)
+    },
+  )
   return service && !started.wasRunning ? startService(session, service) : started
 }
 
@@ -157,7 +160,11 @@ async function startDetached(session: Session, settings: Settings, flags: Flags)
       ...(globals.config === undefined ? [] : ['--config', resolve(globals.config)]),
       ...(globals.verbose ? ['--verbose'] : []),
     ],
-    env: { ...process.env, NOTIFY_SOCKET: undefined, ...(typeof flags['join'] === 'string' && { ROOST_TICKET: flags['join'] }) },
+    env: {
+      ...process.env,
+      NOTIFY_SOCKET: undefined,
+      ...(typeof flags['join'] === 'string' && { ROOST_TICKET: flags['join'] }),
+    },
     dataDir: settings.dataDir,
     signal,
   })

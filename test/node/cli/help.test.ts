@@ -71,7 +71,7 @@ test.each([
   ['vo revoke bob --undo', "unknown option '--undo'"],
   ['join /dev/null', '--ticket-file /dev/null'],
 ])('explains the mistake in `roost %s`', async (line, advice) => {
-  expect(await runCommandLine([...line.split(' '), '--config', '/dev/null'], host)).toBe(2)
+  expect(await runCommandLine([...line.split(' '), '--config', '/dev/null', '--data', '/dev/null'], host)).toBe(2)
   expect(stdout.read()).toContain(advice)
 })
 

@@ -153,8 +153,8 @@ describe("the user's own daemon", () => {
     expect(joined).toMatchObject({ status: 0, stderr: '' })
     expect(JSON.parse(joined.stdout)).toMatchObject({ name: 'own', grid: { name: 'dev' } })
     expect(await run(['join', ticket, '--data', data()], own)).toMatchObject({
-      status: 7,
-      stderr: expect.stringContaining('roost leave'),
+      status: 0,
+      stderr: expect.stringContaining('already in the grid dev'),
     })
     expect(await run(['join', ticket, '--data', join(home, 'third'), '--port', '0'], own)).toMatchObject({
       status: 4,

@@ -30,15 +30,21 @@ describe('starting again', () => {
 
   test('applies a new offer, and refuses flags that it cannot apply', async () => {
     expect((await first.json('up', '--detach', '--port', '0', '--cores', '1')).lending.offer.cores).toBe(1)
-    expect(await first.run('up', '--detach', '--name', 'x')).toMatchObject({ status: 7, ...failure('different --name') })
+    expect(await first.run('up', '--detach', '--name', 'x')).toMatchObject({
+      status: 7,
+      ...failure('different --name'),
+    })
     expect(await first.run('up', '--detach', '--grid', 'x')).toMatchObject({ status: 7, ...failure('ALREADY_JOINED') })
   })
 
-  test.each(['join typo', 'up --join env', 'join --ticket-file missing'])('no grid is created after `%s`', async (line) => {
-    const data = ['--data', join(second.home, line)]
-    expect((await second.run(...line.split(' '), ...data)).status).not.toBe(0)
-    expect(await second.run('up', ...data)).toMatchObject({ status: 3, ...failure('NOT_JOINED') })
-  })
+  test.each(['join typo', 'up --join env', 'join --ticket-file missing'])(
+    'no grid is created after `%s`',
+    async (line) => {
+      const data = ['--data', join(second.home, line)]
+      expect((await second.run(...line.split(' '), ...data)).status).not.toBe(0)
+      expect(await second.run('up', ...data)).toMatchObject({ status: 3, ...failure('NOT_JOINED') })
+    },
+  )
 
   test('`up --grid` creates a grid after a failed join', async () => {
     await second.run('join', 'typo')
@@ -57,6 +63,17 @@ describe('starting again', () => {
     expect(await second.json('join', ticket, '--name', 'n2')).toMatchObject({ pid: joined.pid, wasRunning: true })
     expect(await second.json('up', '--join', ticket)).toMatchObject({ pid: joined.pid })
     expect(await second.run('join', '--client', ticket)).toMatchObject({ status: 7, ...failure('already a node') })
+  })
+
+  test('a login ticket can be repeated too, even if the daemon is down', async () => {
+    const laptop = new Machine()
+    const args = ['join', '--client', (await first.json('invite', '--self')).ticket]
+    try {
+      for (const command of [args, args, ['down'], args]) await laptop.json(...command)
+    } finally {
+      await laptop.run('down')
+      await laptop.end()
+    }
   })
 
   test('an expired ticket starts a stopped node of its grid', async () => {
@@ -99,7 +116,9 @@ describe('SIGHUP', () => {
 
   test('removes labels and sensors', async () => {
     await reload('labels: {}')
-    await expect.poll(async () => Object.keys(await attributes()).filter((name) => /^(Site|Seats)$/.test(name))).toEqual([])
+    await expect
+      .poll(async () => Object.keys(await attributes()).filter((name) => /^(Site|Seats)$/.test(name)))
+      .toEqual([])
     expect((await check()).state).toBe('ok')
   })
 
@@ -116,7 +135,8 @@ test('the watchdog kills a hung daemon, and the next one has its flags and its j
   try {
     const daemon = await alone.up('--name', 'kept', '--watchdog', '8s')
     writeFileSync(gate, '')
-    const { id } = await alone.json('run', '--detach', `echo x >>${starts}; while [ -e ${gate} ]; do sleep 0.2; done`)
+    writeFileSync(join(alone.home, 'job.yaml'), `run: echo x >>${starts}; while [ -e ${gate} ]; do sleep 0.2; done`)
+    const { id } = await alone.json('submit', 'job.yaml')
     await until('the job runs', () => existsSync(starts))
     daemon.kill('SIGSTOP')
     expect(await once(daemon, 'exit')).toEqual([null, 'SIGKILL'])

@@ -1,0 +1,8 @@
+# Prints the names of the system services that `roost service install` has created for this package.
+services() {
+  for file in /etc/systemd/system/roost*.service; do
+    if grep -qs '^# roost-service/' "$file" && grep -q '^ExecStart="/usr/lib/roost/roost"' "$file"; then
+      basename "$file" .service
+    fi
+  done
+}

@@ -1,0 +1,86 @@
+import { execFileSync } from 'node:child_process'
+import { cpSync, mkdirSync, readdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs'
+import { findPackageJSON, isBuiltin } from 'node:module'
+import { devNull } from 'node:os'
+import { dirname, join, relative, resolve } from 'node:path'
+import { gzipSync } from 'node:zlib'
+import { UNBUNDLED_PACKAGES } from '../build/vendor.ts'
+import { manPages } from './man-pages.ts'
+
+const COMPLETIONS = {
+  bash: 'bash-completion/completions/roost',
+  zsh: 'zsh/site-functions/_roost',
+  fish: 'fish/vendor_completions.d/roost.fish',
+}
+
+/** The parts of packages that are not needed at run time, or are for other platforms. */
+const UNUSED = new RegExp(
+  [
+    String.raw`/(test|\.[^/]+)$|\.(d\.ts|map|musl\.node)$`,
+    'cedar-wasm/(esm|web)$',
+    `/prebuilds/(?!linux-${process.arch})`,
+    'classic-level/deps$',
+  ].join('|'),
+)
+
+/** Installs the bundle in dist/ into a prefix, which can be moved anywhere: bin/, lib/roost/ and share/. */
+export async function buildTree(prefix: string, version: string, date: Date): Promise<void> {
+  const home = join(prefix, 'lib/roost')
+  const docs = join(prefix, 'share/doc/roost')
+  const node = `node_modules/node-linux-${process.arch}`
+  // dist/ also holds the chunks of earlier builds. The stamps list the current files.
+  const built = ['bundle', 'web'].flatMap((name) => readFileSync(`dist/.stamps/${name}`, 'utf8').split('\n').slice(2))
+  for (const path of ['roost', 'package.json', 'LICENSE', 'examples', ...built, ...packageDirectories()])
+    cpSync(path, join(home, path), { recursive: true, filter: (source) => !isUnused(source) })
+  cpSync(`${node}/bin/node`, join(home, 'node_modules/.bin/node'))
+  writeFileSync(join(home, 'THIRD-PARTY-LICENSES'), nativeLicences(node))
+  for (const path of ['README.md', 'docs']) cpSync(path, join(docs, path), { recursive: true })
+  link(join(docs, 'examples'), join(home, 'examples'))
+  link(join(prefix, 'bin/roost'), join(home, 'roost'))
+
+  for (const [shell, path] of Object.entries(COMPLETIONS))
+    write(
+      join(prefix, 'share', path),
+      execFileSync(process.execPath, ['dist/roost.js', '--config', devNull, 'completion', shell]),
+    )
+  for (const [name, page] of await manPages(version, date))
+    write(join(prefix, `share/man/man1/${name}.1.gz`), gzipSync(page, { level: 9 }))
+  execFileSync('chmod', ['-R', 'u+w,go-w,a+rX', prefix])
+}
+
+export function write(path: string, content: string | Uint8Array, mode = 0o644): void {
+  mkdirSync(dirname(path), { recursive: true })
+  writeFileSync(path, content, { mode })
+}
+
+function link(path: string, target: string): void {
+  mkdirSync(dirname(path), { recursive: true })
+  symlinkSync(relative(dirname(path), target), path)
+}
+
+function isUnused(source: string): boolean {
+  const path = relative('.', source)
+  return path.startsWith('node_modules/') && UNUSED.test(path)
+}
+
+/** Returns the directories of the packages that the bundle loads from node_modules, and of their dependencies. */
+function packageDirectories(): string[] {
+  const manifests = new Set(UNBUNDLED_PACKAGES.map((name) => resolve('node_modules', name, 'package.json')))
+  for (const manifest of manifests) {
+    const { dependencies = {} } = JSON.parse(readFileSync(manifest, 'utf8')) as { dependencies?: object }
+    // A package such as `buffer` only stands in for a built-in module in browsers.
+    for (const name of Object.keys(dependencies)) if (!isBuiltin(name)) manifests.add(findPackageJSON(name, manifest)!)
+  }
+  return [...manifests].map((manifest) => relative('.', dirname(manifest)))
+}
+
+/** Collects the licences of Node.js, LevelDB and Snappy, which are shipped only as binaries. */
+function nativeLicences(node: string): string {
+  const sources = 'node_modules/classic-level/deps'
+  const files = readdirSync(sources, { recursive: true, encoding: 'utf8' }).filter((path) =>
+    /(LICENSE|COPYING)$/.test(path),
+  )
+  return [`${node}/LICENSE`, ...files.toSorted().map((path) => join(sources, path))]
+    .map((path) => `${path}\n\n${readFileSync(path, 'utf8')}`)
+    .join('\n\n')
+}

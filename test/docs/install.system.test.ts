@@ -1,0 +1,130 @@
+import { execFile, spawn, type ChildProcess } from 'node:child_process'
+import { once } from 'node:events'
+import { chmodSync, mkdtempSync, rmSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { promisify } from 'node:util'
+import { afterAll, beforeAll, describe, expect, test } from 'vitest'
+import { readPage, ROOT } from '../../scripts/docs/pages.ts'
+import { buildRelease } from '../compat/release.ts'
+import { whyUnavailable } from '../support/test-cluster.ts'
+
+// Builds the packages, and runs the manual's commands in order on a copy-on-write view of this machine. That view has
+// its own network and processes, and no Node.js. scripts/systemd-vm/ covers the commands that need a running systemd.
+
+const SET_UP = `for dir in usr etc var; do
+  mkdir -p layers/$dir layers/$dir.work
+  mount -t overlay -o lowerdir=/$dir,upperdir=$PWD/layers/$dir,workdir=$PWD/layers/$dir.work none /$dir
+done
+mount -t tmpfs none /run
+rm -rf /usr/bin/node /usr/bin/nodejs /usr/bin/npm /etc/roost /etc/dpkg/dpkg.cfg.d/* /var/lib/man-db/auto-update /var/lib/apt/lists/*
+ip link set lo up
+useradd --create-home --home-dir "$PWD/roost-user" roost-user
+mkdir -m 1777 tmp
+echo ready
+cat`
+
+const ENV = { PATH: '/usr/sbin:/usr/bin:/sbin:/bin', DEBIAN_FRONTEND: 'noninteractive', ROOST_SOFTWARE: 'sh' }
+const run = promisify(execFile)
+let directory: string
+let holder: ChildProcess | undefined
+
+/** Runs a script in the view and returns its output. Rejects if any command fails. */
+async function shell(user: 'root' | 'roost-user', script: string): Promise<string> {
+  const namespaces = `/proc/${holder!.pid}/ns`
+  const enter = [`--mount=${namespaces}/mnt`, `--net=${namespaces}/net`, `--pid=${namespaces}/pid_for_children`]
+  const become = ['setpriv', '--reuid', user, '--regid', user, '--clear-groups']
+  const env = { ...ENV, HOME: join(directory, user), TMPDIR: join(directory, 'tmp') }
+  const text = `cd "$0"; sudo() { "$@"; }\n${script}`
+  const { stdout } = await run('nsenter', [...enter, ...become, 'bash', '--norc', '-ec', text, directory], {
+    env,
+  }).catch((error) => Promise.reject(new Error(`${error.message}${error.stdout}`)))
+  return stdout
+}
+
+/** Returns the first block of commands under a heading. */
+function documented(page: string, heading: string): string {
+  return /```sh\n([^]*?)```/.exec(readPage(`operations/${page}.md`).split(`# ${heading}\n`)[1]!)![1]!
+}
+
+describe.skipIf(whyUnavailable(['apt', 'man', 'nsenter', 'ip']))('the packages', () => {
+  beforeAll(async () => {
+    directory = mkdtempSync(join(tmpdir(), 'roost-install-'))
+    chmodSync(directory, 0o755)
+    await run(process.execPath, ['scripts/package/main.ts', '--fast', '--out', directory], { cwd: ROOT })
+    const flags = ['--mount', '--net', '--pid', '--mount-proc', '--kill-child']
+    holder = spawn('unshare', [...flags, 'sh', '-ec', `umask 022\n${SET_UP}`], {
+      cwd: directory,
+      env: ENV,
+      stdio: ['pipe', 'pipe', 'inherit'],
+    })
+    const [first] = await Promise.race([once(holder.stdout!, 'data'), once(holder, 'exit')])
+    expect(String(first)).toBe('ready\n')
+    expect(await shell('root', 'command -v node npm || true')).toBe('')
+  })
+
+  afterAll(async () => {
+    holder?.stdin?.end()
+    if (holder?.exitCode === null) await once(holder, 'exit')
+    rmSync(directory, { recursive: true, force: true })
+  })
+
+  test('an ordinary user unpacks the tarball and runs a job', async () => {
+    expect(await shell('roost-user', documented('install', 'Tarball') + documented('install', 'Start'))).toMatch(
+      /^hello$/m,
+    )
+  })
+
+  test('the daemon reloads its configuration, and notices an upgrade', async () => {
+    await shell('roost-user', documented('service', 'Reload the configuration'))
+    await expect.poll(() => shell('roost-user', '~/.local/bin/roost node show $HOSTNAME')).toContain('lyon')
+    const script = 'echo >>~/.local/lib/roost/dist/roost.js; ~/.local/bin/roost doctor || true; ~/.local/bin/roost down'
+    expect(await shell('roost-user', script)).toContain('roost was upgraded')
+  })
+
+  test("the Debian package upgrades the first release's daemon, with its files and its running job", async () => {
+    await shell(
+      'root',
+      `roost() { '${process.execPath}' '${buildRelease().entry}' "$@"; }
+      mkdir -p ~/.config/roost
+      echo '{port: 0, plugins: {aem: {lease: 10m}}}' >~/.config/roost/config.yaml
+      roost up --detach
+      echo precious >file; roost fs mk home; roost fs put file home:/
+      echo "run: echo once >>$PWD/starts; until [ -e $PWD/gate ]; do sleep 0.2; done" >job.yaml
+      roost submit job.yaml
+      until [ -e starts ]; do sleep 0.1; done`,
+    )
+    for (const step of ['1. Install the new version', '2. Restart the daemon'])
+      await shell('root', documented('upgrade', step))
+    await expect.poll(() => shell('root', documented('upgrade', '3. Check the node'))).toContain('alive')
+    expect(await shell('root', 'touch gate; roost wait @last >&2; cat starts')).toBe('once\n')
+  })
+
+  test('an ordinary user runs a job, a policy, SQL and the console from the Debian package', async () => {
+    expect(await shell('roost-user', documented('install', 'Start'))).toMatch(/^hello$/m)
+    const script = `roost vo policy set /usr/share/doc/roost/examples/policy.cedar; roost sql 'SELECT 6 * 7007'
+      roost dev example ~/example; curl --fail --silent "$(roost ui --print)"; roost down`
+    expect(await shell('roost-user', script)).toMatch(/42,?042[^]*\/assets\//)
+  })
+
+  test('man pages and completion are installed', async () => {
+    const page = await shell('roost-user', 'man --warnings roost-service-install 2>&1')
+    expect(page).toMatch(/^OPTIONS$[^]*--run-as <account>[^]*^EXAMPLES$/m)
+    expect(page).not.toContain('troff:')
+    const script = `. /usr/share/bash-completion/completions/roost
+      test -s /usr/share/zsh/vendor-completions/_roost -a -s /usr/share/fish/vendor_completions.d/roost.fish
+      COMP_WORDS=(roost service unin) COMP_CWORD=2; _roost; echo $COMPREPLY`
+    expect(await shell('roost-user', script)).toBe('uninstall\n')
+  })
+
+  test('purging removes the program and its units, and keeps the data', async () => {
+    const listing = 'find /etc/systemd /usr/bin /usr/lib/roost -name "roost*" || true'
+    await shell('root', 'roost service install --no-start --run-as roost-user')
+    expect(await shell('root', listing)).toContain('multi-user.target.wants/roost.service')
+    await shell('root', documented('install', 'Remove'))
+    expect(await shell('root', listing)).toBe('')
+    await shell('root', `${documented('install', 'Debian and Ubuntu')}roost up --detach`)
+    await expect.poll(() => shell('root', 'roost fs cat home:/file')).toBe('precious\n')
+    await shell('root', 'roost down')
+  })
+})
