@@ -76,6 +76,7 @@ async function startGossip({
       sampling: { cycleMs: SHUFFLE_MS },
       membership: DAEMON_PROBE_TIMEOUTS,
       selection: selectionOptionsFor(options.discovery),
+      followsRemoteNodes: true,
     },
   )
   network.useAddresses((peer) => discovery.addressesOf(peer))

@@ -5,8 +5,8 @@ import type { Nodes } from './nodes.ts'
 const UNKNOWN_COUNT_MAX = 1_024
 
 /**
- * Tracks how long nodes have been down. Membership does not know a node that died before this one started or that is
- * now in another cell, so such a node counts as down from the first time it is looked up.
+ * Tracks how long nodes have been down. Membership does not know a node that died before this one started, so
+ * such a node counts as down from the first time it is looked up.
  */
 export class Absences {
   readonly #nodes: Pick<Nodes, 'get'>

@@ -55,6 +55,7 @@ import { Home } from './home.ts'
 import { readStoredState, type StoredState } from './stored-state.ts'
 import type { FindOptions, FindResult, NodeInfo, Nodes, Query } from './nodes.ts'
 import { attributesToDescribe, Offers } from './offers.ts'
+import { RemoteNodes } from './remote-nodes.ts'
 import type { SearchOptions } from './search.ts'
 import type { WatchOptions } from './standing-query.ts'
 
@@ -87,6 +88,8 @@ export interface DiscoveryOptions {
   readonly selection?: Partial<SelectionOptions>
   readonly secureSampling?: Partial<SecureSamplingOptions>
   readonly search?: Partial<SearchOptions>
+  /** Whether `get` also reports nodes outside the home cell; see `RemoteNodes`. */
+  readonly followsRemoteNodes?: boolean
   /** The descriptor checker. Simulated nodes may share it, as well as the caches below. */
   readonly checker?: DescriptorChecker
   readonly layouts?: LayoutChecker
@@ -187,6 +190,7 @@ class MountedDiscovery implements GossipDiscovery {
   readonly #selection: Selection
   readonly #secureSampling: SecureSampling
   readonly #answerer: Answerer
+  readonly #remoteNodes: RemoteNodes | undefined
   readonly #samplingEnv: Env<SamplingMessage, SamplingTimer, SamplingEvent>
   readonly #membershipEnv: Env<MembershipMessage, MembershipTimer, MembershipEvent>
   readonly #selectionEnv: Env<SelectionMessage, SelectionTimer, SelectionEvent>
@@ -289,6 +293,13 @@ class MountedDiscovery implements GossipDiscovery {
         (request.waitWhile ? (longPolls ??= new LongPolls(live, liveEnv)) : live).answer(from, request),
     })
     const questionEnv = host.serve(questionWire, this.#answerer)
+    if (options.followsRemoteNodes)
+      this.#remoteNodes = new RemoteNodes({
+        env: liveEnv,
+        isRemote: (peer) => !this.#selection.isOneCell && !this.#selection.cells.isHomePeer(peer),
+        descriptorOf: (peer) => this.#descriptorOf(peer),
+        onChange: (node) => this.#notifyListeners(node),
+      })
     const { search } = options
     this.#createFinder = () =>
       new Finder(
@@ -308,6 +319,7 @@ class MountedDiscovery implements GossipDiscovery {
           descriptorOf: (peer) => this.#descriptorOf(peer),
           onAddress,
           onSilent: (peer) => this.requestProbe(peer),
+          onMatch: (descriptor) => this.#remoteNodes?.noteAlive(descriptor),
           onAsked: (plan) => this.#selection.notePopular(plan.askedNames),
         },
         search,
@@ -408,7 +420,7 @@ class MountedDiscovery implements GossipDiscovery {
   get(id: PeerId): NodeInfo | undefined {
     if (id === this.#runtime.self) return this.#ownInfo()
     const member = this.#membership.get(id)
-    return member && infoOf(member)
+    return member ? infoOf(member) : this.#remoteNodes?.get(id)
   }
 
   watch(listener: (node: NodeInfo) => void): () => void {
@@ -535,8 +547,11 @@ class MountedDiscovery implements GossipDiscovery {
   }
 
   #watchHome(): void {
-    for (const { peer, descriptor } of this.#membership.members())
-      if (!this.#selection.cells.isHome(descriptor)) this.#membership.unwatch(peer, this.#membershipEnv)
+    for (const { peer, state, descriptor } of this.#membership.members()) {
+      if (this.#selection.cells.isHome(descriptor)) continue
+      this.#membership.unwatch(peer, this.#membershipEnv)
+      if (state === 'alive') this.#remoteNodes?.noteAlive(descriptor)
+    }
     for (const descriptor of this.#selection.members())
       if (descriptor.peer !== this.#runtime.self) this.#membership.learn(descriptor, this.#membershipEnv)
   }

@@ -32,6 +32,7 @@ export interface FinderDependencies {
   /** Passes a peer's addresses to the driver before it is queried. */
   readonly onAddress: (peer: PeerId, addresses: readonly string[]) => void
   readonly onSilent: (peer: PeerId) => void
+  readonly onMatch?: (descriptor: Descriptor) => void
   /** Called for each query, so that layouts can favour popular attributes. */
   readonly onAsked: (plan: Plan) => void
 }
@@ -67,6 +68,7 @@ export class Finder {
         sleep: (delayMs) => callEnv.sleep(delayMs),
         nowMs: () => callEnv.nowMs,
         onMatch: (descriptor, reply) => {
+          this.#dependencies.onMatch?.(descriptor)
           const candidate = candidateOf(descriptor, reply)
           candidates.push(candidate)
           if (!isRanked) onCandidate(candidate)

@@ -107,7 +107,9 @@ export interface FindResult {
 
 /** The local node's view of the grid's nodes. */
 export interface Nodes {
+  /** Returns the nodes of the home cell, which is the whole grid up to 512 nodes. */
   list(): readonly NodeInfo[]
+  /** Returns a node. One in another cell may be unknown at first; looking it up makes the daemon track it. */
   get(id: PeerId): NodeInfo | undefined
   /**
    * Finds matching nodes; the result may be empty. Throws `EXPRESSION_MALFORMED` on a syntax error, and `CANCELLED`,

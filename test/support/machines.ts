@@ -27,7 +27,7 @@ export async function gridOf(
   count: number,
   machines: Machine[],
   settings: Settings | (() => Promise<Settings>) = {},
-  config: string | { readonly all: string } = '',
+  config: string | { readonly all: string; readonly hasSeveralCells?: boolean } = '',
 ): Promise<Member[]> {
   const members: Member[] = []
   for (let index = 0; index < count; index++) {
@@ -40,6 +40,7 @@ export async function gridOf(
     const daemon = await machine.up(...(ticket === undefined ? [] : ['--join', ticket]))
     members.push({ machine, daemon, id: (await machine.ask('/status')).id })
   }
+  if (typeof config !== 'string' && config.hasSeveralCells) return members
   for (const { machine } of members)
     await until('all daemons know each other', async () => (await machine.ask('/status')).nodes.alive === count)
   return members
