@@ -89,6 +89,7 @@ export async function leaseHost(
     ...(dependencies.gateway && { isClient: true, gateway: dependencies.gateway }),
     nodes: {
       list: () => nodes.list(),
+      hasSeveralCells: () => nodes.hasSeveralCells?.() ?? false,
       get: (id) => nodes.get(id),
       find: (query, options) => nodes.find(query, options),
       watch: (listener) => track(nodes.watch(listener)),

@@ -24,6 +24,7 @@ import {
   Versions,
   type VersionMismatch,
   type ConnectionPath,
+  type ClosestAmong,
   type Network,
   type NetworkDependencies,
   type NetworkOptions,
@@ -459,7 +460,7 @@ class Libp2pNetwork implements Network {
 
   closest(
     key: Uint8Array,
-    among: { readonly count: number; readonly known: readonly PeerId[]; readonly except: (peer: PeerId) => boolean },
+    among: ClosestAmong,
   ): Promise<readonly PeerId[]> {
     return this.#closest.find(key, among)
   }

@@ -296,7 +296,7 @@ class MountedDiscovery implements GossipDiscovery {
     if (options.followsRemoteNodes)
       this.#remoteNodes = new RemoteNodes({
         env: liveEnv,
-        isRemote: (peer) => !this.#selection.isOneCell && !this.#selection.cells.isHomePeer(peer),
+        isRemote: (peer) => this.hasSeveralCells() && !this.#selection.cells.isHomePeer(peer),
         descriptorOf: (peer) => this.#descriptorOf(peer),
         onChange: (node) => this.#notifyListeners(node),
       })
@@ -415,6 +415,10 @@ class MountedDiscovery implements GossipDiscovery {
     const others = [...this.#membership.members()].map(infoOf)
     const isRemoved = this.#isRemoved
     return [this.#ownInfo(), ...(isRemoved ? others.filter(({ id }) => !isRemoved(id)) : others)]
+  }
+
+  hasSeveralCells(): boolean {
+    return !this.#selection.isOneCell
   }
 
   get(id: PeerId): NodeInfo | undefined {

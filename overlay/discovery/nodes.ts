@@ -109,6 +109,8 @@ export interface FindResult {
 export interface Nodes {
   /** Returns the nodes of the home cell, which is the whole grid up to 512 nodes. */
   list(): readonly NodeInfo[]
+  /** Returns whether the grid has outgrown one cell, so that `list` is incomplete. */
+  hasSeveralCells?(): boolean
   /** Returns a node. One in another cell may be unknown at first; looking it up makes the daemon track it. */
   get(id: PeerId): NodeInfo | undefined
   /**

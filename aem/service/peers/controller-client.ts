@@ -232,11 +232,14 @@ export class ControllerClient {
     return this.#host.nodes.get(node)?.name || node
   }
 
+  /** Returns the other live nodes of the home cell, followed by the nodes of other cells, which may be down. */
   #living(): readonly PeerId[] {
-    return this.#host.nodes
-      .list()
-      .filter((node) => node.state === 'alive' && node.id !== this.#host.self)
-      .map((node) => node.id)
+    const { nodes, self, trust } = this.#host
+    const home = nodes.list()
+    const living = home.filter(({ id, state }) => state === 'alive' && id !== self).map(({ id }) => id)
+    if (!nodes.hasSeveralCells?.()) return living
+    const listed = new Set(home.map(({ id }) => id))
+    return [...living, ...(trust.members?.nodes?.() ?? []).flatMap(({ id }) => (listed.has(id) ? [] : id))]
   }
 }
 

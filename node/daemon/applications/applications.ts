@@ -70,7 +70,7 @@ export class DaemonApplications {
   readonly #publications = new Map<string, StoredPublication>()
   /** The running units, each with the way into its network if it has one of its own. */
   readonly #units = new Map<string, ConnectInUnit | undefined>()
-  #known: { readonly atMs: number; readonly ids: readonly PeerId[] } = { atMs: -Infinity, ids: [] }
+  #known: HomeCell = { atMs: -Infinity, live: [], gone: new Set() }
   /** Publications of units that were running at the last shutdown and have not been adopted yet. */
   #unadopted: StoredPublication[] = []
 
@@ -84,8 +84,10 @@ export class DaemonApplications {
         closest: (key, count) =>
           network.closest(key, {
             count,
-            known: this.#liveNodes(),
-            except: (peer) => isGone(discovery.get(peer)?.state),
+            known: this.#homeCell().live,
+            isPartial: discovery.hasSeveralCells?.(),
+            // `discovery.get` would start tracking every node that a lookup returns.
+            except: (peer) => this.#homeCell().gone.has(peer),
           }),
         isGone: (peer) => isGone(discovery.get(peer)?.state),
         checkMember: (statement) => trust.check(statement, PUBLISH_ACTION, { fresh: false }),
@@ -211,16 +213,14 @@ export class DaemonApplications {
     await Promise.all(own.map((stored) => this.#withdraw(stored)))
   }
 
-  /**
-   * Returns the nodes that have not died or left. The list is cached briefly, because 16 shards may request it every
-   * second.
-   */
-  #liveNodes(): readonly PeerId[] {
+  /** Returns the nodes of the home cell. They are cached briefly, because 16 shards may request them every second. */
+  #homeCell(): HomeCell {
     const { discovery, network } = this.#parts
     const { nowMs } = network.runtime
-    if (nowMs - this.#known.atMs >= KNOWN_MS)
-      this.#known = { atMs: nowMs, ids: discovery.list().flatMap(({ id, state }) => (isGone(state) ? [] : [id])) }
-    return this.#known.ids
+    if (nowMs - this.#known.atMs < KNOWN_MS) return this.#known
+    const nodes = discovery.list()
+    const gone = new Set(nodes.flatMap(({ id, state }) => (isGone(state) ? id : [])))
+    return (this.#known = { atMs: nowMs, live: nodes.flatMap(({ id }) => (gone.has(id) ? [] : id)), gone })
   }
 
   async #publish(publication: Publication, owner: Owner): Promise<Application> {
@@ -338,4 +338,10 @@ function isSame(left: Owner, right: Owner): boolean {
 
 function keyOf({ name, instance }: Pick<PublicationFields, 'name' | 'instance'>): string {
   return `${name} ${instance}`
+}
+
+interface HomeCell {
+  readonly atMs: number
+  readonly live: readonly PeerId[]
+  readonly gone: ReadonlySet<PeerId>
 }

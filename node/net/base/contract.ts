@@ -196,11 +196,7 @@ export interface Network extends ProtocolHost {
    */
   closest(
     key: Uint8Array,
-    among: {
-      readonly count: number
-      readonly known: readonly PeerId[]
-      readonly except: (peer: PeerId) => boolean
-    },
+    among: ClosestAmong,
   ): Promise<readonly PeerId[]>
 
   /**
@@ -213,4 +209,13 @@ export interface Network extends ProtocolHost {
   metrics(): Readonly<Record<string, number>>
   /** Stops the network, after which it no longer keeps the process alive. Idempotent. */
   stop(): Promise<void>
+}
+
+/** The candidates for `Network.closest`. */
+export interface ClosestAmong {
+  readonly count: number
+  readonly known: readonly PeerId[]
+  /** Whether `known` is only one cell of the grid. Default: guessed from its size. */
+  readonly isPartial?: boolean | undefined
+  readonly except: (peer: PeerId) => boolean
 }

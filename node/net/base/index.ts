@@ -5,6 +5,7 @@ export type {
   Admitted,
   ConnectionPath,
   ProxySettings,
+  ClosestAmong,
   Network,
   NetworkDependencies,
   NetworkOptions,

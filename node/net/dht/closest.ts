@@ -1,6 +1,7 @@
 import { createHash } from 'node:crypto'
 import { peerIdFromString } from '@libp2p/peer-id'
 import type { PeerId } from '../../../overlay/index.ts'
+import type { ClosestAmong } from '../base/index.ts'
 import type { Dht } from './kad.ts'
 
 /**
@@ -9,7 +10,7 @@ import type { Dht } from './kad.ts'
  * locally. In a large grid it knows only a few hundred, so it also runs a DHT lookup and caches the result.
  */
 
-/** A node that knows fewer nodes than this knows the whole grid, because the cells of a partitioned grid are larger. */
+/** The smallest home cell, at the default settings, in a grid that has several. */
 const SMALL_GRID_COUNT_MAX = 128
 /**
  * How long a lookup, which takes about 20 requests, is cached. Churn changes the closest nodes, but a put reaches 8 of
@@ -45,9 +46,9 @@ export class ClosestPeers {
    */
   async find(
     key: Uint8Array,
-    { count, known, except }: { count: number; known: readonly PeerId[]; except: (peer: PeerId) => boolean },
+    { count, known, except, isPartial = known.length >= SMALL_GRID_COUNT_MAX }: ClosestAmong,
   ): Promise<readonly PeerId[]> {
-    const found = known.length < SMALL_GRID_COUNT_MAX ? [] : await this.#lookUp(key)
+    const found = isPartial ? await this.#lookUp(key) : []
     const position = positionOf(key)
     const candidates = [...new Set([...known, ...found.filter((peer) => !except(peer))])]
     return candidates
@@ -67,7 +68,7 @@ export class ClosestPeers {
     const kept = this.#lookups.get(name)
     if (kept === undefined || this.#nowMs() - kept.atMs > CACHE_MS) this.#start(name, key, kept?.found ?? [])
     const lookup = this.#lookups.get(name)!
-    if (kept === undefined) await lookup.done
+    if (lookup.found.length === 0) await lookup.done
     return lookup.found
   }
 
@@ -89,6 +90,8 @@ export class ClosestPeers {
       const signal = AbortSignal.any([AbortSignal.timeout(LOOKUP_MS), this.#ending.signal])
       for await (const event of this.#dht.getClosestPeers(key, { signal }))
         if (event.name === 'FINAL_PEER') peers.push(event.peer.id.toString())
+        // Final peers are reported only if the lookup finishes, which one dead node can prevent.
+        else if (event.name === 'PEER_RESPONSE') peers.push(event.from.toString())
     } catch {
       // The lookup timed out or had no peers to ask. Return the partial result.
     }

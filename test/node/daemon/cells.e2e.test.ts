@@ -34,9 +34,11 @@ test('routes searches through the cells of a layout', async () => {
   })
 })
 
-test('runs a job in another cell', async () => {
+test('runs a job in another cell, and lists it there', async () => {
   const where = `Name == "${remote.name}"`
   expect(await first.run('run', '--where', where, '--', 'echo', 'far')).toMatchObject({ status: 0, stdout: 'far\n' })
+  const listed = async () => (await remote.machine.json('ps', '--all')).jobs
+  await expect.poll(listed, { timeout: 30_000, interval: 500 }).toHaveLength(1)
 })
 
 test('counts copies in other cells as available', async () => {

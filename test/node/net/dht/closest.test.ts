@@ -70,6 +70,16 @@ describe('the closest nodes', () => {
     expect(asked.count).toBe(2)
   })
 
+  test('include the nodes that answered an unfinished lookup, for every caller in a small cell', async () => {
+    async function* getClosestPeers() {
+      yield { name: 'PEER_RESPONSE', from: peers[0] }
+      throw new Error('timed out')
+    }
+    const closest = new ClosestPeers({ getClosestPeers } as unknown as Dht, () => 0)
+    const find = () => closest.find(key, { count: 8, known: [], isPartial: true, except: excludeNone })
+    expect(await Promise.all([find(), find()])).toEqual([[peers[0]], [peers[0]]])
+  })
+
   test('exclude DHT results that are known to be gone', async () => {
     const closest = new ClosestPeers(dhtWith(peers.slice(150)).dht, () => 0)
     const except = (peer: PeerId): boolean => peer === peers[160]
