@@ -458,10 +458,7 @@ class Libp2pNetwork implements Network {
     }
   }
 
-  closest(
-    key: Uint8Array,
-    among: ClosestAmong,
-  ): Promise<readonly PeerId[]> {
+  closest(key: Uint8Array, among: ClosestAmong): Promise<readonly PeerId[]> {
     return this.#closest.find(key, among)
   }
 

@@ -95,7 +95,12 @@ export class RemoteNodes {
     const { info } = followed
     if (reply?.type === 'match') {
       const { attributes } = reply
-      const known = this.#assume(peer) ?? { id: peer, name: String(attributes['Name'] ?? peer), addresses: [], sequence: 0 }
+      const known = this.#assume(peer) ?? {
+        id: peer,
+        name: String(attributes['Name'] ?? peer),
+        addresses: [],
+        sequence: 0,
+      }
       this.#update(followed, 'alive', { ...known, attributes })
     } else if (!reply && info) this.#update(followed, info.state === 'alive' ? 'suspect' : 'dead', info)
   }

@@ -7,7 +7,7 @@ import { join } from 'node:path'
 import { build, type Plugin } from 'rolldown'
 import { collectLicences } from './licences.ts'
 import { buildIfStale, hashFiles } from './stamp.ts'
-import { rewriting } from './startup-plugins.ts'
+import { inAscii, rewriting } from './startup-plugins.ts'
 
 /** The files that change when a package is added or updated. */
 export const PACKAGE_FILES = ['package.json', 'package-lock.json', 'node_modules/.package-lock.json']
@@ -47,7 +47,7 @@ export function buildVendor(specifiers: readonly string[]): Promise<readonly str
       input: Object.fromEntries(ids.map((id) => [entryName(id), ENTRY_PREFIX + id])),
       platform: 'node',
       external: isExternal,
-      plugins: [namedExports],
+      plugins: [namedExports, withoutTranslations, inAscii],
       output: { dir: DIR, comments: false, strictExecutionOrder: true, keepNames: true },
     })
     const licences = join(DIR, 'THIRD-PARTY-LICENSES')
@@ -70,6 +70,12 @@ const namedExports: Plugin = {
       return `export { ${names.join(', ')} } from '${id}'`
     },
   },
+}
+
+/** Leaves out zod's translations, which are half of its code. It imports its English messages separately. */
+const withoutTranslations: Plugin = {
+  name: 'without translations',
+  load: { filter: { id: /\/zod\/v4\/locales\/index\.js$/ }, handler: () => 'export {}' },
 }
 
 function isExternal(id: string): boolean {

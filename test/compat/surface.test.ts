@@ -4,7 +4,7 @@ import { readRecording, removedEntries } from './recording.ts'
 import { CURRENT } from './release.ts'
 import { STATIC_SURFACE } from './static-surface.ts'
 import { listTypeEdges, removedTypePaths } from './type-graph.ts'
-import { readBatch } from '../../aem/service/back-end.ts'
+import { readBatch } from '../../aem/service/batch-back-end.ts'
 
 test.each(Object.entries(STATIC_SURFACE))('keeps every released entry of %s', async (name, list) => {
   expect(removedEntries(name, await list(CURRENT))).toEqual([])

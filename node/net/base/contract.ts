@@ -194,10 +194,7 @@ export interface Network extends ProtocolHost {
    * Returns the `count` nodes closest to a DHT key, closest first. The candidates are `known` and, in a large grid, the
    * results of a DHT lookup other than those matching `except`.
    */
-  closest(
-    key: Uint8Array,
-    among: ClosestAmong,
-  ): Promise<readonly PeerId[]>
+  closest(key: Uint8Array, among: ClosestAmong): Promise<readonly PeerId[]>
 
   /**
    * Sends a join request to the first address that answers. If an address ends in `/p2p/<id>`, the peer must have that

@@ -47,7 +47,7 @@ test('counts copies in other cells as available', async () => {
   const chunks = Array.from({ length: 12 }, (_, index) => Buffer.alloc(2 ** 20, index + 1))
   writeFileSync(join(first.home, 'file'), Buffer.concat(chunks))
   await first.json('fs', 'put', 'file', 'data:/file')
-  const health = async () => (await first.json('fs', 'health', 'data', '--now')).byCopies?.slice(0, 3)
+  const health = async () => (await first.json('fs', 'health', 'data', '--now')).volumes[0].byCopies?.slice(0, 3)
   await expect.poll(health, { timeout: 45_000, interval: 1_000 }).toEqual([0, 0, 0])
 })
 
