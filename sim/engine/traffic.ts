@@ -5,6 +5,8 @@ export interface Traffic {
   readonly messages: number
   /** Estimated in `plain` mode, otherwise exact. */
   readonly bytes: number
+  /** The estimated variance of `bytes`, or 0 if it is exact. */
+  readonly variance: number
 }
 
 /**
@@ -21,6 +23,7 @@ export class Meter {
   /** The number of messages that the next sample represents. */
   #stride = 1
   #last = 0
+  #variance = 0
   #rngState = 1
 
   /** Counts a message of unknown size, and measures it if a sample is due. */
@@ -35,7 +38,10 @@ export class Meter {
   }
 
   measure(message: unknown): void {
-    this.#last = plainBytes(plainOf(message))
+    const bytes = plainBytes(plainOf(message))
+    // Half the squared difference of two successive samples estimates the variance of one.
+    this.#variance += (this.#stride * (this.#stride - 1) * (bytes - this.#last) ** 2) / 2
+    this.#last = bytes
     this.#bytes += this.#stride * this.#last
     if (this.#messages >= MEASURED_FIRST_COUNT) {
       this.#rngState = (Math.imul(this.#rngState, 1_664_525) + 1_013_904_223) | 0
@@ -53,7 +59,7 @@ export class Meter {
 
   read(): Traffic {
     const unseen = this.#stride - this.#distance
-    return { messages: this.#messages, bytes: this.#bytes + unseen * this.#last }
+    return { messages: this.#messages, bytes: this.#bytes + unseen * this.#last, variance: this.#variance }
   }
 }
 

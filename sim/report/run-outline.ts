@@ -12,7 +12,7 @@ const FINDING_COUNT_MAX = 5
 const PLACEHOLDER = /\{([\w.-]+)\}/g
 
 /** Maps the results that are sampled in large grids to their margins of error. */
-const ERRORS = new Map(['sampling.clustering', 'sampling.pathLength'].map((path) => [path, `${path}Error`]))
+const ERRORS = new Map(['sampling.clustering', 'sampling.pathLength', 'selection.bytesPerNodePerCycle', 'membership.bytesPerNodePerSecond'].map((path) => [path, `${path}Error`]))
 
 /** Returns the `--json` document: the run's settings and cost, followed by each section. */
 export function documentOf({ sections, ...run }: Report): object {
@@ -35,7 +35,7 @@ export function outlineOf(report: Report, { name, summary, report: style = {} }:
     summary,
     findings: findingsOf(values, headlines, style),
     headlines: { title: 'Headline numbers', rows: headlines.map(rowOf) },
-    notes: [...notesOf(report, values), ...baselineNotes([protocol])],
+    notes: [...notesOf(values), ...baselineNotes([protocol])],
     plots: plotsOf(report, values, { ...style, headlines }),
     tables: [
       ...sections.map(([section, own]) => ({ title: styleOf(section).title, rows: own.map(rowOf) })),
@@ -92,14 +92,10 @@ function resultText(path: string, values: Values, style: ReportStyle): string {
   return quantityText(values[path] ?? null, labelOf(path, style)[1], Number(values[ERRORS.get(path) ?? ''] ?? 0))
 }
 
-function notesOf({ sections, replay }: Report, values: Values): string[] {
+function notesOf(values: Values): string[] {
   const notes = ['This is one seed; `roost sim sweep` shows how much results vary between seeds.']
   if ([...ERRORS.values()].some((path) => values[path]))
-    notes.push('Values with ± are sampled from random nodes; the margin is the 95% confidence interval of that sample.')
-  if ('membership' in sections && !/ --(strict|codec)$/.test(replay))
-    notes.push(
-      'Selection and membership traffic is estimated from a sample of messages; `--strict` measures all of them.',
-    )
+    notes.push('Values with ± or a shaded band come from a sample of nodes or messages; both show its 95% confidence interval.')
   return notes
 }
 

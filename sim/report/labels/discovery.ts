@@ -40,6 +40,7 @@ export const DISCOVERY_SECTIONS: Readonly<Record<string, SectionStyle>> = {
       wrong: ['Wrong results', 'count'],
       askersLost: ['Queries whose origin died', 'count'],
       bytesPerNodePerCycle: ['Selection traffic per node and cycle', 'bytes'],
+      bytesPerNodePerCycleError: ['Sampling error of selection traffic', 'bytes'],
       stateDescriptors: ['State per node', 'descriptors'],
       loadCv: ['Coefficient of variation of query load', 'ratio'],
       loadCvChance: ['Coefficient of variation of random load', 'ratio'],
@@ -110,6 +111,7 @@ export const DISCOVERY_SECTIONS: Readonly<Record<string, SectionStyle>> = {
       detectMs: ['Detection time', 'ms'],
       falsePositives: ['False positives', 'count'],
       bytesPerNodePerSecond: ['Membership traffic per node', 'bytes/s'],
+      bytesPerNodePerSecondError: ['Sampling error of membership traffic', 'bytes/s'],
     },
     headlines: ['membership.detectMs.p50', 'membership.bytesPerNodePerSecond', 'membership.falsePositives'],
     findings: (values) => [

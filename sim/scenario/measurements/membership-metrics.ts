@@ -23,6 +23,7 @@ export class MembershipMetrics {
   #falseCount = 0
   #cycleFalseCount = 0
   #bytes = 0
+  #errorBytes = 0
   #nodeSeconds = 0
 
   constructor(simulation: Simulation, nodesCount: number) {
@@ -48,6 +49,8 @@ export class MembershipMetrics {
   measure(cycle: number): void {
     const bytes = this.#gauge!.take()
     const nodeSeconds = (this.#grid!.upCount * CYCLE_MS) / 1_000
+    const errorBytes = this.#gauge!.takeError()
+    this.#errorBytes = Math.hypot(this.#errorBytes, errorBytes)
     this.#bytes += bytes
     this.#nodeSeconds += nodeSeconds
     this.series.add(cycle, {
@@ -57,6 +60,7 @@ export class MembershipMetrics {
       detections: this.#cycleDetectMs.length,
       falsePositives: this.#cycleFalseCount,
       bytesPerNodePerSecond: nodeSeconds === 0 ? 0 : bytes / nodeSeconds,
+      bytesPerNodePerSecondError: nodeSeconds === 0 ? 0 : errorBytes / nodeSeconds,
     })
     this.#cycleDetectMs = []
     this.#cycleFalseCount = 0
@@ -68,6 +72,7 @@ export class MembershipMetrics {
       detectMs: { p50: quantileOf(this.#detectMs, 0.5), p99: quantileOf(this.#detectMs, 0.99) },
       falsePositives: this.#falseCount,
       bytesPerNodePerSecond: this.#nodeSeconds === 0 ? 0 : this.#bytes / this.#nodeSeconds,
+      bytesPerNodePerSecondError: this.#nodeSeconds === 0 ? 0 : this.#errorBytes / this.#nodeSeconds,
       series: this.series.document,
     }
   }

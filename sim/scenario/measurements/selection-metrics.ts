@@ -77,21 +77,29 @@ export class CellSelectionMetrics extends SelectionMetrics {
   readonly #grid: DiscoveryGrid
   /** The requests that each node had answered when measuring began, by index. */
   readonly #answeredBefore = new Map<number, number>()
+  readonly #gauge: TrafficGauge
+  /** The squared margin of error of each cycle's traffic per node. */
+  readonly #errorSquares: number[] = []
 
   constructor(simulation: Simulation, grid: DiscoveryGrid, queries: QueryRunner) {
-    super(grid, queries, new TrafficGauge(simulation, 'selection'))
+    const gauge = new TrafficGauge(simulation, 'selection')
+    super(grid, queries, gauge)
+    this.#gauge = gauge
     this.#grid = grid
     for (const index of grid.up) this.#answeredBefore.set(index, answeredBy(grid, index))
   }
 
   override measure(): void {
-    super.measure({ loadCv: variation(this.#loads()) })
+    const error = this.#gauge.takeError() / Math.max(1, this.#grid.upCount)
+    this.#errorSquares.push(error ** 2)
+    super.measure({ bytesPerNodePerCycleError: error, loadCv: variation(this.#loads()) })
   }
 
   override get section(): Section {
     const loads = this.#loads()
     return {
       ...super.section,
+      bytesPerNodePerCycleError: Math.sqrt(mean(this.#errorSquares) / Math.max(1, this.#errorSquares.length)),
       loadCv: variation(loads),
       loadCvChance: mean(loads) === 0 ? 0 : 1 / Math.sqrt(mean(loads)),
       groupings: this.#groupings(),

@@ -74,6 +74,18 @@ describe('a meter', () => {
     }
   })
 
+  test('estimates the variance of its total', () => {
+    const rng = rngFor(1, 'scenario')
+    const squaredScores = Array.from({ length: 100 }, () => {
+      const meter = new Meter()
+      const messages = Array.from({ length: 4_000 }, () => 'x'.repeat(rng.below(20)))
+      for (const message of messages) meter.sample(message)
+      const { bytes, variance } = meter.read()
+      return (bytes - sum(messages.map(plainBytes))) ** 2 / variance
+    })
+    expect(sum(squaredScores) / 100).toBeCloseTo(1, 0)
+  })
+
   test('measures the first messages exactly, and its total keeps growing', () => {
     const meter = new Meter()
     let before = 0
