@@ -49,12 +49,16 @@ async function runScenario(name: string, flags: ScenarioFlags, host: SimCommandH
     mode: modeIn(flags),
   }
   const options = await optionsOf(task, host)
-  const read = readSettings(scenario, task.given, options)
+  // Generating a large grid's queries takes seconds, so first refuse a size that cannot fit with any settings.
+  const least = estimateCost({ ...task, settings: { protocol: flags.protocol }, isChecked: false })
+  if (least) checkFit('the run', least, memoryOfMachine(), flags.force ?? false)
+  const read = readSettings(scenario, task.given, flags.dryRun ? { seed, nodesCount: 1 } : options)
   checkOutputs({ '--report': flags.report, '--csv': flags.csv }, inputsOf(task))
 
   const cost = estimateCost({
     ...task,
     settings: settingsInForce(scenario, task.given),
+    jobCount: read.settings.workload?.length,
     isChecked: task.mode !== 'plain',
   })
   if (flags.dryRun)

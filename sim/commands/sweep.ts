@@ -130,7 +130,9 @@ class SweepCommand {
   async #runHere(pending: readonly Run[], children: Children): Promise<void> {
     const leftAfter = countdown(pending)
     let finishedCount = 0
-    await runPool(pending, this.#capacity, async (run) => {
+    // Runs with the same seed would all grow the same grid at once, instead of reusing it.
+    const ordered = this.#flags.reuse ? [...Map.groupBy(pending, ({ point }) => point).values()].flat() : pending
+    await runPool(ordered, this.#capacity, async (run) => {
       const outcome = await runInChild(run, this.#entry, children)
       // Runs that are killed because the sweep has failed are not worth reporting.
       if (children.isClosed) return outcome

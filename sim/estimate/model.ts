@@ -15,6 +15,8 @@ export interface RunSize {
   readonly settings: Readonly<Partial<Record<string, string>>>
   /** Whether `--strict` or `--codec` is given. */
   readonly isChecked: boolean
+  /** The number of jobs in the workload, if there is one. */
+  readonly jobCount?: number | undefined
 }
 
 /** A kind of run. `scripts/calibrate-sim.ts` measures `command` at each of `sizes`; other runs are scaled from those. */
@@ -79,7 +81,13 @@ const CYCLE_BYTES = 1_000
 const [JOB_COUNT, JOB_SHARE] = [1_000, 0.7]
 
 /** Estimates a run's cost. Returns undefined for a scenario or protocol from a module. */
-export function estimateCost({ scenario, nodes, settings, isChecked }: RunSize): Cost | undefined {
+export function estimateCost({
+  scenario,
+  nodes,
+  settings,
+  isChecked,
+  jobCount = JOB_COUNT,
+}: RunSize): Cost | undefined {
   const protocol = settings['protocol']?.split(':')[0] || 'roost'
   const name = protocol === 'roost' ? (ALIASES.get(scenario) ?? scenario) : protocol
   if (!Object.hasOwn(MEASURED, name)) return undefined
@@ -90,7 +98,7 @@ export function estimateCost({ scenario, nodes, settings, isChecked }: RunSize):
   const setup =
     model.setupCycles * (name === 'selection' && settings['start'] === 'established' ? ESTABLISHED_SHARE : 1)
   const length = (setup + cycles * (1 + churnPercent * (model.churnCost ?? 0))) / (model.setupCycles + model.cycles)
-  const load = 1 + JOB_SHARE * ((Number(settings['workload']) || JOB_COUNT) / JOB_COUNT - 1)
+  const load = 1 + JOB_SHARE * (jobCount / JOB_COUNT - 1)
   return {
     timeMs: Math.round(measured.timeMs * length * load * (isChecked ? (model.checkedFactor ?? 3) : 1)),
     memoryBytes: Math.round(measured.memoryBytes + cycles * CYCLE_BYTES),
@@ -102,9 +110,10 @@ function costAt(nodes: number, measured: readonly (Cost & { readonly nodes: numb
   const below = measured.findLast((run) => run.nodes <= nodes)
   const above = measured.find((run) => run.nodes > nodes)
   if (below === undefined) return above!
+  const fixedMs = Math.min(measured[0]!.timeMs, below.timeMs)
   if (above === undefined)
     return {
-      timeMs: below.timeMs * (nodes / below.nodes) ** TIME_EXPONENT,
+      timeMs: fixedMs + (below.timeMs - fixedMs) * (nodes / below.nodes) ** TIME_EXPONENT,
       memoryBytes: below.memoryBytes + (nodes - below.nodes) * model.nodeBytes,
     }
   const between = (field: keyof Cost): number =>

@@ -12,7 +12,14 @@ const FINDING_COUNT_MAX = 5
 const PLACEHOLDER = /\{([\w.-]+)\}/g
 
 /** Maps the results that are sampled in large grids to their margins of error. */
-const ERRORS = new Map(['sampling.clustering', 'sampling.pathLength', 'selection.bytesPerNodePerCycle', 'membership.bytesPerNodePerSecond'].map((path) => [path, `${path}Error`]))
+const ERRORS = new Map(
+  [
+    'sampling.clustering',
+    'sampling.pathLength',
+    'selection.bytesPerNodePerCycle',
+    'membership.bytesPerNodePerSecond',
+  ].map((path) => [path, `${path}Error`]),
+)
 
 /** Returns the `--json` document: the run's settings and cost, followed by each section. */
 export function documentOf({ sections, ...run }: Report): object {
@@ -95,7 +102,9 @@ function resultText(path: string, values: Values, style: ReportStyle): string {
 function notesOf(values: Values): string[] {
   const notes = ['This is one seed; `roost sim sweep` shows how much results vary between seeds.']
   if ([...ERRORS.values()].some((path) => values[path]))
-    notes.push('Values with ± or a shaded band come from a sample of nodes or messages; both show its 95% confidence interval.')
+    notes.push(
+      'Values with ± or a shaded band come from a sample of nodes or messages; both show its 95% confidence interval.',
+    )
   return notes
 }
 

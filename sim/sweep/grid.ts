@@ -1,6 +1,7 @@
 import { existsSync, readFileSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
-import { errorFromRecord, type ErrorRecord, RoostError } from '../../overlay/error/index.ts'
+import { isFinal, type JobState } from '../../aem/protocol/index.ts'
+import { asRoostError, errorFromRecord, type ErrorRecord, RoostError } from '../../overlay/error/index.ts'
 import type { Children } from './child.ts'
 import { type JobOptions, NO_NODE_CODE, writeJobFolder } from './job-folder.ts'
 import { failure, type Outcome, OUTPUT_CHARS_MAX, parseOutcome, type Run } from './outcome.ts'
@@ -42,33 +43,36 @@ export class GridSweep {
 
   async run(): Promise<void> {
     const { folder, progress } = this.#options
-    if (existsSync(folder)) await this.#follow()
+    if (existsSync(folder)) await this.#follow({ isResumed: true })
     for (const sendsNode of [false, true]) {
       if (this.#pending.size === 0) return
       if (sendsNode)
         progress("some machines have no Node.js 24 that jobs can use; sending this machine's with their runs")
       writeJobFolder(folder, [...this.#pending.values()], { ...this.#options, sendsNode })
-      for (const [run, { state, exitCode, reason }] of await this.#follow()) {
-        const why =
-          exitCode === 0
-            ? 'its result could not be read from the grid'
-            : `its array element ended as ${state} (${reason})`
-        if (sendsNode || exitCode !== NO_NODE_CODE)
-          this.#finish(run, failure(why, this.#outputs.get(run)?.stderr.toString()))
-      }
+      await this.#follow({ isResumed: false })
     }
-    for (const run of this.#pending.values()) this.#finish(run, failure("another sweep's job did not include it"))
+    for (const run of this.#pending.values()) this.#finish(run, failure('its machine cannot run Node.js 24'))
   }
 
-  /** Submits the folder's job and collects its outcomes. Returns how the elements without one ended. */
-  async #follow(): Promise<(readonly [Run, ElementEnd])[]> {
+  /** Submits the folder's job and collects its outcomes. Runs that deserve another job stay pending. */
+  async #follow({ isResumed }: { readonly isResumed: boolean }): Promise<void> {
     const { folder, onJob } = this.#options
     const read = (name: string): string => readFileSync(join(folder, name), 'utf8')
     const keys = read('runs')
       .trim()
       .split('\n')
       .map((line) => (JSON.parse(line) as Pick<Run, 'key'>).key)
-    const { id } = await this.#ask<{ id: string }>('submit', '--key', read('key'), join(folder, 'job.json'))
+    const { id } = await this.#ask<{ id: string }>('submit', '--key', read('key'), join(folder, 'job.json')).catch(
+      (cause: unknown) => {
+        const [, flag, problem] =
+          /job\.json:[\d:]+ (?:limits\.)?(where|memory|time): (.*)/.exec(asRoostError(cause).message) ?? []
+        if (flag === undefined) throw cause
+        rmSync(folder, { recursive: true })
+        throw new RoostError('USAGE', `--${flag}: ${problem}`, { cause, hint: 'see `roost sim help sweep`' })
+      },
+    )
+    // Replace a job that was cancelled or failed before this command, but not one that is cancelled now.
+    const hadEnded = isResumed && isFinal((await this.#ask<{ state: JobState }>('show', id)).state)
     onJob(id)
     await this.#collect(keys, '--follow', id)
     const missing = keys.flatMap((key, at) =>
@@ -82,7 +86,15 @@ export class GridSweep {
     // The stream may have broken while the job was running.
     if (ends.some(({ exitCode }) => exitCode === 0)) await this.#collect(keys, id)
     rmSync(folder, { recursive: true, force: true })
-    return missing.map(({ run }, at) => [run, ends[at]!] as const).filter(([{ key }]) => this.#pending.has(key))
+    for (const [at, { run }] of missing.entries()) {
+      const { state, exitCode, reason } = ends[at]!
+      if (hadEnded || exitCode === NO_NODE_CODE || !this.#pending.has(run.key)) continue
+      const why =
+        exitCode === 0
+          ? 'its result could not be read from the grid'
+          : `its array element ended as ${state} (${reason})`
+      this.#finish(run, failure(why, this.#outputs.get(run)?.stderr.toString()))
+    }
   }
 
   /** Reads outcomes from `roost logs`. Its own failure shows as missing outcomes. */

@@ -86,9 +86,16 @@ export function pointsOf({ scenario, axes, fixed, seeds, mode }: Sweep): Point[]
       const { nodes: text, ...given } = { ...files, ...fixed, ...values }
       refusePipes(given)
       const nodes = readNodes(scenario, text)
-      startCount({ nodesCount: nodes, ...readSettings(scenario, given, { seed: seeds[0]!, nodesCount: nodes }) })
+      // The size only tunes the generated queries, which takes seconds for a large grid.
+      const { settings } = readSettings(scenario, given, { seed: seeds[0]!, nodesCount: 1 })
+      startCount({ nodesCount: nodes, settings })
       const size = { scenario: scenario.name, nodes }
-      const cost = estimateCost({ ...size, settings: settingsInForce(scenario, given), isChecked: mode !== 'plain' })
+      const cost = estimateCost({
+        ...size,
+        settings: settingsInForce(scenario, given),
+        jobCount: settings.workload?.length,
+        isChecked: mode !== 'plain',
+      })
       return { values, task: { ...size, given, mode }, cost }
     } catch (cause) {
       if (!(cause instanceof RoostError) || axes.length === 0) throw cause

@@ -36,7 +36,8 @@ export class TrafficGauge {
 
   #total(field: 'bytes' | 'variance'): number {
     let total = 0
-    for (const [wire, traffic] of this.#simulation.traffic()) if (wire.startsWith(`/roost/${this.#name}/`)) total += traffic[field]
+    for (const [wire, traffic] of this.#simulation.traffic())
+      if (wire.startsWith(`/roost/${this.#name}/`)) total += traffic[field]
     return total
   }
 }

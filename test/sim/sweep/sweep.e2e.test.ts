@@ -67,6 +67,22 @@ test('reattaches to its array job after SIGKILL', async () => {
   expect([...read('started')].sort()).toEqual(['1', '2', '3'])
 })
 
+test('replaces an array job that was cancelled while the sweep was interrupted', async () => {
+  const { stderr } = await interrupt('SIGINT', '--on-grid')
+  expect(stderr).toContain('repeat the command to resume')
+  const { jobs } = await machine.json('ps')
+  for (const { id } of jobs) for (const command of ['cancel', 'wait']) await machine.run(command, id)
+  rmSync(pathOf('gate'))
+  expect(await machine.json(...SWEEP, '--on-grid')).toMatchObject({ points: [{ runs: 3 }] })
+  expect(read('started').match(/2/g)).toHaveLength(2)
+})
+
+test('names the flag that makes the array job invalid', async () => {
+  const { status, stderr } = await machine.run(...SWEEP, '--on-grid', '--time', 'soon')
+  expect(stderr).toContain('roost: --time: ')
+  expect(status).toBe(2)
+})
+
 test.each([[[]], [['--on-grid']]])('reports failed runs, exits with 1 and repeats only those: %j', async (flags) => {
   writeFileSync(pathOf('broken'), '')
   const { status, stdout, stderr } = await machine.run(...SWEEP, ...flags, '--json', '--runs-csv', 'runs.csv')
