@@ -8,7 +8,6 @@ import {
   fitWorkload,
   measureSchedule,
   scheduleCentrally,
-  type Policy,
   type Scheduled,
   type WorkloadJob,
 } from '../../workload/index.ts'
@@ -18,6 +17,7 @@ import { establish } from '../phases/established.ts'
 import { DiscoveryGrid } from '../grids/discovery-grid.ts'
 import { grow } from '../phases/growth.ts'
 import { JobFaults } from './job-faults.ts'
+import { waitsByKind } from './job-kinds.ts'
 import { OracleGrid } from '../grids/oracle-grid.ts'
 import type { Scenario, Section, Sections, ScenarioContext } from '../scenario.ts'
 import { Series } from '../measurements/series.ts'
@@ -128,9 +128,11 @@ export async function playJobs(context: ScenarioContext, bugs: MachineBugs = {})
     const broken = check(nodes)
     simulation.require(name, broken === undefined, broken ?? '')
   }
+  const ran = ranAs(workload, nodes, beganMs)
+  const easy = scheduleCentrally(workload, cores, 'easy')
   return {
     jobs: {
-      ...metricsOf(ranAs(workload, nodes, beganMs), cores),
+      ...metricsOf(ran, cores),
       submitted: workload.length,
       cores,
       ...faults.counts,
@@ -140,8 +142,9 @@ export async function playJobs(context: ScenarioContext, bugs: MachineBugs = {})
       takeovers: submitNodes.reduce((sum, { takeoverCount }) => sum + takeoverCount, 0),
       series: series.document,
     },
-    fcfs: metricsOf(centrally(workload, cores, 'fcfs'), cores),
-    easy: metricsOf(centrally(workload, cores, 'easy'), cores),
+    fcfs: metricsOf(scheduleCentrally(workload, cores, 'fcfs'), cores),
+    easy: metricsOf(easy, cores),
+    waits: waitsByKind(ran, easy, (job) => unitsOf(job).count),
   }
 }
 
@@ -260,10 +263,6 @@ function ranAs(workload: readonly WorkloadJob[], nodes: JobNodes, beganMs: numbe
     const running = runnings.get(String(job.id))
     return running === undefined ? [] : [{ job, readyMs: beganMs + job.submitMs, ...running }]
   })
-}
-
-function centrally(workload: readonly WorkloadJob[], cores: number, policy: Policy): Scheduled[] {
-  return scheduleCentrally(workload, cores, policy)
 }
 
 function metricsOf(scheduled: readonly Scheduled[], cores: number): Section {
