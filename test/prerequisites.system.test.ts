@@ -3,6 +3,7 @@ import { expect, test } from 'vitest'
 import { isolators } from './aem/execution/isolators.ts'
 import { cgroupsV1, cgroupsV2 } from './aem/execution/host-capabilities.ts'
 import { findEnvironmentTools } from '../aem/execution/environments/tools.ts'
+import { whyNoHtcondor } from './support/htcondor.ts'
 import { hasRegistry } from './support/registry.ts'
 import { whyUnavailable } from './support/test-cluster.ts'
 import { hasChromium } from './web/browser.ts'
@@ -43,4 +44,8 @@ test.runIf(process.env['ROOST_TEST_STRICT'])('the machine has Prometheus and Ope
 
 test.runIf(process.env['ROOST_TEST_STRICT'])('the machine can check packages, units and man pages', () => {
   expect(whyUnavailable(['apt', 'dpkg-deb', 'systemd-analyze', 'man', 'nsenter', 'runuser'])).toBeUndefined()
+})
+
+test.runIf(process.env['ROOST_TEST_STRICT'])('the machine has HTCondor', () => {
+  expect(whyNoHtcondor()).toBeUndefined()
 })

@@ -26,8 +26,9 @@ import { UnitSetup, type SetupDependencies } from '../unit-setup.ts'
 import { requireNotCancelled, hasEnded, unitNotFound, requireRunning } from '../unit.ts'
 import type { BatchQueue } from './batch-queue.ts'
 import type { BatchJob } from './batch-system.ts'
-import { hasScript, newBatchUnit, readLabel, controlRequestsOf, writeScript, type BatchUnit } from './batch-unit.ts'
+import { hasScript, newBatchUnit, readLabel, controlRequestsOf, wasInterrupted, writeScript, type BatchUnit } from './batch-unit.ts'
 import { ClusterView } from './cluster-view.ts'
+import { explainExit, fateOf } from './exit-reason.ts'
 import { joinable } from './joining.ts'
 import { pause } from './pause.ts'
 import { batchScript } from './script.ts'
@@ -64,9 +65,6 @@ const SUBMISSIONS_MAX = 5
  * system.
  */
 const MISSED_MAX = 2
-/** How many times to ask the batch system why it ended a unit. */
-const EXPLANATION_POLLS_MAX = 5
-const EXPLANATION_POLL_MS = 1_000
 
 /**
  * Runs units as batch jobs. The cluster's hosts must see the unit directories at the same path. These directories are
@@ -282,6 +280,7 @@ export class BatchLauncher implements BackEnd {
       order,
       console: consolePrefix(order, directory!),
       idVariable: this.#dependencies.queue.join?.idVariable,
+      forwardsTerm: !this.#dependencies.queue.signalsAllProcesses,
       cwd,
       env: Object.fromEntries(Object.entries(env).filter((entry) => !isSecret(entry))),
       exportSecrets: maskSecrets(directory!.path, Object.fromEntries(Object.entries(env).filter(isSecret))),
@@ -351,14 +350,15 @@ export class BatchLauncher implements BackEnd {
     for (const unit of this.#units.values()) {
       if (hasEnded(unit) || unit.submittedMs >= listing.requestedMs) continue
       const job = listing.jobs.get(unit.label)
-      if (job?.state === 'queued' && job.reason !== undefined)
+      const isWaiting = job?.state === 'queued' && unit.state === 'preparing'
+      if (isWaiting && job.reason !== undefined)
         this.#cancelQueued(unit, `the batch job would wait forever: ${job.reason}`)
-      else if (job !== undefined && job.state !== 'ended') unit.missedCount = 0
+      else if (isWaiting || job?.state === 'running') unit.missedCount = 0
       else if (++unit.missedCount >= MISSED_MAX) void this.#runLogged(this.#handleMissing(unit, job))
     }
   }
 
-  /** Handles a unit whose batch job ended or vanished without an exit record. */
+  /** Handles a unit whose batch job ended, vanished or returned to the queue without an exit record. */
   async #handleMissing(unit: BatchUnit, listed: BatchJob | undefined): Promise<void> {
     const directory = unit.directory!
     unit.missedCount = 0
@@ -370,14 +370,14 @@ export class BatchLauncher implements BackEnd {
     }
     const exit = directory.readExit()
     if (exit !== undefined) return this.#settle(unit, exit)
-    const how = job ? `its batch job ended: ${job.reason}` : 'its batch job is gone'
+    const how = fateOf(job)
     if (directory.claim())
       return this.#failUnstarted(
         unit,
         new RoostError('UNIT_FAILED', `${how}; check that the batch host can access ${directory.path}`),
       )
     // The batch system may have lost track of a job that is still running.
-    if (job === undefined && (await this.#isResponding(unit))) {
+    if (job?.state !== 'ended' && (await this.#isResponding(unit))) {
       unit.submittedMs = performance.now()
       return
     }
@@ -398,7 +398,10 @@ export class BatchLauncher implements BackEnd {
     if (hasEnded(unit)) return
     unit.state = 'ended'
     unit.begun.resolve()
-    const exit = await this.#explainExit(unit, seen)
+    const { queue } = this.#dependencies
+    const exit = await explainExit(unit, seen, { queue, cluster: this.#cluster, closing: this.#closing.signal })
+    // A held or requeued batch job cannot run the unit again, and would stay in the queue.
+    if (wasInterrupted(unit.directory!) || exit.kind === 'vanished') this.#submitter.withdraw(unit)
     // The daemon asks again after its restart.
     if (this.#closing.signal.aborted) return
     await unit.directory!.writeExit(exit).catch((cause: unknown) => {
@@ -406,24 +409,6 @@ export class BatchLauncher implements BackEnd {
     })
     unit.ended.resolve()
     this.#dependencies.onExit(unit.order.unitId, exit)
-  }
-
-  /** Asks whether an unexpected failure was caused by a limit of the batch system. */
-  async #explainExit(unit: BatchUnit, exit: UnitExit): Promise<UnitExit> {
-    const isFailure = exit.kind === 'signalled' || (exit.kind === 'exited' && exit.code !== 0)
-    // A script can succeed although one of its children was killed for memory.
-    const mayHideKill = exit.kind === 'exited' && unit.order.tasks && unit.order.limits.memoryBytes !== undefined
-    if (!(isFailure || mayHideKill) || unit.isStopRequested) return exit
-    for (let polls = 0; polls < EXPLANATION_POLLS_MAX; polls++) {
-      const listed = (await this.#cluster.list())?.jobs.get(unit.label)
-      // History queries can be slow, so use one only after a signal, which is how limits end a job.
-      const job =
-        listed ?? (exit.kind === 'signalled' ? await this.#dependencies.queue.findInHistory(unit.label) : undefined)
-      if (job === undefined) return exit
-      if (job.state === 'ended') return job.end ? { kind: job.end } : exit
-      await pause(EXPLANATION_POLL_MS, this.#closing.signal)
-    }
-    return exit
   }
 
   /** Prevents a unit from starting. Returns false if it already has. */

@@ -2,6 +2,7 @@ import { spawn } from 'node:child_process'
 import { Mutex, RoostError, type GpuGroup } from '../../../overlay/index.ts'
 import type { BatchJob, BatchRequest, BatchSystem, Cluster, Command, Join, BatchTarget } from './batch-system.ts'
 import { mostPerHost } from './cluster-gpus.ts'
+import { mebibytesOf } from './systems/amounts.ts'
 
 /** Timeout for a batch system command. Most of them retry for a while if their server is down. */
 const COMMAND_MS_MAX = 60_000
@@ -30,6 +31,7 @@ export class BatchQueue {
   readonly #system: BatchSystem
   readonly #target: BatchTarget
   #isSpreadAbove = Infinity
+  #hostMemoryBytes = Infinity
   readonly #mutex = new Mutex()
 
   constructor(system: BatchSystem, target: BatchTarget) {
@@ -51,6 +53,10 @@ export class BatchQueue {
     return this.#system.join
   }
 
+  get signalsAllProcesses(): boolean {
+    return this.#system.signalsAllProcesses === true
+  }
+
   /** Checks whether a job with this many cores needs several hosts. */
   spreads(cores: number): boolean {
     return cores > this.#isSpreadAbove
@@ -58,6 +64,11 @@ export class BatchQueue {
 
   async submit(request: Omit<BatchRequest, 'isSpread'>): Promise<void> {
     const isSpread = this.spreads(request.cores)
+    const { memoryBytes = 0 } = request
+    if (!isSpread && !this.#system.detectsOversized && memoryBytes > this.#hostMemoryBytes) {
+      const sizes = `${mebibytesOf(memoryBytes)} MiB of memory, and the largest host has ${mebibytesOf(this.#hostMemoryBytes)}`
+      throw new RoostError('UNIT_FAILED', `the batch job would wait forever: it needs ${sizes}`)
+    }
     await this.#run(this.#system.submit({ ...request, isSpread }, this.#target))
   }
 
@@ -97,6 +108,7 @@ export class BatchQueue {
     for (const command of this.#system.cluster) outputs.push(await this.#run(command))
     const cluster = this.#system.readCluster(outputs, this.#target)
     this.#isSpreadAbove = cluster.hostCores
+    this.#hostMemoryBytes = cluster.hostMemoryBytes ?? Infinity
     const freeAtMs = cluster.partition !== undefined && cluster.freeCores === 0 ? await this.#forecast() : undefined
     return { ...cluster, ...(freeAtMs !== undefined && { freeAtMs }) }
   }
@@ -122,7 +134,7 @@ export class BatchQueue {
     return this.#mutex.run(() => this.#runNow(command))
   }
 
-  #runNow({ program, arguments: words, emptyMessage, printsToStderr }: Command): Promise<string> {
+  #runNow({ program, arguments: words, emptyMessage, goneMessage, printsToStderr }: Command): Promise<string> {
     const child = spawn(program, words, {
       env: this.environment,
       timeout: COMMAND_MS_MAX,
@@ -143,7 +155,9 @@ export class BatchQueue {
       child.stderr.on('data', take(errorOutput))
       child.once('error', (cause) => reject(unstartable(program, cause)))
       child.once('close', (code) => {
-        if (code === 0 && bytes <= OUTPUT_BYTES_MAX)
+        const errorLines = (): string[] => Buffer.concat(errorOutput).toString().trim().split('\n')
+        const isComplete = code === 0 || (code !== null && goneMessage && errorLines().every((line) => goneMessage.test(line)))
+        if (isComplete && bytes <= OUTPUT_BYTES_MAX)
           return resolve(Buffer.concat(printsToStderr ? [...errorOutput, ...output] : output).toString())
         const diagnostics = Buffer.concat([...errorOutput, ...output])
           .toString()

@@ -16,6 +16,13 @@ export interface BatchSystem {
   submit(job: BatchRequest, target: BatchTarget): Command
   /** The environment variable that holds an array task's number. If absent, units are submitted one by one. */
   readonly taskVariable?: string
+  /**
+   * Set if the system sends TERM to every process of a job. The others signal only the first process or its session, so
+   * the shim passes TERM on.
+   */
+  readonly signalsAllProcesses?: true
+  /** Set if the system itself rejects or flags a job that needs more memory than any host has. */
+  readonly detectsOversized?: true
   cancel(ids: readonly string[]): Command
   /** How to run a command inside a running batch job. Absent if the system cannot do that. */
   readonly join?: Join
@@ -63,6 +70,8 @@ export interface Command {
   readonly arguments: readonly string[]
   /** Matches the error message that only means an empty list. */
   readonly emptyMessage?: RegExp
+  /** Matches an error line that only means that one of the requested jobs has just ended. */
+  readonly goneMessage?: RegExp
   /** The command prints its result on stderr. */
   readonly printsToStderr?: true
 }
@@ -97,6 +106,9 @@ export interface BatchRequest {
   readonly tasksCount?: number
 }
 
+/** The `waitsFor` of a job that a user or operator has held. */
+export const ON_HOLD = 'it is on hold'
+
 export interface BatchJob {
   readonly id: string
   readonly name: string
@@ -107,6 +119,8 @@ export interface BatchJob {
   readonly reason?: string
   /** The limit that ended the job, if any. */
   readonly end?: 'timeout' | 'oom'
+  /** Set if the system has evicted the job and started it again. The second start does not run the unit. */
+  readonly isRestarted?: true
   /** What a queued job is waiting for, if known. `startsAtMs` is its estimated start in Unix milliseconds. */
   readonly waitsFor?: string
   readonly startsAtMs?: number
@@ -121,6 +135,8 @@ export interface Cluster {
   readonly freeCores: number
   /** The number of cores on the largest host. */
   readonly hostCores: number
+  /** The memory of the largest host. Absent unless every host has reported its memory. */
+  readonly hostMemoryBytes?: number
   readonly memoryBytes: number
   readonly freeMemoryBytes: number
   /** The number of queued jobs of all users. */

@@ -75,6 +75,11 @@ export function hasScript({ path }: UnitDirectory): boolean {
   return existsSync(join(path, SCRIPT))
 }
 
+/** Checks whether the batch system sent TERM to the unit's shim. */
+export function wasInterrupted({ path }: UnitDirectory): boolean {
+  return existsSync(join(path, 'interrupted'))
+}
+
 export function requestOf(unit: BatchUnit, clusterGpus: readonly GpuGroup[]): Omit<BatchRequest, 'isSpread'> {
   const { path } = unit.directory!
   const { cores, limits, memoryBytes = 0 } = unit.order

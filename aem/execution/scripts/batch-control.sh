@@ -4,10 +4,11 @@
 # `heeded`. Both file names are shared with older daemons. The script has its own session, so it survives if the batch
 # system kills only the shim, and then kills the unsupervised unit. It does the same if the daemon creates `dead`.
 
-dir=$1 own=$2
+dir=$1 shim=$2
+find_own_group "$shim"
 members= heeded=
 trap '' HUP INT TERM
-while kill -0 "$own" && [ ! -e "$dir/dead" ]; do
+while kill -0 "$shim" && [ ! -e "$dir/dead" ]; do
   if read -r number what signal <"$dir/wish" && [ "$number" != "$heeded" ] && read -r group begun <"$dir/group"; then
     case $what in
       signal) kill -s "$signal" -- "-$group" ;;

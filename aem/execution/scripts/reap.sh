@@ -3,6 +3,14 @@
 #
 # `reap` kills them, and gives up after 250 rounds of 20 ms so that the shim can still report the exit status.
 
+# Sets `own` to the group of the given process. A batch system may start the shim from a shell, in that shell's group.
+find_own_group() {
+  own=$1
+  read -r stat <"/proc/$1/stat" || return 0
+  set -- ${stat##*) }
+  own=$3
+} 2>/dev/null
+
 find_processes() {
   pids=
   if [ "$members" ]; then

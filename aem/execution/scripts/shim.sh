@@ -3,6 +3,7 @@
 #
 # Arguments: unit directory, PATH, time limit in ms, memory limit in KiB, grace period in seconds, cgroup files (lines
 # of `role file`), signals to ignore, the text of start-unit.sh, command. An empty limit or cgroup means none.
+# The variable `forwards` is not empty if TERM must be passed on to the unit.
 
 # Stops the unit at its time limit with TERM, then KILL. Suspended time does not count: whenever the limit seems to be
 # reached, the wait is extended by what was added to `paused`.
@@ -55,13 +56,45 @@ enforce_lease() {
   kill -s KILL -- "-$group"
 }
 
+exec_unit() {
+  while read -r what file; do
+    [ "$what" != enter ] || echo 0 >"$file" || exit 126
+  done <<END
+$cgroup
+END
+  [ "$memory" ] && ulimit -d "$memory"
+  exec $restore $session sh -c "$unit" roost "$dir" "$unit_path" "$ignored" "$@"
+}
+
+# Runs the unit, passes TERM on to it, and sets `status`. A shell defers traps until a foreground command ends, so the
+# unit runs in the background. It would then ignore INT and QUIT, which a trap undoes in bash, and `restore` elsewhere.
+run_forwarding() {
+  (
+    trap : INT QUIT
+    exec_unit "$@"
+  ) </dev/null >>"$dir/stdout" 2>>"$dir/stderr" &
+  child=$!
+  trap 'caught=1' HUP INT
+  trap 'caught=1; true >"$dir/interrupted"; kill -s TERM -- "-$child" || kill -s TERM "$child"' TERM
+  caught=1 status=
+  while [ "$caught" ]; do
+    caught=
+    wait "$child"
+    waited=$?
+    # A repeated wait returns 127 if the previous one had already collected the status.
+    [ "$status" ] && [ "$waited" = 127 ] || status=$waited
+  done
+  trap : HUP INT TERM
+}
+
 dir=$1 unit_path=$2 limit=$3 memory=$4 grace=$5 cgroup=$6 ignored=$7 unit=$8
 shift 8
 mark "$dir/shim" $$ || exit 1
 set -C
 true >"$dir/claim" || exit 1
 set +C
-own=$$ members= kill= freezer= oom=
+find_own_group $$
+members= kill= freezer= oom=
 while read -r what file; do
   case $what in
     members) members=$file ;;
@@ -89,17 +122,16 @@ if [ -e "$dir/lease" ]; then
   fi
 fi
 trap : HUP INT TERM
+[ -e "$dir/host" ] && trap 'true >"$dir/interrupted"' TERM
 read -r from rest </proc/uptime
-(
-  while read -r what file; do
-    [ "$what" != enter ] || echo 0 >"$file" || exit 126
-  done <<END
-$cgroup
-END
-  [ "$memory" ] && ulimit -d "$memory"
-  exec $session sh -c "$unit" roost "$dir" "$unit_path" "$ignored" "$@"
-) </dev/null >>"$dir/stdout" 2>>"$dir/stderr"
-status=$?
+restore=
+[ "$forwards" ] && env --default-signal=INT,QUIT true 2>/dev/null && restore='env --default-signal=INT,QUIT'
+if [ "$forwards" ] && [ "$restore$BASH_VERSION" ]; then
+  run_forwarding "$@"
+else
+  (exec_unit "$@") </dev/null >>"$dir/stdout" 2>>"$dir/stderr"
+  status=$?
+fi
 read -r to rest </proc/uptime
 read -r group begun <"$dir/group" && kill -s KILL -- "-$group"
 for pid in $watcher $lease_watcher; do kill "$pid" && wait "$pid"; done

@@ -13,6 +13,7 @@ import { SCRIPTS } from '../scripts/index.ts'
  * - `timeout`: the time limit ended the unit.
  * - `suspended`: the time limit is paused. `paused` holds the total of earlier suspensions in milliseconds.
  * - `lease`: when the lease expires, in seconds since boot. `unleased` means that its expiry ended the unit.
+ * - `interrupted`: a batch system sent TERM to the shim.
  * - `entered`: `roost exec` has started a process in the unit.
  * - `usage`: the resource usage (metering/account.ts), written before `exit`.
  * - `exit`: the exit record, written in one call.
@@ -48,6 +49,8 @@ export interface ShimOptions {
   readonly cgroup?: readonly ShimLine[]
   /** Connect output to files instead of pipes, as process checkpoint tools require. */
   readonly needsFiles?: boolean
+  /** Pass TERM on to the unit. Only the shell shim supports this. */
+  readonly forwardsTerm?: boolean
   /** A command for `sh -c`, or a program and its arguments. */
   readonly run: string | readonly string[]
   /** A command prefix that starts with signals ignored and must restore them for the command. */
@@ -64,7 +67,7 @@ export function shimArguments(options: ShimOptions): string[] {
   const { ignored, command } = commandOf(options)
   return [
     '-c',
-    SHIM,
+    `forwards=${options.forwardsTerm ? 1 : ''}\n${SHIM}`,
     'roost-shim',
     dir,
     path,

@@ -1,6 +1,6 @@
 import { parseXml, type XmlElement } from '@rgrove/parse-xml'
 import type { GpuGroup } from '../../../../overlay/index.ts'
-import type { BatchJob, BatchRequest, BatchSystem, Cluster, BatchTarget } from '../batch-system.ts'
+import { ON_HOLD, type BatchJob, type BatchRequest, type BatchSystem, type Cluster, type BatchTarget } from '../batch-system.ts'
 import { bytesOf, mebibytesOf, secondsOf } from './amounts.ts'
 import { clusterOf, type Host } from './hosts.ts'
 import { option } from './option.ts'
@@ -68,7 +68,7 @@ function readJob(element: XmlElement): BatchJob {
   if (!state!.includes('q')) return { ...job, state: 'running' }
   // A job in an error state stays queued until an operator clears it.
   if (state!.includes('E')) return { ...job, state: 'queued', reason: `state ${state}` }
-  return { ...job, state: 'queued', ...(state!.includes('h') && { waitsFor: 'it is on hold' }) }
+  return { ...job, state: 'queued', ...(state!.includes('h') && { waitsFor: ON_HOLD }) }
 }
 
 /** Parses qacct output (accounting(5)): one `name value` line per field. */

@@ -15,11 +15,13 @@ export interface Host {
 export function clusterOf(partition: string | undefined, all: readonly Host[], queuedCount: number): Cluster {
   const hosts = partition === undefined ? [] : all
   const sum = (amount: (host: Host) => number): number => hosts.reduce((total, host) => total + amount(host), 0)
+  const sizes = hosts.map(({ memoryBytes }) => memoryBytes)
   return {
     partition,
     cores: sum(({ cores }) => cores),
     freeCores: sum(({ freeCores }) => freeCores),
     hostCores: Math.max(0, ...hosts.map(({ cores }) => cores)),
+    ...(sizes.length > 0 && sizes.every((bytes) => bytes > 0) && { hostMemoryBytes: Math.max(...sizes) }),
     memoryBytes: sum(({ memoryBytes }) => memoryBytes),
     freeMemoryBytes: sum(({ freeCores, freeMemoryBytes }) => freeCores && freeMemoryBytes),
     queuedCount,

@@ -1,10 +1,10 @@
 import { RoostError, type GpuGroup } from '../../../../overlay/index.ts'
-import type { BatchJob, BatchRequest, BatchSystem, Cluster, BatchTarget } from '../batch-system.ts'
+import { ON_HOLD, type BatchJob, type BatchRequest, type BatchSystem, type Cluster, type BatchTarget } from '../batch-system.ts'
 import { mebibytesOf, MIB, secondsOf } from './amounts.ts'
 import { clusterOf, type Host } from './hosts.ts'
 
 const JOB_FIELDS =
-  'ClusterId,ProcId,JobBatchName,JobStatus,ExitCode,ExitSignal,HoldReason,HoldReasonCode,LastHoldReason,LastHoldReasonCode'
+  'ClusterId,ProcId,JobBatchName,JobStatus,NumJobStarts,ExitCode,ExitSignal,HoldReason,HoldReasonCode,LastHoldReason,LastHoldReasonCode'
 const GPU_FIELDS = 'TotalGPUs,GPUs_DeviceName,GPUs_GlobalMemoryMb'
 
 /** The adapter for HTCondor 9 and later. Uses condor_submit, condor_q, condor_history, condor_rm and condor_status. */
@@ -37,9 +37,18 @@ export const htcondor: BatchSystem = {
   },
 }
 
+/**
+ * The memory of a unit that requests none, in MiB: its cores' share of the slot. HTCondor's default is 128. The share is
+ * rounded down to that size, because HTCondor would round it up, and the slot's last core could then not be used.
+ */
+const MEMORY_SHARE = 'max({1, int(TARGET.TotalSlotMemory * RequestCpus / TARGET.TotalSlotCpus / 128)}) * 128'
+
 /** Returns the lines of a submit description, which condor_submit also accepts as arguments. */
-function descriptionOf(request: BatchRequest, { account, options }: BatchTarget): string[] {
+function descriptionOf(request: BatchRequest, { partition = POOL, account, options }: BatchTarget): string[] {
   const { name, script, directory, output, cores, isSpread, memoryBytes = 0, timeMs, gpus, isExclusive } = request
+  if (partition !== POOL)
+    throw new RoostError('UNIT_FAILED', `HTCondor has no partition "${partition}"`, {
+ hint: 'remove `partition` from `plugins.aem.batch`' })
   if (isSpread)
     throw new RoostError('UNIT_FAILED', `HTCondor has no host with ${cores} cores, and a job cannot span hosts`)
   return [
@@ -54,7 +63,7 @@ function descriptionOf(request: BatchRequest, { account, options }: BatchTarget)
     `periodic_remove=JobStatus == ${HELD} && HoldReasonCode =!= ${BY_USER}`,
     `request_cpus=${isExclusive ? `max({${cores}, int(TARGET.TotalCpus)})` : cores}`,
     ...(gpus ? gpuLines(gpus) : []),
-    ...(memoryBytes > 0 ? [`request_memory=${mebibytesOf(memoryBytes)}`] : []),
+    `request_memory=${memoryBytes > 0 ? mebibytesOf(memoryBytes) : MEMORY_SHARE}`,
     ...(timeMs === undefined ? [] : [`allowed_execute_duration=${secondsOf(timeMs)}`]),
     ...(account === undefined ? [] : [`accounting_group=${account}`]),
     ...options,
@@ -97,10 +106,11 @@ const BY_USER = 1
 const HOLDS: Readonly<Record<string, BatchJob['end']>> = { 34: 'oom', 46: 'timeout', 47: 'timeout' }
 
 function readJob(ad: Ad): BatchJob {
-  const job = { id: `${ad['ClusterId']}.${ad['ProcId']}`, name: String(ad['JobBatchName'] ?? '') }
+  const job = { id: `${ad['ClusterId']}.${ad['ProcId']}`, name: String(ad['JobBatchName'] ?? ''), ...(Number(ad['NumJobStarts']) > 1 && { isRestarted: true as const }) }
   const status = ad['JobStatus']
   const why = ad['HoldReasonCode'] ?? ad['LastHoldReasonCode']
-  if (status === IDLE || (status === HELD && why === BY_USER)) return { ...job, state: 'queued' }
+  if (status === IDLE) return { ...job, state: 'queued' }
+  if (status === HELD && why === BY_USER) return { ...job, state: 'queued', waitsFor: ON_HOLD }
   if (status === COMPLETED) {
     const reason = ad['ExitSignal'] === undefined ? `exit status ${ad['ExitCode']}` : `signal ${ad['ExitSignal']}`
     return { ...job, state: 'ended', reason }

@@ -1,4 +1,4 @@
-import type { BatchJob, BatchRequest, BatchSystem, Cluster, BatchTarget } from '../batch-system.ts'
+import { ON_HOLD, type BatchJob, type BatchRequest, type BatchSystem, type Cluster, type BatchTarget } from '../batch-system.ts'
 import { mebibytesOf, MIB, secondsOf } from './amounts.ts'
 import { clusterOf, type Host } from './hosts.ts'
 
@@ -63,7 +63,7 @@ function keywordsOf(request: BatchRequest, { partition = NO_CLASS, account, opti
 
 function readJob([id = '', name = '', state = '']: readonly string[]): BatchJob {
   const job = { id, name }
-  if (WAITING.has(state)) return { ...job, state: 'queued' }
+  if (WAITING.has(state)) return { ...job, state: 'queued', ...(HELD.has(state) && { waitsFor: ON_HOLD }) }
   return ENDED.has(state) ? { ...job, state: 'ended', reason: `state ${state}` } : { ...job, state: 'running' }
 }
 
@@ -72,6 +72,7 @@ function readJob([id = '', name = '', state = '']: readonly string[]): BatchJob 
  * job.
  */
 const WAITING: ReadonlySet<string> = new Set(['I', 'NQ', 'D', 'H', 'S', 'HS', 'V', 'X'])
+const HELD: ReadonlySet<string> = new Set(['H', 'S', 'HS'])
 /** The state codes of a finished job: completed, cancelled, removed, terminated, submission error, and not run. */
 const ENDED: ReadonlySet<string> = new Set(['C', 'CA', 'RM', 'TX', 'SX', 'NR'])
 

@@ -1,5 +1,5 @@
 import { groupGpus, type GpuGroup } from '../../../../overlay/index.ts'
-import type { BatchJob, BatchRequest, BatchSystem, Cluster } from '../batch-system.ts'
+import { ON_HOLD, type BatchJob, type BatchRequest, type BatchSystem, type Cluster } from '../batch-system.ts'
 import { bytesOf, mebibytesOf, minutesOf } from './amounts.ts'
 import { clusterOf, type Host } from './hosts.ts'
 import { option } from './option.ts'
@@ -15,6 +15,7 @@ export const lsf: BatchSystem = {
   name: 'lsf',
   mark: 'bsub',
   variables: ['LSF_', 'LSB_', 'EGO_'],
+  signalsAllProcesses: true,
   submit: (request, { partition, account, options }) => ({
     program: 'bsub',
     arguments: [
@@ -84,13 +85,15 @@ function recordsOf(output: string): readonly Fields[] {
 
 function readJob({ JOBID: id = '', JOB_NAME: name = '', STAT: state = '', EXIT_REASON: reason }: Fields): BatchJob {
   const job = { id, name }
-  if (WAITING.has(state)) return { ...job, state: 'queued' }
-  if (state !== 'DONE' && state !== 'EXIT') return { ...job, state: 'running' }
+  if (WAITING.has(state)) return { ...job, state: 'queued', ...(state === 'PSUSP' && { waitsFor: ON_HOLD }) }
+  if (!ENDED.has(state)) return { ...job, state: 'running' }
   const end = ENDS[reason?.split(':')[0] ?? '']
   return { ...job, state: 'ended', reason: reason || state, ...(end && { end }) }
 }
 
 const WAITING: ReadonlySet<string> = new Set(['PEND', 'PSUSP', 'WAIT', 'PROV'])
+/** `ZOMBI` is a job that was killed while its host was unreachable. It stays listed until the host returns. */
+const ENDED: ReadonlySet<string> = new Set(['DONE', 'EXIT', 'ZOMBI'])
 
 /** The termination reasons that mean a limit was exceeded. */
 const ENDS: Readonly<Record<string, BatchJob['end']>> = {

@@ -1,12 +1,12 @@
-import type { BatchJob, BatchRequest, BatchSystem, Cluster, Command } from '../batch-system.ts'
+import { ON_HOLD, type BatchJob, type BatchRequest, type BatchSystem, type Cluster, type Command } from '../batch-system.ts'
 import { clusterOf, type Host } from './hosts.ts'
 import { option } from './option.ts'
 
 /** The differences between PBS Pro and Torque, which share an ancestor. */
-interface PbsKind {
+interface PbsKind extends Pick<BatchSystem, 'detectsOversized'> {
   readonly name: string
   readonly mark: string
-  /** Whether `qstat -x` lists finished jobs. */
+  /** Whether `qstat -x` can list finished jobs. */
   readonly hasHistory: boolean
   /** Returns the qsub options for cores, memory, GPUs and time. */
   resourceOptions(request: BatchRequest): string[]
@@ -19,12 +19,11 @@ export type Attributes = Readonly<Record<string, string | undefined>>
 
 export function pbsSystem(kind: PbsKind): BatchSystem {
   const readJobs = (output: string): BatchJob[] => readRecords(output).map((record) => readJob(record, kind.ends))
-  // A job that qselect found may finish before qstat runs.
-  const listing = kind.hasHistory ? '-x -f' : '-f'
   return {
     name: kind.name,
     mark: kind.mark,
     variables: ['PBS'],
+...(kind.detectsOversized && { detectsOversized: true }),
     submit: (request, { partition, account, options }) => ({
       program: 'qsub',
       arguments: [
@@ -37,9 +36,10 @@ export function pbsSystem(kind: PbsKind): BatchSystem {
       ],
     }),
     cancel: (ids) => ({ program: 'qdel', arguments: ids }),
-    jobs: listSelected('-u "$(id -un)"', listing),
+    // Job history is off by default, and `qstat -x` then lists nothing, not even the active jobs.
+    jobs: listSelected('-u "$(id -un)"', '-f'),
     readJobs,
-    ...(kind.hasHistory && { history: { find: (name) => listSelected(`-x -N ${name}`, listing), read: readJobs } }),
+    ...(kind.hasHistory && { history: { find: (name) => listSelected(`-x -N ${name}`, '-x -f'), read: readJobs } }),
     cluster: [
       { program: 'qstat', arguments: ['-B', '-f'] },
       { program: 'qstat', arguments: ['-Q', '-f'] },
@@ -59,7 +59,8 @@ export function pbsSystem(kind: PbsKind): BatchSystem {
 /** Lists the jobs that qselect(1) finds. Skips qstat if there are none, because it would then list all users' jobs. */
 function listSelected(selection: string, listing: string): Command {
   const script = `ids=$(qselect ${selection}) || exit; [ -z "$ids" ] || exec qstat ${listing} $ids`
-  return { program: '/bin/sh', arguments: ['-c', script] }
+  // A job that qselect found may finish before qstat runs.
+  return { program: '/bin/sh', arguments: ['-c', script], goneMessage: /Unknown Job Id|Job has finished/ }
 }
 
 /** A job, queue, server or node: a heading such as `Job Id: 17.front`, then one line per attribute. */
@@ -70,7 +71,7 @@ interface PbsRecord {
 
 function readRecords(output: string): PbsRecord[] {
   // Long values continue on the next line after a tab.
-  const texts = output.replaceAll('\n\t', '').split(/^(?=\S)/m)
+  const texts = output.replaceAll('\n\t', '').split(/^(?=\S)/m).filter((text) => text.trim() !== '')
   return texts.map((text) => ({
     name: text.split('\n', 1)[0]!.replace(/^(Job Id|Queue|Server): /, ''),
     attributes: Object.fromEntries([...text.matchAll(/^ +([\w.]+) = (.*)$/gm)].map(([, key, value]) => [key, value])),
@@ -81,7 +82,9 @@ function readJob({ name: id, attributes }: PbsRecord, ends: PbsKind['ends']): Ba
   const { Job_Name: name = '', job_state: state = '', comment = '' } = attributes
   const job = { id, name }
   if (WAITING.has(state)) {
-    return { ...job, state: 'queued', ...(comment.startsWith(IMPOSSIBLE) && { reason: comment }) }
+    if (IMPOSSIBLE.test(comment)) return { ...job, state: 'queued', reason: comment }
+    const waitsFor = state === 'H' ? ON_HOLD : comment.trim()
+    return { ...job, state: 'queued', ...(waitsFor && { waitsFor }) }
   }
   if (!ENDED.has(state)) return { ...job, state: 'running' }
   const status = attributes['Exit_status'] ?? attributes['exit_status'] ?? 'unknown'
@@ -93,8 +96,8 @@ function readJob({ name: id, attributes }: PbsRecord, ends: PbsKind['ends']): Ba
 const WAITING: ReadonlySet<string> = new Set(['Q', 'H', 'T', 'W'])
 /** The state codes of a finished job: completed (Torque) and finished (PBS Pro). */
 const ENDED: ReadonlySet<string> = new Set(['C', 'F'])
-/** The prefix of PBS Pro's comment on a job that requests more than the cluster has. */
-const IMPOSSIBLE = 'Can Never Run'
+/** Matches PBS Pro's comments on a job that requests more than the cluster has, or that it has given up starting. */
+const IMPOSSIBLE = /^Can Never Run|too many failed attempts to run/
 
 /** Returns a queue's dedicated nodes if it has any, and otherwise the unassigned nodes. */
 function hostsOf(nodes: string, queue: string | undefined): Attributes[] {

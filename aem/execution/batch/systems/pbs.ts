@@ -9,6 +9,7 @@ export const pbs = pbsSystem({
   name: 'pbs',
   mark: 'pbs_rstat',
   hasHistory: true,
+  detectsOversized: true,
   resourceOptions,
   // JOB_EXEC_KILL_* in job.h: virtual memory, memory, CPU time and wall time.
   ends: { '-26': 'oom', '-27': 'oom', '-28': 'timeout', '-29': 'timeout' },

@@ -17,6 +17,8 @@ export const slurm: BatchSystem = {
   name: 'slurm',
   mark: 'sbatch',
   variables: ['SLURM_'],
+  signalsAllProcesses: true,
+  detectsOversized: true,
   taskVariable: 'SLURM_ARRAY_TASK_ID',
   submit: (request, target) => ({
     program: 'sbatch',
@@ -84,33 +86,38 @@ function readJob([id, state, name, start, ...words]: readonly string[]): BatchJo
   const job = { id: id!, name: name!, ...(task && { task: Number(task) }) }
   if (WAITING.has(state!)) {
     const reason = words.join(' ')
-    if (IMPOSSIBLE.has(reason)) return { ...job, state: 'queued', reason }
+    if (IMPOSSIBLE.some((pattern) => pattern.test(reason))) return { ...job, state: 'queued', reason }
     const startsAtMs = readTime(start)
     // `None` means that the scheduler has not considered the job yet.
     const waitsFor = reason === 'None' ? undefined : reason
     return { ...job, state: 'queued', ...(waitsFor && { waitsFor }), ...(startsAtMs !== undefined && { startsAtMs }) }
   }
-  if (ACTIVE.has(state!)) return { ...job, state: 'running' }
+  if (!ENDED.has(state!)) return { ...job, state: 'running' }
   const end = ({ TIMEOUT: 'timeout', DEADLINE: 'timeout', OUT_OF_MEMORY: 'oom' } as const)[state!]
   return { ...job, state: 'ended', reason: state!, ...(end && { end }) }
 }
 
 /**
- * The states of a queued job, from "JOB STATE CODES" in squeue(1). A state that is neither waiting nor active counts as
- * ended.
+ * The states of queued and finished jobs, from "JOB STATE CODES" in squeue(1). Any other state counts as running, so
+ * that a state added by a later Slurm never makes roost abandon a live job.
  */
-const WAITING: ReadonlySet<string> = new Set(['PENDING', 'REQUEUED', 'REQUEUE_HOLD', 'REQUEUE_FED', 'RESV_DEL_HOLD'])
-const ACTIVE: ReadonlySet<string> = new Set(
-  'RUNNING COMPLETING CONFIGURING RESIZING SIGNALING STAGE_OUT STOPPED SUSPENDED'.split(' '),
+const WAITING: ReadonlySet<string> = new Set(
+  'PENDING REQUEUED REQUEUE_HOLD REQUEUE_FED RESV_DEL_HOLD SPECIAL_EXIT EXPEDITING'.split(' '),
+)
+const ENDED: ReadonlySet<string> = new Set(
+  'BOOT_FAIL CANCELLED COMPLETED DEADLINE FAILED NODE_FAIL OUT_OF_MEMORY PREEMPTED REVOKED TIMEOUT'.split(' '),
 )
 
-/** The "JOB REASON CODES" in squeue(1) that clear only if the job or the cluster is changed. */
-const IMPOSSIBLE: ReadonlySet<string> = new Set([
-  'PartitionTimeLimit',
-  'BadConstraints',
-  'InvalidAccount',
-  'InvalidQOS',
-])
+/**
+ * The "JOB REASON CODES" in squeue(1) that clear only if the job or the cluster is changed. Limits per user, account or
+ * group clear when other jobs end, and `PartitionNodeLimit` when hosts come back.
+ */
+const IMPOSSIBLE: readonly RegExp[] = [
+  /^(PartitionTimeLimit|PartitionConfig|BadConstraints|MaxMemPerLimit|DependencyNeverSatisfied|JobHoldMaxRequeue)$/,
+  /^(Invalid(Account|QOS)|(Account|QOS)NotAllowed)$/,
+  /^(QOS|Assoc)Max\w+Per(Job|Node)(Limit)?$/,
+  /^QOSMin/,
+]
 
 function readCluster(output: string, waiting: string, wanted: string | undefined): Cluster {
   const rows = rowsOf(output)

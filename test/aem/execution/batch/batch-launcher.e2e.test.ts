@@ -52,6 +52,23 @@ test('takes the exit reason from the history if a batch job leaves no exit recor
   expect(await exitOf(order.unitId)).toEqual({ kind: 'timeout' })
 })
 
+test('loses a unit that was killed and put back in the queue, and deletes its batch job', async () => {
+  const qstat = PBS.qstat.replace('state=F', 'state=H')
+  const programs = providePrograms({ ...PBS, qselect: 'echo 1.front', qstat, qdel: 'touch deleted' })
+  const { launcher, exitOf } = await startBatchLauncher('pbs')
+  const order = orderFor('sleep 300')
+  await launcher.start(order)
+  process.kill(Number(readFileSync(join(programs, 'job'), 'utf8')), 'SIGKILL')
+  writeFileSync(join(programs, 'ended'), '')
+  expect(await exitOf(order.unitId)).toEqual({ kind: 'vanished', reason: 'its batch job was evicted: it is on hold' })
+  await until('the batch job is deleted', () => existsSync(join(programs, 'deleted')))
+})
+
+test('reports the exit code if the batch system starts the script from a shell', async () => {
+  providePrograms({ ...PBS, qsub: PBS.qsub.replace('setsid', () => `setsid sh -c '"$0"; true'`) })
+  expect(await runInBatch(await startBatchLauncher('pbs'), orderFor('true'))).toEqual({ kind: 'exited', code: 0 })
+})
+
 test.each([false, true])(
   'keeps the output of an unloaded unit until it is forgotten (restart: %s)',
   async (isRestarted) => {

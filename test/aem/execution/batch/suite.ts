@@ -24,7 +24,7 @@ export function withCluster(cluster: TestCluster, missing: string | undefined, t
 export interface Words {
   /** The submit command. */
   readonly submits: string
-  /** The environment variable that holds the job's name. */
+  /** The variable or command substitution that gives the job's name, without its `$`. */
   readonly name: string
   /** The error message for an unknown partition. */
   readonly refusal: string
@@ -141,7 +141,7 @@ export function testUnitsIn(cluster: TestCluster, words: Words): void {
     expect((await third.launcher.recover()).map(({ exit }) => exit)).toContainEqual({ kind: 'exited', code: 6 })
   })
 
-  test('of an array share one submission but exit separately', async () => {
+  if (BATCH_SYSTEMS[system]!.taskVariable !== undefined) test('of an array share one submission but exit separately', async () => {
     const first = await startBatchLauncher(system)
     const { PATH } = process.env
     const programs = providePrograms({ [words.submits]: `echo called >>calls\nPATH='${PATH}' ${words.submits} "$@"` })
@@ -217,7 +217,7 @@ export function testUnitsIn(cluster: TestCluster, words: Words): void {
   })
 }
 
-function stdoutOf({ launcher }: StartedBatch, { unitId }: UnitOrder): string {
+export function stdoutOf({ launcher }: StartedBatch, { unitId }: UnitOrder): string {
   return readFileSync(launcher.directoryOf(unitId).stream('stdout'), 'utf8')
 }
 

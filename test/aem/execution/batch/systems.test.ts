@@ -9,7 +9,7 @@ import { recordedQueue } from './recorded.ts'
 
 /**
  * Tests the adapters against the outputs in `recorded/`. Only those of Slurm and Grid Engine were recorded; the rest
- * follow the manuals.
+ * follow the manuals. htcondor.system.test.ts checks that adapter against a real pool.
  */
 
 const MIB = 1_048_576
@@ -57,6 +57,7 @@ const EXPECTED: Record<string, Expected> = {
       cores: 8,
       freeCores: 0,
       hostCores: 4,
+      hostMemoryBytes: 1_000 * MIB,
       memoryBytes: 2_000 * MIB,
       freeMemoryBytes: 0,
       queuedCount: 2,
@@ -66,14 +67,13 @@ const EXPECTED: Record<string, Expected> = {
   pbs: {
     jobs: [
       { id: '4101.front', name: nameOf(4), state: 'running' },
-      { id: '4102.front', name: nameOf(5), state: 'queued' },
+      { id: '4102.front', name: nameOf(5), state: 'queued', waitsFor: 'Not Running: Insufficient amount of resource: ncpus' },
       {
         id: '4103.front',
         name: nameOf(6),
         state: 'queued',
         reason: 'Can Never Run: Insufficient amount of resource: mem (R: 4tb A: 128gb T: 128gb)',
       },
-      { id: '4104.front', name: nameOf(7), state: 'ended', reason: 'exit status 3' },
     ],
     history: {
       [nameOf(8)]: { id: '4090.front', name: nameOf(8), state: 'ended', reason: 'exit status -29', end: 'timeout' },
@@ -84,6 +84,7 @@ const EXPECTED: Record<string, Expected> = {
       cores: 32,
       freeCores: 12,
       hostCores: 16,
+      hostMemoryBytes: 32_768 * MIB,
       memoryBytes: 65_536 * MIB,
       freeMemoryBytes: 32_568 * MIB,
       queuedCount: 2,
@@ -132,6 +133,7 @@ const EXPECTED: Record<string, Expected> = {
       cores: 8,
       freeCores: 0,
       hostCores: 8,
+      hostMemoryBytes: Math.round(23.5 * 1_024 * MIB),
       memoryBytes: Math.round(23.5 * 1_024 * MIB),
       freeMemoryBytes: 0,
       queuedCount: 3,
@@ -148,7 +150,7 @@ const EXPECTED: Record<string, Expected> = {
         reason: expect.stringContaining('over cgroup memory limit'),
         end: 'oom',
       },
-      { id: '74.0', name: nameOf(7), state: 'queued' },
+      { id: '74.0', name: nameOf(7), state: 'queued', waitsFor: 'it is on hold' },
       { id: '75.3', name: '', state: 'queued' },
     ],
     history: {
@@ -166,6 +168,7 @@ const EXPECTED: Record<string, Expected> = {
       cores: 24,
       freeCores: 12,
       hostCores: 16,
+      hostMemoryBytes: 32_768 * MIB,
       memoryBytes: 49_152 * MIB,
       freeMemoryBytes: 30_720 * MIB,
       queuedCount: 7,
@@ -189,6 +192,7 @@ const EXPECTED: Record<string, Expected> = {
       cores: 32,
       freeCores: 12,
       hostCores: 16,
+      hostMemoryBytes: 32_256 * MIB,
       memoryBytes: 64_512 * MIB,
       freeMemoryBytes: 30_720 * MIB,
       queuedCount: 9,
@@ -205,6 +209,7 @@ const EXPECTED: Record<string, Expected> = {
       cores: 24,
       freeCores: 18,
       hostCores: 16,
+      hostMemoryBytes: 32_768 * MIB,
       memoryBytes: 65_536 * MIB,
       freeMemoryBytes: 32_768 * MIB,
       queuedCount: 1,
@@ -339,4 +344,39 @@ test('treats "no job found" as an empty list, and other failures as errors', asy
   expect((await queue.list()).jobs.size).toBe(0)
   writeFileSync(join(programs, 'said'), 'LSF is down. Please wait ...\n')
   await expect(queue.list()).rejects.toThrow('bjobs: LSF is down')
+})
+
+test.each([
+  ['SPECIAL_EXIT', 'JobHeldUser', { state: 'queued', waitsFor: 'JobHeldUser' }],
+  ['EXPEDITING', 'None', { state: 'queued' }],
+  ['A_FUTURE_STATE', 'None', { state: 'running' }],
+  ['NODE_FAIL', 'None', { state: 'ended', reason: 'NODE_FAIL' }],
+  ...['QOSMaxWallDurationPerJobLimit', 'PartitionConfig', 'AssocMaxMemPerNode', 'QOSMinGRES', 'AccountNotAllowed'].map(
+    (reason) => ['PENDING', reason, { state: 'queued', reason }] as const,
+  ),
+  ...['QOSMaxJobsPerUserLimit', 'AssocGrpCpuLimit', 'AssocMaxJobsLimit', 'PartitionNodeLimit', 'PartitionDown'].map(
+    (waitsFor) => ['PENDING', waitsFor, { state: 'queued', waitsFor }] as const,
+  ),
+])('slurm: classifies the state %s with the reason %s', (state, reason, job) => {
+  expect(BATCH_SYSTEMS['slurm']!.readJobs(`1 ${state} roost-u N/A ${reason}`)).toEqual([{ id: '1', name: 'roost-u', ...job }])
+})
+
+test.each(['pbs', 'torque'])('%s: lists jobs without a job history, even if one has just ended', async (system) => {
+  const programs = providePrograms({
+    qselect: 'echo 1.front 2.front',
+    qstat: `[ "$1" = -x ] && exit 0
+printf 'Job Id: 1.front\\n    Job_Name = roost-u\\n    job_state = Q\\n'; cat said >&2; exit 153`,
+  })
+  const queue = new BatchQueue(BATCH_SYSTEMS[system]!, { options: [] })
+  writeFileSync(join(programs, 'said'), 'qstat: Unknown Job Id 2.front\n')
+  expect([...(await queue.list()).jobs.values()]).toEqual([{ id: '1.front', name: 'roost-u', state: 'queued' }])
+  expect(await queue.findInHistory('roost-v')).toBeUndefined()
+  writeFileSync(join(programs, 'said'), 'qstat: Unknown Job Id 2.front\nqstat: cannot connect to server\n')
+  await expect(queue.list()).rejects.toThrow('cannot connect')
+})
+
+test.each(['gridengine', 'htcondor', 'lsf', 'loadleveler'])('%s: refuses more memory than any host has', async (system) => {
+  const queue = recordedQueue(system)
+  await queue.refresh()
+  await expect(queue.submit({ ...request, memoryBytes: 2 ** 40 })).rejects.toThrow('would wait forever')
 })
