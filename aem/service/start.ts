@@ -2,7 +2,7 @@ import { join } from 'node:path'
 import type { GridFiles, Host, RunningPlugin } from '../../overlay/contract/index.ts'
 import type { Attributes, CallEnv } from '../../overlay/index.ts'
 import { hostIn, ModuleCatalog, StepService, readSecrets } from '../execution/index.ts'
-import { Notifier } from '../notices/index.ts'
+import { Notifier, NoticeSender } from '../notices/index.ts'
 import {
   REPLICATED_STATEMENT_BYTES_MAX,
   STATEMENT_BYTES_MAX,
@@ -64,7 +64,7 @@ import { checkWith, LogNotifier, originOf, keptForm, ReadAccess } from './http/i
 import { NodeIsolation } from './isolation/index.ts'
 import { JobLending, ProcessLimits } from './lending/index.ts'
 import { offerMetrics } from './metrics.ts'
-import { ControllerClient, DirectoryPublisher, RemoteJobs, stepSender } from './peers/index.ts'
+import { ControllerClient, DirectoryPublisher, RemoteJobs, noticeRelay, stepSender } from './peers/index.ts'
 import { ResultService, resultSettingsOf } from './results/index.ts'
 import { asRoutes, jobRoutes } from './routes/index.ts'
 import { capacityOf, checkpointBytesOf, copiesOf, keepOf, leaseOf, mailCommandOf, preemptsOf } from './settings.ts'
@@ -255,7 +255,6 @@ export async function startJobs(host: Host): Promise<RunningPlugin> {
     show: (prefix, call) => jobs.show(prefix, call),
   })
   const records = new DirectoryPublisher(host, agent, controllers)
-  const notifier = new Notifier({ host, service: agent, store: cursorStore, mailCommand })
   const env: CallEnv<JobRequest, JobReply> = host.serve(jobWire, client ?? agent)
   const remoteJobs = new RemoteJobs({ agent, controllers, env, hints: host.events })
   const logGroups = new LogGroups({
@@ -274,6 +273,8 @@ export async function startJobs(host: Host): Promise<RunningPlugin> {
     archive: (jobId, events) => archive.put(jobId, events),
     expired: (ended) => expiredJobs(ended, host.runtime.wallMs),
   })
+  const notices = new NoticeSender({ host, logs: logGroups, store: cursorStore, mailCommand })
+  const notifier = new Notifier({ host, service: agent, logs: logGroups, sender: notices, ask: noticeRelay(controllers) })
   const sandboxFiles = new SandboxFiles({ self, launcher, controllers, remoteJobs, check })
   const readers = new ReadAccess(check, host.runtime)
   const results: ResultService = new ResultService({
@@ -375,6 +376,7 @@ export async function startJobs(host: Host): Promise<RunningPlugin> {
         checkpoints,
         sandboxCopies,
         steps,
+        notices,
         sandboxFiles,
       }),
     ),
@@ -387,6 +389,7 @@ export async function startJobs(host: Host): Promise<RunningPlugin> {
       folders.stop()
       records.stop()
       notifier.stop()
+      notices.stop()
       usageSync.stop()
       await lending?.stop()
       gpus?.stop()

@@ -7,7 +7,7 @@ const PREFIX = 'told!'
 const END = 'told"'
 
 /** Retention time for cursors. Older events never trigger notifications, whatever the state of the job. */
-const KEPT_MS = 86_400_000
+const KEPT_MS = 30 * 86_400_000
 
 const entry: shape.Shape<NoticeCursor & { readonly atMs: number }> = shape.record({
   number: shape.integer(),
@@ -16,7 +16,10 @@ const entry: shape.Shape<NoticeCursor & { readonly atMs: number }> = shape.recor
   atMs: shape.integer(),
 })
 
-/** Records, for each job, up to which event notifications have been sent. The key prefix is `told!`. */
+/**
+ * Records up to which event a job's notifications have been sent, under `told!JOB!CHANNEL`. The first release kept one
+ * cursor for all channels, under `told!JOB`.
+ */
 export class NoticeCursorStore {
   readonly #database: Database
 
@@ -31,17 +34,20 @@ export class NoticeCursorStore {
     return new NoticeCursorStore(database)
   }
 
-  async get(jobId: JobId): Promise<NoticeCursor | undefined> {
-    const key = PREFIX + jobId
+  async get(jobId: JobId, channel: string): Promise<NoticeCursor | undefined> {
+    return (await this.#read(`${PREFIX}${jobId}!${channel}`)) ?? this.#read(PREFIX + jobId)
+  }
+
+  async #read(key: string): Promise<NoticeCursor | undefined> {
     const [row] = await this.#database.entries({ gte: key, lt: END, limit: 1 })
     return row?.[0] === key ? entry(decode(row[1]), 'told') : undefined
   }
 
-  async put(jobId: JobId, cursor: NoticeCursor, { wallMs }: { readonly wallMs: number }): Promise<void> {
+  async put(jobId: JobId, channel: string, cursor: NoticeCursor, { wallMs }: { readonly wallMs: number }): Promise<void> {
     const { number, hasBegun, count } = cursor
     const value = encode({ number, hasBegun, count, atMs: Math.floor(wallMs) })
     try {
-      await this.#database.write([{ type: 'put', key: PREFIX + jobId, value }])
+      await this.#database.write([{ type: 'put', key: `${PREFIX}${jobId}!${channel}`, value }])
     } catch (thrown) {
       throw storeError(thrown, "cannot store a job's notification cursor")
     }

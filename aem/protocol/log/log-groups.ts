@@ -403,6 +403,11 @@ export class LogGroups {
     return undefined
   }
 
+  /** Returns a job's events from a local replica, which may lag behind the leader. */
+  events(jobId: JobId, fromNumber: number): readonly JobEvent[] {
+    return [...this.#logs.values()].flatMap((jobLog) => jobLog.log(jobId, fromNumber))
+  }
+
   #replicas(): LogReplica[] {
     const { groups } = this.#dependencies.host
     return groups

@@ -22,6 +22,7 @@ export const JOB_ACCESS: AccessTable = {
   'GET /jobs/{id}/events': OPEN,
   'GET /jobs/{id}/description': signed('job.read'),
   'GET /jobs/{id}/inputs/{name}': signed('job.read'),
+  'POST /jobs/{id}/notifications': NODES,
   'GET /processes/{pid}': { callers: ['owner'] },
 
   // Folders

@@ -7,6 +7,7 @@ import type { RouteHandlers } from './handlers.ts'
 import { inJobRoutes } from './in-job.ts'
 import { isolationRoutes } from './isolation.ts'
 import { submitAndInspectRoutes } from './jobs.ts'
+import { notificationRoutes } from './notifications.ts'
 import { createRouter } from './openapi.ts'
 import { stepRoutes } from './steps.ts'
 import { submitterFileRoutes } from './submitter-files.ts'
@@ -24,6 +25,7 @@ export function jobRoutes(handlers: RouteHandlers) {
     .route('/', diagnosticRoutes(handlers))
     .route('/', inJobRoutes(handlers))
     .route('/', isolationRoutes(handlers))
+    .route('/', notificationRoutes(handlers))
     .route('/', stepRoutes(handlers))
     .route('/', submitterFileRoutes(handlers))
     .route('/', checkpointRoutes(handlers))

@@ -2,6 +2,7 @@ import type { Context } from 'hono'
 import type { RouteBindings } from '../../../overlay/contract/index.ts'
 import { RoostError } from '../../../overlay/index.ts'
 import type { StepService } from '../../execution/index.ts'
+import type { NoticeSender } from '../../notices/index.ts'
 import { isJobId, parseUnitId, splitElement } from '../../protocol/index.ts'
 import type {
   ApiRequest,
@@ -38,6 +39,7 @@ export interface RouteHandlers {
   readonly watch: TopSampler
   readonly submitterFiles: SubmitterFiles
   readonly checkpoints: Checkpoints
+  readonly notices: NoticeSender
   readonly steps: StepService
   readonly sandboxCopies: SandboxCopies
   readonly sandboxFiles: SandboxFiles
