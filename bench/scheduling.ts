@@ -1,16 +1,25 @@
-// Runs real workloads through a central scheduler with complete knowledge, as a baseline for the grid's scheduler.
+// How does the grid's scheduler compare with a central EASY scheduler that has complete knowledge?
 //
-// Compares EASY backfill with first come, first served (the baseline) on a machine of the size recorded in each log, at
-// the original arrival rate and at higher ones.
+// Runs `roost sim run jobs --nodes 50 --faults 0` on the synthetic workload and on any logs in `$ROOST_CASES/workload`
+// (default for ROOST_CASES: ../shared/cases). The results depend only on the seeds. `--seeds 1,2,3` selects those;
+// `--workload`, `--latency` and `--cycles` are passed to the scenario; `--quick` runs a small synthetic case.
 //
-// By default it reads any logs in `$ROOST_CASES/workload` (default for ROOST_CASES: ../shared/cases). `--workload FILE`
-// reads another log in Standard Workload Format, `--cores N` changes the machine size, and `--quick` uses the first 300
-// jobs of each log.
+// `--central` instead compares EASY with first come, first served on each log as it was recorded, at the original
+// arrival rate and at higher ones. `--cores N` then changes the machine size, and `--quick` uses the first 300 jobs.
 
 import { existsSync, globSync } from 'node:fs'
 import { basename, join } from 'node:path'
 import { parseArgs } from 'node:util'
-import { measureSchedule, offeredLoad, POLICIES, readWorkload, scheduleCentrally } from '../sim/workload/index.ts'
+import { play } from '../sim/play.ts'
+import { jobs as jobsScenario } from '../sim/scenario/jobs/jobs.ts'
+import {
+  measureSchedule,
+  offeredLoad,
+  POLICIES,
+  readWorkload,
+  scheduleCentrally,
+  type ScheduleMetrics,
+} from '../sim/workload/index.ts'
 import { header, quick } from './support/report.ts'
 
 const LOAD_FACTORS = [1, 1.5, 2, 2.5]
@@ -20,20 +29,49 @@ const { values } = parseArgs({
   options: {
     quick: { type: 'boolean', default: false },
     workload: { type: 'string' },
+    seeds: { type: 'string', default: quick ? '1' : '101,102,103' },
+    latency: { type: 'string' },
+    cycles: { type: 'string' },
+    central: { type: 'boolean', default: false },
     cores: { type: 'string' },
   },
 })
 if (values.cores !== undefined && !(Number(values.cores) >= 1))
   throw new Error(`--cores must be a number of at least 1, not ${values.cores}`)
+if (!/^\d+(,\d+)*$/.test(values.seeds)) throw new Error(`--seeds must be a list such as 1,2,3, not ${values.seeds}`)
+const seeds = values.seeds.split(',').map(Number)
 const cases = join(process.env['ROOST_CASES'] ?? join(import.meta.dirname, '../../shared/cases'), 'workload')
 const files = values.workload ? [values.workload] : existsSync(cases) ? globSync(join(cases, '*.swf')).sort() : []
 
-const jobsMax = quick ? QUICK_JOBS_COUNT : Infinity
-header('Real workloads under a central scheduler with complete knowledge', { slowdownBoundS: 10, jobsMax })
-if (files.length === 0)
-  console.log(`  nothing measured: no logs in ${cases} (set ROOST_CASES to the folder that contains workload/)`)
+if (files.length === 0) console.log(`no logs in ${cases} (set ROOST_CASES to the folder that contains workload/)`)
+if (values.central) {
+  const jobsMax = quick ? QUICK_JOBS_COUNT : Infinity
+  header('Real workloads under a central scheduler with complete knowledge', { slowdownBoundS: 10, jobsMax })
+  for (const file of files) compareCentralPolicies(file)
+} else {
+  const nodesCount = quick ? 12 : 50
+  header("The grid's scheduler against central EASY backfill", { nodesCount, seeds: seeds.join() })
+  for (const workload of values.workload ? files : quick ? ['100'] : ['1000', ...files])
+    for (const seed of seeds) await compareWithEasy(workload, nodesCount, seed)
+}
 
-for (const file of files) {
+async function compareWithEasy(workload: string, nodesCount: number, seed: number): Promise<void> {
+  const { latency, cycles } = values
+  const given = { faults: '0', workload, ...(latency && { latency }), ...(cycles && { cycles }) }
+  const { sections } = await play(jobsScenario, { nodesCount, seed, codecMode: 'plain', given, progress: () => {} })
+  const { jobs: grid, easy } = sections as unknown as Record<'jobs' | 'easy', ScheduleMetrics>
+  const compare = (read: (metrics: ScheduleMetrics) => number): string =>
+    `${read(grid).toFixed(2)} / ${read(easy).toFixed(2)} = ${read(easy) === 0 ? '-' : (read(grid) / read(easy)).toFixed(3)}`
+  const columns = [
+    `${basename(workload)}, seed ${seed}:`,
+    `p99 wait s ${compare(({ waitMs }) => waitMs.p99 / 1_000)} (target: at most 1.5)`,
+    `utilisation ${compare(({ utilisation }) => utilisation)} (target: at least 0.95)`,
+    `mean wait s ${compare(({ waitMs }) => waitMs.mean / 1_000)}`,
+  ]
+  console.log(`  ${columns.join('  ')}`)
+}
+
+function compareCentralPolicies(file: string): void {
   for (const loadFactor of LOAD_FACTORS) {
     const { jobs, cores, omitted, cutCount } = readWorkload('--workload', file, {
       loadFactor,

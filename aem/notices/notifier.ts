@@ -1,7 +1,18 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { Host } from '../../overlay/contract/index.ts'
 import { Semaphore, type PeerId } from '../../overlay/index.ts'
-import { Backoff, noticesIn, INITIAL_CURSOR, type JobId, type JobAgent, type JobEvent, type JobView, type LogGroups, type Notify, type NoticeCursor } from '../protocol/index.ts'
+import {
+  Backoff,
+  noticesIn,
+  INITIAL_CURSOR,
+  type JobId,
+  type JobAgent,
+  type JobEvent,
+  type JobView,
+  type LogGroups,
+  type Notify,
+  type NoticeCursor,
+} from '../protocol/index.ts'
 import { CHANNELS, type AskReplica, type Channel, type Outcome, type RelayReply, type RelayRequest } from './relay.ts'
 import type { NoticeSender } from './sender.ts'
 
@@ -64,7 +75,9 @@ export class Notifier {
   scan(): void {
     const { service, host } = this.#dependencies
     const { wallMs } = host.runtime
-    const views = service.views().filter(({ description, endedAtMs = wallMs }) => description.notify && wallMs - endedAtMs < WAIT_FOR_MS)
+    const views = service
+      .views()
+      .filter(({ description, endedAtMs = wallMs }) => description.notify && wallMs - endedAtMs < WAIT_FOR_MS)
     const known = new Set(views.map(({ id }) => id))
     for (const [key, { id, isBusy }] of this.#streams) if (!known.has(id) && !isBusy) this.#streams.delete(key)
     for (const view of views) this.onJobEvent(view)
@@ -75,7 +88,15 @@ export class Notifier {
     if (!notify || this.#stopping.signal.aborted) return
     for (const channel of CHANNELS.filter((each) => notify[each] !== undefined)) {
       const key = `${id} ${channel}`
-      const stream = this.#streams.get(key) ?? { id, origin, notify, channel, cursor: INITIAL_CURSOR, informed: new Set(), isBusy: false }
+      const stream = this.#streams.get(key) ?? {
+        id,
+        origin,
+        notify,
+        channel,
+        cursor: INITIAL_CURSOR,
+        informed: new Set(),
+        isBusy: false,
+      }
       this.#streams.set(key, stream)
       if (!stream.isBusy && stream.cursor.number < lastNumber) void this.#deliverPending(stream)
     }
@@ -139,7 +160,10 @@ export class Notifier {
 
   /** Retries an event's notifications until they are sent or dropped. Returns false if this node must stop trying. */
   async #deliver(stream: Stream, event: JobEvent): Promise<boolean> {
-    const { host: { log, runtime }, service } = this.#dependencies
+    const {
+      host: { log, runtime },
+      service,
+    } = this.#dependencies
     const { signal } = this.#stopping
     const details = { job: stream.id, channel: stream.channel, number: event.number }
     const backoff = new Backoff(runtime.rng, BACKOFF)

@@ -1,7 +1,15 @@
 import { PermanentDeliveryError, pipeToCommand, postWebhook } from '../../common/index.ts'
 import type { Host } from '../../overlay/contract/index.ts'
 import { KeyedMutex, RoostError, Semaphore, type PeerId } from '../../overlay/index.ts'
-import { INITIAL_CURSOR, noticesIn, type JobEvent, type JobId, type JobView, type LogGroups, type NoticeCursor } from '../protocol/index.ts'
+import {
+  INITIAL_CURSOR,
+  noticesIn,
+  type JobEvent,
+  type JobId,
+  type JobView,
+  type LogGroups,
+  type NoticeCursor,
+} from '../protocol/index.ts'
 import type { NoticeCursorStore } from '../store/index.ts'
 import { messageFor } from './mail.ts'
 import { toNotification, type Notification } from './notification.ts'
@@ -67,7 +75,10 @@ export class NoticeSender {
   /** Makes one attempt to send an event's notifications, unless this node's cursor has passed the event. */
   send(view: JobView, channel: Channel, event: JobEvent): Promise<Outcome> {
     const { store, host } = this.#dependencies
-    const { id, description: { notify } } = view
+    const {
+      id,
+      description: { notify },
+    } = view
     return this.#mutex.run(`${id} ${channel}`, async () => {
       const stored = (await store.get(id, channel)) ?? INITIAL_CURSOR
       const target = notify?.[channel]
@@ -76,7 +87,9 @@ export class NoticeSender {
       const key = `${id} ${channel} ${event.number}`
       for (const [index, notice] of [...notices.entries()].slice(this.#partial.get(key) ?? 0)) {
         const notification = toNotification(view, notice)
-        const outcome = await this.#semaphore.run(() => this.#attempt(notification, { channel, target, owner: view.owner }))
+        const outcome = await this.#semaphore.run(() =>
+          this.#attempt(notification, { channel, target, owner: view.owner }),
+        )
         if (outcome !== 'done') return outcome
         this.#partial.set(key, index + 1)
         if (this.#partial.size > PARTIAL_COUNT_MAX) this.#partial.delete(this.#partial.keys().next().value!)

@@ -274,7 +274,13 @@ export async function startJobs(host: Host): Promise<RunningPlugin> {
     expired: (ended) => expiredJobs(ended, host.runtime.wallMs),
   })
   const notices = new NoticeSender({ host, logs: logGroups, store: cursorStore, mailCommand })
-  const notifier = new Notifier({ host, service: agent, logs: logGroups, sender: notices, ask: noticeRelay(controllers) })
+  const notifier = new Notifier({
+    host,
+    service: agent,
+    logs: logGroups,
+    sender: notices,
+    ask: noticeRelay(controllers),
+  })
   const sandboxFiles = new SandboxFiles({ self, launcher, controllers, remoteJobs, check })
   const readers = new ReadAccess(check, host.runtime)
   const results: ResultService = new ResultService({

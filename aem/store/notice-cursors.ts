@@ -43,7 +43,12 @@ export class NoticeCursorStore {
     return row?.[0] === key ? entry(decode(row[1]), 'told') : undefined
   }
 
-  async put(jobId: JobId, channel: string, cursor: NoticeCursor, { wallMs }: { readonly wallMs: number }): Promise<void> {
+  async put(
+    jobId: JobId,
+    channel: string,
+    cursor: NoticeCursor,
+    { wallMs }: { readonly wallMs: number },
+  ): Promise<void> {
     const { number, hasBegun, count } = cursor
     const value = encode({ number, hasBegun, count, atMs: Math.floor(wallMs) })
     try {

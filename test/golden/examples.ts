@@ -746,6 +746,14 @@ export const goldenProtocols: readonly GoldenProtocol[] = [
   { name: 'join-1-reply', parse: parseJoinReply, examples: { reply: joinReply } },
   { name: 'statement-1', parse: (value) => parseSignedStatement(value), examples: { signed } },
   { name: 'aem-1-request', parse: jobWire.parseRequest, examples: jobRequest },
+  {
+    name: 'aem-1-standby',
+    parse: jobWire.parseRequest,
+    examples: {
+      wait: { ...jobRequest.wait, isStandby: true },
+      offer: { ...jobRequest.offer, isInTurn: true, isWithdrawn: true },
+    },
+  },
   { name: 'aem-1-reply', parse: jobWire.parseReply, examples: jobReply },
   { name: 'job-events-1', parse: parseJobEvent, examples: jobEvent },
   { name: 'job-events-2', parse: parseJobEvent, examples: { eligible: { ...base, type: 'eligible' } } },

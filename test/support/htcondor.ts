@@ -2,7 +2,14 @@ import { existsSync, mkdirSync, renameSync, rmSync, writeFileSync } from 'node:f
 import { join } from 'node:path'
 import { until } from './machine.ts'
 import { findFreePort } from './ports.ts'
-import { ask, ClusterDaemons, clusterDirectory, outputMatches, type JobPhase, type TestCluster } from './test-cluster.ts'
+import {
+  ask,
+  ClusterDaemons,
+  clusterDirectory,
+  outputMatches,
+  type JobPhase,
+  type TestCluster,
+} from './test-cluster.ts'
 
 /** Where `.ci/run` unpacks HTCondor. */
 const PREFIX = '/opt/roost-test-htcondor'
@@ -50,9 +57,11 @@ export class HtcondorPool implements TestCluster {
   }
 
   async startController({ forgetful = false } = {}): Promise<void> {
-    if (forgetful) {rmSync(join(this.directory, 'spool/job_queue.log'))
-    this.#resetsCount++
-    this.#configure()}
+    if (forgetful) {
+      rmSync(join(this.directory, 'spool/job_queue.log'))
+      this.#resetsCount++
+      this.#configure()
+    }
     this.#daemons.run('condor_schedd', ['-f'])
     await until('the schedd responds', () => outputMatches(/./, 'condor_q'))
   }
@@ -86,7 +95,8 @@ export class HtcondorPool implements TestCluster {
   async stop(): Promise<void> {
     this.clear()
     // QUIT is HTCondor's fast shutdown, in which each daemon ends its children.
-    for (const name of ['startd', 'schedd', 'negotiator', 'collector']) await this.#daemons.end(`condor_${name}`, 'SIGQUIT')
+    for (const name of ['startd', 'schedd', 'negotiator', 'collector'])
+      await this.#daemons.end(`condor_${name}`, 'SIGQUIT')
     rmSync(this.directory, { recursive: true, force: true, maxRetries: 5 })
   }
 
@@ -100,7 +110,12 @@ export class HtcondorPool implements TestCluster {
       SCHEDD_CLUSTER_INITIAL_VALUE: 1 + 1_000 * this.#resetsCount,
     }
     const file = join(this.directory, 'config')
-    writeFileSync(`${file}.new`, Object.entries(settings).map(([name, value]) => `${name} = ${value}\n`).join(''))
+    writeFileSync(
+      `${file}.new`,
+      Object.entries(settings)
+        .map(([name, value]) => `${name} = ${value}\n`)
+        .join(''),
+    )
     renameSync(`${file}.new`, file)
   }
 }
@@ -132,7 +147,10 @@ const SETTINGS = {
   // Send no reports, and neither probe nor tune the machine.
   ...each('CONDOR_DEVELOPERS CONDOR_DEVELOPERS_COLLECTOR', 'NONE'),
   ...each('MAIL SENDMAIL', '/bin/true'),
-  ...each('LOCAL_CONFIG_FILE LOCAL_CONFIG_DIR BASE_CGROUP DOCKER SINGULARITY STARTD_DETECT_GPUS FILETRANSFER_PLUGINS', ''),
+  ...each(
+    'LOCAL_CONFIG_FILE LOCAL_CONFIG_DIR BASE_CGROUP DOCKER SINGULARITY STARTD_DETECT_GPUS FILETRANSFER_PLUGINS',
+    '',
+  ),
   ...each('RUNBENCHMARKS ENABLE_URL_TRANSFERS ENABLE_KERNEL_TUNING', false),
   // React within seconds, and give each job a slot of its own size.
   ...each('NEGOTIATOR_INTERVAL NEGOTIATOR_MIN_INTERVAL NEGOTIATOR_CYCLE_DELAY SCHEDD_MIN_INTERVAL', 1),

@@ -26,7 +26,15 @@ import { UnitSetup, type SetupDependencies } from '../unit-setup.ts'
 import { requireNotCancelled, hasEnded, unitNotFound, requireRunning } from '../unit.ts'
 import type { BatchQueue } from './batch-queue.ts'
 import type { BatchJob } from './batch-system.ts'
-import { hasScript, newBatchUnit, readLabel, controlRequestsOf, wasInterrupted, writeScript, type BatchUnit } from './batch-unit.ts'
+import {
+  hasScript,
+  newBatchUnit,
+  readLabel,
+  controlRequestsOf,
+  wasInterrupted,
+  writeScript,
+  type BatchUnit,
+} from './batch-unit.ts'
 import { ClusterView } from './cluster-view.ts'
 import { explainExit, fateOf } from './exit-reason.ts'
 import { joinable } from './joining.ts'

@@ -156,7 +156,8 @@ export class BatchQueue {
       child.once('error', (cause) => reject(unstartable(program, cause)))
       child.once('close', (code) => {
         const errorLines = (): string[] => Buffer.concat(errorOutput).toString().trim().split('\n')
-        const isComplete = code === 0 || (code !== null && goneMessage && errorLines().every((line) => goneMessage.test(line)))
+        const isComplete =
+          code === 0 || (code !== null && goneMessage && errorLines().every((line) => goneMessage.test(line)))
         if (isComplete && bytes <= OUTPUT_BYTES_MAX)
           return resolve(Buffer.concat(printsToStderr ? [...errorOutput, ...output] : output).toString())
         const diagnostics = Buffer.concat([...errorOutput, ...output])

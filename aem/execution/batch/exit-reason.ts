@@ -20,10 +20,15 @@ interface ExitSources {
  * Asks whether the batch system caused a unit's exit, through a limit or by taking the host away. A program that exits
  * with 0 on the batch system's TERM has not finished its work, and does not count as a success.
  */
-export async function explainExit(unit: BatchUnit, seen: UnitExit, { queue, cluster, closing }: ExitSources): Promise<UnitExit> {
+export async function explainExit(
+  unit: BatchUnit,
+  seen: UnitExit,
+  { queue, cluster, closing }: ExitSources,
+): Promise<UnitExit> {
   if (unit.isStopRequested) return seen
   const isInterrupted = wasInterrupted(unit.directory!)
-  const exit: UnitExit = isInterrupted && seen.kind === 'exited' && seen.code === 0 ? { kind: 'signalled', signal: 'TERM' } : seen
+  const exit: UnitExit =
+    isInterrupted && seen.kind === 'exited' && seen.code === 0 ? { kind: 'signalled', signal: 'TERM' } : seen
   const isFailure = exit.kind === 'signalled' || (exit.kind === 'exited' && exit.code !== 0)
   // A script can succeed although one of its children was killed for memory.
   const mayHideKill = exit.kind === 'exited' && unit.order.tasks && unit.order.limits.memoryBytes !== undefined

@@ -138,9 +138,13 @@ export class WaitQueue {
   }
 
   /** Handles a node's offer of resources for a queued job. */
-  offer(from: PeerId, { jobId }: JobRequest & { type: 'offer' }): JobReply {
+  offer(from: PeerId, { jobId, isInTurn = false, isWithdrawn }: JobRequest & { type: 'offer' }): JobReply {
     const job = this.#table.record(jobId)
-    if (!job || !needsNodes(job.view) || !this.#placer.offered(job, from))
+    if (job && isWithdrawn) {
+      this.#placer.offerWithdrawn(job, from)
+      return { type: 'noted' }
+    }
+    if (!job || !needsNodes(job.view) || !this.#placer.offered(job, from, isInTurn))
       return { type: 'given-up', reason: 'the job is no longer queued on this node' }
     if (this.#placer.hasOffers(job)) job.placing.wake()
     return { type: 'noted' }

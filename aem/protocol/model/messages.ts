@@ -123,13 +123,21 @@ const request = shape.union({
     forMs: shape.integer(1, WAIT_MS_MAX),
     /** The time until the gang's other nodes are expected to be ready. */
     notBeforeInMs: shape.optional(shape.integer(0, WAIT_MS_MAX)),
+    /** Asks for offers without a backfill reservation or an estimate. The first release ignores this. */
+    isStandby: shape.optional(shape.boolean),
   }),
   /** Removes a job from the queue. Replies `noted`. */
   leave: shape.record({ jobId: placedJobId }),
   /**
    * Tells a controller that its queued job can start. Replies `noted`, or `given-up` if the job no longer waits there.
+   * `isInTurn` marks a gang that is not merely backfilling an earlier gang's resources. The first release omits it.
+   * `isWithdrawn` takes an offer back, and is sent only if the `wait` had `isStandby`, whether true or false.
    */
-  offer: shape.record({ jobId: placedJobId }),
+  offer: shape.record({
+    jobId: placedJobId,
+    isInTurn: shape.optional(shape.boolean),
+    isWithdrawn: shape.optional(shape.boolean),
+  }),
   /** Offers to preempt other units for a queued job. Replies `noted` to accept, `refused` or `given-up`. */
   'could-preempt': shape.record({ jobId: placedJobId }),
   /**

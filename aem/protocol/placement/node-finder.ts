@@ -20,15 +20,18 @@ import type { NodeBlocklist } from './node-blocklist.ts'
 import {
   asksForLive,
   asksSensors,
+  emptiestFirst,
   largeEnough,
   preemptingFirst,
   shortageOf,
+  shuffleBySize,
   eligibleWhere,
   takesAnyNode,
   whereOf,
 } from './node-query.ts'
 import type { RemoteQueues } from './remote-queues.ts'
 import { placedAmong, ReservedNodes, type Found, type ReservedNodesPorts } from './reserved-nodes.ts'
+import { standbyCountOf } from './standby-window.ts'
 
 /** Extra candidates to request, in case some refuse. */
 const SPARE_COUNT = 4
@@ -130,7 +133,8 @@ export class NodeFinder {
           shortage,
         )
       if (shortage !== undefined) return shortage
-      const candidates = nearestFirst(answer.candidates, await input, { rank, runtime: this.#context.runtime })
+      const ranked = countMin > 1 && rank === undefined ? emptiestFirst(answer.candidates) : answer.candidates
+      const candidates = nearestFirst(ranked, await input, { rank, runtime: this.#context.runtime })
       const found = this.#arranged(job, candidates, count).map(({ id }) => id)
       if (found.length < countMin) {
         const free = `${count} nodes requested, ${answer.candidates.length} available`
@@ -161,7 +165,7 @@ export class NodeFinder {
       : []
     if (known.length > 0) return shuffle(known, rng)
     const query = {
-      count: count + (arrangement ? ARRANGED_COUNT : DRAWN_COUNT),
+      count: count + (arrangement ? ARRANGED_COUNT : DRAWN_COUNT + standbyCountOf(count)),
       ...(rank !== undefined && { rank }),
     }
     const allowed = new AllowedNodes(this.#context, this.#ports, job.view)
@@ -172,7 +176,7 @@ export class NodeFinder {
     // A node may be configured to offer more than its hardware has.
     if (candidates.length < count && sized !== where) candidates = await find(where, unfit)
     if (candidates.length < count || asksSensors(description, candidates)) return []
-    const inOrder = preemptingFirst(rank === undefined ? shuffle([...candidates], rng) : candidates, description)
+    const inOrder = preemptingFirst(rank === undefined ? shuffleBySize(candidates, rng) : candidates, description)
     // Prefer the queues that the job is already in, so that it does not lose its position.
     const places = this.#queues.get(job)
     const queuedFirst = inOrder.toSorted((one, other) => Number(places.has(other.id)) - Number(places.has(one.id)))

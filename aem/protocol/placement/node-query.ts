@@ -1,4 +1,4 @@
-import { attributeOf } from '../../../overlay/index.ts'
+import { attributeOf, type Rng } from '../../../overlay/index.ts'
 import type { JobView } from '../model/index.ts'
 import type { FindAnswer } from '../ports/index.ts'
 import { UNLIMITED_MS } from '../scheduling/index.ts'
@@ -95,4 +95,19 @@ export function preemptingFirst(nodes: FindAnswer['candidates'], { priority = 0 
   const preempts = ({ attributes }: (typeof nodes)[number]): boolean =>
     Number(attributes[PREEMPTS_ATTRIBUTE]) < priority
   return nodes.toSorted((one, other) => Number(preempts(other)) - Number(preempts(one)))
+}
+
+/** Sorts nodes by free cores, most first. Gangs need distinct nodes, so this leaves the most nodes for the next one. */
+export function emptiestFirst(nodes: FindAnswer['candidates']): typeof nodes {
+  const freeCores = ({ attributes }: (typeof nodes)[number]): number => Number(attributes['FreeCores']) || 0
+  return nodes.toSorted((one, other) => freeCores(other) - freeCores(one))
+}
+
+/** Shuffles nodes so that each comes first in proportion to its cores, and so to the rate at which its queue moves. */
+export function shuffleBySize(nodes: FindAnswer['candidates'], rng: Rng): typeof nodes {
+  const drawn = nodes.map((node) => {
+    const cores = Math.max(1, Number(node.attributes['JobCores'] ?? node.attributes['Cores']) || 1)
+    return { node, key: -Math.log(1 - rng.real()) / cores }
+  })
+  return drawn.sort((one, other) => one.key - other.key).map(({ node }) => node)
 }

@@ -65,11 +65,9 @@ export class Placer {
       return found.refusal
     }
     const { placement: before, units, reserved } = job.view
-    const reason = await (before === 'placed'
-      ? this.#addAt(job, found)
-      : units.length === 1 && !reserved
-        ? this.#placeSingle(job, found)
-        : this.#placeAt(job, found))
+    if (offers.length > 0) this.#queues.standDown(job)
+    if (before !== 'placed' && (units.length > 1 || reserved)) return this.#placeAt(job, found)
+    const reason = await (before === 'placed' ? this.#addAt(job, found) : this.#placeSingle(job, found))
     if (before === 'placed' || job.view.placement !== 'placed') this.#queues.lose(job, offers)
     return reason
   }
@@ -151,9 +149,14 @@ export class Placer {
     const group: PlacementGroup = { attempt: job.view.attempt + 1, first: 0 }
     const { nodes, missing, reason } = await this.#workers.holdAll(job, group, found)
     if (missing.length > 0) {
+      const held = nodes.filter((_, place) => !missing.includes(place))
+      await this.#queues.rejoin(job, found, held)
       this.#workers.release(job, group, nodes, ONLY_HELD)
       return reason
     }
+    // Other nodes may be keeping resources for the gang, so do not make them wait for the commit.
+    this.#queues.lose(job, nodes)
+    this.#queues.leave(job)
     const isMatched = await this.#write(job, { group, nodes }, (view) =>
       view.cancelling || view.held ? undefined : { type: 'matched', attempt: group.attempt, nodes },
     )
@@ -239,10 +242,14 @@ export class Placer {
   }
 
   /** Records a node's offer. Returns false if the job is not queued there or should avoid that node. */
-  offered(job: ControlledJob, node: PeerId): boolean {
+  offered(job: ControlledJob, node: PeerId, isInTurn: boolean): boolean {
     if (this.#finder.isAvoided(job, node) && this.#queues.get(job).size > shortfallOf(job.view).countMin)
       this.#queues.lose(job, [node])
-    return this.#queues.offered(job, node)
+    return this.#queues.offered(job, node, isInTurn)
+  }
+
+  offerWithdrawn(job: ControlledJob, node: PeerId): void {
+    this.#queues.offerWithdrawn(job, node)
   }
 
   /** Records a node's offer to preempt, and returns whether it should go ahead. */
@@ -297,7 +304,7 @@ export class Placer {
           [...this.#queues.get(job).keys()].filter((node) => !nodes.includes(node)),
         )
       await this.#queues.join(job, nodes, restMs)
-      void this.#finder.inputs.bring(job, [...this.#queues.get(job).keys()])
+      void this.#finder.inputs.bring(job, this.#queues.regularNodes(job))
     } catch (thrown) {
       if (isStopping(thrown)) throw thrown
     }

@@ -1,9 +1,11 @@
 import { Semaphore, type PeerId } from '../../../overlay/index.ts'
-import { PREEMPT_TTL_MS } from '../base/index.ts'
+import { PREEMPT_TTL_MS, QUEUE_REFRESH_MS } from '../base/index.ts'
 import type { ControlledJob } from '../log/index.ts'
 import { shortfallOf, WAIT_MS_MAX, type Claim, type JobReply, type QueuePlace } from '../model/index.ts'
 import { inBackground, unlessStopping, type JobContext } from '../ports/index.ts'
 import { unitSizeOf } from '../jobspec/index.ts'
+import { keptMsAfter, updateGangStart, type Place } from './gang-start.ts'
+import { standbyCountOf, StandbyWindow } from './standby-window.ts'
 
 /** How many more queues a job joins than it needs nodes. More queues start it sooner, but cost more messages. */
 const SPARE_PLACES_COUNT = 3
@@ -11,13 +13,11 @@ const SPARE_PLACES_COUNT = 3
 /** The maximum number of concurrent requests for one job. */
 const ASKED_AT_ONCE = 32
 
+/** How long a failed gang keeps its holds while it restores its entries. A lost request must not idle the nodes. */
+const REJOIN_MS_MAX = 250
+
 /** How many refresh intervals a queue entry lasts, so that one refresh may be late or lost. */
 const RESTS_COUNT = 3
-
-/**
- * The smallest change in a start estimate that is worth a message. Estimates are based on time limits, and are rough.
- */
-const ESTIMATE_CHANGE_MS = 5_000
 
 /**
  * Tracks the node queues in which each job waits, and the offers that it has received. `worker/node-queue.ts` is the
@@ -25,12 +25,17 @@ const ESTIMATE_CHANGE_MS = 5_000
  *
  * A gang's nodes become free at different times, which would leave the early ones idle. So each node estimates when it
  * will be free, and is told when enough of the others will be. Until then it backfills units that end in time.
+ *
+ * With only a few spare queues, a gang would wait for nearly the slowest of its nodes while later jobs took all the
+ * others. It therefore also has *standby* entries at many more nodes. These get offers in turn, but no node drains for
+ * them.
  */
 export class RemoteQueues {
   readonly #context: JobContext
   readonly #places = new WeakMap<ControlledJob, Map<PeerId, Place>>()
   /** When each job last refreshed its queue entries, and its refresh interval. */
   readonly #joins = new WeakMap<ControlledJob, { readonly joinedMs: number; readonly restMs: number }>()
+  readonly #window = new StandbyWindow()
 
   constructor(context: JobContext) {
     this.#context = context
@@ -56,7 +61,7 @@ export class RemoteQueues {
   /** Fetches the job's current position from each queue that it waits in. */
   async look(job: ControlledJob): Promise<ReadonlyMap<PeerId, QueuePlace>> {
     const positions = new Map<PeerId, QueuePlace>()
-    await this.#each([...this.get(job).keys()], async (node) => {
+    await this.#each(this.regularNodes(job), async (node) => {
       const place = (await this.#wait(job, node))?.place
       if (place) positions.set(node, place)
     })
@@ -67,13 +72,31 @@ export class RemoteQueues {
     return this.#places.get(job) ?? new Map()
   }
 
+  /** Returns the nodes where the job has an entry other than a standby entry. */
+  regularNodes(job: ControlledJob): PeerId[] {
+    return this.#at(job).flatMap(([node, { isStandby }]) => (isStandby ? [] : [node]))
+  }
+
   /** Records a node's offer. Returns false if the job is not queued there. */
-  offered(job: ControlledJob, node: PeerId): boolean {
+  offered(job: ControlledJob, node: PeerId, isInTurn: boolean): boolean {
     const place = this.#places.get(job)?.get(node)
     if (!place) return false
+    const { nowMs } = this.#context.runtime
     place.isOffered = true
+    place.offeredMs = nowMs
+    if (isInTurn && this.#window.has(job))
+      place.keptUntilMs ??= nowMs + keptMsAfter(claimOf(job, this.#context).waitedMs)
     if (this.offersTo(job).length === 0) inBackground(this.#context, job.id, this.#syncGangStart(job))
     return true
+  }
+
+  /** Records that a node has given the resources that it offered to another job. */
+  offerWithdrawn(job: ControlledJob, node: PeerId): void {
+    const place = this.get(job).get(node)
+    if (!place) return
+    place.isOffered = false
+    // The reply has the node's new estimate.
+    if (!place.isStandby) inBackground(this.#context, job.id, this.#waitAt(job, [node]))
   }
 
   /**
@@ -109,15 +132,65 @@ export class RemoteQueues {
     this.#places.set(job, places)
     this.#joins.set(job, { joinedMs: this.#context.runtime.nowMs, restMs })
     const count = shortfallOf(job.view).countMin + SPARE_PLACES_COUNT
-    const others = nodes.filter((node) => !places.has(node))
+    if (shortfallOf(job.view).countMin > 1 && (nodes.length > count || this.#window.has(job)))
+      this.#window.set(job, nodes)
+    const others = nodes.filter((node) => places.get(node)?.isStandby ?? true)
     // Replace each node that refuses with the next candidate.
-    for (let joined = [...places.keys()]; this.#places.get(job) === places; joined = []) {
-      const fresh = others.splice(0, Math.max(0, count - places.size))
+    for (let joined = this.regularNodes(job); this.#places.get(job) === places; joined = []) {
+      const fresh = others.splice(0, Math.max(0, count - this.regularNodes(job).length))
       if (joined.length + fresh.length === 0) break
-      for (const node of fresh) places.set(node, { isOffered: false })
-      await this.#each([...joined, ...fresh], async (node) => void (await this.#wait(job, node)))
+      for (const node of fresh) places.set(node, { isOffered: false, ...places.get(node), isStandby: false })
+      this.#standBy(job)
+      await this.#waitAt(job, [...joined, ...fresh])
     }
     await this.#syncGangStart(job)
+  }
+
+  /** Adds a gang's standby entries and refreshes those that are due, without waiting for slow nodes. */
+  #standBy(job: ControlledJob): void {
+    const [places, nodes] = [this.#places.get(job), this.#window.nodesOf(job)]
+    if (!places || nodes.length === 0) return
+    const { countMin } = shortfallOf(job.view)
+    const { nowMs } = this.#context.runtime
+    const missingCount = countMin + SPARE_PLACES_COUNT + standbyCountOf(countMin) - places.size
+    for (const node of nodes.filter((each) => !places.has(each)).slice(0, Math.max(0, missingCount)))
+      places.set(node, { isOffered: false, isStandby: true })
+    const due = [...places].filter(([, { isStandby, refreshAtMs = nowMs }]) => isStandby && refreshAtMs <= nowMs)
+    if (due.length === 0) return
+    for (const [, place] of due) place.refreshAtMs = nowMs + QUEUE_REFRESH_MS
+    inBackground(
+      this.#context,
+      job.id,
+      this.#waitAt(
+        job,
+        due.map(([node]) => node),
+      ),
+    )
+  }
+
+  /**
+   * Restores a gang's entries after it failed to get enough holds from the nodes `tried`. A hold replaces the entry, so
+   * call this before releasing the nodes `held`, or they would offer their resources to later jobs.
+   */
+  async rejoin(job: ControlledJob, tried: readonly PeerId[], held: readonly PeerId[]): Promise<void> {
+    for (const [node, place] of this.get(job)) if (tried.includes(node)) place.isOffered = false
+    inBackground(
+      this.#context,
+      job.id,
+      this.#waitAt(
+        job,
+        tried.filter((node) => !held.includes(node)),
+      ),
+    )
+    const restoring = this.#waitAt(job, held)
+    await Promise.race([
+      restoring,
+      this.#context.sleep(
+        REJOIN_MS_MAX,
+        restoring.catch(() => {}),
+      ),
+    ])
+    this.#standBy(job)
   }
 
   /** Refreshes the entry at a node that may have restarted. Returns whether the node had lost it. */
@@ -135,6 +208,16 @@ export class RemoteQueues {
     const nodes = [...this.get(job).keys()]
     this.#places.delete(job)
     this.withdraw(job, nodes)
+    const next = this.#window.delete(job)
+    if (next) this.#standBy(next)
+  }
+
+  /** Leaves the standby queues that a gang with enough offers does not need, so that their nodes can move on at once. */
+  standDown(job: ControlledJob): void {
+    this.withdraw(
+      job,
+      this.#at(job).flatMap(([node, { isStandby, isOffered }]) => (isStandby && !isOffered ? [node] : [])),
+    )
   }
 
   /** Leaves some queues, so that those nodes keep nothing free for the job. */
@@ -152,23 +235,14 @@ export class RemoteQueues {
     if (count === 1 || !this.isQueued(job)) return
     const { nowMs } = this.#context.runtime
     const preempting = new Set(this.#preemptingPlaces(job))
-    const readyMs = (place: Place): number =>
-      place.isOffered || preempting.has(place) ? nowMs : Math.max(nowMs, place.roomAtMs ?? Infinity)
-    const ready = this.#at(job)
-      .map(([, place]) => readyMs(place))
-      .toSorted((one, other) => one - other)
-    const changed = this.#at(job).filter(([, place]) => {
-      // The time by which `count - 1` nodes other than this one are ready.
-      const othersMs = ready[readyMs(place) <= ready[count - 2]! ? count - 1 : count - 2]!
-      const notBeforeMs = Math.min(othersMs, nowMs + WAIT_MS_MAX)
-      if (Math.abs(notBeforeMs - Math.max(nowMs, place.notBeforeMs ?? 0)) < ESTIMATE_CHANGE_MS) return false
-      place.notBeforeMs = notBeforeMs
-      return true
-    })
-    await this.#each(
-      changed.map(([node]) => node),
-      async (node) => void (await this.#wait(job, node)),
+    await this.#waitAt(
+      job,
+      updateGangStart(this.get(job), { nodesCount: count, nowMs, preempting, hasStandby: this.#window.has(job) }),
     )
+  }
+
+  #waitAt(job: ControlledJob, nodes: readonly PeerId[]): Promise<void> {
+    return this.#each(nodes, async (node) => void (await this.#wait(job, node)))
   }
 
   async #wait(job: ControlledJob, node: PeerId): Promise<(JobReply & { type: 'waiting' }) | undefined> {
@@ -177,26 +251,36 @@ export class RemoteQueues {
     const { description } = job.view
     const { nowMs } = this.#context.runtime
     const notBeforeInMs = Math.min(WAIT_MS_MAX, Math.ceil((place.notBeforeMs ?? 0) - nowMs))
+    const restMs = Math.max(this.#joins.get(job)!.restMs, place.isStandby ? QUEUE_REFRESH_MS : 0)
     try {
       const reply = await this.#context.ask(node, {
         type: 'wait',
         jobId: job.id,
         ...unitSizeOf(description),
         claim: claimOf(job, this.#context),
-        forMs: Math.min(WAIT_MS_MAX, RESTS_COUNT * this.#joins.get(job)!.restMs),
+        forMs: Math.min(WAIT_MS_MAX, RESTS_COUNT * restMs),
+        ...(shortfallOf(job.view).countMin > 1 && { isStandby: place.isStandby }),
         ...(notBeforeInMs > 0 && { notBeforeInMs }),
       })
       if (reply.type === 'waiting') {
-        if (reply.place) {
+        // Only the first release estimates a standby entry. It takes it for a regular one, and would drain for it.
+        if (reply.place && place.isStandby) {
+          this.#window.exclude(job, node)
+          this.withdraw(job, [node])
+        } else if (reply.place) {
           place.roomAtMs = nowMs + (reply.place.roomInMs ?? Infinity)
-          if (place.roomAtMs > nowMs) place.isOffered = false
+          // An offer that arrived after the request was sent may be newer than this reply.
+          if (place.roomAtMs > nowMs && (place.offeredMs ?? nowMs) <= nowMs) place.isOffered = false
         }
         return reply
       }
     } catch (thrown) {
       unlessStopping(thrown)
     }
+    const wasQueued = this.isQueued(job)
     this.lose(job, [node])
+    // Look for another queue now. The job would spin if it also did so after a node refused its first request.
+    if (wasQueued && !this.isQueued(job) && place.roomAtMs !== undefined) job.placing.wake()
     return undefined
   }
 
@@ -222,16 +306,4 @@ export function claimOf({ view }: ControlledJob, { runtime }: Pick<JobContext, '
     ...(limits.timeMs !== undefined && { limitMs: limits.timeMs }),
     ...(countMin > 1 && { gangSinceMs: sinceMs }),
   }
-}
-
-export interface Place {
-  isOffered: boolean
-  /**
-   * When the node expects to be free. `notBeforeMs` is the last estimate sent to it of when the gang's other nodes will
-   * be ready. Both are monotonic times.
-   */
-  roomAtMs?: number
-  notBeforeMs?: number
-  /** When the node first offered to preempt, and when that offer expires. */
-  preempting?: { readonly sinceMs: number; readonly untilMs: number }
 }

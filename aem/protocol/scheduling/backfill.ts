@@ -52,7 +52,7 @@ export function planStarts(order: Order, node: NodeState): Plan {
       if (reserved && !endsBefore(request, nowMs, reserved.fromMs))
         reserved = { ...reserved, spare: minus(reserved.spare, request) }
       isNarrowed = false
-    } else {
+    } else if (!request.isStandby) {
       reserved ??= reserve(request, { ...node, free, ...(closures && { closures }) }, starts)
       if (reserved && !isNarrowed) order.keep(canStart)
       isNarrowed = reserved !== undefined

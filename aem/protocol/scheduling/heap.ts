@@ -14,6 +14,10 @@ export class Heap<Item> {
     return this.#items[0]
   }
 
+  some(matches: (item: Item) => boolean): boolean {
+    return this.#items.some(matches)
+  }
+
   push(item: Item): void {
     const items = this.#items
     let place = items.push(item) - 1

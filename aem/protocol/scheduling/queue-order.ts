@@ -8,8 +8,9 @@ import type { UnitRequest } from './request.ts'
  * never by arrival at the node.
  *
  * Fair share differs between nodes, but two gangs must be in the same order everywhere, or each could block the other.
- * The positions that gangs get from the score are therefore reassigned among them by `compareGangs`. Single units keep
- * their positions.
+ * The positions that gangs get from the score are therefore reassigned among them by `compareGangs`. One light user's
+ * gang thus pulls all older gangs forward. So that this does not starve single units, a gang does not pass one that is
+ * both older and better ranked.
  */
 export function inOrder(requests: readonly UnitRequest[], factorOf: (owner: string) => number): readonly UnitRequest[] {
   const order = new QueueOrder(requests, factorOf)
@@ -19,7 +20,10 @@ export function inOrder(requests: readonly UnitRequest[], factorOf: (owner: stri
 /** Yields requests lazily in the order of `inOrder`, so that planning need not sort the whole queue. */
 export class QueueOrder implements Order {
   readonly #places: Heap<Place>
-  readonly #gangs: Heap<UnitRequest>
+  readonly #gangs: Heap<Place>
+  /** The single units that may precede a gang out of position, best first, and those that have. */
+  readonly #protected: Set<Place>
+  readonly #advanced = new Set<Place>()
 
   constructor(requests: readonly UnitRequest[], factorOf: (owner: string) => number) {
     const factors = new Map<string, number>()
@@ -28,19 +32,39 @@ export class QueueOrder implements Order {
       if (factor === undefined) factors.set(request.owner, (factor = factorOf(request.owner)))
       return { request, merit: factor - request.queuedAtMs / AGE_MS }
     })
-    const gangs = requests.filter(({ gang }) => gang !== undefined)
+    const gangs = places.filter(({ request }) => request.gang !== undefined)
+    this.#protected = new Set(gangs.length > 1 ? protectedAmong(places) : [])
     this.#places = new Heap(comparePlaces, places)
-    this.#gangs = new Heap(compareGangs, gangs)
+    this.#gangs = new Heap((one, other) => compareGangs(one.request, other.request), gangs)
   }
 
   next(): UnitRequest | undefined {
-    const request = this.#places.pop()?.request
-    return request?.gang ? this.#gangs.pop() : request
+    while (this.#places.first && this.#advanced.has(this.#places.first)) this.#places.pop()
+    const place = this.#places.first
+    if (!place) return undefined
+    const senior = place.request.gang && this.#seniorTo(this.#gangs.first!)
+    this.#protected.delete(senior ?? place)
+    if (senior) {
+      this.#advanced.add(senior)
+      return senior.request
+    }
+    this.#places.pop()
+    return (place.request.gang ? this.#gangs.pop()! : place).request
   }
 
-  /** Drops unwanted single units. Gang positions stay, because they are assigned only when they are reached. */
+  /** Returns the best protected unit that is both older and better ranked than a gang. */
+  #seniorTo(gang: Place): Place | undefined {
+    for (const single of this.#protected) {
+      if (comparePlaces(single, gang) > 0) break
+      if (single.request.queuedAtMs < gang.request.queuedAtMs) return single
+    }
+    return undefined
+  }
+
+  /** Drops unwanted units. Gang positions stay if any gang is wanted, because they are assigned only when reached. */
   keep(isWanted: (request: UnitRequest) => boolean): void {
-    this.#places.keep(({ request }) => request.gang !== undefined || isWanted(request))
+    const keepsGangs = this.#gangs.some(({ request }) => isWanted(request))
+    this.#places.keep(({ request }) => (request.gang ? keepsGangs : isWanted(request)))
   }
 }
 
@@ -61,6 +85,21 @@ export function listed(requests: readonly UnitRequest[]): Order {
 interface Place {
   readonly request: UnitRequest
   readonly merit: number
+}
+
+/**
+ * The most single units that one owner may have queued for them to be protected from gangs. A heavy user's long backlog
+ * would otherwise delay every gang behind that user's own.
+ */
+const PROTECTED_PER_OWNER_MAX = 16
+/** Bounds the work for each gang in a plan. */
+const PROTECTED_COUNT_MAX = 128
+
+function protectedAmong(places: readonly Place[]): Place[] {
+  const singles = places.filter(({ request }) => request.gang === undefined)
+  const byOwner = [...Map.groupBy(singles, ({ request }) => request.owner).values()]
+  const few = byOwner.filter(({ length }) => length <= PROTECTED_PER_OWNER_MAX).flat()
+  return few.sort(comparePlaces).slice(0, PROTECTED_COUNT_MAX)
 }
 
 function comparePlaces(one: Place, other: Place): number {

@@ -39,6 +39,8 @@ export interface UnitRequest extends Demand {
   readonly gang?: Gang
   /** When the gang's other nodes will be ready. Resources are reserved from then on, and backfilled until then. */
   readonly notBeforeMs?: number
+  /** Set if the unit starts only on resources that are free at its turn. Nothing is reserved for it. */
+  readonly isStandby?: boolean
 }
 
 /**

@@ -65,6 +65,12 @@ export class UnitQueue {
     this.#waiting.set(unitId, notBeforeMs === undefined ? request : { ...request, notBeforeMs })
   }
 
+  /** Changes a waiting unit to or from a standby entry, without changing its position. */
+  setStandby(unitId: string, isStandby: boolean): void {
+    const waiting = this.#waiting.get(unitId)
+    if (waiting && (waiting.isStandby ?? false) !== isStandby) this.#waiting.set(unitId, { ...waiting, isStandby })
+  }
+
   /** Returns the waiting units in scheduling order. */
   order(nowMs: number): readonly UnitRequest[] {
     return inOrder(this.#demoted([...this.#waiting.values()]), (owner) => this.#node.factorOf(owner, nowMs))
@@ -94,9 +100,12 @@ export class UnitQueue {
     return planPreemptions(this.#orderOf([...this.#waiting.values()], node), node, preemptible)
   }
 
-  /** Estimates each unit's start, in queue order. */
+  /** Estimates each unit's start, in queue order. Omits standby entries, most of which start elsewhere. */
   estimate(node: NodeState): Estimate[] {
-    return estimateStarts(this.order(node.nowMs), node)
+    return estimateStarts(
+      this.order(node.nowMs).filter(({ isStandby }) => !isStandby),
+      node,
+    )
   }
 
   #planOf(requests: readonly UnitRequest[], node: NodeState): Plan {

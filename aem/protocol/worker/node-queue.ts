@@ -61,6 +61,8 @@ export class NodeQueue {
    */
   #offered: ReadonlySet<Entry> = new Set()
   #backfilled: ReadonlySet<Entry> = new Set()
+  /** The entries that would start now if no gang had to wait for its other nodes. */
+  #inTurn: ReadonlySet<Entry> = new Set()
   #estimates: { readonly madeMs: number; readonly byId: ReadonlyMap<string, Estimate> } | undefined
   /** The last job that would have fitted, but was refused because of the queue. It may poll instead of queueing. */
   #turnedAway: { readonly sponsor: string; readonly atMs: number } | undefined
@@ -105,6 +107,7 @@ export class NodeQueue {
     const refusal = this.#node.queueBlocker(request) ?? this.#seniorityBlocker(request) ?? this.#add(request)
     if (refusal !== undefined) return { type: 'refused', reason: shorten(refusal) }
     this.#queue.expect(id, asked.notBeforeInMs === undefined ? undefined : nowMs + asked.notBeforeInMs)
+    this.#queue.setStandby(id, asked.isStandby === true)
     const untilMs = nowMs + asked.forMs
     const entry = this.#entries.get(id)
     if (entry) entry.untilMs = untilMs
@@ -118,19 +121,24 @@ export class NodeQueue {
         waker,
         enteredMs: nowMs,
         untilMs,
+        takesWithdrawals: asked.isStandby !== undefined,
         isOffering: false,
       })
     }
-    this.#settleSoon()
+    if (entry || !asked.isStandby || fits(request, this.#node.state().free)) this.#settleSoon()
     this.#node.onWaiting()
     this.#startPolling()
-    const place = this.#placeOf(id)
+    const place = asked.isStandby ? undefined : this.#placeOf(id)
     return { type: 'waiting', isNew: !entry, ...(place && { place }) }
   }
 
   leave(from: PeerId, jobId: JobId): void {
-    this.#forget(idOf(from, jobId))
-    this.#settleSoon()
+    const entry = this.#entries.get(idOf(from, jobId))
+    if (!entry) return
+    const isStandby = this.#queue.get(entry.id)?.isStandby
+    this.#forget(entry.id)
+    if (entry.request.gang && this.#offered.has(entry)) this.settle()
+    else if (!isStandby) this.#settleSoon()
   }
 
   /**
@@ -146,8 +154,10 @@ export class NodeQueue {
     if (!hasSameTerms(this.#entries.get(id)?.request ?? request, request)) this.leave(from, asked.jobId)
     const entry = this.#entries.get(id)
     if (entry) this.#queue.expect(id, undefined)
-    const { starts } = this.#queue.plan(this.#node.state(), entry ? undefined : request)
-    const planned = starts.find((start) => start.unitId === id)
+    const planned =
+      entry && this.#honoursOffer(entry, request)
+        ? request
+        : this.#queue.plan(this.#node.state(), entry ? undefined : request).starts.find((start) => start.unitId === id)
     if (!planned || this.#seniorityBlocker(request) !== undefined) {
       this.#turnedAway = { sponsor: request.sponsor, atMs: this.#context.runtime.nowMs }
       return `other jobs go first: ${count} ${count === 1 ? 'unit is' : 'units are'} queued`
@@ -159,6 +169,15 @@ export class NodeQueue {
     return narrowGpus(asked, planned)
   }
 
+  /**
+   * Returns whether a gang may take a hold even if the plan has just changed. It has all its offers, so refusing would
+   * waste its holds on every other node. GPUs are excluded, because only the plan can choose them.
+   */
+  #honoursOffer({ keptSinceMs, outbidMs = -Infinity }: Entry, { gang, gpuChoice }: UnitRequest): boolean {
+    const isRecent = keptSinceMs !== undefined || this.#context.runtime.nowMs - outbidMs < HONOURED_MS
+    return isRecent && gang !== undefined && gpuChoice === undefined
+  }
+
   /** Replans and sends offers. Call it whenever free resources change. */
   settle(): void {
     const before = this.#offered
@@ -168,10 +187,14 @@ export class NodeQueue {
     const node = this.#node.state()
     const plan = this.#queue.plan(node)
     const next = entriesOf(plan)
-    this.#backfilled = new Set(entriesOf(this.#queue.planIfReady(node)).filter((entry) => !next.includes(entry)))
+    const inTurn = entriesOf(this.#queue.planIfReady(node) ?? plan)
+    this.#inTurn = new Set(inTurn)
+    this.#backfilled = new Set(inTurn.filter((entry) => !next.includes(entry)))
     this.#offered = new Set([...next, ...this.#backfilled])
     for (const entry of before) {
       if (next.includes(entry)) continue
+      if (entry.takesWithdrawals && !this.#offered.has(entry)) entry.waker.wake()
+      if (entry.keptSinceMs !== undefined) entry.outbidMs = node.nowMs
       delete entry.keptSinceMs
       this.#claims.withdrawn(entry.id)
     }
@@ -241,7 +264,7 @@ export class NodeQueue {
 
   /** Replans at once if the queue is short. Otherwise batches changes, because a plan scans the whole queue. */
   #settleSoon(): void {
-    if (this.#node.state().free.cores === 0 || this.#isToSettle) return
+    if (this.#isToSettle || this.#node.state().free.cores === 0) return
     if (this.#queue.count < SETTLED_AT_ONCE_MAX) return this.settle()
     this.#isToSettle = true
     const settling = this.#context.sleep(SETTLE_MS).then(() => {
@@ -264,7 +287,8 @@ export class NodeQueue {
     entry.isOffering = true
     while (this.#isOffered(entry)) {
       try {
-        const reply = await this.#context.ask(entry.controller, { type: 'offer', jobId: entry.jobId })
+        const turn = entry.request.gang && this.#inTurn.has(entry) && { isInTurn: true }
+        const reply = await this.#context.ask(entry.controller, { type: 'offer', jobId: entry.jobId, ...turn })
         heardMs = runtime.nowMs
         const keptMs = heardMs - (entry.keptSinceMs ?? heardMs)
         if (reply.type === 'given-up' || keptMs >= OFFER_MS_MAX) this.leave(entry.controller, entry.jobId)
@@ -274,6 +298,11 @@ export class NodeQueue {
         if (isSilent && this.#isOffered(entry)) return this.#skipSilentController(entry)
       }
       if (this.#isOffered(entry)) await entry.waker.wait(backoff.next())
+      // A gang that counted on a stale offer would take holds on all its other nodes in vain.
+      if (entry.takesWithdrawals && !this.#offered.has(entry) && this.#entries.get(entry.id) === entry)
+        await this.#context
+          .ask(entry.controller, { type: 'offer', jobId: entry.jobId, isWithdrawn: true })
+          .catch(unlessStopping)
     }
     entry.isOffering = false
   }
@@ -400,6 +429,8 @@ export interface QueuedNode extends QueueNode {
 }
 
 const SETTLED_AT_ONCE_MAX = 100
+/** How long a withdrawn offer is still honoured. It covers a hold that was already on its way. */
+const HONOURED_MS = 250
 const SETTLE_MS = 50
 const ESTIMATE_REUSED_MS_MAX = 1_000
 const SENT_AWAY_AT_ONCE = 32

@@ -17,9 +17,13 @@ export interface Entry {
   passedBy?: Set<string>
   /** When the entry expires unless its controller refreshes it. */
   untilMs: number
+  /** Whether the controller wants to hear when an offer no longer stands. */
+  readonly takesWithdrawals: boolean
   isOffering: boolean
   /** When resources were first set aside for this entry's offer. */
   keptSinceMs?: number
+  /** When those resources were last offered to another entry instead. */
+  outbidMs?: number
 }
 
 /**

@@ -62,7 +62,8 @@ class Replicas {
       nodes: { get: () => undefined },
     } as unknown as Host
     const description = { name: 'render', notify: { mail: 'user@example.org', on: ['step'] } }
-    const view = (): JobView => ({ id: JOB, controller: 'origin', description, lastNumber: this.#events.length }) as unknown as JobView
+    const view = (): JobView =>
+      ({ id: JOB, controller: 'origin', description, lastNumber: this.#events.length }) as unknown as JobView
     const events = (_id: string, from: number): JobEvent[] => this.#events.slice(from - 1)
     const views = (): JobView[] => (this.#controller === self ? [view()] : [])
     const logs = { view, events, replicasOf: () => NODES }

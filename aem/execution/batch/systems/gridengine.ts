@@ -1,6 +1,13 @@
 import { parseXml, type XmlElement } from '@rgrove/parse-xml'
 import type { GpuGroup } from '../../../../overlay/index.ts'
-import { ON_HOLD, type BatchJob, type BatchRequest, type BatchSystem, type Cluster, type BatchTarget } from '../batch-system.ts'
+import {
+  ON_HOLD,
+  type BatchJob,
+  type BatchRequest,
+  type BatchSystem,
+  type Cluster,
+  type BatchTarget,
+} from '../batch-system.ts'
 import { bytesOf, mebibytesOf, secondsOf } from './amounts.ts'
 import { clusterOf, type Host } from './hosts.ts'
 import { option } from './option.ts'

@@ -1,5 +1,12 @@
 import { RoostError, type GpuGroup } from '../../../../overlay/index.ts'
-import { ON_HOLD, type BatchJob, type BatchRequest, type BatchSystem, type Cluster, type BatchTarget } from '../batch-system.ts'
+import {
+  ON_HOLD,
+  type BatchJob,
+  type BatchRequest,
+  type BatchSystem,
+  type Cluster,
+  type BatchTarget,
+} from '../batch-system.ts'
 import { mebibytesOf, MIB, secondsOf } from './amounts.ts'
 import { clusterOf, type Host } from './hosts.ts'
 
@@ -48,7 +55,8 @@ function descriptionOf(request: BatchRequest, { partition = POOL, account, optio
   const { name, script, directory, output, cores, isSpread, memoryBytes = 0, timeMs, gpus, isExclusive } = request
   if (partition !== POOL)
     throw new RoostError('UNIT_FAILED', `HTCondor has no partition "${partition}"`, {
- hint: 'remove `partition` from `plugins.aem.batch`' })
+      hint: 'remove `partition` from `plugins.aem.batch`',
+    })
   if (isSpread)
     throw new RoostError('UNIT_FAILED', `HTCondor has no host with ${cores} cores, and a job cannot span hosts`)
   return [
@@ -106,7 +114,11 @@ const BY_USER = 1
 const HOLDS: Readonly<Record<string, BatchJob['end']>> = { 34: 'oom', 46: 'timeout', 47: 'timeout' }
 
 function readJob(ad: Ad): BatchJob {
-  const job = { id: `${ad['ClusterId']}.${ad['ProcId']}`, name: String(ad['JobBatchName'] ?? ''), ...(Number(ad['NumJobStarts']) > 1 && { isRestarted: true as const }) }
+  const job = {
+    id: `${ad['ClusterId']}.${ad['ProcId']}`,
+    name: String(ad['JobBatchName'] ?? ''),
+    ...(Number(ad['NumJobStarts']) > 1 && { isRestarted: true as const }),
+  }
   const status = ad['JobStatus']
   const why = ad['HoldReasonCode'] ?? ad['LastHoldReasonCode']
   if (status === IDLE) return { ...job, state: 'queued' }

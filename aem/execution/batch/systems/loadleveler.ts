@@ -1,4 +1,11 @@
-import { ON_HOLD, type BatchJob, type BatchRequest, type BatchSystem, type Cluster, type BatchTarget } from '../batch-system.ts'
+import {
+  ON_HOLD,
+  type BatchJob,
+  type BatchRequest,
+  type BatchSystem,
+  type Cluster,
+  type BatchTarget,
+} from '../batch-system.ts'
 import { mebibytesOf, MIB, secondsOf } from './amounts.ts'
 import { clusterOf, type Host } from './hosts.ts'
 

@@ -1,4 +1,11 @@
-import { ON_HOLD, type BatchJob, type BatchRequest, type BatchSystem, type Cluster, type Command } from '../batch-system.ts'
+import {
+  ON_HOLD,
+  type BatchJob,
+  type BatchRequest,
+  type BatchSystem,
+  type Cluster,
+  type Command,
+} from '../batch-system.ts'
 import { clusterOf, type Host } from './hosts.ts'
 import { option } from './option.ts'
 
@@ -23,7 +30,7 @@ export function pbsSystem(kind: PbsKind): BatchSystem {
     name: kind.name,
     mark: kind.mark,
     variables: ['PBS'],
-...(kind.detectsOversized && { detectsOversized: true }),
+    ...(kind.detectsOversized && { detectsOversized: true }),
     submit: (request, { partition, account, options }) => ({
       program: 'qsub',
       arguments: [
@@ -71,7 +78,10 @@ interface PbsRecord {
 
 function readRecords(output: string): PbsRecord[] {
   // Long values continue on the next line after a tab.
-  const texts = output.replaceAll('\n\t', '').split(/^(?=\S)/m).filter((text) => text.trim() !== '')
+  const texts = output
+    .replaceAll('\n\t', '')
+    .split(/^(?=\S)/m)
+    .filter((text) => text.trim() !== '')
   return texts.map((text) => ({
     name: text.split('\n', 1)[0]!.replace(/^(Job Id|Queue|Server): /, ''),
     attributes: Object.fromEntries([...text.matchAll(/^ +([\w.]+) = (.*)$/gm)].map(([, key, value]) => [key, value])),

@@ -19,9 +19,15 @@ withCluster(pool, whyNoHtcondor(), () => {
     const started = await startBatchLauncher('htcondor')
     expect(started.launcher.attributes()).toMatchObject({ Partition: 'pool', Cores: 8, Memory: 8_192 * MIB })
     const run = 'grep "^Memory =" "$_CONDOR_MACHINE_AD"'
-    const orders = [orderFor(run, { cores: 2 }), orderFor(run, { memoryBytes: 256 * MIB }), orderFor(run, { exclusive: true })]
+    const orders = [
+      orderFor(run, { cores: 2 }),
+      orderFor(run, { memoryBytes: 256 * MIB }),
+      orderFor(run, { exclusive: true }),
+    ]
     for (const order of orders) await runInBatch(started, order)
-    expect(orders.map((order) => stdoutOf(started, order))).toEqual([2_048, 256, 8_192].map((size) => `Memory = ${size}\n`))
+    expect(orders.map((order) => stdoutOf(started, order))).toEqual(
+      [2_048, 256, 8_192].map((size) => `Memory = ${size}\n`),
+    )
     await expect(started.launcher.start(orderFor('true', { memoryBytes: 90_000 * MIB }))).rejects.toThrow(
       'would wait forever: it needs 90000 MiB',
     )
@@ -55,7 +61,9 @@ withCluster(pool, whyNoHtcondor(), () => {
     await until('it waits', () => pool.jobsOf(`roost-${order.unitId}`).length > 0)
     applyTo(order, 'condor_hold')
     pool.open(true)
-    await expect.poll(() => started.launcher.waitOf(order.unitId)).toEqual({ system: 'htcondor', reason: 'it is on hold' })
+    await expect
+      .poll(() => started.launcher.waitOf(order.unitId))
+      .toEqual({ system: 'htcondor', reason: 'it is on hold' })
     applyTo(order, 'condor_release')
     expect(await running).toEqual({ kind: 'exited', code: 9 })
   })

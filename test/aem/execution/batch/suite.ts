@@ -141,29 +141,30 @@ export function testUnitsIn(cluster: TestCluster, words: Words): void {
     expect((await third.launcher.recover()).map(({ exit }) => exit)).toContainEqual({ kind: 'exited', code: 6 })
   })
 
-  if (BATCH_SYSTEMS[system]!.taskVariable !== undefined) test('of an array share one submission but exit separately', async () => {
-    const first = await startBatchLauncher(system)
-    const { PATH } = process.env
-    const programs = providePrograms({ [words.submits]: `echo called >>calls\nPATH='${PATH}' ${words.submits} "$@"` })
-    const reopen = close()
-    const elements = [3, 5, 8, 13].map((index) => elementFor(index, `exit "$${BATCH_SYSTEMS[system]!.taskVariable}"`))
-    const [stopped, ...others] = elements
-    for (const order of elements) first.launcher.start(order).catch(() => undefined)
-    await until('all wait', () => cluster.jobsOf(`roost-${ARRAY}`).length === 4)
-    first.launcher.close()
+  if (BATCH_SYSTEMS[system]!.taskVariable !== undefined)
+    test('of an array share one submission but exit separately', async () => {
+      const first = await startBatchLauncher(system)
+      const { PATH } = process.env
+      const programs = providePrograms({ [words.submits]: `echo called >>calls\nPATH='${PATH}' ${words.submits} "$@"` })
+      const reopen = close()
+      const elements = [3, 5, 8, 13].map((index) => elementFor(index, `exit "$${BATCH_SYSTEMS[system]!.taskVariable}"`))
+      const [stopped, ...others] = elements
+      for (const order of elements) first.launcher.start(order).catch(() => undefined)
+      await until('all wait', () => cluster.jobsOf(`roost-${ARRAY}`).length === 4)
+      first.launcher.close()
 
-    const second = await startBatchLauncher(system, { root: first.root })
-    await second.launcher.recover()
-    await second.launcher.signal(stopped!.unitId, 'KILL')
-    await until(
-      'one is cancelled',
-      () => cluster.jobsOf(`roost-${ARRAY}`).filter((phase) => phase === 'waits').length === 3,
-    )
-    reopen()
-    const codes = await Promise.all(others.map(({ unitId }) => second.exitOf(unitId)))
-    expect(codes).toEqual([5, 8, 13].map((code) => ({ kind: 'exited', code })))
-    expect(readFileSync(join(programs, 'calls'), 'utf8')).toBe('called\n')
-  })
+      const second = await startBatchLauncher(system, { root: first.root })
+      await second.launcher.recover()
+      await second.launcher.signal(stopped!.unitId, 'KILL')
+      await until(
+        'one is cancelled',
+        () => cluster.jobsOf(`roost-${ARRAY}`).filter((phase) => phase === 'waits').length === 3,
+      )
+      reopen()
+      const codes = await Promise.all(others.map(({ unitId }) => second.exitOf(unitId)))
+      expect(codes).toEqual([5, 8, 13].map((code) => ({ kind: 'exited', code })))
+      expect(readFileSync(join(programs, 'calls'), 'utf8')).toBe('called\n')
+    })
 
   test('run once if a submission reports failure but succeeded', async () => {
     const { PATH } = process.env

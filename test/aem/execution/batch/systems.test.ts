@@ -67,7 +67,12 @@ const EXPECTED: Record<string, Expected> = {
   pbs: {
     jobs: [
       { id: '4101.front', name: nameOf(4), state: 'running' },
-      { id: '4102.front', name: nameOf(5), state: 'queued', waitsFor: 'Not Running: Insufficient amount of resource: ncpus' },
+      {
+        id: '4102.front',
+        name: nameOf(5),
+        state: 'queued',
+        waitsFor: 'Not Running: Insufficient amount of resource: ncpus',
+      },
       {
         id: '4103.front',
         name: nameOf(6),
@@ -358,7 +363,9 @@ test.each([
     (waitsFor) => ['PENDING', waitsFor, { state: 'queued', waitsFor }] as const,
   ),
 ])('slurm: classifies the state %s with the reason %s', (state, reason, job) => {
-  expect(BATCH_SYSTEMS['slurm']!.readJobs(`1 ${state} roost-u N/A ${reason}`)).toEqual([{ id: '1', name: 'roost-u', ...job }])
+  expect(BATCH_SYSTEMS['slurm']!.readJobs(`1 ${state} roost-u N/A ${reason}`)).toEqual([
+    { id: '1', name: 'roost-u', ...job },
+  ])
 })
 
 test.each(['pbs', 'torque'])('%s: lists jobs without a job history, even if one has just ended', async (system) => {
@@ -375,8 +382,11 @@ printf 'Job Id: 1.front\\n    Job_Name = roost-u\\n    job_state = Q\\n'; cat sa
   await expect(queue.list()).rejects.toThrow('cannot connect')
 })
 
-test.each(['gridengine', 'htcondor', 'lsf', 'loadleveler'])('%s: refuses more memory than any host has', async (system) => {
-  const queue = recordedQueue(system)
-  await queue.refresh()
-  await expect(queue.submit({ ...request, memoryBytes: 2 ** 40 })).rejects.toThrow('would wait forever')
-})
+test.each(['gridengine', 'htcondor', 'lsf', 'loadleveler'])(
+  '%s: refuses more memory than any host has',
+  async (system) => {
+    const queue = recordedQueue(system)
+    await queue.refresh()
+    await expect(queue.submit({ ...request, memoryBytes: 2 ** 40 })).rejects.toThrow('would wait forever')
+  },
+)

@@ -51,6 +51,7 @@ async function scene(machineCount: number, text: string, { own, isLying }: Optio
       return { nodes, policy }
     },
   })
+  for (const machine of grid.machines.values()) machine.diskFaultShare = 0
   await grid.sim.run(100)
   const origin = racks[0]!
   return {

@@ -67,17 +67,39 @@ describe('the queue order', () => {
     expect(idsOf(inOrder(list, factorOf({ a: 0.2, b: 0.8, c: 1 }))).join('')).toBe('3214')
   })
 
-  test('is the same for gangs on all nodes, without moving other units', () => {
+  test('is the same for gangs on all nodes, and moves no other unit behind more gangs', () => {
     fc.assert(
       fc.property(requests(50), factors, factors, (list, here, there) => {
         const gangsOf = (order: readonly UnitRequest[]): string[] => idsOf(order.filter(({ gang }) => gang))
         const order = inOrder(list, factorOf(here))
         expect(gangsOf(order)).toEqual(gangsOf(inOrder(list, factorOf(there))))
         const alone = inOrder(list.map(withoutGang), factorOf(here))
-        for (const [place, request] of order.entries())
-          if (!request.gang) expect(alone[place]!.unitId).toBe(request.unitId)
+        const gangs = new Set(gangsOf(order))
+        const gangsBefore = (id: string, ids: readonly string[]): number =>
+          ids.slice(0, ids.indexOf(id)).filter((other) => gangs.has(other)).length
+        for (const id of idsOf(list).filter((each) => !gangs.has(each)))
+          expect(gangsBefore(id, idsOf(order))).toBeLessThanOrEqual(gangsBefore(id, idsOf(alone)))
+        expect(idsOf(order).sort()).toEqual(idsOf(list).sort())
+        expect(order.map(({ priority }) => priority)).toEqual(alone.map(({ priority }) => priority))
       }),
     )
+  })
+
+  test("lets a light user's gang pull other gangs past a heavy user's backlog, but not past a few older units", () => {
+    const unit = { owner: 'heavy', cores: 1, memoryBytes: 0, priority: 0 }
+    const gangs = ['heavy', 'light'].map((owner, index) => ({
+      ...unit,
+      owner,
+      unitId: owner,
+      queuedAtMs: 100 + index,
+      gang: { jobId: owner, sinceMs: index },
+    }))
+    const firstThree = (length: number): string[] => {
+      const singles = Array.from({ length }, (_, index) => ({ ...unit, unitId: `u${index}`, queuedAtMs: index }))
+      return idsOf(inOrder([...singles, ...gangs], factorOf({ heavy: 0.2, light: 1 }))).slice(0, 3)
+    }
+    expect(firstThree(1)).toEqual(['u0', 'heavy', 'light'])
+    expect(firstThree(50)).toEqual(['heavy', 'u0', 'u1'])
   })
 })
 
