@@ -2,7 +2,7 @@ import { spawn } from 'node:child_process'
 import { Mutex, RoostError, type GpuGroup } from '../../../overlay/index.ts'
 import type { BatchJob, BatchRequest, BatchSystem, Cluster, Command, Join, BatchTarget } from './batch-system.ts'
 import { mostPerHost } from './cluster-gpus.ts'
-import { mebibytesOf } from './systems/amounts.ts'
+import { mebibytesOf } from './systems/index.ts'
 
 /** Timeout for a batch system command. Most of them retry for a while if their server is down. */
 const COMMAND_MS_MAX = 60_000
