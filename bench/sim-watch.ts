@@ -5,9 +5,9 @@
 import { Abort, liveWire, questionWire, type PeerId } from '../overlay/index.ts'
 import { Simulation } from '../sim/engine/index.ts'
 import { syntheticPopulation } from '../sim/population/index.ts'
-import { DiscoveryGrid } from '../sim/scenario/grids/index.ts'
+import { DiscoveryGrid } from '../sim/scenario/grids/discovery-grid.ts'
 import type { ScenarioContext } from '../sim/scenario/index.ts'
-import { establish } from '../sim/scenario/phases/index.ts'
+import { establish } from '../sim/scenario/phases/established.ts'
 import { header, quick } from './support/report.ts'
 
 const NODES_COUNT = quick ? 100 : 2_000
