@@ -59,6 +59,8 @@ export {
   elementEvents,
   elementReader,
   LeaderWatcher,
+  forgetRestoredUnits,
+  stopRestoredJobs,
   LocalJobStore,
   LOG_GROUP_KIND,
   logGroupNameOf,

@@ -13,6 +13,8 @@ import {
   withOwnerOnlyNodes,
   jobWire,
   subjectOf,
+  forgetRestoredUnits,
+  stopRestoredJobs,
   LocalJobStore,
   JOB_FORMAT,
   JOB_FORMAT_ATTRIBUTE,
@@ -97,6 +99,11 @@ export async function startJobs(host: Host): Promise<RunningPlugin> {
   const cipher = new DiskCipher(host.runtime.crypto)
   const inputs = new InputFiles(join(dataDir, 'inputs'), cipher)
   const jobLogs = openJobLogs(database)
+  if (host.restored?.isStale('aem')) {
+    await stopRestoredJobs(jobLogs, host.runtime.wallMs)
+    await forgetRestoredUnits(openUnitStore(database))
+    await host.restored.markCurrent('aem')
+  }
   const archive = new DiskArchive(database, {
     ageMaxMs: Math.max(JOB_RETENTION.ageMaxMs, keep.keepMs ?? 0),
     wallMs: () => host.runtime.wallMs,

@@ -38,6 +38,7 @@ const proofBody = shape.record({ node: shape.peerId })
 
 export interface AuditDependencies {
   readonly dataDir: string
+  readonly restoredAtMs?: number | undefined
   readonly isClient: boolean
   readonly network: ProtocolHost
   readonly nodes: Pick<Nodes, 'list' | 'get' | 'watch'>
@@ -60,6 +61,7 @@ export class DaemonAudit implements Audit, AuditSurface {
       grid: vo.fingerprint,
       disk: new AuditFiles(join(dataDir, 'audit', vo.fingerprint.slice(0, 16))),
       isClient,
+      restoredAtMs: parts.restoredAtMs,
       nodes: () =>
         nodes
           .list()

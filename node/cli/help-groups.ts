@@ -19,6 +19,8 @@ const GROUPS: Readonly<Record<string, readonly string[]>> = {
     'invite',
     'join',
     'leave',
+    'backup',
+    'restore',
     'context',
     'net',
     'vo',

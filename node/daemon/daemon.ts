@@ -1,8 +1,16 @@
 import type { Logger } from 'pino'
 import type { Discovery } from '../../overlay/index.ts'
 import { DaemonAudit } from '../audit/index.ts'
-import { markGridState, openDataDirectory, standardDirectories, switchGridState } from '../data/index.ts'
+import {
+  readMarker,
+  requireStartable,
+  markGridState,
+  openDataDirectory,
+  standardDirectories,
+  switchGridState,
+} from '../data/index.ts'
 import type { BuiltInPlugins } from '../host/index.ts'
+import { IdentityGuard } from '../identity/index.ts'
 import { createRuntime, loadOrCreateKey } from '../keys/index.ts'
 import { MachineLending } from '../lending/index.ts'
 import { machineMeter, measureDynamic } from '../measure/index.ts'
@@ -85,12 +93,15 @@ async function start(
 ): Promise<Daemon> {
   const { log } = dependencies
   const startedAtMs = Date.now()
+  requireStartable(given.dataDir)
   const data = await openDataDirectory(given.dataDir)
   cleanups.push(() => data.close())
+  const restoredMarker = readMarker(data.path, 'restored.json')
   const isClient = await readClientMode(given)
   const options: DaemonOptions = { ...given, isClient, ...(isClient && CLIENT_OPTIONS) }
   const nodeKey = await loadOrCreateKey(data.file('node.key'))
   const runtime = createRuntime(nodeKey)
+  const identity = new IdentityGuard({ ...options, nodeKey, runtime, log })
   // Names come from discovery, which starts after the network.
   let knownNodes: Discovery | undefined
   let audit: DaemonAudit | undefined
@@ -99,6 +110,7 @@ async function start(
   const { vo, network, link, addressBook, labels, contacts } = await enterGrid(options, {
     data,
     nodeKey,
+    identity,
     runtime,
     log,
     peerName,
@@ -128,9 +140,18 @@ async function start(
   const { discovery, client, stop } = await startDiscovery({ options, contacts, self, stateStore, network, vo, log })
   cleanups.push(stop)
   knownNodes = discovery
+  identity.onClone = () => discovery.update({ sequenceAbove: Date.now() })
   link.useDiscovery(discovery)
   cleanups.push(addressBook.follow(network.self, discovery))
-  audit = new DaemonAudit({ dataDir: data.path, isClient, network, nodes: discovery, vo, log })
+  audit = new DaemonAudit({
+    restoredAtMs: restoredMarker?.atMs,
+    dataDir: data.path,
+    isClient,
+    network,
+    nodes: discovery,
+    vo,
+    log,
+  })
   cleanups.push(() => audit.stop())
   self.gpus.watch(() => discovery.update({ attributes: self.attributes() }))
   cleanups.push(() => stateStore.saveDiscovery(discovery.kept()))
@@ -146,12 +167,13 @@ async function start(
   const applications = await DaemonApplications.start({ isClient, data, network, discovery, trust: vo.trust, log })
   cleanups.push(() => applications.stop())
   const outdated = (): string[] => listOutdated(link, discovery)
+  const database = await GroupDatabase.open(data.file('groups'), log)
   const groups = new DaemonGroups({
     outdated,
     isClient,
     network,
     applications: applications.of({ type: 'plugin', plugin: GROUPS_OWNER }),
-    database: await GroupDatabase.open(data.file('groups'), log),
+    database,
     log,
   })
   cleanups.push(() => groups.stop())
@@ -160,6 +182,12 @@ async function start(
       discovery.update({ attributes: self.attributes() }),
     ),
   )
+  const restored =
+    restoredMarker &&
+    (await (
+      await import('./restored.ts')
+    ).startRestored(restoredMarker, { dataDir: data.path, vo, network, groups, database, log }))
+  cleanups.push(() => restored?.stop())
   const quota = await startQuotas({ vo, groups, nodes: discovery, runtime: network.runtime, log, isClient })
   cleanups.push(quota.stop)
   const tunnels = new Tunnels({
@@ -180,6 +208,7 @@ async function start(
     builtInPlugins: dependencies.builtInPlugins,
     hosting: {
       dataDir: data.path,
+      restored,
       privateDirs: [data.path, options.userDir, ...standardDirectories()],
       network,
       nodes: discovery,
@@ -228,6 +257,8 @@ async function start(
     reconnection,
     quotas: quota.admin,
     client,
+    identity,
+    restored,
     link,
     discovery,
     network,
@@ -242,6 +273,8 @@ async function start(
     stop: dependencies.onStop,
     about: { version: dependencies.version, dataDir: data.path, startedAtMs, api: () => listeners?.api ?? '' },
   })
+  identity.requireOriginal()
+  void identity.evicted.then(() => dependencies.onStop('shutdown'))
   const webConsole = new DaemonConsole({ ...dependencies, options, self: network.self, vo })
   const routes = createSurface({
     audit,
@@ -289,6 +322,7 @@ async function start(
     log,
     reloader,
     ends: cleanups,
+    identity,
     api: listeners.api,
   })
 }
@@ -299,6 +333,7 @@ interface RunningParts extends DrainedParts {
   reloader: Reloader
   ends: (() => void | Promise<void>)[]
   api: string
+  identity: IdentityGuard
 }
 
 function runningDaemon(parts: RunningParts): Daemon {
@@ -323,6 +358,7 @@ function runningDaemon(parts: RunningParts): Daemon {
           await vo.leave()
         }
         await runCleanups(cleanups, log)
+        parts.identity.requireOriginal()
       })()
       return stopping
     },

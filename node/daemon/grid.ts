@@ -3,6 +3,7 @@ import { asRoostError, parseTicket, RoostError } from '../../overlay/index.ts'
 import type { Log } from '../../overlay/contract/index.ts'
 import { parseLabel } from '../config/index.ts'
 import type { DataDirectory } from '../data/index.ts'
+import type { IdentityGuard } from '../identity/index.ts'
 import { openUser, rawPrivateKey, type Key } from '../keys/index.ts'
 import { createNetwork, type Admission, type Network, type NetworkOptions } from '../net/index.ts'
 import { createVo, isLoginRequest, joinWithTicket, loadVo, type Vo, type VoDependencies } from '../vo/index.ts'
@@ -31,6 +32,7 @@ export async function enterGrid(
   parts: {
     data: DataDirectory
     nodeKey: Key
+    identity: IdentityGuard
     runtime: Runtime
     log: Log
     peerName: (peer: PeerId) => string
@@ -80,9 +82,10 @@ export async function enterGrid(
         proxy: proxyOf(process.env),
         isClient: options.isClient === true,
       },
-      { admission, runtime, vo: () => entered().fingerprint, log, peerName },
+      { admission: parts.identity.around(admission), runtime, vo: () => entered().fingerprint, log, peerName },
     )
   const addressBook = await AddressBook.open(data, log)
+  if (vo) await parts.identity.checkBeforeStart(vo, contactsOf(vo, addressBook))
   // If any port will do, prefer the one that other nodes already know.
   const preferred = options.port || addressBook.port
   const network = await listenOn(preferred).catch((error: unknown) => {
@@ -99,6 +102,11 @@ export async function enterGrid(
     throw error
   }
   const link = new RosterLink({ vo, network, log, hasJustJoined: options.ticket !== undefined })
+  await parts.identity.attach(network, {
+    grid: vo.fingerprint,
+    user: dependencies.user!.id,
+    hasJoined: options.ticket !== undefined,
+  })
   linked.resolve(link)
   if (options.ticket !== undefined && vo.certificates.isUnlisted) {
     // The roster did not fit into the join reply. Admission fetches the rest.

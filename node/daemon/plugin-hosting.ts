@@ -24,6 +24,7 @@ import type { DaemonApplications } from './applications/index.ts'
 
 export interface PluginHostingDependencies {
   readonly dataDir: string
+  readonly restored?: Host['restored']
   readonly privateDirs?: readonly string[]
   readonly network: Network
   readonly nodes: Nodes
@@ -80,6 +81,7 @@ export async function leaseHost(
   const host: Host = {
     self: network.self,
     dataDir,
+    restored: dependencies.restored,
     privateDirs: dependencies.privateDirs ?? [dependencies.dataDir],
     config,
     log: dependencies.log.child({ plugin: plugin.name }),

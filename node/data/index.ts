@@ -1,6 +1,7 @@
 export { DURABLE, openDataDirectory } from './data-directory.ts'
 export type { DataDirectory, Store } from './data-directory.ts'
 export { CLIENT_MARKER, GUEST_FILE, LOG_NAME, SOCKET_NAME, TOKEN_NAME } from './names.ts'
+export { cloneError, readMarker, requireComplete, requireStartable, writeMarker, type Marker } from './markers.ts'
 export { mapDiskError } from './disk-error.ts'
 export { markGridState, switchGridState } from './grid-state.ts'
 export { openLevel, SMALL_MEMORY } from './open-database.ts'

@@ -50,6 +50,10 @@ export const DESCRIPTIONS: Readonly<Record<string, string>> = {
   FreeGpuMemory: 'most free memory on one GPU',
   FreeTime: 'seconds until planned maintenance',
   WaitTime: 'expected seconds to get a core',
+  FreeStore: 'bytes free for volumes',
+  EnvironmentTools: 'tools that build environments',
+  CachedEnvironments: 'environments it has built',
+  SharedFileSystems: 'file systems it shares with others',
   Load: 'load average',
   Production: 'accepts work',
 }

@@ -32,6 +32,7 @@ export function vocabularyOf(machines: readonly Attributes[]): QueryVocabulary {
         entries.set(key, {
           name,
           kind: kindOf(value),
+          description: Object.hasOwn(DESCRIPTIONS, name) ? DESCRIPTIONS[name] : undefined,
           isLive: [attributes['Dynamic']].flat().includes(name),
           counts: new Map(),
         })

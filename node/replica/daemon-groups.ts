@@ -61,6 +61,10 @@ export class DaemonGroups {
   readonly #reopenings = new Map<string, { readonly timer: NodeJS.Timeout; readonly delayMs: number }>()
   readonly #mutex = new Mutex()
   #isStopped = false
+  /** Restored replicas that must stay closed for now. */
+  readonly #withheld = new Set<string>()
+  /** Called with `KIND.NAME` when a replica learns its group's members from another leader. */
+  onFollowed: ((name: string) => void) | undefined
 
   constructor(parts: DaemonGroupsParts) {
     this.#parts = parts
@@ -133,6 +137,19 @@ export class DaemonGroups {
     void this.#parts.database.forget(group).catch((error: unknown) => {
       this.#parts.log.warn({ group, error }, 'failed to delete the data of a removed replica')
     })
+  }
+
+  /** Closes a replica and keeps it closed, or lets it open again. */
+  withhold(group: string, isWithheld: boolean): void {
+    if (isWithheld) {
+      this.#withheld.add(group)
+      this.#close(group)
+    } else if (this.#withheld.delete(group) && this.#parts.database.has(group)) void this.#open(group)
+  }
+
+  /** Asks a peer whether it has an open replica. At most, this opens a session that expires unused. */
+  async isHostedBy(peer: PeerId, group: string, timeoutMs: number): Promise<boolean> {
+    return (await this.#env.call(peer, { type: 'open', group }, { timeoutMs })).type !== 'no-member'
   }
 
   metrics(): Readonly<Record<string, number>> {
@@ -230,6 +247,8 @@ export class DaemonGroups {
       case 'following':
         return this.#unpublish(group)
       case 'members':
+        if ((this.#replicas.status(group)?.leader ?? this.#env.self) !== this.#env.self)
+          this.onFollowed?.(applicationOf(parseGroupId(group)!))
         this.#reopenings.delete(group)
         if (this.#published.has(group)) this.#publish(group)
         return
@@ -267,9 +286,11 @@ export class DaemonGroups {
     const kind = this.recovery.hooksOf(group)
     if (!kind || !this.recovery.mayOpen(group)) return
     if (this.#opening.has(group) || this.#replicas.groups.includes(group) || this.#isStopped) return
+    if (this.#withheld.has(group)) return
     this.#opening.add(group)
     try {
       const { storage, stored } = await this.#parts.database.load(group)
+      if (this.#withheld.has(group)) return
       // The plugin may have stopped, or the group been rebuilt, in the meantime.
       if (this.recovery.hooksOf(group) === kind && this.recovery.mayOpen(group) && !this.#isStopped)
         this.#replicas.open(group, { service: kind.make(), storage }, stored)

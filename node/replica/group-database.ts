@@ -12,7 +12,17 @@ import { mapDiskError, openLevel, SMALL_MEMORY, type RecoveringLevel } from '../
 import { BatchRing } from './batch-ring.ts'
 import { GroupCommit, type Operation } from './group-commit.ts'
 import { GroupStorage } from './group-storage.ts'
-import { groupKey, GROUPS, isDamage, rangeKeys, rangeOf, RANGES, encodeChecked, decodeChecked } from './records.ts'
+import {
+  damaged,
+  groupKey,
+  GROUPS,
+  isDamage,
+  rangeKeys,
+  rangeOf,
+  RANGES,
+  encodeChecked,
+  decodeChecked,
+} from './records.ts'
 import { recover } from './recovery.ts'
 import { quarantinePath, purgeQuarantine, QUARANTINE_DEFAULTS, type QuarantineOptions } from './quarantine.ts'
 import { Sweeper } from './sweeper.ts'
@@ -168,6 +178,12 @@ export class GroupDatabase {
       this.#damaged.delete(group)
       return await this.#read(this.#records.get(group)!)
     }
+  }
+
+  /** Sets a closed replica's log aside because it is not part of its group's history. The replica restarts empty. */
+  async quarantine(group: string): Promise<void> {
+    this.#damaged.set(group, damaged('the log has diverged from its group'))
+    await this.load(group)
   }
 
   /** Permanently deletes a group's local data. */

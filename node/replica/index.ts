@@ -1,4 +1,7 @@
 export { DaemonGroups } from './daemon-groups.ts'
 export { GROUP_ATTRIBUTE } from './group-client.ts'
+export type { RestoredState } from './restored-state.ts'
+export const loadRestoredState = async (): Promise<typeof import('./restored-state.ts').RestoredState> =>
+  (await import('./restored-state.ts')).RestoredState
 export { GroupDatabase, type LoadedGroup } from './group-database.ts'
 export { parseGroupId } from './group-id.ts'

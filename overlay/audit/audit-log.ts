@@ -4,6 +4,7 @@ import { partsOfChain } from './batch.ts'
 import { ChainStore } from './chain-store.ts'
 import { auditWire, type AuditEnv, type AuditReply, type AuditRequest } from './messages.ts'
 import type { AuditPorts } from './ports.ts'
+import { answerReclaim } from './reclaim.ts'
 import { matchesAudit, type AuditEntry, type AuditQuery } from './record.ts'
 import { Recorder, type RequestEvent } from './recorder.ts'
 import { Replicator } from './replicator.ts'
@@ -131,6 +132,7 @@ export class AuditLog {
   async #answer(from: PeerId, request: AuditRequest): Promise<AuditReply> {
     if (this.#isClosed) throw new RoostError('NODE_LEAVING', 'it is shutting down')
     if (request.type === 'copy') return this.#keepCopy(from, request)
+    if (request.type === 'reclaim') return this.#readers.run(from, () => answerReclaim(this.#store, from, request))
     const { member, isAdmin } = this.#ports.authenticate(request.proof, from)
     return this.#readers.run(member, async () => {
       await this.#flush()

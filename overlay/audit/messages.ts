@@ -31,6 +31,8 @@ const request = shape.union({
   search: shape.record({ proof, query: auditQueryShape, skip: index }),
   /** Asks a node to check its first readable chain whose name follows `after`. Replies `checked`, or `done`. */
   check: shape.record({ proof, after: shape.text(256) }),
+  /** Asks for the sender's own batches from this position on. Replies `batches`, all of one chain. */
+  reclaim: shape.record({ chain: shape.text(256), index }),
   /** Asks for one batch. Replies `batches`. */
   read: shape.record({ proof, chain: chainName, index }),
 })

@@ -44,6 +44,8 @@ export interface AuditPorts {
   readonly grid: string
   readonly disk: AuditDisk
   readonly limits?: AuditLimits
+  /** When this node was last restored from a backup, if ever. */
+  readonly restoredAtMs?: number | undefined
   /** Whether this node is a client, which keeps no copies. */
   readonly isClient?: boolean | undefined
   /** Lists the known nodes, without clients. */

@@ -2,6 +2,7 @@ import { Mutex, type Runtime } from '../env/index.ts'
 import { BATCH_CHARS_MAX, BATCH_RECORDS_MAX, OUTSIDERS } from './batch.ts'
 import type { ChainStore } from './chain-store.ts'
 import type { AuditPorts } from './ports.ts'
+import { chainSuffixOf } from './reclaim.ts'
 import { AUDIT_TEXT_CHARS_MAX, auditRecordShape, type AuditEvent, type AuditRecord } from './record.ts'
 import { asciiJson, redactTickets } from './routes.ts'
 
@@ -99,7 +100,7 @@ export class Recorder {
 
   #chainOf(record: AuditRecord): string {
     const kind = record.result !== 'ok' ? 'failed' : (/^(job|fs)\./.exec(record.action)?.[1] ?? 'other')
-    return `${this.#runtime.self}.${this.#subjectOf(record)}.${kind}`
+    return `${this.#runtime.self}.${this.#subjectOf(record)}.${kind}${chainSuffixOf(this.#ports.restoredAtMs)}`
   }
 }
 

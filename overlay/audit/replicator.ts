@@ -5,12 +5,15 @@ import { partsOfChain } from './batch.ts'
 import type { ChainStore } from './chain-store.ts'
 import { PAGE_CHARS, type AuditEnv } from './messages.ts'
 import type { AuditPorts } from './ports.ts'
+import { reclaimFrom } from './reclaim.ts'
 
 /** How many nodes keep a chain, including its own while that is up. */
 const COPIES_COUNT = 3
 /** How many nodes are tried if the preferred ones fail. */
 const CANDIDATES_COUNT_MAX = 16
 const COPY_MS_MAX = 10_000
+/** How long after a restore a node fetches its lost batches. Later, missing ones count as deleted again. */
+const RECLAIM_MS = 7 * 86_400_000
 
 /**
  * Pushes chains to their replicas, which are chosen by rendezvous hashing (Thaler and Ravishankar, 1998) among different
@@ -29,6 +32,8 @@ export class Replicator {
   readonly #candidates = new Map<PeerId, readonly PeerId[]>()
   /** The peers that run a version without an audit log. */
   readonly #unable = new Set<PeerId>()
+  /** The peers from which this restored node has fetched its lost batches. */
+  readonly #reclaimed = new Set<PeerId>()
 
   constructor(env: AuditEnv, ports: AuditPorts, store: ChainStore) {
     this.#env = env
@@ -47,15 +52,34 @@ export class Replicator {
   push(): Promise<boolean> {
     return (this.#queued ??= this.#mutex.run(async () => {
       this.#queued = undefined
+      let isDone = !this.#isReclaiming || (await this.#reclaim())
       const byOrigin = Map.groupBy(await this.#store.chains(), (chain) => partsOfChain(chain).node)
-      if (byOrigin.size === 0) return true
+      if (byOrigin.size === 0) return isDone
       const up = this.#ports.nodes().flatMap(({ id, isUp }) => (isUp ? [id] : []))
-      let isDone = true
       for (const [origin, chains] of byOrigin)
         if (origin === this.#env.self || !up.includes(origin))
           isDone = (await this.#spread(origin, chains, up)) && isDone
       return isDone
     }))
+  }
+
+  get #isReclaiming(): boolean {
+    return this.#env.wallMs < (this.#ports.restoredAtMs ?? -Infinity) + RECLAIM_MS
+  }
+
+  /** Fetches lost batches from the likely replicas. Returns false if it should be repeated. */
+  async #reclaim(): Promise<boolean> {
+    const up = this.#ports.nodes().flatMap(({ id, isUp }) => (isUp ? [id] : []))
+    let isDone = true
+    for (const peer of this.#candidatesFor(this.#env.self, up).slice(0, CANDIDATES_COUNT_MAX))
+      try {
+        if (!this.#reclaimed.has(peer) && !this.#unable.has(peer))
+          await reclaimFrom(peer, this.#env, this.#store).then(() => this.#reclaimed.add(peer))
+      } catch (thrown) {
+        if (asRoostError(thrown).code === 'PROTOCOL_UNKNOWN') this.#unable.add(peer)
+        else isDone = false
+      }
+    return isDone
   }
 
   async #spread(origin: PeerId, chains: readonly string[], up: readonly PeerId[]): Promise<boolean> {
@@ -127,8 +151,9 @@ export class Replicator {
     const reply = await this.#env.call(peer, { type: 'copy', chain, lines: [] }, { timeoutMs: COPY_MS_MAX })
     if (reply.type !== 'copied') return 0
     const last = this.#store.signer.open(reply.last ?? '')
-    // A node that was restored from a backup continues after its replica's last batch, or no new one would be accepted.
-    if (last?.chain === chain && partsOfChain(chain).node === this.#env.self) await this.#store.keep(chain, [last])
+    // A node whose files were replaced by hand continues after its replica's last batch, or no new one would be accepted.
+    if (!this.#isReclaiming && last?.chain === chain && partsOfChain(chain).node === this.#env.self)
+      await this.#store.keep(chain, [last])
     return reply.next
   }
 }

@@ -2,7 +2,7 @@ import type { Hono } from 'hono'
 import type { Audit, AuditTable } from '../audit/index.ts'
 import type { Log, PeerId, ProtocolHost, Runtime } from '../env/index.ts'
 import type { Quotas } from '../quota/index.ts'
-import type { Groups } from '../replica/index.ts'
+import type { Groups, RestoreProgress } from '../replica/index.ts'
 import type { AccessTable, Policy } from '../vo/index.ts'
 import type { Directory } from './directory.ts'
 import type { Events } from './events.ts'
@@ -107,6 +107,8 @@ export interface Routes {
 export interface Host extends ProtocolHost {
   /** The plugin's private data directory, already created. */
   readonly dataDir: string
+  /** Present on a node that was restored from a backup. Work that its data shows as pending may have been done. */
+  readonly restored?: RestoreProgress | undefined
   /** The directories with the keys and data of the daemon and its user, which jobs must not see. */
   readonly privateDirs?: readonly string[]
   /** The settings under `plugins.<name>` or under the package's name. Default: `{}`. */

@@ -113,7 +113,12 @@ export interface Discovery extends Nodes {
   /** This node's newest descriptor. */
   own(): Descriptor
   /** Changes this node's descriptor and announces it immediately. Throws `ATTRIBUTE_INVALID`. */
-  update(fields: { name?: string; addresses?: readonly string[]; attributes?: Attributes }): void
+  update(fields: {
+    name?: string
+    addresses?: readonly string[]
+    attributes?: Attributes
+    sequenceAbove?: number
+  }): void
   /** Announces a graceful leave. Wait briefly before closing the connections. */
   leave(): void
   /** Returns the state to persist for the next run. */
@@ -340,9 +345,15 @@ class MountedDiscovery implements GossipDiscovery {
     return this.#sampling.view()
   }
 
-  update(fields: { name?: string; addresses?: readonly string[]; attributes?: Attributes }): void {
+  update(fields: {
+    name?: string
+    addresses?: readonly string[]
+    attributes?: Attributes
+    sequenceAbove?: number
+  }): void {
     if (fields.attributes !== undefined) this.#attributes = checkAttributes(fields.attributes)
-    const { name, addresses } = fields
+    const { name, addresses, sequenceAbove } = fields
+    if (sequenceAbove !== undefined) this.#owner.renewAbove(sequenceAbove)
     this.#owner.update({
       ...(name !== undefined && { name }),
       ...(addresses !== undefined && { addresses }),

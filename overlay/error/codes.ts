@@ -242,6 +242,17 @@ export const ERROR_CODES = {
     meaning: 'the node is shutting down and did not accept the request',
     hint: 'use another node, or try again after this one has restarted',
   },
+  IDENTITY_IN_USE: {
+    // A service manager does not retry after this status.
+    exit: EXIT.usage,
+    meaning: "another daemon was already running with this node's key",
+    hint: 'give this machine its own identity with `roost node reset-identity`; to replace the other machine instead, stop that one for good and run `roost restore --in-place` here',
+  },
+  BACKUP_INVALID: {
+    exit: EXIT.usage,
+    meaning: 'the file is not an intact backup',
+    hint: 'nothing was changed; copy the file again, or use another backup',
+  },
   DAEMON_RUNNING: {
     exit: EXIT.conflict,
     meaning: 'another daemon is using this data directory',

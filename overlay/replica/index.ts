@@ -48,3 +48,4 @@ export { Replicas, type ReplicaParts, type ReplicasDependencies } from './replic
 export { SESSION_COUNT_MAX, SESSION_MS, SESSION_WINDOW, SnapshotTable, SortedTable } from './state/index.ts'
 export type { CommandHold } from './model/index.ts'
 export * from './recovery/index.ts'
+export type { RestoreProgress } from './restore-progress.ts'

@@ -65,3 +65,4 @@ export { GUEST_ACTION, GUEST_HEADER, HELLO_CONTEXT, sharedDaemonHelloShape, type
 export { QUOTA_LIMITS_MAX, QUOTA_PERIODS, QUOTA_RESOURCES, quotaLimitsShape } from './quota-limits.ts'
 export type { QuotaLimits, QuotaPeriod, QuotaResource } from './quota-limits.ts'
 export { MAIL_ADDRESS } from './mail-address.ts'
+export { Instance, InstanceRegistry, instanceWire } from './instances.ts'

@@ -2,6 +2,7 @@ import type { Plain } from '../env/index.ts'
 import { shape } from '../env/index.ts'
 import type { ShapeOf } from '../env/index.ts'
 import { CERTIFICATE_BYTES_MAX, CHAIN_COUNT_MAX } from './certificate.ts'
+import { instanceClaimShape } from './instances.ts'
 import { NAME_CHARS_MAX } from './names.ts'
 import { exactBytes, fingerprint, nodeNameShape } from './shapes.ts'
 import { TICKET_SECRET_BYTES } from './ticket.ts'
@@ -54,6 +55,8 @@ const presented = shape.record({
   certificates: shape.list(certificate, CHAIN_COUNT_MAX),
   /** The digest of the peer's roster. Absent in the first release. */
   roster: shape.optional(shape.text(43)),
+  /** Identifies this run of the daemon. Absent in the first release. */
+  instance: shape.optional(instanceClaimShape),
 })
 
 /** Whether the sender keeps a roster, and so can do without certificates from the authority. */

@@ -18,6 +18,7 @@ export const auditProtocols = [
       copy: { type: 'copy', chain, lines: [line] },
       search: { type: 'search', proof, query: { member: key, action: 'job', sinceMs: atMs, count: 100 }, skip: 0 },
       check: { type: 'check', proof, after: chain },
+      reclaim: { type: 'reclaim', chain, index: 3 },
       read: { type: 'read', proof, chain, index: 3 },
     },
   },

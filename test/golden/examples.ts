@@ -39,6 +39,7 @@ import {
   type SignedApplicationRecord,
   type TunnelRequest,
 } from '../../overlay/index.ts'
+import { instanceProtocols } from './instance-examples.ts'
 import { historyProtocols } from './history-examples.ts'
 import { alertProtocols } from './alert-examples.ts'
 import { auditProtocols } from './audit-examples.ts'
@@ -709,6 +710,7 @@ export const goldenProtocols: readonly GoldenProtocol[] = [
     },
   },
   ...historyProtocols,
+  ...instanceProtocols,
   ...auditProtocols,
   ...alertProtocols,
   ...rosterProtocols,

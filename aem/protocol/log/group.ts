@@ -1,4 +1,14 @@
-import type { Crypto, GroupAsker, Groups, GroupState, Log, Nodes, PeerId, Runtime } from '../../../overlay/index.ts'
+import type {
+  Crypto,
+  GroupAsker,
+  Groups,
+  GroupState,
+  Log,
+  Nodes,
+  PeerId,
+  RestoreProgress,
+  Runtime,
+} from '../../../overlay/index.ts'
 import type { JobId } from '../base/index.ts'
 import type { JobView } from '../model/index.ts'
 import type { JobStore, Leadership } from '../ports/index.ts'
@@ -11,6 +21,7 @@ export interface LogHost {
   readonly groups: Groups
   readonly runtime: Runtime
   readonly log: Log
+  readonly restored?: RestoreProgress | undefined
 }
 
 /** The kind under which job log groups are registered with the Raft layer. */

@@ -32,6 +32,7 @@ import { nextOrphanChange } from './orphaned-log.ts'
 import { oddUpTo, OwnLogGroup } from './own-group.ts'
 import { ReplicaFormats } from './replica-formats.ts'
 import { logReply, ReplicatedJobLog, type LogListeners } from './replicated-log.ts'
+import { stopJobsOfStaleLog } from './restored-jobs.ts'
 
 /** How long a submission waits for a leader. On a busy machine, an election alone can take 13 s. */
 const READY_MS_MAX = 30_000
@@ -152,10 +153,11 @@ export class LogGroups {
     const watcher = (this.#watcher = new LeaderWatcher(agent, () => this.#replicas(), {
       onError: (jobLog, error) => this.#logError(jobLog, error),
       replicasOf: (origin) => this.#remainingReplicasOf(origin),
-      onTaken: (origin, store) =>
-        origin === host.self
-          ? this.#interim.whilePaused(() => moveLocalJobs(this.#dependencies, this.#ownGroup, store))
-          : Promise.resolve(),
+      onTaken: async (origin, store) => {
+        if (host.restored) await stopJobsOfStaleLog(host, this.#nameOf(origin), store)
+        if (origin === host.self)
+          await this.#interim.whilePaused(() => moveLocalJobs(this.#dependencies, this.#ownGroup, store))
+      },
     }))
     const hooks: GroupHooks = {
       inspector: jobLogInspector(host.runtime.crypto),
@@ -448,6 +450,7 @@ export class LogGroups {
       await env.sleep(LEADER_CHECK_MS)
       try {
         this.#maintainOrphans()
+        if (this.#ownGroup.isShared && !this.#dependencies.localJobs.isClosed) await this.#leaveLocalStore()
         await this.#takeOwnLog()
         if (look % (MAINTENANCE_MS / LEADER_CHECK_MS) === 0 || this.#ownGroup.hasRetiringMember)
           await this.#maintainOnce()
@@ -456,6 +459,15 @@ export class LogGroups {
         this.#dependencies.host.log.debug({ error }, 'job log maintenance failed')
       }
     }
+  }
+
+  /** Hands over to a replicated log that was created after the backup from which this node has been restored. */
+  async #leaveLocalStore(): Promise<void> {
+    const { agent, host, localJobs } = this.#dependencies
+    await localJobs.close()
+    this.#watcher?.release(this.#own)
+    agent.yield(host.self)
+    if ((await localJobs.list()).length > 0) await this.#interim.open()
   }
 
   /** Claims this node's log again if local jobs have to move into it. */

@@ -1,6 +1,8 @@
 import { mkdtemp, readdir, rmdir, stat, statfs } from 'node:fs/promises'
 import { createServer } from 'node:net'
 import { dirname, join } from 'node:path'
+import { asRoostError } from '../../../overlay/index.ts'
+import { requireStartable } from '../../data/index.ts'
 import { formatBytes } from '../quantity.ts'
 import type { DoctorReply } from '../../surface/index.ts'
 
@@ -25,6 +27,7 @@ export async function localChecks(options: LocalChecksOptions): Promise<Check[]>
   return [
     checkNode(),
     ...(await checkDataDir(options.dataDir)),
+    ...checkStartable(options.dataDir),
     ...(await checkKeys([options.dataDir, options.userDir])),
     ...(options.daemonRuns || options.port === 0
       ? []
@@ -40,6 +43,17 @@ function checkNode(): Check {
     state: isNewEnough ? 'ok' : 'failed',
     detail: `Node.js ${version}`,
     ...(!isNewEnough && { hint: 'use the Node.js that comes with roost: `./roost` or `npx roost`' }),
+  }
+}
+
+/** Reports a clone, or an interrupted restore. */
+function checkStartable(dataDir: string): Check[] {
+  try {
+    requireStartable(dataDir)
+    return []
+  } catch (thrown) {
+    const { message, hint } = asRoostError(thrown)
+    return [{ name: 'identity', state: 'failed', detail: message, hint }]
   }
 }
 

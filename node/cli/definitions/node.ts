@@ -1,6 +1,7 @@
 import type { Command } from 'commander'
 import type { Action } from '../action.ts'
 import { addGuestCommands } from './account.ts'
+import { addBackupCommands } from './backup.ts'
 import { actions } from '../commands/index.ts'
 import { addOfferCommands } from './offer.ts'
 import { addNodePolicyCommands } from './policy.ts'
@@ -85,6 +86,7 @@ export function addNodeCommands(
     .argument('[node]', 'must be this node')
     .action(lazily(actions.undrainNode))
   addRecoveryCommands({ program, node }, lazily, examples)
+  addBackupCommands({ program, node }, lazily, examples)
   addGuestCommands(node, lazily, examples)
   addOfferCommands(node, lazily, examples)
 }

@@ -1,6 +1,8 @@
 import { statfs } from 'node:fs/promises'
 import type { Discovery } from '../../../overlay/index.ts'
 import type { DoctorReply } from '../../surface/index.ts'
+import type { IdentityGuard } from '../../identity/index.ts'
+import type { RestoredState } from '../../replica/index.ts'
 import type { PluginHost } from '../../host/index.ts'
 import { mismatchHint, nameOf, versionsText, type Network } from '../../net/index.ts'
 import type { QuotaAdmin } from '../../quota/index.ts'
@@ -22,6 +24,8 @@ export interface HealthDependencies extends NetCheckDependencies {
   readonly discovery: Discovery
   readonly network: Network
   readonly vo: Vo
+  readonly identity: Pick<IdentityGuard, 'checks'>
+  readonly restored: Pick<RestoredState, 'checks'> | undefined
   readonly link: Pick<RosterLink, 'outdated' | 'neighbours' | 'copies'>
   readonly plugins: PluginHost
   readonly quotas: Pick<QuotaAdmin, 'checks'>
@@ -66,6 +70,8 @@ export async function checkHealth(parts: HealthDependencies): Promise<DoctorRepl
       ...(parts.client ? [] : await (await parts.recovery()).checks()),
       ...(await parts.quotas.checks()),
       ...(await checkPlugins(parts)),
+      ...(await parts.identity.checks(parts.vo)),
+      ...(parts.restored?.checks() ?? []),
       ...checkSensors(parts),
       ...parts.reloader.checks,
       ...checkInstallation(),

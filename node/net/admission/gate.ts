@@ -58,14 +58,14 @@ interface Entry {
 }
 
 export interface GateDependencies {
-  readonly admission: Pick<Admission, 'present' | 'check' | 'catchUp'>
+  readonly admission: Pick<Admission, 'present' | 'check' | 'catchUp' | 'onFailed'>
   readonly log: Log
   readonly counters: Counters
   readonly versions: Versions
 }
 
 export class Gate {
-  readonly #admission: Pick<Admission, 'present' | 'check' | 'catchUp'>
+  readonly #admission: Pick<Admission, 'present' | 'check' | 'catchUp' | 'onFailed'>
   readonly #log: Log
   readonly #counters: Counters
   readonly #versions: Versions
@@ -352,18 +352,28 @@ export class Gate {
       if (entry.isSettled) return
       const isNew = !this.peers().includes(peer)
       entry.admitted = admitted
+      admitted.onAdmitted?.()
+      if (!isNew) this.#closeOtherRuns(entry)
       this.#settle(entry)
       this.#counters.add('gate_admitted_connections')
       if (isNew) this.#notify(this.#admittedListeners, peer)
       this.#notify(this.#connectionListeners, connection)
     } catch (thrown) {
       const error = asRoostError(thrown)
+      this.#admission.onFailed?.(error)
       if (entry.isSettled) return
       this.#settle(entry, error)
       this.#counters.add('gate_refused_connections')
       this.#log.info({ peer, code: error.code, err: error, direction: connection.direction }, 'connection not admitted')
       if (connection.direction === 'outbound') setTimeout(() => this.#abandon(connection, error), REFUSED_MS).unref()
     }
+  }
+
+  /** The other run is dead, or else the two are clones, and will be compared when it dials again. */
+  #closeOtherRuns({ connection: { remotePeer }, admitted: current }: Entry): void {
+    for (const { connection, admitted } of this.#entries.values())
+      if (current?.run && admitted?.run && admitted.run !== current.run && connection.remotePeer.equals(remotePeer))
+        abortConnection(connection, new RoostError('CONNECTION_LOST', 'the peer has restarted'))
   }
 
   #settle(entry: Entry, error?: RoostError): void {

@@ -70,9 +70,10 @@ export class PeerScorer {
   }
 
   /** Wraps `admission` so that banned peers are rejected before their credentials are checked. */
-  before(admission: Admission): Pick<Admission, 'present' | 'check' | 'catchUp'> {
+  before(admission: Admission): Pick<Admission, 'present' | 'check' | 'catchUp' | 'onFailed'> {
     return {
       present: () => admission.present(),
+      onFailed: (error) => admission.onFailed?.(error),
       catchUp: async (peer, pull) => admission.catchUp?.(peer, pull),
       check: (peer, presented, pull) => {
         this.requireNotBanned(peer)

@@ -2,7 +2,7 @@ import type { IncomingMessage, ServerResponse } from 'node:http'
 import type { Duplex } from 'node:stream'
 import type { Level } from 'level'
 import type { Events, Fetch, JobDirectory, Log, PeerPort } from '../../../overlay/contract/index.ts'
-import type { Ban, PeerId, Plain, ProtocolHost, Runtime } from '../../../overlay/index.ts'
+import type { RoostError, Ban, PeerId, Plain, ProtocolHost, Runtime } from '../../../overlay/index.ts'
 import type { VersionMismatch } from './versions.ts'
 
 /** The interface between the daemon and the network. Code outside `node/net` does not depend on libp2p. */
@@ -18,6 +18,8 @@ export interface Admission {
   check(peer: PeerId, presented: unknown, pull: Pull): Admitted | Promise<Admitted>
   /** Called if a peer says that this node is revoked, to fetch the proof. */
   catchUp?(peer: PeerId, pull: Pull): Promise<void>
+  /** Receives the error of a failed handshake, which may come from an untrusted peer. */
+  onFailed?(error: RoostError): void
   /** Answers a `Pull` from an untrusted peer. */
   answerPull?(peer: PeerId, request: unknown): Plain
   /** Handles a join request from an untrusted peer. If absent, join requests fail with `NOT_ADMITTED`. */
@@ -31,6 +33,9 @@ export interface Admitted {
   readonly untilMs: number
   /** A last check after the handshake. The peer's streams wait for it, and the connection closes if it rejects. */
   readonly confirm?: () => Promise<void>
+  /** Identifies the run of the peer's daemon. Admitting it closes the connections of its other runs. */
+  readonly run?: string
+  readonly onAdmitted?: () => void
 }
 
 export interface NetworkOptions {

@@ -62,6 +62,8 @@ export class AuditGrid {
   readonly disks: MemoryDisk[]
   readonly logs: AuditLog[] = []
   readonly envs: ReturnType<NodeHost['serve']>[] = []
+  /** When each node was restored from a backup, if it was. */
+  readonly restoredAtMs: number[] = []
   readonly errors: unknown[] = []
   readonly #options: GridOptions
 
@@ -123,6 +125,7 @@ export class AuditGrid {
       { serve },
       {
         grid: 'lab',
+        restoredAtMs: this.restoredAtMs[at],
         disk: this.disks[at]!,
         ...(limits && { limits }),
         enrolled: () => this.ids,

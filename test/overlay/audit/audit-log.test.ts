@@ -192,3 +192,20 @@ describe('replication', () => {
     expect(await underReplicated({ bug, lossShare: 0 })).not.toEqual([])
   })
 })
+
+test.each([true, false])(
+  'a node that went back in time verifies only if it was marked as restored (%s)',
+  async (isMarked) => {
+    const grid = new AuditGrid({ owners: 'abc' })
+    const { files } = grid.disks[0]!
+    await grid.record(0, { object: 'before' })
+    const backup = new Map(files)
+    for (const action of ['job.submit', 'job.cancel', 'fs.put']) await grid.record(0, { action, object: 'between' })
+    files.clear()
+    for (const [name, text] of backup) files.set(name, text)
+    if (isMarked) grid.restoredAtMs[0] = Math.floor(grid.envs[0]!.wallMs)
+    await grid.restart(0)
+    await grid.record(0, { object: 'after' }, 10_000)
+    expect((await grid.verify(1)).faults.length === 0).toBe(isMarked)
+  },
+)

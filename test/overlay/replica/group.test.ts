@@ -457,3 +457,39 @@ function incarnationOf(run: GroupRun, { id }: Machine): number | undefined {
   const status = run.leader && run.status(run.leader)
   return status?.configuration.voters.find(({ peer }) => peer === id)?.incarnation
 }
+
+describe('a member that is restored from a backup', () => {
+  /** Only the leader and the restored member had the last write. The other two then run without the leader. */
+  async function readAfterRestore(incarnationStep: number): Promise<string> {
+    const run = await groupOf({ seed: 9 })
+    await put(run, 'a', 'old')
+    const leader = run.leader!
+    const [restored, lagging] = run.machines.filter((machine) => machine !== leader && isVoter(run, machine)) as [
+      Machine,
+      Machine,
+    ]
+    await run.sim.run(200)
+    const { hardState, entries } = restored.disk.stored!
+    run.crash(lagging)
+    await put(run, 'a', 'new')
+    run.crash(leader)
+    run.loseDisk(restored)
+    const incarnation = hardState.incarnation + incarnationStep
+    restored.disk
+      .storage({ after: (_, sync) => sync(), delayMs: () => 0 })
+      .persist({ hardState: { ...hardState, incarnation }, entries }, () => {})
+    for (const machine of [restored, lagging]) run.restart(machine)
+    await run.sim.run(5_000)
+    run.restart(leader)
+    await until(run, () => run.leader !== undefined && incarnationOf(run, restored) === incarnation)
+    return read(run, 'a')
+  }
+
+  test('loses no committed write under a new incarnation, and gets its vote back', async () => {
+    expect(await readAfterRestore(1)).toBe('new')
+  })
+
+  test('would lose one under its old incarnation', async () => {
+    await expect(readAfterRestore(0)).rejects.toThrow(/safety|leader completeness/)
+  })
+})

@@ -65,9 +65,10 @@ export async function find(session: Session, words: readonly string[], flags: Fl
     output.progress('there may be more; raise the limit with -n')
   if (flags['explain'] === true) for (const line of explainSearch(end.explanation)) output.line(line)
   output.record({ ...end, ...(isEmpty(end) && (await diagnose(session, where))) })
-  // A mistake can also match too much, as `Memory > 4` does.
+  // A mistake can also match too much, as `Memory > 4` does. An unquoted word that has matched is a label, though.
   const suggestion = foundCount > 0 && suggestExpression(where)
-  if (suggestion) output.progress(`did you mean \`${suggestion}\`?`)
+  if (suggestion && suggestion.replaceAll('"', '') !== where.trim().replaceAll('"', ''))
+    output.progress(`did you mean \`${suggestion}\`?`)
 }
 
 type End = Extract<FindLine, { type: 'end' }>

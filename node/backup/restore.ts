@@ -1,0 +1,99 @@
+import { existsSync, lstatSync, readdirSync, readFileSync } from 'node:fs'
+import { mkdtemp, rename, rm } from 'node:fs/promises'
+import { dirname, join, relative } from 'node:path'
+import { RoostError } from '../../overlay/index.ts'
+import { gridIn } from '../config/index.ts'
+import { makePrivateDirectory, mapDiskError, readMarker, syncDirectory, writeMarker } from '../data/index.ts'
+import { readArchive, type Manifest } from './archive.ts'
+import type { BackupOptions } from './create.ts'
+import { requireStopped, SetAside, stateIn, whileReplacing } from './replace.ts'
+
+export interface Restored extends Manifest {
+  readonly isNodeRestored: boolean
+  /** The directories with what the restore has replaced. */
+  readonly setAside: readonly string[]
+}
+
+/** Restores a backup. Nothing changes until all of it has been verified and extracted. */
+export async function restoreBackup(file: string, options: BackupOptions): Promise<Restored> {
+  const { dataDir, userDir, isUserOnly, isForced } = options
+  const manifest = await readArchive(file, { signal: options.signal })
+  const isNodeRestored = manifest.node !== undefined && !isUserOnly
+  if (!isNodeRestored && !manifest.user) throw new RoostError('BACKUP_INVALID', `${file} holds no user key`)
+  const staged: string[] = []
+  const stageIn = async (directory: string): Promise<string> => {
+    await makePrivateDirectory(directory)
+    const path = await mkdtemp(join(directory, '.restore-'))
+    staged.push(path)
+    return path
+  }
+  try {
+    if (isNodeRestored) await requireVacant(options)
+    const user = await stageIn(userDir)
+    const data = isNodeRestored ? await stageIn(dataDir) : undefined
+    await readArchive(file, options, { user, ...(data && { data }) })
+    const isOtherUser = manifest.user !== undefined && differ(join(user, 'user.key'), join(userDir, 'user.key'))
+    // Any command creates a key if there is none. One that has never been in a grid is worth nothing.
+    if (isOtherUser && !isForced && ['certificates', 'logins'].some((name) => existsSync(join(userDir, name))))
+      throw new RoostError('CONFLICT', `${userDir} already has another user key`, {
+        hint: 'add --force to set it aside and use the key from the backup',
+      })
+    const [dataAside, userAside] = [new SetAside(dataDir), new SetAside(userDir)]
+    const restoreUser = (): Promise<void> => mergeUserFiles(user, isOtherUser, userAside, options)
+    if (data === undefined) await restoreUser()
+    else
+      await whileReplacing(dataDir, 'roost restore', async () => {
+        for (const name of stateIn(dataDir, userDir)) await dataAside.move(name)
+        for (const name of readdirSync(data)) await rename(join(data, name), join(dataDir, name))
+        await writeMarker(dataDir, 'restored.json', { atMs: Date.now() })
+        await restoreUser()
+      })
+    return { ...manifest, isNodeRestored, setAside: [...dataAside.paths, ...userAside.paths] }
+  } catch (error) {
+    const { syscall, path = dataDir } = error as NodeJS.ErrnoException
+    throw syscall ? mapDiskError(error, path) : error
+  } finally {
+    for (const path of staged) await rm(path, { recursive: true, force: true })
+  }
+}
+
+async function requireVacant({ dataDir, userDir, isForced }: BackupOptions): Promise<void> {
+  await requireStopped(dataDir)
+  const state = stateIn(dataDir, userDir).filter((name) => name !== 'pending-join')
+  if (state.length === 0 || readMarker(dataDir, 'replacing.json')) return
+  if (!['node.key', 'vo', 'groups', 'plugins', 'instance.json'].some((name) => state.includes(name)))
+    throw new RoostError('CONFLICT', `${dataDir} is neither empty nor a data directory`, {
+      hint: 'name an empty directory with --data',
+    })
+  const grid = gridIn(dataDir)
+  if (!isForced)
+    throw new RoostError('CONFLICT', `${dataDir} already holds a node${grid ? ` of the grid ${grid.name}` : ''}`, {
+      hint: 'add --force to set it aside, or --user-only to restore only your keys',
+    })
+}
+
+/** Adds the missing files. Existing ones are probably newer, and stay unless they belong to another user key. */
+async function mergeUserFiles(
+  from: string,
+  isOtherUser: boolean,
+  aside: SetAside,
+  { userDir, warn }: BackupOptions,
+): Promise<void> {
+  if (isOtherUser)
+    for (const name of ['certificates', 'logins', 'admin-keys', 'user.key'])
+      if (existsSync(join(userDir, name))) await aside.move(name)
+  for (const entry of readdirSync(from, { recursive: true, withFileTypes: true }).filter((one) => one.isFile())) {
+    const source = join(entry.parentPath, entry.name)
+    const target = join(userDir, relative(from, source))
+    if (!lstatSync(target, { throwIfNoEntry: false })) {
+      await makePrivateDirectory(dirname(target))
+      await rename(source, target)
+      await syncDirectory(dirname(target))
+    } else if (differ(source, target) && !target.endsWith('.crt'))
+      warn(`kept ${target}, which differs from the backup; to restore it, move it away first`)
+  }
+}
+
+function differ(restored: string, existing: string): boolean {
+  return existsSync(existing) && !readFileSync(restored).equals(readFileSync(existing))
+}

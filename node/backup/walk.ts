@@ -1,0 +1,172 @@
+import { isUtf8 } from 'node:buffer'
+import {
+  closeSync,
+  constants,
+  existsSync,
+  fstatSync,
+  lstatSync,
+  openSync,
+  read,
+  readdirSync,
+  readFileSync,
+  readlinkSync,
+  statSync,
+  type Stats,
+} from 'node:fs'
+import { dirname, join } from 'node:path'
+import { promisify } from 'node:util'
+import { RoostError } from '../../overlay/index.ts'
+import type { Entry } from './archive.ts'
+import { isLevelDirectory, snapshotLevel, snapshotSqlite, type PinnedFile } from './snapshots.ts'
+
+/** Logs, caches, temporary files and leftovers, which a node does not need. */
+const SKIPPED = [
+  /^data\/(?:daemon\.(?:log.*|pid)|api\.token|(?:launch|restored|last-backup)\.json|groups\.damaged-.*|lost\+found)$/,
+  /^(?:data|user)\/(?:replaced|\.restore-\w+)$/,
+  /^data\/plugins\/aem\/(?:images|images-blobs|environments|units\/spare|(?:units|batch)\/[^/]+\/(?:tmp|view)\/.*)$/s,
+  // An unfinished transfer would be repeated over newer files.
+  /^data\/plugins\/xfs\/(?:transfers|store\/(?:incoming|damaged))$/,
+]
+const UNIT = /\/plugins\/aem\/(?:units|batch)\/\w+\.\d+\.\d+[^/]*$/
+/** Trees that jobs or npm have filled. Their links are stored as links, and their files are not taken for databases. */
+const FOREIGN = /\/(?:plugins\/aem\/(?:units|batch|images|environments)|node_modules)\//
+const STORE = 'data/plugins/xfs/store'
+/** The databases that refer to other files. They are pinned first, so that the walk finds everything that they mention. */
+const FIRST = ['plugins/aem/database', 'groups', 'db', 'plugins/xfs/store/index']
+/** How often the packs are listed again, because compaction moves chunks into new ones. */
+const PACK_PASSES_MAX = 8
+const CHUNK_BYTES = 1_048_576
+
+const readAt = promisify(read)
+
+export interface WalkOptions {
+  readonly userDir: string
+  readonly dataDir: string
+  readonly hasNode: boolean
+  readonly hasFiles: boolean
+  /** A private directory for temporary copies. */
+  readonly scratch: string
+  readonly onSkipped: (path: string, reason: string) => void
+}
+
+/** Lists what a backup holds, while the daemon may be changing it. */
+export class Walk {
+  readonly #options: WalkOptions
+  readonly #pinned = new Map<string, PinnedFile[]>()
+  readonly #storedPacks = new Set<string>()
+  #vanishedCount = 0
+
+  constructor(options: WalkOptions) {
+    this.#options = options
+  }
+
+  async *entries(): AsyncGenerator<Entry> {
+    const { userDir, dataDir, hasNode, hasFiles } = this.#options
+    try {
+      if (existsSync(userDir)) yield* this.#children(userDir, 'user')
+      if (!hasNode) return
+      for (const path of FIRST.map((name) => join(dataDir, name)))
+        if (existsSync(path)) this.#pinned.set(path, snapshotLevel(path))
+      yield* this.#children(dataDir, 'data')
+      const packs = join(dataDir, 'plugins/xfs/store/packs')
+      for (let pass = 0; hasFiles && existsSync(packs) && (pass === 0 || this.#vanishedCount > 0); pass++) {
+        if (pass === PACK_PASSES_MAX) throw new RoostError('BUSY', `${packs} changes too fast to be copied`)
+        this.#vanishedCount = 0
+        yield* this.#children(packs, `${STORE}/packs`)
+      }
+    } finally {
+      for (const { fd } of [...this.#pinned.values()].flat()) closeSync(fd)
+    }
+  }
+
+  *#children(directory: string, prefix: string): Generator<Entry> {
+    const { dataDir, userDir, hasFiles, scratch, onSkipped } = this.#options
+    const isForeign = FOREIGN.test(`${prefix}/`)
+    const listed = readdirSync(directory, 'buffer')
+    if (!isForeign && isLevelDirectory(listed.map(String)))
+      return yield* this.#database(directory, prefix, () => snapshotLevel(directory))
+    for (const base of listed) {
+      const [path, name] = [join(directory, String(base)), `${prefix}/${String(base)}`]
+      if (
+        [dataDir, userDir, scratch].includes(path) ||
+        SKIPPED.some((one) => one.test(name)) ||
+        (name === STORE && !hasFiles)
+      )
+        continue
+      try {
+        if (isUtf8(base)) yield* this.#entry(path, name, isForeign)
+        else onSkipped(path, 'its name is not UTF-8')
+      } catch (error) {
+        const { code } = error as NodeJS.ErrnoException
+        if (code === 'ENOENT') this.#vanishedCount++
+        else if (isForeign && (code === 'EACCES' || code === 'ENAMETOOLONG'))
+          onSkipped(path, `it cannot be read (${code})`)
+        else throw error
+      }
+    }
+  }
+
+  *#entry(path: string, name: string, isForeign: boolean): Generator<Entry> {
+    const stats = isForeign ? lstatSync(path) : statSync(path)
+    const isStored = this.#storedPacks.has(name)
+    if (name.startsWith(STORE)) this.#storedPacks.add(name)
+    if (stats.isDirectory()) {
+      // A running unit cannot be restored, and could swap its directories for links during the walk.
+      if (UNIT.test(name) && !hasEnded(path)) return
+      if (!isStored) yield { header: { ...headerOf(name, stats), type: 'directory' } }
+      yield* this.#children(path, name)
+    } else if (stats.isSymbolicLink())
+      yield { header: { ...headerOf(name, stats), type: 'symlink', linkname: readlinkSync(path) } }
+    else if (!stats.isFile() || isStored) return
+    else if (isForeign || !/\.(?:db|sqlite)(?:-wal|-shm|-journal)?$/.test(name)) yield* plainFile(path, name, isForeign)
+    else if (/\.\w+$/.test(name))
+      yield* this.#database(path, dirname(name), () => snapshotSqlite(path, this.#options.scratch))
+  }
+
+  *#database(path: string, prefix: string, snapshot: () => PinnedFile[]): Generator<Entry> {
+    const files = this.#pinned.get(path) ?? snapshot()
+    this.#pinned.set(path, files)
+    for (const file of files)
+      yield {
+        header: { name: `${prefix}/${file.name}`, type: 'file', size: file.size, mode: 0o600 },
+        chunks: chunksOf(file),
+      }
+  }
+}
+
+/** Returns whether a unit has an exit record, or was killed together with its shim. */
+function hasEnded(unit: string): boolean {
+  return existsSync(join(unit, 'dead')) || readFileSync(join(unit, 'exit'), 'utf8').trim() !== ''
+}
+
+function* plainFile(path: string, name: string, isForeign: boolean): Generator<Entry> {
+  const fd = openSync(path, constants.O_RDONLY | (isForeign ? constants.O_NOFOLLOW : 0))
+  try {
+    const stats = fstatSync(fd)
+    // The audit journal is truncated every second, so read it and other small files in one step.
+    const whole = stats.size <= CHUNK_BYTES ? readFileSync(fd) : undefined
+    const size = whole?.length ?? stats.size
+    yield {
+      header: { ...headerOf(name, stats), type: 'file', size },
+      chunks: whole ? [whole] : chunksOf({ name: path, fd, size }),
+    }
+  } finally {
+    closeSync(fd)
+  }
+}
+
+function headerOf(name: string, { mode, mtime }: Stats): Entry['header'] {
+  // tar-stream stores times in 31 bits.
+  const time = new Date(Math.min(Math.max(0, mtime.getTime()), (2 ** 31 - 1) * 1_000))
+  return { name, mode: mode & (name.startsWith('user/') ? 0o700 : 0o755), mtime: time }
+}
+
+async function* chunksOf({ name, fd, size }: PinnedFile): AsyncGenerator<Uint8Array> {
+  for (let position = 0; position < size;) {
+    const buffer = Buffer.allocUnsafe(Math.min(CHUNK_BYTES, size - position))
+    const { bytesRead } = await readAt(fd, buffer, 0, buffer.length, position)
+    if (bytesRead === 0) throw new RoostError('BUSY', `${name} shrank while it was being copied`, { hint: 'try again' })
+    position += bytesRead
+    yield buffer.subarray(0, bytesRead)
+  }
+}

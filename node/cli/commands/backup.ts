@@ -1,0 +1,124 @@
+import { resolve } from 'node:path'
+import { parseTicket, RoostError } from '../../../overlay/index.ts'
+import { ProgressLine } from '../../../terminal/index.ts'
+import {
+  createBackup,
+  markRestored,
+  readArchive,
+  resetIdentity,
+  restoreBackup,
+  type BackupOptions,
+  type Manifest,
+} from '../../backup/index.ts'
+import type { Flags } from '../action.ts'
+import type { DaemonLocation } from '../daemon-location.ts'
+import { formatBytes, formatTime } from '../quantity.ts'
+import type { Session } from '../session.ts'
+import { join } from './join.ts'
+import { ownDaemonStatus } from './own-daemon.ts'
+
+/** Implements `roost backup`. */
+export async function backup(session: Session, [destination = '.']: readonly string[], flags: Flags): Promise<void> {
+  if (destination === '-' || destination === '')
+    throw new RoostError('USAGE', 'a backup needs a file, so that it can be verified', {
+      hint: 'name a file or a directory',
+    })
+  const made = await withOptions(session, flags, (options) =>
+    createBackup(destination, { ...options, hasFiles: !flags['skipFiles'] }),
+  )
+  session.output.document(made)
+  session.output.line(`saved ${contentsOf(made)} to ${made.file} (${formatBytes(made.bytes)}, verified)`)
+  session.output.progress('the file holds private keys and is not encrypted; keep it safe, away from this machine')
+}
+
+/** Implements `roost restore`. */
+export async function restore(session: Session, [file]: readonly string[], flags: Flags): Promise<void> {
+  const { output, signal } = session
+  if ((file === undefined) !== (flags['inPlace'] === true))
+    throw new RoostError('USAGE', 'give either a backup file or --in-place')
+  const { dataDir } = await directoriesOf(session)
+  if (file === undefined) {
+    await markRestored(dataDir)
+    output.document({ dataDir, isNodeRestored: true })
+    return output.line(`marked ${dataDir} as restored; start the node with \`roost up --detach\``)
+  }
+  if (flags['check']) {
+    const manifest = await readArchive(file, { signal })
+    output.document(manifest)
+    return output.line(`${file} is intact: ${contentsOf(manifest)}, saved ${formatTime(manifest.createdAtMs)}`)
+  }
+  const restored = await withOptions(session, flags, (options) => restoreBackup(file, options))
+  const node = restored.isNodeRestored ? restored.node : undefined
+  output.document({ ...restored, dataDir })
+  output.line(`restored ${node ? contentsOf(restored) : 'your keys'} from ${formatTime(restored.createdAtMs)}`)
+  for (const path of restored.setAside) output.line(`what was there before is now in ${path}`)
+  if (node) {
+    const name =
+      node.name === (await session.settings()).name ? '' : ` --name '${node.name.replaceAll("'", String.raw`'\''`)}'`
+    output.progress(`make sure that the original is off, then run \`roost up --detach${name}\` and \`roost doctor\``)
+  } else if (await ownDaemonStatus(dataDir, signal))
+    output.progress('if the daemon has been started since the keys were lost, restart it')
+}
+
+/** Implements `roost node reset-identity`. */
+export async function resetNodeIdentity(
+  session: Session,
+  [ticket]: readonly string[],
+  { force, ...flags }: Flags,
+): Promise<void> {
+  const { output } = session
+  if (ticket !== undefined) parseTicket(ticket)
+  else if (flags['name'] !== undefined)
+    throw new RoostError('USAGE', '--name needs a ticket', { hint: 'get one with `roost invite` on another machine' })
+  const setAside = await resetIdentity(await directoriesOf(session), force === true)
+  for (const path of setAside)
+    output.progress(
+      `the original's keys and state are now in ${path}; delete it if the original still has them`,
+      'warning',
+    )
+  if (ticket !== undefined) return join(session, [ticket], flags)
+  output.document({ setAside })
+  output.line(
+    'this machine has no identity now; run `roost invite` on another machine, and `roost join TICKET --name NAME` here',
+  )
+}
+
+/** Returns the user's own directories. Unlike other commands, these use a dev grid only if it was selected. */
+async function directoriesOf(session: Session): Promise<DaemonLocation> {
+  const { dataDir, userDir } = await (session.host.env['ROOST_DEV_DIR'] ? session.location() : session.settings())
+  return { dataDir: resolve(dataDir), userDir: resolve(userDir) }
+}
+
+async function withOptions<Result>(
+  session: Session,
+  flags: Flags,
+  run: (options: BackupOptions) => Promise<Result>,
+): Promise<Result> {
+  const { output, signal } = session
+  let bytes = 0
+  const line = new ProgressLine(output)
+  try {
+    return await run({
+      ...(await directoriesOf(session)),
+      signal,
+      isUserOnly: flags['userOnly'] === true,
+      isForced: flags['force'] === true,
+      warn: (text) => output.progress(text, 'warning'),
+      onBytes: (count) => {
+        bytes += count
+        line.update(() => `${formatBytes(bytes)} copied`)
+      },
+    })
+  } finally {
+    line.end()
+  }
+}
+
+function contentsOf({ node, user }: Manifest): string {
+  return [
+    node && `node ${node.name} of the grid ${node.grid}${node.hasFiles ? '' : ' (without file data)'}`,
+    user && 'your keys',
+  ]
+    .filter(Boolean)
+    .join(' and ')
+}

@@ -1,0 +1,1 @@
+export { IdentityGuard } from './guard.ts'
