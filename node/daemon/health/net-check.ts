@@ -48,12 +48,9 @@ function checkPort({ witnesses }: Reach, { network, reconnection }: NetCheckDepe
 }
 
 /** Describes how other nodes reach this one, with a hint if that could be improved. */
-export function describeReach(
-  reach: Reach,
-  { discovery, network, client, reconnection }: NetCheckDependencies,
-): NetCheck {
+export function describeReach(reach: Reach, { network, client, reconnection }: NetCheckDependencies): NetCheck {
   if (client) return describeClient(client.lastGateway?.name)
-  const nameOf = (id: PeerId): string => discovery.get(id)?.name ?? id
+  const nameOf = (id: PeerId): string => reconnection.nameOf(id)
   const { addresses, relays, witnesses, relayedPeersCount } = reach
   // A node that knows of peers but has no connection is cut off, even if it has never reached any.
   const isLost = reconnection.unreached().length > 0

@@ -19,7 +19,11 @@ const bookShape = shape.record({
   grid: shape.text(64),
   port: shape.integer(0, 65_535),
   contacts: shape.list(
-    shape.record({ peer: shape.peerId, addresses: shape.list(shape.text(512), 64) }),
+    shape.record({
+      peer: shape.peerId,
+      name: shape.optional(shape.text(256)),
+      addresses: shape.list(shape.text(512), 64),
+    }),
     CONTACTS_COUNT_MAX,
   ),
 })
@@ -56,7 +60,7 @@ export class AddressBook {
     return this.#book.port
   }
 
-  get contacts(): readonly TicketContact[] {
+  get contacts(): readonly (TicketContact & { readonly name?: string })[] {
     return this.#book.contacts
   }
 
@@ -67,16 +71,16 @@ export class AddressBook {
 
   /** Records live nodes. A full book replaces only nodes that are not alive. Returns a function that stops it. */
   follow(self: PeerId, discovery: Pick<Discovery, 'get' | 'watch'>): () => Promise<void> {
-    const unwatch = discovery.watch(({ id, state, addresses }) => {
+    const unwatch = discovery.watch(({ id, name, state, addresses }) => {
       if (id === self || state !== 'alive' || addresses.length === 0) return
       const known = this.contacts.find(({ peer }) => peer === id)
-      if (known?.addresses.join() === addresses.join()) return
+      if (known?.addresses.join() === addresses.join() && known.name === name) return
       const isFull = this.contacts.length === CONTACTS_COUNT_MAX
       const replaced = known ?? (isFull && this.contacts.find(({ peer }) => discovery.get(peer)?.state !== 'alive'))
       if (isFull && !replaced) return
       this.#save({
         ...this.#book,
-        contacts: [...this.contacts.filter((one) => one !== replaced), { peer: id, addresses }],
+        contacts: [...this.contacts.filter((one) => one !== replaced), { peer: id, name, addresses }],
       })
     })
     return () => {

@@ -84,7 +84,9 @@ export class Reconnection {
   }
 
   nameOf(id: PeerId): string {
-    return this.#parts.discovery.get(id)?.name ?? this.#parts.vo.roster.view.nodes.get(id)?.name ?? id
+    const { discovery, addressBook, vo } = this.#parts
+    const saved = addressBook.contacts.find(({ peer }) => peer === id)
+    return discovery.get(id)?.name ?? saved?.name ?? vo.roster.view.nodes.get(id)?.name ?? id
   }
 
   async #introduce(address: string): Promise<PeerId> {
