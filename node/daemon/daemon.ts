@@ -169,6 +169,7 @@ async function start(
   const outdated = (): string[] => listOutdated(link, discovery)
   const database = await GroupDatabase.open(data.file('groups'), log)
   const groups = new DaemonGroups({
+    connected: () => network.connected(),
     outdated,
     isClient,
     network,

@@ -1,3 +1,4 @@
+import { setTimeout as sleep } from 'node:timers/promises'
 import { boundedJson } from '../../http/index.ts'
 import {
   asRoostError,
@@ -19,6 +20,8 @@ import type { Vo } from '../vo/index.ts'
 const ASK_MS = 8_000
 /** The timeout for describing replicas, which may mean reading them from disk. */
 const DESCRIBE_MS = 120_000
+/** How long a leader takes to notice that its heartbeats go unanswered. */
+const NOTICE_MS = 500
 const ASKED_AT_ONCE = 64
 const REPLY_BYTES_MAX = 4 * 1024 ** 2
 
@@ -101,6 +104,12 @@ export class GridSurvey {
       (id) => ['active', 'unknown'].includes(view.standingOf('node', id)) && !view.nodes.get(id)?.isClient,
     )
     await Promise.all(machines.map((id) => semaphore.run(() => survey.#visit(id, timeoutMs))))
+    // These leaders either reach machines that this one cannot, or lost them a moment ago.
+    const doubted = survey.quorums.flatMap(({ best, voters, missing }) =>
+      best?.state === 'leader' && 2 * missing.length >= voters.length ? best.node : [],
+    )
+    if (doubted.length > 0) await sleep(NOTICE_MS)
+    await Promise.all([...new Set(doubted)].map((id) => survey.#visit(id, timeoutMs)))
     return survey
   }
 

@@ -38,6 +38,7 @@ export interface DaemonGroupsParts {
   readonly applications: ApplicationDirectory
   readonly database: GroupDatabase
   readonly log: Log
+  readonly connected: () => readonly PeerId[]
   /** Lists the live daemons of the first release. */
   readonly outdated: () => readonly PeerId[]
 }
@@ -114,8 +115,21 @@ export class DaemonGroups {
       const status = this.#replicas.status(id)
       if (status === undefined) return []
       const { role, leader, configuration, appliedIndex, term } = status
-      const hasFreshQuorum = this.#replicas.replica(id)?.leadership?.hasFreshQuorum
-      return [{ id, ...parseGroupId(id)!, role, leader, configuration, appliedIndex, term, hasFreshQuorum }]
+      const hasFreshQuorum = (): boolean => this.#hasFreshQuorum(id, configuration)
+      return [
+        {
+          id,
+          ...parseGroupId(id)!,
+          role,
+          leader,
+          configuration,
+          appliedIndex,
+          term,
+          get hasFreshQuorum() {
+            return hasFreshQuorum()
+          },
+        },
+      ]
     })
   }
 
@@ -173,6 +187,13 @@ export class DaemonGroups {
     for (const { timer } of this.#reopenings.values()) clearTimeout(timer)
     for (const group of this.#replicas.groups) this.#replicas.close(group)
     await this.#parts.database.close()
+  }
+
+  /** Also counts connections, because those of a killed daemon close before it has missed a heartbeat. */
+  #hasFreshQuorum(group: string, configuration: GroupConfiguration): boolean {
+    if (!this.#replicas.replica(group)?.leadership?.hasFreshQuorum) return false
+    const [voters, reachable] = [membersOf(configuration), [this.#env.self, ...this.#parts.connected()]]
+    return 2 * voters.filter((peer) => reachable.includes(peer)).length > voters.length
   }
 
   #client<Command, Reply, Query>(name: GroupId, reply: Shape<Reply>): GroupAsker<Command, Reply, Query> {

@@ -1,5 +1,5 @@
 import { afterAll, beforeAll, expect, test } from 'vitest'
-import { createGrid, GridNode, startGrid, waitForStores } from '../compat/grid.ts'
+import { createGrid, GridNode, startGrid } from '../compat/grid.ts'
 import { CURRENT } from '../compat/release.ts'
 import { until } from '../support/machine.ts'
 import { documentedSteps, untilCaughtUp, untilLost, untilVolumeIsWhole, WAIT_MS } from '../support/procedures.ts'
@@ -83,7 +83,7 @@ test('lose a majority, including the first machine', { timeout: TEST_MS }, async
   for (const title of ['job log of n3', 'job log of n4', 'quota ledger', 'volume home'])
     expect(output).toContain(`${title}: rebuilt`)
   expect(await n4.text('fs cat home:/f')).toBe('precious')
-  await waitForStores(n4, 'home')
+  await n4.text('fs put - home:/g', 'new')
   for (const id of [earlier, interim, await n4.submit(job)]) await n4.waitForJob(id, 'done')
   await n4.text('ps --all')
   expect((await n4.run('vo', 'audit')).stdout).toMatch(/user-n4 +vo\.rebuild +volume\.home/)

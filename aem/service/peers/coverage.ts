@@ -34,7 +34,7 @@ export function nodeCoverage(failed: readonly UnreachedNode[], { nodes, groups }
     if (state === 'left') missing.set(id, { node: id, reason: 'it has shut down' })
     else if (state !== 'alive') missing.set(id, { node: id, code: 'PEER_UNREACHABLE', reason: 'it is down' })
   for (const [node, { code }] of missing)
-    if (OUTAGE_CODES.has(code) && nodes.get(node)?.state !== 'alive' && groups?.recovery?.isGivenUp(node))
+    if (OUTAGE_CODES.has(code) && groups?.recovery?.isGivenUp(node))
       missing.set(node, { node, reason: 'it was lost or removed' })
   const unreached = [...missing.values()].map((entry) => withName(entry, nodes))
   const outageCount = unreached.filter(({ code }) => OUTAGE_CODES.has(code)).length

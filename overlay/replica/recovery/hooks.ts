@@ -7,6 +7,8 @@ export interface RecoveryView {
   readonly retiring: ReadonlySet<PeerId>
   /** Returns whether an admin has retired a node or recovered from its loss, so that its absence is no outage. */
   isGivenUp(peer: PeerId): boolean
+  /** Returns the order in force if `kind.name` has been rebuilt. Replies cached before it may be wrong. */
+  rebuildOf(group: string): { readonly successor: string } | undefined
   /** Returns whether a node may be given a replica of a group. */
   mayHost(kind: string, name: string, peer: PeerId): boolean
   /** Returns whether a node may hold changes to a group that a rebuild has left out. Their data must be kept. */

@@ -56,6 +56,7 @@ function serve(played: Partial<ApplicationSurface>): void {
   applications = { ...applications, ...played }
   surface = createSurface({
     machines: undefined as never,
+    recovery: undefined as never,
     policies: {} as never,
     quotas: {} as never,
     audit: {} as never,

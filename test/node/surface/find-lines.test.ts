@@ -41,6 +41,7 @@ const REST: Pick<FindReply, 'rejected' | 'explanation'> = {
 function surfaceWith(find: Core['find']): (body: unknown, lines: boolean, signal?: AbortSignal) => Promise<Response> {
   const surface = createSurface({
     machines: undefined as never,
+    recovery: undefined as never,
     policies: {} as never,
     quotas: {} as never,
     audit: {} as never,

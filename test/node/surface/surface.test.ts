@@ -55,6 +55,7 @@ beforeEach(() => {
   failures = { sick: new RoostError('PLUGIN_FAILED', 'sick: no such device') }
   surface = createSurface({
     machines: undefined as never,
+    recovery: undefined as never,
     policies: {} as never,
     quotas: {} as never,
     audit: {} as never,

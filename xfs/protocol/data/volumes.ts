@@ -251,6 +251,7 @@ export class Volume {
   >()
   #info: VolumeInfo | undefined
   #infoMs = 0
+  #successor: string | undefined
   #renewing: Promise<VolumeInfo> | undefined
   #isFound = false
   #wasSeen = false
@@ -311,6 +312,7 @@ export class Volume {
 
   /** Returns the volume's cached id and policy. Falls back to stale values if the catalog does not answer promptly. */
   async known(): Promise<VolumeInfo> {
+    this.#forgetIfRebuilt()
     const before = this.#info
     if (before && this.#host.runtime.nowMs - this.#infoMs < KNOWN_MS) return before
     this.#renewing ??= this.info().finally(() => (this.#renewing = undefined))
@@ -348,6 +350,7 @@ export class Volume {
 
   /** Returns a capability that lets this node access the volume's objects for a member. */
   capability(right: Capability['right'], by: PeerId): Promise<Capability> {
+    this.#forgetIfRebuilt()
     const { nowMs, wallMs } = this.#host.runtime
     const key = `${right} ${by}`
     const before = this.#capabilities.get(key)
@@ -367,6 +370,15 @@ export class Volume {
     const key = `${right} ${by}`
     const { atMs = 0 } = this.#capabilities.get(key) ?? {}
     if (this.#host.runtime.nowMs - atMs > FRESH_MS) this.#capabilities.delete(key)
+  }
+
+  /** Drops cached replies after a rebuild, which changes the signers and may lower the write quorum. */
+  #forgetIfRebuilt(): void {
+    const successor = this.#host.groups.recovery?.rebuildOf(`${VOLUMES_KIND}.${this.name}`)?.successor
+    if (successor === this.#successor) return
+    this.#successor = successor
+    this.#info = this.#renewing = undefined
+    this.#capabilities.clear()
   }
 
   /** Runs a catalog request. Fails quickly for an unknown name, but waits the full timeout for a known catalog. */

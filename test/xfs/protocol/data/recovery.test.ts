@@ -95,3 +95,20 @@ test("a file's only copy is a loss if its machine is down, and moves if that mac
   expect(await describe(other, [holder], holder)).toMatchObject({ losses: [], moving: undefined })
   expect(groupsAt(holder).list()).toEqual([])
 })
+
+test('a writer does not use the write quorum that it cached before a rebuild', async () => {
+  const {
+    sim,
+    ids: [survivor],
+    write,
+    groupsAt,
+    objectsAt,
+  } = await startGrid({ copiesCount: 3, quorumCount: 2 })
+  await write(survivor, '/before')
+  sim.network.partition([[survivor]])
+  await sim.run(8_000)
+  const rebuilds = await planRebuilds(sim, new Map([[survivor, groupsAt(survivor)]]), [])
+  groupsAt(survivor).recovery.follow({ rebuilds, retiring: new Set() })
+  await write(survivor, '/after')
+  expect(objectsAt(survivor)).toBe(2)
+})
