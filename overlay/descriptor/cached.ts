@@ -10,6 +10,12 @@ export class CachedDescriptor implements Descriptor {
   // The fields that tables read most come first, to share a cache line.
   readonly #key: number
   readonly #hash: number
+  /** The first words of the most recent `derivedWord` result, and its key. Fields are faster to reach than a list. */
+  #wordsBy: object | undefined
+  #word0 = 0
+  #word1 = 0
+  #word2 = 0
+  #word3 = 0
   /** The checker that verified this descriptor, until it sees a newer one. */
   #checkedBy: object | undefined
   /** The key of the most recent `derivedFrom` result. */
@@ -60,6 +66,26 @@ export class CachedDescriptor implements Descriptor {
     descriptor.#checkedBy = by
   }
 
+  static word<By extends object>(
+    descriptor: Descriptor,
+    by: By,
+    index: number,
+    derive: (by: By, descriptor: Descriptor) => readonly number[],
+  ): number {
+    if (!(#key in descriptor) || index > 3) return derive(by, descriptor)[index]!
+    const held = descriptor as CachedDescriptor
+    if (held.#wordsBy !== by) CachedDescriptor.#keepWords(held, by, derive(by, descriptor))
+    return index === 0 ? held.#word0 : index === 1 ? held.#word1 : index === 2 ? held.#word2 : held.#word3
+  }
+
+  static #keepWords(held: CachedDescriptor, by: object, words: readonly number[]): void {
+    held.#wordsBy = by
+    held.#word0 = words[0] ?? 0
+    held.#word1 = words[1] ?? 0
+    held.#word2 = words[2] ?? 0
+    held.#word3 = words[3] ?? 0
+  }
+
   static derived<By extends object, Value>(
     descriptor: Descriptor,
     by: By,
@@ -104,11 +130,30 @@ export function derivedFrom<By extends object, Value>(
   return CachedDescriptor.derived(descriptor, by, derive)
 }
 
+/** Returns `derive(by, descriptor)[index]`, a 32-bit integer. It is cached for the most recent value of `by`. */
+export const derivedWord = CachedDescriptor.word
+
 /**
  * Hashes a peer id to a uniform signed 32-bit key, using FNV-1a (Fowler, Noll and Vo) and the MurmurHash3 finaliser. It
  * is not cryptographic. Among a million peers, a given one collides with probability 1/4,000.
  */
 export function peerKey(peer: PeerId): number {
+  const end = peer.length
+  const slot =
+    ((peer.charCodeAt(end - 1) * 61 + peer.charCodeAt(end - 2)) * 61 + peer.charCodeAt(end - 3)) & (RECENT_COUNT - 1)
+  if (recentPeers[slot] !== peer) {
+    recentPeers[slot] = peer
+    recentKeys[slot] = hashPeer(peer)
+  }
+  return recentKeys[slot]!
+}
+
+/** The size of a direct-mapped cache of keys. Handling one message looks up the same id in several tables. */
+const RECENT_COUNT = 2_048
+const recentPeers = new Array<PeerId | undefined>(RECENT_COUNT).fill(undefined)
+const recentKeys = new Int32Array(RECENT_COUNT)
+
+function hashPeer(peer: PeerId): number {
   let hash = 0x811c9dc5
   for (let index = 0; index < peer.length; index++) hash = Math.imul(hash ^ peer.charCodeAt(index), 0x01000193)
   hash = Math.imul(hash ^ (hash >>> 16), 0x85ebca6b)

@@ -18,5 +18,5 @@ export {
   type DescriptorFault,
   type DescriptorFields,
 } from './descriptor.ts'
-export { derivedFrom, hashOf, isSameNode, keyOf, peerKey, versionHash } from './cached.ts'
+export { derivedFrom, derivedWord, hashOf, isSameNode, keyOf, peerKey, versionHash } from './cached.ts'
 export { DescriptorOwner } from './owner.ts'

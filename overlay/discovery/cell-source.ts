@@ -177,9 +177,13 @@ class CellStream implements CandidateStream {
    */
   #neighbours(): Descriptor[] {
     const { selection, callEnv } = this.#dependencies
+    const matches = new Set(this.#localMatches)
     const known = [...new Set([...this.#localMatches, ...shuffle(selection.cells.members(), callEnv.rng)])]
       .filter(({ peer }) => peer !== callEnv.self)
-      .map((descriptor) => ({ descriptor, expectedYield: this.#estimator!.yieldOf(descriptor) }))
+      .map((descriptor) => ({
+        descriptor,
+        expectedYield: this.#estimator!.yieldOf(descriptor, matches.has(descriptor)),
+      }))
       .sort((one, other) => other.expectedYield - one.expectedYield)
     return establishedFirst(
       known.map(({ descriptor }) => descriptor),

@@ -266,7 +266,7 @@ class MountedDiscovery implements GossipDiscovery {
         own,
         checker,
         onAddress,
-        knowsAll: () => this.#selection.isOneCell && this.#selection.cells.home.isReady(runtime.nowMs),
+        knowsAll: () => this.#needsNoShuffles(),
         ...(options.batch && { batch: options.batch }),
       },
       options,
@@ -280,6 +280,10 @@ class MountedDiscovery implements GossipDiscovery {
         onAddress,
         home: new Home(this.#selection.cells.home),
         bootstrapContacts: () => [...this.#seeds, ...this.#past],
+        hints: {
+          isMonitored: (descriptor) => this.#selection.cells.hasMember(descriptor),
+          isReportedDead: (descriptor) => this.#selection.isReportedDead(descriptor),
+        },
         slices: options.slices,
         columns: options.columns,
       },
@@ -497,6 +501,14 @@ class MountedDiscovery implements GossipDiscovery {
     return { sequence: -1, reserve: [] }
   }
 
+  /** Returns whether the home cell or secure sampling supplies all the random nodes that this node needs. */
+  #needsNoShuffles(): boolean {
+    const { cells, isOneCell, newestLayout } = this.#selection
+    if (!cells.home.isReady(this.#runtime.nowMs)) return false
+    if (isOneCell) return true
+    return newestLayout !== undefined && !cells.home.grouping.isSmall && this.#secureSampling.isHealthy
+  }
+
   #onSampling(event: SamplingEvent): void {
     if (event.type === 'reserve-changed') this.#store(this.kept())
     else if (event.type === 'silent') this.requestProbe(event.peer)
@@ -523,11 +535,20 @@ class MountedDiscovery implements GossipDiscovery {
   }
 
   #onSecureSampling(event: SecureSamplingEvent): void {
-    if (event.type === 'came') this.#routeDescriptor(event.descriptor)
+    if (event.type === 'came') this.#onRegistered(event.descriptor, event.isFresh)
     else if (event.type === 'met') this.#onMet(event.descriptor)
     else if (event.type === 'alive') this.#sampling.remember(event.descriptor, this.#samplingEnv)
     else if (event.type === 'silent') this.requestProbe(event.peer)
     else this.#onEvent({ ...event, protocol: 'guests' })
+  }
+
+  /** Handles a registrant. Registrations outlive their nodes, so an unknown member must introduce itself first. */
+  #onRegistered(descriptor: Descriptor, isFresh: boolean): void {
+    const { cells } = this.#selection
+    if (this.#secureSampling.isHealthy) this.#selection.observe(descriptor)
+    if (cells.home.grouping.isSmall) this.#routeDescriptor(descriptor)
+    else if (!cells.isHome(descriptor)) this.#selection.learnContact(descriptor, isFresh, this.#selectionEnv)
+    else if (cells.home.isReady(this.#runtime.nowMs)) this.#membership.hearOf(descriptor, this.#membershipEnv)
   }
 
   /**
@@ -562,11 +583,11 @@ class MountedDiscovery implements GossipDiscovery {
   }
 
   #watchHome(): void {
-    for (const { peer, state, descriptor } of this.#membership.members()) {
-      if (this.#selection.cells.isHome(descriptor)) continue
-      this.#membership.unwatch(peer, this.#membershipEnv)
-      if (state === 'alive') this.#remoteNodes?.noteAlive(descriptor)
-    }
+    const isHome = (descriptor: Descriptor): boolean => this.#selection.cells.isHome(descriptor)
+    const before = this.#remoteNodes ? [...this.#membership.members()] : []
+    this.#membership.watchOnly(isHome, this.#membershipEnv)
+    for (const { state, descriptor } of before)
+      if (state === 'alive' && !isHome(descriptor)) this.#remoteNodes?.noteAlive(descriptor)
     for (const descriptor of this.#selection.members())
       if (descriptor.peer !== this.#runtime.self) this.#membership.learn(descriptor, this.#membershipEnv)
   }
@@ -576,12 +597,14 @@ class MountedDiscovery implements GossipDiscovery {
     if (event.type === 'forgotten') return
     const { peer, state, descriptor } = event.member
     if (isGone(state)) {
-      this.#selection.markDead(descriptor, this.#selectionEnv)
+      this.#selection.markDead(descriptor, this.#selectionEnv, this.#membership.areFailuresIsolated)
       this.#sampling.forget(peer, state === 'left' ? 'left' : 'dead')
       this.#secureSampling.forget(peer, this.#secureSamplingEnv)
     } else {
       this.#selection.learnHome(descriptor, this.#selectionEnv)
-      if (state === 'alive') this.#sampling.remember(descriptor, this.#samplingEnv)
+      // A large cell would flush the passive view, which should also hold nodes of other cells.
+      const isNotable = event.before !== undefined || this.#membership.watchedCount <= REMEMBERED_COUNT_MAX
+      if (state === 'alive' && isNotable) this.#sampling.remember(descriptor, this.#samplingEnv)
     }
     this.#notifyListeners(infoOf(event.member))
   }
@@ -604,7 +627,7 @@ class MountedDiscovery implements GossipDiscovery {
   }
 
   #notifyListeners(node: NodeInfo): void {
-    this.#listeners?.forEach((listener) => listener(node))
+    if (this.#listeners !== undefined) for (const listener of this.#listeners) listener(node)
   }
 
   #ownInfo(): NodeInfo {
@@ -613,6 +636,8 @@ class MountedDiscovery implements GossipDiscovery {
   }
 }
 
+/** The number of home cell members up to which every new one enters the passive view. */
+const REMEMBERED_COUNT_MAX = 64
 /** The maximum number of seeds. The oldest are dropped first. */
 const SEED_COUNT_MAX = 64
 

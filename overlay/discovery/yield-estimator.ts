@@ -47,8 +47,8 @@ export class YieldEstimator {
   }
 
   /** Returns the fraction of all matches that a node is expected to hold. Duplicates count, so it can exceed 1. */
-  yieldOf(descriptor: Descriptor): number {
-    const factor = this.#plan.admits(descriptor, this.#runtime) ? MATCH_FACTOR : 1
+  yieldOf(descriptor: Descriptor, isMatch = this.#plan.admits(descriptor, this.#runtime)): number {
+    const factor = isMatch ? MATCH_FACTOR : 1
     return factor * this.#yieldAt((grouping) => grouping.keyOf(descriptor))
   }
 

@@ -19,6 +19,7 @@ export type {
   Wire,
 } from './env.ts'
 export type { Log } from './log.ts'
+export { HashBag } from './hash-bag.ts'
 export { Interning, type InternOwner, type Interned } from './interning.ts'
 export { pick, rngOf, sample, seededRng, shuffle } from './rng.ts'
 export * as shape from './shape.ts'

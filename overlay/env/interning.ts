@@ -17,8 +17,14 @@ export interface InternOwner {
  */
 export class Interning<Value extends Interned> {
   /** A direct-mapped cache, indexed by the low bits of the digest. */
-  readonly #slots = new Array<Value | undefined>(SLOT_COUNT).fill(undefined)
+  #slots = new Array<Value | undefined>(SLOT_COUNT_MIN).fill(undefined)
   #changing: InternOwner | undefined
+
+  /** Enlarges the cache for this many nodes, if necessary. An oversized one is slow and keeps dead values alive. */
+  reserve(nodesCount: number): void {
+    const count = Math.min(SLOT_COUNT_MAX, 2 ** Math.ceil(Math.log2(SLOTS_PER_NODE * nodesCount)))
+    if (count > this.#slots.length) this.#slots = new Array<Value | undefined>(count).fill(undefined)
+  }
 
   /**
    * Records that `holder` created a value. Interning is deferred until another holder creates one, so that the
@@ -35,7 +41,7 @@ export class Interning<Value extends Interned> {
    * within a second and duplicates appear, so holders periodically intern all their values again.
    */
   intern(value: Value): Value {
-    const slot = value.digest & (SLOT_COUNT - 1)
+    const slot = value.digest & (this.#slots.length - 1)
     const known = this.#slots[slot]
     if (known === value || known?.equals(value)) return known
     this.#slots[slot] = value
@@ -44,7 +50,9 @@ export class Interning<Value extends Interned> {
 }
 
 /**
- * The size of the interning cache: about twice the distinct values of one type held by 100,000 nodes. Eviction does not
+ * The largest interning cache: about twice the distinct values of one type held by 100,000 nodes. Eviction does not
  * undo existing sharing.
  */
-const SLOT_COUNT = 1 << 17
+const SLOT_COUNT_MAX = 1 << 17
+const SLOT_COUNT_MIN = 1 << 13
+const SLOTS_PER_NODE = 8

@@ -64,8 +64,8 @@ export class Popularity {
   /** Returns the attribute sets, most popular first. */
   summary(): PopularitySummary {
     return [...this.#weights]
+      .sort((one, other) => other[1] - one[1] || (one[0] < other[0] ? -1 : 1))
       .map(([key, weight]) => ({ names: key.split(SEPARATOR), weight }))
-      .sort((one, other) => other.weight - one.weight || (one.names.join() < other.names.join() ? -1 : 1))
   }
 
   /** The total weight, in queries. */
@@ -74,10 +74,10 @@ export class Popularity {
   }
 
   #trim(): void {
-    while (this.#weights.size > ASKED_SET_COUNT_MAX) {
-      const [lightest] = [...this.#weights].reduce((least, entry) => (entry[1] < least[1] ? entry : least))
-      this.#weights.delete(lightest)
-    }
+    const excess = this.#weights.size - ASKED_SET_COUNT_MAX
+    if (excess > 0)
+      for (const [key] of [...this.#weights].sort((one, other) => one[1] - other[1]).slice(0, excess))
+        this.#weights.delete(key)
     this.#scale(scaleOf([...this.#weights.values()]))
   }
 
@@ -94,6 +94,8 @@ export class Popularity {
 const SEPARATOR = ' '
 
 function keyOf(names: readonly string[]): string {
+  const isCanonical = names.length <= ASKED_NAMES_MAX && names.every((name, at) => at === 0 || names[at - 1]! < name)
+  if (isCanonical) return names.join(SEPARATOR)
   return [...new Set(names)].sort().slice(0, ASKED_NAMES_MAX).join(SEPARATOR)
 }
 

@@ -1,4 +1,4 @@
-import { keyOf, peerKey, plainColumns, type Column, type Descriptor } from '../descriptor/index.ts'
+import { descriptorsIn, keyOf, peerKey, plainColumns, type Column, type Descriptor } from '../descriptor/index.ts'
 import { sample, type PeerId, type Rng } from '../env/index.ts'
 import { isGone, type Member, type MemberState } from './member.ts'
 import { PeerIndex, ROW_COUNT_MAX } from './peer-index.ts'
@@ -56,6 +56,11 @@ export class MemberTable {
     for (let row = this.#count - 1; row >= 0; row--) if (row < this.#count) yield this.#memberAt(row)
   }
 
+  /** Returns the descriptors of the alive and suspect members. */
+  living(): Descriptor[] {
+    return descriptorsIn(this.#rows, 0, this.#livingCount)
+  }
+
   /** Returns whether the table has a row for the descriptor's node. */
   has(descriptor: Descriptor): boolean {
     return this.#rowOf(descriptor) >= 0
@@ -71,6 +76,12 @@ export class MemberTable {
   isLiveAs(peer: PeerId, sequence: number): boolean {
     const row = this.#rowNamed(peer)
     return row >= 0 && row < this.#livingCount && this.#rows.at(row)!.sequence === sequence
+  }
+
+  /** Returns whether the peer has a tombstone with exactly this sequence number. */
+  isGoneAs(peer: PeerId, sequence: number): boolean {
+    const row = this.#rowNamed(peer)
+    return row >= this.#livingCount && this.#sequenceAt(row) === sequence
   }
 
   /** Returns whether the descriptor is newer than anything known about its node. */
@@ -119,8 +130,32 @@ export class MemberTable {
     this.#index.remove(last, this.#rows)
     this.#rows.set(last, undefined)
     this.#count = last
-    if (this.#count < this.#rows.length * SHRINK_BELOW && this.#rows.length > CAPACITY_MIN) this.#resize()
+    if (this.#count < this.#rows.length * SHRINK_BELOW && this.#rows.length > QUICK_GROWTH_COUNT) this.#resize()
     return true
+  }
+
+  /** Removes and returns the members that fail the filter. */
+  keepOnly(stays: (descriptor: Descriptor) => boolean): PeerId[] {
+    const removed: PeerId[] = []
+    const rows = this.#rows
+    for (let row = 0; row < this.#count; row++) {
+      const descriptor = rows.at(row)!
+      const place = row - removed.length
+      rows.set(row, undefined)
+      if (stays(descriptor)) {
+        rows.set(place, descriptor)
+        rows.setNote(place, rows.noteAt(row))
+        continue
+      }
+      removed.push(descriptor.peer)
+      this.#laterSequences?.delete(descriptor.peer)
+      if (stateOf(rows.noteAt(row)) === 'dead') this.#deadCount--
+      if (place < this.#probedCount) this.#probedCount--
+      if (place < this.#livingCount) this.#livingCount--
+    }
+    this.#count -= removed.length
+    if (removed.length > 0) this.#resize()
+    return removed
   }
 
   /**
@@ -249,7 +284,12 @@ export class MemberTable {
   }
 
   #resize(): void {
-    this.#rows.resize(Math.min(Math.max(CAPACITY_MIN, Math.ceil(this.#count * GROWTH)), this.#countMax))
+    this.#rows.resize(
+      Math.min(
+        Math.max(CAPACITY_MIN, Math.ceil(this.#count * GROWTH), Math.min(4 * this.#count, QUICK_GROWTH_COUNT)),
+        this.#countMax,
+      ),
+    )
     this.#index.rebuild(this.#rows, this.#count)
   }
 }
@@ -257,6 +297,8 @@ export class MemberTable {
 const CAPACITY_MIN = 8
 /** The growth factor. A larger one wastes more memory but copies less often. */
 const GROWTH = 1.25
+/** Up to this capacity, the table quadruples and never shrinks. */
+const QUICK_GROWTH_COUNT = 256
 /** The table shrinks below this occupancy, for example after a cell splits. */
 const SHRINK_BELOW = 0.6
 /** The number of random draws per requested peer before a shorter result is returned. */

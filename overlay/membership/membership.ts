@@ -8,6 +8,7 @@ import type { MembershipMessage, Update } from './messages.ts'
 import { MEMBERSHIP_DEFAULTS, type MembershipOptions } from './options.ts'
 import { Prober } from './prober.ts'
 import { Disseminator } from './disseminator.ts'
+import { Successor } from './successor.ts'
 import { Suspicions } from './suspicions.ts'
 
 /**
@@ -27,6 +28,8 @@ import { Suspicions } from './suspicions.ts'
  * - A node watches only the peers that its host selects (in a large grid, one cell) and ignores claims about others.
  * - A few random nodes probe a suspect as soon as they hear of it. Round-robin probing alone confirms too slowly to
  *   detect a failure among 40 nodes within seconds.
+ * - A large group does not gossip suspicions and deaths (see `Disseminator`), and most of its probes go to a fixed
+ *   neighbour (see `Successor`).
  * - Dead members are pinged occasionally until their tombstones expire, which heals partitions.
  * - Pings carry the sender's sequence number, so that two nodes notice when their views of each other differ.
  *
@@ -41,6 +44,9 @@ export class Membership implements Protocol<MembershipMessage, MembershipTimer, 
   readonly #disseminator: Disseminator
   readonly #prober: Prober
   readonly #tombstones: Tombstones
+  readonly #successor: Successor
+  #lastSuccessor: PeerId | undefined
+  #tickCount = 0
   #left = false
   #tickDueMs = 0
 
@@ -49,7 +55,8 @@ export class Membership implements Protocol<MembershipMessage, MembershipTimer, 
     this.#options = options === undefined ? MEMBERSHIP_DEFAULTS : { ...MEMBERSHIP_DEFAULTS, ...options }
     this.#table = new MemberTable({ countMax: this.#options.memberCountMax }, dependencies.columns)
     this.#suspicions = new Suspicions(this.#options)
-    this.#disseminator = new Disseminator(this.#table, this.#suspicions, this.#options)
+    this.#disseminator = new Disseminator(this.#table, this.#suspicions, dependencies.own, this.#options)
+    this.#successor = new Successor(this.#table, dependencies.own())
     this.#prober = new Prober(this.#table, this.#disseminator, dependencies.own, this.#options)
     this.#tombstones = new Tombstones(this.#table, this.#options)
   }
@@ -76,6 +83,11 @@ export class Membership implements Protocol<MembershipMessage, MembershipTimer, 
     return this.#table.livingCount
   }
 
+  /** Whether the group is large and few of its members have failed recently. */
+  get areFailuresIsolated(): boolean {
+    return this.#disseminator.isLarge && !this.#disseminator.isAlert
+  }
+
   /** Returns whether the descriptor's node is unknown, live, or newer than its tombstone. */
   mayLive(descriptor: Descriptor): boolean {
     return this.#table.mayLive(descriptor)
@@ -85,8 +97,10 @@ export class Membership implements Protocol<MembershipMessage, MembershipTimer, 
   learn(descriptor: Descriptor, env: MembershipEnv): boolean {
     const { peer } = descriptor
     if (peer === env.self) return this.#correctSelf(descriptor, env)
-    if (!this.#table.isNewer(descriptor)) return false
-    if (!this.#table.has(descriptor) && (!this.#mayWatch(peer) || !this.#evictIfFull(env))) return false
+    const isWanted = this.#table.has(descriptor)
+      ? this.#table.isNewer(descriptor)
+      : this.#mayWatch(peer) && this.#evictIfFull(env)
+    if (!isWanted) return false
     this.#dependencies.onAddress(peer, descriptor.addresses)
     this.#set(descriptor, 'alive', env)
     return true
@@ -107,9 +121,13 @@ export class Membership implements Protocol<MembershipMessage, MembershipTimer, 
   /** Removes a peer from the table, whatever its state. Returns whether it was known. */
   unwatch(peer: PeerId, env: MembershipEnv): boolean {
     if (!this.#table.remove(peer)) return false
-    this.#suspicions.end(peer)
-    env.emit({ type: 'forgotten', peer })
+    this.#onRemoved(peer, env)
     return true
+  }
+
+  /** Removes all members that fail the filter, whatever their state. */
+  watchOnly(stays: (descriptor: Descriptor) => boolean, env: MembershipEnv): void {
+    for (const peer of this.#table.keepOnly(stays)) this.#onRemoved(peer, env)
   }
 
   /** Probes a peer immediately, for example after a failed request or a lost connection. */
@@ -147,7 +165,7 @@ export class Membership implements Protocol<MembershipMessage, MembershipTimer, 
   receive(from: PeerId, message: MembershipMessage, env: MembershipEnv): void {
     if (this.#left) return
     if ('updates' in message) {
-      for (const update of message.updates) this.#applyUpdate(update, from, env)
+      for (const update of message.updates) this.#applyUpdate(update, from, message, env)
       this.#forwardRefutation(from, message.updates, env)
     }
     if (message.type === 'ping') {
@@ -177,11 +195,23 @@ export class Membership implements Protocol<MembershipMessage, MembershipTimer, 
       this.#prober.degradeHealth()
     }
     this.#scheduleTick(this.#prober.periodMs, env)
-    const next = this.#table.nextToProbe(env.rng)
-    if (next !== undefined) this.#prober.ping(next, env)
+    this.#disseminator.onTick(env)
+    this.#prober.onTick(env)
+    const next = this.#dueSuccessor() ?? this.#table.nextToProbe(env.rng)
+    if (next !== undefined) this.#prober.pingAtTick(next, env)
     const dead = this.#tombstones.nextToReconnect(env.nowMs, env.rng)
     if (dead !== undefined) this.#prober.pingDead(dead, env)
     for (const peer of this.#tombstones.expired(env.nowMs)) this.unwatch(peer, env)
+  }
+
+  /** Returns the successor if this tick should probe it: at once if it has changed, and then regularly. */
+  #dueSuccessor(): PeerId | undefined {
+    if (!this.#disseminator.isLarge) return undefined
+    const isRareTick = ++this.#tickCount % RANDOM_PROBE_EVERY === 0
+    const peer = this.#successor.find((one) => this.#suspicions.has(one) || this.#prober.isProbed(one))
+    const isNew = peer !== this.#lastSuccessor
+    this.#lastSuccessor = peer
+    return isNew || isRareTick === this.#disseminator.isAlert ? peer : undefined
   }
 
   #scheduleTick(delayMs: number, env: MembershipEnv): void {
@@ -202,7 +232,8 @@ export class Membership implements Protocol<MembershipMessage, MembershipTimer, 
     if (probe === undefined) return
     const member = this.#table.get(probe.target)
     if (member === undefined || isGone(member.state)) return
-    if (member.sequence === probe.sequence) this.#markSuspect(member, env.self, env)
+    const isDirect = this.#disseminator.isLarge && !this.#prober.isDegraded
+    if (member.sequence === probe.sequence) this.#markSuspect(member, env.self, isDirect, env)
     // The member may have restarted since, and its new process never got the ping.
     else this.#probe(member.peer, env)
   }
@@ -210,24 +241,36 @@ export class Membership implements Protocol<MembershipMessage, MembershipTimer, 
   #checkSuspicion(peer: PeerId, env: MembershipEnv): void {
     const leftMs = this.#suspicions.leftMs(peer, env.nowMs)
     if (leftMs === undefined) return
-    if (leftMs > 0) env.wakeAfter(leftMs, { type: 'suspicion', peer })
-    else this.#markDead(this.#table.get(peer)!, env.self, env)
+    if (leftMs > 0) return env.wakeAfter(leftMs, { type: 'suspicion', peer })
+    const { descriptor, sequence } = this.#table.get(peer)!
+    const update = { type: 'dead', peer, sequence, from: env.self } as const
+    const isGossiped = this.#suspicions.isGossiped(peer)
+    this.#set(descriptor, 'dead', env)
+    if (isGossiped) return this.#disseminator.broadcast(update, env)
+    this.#disseminator.sendToRelays(update, env)
+    this.#disseminator.piggyback(update, env)
   }
 
   // Updates
 
-  #applyUpdate(update: Update, from: PeerId, env: MembershipEnv): void {
+  #applyUpdate(update: Update, from: PeerId, message: MembershipMessage, env: MembershipEnv): void {
     if (update.type === 'alive') return this.#handleAlive(update.descriptor, from, env)
     if (update.peer === env.self) return this.#refute(update, from, env)
+    const isDirect = message.type === 'gossip' && message.isDirect === true
+    if (update.type !== 'left' && this.#table.isGoneAs(update.peer, update.sequence)) {
+      // The accuser missed the death, and no confirmer will probe a dead member.
+      if (isDirect && update.type === 'suspect')
+        env.send(from, { type: 'gossip', updates: [{ ...update, type: 'dead', from: env.self }], isDirect })
+      return
+    }
     const member = this.#table.get(update.peer)
     if (member === undefined || update.sequence < member.sequence) return
     // Ignore a claim about a sequence number that the node itself has not been seen to sign.
     if (update.sequence > member.sequence && update.type !== 'left') return
     if (update.type === 'left') this.#handleLeft(member, update, from, env)
-    else if (isGone(member.state)) return
-    else if (update.type === 'dead') this.#markDead(member, update.from, env)
+    else if (update.type === 'dead') this.#handleDead(member, update, message, env)
     // Ignore echoes of this node's own suspicion.
-    else if (update.from !== env.self) this.#markSuspect(member, update.from, env)
+    else if (update.from !== env.self) this.#markSuspect(member, update.from, isDirect, env)
   }
 
   /**
@@ -265,25 +308,44 @@ export class Membership implements Protocol<MembershipMessage, MembershipTimer, 
     this.#disseminator.broadcast(update, env)
   }
 
-  #markSuspect({ peer, state, descriptor, sequence }: Member, from: PeerId, env: MembershipEnv): void {
+  #markSuspect(
+    { peer, state, descriptor, sequence }: Member,
+    from: PeerId,
+    isDirect: boolean,
+    env: MembershipEnv,
+  ): void {
     const { nowMs } = env
     const { livingCount } = this.#table
-    const suspicion = this.#suspicions.raise({ peer, from }, { nowMs, livingCount })
+    // Confirmers wait a little longer than the first accuser, so that usually only one node announces the death.
+    const graceMs = isDirect && from !== env.self ? this.#options.gossipMs * (1 + env.rng.real()) : 0
+    const suspicion = this.#suspicions.raise({ peer, from }, { nowMs, livingCount, graceMs })
+    if (!isDirect) this.#suspicions.noteGossiped(peer)
     if (suspicion === undefined) return
     if (state !== 'suspect') {
       this.#set(descriptor, 'suspect', env)
-      if (from !== env.self && env.rng.below(livingCount) < 2 * this.#options.confirmationCount)
+      if (from !== env.self && (isDirect || env.rng.below(livingCount) < 2 * this.#options.confirmationCount))
         this.requestProbe(peer, env)
     }
     env.wakeAfter(Math.max(0, suspicion.deadlineMs - nowMs), { type: 'suspicion', peer })
     const update: Update = { type: 'suspect', peer, sequence, from }
     if (from === env.self) env.send(peer, { type: 'gossip', updates: [update] })
-    this.#disseminator.broadcast(update, env)
+    if (this.#suspicions.isGossiped(peer)) this.#disseminator.broadcast(update, env)
+    else if (from === env.self) this.#disseminator.sendToConfirmers(update, env)
   }
 
-  #markDead({ peer, descriptor, sequence }: Member, from: PeerId, env: MembershipEnv): void {
+  /** Applies a death, and passes it on in the way that it arrived. */
+  #handleDead(
+    { descriptor }: Member,
+    update: Update & { type: 'dead' },
+    message: MembershipMessage,
+    env: MembershipEnv,
+  ): void {
     this.#set(descriptor, 'dead', env)
-    this.#disseminator.broadcast({ type: 'dead', peer, sequence, from }, env)
+    if (message.type === 'gossip') {
+      if (!message.isDirect) return this.#disseminator.broadcast(update, env)
+      if (message.relayBits !== undefined) this.#disseminator.relay(update, message.relayBits, env)
+    }
+    this.#disseminator.piggyback(update, env)
   }
 
   /** Refutes a claim that this node is suspect, dead or has left. */
@@ -326,6 +388,12 @@ export class Membership implements Protocol<MembershipMessage, MembershipTimer, 
 
   // Member table
 
+  #onRemoved(peer: PeerId, env: MembershipEnv): void {
+    this.#suspicions.end(peer)
+    this.#successor.noteGone(peer)
+    env.emit({ type: 'forgotten', peer })
+  }
+
   #mayWatch(peer: PeerId): boolean {
     return this.#dependencies.mayWatch?.(peer) ?? true
   }
@@ -344,7 +412,9 @@ export class Membership implements Protocol<MembershipMessage, MembershipTimer, 
     if (before === 'suspect' && state !== 'suspect') this.#suspicions.end(member.peer)
     env.emit({ type: 'changed', member, before })
     if (before === 'dead' && state === 'alive') this.#tombstones.recordRevival(env.nowMs)
-    if (state !== 'dead' && state !== 'left') return
+    if (state !== 'dead' && state !== 'left') return this.#successor.noteLiving(descriptor)
+    this.#successor.noteGone(member.peer)
+    if (state === 'dead') this.#disseminator.noteDeath()
     this.#tombstones.recordGone(state, env.nowMs)
     if (this.#table.goneCount > this.#options.goneCountMax) this.unwatch(this.#table.oldestTombstone()!, env)
   }
@@ -352,6 +422,11 @@ export class Membership implements Protocol<MembershipMessage, MembershipTimer, 
 
 /** The number of members that receive a leave message directly and then gossip it. */
 const LEAVE_FANOUT = 8
+/**
+ * In a large group, one probe in this many goes to a random member, and the others to the successor.
+ * A mass failure reverses that.
+ */
+const RANDOM_PROBE_EVERY = 3
 const LEAVE = 'leave'
 const TICK: MembershipTimer = { type: 'tick' }
 

@@ -26,13 +26,21 @@ export type MembershipMessage =
       readonly updates: readonly Update[]
     }
   | { readonly type: 'nack'; readonly probe: number }
-  | { readonly type: 'gossip'; readonly updates: readonly Update[] }
+  | {
+      readonly type: 'gossip'
+      readonly updates: readonly Update[]
+      /** The sender addresses every member that needs these updates. Older nodes ignore this and gossip them. */
+      readonly isDirect?: boolean | undefined
+      /** Asks the receiver to relay the deaths to the members that share this many low key bits with it. */
+      readonly relayBits?: number | undefined
+    }
   /** Asks for the receiver's own descriptor. */
   | { readonly type: 'introduce' }
 
 /** The maximum number of updates in a message. At most `DESCRIPTOR_COUNT_MAX` of them carry a descriptor. */
 export const UPDATE_COUNT_MAX = 12
 export const DESCRIPTOR_COUNT_MAX = 3
+const RELAY_BITS_MAX = 16
 
 const claim = { peer: shape.peerId, sequence: shape.integer() }
 const updateList = shape.list(
@@ -56,7 +64,11 @@ const readMessage = shape.union({
   ack: shape.record({ probe, sequence: shape.integer(), updates }),
   'ping-for-me': shape.record({ probe, target: shape.peerId, updates }),
   nack: shape.record({ probe }),
-  gossip: shape.record({ updates }),
+  gossip: shape.record({
+    updates,
+    isDirect: shape.optional(shape.boolean),
+    relayBits: shape.optional(shape.integer(0, RELAY_BITS_MAX)),
+  }),
   introduce: shape.record({}),
 })
 

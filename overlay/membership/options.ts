@@ -17,6 +17,8 @@ export interface MembershipOptions {
   readonly gossipFanout: number
   /** An update is retransmitted `repeatFactor * ln(n)` times. With 2, it misses some member with probability 1/n. */
   readonly repeatFactor: number
+  /** Up to this many live members, every update is gossiped. Larger groups send suspicions and deaths directly. */
+  readonly gossipCountMax: number
   /** Whether to gossip newly discovered members. Turn it off if another protocol announces them. */
   readonly spreadsNewcomers: boolean
   /** The size of the update queue. When it is full, the update sent most often is dropped. */
@@ -50,6 +52,7 @@ export const MEMBERSHIP_DEFAULTS: MembershipOptions = {
   gossipMs: 200,
   gossipFanout: 3,
   repeatFactor: 2,
+  gossipCountMax: 32,
   spreadsNewcomers: true,
   updateCountMax: 256,
   memberCountMax: 4_096,

@@ -9,15 +9,18 @@ const SLOTS_PER_ROW = 1.5
 
 /**
  * A hash index from peer id to row, using open addressing with linear probing (Knuth, The Art of Computer Programming
- * 3, section 6.4, algorithms L and R). A slot takes two bytes because keys are read from the rows.
+ * 3, section 6.4, algorithms L and R). A slot takes two bytes because keys are read from the rows. The bits that
+ * the row number leaves over hold part of the key, so that a lookup rarely reads another peer's row.
  */
 export class PeerIndex {
-  /** Each slot holds a row number plus one, or 0 if empty. */
+  /** Each slot holds a row number plus one under `#rowMask`, and key bits above it. An empty slot is 0. */
   #slots = new Uint16Array(0)
+  #rowMask = 0
 
   /** Reindexes the first `count` rows. The index is sized for `rows.length`, which must be 1 to `ROW_COUNT_MAX`. */
   rebuild(rows: Column, count: number): void {
     this.#slots = new Uint16Array(Math.ceil(rows.length * SLOTS_PER_ROW))
+    this.#rowMask = -1 >>> Math.clz32(rows.length)
     for (let row = 0; row < count; row++) this.add(rows.at(row)!, row)
   }
 
@@ -26,7 +29,8 @@ export class PeerIndex {
     const slots = this.#slots
     if (slots.length === 0) return -1
     for (let slot = this.#firstSlot(key); slots[slot] !== 0; slot = this.#after(slot)) {
-      const row = slots[slot]! - 1
+      if (((slots[slot]! ^ key) & ~this.#rowMask & ROW_COUNT_MAX) !== 0) continue
+      const row = this.#rowIn(slot)
       const held = rows.at(row)!
       if (keyOf(held) === key && held.peer === peer) return row
     }
@@ -36,15 +40,15 @@ export class PeerIndex {
   add(descriptor: Descriptor, row: number): void {
     let slot = this.#firstSlot(keyOf(descriptor))
     while (this.#slots[slot] !== 0) slot = this.#after(slot)
-    this.#slots[slot] = row + 1
+    this.#slots[slot] = this.#entryOf(descriptor, row)
   }
 
   /** Records that two peers have exchanged rows. */
   swap(one: Descriptor, oneRow: number, other: Descriptor, otherRow: number): void {
     const oneSlot = this.#slotOf(one, oneRow)
     const otherSlot = this.#slotOf(other, otherRow)
-    this.#slots[oneSlot] = otherRow + 1
-    this.#slots[otherSlot] = oneRow + 1
+    this.#slots[oneSlot] = this.#entryOf(one, otherRow)
+    this.#slots[otherSlot] = this.#entryOf(other, oneRow)
   }
 
   /** Removes a row from the index. Call it before clearing the row. */
@@ -53,7 +57,7 @@ export class PeerIndex {
     let hole = this.#slotOf(rows.at(row)!, row)
     // Shift displaced entries back into the hole, because a lookup stops at the first empty slot.
     for (let slot = this.#after(hole); slots[slot] !== 0; slot = this.#after(slot)) {
-      const home = this.#firstSlot(keyOf(rows.at(slots[slot]! - 1)!))
+      const home = this.#firstSlot(keyOf(rows.at(this.#rowIn(slot))!))
       if (this.#distance(home, slot) < this.#distance(hole, slot)) continue
       slots[hole] = slots[slot]!
       hole = slot
@@ -61,9 +65,17 @@ export class PeerIndex {
     slots[hole] = 0
   }
 
+  #entryOf(descriptor: Descriptor, row: number): number {
+    return (keyOf(descriptor) & ~this.#rowMask) | (row + 1)
+  }
+
+  #rowIn(slot: number): number {
+    return (this.#slots[slot]! & this.#rowMask) - 1
+  }
+
   #slotOf(descriptor: Descriptor, row: number): number {
     let slot = this.#firstSlot(keyOf(descriptor))
-    while (this.#slots[slot] !== row + 1) slot = this.#after(slot)
+    while (this.#rowIn(slot) !== row) slot = this.#after(slot)
     return slot
   }
 

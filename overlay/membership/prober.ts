@@ -15,6 +15,8 @@ const OWN_PROBE_COUNT_MAX = 256
 const PROBE_FOR_OTHERS_COUNT_MAX = 64
 /** A helper sends its nack after this fraction of the requester's minimum wait, so that it arrives in time. */
 const NACK_SHARE = 0.5
+/** A local health score that ordinary churn and loss rarely cause. */
+const DEGRADED_HEALTH = 3
 
 const NO_HELPERS: readonly PeerId[] = []
 
@@ -44,6 +46,8 @@ export class Prober {
   /** All probes in flight. There are usually few, so a linear search is enough. */
   #probes: Probe[] = []
   #probeCount = 0
+  /** The id of the probe whose ping times out at the next tick, or 0. */
+  #dueAtTick = 0
   /** Lifeguard's local health score: 0 is healthy. */
   #health = 0
 
@@ -59,6 +63,11 @@ export class Prober {
     return this.#options.probeMs * (this.#health + 1)
   }
 
+  /** Whether so many helpers have stayed silent that confirmers and relays probably would too. */
+  get isDegraded(): boolean {
+    return this.#health >= DEGRADED_HEALTH
+  }
+
   degradeHealth(count = 1): void {
     this.#health = Math.min(this.#options.healthMax, this.#health + count)
   }
@@ -69,6 +78,21 @@ export class Prober {
 
   ping(target: PeerId, env: MembershipEnv): void {
     this.#ping(target, undefined, this.#options.probeTimeoutMs * (this.#health + 1), env)
+  }
+
+  /**
+   * Starts the probe of this interval. If the verdict is at least two intervals away, the next tick serves as the ping's
+   * timeout, which saves a timer.
+   */
+  pingAtTick(target: PeerId, env: MembershipEnv): void {
+    if (this.#health > 0 || sizeFactor(this.#table.livingCount) < 2) return this.ping(target, env)
+    this.#dueAtTick = this.#ping(target, undefined, undefined, env)
+  }
+
+  /** Times out the ping of the previous tick, unless it has its own timer. */
+  onTick(env: MembershipEnv): void {
+    if (this.#dueAtTick !== 0) this.onPingTimeout(this.#dueAtTick, env)
+    this.#dueAtTick = 0
   }
 
   /** Pings a dead member without tracking the probe. A reply starts the normal refutation. */
@@ -118,6 +142,7 @@ export class Prober {
     if (probe === undefined) return undefined
     this.#end(probe)
     if (probe.requestedBy !== undefined) return undefined
+    if (probe.silentHelpers.length > 1) this.#disseminator.alert()
     this.degradeHealth(probe.silentHelpers.length)
     return probe
   }
@@ -144,13 +169,15 @@ export class Prober {
     // The first ping or its ack may have been lost. At 5% loss, 90% of such targets answer a second ping.
     env.send(target, { type: 'ping', probe: id, sequence: this.#own().sequence, updates: NO_UPDATES })
     const verdictMs = probeMs * sizeFactor(this.#table.livingCount)
-    env.wakeAfter((verdictMs - probeTimeoutMs) * (this.#health + 1), { type: 'probe-over', probe: id })
+    const waitedMs = id === this.#dueAtTick ? Math.min(probeMs, verdictMs / 2) : probeTimeoutMs
+    env.wakeAfter((verdictMs - waitedMs) * (this.#health + 1), { type: 'probe-over', probe: id })
   }
 
-  #ping(target: PeerId, requestedBy: Probe['requestedBy'], waitMs: number, env: MembershipEnv): void {
+  /** Starts a probe and returns its id, or 0 if too many are in flight. */
+  #ping(target: PeerId, requestedBy: Probe['requestedBy'], waitMs: number | undefined, env: MembershipEnv): number {
     const isOwn = requestedBy === undefined
     const sameCount = this.#probes.filter((probe) => (probe.requestedBy === undefined) === isOwn).length
-    if (sameCount >= (isOwn ? OWN_PROBE_COUNT_MAX : PROBE_FOR_OTHERS_COUNT_MAX)) return
+    if (sameCount >= (isOwn ? OWN_PROBE_COUNT_MAX : PROBE_FOR_OTHERS_COUNT_MAX)) return 0
     const id = ++this.#probeCount
     const probedSequence = this.#table.get(target)?.sequence
     this.#probes.push({
@@ -163,7 +190,8 @@ export class Prober {
     })
     const updates = this.#disseminator.updatesFor(target)
     env.send(target, { type: 'ping', probe: id, sequence: this.#own().sequence, updates })
-    env.wakeAfter(waitMs, { type: 'unanswered', probe: id })
+    if (waitMs !== undefined) env.wakeAfter(waitMs, { type: 'unanswered', probe: id })
+    return id
   }
 
   #end(probe: Probe): void {

@@ -6,6 +6,8 @@ interface Suspicion {
   readonly sinceMs: number
   readonly from: PeerId[]
   deadlineMs: number
+  /** Whether the whole group hears of it by gossip. Otherwise only its accusers and confirmers know. */
+  isGossiped: boolean
 }
 
 /**
@@ -30,15 +32,31 @@ export class Suspicions {
     return this.#suspicions?.get(peer)?.from[0]
   }
 
-  /** Records that `from` suspects the peer. Returns the new deadline, or undefined if nothing changed. */
+  isGossiped(peer: PeerId): boolean {
+    return this.#suspicions?.get(peer)?.isGossiped ?? false
+  }
+
+  noteGossiped(peer: PeerId): void {
+    const suspicion = this.#suspicions?.get(peer)
+    if (suspicion !== undefined) suspicion.isGossiped = true
+  }
+
+  /**
+   * Records that `from` suspects the peer. `graceMs` extends a new suspicion. Returns the new deadline, or undefined if
+   * nothing changed.
+   */
   raise(
     { peer, from }: { readonly peer: PeerId; readonly from: PeerId },
-    { nowMs, livingCount }: { readonly nowMs: number; readonly livingCount: number },
+    {
+      nowMs,
+      livingCount,
+      graceMs = 0,
+    }: { readonly nowMs: number; readonly graceMs?: number; readonly livingCount: number },
   ): { readonly deadlineMs: number } | undefined {
     const wanted = confirmationsWanted(this.#options, livingCount)
     let suspicion = this.#suspicions?.get(peer)
     if (suspicion === undefined) {
-      suspicion = { sinceMs: nowMs, from: [from], deadlineMs: 0 }
+      suspicion = { sinceMs: nowMs + graceMs, from: [from], deadlineMs: 0, isGossiped: false }
       ;(this.#suspicions ??= new Map()).set(peer, suspicion)
     } else {
       if (suspicion.from.length > wanted || suspicion.from.includes(from)) return undefined

@@ -18,13 +18,19 @@ export class UpdateQueue {
     return this.#waiting.length
   }
 
-  put(update: Update): void {
+  /** Whether any update is to be gossiped, and not only piggybacked. */
+  get hasRumours(): boolean {
+    return this.#waiting.some(({ piggybackCount }) => piggybackCount === undefined)
+  }
+
+  /** Queues an update. With `piggybackCount`, it is sent at most that often and needs no messages of its own. */
+  put(update: Update, piggybackCount?: number): void {
     const peer = subjectOf(update)
     const waiting = this.#waiting === EMPTY_QUEUE ? (this.#waiting = []) : this.#waiting
     const earlier = waiting.findIndex((one) => one.peer === peer)
     if (earlier >= 0) waiting.splice(earlier, 1)
     else if (waiting.length >= this.#countMax) waiting.splice(firstOf(waiting, waiting.at(-1)!.repeats), 1)
-    waiting.splice(firstOf(waiting, 1), 0, { peer, update, repeats: 0 })
+    waiting.splice(firstOf(waiting, 1), 0, { peer, update, repeats: 0, piggybackCount })
   }
 
   /** Returns the updates for one message. An update leaves the queue after `repeatsMax` transmissions. */
@@ -41,7 +47,7 @@ export class UpdateQueue {
         continue
       }
       taken.push(update)
-      if (++waiting.repeats < repeatsMax) again.push(waiting)
+      if (++waiting.repeats < (waiting.piggybackCount ?? repeatsMax)) again.push(waiting)
     }
     this.#waiting = rest.length + again.length === 0 ? EMPTY_QUEUE : merge(rest, again)
     return taken
@@ -58,6 +64,7 @@ interface Waiting {
   /** The update's subject, cached because each insertion scans the queue, which holds hundreds after a partition. */
   readonly peer: PeerId
   readonly update: Update
+  readonly piggybackCount: number | undefined
   repeats: number
 }
 

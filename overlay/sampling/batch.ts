@@ -26,7 +26,7 @@ const { ageIn, entryOf, HELLO_COUNT, isSamePeer, MESSAGE, NO_PEER, NUMBER_MASK, 
  *   empty view tries these and its seeds indefinitely. To heal partitions it also contacts one occasionally, or every
  *   cycle if its view has collapsed to a few nodes.
  * - Entries offered in a pending shuffle are not offered again, since overlapping shuffles would duplicate links.
- * - A node that knows the whole grid shuffles rarely.
+ * - A node that knows the whole grid, or has a secure sample of it, shuffles rarely.
  * - Descriptors are signed, a reply is accepted once and only for its own shuffle, shuffles are rate-limited per peer,
  *   and a full view accepts only a few swaps per cycle.
  *

@@ -44,6 +44,10 @@ export class PassiveViews {
     this.#words[batchIndex * this.#rowWords + TURN] = 0
   }
 
+  count(batchIndex: number): number {
+    return this.#words[batchIndex * this.#rowWords]!
+  }
+
   numbers(batchIndex: number): Int32Array {
     const row = batchIndex * this.#rowWords
     return this.#words.subarray(row + FIRST, row + FIRST + this.#words[row]!)

@@ -74,8 +74,7 @@ export class Sampling implements BatchMember<SamplingMessage, SamplingTimer, Sam
     const networkEnv = this.#networkEnvFor(env)
     const number = this.#numberOf(descriptor)
     if (number === NO_PEER || !passiveViews.learn(this.batchIndex, number, networkEnv)) return
-    if (passiveViews.numbers(this.batchIndex).length <= PASSIVE_FEW_COUNT)
-      passiveViews.store(this.batchIndex, networkEnv)
+    if (passiveViews.count(this.batchIndex) <= PASSIVE_FEW_COUNT) passiveViews.store(this.batchIndex, networkEnv)
   }
 
   /** Fills empty view slots with verified descriptors of recently live nodes. */
@@ -178,7 +177,7 @@ export interface SamplingDependencies {
   readonly checker: DescriptorChecker
   /** Makes addresses known to the driver, before anything is sent to that peer. */
   readonly onAddress?: (peer: PeerId, addresses: readonly string[]) => void
-  /** Returns whether this node already knows the whole grid and can skip most shuffles. */
+  /** Returns whether this node has another source of random nodes, and can skip most shuffles. */
   readonly knowsAll?: () => boolean
   /** The batch shared by nodes in one process. */
   readonly batch?: SamplingBatch

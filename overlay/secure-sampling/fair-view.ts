@@ -6,6 +6,7 @@ import type { RegistrationTable } from './registration-table.ts'
 import type { HomeCell } from './secure-sampling.ts'
 import type { SecureSamplingOptions } from './options.ts'
 import { Lowest } from './picks.ts'
+import type { Registration } from './registration.ts'
 import { mixed, type Terms } from './terms.ts'
 
 export interface FairViewDependencies {
@@ -30,6 +31,7 @@ export class FairView {
   readonly #viewSize: number
   #secret = 0
   #descriptors: readonly Descriptor[] = []
+  #peers: readonly PeerId[] = []
   #lastFair: readonly Descriptor[] = []
   #isFair = false
   /** Whether fairness must be re-evaluated. `#isChosen` says whether the view has been rebuilt since. */
@@ -50,6 +52,16 @@ export class FairView {
     this.#isStale = true
   }
 
+  /** Invalidates the view if a node that has died could be in it. */
+  noteGone(peer: PeerId): void {
+    if (this.#dependencies.home.depth === 0 || this.#peers.includes(peer)) this.#isStale = true
+  }
+
+  /** Whether the view was fair when that was last evaluated, at most a cycle ago. */
+  get wasFair(): boolean {
+    return this.#isFair
+  }
+
   /** Records a new registrant. This invalidates only an unfair view, which it may make fair. */
   noteArrival(): void {
     if (!this.#isFair) this.#isStale = true
@@ -58,7 +70,9 @@ export class FairView {
   /** Returns the view, which is empty until there are nodes to choose from. */
   descriptors(runtime: Runtime): readonly Descriptor[] {
     this.#updateFairness(runtime)
-    if (!this.#isChosen) this.#choose(runtime)
+    if (this.#isChosen) return this.#descriptors
+    this.#choose(runtime)
+    this.#peers = this.#descriptors.map(({ peer }) => peer)
     return this.#descriptors
   }
 
@@ -141,11 +155,19 @@ export class FairView {
 
   #offerRegistrants(lowest: Lowest, self: PeerId, wallMs: number): void {
     const { table, checks } = this.#dependencies
-    table.forEach(({ key, term, descriptor }) => {
-      const rank = this.#rank(key, term)
-      if (lowest.wants(rank) && descriptor.peer !== self && !checks.isSilent(descriptor.peer))
-        lowest.add(rank, descriptor)
-    }, table.currentRange(wallMs))
+    const range = table.currentRange(wallMs)
+    let rankMin = -Infinity
+    // Ranks are uniform, so the lowest ones are almost always found in the first pass.
+    for (const share of [(CANDIDATE_FACTOR * lowest.capacity) / (range.end - range.start), 1]) {
+      const rankLimit = 2 ** 32 * (share - 0.5)
+      const offer = ({ descriptor }: Registration, rank: number): void => {
+        if (rank >= rankMin && lowest.wants(rank) && descriptor.peer !== self && !checks.isSilent(descriptor.peer))
+          lowest.add(rank, descriptor)
+      }
+      table.forEachRanked(offer, range, this.#secret, rankLimit)
+      if (!lowest.wants(rankLimit)) return
+      rankMin = rankLimit
+    }
   }
 
   #offerMembers(lowest: Lowest, self: PeerId, wallMs: number): void {
@@ -181,3 +203,5 @@ const VIEW_FACTOR_MAX = 1.5
  * them fail once in 65,000 times.
  */
 const DRAW_TRIES = 16
+/** The expected number of registrants per view entry that the first pass considers. */
+const CANDIDATE_FACTOR = 1.6

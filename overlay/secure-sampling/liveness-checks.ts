@@ -3,22 +3,37 @@ import type { PeerId } from '../env/index.ts'
 import type { SecureSamplingEnv } from './secure-sampling.ts'
 import type { SecureSamplingOptions } from './options.ts'
 
+/** What other protocols know about a node's liveness. It decides only which nodes are checked. */
+export interface LivenessHints {
+  /** Returns whether this node would be notified of the node's death. */
+  isMonitored(descriptor: Descriptor): boolean
+  isReportedDead(descriptor: Descriptor): boolean
+}
+
 /**
  * Checks that the nodes in the view are alive. New entries are checked promptly and the rest in rotation, faster after
  * recent failures. A node that misses two checks in a row is excluded for a term. Only first-hand results count, since
- * attackers could use reports to drive out honest nodes.
+ * attackers could use reports to drive out honest nodes. A node whose death would be reported is checked only
+ * after such a report, or while many others are failing.
  */
 export class LivenessChecks {
   readonly #options: SecureSamplingOptions
+  readonly #hints: LivenessHints | undefined
   /** The view's nodes that have responded, least recent first. */
-  readonly #heard: PeerId[] = []
+  #heard: PeerId[] = []
   readonly #silentSinceMs = new Map<PeerId, number>()
   readonly #open = new Map<number, { readonly descriptor: Descriptor; readonly isSecond: boolean }>()
   #round = 0
   #silentLatelyCount = 0
 
-  constructor(options: SecureSamplingOptions) {
+  constructor(options: SecureSamplingOptions, hints?: LivenessHints) {
+    this.#hints = hints
     this.#options = options
+  }
+
+  /** Whether more nodes have failed recently than ordinary churn explains. */
+  get isAlarmed(): boolean {
+    return this.#silentLatelyCount > ALARM_CYCLES
   }
 
   isSilent(peer: PeerId): boolean {
@@ -27,6 +42,8 @@ export class LivenessChecks {
 
   /** Excludes a node that is known to be down. */
   noteGone(peer: PeerId, nowMs: number): void {
+    // Keep the map in order of time.
+    this.#silentSinceMs.delete(peer)
     if (this.#silentSinceMs.size >= SILENT_COUNT_MAX)
       this.#silentSinceMs.delete(this.#silentSinceMs.keys().next().value!)
     this.#silentSinceMs.set(peer, nowMs)
@@ -34,23 +51,28 @@ export class LivenessChecks {
 
   /** Readmits nodes that have been excluded for a term. Called once per cycle. */
   expireExclusions(nowMs: number): void {
-    for (const [peer, sinceMs] of this.#silentSinceMs)
-      if (nowMs - sinceMs >= this.#options.termMs) this.#silentSinceMs.delete(peer)
+    for (const [peer, sinceMs] of this.#silentSinceMs) {
+      if (nowMs - sinceMs < this.#options.termMs) break
+      this.#silentSinceMs.delete(peer)
+    }
   }
 
   /** Sends this cycle's checks. */
   run(view: readonly Descriptor[], env: SecureSamplingEnv): void {
-    const inView = new Map(view.map((descriptor) => [descriptor.peer, descriptor]))
-    for (const peer of this.#heard.filter((heard) => !inView.has(heard))) this.#forgetReply(peer)
+    const peers = view.map(({ peer }) => peer)
+    const heard = (this.#heard = this.#heard.filter((peer) => peers.includes(peer)))
     const { checkCountMax } = this.#options
-    const unheard = view.filter(({ peer }) => !this.#heard.includes(peer)).slice(0, checkCountMax)
-    const others = this.#heard
+    const hints = this.#hints
+    const unheard = view.filter(({ peer }) => !heard.includes(peer)).slice(0, checkCountMax)
+    const others = heard
       .slice(0, this.#silentLatelyCount > 0 ? checkCountMax : 1)
-      .map((peer) => inView.get(peer)!)
+      .map((peer) => view[peers.indexOf(peer)]!)
+    for (const descriptor of unheard.concat(others))
+      if (!this.isAlarmed && hints?.isMonitored(descriptor)) this.#noteHeard(descriptor.peer)
+      else this.#askOnce(descriptor, env)
+    for (const descriptor of view.filter((one) => hints?.isReportedDead(one)).slice(0, checkCountMax))
+      this.#askOnce(descriptor, env)
     this.#silentLatelyCount = Math.floor(this.#silentLatelyCount / 2)
-    const inFlight = new Set([...this.#open.values()].map(({ descriptor }) => descriptor.peer))
-    for (const descriptor of [...unheard, ...others])
-      if (!inFlight.has(descriptor.peer)) this.#ask(descriptor, false, env)
   }
 
   /** Handles a reply. Returns the checked descriptor, or undefined if the reply was unsolicited. */
@@ -58,8 +80,7 @@ export class LivenessChecks {
     const asked = this.#open.get(round)
     if (asked?.descriptor.peer !== from) return undefined
     this.#open.delete(round)
-    this.#forgetReply(from)
-    this.#heard.push(from)
+    this.#noteHeard(from)
     return asked.descriptor
   }
 
@@ -74,9 +95,19 @@ export class LivenessChecks {
       return undefined
     }
     this.#forgetReply(descriptor.peer)
-    this.#silentLatelyCount += ALARM_CYCLES
+    if (!this.#hints?.isReportedDead(descriptor)) this.#silentLatelyCount += ALARM_CYCLES
     this.noteGone(descriptor.peer, env.nowMs)
     return descriptor.peer
+  }
+
+  #noteHeard(peer: PeerId): void {
+    this.#forgetReply(peer)
+    this.#heard.push(peer)
+  }
+
+  #askOnce(descriptor: Descriptor, env: SecureSamplingEnv): void {
+    for (const open of this.#open.values()) if (open.descriptor.peer === descriptor.peer) return
+    this.#ask(descriptor, false, env)
   }
 
   #forgetReply(peer: PeerId): void {

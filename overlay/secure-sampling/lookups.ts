@@ -39,7 +39,7 @@ export class Lookups {
   readonly #dependencies: LookupsDependencies
   readonly #options: SecureSamplingOptions
   /** The open paths, by the round of their pending request. */
-  readonly #paths = new Map<number, Path>()
+  readonly #paths = new Map<number, Path & { readonly dueMs: number }>()
   #round = 0
 
   constructor(dependencies: LookupsDependencies, options: SecureSamplingOptions) {
@@ -87,23 +87,24 @@ export class Lookups {
     return true
   }
 
-  onUnanswered(round: number): void {
-    const path = this.#paths.get(round)
-    if (path === undefined) return
-    this.#paths.delete(round)
-    path.lookup.openCount--
+  /** Ends the paths whose reply is overdue. New paths start only once per cycle, so they need no timers. */
+  expire(nowMs: number): void {
+    for (const [round, { lookup, dueMs }] of this.#paths) {
+      if (dueMs > nowMs) continue
+      this.#paths.delete(round)
+      lookup.openCount--
+    }
   }
 
   #sendNextHop({ lookup, asked }: Path, to: Contact, env: SecureSamplingEnv): void {
     const round = ++this.#round
-    this.#paths.set(round, { lookup, asked: [...asked, to.peer] })
+    this.#paths.set(round, { lookup, asked: [...asked, to.peer], dueMs: env.nowMs + this.#options.replyTimeoutMs })
     this.#dependencies.onAddress(to.peer, to.addresses)
     const { key, registration } = lookup
     env.send(
       to.peer,
       registration === undefined ? { type: 'ask', round, key } : { type: 'visit', round, visit: registration },
     )
-    env.wakeAfter(this.#options.replyTimeoutMs, { type: 'unanswered-path', round })
   }
 
   #take(from: PeerId, round: number): Path | undefined {

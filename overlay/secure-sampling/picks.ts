@@ -17,6 +17,10 @@ export class Lowest {
     this.#count = count
   }
 
+  get capacity(): number {
+    return this.#count
+  }
+
   /** Returns the selected descriptors, lowest rank first. */
   get descriptors(): readonly Descriptor[] {
     return this.#descriptors
@@ -61,6 +65,10 @@ export class Nearest {
   /** Returns the selected descriptors, nearest first. */
   get descriptors(): readonly Descriptor[] {
     return this.#lowest.descriptors
+  }
+
+  get isFull(): boolean {
+    return this.descriptors.length === this.#lowest.capacity
   }
 
   /** Returns whether a node with this key could be kept. */

@@ -161,8 +161,8 @@ export class Registrant {
     this.#lookups.onWelcome(from, round)
   }
 
-  onUnanswered(round: number): void {
-    this.#lookups.onUnanswered(round)
+  expireLookups(nowMs: number): void {
+    this.#lookups.expire(nowMs)
   }
 }
 

@@ -113,7 +113,7 @@ export class Registrar {
     if (shouldForward) this.#queuePush(checked, env)
     if (checked.descriptor.peer !== env.self) {
       this.#routes.remember(checked.descriptor, this.#cycle())
-      env.emit({ type: 'came', descriptor: checked.descriptor })
+      env.emit({ type: 'came', descriptor: checked.descriptor, isFresh: shouldForward })
     }
     return true
   }
@@ -148,7 +148,7 @@ export class Registrar {
   #sendSummary(to: PeerId, env: SecureSamplingEnv): void {
     const { ownKey: key, depth } = this.#home
     const wallMs = Math.round(env.wallMs)
-    env.send(to, { type: 'summary', key, depth, digests: this.#table.summary(() => true), wallMs })
+    env.send(to, { type: 'summary', key, depth, digests: this.#table.summary(), wallMs })
   }
 
   /** Handles a summary. If the two nodes' cells differ in depth, they compare the smaller one. */
@@ -159,7 +159,7 @@ export class Registrar {
       return
     }
     if (!this.#home.encloses(key)) return
-    const filter = isRegisteredIn(key, depth)
+    const filter = this.#filterFor(key, depth)
     const buckets: number[] = []
     const hashes: number[] = []
     for (const [bucket, held] of shuffle([...this.#table.differing(digests, filter)], env.rng)) {
@@ -174,17 +174,23 @@ export class Registrar {
     const { key, depth, buckets, hashes, wallMs } = message
     if (from === this.#partner) this.#clock.note(from, wallMs, env)
     if (buckets.length === 0 || depth < this.#home.depth || !this.#home.encloses(key)) return
-    const { ours, theirs } = this.#table.compare(buckets, hashes, isRegisteredIn(key, depth))
+    const { ours, theirs } = this.#table.compare(buckets, hashes, this.#filterFor(key, depth))
     this.#give(from, ours, env)
-    if (theirs.length > 0) env.send(from, { type: 'want', hashes: sample(theirs, WANT_COUNT_MAX, env.rng) })
+    if (theirs.length > 0) env.send(from, { type: 'want', hashes: limited(theirs, env.rng) })
   }
 
   onWant(from: PeerId, { hashes }: MessageOf<'want'>, env: SecureSamplingEnv): void {
     this.#give(from, this.#table.withHashes(hashes), env)
   }
 
+  /** Returns a filter for the registrations addressed to part of this cell, or undefined if all of them are. */
+  #filterFor(cellKey: number, depth: number): RegistrationFilter | undefined {
+    if (depth === this.#prunedDepth && depth === this.#home.depth) return undefined
+    return (key, term) => prefixMatches(registrationKey(key, term), cellKey, depth)
+  }
+
   #give(to: PeerId, registrations: readonly VerifiedRegistration[], env: SecureSamplingEnv): void {
-    sendPages('give', to, sample(registrations, WANT_COUNT_MAX, env.rng), env)
+    sendPages('give', to, limited(registrations, env.rng), env)
   }
 
   #refuse(peer: PeerId, reason: string, env: SecureSamplingEnv): void {
@@ -192,9 +198,9 @@ export class Registrar {
   }
 }
 
-/** Returns a filter for the registrations addressed to the cell with this key prefix. */
-function isRegisteredIn(cellKey: number, depth: number): RegistrationFilter {
-  return (key, term) => prefixMatches(registrationKey(key, term), cellKey, depth)
+/** Limits a list to the size of one exchange, choosing randomly if it is too long. */
+function limited<Item>(items: readonly Item[], rng: Rng): readonly Item[] {
+  return items.length > WANT_COUNT_MAX ? sample(items, WANT_COUNT_MAX, rng) : items
 }
 
 function sendPages(

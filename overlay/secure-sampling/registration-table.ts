@@ -1,7 +1,7 @@
-import type { Interning, PeerId } from '../env/index.ts'
+import { HashBag, type Interning, type PeerId } from '../env/index.ts'
 import { BUCKET_COUNT } from './messages.ts'
 import { Slice, type RegistrationFilter } from './slice.ts'
-import type { Terms } from './terms.ts'
+import { mixed, type Terms } from './terms.ts'
 import type { VerifiedRegistration } from './registration.ts'
 
 /**
@@ -10,6 +10,7 @@ import type { VerifiedRegistration } from './registration.ts'
  */
 export class RegistrationTable {
   readonly #terms: Terms
+  readonly #sliceMs: number
   readonly #countMax: number
   readonly #pool: Interning<Slice> | undefined
   /** The slices in time order. `#numbers` holds the number of each one's time interval. */
@@ -20,6 +21,7 @@ export class RegistrationTable {
   /** Tables with the same `slices` pool share identical slices. */
   constructor(terms: Terms, options: { readonly countMax: number; readonly slices?: Interning<Slice> | undefined }) {
     this.#terms = terms
+    this.#sliceMs = Math.ceil(terms.termMs / SLICES_PER_TERM)
     this.#countMax = options.countMax
     this.#pool = options.slices
   }
@@ -31,20 +33,33 @@ export class RegistrationTable {
   /** Returns the registration at an index below `count`. */
   at(index: number): VerifiedRegistration | undefined {
     let left = index
-    for (const { registrations } of this.#slices) {
-      if (left < registrations.length) return registrations[left]
-      left -= registrations.length
+    for (const slice of this.#slices) {
+      if (left < slice.count) return slice.at(left)
+      left -= slice.count
     }
     return undefined
   }
 
   /** Iterates over all registrations in order, or over the range [start, end). */
-  forEach(look: (registration: VerifiedRegistration) => void, { start, end } = { start: 0, end: this.#count }): void {
+  forEach(look: (registration: VerifiedRegistration) => void, range = { start: 0, end: this.#count }): void {
+    this.forEachRanked(look, range, 0, Infinity)
+  }
+
+  /** Iterates over the registrations in a range whose rank, a signed 32-bit hash keyed by `secret`, is below a limit. */
+  forEachRanked(
+    look: (registration: VerifiedRegistration, rank: number) => void,
+    { start, end }: { readonly start: number; readonly end: number },
+    secret: number,
+    rankLimit: number,
+  ): void {
     let before = 0
-    for (const { registrations } of this.#slices) {
-      const stop = Math.min(end - before, registrations.length)
-      for (let index = Math.max(start - before, 0); index < stop; index++) look(registrations[index]!)
-      before += registrations.length
+    for (const slice of this.#slices) {
+      const stop = Math.min(end - before, slice.count)
+      for (let index = Math.max(start - before, 0); index < stop; index++) {
+        const rank = mixed(slice.hashAt(index), secret)
+        if (rank < rankLimit) look(slice.at(index), rank)
+      }
+      before += slice.count
     }
   }
 
@@ -55,24 +70,27 @@ export class RegistrationTable {
   }
 
   has(peer: PeerId, key: number, term: number): boolean {
-    const place = this.#placeOf(this.#numberOf(key, term))
-    return place >= 0 && this.#slices[place]!.seek(peer, key, term, this.#terms) >= 0
+    const startMs = this.#terms.startMs(key, term)
+    const number = this.#numberAt(startMs)
+    const place = this.#placeOf(number)
+    return place >= 0 && this.#slices[place]!.seek(peer, this.#relativeMs(startMs, number)) >= 0
   }
 
   put(registration: VerifiedRegistration): 'new' | 'old' | 'full' {
-    const { key, term } = registration
-    const number = this.#numberOf(key, term)
+    const startMs = this.#terms.startMs(registration.key, registration.term)
+    const number = this.#numberAt(startMs)
+    const relativeMs = this.#relativeMs(startMs, number)
     let place = this.#placeOf(number)
-    const slice = place < 0 ? EMPTY : this.#slices[place]!
-    const index = slice.seek(registration.descriptor.peer, key, term, this.#terms)
+    const slice = place < 0 ? Slice.EMPTY : this.#slices[place]!
+    const index = slice.seek(registration.descriptor.peer, relativeMs)
     if (index >= 0) return 'old'
     if (this.#count >= this.#countMax) return 'full'
     if (place < 0) {
       place = ~place
-      this.#slices.splice(place, 0, EMPTY)
+      this.#slices.splice(place, 0, slice)
       this.#numbers.splice(place, 0, number)
     }
-    this.#set(place, slice.with(~index, registration))
+    this.#set(place, slice.with(~index, relativeMs, registration))
     return 'new'
   }
 
@@ -83,7 +101,7 @@ export class RegistrationTable {
     this.#count = other.#count
   }
 
-  /** Interns all slices again; see `Interning.intern`. */
+  /** Interns all slices; see `Interning.intern`. */
   shareAgain(): void {
     const pool = this.#pool
     if (pool !== undefined)
@@ -95,36 +113,50 @@ export class RegistrationTable {
     const endMs = wallMs - this.#terms.termMs
     for (let isOver = true; isOver && this.#count > 0;) {
       const slice = this.#slices[0]!
-      const index = slice.startingAfter(endMs, this.#terms)
+      const index = this.#startingAfterIn(0, endMs)
       isOver = index === slice.count
-      this.#set(0, slice.from(index))
+      if (index > 0)
+        this.#set(
+          0,
+          slice.only((at) => at >= index),
+        )
     }
   }
 
   /** Removes the registrations that fail the filter. */
   keepOnly(stays: RegistrationFilter): void {
-    for (let place = this.#slices.length - 1; place >= 0; place--) this.#set(place, this.#slices[place]!.only(stays))
+    for (let place = this.#slices.length - 1; place >= 0; place--) {
+      const slice = this.#slices[place]!
+      this.#set(
+        place,
+        slice.only((index) => passes(slice, index, stays)),
+      )
+    }
   }
 
   /** Returns, for each bucket, the XOR of the hashes that pass the filter. */
-  summary(filter: RegistrationFilter): number[] {
+  summary(filter?: RegistrationFilter): number[] {
     const digests = new Array<number>(BUCKET_COUNT).fill(0)
-    this.forEach(({ hash, key, term }) => {
-      if (filter(key, term)) digests[bucketOf(hash)]! ^= hash
-    })
+    for (const slice of this.#slices)
+      for (let index = 0; index < slice.count; index++) {
+        const hash = slice.hashAt(index)
+        if (passes(slice, index, filter)) digests[bucketOf(hash)]! ^= hash
+      }
     return digests
   }
 
   /** Returns the filtered hashes of each bucket whose digest differs from a peer's. */
-  differing(digests: readonly number[], filter: RegistrationFilter): ReadonlyMap<number, readonly number[]> {
+  differing(digests: readonly number[], filter?: RegistrationFilter): ReadonlyMap<number, readonly number[]> {
     const hashes = new Map<number, number[]>()
-    for (const [bucket, digest] of this.summary(filter).entries())
-      if (digest !== digests[bucket]) hashes.set(bucket, [])
-    if (hashes.size === 0) return hashes
-    this.forEach(({ hash, key, term }) => {
-      const held = hashes.get(bucketOf(hash))
-      if (held !== undefined && filter(key, term)) held.push(hash)
-    })
+    const lists = this.summary(filter).map((digest, bucket): number[] | undefined =>
+      digest === digests[bucket] ? undefined : [],
+    )
+    lists.forEach((list, bucket) => list && hashes.set(bucket, list))
+    for (const slice of this.#slices)
+      for (let index = 0; index < slice.count; index++) {
+        const hash = slice.hashAt(index)
+        if (passes(slice, index, filter)) lists[bucketOf(hash)]?.push(hash)
+      }
     return hashes
   }
 
@@ -135,24 +167,26 @@ export class RegistrationTable {
   compare(
     buckets: readonly number[],
     hashes: readonly number[],
-    filter: RegistrationFilter,
+    filter?: RegistrationFilter,
   ): { readonly ours: VerifiedRegistration[]; readonly theirs: number[] } {
-    const compared = new Set(buckets)
-    const theirs = new Set(hashes)
+    const mask = buckets.reduce((sum, bucket) => sum | (1 << bucket), 0)
+    const theirs = new HashBag(hashes)
     const ours: VerifiedRegistration[] = []
-    this.forEach((registration) => {
-      const { hash, key, term } = registration
-      if (compared.has(bucketOf(hash)) && !theirs.delete(hash) && filter(key, term)) ours.push(registration)
-    })
-    return { ours, theirs: [...theirs] }
+    for (const slice of this.#slices)
+      for (let index = 0; index < slice.count; index++) {
+        const hash = slice.hashAt(index)
+        if (mask & (1 << bucketOf(hash)) && !theirs.take(hash) && passes(slice, index, filter))
+          ours.push(slice.at(index))
+      }
+    return { ours, theirs: theirs.rest() }
   }
 
   withHashes(hashes: readonly number[]): VerifiedRegistration[] {
-    const wanted = new Set(hashes)
+    const wanted = new HashBag(hashes)
     const found: VerifiedRegistration[] = []
-    this.forEach((registration) => {
-      if (wanted.has(registration.hash)) found.push(registration)
-    })
+    for (const slice of this.#slices)
+      for (let index = 0; index < slice.count; index++)
+        if (wanted.take(slice.hashAt(index))) found.push(slice.at(index))
     return found
   }
 
@@ -160,19 +194,23 @@ export class RegistrationTable {
   #startingAfter(wallMs: number): number {
     const number = this.#numberAt(wallMs)
     let count = 0
-    for (let place = 0; place < this.#slices.length && this.#numbers[place]! <= number; place++) {
-      const slice = this.#slices[place]!
-      count += this.#numbers[place] === number ? slice.startingAfter(wallMs, this.#terms) : slice.count
-    }
+    for (let place = 0; place < this.#slices.length && this.#numbers[place]! <= number; place++)
+      count += this.#startingAfterIn(place, wallMs)
     return count
   }
 
-  #numberOf(key: number, term: number): number {
-    return this.#numberAt(this.#terms.startMs(key, term))
+  #startingAfterIn(place: number, wallMs: number): number {
+    const slice = this.#slices[place]!
+    const relativeMs = wallMs - this.#numbers[place]! * this.#sliceMs
+    return relativeMs >= this.#sliceMs ? slice.count : slice.startingAfter(relativeMs)
   }
 
   #numberAt(wallMs: number): number {
-    return Math.floor(wallMs / (this.#terms.termMs / SLICES_PER_TERM))
+    return Math.floor(wallMs / this.#sliceMs)
+  }
+
+  #relativeMs(startMs: number, number: number): number {
+    return (startMs - number * this.#sliceMs) | 0
   }
 
   /**
@@ -188,7 +226,7 @@ export class RegistrationTable {
     const before = this.#slices[place]!
     if (slice === before) return
     this.#count += slice.count - before.count
-    if (slice.count > 0) this.#slices[place] = this.#pool?.intern(slice) ?? slice
+    if (slice.count > 0) this.#slices[place] = slice
     else {
       this.#slices.splice(place, 1)
       this.#numbers.splice(place, 1)
@@ -196,11 +234,14 @@ export class RegistrationTable {
   }
 }
 
+function passes(slice: Slice, index: number, filter: RegistrationFilter | undefined): boolean {
+  return filter === undefined || filter(slice.at(index).key, slice.at(index).term)
+}
+
 function bucketOf(hash: number): number {
   return hash >>> BUCKET_SHIFT
 }
 
-const EMPTY = new Slice([])
 /** The number of time slices into which a term's registrations are divided. A change then copies about 5% of them. */
 const SLICES_PER_TERM = 16
 const BUCKET_SHIFT = 32 - Math.log2(BUCKET_COUNT)

@@ -1,6 +1,6 @@
 import { keyOf, type Columns, type Descriptor } from '../descriptor/index.ts'
 import type { PeerId } from '../env/index.ts'
-import { commonPrefix } from '../layout/index.ts'
+import { commonPrefix, prefixMatches } from '../layout/index.ts'
 import { Contacts, slotOf } from '../selection/index.ts'
 import type { FairView } from './fair-view.ts'
 import type { RegistrationTable } from './registration-table.ts'
@@ -50,27 +50,49 @@ export class RoutingTable {
   refer(to: PeerId, round: number, key: number, env: SecureSamplingEnv): void {
     const isOut = (peer: PeerId): boolean => peer === to
     const nearest = new Nearest({ key, depth: this.#home.depth, count: REFERRED_COUNT_MAX }, env.rng)
-    if (this.#home.encloses(key)) this.#offerMembers(nearest, isOut)
+    if (this.#home.encloses(key)) this.#offerMembers(nearest, isOut, env)
     else this.#offerAll(nearest, key, isOut, env)
     env.send(to, { type: 'refer', round, descriptors: nearest.descriptors })
   }
 
   #offerAll(nearest: Nearest, key: number, isOut: (peer: PeerId) => boolean, env: SecureSamplingEnv): void {
+    if (this.#fairView.isFair(env)) {
+      if (this.#home.encloses(key) && env.rng.below(2) === 0) this.#offerMembers(nearest, isOut, env)
+      if (this.#drawInCell(nearest, key, isOut, env)) return
+    }
     this.#table.forEach((registration) => nearest.offer(registration.key, registration.descriptor, isOut))
     // Contacts at other levels are no closer than the cell's members.
     offerEach(nearest, this.#past.level(commonPrefix(key, this.#home.ownKey)), isOut)
-    this.#offerMembers(nearest, isOut)
+    this.#offerMembers(nearest, isOut, env)
     // Attackers can influence selection's contacts, so use them only while the view is not fair.
     if (!this.#fairView.isFair(env)) offerEach(nearest, this.#home.contacts(), isOut)
   }
 
-  /** Offers the members under this node's key, since all of them are equally close to any target. */
-  #offerMembers(nearest: Nearest, isOut: (peer: PeerId) => boolean): void {
-    const { ownKey } = this.#home
+  /** Draws registrants from the key's cell, which avoids a scan if there are few cells. Returns whether it found enough. */
+  #drawInCell(nearest: Nearest, key: number, isOut: (peer: PeerId) => boolean, { rng }: SecureSamplingEnv): boolean {
+    const { depth } = this.#home
+    const { count } = this.#table
+    for (let draws = Math.floor(count * DRAW_SHARE); draws > 0 && !nearest.isFull; draws--) {
+      const registration = this.#table.at(rng.below(count))!
+      if (prefixMatches(registration.key, key, depth)) nearest.offer(registration.key, registration.descriptor, isOut)
+    }
+    return nearest.isFull
+  }
+
+  /** Offers random members under this node's key, since all of them are equally close to any target. */
+  #offerMembers(nearest: Nearest, isOut: (peer: PeerId) => boolean, { rng }: SecureSamplingEnv): void {
+    const { ownKey, memberCount } = this.#home
     if (!nearest.wants(ownKey)) return
-    for (const member of this.#home.members()) nearest.offer(ownKey, member, isOut)
+    if (memberCount <= 4 * MEMBER_DRAW_COUNT)
+      for (const member of this.#home.members()) nearest.offer(ownKey, member, isOut)
+    else for (let draws = 0; draws < MEMBER_DRAW_COUNT; draws++) nearest.offer(ownKey, this.#home.pick(rng)!, isOut)
   }
 }
+
+/** The share of the registration table that is drawn at random before all of it is scanned. */
+const DRAW_SHARE = 1 / 6
+/** The number of draws from a large cell: enough to fill a referral despite duplicates. */
+const MEMBER_DRAW_COUNT = 12
 
 function offerEach(nearest: Nearest, descriptors: Iterable<Descriptor>, isOut: (peer: PeerId) => boolean): void {
   for (const descriptor of descriptors) nearest.offer(keyOf(descriptor), descriptor, isOut)

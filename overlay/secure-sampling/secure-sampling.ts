@@ -1,7 +1,7 @@
 import { peerKey, type Columns, type Descriptor, type DescriptorChecker } from '../descriptor/index.ts'
 import type { Env, Interning, PeerId, Protocol, Rng, Runtime } from '../env/index.ts'
 import { RateLimit, type Contact } from '../sampling/index.ts'
-import { LivenessChecks } from './liveness-checks.ts'
+import { LivenessChecks, type LivenessHints } from './liveness-checks.ts'
 import { FairView } from './fair-view.ts'
 import { GridClock } from './grid-clock.ts'
 import { RegistrationTable } from './registration-table.ts'
@@ -46,7 +46,7 @@ export class SecureSampling implements Protocol<GuestsMessage, SecureSamplingTim
     const clock = this.#clock
     const terms = new Terms(options)
     const table = new RegistrationTable(terms, { countMax: options.registrationCountMax, slices: dependencies.slices })
-    const checks = new LivenessChecks(options)
+    const checks = new LivenessChecks(options, dependencies.hints)
     const onFair = (): void => this.#registrant.restart()
     const fairView = new FairView({ home, table, terms, clock, checks, onFair }, options)
     const known = new RoutingTable(home, table, fairView, dependencies.columns)
@@ -85,6 +85,11 @@ export class SecureSampling implements Protocol<GuestsMessage, SecureSamplingTim
     return { isFair: this.#fairView.isFair(runtime), registrationCount: this.#table.count }
   }
 
+  /** Whether the view is fair and few of its nodes are failing. */
+  get isHealthy(): boolean {
+    return !this.#checks.isAlarmed && this.#fairView.wasFair
+  }
+
   /** Returns the registrations that this node should have delivered by now. */
   registrationsDue(env: SecureSamplingEnv): readonly VerifiedRegistration[] {
     return this.#registrant.due(this.#clock.wallMs(env), env)
@@ -101,7 +106,7 @@ export class SecureSampling implements Protocol<GuestsMessage, SecureSamplingTim
 
   /** Excludes a dead peer from the view, even if it is registered. */
   forget(peer: PeerId, env: SecureSamplingEnv): void {
-    this.#fairView.noteChange()
+    this.#fairView.noteGone(peer)
     if (this.#home.depth > 0 && this.#home.encloses(peerKey(peer))) this.#checks.noteGone(peer, env.nowMs)
   }
 
@@ -113,7 +118,6 @@ export class SecureSampling implements Protocol<GuestsMessage, SecureSamplingTim
   wake(timer: SecureSamplingTimer, env: SecureSamplingEnv): void {
     if (timer.type === 'cycle') this.#runCycle(env)
     else if (timer.type === 'push') this.#registrar.sendFresh(env)
-    else if (timer.type === 'unanswered-path') this.#registrant.onUnanswered(timer.round)
     else {
       const silent = this.#checks.onUnanswered(timer.round, env)
       if (silent === undefined) return
@@ -161,6 +165,7 @@ export class SecureSampling implements Protocol<GuestsMessage, SecureSamplingTim
     this.#table.shareAgain()
     this.#checks.expireExclusions(env.nowMs)
     const isFair = this.#fairView.isFair(env)
+    this.#registrant.expireLookups(env.nowMs)
     const isSelfLookupDue = this.#isSelfLookupDue(isFair)
     // A node eclipsed by attackers sees too few members or too few registrants.
     const mayBeEclipsed = this.#home.depth > 0 && (this.#home.isSmall || !isFair)
@@ -233,6 +238,7 @@ export interface SecureSamplingDependencies {
   readonly home: HomeCell
   /** Returns the seeds and past peers, for use while no other nodes are known. */
   readonly bootstrapContacts: () => Iterable<Contact>
+  readonly hints?: LivenessHints | undefined
   /** A pool for sharing registrations with other nodes in this process. */
   readonly slices?: Interning<Slice> | undefined
   readonly columns?: Columns | undefined
@@ -247,11 +253,10 @@ export type SecureSamplingTimer =
   | { readonly type: 'cycle' }
   | { readonly type: 'push' }
   | { readonly type: 'unanswered'; readonly round: number }
-  | { readonly type: 'unanswered-path'; readonly round: number }
 
 export type SecureSamplingEvent =
-  /** A verified registration arrived. The node is not necessarily alive. */
-  | { readonly type: 'came'; readonly descriptor: Descriptor }
+  /** A verified registration arrived. Unless `isFresh`, it came by anti-entropy and may be minutes old. */
+  | { readonly type: 'came'; readonly descriptor: Descriptor; readonly isFresh: boolean }
   /** A referral contained this verified descriptor. */
   | { readonly type: 'met'; readonly descriptor: Descriptor; readonly from: PeerId }
   /** The result of a liveness check on a node in the view. */

@@ -1,75 +1,73 @@
 import type { Interned, PeerId } from '../env/index.ts'
-import type { Terms } from './terms.ts'
 import type { VerifiedRegistration } from './registration.ts'
 
 /** Selects registrations by node key and term. */
 export type RegistrationFilter = (key: number, term: number) => boolean
 
+/** The number of array elements per registration. */
+const STRIDE = 3
+
 /**
- * The registrations whose terms start in one time interval, sorted by start. It is immutable, so that simulated nodes
- * can share it.
+ * The registrations whose terms start in one time interval, sorted by start. Times are relative to the interval. A
+ * slice is immutable, so that simulated nodes can share it.
  */
 export class Slice implements Interned {
-  readonly registrations: readonly VerifiedRegistration[]
+  static readonly EMPTY = new Slice([], 0)
+
+  readonly count: number
   /** The XOR of the registrations' hashes. */
   readonly digest: number
+  /** Each registration's start, its hash and the object. Searches and comparisons then read only this array. */
+  readonly #entries: readonly (number | VerifiedRegistration)[]
 
-  constructor(
-    registrations: readonly VerifiedRegistration[],
-    digest = registrations.reduce((sum, { hash }) => sum ^ hash, 0),
-  ) {
-    this.registrations = registrations
+  private constructor(entries: readonly (number | VerifiedRegistration)[], digest: number) {
+    this.count = (entries.length / STRIDE) | 0
     this.digest = digest
+    this.#entries = entries
   }
 
-  get count(): number {
-    return this.registrations.length
+  at(index: number): VerifiedRegistration {
+    return this.#entries[STRIDE * index + 2] as VerifiedRegistration
+  }
+
+  hashAt(index: number): number {
+    return this.#entries[STRIDE * index + 1] as number
   }
 
   /** Returns a registration's index, or the complement of its insertion point. */
-  seek(peer: PeerId, key: number, term: number, terms: Terms): number {
-    const startMs = terms.startMs(key, term)
-    let index = this.startingAfter(startMs - 1, terms)
-    for (; index < this.count && this.#startMsAt(index, terms) === startMs; index++)
-      if (this.registrations[index]!.key === key && this.registrations[index]!.descriptor.peer === peer) return index
+  seek(peer: PeerId, startMs: number): number {
+    let index = this.startingAfter(startMs - 1)
+    for (; index < this.count && this.#entries[STRIDE * index] === startMs; index++)
+      if (this.at(index).descriptor.peer === peer) return index
     return ~index
   }
 
-  /** Returns the index of the first registration whose term starts after `wallMs`. */
-  startingAfter(wallMs: number, terms: Terms): number {
-    let low = 0
-    let high = this.count
-    while (low < high) {
-      const middle = (low + high) >>> 1
-      if (this.#startMsAt(middle, terms) <= wallMs) low = middle + 1
-      else high = middle
-    }
-    return low
+  /** Returns the index of the first registration whose term starts after `timeMs`. */
+  startingAfter(timeMs: number): number {
+    let index = 0
+    while (index < this.count && (this.#entries[STRIDE * index] as number) <= timeMs) index++
+    return index
   }
 
-  with(index: number, registration: VerifiedRegistration): Slice {
-    return new Slice(this.registrations.toSpliced(index, 0, registration), this.digest ^ registration.hash)
+  with(index: number, startMs: number, registration: VerifiedRegistration): Slice {
+    const { hash } = registration
+    return new Slice(this.#entries.toSpliced(STRIDE * index, 0, startMs, hash, registration), this.digest ^ hash)
   }
 
-  /** Returns the registrations from `index` onwards. */
-  from(index: number): Slice {
-    return index === 0 ? this : new Slice(this.registrations.slice(index))
-  }
-
-  /** Filters the slice, returning the same object if nothing is removed. */
-  only(filter: RegistrationFilter): Slice {
-    const kept = this.registrations.filter(({ key, term }) => filter(key, term))
+  /** Keeps the registrations whose index passes a test. Returns the same object if all do. */
+  only(stays: (index: number) => boolean): Slice {
+    const kept: (number | VerifiedRegistration)[] = []
+    let { digest } = this
+    for (let index = 0; index < this.count; index++)
+      if (stays(index)) kept.push(this.#entries[STRIDE * index]!, this.hashAt(index), this.at(index))
+      else digest ^= this.hashAt(index)
     // Copy the array to drop its spare capacity.
-    return kept.length === this.count ? this : new Slice(kept.slice())
+    return kept.length === this.#entries.length ? this : new Slice(kept.slice(), digest)
   }
 
   equals(other: Slice): boolean {
     if (this.digest !== other.digest || this.count !== other.count) return false
-    return this.registrations.every((registration, index) => registration === other.registrations[index])
-  }
-
-  #startMsAt(index: number, terms: Terms): number {
-    const { key, term } = this.registrations[index]!
-    return terms.startMs(key, term)
+    for (let index = 0; index < this.count; index++) if (this.at(index) !== other.at(index)) return false
+    return true
   }
 }

@@ -180,7 +180,10 @@ function partsOf(key: number, depth: number, exceedsCell: ExceedsCell): Part[] {
  * are still learning their cells.
  */
 export function establishedFirst(contacts: readonly Descriptor[], runtime: Runtime): Descriptor[] {
-  return contacts.toSorted((one, other) => readinessOf(other, runtime) - readinessOf(one, runtime))
+  const established: Descriptor[] = []
+  const recent: Descriptor[] = []
+  for (const contact of contacts) (readinessOf(contact, runtime) === 1 ? established : recent).push(contact)
+  return established.concat(recent.sort((one, other) => one.expiresMs - other.expiresMs))
 }
 
 /**

@@ -3,6 +3,7 @@ import { pick, sample, shuffle, type PeerId } from '../env/index.ts'
 import { commonPrefix, prefixMatches, type PopularitySummary } from '../layout/index.ts'
 import { CellSearch } from './cell-search.ts'
 import type { Cell } from './cell.ts'
+import { ExchangePace } from './exchange-pace.ts'
 import { Grouping } from './grouping.ts'
 import {
   CLAIM_COUNT_MAX,
@@ -18,10 +19,13 @@ import {
 } from './messages.ts'
 import type { SelectionOptions } from './options.ts'
 import { givePages, pushPages, type PageSource } from './page.ts'
-import { isYoung, Relay, type RelayBatch } from './relay.ts'
+import { DIRECT_COUNT, isYoung, Relay, type RelayBatch } from './relay.ts'
+import { RelayAcks } from './relay-acks.ts'
 import type { SelectionEnv } from './selection.ts'
+import type { ClaimsByHash } from './tombstone-ring.ts'
 
 type MessageOf<Type extends SelectionMessage['type']> = SelectionMessage & { readonly type: Type }
+type Draft<Value> = { -readonly [Key in keyof Value]: Value[Key] }
 
 /** The converged state of a cell: its depth, its members and some contacts in other cells. */
 export interface KnownCell {
@@ -56,20 +60,27 @@ export class CellGossip {
   readonly #options: SelectionOptions
   readonly #exchangeTimer
   readonly #relay: Relay
-  #isPushing = false
+  /** The batch whose relays are being watched. A node rarely originates two at once. */
+  #acks: RelayAcks | undefined
+  readonly #pace: ExchangePace
+  /** When the batched updates will be sent, and when the previous ones were. */
+  #pushDueMs = Number.POSITIVE_INFINITY
+  #pushedAtMs = Number.NEGATIVE_INFINITY
+  /** When the latest `overdue` timer fires. The updates of one message share it. */
+  #overdueAtMs = Number.NEGATIVE_INFINITY
   /** The cell's smallest depth while the pending updates were being batched. */
   #gatheredDepth = Number.POSITIVE_INFINITY
-  /** The number of updates received in the last exchange. */
-  #gainedCount = 0
-  /** The current exchange interval, before jitter. */
-  #intervalMs: number | undefined
   /** The lookup for this node's cell, until it finishes. */
   #search: CellSearch | undefined
+  /** The number of lookup rounds in which no peer was known yet. */
+  #idleSeekCount = 0
   /** Whether this node has asked a member to announce it but has not yet received that announcement. */
   #awaitsAnnouncement = false
   /** The contact checked most recently. */
   #asking: Descriptor | undefined
-  #exchangeCount = 0
+  /** When a contact was last checked, and when a member was last asked for contacts. */
+  #checkedAtMs = Number.NEGATIVE_INFINITY
+  #refreshedAtMs = Number.NEGATIVE_INFINITY
   /** The last node announced as the sole member of its cell, and the time before which no other is announced. */
   #lastSoleMember: { readonly hash: number; readonly untilMs: number } | undefined
   /**
@@ -88,6 +99,7 @@ export class CellGossip {
     this.#options = options
     this.#search = new CellSearch(grouping, dependencies.own().peer)
     this.#relay = new Relay(grouping.cell, { countMax: options.pushCountMax })
+    this.#pace = new ExchangePace(grouping, number === 0 ? options.exchangeMs : options.groupingExchangeMs, options)
     this.#exchangeTimer = { type: 'exchange' as const, layout, grouping: number }
   }
 
@@ -107,7 +119,24 @@ export class CellGossip {
   }
 
   start(env: SelectionEnv): void {
+    env.wakeAfter(this.#options.seekMs / FIRST_SEEK_COUNT, this.#exchangeTimer)
+  }
+
+  /**
+   * Starts the lookup under a layout that was made `ageMs` ago. All nodes enter a new layout together, so they spread
+   * their lookups out and leave their announcements to anti-entropy. A node that joins later starts at once.
+   */
+  startInLayout(ageMs: number, env: SelectionEnv): void {
+    if (Math.abs(ageMs) >= this.#options.readyMs / 2) return env.wakeAfter(0, this.#exchangeTimer)
+    this.#search = new CellSearch(this.grouping, env.self, true)
+    this.#pace.fillUntil(env.nowMs + this.#options.readyMs)
     env.wakeAfter(env.rng.below(this.#options.seekMs), this.#exchangeTimer)
+  }
+
+  /** Runs an exchange if the cell has rested long enough, or `isUrgent`. Call it once per cycle. */
+  poll(isUrgent: boolean, env: SelectionEnv): void {
+    if (isUrgent) this.#pace.disturb()
+    if (this.#pace.wake(env.nowMs)) this.exchange(env)
   }
 
   /** Starts in a converged state without sending any messages. */
@@ -126,13 +155,18 @@ export class CellGossip {
     if (within === NO_RELAY) return
     this.#relay.enqueue(descriptor, within)
     this.#gatheredDepth = Math.min(this.#gatheredDepth, this.grouping.depth)
-    this.#schedulePush(env)
+    const { pushMs, groupingPushMs } = this.#options
+    const { depth, cell } = this.grouping
+    const isQuiet = env.nowMs - this.#pushedAtMs >= groupingPushMs
+    const isPrompt = depth === 0 ? isQuiet || cell.count <= DIRECT_COUNT : isQuiet && within === RELAY_TO_ALL
+    const batchMs = depth === 0 || within === RELAY_TO_ALL ? groupingPushMs * BURST_SHARE : groupingPushMs
+    this.#schedulePush(isPrompt ? pushMs : batchMs, env)
   }
 
   passGone(claim: Claim, within: number, env: SelectionEnv): void {
     if (within === NO_RELAY) return
     this.#relay.sendDeathNotice(claim, within)
-    this.#schedulePush(env)
+    this.#schedulePush(within === RELAY_TO_ALL ? this.#options.pushMs : this.#options.noticePushMs, env)
   }
 
   /**
@@ -140,9 +174,16 @@ export class CellGossip {
    * within `overdueMs`, this node's subgroup is assumed to have missed it.
    */
   noteOverheard(descriptor: Descriptor, env: SelectionEnv): void {
-    const { overdueMs } = this.#options
-    if (this.#hasCaughtUp(env) && this.#relay.expect(descriptor, env.nowMs + overdueMs))
-      env.wakeAfter(overdueMs, { type: 'overdue', ...this.name })
+    const overdueMs = this.#overdueMs
+    const dueMs = env.nowMs + overdueMs
+    if (!this.#hasCaughtUp(env) || !this.#relay.expect(descriptor, dueMs) || dueMs === this.#overdueAtMs) return
+    this.#overdueAtMs = dueMs
+    env.wakeAfter(overdueMs, { type: 'overdue', ...this.name })
+  }
+
+  get #overdueMs(): number {
+    const { overdueMs, groupingPushMs } = this.#options
+    return this.grouping.depth === 0 ? overdueMs : overdueMs + groupingPushMs / 2
   }
 
   noteRelayed(descriptor: Descriptor): void {
@@ -167,14 +208,19 @@ export class CellGossip {
 
   exchange(env: SelectionEnv): void {
     if (this.#search !== undefined) {
-      env.wakeAfter(this.#options.seekMs, this.#exchangeTimer)
+      const isWaiting =
+        this.grouping.depth === 0 && this.grouping.cell.count === 1 && ++this.#idleSeekCount < FIRST_SEEK_COUNT
+      env.wakeAfter(this.#options.seekMs / (isWaiting ? FIRST_SEEK_COUNT : 1), this.#exchangeTimer)
       for (let left = this.#search.beginRound(); left > 0 && this.#search; left--) this.#seekOn(this.#search, env)
       return
     }
-    this.#scheduleExchange(env)
+    const delayMs = this.#pace.next(env.nowMs, env.rng.real())
+    if (delayMs !== undefined) env.wakeAfter(delayMs, this.#exchangeTimer)
     const partner = this.#pickOther(env)
     if (partner !== undefined) this.#sendSummary(partner.peer, false, env)
-    if (this.#exchangeCount++ % CONTACT_EVERY === 0) this.#askContact(env)
+    // A node that catches up after a merge has lost many neighbours, and probably many contacts too.
+    const intervalMs = Math.min(this.#pace.usualMs, this.#hasCaughtUp(env) ? (delayMs ?? Infinity) : Infinity)
+    if (env.nowMs - this.#checkedAtMs >= CHECK_INTERVALS * intervalMs) this.#askContact(env)
     if (this.grouping.isAlone) this.announceSoleMember(this.#dependencies.own(), env)
     // Every cell looks small to a new node. Merging too early would make it advertise a nonexistent cell to later ones.
     const mayGrow = this.isReady(env.nowMs) || this.grouping.isAlone
@@ -183,25 +229,12 @@ export class CellGossip {
   }
 
   /**
-   * Schedules the next exchange: soon while catching up, then at doubling intervals as in Trickle (RFC 6206, section
-   * 4.2). The follow-ups matter because two nodes that join together miss each other's announcements.
-   */
-  #scheduleExchange(env: SelectionEnv): void {
-    const isBehind = this.#gainedCount > this.grouping.cell.count * BEHIND_SHARE
-    const { exchangeMs, groupingExchangeMs, exchangeAgainMs } = this.#options
-    const usualMs = this.name.grouping === 0 ? exchangeMs : groupingExchangeMs
-    this.#intervalMs = isBehind ? exchangeAgainMs : Math.min(2 * (this.#intervalMs ?? usualMs), usualMs)
-    this.#gainedCount = 0
-    env.wakeAfter(this.#intervalMs * (1 + JITTER * (env.rng.real() - 0.5)), this.#exchangeTimer)
-  }
-
-  /**
    * Sends summaries to the other half after a split. The update that triggered the split spreads in only one half, so
    * the other would keep answering for both without it.
    */
   announceSplit(env: SelectionEnv): void {
     const parted = this.grouping.takeParted()
-    if (parted.length === 0) return
+    if (parted.length === 0 || (this.#pace.isFilling(env.nowMs) && !this.isReady(env.nowMs))) return
     // Members divide the other half among themselves. Each adds a random node, to cover those that split later or have
     // a different view.
     const { cell } = this.grouping
@@ -211,17 +244,40 @@ export class CellGossip {
   }
 
   #onMerged(): void {
-    this.#gainedCount = Number.POSITIVE_INFINITY
+    this.#pace.noteGained(Number.POSITIVE_INFINITY)
     this.#knownDepth = AWAITED
   }
 
-  sendFresh(env: SelectionEnv): void {
-    this.#isPushing = false
+  sendFresh(env: SelectionEnv, dueMs = this.#pushDueMs): void {
+    // Timers cannot be cancelled, so this one may belong to a batch that has already left.
+    if (dueMs !== this.#pushDueMs) return
+    this.#pushDueMs = Number.POSITIVE_INFINITY
+    this.#pushedAtMs = env.nowMs
     const turn = Math.floor(env.wallMs / this.#options.headTurnMs)
     // Updates batched before a split may now be outside the cell.
     const part = { key: this.grouping.ownKey, depth: Math.min(this.#gatheredDepth, this.grouping.depth) }
     this.#gatheredDepth = Number.POSITIVE_INFINITY
-    for (const batch of this.#relay.take(this.#dependencies.own(), turn)) this.#push(batch, part, env)
+    for (const batch of this.#relay.take(this.#dependencies.own(), turn)) {
+      const wantsAck =
+        batch.within !== NO_RELAY && batch.descriptors.length > 0 && this.#hasCaughtUp(env) && !this.#acks
+      this.#push(batch, part, env, wantsAck)
+      if (!wantsAck) continue
+      this.#acks = new RelayAcks(batch)
+      env.wakeAfter(ACK_TIMEOUT_MS, { type: 'acks', ...this.name })
+    }
+  }
+
+  onAck(from: PeerId): void {
+    this.#acks?.note(from)
+  }
+
+  /** Gives the last batch to other members in the subgroups of silent relays, as anti-entropy eventually would. */
+  onAckTimeout(env: SelectionEnv): void {
+    const acks = this.#acks
+    this.#acks = undefined
+    if (acks === undefined) return
+    for (const { peer } of acks.standIns(this.grouping.cell, env.self, env.rng))
+      this.#give(peer, acks.descriptors, [], ANYWHERE, env)
   }
 
   /**
@@ -237,7 +293,7 @@ export class CellGossip {
 
   #announceDeparture(descriptor: Descriptor, env: SelectionEnv): void {
     const { peer, sequence } = this.#dependencies.own()
-    const before = { peer, sequence: sequence - 1 }
+    const before = { peer, sequence: sequence - 1, hasMoved: true }
     const recipients = this.#pickSome(ANNOUNCER_COUNT, env)
     this.#push({ recipients, descriptors: [descriptor], gone: [before], within: RELAY_TO_ALL }, ANYWHERE, env)
   }
@@ -248,6 +304,7 @@ export class CellGossip {
   #seekAgain(env: SelectionEnv): void {
     this.#search = new CellSearch(this.grouping, env.self)
     this.#readyAtMs = Number.POSITIVE_INFINITY
+    if (this.#pace.wake(Number.POSITIVE_INFINITY)) env.wakeAfter(this.#options.seekMs, this.#exchangeTimer)
     this.#seekOn(this.#search, env)
   }
 
@@ -261,6 +318,7 @@ export class CellGossip {
       ...this.#dependencies.newest(),
       key: this.grouping.ownKey,
       own: this.#dependencies.own(),
+      ...(search.hasContacts && { isBrief: true }),
     })
   }
 
@@ -269,7 +327,7 @@ export class CellGossip {
     if (!grouping.encloses(message.key)) return this.#giveNearer(from, message.key, env)
     const isNew = !this.isReady(env.nowMs)
     env.send(from, { type: 'found', ...this.name, depth: grouping.depth, ...(isNew && { isNew }) })
-    this.#giveContacts(from, env)
+    if (!message.isBrief) this.#giveContacts(from, env)
   }
 
   onFound(from: PeerId, message: MessageOf<'found'>, env: SelectionEnv): void {
@@ -280,16 +338,16 @@ export class CellGossip {
    * Joins the cell through a member that announces this node and syncs with it. If that member fails, the announcement
    * never comes back and is repeated through others.
    */
-  #settle({ depth, introducer }: CellSearch, env: SelectionEnv): void {
+  #settle({ depth, introducer, isFilling }: CellSearch, env: SelectionEnv): void {
     this.#search = undefined
     this.#readyAtMs = env.nowMs + this.#options.readyMs
     this.grouping.deepen(depth, this.#dependencies.cycle(env))
-    this.#gainedCount = Number.POSITIVE_INFINITY
+    this.#pace.noteGained(Number.POSITIVE_INFINITY)
     if (introducer === undefined) return
-    this.#introduceBy([introducer], env)
+    if (!isFilling) this.#introduceBy([introducer], env)
     this.#sendSummary(introducer, false, env)
-    this.#awaitsAnnouncement = isYoung(this.#dependencies.own(), env.wallMs)
-    if (this.#awaitsAnnouncement) env.wakeAfter(this.#options.overdueMs, { type: 'overdue', ...this.name })
+    this.#awaitsAnnouncement = !isFilling && isYoung(this.#dependencies.own(), env.wallMs)
+    if (this.#awaitsAnnouncement) env.wakeAfter(this.#overdueMs, { type: 'overdue', ...this.name })
   }
 
   #introduceBy(recipients: readonly PeerId[], env: SelectionEnv): void {
@@ -302,7 +360,7 @@ export class CellGossip {
 
   /** Handles a `give`: updates from an exchange or, during the lookup, a referral to closer nodes. */
   onGiven(from: PeerId, updateCount: number, env: SelectionEnv): void {
-    this.#gainedCount += updateCount
+    this.#pace.noteGained(updateCount)
     if (this.#search === undefined) return
     this.#search.noteElsewhere(from)
     this.#seekOn(this.#search, env)
@@ -318,25 +376,41 @@ export class CellGossip {
   #sendSummary(to: PeerId, withOwn: boolean, env: SelectionEnv, asksToMerge = false): void {
     const { ownKey, depth, cell, contacts } = this.grouping
     const vacant = contacts.vacantBelow(depth, this.#freshSince(env))
-    const asked = this.name.grouping === 0 && depth > 0 ? this.#dependencies.asked() : undefined
-    env.send(to, {
+    const asked =
+      this.name.grouping === 0 && depth > 0 && this.isReady(env.nowMs) ? this.#dependencies.asked() : undefined
+    const { layout, grouping } = this.name
+    const { epoch, newest } = this.#dependencies.newest()
+    const summary: Draft<MessageOf<'summary'>> = {
       type: 'summary',
-      ...this.name,
-      ...this.#dependencies.newest(),
+      layout,
+      grouping,
+      epoch,
+      newest,
       key: ownKey,
       depth,
       digests: cell.summary(),
-      ...(vacant !== 0 && { vacant }),
-      ...(withOwn && { own: this.#dependencies.own() }),
-      ...(asked !== undefined && { asked }),
-      ...(asksToMerge && { isWhole: asksToMerge }),
-    })
+    }
+    if (vacant !== 0) summary.vacant = vacant
+    if (withOwn) summary.own = this.#dependencies.own()
+    if (asked !== undefined) summary.asked = asked
+    if (asksToMerge) summary.isWhole = true
+    if (depth > 0 && (withOwn ? this.#pace.isSteady : !this.#claimRefresh(env))) summary.isBrief = true
+    env.send(to, summary)
+  }
+
+  /** Returns whether to ask for contacts now. The quick exchanges of a node that is catching up do not all need to. */
+  #claimRefresh({ nowMs }: SelectionEnv): boolean {
+    if (nowMs - this.#refreshedAtMs < this.#pace.usualMs / 2) return false
+    this.#refreshedAtMs = nowMs
+    return true
   }
 
   onSummary(from: PeerId, message: MessageOf<'summary'>, env: SelectionEnv): void {
     const { grouping } = this
     const { key, depth, isWhole: asksToMerge } = message
     const cycle = this.#dependencies.cycle(env)
+    if (depth !== grouping.depth && prefixMatches(grouping.ownKey, key, Math.min(depth, grouping.depth)))
+      this.#pace.disturb()
     if (asksToMerge && depth < grouping.depth) {
       if (!this.isSettled || !prefixMatches(grouping.ownKey, key, depth) || !grouping.join(from, cycle)) return
       this.#onMerged()
@@ -358,12 +432,27 @@ export class CellGossip {
       if (!this.isReady(env.nowMs)) grouping.noteWithin(key, depth)
       if (buckets.length <= IN_SYNC_COUNT) grouping.noteInSync(key, depth)
       if (buckets.length > 0) this.#sendHoldings(from, key, depth, part, buckets, env)
-      this.#giveContacts(from, env, message.vacant, this.#isNewcomer(from, env))
+      if (!message.isBrief || message.vacant) this.#giveContacts(from, env, message.vacant, this.#isNewcomer(from, env))
     } else if (this.#isFinerThan(message)) {
       this.#sendSummary(from, true, env)
       // The rest of the peer's cell lies at the levels between the two depths, where it may have no contacts.
       this.#giveContacts(from, env, (message.vacant ?? 0) | (-1 << depth))
-    } else this.#giveNearer(from, key, env)
+    } else if (message.isBrief) this.#answerCheck(from, key, env)
+    else this.#giveNearer(from, key, env)
+  }
+
+  /**
+   * Answers a liveness check from another cell. Members make good contacts for the peer, because their deaths are
+   * announced here. One node near the peer is enough to reunite a cell whose parts have lost each other.
+   */
+  #answerCheck(from: PeerId, key: number, env: SelectionEnv): void {
+    const { grouping } = this
+    const members = grouping.nearer(grouping.ownKey, CHECK_MEMBER_COUNT, env.rng)
+    const near = grouping
+      .nearer(key, 2, env.rng)
+      .filter(({ peer }) => peer !== from)
+      .slice(0, 1)
+    this.#give(from, [...new Set([this.#dependencies.own(), ...members, ...near])], [], ANYWHERE, env)
   }
 
   /**
@@ -385,29 +474,33 @@ export class CellGossip {
     env: SelectionEnv,
   ): void {
     const taken: number[] = []
-    const hashes: number[] = []
+    let count = 0
     for (const bucket of buckets) {
-      const more = part.hashesIn([bucket])
-      if (taken.length > 0 && hashes.length + more.length > HASH_COUNT_MAX) break
+      count += part.countIn(bucket)
+      if (taken.length > 0 && count > HASH_COUNT_MAX) break
       taken.push(bucket)
-      hashes.push(...more.slice(0, HASH_COUNT_MAX))
     }
+    const hashes = part.hashesIn(taken).slice(0, HASH_COUNT_MAX)
     env.send(to, { type: 'holdings', ...this.name, key, depth, buckets: taken, hashes })
   }
 
   /** Compares a peer's hashes for part of the cell with the local ones, and exchanges the differences. */
-  onHoldings(from: PeerId, message: MessageOf<'holdings'>, gone: ReadonlyMap<number, Claim>, env: SelectionEnv): void {
+  onHoldings(from: PeerId, message: MessageOf<'holdings'>, gone: ClaimsByHash, env: SelectionEnv): void {
     const { key, depth, buckets, hashes } = message
     // The cell has split since the summary. Say so, or the peer would wrongly conclude that it knows both halves.
     if (this.#isFinerThan(message)) return this.#sendSummary(from, true, env)
     if (!this.grouping.encloses(key)) return
     const { ours, theirs } = this.#part(key, depth).compare(buckets, hashes)
-    const claims = theirs.flatMap((hash) => gone.get(hash) ?? [])
+    const claims = theirs.map((hash) => gone.get(hash)).filter((claim) => claim !== undefined)
     const given = ours.length > WANT_COUNT_MAX ? sample(ours, WANT_COUNT_MAX, env.rng) : ours
     this.#give(from, given, claims.slice(0, CLAIM_COUNT_MAX), { key, depth }, env)
-    const wanted = theirs.filter((hash) => !gone.has(hash))
+    const wanted = theirs.filter((hash) => gone.get(hash) === undefined)
     if (wanted.length > 0)
-      env.send(from, { type: 'want', ...this.name, hashes: sample(wanted, WANT_COUNT_MAX, env.rng) })
+      env.send(from, {
+        type: 'want',
+        ...this.name,
+        hashes: wanted.length > WANT_COUNT_MAX ? sample(wanted, WANT_COUNT_MAX, env.rng) : wanted,
+      })
   }
 
   onWant(from: PeerId, message: MessageOf<'want'>, env: SelectionEnv): void {
@@ -458,9 +551,9 @@ export class CellGossip {
     const { grouping } = this
     const { contacts } = grouping
     const level = commonPrefix(key, grouping.ownKey)
-    const isFirst = contacts.isVacant(level)
+    const isFirst = this.#hasCaughtUp(env) && contacts.isVacant(level)
     grouping.put(descriptor, key, heardAt)
-    if (!isFirst || !this.#hasCaughtUp(env)) return
+    if (!isFirst) return
     const ages = [this.#ageOf(heardAt, env)]
     for (const peer of this.#pickNearer(level, RUMOUR_COUNT, env))
       env.send(peer, { type: 'contacts', ...this.name, descriptors: [descriptor], ages })
@@ -513,17 +606,19 @@ export class CellGossip {
     }
     this.#asking = this.grouping.contacts.pick(env.rng)
     if (this.#asking === undefined) return
+    this.#checkedAtMs = env.nowMs
     awaited.add(this.#asking.peer)
     this.#sendSummary(this.#asking.peer, true, env)
   }
 
   // Choosing and messaging partners
 
-  #schedulePush(env: SelectionEnv): void {
-    if (this.#isPushing) return
-    this.#isPushing = true
-    const { pushMs, groupingPushMs } = this.#options
-    env.wakeAfter(this.grouping.depth === 0 ? pushMs : groupingPushMs, { type: 'push', ...this.name })
+  /** Makes sure that the batched updates leave within `delayMs`. */
+  #schedulePush(delayMs: number, env: SelectionEnv): void {
+    const dueMs = env.nowMs + delayMs
+    if (dueMs >= this.#pushDueMs) return
+    this.#pushDueMs = dueMs
+    env.wakeAfter(delayMs, { type: 'push', layout: this.name.layout, grouping: this.name.grouping, dueMs })
   }
 
   #pickOther(env: SelectionEnv): Descriptor | undefined {
@@ -570,8 +665,14 @@ export class CellGossip {
     for (const page of givePages(this.#source(part), descriptors, gone)) env.send(to, page)
   }
 
-  #push({ recipients, descriptors, gone, within }: RelayBatch, part: CellPart, env: SelectionEnv): void {
+  #push(
+    { recipients, descriptors, gone, within }: RelayBatch,
+    part: CellPart,
+    env: SelectionEnv,
+    wantsAck = false,
+  ): void {
     const pages = pushPages(this.#source(part), descriptors, gone, within)
+    if (wantsAck) pages[0] = { ...(pages[0] as MessageOf<'push'>), wantsAck }
     for (const recipient of recipients) for (const page of pages) env.send(recipient, page)
   }
 
@@ -581,7 +682,7 @@ export class CellGossip {
   }
 
   #source({ key, depth }: CellPart): PageSource {
-    return { ...this.name, checkedBy: this.#dependencies.checker, key, depth }
+    return { layout: this.name.layout, grouping: this.name.grouping, checkedBy: this.#dependencies.checker, key, depth }
   }
 }
 
@@ -594,16 +695,20 @@ interface CellPart {
 /** The whole key space, for messages that may include other cells. */
 const ANYWHERE: CellPart = { key: 0, depth: 0 }
 
+/** How long a relay may take to acknowledge. A late reply costs only a few redundant messages. */
+const ACK_TIMEOUT_MS = 1_000
+/** A new node looks for its first peer this many times per `seekMs`, for that long. */
+const FIRST_SEEK_COUNT = 4
 /** The number of nodes in a referral. */
 const NEARER_COUNT = 7
-/** A contact is checked once per this many exchanges. */
-const CONTACT_EVERY = 2
+/** The least time between checks of contacts, in exchange intervals. */
+const CHECK_INTERVALS = 1.5
+/** The number of other members in the reply to such a check. */
+const CHECK_MEMBER_COUNT = 2
+/** The share of `groupingPushMs` for which a node that normally pushes at once batches during a burst of updates. */
+const BURST_SHARE = 0.2
 /** The limit on draws when picking a member other than this node. */
 const PICK_TRIES = 16
-/** A node that learns more than this fraction of its cell in one exchange is still catching up. */
-const BEHIND_SHARE = 1 / 8
-/** The jitter of the exchange interval, so that nodes that caught up together do not stay in lockstep. */
-const JITTER = 1 / 5
 const NOT_KNOWN = -1
 /**
  * The value of `#knownDepth` just after a merge with the cell's other half. The merge is not reconsidered until that

@@ -1,4 +1,4 @@
-import { keyOf, type Descriptor } from '../descriptor/index.ts'
+import { derivedWord, keyOf, type Descriptor } from '../descriptor/index.ts'
 import { groupingKeys, layoutId, type Layout } from '../layout/index.ts'
 import type { CellName } from './messages.ts'
 
@@ -26,6 +26,6 @@ export function cellKindsOf(layout: Layout): readonly CellKind[] {
 function kindAt(layout: Layout, index: number): CellKind {
   return {
     name: { layout: layoutId(layout), grouping: index + 1 },
-    keyOf: (descriptor) => groupingKeys(layout, descriptor)[index]!,
+    keyOf: (descriptor) => derivedWord(descriptor, layout, index, groupingKeys),
   }
 }

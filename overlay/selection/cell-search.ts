@@ -17,6 +17,7 @@ interface Confirmation {
  * cells, the node is alone in its own.
  */
 export class CellSearch {
+  readonly isFilling: boolean
   readonly #grouping: Grouping
   readonly #self: PeerId
   #asked = new Map<PeerId, Descriptor>()
@@ -31,9 +32,16 @@ export class CellSearch {
   #noProgressCount = 0
   #isOver = false
 
-  constructor(grouping: Grouping, self: PeerId) {
+  /** `isFilling` means that the layout is new, so that the cell has no established members to wait for. */
+  constructor(grouping: Grouping, self: PeerId, isFilling = false) {
+    this.isFilling = isFilling
     this.#grouping = grouping
     this.#self = self
+  }
+
+  /** Whether the members that confirmed have sent enough contacts. In a new layout they have few to offer. */
+  get hasContacts(): boolean {
+    return this.#confirmations.size >= (this.isFilling ? 1 : FOUND_COUNT)
   }
 
   get isOver(): boolean {
@@ -119,7 +127,8 @@ export class CellSearch {
     // neighbours.
     const isConclusive = depth === 0 && (!isNew || this.#hasHeardAll())
     this.#isOver =
-      isConclusive || this.#confirmations.size >= (this.#hasEstablishedMembers ? FOUND_COUNT : FOUND_COUNT_MAX)
+      isConclusive ||
+      this.#confirmations.size >= (this.isFilling || this.#hasEstablishedMembers ? FOUND_COUNT : FOUND_COUNT_MAX)
     return true
   }
 
@@ -134,16 +143,20 @@ export class CellSearch {
 
   #nearestUnasked(): Descriptor | undefined {
     const { cell, contacts } = this.#grouping
+    const isUnasked = ({ peer }: Descriptor): boolean => peer !== this.#self && !this.#asked.has(peer)
+    return this.#nearestOf(cell.descriptors(), isUnasked) ?? this.#nearestOf(contacts.descriptors(), isUnasked)
+  }
+
+  #nearestOf(known: readonly Descriptor[], isFit: (descriptor: Descriptor) => boolean): Descriptor | undefined {
+    const { keyOf, ownKey } = this.#grouping
     let best: Descriptor | undefined
     let bestBits = -1
-    const look = (descriptor: Descriptor): void => {
-      const bits = this.#bitsOf(descriptor)
-      if (bits <= bestBits || descriptor.peer === this.#self || this.#asked.has(descriptor.peer)) return
+    for (const descriptor of known) {
+      const bits = commonPrefix(keyOf(descriptor), ownKey)
+      if (bits <= bestBits || !isFit(descriptor)) continue
       best = descriptor
       bestBits = bits
     }
-    for (const descriptor of cell.descriptors()) look(descriptor)
-    if (best === undefined) for (const descriptor of contacts.descriptors()) look(descriptor)
     return best
   }
 }

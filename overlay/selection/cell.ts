@@ -1,5 +1,5 @@
-import { hashOf, isNewer, keyOf, peerKey, type Descriptor } from '../descriptor/index.ts'
-import type { InternOwner, Interning, PeerId, Rng } from '../env/index.ts'
+import { isNewer, keyOf, peerKey, type Descriptor } from '../descriptor/index.ts'
+import { HashBag, type InternOwner, type Interning, type PeerId, type Rng } from '../env/index.ts'
 import { Block, positionOf } from './block.ts'
 import { BUCKET_COUNT } from './messages.ts'
 
@@ -28,7 +28,7 @@ export class Cell implements InternOwner {
     const key = peerKey(peer)
     const block = this.#blocks[bucketOf(key)]!
     const index = block.seek(peer, key)
-    return index < 0 ? undefined : block.held[index]
+    return index < 0 ? undefined : block.at(index)
   }
 
   /** Returns all members in no meaningful order. */
@@ -40,9 +40,9 @@ export class Cell implements InternOwner {
   pick(rng: Rng): Descriptor | undefined {
     if (this.#count === 0) return undefined
     let index = rng.below(this.#count)
-    for (const { held } of this.#blocks) {
-      if (index < held.length) return held[index]
-      index -= held.length
+    for (const block of this.#blocks) {
+      if (index < block.count) return block.at(index)
+      index -= block.count
     }
     return undefined
   }
@@ -57,7 +57,7 @@ export class Cell implements InternOwner {
       this.#set(bucket, block.with(~index, descriptor))
       return 'new'
     }
-    if (!isNewer(descriptor, block.held[index])) return 'old'
+    if (!isNewer(descriptor, block.at(index))) return 'old'
     this.#set(bucket, block.renewed(index, descriptor))
     return 'newer'
   }
@@ -67,7 +67,7 @@ export class Cell implements InternOwner {
     const key = keyOf(descriptor)
     const block = this.#blocks[bucketOf(key)]!
     const index = block.seek(descriptor.peer, key)
-    return index >= 0 && !isNewer(descriptor, block.held[index])
+    return index >= 0 && !isNewer(descriptor, block.at(index))
   }
 
   remove(peer: PeerId): Descriptor | undefined {
@@ -77,7 +77,7 @@ export class Cell implements InternOwner {
     const index = block.seek(peer, key)
     if (index < 0) return undefined
     this.#set(bucket, block.without(index))
-    return block.held[index]
+    return block.at(index)
   }
 
   /** Removes and returns the members that fail the filter. */
@@ -120,6 +120,15 @@ export class Cell implements InternOwner {
     return Math.min(apart, this.#count - apart)
   }
 
+  /** Returns whether `distance` is at most `limit`. Most pairs are ruled out by the buckets next to the first peer. */
+  isWithin(one: PeerId, other: PeerId, limit: number): boolean {
+    const bucket = bucketOf(peerKey(one))
+    const ahead = (bucketOf(peerKey(other)) - bucket) & (BUCKET_COUNT - 1)
+    const isFull = (step: number): boolean => this.#blocks[(bucket + step) & (BUCKET_COUNT - 1)]!.count > limit
+    if (ahead > 1 && ahead < BUCKET_COUNT - 1 && isFull(1) && isFull(-1)) return false
+    return this.distance(one, other) <= limit
+  }
+
   // Subgroups by position prefix
 
   /** The prefix length that divides n members into about sqrt(n) subgroups. */
@@ -130,10 +139,15 @@ export class Cell implements InternOwner {
   /** Returns the members whose positions start with these bits. */
   partAt(part: number, bits: number): Descriptor[] {
     if (bits > BUCKET_BITS) return this.#subBucketAt(part, bits)
-    const members: Descriptor[] = []
+    const start = part << (BUCKET_BITS - bits)
     const end = (part + 1) << (BUCKET_BITS - bits)
-    for (let bucket = part << (BUCKET_BITS - bits); bucket < end; bucket++)
-      for (const descriptor of this.#blocks[bucket]!.held) members.push(descriptor)
+    let count = 0
+    for (let bucket = start; bucket < end; bucket++) count += this.#blocks[bucket]!.count
+    const members = new Array<Descriptor>(count)
+    for (let bucket = start, next = 0; bucket < end; bucket++) {
+      const block = this.#blocks[bucket]!
+      for (let index = 0; index < block.count; index++) members[next++] = block.at(index)
+    }
     return members
   }
 
@@ -144,7 +158,7 @@ export class Cell implements InternOwner {
 
   /** Returns a subgroup smaller than a bucket. Honest nodes never use one, but a peer's message can ask for it. */
   #subBucketAt(subBucket: number, bits: number): Descriptor[] {
-    const { held } = this.#blocks[subBucket >>> (bits - BUCKET_BITS)]!
+    const held = this.partAt(subBucket >>> (bits - BUCKET_BITS), BUCKET_BITS)
     return held.filter((member) => leadingBits(positionOf(keyOf(member)), bits) === subBucket)
   }
 
@@ -163,10 +177,17 @@ export class Cell implements InternOwner {
     return buckets
   }
 
+  countIn(bucket: number): number {
+    return this.#blocks[bucket]!.count
+  }
+
   /** The hash of each member in these buckets. */
   hashesIn(buckets: readonly number[]): number[] {
     const hashes: number[] = []
-    for (const bucket of buckets) for (const member of this.#blocks[bucket]!.held) hashes.push(hashOf(member))
+    for (const bucket of buckets) {
+      const block = this.#blocks[bucket]!
+      for (let index = 0; index < block.count; index++) hashes.push(block.hashAt(index))
+    }
     return hashes
   }
 
@@ -175,17 +196,26 @@ export class Cell implements InternOwner {
    * peer has.
    */
   compare(buckets: readonly number[], hashes: readonly number[]): { ours: Descriptor[]; theirs: number[] } {
-    const theirs = new Set(hashes)
-    const ours: Descriptor[] = []
-    for (const bucket of new Set(buckets))
-      for (const member of this.#blocks[bucket]!.held) if (!theirs.delete(hashOf(member))) ours.push(member)
-    return { ours, theirs: [...theirs] }
+    const theirs = new HashBag(hashes)
+    const mask = buckets.reduce((sum, bucket) => sum | (1 << bucket), 0)
+    return { ours: this.#select(mask, theirs, false), theirs: theirs.rest() }
   }
 
   /** Returns the members with these hashes. */
   withHashes(hashes: readonly number[]): Descriptor[] {
-    const wanted = new Set(hashes)
-    return this.descriptors().filter((member) => wanted.has(hashOf(member)))
+    return this.#select(ALL_BUCKETS, new HashBag(hashes), true)
+  }
+
+  /** Takes the hashes of the buckets in `mask` out of a bag. Returns the members that were in it, or the others. */
+  #select(mask: number, bag: HashBag, isInBag: boolean): Descriptor[] {
+    const members: Descriptor[] = []
+    for (let bucket = 0; bucket < BUCKET_COUNT; bucket++) {
+      if ((mask & (1 << bucket)) === 0) continue
+      const block = this.#blocks[bucket]!
+      for (let index = 0; index < block.count; index++)
+        if (bag.take(block.hashAt(index)) === isInBag) members.push(block.at(index))
+    }
+    return members
   }
 
   /** Interns all blocks again; see `Interning.intern`. */

@@ -25,6 +25,9 @@ export class Cells {
   }
 
   named({ layout, grouping }: CellName): CellGossip | undefined {
+    // The cells of the newest layout come first, in order.
+    const likely = this.#all[grouping]
+    if (likely?.name.layout === layout && likely.name.grouping === grouping) return likely
     return this.#all.find(({ name }) => name.grouping === grouping && name.layout === layout)
   }
 
@@ -36,6 +39,13 @@ export class Cells {
   /** Returns whether a peer id falls within this node's home cell. */
   isHomePeer(peer: PeerId): boolean {
     return this.home.grouping.encloses(peerKey(peer))
+  }
+
+  /** Returns whether a node is a member of any of these cells, so that its death would be announced here. */
+  hasMember(descriptor: Descriptor): boolean {
+    return this.#all.some(
+      ({ grouping }) => grouping.encloses(grouping.keyOf(descriptor)) && grouping.cell.hasHeard(descriptor),
+    )
   }
 
   /** Returns a peer's newest descriptor among all cells. */
@@ -50,7 +60,7 @@ export class Cells {
 
   /** Returns the members of all cells, with duplicates. */
   members(): Descriptor[] {
-    return this.#all.flatMap(({ grouping }) => grouping.cell.descriptors())
+    return new Array<Descriptor>().concat(...this.#all.map(({ grouping }) => grouping.cell.descriptors()))
   }
 
   /** Returns the newest descriptor of every member and contact, unordered. Cells can hold different versions. */

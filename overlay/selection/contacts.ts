@@ -34,6 +34,7 @@ export class Contacts {
    * simulation holds 100 million.
    */
   readonly #held: Column
+  #count = 0
   #firstCycle = -CYCLES_KEPT
 
   constructor(columns = plainColumns) {
@@ -46,7 +47,7 @@ export class Contacts {
   }
 
   get count(): number {
-    return this.descriptors().length
+    return this.#count
   }
 
   descriptors(): Descriptor[] {
@@ -64,6 +65,7 @@ export class Contacts {
       if (isNewer(descriptor, known)) this.#held.set(index, descriptor)
       this.#held.setNote(index, Math.max(this.#held.noteAt(index), heardAt))
     } else if (known === undefined || this.#held.noteAt(index) <= heardAt) {
+      if (known === undefined) this.#count++
       this.#held.set(index, descriptor)
       this.#held.setNote(index, heardAt)
     }
@@ -97,6 +99,20 @@ export class Contacts {
     for (let index = level * LEVEL_SIZE; index < (level + 1) * LEVEL_SIZE; index++) {
       if (this.#held.at(index)?.peer !== peer) continue
       this.#held.set(index, undefined)
+      this.#count--
+      return true
+    }
+    return false
+  }
+
+  /** Removes a node from one slot, and returns whether it was there. */
+  removeFrom(level: number, slot: number, descriptor: Descriptor): boolean {
+    const start = level * LEVEL_SIZE + slot * SLOT_SIZE
+    for (let index = start; index < start + SLOT_SIZE; index++) {
+      const held = this.#held.at(index)
+      if (held === undefined || !isSameNode(held, descriptor)) continue
+      this.#held.set(index, undefined)
+      this.#count--
       return true
     }
     return false
@@ -168,6 +184,7 @@ export class Contacts {
   takeFrom(level: number): Descriptor[] {
     const taken = this.from(level)
     this.#held.resize(Math.min(level, this.levelCount) * LEVEL_SIZE)
+    this.#count -= taken.length
     return taken
   }
 
@@ -183,14 +200,11 @@ export class Contacts {
   }
 
   #indexFor(start: number, descriptor: Descriptor): number {
-    let oldest = start
-    for (let index = start; index < start + SLOT_SIZE; index++) {
-      const held = this.#held.at(index)
-      if (held !== undefined && isSameNode(held, descriptor)) return index
-      if (this.#held.at(oldest) === undefined) continue
-      if (held === undefined || this.#held.noteAt(index) < this.#held.noteAt(oldest)) oldest = index
-    }
-    return oldest
+    const one = this.#held.at(start)
+    const other = this.#held.at(start + 1)
+    if (other !== undefined && isSameNode(other, descriptor)) return start + 1
+    if (one === undefined || isSameNode(one, descriptor)) return start
+    return other === undefined || this.#held.noteAt(start + 1) < this.#held.noteAt(start) ? start + 1 : start
   }
 }
 

@@ -2,6 +2,7 @@ import { peerKey, type Descriptor } from '../descriptor/index.ts'
 import type { PeerId } from '../env/index.ts'
 import type { CellGossip } from './cell-gossip.ts'
 import type { Cells } from './cells.ts'
+import { SLOT_BITS } from './contacts.ts'
 import type { TombstoneRing } from './tombstone-ring.ts'
 import { RELAY_TO_ALL, HOP_COUNT_MAX, type Claim, type SelectionMessage } from './messages.ts'
 import type { SelectionEnv } from './selection.ts'
@@ -10,6 +11,8 @@ import type { SelectionEnv } from './selection.ts'
  * Notifies a dead node's cells. Membership watches only home cells, so the nodes that detect a failure route a notice
  * to the dead node's other cells. In the other direction, a node that gets no reply from a remote peer asks that peer's
  * home cell to probe it.
+ *
+ * The first notice to arrive removes the node from all groupings, as a member and as a contact.
  */
 export class DeathNotices {
   readonly #cells: Cells
@@ -24,19 +27,20 @@ export class DeathNotices {
 
   /**
    * Removes a dead home cell member from all tables. Its closest neighbours each notify its other cells, so that one
-   * lost message does not matter.
+   * lost message does not matter. Two are enough if the failure is isolated and those cells are one hop away.
    */
-  markDead(descriptor: Descriptor, env: SelectionEnv): void {
+  markDead(descriptor: Descriptor, env: SelectionEnv, isIsolated: boolean): void {
     const { peer, sequence } = descriptor
     const { home, all } = this.#cells
     const claim = { peer, sequence }
-    const isAnnouncer = home.grouping.cell.distance(peer, env.self) <= ANNOUNCER_DISTANCE
+    const distance = isIsolated && home.grouping.depth <= SLOT_BITS ? 1 : ANNOUNCER_DISTANCE
+    const isAnnouncer = all.length > 1 && home.grouping.cell.isWithin(peer, env.self, distance)
     this.#gone.add(claim)
     for (const cell of all) {
-      const isMember = cell.grouping.cell.get(peer) !== undefined
+      const isMember = isAnnouncer && cell.grouping.cell.get(peer) !== undefined
       cell.grouping.remove(descriptor)
       if (cell === home || !isAnnouncer) continue
-      if (isMember) cell.passGone(claim, RELAY_TO_ALL, env)
+      if (isMember) this.#passOnce(claim, cell, RELAY_TO_ALL, env)
       else this.#forward(cell, 'gone', cell.grouping.keyOf(descriptor), claim, HOP_COUNT_MAX, env)
     }
   }
@@ -63,11 +67,18 @@ export class DeathNotices {
       return
     }
     const known = cell.grouping.cell.get(peer)
-    if (known === undefined || known.sequence > sequence) return
+    // Another grouping may have delivered the notice first, but this cell's members still need it.
+    if (known === undefined) return this.#passOnce(claim, cell, within, env)
+    if (known.sequence > sequence) return
     if (this.#cells.isHome(known)) return env.emit({ type: 'doubted', peer })
     this.#gone.add(claim)
-    cell.grouping.remove(known)
+    for (const { grouping } of claim.hasMoved ? [cell] : this.#cells.all) grouping.removeVersion(known)
+    this.#gone.noteSeen(claim, this.#cells.all.indexOf(cell))
     cell.passGone(claim, within, env)
+  }
+
+  #passOnce(claim: Claim, cell: CellGossip, within: number, env: SelectionEnv): void {
+    if (this.#gone.noteSeen(claim, this.#cells.all.indexOf(cell))) cell.passGone(claim, within, env)
   }
 
   onForward(message: SelectionMessage & { readonly type: 'forward' }, env: SelectionEnv): void {

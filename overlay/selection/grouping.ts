@@ -143,6 +143,18 @@ export class Grouping {
     return this.putMember(descriptor, heardAt)
   }
 
+  /**
+   * Deepens a new grouping past every prefix that clearly holds too many nodes, so that it does not learn members that
+   * a split would remove. Each node in `sampled` stands for `weight` nodes of the grid.
+   */
+  skipCrowdedDepths(sampled: readonly Descriptor[], weight: number): void {
+    const counts = new Array<number>(DEPTH_MAX + 1).fill(0)
+    for (const descriptor of sampled) counts[commonPrefix(this.keyOf(descriptor), this.#ownKey)]!++
+    const isCrowded = (count: number): boolean =>
+      weight * (count - SAMPLING_MARGIN * Math.sqrt(count)) > this.#options.cellCountMax
+    for (let left = sampled.length; isCrowded(left) && this.#depth < DEPTH_MAX;) left -= counts[this.#depth++]!
+  }
+
   /** Adds a member, and splits the cell if it becomes too large. */
   putMember(descriptor: Descriptor, heardAt: number): PutResult {
     const placing = this.cell.put(descriptor)
@@ -166,7 +178,16 @@ export class Grouping {
     const key = this.keyOf(descriptor)
     const level = commonPrefix(key, this.#ownKey)
     const removed = this.cell.remove(descriptor.peer) !== undefined
-    return (level < this.#depth && this.contacts.remove(level, descriptor.peer)) || removed
+    return (level < this.#depth && this.contacts.removeFrom(level, slotOf(key, level), descriptor)) || removed
+  }
+
+  /** Removes a node from the place that this descriptor gives it, unless it is a member with a newer one. */
+  removeVersion(descriptor: Descriptor): void {
+    const key = this.keyOf(descriptor)
+    const level = commonPrefix(key, this.#ownKey)
+    if (level < this.#depth) this.contacts.removeFrom(level, slotOf(key, level), descriptor)
+    else if ((this.cell.get(descriptor.peer)?.sequence ?? Infinity) <= descriptor.sequence)
+      this.cell.remove(descriptor.peer)
   }
 
   /**
@@ -318,3 +339,5 @@ const ALONE_COUNT = 4
 const ALONE_COOLDOWN_CYCLES = 2
 /** The margin above the minimum size that each half needs, so that a split is not undone immediately. */
 const LASTING = 1.1
+/** The number of standard deviations by which a sampled count must exceed the size limit. */
+const SAMPLING_MARGIN = 3

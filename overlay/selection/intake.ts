@@ -58,6 +58,22 @@ export class Intake {
     }
   }
 
+  /**
+   * Adds a node that may have died minutes ago as a contact. It becomes a member only of a cell that is short of
+   * members, because anti-entropy would spread a dead one to every node that has no tombstone for it.
+   */
+  learnContact(descriptor: Descriptor, isFresh: boolean, env: SelectionEnv): void {
+    if (this.#gone.has(descriptor)) return
+    const cycle = this.#cycle(env)
+    const { home, all } = this.#cells
+    for (const cell of all) {
+      const { grouping } = cell
+      if (!isFresh && cell !== home && !grouping.isSmall) continue
+      const key = grouping.keyOf(descriptor)
+      if (grouping.isSmall || !grouping.encloses(key)) grouping.put(descriptor, key, cycle)
+    }
+  }
+
   /** Adds a watched node's descriptor to the home cell only. Its other cells learn it from their own members. */
   learnHome(descriptor: Descriptor, env: SelectionEnv): void {
     if (!this.#gone.has(descriptor)) this.#putHome(descriptor, this.#cycle(env), env)
@@ -143,8 +159,12 @@ export class Intake {
     // Queue the update before adding it, which may split the cell.
     cell.pass(descriptor, within, env)
     if (!isPushed && isYoung(descriptor, env.wallMs)) cell.noteOverheard(descriptor, env)
-    this.#cells.watchingHome(env, () => grouping.putMember(descriptor, heardAt ?? this.#cycle(env)))
-    if (this.#cells.isHome(descriptor)) env.emit({ type: 'heard', descriptor, from })
+    const { home } = this.#cells
+    const { depth } = grouping
+    grouping.putMember(descriptor, heardAt ?? this.#cycle(env))
+    if (cell === home && grouping.depth !== depth) env.emit({ type: 'rehomed' })
+    if (this.#cells.isHome(descriptor) && (cell === home || !home.grouping.cell.hasHeard(descriptor)))
+      env.emit({ type: 'heard', descriptor, from })
     return true
   }
 
@@ -173,7 +193,9 @@ export class Intake {
 
   #putHome(descriptor: Descriptor, heardAt: number, env: SelectionEnv): void {
     const { grouping } = this.#cells.home
-    this.#cells.watchingHome(env, () => grouping.put(descriptor, keyOf(descriptor), heardAt))
+    const { depth } = grouping
+    grouping.put(descriptor, keyOf(descriptor), heardAt)
+    if (grouping.depth !== depth) env.emit({ type: 'rehomed' })
   }
 }
 

@@ -6,6 +6,8 @@ import { GROUPING_COUNT_MAX, readLayout, readPopularity, type Layout, type Popul
 export interface Claim {
   readonly peer: PeerId
   readonly sequence: number
+  /** The node is alive, and has left only the cell that the message names. */
+  readonly hasMoved?: boolean | undefined
 }
 
 /** Identifies a grouping of a layout, numbered from 1. Home cells are grouping 0 of layout 0. */
@@ -29,7 +31,13 @@ export const NO_RELAY = 32
  * closer contacts. `forward` routes a claim about a node to a member of a key's cell.
  */
 export type SelectionMessage =
-  | (Updates & { readonly type: 'push'; readonly within: number })
+  | (Updates & {
+      readonly type: 'push'
+      readonly within: number
+      /** Asks a relay to reply with `ack`. Older nodes neither ask nor reply. */
+      readonly wantsAck?: boolean | undefined
+    })
+  | (CellName & { readonly type: 'ack' })
   | (Updates & { readonly type: 'give' })
   | (CellName & {
       readonly type: 'summary'
@@ -47,6 +55,8 @@ export type SelectionMessage =
       readonly vacant?: number | undefined
       /** The sender's descriptor, for a recipient outside its cell. */
       readonly own?: Descriptor | undefined
+      /** The sender knows its cell, or has just asked for contacts, so a reply with few descriptors is enough. */
+      readonly isBrief?: boolean | undefined
       /** The sender's attribute popularity statistics. */
       readonly asked?: PopularitySummary | undefined
     })
@@ -72,6 +82,8 @@ export type SelectionMessage =
       readonly newest: number
       readonly key: number
       readonly own: Descriptor
+      /** The sender needs no more contacts. */
+      readonly isBrief?: boolean | undefined
     })
   | (CellName & {
       readonly type: 'found'
@@ -103,11 +115,18 @@ const int32 = shape.integer(-0x8000_0000, 0x7fff_ffff)
 const depth = shape.integer(0, 32)
 const cell = { layout: shape.integer(), grouping: shape.integer(0, GROUPING_COUNT_MAX) }
 const newest = { epoch: shape.integer(), newest: shape.integer() }
-const claim = shape.record({ peer: shape.peerId, sequence: shape.integer() })
+const claim = shape.record({ peer: shape.peerId, sequence: shape.integer(), hasMoved: shape.optional(shape.boolean) })
 const descriptors = shape.list(readDescriptor, DESCRIPTOR_COUNT_MAX)
 const gone = shape.list(claim, CLAIM_COUNT_MAX)
 const readMessage = shape.union({
-  push: shape.record({ ...cell, descriptors, gone, within: shape.integer(RELAY_TO_ALL, NO_RELAY) }),
+  push: shape.record({
+    ...cell,
+    descriptors,
+    gone,
+    within: shape.integer(RELAY_TO_ALL, NO_RELAY),
+    wantsAck: shape.optional(shape.boolean),
+  }),
+  ack: shape.record(cell),
   give: shape.record({ ...cell, descriptors, gone }),
   summary: shape.record({
     ...cell,
@@ -118,6 +137,7 @@ const readMessage = shape.union({
     digests: shape.list(int32, BUCKET_COUNT),
     vacant: shape.optional(int32),
     own: shape.optional(readDescriptor),
+    isBrief: shape.optional(shape.boolean),
     asked: shape.optional(readPopularity),
   }),
   holdings: shape.record({
@@ -134,7 +154,7 @@ const readMessage = shape.union({
     ages: shape.list(shape.integer(0, CONTACT_AGE_MAX), DESCRIPTOR_COUNT_MAX),
     isLone: shape.optional(shape.boolean),
   }),
-  seek: shape.record({ ...cell, ...newest, key: int32, own: readDescriptor }),
+  seek: shape.record({ ...cell, ...newest, key: int32, own: readDescriptor, isBrief: shape.optional(shape.boolean) }),
   found: shape.record({ ...cell, depth, isNew: shape.optional(shape.boolean) }),
   forward: shape.record({
     ...cell,

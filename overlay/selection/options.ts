@@ -11,20 +11,24 @@ export interface SelectionOptions {
   readonly exchangeMs: number
   readonly groupingExchangeMs: number
   readonly exchangeAgainMs: number
+  /** The factor by which the interval grows while exchanges find nothing to repair. 1 keeps it constant. */
+  readonly backoffMax: number
   /** The interval between rounds of a cell lookup. */
   readonly seekMs: number
   /** How long after finding its cell a node is assumed to know all members. */
   readonly readyMs: number
   /**
-   * How long to batch updates in an unsplit cell; others use `groupingPushMs`. Updates beyond `pushCountMax` are left
-   * to anti-entropy.
+   * How long to batch updates. A member that relays for its subgroup waits `groupingPushMs` instead, unless the grid is
+   * one quiet cell. Death notices wait up to `noticePushMs` for an update to travel with. Updates beyond `pushCountMax`
+   * are left to anti-entropy.
    */
   readonly pushMs: number
   readonly groupingPushMs: number
+  readonly noticePushMs: number
   readonly pushCountMax: number
   /**
-   * How long to wait for the member that relays for this node's subgroup to deliver an update: two batching delays and
-   * three network hops.
+   * How long to wait for the member that relays for this node's subgroup to deliver an update. A split cell adds
+   * half of `groupingPushMs`.
    */
   readonly overdueMs: number
   /** The interval at which each subgroup of a cell switches to another member for relaying updates. */
@@ -56,10 +60,12 @@ export const SELECTION_DEFAULTS: SelectionOptions = {
   exchangeMs: 3_000,
   groupingExchangeMs: 5_000,
   exchangeAgainMs: 200,
+  backoffMax: 6,
   seekMs: 1_000,
   readyMs: 15_000,
   pushMs: 20,
-  groupingPushMs: 500,
+  groupingPushMs: 1_750,
+  noticePushMs: 3_500,
   pushCountMax: 256,
   overdueMs: 1_500,
   headTurnMs: 30_000,

@@ -41,7 +41,7 @@ export class Relay {
   /** Queues an update. If the batch is full, it is left to anti-entropy. */
   enqueue(descriptor: Descriptor, within: number): void {
     const { descriptors } = this.#updatesFor(within)
-    if (descriptors.length < this.#countMax) descriptors.push(descriptor)
+    if (descriptors.length < this.#countMax && !descriptors.includes(descriptor)) descriptors.push(descriptor)
   }
 
   sendDeathNotice(claim: Claim, within: number): void {
@@ -142,7 +142,7 @@ function toEach(members: readonly Descriptor[], own: Descriptor, updates: Update
 }
 
 /** Up to this cell size, the origin sends updates directly to all members. */
-const DIRECT_COUNT = 24
+export const DIRECT_COUNT = 24
 /** The maximum number of updates that this node awaits from its subgroup's relay. */
 const EXPECTED_COUNT_MAX = 16
 const YOUNG_MS = 60_000

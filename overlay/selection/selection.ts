@@ -33,7 +33,7 @@ export interface KnownGrid {
 }
 
 export type SelectionTimer =
-  | (CellName & { readonly type: 'exchange' | 'push' | 'overdue' })
+  | (CellName & { readonly type: 'exchange' | 'push' | 'overdue' | 'acks'; readonly dueMs?: number })
   | { readonly type: 'cycle' }
 
 export type SelectionEvent =
@@ -75,6 +75,8 @@ export class Selection implements Protocol<SelectionMessage, SelectionTimer, Sel
   readonly #layouts: LayoutManager
   /** Requests are rate-limited because they cost more to answer than to send. */
   readonly #rateLimit: RateLimit
+  /** The number of deaths in the home cell, decaying by `DEATH_COUNT_DECAY` per cycle. */
+  #recentDeathCount = 0
 
   constructor(dependencies: SelectionDependencies, options?: Partial<SelectionOptions>) {
     const { own, checker, mayLive, layouts } = dependencies
@@ -141,6 +143,16 @@ export class Selection implements Protocol<SelectionMessage, SelectionTimer, Sel
     this.#intake.learn(descriptor, this.#layouts.tables, env)
   }
 
+  /** Adds a node from outside the home cell as a contact. `isFresh` means that it was alive seconds ago. */
+  learnContact(descriptor: Descriptor, isFresh: boolean, env: SelectionEnv): void {
+    this.#intake.learnContact(descriptor, isFresh, env)
+  }
+
+  /** Returns whether a death notice covers this descriptor. */
+  isReportedDead(descriptor: Descriptor): boolean {
+    return this.#gone.has(descriptor)
+  }
+
   /** Adds a watched node's descriptor to the home cell, without forwarding it. */
   learnHome(descriptor: Descriptor, env: SelectionEnv): void {
     this.#intake.learnHome(descriptor, env)
@@ -177,8 +189,9 @@ export class Selection implements Protocol<SelectionMessage, SelectionTimer, Sel
   }
 
   /** Removes a home cell member that membership has declared dead, and notifies its other cells. */
-  markDead(descriptor: Descriptor, env: SelectionEnv): void {
-    this.#deathNotices.markDead(descriptor, env)
+  markDead(descriptor: Descriptor, env: SelectionEnv, isIsolated = false): void {
+    this.#recentDeathCount++
+    this.#deathNotices.markDead(descriptor, env, isIsolated)
   }
 
   /** Repeats the death notices for a home cell member. */
@@ -201,7 +214,8 @@ export class Selection implements Protocol<SelectionMessage, SelectionTimer, Sel
   wake(timer: SelectionTimer, env: SelectionEnv): void {
     if (timer.type === 'cycle') return this.#runCycle(env)
     const cell = this.#cells.named(timer)
-    if (timer.type === 'push') cell?.sendFresh(env)
+    if (timer.type === 'push') cell?.sendFresh(env, timer.dueMs)
+    else if (timer.type === 'acks') cell?.onAckTimeout(env)
     else if (timer.type === 'overdue') cell?.sendOverdue(env)
     else this.#cells.watchingHome(env, () => cell?.exchange(env))
   }
@@ -221,13 +235,15 @@ export class Selection implements Protocol<SelectionMessage, SelectionTimer, Sel
     if (cell === undefined) return
     if (message.type === 'seek') cell.onSeek(from, message, env)
     else if (message.type === 'summary') this.#cells.watchingHome(env, () => cell.onSummary(from, message, env))
-    else if (message.type === 'holdings') cell.onHoldings(from, message, this.#gone.claimsByHash(), env)
+    else if (message.type === 'holdings') cell.onHoldings(from, message, this.#gone, env)
     else cell.onWant(from, message, env)
   }
 
   #receiveAnswer(from: PeerId, message: AnswerMessage, env: SelectionEnv): void {
     const cell = this.#cells.named(message)
     if (cell === undefined) return
+    if (message.type === 'ack') return cell.onAck(from)
+    if (message.type === 'push' && message.wantsAck) env.send(from, { type: 'ack', ...cell.name })
     if (message.type === 'contacts') return this.#intake.takeContacts(message, cell, from, env)
     if (message.type === 'found') return this.#cells.watchingHome(env, () => cell.onFound(from, message, env))
     const within = message.type === 'push' ? message.within : NO_RELAY
@@ -237,8 +253,9 @@ export class Selection implements Protocol<SelectionMessage, SelectionTimer, Sel
       { from, within, isPushed: message.type === 'push' },
       env,
     )
+    const { count } = cell.grouping.cell
     for (const claim of message.gone) this.#deathNotices.take(claim, cell, within, env)
-    if (message.type === 'give') cell.onGiven(from, updateCount, env)
+    if (message.type === 'give') cell.onGiven(from, updateCount + count - cell.grouping.cell.count, env)
     else cell.onPushed(message.descriptors, env)
     if (updateCount > 0) cell.announceSplit(env)
   }
@@ -246,7 +263,12 @@ export class Selection implements Protocol<SelectionMessage, SelectionTimer, Sel
   #runCycle(env: SelectionEnv): void {
     env.wakeAfter(this.#options.cycleMs, CYCLE)
     this.#intake.dropExpired(env)
-    for (const { grouping } of this.#cells.all) grouping.cell.shareAgain()
+    const { all } = this.#cells
+    all[this.#cycle(env) % all.length]!.grouping.cell.shareAgain()
+    // After a mass failure, notices get lost and contacts are dead, even in cells that look intact from here.
+    const isUrgent = this.#recentDeathCount > 1 + MASS_FAILURE_SHARE * this.#home.grouping.cell.count
+    this.#recentDeathCount *= DEATH_COUNT_DECAY
+    this.#cells.watchingHome(env, () => all.forEach((cell) => cell.poll(isUrgent, env)))
     this.#considerLayout(env)
     if (this.#layouts.retire(env.nowMs)) this.#listCells()
   }
@@ -279,14 +301,20 @@ export class Selection implements Protocol<SelectionMessage, SelectionTimer, Sel
     const cells = cellKindsOf(layout).map((kind) => this.#createCell(kind, bounds))
     const cycle = this.#cycle(env)
     const held = this.#cells.held()
+    // The home cell is a uniform sample of the grid, unless it is so small that attackers may have made it up.
+    const sampled = this.#home.grouping.isSmall ? [] : this.members()
     // Fill one cell at a time, so that each interns its blocks only once.
-    for (const { grouping } of cells)
+    for (const { grouping } of cells) {
+      grouping.skipCrowdedDepths(sampled, 2 ** this.#home.grouping.depth)
       for (const descriptor of held) grouping.put(descriptor, grouping.keyOf(descriptor), cycle - 1)
+    }
     this.#layouts.adopt(layout, cells, env.nowMs)
     this.#listCells()
-    for (const cell of cells) cell.start(env)
+    for (const cell of cells) cell.startInLayout(env.wallMs - layout.madeAtMs, env)
     env.emit({ type: 'layout', layout })
-    this.#announceLayout(layout, env)
+    // A node that joins later is the only one to lack the layout.
+    if (this.#home.isReady(env.nowMs) || env.wallMs - layout.madeAtMs < this.#options.readyMs)
+      this.#announceLayout(layout, env)
   }
 
   #announceLayout(layout: Layout, env: SelectionEnv): void {
@@ -331,11 +359,11 @@ export class Selection implements Protocol<SelectionMessage, SelectionTimer, Sel
 }
 
 /** Replies and pushes, which are cheap to process and so are not rate-limited. */
-type AnswerMessage = SelectionMessage & { readonly type: 'push' | 'give' | 'contacts' | 'found' }
+type AnswerMessage = SelectionMessage & { readonly type: 'push' | 'give' | 'contacts' | 'found' | 'ack' }
 
 function isAnswer(message: SelectionMessage): message is AnswerMessage {
   const { type } = message
-  return type === 'push' || type === 'give' || type === 'contacts' || type === 'found'
+  return type === 'push' || type === 'give' || type === 'contacts' || type === 'found' || type === 'ack'
 }
 
 const CYCLE: SelectionTimer = { type: 'cycle' }
@@ -343,3 +371,6 @@ const CYCLE: SelectionTimer = { type: 'cycle' }
 const LAYOUT_FANOUT = 3
 /** The initial cooldown between merges, in cycles. */
 const MERGE_COOLDOWN_CYCLES = 16
+/** No cell rests while recent deaths exceed this share of the home cell. Steady churn of 2% per cycle reaches it. */
+const MASS_FAILURE_SHARE = 0.2
+const DEATH_COUNT_DECAY = 0.9

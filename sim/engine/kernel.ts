@@ -70,6 +70,8 @@ export class Kernel {
   unsettled = false
   /** The number of RPC handlers in progress. Any message or timer may unblock one of them. */
   answersOpen = 0
+  /** Whether a host's event listener may resolve a promise. */
+  listenersResolve = true
   /** Whether any node has ever served RPCs. */
   usesRpc = false
   /** Observes every payload that is sent. */
@@ -302,7 +304,7 @@ export class Kernel {
       const event = outbox[index + 1]
       outbox[index + 1] = undefined
       if (!env.isAlive) continue
-      if (this.usesRpc && env.node.usesRpc) this.unsettled = true
+      if (this.listenersResolve && this.usesRpc && env.node.usesRpc) this.unsettled = true
       env.onEvent(event)
     }
     this.#outboxCount = 0

@@ -7,7 +7,7 @@ import type { Kernel } from './kernel.ts'
 import type { NodeState } from './node.ts'
 import type { Packet, CodecMode } from './codec-mode.ts'
 import * as layout from './queue/rows.ts'
-import { packHashes } from './memory/hash-packing.ts'
+import { packHashes, PACKING_NODES_MIN } from './memory/hash-packing.ts'
 
 const { KIND } = layout
 
@@ -84,7 +84,8 @@ export class ProtocolEnv extends RngStream implements Env<unknown, unknown, unkn
       return
     }
     kernel.measure(this.#channel, payload, this.#index, target)
-    if (target >= 0) kernel.transmit(KIND.message, this.#index, target, this.#channel.number, packHashes(payload))
+    const carried = kernel.upCount < PACKING_NODES_MIN ? payload : packHashes(payload)
+    if (target >= 0) kernel.transmit(KIND.message, this.#index, target, this.#channel.number, carried)
     else {
       kernel.counts.sent++
       kernel.counts.lost++

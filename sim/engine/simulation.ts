@@ -253,6 +253,11 @@ export class Simulation {
     if (!holds) this.#refuse({ invariant: name, reason })
   }
 
+  /** Declares that no listener for protocol events resolves a promise, which saves draining microtasks after each. */
+  assumeSynchronousListeners(): void {
+    this.#kernel.listenersResolve = false
+  }
+
   /** Advances virtual time by `ms`. */
   async run(ms: number): Promise<void> {
     await this.#runUntil(this.#kernel.clock.nowTicks + Math.ceil(ms * TICKS_PER_MS), undefined)

@@ -65,7 +65,7 @@ export class Meter {
 
 /** Every message is measured up to this count, then about one in 64, and after `MEASURED_SECOND_COUNT` one in 4,096. */
 const MEASURED_FIRST_COUNT = 256
-const MEASURED_SECOND_COUNT = 262_144
+const MEASURED_SECOND_COUNT = 1_048_576
 /** The shift that reduces a 32-bit value to a 7-bit stride. */
 const STRIDE_SHIFT = 25
 /** The shift that reduces a 32-bit value to a 13-bit stride. */

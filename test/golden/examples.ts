@@ -150,6 +150,7 @@ const selection: Examples<SelectionMessage> = {
   seek: { type: 'seek', ...cell, epoch: 4, newest: 3_000_000_000, key: -5, own: descriptor },
   found: { type: 'found', ...cell, depth: 8 },
   forward: { type: 'forward', ...cell, what: 'gone', key: -5, claim, hopsLeft: 11 },
+  ack: { type: 'ack', ...cell },
   layout: { type: 'layout', layout },
 }
 const visit = { descriptor, term: 5_983_333, signature }

@@ -7,6 +7,9 @@
 /** The longest hash list that stays on the heap. Such lists fit the free gaps in V8's old generation. */
 const LOOSE_COUNT_MAX = 32
 
+/** In a smaller grid, messages arrive before V8 promotes them. */
+export const PACKING_NODES_MIN = 3_000
+
 class PackedHashes {
   /** The message type, which the trace hash reads. */
   readonly type: unknown

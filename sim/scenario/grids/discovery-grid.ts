@@ -90,7 +90,10 @@ export class DiscoveryGrid extends QueryGrid {
 
   override add(): number {
     const index = super.add()
-    if (this.nodesCount % TUNED_EVERY === 0) collectIntoHoles(HEAP_NODES_COUNT / this.upCount - 1)
+    if (this.nodesCount % TUNED_EVERY !== 0) return index
+    this.#shared.blocks.reserve(this.upCount)
+    this.#shared.slices.reserve(this.upCount)
+    if (this.upCount >= COLLECTED_COUNT_MIN) collectIntoHoles(HEAP_NODES_COUNT / this.upCount - 1)
     return index
   }
 
@@ -159,6 +162,8 @@ export class DiscoveryGrid extends QueryGrid {
 const HEAP_NODES_COUNT = 110_000
 /** The garbage allowance is recomputed after this many joins. */
 const TUNED_EVERY = 1_000
+/** Smaller grids leave garbage collection to V8, which is faster but lets the heap grow further. */
+const COLLECTED_COUNT_MIN = 3_000
 const CHECKED_COUNT_MAX = 1 << 20
 /** The limit on nodes ever added. Unused capacity takes no memory. */
 const NODES_COUNT_MAX = 1 << 19

@@ -47,6 +47,7 @@ export const churn: Scenario = {
 }
 
 async function playSelection(context: ScenarioContext): Promise<Sections> {
+  if ((context.settings.protocol ?? 'roost') === 'roost') context.simulation.assumeSynchronousListeners()
   const run = await startDiscovery(context)
   await run.play()
   return run.sections

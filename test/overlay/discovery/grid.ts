@@ -17,6 +17,8 @@ export interface GridOptions extends Omit<SimulationOptions, 'seed' | 'replay'> 
   readonly count: number
   readonly discovery?: Partial<DiscoveryOptions>
   readonly attributes?: (index: number) => Attributes
+  /** Chooses the implementation at each start of a node. Default: `createDiscovery`. */
+  readonly versionOf?: (index: number) => typeof createDiscovery
   /** Chooses each node's bootstrap peers. Default: the first node. */
   readonly seedsOf?: (index: number, ids: readonly PeerId[]) => readonly PeerId[]
 }
@@ -51,7 +53,7 @@ export class Grid {
         this.disks.set(id, node.disk)
         const dialed = new Map<PeerId, readonly string[]>()
         this.dialed.set(id, dialed)
-        const discovery = createDiscovery(
+        const discovery = (this.#options.versionOf?.(index) ?? createDiscovery)(
           {
             host: node,
             onAddress: (peer, addresses) => void dialed.set(peer, addresses),

@@ -120,7 +120,7 @@ describe('a cell member', () => {
     const harness = new Harness()
     const [registrant] = registrants
     expect(harness.visit(registrant!)).toEqual([{ to: registrant, message: { type: 'welcome', round: 1 } }])
-    expect(harness.env.events).toEqual([{ type: 'came', descriptor: descriptorOf(registrant!) }])
+    expect(harness.env.events).toEqual([{ type: 'came', isFresh: true, descriptor: descriptorOf(registrant!) }])
     harness.advance(SECURE_SAMPLING_DEFAULTS.pushMs)
     const pushed = harness.env.takeSent().filter(({ message }) => message.type === 'push')
     expect(pushed.length).toBe(SECURE_SAMPLING_DEFAULTS.pushFanout)

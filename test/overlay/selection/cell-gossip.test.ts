@@ -140,8 +140,8 @@ describe('a node looking for its cell', () => {
 test('a new member doubles its anti-entropy interval up to the normal value', () => {
   const { env, gossip } = newcomerAmong(ownHalf)
   env.timers = []
-  for (let count = 0; count < 6; count++) gossip.exchange(env)
-  const shares = [200, 400, 800, 1_600, 3_000, 3_000].map((aboutMs, at) => env.timers[at]!.dueMs / aboutMs)
+  for (let count = 0; count < 5; count++) gossip.exchange(env)
+  const shares = [200, 400, 800, 1_600, 3_000].map((aboutMs, at) => env.timers[at]!.dueMs / aboutMs)
   for (const share of shares) expect(Math.abs(share - 1)).toBeLessThanOrEqual(0.1)
   expect(new Set(shares).size).toBe(shares.length)
 })

@@ -6,6 +6,7 @@ import {
   TombstoneRing,
   GONE_COUNT_MAX,
   Grouping,
+  hashOf,
   keyOf,
   mintDescriptor,
   seededRng,
@@ -285,6 +286,6 @@ describe('a tombstone', () => {
     const some = descriptors.slice(0, GONE_COUNT_MAX + 1)
     for (const { peer, sequence } of some) gone.add({ peer, sequence })
     expect(some.map((descriptor) => gone.has(descriptor))).toEqual(some.map((_, index) => index > 0))
-    expect(gone.claimsByHash().size).toBe(GONE_COUNT_MAX)
+    expect(some.filter((descriptor) => gone.get(hashOf(descriptor))).length).toBe(GONE_COUNT_MAX)
   })
 })
