@@ -107,7 +107,8 @@ export class BatchQueue {
     const outputs: string[] = []
     for (const command of this.#system.cluster) outputs.push(await this.#run(command))
     const cluster = this.#system.readCluster(outputs, this.#target)
-    this.#isSpreadAbove = cluster.hostCores
+    // A cluster that has just restarted may list no hosts yet.
+    this.#isSpreadAbove = cluster.hostCores || Infinity
     this.#hostMemoryBytes = cluster.hostMemoryBytes ?? Infinity
     const freeAtMs = cluster.partition !== undefined && cluster.freeCores === 0 ? await this.#forecast() : undefined
     return { ...cluster, ...(freeAtMs !== undefined && { freeAtMs }) }

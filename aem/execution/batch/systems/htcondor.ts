@@ -34,7 +34,7 @@ export const htcondor: BatchSystem = {
     read: readJobs,
   },
   cluster: [
-    { program: 'condor_status', arguments: ['-json', '-attributes', 'Machine,State,Cpus,Memory'] },
+    { program: 'condor_status', arguments: ['-json', '-attributes', 'Machine,State,Cpus,Memory,TotalCpus,TotalMemory'] },
     { program: 'condor_status', arguments: ['-schedd', '-json', '-attributes', 'Name,TotalIdleJobs'] },
   ],
   readCluster: ([slots = '', schedulers = ''], { partition }) => readCluster(slots, schedulers, partition),
@@ -142,15 +142,18 @@ function readCluster(slots: string, schedulers: string, wanted = POOL): Cluster 
   return clusterOf(wanted === POOL ? POOL : undefined, [...machines.values()].map(readHost), queuedCount)
 }
 
-/** Sums a host's slots. A partitionable slot reports only its remaining resources. */
+/**
+ * Reads a host from its slots. A partitionable slot reports only its remaining resources. Slots are updated one by one,
+ * so their sum is briefly wrong when a job starts or ends, and the totals come from the host's own attributes.
+ */
 function readHost(slots: readonly Ad[]): Host {
   const free = slots.filter(({ State }) => State === 'Unclaimed')
   const sum = (some: readonly Ad[], field: string): number =>
     some.reduce((total, slot) => total + Number(slot[field] ?? 0), 0)
   return {
-    cores: sum(slots, 'Cpus'),
+    cores: Number(slots[0]?.['TotalCpus'] ?? sum(slots, 'Cpus')),
     freeCores: sum(free, 'Cpus'),
-    memoryBytes: sum(slots, 'Memory') * MIB,
+    memoryBytes: Number(slots[0]?.['TotalMemory'] ?? sum(slots, 'Memory')) * MIB,
     freeMemoryBytes: sum(free, 'Memory') * MIB,
   }
 }

@@ -390,3 +390,9 @@ test.each(['gridengine', 'htcondor', 'lsf', 'loadleveler'])(
     await expect(queue.submit({ ...request, memoryBytes: 2 ** 40 })).rejects.toThrow('would wait forever')
   },
 )
+
+test("htcondor: knows a host's size while its slots are being updated", () => {
+  const slots = [{ Machine: 'c01', State: 'Unclaimed', Cpus: 0, Memory: 0, TotalCpus: 8, TotalMemory: 1_024 }]
+  const cluster = BATCH_SYSTEMS['htcondor']!.readCluster([JSON.stringify(slots), ''], { options: [] })
+  expect(cluster).toMatchObject({ hostCores: 8, hostMemoryBytes: 1_024 * MIB, freeCores: 0 })
+})
