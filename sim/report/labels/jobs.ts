@@ -16,6 +16,25 @@ export const FAULT_LABELS = {
   partitions: ['Partitions', 'count'],
 } as const
 
+const JOB_KINDS = Object.entries({
+  oneCore: 'one core',
+  oneNode: 'several cores of one node',
+  smallGang: '2 to 4 nodes',
+  largeGang: '5 or more nodes',
+  shortLimit: 'a limit of up to 10 s',
+  longLimit: 'a limit over 10 s',
+})
+
+const WAIT_LABELS = Object.fromEntries(
+  JOB_KINDS.flatMap(([kind, words]): [string, Label][] => [
+    [`${kind}.jobs`, [`Jobs with ${words}`, 'count']],
+    [`${kind}.meanMs`, [`Mean wait with ${words}`, 'ms']],
+    [`${kind}.p99Ms`, [`99th percentile with ${words}`, 'ms']],
+    [`${kind}.easyMeanMs`, [`EASY's mean wait with ${words}`, 'ms']],
+    [`${kind}.easyP99Ms`, [`EASY's 99th percentile with ${words}`, 'ms']],
+  ]),
+)
+
 function comparison(title: string, axis: Label, field: string): BarChart {
   return {
     title,
@@ -54,6 +73,20 @@ export const JOB_SECTIONS: Readonly<Record<string, SectionStyle>> = {
       comparison('Makespan', ['Time', 'ms'], 'makespanMs'),
       { title: 'Jobs', axis: ['Jobs', 'count'], lines: { waiting: 'waiting', running: 'running' } },
       { title: 'Busy cores', axis: ['Cores', 'share'], lines: { busyShare: '' } },
+    ],
+  },
+  waits: {
+    title: 'Waiting time by kind of job',
+    labels: WAIT_LABELS,
+    findings: () => [
+      'At the 99th percentile, single-core jobs waited {waits.oneCore.p99Ms}, gangs of 2 to 4 nodes {waits.smallGang.p99Ms}, and larger gangs {waits.largeGang.p99Ms}.',
+    ],
+    charts: [
+      {
+        title: '99th percentile of waiting time by kind of job',
+        axis: ['Time', 'ms'],
+        bars: Object.fromEntries(JOB_KINDS.map(([kind, words]) => [`waits.${kind}.p99Ms`, words])),
+      },
     ],
   },
   fcfs: { title: 'Central scheduler, first come first served', labels: SCHEDULE_LABELS },
