@@ -211,9 +211,12 @@ test.each([
   const given = { cycles: '12', workload: '20', faults: '0.2', discovery: 'oracle' }
   const playAll = async (): Promise<void> => {
     for (let seed = 1; seed <= 60; seed++)
-      await play(planted, { nodesCount: 20, seed, codecMode: 'plain', given, progress: () => {} }).catch((thrown: Error) => {
- // With some seeds, another invariant catches the bug first.
- if (thrown.message.includes(invariant)) throw thrown })
+      await play(planted, { nodesCount: 20, seed, codecMode: 'plain', given, progress: () => {} }).catch(
+        (thrown: Error) => {
+          // With some seeds, another invariant catches the bug first.
+          if (thrown.message.includes(invariant)) throw thrown
+        },
+      )
   }
   await expect(playAll()).rejects.toThrow(invariant)
 })

@@ -34,7 +34,10 @@ export const htcondor: BatchSystem = {
     read: readJobs,
   },
   cluster: [
-    { program: 'condor_status', arguments: ['-json', '-attributes', 'Machine,State,Cpus,Memory,TotalCpus,TotalMemory'] },
+    {
+      program: 'condor_status',
+      arguments: ['-json', '-attributes', 'Machine,State,Cpus,Memory,TotalCpus,TotalMemory'],
+    },
     { program: 'condor_status', arguments: ['-schedd', '-json', '-attributes', 'Name,TotalIdleJobs'] },
   ],
   readCluster: ([slots = '', schedulers = ''], { partition }) => readCluster(slots, schedulers, partition),
