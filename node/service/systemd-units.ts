@@ -68,7 +68,7 @@ export function jobsUnit(service: ServiceDefinition): string {
       : []),
     `ExecStart=/bin/sh -c 'while :; do sleep infinity; done'`,
     '# At shutdown, kill the shims before their jobs, so that the jobs are retried instead of being recorded as failed.',
-    `ExecStop=-systemctl --${scope} kill --signal=KILL ${daemon}`,
+    `ExecStop=-+systemctl --${scope} kill --signal=KILL ${daemon}`,
     'TimeoutStopSec=10',
   ])
 }
