@@ -20,6 +20,7 @@ const UNUSED = new RegExp(
     'cedar-wasm/(esm|web)$',
     `/prebuilds/(?!linux-${process.arch})`,
     'classic-level/deps$',
+    'node-gyp-build/(bin|build-test|optional).js$',
   ].join('|'),
 )
 
