@@ -153,7 +153,12 @@ export function makeDataDir(dataDir: string): void {
 function makeDirectory(dir: string): void {
   if (existsSync(dir)) return
   if (!existsSync(dirname(dir))) makeDirectory(dirname(dir))
-  mkdirSync(dir, { mode: 0o700 })
+  try {
+    mkdirSync(dir, { mode: 0o700 })
+  } catch (error) {
+    // A concurrent command may have created it.
+    if (!existsSync(dir)) throw error
+  }
 }
 
 function unwritable(dataDir: string, cause: unknown): RoostError {

@@ -60,14 +60,8 @@ export async function enterGrid(session: Session, { ticket, flags, isJoin, start
       hint: 'leave out the flags that configure a daemon; if you have one, add `--context NEW-NAME`',
     })
   if (isOtherGrid || wantsDaemon) requireNotGuest(dataDir)
-  if (hasGrid(dataDir)) {
-    if (isOtherGrid || (ticket && !ticket.isLogin)) return start()
-    return logInAsOwner(session, ticket, flags).catch(async (thrown: unknown) => {
-      const isRepeated = isJoin && ['TICKET_USED', 'TICKET_EXPIRED'].includes(asRoostError(thrown).code)
-      if (!isRepeated || !(await currentMember(session.fetch))) throw thrown
-      await logInAsOwner(session, undefined, {})
-    })
-  }
+  if (hasGrid(dataDir))
+    return isOtherGrid || (ticket && !ticket.isLogin) ? start() : logInAsOwner(session, { ticket, flags, isJoin })
 
   const { daemon, others = [] } = wantsDaemon ? {} : await chooseSharedDaemon(session, { ticket, via, chosen })
   if (daemon) return enterAsGuest(session, daemon, { ticket, flags, isJoin })
@@ -87,9 +81,9 @@ export async function enterGrid(session: Session, { ticket, flags, isJoin, start
   if (member) session.output.line(`logged in as ${member.name}`)
 }
 
-async function logInAsOwner(session: Session, ticket: Ticket | undefined, flags: Flags): Promise<void> {
+async function logInAsOwner(session: Session, { ticket, flags, isJoin }: Omit<Entry, 'start'>): Promise<void> {
   const status = await fetchStatus(session.fetch)
-  const current = ticket || flags['sshKey'] ? undefined : await currentMember(session.fetch)
+  const current = !isJoin && (ticket || flags['sshKey']) ? undefined : await currentMember(session.fetch)
   if (current) return reportLogin(session, current, status.grid, { isNew: false })
   const member = await withPermit(
     session,
