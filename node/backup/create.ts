@@ -17,13 +17,19 @@ export interface BackupOptions extends Progress {
   readonly warn: (text: string) => void
 }
 
+interface CreateOptions extends BackupOptions {
+  readonly hasFiles: boolean
+  /** The node's name if its directory records none, as in the first release. Default: the host name. */
+  readonly name?: string
+}
+
 /**
  * Writes a backup to a file, or under a new name in a directory. The file appears only after it has been read back and
  * verified. The daemon may be running or stopped.
  */
 export async function createBackup(
   destination: string,
-  options: BackupOptions & { readonly hasFiles: boolean },
+  options: CreateOptions,
 ): Promise<Manifest & { file: string; bytes: number }> {
   const { dataDir, warn } = options
   const manifest = describe(options)
@@ -73,8 +79,7 @@ function describe({
   userDir,
   isUserOnly,
   hasFiles,
-  warn,
-}: BackupOptions & { readonly hasFiles: boolean }): Manifest {
+  warn, name = hostname() }: CreateOptions): Manifest {
   const user = loadKey(join(userDir, 'user.key'))?.id
   const id = !isUserOnly && hasGrid(dataDir) && loadKey(join(dataDir, 'node.key'))?.id
   if (!id && !user)
@@ -90,7 +95,7 @@ function describe({
     format: BACKUP_FORMAT,
     createdAtMs: Date.now(),
     ...(user && { user }),
-    ...(id && { node: { id, name: last?.name ?? hostname(), grid: gridIn(dataDir)?.name ?? '', hasFiles } }),
+    ...(id && { node: { id, name: last?.name ?? name, grid: gridIn(dataDir)?.name ?? '', hasFiles } }),
   }
 }
 

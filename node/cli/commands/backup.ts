@@ -23,8 +23,9 @@ export async function backup(session: Session, [destination = '.']: readonly str
     throw new RoostError('USAGE', 'a backup needs a file, so that it can be verified', {
       hint: 'name a file or a directory',
     })
+  const { name } = await session.settings()
   const made = await withOptions(session, flags, (options) =>
-    createBackup(destination, { ...options, hasFiles: !flags['skipFiles'] }),
+    createBackup(destination, { ...options, name, hasFiles: !flags['skipFiles'] }),
   )
   session.output.document(made)
   session.output.line(`saved ${contentsOf(made)} to ${made.file} (${formatBytes(made.bytes)}, verified)`)
