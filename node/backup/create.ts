@@ -74,12 +74,7 @@ export async function createBackup(
   return { ...manifest, file, bytes: size }
 }
 
-function describe({
-  dataDir,
-  userDir,
-  isUserOnly,
-  hasFiles,
-  warn, name = hostname() }: CreateOptions): Manifest {
+function describe({ dataDir, userDir, isUserOnly, hasFiles, warn, name = hostname() }: CreateOptions): Manifest {
   const user = loadKey(join(userDir, 'user.key'))?.id
   const id = !isUserOnly && hasGrid(dataDir) && loadKey(join(dataDir, 'node.key'))?.id
   if (!id && !user)

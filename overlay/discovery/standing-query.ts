@@ -220,9 +220,11 @@ export class StandingQuery {
       budget.requests.run(async () =>
         this.#end.aborted
           ? undefined
-          : ask(node.descriptor, { where: this.#where }, { timeoutMs: ASK_MS, signal: this.#end }).catch(
-              () => undefined,
-            ),
+          : ask(
+              node.descriptor,
+              { where: this.#where },
+              { timeoutMs: ASK_MS, excludesHandshake: true, signal: this.#end },
+            ).catch(() => undefined),
       )
     let reply = await attempt()
     // One lost request must not report a machine as down.

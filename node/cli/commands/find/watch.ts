@@ -1,3 +1,4 @@
+import { EXIT } from '../../../../overlay/index.ts'
 import { watchStream, type WatchEvent } from '../../../client/index.ts'
 import type { Session } from '../../session.ts'
 import { TableStream } from '../../table-stream.ts'
@@ -35,6 +36,10 @@ export async function watch(
         isFirst = false
       }
     }
+  } catch (thrown) {
+    // Ctrl-C is the normal way to end a watch.
+    if (signal.aborted) session.exit(EXIT.interrupted)
+    throw thrown
   } finally {
     table.flush()
   }
