@@ -172,10 +172,9 @@ export class Gate {
     }
   }
 
-  isProbe(connection: Connection): boolean {
-    return (
-      connection.direction === 'outbound' && this.#probed.includes(connection.remoteAddr.toString().split('/p2p/')[0]!)
-    )
+  isProbe({ direction, remoteAddr }: Pick<Connection, 'direction' | 'remoteAddr'>): boolean {
+    // Only the last peer id is removed, so that connections through a probed relay do not match.
+    return direction === 'outbound' && this.#probed.includes(remoteAddr.toString().replace(/\/p2p\/\w+$/, ''))
   }
 
   /** Returns whether admission has failed for a connection. */

@@ -1,4 +1,5 @@
 import type { Libp2p, Stream } from '@libp2p/interface'
+import { multiaddr } from '@multiformats/multiaddr'
 import { afterAll, beforeAll, expect, test } from 'vitest'
 import { Counters } from '../../../../node/net/base/counters.ts'
 import { Gate } from '../../../../node/net/admission/gate.ts'
@@ -12,13 +13,14 @@ import { makeOutsider } from '../outsider.ts'
 const PROTOCOL = '/test/1'
 const counters = new Counters()
 const passed: Stream[] = []
+let gate: Gate
 let relay: Libp2p
 let nonMember: Libp2p
 
 beforeAll(async () => {
   ;[relay, nonMember] = [await makeOutsider(), await makeOutsider()]
   const log = new MemoryLog()
-  const gate = new Gate({
+  gate = new Gate({
     log,
     counters,
     admission: passwordAdmission('friend'),
@@ -62,4 +64,12 @@ test('aborts a stream that sends more than a join needs', async () => {
   for (let count = 0; count < 20 && stream.status === 'open'; count++) stream.send(new Uint8Array(16_384))
   await until('it is ended', () => stream.status !== 'open')
   expect(receivedBytes).toBeLessThanOrEqual(2 * 131_072)
+})
+
+test('a connection through a relay is not taken for a probe of that relay', async () => {
+  const address = '/ip4/127.0.0.1/tcp/7667'
+  const direct = `${address}/p2p/${String(relay.peerId)}`
+  const relayed = `${direct}/p2p-circuit/p2p/${String(nonMember.peerId)}`
+  const isProbe = (to: string): boolean => gate.isProbe({ direction: 'outbound', remoteAddr: multiaddr(to) })
+  expect(await gate.whileProbing(address, async () => [direct, relayed].map(isProbe))).toEqual([true, false])
 })
