@@ -1,5 +1,5 @@
 import { existsSync, readFileSync } from 'node:fs'
-import { join } from 'node:path'
+import { join, resolve } from 'node:path'
 import { RoostError } from '../../overlay/index.ts'
 import { SETTING_KEYS, type Environment, type SettingTexts } from '../config/index.ts'
 import { writeFileAtomic } from '../data/index.ts'
@@ -22,10 +22,13 @@ const VERSION = 1
 const KEPT =
   /^(PATH|LANG|TZ|XDG_(CONFIG|DATA|STATE)_HOME|ROOST_(CONFIG|SHARED)_DIR|(https?|no)_proxy|\w+_VISIBLE_DEVICES|NODE_EXTRA_CA_CERTS|MODULE(PATH|SHOME)|LMOD_CMD|SLURM_CONF|SGE_(ROOT|CELL)|CONDOR_CONFIG)$/i
 
+/** The variables that name one file or directory. They are made absolute, because a service starts elsewhere. */
+const PATHS = /^(ROOST_(CONFIG|SHARED)_DIR|NODE_EXTRA_CA_CERTS|SLURM_CONF|SGE_ROOT)$/
+
 export function keptVariables(env: Environment): Environment {
   const settings: readonly unknown[] = Object.values(SETTING_KEYS).map((key) => key.env)
   const isKept = (name: string): boolean => KEPT.test(name) || (name !== 'ROOST_DATA' && settings.includes(name))
-  return Object.fromEntries(Object.entries(env).filter(([name]) => isKept(name)))
+  return Object.fromEntries(Object.entries(env).filter(([name]) => isKept(name)).map(([name, value]) => [name, value && PATHS.test(name) ? resolve(value) : value]))
 }
 
 /** Sets the recorded variables. Those that an administrator has set in the service take precedence, except `PATH`. */

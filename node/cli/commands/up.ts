@@ -162,6 +162,7 @@ async function startDetached(session: Session, settings: Settings, flags: Flags)
     ],
     env: {
       ...process.env,
+      ...keptVariables(process.env),
       NOTIFY_SOCKET: undefined,
       ...(typeof flags['join'] === 'string' && { ROOST_TICKET: flags['join'] }),
     },
