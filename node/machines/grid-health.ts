@@ -16,7 +16,7 @@ export interface GridHealthDependencies extends SurveyDependencies {
  * settings or the output of the owner's commands, so only their state is shared.
  */
 const PUBLIC_CHECKS =
-  /^(admins?|certificate|clock|identity|listening|membership|older|peers?|quorum|reach|renewal|versions|volume)\b/
+  /^(admins?|certificate|clock|listening|membership|older|peers?|quorum|reach|rebuilt|renewal|retiring|versions|volume)\b/
 /** How long an answer to peers is reused, because computing it sends requests to further peers. */
 const REUSE_MS = 2_000
 const ASKED_AT_ONCE_MAX = 16
