@@ -6,6 +6,8 @@ import type { LiveReply, LiveRequest } from './messages.ts'
 export const LONG_POLL_MS = 60_000
 /** How often a waiting query is evaluated again. A shorter change can go unnoticed. */
 const RECHECK_MS = 1_000
+/** Slows rechecks to 20 per second in all, because one can take 10 ms and no rate limit covers them. */
+const RECHECK_MS_PER_POLL = 50
 /** Requests beyond these limits are answered at once, which makes their senders poll instead. */
 const OPEN_COUNT_MAX = 128
 const OPEN_PER_PEER_COUNT_MAX = 32
@@ -30,7 +32,8 @@ export class LongPolls {
     senders.push(from)
     try {
       while (reply.type === request.waitWhile && this.#env.nowMs < untilMs) {
-        await this.#env.sleep(RECHECK_MS)
+        const intervalMs = Math.max(RECHECK_MS, senders.length * RECHECK_MS_PER_POLL)
+        await this.#env.sleep(Math.min(intervalMs, Math.ceil(untilMs - this.#env.nowMs)))
         reply = this.#live.answer(this.#env.self, request)
       }
       return reply

@@ -85,3 +85,19 @@ test('limits the number of standing queries', async () => {
   const start = (): Promise<void> => watcher.watchQuery!('true', { signal, onEvent: () => {} })
   await expect(grid.ask(() => Promise.all(Array.from({ length: 32 }, start)))).rejects.toMatchObject({ code: 'BUSY' })
 })
+
+test('a node that many others watch limits how often it evaluates their queries', async () => {
+  const { grid, large, signal, eventsIn } = await watched(5)
+  const id = large[0]!
+  let measuredCount = 0
+  grid.at(id).offer('count', () => ({ Measured: ++measuredCount }))
+  grid.simulation.act(0, () => {
+    for (const watcher of grid.ids.filter((one) => one !== id))
+      for (let count = 0; count < 30; count++) void grid.at(watcher).watchQuery!(WHERE, { signal, onEvent: () => {} })
+  })
+  await eventsIn(5_000)
+  measuredCount = 0
+  await eventsIn(30_000)
+  expect(measuredCount / 30).toBeGreaterThan(10)
+  expect(measuredCount / 30).toBeLessThan(25)
+})
