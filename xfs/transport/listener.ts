@@ -75,7 +75,8 @@ export class Listener {
     try {
       for (const { host } of this.#dependencies.host.peerPort?.endpoints() ?? [{ host: '127.0.0.1' }]) {
         const server = createTcpServer({ noDelay: true }, (socket) => this.#accept(socket)).unref()
-        this.#separateServers.push(server)
+        // A failed accept must not end the process. The server keeps listening.
+        this.#separateServers.push(server.on('error', () => {}))
         await once(server.listen({ host, port, ipv6Only: host.includes(':') }), 'listening')
         port = (server.address() as AddressInfo).port
       }
