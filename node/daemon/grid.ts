@@ -85,7 +85,7 @@ export async function enterGrid(
       { admission: parts.identity.around(admission), runtime, vo: () => entered().fingerprint, log, peerName },
     )
   const addressBook = await AddressBook.open(data, log)
-  if (vo) await parts.identity.checkBeforeStart(vo, contactsOf(vo, addressBook))
+  if (vo) await parts.identity.checkBeforeStart(vo, contactsOf(vo, addressBook), proxyOf(process.env))
   // If any port will do, prefer the one that other nodes already know.
   const preferred = options.port || addressBook.port
   const network = await listenOn(preferred).catch((error: unknown) => {

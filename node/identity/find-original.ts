@@ -9,7 +9,7 @@ import {
 } from '../../overlay/index.ts'
 import type { Marker } from '../data/index.ts'
 import { createRuntime, generateKey, rawPrivateKey, type Key } from '../keys/index.ts'
-import { createNetwork, type Network } from '../net/index.ts'
+import { createNetwork, type Network, type NetworkOptions } from '../net/index.ts'
 import type { Vo } from '../vo/index.ts'
 
 /** The longest delay for a machine that has moved. A clone that this misses is stopped when it meets a peer. */
@@ -24,6 +24,7 @@ interface Search {
   readonly runtime: Runtime
   readonly vo: Vo
   readonly contacts: readonly Contact[]
+  readonly proxy: NetworkOptions['proxy']
   readonly last: Marker<'instance.json'> | undefined
   readonly description: string
 }
@@ -37,6 +38,7 @@ export async function findOriginal({
   runtime,
   vo,
   contacts,
+  proxy,
   last,
   description,
 }: Search): Promise<string | undefined> {
@@ -44,7 +46,10 @@ export async function findOriginal({
   const instance = new Instance(runtime, description, Number.MAX_SAFE_INTEGER)
   const credentials = { ...(vo.admission.present() as Record<string, Plain>), instance: instance.claim }
   // libp2p does not dial its own id.
-  const [asNode, asOutsider] = await Promise.all([dialer(nodeKey, vo, credentials), dialer(generateKey(), vo)])
+  const [asNode, asOutsider] = await Promise.all([
+    dialer(nodeKey, vo, proxy, credentials),
+    dialer(generateKey(), vo, proxy),
+  ])
   const found = Promise.withResolvers<string | undefined>()
   const ask = async (
     network: Network,
@@ -76,12 +81,12 @@ export async function findOriginal({
   }
 }
 
-function dialer(key: Key, vo: Vo, credentials?: Plain): Promise<Network> {
+function dialer(key: Key, vo: Vo, proxy: Search['proxy'], credentials?: Plain): Promise<Network> {
   const check = (): never => {
     throw new RoostError('NOT_ADMITTED', 'this node is only checking that its identity is not in use')
   }
   return createNetwork(
-    { privateKey: rawPrivateKey(key), listen: [], isClient: true },
+    { privateKey: rawPrivateKey(key), listen: [], proxy, isClient: true },
     {
       runtime: createRuntime(key),
       admission: { present: () => credentials, check },

@@ -13,7 +13,7 @@ import {
 } from '../../overlay/index.ts'
 import { cloneError, readMarker, writeMarker, type Marker } from '../data/index.ts'
 import type { Key } from '../keys/index.ts'
-import type { Admission, Network } from '../net/index.ts'
+import type { Admission, Network, NetworkOptions } from '../net/index.ts'
 import type { DoctorReply } from '../surface/index.ts'
 import type { Vo } from '../vo/index.ts'
 
@@ -59,13 +59,20 @@ export class IdentityGuard {
    * Looks for a running original if the directory may be a copy, and throws `IDENTITY_IN_USE` if there is one. Call it
    * before listening or starting plugins. An ordinary restart skips it.
    */
-  async checkBeforeStart(vo: Vo, contacts: readonly Contact[]): Promise<void> {
+  async checkBeforeStart(vo: Vo, contacts: readonly Contact[], proxy: NetworkOptions['proxy']): Promise<void> {
     const { dataDir } = this.#parts
     const last = readMarker(dataDir, 'instance.json')
     const restored = readMarker(dataDir, 'restored.json')
     if ((!restored || restored.stale) && (!last || last.place === placeOf(dataDir))) return
     const { findOriginal } = await import('./find-original.ts')
-    const where = await findOriginal({ ...this.#parts, vo, contacts, last, description: this.#instance.claim.where })
+    const where = await findOriginal({
+      ...this.#parts,
+      vo,
+      contacts,
+      proxy,
+      last,
+      description: this.#instance.claim.where,
+    })
     if (where !== undefined) await this.#evict(where)
     this.requireOriginal()
   }

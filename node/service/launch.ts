@@ -28,7 +28,11 @@ const PATHS = /^(ROOST_(CONFIG|SHARED)_DIR|NODE_EXTRA_CA_CERTS|SLURM_CONF|SGE_RO
 export function keptVariables(env: Environment): Environment {
   const settings: readonly unknown[] = Object.values(SETTING_KEYS).map((key) => key.env)
   const isKept = (name: string): boolean => KEPT.test(name) || (name !== 'ROOST_DATA' && settings.includes(name))
-  return Object.fromEntries(Object.entries(env).filter(([name]) => isKept(name)).map(([name, value]) => [name, value && PATHS.test(name) ? resolve(value) : value]))
+  return Object.fromEntries(
+    Object.entries(env)
+      .filter(([name]) => isKept(name))
+      .map(([name, value]) => [name, value && PATHS.test(name) ? resolve(value) : value]),
+  )
 }
 
 /** Sets the recorded variables. Those that an administrator has set in the service take precedence, except `PATH`. */

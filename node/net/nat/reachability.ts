@@ -86,7 +86,9 @@ export class Reachability {
       log,
       peers: () => this.#directPeers(),
       isConnected: () => gate.peers().length > 0,
+      // Unless the URL is announced, other peers cannot use it, and this node still needs its relays.
       isReachedByUrl: () =>
+        this.#announced.some(isWebSocket) &&
         gate.connections().some((one) => one.direction === 'inbound' && pathOf(one) === 'websocket'),
       isNear: (host) => subnets.isNear(host),
       networkLocation: () => subnets.own(),

@@ -26,13 +26,14 @@ export async function openEndpoint(
 ): Promise<OpenedStream> {
   const { host, port, url } = endpoint
   const direct = (): Promise<Socket> => connectTcp({ host, port }, signal)
-  const proxied = proxy && (await import('./proxy.ts')).proxyConnector(endpoint, proxy, signal)
+  const proxied =
+    proxy && !LOOPBACK.test(host) ? (await import('./proxy.ts')).proxyConnector(endpoint, proxy, signal) : undefined
   if (url !== undefined) {
     const { openWebSocket } = await import('./websocket.ts')
     const stream = await openWebSocket(await (proxied ?? direct)(), { host, url }, signal)
     return { stream, path: proxied ? 'proxy' : 'websocket' }
   }
-  if (proxied === undefined || LOOPBACK.test(host)) return { stream: await direct(), path: 'tcp' }
+  if (proxied === undefined) return { stream: await direct(), path: 'tcp' }
   return staggered<OpenedStream>(
     [async () => ({ stream: await direct(), path: 'tcp' }), async () => ({ stream: await proxied(), path: 'proxy' })],
     DIRECT_HEAD_START_MS,

@@ -33,6 +33,9 @@ function matches(entry: string, { host, port }: Endpoint): boolean {
 
 /** Sends an HTTP CONNECT request. Its errors never contain the proxy's credentials. */
 async function tunnel(text: string, endpoint: Endpoint, signal: AbortSignal): Promise<Socket> {
+  // Otherwise part of the login would be taken for the host, and so be looked up and shown in errors.
+  if (/[/\\?#].*@/.test(text.replace(/^\s*\w+:\/\//, '')))
+    throw new Error('percent-encode the user name and password in HTTPS_PROXY, for example / as %2F and # as %23')
   const proxy = URL.parse(text.includes('://') ? text : `http://${text}`)
   if (proxy === null || !/^https?:$/.test(proxy.protocol))
     throw new Error('HTTPS_PROXY must have the form http://[USER:PASSWORD@]HOST:PORT, or https://')

@@ -4,12 +4,27 @@ import { keptVariables } from '../../../node/service/index.ts'
 import { jobsUnit } from '../../../node/service/systemd-units.ts'
 
 test('a service finds the files that were named by relative paths', () => {
-  expect(keptVariables({ ROOST_CONFIG_DIR: 'keys', NODE_EXTRA_CA_CERTS: 'ca.pem', ROOST_SHARED_DIR: '', TZ: 'UTC' })).toEqual({
-    ROOST_CONFIG_DIR: resolve('keys'), NODE_EXTRA_CA_CERTS: resolve('ca.pem'), ROOST_SHARED_DIR: '', TZ: 'UTC' })
+  expect(
+    keptVariables({ ROOST_CONFIG_DIR: 'keys', NODE_EXTRA_CA_CERTS: 'ca.pem', ROOST_SHARED_DIR: '', TZ: 'UTC' }),
+  ).toEqual({
+    ROOST_CONFIG_DIR: resolve('keys'),
+    NODE_EXTRA_CA_CERTS: resolve('ca.pem'),
+    ROOST_SHARED_DIR: '',
+    TZ: 'UTC',
+  })
 })
 
 test("an ordinary account's system service kills the shims as root, without that account's variables", () => {
-  const unit = jobsUnit({ manager: 'systemd', scope: 'system', name: 'roost', directory: '/units', dataDir: '/data', program: '/roost', account: 'lab', env: { HOME: '/home/lab' } })
+  const unit = jobsUnit({
+    manager: 'systemd',
+    scope: 'system',
+    name: 'roost',
+    directory: '/units',
+    dataDir: '/data',
+    program: '/roost',
+    account: 'lab',
+    env: { HOME: '/home/lab' },
+  })
   expect(unit).toContain('ExecStop=-+systemctl --system kill')
   expect(unit).not.toContain('Environment=')
 })

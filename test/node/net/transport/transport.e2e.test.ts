@@ -1,7 +1,11 @@
 import { once } from 'node:events'
-import { connect, type Socket } from 'node:net'
+import { createServer as createHttpServer } from 'node:http'
+import { connect, createServer, type AddressInfo, type Server, type Socket } from 'node:net'
+import { pipeline, type Duplex } from 'node:stream'
 import { text } from 'node:stream/consumers'
-import { afterEach, describe, expect, test } from 'vitest'
+import { afterEach, describe, expect, onTestFinished, test } from 'vitest'
+import { findOriginal } from '../../../../node/identity/find-original.ts'
+import type { Vo } from '../../../../node/vo/index.ts'
 import { HANDSHAKES_COUNT_MAX } from '../../../../node/net/transport/port-listener.ts'
 import type { Network } from '../../../../node/net/index.ts'
 import { findFreePort } from '../../../support/ports.ts'
@@ -22,7 +26,67 @@ async function expectDownload(from: Network, to: Network): Promise<void> {
   expect(bytes.equals(await response.bytes())).toBe(true)
 }
 
+async function listen(server: Server, host = '127.0.0.1'): Promise<number> {
+  onTestFinished(() => void server.close())
+  await once(server.listen(0, host), 'listening')
+  return (server.address() as AddressInfo).port
+}
+
+function forward(socket: Duplex, to: Network): void {
+  pipeline(socket, connect(portOf(to), '127.0.0.1'), socket, () => {})
+}
+
+describe('a proxy', () => {
+  /** Starts a proxy that connects every request to `target`, and returns its host and port. */
+  async function startProxy(target: Network): Promise<string> {
+    const server = createHttpServer().on('connect', (_request, socket) => {
+      socket.write('HTTP/1.1 200 OK\r\n\r\n')
+      forward(socket, target)
+    })
+    return `127.0.0.1:${await listen(server)}`
+  }
+  const PROXIED = '/dns/node.invalid/tcp/80/ws'
+
+  test('is not used for a URL on loopback', async () => {
+    const server = await add()
+    const member = await add({ listen: [], proxy: { url: await startProxy(server), exemptions: '' } })
+    await member.connectAt(urlOf(server))
+    expect(member.paths().get(server.self)).toBe('websocket')
+  })
+
+  test.each(['/', '#', '?', '\\'])('is not confused with part of a password that contains %s', async (sign) => {
+    const host = await startProxy(await add())
+    const member = await add({ proxy: { url: `http://lab:a@${host}${sign}b@${host}`, exemptions: '' } })
+    await expect(member.connectAt(PROXIED)).rejects.toThrow('percent-encode')
+  })
+
+  test('lets a clone find its original before it starts', async () => {
+    const { network, key } = await grid.add()
+    const where = await findOriginal({
+      nodeKey: key,
+      runtime: network.runtime,
+      vo: { admission: passwordAdmission('friend'), fingerprint: 'f'.repeat(64) } as Vo,
+      contacts: [],
+      proxy: { url: await startProxy(network), exemptions: '' },
+      last: { name: 'original', addresses: [PROXIED], place: '', grid: '', user: key.id },
+      description: 'clone',
+    })
+    expect(where).toBe(`original (${PROXIED})`)
+  })
+})
+
 describe('the peer port', () => {
+  test('does not count as reachable because of a URL that it does not announce', async () => {
+    const [server, member] = [await add(), await add({ listen: [] })]
+    // The member dials back at this host, where the node does not listen.
+    const port = await listen(
+      createServer((socket) => forward(socket, server)),
+      '127.0.0.2',
+    )
+    await member.connectAt(`/ip4/127.0.0.2/tcp/${port}/ws`)
+    await until('it knows', async () => (await server.checkReach()).state === 'cut-off')
+  })
+
   test.each([
     ['tcp', tcpOf],
     ['websocket', urlOf],
