@@ -50,7 +50,9 @@ async function describeLost(survey: GridSurvey, lost: readonly GroupQuorum[]): P
       name,
       title: survey.titleOf(name),
       replicas: survey.namesOf(voters),
-      missing: survey.namesOf(missing),
+
+      // A restored machine has no vote, but it must not be taken for a lost one.
+      missing: survey.namesOf(missing.filter((id) => !survey.isUp(id))),
     }
     if (!best) return { ...about, ...withoutSurvivor(name) }
     const [source = ''] = survey.namesOf([best.node])

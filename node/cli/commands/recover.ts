@@ -27,7 +27,7 @@ export async function recover(session: Session, _args: readonly string[], flags:
     output.progress(
       'nothing was changed. If the missing machines can be started, do that: it loses nothing. Otherwise run `roost recover --yes`',
     )
-  if (states.has('rebuilt'))
+  if (states.has('rebuilt') && groups.some(({ missing }) => missing.length > 0))
     output.progress('next, remove each lost machine with `roost node rm NAME`, and add new ones with `roost invite`')
   if (!states.has('unrecoverable')) return
   output.progress('without a surviving replica, start one of the missing machines or restore it from a backup')
