@@ -14,8 +14,9 @@ export const MEASURED: Readonly<Record<string, readonly { nodes: number; timeMs:
     { nodes: 50000, timeMs: 12000, memoryBytes: 380000000 },
   ],
   selection: [
-    { nodes: 30, timeMs: 750, memoryBytes: 110000000 },
-    { nodes: 300, timeMs: 2800, memoryBytes: 160000000 },
+    { nodes: 30, timeMs: 770, memoryBytes: 110000000 },
+    { nodes: 300, timeMs: 2900, memoryBytes: 170000000 },
+    { nodes: 1000, timeMs: 22000, memoryBytes: 410000000 },
   ],
   xtreemos: [
     { nodes: 200, timeMs: 2600, memoryBytes: 230000000 },
@@ -30,8 +31,8 @@ export const MEASURED: Readonly<Record<string, readonly { nodes: number; timeMs:
     { nodes: 2000, timeMs: 1600, memoryBytes: 140000000 },
   ],
   attack: [
-    { nodes: 50, timeMs: 940, memoryBytes: 100000000 },
-    { nodes: 300, timeMs: 4000, memoryBytes: 200000000 },
+    { nodes: 50, timeMs: 850, memoryBytes: 120000000 },
+    { nodes: 300, timeMs: 2700, memoryBytes: 180000000 },
   ],
   replica: [
     { nodes: 6, timeMs: 770, memoryBytes: 110000000 },

@@ -30,6 +30,8 @@ interface Model {
   readonly nodeBytes: number
   /** The share by which each 1% of churn lengthens a cycle. */
   readonly churnCost?: number
+  /** The share by which each 1% of churn raises peak memory. */
+  readonly churnMemory?: number
   /** How many times longer a run takes if every message is checked. Default: 3. */
   readonly checkedFactor?: number
 }
@@ -49,11 +51,12 @@ export const MODELS = {
   },
   selection: {
     command: 'selection',
-    sizes: [30, 300],
+    sizes: [30, 300, 1_000],
     cycles: 20,
     setupCycles: 40,
     nodeBytes: 55_000,
-    churnCost: 0.6,
+    churnCost: 1.1,
+    churnMemory: 0.12,
   },
   xtreemos: { ...BASELINE, command: 'selection --protocol xtreemos' },
   'random-walk': { ...BASELINE, command: 'selection --protocol random-walk' },
@@ -101,7 +104,9 @@ export function estimateCost({
   const load = 1 + JOB_SHARE * (jobCount / JOB_COUNT - 1)
   return {
     timeMs: Math.round(measured.timeMs * length * load * (isChecked ? (model.checkedFactor ?? 3) : 1)),
-    memoryBytes: Math.round(measured.memoryBytes + cycles * CYCLE_BYTES),
+    memoryBytes: Math.round(
+      measured.memoryBytes * (1 + churnPercent * (model.churnMemory ?? 0)) + cycles * CYCLE_BYTES,
+    ),
   }
 }
 

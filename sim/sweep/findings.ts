@@ -78,7 +78,7 @@ function compareAlong(axis: Axis, varied: readonly Axis[], summary: Summary, hea
       return `${isHigher ? 'raised' : 'lowered'} ${listOf([...own.slice(0, CHANGE_COUNT_MAX).map(({ text }) => text), ...more])}`
     })
     return capitalised(
-      `${context}${cause} ${effects.join('. It ') || 'had no effect on the headline results that these seeds can show'}.`,
+      `${context}${cause} ${effects.join('. It ') || 'changed no headline result significantly; more seeds may reveal a difference'}.`,
     )
   })
 }

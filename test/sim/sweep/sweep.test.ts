@@ -56,7 +56,7 @@ test('findings name consistent differences and ignore noise', () => {
   expect(outline.findings).toEqual([
     'Across the points, mean contacts per query ranged from 4 to 5 nodes, and median query latency ranged from 200 to 230 ms.',
     'With 20 nodes, increasing the churn from 0% to 5% raised median query latency from 200 to 230 ms.',
-    'With churn 5%, increasing the grid size from 10 to 20 had no effect on the headline results that these seeds can show.',
+    'With churn 5%, increasing the grid size from 10 to 20 changed no headline result significantly; more seeds may reveal a difference.',
   ])
   expect(meansCsv(summary)).toMatch(
     /^0\.05,10,selection\.findMs\.p50,Median query latency,ms,3,230,100(\.0+\d)?,-18\.41\d+,478\.41\d+$/m,
