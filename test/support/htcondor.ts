@@ -71,11 +71,12 @@ export class HtcondorPool implements TestCluster {
     await this.#daemons.end('condor_schedd', 'SIGKILL')
   }
 
+  /** Starts or kills the negotiator. Without it no job gets a slot, and running jobs continue. */
   open(isOpen: boolean): void {
+    if (isOpen === this.#isOpen) return
     this.#isOpen = isOpen
-    this.#configure()
-    do ask('condor_reconfig', '-schedd')
-    while (Number(ask('condor_config_val', '-schedd', 'MAX_JOBS_RUNNING')) > 0 !== isOpen)
+    if (isOpen) this.#daemons.run('condor_negotiator', ['-f'])
+    else void this.#daemons.end('condor_negotiator', 'SIGKILL')
   }
 
   jobsOf(beginning: string): JobPhase[] {
@@ -105,7 +106,6 @@ export class HtcondorPool implements TestCluster {
       ...SETTINGS,
       LOCAL_DIR: this.directory,
       COLLECTOR_HOST: `127.0.0.1:${this.#port}`,
-      MAX_JOBS_RUNNING: this.#isOpen ? 100 : 0,
       // A schedd that has lost its queue would reuse job numbers.
       SCHEDD_CLUSTER_INITIAL_VALUE: 1 + 1_000 * this.#resetsCount,
     }
@@ -148,7 +148,7 @@ const SETTINGS = {
   ...each('CONDOR_DEVELOPERS CONDOR_DEVELOPERS_COLLECTOR', 'NONE'),
   ...each('MAIL SENDMAIL', '/bin/true'),
   ...each(
-    'LOCAL_CONFIG_FILE LOCAL_CONFIG_DIR BASE_CGROUP DOCKER SINGULARITY STARTD_DETECT_GPUS FILETRANSFER_PLUGINS',
+    'LOCAL_CONFIG_FILE LOCAL_CONFIG_DIR BASE_CGROUP DOCKER JAVA SINGULARITY STARTD_DETECT_GPUS FILETRANSFER_PLUGINS',
     '',
   ),
   ...each('RUNBENCHMARKS ENABLE_URL_TRANSFERS ENABLE_KERNEL_TUNING', false),
@@ -156,6 +156,7 @@ const SETTINGS = {
   ...each('NEGOTIATOR_INTERVAL NEGOTIATOR_MIN_INTERVAL NEGOTIATOR_CYCLE_DELAY SCHEDD_MIN_INTERVAL', 1),
   ...each('SCHEDD_INTERVAL UPDATE_INTERVAL POLLING_INTERVAL PERIODIC_EXPR_INTERVAL NEGOTIATOR_UPDATE_INTERVAL', 2),
   CLAIM_WORKLIFE: 0,
+  CLAIM_PARTITIONABLE_LEFTOVERS: false,
   // The schedd and the negotiator would block for 20 s if each tried to authenticate to the other at the same time.
   SCHEDD_SEND_RESCHEDULE: false,
 }
