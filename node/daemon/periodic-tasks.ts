@@ -28,8 +28,14 @@ export function startPeriodicTasks(parts: PeriodicTaskParts): () => void {
         .then(action)
         .catch((error: unknown) => log.warn({ error, what }, 'periodic task failed; will retry'))
     }, delayMs).unref()
+  let renewedAtMs = Date.now()
   const timers = [
-    every(RENEWAL_MS, 'renewal', () => link.renew()),
+    // Timers stop during a suspend, so the interval is measured on the wall clock.
+    every(MAINTENANCE_MS, 'renewal', async () => {
+      if (Math.abs(Date.now() - renewedAtMs) < RENEWAL_MS) return
+      renewedAtMs = Date.now()
+      await link.renew()
+    }),
     every(MEASURE_MS, 'measuring', async () => {
       await self.measure()
       discovery.update({ attributes: self.attributes() })

@@ -2,6 +2,7 @@ import type { Runtime } from '../env/index.ts'
 import {
   ADDRESS_CHARS_MAX,
   ADDRESS_COUNT_MAX,
+  DESCRIPTOR_CLOCK_TOLERANCE_MS,
   DESCRIPTOR_TTL_MS,
   DESCRIPTOR_NAME_CHARS_MAX,
   mintDescriptor,
@@ -38,7 +39,10 @@ export class DescriptorOwner {
 
   /** Returns the current descriptor, renewing it if due. */
   current(): Descriptor {
-    if (this.#runtime.nowMs - this.#mintedAtMs >= RENEW_MS) this.renewAbove(this.#current.sequence)
+    // Peers judge it by the wall clock, which jumps after a suspend or a correction.
+    const wallAgeMs = this.#runtime.wallMs - (this.#current.expiresMs - DESCRIPTOR_TTL_MS)
+    const ageMs = Math.max(this.#runtime.nowMs - this.#mintedAtMs, wallAgeMs)
+    if (ageMs >= RENEW_MS || wallAgeMs < -DESCRIPTOR_CLOCK_TOLERANCE_MS / 2) this.renewAbove(this.#current.sequence)
     return this.#current
   }
 
