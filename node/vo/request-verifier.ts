@@ -3,6 +3,7 @@ import {
   RoostError,
   STATEMENT_AHEAD_MS_MAX,
   STATEMENT_CONTEXT,
+  VOLUME_GRANT_ACTION,
   parseSignedStatement,
   statementToSign,
 } from '../../overlay/index.ts'
@@ -10,6 +11,18 @@ import type { Crypto, Roster } from '../../overlay/index.ts'
 import type { Member, SignedStatement } from '../../overlay/contract/index.ts'
 import type { CertificateChecker } from './check.ts'
 import { isDraining, requireNotRemoved, requireSession, requireStanding, continuingHandover } from './standing.ts'
+
+const DAY_MS = 86_400_000
+
+/**
+ * How long the requests that a job needs stay valid for a member whom the roster lists. The certificate in them may
+ * expire within days, but a job can wait or be retried for as long as the longest time limit.
+ */
+const STORED_REQUEST_MS: ReadonlyMap<string, number> = new Map([
+  ['job.submit', 366 * DAY_MS],
+  ['job.modify', 366 * DAY_MS],
+  [VOLUME_GRANT_ACTION, 30 * DAY_MS],
+])
 
 export interface RequestVerifierDependencies {
   readonly roster: Roster
@@ -38,7 +51,13 @@ export class RequestVerifier {
     const { roster, checker } = this.#parts
     const wallMs = this.#parts.wallMs()
     const { view } = roster
-    const certified = checker.check(certificate, { role: 'member', id: key, wallMs })
+    const holder = { role: 'member', id: key } as const
+    const outlastsCertificate =
+      !isFresh &&
+      wallMs < statement.atMs + (STORED_REQUEST_MS.get(action) ?? -Infinity) &&
+      view.standingOf('member', signer) === 'active' &&
+      wallMs > checker.checkHolder(certificate, holder).untilMs
+    const certified = checker.check(certificate, { ...holder, wallMs: outlastsCertificate ? statement.atMs : wallMs })
     requireSession(view, { member: signer, key, wallMs }, isFresh ? undefined : statement)
     const { id, name } = view.members.get(signer) ?? certified
     const isInherited = job !== undefined && continuingHandover(view, signer, wallMs)?.jobs.has(job)

@@ -27,12 +27,17 @@ test("every node accepts a member's signed request exactly once", async () => {
   }
 })
 
-test('a signed request is fresh for minutes, and verifiable while its certificate is valid', async () => {
+test('a submission is fresh for minutes, and outlasts its certificate for up to a year', async () => {
   const at = await grid()
   const signed = await output(at, at.first)
   at.clock.wallMs += STATEMENT_AGE_MS_MAX + 1
   expect(() => at.vo.trust.check(signed, 'job.submit', { fresh: true })).toThrow(coded('STATEMENT_STALE'))
-  at.clock.wallMs += 29 * DAY_MS
+  at.clock.wallMs += 31 * DAY_MS
+  expect(() => at.vo.trust.check(signed, 'job.submit', { fresh: true })).toThrow(coded('CREDENTIAL_EXPIRED'))
+  expect(() => at.vo.trust.check(signed, 'job.read', { fresh: false })).toThrow(coded('CREDENTIAL_EXPIRED'))
+  const late = await output(at, at.first)
+  expect(() => at.vo.trust.check(late, 'job.submit', { fresh: false })).toThrow(coded('CREDENTIAL_EXPIRED'))
+  at.clock.wallMs += 334 * DAY_MS
   at.vo.trust.check(signed, 'job.submit', { fresh: false })
   at.clock.wallMs += DAY_MS
   expect(() => at.vo.trust.check(signed, 'job.submit', { fresh: false })).toThrow(coded('CREDENTIAL_EXPIRED'))
