@@ -74,7 +74,10 @@ test('machines reboot, and then all lose power at once', async () => {
 test('a disk fills up, and is freed', async () => {
   await lab.pass(STEP_DAYS)
   disk!.fill()
-  await until('n3 has noticed', async () => (await n2.machine.ask('/find', { where: 'FreeDisk < 1MiB' })).nodes.length > 0)
+  await until(
+    'n3 has noticed',
+    async () => (await n2.machine.ask('/find', { where: 'FreeDisk < 1MiB' })).nodes.length > 0,
+  )
   await lab.work(n2)
   expect((await n2.machine.run('doctor', '--grid')).stdout).toMatch(/n3 +failed +disk/)
   disk!.free()
