@@ -1,9 +1,8 @@
 import { statfsSync } from 'node:fs'
 import { cpus, freemem, loadavg, totalmem } from 'node:os'
+import { measureFreeMemory, readSystemFile } from '../../common/index.ts'
 import type { Counters, MachineReading } from '../../overlay/contract/index.ts'
-import { measureFreeMemory } from './free-memory.ts'
 import { measureMemory } from './memory.ts'
-import { readSystemFile } from './system-file.ts'
 
 /** The units of /proc/stat and /proc/diskstats, which do not depend on the hardware. */
 const TICK_MS = 10

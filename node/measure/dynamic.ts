@@ -1,7 +1,7 @@
 import { statfsSync } from 'node:fs'
 import { loadavg } from 'node:os'
+import { measureFreeMemory } from '../../common/index.ts'
 import type { Attributes } from '../../overlay/index.ts'
-import { measureFreeMemory } from './free-memory.ts'
 
 export interface DynamicOptions {
   /** An existing directory on the disk that holds the sandboxes. */

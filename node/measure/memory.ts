@@ -1,6 +1,5 @@
 import { totalmem } from 'node:os'
-import { cgroupLimitBytes } from './free-memory.ts'
-import { readSystemFile } from './system-file.ts'
+import { cgroupLimitBytes, readSystemFile } from '../../common/index.ts'
 
 /** Returns the bytes of memory available to this process, without and with swap, capped by its cgroup. */
 export function measureMemory(): { Memory: number; VirtualMemory: number } {

@@ -2,7 +2,7 @@ import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
 import { expect, onTestFinished, test } from 'vitest'
-import { cgroupFreeBytes, parseVmStat } from '../../../node/measure/free-memory.ts'
+import { cgroupFreeBytes, parseVmStat } from '../../common/memory.ts'
 
 /** Measures a directory tree with the given /proc/self/cgroup and the given files under /sys/fs/cgroup. */
 function freeBytesWith(membership: string, files: Readonly<Record<string, string | number>>): number {
