@@ -1,6 +1,6 @@
 export { DiskCipher } from './disk-cipher.ts'
 export { mailMessage } from './mail-message.ts'
-export { cgroupLimitBytes, measureFreeMemory } from './memory.ts'
+export { measureFreeMemory, measureTotalMemory } from './memory.ts'
 export { pipeToCommand } from './pipe-to-command.ts'
 export { PermanentDeliveryError, postWebhook } from './webhook.ts'
 export { staggered } from './staggered.ts'

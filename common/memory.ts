@@ -1,5 +1,5 @@
 import { spawnSync } from 'node:child_process'
-import { freemem } from 'node:os'
+import { freemem, totalmem } from 'node:os'
 import { join } from 'node:path'
 import { readSystemFile } from './system-file.ts'
 
@@ -48,9 +48,9 @@ export function cgroupFreeBytes(root: string): number {
   return leastInAncestors(root, headroomBytes)
 }
 
-/** Returns the smallest memory limit of this process's cgroup and its ancestors, such as a systemd slice. */
-export function cgroupLimitBytes(root: string): number {
-  return leastInAncestors(root, readLimitBytes)
+/** Returns the machine's memory in bytes, capped by this process's cgroup and its ancestors, such as a systemd slice. */
+export function measureTotalMemory(): number {
+  return Math.min(totalmem(), process.constrainedMemory() || Infinity, leastInAncestors('/', readLimitBytes))
 }
 
 function leastInAncestors(root: string, measure: (directory: string, version: CgroupVersion) => number): number {

@@ -1,6 +1,7 @@
 import { existsSync, mkdirSync } from 'node:fs'
 import type { Server } from 'node:net'
-import { availableParallelism, totalmem, uptime } from 'node:os'
+import { availableParallelism, uptime } from 'node:os'
+import { measureTotalMemory } from '../../common/index.ts'
 import type { PluginCheck } from '../../overlay/contract/index.ts'
 import { RoostError, type Attributes, type PeerId } from '../../overlay/index.ts'
 import { diskError } from '../disk/index.ts'
@@ -214,7 +215,7 @@ export class LocalLauncher implements BackEnd {
     return new Map(running.map(({ order, meter }) => [order.unitId, meter!.reading]))
   }
 
-  readonly capacity = { cores: availableParallelism(), memoryBytes: totalmem() }
+  readonly capacity = { cores: availableParallelism(), memoryBytes: measureTotalMemory() }
 
   checks(): readonly PluginCheck[] {
     return checkCapabilities(this.#dependencies.capabilities ?? {})

@@ -1,9 +1,8 @@
-import { totalmem } from 'node:os'
-import { cgroupLimitBytes, readSystemFile } from '../../common/index.ts'
+import { measureTotalMemory, readSystemFile } from '../../common/index.ts'
 
 /** Returns the bytes of memory available to this process, without and with swap, capped by its cgroup. */
 export function measureMemory(): { Memory: number; VirtualMemory: number } {
-  const memory = Math.min(totalmem(), process.constrainedMemory() || Infinity, cgroupLimitBytes('/'))
+  const memory = measureTotalMemory()
   return { Memory: memory, VirtualMemory: memory + Math.min(swapBytes(), cgroupSwapBytes()) }
 }
 
