@@ -69,8 +69,9 @@ export class SubmitApi {
     for (;;) {
       const wasOffered = this.#offered.has(jobId)
       try {
-        // Only the log's leader can tell whether it has a key, or a job that was sent to it before.
-        const mayBeInterim = verified.submission.key === undefined && !wasOffered && !logGroups.view(jobId)
+        // Only the log's leader can tell whether it has a key, a singleton's predecessor, or this job from an earlier try.
+        const { key, description } = verified.submission
+        const mayBeInterim = key === undefined && !description.singleton && !wasOffered && !logGroups.view(jobId)
         const { leader, isInterim } = await logGroups.routeSubmission({ mayBeInterim })
         if (isInterim)
           return { ...(await submitted(await submitJob(form, verified, this.#dependencies, { isInterim }))), isInterim }

@@ -210,3 +210,20 @@ test('a retiring node hands over the jobs that it alone has stored', async () =>
       .map(({ id }) => id),
   ).toEqual([...grid.nodes.acknowledged.keys()])
 })
+
+test('a former interim job survives a restart of its worker after a failover', async () => {
+  const [grid, origin, second, third, worker] = await Grid.start()
+  grid.crash(second, third)
+  await grid.sim.run(5_000)
+  await grid.submit(150_000)
+  await grid.sim.run(5_000)
+  grid.restart(second, third)
+  await grid.sim.run(15_000)
+  grid.crash(origin)
+  await grid.sim.run(40_000)
+  grid.crash(worker)
+  await grid.sim.run(10_000)
+  grid.restart(worker)
+  await grid.sim.run(100_000)
+  grid.expectWhole()
+})

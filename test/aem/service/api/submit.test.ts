@@ -52,3 +52,16 @@ test('a former leader rejects a forwarded submission', async () => {
   const asking = { caller: { via: 'peer', peer: origin }, signal: new AbortController().signal }
   await expect(jobs.submit(submission(), asking as never)).rejects.toMatchObject({ code: 'CONTROLLER_SUPERSEDED' })
 })
+
+test('a singleton waits for the quorum, because its predecessor may be running', async () => {
+  const routeSubmission = vi.fn().mockRejectedValue(new RoostError('GROUP_UNREACHABLE', 'no quorum', { certain: true }))
+  const jobs = new SubmitApi({
+    self: origin,
+    logGroups: { admit: () => {}, view: () => undefined, routeSubmission },
+    check: () => ({ ...check(), body: { ...check().body, description: { run: 'true', singleton: true } } }),
+    crypto: new ManualEnv(origin).crypto,
+  } as never)
+  const asking = { caller: { via: 'user' }, signal: new AbortController().signal }
+  await expect(jobs.submit(submission(), asking as never)).rejects.toThrow('no quorum')
+  expect(routeSubmission.mock.calls).toEqual([[{ mayBeInterim: false }]])
+})
