@@ -1,5 +1,5 @@
 import type { PluginCheck } from '../../overlay/contract/index.ts'
-import { Mutex, RoostError } from '../../overlay/index.ts'
+import { Mutex, RoostError, type PeerId } from '../../overlay/index.ts'
 import type { ExportReport, RecoveryReport, RecoverySurface, ReplicasQuery } from '../surface/index.ts'
 import { checkRecovery } from './checks.ts'
 import { recoverGroups } from './rebuild.ts'
@@ -14,6 +14,7 @@ const DESCRIBING_COUNT_MAX = 4
 export class DaemonRecovery implements RecoverySurface {
   readonly #parts: RecoveryDependencies
   readonly #mutex = new Mutex()
+  readonly #seenUp = new Set<PeerId>()
   #describingCount = 0
 
   constructor(parts: RecoveryDependencies) {
@@ -37,7 +38,7 @@ export class DaemonRecovery implements RecoverySurface {
   }
 
   retirementOf(node: string): Retirement {
-    return new Retirement(this.#parts, node)
+    return new Retirement(this.#parts, node, this.#seenUp)
   }
 
   async replicas(query: ReplicasQuery): Promise<object> {

@@ -65,14 +65,15 @@ async function describeLost(survey: GridSurvey, lost: readonly GroupQuorum[]): P
 
 /** Lists the groups that the roster or the directory still names, but of which no reachable machine has a replica. */
 export async function findVanished({ groups, vo }: RecoveryDependencies, survey: GridSurvey): Promise<LostGroup[]> {
-  const { ledger, retiring } = vo.roster.view
+  const { view } = vo.roster
+  const { ledger } = view
   const published = await groups.published(FIND_MS)
   const known = new Set(survey.quorums.map(({ group }) => group))
   const vanished = published.filter(
     ({ group, members }) =>
       !group.startsWith(`${LEDGER_KIND}.`) &&
       !members.some((id) => survey.isUp(id)) &&
-      !members.every((id) => retiring.has(id)),
+      !members.every((id) => view.isRetired(id)),
   )
   if (ledger && survey.silent.size === 0) vanished.push({ group: `${LEDGER_KIND}.${ledger.name}`, members: [] })
   return [...new Map(vanished.map(({ group, members }) => [group, survey.namesOf(members)]))]

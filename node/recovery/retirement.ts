@@ -3,8 +3,6 @@ import type { RetirementReport } from '../surface/index.ts'
 import { findVanished } from './rebuild.ts'
 import { GridSurvey, type RecoveryDependencies } from './survey.ts'
 
-const FIND_MS = 5_000
-
 /**
  * Retires a machine. A roster statement marks it as retiring, upon which it drains and each group's own maintenance moves
  * its replicas. This class only watches that, and revokes the machine when nothing is left, so any step can be repeated.
@@ -12,8 +10,11 @@ const FIND_MS = 5_000
 export class Retirement {
   readonly #parts: RecoveryDependencies
   readonly #node: RetirementReport['node']
+  readonly #seenUp: Set<PeerId>
 
-  constructor(parts: RecoveryDependencies, nameOrId: string) {
+  /** `seenUp` outlives this object, and holds the machines that have answered since their retirement began. */
+  constructor(parts: RecoveryDependencies, nameOrId: string, seenUp: Set<PeerId>) {
+    this.#seenUp = seenUp
     this.#parts = parts
     this.#node = resolveMachine(parts, nameOrId)
   }
@@ -52,6 +53,7 @@ export class Retirement {
       for (const { title, replicas } of await findVanished(this.#parts, survey))
         if (replicas.includes(name))
           report.obstacles.push(`${title}: no other reachable machine has a replica; start ${name} first`)
+    this.#checkPresence(survey, report)
     this.#checkFirstMachine(survey, report)
     return report
   }
@@ -74,6 +76,7 @@ export class Retirement {
     if (!force && (report.state === 'active' || moving.length + runningCount > 0))
       return { ...report, state: 'retiring' }
     const { warnings = [] } = isRevoked ? {} : await membership.revoke({ targets: [id], force: true })
+    this.#seenUp.delete(id)
     return { ...report, state: 'removed', warnings: [...obstacles, ...report.warnings, ...warnings] }
   }
 
@@ -114,17 +117,23 @@ export class Retirement {
     const own = survey.reports.get(id)
     if (this.#parts.outdated().includes(id))
       report.obstacles.push(`${name} runs an older roost, which cannot hand over its data; upgrade it or stop it`)
-    const {
-      candidates: [live],
-    } = await this.#parts.nodes.find({ where: 'true', count: 1 }, { timeoutMs: FIND_MS, among: new Set([id]) })
-    report.runningCount = Number(live?.attributes['RunningJobs']) || 0
+    const runningCount = own && (await survey.runningCountOn(id))
+    report.runningCount = runningCount ?? 0
     report.warnings.push(
       `job output is not moved; what ${name} stores stays available only if another machine has a copy`,
     )
     report.moving.push(...(own?.unreplicated ?? []))
-    if (report.state === 'retiring' && !own?.isRetiring) report.moving.push(`a confirmation from ${name}`)
+    if (report.state === 'retiring' && (!own?.isRetiring || runningCount === undefined)) report.moving.push(`a confirmation from ${name}`)
     if (own?.hasSetAside)
       report.obstacles.push(`${name} has changes that a recovery left out; run \`roost recover\` there`)
+  }
+
+  /** Waits for a machine that has gone down during its retirement. Only it knows which jobs it has yet to hand over. */
+  #checkPresence(survey: GridSurvey, { state, moving }: RetirementReport): void {
+    const { id, name } = this.#node
+    if (state === 'active' || this.#parts.vo.roster.view.standingOf('node', id) === 'revoked') this.#seenUp.delete(id)
+    else if (survey.reports.has(id)) this.#seenUp.add(id)
+    else if (this.#seenUp.has(id)) moving.push(`${name}, which has stopped answering (if it is lost for good, add --force)`)
   }
 
   /** The first machine holds the grid's recovery key, and signs the certificates of the first release's daemons. */

@@ -18,6 +18,7 @@ import type { ReplicasQuery, VoSurface } from '../surface/index.ts'
 import type { Vo } from '../vo/index.ts'
 
 const ASK_MS = 8_000
+const MEASURE_MS = 5_000
 /** The timeout for describing replicas, which may mean reading them from disk. */
 const DESCRIBE_MS = 120_000
 /** How long a leader takes to notice that its heartbeats go unanswered. */
@@ -47,12 +48,14 @@ const nodeReportShape = shape.record({
   unreplicated: texts,
   isRetiring: shape.boolean,
   hasSetAside: shape.boolean,
+  /** The number of running units. Only the node that is about to leave reports it. */
+  runningCount: shape.optional(shape.integer()),
 })
 type NodeReport = ShapeOf<typeof nodeReportShape>
 
 /** Describes this node's replicas, and the contents of those that the query names. It reveals no names of files or jobs. */
 export async function reportReplicas(
-  { groups: { recovery }, network }: RecoveryDependencies,
+  { groups: { recovery }, network, nodes }: RecoveryDependencies,
   { describe = [], down = [], leaving }: ReplicasQuery,
 ): Promise<NodeReport> {
   const replicas = await recovery.reports()
@@ -68,13 +71,20 @@ export async function reportReplicas(
     const { kind, name } = splitGroupId(id)
     return kind !== LEDGER_KIND && recovery.mayHoldSetAside(kind, name, network.self)
   })
+  const runningCount = leaving === network.self ? await countRunning(nodes, leaving) : undefined
   return {
+    ...(runningCount !== undefined && { runningCount }),
     replicas,
     contents,
     hasSetAside,
     unreplicated: recovery.unreplicated(),
     isRetiring: recovery.retiring.has(network.self),
   }
+}
+
+async function countRunning(nodes: Nodes, self: PeerId): Promise<number | undefined> {
+  const { candidates } = await nodes.find({ where: 'true', count: 1 }, { timeoutMs: MEASURE_MS, among: new Set([self]) })
+  return candidates[0] && (Number(candidates[0].attributes['RunningJobs']) || 0)
 }
 
 /** The state of the grid's replica groups at one moment, collected from every machine. */
@@ -115,7 +125,8 @@ export class GridSurvey {
 
   /** The groups that the grid needs. */
   get quorums(): GroupQuorum[] {
-    const { rebuilds, ledger, retiring } = this.#parts.vo.roster.view
+    const { view } = this.#parts.vo.roster
+    const { rebuilds, ledger } = view
     const replicas = [...this.reports].flatMap(([node, report]) =>
       report.replicas.filter(({ id }) => parseGroupId(id)).map((replica) => ({ ...replica, node })),
     )
@@ -123,7 +134,7 @@ export class GridSurvey {
       const { kind, name } = splitGroupId(group)
       return (
         (kind !== LEDGER_KIND || name === ledger?.name) &&
-        (best !== undefined || voters.some((id) => !retiring.has(id)))
+        (best !== undefined || voters.some((id) => !view.isRetired(id)))
       )
     })
   }
@@ -155,6 +166,11 @@ export class GridSurvey {
       }),
     )
     return described
+  }
+
+  /** Asks a machine how many units it runs. Unlike a search, this works across cells. Undefined without an answer. */
+  async runningCountOn(node: PeerId): Promise<number | undefined> {
+    return (await this.#ask(node, { leaving: node }, ASK_MS).catch(() => undefined))?.runningCount
   }
 
   async #visit(node: PeerId, timeoutMs: number): Promise<void> {
