@@ -75,8 +75,14 @@ export async function markRestored(dataDir: string): Promise<void> {
   requireComplete(dataDir)
   requireNode(dataDir)
   await requireStopped(dataDir)
-  await writeMarker(dataDir, 'restored.json', { atMs: Date.now() })
+  await writeRestoredMarker(dataDir)
   await rm(join(dataDir, 'clone.json'), { force: true })
+}
+
+/** Marks a state as old. A log that was served after an earlier restore stays listed, because it may have diverged. */
+export async function writeRestoredMarker(dataDir: string): Promise<void> {
+  const served = readMarker(dataDir, 'restored.json')?.served
+  await writeMarker(dataDir, 'restored.json', { atMs: Date.now(), ...(served && { served }) })
 }
 
 /** Sets a node's key and state aside without telling the grid, and returns where they are. */

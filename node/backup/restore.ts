@@ -3,10 +3,11 @@ import { mkdtemp, rename, rm } from 'node:fs/promises'
 import { dirname, join, relative } from 'node:path'
 import { RoostError } from '../../overlay/index.ts'
 import { gridIn } from '../config/index.ts'
-import { makePrivateDirectory, mapDiskError, readMarker, syncDirectory, writeMarker } from '../data/index.ts'
+import { isAlive, makePrivateDirectory, mapDiskError, readMarker, syncDirectory } from '../data/index.ts'
 import { readArchive, type Manifest } from './archive.ts'
 import type { BackupOptions } from './create.ts'
-import { requireStopped, SetAside, stateIn, whileReplacing } from './replace.ts'
+import { requireStopped, SetAside, stateIn, whileReplacing, writeRestoredMarker } from './replace.ts'
+import { STORE } from './walk.ts'
 
 export interface Restored extends Manifest {
   readonly isNodeRestored: boolean
@@ -23,7 +24,8 @@ export async function restoreBackup(file: string, options: BackupOptions): Promi
   const staged: string[] = []
   const stageIn = async (directory: string): Promise<string> => {
     await makePrivateDirectory(directory)
-    const path = await mkdtemp(join(directory, '.restore-'))
+    await removeAbandonedStages(directory)
+    const path = await mkdtemp(join(directory, `.restore-${process.pid}_`))
     staged.push(path)
     return path
   }
@@ -32,6 +34,7 @@ export async function restoreBackup(file: string, options: BackupOptions): Promi
     const user = await stageIn(userDir)
     const data = isNodeRestored ? await stageIn(dataDir) : undefined
     await readArchive(file, options, { user, ...(data && { data }) })
+    if (data) await writeRestoredMarker(data)
     const isOtherUser = manifest.user !== undefined && differ(join(user, 'user.key'), join(userDir, 'user.key'))
     // Any command creates a key if there is none. One that has never been in a grid is worth nothing.
     if (isOtherUser && !isForced && ['certificates', 'logins'].some((name) => existsSync(join(userDir, name))))
@@ -45,15 +48,26 @@ export async function restoreBackup(file: string, options: BackupOptions): Promi
       await whileReplacing(dataDir, 'roost restore', async () => {
         for (const name of stateIn(dataDir, userDir)) await dataAside.move(name)
         for (const name of readdirSync(data)) await rename(join(data, name), join(dataDir, name))
-        await writeMarker(dataDir, 'restored.json', { atMs: Date.now() })
         await restoreUser()
       })
+    const store = relative('data', STORE)
+    for (const path of dataAside.paths.map((aside) => join(aside, store)))
+      if (!manifest.node?.hasFiles && existsSync(path))
+        options.warn(`the backup has no file data; to keep this node's, move ${path} to ${join(dataDir, store)} before you start it`)
     return { ...manifest, isNodeRestored, setAside: [...dataAside.paths, ...userAside.paths] }
   } catch (error) {
     const { syscall, path = dataDir } = error as NodeJS.ErrnoException
     throw syscall ? mapDiskError(error, path) : error
   } finally {
     for (const path of staged) await rm(path, { recursive: true, force: true })
+  }
+}
+
+/** Deletes what a killed restore had extracted, which could leave no space for the next attempt. */
+async function removeAbandonedStages(directory: string): Promise<void> {
+  for (const name of readdirSync(directory)) {
+    const pid = /^\.restore-(\d+)_\w{6}$/.exec(name)?.[1]
+    if (pid !== undefined && !isAlive(Number(pid))) await rm(join(directory, name), { recursive: true, force: true })
   }
 }
 
@@ -82,16 +96,22 @@ async function mergeUserFiles(
   if (isOtherUser)
     for (const name of ['certificates', 'logins', 'admin-keys', 'user.key'])
       if (existsSync(join(userDir, name))) await aside.move(name)
-  for (const entry of readdirSync(from, { recursive: true, withFileTypes: true }).filter((one) => one.isFile())) {
-    const source = join(entry.parentPath, entry.name)
+  for (const source of filesIn(from)) {
     const target = join(userDir, relative(from, source))
     if (!lstatSync(target, { throwIfNoEntry: false })) {
       await makePrivateDirectory(dirname(target))
       await rename(source, target)
       await syncDirectory(dirname(target))
-    } else if (differ(source, target) && !target.endsWith('.crt'))
+    } else if (lstatSync(source).isFile() && differ(source, target) && !target.endsWith('.crt'))
       warn(`kept ${target}, which differs from the backup; to restore it, move it away first`)
   }
+}
+
+/** Lists files and links. A recursive `readdir` would follow links, and so list files outside the directory. */
+function filesIn(directory: string): string[] {
+  return readdirSync(directory, { withFileTypes: true }).flatMap((entry) =>
+    entry.isDirectory() ? filesIn(join(directory, entry.name)) : join(directory, entry.name),
+  )
 }
 
 function differ(restored: string, existing: string): boolean {

@@ -21,7 +21,7 @@ import { isLevelDirectory, snapshotLevel, snapshotSqlite, type PinnedFile } from
 
 /** Logs, caches, temporary files and leftovers, which a node does not need. */
 const SKIPPED = [
-  /^data\/(?:daemon\.(?:log.*|pid)|api\.token|(?:launch|restored|last-backup)\.json|groups\.damaged-.*|lost\+found)$/,
+  /^data\/(?:daemon\.(?:log.*|pid)|api\.token|(?:launch|last-backup)\.json|groups\.damaged-.*|lost\+found)$/,
   /^(?:data|user)\/(?:replaced|\.restore-\w+)$/,
   /^data\/plugins\/aem\/(?:images|images-blobs|environments|units\/spare|(?:units|batch)\/[^/]+\/(?:tmp|view)\/.*)$/s,
   // An unfinished transfer would be repeated over newer files.
@@ -30,7 +30,7 @@ const SKIPPED = [
 const UNIT = /\/plugins\/aem\/(?:units|batch)\/\w+\.\d+\.\d+[^/]*$/
 /** Trees that jobs or npm have filled. Their links are stored as links, and their files are not taken for databases. */
 const FOREIGN = /\/(?:plugins\/aem\/(?:units|batch|images|environments)|node_modules)\//
-const STORE = 'data/plugins/xfs/store'
+export const STORE = 'data/plugins/xfs/store'
 /** The databases that refer to other files. They are pinned first, so that the walk finds everything that they mention. */
 const FIRST = ['plugins/aem/database', 'groups', 'db', 'plugins/xfs/store/index']
 /** How often the packs are listed again, because compaction moves chunks into new ones. */
@@ -98,12 +98,20 @@ export class Walk {
         else onSkipped(path, 'its name is not UTF-8')
       } catch (error) {
         const { code } = error as NodeJS.ErrnoException
-        if (code === 'ENOENT') this.#vanishedCount++
+        if (code === 'ENOENT' && !isForeign && isBrokenLink(path)) this.#reportBrokenLink(path, name)
+        else if (code === 'ENOENT') this.#vanishedCount++
         else if (isForeign && (code === 'EACCES' || code === 'ENAMETOOLONG'))
           onSkipped(path, `it cannot be read (${code})`)
         else throw error
       }
     }
+  }
+
+  /** Throws for a link in the data directory, because the node would be incomplete. Editors leave others behind. */
+  #reportBrokenLink(path: string, name: string): void {
+    const reason = `it links to ${readlinkSync(path)}, which is missing`
+    if (name.startsWith('user/')) return this.#options.onSkipped(path, reason)
+    throw new RoostError('STORE_FAILED', `cannot back up ${path}: ${reason}`, { hint: 'mount its disk, or remove the link' })
   }
 
   *#entry(path: string, name: string, isForeign: boolean): Generator<Entry> {
@@ -132,6 +140,10 @@ export class Walk {
         chunks: chunksOf(file),
       }
   }
+}
+
+function isBrokenLink(path: string): boolean {
+  return lstatSync(path, { throwIfNoEntry: false })?.isSymbolicLink() === true && !existsSync(path)
 }
 
 /** Returns whether a unit has an exit record, or was killed together with its shim. */

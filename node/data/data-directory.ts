@@ -120,7 +120,7 @@ async function daemonRunning(path: string, pidFile: string): Promise<RoostError>
 /**
  * Checks that a process exists. The pid file may still name a killed daemon if the new one has not overwritten it yet.
  */
-function isAlive(pid: number): boolean {
+export function isAlive(pid: number): boolean {
   try {
     process.kill(pid, 0)
     return true

@@ -4,6 +4,8 @@ import { join } from 'node:path'
 import { RoostError, shape, type ShapeOf } from '../../overlay/index.ts'
 import { writeFileAtomic } from './write-file.ts'
 
+const VERSION = 1
+
 const names = shape.list(shape.text(512), 100_000)
 const atMs = shape.integer()
 
@@ -33,23 +35,27 @@ const MARKERS = {
 type Name = keyof typeof MARKERS
 export type Marker<Of extends Name> = ShapeOf<(typeof MARKERS)[Of]>
 
-/** Returns a marker, or undefined if there is none. A damaged one throws `STORE_FAILED`, unless it is only informative. */
+/** Returns a marker, or undefined if there is none. A damaged or newer one throws `STORE_FAILED`, unless it is only informative. */
 export function readMarker<Of extends Name>(dataDir: string, name: Of): Marker<Of> | undefined {
   const path = join(dataDir, name)
   if (!existsSync(path)) return undefined
+  let isNewer = false
   try {
-    return MARKERS[name](JSON.parse(readFileSync(path, 'utf8').trim()), name) as Marker<Of>
+    const value = JSON.parse(readFileSync(path, 'utf8').trim()) as { version: number }
+    isNewer = value.version > VERSION
+    if (isNewer) throw new Error(`unknown version ${value.version}`)
+    return MARKERS[name](value, name) as Marker<Of>
   } catch (cause) {
     if (name === 'instance.json' || name === 'last-backup.json') return undefined
     throw new RoostError('STORE_FAILED', `cannot read ${path}`, {
       cause,
-      hint: 'if it is damaged, delete it and run `roost restore --in-place`',
+      hint: isNewer ? 'a newer roost wrote it; upgrade roost on this machine' : 'if it is damaged, delete it and run `roost restore --in-place`',
     })
   }
 }
 
 export function writeMarker<Of extends Name>(dataDir: string, name: Of, value: Marker<Of>): Promise<void> {
-  return writeFileAtomic(join(dataDir, name), `${JSON.stringify({ version: 1, ...value })}\n`)
+  return writeFileAtomic(join(dataDir, name), `${JSON.stringify({ version: VERSION, ...value })}\n`)
 }
 
 /** Throws if a restore or a reset of the identity was interrupted. */

@@ -18,8 +18,8 @@ import { Readable } from 'node:stream'
 import { gunzipSync, gzipSync } from 'node:zlib'
 import { afterEach, beforeEach, expect, test } from 'vitest'
 import { writeArchive, type Entry } from '../../../node/backup/archive.ts'
-import { createBackup, resetIdentity, restoreBackup, type BackupOptions } from '../../../node/backup/index.ts'
-import { openLevel, requireStartable, writeMarker } from '../../../node/data/index.ts'
+import { createBackup, markRestored, resetIdentity, restoreBackup, type BackupOptions } from '../../../node/backup/index.ts'
+import { openLevel, readMarker, requireStartable, writeMarker } from '../../../node/data/index.ts'
 import { loadOrCreateKey } from '../../../node/keys/index.ts'
 
 let root: string
@@ -166,4 +166,52 @@ test("resets only a clone's identity, and keeps its owner's limits", async () =>
   await writeMarker(at('a/data'), 'clone.json', { atMs: 0, where: 'elsewhere' })
   await resetIdentity(on('a'), false)
   expect(readdirSync(at('a/data'))).toEqual(['offer.json', 'pending-join', 'replaced'])
+})
+
+test('restores a linked package as a link, and leaves its files where they are', async () => {
+  write('checkout/index.js', 'source')
+  mkdirSync(at('a/user/node_modules'))
+  symlinkSync(at('checkout'), at('a/user/node_modules/plugin'))
+  await createBackup(file, on('a'))
+  await restoreBackup(file, on('b'))
+  expect(read('checkout/index.js')).toBe('source')
+  expect(readlinkSync(at('b/user/node_modules/plugin'))).toBe(at('checkout'))
+})
+
+test('fails if part of the node is on a disk that is not mounted', async () => {
+  symlinkSync(at('disk/plugins'), at('a/data/plugins'))
+  await expect(createBackup(file, on('a'))).rejects.toThrow('which is missing')
+  expect(readdirSync(root)).toEqual(['a'])
+})
+
+test('remembers through further restores which logs may have diverged', async () => {
+  const served = ['volume.notes.1']
+  await writeMarker(at('a/data'), 'restored.json', { atMs: 0, stale: [], unconfirmed: served, served })
+  await createBackup(file, on('a'))
+  await restoreBackup(file, on('b'))
+  await markRestored(at('a/data'))
+  for (const path of ['a/data', 'b/data'])
+    expect(readMarker(at(path), 'restored.json')).toEqual({ atMs: expect.any(Number), served })
+})
+
+test('deletes the files of a killed restore, but not those of a running one', async () => {
+  // No system hands out a pid this large.
+  const stages = [2 ** 30, process.pid].map((pid) => `b/data/.restore-${pid}_abcdef`)
+  for (const stage of stages) write(`${stage}/node.key`, 'key')
+  await createBackup(file, on('a'))
+  await restoreBackup(file, on('b'))
+  expect(stages.map((stage) => existsSync(at(stage)))).toEqual([false, true])
+})
+
+test('warns if it sets aside file data that the backup lacks', async () => {
+  write('a/data/plugins/xfs/store/packs/a/0', 'chunk')
+  await createBackup(file, { ...on('a'), hasFiles: false })
+  const warnings: string[] = []
+  const { setAside } = await restoreBackup(file, on('a', { isForced: true, warn: (text) => warnings.push(text) }))
+  expect(warnings).toEqual([expect.stringContaining(`move ${setAside[0]}/plugins/xfs/store`)])
+})
+
+test('does not replace the marker of a newer roost', async () => {
+  write('a/data/restored.json', '{"version":2,"atMs":0}')
+  await expect(markRestored(at('a/data'))).rejects.toMatchObject({ hint: expect.stringContaining('upgrade') })
 })
