@@ -53,7 +53,9 @@ export async function restoreBackup(file: string, options: BackupOptions): Promi
     const store = relative('data', STORE)
     for (const path of dataAside.paths.map((aside) => join(aside, store)))
       if (!manifest.node?.hasFiles && existsSync(path))
-        options.warn(`the backup has no file data; to keep this node's, move ${path} to ${join(dataDir, store)} before you start it`)
+        options.warn(
+          `the backup has no file data; to keep this node's, move ${path} to ${join(dataDir, store)} before you start it`,
+        )
     return { ...manifest, isNodeRestored, setAside: [...dataAside.paths, ...userAside.paths] }
   } catch (error) {
     const { syscall, path = dataDir } = error as NodeJS.ErrnoException

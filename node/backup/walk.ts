@@ -111,7 +111,9 @@ export class Walk {
   #reportBrokenLink(path: string, name: string): void {
     const reason = `it links to ${readlinkSync(path)}, which is missing`
     if (name.startsWith('user/')) return this.#options.onSkipped(path, reason)
-    throw new RoostError('STORE_FAILED', `cannot back up ${path}: ${reason}`, { hint: 'mount its disk, or remove the link' })
+    throw new RoostError('STORE_FAILED', `cannot back up ${path}: ${reason}`, {
+      hint: 'mount its disk, or remove the link',
+    })
   }
 
   *#entry(path: string, name: string, isForeign: boolean): Generator<Entry> {

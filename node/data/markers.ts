@@ -49,7 +49,9 @@ export function readMarker<Of extends Name>(dataDir: string, name: Of): Marker<O
     if (name === 'instance.json' || name === 'last-backup.json') return undefined
     throw new RoostError('STORE_FAILED', `cannot read ${path}`, {
       cause,
-      hint: isNewer ? 'a newer roost wrote it; upgrade roost on this machine' : 'if it is damaged, delete it and run `roost restore --in-place`',
+      hint: isNewer
+        ? 'a newer roost wrote it; upgrade roost on this machine'
+        : 'if it is damaged, delete it and run `roost restore --in-place`',
     })
   }
 }

@@ -123,7 +123,8 @@ export class Retirement {
       `job output is not moved; what ${name} stores stays available only if another machine has a copy`,
     )
     report.moving.push(...(own?.unreplicated ?? []))
-    if (report.state === 'retiring' && (!own?.isRetiring || runningCount === undefined)) report.moving.push(`a confirmation from ${name}`)
+    if (report.state === 'retiring' && (!own?.isRetiring || runningCount === undefined))
+      report.moving.push(`a confirmation from ${name}`)
     if (own?.hasSetAside)
       report.obstacles.push(`${name} has changes that a recovery left out; run \`roost recover\` there`)
   }
@@ -133,7 +134,8 @@ export class Retirement {
     const { id, name } = this.#node
     if (state === 'active' || this.#parts.vo.roster.view.standingOf('node', id) === 'revoked') this.#seenUp.delete(id)
     else if (survey.reports.has(id)) this.#seenUp.add(id)
-    else if (this.#seenUp.has(id)) moving.push(`${name}, which has stopped answering (if it is lost for good, add --force)`)
+    else if (this.#seenUp.has(id))
+      moving.push(`${name}, which has stopped answering (if it is lost for good, add --force)`)
   }
 
   /** The first machine holds the grid's recovery key, and signs the certificates of the first release's daemons. */

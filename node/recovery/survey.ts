@@ -83,7 +83,10 @@ export async function reportReplicas(
 }
 
 async function countRunning(nodes: Nodes, self: PeerId): Promise<number | undefined> {
-  const { candidates } = await nodes.find({ where: 'true', count: 1 }, { timeoutMs: MEASURE_MS, among: new Set([self]) })
+  const { candidates } = await nodes.find(
+    { where: 'true', count: 1 },
+    { timeoutMs: MEASURE_MS, among: new Set([self]) },
+  )
   return candidates[0] && (Number(candidates[0].attributes['RunningJobs']) || 0)
 }
 

@@ -18,7 +18,13 @@ import { Readable } from 'node:stream'
 import { gunzipSync, gzipSync } from 'node:zlib'
 import { afterEach, beforeEach, expect, test } from 'vitest'
 import { writeArchive, type Entry } from '../../../node/backup/archive.ts'
-import { createBackup, markRestored, resetIdentity, restoreBackup, type BackupOptions } from '../../../node/backup/index.ts'
+import {
+  createBackup,
+  markRestored,
+  resetIdentity,
+  restoreBackup,
+  type BackupOptions,
+} from '../../../node/backup/index.ts'
 import { openLevel, readMarker, requireStartable, writeMarker } from '../../../node/data/index.ts'
 import { loadOrCreateKey } from '../../../node/keys/index.ts'
 

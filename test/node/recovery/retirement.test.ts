@@ -7,7 +7,12 @@ const [self, id] = peerIds(2) as [PeerId, PeerId]
 
 /** An admin's daemon, and a scripted machine whose retirement has begun. */
 function retiring() {
-  const machine = { isUp: true, runningCount: 0 as number | undefined, unreplicated: [] as string[], groups: [] as string[] }
+  const machine = {
+    isUp: true,
+    runningCount: 0 as number | undefined,
+    unreplicated: [] as string[],
+    groups: [] as string[],
+  }
   const view = {
     nodes: new Map([[id, { id, name: 'lab-2' }]]),
     retiring: new Set([id]),
@@ -18,7 +23,14 @@ function retiring() {
   const fetch = async (): Promise<Response> => {
     if (!machine.isUp) throw new RoostError('PEER_UNREACHABLE', 'it is down')
     const { unreplicated, runningCount } = machine
-    return Response.json({ replicas: [], contents: [], unreplicated, runningCount, isRetiring: true, hasSetAside: false })
+    return Response.json({
+      replicas: [],
+      contents: [],
+      unreplicated,
+      runningCount,
+      isRetiring: true,
+      hasSetAside: false,
+    })
   }
   const recovery = new DaemonRecovery({
     vo: { roster: { view }, admin: { previewRevocation: () => {} } },
@@ -34,7 +46,8 @@ function retiring() {
     membership: { revoke: async () => ({}) },
     outdated: () => [],
   } as never)
-  const advance = async (force = false): Promise<string> => (await recovery.retirementOf('lab-2').advance({ force })).state
+  const advance = async (force = false): Promise<string> =>
+    (await recovery.retirementOf('lab-2').advance({ force })).state
   return { machine, advance }
 }
 
