@@ -2,6 +2,7 @@ import { hashOf, keyOf, type Descriptor, type DescriptorChecker } from '../descr
 import { pick, sample, shuffle, type PeerId } from '../env/index.ts'
 import { commonPrefix, prefixMatches, type PopularitySummary } from '../layout/index.ts'
 import { CellSearch } from './cell-search.ts'
+import { ANYWHERE, CellSender, type CellPart } from './cell-sender.ts'
 import type { Cell } from './cell.ts'
 import { ExchangePace } from './exchange-pace.ts'
 import { Grouping } from './grouping.ts'
@@ -12,15 +13,11 @@ import {
   HASH_COUNT_MAX,
   WANT_COUNT_MAX,
   RELAY_TO_ALL,
-  NO_RELAY,
   type CellName,
-  type Claim,
   type SelectionMessage,
 } from './messages.ts'
 import type { SelectionOptions } from './options.ts'
-import { givePages, pushPages, type PageSource } from './page.ts'
-import { DIRECT_COUNT, isYoung, Relay, type RelayBatch } from './relay.ts'
-import { RelayAcks } from './relay-acks.ts'
+import { isYoung } from './relay.ts'
 import type { SelectionEnv } from './selection.ts'
 import type { ClaimsByHash } from './tombstone-ring.ts'
 
@@ -49,27 +46,18 @@ export interface CellGossipDependencies {
 
 /**
  * Keeps a node in sync with one cell. The node first finds the cell with an iterative lookup. Updates are then pushed
- * to nearly all members immediately, and periodic digest exchanges repair the rest. These are the direct mail and
+ * to nearly all members (`CellSender`), and periodic digest exchanges repair the rest. These are the direct mail and
  * anti-entropy of Demers et al., "Epidemic Algorithms for Replicated Database Maintenance", 1987. Exchanges also spread
  * contacts in other cells, which members check occasionally.
  */
 export class CellGossip {
   readonly name: CellName
   readonly grouping: Grouping
+  readonly sender: CellSender
   readonly #dependencies: CellGossipDependencies
   readonly #options: SelectionOptions
   readonly #exchangeTimer
-  readonly #relay: Relay
-  /** The batch whose relays are being watched. A node rarely originates two at once. */
-  #acks: RelayAcks | undefined
   readonly #pace: ExchangePace
-  /** When the batched updates will be sent, and when the previous ones were. */
-  #pushDueMs = Number.POSITIVE_INFINITY
-  #pushedAtMs = Number.NEGATIVE_INFINITY
-  /** When the latest `overdue` timer fires. The updates of one message share it. */
-  #overdueAtMs = Number.NEGATIVE_INFINITY
-  /** The cell's smallest depth while the pending updates were being batched. */
-  #gatheredDepth = Number.POSITIVE_INFINITY
   /** The lookup for this node's cell, until it finishes. */
   #search: CellSearch | undefined
   /** The number of lookup rounds in which no peer was known yet. */
@@ -98,7 +86,7 @@ export class CellGossip {
     this.#dependencies = dependencies
     this.#options = options
     this.#search = new CellSearch(grouping, dependencies.own().peer)
-    this.#relay = new Relay(grouping.cell, { countMax: options.pushCountMax })
+    this.sender = new CellSender(this, dependencies, options)
     this.#pace = new ExchangePace(grouping, number === 0 ? options.exchangeMs : options.groupingExchangeMs, options)
     this.#exchangeTimer = { type: 'exchange' as const, layout, grouping: number }
   }
@@ -114,7 +102,7 @@ export class CellGossip {
   }
 
   /** Returns whether the node has been ready for a cycle, so that an update new to it is probably new to others. */
-  #hasCaughtUp(env: SelectionEnv): boolean {
+  hasCaughtUp(env: SelectionEnv): boolean {
     return this.isReady(env.nowMs - this.#options.cycleMs)
   }
 
@@ -150,46 +138,6 @@ export class CellGossip {
     for (const descriptor of contacts) grouping.put(descriptor, grouping.keyOf(descriptor), cycle)
   }
 
-  /** Queues an update for the members that share `within` position bits with this node. */
-  pass(descriptor: Descriptor, within: number, env: SelectionEnv): void {
-    if (within === NO_RELAY) return
-    this.#relay.enqueue(descriptor, within)
-    this.#gatheredDepth = Math.min(this.#gatheredDepth, this.grouping.depth)
-    const { pushMs, groupingPushMs } = this.#options
-    const { depth, cell } = this.grouping
-    const isQuiet = env.nowMs - this.#pushedAtMs >= groupingPushMs
-    const isPrompt = depth === 0 ? isQuiet || cell.count <= DIRECT_COUNT : isQuiet && within === RELAY_TO_ALL
-    const batchMs = depth === 0 || within === RELAY_TO_ALL ? groupingPushMs * BURST_SHARE : groupingPushMs
-    this.#schedulePush(isPrompt ? pushMs : batchMs, env)
-  }
-
-  passGone(claim: Claim, within: number, env: SelectionEnv): void {
-    if (within === NO_RELAY) return
-    this.#relay.sendDeathNotice(claim, within)
-    this.#schedulePush(within === RELAY_TO_ALL ? this.#options.pushMs : this.#options.noticePushMs, env)
-  }
-
-  /**
-   * Records an update that arrived by anti-entropy rather than through the cell's relays. If no relay delivers it
-   * within `overdueMs`, this node's subgroup is assumed to have missed it.
-   */
-  noteOverheard(descriptor: Descriptor, env: SelectionEnv): void {
-    const overdueMs = this.#overdueMs
-    const dueMs = env.nowMs + overdueMs
-    if (!this.#hasCaughtUp(env) || !this.#relay.expect(descriptor, dueMs) || dueMs === this.#overdueAtMs) return
-    this.#overdueAtMs = dueMs
-    env.wakeAfter(overdueMs, { type: 'overdue', ...this.name })
-  }
-
-  get #overdueMs(): number {
-    const { overdueMs, groupingPushMs } = this.#options
-    return this.grouping.depth === 0 ? overdueMs : overdueMs + groupingPushMs / 2
-  }
-
-  noteRelayed(descriptor: Descriptor): void {
-    this.#relay.noteRelayed(descriptor)
-  }
-
   onPushed(descriptors: readonly Descriptor[], env: SelectionEnv): void {
     this.#awaitsAnnouncement &&= !descriptors.some(({ peer }) => peer === env.self)
   }
@@ -197,8 +145,7 @@ export class CellGossip {
   sendOverdue(env: SelectionEnv): void {
     if (this.#awaitsAnnouncement) this.#introduceBy(this.#pickNeighbours(ANNOUNCER_COUNT, env), env)
     this.#awaitsAnnouncement = false
-    for (const batch of this.#relay.takeOverdue(this.#dependencies.own(), env.nowMs))
-      this.#push(batch, this.#ownPart, env)
+    this.sender.sendOverdue(env)
   }
 
   /** Sends a peer a summary, which includes this node's layout version. */
@@ -219,7 +166,7 @@ export class CellGossip {
     const partner = this.#pickOther(env)
     if (partner !== undefined) this.#sendSummary(partner.peer, false, env)
     // A node that catches up after a merge has lost many neighbours, and probably many contacts too.
-    const intervalMs = Math.min(this.#pace.usualMs, this.#hasCaughtUp(env) ? (delayMs ?? Infinity) : Infinity)
+    const intervalMs = Math.min(this.#pace.usualMs, this.hasCaughtUp(env) ? (delayMs ?? Infinity) : Infinity)
     if (env.nowMs - this.#checkedAtMs >= CHECK_INTERVALS * intervalMs) this.#askContact(env)
     if (this.grouping.isAlone) this.announceSoleMember(this.#dependencies.own(), env)
     // Every cell looks small to a new node. Merging too early would make it advertise a nonexistent cell to later ones.
@@ -248,45 +195,13 @@ export class CellGossip {
     this.#knownDepth = AWAITED
   }
 
-  sendFresh(env: SelectionEnv, dueMs = this.#pushDueMs): void {
-    // Timers cannot be cancelled, so this one may belong to a batch that has already left.
-    if (dueMs !== this.#pushDueMs) return
-    this.#pushDueMs = Number.POSITIVE_INFINITY
-    this.#pushedAtMs = env.nowMs
-    const turn = Math.floor(env.wallMs / this.#options.headTurnMs)
-    // Updates batched before a split may now be outside the cell.
-    const part = { key: this.grouping.ownKey, depth: Math.min(this.#gatheredDepth, this.grouping.depth) }
-    this.#gatheredDepth = Number.POSITIVE_INFINITY
-    for (const batch of this.#relay.take(this.#dependencies.own(), turn)) {
-      const wantsAck =
-        batch.within !== NO_RELAY && batch.descriptors.length > 0 && this.#hasCaughtUp(env) && !this.#acks
-      this.#push(batch, part, env, wantsAck)
-      if (!wantsAck) continue
-      this.#acks = new RelayAcks(batch)
-      env.wakeAfter(ACK_TIMEOUT_MS, { type: 'acks', ...this.name })
-    }
-  }
-
-  onAck(from: PeerId): void {
-    this.#acks?.note(from)
-  }
-
-  /** Gives the last batch to other members in the subgroups of silent relays, as anti-entropy eventually would. */
-  onAckTimeout(env: SelectionEnv): void {
-    const acks = this.#acks
-    this.#acks = undefined
-    if (acks === undefined) return
-    for (const { peer } of acks.standIns(this.grouping.cell, env.self, env.rng))
-      this.#give(peer, acks.descriptors, [], ANYWHERE, env)
-  }
-
   /**
    * Spreads this node's new descriptor. If the node moves to another cell, the old one gets a death notice for the old
    * version.
    */
   announce(descriptor: Descriptor, env: SelectionEnv): void {
     const { grouping } = this
-    if (grouping.keyOf(descriptor) === grouping.ownKey) this.pass(descriptor, RELAY_TO_ALL, env)
+    if (grouping.keyOf(descriptor) === grouping.ownKey) this.sender.pass(descriptor, RELAY_TO_ALL, env)
     else this.#announceDeparture(descriptor, env)
     if (grouping.putOwn(descriptor, this.#dependencies.cycle(env))) this.#seekAgain(env)
   }
@@ -295,7 +210,7 @@ export class CellGossip {
     const { peer, sequence } = this.#dependencies.own()
     const before = { peer, sequence: sequence - 1, hasMoved: true }
     const recipients = this.#pickSome(ANNOUNCER_COUNT, env)
-    this.#push({ recipients, descriptors: [descriptor], gone: [before], within: RELAY_TO_ALL }, ANYWHERE, env)
+    this.sender.push({ recipients, descriptors: [descriptor], gone: [before], within: RELAY_TO_ALL }, ANYWHERE, env)
   }
 
   // Finding the cell
@@ -347,13 +262,13 @@ export class CellGossip {
     if (!isFilling) this.#introduceBy([introducer], env)
     this.#sendSummary(introducer, false, env)
     this.#awaitsAnnouncement = !isFilling && isYoung(this.#dependencies.own(), env.wallMs)
-    if (this.#awaitsAnnouncement) env.wakeAfter(this.#overdueMs, { type: 'overdue', ...this.name })
+    if (this.#awaitsAnnouncement) env.wakeAfter(this.sender.overdueMs, { type: 'overdue', ...this.name })
   }
 
   #introduceBy(recipients: readonly PeerId[], env: SelectionEnv): void {
-    this.#push(
+    this.sender.push(
       { recipients, descriptors: [this.#dependencies.own()], gone: [], within: RELAY_TO_ALL },
-      this.#ownPart,
+      this.sender.ownPart,
       env,
     )
   }
@@ -368,7 +283,7 @@ export class CellGossip {
 
   #giveNearer(from: PeerId, key: number, env: SelectionEnv): void {
     const nearer = this.grouping.nearer(key, NEARER_COUNT, env.rng).filter(({ peer }) => peer !== from)
-    this.#give(from, [this.#dependencies.own(), ...nearer], [], ANYWHERE, env)
+    this.sender.give(from, [this.#dependencies.own(), ...nearer], [], ANYWHERE, env)
   }
 
   // Anti-entropy
@@ -452,7 +367,7 @@ export class CellGossip {
       .nearer(key, 2, env.rng)
       .filter(({ peer }) => peer !== from)
       .slice(0, 1)
-    this.#give(from, [...new Set([this.#dependencies.own(), ...members, ...near])], [], ANYWHERE, env)
+    this.sender.give(from, [...new Set([this.#dependencies.own(), ...members, ...near])], [], ANYWHERE, env)
   }
 
   /**
@@ -493,7 +408,7 @@ export class CellGossip {
     const { ours, theirs } = this.#part(key, depth).compare(buckets, hashes)
     const claims = theirs.map((hash) => gone.get(hash)).filter((claim) => claim !== undefined)
     const given = ours.length > WANT_COUNT_MAX ? sample(ours, WANT_COUNT_MAX, env.rng) : ours
-    this.#give(from, given, claims.slice(0, CLAIM_COUNT_MAX), { key, depth }, env)
+    this.sender.give(from, given, claims.slice(0, CLAIM_COUNT_MAX), { key, depth }, env)
     const wanted = theirs.filter((hash) => gone.get(hash) === undefined)
     if (wanted.length > 0)
       env.send(from, {
@@ -504,7 +419,7 @@ export class CellGossip {
   }
 
   onWant(from: PeerId, message: MessageOf<'want'>, env: SelectionEnv): void {
-    this.#give(from, this.grouping.cell.withHashes(message.hashes), [], this.#ownPart, env)
+    this.sender.give(from, this.grouping.cell.withHashes(message.hashes), [], this.sender.ownPart, env)
   }
 
   /** Returns whether this node's cell is a proper subset of the given one. */
@@ -551,7 +466,7 @@ export class CellGossip {
     const { grouping } = this
     const { contacts } = grouping
     const level = commonPrefix(key, grouping.ownKey)
-    const isFirst = this.#hasCaughtUp(env) && contacts.isVacant(level)
+    const isFirst = this.hasCaughtUp(env) && contacts.isVacant(level)
     grouping.put(descriptor, key, heardAt)
     if (!isFirst) return
     const ages = [this.#ageOf(heardAt, env)]
@@ -611,15 +526,7 @@ export class CellGossip {
     this.#sendSummary(this.#asking.peer, true, env)
   }
 
-  // Choosing and messaging partners
-
-  /** Makes sure that the batched updates leave within `delayMs`. */
-  #schedulePush(delayMs: number, env: SelectionEnv): void {
-    const dueMs = env.nowMs + delayMs
-    if (dueMs >= this.#pushDueMs) return
-    this.#pushDueMs = dueMs
-    env.wakeAfter(delayMs, { type: 'push', layout: this.name.layout, grouping: this.name.grouping, dueMs })
-  }
+  // Choosing partners
 
   #pickOther(env: SelectionEnv): Descriptor | undefined {
     for (let tries = 0; tries < PICK_TRIES; tries++) {
@@ -654,49 +561,8 @@ export class CellGossip {
     }
     return [...picked]
   }
-
-  #give(
-    to: PeerId,
-    descriptors: readonly Descriptor[],
-    gone: readonly Claim[],
-    part: CellPart,
-    env: SelectionEnv,
-  ): void {
-    for (const page of givePages(this.#source(part), descriptors, gone)) env.send(to, page)
-  }
-
-  #push(
-    { recipients, descriptors, gone, within }: RelayBatch,
-    part: CellPart,
-    env: SelectionEnv,
-    wantsAck = false,
-  ): void {
-    const pages = pushPages(this.#source(part), descriptors, gone, within)
-    if (wantsAck) pages[0] = { ...(pages[0] as MessageOf<'push'>), wantsAck }
-    for (const recipient of recipients) for (const page of pages) env.send(recipient, page)
-  }
-
-  get #ownPart(): CellPart {
-    const { ownKey: key, depth } = this.grouping
-    return { key, depth }
-  }
-
-  #source({ key, depth }: CellPart): PageSource {
-    return { layout: this.name.layout, grouping: this.name.grouping, checkedBy: this.#dependencies.checker, key, depth }
-  }
 }
 
-/** The part of a cell whose keys share the first `depth` bits of `key`. */
-interface CellPart {
-  readonly key: number
-  readonly depth: number
-}
-
-/** The whole key space, for messages that may include other cells. */
-const ANYWHERE: CellPart = { key: 0, depth: 0 }
-
-/** How long a relay may take to acknowledge. A late reply costs only a few redundant messages. */
-const ACK_TIMEOUT_MS = 1_000
 /** A new node looks for its first peer this many times per `seekMs`, for that long. */
 const FIRST_SEEK_COUNT = 4
 /** The number of nodes in a referral. */
@@ -705,8 +571,6 @@ const NEARER_COUNT = 7
 const CHECK_INTERVALS = 1.5
 /** The number of other members in the reply to such a check. */
 const CHECK_MEMBER_COUNT = 2
-/** The share of `groupingPushMs` for which a node that normally pushes at once batches during a burst of updates. */
-const BURST_SHARE = 0.2
 /** The limit on draws when picking a member other than this node. */
 const PICK_TRIES = 16
 const NOT_KNOWN = -1

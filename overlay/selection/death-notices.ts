@@ -74,11 +74,11 @@ export class DeathNotices {
     this.#gone.add(claim)
     for (const { grouping } of claim.hasMoved ? [cell] : this.#cells.all) grouping.removeVersion(known)
     this.#gone.noteSeen(claim, this.#cells.all.indexOf(cell))
-    cell.passGone(claim, within, env)
+    cell.sender.passGone(claim, within, env)
   }
 
   #passOnce(claim: Claim, cell: CellGossip, within: number, env: SelectionEnv): void {
-    if (this.#gone.noteSeen(claim, this.#cells.all.indexOf(cell))) cell.passGone(claim, within, env)
+    if (this.#gone.noteSeen(claim, this.#cells.all.indexOf(cell))) cell.sender.passGone(claim, within, env)
   }
 
   onForward(message: SelectionMessage & { readonly type: 'forward' }, env: SelectionEnv): void {

@@ -149,16 +149,16 @@ export class Intake {
   ): boolean {
     const { grouping } = cell
     if (grouping.cell.hasHeard(descriptor)) {
-      if (isPushed) cell.noteRelayed(descriptor)
+      if (isPushed) cell.sender.noteRelayed(descriptor)
       // A relay forwards even a known update, because anti-entropy may have delivered it here first.
-      if (within !== NO_RELAY && isYoung(descriptor, env.wallMs)) cell.pass(descriptor, within, env)
+      if (within !== NO_RELAY && isYoung(descriptor, env.wallMs)) cell.sender.pass(descriptor, within, env)
       return false
     }
     if (!this.#isWelcome(descriptor)) return false
     if (this.#isOwn(descriptor, from, env)) return false
     // Queue the update before adding it, which may split the cell.
-    cell.pass(descriptor, within, env)
-    if (!isPushed && isYoung(descriptor, env.wallMs)) cell.noteOverheard(descriptor, env)
+    cell.sender.pass(descriptor, within, env)
+    if (!isPushed && isYoung(descriptor, env.wallMs)) cell.sender.noteOverheard(descriptor, env)
     const { home } = this.#cells
     const { depth } = grouping
     grouping.putMember(descriptor, heardAt ?? this.#cycle(env))

@@ -214,8 +214,8 @@ export class Selection implements Protocol<SelectionMessage, SelectionTimer, Sel
   wake(timer: SelectionTimer, env: SelectionEnv): void {
     if (timer.type === 'cycle') return this.#runCycle(env)
     const cell = this.#cells.named(timer)
-    if (timer.type === 'push') cell?.sendFresh(env, timer.dueMs)
-    else if (timer.type === 'acks') cell?.onAckTimeout(env)
+    if (timer.type === 'push') cell?.sender.sendFresh(env, timer.dueMs)
+    else if (timer.type === 'acks') cell?.sender.onAckTimeout(env)
     else if (timer.type === 'overdue') cell?.sendOverdue(env)
     else this.#cells.watchingHome(env, () => cell?.exchange(env))
   }
@@ -242,7 +242,7 @@ export class Selection implements Protocol<SelectionMessage, SelectionTimer, Sel
   #receiveAnswer(from: PeerId, message: AnswerMessage, env: SelectionEnv): void {
     const cell = this.#cells.named(message)
     if (cell === undefined) return
-    if (message.type === 'ack') return cell.onAck(from)
+    if (message.type === 'ack') return cell.sender.onAck(from)
     if (message.type === 'push' && message.wantsAck) env.send(from, { type: 'ack', ...cell.name })
     if (message.type === 'contacts') return this.#intake.takeContacts(message, cell, from, env)
     if (message.type === 'found') return this.#cells.watchingHome(env, () => cell.onFound(from, message, env))

@@ -1,0 +1,182 @@
+import type { Descriptor, DescriptorChecker } from '../descriptor/index.ts'
+import type { PeerId } from '../env/index.ts'
+import type { Grouping } from './grouping.ts'
+import { RELAY_TO_ALL, NO_RELAY, type CellName, type Claim, type SelectionMessage } from './messages.ts'
+import type { SelectionOptions } from './options.ts'
+import { givePages, pushPages, type PageSource } from './page.ts'
+import { DIRECT_COUNT, Relay, type RelayBatch } from './relay.ts'
+import { RelayAcks } from './relay-acks.ts'
+import type { SelectionEnv } from './selection.ts'
+
+/** The part of a cell whose keys share the first `depth` bits of `key`. */
+export interface CellPart {
+  readonly key: number
+  readonly depth: number
+}
+
+/** The whole key space, for messages that may include other cells. */
+export const ANYWHERE: CellPart = { key: 0, depth: 0 }
+
+/** How long a relay may take to acknowledge. A late reply costs only a few redundant messages. */
+const ACK_TIMEOUT_MS = 1_000
+/** The share of `groupingPushMs` for which a node that normally pushes at once batches during a burst of updates. */
+const BURST_SHARE = 0.2
+
+interface JoinedCell {
+  readonly name: CellName
+  readonly grouping: Grouping
+  hasCaughtUp(env: SelectionEnv): boolean
+}
+
+interface SenderDependencies {
+  readonly own: () => Descriptor
+  readonly checker: DescriptorChecker
+}
+
+/**
+ * Sends one cell's descriptors and death notices. It batches updates, pushes them through the cell's relays, and
+ * repeats those that a relay has failed to deliver.
+ */
+export class CellSender {
+  readonly #cell: JoinedCell
+  readonly #dependencies: SenderDependencies
+  readonly #options: SelectionOptions
+  readonly #relay: Relay
+  /** The batch whose relays are being watched. A node rarely originates two at once. */
+  #acks: RelayAcks | undefined
+  /** When the batched updates will be sent, and when the previous ones were. */
+  #pushDueMs = Number.POSITIVE_INFINITY
+  #pushedAtMs = Number.NEGATIVE_INFINITY
+  /** When the latest `overdue` timer fires. The updates of one message share it. */
+  #overdueAtMs = Number.NEGATIVE_INFINITY
+  /** The cell's smallest depth while the pending updates were being batched. */
+  #gatheredDepth = Number.POSITIVE_INFINITY
+
+  constructor(cell: JoinedCell, dependencies: SenderDependencies, options: SelectionOptions) {
+    this.#cell = cell
+    this.#dependencies = dependencies
+    this.#options = options
+    this.#relay = new Relay(cell.grouping.cell, { countMax: options.pushCountMax })
+  }
+
+  /** Queues an update for the members that share `within` position bits with this node. */
+  pass(descriptor: Descriptor, within: number, env: SelectionEnv): void {
+    if (within === NO_RELAY) return
+    this.#relay.enqueue(descriptor, within)
+    this.#gatheredDepth = Math.min(this.#gatheredDepth, this.#cell.grouping.depth)
+    const { pushMs, groupingPushMs } = this.#options
+    const { depth, cell } = this.#cell.grouping
+    const isQuiet = env.nowMs - this.#pushedAtMs >= groupingPushMs
+    const isPrompt = depth === 0 ? isQuiet || cell.count <= DIRECT_COUNT : isQuiet && within === RELAY_TO_ALL
+    const batchMs = depth === 0 || within === RELAY_TO_ALL ? groupingPushMs * BURST_SHARE : groupingPushMs
+    this.#schedulePush(isPrompt ? pushMs : batchMs, env)
+  }
+
+  passGone(claim: Claim, within: number, env: SelectionEnv): void {
+    if (within === NO_RELAY) return
+    this.#relay.sendDeathNotice(claim, within)
+    this.#schedulePush(within === RELAY_TO_ALL ? this.#options.pushMs : this.#options.noticePushMs, env)
+  }
+
+  /**
+   * Records an update that arrived by anti-entropy rather than through the cell's relays. If no relay delivers it
+   * within `overdueMs`, this node's subgroup is assumed to have missed it.
+   */
+  noteOverheard(descriptor: Descriptor, env: SelectionEnv): void {
+    const overdueMs = this.overdueMs
+    const dueMs = env.nowMs + overdueMs
+    if (!this.#cell.hasCaughtUp(env) || !this.#relay.expect(descriptor, dueMs) || dueMs === this.#overdueAtMs) return
+    this.#overdueAtMs = dueMs
+    env.wakeAfter(overdueMs, { type: 'overdue', ...this.#cell.name })
+  }
+
+  get overdueMs(): number {
+    const { overdueMs, groupingPushMs } = this.#options
+    return this.#cell.grouping.depth === 0 ? overdueMs : overdueMs + groupingPushMs / 2
+  }
+
+  noteRelayed(descriptor: Descriptor): void {
+    this.#relay.noteRelayed(descriptor)
+  }
+
+  sendOverdue(env: SelectionEnv): void {
+    for (const batch of this.#relay.takeOverdue(this.#dependencies.own(), env.nowMs))
+      this.push(batch, this.ownPart, env)
+  }
+
+  sendFresh(env: SelectionEnv, dueMs = this.#pushDueMs): void {
+    // Timers cannot be cancelled, so this one may belong to a batch that has already left.
+    if (dueMs !== this.#pushDueMs) return
+    this.#pushDueMs = Number.POSITIVE_INFINITY
+    this.#pushedAtMs = env.nowMs
+    const turn = Math.floor(env.wallMs / this.#options.headTurnMs)
+    // Updates batched before a split may now be outside the cell.
+    const part = { key: this.#cell.grouping.ownKey, depth: Math.min(this.#gatheredDepth, this.#cell.grouping.depth) }
+    this.#gatheredDepth = Number.POSITIVE_INFINITY
+    for (const batch of this.#relay.take(this.#dependencies.own(), turn)) {
+      const wantsAck =
+        batch.within !== NO_RELAY && batch.descriptors.length > 0 && this.#cell.hasCaughtUp(env) && !this.#acks
+      this.push(batch, part, env, wantsAck)
+      if (!wantsAck) continue
+      this.#acks = new RelayAcks(batch)
+      env.wakeAfter(ACK_TIMEOUT_MS, { type: 'acks', ...this.#cell.name })
+    }
+  }
+
+  onAck(from: PeerId): void {
+    this.#acks?.note(from)
+  }
+
+  /** Gives the last batch to other members in the subgroups of silent relays, as anti-entropy eventually would. */
+  onAckTimeout(env: SelectionEnv): void {
+    const acks = this.#acks
+    this.#acks = undefined
+    if (acks === undefined) return
+    for (const { peer } of acks.standIns(this.#cell.grouping.cell, env.self, env.rng))
+      this.give(peer, acks.descriptors, [], ANYWHERE, env)
+  }
+
+  give(
+    to: PeerId,
+    descriptors: readonly Descriptor[],
+    gone: readonly Claim[],
+    part: CellPart,
+    env: SelectionEnv,
+  ): void {
+    for (const page of givePages(this.#source(part), descriptors, gone)) env.send(to, page)
+  }
+
+  push(
+    { recipients, descriptors, gone, within }: RelayBatch,
+    part: CellPart,
+    env: SelectionEnv,
+    wantsAck = false,
+  ): void {
+    const pages = pushPages(this.#source(part), descriptors, gone, within)
+    if (wantsAck) pages[0] = { ...(pages[0] as SelectionMessage & { readonly type: 'push' }), wantsAck }
+    for (const recipient of recipients) for (const page of pages) env.send(recipient, page)
+  }
+
+  get ownPart(): CellPart {
+    const { ownKey: key, depth } = this.#cell.grouping
+    return { key, depth }
+  }
+
+  #source({ key, depth }: CellPart): PageSource {
+    return {
+      layout: this.#cell.name.layout,
+      grouping: this.#cell.name.grouping,
+      checkedBy: this.#dependencies.checker,
+      key,
+      depth,
+    }
+  }
+
+  /** Makes sure that the batched updates leave within `delayMs`. */
+  #schedulePush(delayMs: number, env: SelectionEnv): void {
+    const dueMs = env.nowMs + delayMs
+    if (dueMs >= this.#pushDueMs) return
+    this.#pushDueMs = dueMs
+    env.wakeAfter(delayMs, { type: 'push', layout: this.#cell.name.layout, grouping: this.#cell.name.grouping, dueMs })
+  }
+}
