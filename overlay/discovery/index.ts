@@ -1,13 +1,13 @@
 export { Absences } from './absences.ts'
-export {
-  createDiscovery,
-  type Discovery,
-  type DiscoveryDependencies,
-  type DiscoveryEvent,
-  type DiscoveryOptions,
-  type GossipDiscovery,
-  type SelectionState,
-} from './discovery.ts'
+export { createDiscovery } from './discovery.ts'
+export type {
+  Discovery,
+  DiscoveryDependencies,
+  DiscoveryEvent,
+  DiscoveryOptions,
+  GossipDiscovery,
+  SelectionState,
+} from './types.ts'
 export type {
   Candidate,
   Explanation,
