@@ -1,4 +1,4 @@
-import { pick, shape, type Env, type PeerId, type Protocol, type ShapeOf, type Wire } from '../env/index.ts'
+import { pick, sample, shape, type Env, type PeerId, type Protocol, type ShapeOf, type Wire } from '../env/index.ts'
 import { RateLimit } from '../sampling/index.ts'
 import { PAGE_BYTES, ROSTER_MESSAGE_BYTES_MAX, rosterPage, rosterPageShape, rosterPullShape } from './pull.ts'
 import type { Roster } from './roster.ts'
@@ -27,6 +27,11 @@ type GossipEnv = Env<RosterMessage, 'round', RosterRefusal>
 
 /** The anti-entropy interval. A shorter one recovers from lost messages sooner. */
 export const ROSTER_ROUND_MS = 10_000
+/**
+ * The number of neighbours to which a node forwards admissions. Flooding them would cost n² messages per join, and a
+ * node that misses one fetches it when the newcomer connects.
+ */
+const ADMISSION_FANOUT = 8
 
 /**
  * Keeps rosters equal. A node floods new statements to its neighbours, and compares digests with one neighbour per
@@ -77,7 +82,9 @@ export class RosterGossip implements Protocol<RosterMessage, 'round', RosterRefu
 
   #flood(statements: readonly RosterStatement[], env: GossipEnv): void {
     const fits = statements.reduce((sum, statement) => sum + bytesOf(statement), 0) <= PAGE_BYTES
-    for (const peer of this.#peers())
+    const peers = this.#peers()
+    const isLimited = peers.length > ADMISSION_FANOUT && statements.every(({ kind }) => kind === 'admit')
+    for (const peer of isLimited ? sample(peers, ADMISSION_FANOUT, env.rng) : peers)
       if (fits) env.send(peer, { type: 'push', statements })
       else this.compareWith(peer, env, true)
   }

@@ -37,6 +37,8 @@ export class Forwarding {
   readonly #parts: ForwardingDependencies
   /** The connections that are being set up, by target. Concurrent dials share them. */
   readonly #pending = new Map<PeerId, Promise<Connection>>()
+  /** Whether a peer has ever been reached only through a forwarder. */
+  #hasForwarded = false
 
   constructor(parts: ForwardingDependencies) {
     this.#parts = parts
@@ -47,9 +49,11 @@ export class Forwarding {
     const forwarders = this.#forwardersTo(peer)
     if (forwarders.length === 0) return dial()
     const hasRelays = this.#parts.dialer.addressesOf(peer)?.some((address) => isRelayed(address.toString()))
+    // On a slow link or a busy machine, forwarding would double every dial of a node that does not need it.
+    const isLikelyDirect = !this.#hasForwarded && this.#dialedCount() > FORWARDERS_COUNT_MAX
     return staggered(
       [dial, () => this.#connect(peer, forwarders)],
-      hasRelays ? RELAYED_HEAD_START_MS : HEAD_START_MS,
+      hasRelays || isLikelyDirect ? RELAYED_HEAD_START_MS : HEAD_START_MS,
     ).catch(({ errors }: AggregateError) => Promise.reject(errors[0]))
   }
 
@@ -66,6 +70,12 @@ export class Forwarding {
     tunnelEnd.once('close', () => stream.destroy())
     transport.accept({ stream, path: 'relayed' }, '/p2p-circuit').catch(() => {})
     return tunnelEnd
+  }
+
+  /** Returns the number of peers that this node has dialed without a proxy or a relay. */
+  #dialedCount(): number {
+    const dialed = this.#parts.gate.connections().filter((one) => one.direction === 'outbound' && pathOf(one) === 'tcp')
+    return new Set(dialed.map(({ remotePeer }) => remotePeer.toString())).size
   }
 
   /** Returns the connections that cross a proxy or, unless this node is reachable, perhaps a firewall. */
@@ -98,6 +108,7 @@ export class Forwarding {
     const connecting = staggered(attempts, RELAYED_HEAD_START_MS)
     void connecting
       .then((connection) => gate.admitted(connection))
+      .then(() => (this.#hasForwarded ||= gate.connectionTo(peer)?.direct === false))
       .catch(() => {})
       .then(() => this.#pending.delete(peer))
     this.#pending.set(peer, connecting)

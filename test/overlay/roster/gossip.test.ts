@@ -89,3 +89,13 @@ test('a node that missed many pages catches up', async () => {
   await grid.simulation.run(2 * ROSTER_ROUND_MS)
   expect(grid.rosters.map(({ entries }) => entries.length)).toEqual([13, 13, 13, 13, 13])
 })
+
+test('an admission costs a few messages per node, however many neighbours each has', async () => {
+  const grid = await RosterGrid.start({ seed: 1, nodesCount: 40, dialsCount: 30, lossShare: 0 })
+  const sent = (): number => grid.simulation.counts.sent
+  const before = sent()
+  await grid.append(0, grid.admissionOf(GUEST), grid.signer(0))
+  await grid.simulation.run(1_000)
+  expect(sent() - before).toBeLessThan(40 * 10)
+  expect(grid.rosters.every(({ view }) => view.members.has(grid.ids[GUEST]!))).toBe(true)
+})
