@@ -18,11 +18,11 @@ const scenario: Scenario = {
   cellSize: quick ? 8 : 20,
   delayMs: Number(flags.delay ?? 40),
   layoutIntervalMs: quick ? 20_000 : 40_000,
-  joinEveryMs: quick ? 0 : 2_500,
-  // With 60 nodes this is 1% every 5 s, the default of `roost sim run churn`.
-  replaceEveryMs: 8_333,
-  queryEveryMs: 400,
-  churnMs: quick ? 25_000 : 150_000,
+  joinEveryMs: quick ? 0 : 2_000,
+  // Each join costs the grid several CPU seconds, so faster churn would saturate two cores.
+  replaceEveryMs: 15_000,
+  queryEveryMs: 500,
+  churnMs: quick ? 25_000 : 180_000,
 }
 const SEEDS = [1, 2, 3, 4, 5]
 

@@ -16,7 +16,14 @@ export interface Daemon {
   readonly child: ChildProcess
 }
 
-/** Real daemons with all their plugins, each in its own network namespace. Records what is done to them in a trace. */
+const ENTRY = join(import.meta.dirname, '../../dist/roost.js')
+/** Dozens of daemons share a few cores for a few minutes, which is too short for optimising compilers to pay off. */
+const NODE = [process.execPath, '--no-opt', '--no-maglev', '--single-threaded-gc']
+
+/**
+ * Real daemons, each in its own network namespace. Plugins are off, because they run searches of their own. Records
+ * what is done to the daemons in a trace.
+ */
 export class Daemons {
   readonly up: Daemon[] = []
   readonly network: DelayedNetwork
@@ -41,11 +48,13 @@ export class Daemons {
     const index = this.#machines.length
     const { address, through } = this.network.add(index)
     const name = `n${index + 1}`
-    const machine = new Machine({ ROOST_NAME: name, ROOST_LISTEN: address, ROOST_BUILT: '1' }, through)
+    const machine = new Machine({ ROOST_NAME: name, ROOST_LISTEN: address }, [...through, ...NODE], ENTRY)
     this.#machines.push(machine)
     const { cellSize, layoutIntervalMs } = this.#trace.settings
     const discovery = { 'cell-size': cellSize, 'layout-interval': `${layoutIntervalMs}ms` }
-    machine.configure(JSON.stringify({ labels, discovery, software: [], plugins: { aem: { users: false } } }))
+    machine.configure(
+      JSON.stringify({ labels, discovery, software: [], plugins: { aem: false, xfs: false, monitor: false } }),
+    )
     const child = await machine.up(...(this.#ticket ? ['--join', this.#ticket] : []))
     const { nodes } = (await machine.ask('/nodes')) as { nodes: [NodeReport] }
     const [{ id, addresses, attributes, sinceMs }] = nodes

@@ -1,4 +1,5 @@
 import { decode, encode } from '../../node/codec/index.ts'
+import { SHUFFLE_MS } from '../../node/daemon/index.ts'
 import { createDiscovery, DAEMON_PROBE_TIMEOUTS, selectionOptionsFor } from '../../overlay/index.ts'
 import type { GossipDiscovery, PeerId } from '../../overlay/index.ts'
 import { constantLatency, Simulation, type SimulationOptions } from '../../sim/engine/index.ts'
@@ -54,7 +55,7 @@ function scheduleNodes(simulation: Simulation, { nodes, settings }: Trace): Read
       addresses,
       attributes,
       seeds: id === first.id ? [] : [{ peer: first.id, addresses: first.addresses }],
-      sampling: { cycleMs: 7_000 },
+      sampling: { cycleMs: SHUFFLE_MS },
       membership: DAEMON_PROBE_TIMEOUTS,
       selection: selectionOptionsFor(settings),
     }

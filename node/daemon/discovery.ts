@@ -93,7 +93,7 @@ async function startGossip({
  * of an idle daemon's traffic: 1.9 kB/s at 5 s and 1.3 kB/s at 7 s. A node that has just started shuffles every second
  * regardless.
  */
-const SHUFFLE_MS = 7_000
+export const SHUFFLE_MS = 7_000
 
 function logEvent(log: Log, event: DiscoveryEvent): void {
   const { type, ...fields } = event
