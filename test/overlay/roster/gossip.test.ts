@@ -93,6 +93,7 @@ test('a node that missed many pages catches up', async () => {
 test('an admission costs a few messages per node, however many neighbours each has', async () => {
   const grid = await RosterGrid.start({ seed: 1, nodesCount: 40, dialsCount: 30, lossShare: 0 })
   const sent = (): number => grid.simulation.counts.sent
+  await grid.simulation.run(1_000)
   const before = sent()
   await grid.append(0, grid.admissionOf(GUEST), grid.signer(0))
   await grid.simulation.run(1_000)
