@@ -1,3 +1,4 @@
+import { shellWord } from '../overlay/error/index.ts'
 import { type Codec, Simulation } from './engine/index.ts'
 import { moduleFileOf } from './modules.ts'
 import { drawsFor } from './population/index.ts'
@@ -93,11 +94,6 @@ export function replayLine(
   )
   const how = codecMode === 'plain' ? '' : codecMode === 'strict' ? ' --strict' : ' --codec'
   return `roost sim run ${shellWord(name)} --nodes ${nodesCount} --seed ${seed}${set.join('')}${how}`
-}
-
-/** Quotes a string as one shell word, if necessary. */
-export function shellWord(text: string): string {
-  return /^[\w@%+=:,./#-]+$/.test(text) ? text : `'${text.replaceAll("'", "'\\''")}'`
 }
 
 /** The unit of `maxRSS`: `getrusage` reports peak memory in KiB. */

@@ -1,3 +1,5 @@
+import { shellWord } from '../error/index.ts'
+
 /** The longest interval between two nodes' records of one request. */
 const FORWARD_MS_MAX = 10_000
 
@@ -38,6 +40,6 @@ export function mergeForwarded<Row extends NamedRecord>(records: readonly Row[])
 
 /** Formats a recorded command line with shell quoting. */
 export function auditCommandText(args: readonly string[]): string {
-  const quoted = args.map((arg) => (/^[\w@%+=:,./-]+$/.test(arg) ? arg : `'${arg.replaceAll("'", `'\\''`)}'`))
+  const quoted = args.map(shellWord)
   return ['roost', ...quoted].join(' ')
 }

@@ -1,5 +1,5 @@
 import { marginOf } from '../metrics/index.ts'
-import { shellWord } from '../play.ts'
+import { shellWord } from '../../overlay/error/index.ts'
 import {
   baselineNotes,
   commonScale,
