@@ -26,23 +26,18 @@ import { InterimJobs } from './interim-jobs.ts'
 import { LeaderWatcher, type LogReplica } from './leader-watcher.ts'
 import type { LocalJobStore } from './local-store.ts'
 import { jobLogInspector } from './log-inspector.ts'
-import { describeUnavailableLog, type JobLogStatus } from './log-status.ts'
+import type { JobLogStatus } from './log-status.ts'
 import { moveLocalJobs, requireReplicable } from './move-local-jobs.ts'
 import { nextOrphanChange } from './orphaned-log.ts'
 import { oddUpTo, OwnLogGroup } from './own-group.ts'
 import { ReplicaFormats } from './replica-formats.ts'
 import { logReply, ReplicatedJobLog, type LogListeners } from './replicated-log.ts'
 import { stopJobsOfStaleLog } from './restored-jobs.ts'
+import { SubmissionRouter, type SubmissionRoute } from './submission-router.ts'
 
-/** How long a submission waits for a leader. On a busy machine, an election alone can take 13 s. */
-const READY_MS_MAX = 30_000
 /** How long a starting daemon waits for its jobs to get a controller. It covers one election. */
 const TAKE_UP_MS_MAX = 3_000
 const POLL_MS = 25
-/** How long a submission waits for replicas that membership knows nothing about, as after a restart. */
-const UNKNOWN_MS_MAX = 8_000
-/** How long a leader whose followers have gone quiet waits for their confirmation, before it looks again. */
-const CONFIRM_MS = 2_000
 const CHANGE_MS = 10_000
 /** How long submissions wait for the group to be created. After that they are stored locally and replicated later. */
 const CREATE_MS_MAX = 2_000
@@ -88,6 +83,7 @@ export class LogGroups {
   readonly #inputCopier: InputCopier
   readonly #formats: ReplicaFormats
   readonly #interim: InterimJobs
+  readonly #router: SubmissionRouter
   #env: Sleeper | undefined
   #watcher: LeaderWatcher | undefined
   #isPolling = false
@@ -112,6 +108,16 @@ export class LogGroups {
       hasInterimJobs: () => dependencies.agent.interim !== undefined,
       sleep: (delayMs) => this.#env!.sleep(delayMs),
       copyInputs: (others) => this.#inputCopier.copy(this.#logs.get(this.#own), others),
+    })
+    this.#router = new SubmissionRouter({
+      host,
+      agent: dependencies.agent,
+      localJobs: dependencies.localJobs,
+      ownGroup: this.#ownGroup,
+      interim: this.#interim,
+      client: () => this.#client(this.#own),
+      loggedLeader: () => this.#logs.get(this.#own)?.head?.holder,
+      pause: () => this.#env!.sleep(POLL_MS),
     })
   }
 
@@ -177,7 +183,7 @@ export class LogGroups {
     await host.groups.register(LOG_GROUP_KIND, make, hooks)
     if (this.#hasLocalJobs) this.#startPolling()
     const untilMs = host.runtime.nowMs + TAKE_UP_MS_MAX
-    while (localJobs.isClosed && this.#leader() === undefined && host.runtime.nowMs < untilMs) {
+    while (localJobs.isClosed && this.#router.leader() === undefined && host.runtime.nowMs < untilMs) {
       watcher.look()
       await env.sleep(POLL_MS)
     }
@@ -215,45 +221,11 @@ export class LogGroups {
    * Chooses the controller for a new job, like `ownLeader`. With `mayBeInterim`, it falls back to the interim controller
    * instead of failing. Pass that only for a job that cannot be in the replicated log already, or it could run twice.
    */
-  async routeSubmission({
-    mayBeInterim,
-  }: {
-    readonly mayBeInterim: boolean
-  }): Promise<{ readonly leader: PeerId; readonly isInterim: boolean }> {
-    const { host, agent, localJobs } = this.#dependencies
+  async routeSubmission({ mayBeInterim }: { readonly mayBeInterim: boolean }): Promise<SubmissionRoute> {
+    const { localJobs } = this.#dependencies
     this.#startPolling()
     if (!localJobs.isClosed && this.#ownGroup.reachableCount > 1) await this.#waitForCreation()
-    const startMs = host.runtime.nowMs
-    for (;;) {
-      const waitedMs = host.runtime.nowMs - startMs
-      if (mayBeInterim && localJobs.isClosed && (agent.interim === 'running' || this.#isUnavailable(waitedMs))) {
-        await this.#interim.open()
-        return { leader: host.self, isInterim: true }
-      }
-      const leader = this.#leader()
-      if (leader !== undefined && (!mayBeInterim || leader !== host.self || (await this.#canCommit())))
-        return { leader, isInterim: false }
-      if (waitedMs > READY_MS_MAX) throw this.#unavailableError()
-      await this.#env!.sleep(POLL_MS)
-    }
-  }
-
-  #isUnavailable(waitedMs: number): boolean {
-    return (
-      waitedMs > READY_MS_MAX ||
-      this.#ownGroup.lacksQuorum((state) => (state ? state !== 'alive' : waitedMs > UNKNOWN_MS_MAX))
-    )
-  }
-
-  /** Checks that this leader has not just lost its followers. A job that it failed to commit could not become interim. */
-  async #canCommit(): Promise<boolean> {
-    if (!this.#dependencies.localJobs.isClosed || this.#ownGroup.group?.hasFreshQuorum) return true
-    return this.#client(this.#own)
-      .read({}, { timeoutMs: CONFIRM_MS })
-      .then(
-        () => true,
-        () => false,
-      )
+    return this.#router.route(mayBeInterim)
   }
 
   get #hasLocalJobs(): boolean {
@@ -276,15 +248,6 @@ export class LogGroups {
     const { agent, host } = this.#dependencies
     const replicated = (this.#logs.get(this.#own)?.jobs() ?? []).flatMap((id) => this.view(id) ?? [])
     return [...replicated, ...agent.views().filter(({ controller }) => controller === host.self)]
-  }
-
-  #unavailableError(): RoostError {
-    const { host } = this.#dependencies
-    const replicas = this.#ownGroup.group?.configuration.voters.map(({ peer }) => peer) ?? []
-    return new RoostError('GROUP_UNREACHABLE', describeUnavailableLog({ home: host.self, replicas }, host), {
-      certain: true,
-      hint: 'start the machines that are down (see `roost nodes`); if they are lost for good, run `roost recover`. Until then, only new jobs without --key or `singleton` are accepted',
-    })
   }
 
   /** Returns the status of every job log that has a replica on this node. Works without a quorum. */
@@ -334,18 +297,6 @@ export class LogGroups {
       !agent.leaderships.some(({ origin }) => origin === host.self)
     const untilMs = host.runtime.nowMs + TAKE_UP_MS_MAX
     while (isAbout() && host.runtime.nowMs < untilMs) await this.#env!.sleep(POLL_MS)
-  }
-
-  #leader(): PeerId | undefined {
-    const { host, agent, localJobs } = this.#dependencies
-    const own = agent.leaderships.find(({ origin }) => origin === host.self)
-    // During the move, the local controller still exists but can no longer write.
-    if (own !== undefined && (own.delegation !== undefined || !localJobs.isClosed)) return host.self
-    const leader = this.#logs.get(this.#own)?.head?.holder
-    if (leader === undefined || leader === host.self) return undefined
-    // Membership does not track a node that has moved to another cell.
-    const state = host.nodes.get(leader)?.state
-    return state === 'alive' || (state === undefined && this.#ownGroup.group?.leader === leader) ? leader : undefined
   }
 
   /** The delegations that name this node, including its own. */
