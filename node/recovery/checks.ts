@@ -21,7 +21,8 @@ export async function checkRecovery(parts: RecoveryDependencies): Promise<Plugin
   const lost = survey.quorums.filter(
     ({ group, hasQuorum }) => !hasQuorum && (isSmall || local.some(({ id }) => id.startsWith(`${group}.`))),
   )
-  const missing = survey.namesOf(new Set(lost.flatMap((one) => one.missing))).join(', ')
+  const missing = new Set(lost.flatMap((one) => one.missing))
+  const down = survey.namesOfDown(missing).join(', ')
   const checks: PluginCheck[] = []
   const add = (
     name: string,
@@ -36,8 +37,10 @@ export async function checkRecovery(parts: RecoveryDependencies): Promise<Plugin
     'quorum',
     'failed',
     lost.map(({ group }) => survey.titleOf(group)),
-    `no quorum without the replicas on ${missing}`,
-    'start those machines; if they or their disks are lost for good, run `roost recover`',
+    `no quorum without the replicas on ${survey.namesOf(missing).join(', ')}`,
+    down
+      ? `start ${down}; if machines or their disks are lost for good, run \`roost recover\``
+      : 'those machines are up, but their replicas cannot vote, as after a restore; run `roost recover`',
   )
   add(
     'set-aside replicas',

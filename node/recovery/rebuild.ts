@@ -50,16 +50,24 @@ async function describeLost(survey: GridSurvey, lost: readonly GroupQuorum[]): P
       name,
       title: survey.titleOf(name),
       replicas: survey.namesOf(voters),
-
-      // A restored machine has no vote, but it must not be taken for a lost one.
-      missing: survey.namesOf(missing.filter((id) => !survey.isUp(id))),
+      missing: survey.namesOfDown(missing),
     }
     if (!best) return { ...about, ...withoutSurvivor(name) }
     const [source = ''] = survey.namesOf([best.node])
     const { summary, losses = [], warnings = [] } = contents.get(best.id) ?? {}
     const isRollback = rebuild !== undefined && best.state === 'set-aside'
     const changes = isRollback ? 'all changes since the previous recovery' : `changes that never reached ${source}`
-    return { ...about, state: 'lost', source, contents: summary, mayLose: [changes, ...losses], warnings }
+    const notes = survey
+      .namesOf(missing.filter((id) => survey.isUp(id)))
+      .map((node) => `${node} is up, but its replica cannot vote, as after a restore`)
+    return {
+      ...about,
+      state: 'lost',
+      source,
+      contents: summary,
+      mayLose: [changes, ...losses],
+      warnings: [...notes, ...warnings],
+    }
   })
 }
 

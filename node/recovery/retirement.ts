@@ -100,7 +100,10 @@ export class Retirement {
   #obstacleIn({ hasQuorum, voters, missing, best }: GroupQuorum, survey: GridSurvey): string | undefined {
     const { id } = this.#node
     const list = (nodes: readonly PeerId[]): string => survey.namesOf(nodes).join(', ')
-    if (!hasQuorum) return `it has no quorum; start ${list(missing)}, or run \`roost recover\``
+    if (!hasQuorum) {
+      const names = survey.namesOfDown(missing).join(', ')
+      return `it has no quorum; ${names && `start ${names}, or `}run \`roost recover\``
+    }
     const [staying, down] = [
       voters.filter((one) => one !== id),
       voters.filter((one) => one !== id && !survey.isUp(one)),

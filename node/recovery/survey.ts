@@ -146,6 +146,11 @@ export class GridSurvey {
     return this.reports.has(node) || this.silent.has(node)
   }
 
+  /** Names those of the nodes that are down. A restored machine has no vote, but must not be reported as lost. */
+  namesOfDown(nodes: Iterable<PeerId>): string[] {
+    return this.namesOf([...nodes].filter((id) => !this.isUp(id)))
+  }
+
   namesOf(nodes: Iterable<PeerId>): string[] {
     return Array.from(nodes, (id) => this.names.get(id) ?? id).sort()
   }

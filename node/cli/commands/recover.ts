@@ -23,12 +23,17 @@ export async function recover(session: Session, _args: readonly string[], flags:
     output.progress('save them with `roost recover --export DIR`, then run `roost recover --discard`')
   for (const warning of warnings) output.progress(`warning: ${warning}`)
   const states = new Set(groups.map(({ state }) => state))
+  const missing = [...new Set(groups.flatMap((group) => group.missing))].join(', ')
   if (states.has('lost'))
     output.progress(
-      'nothing was changed. If the missing machines can be started, do that: it loses nothing. Otherwise run `roost recover --yes`',
+      missing
+        ? `nothing was changed. If ${missing} can be started, do that first. Otherwise run \`roost recover --yes\``
+        : 'nothing was changed; run `roost recover --yes` to rebuild',
     )
-  if (states.has('rebuilt') && groups.some(({ missing }) => missing.length > 0))
-    output.progress('next, remove each lost machine with `roost node rm NAME`, and add new ones with `roost invite`')
+  if (states.has('rebuilt') && missing)
+    output.progress(
+      `next, remove each lost machine (${missing}) with \`roost node rm NAME\`, and add new ones with \`roost invite\``,
+    )
   if (!states.has('unrecoverable')) return
   output.progress('without a surviving replica, start one of the missing machines or restore it from a backup')
   if (flags['yes']) session.exit(EXIT.unreachable)

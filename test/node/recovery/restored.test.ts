@@ -1,0 +1,50 @@
+import { expect, test } from 'vitest'
+import { DaemonRecovery } from '../../../node/recovery/index.ts'
+import { RoostError, type PeerId } from '../../../overlay/index.ts'
+import { peerIds } from '../../overlay/descriptor/manual-env.ts'
+
+const [self, ...voters] = peerIds(4) as [PeerId, ...PeerId[]]
+
+/** Returns an admin's view of a volume whose replicas on n1, n2 and n3 are in these states. */
+function volumeWith(...states: ('voter' | 'learner' | 'down')[]): DaemonRecovery {
+  const view = {
+    nodes: new Map(voters.map((id, index) => [id, { id, name: `n${index + 1}` }])),
+    retiring: new Set(),
+    rebuilds: [],
+    standingOf: () => 'active',
+    isRetired: () => false,
+  }
+  const peerFetch = (peer: PeerId) => async (): Promise<Response> => {
+    const state = states[voters.indexOf(peer)]
+    if (state === 'down') throw new RoostError('PEER_UNREACHABLE', 'it is down')
+    const replica = { id: 'volume.home.0123456789ab', state, lastIndex: 5, lastTerm: 1, voters, learners: [], run: 1 }
+    return Response.json({ replicas: [replica], contents: [], unreplicated: [], isRetiring: false, hasSetAside: false })
+  }
+  return new DaemonRecovery({
+    vo: { roster: { view } },
+    network: { self, peerFetch },
+    nodes: { list: () => [], get: () => undefined },
+    groups: {
+      list: () => [],
+      published: async () => [],
+      recovery: { hooksOf: () => undefined, setAside: async () => [] },
+    },
+    outdated: () => [],
+  } as never)
+}
+
+test('distinguishes a restored machine from a lost one', async () => {
+  const recovery = volumeWith('voter', 'learner', 'down')
+  expect((await recovery.preview()).groups).toMatchObject([
+    { state: 'lost', missing: ['n3'], warnings: [expect.stringContaining('n2 is up')] },
+  ])
+  expect(await recovery.checks()).toMatchObject([{ name: 'quorum', hint: expect.stringMatching(/^start n3;/) }])
+})
+
+test('names no machine to start or remove if all have been restored', async () => {
+  const recovery = volumeWith('learner', 'learner', 'learner')
+  expect((await recovery.preview()).groups).toMatchObject([{ state: 'lost', missing: [] }])
+  expect(await recovery.checks()).toMatchObject([{ state: 'failed', hint: expect.stringContaining('are up') }])
+  const { obstacles } = await recovery.retirementOf('n2').status()
+  expect(obstacles).toEqual([expect.stringContaining('no quorum; run `roost recover`')])
+})
