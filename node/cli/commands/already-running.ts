@@ -22,7 +22,7 @@ export function isAlreadyJoined(dataDir: string, flags: Flags): boolean {
     'ALREADY_JOINED',
     `this machine is already a ${isClient ? 'client' : 'node'} of the grid ${name}`,
     {
-      hint: `${isClient ? 'add' : 'leave out'} --client to keep it so, or run \`roost leave\` first`,
+      hint: `${isClient ? 'add' : 'leave out'} --client to keep that mode, or run \`roost leave\` first`,
     },
   )
 }
