@@ -17,12 +17,16 @@ interface Followed {
   info: NodeInfo | undefined
   wantedMs: number
   checkedMs: number
+  /** When the attributes are next fetched. */
+  refreshMs: number
 }
 
 /** The pause between rounds of checks, and the number of nodes per round. Together they cap the traffic. */
 const ROUND_MS = 5_000
 const ROUND_COUNT_MAX = 32
 const ANSWER_MS = 5_000
+/** How long attributes are reused. Labels change, and an upgrade can restart a node between two checks. */
+const REFRESH_MS = 60_000
 /** How long a node is followed after it was last looked up. */
 const FOLLOW_MS = 900_000
 /** The limit on followed nodes, and on remembered descriptors. The least recently used is dropped. */
@@ -54,7 +58,7 @@ export class RemoteNodes {
   get(peer: PeerId): NodeInfo | undefined {
     const { env, isRemote } = this.#dependencies
     if (!isRemote(peer)) return undefined
-    const followed = this.#followed.get(peer) ?? { info: this.#assume(peer), wantedMs: 0, checkedMs: -1 }
+    const followed = this.#followed.get(peer) ?? { info: this.#assume(peer), wantedMs: 0, checkedMs: -1, refreshMs: env.nowMs + REFRESH_MS }
     followed.wantedMs = env.nowMs
     touch(this.#followed, peer, followed)
     // Sleeping rejects when the node stops.
@@ -65,7 +69,8 @@ export class RemoteNodes {
   /** Assumes that a node with a known descriptor is alive, until the first check. */
   #assume(peer: PeerId): NodeInfo | undefined {
     const { env, descriptorOf } = this.#dependencies
-    const descriptor = descriptorOf(peer) ?? this.#seen.get(peer)
+    const [held, seen] = [descriptorOf(peer), this.#seen.get(peer)]
+    const descriptor = held && held.sequence >= (seen?.sequence ?? 0) ? held : seen
     return descriptor && { ...describe(descriptor), state: 'alive', sinceMs: env.nowMs }
   }
 
@@ -88,14 +93,15 @@ export class RemoteNodes {
   async #check(peer: PeerId, followed: Followed): Promise<void> {
     const { env } = this.#dependencies
     followed.checkedMs = env.nowMs
-    // Only a match carries attributes. They are needed at first, and after a possible restart.
-    const where = String(followed.info?.state !== 'alive')
+    // Only a match carries attributes.
+    const where = String(followed.info?.state !== 'alive' || env.nowMs >= followed.refreshMs)
     const limits = { timeoutMs: ANSWER_MS, excludesHandshake: true }
     const reply = await env.call(peer, { where }, limits).catch(() => undefined)
     const { info } = followed
     if (reply?.type === 'match') {
       const { attributes } = reply
-      const known = this.#assume(peer) ?? {
+      followed.refreshMs = env.nowMs + REFRESH_MS
+      const known = this.#assume(peer) ?? info ?? {
         id: peer,
         name: String(attributes['Name'] ?? peer),
         addresses: [],

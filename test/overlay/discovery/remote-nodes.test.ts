@@ -42,3 +42,12 @@ test('asks a node that it has not heard of, and only while it is looked up', asy
   await simulation.run(20_000)
   expect(requests()).toBe(before)
 })
+
+test('notices new attributes of a node that stays up', async () => {
+  const { grid, simulation, self, remote } = await gridOfSeveralCells()
+  self.get(remote)
+  await simulation.run(1_000)
+  grid.at(remote).update({ attributes: { Cores: 8 } })
+  await simulation.run(70_000)
+  expect(self.get(remote)).toMatchObject({ state: 'alive', attributes: { Cores: 8 } })
+})
