@@ -1,5 +1,7 @@
 import type { ChildProcess } from 'node:child_process'
-import { createRuntime, generateKey, rawPrivateKey } from '../../node/keys/index.ts'
+import { mkdirSync, writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { createRuntime, deriveKey, generateKey, pemOf, rawPrivateKey } from '../../node/keys/index.ts'
 import { createNetwork, type Network } from '../../node/net/index.ts'
 import { authorityOf } from './insider.ts'
 import { Machine, until } from './machine.ts'
@@ -36,6 +38,7 @@ export async function gridOf(
     machines.push(machine)
     if (typeof config !== 'string') machine.configure(config.all)
     else if (index === 0 && config !== '') machine.configure(config)
+    if (typeof config !== 'string' && config.hasSeveralCells) writeNodeKey(machine, index)
     const ticket = index === 0 ? undefined : (await members[0]!.machine.json('invite')).ticket
     const daemon = await machine.up(...(ticket === undefined ? [] : ['--join', ticket]))
     members.push({ machine, daemon, id: (await machine.ask('/status')).id })
@@ -44,6 +47,12 @@ export async function gridOf(
   for (const { machine } of members)
     await until('all daemons know each other', async () => (await machine.ask('/status')).nodes.alive === count)
   return members
+}
+
+/** Gives a machine the same id in every run. Ids decide the home cells, and random ones can leave a node alone in its own. */
+function writeNodeKey({ dataDir }: Machine, index: number): void {
+  mkdirSync(dataDir, { mode: 0o700 })
+  writeFileSync(join(dataDir, 'node.key'), pemOf(deriveKey('node key', Uint8Array.of(index))), { mode: 0o600 })
 }
 
 /** Creates an in-process node with a valid certificate and the given daemon's addresses, to act as a rogue member. */

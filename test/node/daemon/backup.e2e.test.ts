@@ -3,6 +3,7 @@ import { join } from 'node:path'
 import { afterAll, describe, expect, test } from 'vitest'
 import { Machine, until } from '../../support/machine.ts'
 import { gridOf, stablePort, type Member } from '../../support/machines.ts'
+import { untilCaughtUp } from '../../support/procedures.ts'
 
 /** Follows the procedures of docs/operations/backup.md. The tests of each grid build on each other. */
 
@@ -113,6 +114,8 @@ describe('a grid of three', () => {
     const id = await submit(machine, { run: `echo x >>${runs}`, where: 'Name == "n1"' })
     await machine.json('wait', id)
     await machine.untilReplicated(id)
+    // The restored node has no vote at first, so both others must have one.
+    for (const other of members.slice(1)) await untilCaughtUp(other.machine, [machine])
     await machine.kill(first.daemon, 'SIGTERM')
 
     await machine.json('restore', file, '--force')

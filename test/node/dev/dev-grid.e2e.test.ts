@@ -1,5 +1,6 @@
+import { once } from 'node:events'
 import { existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs'
-import { createServer, type AddressInfo } from 'node:net'
+import { connect, createServer, type AddressInfo } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
@@ -93,7 +94,9 @@ describe('a dev grid', () => {
   })
 
   test('marks a killed daemon dead, and alive after a restart', async () => {
-    const { process: killed } = grid().daemons[2]!
+    const { process: killed, id, address } = grid().daemons[2]!
+    // The daemon's end of this connection stays in TIME_WAIT, so the kernel gives its port to no other test.
+    await once(connect(Number(address.split('/')[4]), '127.0.0.1').on('error', () => {}), 'connect')
     expect((await run(['dev', 'kill', '3'])).status).toBe(0)
     expect(describeProcess(killed.pid)?.started).not.toBe(killed.started)
     expect(await run(['dev', 'kill', '3'])).toMatchObject({
@@ -103,7 +106,6 @@ describe('a dev grid', () => {
     await statesBecome({ 'dev-1': 'alive', 'dev-2': 'alive', 'dev-3': 'dead' })
     const checked = await run(['doctor', '--grid'])
     expect(checked).toMatchObject({ status: 1, stdout: expect.stringMatching(/dev-3 +failed +daemon +down/) })
-    const { id, address } = grid().daemons[2]!
     expect((await run(['dev', 'restart', '3'])).status).toBe(0)
     expect(grid().daemons[2]).toMatchObject({ id, address })
     await statesBecome({ 'dev-1': 'alive', 'dev-2': 'alive', 'dev-3': 'alive' })

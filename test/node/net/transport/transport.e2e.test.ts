@@ -168,6 +168,7 @@ describe('a node that reaches only one URL', () => {
     await untilDelivered('before')
     await outer.connectAt(tcpOf(caller))
     await hub.stop()
+    await until('the caller notices', () => !caller.paths().has(hub.self))
     await untilDelivered('after')
     expect([...caller.paths()]).toEqual([[outer.self, 'tcp']])
   })
