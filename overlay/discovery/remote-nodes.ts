@@ -58,7 +58,12 @@ export class RemoteNodes {
   get(peer: PeerId): NodeInfo | undefined {
     const { env, isRemote } = this.#dependencies
     if (!isRemote(peer)) return undefined
-    const followed = this.#followed.get(peer) ?? { info: this.#assume(peer), wantedMs: 0, checkedMs: -1, refreshMs: env.nowMs + REFRESH_MS }
+    const followed = this.#followed.get(peer) ?? {
+      info: this.#assume(peer),
+      wantedMs: 0,
+      checkedMs: -1,
+      refreshMs: env.nowMs + REFRESH_MS,
+    }
     followed.wantedMs = env.nowMs
     touch(this.#followed, peer, followed)
     // Sleeping rejects when the node stops.
@@ -101,12 +106,13 @@ export class RemoteNodes {
     if (reply?.type === 'match') {
       const { attributes } = reply
       followed.refreshMs = env.nowMs + REFRESH_MS
-      const known = this.#assume(peer) ?? info ?? {
-        id: peer,
-        name: String(attributes['Name'] ?? peer),
-        addresses: [],
-        sequence: 0,
-      }
+      const known = this.#assume(peer) ??
+        info ?? {
+          id: peer,
+          name: String(attributes['Name'] ?? peer),
+          addresses: [],
+          sequence: 0,
+        }
       this.#update(followed, 'alive', { ...known, attributes })
     } else if (!reply && info) this.#update(followed, info.state === 'alive' ? 'suspect' : 'dead', info)
   }

@@ -90,14 +90,16 @@ function changeOf(
   second: PointSummary,
   { seeds, scenario }: Summary,
 ): Change | undefined {
-  const differences = seeds.flatMap((seed) => {
+  const pairs = seeds.flatMap((seed) => {
     const [before, after] = [first, second].map(({ results }) => results.get(seed)?.values[path])
-    return typeof before === 'number' && typeof after === 'number' ? [after - before] : []
+    return typeof before === 'number' && typeof after === 'number' ? [{ before, after }] : []
   })
-  const { mean, low, high } = meanInterval(differences)
+  const { mean, low, high } = meanInterval(pairs.map(({ before, after }) => after - before))
   if (seeds.length === 1 ? mean === 0 : (low ?? 0) <= 0 && (high ?? 0) >= 0) return undefined
   const [words, unit] = labelOf(path, scenario.report)
-  const [before, after] = [first.metrics[path]!.mean, second.metrics[path]!.mean]
+  // Use only the paired seeds, or a failed run could reverse the direction.
+  const before = meanInterval(pairs.map((pair) => pair.before)).mean
+  const after = meanInterval(pairs.map((pair) => pair.after)).mean
   if (quantityText(before, unit) === quantityText(after, unit)) return undefined
   return { isHigher: after > before, text: `${lowered(words)} from ${rangeText(before, after, unit)}` }
 }

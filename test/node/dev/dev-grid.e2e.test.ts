@@ -96,7 +96,10 @@ describe('a dev grid', () => {
   test('marks a killed daemon dead, and alive after a restart', async () => {
     const { process: killed, id, address } = grid().daemons[2]!
     // The daemon's end of this connection stays in TIME_WAIT, so the kernel gives its port to no other test.
-    await once(connect(Number(address.split('/')[4]), '127.0.0.1').on('error', () => {}), 'connect')
+    await once(
+      connect(Number(address.split('/')[4]), '127.0.0.1').on('error', () => {}),
+      'connect',
+    )
     expect((await run(['dev', 'kill', '3'])).status).toBe(0)
     expect(describeProcess(killed.pid)?.started).not.toBe(killed.started)
     expect(await run(['dev', 'kill', '3'])).toMatchObject({

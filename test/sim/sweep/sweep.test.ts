@@ -74,6 +74,13 @@ test('failed runs and missing values are counted, and not averaged as 0', () => 
   expect(pageOf(outline)).toMatch(/&lt;broken&gt;.*roost sim run churn --nodes 500 --seed 1 --queries 1/)
 })
 
+test('a failed run does not reverse the direction of a finding', () => {
+  const summary = summaryOf(['churn=0,5%'], [1, 2, 3], ({ given: { churn }, seed }) =>
+    churn !== '0' && seed === 3 ? undefined : { 'selection.findMs.p50': 100 * seed + (churn === '0' ? 0 : 30) },
+  )
+  expect(outlineOf(summary).findings.at(-1)).toContain('raised median query latency from 150 to 180 ms')
+})
+
 test('a sweep with one seed or no results says so', () => {
   const once = summaryOf(['want=5,all'], [1], () => ({ 'selection.satisfied': 1 }))
   expect(pageOf(outlineOf(once))).toContain('With one seed there are no confidence intervals')
