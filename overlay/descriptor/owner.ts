@@ -39,7 +39,7 @@ export class DescriptorOwner {
 
   /** Returns the current descriptor, renewing it if due. */
   current(): Descriptor {
-    // Peers judge it by the wall clock, which jumps after a suspend or a correction.
+    // Peers judge it by the wall clock, which jumps when it is corrected or a paused VM resumes.
     const wallAgeMs = this.#runtime.wallMs - (this.#current.expiresMs - DESCRIPTOR_TTL_MS)
     const ageMs = Math.max(this.#runtime.nowMs - this.#mintedAtMs, wallAgeMs)
     if (ageMs >= RENEW_MS || wallAgeMs < -DESCRIPTOR_CLOCK_TOLERANCE_MS / 2) this.renewAbove(this.#current.sequence)
