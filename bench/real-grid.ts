@@ -12,17 +12,20 @@ import { playOnDaemons, type RealRun, type Scenario } from './real-grid/scenario
 import { header, quick } from './support/report.ts'
 
 const text = { type: 'string' } as const
-const { values: flags } = parseArgs({ options: { quick: { type: 'boolean' }, save: text, load: text, delay: text } })
+const { values: flags } = parseArgs({
+  options: { quick: { type: 'boolean' }, save: text, load: text, delay: text, slowdown: text },
+})
 const scenario: Scenario = {
   nodeCount: quick ? 12 : 60,
   cellSize: quick ? 8 : 20,
   delayMs: Number(flags.delay ?? 40),
+  // In real time, 60 daemons overload two cores.
+  slowdown: Number(flags.slowdown ?? (quick ? 1 : 3)),
   layoutIntervalMs: quick ? 20_000 : 40_000,
-  joinEveryMs: quick ? 0 : 2_000,
-  // Each join costs the grid several CPU seconds, so faster churn would saturate two cores.
-  replaceEveryMs: 15_000,
+  joinEveryMs: quick ? 0 : 1_000,
+  replaceEveryMs: 12_000,
   queryEveryMs: 500,
-  churnMs: quick ? 25_000 : 180_000,
+  churnMs: quick ? 25_000 : 108_000,
 }
 const SEEDS = [1, 2, 3, 4, 5]
 

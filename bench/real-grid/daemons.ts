@@ -16,9 +16,17 @@ export interface Daemon {
   readonly child: ChildProcess
 }
 
+const SLOW_TIME = import.meta.resolve('./slow-time.js')
 const ENTRY = join(import.meta.dirname, '../../dist/roost.js')
 /** Dozens of daemons share a few cores for a few minutes, which is too short for optimising compilers to pay off. */
-const NODE = [process.execPath, '--no-opt', '--no-maglev', '--single-threaded-gc']
+const NODE = [
+  process.execPath,
+  '--no-opt',
+  '--no-maglev',
+  '--single-threaded-gc',
+  '--max-semi-space-size=8',
+  `--import=${SLOW_TIME}`,
+]
 
 /**
  * Real daemons, each in its own network namespace. Plugins are off, because they run searches of their own. Records
@@ -28,15 +36,25 @@ export class Daemons {
   readonly up: Daemon[] = []
   readonly network: DelayedNetwork
   readonly #trace: Trace
+  readonly #env: Readonly<Record<string, string>>
   readonly #machines: Machine[] = []
   readonly #startedMs = performance.now()
   /** The last metrics of the daemons that were killed. */
   readonly #lastMetrics: ReadonlyMap<string, number>[] = []
   #ticket: string | undefined
 
-  constructor(trace: Trace) {
+  private constructor(trace: Trace, slowdown: number, env: Readonly<Record<string, string>>) {
     this.#trace = trace
-    this.network = new DelayedNetwork(trace.delayMs)
+    this.#env = env
+    this.network = new DelayedNetwork(trace.delayMs * slowdown)
+  }
+
+  /** Sets up the network. Time passes `slowdown` times as slowly for the daemons, and from now on for this process. */
+  static async create(trace: Trace, slowdown: number): Promise<Daemons> {
+    const env = { ROOST_SLOWDOWN: String(slowdown), ROOST_SLOWDOWN_SINCE: String(Date.now()) }
+    Object.assign(process.env, env)
+    await import(SLOW_TIME)
+    return new Daemons(trace, slowdown, env)
   }
 
   get nowMs(): number {
@@ -48,7 +66,7 @@ export class Daemons {
     const index = this.#machines.length
     const { address, through } = this.network.add(index)
     const name = `n${index + 1}`
-    const machine = new Machine({ ROOST_NAME: name, ROOST_LISTEN: address }, [...through, ...NODE], ENTRY)
+    const machine = new Machine({ ...this.#env, ROOST_NAME: name, ROOST_LISTEN: address }, [...through, ...NODE], ENTRY)
     this.#machines.push(machine)
     const { cellSize, layoutIntervalMs } = this.#trace.settings
     const discovery = { 'cell-size': cellSize, 'layout-interval': `${layoutIntervalMs}ms` }

@@ -8,6 +8,8 @@ export interface Scenario {
   readonly nodeCount: number
   readonly cellSize: number
   readonly delayMs: number
+  /** The factor by which time is slowed. All other times are as the daemons see them. */
+  readonly slowdown: number
   readonly layoutIntervalMs: number
   /** The time between joins while the grid grows, and between replacements during churn. */
   readonly joinEveryMs: number
@@ -33,7 +35,7 @@ export async function playOnDaemons(scenario: Scenario, signal: AbortSignal): Pr
   const churn = { fromMs: 0, untilMs: 0 }
   const trace: Trace = { settings: { cellSize, layoutIntervalMs }, delayMs, nodes: [], queries: [], churn }
   const rng = rngFor(1, 'scenario')
-  const daemons = new Daemons(trace)
+  const daemons = await Daemons.create(trace, scenario.slowdown)
   const answers: Answer[] = []
   const progress = (text: string): void => console.error(`  ${Math.round(daemons.nowMs / 1000)} s: ${text}`)
   const askFor = (ms: number): Promise<void> =>
@@ -46,7 +48,7 @@ export async function playOnDaemons(scenario: Scenario, signal: AbortSignal): Pr
       await Promise.all([daemons.add(drawLabels(rng)), sleep(scenario.joinEveryMs, undefined, { signal })])
       if (count % 10 === 0) progress(`${count} daemons have joined`)
     }
-    await sleep(layoutIntervalMs / 2, undefined, { signal })
+    await sleep(layoutIntervalMs / 4, undefined, { signal })
     progress('queries begin')
     await askFor(2 * layoutIntervalMs)
     progress('churn begins')
