@@ -90,7 +90,7 @@ export class Lab {
     await untilDone(machine, id)
   }
 
-  /** Submits a job that records each of its runs, and waits until its log is replicated. */
+  /** Submits a job that records each of its runs. */
   async submit(machine: Machine, name: string, description: object = {}): Promise<string> {
     const run = `echo ran >>${join(this.dir, name)}; echo ${name}`
     writeFileSync(join(machine.home, 'job.json'), JSON.stringify({ run, ...description }))
@@ -102,7 +102,11 @@ export class Lab {
 
   /** Checks from one machine that every file is intact, and that every job ran once and still has its output. */
   async verify({ machine }: LabMachine): Promise<void> {
-    await until('the volume is read', () => machine.json('fs', 'get', '-r', 'lab:/', 'copy'), WAIT_MS)
+    const download = (): Promise<boolean> => {
+      rmSync(join(machine.home, 'copy'), { recursive: true, force: true })
+      return machine.json('fs', 'get', '-r', 'lab:/', 'copy')
+    }
+    await until('the volume is read', download, WAIT_MS)
     for (const name of this.files)
       expect(readFileSync(join(machine.home, 'copy', name), 'utf8') === contentOf(name), name).toBe(true)
     for (const [name, id] of this.jobs) {
