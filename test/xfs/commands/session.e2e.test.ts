@@ -275,8 +275,10 @@ test('an interrupted get resumes unless the file has changed', async () => {
     let bytesCount = 0
     const cut = async function* (body: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Array> {
       for await (const bytes of body) {
-        if ((bytesCount += bytes.length) > bytesMax) throw new RoostError('CONNECTION_LOST', 'cut')
-        yield bytes.slice()
+        const kept = new Uint8Array(bytes.subarray(0, bytesMax - bytesCount))
+        bytesCount += bytes.length
+        yield kept
+        if (bytesCount > bytesMax) throw new RoostError('CONNECTION_LOST', 'cut')
       }
     }
     const fetch: CommandContext['fetch'] = async (url, init) => {
