@@ -49,12 +49,17 @@ export class PeersFiles {
   }
 }
 
-/** Returns the host of the first direct TCP address, preferring one that is not loopback. */
+/** Returns the host of the first direct address, preferring plain TCP to a reverse proxy, and both to loopback. */
 export function hostIn(addresses: readonly string[]): string | undefined {
   const hosts = addresses
-    .filter((address) => !/\/p2p-circuit|\/tcp\/\d+(\/tls)?\/ws/.test(address))
+    .filter((address) => !address.includes('/p2p-circuit'))
+    .sort((one, other) => Number(isWebSocket(one)) - Number(isWebSocket(other)))
     .flatMap((address) => /^\/(?:ip4|ip6|dns|dns4|dns6)\/([^/]+)\//.exec(address)?.[1] ?? [])
   return hosts.find((host) => !isLoopback(host)) ?? hosts[0]
+}
+
+function isWebSocket(address: string): boolean {
+  return /\/tcp\/\d+(\/tls)?\/ws/.test(address)
 }
 
 function isLoopback(host: string): boolean {

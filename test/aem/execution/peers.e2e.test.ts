@@ -52,6 +52,7 @@ test.each([
   [['/ip4/127.0.0.1/tcp/1'], '127.0.0.1'],
   [['/ip4/192.0.2.7/tcp/1/p2p/x/p2p-circuit', '/ip6/2001:db8::1/tcp/1'], '2001:db8::1'],
   [['/dns4/node.example/tcp/443/wss'], 'node.example'],
+  [['/dns4/proxy.example/tcp/443/wss', '/ip4/192.0.2.1/tcp/1'], '192.0.2.1'],
   [['/ip4/192.0.2.7/tcp/1/p2p/x/p2p-circuit'], undefined],
 ])('from %j, the chosen host is %s', (addresses, host) => {
   expect(hostIn(addresses)).toBe(host)
