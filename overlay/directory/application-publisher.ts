@@ -4,7 +4,13 @@ import { PUT_RECORDS_COUNT_MAX, shardKey, shardOf } from './application-messages
 import type { ApplicationReply } from './application-messages.ts'
 import { CALL_MS, SHARD_REPLICA_COUNT } from './application-ports.ts'
 import type { ApplicationEnv, ApplicationPorts } from './application-ports.ts'
-import { checkApplicationRecord, identityOf, isWithdrawal, signApplicationRecord } from './application-record.ts'
+import {
+  checkApplicationRecord,
+  identityOf,
+  isWithdrawal,
+  remainingMs,
+  signApplicationRecord,
+} from './application-record.ts'
 import type {
   ApplicationRecordFields,
   MemberStatement,
@@ -191,7 +197,8 @@ export class ApplicationPublisher {
     const { nowMs } = this.#env
     for (const [identity, { signed, renewAtMs, endsMs }] of this.#own) {
       if (!isWithdrawal(signed.record)) {
-        if (nowMs < renewAtMs) continue
+        // Readers reject the record as stale if the wall clock has jumped ahead.
+        if (nowMs < renewAtMs && remainingMs(signed.record, this.#env.wallMs) > 0) continue
         const renewed = this.#renewed(signed)
         this.#own.delete(identity)
         this.#own.set(identityOf(renewed.record), this.#ownOf(renewed))

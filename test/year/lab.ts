@@ -84,6 +84,7 @@ export class Lab {
   async work({ machine }: LabMachine, description: object = {}): Promise<void> {
     const name = `work-${this.files.length}-day-${this.day}`
     writeFileSync(join(machine.home, name), contentOf(name))
+    await untilVolumeFound(machine)
     await until(`${name} is stored`, () => machine.json('fs', 'put', name, `lab:/${name}`), WAIT_MS)
     this.files.push(name)
     const id = await this.submit(machine, name, description)
@@ -102,6 +103,7 @@ export class Lab {
 
   /** Checks from one machine that every file is intact, and that every job ran once and still has its output. */
   async verify({ machine }: LabMachine): Promise<void> {
+    await untilVolumeFound(machine)
     const download = (): Promise<boolean> => {
       rmSync(join(machine.home, 'copy'), { recursive: true, force: true })
       return machine.json('fs', 'get', '-r', 'lab:/', 'copy')
@@ -130,6 +132,11 @@ export class Lab {
 /** Returns enough text that it is stored as an object, not inside the catalog. */
 function contentOf(name: string): string {
   return `${name}\n`.repeat(10_000)
+}
+
+/** Waits for the volume's directory record, which is published again after the clocks have moved. */
+function untilVolumeFound(machine: Machine): Promise<void> {
+  return until('the volume is found', async () => (await machine.run('fs', 'ls', 'lab:/')).status === 0, WAIT_MS)
 }
 
 function untilDone(machine: Machine, id: string): Promise<void> {
