@@ -6,6 +6,7 @@ import { setMaxListeners } from 'node:events'
 import { readFileSync, writeFileSync } from 'node:fs'
 import { parseArgs } from 'node:util'
 import { mean } from '../sim/metrics/index.ts'
+import { whyNoNamespaces } from '../test/support/namespaces.ts'
 import { figuresOf, nodeSecondsOf } from './real-grid/figures.ts'
 import { replay } from './real-grid/replay.ts'
 import { playOnDaemons, type RealRun, type Scenario } from './real-grid/scenario.ts'
@@ -29,6 +30,11 @@ const scenario: Scenario = {
 }
 const SEEDS = [1, 2, 3, 4, 5]
 
+const obstacle = flags.load ? undefined : whyNoNamespaces()
+if (obstacle) {
+  console.error(`${obstacle}\nrun this benchmark as root, with iproute2 and nftables installed`)
+  process.exit(1)
+}
 header('Discovery on real daemons and in the simulator', { ...scenario, seeds: SEEDS.length })
 const interrupted = new AbortController()
 setMaxListeners(0, interrupted.signal)
