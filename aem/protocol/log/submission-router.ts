@@ -92,7 +92,7 @@ export class SubmissionRouter {
     if (own !== undefined && (own.delegation !== undefined || !localJobs.isClosed)) return host.self
     const leader = this.#dependencies.loggedLeader()
     if (leader === undefined || leader === host.self) return undefined
-    // Membership does not track a node that has moved to another cell.
+    // A node in another cell is unknown until it has answered a check.
     const state = host.nodes.get(leader)?.state
     return state === 'alive' || (state === undefined && this.#dependencies.ownGroup.group?.leader === leader)
       ? leader
