@@ -6,7 +6,7 @@ import { sandboxFileOf, type RemoteFile, WEB_URL, volumePathOf } from './staging
  * fields must therefore stay on upgraded nodes. Each node announces the newest job format that it reads; the first
  * release reads format 1 and announces nothing.
  */
-export const JOB_FORMAT = 2
+export const JOB_FORMAT = 3
 export const JOB_FORMAT_ATTRIBUTE = 'JobFormat'
 
 /** The fields of a parsed description in format 1. These lists never change. */
@@ -21,11 +21,24 @@ const REMOTE_FILE_FIELDS = new Set(['name', 'url', 'sha256'])
 const DEPENDENCY_FIELDS = new Set(['job', 'on'])
 const DEPENDENCY_OUTCOMES = new Set(['done', 'failed', 'any'])
 
-/** The fields of a description that format 2 gives new kinds of value. */
+/** The fields of a parsed description that format 3 adds. */
+const FORMAT_3_FIELDS = ['mounts']
+
+/** The fields of a description that later formats give new kinds of value. */
 interface ExtendedFields {
   readonly container?: string
   readonly after?: readonly { readonly job: string; readonly on: string }[]
   readonly stage: { readonly from?: readonly RemoteFile[]; readonly to?: string }
+}
+
+/** Returns the oldest format that can express a parsed description. */
+export function jobFormatOf(description: ExtendedFields): number {
+  if (needsFormat3(description)) return 3
+  return needsFormat2(description) ? 2 : 1
+}
+
+function needsFormat3(description: ExtendedFields): boolean {
+  return FORMAT_3_FIELDS.some((name) => name in description)
 }
 
 /** Returns whether a parsed description uses anything that format 1 lacks. */

@@ -8,7 +8,7 @@ import {
 } from './runtime/index.ts'
 import { sharedNeed, SFTP_URL, volumesOf } from './staging/index.ts'
 import { gpuExpressions } from './gpus.ts'
-import { JOB_FORMAT_ATTRIBUTE, needsFormat2 } from './job-format.ts'
+import { JOB_FORMAT_ATTRIBUTE, jobFormatOf } from './job-format.ts'
 
 /** Returns the job's requirements other than capacity: `where`, plus what its other fields imply. */
 export function requirementOf(description: RequirementFields & Pick<JobDescription, 'where' | 'gpus'>): string {
@@ -29,8 +29,8 @@ export interface Need {
 export function needsOf(description: RequirementFields): Need[] {
   const { isolate, container, stage, reserve, checkpoint } = description
   const needs: Need[] = []
-  if (needsFormat2(description))
-    needs.push({ text: 'a newer version of roost', expression: `${JOB_FORMAT_ATTRIBUTE} >= 2` })
+  const format = jobFormatOf(description)
+  if (format > 1) needs.push({ text: 'a newer version of roost', expression: `${JOB_FORMAT_ATTRIBUTE} >= ${format}` })
   if (isolate !== undefined) needs.push({ text: 'isolate', expression: `${ISOLATION_ATTRIBUTE} == true` })
   if (container !== undefined) {
     const isOfNode = !isRegistryImage(container) && !isStaged(container, stage)

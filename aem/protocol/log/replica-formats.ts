@@ -1,5 +1,5 @@
 import { RoostError, type PeerId } from '../../../overlay/index.ts'
-import { JOB_FORMAT_ATTRIBUTE, needsFormat2, type JobDescription } from '../jobspec/index.ts'
+import { JOB_FORMAT_ATTRIBUTE, jobFormatOf, JOB_FORMAT, type JobDescription } from '../jobspec/index.ts'
 import type { LogHost } from './group.ts'
 
 /**
@@ -9,13 +9,14 @@ import type { LogHost } from './group.ts'
 const PLUGIN_ATTRIBUTES = ['Volumes', 'Isolation', 'BatchSystem'] as const
 
 /**
- * Keeps jobs of format 2 out of job logs that outdated daemons replicate. Such a daemon could become the controller, and
+ * Keeps jobs of newer formats out of job logs that outdated daemons replicate. Such a daemon could become the controller, and
  * one job that it cannot parse would stop all jobs in the log.
  */
 export class ReplicaFormats {
   readonly #nodes: LogHost['nodes']
   readonly #ownJobs: () => readonly JobDescription[]
-  #usesFormat2 = false
+  /** The newest format in this node's log. */
+  #format = 1
   #hasCheckedOwnJobs = false
 
   /** `ownJobs` lists the jobs in this node's log, which may date from before a restart. */
@@ -26,20 +27,22 @@ export class ReplicaFormats {
 
   /** Returns whether a node may not replicate this node's log. It is replaced once an upgraded node is available. */
   isUnfit(peer: PeerId): boolean {
-    if (!this.isOutdated(peer)) return false
-    if (!this.#usesFormat2 && !this.#hasCheckedOwnJobs) {
+    if (!this.isOutdated(peer, JOB_FORMAT)) return false
+    if (!this.#hasCheckedOwnJobs) {
       const jobs = this.#ownJobs()
       this.#hasCheckedOwnJobs = jobs.length > 0
-      this.#usesFormat2 = jobs.some(needsFormat2)
+      this.#format = Math.max(this.#format, ...jobs.map(jobFormatOf))
     }
-    return this.#usesFormat2
+    return this.isOutdated(peer, this.#format)
   }
 
   /** Admits a job to a log with these replicas. Throws `JOB_FIELD_UNSUPPORTED` if one of them cannot read it. */
   admit(description: JobDescription, replicas: readonly PeerId[]): void {
-    if (!needsFormat2(description)) return
-    this.#usesFormat2 = true
-    const names = replicas.filter((peer) => this.isOutdated(peer)).map((peer) => this.#nodes.get(peer)?.name ?? peer)
+    const format = jobFormatOf(description)
+    this.#format = Math.max(this.#format, format)
+    const names = replicas
+      .filter((peer) => this.isOutdated(peer, format))
+      .map((peer) => this.#nodes.get(peer)?.name ?? peer)
     if (names.length === 0) return
     throw new RoostError(
       'JOB_FIELD_UNSUPPORTED',
@@ -51,8 +54,11 @@ export class ReplicaFormats {
     )
   }
 
-  isOutdated(peer: PeerId): boolean {
+  /** Returns whether a node is known to be unable to read a format. */
+  isOutdated(peer: PeerId, format = 2): boolean {
     const { attributes = {} } = this.#nodes.get(peer) ?? {}
-    return !(JOB_FORMAT_ATTRIBUTE in attributes) && PLUGIN_ATTRIBUTES.some((name) => name in attributes)
+    const announced = attributes[JOB_FORMAT_ATTRIBUTE]
+    if (typeof announced === 'number') return announced < format
+    return format > 1 && PLUGIN_ATTRIBUTES.some((name) => name in attributes)
   }
 }
