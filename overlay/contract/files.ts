@@ -12,6 +12,31 @@ export interface GridFiles {
   connect?(url: string, access: ServerAccess): Promise<FileServer>
   /** Writes the file of a `file:` URL as the daemon's user. The caller must check that this user asked for it. */
   writeLocal?(url: string, file: SentFile): Promise<void>
+  readonly mounts?: GrantedMounts
+}
+
+/**
+ * Mounts volumes for jobs. Each mount is a separate process that outlives the daemon, and both operations are
+ * idempotent. A mount calls the daemon, so the daemon must never access one synchronously.
+ */
+export interface GrantedMounts {
+  /** Returns why this node cannot mount volumes, if it cannot. */
+  problem(): string | undefined
+  mount(request: MountRequest): Promise<void>
+  /** Saves all writes and unmounts. Throws, after unmounting, if any write was lost. */
+  release(directory: string): Promise<void>
+}
+
+export interface MountRequest {
+  readonly member: PeerId
+  readonly grant: KeyedVolumeGrant
+  /** The directory of the volume that becomes the mount's root. */
+  readonly path: string
+  /** An empty local directory. It is created if it is missing. */
+  readonly directory: string
+  readonly isReadOnly?: boolean | undefined
+  /** The owner of the files, if not the daemon's user. Any user who can reach `directory` can then enter the mount. */
+  readonly account?: { readonly uid: number; readonly gid: number } | undefined
 }
 
 export interface ServerAccess {

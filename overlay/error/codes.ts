@@ -528,6 +528,11 @@ export const ERROR_CODES = {
     meaning: "too few of the file's stores are reachable",
     hint: "check the stores with `roost fs df`, and the file's replicas with `roost fs where`",
   },
+  CATALOG_OUTDATED: {
+    exit: EXIT.conflict,
+    meaning: "a replica of the volume's catalog is too old for this operation",
+    hint: 'start and upgrade the nodes that `roost doctor` lists',
+  },
   VOLUME_NOT_FOUND: {
     exit: EXIT.notFound,
     meaning: 'the volume does not exist',

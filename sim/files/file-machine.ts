@@ -4,6 +4,7 @@ import type { Quotas } from '../../overlay/quota/index.ts'
 import { STATEMENT_CONTEXT, statementToSign } from '../../overlay/vo/index.ts'
 import {
   Capabilities,
+  CATALOG_FORMAT,
   RepairLoop,
   CatalogInspector,
   Collector,
@@ -159,6 +160,7 @@ export class FileMachine {
       new CatalogInspector(host, stores, store),
     )
     nodes.offer('xfs', () => ({
+      CatalogFormat: CATALOG_FORMAT,
       [FREE_SPACE_ATTRIBUTE]: this.disk.isFull || this.isLeaving ? 0 : FREE_BYTES,
       ...(this.isLeaving && { [DRAINING_ATTRIBUTE]: true }),
     }))

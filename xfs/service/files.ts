@@ -244,6 +244,9 @@ export function toFileEntry({ attributes = {}, ...entry }: Entry): FileEntry {
 }
 
 /** Converts a catalog's volume information to its API form. */
-export function toVolumeReport(name: string, { type: _type, epoch: _epoch, keyId, ...info }: VolumeInfo): VolumeReport {
+export function toVolumeReport(
+  name: string,
+  { type: _type, epoch: _epoch, format: _format, keyId, ...info }: VolumeInfo,
+): VolumeReport {
   return { name, ...info, ...(keyId && { keyId: Buffer.from(keyId).toString('hex') }) }
 }

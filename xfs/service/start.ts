@@ -5,6 +5,7 @@ import { parseBytes, RoostError } from '../../overlay/index.ts'
 import {
   advertiseLeaderless,
   Capabilities,
+  CATALOG_FORMAT,
   CatalogInspector,
   RepairLoop,
   Collector,
@@ -95,7 +96,7 @@ export async function startFiles(pluginHost: Host): Promise<RunningPlugin> {
   new Collector({ host, store, volumes, losses }).run().catch(() => {})
   const stopOffering = host.nodes.offer('xfs', () => ({
     ...storeAttributesOf(pluginHost, store, capacityBytes),
-    CatalogFormat: 2,
+    CatalogFormat: CATALOG_FORMAT,
     ...advertiseLeaderless(host, volumes.localReplicas()),
   }))
   pluginHost.metrics.gauge('store_used_bytes', "Bytes used by this node's object store", () => store.usage.usedBytes)

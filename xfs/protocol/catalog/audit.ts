@@ -10,6 +10,7 @@ const ACTIONS: Readonly<Partial<Record<CatalogCommand['type'], string | null>>> 
   'set-policy': 'fs.volume.configure',
   revoke: 'fs.volume.revoke',
   rebalance: 'fs.volume.rebalance',
+  upgrade: 'fs.volume.upgrade',
   amend: 'fs.write',
   // Each change in a batch is applied, and recorded, by itself.
   batch: null,

@@ -2,6 +2,7 @@ import { RoostError, VOLUME_GRANT_ACTION, type CommandHold } from '../../../over
 import type { ApplyContext, DefinedValue, PeerId, ReplicatedService } from '../../../overlay/index.ts'
 import { volumeNameOf } from '../objects.ts'
 import { applyAudited, recordRefusal } from './audit.ts'
+import { catalogOutdated, formatInUse, formatOf } from './format.ts'
 import type { FileMaps } from './file-maps.ts'
 import { catalogCommand, catalogQuery, type CatalogCommand, type CatalogQuery, type CatalogReply } from './messages.ts'
 import type { Rows, Volume } from './rows.ts'
@@ -85,6 +86,7 @@ export class Catalog implements ReplicatedService<CatalogCommand, CatalogReply, 
   }
 
   admit(command: CatalogCommand, peer?: PeerId): void {
+    this.#requireFormat(formatOf(command))
     if (command.type === 'restore-quorum' && peer !== this.#state.host.runtime.self)
       throw new RoostError('DENIED', "only the catalog's leader may restore the write quorum")
     if (command.type === 'set-heir') return admitHeir(this.#state, command)
@@ -112,9 +114,13 @@ export class Catalog implements ReplicatedService<CatalogCommand, CatalogReply, 
     return applyAudited(this.#state, command, context, () => this.#apply(command, context))
   }
 
-  #apply(command: CatalogCommand, { index, atMs, peer, isReplay }: ApplyContext): CatalogReply {
+  #apply(command: CatalogCommand, context: ApplyContext): CatalogReply {
+    const { atMs, peer } = context
     if (command.type === 'found') return createVolume(this.#state, command, { peer, atMs })
-    this.#state.requireVolume()
+    const before = this.#state.requireVolume()
+    const format = formatOf(command)
+    if (format > formatInUse(before)) this.rows.volume.set('', { ...before, format })
+    const index = this.#state.nextSerial(context.index)
     this.#state.atMs = atMs
     if (command.type === 'tidy') return collectGarbage(this.#state, { atMs: command.atMs, groupMs: atMs })
     this.maps.sweep(atMs)
@@ -129,6 +135,8 @@ export class Catalog implements ReplicatedService<CatalogCommand, CatalogReply, 
     this.#state.authorizations.require(peer, command.by, atMs)
     const by = this.#state.peers.numberOf(command.by)
     switch (command.type) {
+      case 'upgrade':
+        return { type: 'done' }
       case 'set-policy':
         return setPolicy(this.#state, command, by)
       case 'rebalance':
@@ -151,8 +159,7 @@ export class Catalog implements ReplicatedService<CatalogCommand, CatalogReply, 
         this.snapshots.remove(command.name)
         return { type: 'done' }
       case 'batch':
-        for (const change of command.changes)
-          this.apply({ ...change, by: command.by, atMs: command.atMs }, { index, atMs, peer, isReplay })
+        for (const change of command.changes) this.apply({ ...change, by: command.by, atMs: command.atMs }, context)
         return { type: 'done' }
       case 'make-directory':
         return createEntry(this.#state, command, by, { type: 'directory', mode: command.mode, linksCount: 2 })
@@ -307,6 +314,13 @@ export class Catalog implements ReplicatedService<CatalogCommand, CatalogReply, 
       this.maps.forget()
       load(chunk)
     }
+  }
+
+  #requireFormat(format: number): void {
+    if (format === 1) return
+    const volume = this.#state.requireVolume()
+    const formats = this.#state.host.replicaFormats?.(volume.id) ?? []
+    if (formats.some((known = formatInUse(volume)) => known < format)) throw catalogOutdated(volumeNameOf(volume.id))
   }
 
   #requireSession(

@@ -2,6 +2,7 @@ import { volumeGrantShape, shape, VOTERS_MAX, type PeerId, type ShapeOf } from '
 import { capabilityShape } from '../capability.ts'
 import { parseAcknowledgement } from '../objects.ts'
 import { ACCESS_COUNT_MAX, accessChange, defaultAccess, memberRights } from './access.ts'
+import { CATALOG_FORMAT } from './format.ts'
 import { healthShape } from './health.ts'
 import { GROUP_MEMBERS_COUNT_MAX, groupName, GROUPS_COUNT_MAX } from './member-groups.ts'
 import { PINS_COUNT_MAX } from './pins.ts'
@@ -125,6 +126,8 @@ export const catalogCommand = shape.union({
   }),
   /** Deletes the volume with this id and all its contents. */
   'remove-volume': shape.record({ ...by, id: text }),
+  /** Raises the volume's format; see format.ts. */
+  upgrade: shape.record({ ...by, format: shape.integer(3, CATALOG_FORMAT) }),
   /** Invalidates all capabilities issued so far. */
   revoke: shape.record(by),
   /** Authorises the sending node to act for `by`, who has signed the request. */
@@ -338,6 +341,7 @@ export const catalogReply = shape.union({
     ...tuning,
     quotaBytes: shape.optional(number),
     keyId: shape.optional(shape.bytes(KEY_ID_BYTES)),
+    format: shape.optional(number),
     epoch: shape.optional(number),
     usedBytes: number,
     inodesCount: number,

@@ -39,6 +39,10 @@ export interface Volume extends Tuning {
   readonly epoch?: number
   readonly usedBytes: number
   readonly nextInode: number
+  /** The catalog's format, from 3 on; see format.ts. */
+  readonly format?: number
+  /** The last number that `CatalogState.nextSerial` has returned. */
+  readonly serial?: number
   /** Set when the replica count was lowered, until the surplus replicas have been removed. */
   readonly hasSurplus?: boolean
   /** Set while rebalancing is pending. */
@@ -153,6 +157,8 @@ const volume = shape.record({
   keyId: shape.optional(shape.bytes(KEY_ID_BYTES)),
   usedBytes: number,
   nextInode: number,
+  format: shape.optional(number),
+  serial: shape.optional(number),
   heirs: shape.optional(shape.table(number, { countMax: HEIRS_COUNT_MAX, keyCharsMax: 16 })),
   epoch: shape.optional(number),
   isAttested: shape.optional(shape.boolean),

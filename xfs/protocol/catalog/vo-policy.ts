@@ -74,6 +74,7 @@ const ACTIONS: Readonly<
   reserve: 'fs.write',
   rebalance: 'fs.configure',
   revoke: 'fs.configure',
+  upgrade: 'fs.read',
   lock: 'fs.read',
   'renew-locks': 'fs.read',
   remove: 'fs.remove',

@@ -34,14 +34,17 @@ export function chooseCatalogReplicas(
   ).slice(0, wantedCount)
 }
 
-/** Returns whether a known member of a catalog's group runs the first release. */
-export function hasOutdatedReplica({ nodes }: Pick<DataHost, 'nodes'>, group: GroupState | undefined): boolean {
+/** Returns the newest catalog format that each member of a group reads, or undefined for an unknown node. */
+export function replicaFormats(
+  { nodes }: Pick<DataHost, 'nodes'>,
+  group: GroupState | undefined,
+): (number | undefined)[] {
   const { voters = [], learners = [] } = group?.configuration ?? {}
-  return [...voters.map(({ peer }) => peer), ...learners].some((peer) => isOutdated(nodes.get(peer)))
+  return [...voters.map(({ peer }) => peer), ...learners].map((peer) => formatReadBy(nodes.get(peer)))
 }
 
-function isOutdated(node: NodeInfo | undefined): boolean {
-  return node !== undefined && node.attributes['CatalogFormat'] === undefined
+function formatReadBy(node: NodeInfo | undefined): number | undefined {
+  return node && (Number(node.attributes['CatalogFormat']) || 1)
 }
 
 /** Waits until all learners of a group have become voters, or until the timeout. */
@@ -77,7 +80,7 @@ const NO_CHANGE: Change = { fresh: [] }
 export async function maintainCatalogReplicas(
   dependencies: CatalogReplicasContext,
   volume: Pick<Volume, 'name' | 'group' | 'change'>,
-  { needsCurrentFormat = false } = {},
+  formatInUse: () => number = () => 1,
 ): Promise<boolean> {
   const { host } = dependencies
   const { group, name } = volume
@@ -86,7 +89,7 @@ export async function maintainCatalogReplicas(
   const { fresh, going } = retirement ?? (await nextChange(dependencies, group))
   if (fresh.length === 0 && going === undefined) return false
   // The choice is random, so a later round can find an upgraded node.
-  if (needsCurrentFormat && fresh.some((peer) => isOutdated(host.nodes.get(peer)))) return false
+  if (fresh.some((peer) => (formatReadBy(host.nodes.get(peer)) ?? 1) < formatInUse())) return false
   await Promise.all(fresh.map((peer) => volume.change('add', peer)))
   // A single replica may hand over to another single one, but a catalog with three drops below three only for a retirement.
   const leftCountMin =

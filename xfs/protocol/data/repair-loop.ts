@@ -1,5 +1,5 @@
 import { Absences, asRoostError } from '../../../overlay/index.ts'
-import type { Catalog } from '../catalog/index.ts'
+import { formatInUse, type Catalog } from '../catalog/index.ts'
 import type { Copies } from './copies.ts'
 import type { DataHost } from './data-host.ts'
 import { maintainCatalogReplicas } from './catalog-replicas.ts'
@@ -89,7 +89,7 @@ export class RepairLoop {
     const { host, repair, copies, stores } = this.#dependencies
     try {
       // Move catalog replicas first, so that a node is safe to remove once the health report shows no objects on it.
-      const format = { needsCurrentFormat: catalog.volume?.heirs !== undefined }
+      const format = (): number => formatInUse(catalog.volume)
       if (await maintainCatalogReplicas({ host, absences: this.#absences, stores }, volume, format)) return 0
       const lowered = catalog.volume?.lowered
       if (lowered && (await stores.offersFor(lowered.fromCount)).length >= lowered.fromCount)

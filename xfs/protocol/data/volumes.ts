@@ -11,7 +11,9 @@ import {
 import { CAPABILITY_MS, type Capability } from '../capability.ts'
 import {
   Catalog,
+  catalogOutdated,
   catalogReply,
+  formatOf,
   creationRequest,
   SECRET_BYTES,
   type CatalogCommand,
@@ -23,7 +25,7 @@ import {
 import { volumeNameOf, type VolumeId } from '../objects.ts'
 import { catalogUnreachable, describeDownNodes, findLeaderless, listDownNodes } from './availability.ts'
 import type { DataHost } from './data-host.ts'
-import { chooseCatalogReplicas, waitForVoters, CATALOG_REPLICAS_COUNT, hasOutdatedReplica } from './catalog-replicas.ts'
+import { chooseCatalogReplicas, waitForVoters, CATALOG_REPLICAS_COUNT, replicaFormats } from './catalog-replicas.ts'
 import { VolumeKeys } from './cipher.ts'
 import type { Member } from './volume-session.ts'
 import { Allowances } from './allowances.ts'
@@ -89,6 +91,8 @@ export class Volumes {
     const { groups, runtime, trust, policy } = this.#host
     const members = (volume: VolumeId): readonly PeerId[] =>
       this.of(volumeNameOf(volume)).group?.configuration.voters.map(({ peer }) => peer) ?? []
+    const formatsOf = (id: VolumeId): (number | undefined)[] =>
+      replicaFormats(this.#host, this.of(volumeNameOf(id)).group)
     const allowances = this.#host.quotas && new Allowances(this.#host, this.#host.quotas, this)
     const hooks: GroupHooks = {
       servesOriginalId: true,
@@ -103,7 +107,8 @@ export class Volumes {
         vo: trust.vo,
         audit: this.#host.audit,
         handovers: trust.handovers,
-        hasOutdatedReplica: (id) => hasOutdatedReplica(this.#host, this.of(volumeNameOf(id)).group),
+        hasOutdatedReplica: (id) => formatsOf(id).includes(1),
+        replicaFormats: formatsOf,
         mayHoldSetAside: (id, store) => this.of(volumeNameOf(id)).mayHoldSetAside(store),
         requireSession: trust.requireSession,
         policy,
@@ -274,11 +279,24 @@ export class Volume {
 
   /** Runs a command. When the promise resolves, the command has been applied exactly once. */
   async execute<Type extends CatalogReply['type']>(type: Type, command: CatalogCommand): Promise<ReplyOf<Type>> {
+    if (command.type !== 'upgrade' && formatOf(command) > 1) await this.#upgradeFor(command)
     try {
       return expected(type, await this.#withCatalog(() => this.#catalog.execute(command, { timeoutMs: ASK_MS })))
     } catch (thrown) {
       throw this.#explain(thrown)
     }
+  }
+
+  /** Raises the format with a command of its own, which an older leader rejects. It would silently drop new fields. */
+  async #upgradeFor(command: CatalogCommand): Promise<void> {
+    const format = formatOf(command)
+    if (((await this.known()).format ?? 1) >= format) return
+    await this.execute('done', { type: 'upgrade', by: command.by, atMs: command.atMs, format }).catch(
+      (thrown: unknown) => {
+        throw asRoostError(thrown).code === 'MESSAGE_MALFORMED' ? catalogOutdated(this.name) : thrown
+      },
+    )
+    await this.info()
   }
 
   /** Checks whether the catalog answers. Returns the error if it does not. */

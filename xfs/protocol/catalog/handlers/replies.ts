@@ -49,6 +49,7 @@ export function describeVolume(
   {
     nextInode: _next,
     secret: _secret,
+    serial: _serial,
     hasSurplus: _hasSurplus,
     isUneven: _isUneven,
     lowered: _lowered,

@@ -34,6 +34,8 @@ export interface CatalogHost {
   readonly handovers?: (() => ReadonlyMap<PeerId, { readonly heir: PeerId }>) | undefined
   /** Returns whether a replica runs the first release, which would skip newer commands and diverge. */
   hasOutdatedReplica?(volume: VolumeId): boolean
+  /** Returns the newest format that each replica reads, or undefined for a replica whose node is unknown. */
+  replicaFormats?(volume: VolumeId): readonly (number | undefined)[]
   /** Returns whether a store may have objects that only a set-aside replica of the catalog refers to. */
   mayHoldSetAside?(volume: VolumeId, store: PeerId): boolean
   /** Returns the nodes that replicate the volume's catalog. */
@@ -83,6 +85,18 @@ export class CatalogState {
     if (this.volume) return this.volume
     if (this.rows.removed.size > 0) throw new RoostError('VOLUME_NOT_FOUND', 'this volume was removed')
     throw new RoostError('CONFLICT', 'this volume is still being created', { hint: 'try again in a moment' })
+  }
+
+  /**
+   * Returns a number for a new map, version or snapshot. Before format 3 it is the command's log index. Since then one
+   * command can take several, so the numbers run ahead of the log.
+   */
+  nextSerial(index: number): number {
+    const volume = this.requireVolume()
+    if (volume.format === undefined) return index
+    const serial = Math.max(index, (volume.serial ?? 0) + 1)
+    this.rows.volume.set('', { ...volume, serial })
+    return serial
   }
 
   requireVolumeOwner(by: number): Volume {

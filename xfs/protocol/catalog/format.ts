@@ -1,0 +1,28 @@
+import { RoostError } from '../../../overlay/index.ts'
+import type { CatalogCommand } from './messages.ts'
+import type { Volume } from './rows.ts'
+
+/**
+ * A replica skips the commands and fields that it does not know, and would then diverge. So each node advertises the
+ * newest format that it reads, a leader admits only commands that all replicas read, and a volume that has used a
+ * format never gets an older replica. Format 1 is the first release, and 2 added handovers and logins.
+ */
+export const CATALOG_FORMAT = 3
+
+/** Returns the format that a command needs. Handovers and logins have checks of their own. */
+export function formatOf(command: CatalogCommand): number {
+  if (command.type === 'upgrade') return command.format
+  return 1
+}
+
+/** Returns the format that a node must read to hold a replica of this volume's catalog. */
+export function formatInUse(volume: Volume | undefined): number {
+  return volume?.format ?? (volume?.heirs ? 2 : 1)
+}
+
+export function catalogOutdated(name: string): RoostError {
+  return new RoostError(
+    'CATALOG_OUTDATED',
+    `a catalog replica of volume ${name} runs an older or unknown roost version`,
+  )
+}
