@@ -392,6 +392,11 @@ export const ERROR_CODES = {
     meaning: 'the node does not store this file chunk',
     hint: 'try another replica; `roost fs where` lists them',
   },
+  CHECKSUM_MISMATCH: {
+    exit: EXIT.usage,
+    meaning: 'the uploaded data does not match the checksum that was sent with it',
+    hint: 'nothing was written; check that the source is not changing, and upload it again',
+  },
   OBJECT_CORRUPT: {
     exit: EXIT.failed,
     meaning: 'a file chunk does not match its hash',

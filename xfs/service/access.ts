@@ -12,6 +12,7 @@ export const FILE_ACCESS: AccessTable = {
   'PUT /files/{volume}/{path}': AS_MEMBER,
   'PATCH /files/{volume}/{path}': AS_MEMBER,
   'POST /files/{volume}/{path}': AS_MEMBER,
+  'DELETE /files/{volume}/{path}': AS_MEMBER,
 
   // Volumes and entries
   'GET /volumes': OPEN,

@@ -1,3 +1,4 @@
+import { createHash } from 'node:crypto'
 import type { Context } from 'hono'
 import type { RouteBindings } from '../../overlay/contract/index.ts'
 import { asRoostError, disposable, RoostError } from '../../overlay/index.ts'
@@ -5,6 +6,8 @@ import { posixError, type OpenFile, type PartOptions } from '../protocol/index.t
 import { contentRangeOf, rangeOf } from './byte-range.ts'
 import type { Files } from './files.ts'
 import type { FileLocation, Parts } from './parts.ts'
+import { effectiveRange, failedPrecondition, isNotModified, writePreconditionsOf, type HeaderOf, type Validators } from './preconditions.ts'
+import type { FileEntry } from './schemas.ts'
 
 type RouteContext = Context<RouteBindings>
 
@@ -16,20 +19,25 @@ interface Writers {
 /** Formats a file version as an entity tag. */
 const tagOf = (version: number): string => `"${version}"`
 
+/** Returns a file's validators. HTTP does not allow a modification time in the future. */
+function validatorsOf({ version, modifiedMs }: Pick<FileEntry, 'version' | 'modifiedMs'>): Validators {
+  return { etag: tagOf(version), modifiedMs: Math.min(modifiedMs, Date.now()) }
+}
+
 /** Responds with a file, or with the requested range of it. */
 export function sendFile({ entry, read }: OpenFile, path: string, context: RouteContext): Response {
-  const etag = tagOf(entry.version)
+  const { etag, modifiedMs } = validatorsOf(entry)
   const headers = {
     etag,
     'accept-ranges': 'bytes',
-    'last-modified': new Date(entry.modifiedMs).toUTCString(),
+    'last-modified': new Date(modifiedMs).toUTCString(),
     'content-type': 'application/octet-stream',
   }
-  if (![undefined, '*', etag].includes(context.req.header('if-match'))) throw posixError('ESTALE', path)
-  if (context.req.header('if-none-match') === etag) return new Response(null, { status: 304, headers: headers })
-  const ifRange = context.req.header('if-range')
-  const isSame = ifRange === undefined || ifRange === etag
-  const range = rangeOf(isSame ? context.req.header('range') : undefined, entry.sizeBytes)
+  const header: HeaderOf = (name) => context.req.header(name)
+  const failed = failedPrecondition(header, { etag, modifiedMs }, 'read')
+  if (isNotModified(failed)) return new Response(null, { status: 304, headers })
+  if (failed) throw posixError('ESTALE', path)
+  const range = rangeOf(context.req.method === 'HEAD' ? undefined : effectiveRange(header, etag), entry.sizeBytes)
   if (range === 'unsatisfiable')
     return new Response(null, { status: 416, headers: { 'content-range': `bytes */${entry.sizeBytes}` } })
   const { from, until } = range ?? { from: 0, until: entry.sizeBytes }
@@ -44,19 +52,17 @@ export function sendFile({ entry, read }: OpenFile, path: string, context: Route
   })
 }
 
-/**
- * Writes a whole file of any size. `If-Match` requires a version, and `If-None-Match: *` requires that the file is new.
- */
+/** Writes a whole file of any size. */
 export async function putFile({ files }: Writers, location: FileLocation, context: RouteContext): Promise<Response> {
   const { volume, path, member } = location
   const options = await optionsOf(files, location, context)
   const expectedBytes = Number(context.req.header('content-length') ?? context.req.query('sizeBytes'))
-  const entry = await files.write(volume, path, context.env.chunks ?? bodyOf(context), {
+  const written = files.write(volume, path, bodyOf(context, context.env.chunks), {
     ...options,
     member,
     ...(Number.isSafeInteger(expectedBytes) && { expectedBytes }),
   })
-  return context.json(entry, 200, { etag: tagOf(entry.version) })
+  return respondToWrite(written, context)
 }
 
 /**
@@ -70,8 +76,8 @@ export async function putPart(
   context: RouteContext,
 ): Promise<Response> {
   const range = contentRangeOf(context.req.header('content-range'))
-  const entry = await parts.write(location, range, bodyOf(context), await optionsOf(files, location, context))
-  return context.json(entry, 200, { etag: tagOf(entry.version) })
+  const written = parts.write(location, range, bodyOf(context), await optionsOf(files, location, context))
+  return respondToWrite(written, context)
 }
 
 /** Appends the request body to a file, which is one of the uses of `POST` (RFC 9110, section 9.3.3). */
@@ -80,12 +86,51 @@ export async function appendPart(
   location: FileLocation,
   context: RouteContext,
 ): Promise<Response> {
-  const entry = await parts.append(location, bodyOf(context), await optionsOf(files, location, context))
-  return context.json(entry, 200, { etag: tagOf(entry.version) })
+  const written = parts.append(location, bodyOf(context), await optionsOf(files, location, context))
+  return respondToWrite(written, context)
 }
 
-function bodyOf({ req }: RouteContext): AsyncIterable<Uint8Array> {
-  return req.raw.body ?? new Blob([]).stream()
+/** Removes a file, a symbolic link or an empty directory. */
+export async function deleteFile(files: Files, location: FileLocation, { req }: RouteContext): Promise<Response> {
+  const { volume, path, member } = location
+  const { type } = await files.lookup(volume, path, { member, isLink: true })
+  const ifVersion = await matchingVersion(files, location, (name) => req.header(name))
+  await files.remove(volume, path, { member, isDirectory: type === 'directory', ifVersion })
+  return new Response(null, { status: 204 })
+}
+
+async function respondToWrite(written: Promise<FileEntry>, context: RouteContext): Promise<Response> {
+  try {
+    const entry = await written
+    return context.json(entry, 200, { etag: tagOf(entry.version) })
+  } catch (thrown) {
+    // Elsewhere this code has the status 409, but in a write it can only come from a precondition.
+    const error = asRoostError(thrown)
+    if (error.code === 'EEXIST') return context.json({ error: error.toJSON() }, 412)
+    throw thrown
+  }
+}
+
+/** Returns the request body. If it does not match `Content-MD5`, it ends with an error, so nothing is committed. */
+function bodyOf({ req }: RouteContext, chunks?: AsyncIterable<Uint8Array>): AsyncIterable<Uint8Array> {
+  const body = chunks ?? req.raw.body ?? new Blob([]).stream()
+  const expected = req.header('content-md5')
+  if (expected === undefined) return body
+  if (/^[A-Za-z0-9+/]{22}==$/.test(expected)) return verified(body, expected)
+  throw new RoostError('USAGE', `invalid Content-MD5: ${expected}`, {
+    hint: 'send the digest in base64, as printed by `openssl md5 -binary FILE | base64`',
+  })
+}
+
+async function* verified(body: AsyncIterable<Uint8Array>, expected: string): AsyncGenerator<Uint8Array, void, void> {
+  const md5 = createHash('md5')
+  for await (const bytes of body) {
+    md5.update(bytes)
+    yield bytes
+  }
+  const actual = md5.digest('base64')
+  if (actual !== expected)
+    throw new RoostError('CHECKSUM_MISMATCH', `the body has the MD5 digest ${actual}, but Content-MD5 is ${expected}`)
 }
 
 async function optionsOf(
@@ -93,35 +138,43 @@ async function optionsOf(
   location: FileLocation,
   { req }: RouteContext,
 ): Promise<PartOptions & { readonly mode: number }> {
-  const ifMatch = req.header('if-match')
   return {
     mode: modeOf(req.query('mode')),
-    ifVersion: ifMatch === '*' ? await versionNow(files, location) : versionOf(ifMatch, req.header('if-none-match')),
+    ifVersion: await requiredVersion(files, location, (name) => req.header(name)),
     signal: req.raw.signal,
   }
 }
 
-async function versionNow(files: Files, { volume, path, member }: FileLocation): Promise<number> {
-  try {
-    return (await files.lookup(volume, path, { member, isLink: false })).version
-  } catch (thrown) {
-    throw asRoostError(thrown).code === 'ENOENT' ? posixError('ESTALE', path, 'the file does not exist') : thrown
+/** Converts a write's preconditions to the version that the catalog must find when it commits. 0 means no file. */
+async function requiredVersion(files: Files, location: FileLocation, header: HeaderOf): Promise<number | undefined> {
+  // The two common cases need no lookup.
+  if (writePreconditionsOf(header).length === 1) {
+    if (header('if-none-match') === '*') return 0
+    const [, version] = /^"(\d{1,15})"$/.exec(header('if-match') ?? '') ?? []
+    if (version !== undefined) return Number(version)
   }
+  return matchingVersion(files, location, header)
+}
+
+/** Returns the current version if it meets the preconditions, or undefined if there are none. Throws `ESTALE`. */
+async function matchingVersion(
+  files: Files,
+  { volume, path, member }: FileLocation,
+  header: HeaderOf,
+): Promise<number | undefined> {
+  if (writePreconditionsOf(header).length === 0) return undefined
+  const entry = await files.lookup(volume, path, { member, isLink: false }).catch((thrown: unknown) => {
+    if (asRoostError(thrown).code === 'ENOENT') return undefined
+    throw thrown
+  })
+  const failed = failedPrecondition(header, entry && validatorsOf(entry), 'write')
+  if (failed) throw posixError('ESTALE', path, entry ? `the precondition ${failed} failed` : 'the file does not exist')
+  return entry?.version ?? 0
 }
 
 function modeOf(text = '644'): number {
   if (/^[0-7]{3,4}$/.test(text)) return Number.parseInt(text, 8)
   throw new RoostError('USAGE', `query.mode: invalid mode ${text}`, {
     hint: 'use three or four octal digits, such as 640',
-  })
-}
-
-function versionOf(ifMatch: string | undefined, ifNoneMatch: string | undefined): number | undefined {
-  if (ifNoneMatch === '*') return 0
-  if (ifMatch === undefined) return undefined
-  const [, version] = /^"(\d{1,15})"$/.exec(ifMatch) ?? []
-  if (version !== undefined) return Number(version)
-  throw new RoostError('USAGE', `If-Match: invalid entity tag ${ifMatch}`, {
-    hint: 'use the `ETag` from a `GET` response',
   })
 }

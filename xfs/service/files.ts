@@ -168,6 +168,16 @@ export class Files {
     return toFileEntry((await volume.execute('entry', commandOf(change))).entry)
   }
 
+  /** Removes a name. With `ifVersion`, the file that it leads to must have that version. */
+  async remove(
+    name: string,
+    path: string,
+    { member, isDirectory, ifVersion }: { member: Member; isDirectory: boolean; ifVersion: number | undefined },
+  ): Promise<void> {
+    const condition = ifVersion !== undefined && { ifVersion }
+    await this.#use(name, member).execute('done', { type: 'remove', place: { path }, isDirectory, ...condition })
+  }
+
   async batch(name: string, changes: readonly NameChange[], member: Member): Promise<void> {
     await this.#use(name, member).execute('done', { type: 'batch', changes: changes.map(commandOf) } as Command)
   }

@@ -4,7 +4,7 @@ import type { RouteBindings, Routes } from '../../overlay/contract/index.ts'
 import { RoostError } from '../../overlay/index.ts'
 import { deliver } from './delivery.ts'
 import { bytes, failure, json, refuseInvalid, SIGNED, jsonBody } from './openapi.ts'
-import { appendPart, putFile, putPart, sendFile } from './file-bytes.ts'
+import { appendPart, deleteFile, putFile, putPart, sendFile } from './file-bytes.ts'
 import type { Files } from './files.ts'
 import type { Members } from './members.ts'
 import {
@@ -171,6 +171,7 @@ export function fileRoutes({ files, parts, members }: FileRouteDependencies) {
   )
   app.patch('/files/:volume/*', (context) => putPart(writers, locationOf(context), context))
   app.post('/files/:volume/*', (context) => appendPart(writers, locationOf(context), context))
+  app.delete('/files/:volume/*', (context) => deleteFile(files, locationOf(context), context))
   app.openAPIRegistry.registerPath({
     method: 'get',
     path: filePath,
@@ -183,7 +184,7 @@ export function fileRoutes({ files, parts, members }: FileRouteDependencies) {
     method: 'put',
     path: filePath,
     summary: 'Atomically create or replace a file of any size',
-    description: `${SIGNED} \`If-Match\` requires the file to have an \`ETag\`, and \`If-None-Match: *\` requires that it does not exist. The query parameter \`mode\` sets the mode of a new file, and \`sizeBytes\` announces the size of a chunked upload.`,
+    description: `${SIGNED} \`If-Match\` requires the file to have an \`ETag\`, and \`If-None-Match: *\` requires that it does not exist. The other preconditions of RFC 9110 and \`Content-MD5\` are checked too. The query parameter \`mode\` sets the mode of a new file, and \`sizeBytes\` announces the size of a chunked upload.`,
     request: { params: fileParams, body: { content: bytes } },
     responses: json(entrySchema, 'The data has reached the write quorum'),
   })
@@ -202,6 +203,14 @@ export function fileRoutes({ files, parts, members }: FileRouteDependencies) {
     description: `${SIGNED} The file is created if it does not exist.`,
     request: { params: fileParams, body: { content: bytes } },
     responses: json(entrySchema, 'The data has reached the write quorum'),
+  })
+  app.openAPIRegistry.registerPath({
+    method: 'delete',
+    path: filePath,
+    summary: 'Remove a file, a symbolic link or an empty directory',
+    description: `${SIGNED} Preconditions work as for \`PUT\`.`,
+    request: { params: fileParams },
+    responses: { 204: { description: 'The name has been removed' }, ...failure },
   })
   const locationOf = (context: Context<RouteBindings>): FileLocation => {
     const [, , volume = '', ...names] = new URL(context.req.url).pathname.split('/').map(decoded)

@@ -1,4 +1,5 @@
-import { randomBytes } from 'node:crypto'
+import { hash, randomBytes } from 'node:crypto'
+import { request as httpRequest } from 'node:http'
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -58,6 +59,50 @@ test('a partial write with a wrong range or a stale ETag changes nothing', async
   await patch('W', mine)
   await expect(patch('V', mine)).rejects.toMatchObject({ code: 'ESTALE' })
   expect(await textOf('g')).toBe('Whole')
+})
+
+function statusOf(method: string, name: string, headers: Record<string, string> = {}): Promise<number | undefined> {
+  const socketPath = join(grid.dir, '1', 'roost.sock')
+  return new Promise((resolve, reject) =>
+    httpRequest(url(name), { socketPath, method, headers }, (response) => resolve(response.resume().statusCode))
+      .on('error', reject)
+      .end(method.startsWith('P') ? 'new' : undefined),
+  )
+}
+
+const PAST = 'Mon, 01 Jan 2001 00:00:00 GMT'
+const FUTURE = 'Fri, 01 Jan 2100 00:00:00 GMT'
+
+test.each<[string, Record<string, string>, number]>([
+  ['GET', { 'if-match': '"a,b", TAG' }, 200],
+  ['GET', { 'if-match': 'W/TAG' }, 412],
+  ['GET', { 'if-none-match': '"1", W/TAG' }, 304],
+  ['HEAD', { 'if-none-match': '*' }, 304],
+  ['HEAD', { range: 'bytes=1-1' }, 200],
+  ['GET', { 'if-modified-since': FUTURE }, 304],
+  ['GET', { 'if-modified-since': '2100' }, 200],
+  ['GET', { 'if-modified-since': FUTURE, 'if-none-match': '"1"' }, 200],
+  ['GET', { 'if-unmodified-since': 'Sunday, 06-Nov-94 08:49:37 GMT' }, 412],
+  ['GET', { 'if-unmodified-since': 'Sun Nov  6 08:49:37 1994' }, 412],
+  ['PUT', { 'if-none-match': '*' }, 412],
+  ['PUT', { 'if-none-match': 'TAG' }, 412],
+  ['PUT', { 'if-match': '"other"' }, 412],
+  ['PUT', { 'if-unmodified-since': PAST }, 412],
+  ['PUT', { 'if-unmodified-since': PAST, 'if-match': '"1", TAG' }, 200],
+  ['PUT', { 'if-modified-since': FUTURE }, 200],
+  ['PUT', { 'content-md5': hash('md5', 'new', 'base64') }, 200],
+  ['PUT', { 'content-md5': hash('md5', 'new', 'hex') }, 400],
+  ['PUT', { 'content-md5': hash('md5', 'other', 'base64') }, 400],
+  ['POST', { 'content-md5': hash('md5', 'other', 'base64') }, 400],
+  ['DELETE', { 'if-match': '"1"' }, 412],
+  ['DELETE', { 'if-match': 'TAG' }, 204],
+  ['DELETE', {}, 204],
+])('%s with %j gets %i', async (method, given, status) => {
+  const etag = (await one(url('c'), { method: 'PUT', body: 'old' })).headers.get('etag')!
+  const headers = Object.fromEntries(Object.entries(given).map(([name, value]) => [name, value.replace('TAG', etag)]))
+  expect(await statusOf(method, 'c', headers)).toBe(status)
+  if (status === 204) expect(await statusOf('DELETE', 'c')).toBe(404)
+  else expect(await textOf('c')).toBe(method === 'PUT' && status === 200 ? 'new' : 'old')
 })
 
 test('concurrent appends are all kept and never interleaved', async () => {
