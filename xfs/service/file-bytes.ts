@@ -6,7 +6,14 @@ import { posixError, type OpenFile, type PartOptions } from '../protocol/index.t
 import { contentRangeOf, rangeOf } from './byte-range.ts'
 import type { Files } from './files.ts'
 import type { FileLocation, Parts } from './parts.ts'
-import { effectiveRange, failedPrecondition, isNotModified, writePreconditionsOf, type HeaderOf, type Validators } from './preconditions.ts'
+import {
+  effectiveRange,
+  failedPrecondition,
+  isNotModified,
+  writePreconditionsOf,
+  type HeaderOf,
+  type Validators,
+} from './preconditions.ts'
 import type { FileEntry } from './schemas.ts'
 
 type RouteContext = Context<RouteBindings>

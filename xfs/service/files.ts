@@ -174,8 +174,9 @@ export class Files {
     path: string,
     { member, isDirectory, ifVersion }: { member: Member; isDirectory: boolean; ifVersion: number | undefined },
   ): Promise<void> {
-    const condition = ifVersion !== undefined && { ifVersion }
-    await this.#use(name, member).execute('done', { type: 'remove', place: { path }, isDirectory, ...condition })
+    const kind =
+      ifVersion === undefined ? ({ type: 'remove' } as const) : ({ type: 'remove-version', ifVersion } as const)
+    await this.#use(name, member).execute('done', { ...kind, place: { path }, isDirectory })
   }
 
   async batch(name: string, changes: readonly NameChange[], member: Member): Promise<void> {

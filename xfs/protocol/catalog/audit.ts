@@ -12,10 +12,16 @@ const ACTIONS: Readonly<Partial<Record<CatalogCommand['type'], string | null>>> 
   rebalance: 'fs.volume.rebalance',
   upgrade: 'fs.volume.upgrade',
   amend: 'fs.write',
+  'put-key': 'fs.write',
+  'delete-key': 'fs.remove',
+  'remove-version': 'fs.remove',
   // Each change in a batch is applied, and recorded, by itself.
   batch: null,
   stage: null,
   draft: null,
+  'start-multipart': null,
+  'put-part': null,
+  'abort-multipart': null,
   vouch: null,
   borrow: null,
   lock: null,
@@ -79,6 +85,8 @@ function eventOf(command: CatalogCommand, volume: string): AuditEvent {
   const places = ['place', 'from', 'to'].flatMap((key) =>
     typeof fields[key] === 'object' ? [fields[key] as Place] : [],
   )
+  if (command.type === 'put-key' && command.source.type === 'copy') places.push({ path: command.source.key })
+  if (typeof fields['key'] === 'string') places.push({ path: fields['key'] })
   const paths = places.map(({ at, path }) => `${name}:${at === undefined ? '' : `#${at}`}/${path.replace(/^\/+/, '')}`)
   const details = DETAILS.flatMap((key) => (fields[key] === undefined ? [] : `${key}=${String(fields[key])}`))
   if (command.type === 'set' && command.mode !== undefined) details.push(`mode=${command.mode.toString(8)}`)

@@ -11,11 +11,13 @@ import { creationRequest, policyRequestsOf } from './vo-policy.ts'
 import type { Tree } from './tree.ts'
 import {
   CatalogState,
+  abortMultipart,
   acceptGrant,
   acquireLock,
   addCopy,
   addToDraft,
   amendFile,
+  answerKeyQuery,
   answerPathQuery,
   authorizeNode,
   clearMaintenanceFlag,
@@ -23,6 +25,7 @@ import {
   copyFile,
   createEntry,
   createVolume,
+  deleteKey,
   describeVolume,
   dropCopy,
   entryReplyWithDeadlines,
@@ -30,12 +33,15 @@ import {
   linkEntry,
   listStoredObjects,
   lockHolderOf,
+  putKey,
+  putPart,
   rangeOf,
   readBlock,
   removeEntry,
   removeVolume,
   renameEntry,
   requireReplaceable,
+  requireVersion,
   restoreQuorum,
   setAccess,
   setAttributes,
@@ -43,6 +49,7 @@ import {
   setMetadata,
   setPolicy,
   stageExtents,
+  startMultipart,
   writeFile,
   type CatalogHost,
   admitHeir,
@@ -173,6 +180,19 @@ export class Catalog implements ReplicatedService<CatalogCommand, CatalogReply, 
         return copyFile(this.#state, command, by, { index, atMs })
       case 'remove':
         return removeEntry(this.#state, command, by, atMs)
+      case 'remove-version':
+        requireVersion(this.tree, command.place, command.ifVersion, by)
+        return removeEntry(this.#state, { ...command, type: 'remove' }, by, atMs)
+      case 'put-key':
+        return putKey(this.#state, command, by, { index, atMs })
+      case 'delete-key':
+        return deleteKey(this.#state, command, by)
+      case 'start-multipart':
+        return startMultipart(this.#state, command, by, index)
+      case 'put-part':
+        return putPart(this.#state, command, by, index)
+      case 'abort-multipart':
+        return abortMultipart(this.#state, command, by)
       case 'set':
         return setMetadata(this.#state, command, by, { index, atMs })
       case 'set-attributes':
@@ -246,6 +266,12 @@ export class Catalog implements ReplicatedService<CatalogCommand, CatalogReply, 
       case 'tend':
         this.#state.host.requestRepair()
         return { type: 'tended', atMs: Math.floor(this.#state.host.runtime.wallMs) }
+      case 'keys':
+      case 'open-key':
+      case 'key-writable':
+      case 'multiparts':
+      case 'parts':
+        return answerKeyQuery(this.#state, query, peer)
       case 'block':
         return readBlock(this.#state, query)
       default:
@@ -282,7 +308,10 @@ export class Catalog implements ReplicatedService<CatalogCommand, CatalogReply, 
 
   /** Whether any rows are waiting for garbage collection or will expire later. */
   get hasGarbage(): boolean {
-    return this.rows.retired.size + this.rows.released.size > 0 || this.#state.retention.isWaiting
+    return (
+      this.rows.retired.size + this.rows.released.size + this.rows.multiparts.size > 0 ||
+      this.#state.retention.isWaiting
+    )
   }
 
   /** Reports whether the file with this map is pinned, and so must keep all its replicas. */

@@ -175,7 +175,12 @@ export class FileMaps {
     const snapshotId = findReferringSnapshot(this.#rows.snapshots, map, from)
     if (snapshotId !== undefined && this.#keptBytes !== undefined) this.#keptBytes += this.#bytesOf(map)
     if (snapshotId !== undefined) this.#rows.kept.set(`${snapshotId}/${map}`, map)
-    else this.#rows.retired.set(`${String(Math.floor(atMs)).padStart(16, '0')}/${map}`, map)
+    else this.discard(map, atMs)
+  }
+
+  /** Retires a map that no snapshot refers to. */
+  discard(map: number, atMs: number): void {
+    this.#rows.retired.set(`${String(Math.floor(atMs)).padStart(16, '0')}/${map}`, map)
   }
 
   /** Garbage-collects a limited number of expired rows. Returns false if more remain. */

@@ -9,9 +9,18 @@ import type { Volume } from './rows.ts'
  */
 export const CATALOG_FORMAT = 3
 
+const S3_COMMANDS: ReadonlySet<CatalogCommand['type']> = new Set([
+  'put-key',
+  'delete-key',
+  'start-multipart',
+  'put-part',
+  'abort-multipart',
+])
+
 /** Returns the format that a command needs. Handovers and logins have checks of their own. */
 export function formatOf(command: CatalogCommand): number {
   if (command.type === 'upgrade') return command.format
+  if (S3_COMMANDS.has(command.type) || command.type === 'remove-version' || 'ifEmpty' in command) return 3
   return 1
 }
 

@@ -1,5 +1,5 @@
 import { RoostError, type PeerId } from '../../../overlay/index.ts'
-import type { CatalogState } from './handlers/index.ts'
+import { rowKey, type CatalogState } from './handlers/index.ts'
 import type { CatalogCommand, Place } from './messages.ts'
 import type { Inode } from './rows.ts'
 import { findReferringSnapshot } from './snapshots.ts'
@@ -18,6 +18,8 @@ export function growthOf(state: CatalogState, command: CatalogCommand): Growth |
   const { by } = command
   if (command.type === 'copy')
     return writeGrowthOf(state, { by, place: command.to, sizeBytes: inodeAt(state, command.from, by)?.sizeBytes })
+  if (command.type === 'put-part') return { path: command.key, sizeBytes: command.sizeBytes, freedBytes: 0 }
+  if (command.type === 'put-key') return keyGrowthOf(state, command)
   return 'sizeBytes' in command ? writeGrowthOf(state, command) : undefined
 }
 
@@ -30,10 +32,27 @@ export function writeGrowthOf(
   return { path: place.path, sizeBytes, freedBytes: isKept ? 0 : oldBytes }
 }
 
-function inodeAt(state: CatalogState, wanted: Place, by: PeerId): Inode | undefined {
+function keyGrowthOf(
+  state: CatalogState,
+  { by, key, sizeBytes, upload = 0 }: CatalogCommand & { type: 'put-key' },
+): Growth {
+  const place = { path: `/${key}` }
+  // Replacing a link frees nothing.
+  const { type, linksCount } = inodeAt(state, place, by, { isLink: true }) ?? {}
+  const fileBytes = type === 'file' && linksCount === 1 ? writeGrowthOf(state, { by, place }).freedBytes : 0
+  const partsBytes = state.rows.multiparts.get(rowKey(upload))?.sizeBytes ?? 0
+  return { path: place.path, sizeBytes, freedBytes: fileBytes + partsBytes }
+}
+
+function inodeAt(
+  state: CatalogState,
+  wanted: Place,
+  by: PeerId,
+  options?: { readonly isLink: boolean },
+): Inode | undefined {
   try {
     const { tree, place } = state.selectTree(wanted)
-    return tree.inode(tree.findExisting(place, state.peers.find(by) ?? -1).inode)
+    return tree.inode(tree.findExisting(place, state.peers.find(by) ?? -1, options).inode)
   } catch (thrown) {
     if (thrown instanceof RoostError) return undefined
     throw thrown

@@ -2,6 +2,7 @@ import { volumeGrantShape, shape, VOTERS_MAX, type PeerId, type ShapeOf } from '
 import { capabilityShape } from '../capability.ts'
 import { parseAcknowledgement } from '../objects.ts'
 import { ACCESS_COUNT_MAX, accessChange, defaultAccess, memberRights } from './access.ts'
+import { bucketCommands, bucketQueries, bucketReplies, noteShape } from './bucket/index.ts'
 import { CATALOG_FORMAT } from './format.ts'
 import { healthShape } from './health.ts'
 import { GROUP_MEMBERS_COUNT_MAX, groupName, GROUPS_COUNT_MAX } from './member-groups.ts'
@@ -124,8 +125,8 @@ export const catalogCommand = shape.union({
     quorumCount: shape.optional(shape.integer(1, COPIES_COUNT_MAX)),
     quotaBytes: shape.optional(number),
   }),
-  /** Deletes the volume with this id and all its contents. */
-  'remove-volume': shape.record({ ...by, id: text }),
+  /** Deletes the volume with this id and all its contents. With `ifEmpty`, fails if it has entries or snapshots. */
+  'remove-volume': shape.record({ ...by, id: text, ifEmpty: shape.optional(shape.boolean) }),
   /** Raises the volume's format; see format.ts. */
   upgrade: shape.record({ ...by, format: shape.integer(3, CATALOG_FORMAT) }),
   /** Invalidates all capabilities issued so far. */
@@ -135,6 +136,9 @@ export const catalogCommand = shape.union({
   /** Authorises the sending node to act for `by`, based on a volume grant. */
   borrow: shape.record({ ...by, loan: volumeGrantShape }),
   ...treeCommands(by),
+  /** Like `remove`, but the path must lead to a file with this version, or for 0 to no file. */
+  'remove-version': shape.record({ ...by, place, isDirectory: shape.boolean, ifVersion: number }),
+  ...bucketCommands(shape.record({ map: shape.optional(number), ...attested })),
   /** Applies changes in order in one commit. Stops at the first failure and keeps the earlier changes. */
   batch: shape.record({ ...by, changes: shape.list(shape.union(treeCommands({})), BATCH_COUNT_MAX) }),
   /** Copies a file by sharing its objects. */
@@ -266,6 +270,7 @@ export const LOCKS_COUNT_MAX = 256
 
 export const catalogQuery = shape.union({
   volume: shape.record({}),
+  ...bucketQueries,
   /** Issues a capability to the sending node, on behalf of a member. */
   permit: shape.record({ by: shape.peerId, right: shape.oneOf('read', 'write') }),
   /** Lists the nodes that may sign capabilities. */
@@ -332,6 +337,7 @@ export type Entry = ShapeOf<typeof entry>
 
 export const catalogReply = shape.union({
   done: shape.record({}),
+  ...bucketReplies,
   volume: shape.record({
     id: text,
     owner: shape.peerId,
@@ -378,7 +384,12 @@ export const catalogReply = shape.union({
   /** `isAll` is true if no expired rows remain. */
   tidied: shape.record({ isAll: shape.boolean }),
   staged: shape.record({ map: number }),
-  file: shape.record({ entry, map: shape.optional(shape.record({ map: number, key })), ...located }),
+  file: shape.record({
+    entry,
+    note: shape.optional(noteShape),
+    map: shape.optional(shape.record({ map: number, key })),
+    ...located,
+  }),
   block: shape.record(located),
   /** The first `LOCKS_COUNT_MAX` locks. */
   locks: shape.record({

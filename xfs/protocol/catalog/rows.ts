@@ -1,6 +1,7 @@
 import { shape, SortedTable, type DefinedValue, type PeerId } from '../../../overlay/index.ts'
 import { OBJECT_BYTES_MAX } from '../objects.ts'
 import { defaultAccess, memberRights, type DefaultAccess, type MemberRights } from './access.ts'
+import { multipartShape, noteShape, partShape, type Multipart, type Note, type Part } from './bucket/index.ts'
 import { Deadlines } from './deadlines.ts'
 import { heldLocksShape, type HeldLocks } from './locks.ts'
 import { GROUP_MEMBERS_COUNT_MAX, groupName } from './member-groups.ts'
@@ -75,6 +76,9 @@ export interface Inode {
   readonly members?: MemberRights
   /** A directory's default ACL. */
   readonly defaults?: DefaultAccess
+  readonly note?: Note
+  /** Marks a directory that exists only to hold S3 keys. */
+  readonly isImplicit?: boolean
 }
 
 export type InodeType = 'file' | 'directory' | 'link'
@@ -181,6 +185,8 @@ export const inodeShape = shape.record({
   attributes: shape.optional(attributes),
   members: shape.optional(memberRights),
   defaults: shape.optional(defaultAccess),
+  note: shape.optional(noteShape),
+  isImplicit: shape.optional(shape.boolean),
 })
 const upload = shape.record({ by: number, atMs: shape.real, blocksCount: number })
 const snapshot = shape.record({ name: text, atMs: number, usedBytes: number })
@@ -221,13 +227,26 @@ export class Rows {
   readonly reservations = new SortedTable<Reservation>(shape.record({ bytes: number, untilMs: shape.real }))
   /** The members of each group, keyed by group name. */
   readonly groups = new SortedTable<readonly number[]>(shape.list(number, GROUP_MEMBERS_COUNT_MAX))
+  /** Unfinished S3 uploads, keyed by id, and their parts, keyed by `id/number`. */
+  readonly multiparts = new SortedTable<Multipart>(multipartShape)
+  readonly parts = new SortedTable<Part>(partShape)
 
   /** The tables in the order used by Raft snapshots. New tables must be added at the end. */
   get #all(): readonly SortedTable<any>[] {
     const { volume, inodes, entries, blocks, uploads, retired, peers, authorizations, removed } = this
     const first = [volume, inodes, entries, blocks, uploads, retired, peers, authorizations, removed]
     const timed = [...this.pins.tables, ...this.lifetimes.tables, this.reservations]
-    return [...first, this.snapshots, this.kept, this.released, this.locks, ...timed, this.groups]
+    return [
+      ...first,
+      this.snapshots,
+      this.kept,
+      this.released,
+      this.locks,
+      ...timed,
+      this.groups,
+      this.multiparts,
+      this.parts,
+    ]
   }
 
   /** Deletes all rows that belong to the volume when it is removed. */

@@ -7,6 +7,7 @@ import { Hedging, type HedgingOptions } from './hedging.ts'
 import type { Objects } from './objects.ts'
 import type { Stores } from './stores.ts'
 import type { VolumeSession } from './volume-session.ts'
+import type { ReplyOf } from './volumes.ts'
 
 /** The number of chunks read ahead, which is also a reader's memory limit in MiB. */
 const AHEAD_COUNT = 8
@@ -47,7 +48,11 @@ export class FileReader {
   }
 
   async openAt(volume: VolumeSession, place: Place): Promise<OpenFile> {
-    const { entry, map, ...first } = await volume.query('file', { type: 'open', place })
+    return this.fromReply(volume, await volume.query('file', { type: 'open', place }))
+  }
+
+  /** Opens the file that the catalog has described. */
+  async fromReply(volume: VolumeSession, { entry, map, ...first }: ReplyOf<'file'>): Promise<OpenFile> {
     // Fail on a missing encryption key now, before the caller starts a response.
     if (map !== undefined) await volume.cipher()
     const blocks = new Map<number, Promise<Located>>([[0, Promise.resolve(first)]])

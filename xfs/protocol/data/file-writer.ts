@@ -59,6 +59,13 @@ export interface UploadOptions {
   readonly signal: AbortSignalLike
 }
 
+export interface StreamOptions extends Pick<UploadOptions, 'path' | 'signal'> {
+  /** Called at intervals during a large upload, with the size so far. It throws if the commit would fail. */
+  readonly check?: (sizeBytes: number) => Promise<void>
+  /** Whether to ask the stores for each chunk before sending it; see `Resumption`. */
+  readonly isResumable: boolean
+}
+
 interface PlannedWrite {
   readonly path: string
   readonly sizeBytes: number
@@ -108,6 +115,25 @@ export class FileWriter {
     body: AsyncIterable<Uint8Array>,
     { mode, ifVersion, expectedBytes = 0, signal }: WriteOptions,
   ): Promise<Entry> {
+    const check = (sizeBytes: number): Promise<void> =>
+      requireWritable(volume, { path, sizeBytes: Math.max(expectedBytes, sizeBytes), ifVersion })
+    const uploaded = await this.upload(volume, body, { path, check, isResumable: true, signal })
+    const { entry } = await volume.execute('entry', {
+      type: 'write',
+      place: { path },
+      mode,
+      ...uploaded,
+      ...(ifVersion !== undefined && { ifVersion }),
+    })
+    return entry
+  }
+
+  /** Stores a stream, and returns what a command needs to make it the contents of a file. */
+  async upload(
+    volume: VolumeSession,
+    body: AsyncIterable<Uint8Array>,
+    { path, check, isResumable, signal }: StreamOptions,
+  ): Promise<Attested & { readonly map?: number; readonly sizeBytes: number }> {
     const ending = new LinkedAbort(signal)
     let failure: unknown
     // Fail on a missing encryption key before consuming any input.
@@ -129,12 +155,8 @@ export class FileWriter {
         }
         // Only check large files in advance. For a small one, the check costs as much as the write.
         if (unregistered.length === 0 && bytes.length === OBJECT_BYTES_MAX) {
-          await requireWritable(volume, {
-            path,
-            sizeBytes: Math.max(expectedBytes, sizeBytes + bytes.length),
-            ifVersion,
-          })
-          resumption ??= new Resumption()
+          await check?.(sizeBytes + bytes.length)
+          if (isResumable) resumption ??= new Resumption()
         }
         const sent = await this.begin(volume, bytes, { path, offers, resumption, signal: ending })
         sent.all.then(() => this.#recycleBuffer(bytes)).catch(() => {})
@@ -146,16 +168,7 @@ export class FileWriter {
         unregistered.push(sent)
         sizeBytes += bytes.length
       }
-      const written = { ...(map !== undefined && { map }), ...attestedOf(await this.settle(unregistered)) }
-      const { entry } = await volume.execute('entry', {
-        type: 'write',
-        place: { path },
-        mode,
-        sizeBytes,
-        ...written,
-        ...(ifVersion !== undefined && { ifVersion }),
-      })
-      return entry
+      return { sizeBytes, ...(map !== undefined && { map }), ...attestedOf(await this.settle(unregistered)) }
     } catch (thrown) {
       ending.abort()
       throw thrown

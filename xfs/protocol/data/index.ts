@@ -13,7 +13,7 @@ export type { GetOptions, Allocate, ObjectStore, StoreOptions, StoreUsage } from
 export type { AskObjects, CheckCapability, ObjectRequest, ObjectRight, Objects, TransferOptions } from './objects.ts'
 export { LocalObjects } from './local-objects.ts'
 export { Repair } from './repair.ts'
-export type { Cipher } from './cipher.ts'
+export type { ChunkCipher, Cipher } from './cipher.ts'
 export { FREE_SPACE_ATTRIBUTE, Stores } from './stores.ts'
 export { VolumeSession, type Member } from './volume-session.ts'
 export { Volumes, type Volume, type VolumeInfo, type VolumePolicy, type ReplyOf } from './volumes.ts'

@@ -141,7 +141,7 @@ function requireWritable(state: CatalogState, place: Place, by: number, sizeByte
 }
 
 /** Throws if a pin, a sealed volume or the quota prevents giving a new or existing file contents of this size. */
-function requireChangeable(
+export function requireChangeable(
   state: CatalogState,
   { inode, path }: Pick<ResolvedPath, 'inode' | 'path'>,
   sizeBytes: number,
@@ -157,7 +157,7 @@ function requireChangeable(
   quota.require(sizeBytes - hadBytes, { by, atMs: state.atMs, path })
 }
 
-function requireStaged(state: CatalogState, map: number, by: number): void {
+export function requireStaged(state: CatalogState, map: number, by: number): void {
   if (!state.maps.isStaged(map, by))
     throw posixError('ESTALE', `upload ${map}`, 'the upload has expired or was aborted')
 }
@@ -174,13 +174,13 @@ function commitContents(
   return entryReply(state, number)
 }
 
-function setContents(
+export function setContents(
   state: CatalogState,
   number: number,
   { map, ...bytes }: Bytes,
   { by, atMs, groupMs }: Moment & { readonly by: number },
 ): void {
-  const { map: before, ...inode } = state.tree.inode(number)
+  const { map: before, note: _note, ...inode } = state.tree.inode(number)
   if (before !== undefined) state.maps.retire(before, groupMs)
   state.retention.quota.use(bytes.sizeBytes - inode.sizeBytes, by)
   const times = { modifiedMs: atMs, changedMs: atMs }
@@ -194,7 +194,7 @@ function verifyIndexedExtents(state: CatalogState, pieces: readonly number[], at
 }
 
 /** Verifies a writer's extents and converts their store references to the catalog's peer numbers. */
-function verifyExtents(state: CatalogState, attested: Attested): readonly Extent[] {
+export function verifyExtents(state: CatalogState, attested: Attested): readonly Extent[] {
   requireAttested(attested, state.requireVolume(), state.host.runtime.crypto)
   const { stores, extents } = attested
   const numbers = stores.map((store) => state.peers.numberOf(store))

@@ -22,7 +22,16 @@ export function entryReplyWithDeadlines(state: CatalogState, resolved: ExistingP
 }
 
 export function describeInode(state: CatalogState, number: number, tree: Tree): Entry {
-  const { map: _map, parent: _parent, owner, members, defaults, ...inode } = tree.inode(number)
+  const {
+    map: _map,
+    parent: _parent,
+    note: _note,
+    isImplicit: _isImplicit,
+    owner,
+    members,
+    defaults,
+    ...inode
+  } = tree.inode(number)
   return {
     ...inode,
     inode: number,

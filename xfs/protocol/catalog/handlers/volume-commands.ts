@@ -4,6 +4,7 @@ import type { CatalogReply } from '../messages.ts'
 import type { Volume } from '../rows.ts'
 import { ROOT } from '../tree.ts'
 import { unlink } from './tree-commands.ts'
+import { sweepMultiparts } from './multipart-commands.ts'
 import { entryReply } from './replies.ts'
 import type { CatalogState, CommandOf, Moment } from './state.ts'
 
@@ -42,7 +43,10 @@ export function collectGarbage(state: CatalogState, moment: Moment): CatalogRepl
   const hasEnded = state.retention.sweep(moment.groupMs, COLLECTED_COUNT_MAX, (resolved) =>
     unlink(state, resolved, moment),
   )
-  return { type: 'tidied', isAll: hasEnded && state.maps.sweep(moment.groupMs, COLLECTED_COUNT_MAX) }
+  return {
+    type: 'tidied',
+    isAll: hasEnded && sweepMultiparts(state) && state.maps.sweep(moment.groupMs, COLLECTED_COUNT_MAX),
+  }
 }
 
 export function setPolicy(
@@ -78,9 +82,15 @@ export function restoreQuorum(state: CatalogState): CatalogReply {
   return { type: 'done' }
 }
 
-export function removeVolume(state: CatalogState, { id, atMs }: CommandOf<'remove-volume'>, by: number): CatalogReply {
+export function removeVolume(
+  state: CatalogState,
+  { id, ifEmpty, atMs }: CommandOf<'remove-volume'>,
+  by: number,
+): CatalogReply {
   if (state.requireVolumeOwner(by).id !== id)
     throw new RoostError('CONFLICT', `volume ${id} has been replaced by another volume with the same name`)
+  if (ifEmpty && (!state.tree.isEmpty(ROOT) || state.rows.snapshots.size > 0))
+    throw new RoostError('ENOTEMPTY', `volume ${volumeNameOf(id)} still has files, directories or snapshots`)
   state.rows.clear()
   state.peers.forget()
   state.maps.forget()

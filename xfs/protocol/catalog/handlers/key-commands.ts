@@ -1,0 +1,132 @@
+import type { ApplyContext } from '../../../../overlay/index.ts'
+import { inherited, STICKY } from '../access.ts'
+import { isKeyPath } from '../bucket/index.ts'
+import type { CatalogReply } from '../messages.ts'
+import { wantsDirectory } from '../path.ts'
+import { posixError } from '../posix.ts'
+import { ROOT, type Tree } from '../tree.ts'
+import { setContents } from './content-commands.ts'
+import { ifFound, requireKeyWritable, requireVersion } from './key-paths.ts'
+import { dropMultipart, finishData, joinParts, requireMultipart } from './multipart-commands.ts'
+import { entryReply } from './replies.ts'
+import type { CatalogState, CommandOf, Moment } from './state.ts'
+import { createInode, removeEntry, unlink } from './tree-commands.ts'
+
+/**
+ * Commands that write and delete S3 keys. S3 has no directories, so a put creates the missing ones and marks them as
+ * implicit, and a delete removes implicit directories that it leaves empty.
+ */
+
+const FILE = { type: 'file', mode: 0o644 } as const
+const DIRECTORY = { type: 'directory', mode: 0o755, linksCount: 2 } as const
+
+export function putKey(
+  state: CatalogState,
+  command: CommandOf<'put-key'>,
+  by: number,
+  { index, atMs: groupMs }: Pick<ApplyContext, 'index' | 'atMs'>,
+): CatalogReply {
+  const { key, sizeBytes, source, upload, atMs } = command
+  const isDirectory = wantsDirectory(key)
+  if (isDirectory && sizeBytes > 0) throw posixError('EINVAL', key, 'a key that ends with "/" must be empty')
+  if (source.type === 'copy' && source.key === key) {
+    const { inode, path } = state.tree.findExisting({ path: `/${key}` }, by)
+    for (const version of [source.version, command.ifVersion]) requireVersion(state.tree, { path }, version, by)
+    state.tree.require('write', inode, by, path)
+    return annotate(state, inode, command)
+  }
+  // The parts already count against the quota.
+  const countedBytes = upload === undefined ? 0 : requireMultipart(state, { key, upload }, by).sizeBytes
+  const target = requireKeyWritable(state, { ...command, sizeBytes: sizeBytes - countedBytes }, by)
+  const map = buildMap(state, command, by, index)
+
+  // Nothing can fail from here on.
+  if (upload !== undefined) dropMultipart(state, upload)
+  let { directory, inode } = target
+  if (inode !== undefined && target.isShared) {
+    unlink(state, { ...target, inode }, { atMs, groupMs })
+    inode = undefined
+  }
+  for (const name of target.missing)
+    directory = createInode(state, directory, name, { ...DIRECTORY, owner: by, isImplicit: true }, atMs)
+  inode ??= createInode(state, directory, target.name, { ...(isDirectory ? DIRECTORY : FILE), owner: by }, atMs)
+  if (!isDirectory)
+    setContents(
+      state,
+      inode,
+      { sizeBytes, map: sizeBytes > 0 ? map : undefined, version: index },
+      { by, atMs, groupMs },
+    )
+  return annotate(state, inode, command)
+}
+
+export function deleteKey(state: CatalogState, command: CommandOf<'delete-key'>, by: number): CatalogReply {
+  const { tree } = state
+  const { key, ifVersion } = command
+  const place = { path: `/${key}` }
+  requireVersion(tree, place, ifVersion, by)
+  const found = isKeyPath(key) ? ifFound(() => tree.findExisting(place, by, { isLink: true })) : undefined
+  if (!found) return { type: 'done' }
+  const { note, ...inode } = tree.inode(found.inode)
+  const isDirectory = inode.type === 'directory'
+  if (isDirectory !== wantsDirectory(key)) return { type: 'done' }
+  if (!isDirectory || tree.isEmpty(found.inode)) {
+    removeEntry(state, { type: 'remove', by: command.by, atMs: command.atMs, place, isDirectory }, by, state.atMs)
+    prune(state, key, found.directory, by, { atMs: command.atMs, groupMs: state.atMs })
+  } else if (note) {
+    tree.requireRemovable(found, by)
+    tree.setInode(found.inode, { ...inode, isImplicit: true })
+  }
+  return { type: 'done' }
+}
+
+/** Builds the map of the new contents and returns its number. */
+function buildMap(
+  state: CatalogState,
+  { key, sizeBytes, source, upload = 0 }: CommandOf<'put-key'>,
+  by: number,
+  index: number,
+): number | undefined {
+  if (source.type === 'data') return finishData(state, source, { key, sizeBytes, by, index })
+  if (source.type === 'parts') return joinParts(state, { ...source, upload }, { key, sizeBytes, by, index })
+  const { tree, place } = state.selectTree({ path: `/${source.key}` })
+  const { inode, path } = tree.findExisting(place, by)
+  tree.require('read', inode, by, path)
+  const original = tree.inode(inode)
+  if (original.version !== source.version || original.sizeBytes !== sizeBytes) throw posixError('ESTALE', path)
+  if (original.map === undefined || sizeBytes === 0) return undefined
+  state.maps.copy(original.map, index)
+  return index
+}
+
+function annotate(state: CatalogState, number: number, command: CommandOf<'put-key'>): CatalogReply {
+  const { note, atMs, modifiedMs = atMs } = command
+  const { isImplicit: _isImplicit, ...inode } = state.tree.inode(number)
+  state.tree.setInode(number, { ...inode, note, modifiedMs, changedMs: atMs })
+  return entryReply(state, number)
+}
+
+/** Removes the implicit directories above a deleted key, starting at the one that contained it. */
+function prune(state: CatalogState, key: string, first: number, by: number, moment: Moment): void {
+  const { tree } = state
+  let inode = first
+  for (const name of key.replace(/\/$/, '').split('/').reverse().slice(1)) {
+    const { parent: directory = ROOT, owner } = tree.inode(inode)
+    const mayRemove =
+      tree.may('write', directory, by) &&
+      ((tree.inode(directory).mode & STICKY) === 0 || owner === by || tree.ownsVolume(by))
+    if (tree.entry(directory, name) !== inode || !mayRemove || !isDisposable(tree, inode, directory)) return
+    unlink(state, { directory, name, inode, path: name }, moment)
+    inode = directory
+  }
+}
+
+/** Reports whether a directory is implicit and empty, and has no permissions or attributes of its own to lose. */
+function isDisposable(tree: Tree, number: number, parent: number): boolean {
+  const inode = tree.inode(number)
+  if (!inode.isImplicit || inode.attributes || !tree.isEmpty(number)) return false
+  const [actual, usual] = [inode, inherited(tree.inode(parent), DIRECTORY)].map(({ mode, group, members, defaults }) =>
+    JSON.stringify([mode, group, members, defaults?.mode, defaults?.members]),
+  )
+  return actual === usual
+}
