@@ -5,7 +5,7 @@ import { connect, type AddressInfo } from 'node:net'
 import { getRequestListener } from '@hono/node-server'
 import type { Caller, Log } from '../../overlay/contract/index.ts'
 import { RoostError } from '../../overlay/index.ts'
-import { chunksOf, DisposingResponse } from './bulk.ts'
+import { chunksOf, DisposingResponse } from '../../http/index.ts'
 import { errorResponse } from './error-response.ts'
 import type { Surface } from './surface.ts'
 

@@ -3,17 +3,18 @@ import type { Context } from 'hono'
 import type { RouteBindings } from '../../overlay/contract/index.ts'
 import { asRoostError, disposable, RoostError } from '../../overlay/index.ts'
 import { posixError, type OpenFile, type PartOptions } from '../protocol/index.ts'
-import { contentRangeOf, rangeOf } from './byte-range.ts'
 import type { Files } from './files.ts'
 import type { FileLocation, Parts } from './parts.ts'
 import {
+  contentRangeOf,
   effectiveRange,
   failedPrecondition,
   isNotModified,
+  rangeOf,
   writePreconditionsOf,
   type HeaderOf,
   type Validators,
-} from './preconditions.ts'
+} from '../../http/index.ts'
 import type { FileEntry } from './schemas.ts'
 
 type RouteContext = Context<RouteBindings>

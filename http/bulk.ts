@@ -1,5 +1,5 @@
 import { ServerResponse, type IncomingMessage } from 'node:http'
-import { disposerOf, free, RoostError } from '../../overlay/index.ts'
+import { disposerOf, free, RoostError } from '../overlay/index.ts'
 
 /** Streams large request and response bodies, freeing each chunk instead of leaving it to the garbage collector. */
 

@@ -1,4 +1,4 @@
-import { RoostError } from '../../overlay/index.ts'
+import { RoostError } from '../overlay/index.ts'
 
 /** A byte range of a file. `until` is exclusive. */
 export interface ByteRange {

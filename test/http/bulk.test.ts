@@ -6,10 +6,10 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { buffer } from 'node:stream/consumers'
 import { expect, onTestFinished, test } from 'vitest'
-import { socketFetch } from '../../../node/client/index.ts'
-import { chunksOf } from '../../../node/surface/bulk.ts'
-import { listenOnSocket, type NodeListener } from '../../../node/surface/index.ts'
-import { free } from '../../../overlay/index.ts'
+import { socketFetch } from '../../node/client/index.ts'
+import { chunksOf } from '../../http/bulk.ts'
+import { listenOnSocket, type NodeListener } from '../../node/surface/index.ts'
+import { free } from '../../overlay/index.ts'
 
 async function serve(listener: NodeListener) {
   const directory = mkdtempSync(join(tmpdir(), 'roost-bulk-'))
