@@ -210,6 +210,7 @@ async function start(
     hosting: {
       dataDir: data.path,
       restored,
+      userDir: options.userDir,
       privateDirs: [data.path, options.userDir, ...standardDirectories()],
       network,
       nodes: discovery,

@@ -3,6 +3,7 @@ import { join } from 'node:path'
 import type { Logger } from 'pino'
 import type {
   Directory,
+  Fetch,
   Host,
   JobCaller,
   ConnectInUnit,
@@ -26,6 +27,7 @@ export interface PluginHostingDependencies {
   readonly dataDir: string
   readonly restored?: Host['restored']
   readonly privateDirs?: readonly string[]
+  readonly userDir?: string
   readonly network: Network
   readonly nodes: Nodes
   /** Set on a client. */
@@ -65,7 +67,7 @@ export async function leaseHost(
     readonly config: Readonly<Record<string, unknown>>
   },
 ): Promise<HostLease> {
-  const { network, nodes, applications, groups, policy } = dependencies
+  const { network, nodes, applications, groups, policy, userDir } = dependencies
   const dataDir = join(dependencies.dataDir, 'plugins', plugin.name)
   await mkdir(dataDir, { recursive: true, mode: 0o700 })
   const section = dependencies.metrics.section(plugin.name)
@@ -104,6 +106,7 @@ export async function leaseHost(
       subscribe: (key, options, listener) => track(network.events.subscribe(key, options, listener)),
     },
     trust: dependencies.trust,
+    user: userDir === undefined ? undefined : () => openUser(userDir, dependencies.surface),
     audit: dependencies.audit,
     policy: {
       placement: dependencies.placement,
@@ -152,6 +155,12 @@ export async function leaseHost(
       await applications.end({ type: 'plugin', plugin: plugin.name })
     },
   }
+}
+
+async function openUser(userDir: string, surface: Promise<Surface>): ReturnType<NonNullable<Host['user']>> {
+  const { keyringOf, signAsUser } = await import('../client/index.ts')
+  const fetch: Fetch = async (path) => (await surface)(new Request(`http://roost${String(path)}`), { via: 'process' })
+  return { sign: (action, body) => signAsUser(userDir, fetch, { action, body }), keys: keyringOf(userDir, fetch) }
 }
 
 function directoryOf(network: Network, applications: Directory['applications']): Directory {

@@ -13,7 +13,7 @@ import type { Maintenance } from './maintenance.ts'
 import type { MachineReading } from './measurements.ts'
 import type { Nodes } from './nodes.ts'
 import type { Caller, JobCaller, Trust } from './trust.ts'
-import type { CommandModule, ConsoleAction } from './command.ts'
+import type { CommandContext, CommandModule, ConsoleAction } from './command.ts'
 
 /**
  * A plugin, exported by its package as `plugin`. Keep the import cheap: load the implementation and the commands on
@@ -125,6 +125,8 @@ export interface Host extends ProtocolHost {
   readonly groups: Groups
   readonly events: Events
   readonly trust: Trust
+  /** Opens the keys of the daemon's user, for a plugin that has authenticated that user on a listener of its own. */
+  readonly user?: (() => Promise<Pick<CommandContext, 'sign' | 'keys'>>) | undefined
   /** This node's audit log. Absent on hosts that keep none. */
   readonly audit?: Audit
   readonly policy: Policy

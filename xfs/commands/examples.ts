@@ -64,6 +64,13 @@ const EXAMPLES: readonly string[] = [
   "expire 'home:/*.tmp' --in 12h",
   'reserve home:/results 50GiB --for 12h',
   'unreserve home',
+  's3 serve',
+  's3 serve --listen 0.0.0.0 --tls-cert cert.pem --tls-key key.pem',
+  's3 stop',
+  's3 key',
+  's3 key backup --read-only --volume home --format rclone',
+  's3 keys',
+  's3 revoke backup',
 ]
 
 const OVERVIEW: readonly string[] = ['mk home', 'put data.csv home:/', 'ls home:/', 'get home:/data.csv copy.csv']

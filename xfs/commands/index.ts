@@ -8,6 +8,7 @@ import { volumeName } from './grid-path.ts'
 import type { LockCommandOptions } from './lock.ts'
 import type { RightsOptions } from './owners.ts'
 import type { EndOptions } from './read.ts'
+import { registerS3 } from './s3/index.ts'
 import { requireUtf8Arguments } from './utf8-arguments.ts'
 import type { KeyOptions } from './volume-keys.ts'
 import type { NewVolumeOptions, PolicyOptions } from './volumes.ts'
@@ -32,6 +33,7 @@ export const commands: CommandModule = {
     registerSnapshots(fs, context)
     registerLocking(fs.commandsGroup('Locks and retention:'), context)
     registerRetention(fs, context)
+    registerS3(fs.commandsGroup('Use volumes from other programs:'), context)
     addExamples(fs)
   },
 }

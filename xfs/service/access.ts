@@ -68,6 +68,13 @@ export const FILE_ACCESS: AccessTable = {
   'GET /transfers/{transfer}': { callers: LOCAL },
   'DELETE /transfers/{transfer}': { callers: LOCAL },
 
+  // The S3 gateway. A guest sees and revokes only their own keys.
+  'GET /s3': { callers: LOCAL },
+  'PUT /s3': { callers: ['owner'], console: false },
+  'DELETE /s3': { callers: ['owner'], console: false },
+  'POST /s3/keys': { callers: LOCAL, role: 'member', console: false },
+  'DELETE /s3/keys/{key}': { callers: LOCAL, console: false },
+
   // Objects. Reads and writes need a capability from the volume's catalog.
   'POST /objects/invitation': { callers: ['peer'] },
   'GET /objects/{volume}/{hash}': { callers: ['owner', 'peer'] },

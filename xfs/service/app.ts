@@ -2,6 +2,7 @@ import type { groupRoutes } from './group-routes.ts'
 import type { lockRoutes } from './lock-routes.ts'
 import type { nameRoutes } from './name-routes.ts'
 import type { fileRoutes } from './routes.ts'
+import type { s3Routes } from './s3-routes.ts'
 import type { snapshotRoutes } from './snapshot-routes.ts'
 import type { transferRoutes } from './transfers/index.ts'
 import type { maintenanceRoutes } from './maintenance-routes.ts'
@@ -12,6 +13,7 @@ export type FileApp = ReturnType<
   | typeof groupRoutes
   | typeof lockRoutes
   | typeof nameRoutes
+  | typeof s3Routes
   | typeof snapshotRoutes
   | typeof transferRoutes
   | typeof maintenanceRoutes

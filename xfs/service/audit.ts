@@ -10,6 +10,10 @@ export const FILE_AUDIT: AuditTable = {
   ...Object.fromEntries(Object.keys(FILE_ACCESS).map((key) => [key, key.startsWith('GET ') ? READ : CHANGE])),
   'POST /volumes/{volume}/deliveries': READ,
   'POST /volumes/{volume}/urls': { action: 'fs.url' },
+  'PUT /s3': { action: 'fs.s3.serve' },
+  'DELETE /s3': { action: 'fs.s3.stop' },
+  'POST /s3/keys': { action: 'fs.s3.key' },
+  'DELETE /s3/keys/{key}': { action: 'fs.s3.revoke' },
   'POST /transfers': { action: 'fs.transfer' },
   'DELETE /transfers/{transfer}': { action: 'fs.transfer.cancel' },
 }

@@ -33,6 +33,7 @@ import { Members } from './members.ts'
 import { nameRoutes } from './name-routes.ts'
 import { Parts } from './parts.ts'
 import { asRoutes, fileRoutes } from './routes.ts'
+import { lazyGateway, s3Routes } from './s3-routes.ts'
 import { Scrubbing } from './scrubbing.ts'
 import { snapshotRoutes } from './snapshot-routes.ts'
 import { transferRoutes, Transfers } from './transfers/index.ts'
@@ -115,6 +116,7 @@ export async function startFiles(pluginHost: Host): Promise<RunningPlugin> {
   const scrubbing = new Scrubbing({ host: pluginHost, store })
   const transfers = await Transfers.open({ host: pluginHost, files }, join(pluginHost.dataDir, 'transfers'))
   const members = new Members(pluginHost.trust, pluginHost.runtime)
+  const s3 = await lazyGateway(pluginHost, { ...fileAccess, makeVolume: (name, member) => files.make({ name }, member) })
   return {
     services: {
       files: gridFiles({ ...fileAccess, handles, copies }),
@@ -129,14 +131,17 @@ export async function startFiles(pluginHost: Host): Promise<RunningPlugin> {
         snapshotRoutes({ host, volumes, members }),
         transferRoutes({ transfers, members }),
         nameRoutes({ files, temporaryUrls, members }),
+        s3Routes(s3),
         catalogRoutes(volumes, members),
         groupRoutes({ host, volumes, members }),
       ],
       transport.routes,
     ),
+    checks: () => s3.checks(),
     gridChecks: () => checkVolumes(volumes, repair, stores),
     checkNetwork: () => transport.checkPaths(),
     async stop() {
+      await s3.stop()
       await transfers.stop()
       await temporaryUrls.close()
       repairLoop.stop()

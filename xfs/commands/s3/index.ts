@@ -1,0 +1,1 @@
+export { registerS3 } from './definitions.ts'

@@ -1,0 +1,1 @@
+export { S3Gateway } from './gateway.ts'
