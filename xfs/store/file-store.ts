@@ -12,7 +12,7 @@ import {
 } from '../protocol/index.ts'
 import type { Disk } from './disk.ts'
 import type { Layout, PackId } from './layout.ts'
-import { objectHash } from './object-hash.ts'
+import { CRC_BYTES_MIN, objectCrc, objectHash } from './object-hash.ts'
 import type { ObjectIndex } from './object-index.ts'
 import { Packer } from './packer.ts'
 import type { Packs } from './packs.ts'
@@ -63,14 +63,14 @@ export class FileStore implements ObjectStore {
     return { usedBytes: space.usedBytes, freeBytes: space.freeBytes, objectsCount: index.objectsCount }
   }
 
-  async put(name: ObjectName, bytes: Uint8Array): Promise<void> {
+  async put(name: ObjectName, bytes: Uint8Array, { isHashed = false } = {}): Promise<void> {
     checkObjectName(name)
     if (bytes.length > STORED_BYTES_MAX)
       throw new RoostError(
         'MESSAGE_TOO_LARGE',
         `object of ${bytes.length} bytes exceeds the limit of ${STORED_BYTES_MAX}`,
       )
-    if (objectHash(bytes) !== name.hash)
+    if (!isHashed && objectHash(bytes) !== name.hash)
       throw new RoostError('OBJECT_CORRUPT', `the data does not match the hash of object ${name.hash}`)
     if (this.#waitingBytes + bytes.length > WAITING_BYTES_MAX)
       throw new RoostError('BUSY', 'the write queue of this store is full')
@@ -84,12 +84,13 @@ export class FileStore implements ObjectStore {
     }
   }
 
-  async get(name: ObjectName, { allocate, isUnchecked }: GetOptions = {}): Promise<Uint8Array> {
+  async get(name: ObjectName, { allocate, isUnchecked, isQuick }: GetOptions = {}): Promise<Uint8Array> {
     const { index, packs } = this.#dependencies
     try {
       const entry = await index.get(checkObjectName(name))
       const bytes = entry && (await packs.read(entry, allocate))
       if (bytes && isUnchecked) return bytes
+      if (bytes && isQuick && bytes.length >= CRC_BYTES_MIN && (await index.crcOf(name)) === objectCrc(bytes)) return bytes
       // After a mismatch, check again under the object's mutex, to rule out a concurrent write, move or delete.
       return ifIntact(name, bytes) ?? (await this.#withLock(name, () => this.#readVerified(name)))
     } catch (thrown) {

@@ -13,6 +13,8 @@ export interface ObjectEntry {
   /** When the object's hash was last verified. `dueMs` is the time of the next check. */
   readonly verifiedMs: number
   readonly dueMs: number
+  /** The CRC-32 to record for a new object. It has a row of its own, because older versions reject longer entries. */
+  readonly crc?: number
 }
 
 export interface PackEntry {
@@ -67,6 +69,12 @@ export class ObjectIndex {
     return parseObject(await this.#lookups.add(keyOf(name)))
   }
 
+  /** Returns the CRC-32 of an object, if one was recorded. */
+  async crcOf(name: ObjectName): Promise<number | undefined> {
+    const text = await this.#lookups.add(CRCS + keyOf(name))
+    return text === undefined ? undefined : Number(text)
+  }
+
   /**
    * Applies changes atomically and returns the packs that have become empty. `added` describes a new pack. Most changes
    * can be recovered from the packs after a crash; use `sync` for those that cannot.
@@ -97,6 +105,9 @@ export class ObjectIndex {
       await this.#write(
         [
           ...changes.map(([name, entry]) => [keyOf(name), entry && formatObject(entry)] as const),
+          ...changes
+            .filter(([, entry]) => entry === undefined || entry.crc !== undefined)
+            .map(([name, entry]) => [CRCS + keyOf(name), entry?.crc?.toString()] as const),
           ...[...packs].map(
             ([pack, entry]) => [PACKS + pack, empty.has(pack) ? undefined : formatPack(entry)] as const,
           ),
@@ -197,6 +208,7 @@ export function isDamage(thrown: unknown): boolean {
 }
 
 const OBJECTS = 'object/'
+const CRCS = 'crc/'
 const PACKS = 'pack/'
 
 function keyOf({ volume, hash }: ObjectName): string {

@@ -3,6 +3,7 @@ import { join } from 'node:path'
 import type { Allocate } from '../protocol/index.ts'
 import type { Disk } from './disk.ts'
 import type { Layout, PackId } from './layout.ts'
+import { CRC_BYTES_MIN, objectCrc } from './object-hash.ts'
 import type { Change, ObjectEntry, ObjectIndex } from './object-index.ts'
 import { LIST_BYTES_MAX, packObjects, readList, type NewObject, type ObjectLocation } from './pack.ts'
 import type { Space } from './space.ts'
@@ -37,6 +38,7 @@ export class Packs {
     const { disk, layout, space, entryOf } = this.#dependencies
     const { parts, locations } = packObjects(objects)
     const fileBytes = parts.reduce((sum, { length }) => sum + length, 0)
+    const crcs = objects.map(({ bytes }) => bytes.length >= CRC_BYTES_MIN && { crc: objectCrc(bytes) })
     const pack = await this.#nextId()
     const incoming = join(layout.incoming, pack.replace('/', '-'))
     space.add(fileBytes)
@@ -44,7 +46,7 @@ export class Packs {
       await disk.write(incoming, parts)
       await disk.rename(incoming, layout.pack(pack))
       await disk.sync(layout.directoryOf(pack))
-      const changes = locations.map((location): Change => [location.name, entryOf(pack, location)])
+      const changes = locations.map((location, at): Change => [location.name, { ...entryOf(pack, location), ...crcs[at] }])
       await this.change(changes, { added: { pack, fileBytes } })
     } catch (thrown) {
       const removed = await Promise.allSettled([disk.remove(incoming), disk.remove(layout.pack(pack))])

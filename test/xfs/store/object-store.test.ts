@@ -1,4 +1,4 @@
-import { mkdtemp, rm, writeFile } from 'node:fs/promises'
+import { mkdtemp, readdir, readFile, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
@@ -27,6 +27,14 @@ describe('an object store', () => {
     store = await openStore({ directory, capacityBytes: CAPACITY_BYTES })
     expect(Buffer.from(await store.get(name)).toString()).toBe('some bytes')
     expect(store.usage).toMatchObject({ objectsCount: 1 })
+  })
+
+  it('detects damage to a large object in a quick read', async () => {
+    const name = await put('a'.repeat(70_000))
+    expect(await store.get(name, { isQuick: true })).toHaveLength(70_000)
+    const pack = join(directory, 'packs', ...(await readdir(join(directory, 'packs'))), '0')
+    await writeFile(pack, (await readFile(pack)).fill('b', 50_000, 50_001))
+    await expect(store.get(name, { isQuick: true })).rejects.toMatchObject({ code: 'OBJECT_CORRUPT' })
   })
 
   it('rejects data that does not match the hash', async () => {

@@ -27,11 +27,11 @@ export class GridObjects implements Objects {
     store: PeerId,
     name: ObjectName,
     bytes: Uint8Array,
-    { capability, isThere, ...options }: PutOptions,
+    { capability, isThere, isHashed, ...options }: PutOptions,
   ): Promise<Acknowledgement> {
     const { host, own, ask } = this.#dependencies
     const body = isThere ? NOTHING : bytes
-    if (store === host.self) return own.put(store, capability, name, body)
+    if (store === host.self) return own.put(store, capability, name, body, { isHashed: isHashed === true && !isThere })
     const signature = await ask(store, { method: 'put', name, capability }, body, options)
     const { volume, hash } = name
     const acknowledgement = { volume, hash, store, bytesCount: bytes.length, signature }
@@ -41,7 +41,7 @@ export class GridObjects implements Objects {
 
   async get(store: PeerId, name: ObjectName, { capability, ...options }: TransferOptions): Promise<Uint8Array> {
     const { host, own, ask } = this.#dependencies
-    if (store === host.self) return own.get(store, capability, name)
+    if (store === host.self) return own.get(store, capability, name, { isQuick: true })
     // Hashing on the store too would double its cost per read. Only ask for that after a mismatch, so that it detects
     // the damage.
     for (const isUnchecked of [true, false]) {

@@ -4,7 +4,10 @@ import { Abort, type AbortSignalLike } from '../../../overlay/index.ts'
 export class LinkedAbort extends Abort {
   constructor(whole: AbortSignalLike) {
     super()
-    if (whole.aborted) this.abort()
-    else whole.addEventListener('abort', () => this.abort())
+    const follow = (): void => this.abort()
+    if (whole.aborted) follow()
+    else whole.addEventListener('abort', follow)
+    // A read links one signal per chunk, and its own would otherwise keep them all.
+    this.addEventListener('abort', () => whole.removeEventListener('abort', follow))
   }
 }

@@ -19,11 +19,11 @@ export class LocalObjects {
   }
 
   /** Stores and acknowledges an object. With an empty body, verifies and refreshes the existing object instead. */
-  async put(caller: PeerId, capability: unknown, name: ObjectName, body: Uint8Array): Promise<Acknowledgement> {
+  async put(caller: PeerId, capability: unknown, name: ObjectName, body: Uint8Array, { isHashed = false } = {}): Promise<Acknowledgement> {
     const { host, store, check } = this.#dependencies
     await check(capability, caller, name, 'write')
     const bytes = body.length === 0 && (await store.has(name)) ? await store.get(name) : body
-    await store.put(name, bytes)
+    await store.put(name, bytes, { isHashed: isHashed || bytes !== body })
     return acknowledge(name, bytes.length, { self: host.self, crypto: host.runtime.crypto })
   }
 

@@ -10,6 +10,8 @@ export interface GetOptions {
    * Skips hash verification. The caller must verify the data, and repeat the request without this flag on a mismatch.
    */
   readonly isUnchecked?: boolean | undefined
+  /** Accepts data that matches the CRC taken when it was stored, instead of hashing it. */
+  readonly isQuick?: boolean
 }
 
 /** A node's local storage for volumes: immutable objects in a dedicated directory. */
@@ -17,8 +19,9 @@ export interface ObjectStore {
   /**
    * Stores an object durably. Idempotent. Rejects with `OBJECT_CORRUPT` if the data does not match the hash, or with
    * `STORE_FULL`, `DISK_FULL`, `BUSY` or `STORE_FAILED`. The object may have been stored despite an error.
+   * `isHashed` skips the check, for a caller in this process that has derived or verified the name itself.
    */
-  put(name: ObjectName, bytes: Uint8Array): Promise<void>
+  put(name: ObjectName, bytes: Uint8Array, options?: { readonly isHashed: boolean }): Promise<void>
   /**
    * Reads an object and verifies its hash. Rejects with `OBJECT_NOT_FOUND`, `STORE_FAILED` if it is currently
    * unreadable, or `OBJECT_CORRUPT`. A corrupt object is quarantined and reported to `onDamaged`.

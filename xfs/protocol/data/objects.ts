@@ -28,6 +28,8 @@ export interface PutOptions extends TransferOptions {
    * none.
    */
   readonly isThere?: boolean
+  /** Says that the caller has just hashed the data, so that this node's own store need not. */
+  readonly isHashed?: boolean
 }
 
 /** Fetches an object from the first store that returns it. Throws `STORES_UNREACHABLE` if none does. */
