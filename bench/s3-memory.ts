@@ -47,12 +47,16 @@ await withGrid(1, async ({ daemons: [daemon], fetchOf }) => {
   // Hard links are the quickest way to make many entries.
   await put('/lab/many/first', 'text')
   for (let made = 0; made < sizes.entriesCount; made += BATCH_COUNT_MAX) {
-    const changes = Array.from({ length: BATCH_COUNT_MAX }, (_, at) => ({ type: 'link', from: '/many/first', to: `/many/${made + at}` }))
+    const changes = Array.from({ length: BATCH_COUNT_MAX }, (_, at) => ({
+      type: 'link',
+      from: '/many/first',
+      to: `/many/${made + at}`,
+    }))
     await send('POST', '/volumes/lab/batches', { changes })
   }
   await measure('list the directory', async () => {
     let listedCount = 0
-    for (let marker: string | undefined = ''; marker !== undefined; ) {
+    for (let marker: string | undefined = ''; marker !== undefined;) {
       const page: string = await text(await sendS3(key, { path: '/lab', query: { prefix: 'many/', marker } }))
       listedCount += page.split('<Key>').length - 1
       marker = /<NextMarker>([^<]*)/.exec(page)?.[1]

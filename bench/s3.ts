@@ -50,7 +50,8 @@ const WORKLOADS = {
 header('Puts and gets through S3 and roost fs, compared with Garage (target: ratio 1; small S3 puts 2)', sizes)
 const scratch = mkdtempSync(join(tmpdir(), 'roost-bench-'))
 const hasGarage = !quick && existsSync(PEER_SCRIPT) && existsSync(RCLONE)
-const garage = (verb: string) => run('bash', [PEER_SCRIPT, verb, 'garage'], { env: { ...process.env, PEERS_DIR: scratch } })
+const garage = (verb: string) =>
+  run('bash', [PEER_SCRIPT, verb, 'garage'], { env: { ...process.env, PEERS_DIR: scratch } })
 if (!existsSync(RCLONE)) console.log(`  S3 is left out: ${RCLONE} is missing`)
 try {
   await withGrid(3, async (grid) => {
@@ -93,7 +94,8 @@ async function compare(workload: keyof typeof WORKLOADS, systems: readonly Syste
 
 async function startRoost({ dir, daemons }: BenchGrid): Promise<System[]> {
   const where = ['--config', join(dir, 'config.yaml'), '--data', join(dir, '1'), '--json']
-  const fs = async (...words: string[]) => JSON.parse((await run(join(import.meta.dirname, '../roost'), [...where, 'fs', ...words])).stdout)
+  const fs = async (...words: string[]) =>
+    JSON.parse((await run(join(import.meta.dirname, '../roost'), [...where, 'fs', ...words])).stdout)
   await until('all stores are known', async () => (await fs('df')).stores.length === 3)
   await fs('mk', 'lab', '--copies', '3')
   await fs('s3', 'serve', '--port', '0')
@@ -111,12 +113,23 @@ async function startGarage(): Promise<System> {
   await garage('start')
   const read = (file: string): string => readFileSync(join(scratch, 'garage', file), 'utf8')
   const setting = (name: string): string => new RegExp(`^${name} = (.*)`, 'm').exec(read('rclone.conf'))![1]!
-  const credentials = { endpoint: setting('endpoint'), accessKeyId: setting('access_key_id'), secretAccessKey: setting('secret_access_key') }
+  const credentials = {
+    endpoint: setting('endpoint'),
+    accessKeyId: setting('access_key_id'),
+    secretAccessKey: setting('secret_access_key'),
+  }
   return withRclone('Garage', credentials, read('pids').match(/^\d+/gm)!.map(Number))
 }
 
 function withRclone(name: string, credentials: S3Credentials, pids: readonly number[]): System {
   const copy = (from: string, to: string) =>
-    run(RCLONE, ['copy', '--transfers', String(sizes.transfers), from, to], { env: s3Environment(credentials, scratch) })
-  return { name, pids, put: (local, remote) => copy(local, `s3:lab/${remote}`), get: (local, remote) => copy(`s3:lab/${remote}`, local) }
+    run(RCLONE, ['copy', '--transfers', String(sizes.transfers), from, to], {
+      env: s3Environment(credentials, scratch),
+    })
+  return {
+    name,
+    pids,
+    put: (local, remote) => copy(local, `s3:lab/${remote}`),
+    get: (local, remote) => copy(`s3:lab/${remote}`, local),
+  }
 }

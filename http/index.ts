@@ -16,4 +16,11 @@ export {
 export { lineStream } from './line-stream.ts'
 export { chunksOf, DisposingResponse } from './bulk.ts'
 export { contentRangeOf, rangeOf, type ByteRange } from './byte-range.ts'
-export { effectiveRange, failedPrecondition, isNotModified, writePreconditionsOf, type HeaderOf, type Validators } from './preconditions.ts'
+export {
+  effectiveRange,
+  failedPrecondition,
+  isNotModified,
+  writePreconditionsOf,
+  type HeaderOf,
+  type Validators,
+} from './preconditions.ts'

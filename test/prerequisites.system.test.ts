@@ -1,5 +1,6 @@
 import { existsSync } from 'node:fs'
 import { expect, test } from 'vitest'
+import { hasCondaPackages } from './support/python.ts'
 import { isolators } from './aem/execution/isolators.ts'
 import { cgroupsV1, cgroupsV2 } from './aem/execution/host-capabilities.ts'
 import { findEnvironmentTools } from '../aem/execution/environments/tools.ts'
@@ -32,6 +33,10 @@ test.runIf(process.env['ROOST_TEST_STRICT'])('the machine has the tools for test
 
 test.runIf(process.env['ROOST_TEST_STRICT'])('the machine has nginx and tinyproxy', () => {
   expect(whyUnavailable(['nginx', 'tinyproxy'])).toBeUndefined()
+})
+
+test.runIf(process.env['ROOST_TEST_STRICT'])('the machine has the S3 clients', () => {
+  expect(hasCondaPackages('boto3', 'awscli', 'rclone')).toBe(true)
 })
 
 test.runIf(process.env['ROOST_TEST_STRICT'])('the machine has Chromium', () => {

@@ -19,7 +19,10 @@ export interface RawS3Request {
 }
 
 /** Returns the whole environment for S3 clients, in which they can reach only this endpoint. rclone calls it `s3:`. */
-export function s3Environment({ endpoint, accessKeyId, secretAccessKey }: S3Credentials, home: string): NodeJS.ProcessEnv {
+export function s3Environment(
+  { endpoint, accessKeyId, secretAccessKey }: S3Credentials,
+  home: string,
+): NodeJS.ProcessEnv {
   if (new URL(endpoint).hostname !== '127.0.0.1') throw new Error(`${endpoint} is not on loopback`)
   return {
     PATH: process.env['PATH'],
@@ -48,9 +51,16 @@ export function sendS3(
 ): Promise<IncomingMessage> {
   const time = new Date().toISOString().replace(/[-:]|\.\d+/g, '')
   const scope = `${time.slice(0, 8)}/us-east-1/s3/aws4_request`
-  const headers = { host: new URL(endpoint).host, 'x-amz-content-sha256': 'UNSIGNED-PAYLOAD', 'x-amz-date': time, ...given }
+  const headers = {
+    host: new URL(endpoint).host,
+    'x-amz-content-sha256': 'UNSIGNED-PAYLOAD',
+    'x-amz-date': time,
+    ...given,
+  }
   const sorted = (pairs: string[][]): string[][] => pairs.sort(([one], [other]) => (one! < other! ? -1 : 1))
-  const search = sorted(Object.entries(query).map((pair) => pair.map(percentEncode))).map((pair) => pair.join('=')).join('&')
+  const search = sorted(Object.entries(query).map((pair) => pair.map(percentEncode)))
+    .map((pair) => pair.join('='))
+    .join('&')
   const lines = sorted(Object.entries(headers)).map(([name, value]) => `${name}:${value!.trim().replace(/ +/g, ' ')}`)
   const names = Object.keys(headers).sort().join(';')
   const canonical = [method, path, search, ...lines, '', names, headers['x-amz-content-sha256']].join('\n')
@@ -59,7 +69,11 @@ export function sendS3(
     signature = createHmac('sha256', signature).update(text).digest()
   const authorization = `AWS4-HMAC-SHA256 Credential=${accessKeyId}/${scope}, SignedHeaders=${names}, Signature=${signature.toString('hex')}`
   return new Promise((resolve, reject) => {
-    const sent = request(endpoint, { method, path: `${path}?${search}`, headers: { ...headers, authorization } }, resolve)
+    const sent = request(
+      endpoint,
+      { method, path: `${path}?${search}`, headers: { ...headers, authorization } },
+      resolve,
+    )
     sent.on('error', reject)
     if (body instanceof Readable) body.pipe(sent)
     else sent.setHeader('content-length', Buffer.byteLength(body)).end(body)

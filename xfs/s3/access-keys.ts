@@ -56,7 +56,9 @@ export class AccessKeys {
 
   /** Lists the caller's keys. The machine's owner also sees those of guests. */
   list(caller: Caller): S3Key[] {
-    return this.#file.state.keys.filter((key) => mayManage(caller, key) && this.#hasSession(key)).map((key) => this.#describe(key))
+    return this.#file.state.keys
+      .filter((key) => mayManage(caller, key) && this.#hasSession(key))
+      .map((key) => this.#describe(key))
   }
 
   /** Returns the session's key with this name, creating, renewing or replacing it as necessary. */
@@ -73,11 +75,19 @@ export class AccessKeys {
     await this.#file.update((state) => {
       const before = state.keys.find((key) => key.login === login && key.name === name)
       const others = state.keys.filter((key) => key !== before && this.#hasSession(key))
-      if (others.length >= KEYS_COUNT_MAX || others.filter((key) => key.member === member).length >= MEMBER_KEYS_COUNT_MAX)
-        throw new RoostError('CONFLICT', `too many access keys (limit: ${MEMBER_KEYS_COUNT_MAX} per member, ${KEYS_COUNT_MAX} per node)`, {
-          hint: 'remove one with `roost fs s3 revoke`',
-        })
-      const isChanged = (isReadOnly && !before?.isReadOnly) || (volumes && String(volumes.toSorted()) !== String(before?.volumes))
+      if (
+        others.length >= KEYS_COUNT_MAX ||
+        others.filter((key) => key.member === member).length >= MEMBER_KEYS_COUNT_MAX
+      )
+        throw new RoostError(
+          'CONFLICT',
+          `too many access keys (limit: ${MEMBER_KEYS_COUNT_MAX} per member, ${KEYS_COUNT_MAX} per node)`,
+          {
+            hint: 'remove one with `roost fs s3 revoke`',
+          },
+        )
+      const isChanged =
+        (isReadOnly && !before?.isReadOnly) || (volumes && String(volumes.toSorted()) !== String(before?.volumes))
       if (before && isChanged && !rotate)
         throw new RoostError('CONFLICT', `access key ${name} already exists with other rights`, {
           hint: 'give the new key another name, or replace this one with --rotate',
@@ -114,7 +124,8 @@ export class AccessKeys {
 
   #requireSession({ member, login }: Pick<AccessKey, 'member' | 'login'>): void {
     const { trust } = this.#host
-    if (trust.removed?.().has(member)) throw new RoostError('CREDENTIAL_REVOKED', 'this member has been removed from the grid')
+    if (trust.removed?.().has(member))
+      throw new RoostError('CREDENTIAL_REVOKED', 'this member has been removed from the grid')
     trust.requireSession?.(member, login)
   }
 

@@ -27,7 +27,11 @@ export async function serveS3(endpoint: Endpoint, dependencies: ServerDependenci
   return server.setTimeout(IDLE_MS).on('request', handle).on('checkContinue', handle).on('clientError', refuseMalformed)
 }
 
-async function respond(incoming: IncomingMessage, response: ServerResponse, { grid, keys }: ServerDependencies): Promise<void> {
+async function respond(
+  incoming: IncomingMessage,
+  response: ServerResponse,
+  { grid, keys }: ServerDependencies,
+): Promise<void> {
   const signal = new Abort()
   response.once('close', () => signal.abort())
   let keepAliveTimer: NodeJS.Timeout | undefined
@@ -59,12 +63,20 @@ async function respond(incoming: IncomingMessage, response: ServerResponse, { gr
 }
 
 /** Yields a request's body. A client that waits for `100 Continue` gets it only once the body is wanted. */
-async function* receive(incoming: IncomingMessage, response: ServerResponse, isWaiting: boolean): AsyncGenerator<Uint8Array, void, void> {
+async function* receive(
+  incoming: IncomingMessage,
+  response: ServerResponse,
+  isWaiting: boolean,
+): AsyncGenerator<Uint8Array, void, void> {
   if (isWaiting) response.writeContinue()
   yield* chunksOf(incoming)
 }
 
-async function send(response: ServerResponse, { status = 200, headers = {}, xml, data }: Reply, signal: Abort): Promise<void> {
+async function send(
+  response: ServerResponse,
+  { status = 200, headers = {}, xml, data }: Reply,
+  signal: Abort,
+): Promise<void> {
   if (xml) {
     if (response.headersSent) return void response.end(toXml(...xml))
     const bytes = Buffer.from(XML_DECLARATION + toXml(...xml))
@@ -82,7 +94,11 @@ async function send(response: ServerResponse, { status = 200, headers = {}, xml,
     if (hasFailed) return
     free(bytes)
   }
-  if (!response.headersSent) response.writeHead(status, status === 200 ? { ...headers, 'content-length': headers['content-length'] ?? 0 } : headers)
+  if (!response.headersSent)
+    response.writeHead(
+      status,
+      status === 200 ? { ...headers, 'content-length': headers['content-length'] ?? 0 } : headers,
+    )
   response.end()
 }
 

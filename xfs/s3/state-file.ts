@@ -6,7 +6,12 @@ const VERSION = 1
 export const KEYS_COUNT_MAX = 1_024
 
 const text = shape.text(4_096)
-const listenerShape = shape.record({ listen: text, port: shape.integer(0, 65_535), tlsCert: shape.optional(text), tlsKey: shape.optional(text) })
+const listenerShape = shape.record({
+  listen: text,
+  port: shape.integer(0, 65_535),
+  tlsCert: shape.optional(text),
+  tlsKey: shape.optional(text),
+})
 const keyShape = shape.record({
   id: text,
   secret: text,

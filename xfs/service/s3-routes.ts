@@ -56,7 +56,12 @@ const routes = {
     request: { body: jsonBody(listenerSchema) },
     responses: json(statusSchema, 'The gateway is listening'),
   }),
-  stop: createRoute({ method: 'delete', path: '/s3', summary: 'Stop the S3 gateway', responses: json(statusSchema, 'The gateway is off') }),
+  stop: createRoute({
+    method: 'delete',
+    path: '/s3',
+    summary: 'Stop the S3 gateway',
+    responses: json(statusSchema, 'The gateway is off'),
+  }),
   issue: createRoute({
     method: 'post',
     path: '/s3/keys',

@@ -116,7 +116,10 @@ export async function startFiles(pluginHost: Host): Promise<RunningPlugin> {
   const scrubbing = new Scrubbing({ host: pluginHost, store })
   const transfers = await Transfers.open({ host: pluginHost, files }, join(pluginHost.dataDir, 'transfers'))
   const members = new Members(pluginHost.trust, pluginHost.runtime)
-  const s3 = await lazyGateway(pluginHost, { ...fileAccess, makeVolume: (name, member) => files.make({ name }, member) })
+  const s3 = await lazyGateway(pluginHost, {
+    ...fileAccess,
+    makeVolume: (name, member) => files.make({ name }, member),
+  })
   return {
     services: {
       files: gridFiles({ ...fileAccess, handles, copies }),

@@ -90,7 +90,8 @@ export class FileStore implements ObjectStore {
       const entry = await index.get(checkObjectName(name))
       const bytes = entry && (await packs.read(entry, allocate))
       if (bytes && isUnchecked) return bytes
-      if (bytes && isQuick && bytes.length >= CRC_BYTES_MIN && (await index.crcOf(name)) === objectCrc(bytes)) return bytes
+      if (bytes && isQuick && bytes.length >= CRC_BYTES_MIN && (await index.crcOf(name)) === objectCrc(bytes))
+        return bytes
       // After a mismatch, check again under the object's mutex, to rule out a concurrent write, move or delete.
       return ifIntact(name, bytes) ?? (await this.#withLock(name, () => this.#readVerified(name)))
     } catch (thrown) {

@@ -46,7 +46,10 @@ export class Packs {
       await disk.write(incoming, parts)
       await disk.rename(incoming, layout.pack(pack))
       await disk.sync(layout.directoryOf(pack))
-      const changes = locations.map((location, at): Change => [location.name, { ...entryOf(pack, location), ...crcs[at] }])
+      const changes = locations.map((location, at): Change => [
+        location.name,
+        { ...entryOf(pack, location), ...crcs[at] },
+      ])
       await this.change(changes, { added: { pack, fileBytes } })
     } catch (thrown) {
       const removed = await Promise.allSettled([disk.remove(incoming), disk.remove(layout.pack(pack))])

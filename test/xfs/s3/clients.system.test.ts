@@ -78,7 +78,10 @@ describe.skipIf(!hasCondaPackages('boto3', 'awscli', 'rclone'))('S3 clients', { 
       writeFileSync(local(`${format}.conf`), stdout)
     }
     Object.assign(env, { AWS_ENDPOINT_URL: endpoint, AWS_CONFIG_FILE: 'aws.conf', REQUESTS_CA_BUNDLE: 'cert' })
-    await Promise.all([client('python', CASES, 'Transfers'), aws('--profile', 'roost', 's3', 'sync', 'tree', 's3://home/tls')])
+    await Promise.all([
+      client('python', CASES, 'Transfers'),
+      aws('--profile', 'roost', 's3', 'sync', 'tree', 's3://home/tls'),
+    ])
     const options = ['--config', 'rclone.conf', '--ca-cert', 'cert']
     await rclone(...options, 'check', '--download', 'tree', 'roost:home/tls')
     await rclone(...options, 'copy', 'tree', 'roost:home/tls-rclone')

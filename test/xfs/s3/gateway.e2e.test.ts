@@ -20,7 +20,12 @@ let daemon: ChildProcess
 let owner: S3Credentials
 
 /** Returns the error code, or else the body. */
-async function ask(key: S3Credentials, method: string, path: string, more: Partial<RawS3Request> = {}): Promise<string> {
+async function ask(
+  key: S3Credentials,
+  method: string,
+  path: string,
+  more: Partial<RawS3Request> = {},
+): Promise<string> {
   const body = await text(await sendS3(key, { method, path, ...more }))
   return /<Code>(\w+)/.exec(body)?.[1] ?? body
 }
@@ -50,7 +55,9 @@ test('a key keeps its limits when it is rotated, and stops working when it is re
   const first = await s3('key', 'backup', '--read-only', '--volume', 'home')
   const second = await s3('key', 'backup', '--rotate')
   expect(await ask(first, 'GET', '/home/a')).toBe('InvalidAccessKeyId')
-  expect(await ask({ ...second, secretAccessKey: first.secretAccessKey }, 'GET', '/home/a')).toBe('SignatureDoesNotMatch')
+  expect(await ask({ ...second, secretAccessKey: first.secretAccessKey }, 'GET', '/home/a')).toBe(
+    'SignatureDoesNotMatch',
+  )
   expect(await ask(second, 'GET', '/home/a')).toBe('text')
   expect(await ask(second, 'DELETE', '/home/a')).toBe('AccessDenied')
   expect(await ask(second, 'GET', '/secret')).toBe('AccessDenied')
@@ -78,7 +85,9 @@ test('an upload to an encrypted volume continues after the daemon is killed, and
   await ask(owner, 'PUT', '/secret/big', { query: { uploadId, partNumber: '1' }, body: 'part' })
   const files = readdirSync(machine.dataDir, { recursive: true }).map((name) => join(machine.dataDir, String(name)))
   await machine.kill(daemon)
-  const stored = Buffer.concat(files.filter((file) => statSync(file, { throwIfNoEntry: false })?.isFile()).map((file) => readFileSync(file)))
+  const stored = Buffer.concat(
+    files.filter((file) => statSync(file, { throwIfNoEntry: false })?.isFile()).map((file) => readFileSync(file)),
+  )
   expect(['text', 'part'].map((body) => stored.includes(hash('md5', body)))).toEqual([true, false])
   daemon = await machine.up()
   await ask(owner, 'POST', '/secret/big', { query: { uploadId }, body: completionOf('part') })
@@ -90,26 +99,48 @@ test('mutated requests with valid signatures never cause an internal error', { t
   const copy = { 'x-amz-copy-source': '/home/a' }
   const examples: RawS3Request[] = [
     { path: 'a', query: { 'response-content-type': 'a/b' }, headers: { range: 'bytes=1-2', 'if-match': '*' } },
-    { path: '', query: { 'list-type': '2', prefix: 'd/', delimiter: '/', 'max-keys': '2', 'continuation-token': 'ZA' } },
+    {
+      path: '',
+      query: { 'list-type': '2', prefix: 'd/', delimiter: '/', 'max-keys': '2', 'continuation-token': 'ZA' },
+    },
     { path: '', query: { marker: 'd/e', 'encoding-type': 'url' } },
     { path: '', query: { uploads: '', 'key-marker': 'a', 'upload-id-marker': '1' } },
     { path: 'f', query: { uploadId, 'part-number-marker': '0', 'max-parts': '1' } },
-    { method: 'PUT', path: 'd/e', headers: { 'x-amz-meta-mtime': '1.5', 'content-md5': hash('md5', 'x', 'base64') }, body: 'x' },
+    {
+      method: 'PUT',
+      path: 'd/e',
+      headers: { 'x-amz-meta-mtime': '1.5', 'content-md5': hash('md5', 'x', 'base64') },
+      body: 'x',
+    },
     { method: 'PUT', path: 'd/c', headers: { ...copy, 'x-amz-checksum-algorithm': 'SHA1' } },
-    { method: 'PUT', path: 'f', query: { uploadId, partNumber: '1' }, headers: { ...copy, 'x-amz-copy-source-range': 'bytes=0-1' } },
+    {
+      method: 'PUT',
+      path: 'f',
+      query: { uploadId, partNumber: '1' },
+      headers: { ...copy, 'x-amz-copy-source-range': 'bytes=0-1' },
+    },
     { method: 'POST', path: 'f', query: { uploadId }, body: completionOf('other') },
     { method: 'POST', path: '', query: { delete: '' }, body: '<Delete><Object><Key>d/e</Key></Object></Delete>' },
   ]
   const rng = seededRng(SEED)
   const mutate = (value: string): string =>
-    value === '' || rng.below(3) > 0 ? value : String(Buffer.from(mutateText(Buffer.from(value), rng, [Buffer.from('../é/')]).subarray(0, 1_100)))
+    value === '' || rng.below(3) > 0
+      ? value
+      : String(Buffer.from(mutateText(Buffer.from(value), rng, [Buffer.from('../é/')]).subarray(0, 1_100)))
   // Looking for a volume that does not exist takes seconds.
-  const asHeader = (value: string): string => (value === '/home/a' ? `/home/${mutate('a')}` : mutate(value)).replace(/[^ -~]/g, '')
-  const each = (fields = {}, change = mutate) => Object.fromEntries(Object.entries<string>(fields).map(([name, value]) => [name, change(value)]))
+  const asHeader = (value: string): string =>
+    (value === '/home/a' ? `/home/${mutate('a')}` : mutate(value)).replace(/[^ -~]/g, '')
+  const each = (fields = {}, change = mutate) =>
+    Object.fromEntries(Object.entries<string>(fields).map(([name, value]) => [name, change(value)]))
   const codes = new Set<string>()
   for (let left = sweep(300, 10_000); left > 0; left--) {
     const { method = 'GET', path, query, headers, body = '' } = pick(examples, rng)!
-    const request = { path: `/home/${percentEncode(mutate(path))}`, query: each(query), headers: each(headers, asHeader), body: mutate(String(body)) }
+    const request = {
+      path: `/home/${percentEncode(mutate(path))}`,
+      query: each(query),
+      headers: each(headers, asHeader),
+      body: mutate(String(body)),
+    }
     const code = await ask(owner, method, request.path, request).catch((error: unknown) => {
       // The server closes a used connection if the headers are too large.
       if (new URLSearchParams(request.query).toString().length + request.path.length < 12_000) throw error
@@ -129,5 +160,8 @@ test('keeps serving if a new port is taken, and prints no key once it is stopped
   expect(await ask(owner, 'GET', '/secret/big')).toBe('part')
   await s3('stop')
   await expect(ask(owner, 'GET', '/')).rejects.toMatchObject({ code: 'ECONNREFUSED' })
-  expect(await machine.run('fs', 's3', 'key')).toMatchObject({ stdout: '', stderr: expect.stringContaining('not running') })
+  expect(await machine.run('fs', 's3', 'key')).toMatchObject({
+    stdout: '',
+    stderr: expect.stringContaining('not running'),
+  })
 })

@@ -5,7 +5,17 @@ import { describe, expect, test } from 'vitest'
 import { pick, seededRng } from '../../../overlay/index.ts'
 import { operationOf } from '../../../xfs/s3/operations/index.ts'
 import { createHasher } from '../../../xfs/s3/wire/checksums.ts'
-import { authenticate, Body, combineChecksums, parseCompletion, parseCopySource, parseDeletion, parseRequest, S3Error, toXml } from '../../../xfs/s3/wire/index.ts'
+import {
+  authenticate,
+  Body,
+  combineChecksums,
+  parseCompletion,
+  parseCopySource,
+  parseDeletion,
+  parseRequest,
+  S3Error,
+  toXml,
+} from '../../../xfs/s3/wire/index.ts'
 import { splitAt } from '../../../xfs/s3/wire/request.ts'
 import { mutateText } from '../../fuzz/mutate-text.ts'
 import { SEED, sweep } from '../../support/seed.ts'
@@ -38,7 +48,10 @@ const CHUNKS = [
 
 function parse(head: string) {
   const [line = '', ...headers] = head.split('\n')
-  return parseRequest(...splitAt(line, ' '), headers.flatMap((header) => splitAt(header, ':')))
+  return parseRequest(
+    ...splitAt(line, ' '),
+    headers.flatMap((header) => splitAt(header, ':')),
+  )
 }
 
 async function* inPieces(text: string, length: number): AsyncGenerator<Uint8Array> {
@@ -107,7 +120,9 @@ test.each([
 })
 
 describe('fuzzing yields a result or an S3 error', () => {
-  const { headers } = parse('PUT /\nx-amz-content-sha256:STREAMING-UNSIGNED-PAYLOAD-TRAILER\nx-amz-trailer:x-amz-checksum-crc32')
+  const { headers } = parse(
+    'PUT /\nx-amz-content-sha256:STREAMING-UNSIGNED-PAYLOAD-TRAILER\nx-amz-trailer:x-amz-checksum-crc32',
+  )
   test.each<[string, (text: string) => unknown, string[]]>([
     ['signatures', receive, [PRESIGNED, CHUNKED, 'GET /a/b?AWSAccessKeyId=A&Expires=1369353700&Signature=x%3D']],
     ['operations', (text) => operationOf(parse(text)), ['PUT /a/%C3%A9?partNumber=1&uploadId=2\nx-amz-acl:private']],
@@ -117,11 +132,19 @@ describe('fuzzing yields a result or an S3 error', () => {
       async (text) => expect(String(await buffer(new Body(inPieces(text, 7), headers).read()))).toBe('123456789'),
       ['4\r\n1234\r\n5\r\n56789\r\n0\r\nx-amz-checksum-crc32:y/Q5Jg==\r\n\r\n'],
     ],
-    ['deletions', parseDeletion, [toXml('Delete', { Quiet: true, Object: [{ Key: 'a&b' }, { Key: 'c', ETag: '"1"' }] })]],
+    [
+      'deletions',
+      parseDeletion,
+      [toXml('Delete', { Quiet: true, Object: [{ Key: 'a&b' }, { Key: 'c', ETag: '"1"' }] })],
+    ],
     [
       'completions',
       parseCompletion,
-      [toXml('CompleteMultipartUpload', { Part: [1, 2].map((PartNumber) => ({ PartNumber, ETag: '"a"', ChecksumCRC32: 'y/Q5Jg==' })) })],
+      [
+        toXml('CompleteMultipartUpload', {
+          Part: [1, 2].map((PartNumber) => ({ PartNumber, ETag: '"a"', ChecksumCRC32: 'y/Q5Jg==' })),
+        }),
+      ],
     ],
   ])('%s', { timeout: 600_000 }, async (_name, read, examples) => {
     const rng = seededRng(SEED)

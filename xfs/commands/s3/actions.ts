@@ -21,12 +21,20 @@ type Credentials = S3Key & { readonly secretAccessKey: string; readonly endpoint
 export async function serve(context: CommandContext, { port, listen, tlsCert, tlsKey }: ServeOptions): Promise<void> {
   if (port !== undefined && !(/^\d+$/.test(port) && Number(port) < 65_536))
     throw new RoostError('USAGE', `invalid port ${port}`, { hint: 'use a number from 0 to 65535' })
-  const listener = { listen, port: port && Number(port), tlsCert: tlsCert && resolve(tlsCert), tlsKey: tlsKey && resolve(tlsKey) }
+  const listener = {
+    listen,
+    port: port && Number(port),
+    tlsCert: tlsCert && resolve(tlsCert),
+    tlsKey: tlsKey && resolve(tlsKey),
+  }
   const { endpoint = '' } = await send<S3Status>(context, 'PUT', '', listener)
   context.output.document({ endpoint })
   context.output.line(endpoint)
   if (!/^https:|^http:\/\/(127\.|\[::1\]|localhost\b)/.test(endpoint))
-    context.output.progress('files cross the network unencrypted; add --tls-cert and --tls-key to protect them', 'warning')
+    context.output.progress(
+      'files cross the network unencrypted; add --tls-cert and --tls-key to protect them',
+      'warning',
+    )
   context.output.progress('set up your S3 client with: eval "$(roost fs s3 key)"')
 }
 
@@ -48,7 +56,9 @@ export async function key(context: CommandContext, name: string, options: KeyOpt
   context.output.document({ ...issued, endpoint, region: REGION })
   for (const line of configuration({ ...issued, endpoint }, options.format)) context.output.line(line)
   if (issued.expiresMs !== undefined)
-    context.output.progress(`valid until ${dayOf(issued.expiresMs)}; run this again to renew the key or to cover new volumes`)
+    context.output.progress(
+      `valid until ${dayOf(issued.expiresMs)}; run this again to renew the key or to cover new volumes`,
+    )
 }
 
 export async function listKeys(context: CommandContext): Promise<void> {
@@ -84,7 +94,10 @@ async function grantVolumes(context: CommandContext, volumes: readonly string[] 
   return grants
 }
 
-function configuration({ endpoint, accessKeyId, secretAccessKey }: Credentials, format: KeyOptions['format']): string[] {
+function configuration(
+  { endpoint, accessKeyId, secretAccessKey }: Credentials,
+  format: KeyOptions['format'],
+): string[] {
   if (format === 'env')
     return Object.entries({
       AWS_ENDPOINT_URL: endpoint,

@@ -20,8 +20,15 @@ export function registerS3(fs: Command, context: CommandContext): void {
   s3.command('key')
     .description('print your S3 credentials, creating them if necessary')
     .argument('[name]', 'a name that tells your keys apart', 'default')
-    .addOption(new Option('--format <format>', 'shell variables, or a section of a configuration file').choices(['env', 'aws', 'rclone']).default('env'))
-    .option('--volume <volume>', 'limit the key to this volume (repeatable)', (name: string, names: string[] = []) => [...names, volumeName(name)])
+    .addOption(
+      new Option('--format <format>', 'shell variables, or a section of a configuration file')
+        .choices(['env', 'aws', 'rclone'])
+        .default('env'),
+    )
+    .option('--volume <volume>', 'limit the key to this volume (repeatable)', (name: string, names: string[] = []) => [
+      ...names,
+      volumeName(name),
+    ])
     .option('--read-only', 'limit the key to listing and reading')
     .option('--rotate', 'replace the key, which revokes the old one')
     .action(async (name: string, options: KeyOptions) => (await load()).key(context, name, options))

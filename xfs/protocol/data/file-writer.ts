@@ -232,7 +232,13 @@ export class FileWriter {
         try {
           const { signature } = await volume.withCapability('write', (capability) => {
             const put = (isThere: boolean) =>
-              objects.put(place, { volume: id, hash }, object, { capability, isThere, isHashed: true, timeoutMs: PUT_MS, signal })
+              objects.put(place, { volume: id, hash }, object, {
+                capability,
+                isThere,
+                isHashed: true,
+                timeoutMs: PUT_MS,
+                signal,
+              })
             return resumption ? resumption.put(put) : put(false)
           })
           kept.set(place, signature)

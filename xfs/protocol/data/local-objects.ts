@@ -19,7 +19,13 @@ export class LocalObjects {
   }
 
   /** Stores and acknowledges an object. With an empty body, verifies and refreshes the existing object instead. */
-  async put(caller: PeerId, capability: unknown, name: ObjectName, body: Uint8Array, { isHashed = false } = {}): Promise<Acknowledgement> {
+  async put(
+    caller: PeerId,
+    capability: unknown,
+    name: ObjectName,
+    body: Uint8Array,
+    { isHashed = false } = {},
+  ): Promise<Acknowledgement> {
     const { host, store, check } = this.#dependencies
     await check(capability, caller, name, 'write')
     const bytes = body.length === 0 && (await store.has(name)) ? await store.get(name) : body

@@ -16,7 +16,10 @@ export interface S3Object extends Validators {
 }
 
 /** Returns the caller's credentials for a bucket, which need not exist. */
-export function credentialsOf({ account, method, key }: Call, name: string): ReturnType<Call['account']['credentialsFor']> {
+export function credentialsOf(
+  { account, method, key }: Call,
+  name: string,
+): ReturnType<Call['account']['credentialsFor']> {
   if (!VOLUME_NAME.test(name))
     throw new S3Error(
       method === 'PUT' && key === '' ? 'InvalidBucketName' : 'NoSuchBucket',
@@ -70,7 +73,10 @@ export class Bucket {
   /**
    * Evaluates a write's preconditions, and returns the version that the catalog must still find when it commits.
    */
-  async condition(key: string, header: HeaderOf = (name) => this.#call.headers.get(name)): Promise<{ ifVersion?: number }> {
+  async condition(
+    key: string,
+    header: HeaderOf = (name) => this.#call.headers.get(name),
+  ): Promise<{ ifVersion?: number }> {
     if (writePreconditionsOf(header).length === 0) return {}
     const current = await this.find(key)
     const failed = failedPrecondition(header, current, 'write')

@@ -8,7 +8,9 @@ const CREATION_DATE = '2000-01-01T00:00:00.000Z'
 
 export async function listBuckets({ grid, account, query }: Call): Promise<Reply> {
   const { volumes } = await grid.volumes.probeAll()
-  const names = volumes.filter((name) => (account.volumes?.includes(name) ?? true) && name.startsWith(query.get('prefix') ?? ''))
+  const names = volumes.filter(
+    (name) => (account.volumes?.includes(name) ?? true) && name.startsWith(query.get('prefix') ?? ''),
+  )
   const Buckets = { Bucket: names.map((Name) => ({ Name, CreationDate: CREATION_DATE })) }
   return { xml: ['ListAllMyBucketsResult', { Owner: { ID: account.member }, Buckets }] }
 }

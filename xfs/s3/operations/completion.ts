@@ -2,7 +2,14 @@ import { hash } from 'node:crypto'
 import { isDeepStrictEqual } from 'node:util'
 import { asRoostError } from '../../../overlay/index.ts'
 import { PARTS_COUNT_MAX } from '../../protocol/index.ts'
-import { asS3Error, combineChecksums, parseCompletion, S3Error, type Checksum, type CompletedPart } from '../wire/index.ts'
+import {
+  asS3Error,
+  combineChecksums,
+  parseCompletion,
+  S3Error,
+  type Checksum,
+  type CompletedPart,
+} from '../wire/index.ts'
 import { Bucket } from './bucket.ts'
 import type { Call, Reply } from './call.ts'
 import { checksumField, checksumTypeOf, modificationTimeOf, type Details } from './details.ts'
@@ -24,7 +31,12 @@ export async function completeMultipartUpload(call: Call): Promise<Reply> {
     throw thrown
   })
   const checksums = { ...checksumField(checksum), ChecksumType: checksum && checksumTypeOf(checksum) }
-  return { xml: ['CompleteMultipartUploadResult', { Location: call.rawPath, Bucket: call.bucket, Key: call.key, ETag, ...checksums }] }
+  return {
+    xml: [
+      'CompleteMultipartUploadResult',
+      { Location: call.rawPath, Bucket: call.bucket, Key: call.key, ETag, ...checksums },
+    ],
+  }
 }
 
 /** Joins the parts in the catalog. Only if their sizes are not multiples of the chunk size is the data rewritten. */
@@ -47,7 +59,11 @@ async function complete(call: Call, bucket: Bucket, listed: readonly CompletedPa
   const chosen = new Uint8Array(PARTS_COUNT_MAX / 8 + 1)
   for (const { number } of parts) chosen[number >> 3] = (chosen[number >> 3] ?? 0) | (1 << (number & 7))
   try {
-    await bucket.volume.execute('entry', { ...command, sizeBytes, source: { type: 'parts', version: found.version, chosen } })
+    await bucket.volume.execute('entry', {
+      ...command,
+      sizeBytes,
+      source: { type: 'parts', version: found.version, chosen },
+    })
   } catch (thrown) {
     if (asRoostError(thrown).code !== 'EINVAL') throw thrown
     call.keepAlive()
@@ -82,7 +98,11 @@ function checksumOf({ body, headers }: Call, details: Details, parts: readonly U
   throw new S3Error('BadDigest', `the parts do not match x-amz-checksum-${body.algorithm}`)
 }
 
-async function* readParts(call: Call, { volume }: Bucket, parts: readonly UploadedPart[]): AsyncGenerator<Uint8Array, void, void> {
+async function* readParts(
+  call: Call,
+  { volume }: Bucket,
+  parts: readonly UploadedPart[],
+): AsyncGenerator<Uint8Array, void, void> {
   const { key, upload } = uploadOf(call)
   for (const { number, map } of parts) {
     const reply = await volume.query('file', { type: 'open-key', key, part: { upload, number } })

@@ -2,7 +2,14 @@ import { shape } from '../../../overlay/index.ts'
 import { ALGORITHMS, S3Error, type Algorithm, type Checksum, type XmlFields } from '../wire/index.ts'
 
 /** The standard headers that are stored with an object and returned with it. */
-const STORED_HEADERS = ['cache-control', 'content-disposition', 'content-encoding', 'content-language', 'content-type', 'expires']
+const STORED_HEADERS = [
+  'cache-control',
+  'content-disposition',
+  'content-encoding',
+  'content-language',
+  'content-type',
+  'expires',
+]
 const META = 'x-amz-meta-'
 /** Where rclone keeps a file's modification time, in seconds. */
 const MTIME = `${META}mtime`
@@ -50,7 +57,10 @@ export function storedHeadersOf(given: ReadonlyMap<string, string>): Headers {
     } else if (isStored(name)) headers[name] = headerValue(name, value)
   }
   if (metaBytes > META_BYTES_MAX || Buffer.byteLength(JSON.stringify(headers)) > HEADERS_BYTES_MAX)
-    throw new S3Error('MetadataTooLarge', `user metadata is limited to ${META_BYTES_MAX} bytes, and all stored headers to ${HEADERS_BYTES_MAX}`)
+    throw new S3Error(
+      'MetadataTooLarge',
+      `user metadata is limited to ${META_BYTES_MAX} bytes, and all stored headers to ${HEADERS_BYTES_MAX}`,
+    )
   return headers
 }
 

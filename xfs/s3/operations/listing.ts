@@ -9,13 +9,24 @@ const PAGE_COUNT_MAX = 1_000
 export async function listObjects(call: Call): Promise<Reply> {
   const { query } = call
   const isV2 = query.get('list-type') === '2'
-  const [prefix = '', delimiter = '', marker = '', token] = ['prefix', 'delimiter', isV2 ? 'start-after' : 'marker', 'continuation-token'].map((name) => query.get(name))
+  const [prefix = '', delimiter = '', marker = '', token] = [
+    'prefix',
+    'delimiter',
+    isV2 ? 'start-after' : 'marker',
+    'continuation-token',
+  ].map((name) => query.get(name))
   const [countMax, encode] = [pageSizeOf(call, 'max-keys'), keyEncoderOf(call)]
   const bucket = await Bucket.open(call)
   const keys: ListedKey[] = []
   let after = countMax === 0 ? undefined : token ? keyOfToken(token) : marker
   while (after !== undefined && keys.length < countMax) {
-    const page = await bucket.volume.query('keys', { type: 'keys', prefix, delimiter, after, count: countMax - keys.length })
+    const page = await bucket.volume.query('keys', {
+      type: 'keys',
+      prefix,
+      delimiter,
+      after,
+      count: countMax - keys.length,
+    })
     keys.push(...page.keys)
     after = page.next
   }

@@ -28,7 +28,10 @@ export async function createMultipartUpload(call: Call): Promise<Reply> {
   const { upload } = await bucket.volume.execute('multipart', { type: 'start-multipart', key, details })
   return {
     headers: plan
-      ? { 'x-amz-checksum-algorithm': plan.algorithm.toUpperCase(), 'x-amz-checksum-type': plan.isFullObject ? 'FULL_OBJECT' : 'COMPOSITE' }
+      ? {
+          'x-amz-checksum-algorithm': plan.algorithm.toUpperCase(),
+          'x-amz-checksum-type': plan.isFullObject ? 'FULL_OBJECT' : 'COMPOSITE',
+        }
       : {},
     xml: ['InitiateMultipartUploadResult', { Bucket: call.bucket, Key: key, UploadId: upload }],
   }
@@ -42,13 +45,18 @@ export async function uploadPart(call: Call): Promise<Reply> {
   const isCopy = call.headers.has('x-amz-copy-source')
   const body = isCopy ? await copiedPart(call) : call.body
   if (plan && (body.algorithm ?? plan.algorithm) !== plan.algorithm)
-    throw new S3Error('InvalidRequest', `the upload uses ${plan.algorithm}, but the part has a ${body.algorithm} checksum`)
+    throw new S3Error(
+      'InvalidRequest',
+      `the upload uses ${plan.algorithm}, but the part has a ${body.algorithm} checksum`,
+    )
   const { sizeBytes, source: data } = await bucket.store(body.read(plan?.algorithm), { isCopy })
   const { md5, checksum } = body
   const tag = bucket.encode(checksum ? `${md5} ${checksum.algorithm} ${checksum.value}` : md5)
   await bucket.volume.execute('done', { type: 'put-part', ...uploadOf(call), number, sizeBytes, data, tag })
   if (!isCopy) return { headers: { etag: `"${md5}"`, ...checksumHeaders(checksum) } }
-  return { xml: ['CopyPartResult', { ETag: `"${md5}"`, LastModified: isoTime(Date.now()), ...checksumField(checksum) }] }
+  return {
+    xml: ['CopyPartResult', { ETag: `"${md5}"`, LastModified: isoTime(Date.now()), ...checksumField(checksum) }],
+  }
 }
 
 export async function abortMultipartUpload(call: Call): Promise<Reply> {
@@ -81,12 +89,14 @@ export async function listParts(call: Call): Promise<Reply> {
 }
 
 export async function listMultipartUploads(call: Call): Promise<Reply> {
-  const [prefix = '', marker = '', idMarker] = ['prefix', 'key-marker', 'upload-id-marker'].map((name) => call.query.get(name))
+  const [prefix = '', marker = '', idMarker] = ['prefix', 'key-marker', 'upload-id-marker'].map((name) =>
+    call.query.get(name),
+  )
   if (call.query.get('delimiter')) throw new S3Error('NotImplemented', 'uploads cannot be listed with a delimiter')
   const [countMax, encode] = [pageSizeOf(call, 'max-uploads'), keyEncoderOf(call)]
   const { volume } = await Bucket.open(call)
   const all: ReplyOf<'multiparts'>['uploads'][number][] = []
-  for (let isComplete = false; !isComplete; ) {
+  for (let isComplete = false; !isComplete;) {
     const reply = await volume.query('multiparts', { type: 'multiparts', prefix, after: all.at(-1)?.upload ?? 0 })
     all.push(...reply.uploads)
     isComplete = reply.isComplete
@@ -103,7 +113,11 @@ export async function listMultipartUploads(call: Call): Promise<Reply> {
     MaxUploads: countMax,
     EncodingType: call.query.get('encoding-type'),
     IsTruncated: later.length > countMax,
-    Upload: page.map(({ key, upload, startedMs }) => ({ Key: encode(key), UploadId: upload, Initiated: isoTime(startedMs) })),
+    Upload: page.map(({ key, upload, startedMs }) => ({
+      Key: encode(key),
+      UploadId: upload,
+      Initiated: isoTime(startedMs),
+    })),
   }
   return { xml: ['ListMultipartUploadsResult', fields] }
 }
@@ -116,14 +130,19 @@ export function uploadOf({ key, query }: Call): { readonly key: string; readonly
 /** Reads the request's upload, with at least `countMin` of the parts after `after` if there are that many. */
 export async function readUpload(call: Call, bucket: Bucket, { after = 0, countMin = Infinity } = {}): Promise<Upload> {
   const parts: UploadedPart[] = []
-  for (let version: number | undefined; ; ) {
-    const page = await bucket.volume.query('parts', { type: 'parts', ...uploadOf(call), after: parts.at(-1)?.number ?? after })
+  for (let version: number | undefined; ;) {
+    const page = await bucket.volume.query('parts', {
+      type: 'parts',
+      ...uploadOf(call),
+      after: parts.at(-1)?.number ?? after,
+    })
     version ??= page.version
     for (const part of page.parts) {
       const [md5 = '', algorithm, value = ''] = bucket.decode(part.tag).split(' ')
       parts.push({ ...part, md5, checksum: algorithm ? { algorithm: algorithmNamed(algorithm), value } : undefined })
     }
-    if (page.isComplete || parts.length >= countMin) return { details: parseDetails(bucket.decode(page.details)), version, parts }
+    if (page.isComplete || parts.length >= countMin)
+      return { details: parseDetails(bucket.decode(page.details)), version, parts }
   }
 }
 

@@ -1,7 +1,22 @@
-import { effectiveRange, failedPrecondition, isNotModified, rangeOf, type ByteRange, type HeaderOf } from '../../../http/index.ts'
+import {
+  effectiveRange,
+  failedPrecondition,
+  isNotModified,
+  rangeOf,
+  type ByteRange,
+  type HeaderOf,
+} from '../../../http/index.ts'
 import { free, Semaphore, type AbortSignalLike } from '../../../overlay/index.ts'
 import { OBJECT_BYTES_MAX, type OpenFile } from '../../protocol/index.ts'
-import { algorithmNamed, asS3Error, Body, parseCopySource, parseDeletion, S3Error, type XmlFields } from '../wire/index.ts'
+import {
+  algorithmNamed,
+  asS3Error,
+  Body,
+  parseCopySource,
+  parseDeletion,
+  S3Error,
+  type XmlFields,
+} from '../wire/index.ts'
 import { Bucket, preconditionFailed, type S3Object } from './bucket.ts'
 import type { Call, Reply } from './call.ts'
 import { checksumField, checksumHeaders, modificationTimeOf, overridesOf, storedHeadersOf } from './details.ts'
@@ -31,7 +46,8 @@ export async function getObject(call: Call): Promise<Reply> {
   if (isNotModified(failed)) return { status: 304, headers: described }
   if (failed) throw preconditionFailed(failed)
   const range = rangeOf(effectiveRange(header, etag), sizeBytes)
-  if (range === 'unsatisfiable') throw new S3Error('InvalidRange', `the range is outside the object's ${sizeBytes} bytes`)
+  if (range === 'unsatisfiable')
+    throw new S3Error('InvalidRange', `the range is outside the object's ${sizeBytes} bytes`)
   const { from, until } = range ?? { from: 0, until: sizeBytes }
   const headers = {
     ...described,
@@ -42,7 +58,11 @@ export async function getObject(call: Call): Promise<Reply> {
     ...(range && { 'content-range': `bytes ${from}-${until - 1}/${sizeBytes}` }),
     ...(!range && header('x-amz-checksum-mode') === 'ENABLED' && checksumHeaders(details.checksum)),
   }
-  return { status: range ? 206 : 200, headers, ...(call.method === 'GET' && { data: read(file, { from, until }, call.signal) }) }
+  return {
+    status: range ? 206 : 200,
+    headers,
+    ...(call.method === 'GET' && { data: read(file, { from, until }, call.signal) }),
+  }
 }
 
 /** Reports that an object has no tags. The AWS CLI asks before it copies a large object. */
@@ -62,7 +82,14 @@ export async function putObject(call: Call): Promise<Reply> {
     await bucket.volume.query('done', { type: 'key-writable', key, sizeBytes: body.sizeBytes ?? 0 })
   const stored = await bucket.store(body.read())
   const note = bucket.noteOf(body.md5, { headers, checksum: body.checksum })
-  await bucket.volume.execute('entry', { type: 'put-key', key, note, ...stored, ...condition, ...modificationTimeOf(headers) })
+  await bucket.volume.execute('entry', {
+    type: 'put-key',
+    key,
+    note,
+    ...stored,
+    ...condition,
+    ...modificationTimeOf(headers),
+  })
   return { headers: { etag: `"${body.md5}"`, ...checksumHeaders(body.checksum) } }
 }
 
@@ -83,15 +110,33 @@ async function copyObject(call: Call): Promise<Reply> {
     await bucket.volume.query('done', { type: 'key-writable', key, sizeBytes })
     call.keepAlive()
     const body = new Body(readForCopy(original.file, call.signal))
-    return { ...(await bucket.store(body.read(algorithm), { isCopy: true })), etag: `"${body.md5}"`, checksum: body.checksum }
+    return {
+      ...(await bucket.store(body.read(algorithm), { isCopy: true })),
+      etag: `"${body.md5}"`,
+      checksum: body.checksum,
+    }
   }
   const { etag, checksum, ...contents } =
     original.bucket === call.bucket && algorithm === original.details.checksum?.algorithm
-      ? { sizeBytes, source: { type: 'copy', key: original.key, version } as const, etag: original.etag, checksum: original.details.checksum }
+      ? {
+          sizeBytes,
+          source: { type: 'copy', key: original.key, version } as const,
+          etag: original.etag,
+          checksum: original.details.checksum,
+        }
       : await rewrite()
   const note = bucket.noteOf(etag, { headers, checksum })
-  const { entry } = await bucket.volume.execute('entry', { type: 'put-key', key, note, ...contents, ...condition, ...modificationTimeOf(headers) })
-  return { xml: ['CopyObjectResult', { ETag: etag, LastModified: isoTime(entry.changedMs), ...checksumField(checksum) }] }
+  const { entry } = await bucket.volume.execute('entry', {
+    type: 'put-key',
+    key,
+    note,
+    ...contents,
+    ...condition,
+    ...modificationTimeOf(headers),
+  })
+  return {
+    xml: ['CopyObjectResult', { ETag: etag, LastModified: isoTime(entry.changedMs), ...checksumField(checksum) }],
+  }
 }
 
 export async function deleteObject(call: Call): Promise<Reply> {
@@ -125,7 +170,9 @@ export async function deleteObjects(call: Call): Promise<Reply> {
 }
 
 /** Opens the object that a request copies, and checks the preconditions on it. */
-export async function openCopySource(call: Call): Promise<S3Object & { readonly bucket: string; readonly key: string }> {
+export async function openCopySource(
+  call: Call,
+): Promise<S3Object & { readonly bucket: string; readonly key: string }> {
   const source = parseCopySource(call.headers.get('x-amz-copy-source') ?? '')
   const object = await (await Bucket.open(call, source.bucket)).get(source.key)
   const failed = failedPrecondition((name) => call.headers.get(`x-amz-copy-source-${name}`), object, 'read')
@@ -145,7 +192,11 @@ export async function* readForCopy(
   }
 }
 
-async function* read(file: OpenFile, { from, until }: ByteRange, signal: AbortSignalLike): AsyncGenerator<Uint8Array, void, void> {
+async function* read(
+  file: OpenFile,
+  { from, until }: ByteRange,
+  signal: AbortSignalLike,
+): AsyncGenerator<Uint8Array, void, void> {
   let at = from
   while (at < until && (prefetchingCount >= PREFETCHING_COUNT_MAX || until - at <= OBJECT_BYTES_MAX)) {
     const start = at - (at % OBJECT_BYTES_MAX)

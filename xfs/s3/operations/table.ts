@@ -3,7 +3,13 @@ import { createBucket, deleteBucket, emptySetting, headBucket, listBuckets } fro
 import type { Call, Reply } from './call.ts'
 import { completeMultipartUpload } from './completion.ts'
 import { listObjects } from './listing.ts'
-import { abortMultipartUpload, createMultipartUpload, listMultipartUploads, listParts, uploadPart } from './multipart.ts'
+import {
+  abortMultipartUpload,
+  createMultipartUpload,
+  listMultipartUploads,
+  listParts,
+  uploadPart,
+} from './multipart.ts'
 import { deleteObject, deleteObjects, getObject, getObjectTagging, putObject } from './objects.ts'
 
 type Operation = (call: Call) => Promise<Reply>
@@ -53,7 +59,9 @@ export function operationOf({ method, bucket, key, query, headers }: S3Request):
   const isRead = method === 'GET' || method === 'HEAD'
   // An object is read as a single part, and has a single version.
   const isImplied = (pair: string): boolean => pair === 'versionId=null' || (isRead && pair === 'partNumber=1')
-  const subresources = [...query.keys()].filter((name) => !ARGUMENT.test(name) && !isImplied(`${name}=${query.get(name)}`))
+  const subresources = [...query.keys()].filter(
+    (name) => !ARGUMENT.test(name) && !isImplied(`${name}=${query.get(name)}`),
+  )
   const resource = key !== '' ? '/BUCKET/KEY' : bucket !== '' ? '/BUCKET' : '/'
   const name = `${method} ${resource}${subresources.length > 0 ? `?${subresources.sort().join('&')}` : ''}`
   const operation = OPERATIONS[name]
@@ -62,7 +70,10 @@ export function operationOf({ method, bucket, key, query, headers }: S3Request):
     if (UNSUPPORTED_HEADER.test(header) && !DEFAULT_VALUE.test(value))
       throw new S3Error('NotImplemented', `the header ${header} is not supported with this value`)
   const isNew = method === 'PUT' || method === 'POST'
-  if ((isNew && Buffer.byteLength(key) > KEY_BYTES_MAX) || [key, ...query.values()].some(({ length }) => length > PATH_CHARS_MAX))
+  if (
+    (isNew && Buffer.byteLength(key) > KEY_BYTES_MAX) ||
+    [key, ...query.values()].some(({ length }) => length > PATH_CHARS_MAX)
+  )
     throw new S3Error('KeyTooLongError', `a key can have at most ${KEY_BYTES_MAX} bytes`)
   return operation
 }

@@ -17,12 +17,13 @@ export async function* decodeChunks(
   verify: ChunkVerifier | undefined,
 ): AsyncGenerator<Uint8Array, void, void> {
   await using reader = new Reader(source)
-  for (let sizeBytes = -1; sizeBytes !== 0; ) {
-    const [, size, signature = ''] = /^([0-9a-f]{1,12})(?:;chunk-signature=(\w+))?$/i.exec((await reader.line()) ?? '') ?? []
+  for (let sizeBytes = -1; sizeBytes !== 0;) {
+    const [, size, signature = ''] =
+      /^([0-9a-f]{1,12})(?:;chunk-signature=(\w+))?$/i.exec((await reader.line()) ?? '') ?? []
     if (size === undefined) throw malformed('expected the size of a chunk')
     sizeBytes = Number.parseInt(size, 16)
     const sha256 = verify && createHash('sha256')
-    for (let left = sizeBytes; left > 0; ) {
+    for (let left = sizeBytes; left > 0;) {
       const bytes = await reader.take(left)
       left -= bytes.length
       sha256?.update(bytes)

@@ -24,7 +24,11 @@ export class Body {
   readonly #trailers = new Map<string, string>()
   readonly #sha256: string | undefined
 
-  constructor(source: AsyncIterable<Uint8Array>, headers: ReadonlyMap<string, string> = new Map(), verify?: ChunkVerifier) {
+  constructor(
+    source: AsyncIterable<Uint8Array>,
+    headers: ReadonlyMap<string, string> = new Map(),
+    verify?: ChunkVerifier,
+  ) {
     const [payload, sha256] = PAYLOAD.exec(headers.get('x-amz-content-sha256') ?? 'UNSIGNED-PAYLOAD') ?? []
     if (payload === undefined) throw new S3Error('InvalidArgument', 'invalid or unsupported x-amz-content-sha256')
     const md5 = headers.get('content-md5')
@@ -37,7 +41,9 @@ export class Body {
     if (algorithms.length > 1) throw new S3Error('InvalidRequest', 'a request can have only one x-amz-checksum header')
     this.algorithm = algorithms[0]
     this.sizeBytes = length === undefined ? undefined : parseInteger(length, 'the content length')
-    this.#source = isChunked ? decodeChunks(source, this.#trailers, payload.includes('HMAC') ? verify : undefined) : source
+    this.#source = isChunked
+      ? decodeChunks(source, this.#trailers, payload.includes('HMAC') ? verify : undefined)
+      : source
     this.#headers = headers
     this.#sha256 = sha256
   }

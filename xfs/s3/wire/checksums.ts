@@ -54,7 +54,10 @@ export function combineChecksums(
 ): Checksum {
   const crc = CRCS[algorithm]
   if (crc && isFullObject) {
-    const crcs = parts.map(({ value, sizeBytes }) => ({ crc: BigInt(`0x0${Buffer.from(value, 'base64').toString('hex')}`), sizeBytes }))
+    const crcs = parts.map(({ value, sizeBytes }) => ({
+      crc: BigInt(`0x0${Buffer.from(value, 'base64').toString('hex')}`),
+      sizeBytes,
+    }))
     return { algorithm, value: crc.toBytes(crc.combine(crcs)).toString('base64') }
   }
   const hasher = createHasher(algorithm)

@@ -52,7 +52,10 @@ export function parseInteger(text: string | undefined, name: string, min = 0, ma
 
 /** Percent-encodes everything but the unreserved characters of RFC 3986 and, in a path, slashes. */
 export function uriEncode(text: string, kind: 'path' | 'component' = 'component'): string {
-  const encoded = encodeURIComponent(text).replace(/[!'()*]/g, (one) => `%${one.charCodeAt(0).toString(16).toUpperCase()}`)
+  const encoded = encodeURIComponent(text).replace(
+    /[!'()*]/g,
+    (one) => `%${one.charCodeAt(0).toString(16).toUpperCase()}`,
+  )
   return kind === 'path' ? encoded.replaceAll('%2F', '/') : encoded
 }
 

@@ -37,7 +37,11 @@ interface Claim {
 const signingKeys = new WeakMap<Secret, { readonly scope: string; readonly bytes: Buffer }>()
 
 /** Verifies a request's signature, and returns its access key. `keyOf` must throw for an unknown id. */
-export function authenticate<Key extends Secret>(request: S3Request, keyOf: (id: string) => Key, nowMs: number): Authenticated<Key> {
+export function authenticate<Key extends Secret>(
+  request: S3Request,
+  keyOf: (id: string) => Key,
+  nowMs: number,
+): Authenticated<Key> {
   if (request.query.has('AWSAccessKeyId') && request.key !== '') return { key: verifyVersion2(request, keyOf, nowMs) }
   const claim = request.query.has('X-Amz-Algorithm') ? claimInQuery(request) : claimInHeader(request)
   const [id, scope] = splitAt(claim.credential, '/')
@@ -53,10 +57,15 @@ export function authenticate<Key extends Secret>(request: S3Request, keyOf: (id:
 
   const signingKey = signingKeyOf(key, scope)
   const sign = (algorithm: string, ...lines: string[]): string =>
-    createHmac('sha256', signingKey).update([algorithm, claim.timestamp, scope, ...lines].join('\n')).digest('hex')
+    createHmac('sha256', signingKey)
+      .update([algorithm, claim.timestamp, scope, ...lines].join('\n'))
+      .digest('hex')
   const rest = canonicalRest(request, claim)
   const isSignedWith = (path: string): boolean =>
-    isSame(claim.signature, sign(ALGORITHM, hash('sha256', Buffer.from(`${request.method}\n${path}\n${rest}`, 'latin1'))))
+    isSame(
+      claim.signature,
+      sign(ALGORITHM, hash('sha256', Buffer.from(`${request.method}\n${path}\n${rest}`, 'latin1'))),
+    )
   // Most clients send the path as they sign it, but a browser or proxy may encode it differently.
   if (!isSignedWith(request.rawPath) && !isSignedWith(uriEncode(uriDecode(request.rawPath), 'path'))) throw mismatch()
   let previous = claim.signature
@@ -71,14 +80,18 @@ export function authenticate<Key extends Secret>(request: S3Request, keyOf: (id:
 
 function claimInHeader({ headers }: S3Request): Claim {
   const [scheme, rest] = splitAt(headers.get('authorization') ?? '', ' ')
-  if (scheme === '') throw new S3Error('AccessDenied', 'the request is not signed; `roost fs s3 key` prints credentials')
+  if (scheme === '')
+    throw new S3Error('AccessDenied', 'the request is not signed; `roost fs s3 key` prints credentials')
   if (scheme !== ALGORITHM) throw new S3Error('InvalidRequest', `unsupported signature version; use ${ALGORITHM}`)
   const fields = new Map(rest.split(',').map((field) => splitAt(field.trim(), '=')))
-  const [credential, signedHeaders, signature] = ['Credential', 'SignedHeaders', 'Signature'].map((name) => fields.get(name))
+  const [credential, signedHeaders, signature] = ['Credential', 'SignedHeaders', 'Signature'].map((name) =>
+    fields.get(name),
+  )
   if (!credential || !signedHeaders || !signature)
     throw new S3Error('AuthorizationHeaderMalformed', 'the header needs Credential, SignedHeaders and Signature')
   if (!headers.has('x-amz-content-sha256')) throw new S3Error('InvalidRequest', 'missing header x-amz-content-sha256')
-  const timestamp = headers.get('x-amz-date') ?? String(new Date(headers.get('date') ?? '').toJSON()).replace(/[-:]|\.\d+/g, '')
+  const timestamp =
+    headers.get('x-amz-date') ?? String(new Date(headers.get('date') ?? '').toJSON()).replace(/[-:]|\.\d+/g, '')
   return { credential, signedHeaders, signature, timestamp }
 }
 
@@ -119,7 +132,11 @@ function canonicalRest({ query, headers }: S3Request, { signedHeaders }: Claim):
   ].join('\n')
 }
 
-function verifyVersion2<Key extends Secret>({ method, rawPath, query, headers }: S3Request, keyOf: (id: string) => Key, nowMs: number): Key {
+function verifyVersion2<Key extends Secret>(
+  { method, rawPath, query, headers }: S3Request,
+  keyOf: (id: string) => Key,
+  nowMs: number,
+): Key {
   const key = keyOf(query.get('AWSAccessKeyId') ?? '')
   const expires = query.get('Expires')
   const leftMs = Number(expires) * 1_000 - nowMs
@@ -134,7 +151,10 @@ function verifyVersion2<Key extends Secret>({ method, rawPath, query, headers }:
     headers.get('content-md5'),
     headers.get('content-type'),
     expires,
-    ...[...headers].filter(([name]) => name.startsWith('x-amz-')).sort(byName).map((pair) => pair.join(':')),
+    ...[...headers]
+      .filter(([name]) => name.startsWith('x-amz-'))
+      .sort(byName)
+      .map((pair) => pair.join(':')),
     parameters.length > 0 ? `${rawPath}?${parameters.join('&')}` : rawPath,
   ]
   const expected = createHmac('sha1', key.secret).update(signed.join('\n')).digest('base64')

@@ -60,11 +60,17 @@ export function parseCompletion(text: string): CompletedPart[] {
   })
 }
 
-function parseList(text: string, rootName: string, itemName: string, countMax: number): { root: XmlElement; items: XmlElement[] } {
+function parseList(
+  text: string,
+  rootName: string,
+  itemName: string,
+  countMax: number,
+): { root: XmlElement; items: XmlElement[] } {
   const markupMax = countMax * MARKUP_PER_ITEM_MAX
   let root: XmlElement | null = null
   try {
-    if (!text.includes('<!DOCTYPE') && text.split(/<|=\s*["']/, markupMax).length < markupMax) root = parseXml(text).root
+    if (!text.includes('<!DOCTYPE') && text.split(/<|=\s*["']/, markupMax).length < markupMax)
+      root = parseXml(text).root
   } catch {
     throw new S3Error('MalformedXML', 'the body is not well-formed XML')
   }
@@ -88,7 +94,8 @@ function childrenOf(fields: XmlFields): string {
   let xml = ''
   for (const [name, given] of Object.entries(fields))
     for (const value of Array.isArray(given) ? given : [given])
-      if (value !== undefined) xml += `<${name}>${typeof value === 'object' ? childrenOf(value) : escape(String(value))}</${name}>`
+      if (value !== undefined)
+        xml += `<${name}>${typeof value === 'object' ? childrenOf(value) : escape(String(value))}</${name}>`
   return xml
 }
 

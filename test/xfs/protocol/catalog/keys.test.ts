@@ -28,8 +28,15 @@ class BucketFixture extends CatalogFixture {
 
   list({ after: first = '', ...options }: Record<string, any> = {}): string[] {
     const keys: string[] = []
-    for (let after = first; after !== undefined; ) {
-      const page = this.query({ type: 'keys', prefix: '', delimiter: '', count: 1_000, ...options, after }) as ReplyOf<'keys'>
+    for (let after = first; after !== undefined;) {
+      const page = this.query({
+        type: 'keys',
+        prefix: '',
+        delimiter: '',
+        count: 1_000,
+        ...options,
+        after,
+      }) as ReplyOf<'keys'>
       keys.push(...page.keys.map(({ key, file }) => (file ? key : `${key}*`)))
       after = page.next
     }
@@ -41,7 +48,15 @@ class BucketFixture extends CatalogFixture {
     const key = 'big'
     const { upload } = this.execute({ type: 'start-multipart', key, details: '' }) as ReplyOf<'multipart'>
     for (const [at, sizeBytes] of sizes.entries())
-      this.execute({ type: 'put-part', key, upload, number: at + 1, sizeBytes, data: dataOf(sizeBytes, at + 1), tag: '' })
+      this.execute({
+        type: 'put-part',
+        key,
+        upload,
+        number: at + 1,
+        sizeBytes,
+        data: dataOf(sizeBytes, at + 1),
+        tag: '',
+      })
     return { key, upload }
   }
 
@@ -76,11 +91,14 @@ test('puts, deletes and paged listings agree with a flat set of keys sorted by t
     }
     for (const options of listings) {
       const { prefix, delimiter, after } = options
-      const expected = [...model].filter((key) => key.startsWith(prefix)).sort(byBytes).flatMap((key) => {
-        const at = delimiter ? key.indexOf(delimiter, prefix.length) : -1
-        const shown = at < 0 ? key : key.slice(0, at + delimiter.length)
-        return byBytes(shown, after) > 0 ? shown + (at < 0 ? '' : '*') : []
-      })
+      const expected = [...model]
+        .filter((key) => key.startsWith(prefix))
+        .sort(byBytes)
+        .flatMap((key) => {
+          const at = delimiter ? key.indexOf(delimiter, prefix.length) : -1
+          const shown = at < 0 ? key : key.slice(0, at + delimiter.length)
+          return byBytes(shown, after) > 0 ? shown + (at < 0 ? '' : '*') : []
+        })
       expect(bucket.list(options)).toEqual([...new Set(expected)])
     }
     for (const key of model) bucket.execute({ type: 'delete-key', key })
@@ -95,7 +113,8 @@ test('a refused put leaves no directories behind', () => {
   expect(() => bucket.put('a/b/c', 1, { ifVersion: 7 })).toThrow(failure('ESTALE'))
   expect(() => bucket.put('a/b/c', 1, { by: OTHER })).toThrow(failure('EACCES'))
   expect(() => bucket.put('.snap/b')).toThrow(failure('EROFS'))
-  for (const key of ['a//b', '/a', 'a/../b', 'a/.', 'a/\0', 'a/']) expect(() => bucket.put(key, 1)).toThrow(failure('EINVAL'))
+  for (const key of ['a//b', '/a', 'a/../b', 'a/.', 'a/\0', 'a/'])
+    expect(() => bucket.put(key, 1)).toThrow(failure('EINVAL'))
   expect(foundIn(bucket, 'true')).toEqual([])
 })
 
@@ -117,7 +136,16 @@ test('every other way to change a file drops its note', () => {
     () => bucket.write('/a', 3),
     () => bucket.execute({ type: 'set', place, sizeBytes: 1 }),
     () => bucket.execute({ type: 'copy', from: { path: '/b' }, to: place }),
-    () => bucket.execute({ ...dataOf(3), type: 'amend', place, keptBytes: 3, sizeBytes: 3, pieces: [0], ifVersion: bucket.open('a').entry.version }),
+    () =>
+      bucket.execute({
+        ...dataOf(3),
+        type: 'amend',
+        place,
+        keptBytes: 3,
+        sizeBytes: 3,
+        pieces: [0],
+        ifVersion: bucket.open('a').entry.version,
+      }),
   ]) {
     bucket.put('a', 3)
     expect(bucket.open('a').note).toEqual(note)
