@@ -2,8 +2,8 @@ import type { IncomingMessage, ServerResponse } from 'node:http'
 import { PassThrough } from 'node:stream'
 import { pipeline } from 'node:stream/promises'
 import { RoostError } from '../../overlay/index.ts'
+import type { JsonObject } from '../plain/index.ts'
 import { headersForPage } from './headers.ts'
-import type { JsonObject } from './signing.ts'
 
 /** The size limit for JSON that the console itself reads. */
 const JSON_BYTES_MAX = 65_536

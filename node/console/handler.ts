@@ -1,8 +1,10 @@
 import type { IncomingMessage, ServerResponse } from 'node:http'
 import type { Socket } from 'node:net'
+import { socketOwner } from '../../http/index.ts'
 import type { CommandContext, Log } from '../../overlay/contract/index.ts'
 import { asRoostError, RoostError } from '../../overlay/index.ts'
 import type { BuiltInPlugins } from '../host/index.ts'
+import { signRequest } from '../plain/index.ts'
 import { httpStatus, type ConsoleIdentity } from '../surface/index.ts'
 import { sendAsset } from './assets.ts'
 import { Exchange } from './exchange.ts'
@@ -11,8 +13,6 @@ import { contextFor, type MemberClient } from './member-client.ts'
 import { requireOwnSite, requireSameOrigin, type Site } from './origin.ts'
 import { Secrets } from './secrets.ts'
 import type { BrowserSession, Sessions } from './sessions.ts'
-import { signRequest } from './signing.ts'
-import { socketOwner } from './socket-owner.ts'
 
 /** The size limit for the request of a plugin's console action, which is held in memory. */
 const ACTION_BYTES_MAX = 16 * 1024 * 1024

@@ -1,6 +1,6 @@
 import type { Server } from 'node:http'
 import type { Server as TlsServer } from 'node:https'
-import { closeNow, listenAt, originOf, portOf, readTlsIdentity, requireEncrypted } from '../../http/index.ts'
+import { closeNow, socketOwner, listenAt, originOf, portOf, readTlsIdentity, requireEncrypted } from '../../http/index.ts'
 import type { Endpoint } from '../../http/index.ts'
 import { Mutex, RoostError } from '../../overlay/index.ts'
 import type { ConsoleLink, ConsoleLinkRequest, ConsoleListener } from '../surface/index.ts'
@@ -9,7 +9,6 @@ import { ConsoleHandler, type HandlerDependencies } from './handler.ts'
 import { identify } from './member-client.ts'
 import type { Site } from './origin.ts'
 import { LINK_MS, Sessions } from './sessions.ts'
-import { socketOwner } from './socket-owner.ts'
 
 /**
  * The web console's server is a client of the daemon, like the CLI. It runs as one Unix user, signs with that user's

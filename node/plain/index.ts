@@ -1,0 +1,1 @@
+export { signRequest, type JsonObject } from './signing.ts'
