@@ -66,6 +66,7 @@ export const plugin: Plugin = {
     load: async () => (await import('./commands/index.ts')).commands,
   },
   consoleActions: async () => (await import('./commands/index.ts')).consoleActions,
+  plainRoutes: async () => (await import('./commands/plain/index.ts')).plainRoutes(),
   start: async (host) => (await import('./service/index.ts')).startJobs(host),
 }
 
@@ -74,5 +75,6 @@ export async function loadSubmitJob(): Promise<typeof submitFromDirectory> {
   return (await import('./commands/index.ts')).submitFromDirectory
 }
 
-export type { Job, JobApp } from './service/index.ts'
+export type { DownloadReply, DownloadRequest, JobFiles, SubmitReply } from './commands/plain/index.ts'
+export type { Job, JobApp, JobList, Why } from './service/index.ts'
 export type { JobAction } from './protocol/index.ts'

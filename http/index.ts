@@ -24,4 +24,4 @@ export {
   type HeaderOf,
   type Validators,
 } from './preconditions.ts'
-export { socketOwner } from './socket-owner.ts'
+export { isOwnUser, socketOwner } from './socket-owner.ts'

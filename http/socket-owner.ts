@@ -1,8 +1,12 @@
 import { readFile } from 'node:fs/promises'
+import type { Socket } from 'node:net'
 import { endianness } from 'node:os'
 
-/** 127.0.0.1, as the kernel's socket tables print it. */
-const LOOPBACK = endianness() === 'LE' ? '0100007F' : '7F000001'
+/** The kernel's socket tables, and how each prints 127.0.0.1. Java connects to it from IPv6 sockets. */
+const TABLES = [
+  ['/proc/net/tcp', endianness() === 'LE' ? '0100007F' : '7F000001'],
+  ['/proc/net/tcp6', (endianness() === 'LE' ? 'FFFF00000100007F' : 'FFFF7F000001').padStart(32, '0')],
+] as const
 /** The tables are not snapshots, so a read can miss a socket while others open and close. */
 const READS_COUNT_MAX = 3
 
@@ -11,13 +15,21 @@ const READS_COUNT_MAX = 3
  * listening. Returns undefined if the system does not say, as on macOS.
  */
 export async function socketOwner(port: number, peerPort?: number): Promise<number | undefined> {
-  const endpoint = (at: number): string => `${LOOPBACK}:${at.toString(16).toUpperCase().padStart(4, '0')}`
-  // The state must match too, because a closed socket is listed as root's.
-  const wanted = `: ${endpoint(port)} ${peerPort === undefined ? '00000000:0000 0A' : `${endpoint(peerPort)} 01`} `
-  for (let count = 0; count < READS_COUNT_MAX; count++) {
-    const table = await readFile('/proc/net/tcp', 'latin1').catch(() => '')
-    const row = table.split('\n').find((line) => line.includes(wanted))
-    if (row) return Number(row.trim().split(/\s+/)[7])
-  }
+  for (let count = 0; count < READS_COUNT_MAX; count++)
+    for (const [file, host] of TABLES) {
+      const endpoint = (at: number): string => `${host}:${at.toString(16).toUpperCase().padStart(4, '0')}`
+      const wanted = `: ${endpoint(port)} ${peerPort === undefined ? '00000000:0000 0A' : endpoint(peerPort)} `
+      const table = await readFile(file, 'latin1').catch(() => '')
+      const row = table.split('\n').find((line) => line.includes(wanted))
+      const { 7: uid, 9: inode = '0' } = row?.trim().split(/\s+/) ?? []
+      // A closed socket is listed as root's, without an inode.
+      if (inode !== '0') return Number(uid)
+    }
   return undefined
+}
+
+/** Returns whether a connection comes from this Unix user, or from root, which can read the user's keys anyway. */
+export async function isOwnUser({ remoteAddress, remotePort = 0, localPort = 0 }: Socket): Promise<boolean> {
+  const uid = remoteAddress === '127.0.0.1' ? await socketOwner(remotePort, localPort) : undefined
+  return uid !== undefined && (uid === 0 || uid === process.getuid?.())
 }

@@ -12,6 +12,7 @@ export const plugin: Plugin = {
     load: async () => (await import('./commands/index.ts')).commands,
   },
   consoleActions: async () => (await import('./commands/index.ts')).loadConsoleActions(),
+  plainRoutes: async () => (await import('./commands/index.ts')).loadPlainRoutes(),
   start: async (host) => (await import('./service/index.ts')).startFiles(host),
 }
 

@@ -10,6 +10,7 @@ type Loaded = { readonly name: string; readonly plugin: Plugin } | { readonly na
 /** The built-in commands that the first release lacks. A plugin package that uses one of these names keeps it. */
 export const LATER_COMMANDS: ReadonlySet<string> = new Set([
   'alerts',
+  'api',
   'attributes',
   'backup',
   'restore',

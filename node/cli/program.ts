@@ -3,6 +3,7 @@ import { SETTING_KEYS, type SettingKey } from '../config/index.ts'
 import type { Action, Flags } from './action.ts'
 import {
   addAccountCommands,
+  addApiCommands,
   addAuditCommands,
   addContextCommands,
   addFindCommands,
@@ -152,6 +153,7 @@ export function createProgram(session: Session): Command {
     .action(lazily(actions.leave))
   addServiceCommands(program, lazily, examples)
   addUiCommand(program, lazily, examples)
+  addApiCommands(program, lazily, examples)
   addContextCommands(program, lazily, examples)
   const vo = program
     .command('vo')

@@ -2,25 +2,21 @@ import { readdir, rm } from 'node:fs/promises'
 import { join } from 'node:path'
 import type { Fetch, Keyring } from '../../overlay/contract/index.ts'
 import { RoostError } from '../../overlay/index.ts'
-import type { Status } from '../surface/index.ts'
+import { fetchStatus } from './sign.ts'
 
 const DIRECTORY = 'keys'
 /** Matches a name whose key file stays inside the keyring. */
 const FILE_NAME = /^[^/\0]*$/
 const KEY_FILE_BYTES_MAX = 1_024
-const STATUS_TIMEOUT_MS = 10_000
 
 /** Opens the user's keyring for the daemon's grid. Keys are files in the user's configuration directory. */
-export function keyringOf(userDir: string, fetch: Fetch): Keyring {
+export function keyringOf(userDir: string, fetch: Fetch, fingerprint?: string): Keyring {
   const pathOf = async (name: string): Promise<string> => {
     if (!FILE_NAME.test(name))
       throw new RoostError('USAGE', `invalid volume name ${JSON.stringify(name)}`, {
         hint: 'a name cannot contain a slash',
       })
-    const { grid } = (await (
-      await fetch('/status', { signal: AbortSignal.timeout(STATUS_TIMEOUT_MS) })
-    ).json()) as Status
-    return join(userDir, DIRECTORY, grid.fingerprint, `${name}.key`)
+    return join(userDir, DIRECTORY, fingerprint ?? (await fetchStatus(fetch)).grid.fingerprint, `${name}.key`)
   }
   return {
     async get(name) {

@@ -15,6 +15,8 @@ export interface SocketFetchOptions {
   readonly signal: AbortSignal
   /** The hint to show if the daemon is not running. */
   readonly unreachableHint: string
+  /** Returns error responses instead of throwing them, for a proxy. */
+  readonly returnsErrors?: boolean
   /** Returns headers to add to a request. */
   readonly headersFor?: (method: string) => Readonly<Record<string, string>>
 }
@@ -36,7 +38,7 @@ export function socketFetch(socketPath: string, options: SocketFetchOptions): Fe
     const response = new SocketResponse(incoming, (cause) =>
       signal.aborted ? new RoostError('CANCELLED', 'interrupted', { cause }) : connectionLost(cause),
     )
-    if (response.ok) return response
+    if (response.ok || options.returnsErrors) return response
     throw await errorOf(response)
   }
 }

@@ -2,12 +2,11 @@ import type { IncomingMessage, ServerResponse } from 'node:http'
 import { PassThrough } from 'node:stream'
 import { pipeline } from 'node:stream/promises'
 import { RoostError } from '../../overlay/index.ts'
-import type { JsonObject } from '../plain/index.ts'
+import { parseJsonObject, type JsonObject } from '../plain/index.ts'
 import { headersForPage } from './headers.ts'
 
 /** The size limit for JSON that the console itself reads. */
 const JSON_BYTES_MAX = 65_536
-const JSON_DEPTH_MAX = 16
 
 /** One request of a browser, and its response. */
 export class Exchange {
@@ -54,16 +53,7 @@ export class Exchange {
 
   /** Reads the body as a JSON object. An empty body is an empty object. */
   async json(): Promise<JsonObject> {
-    const text = (await this.bytes(JSON_BYTES_MAX)).toString() || '{}'
-    try {
-      const value = JSON.parse(text) as JsonObject
-      if (text.trimStart().startsWith('{') && isShallow(value, JSON_DEPTH_MAX)) return value
-    } catch {
-      // Reported below.
-    }
-    throw new RoostError('USAGE', `the request body is not a JSON object of at most ${JSON_DEPTH_MAX} levels`, {
-      hint: 'see docs/reference/api.md',
-    })
+    return parseJsonObject((await this.bytes(JSON_BYTES_MAX)).toString())
   }
 
   reply(value: object, status = 200): void {
@@ -78,9 +68,4 @@ export class Exchange {
     if (body) await pipeline(body, response, { signal: this.lifetime.signal })
     else response.end()
   }
-}
-
-function isShallow(value: unknown, depthMax: number): boolean {
-  if (typeof value !== 'object' || value === null) return true
-  return depthMax > 0 && Object.values(value).every((inner) => isShallow(inner, depthMax - 1))
 }

@@ -1,7 +1,6 @@
 import { existsSync } from 'node:fs'
 import { setTimeout as sleep } from 'node:timers/promises'
-import type { Log } from '../../overlay/contract/index.ts'
-import { consoleControlRoutes, errorResponse, listenOnSocket, nodeListener } from '../surface/index.ts'
+import { consoleControlRoutes, errorResponse, listenOnSocket, nodeListener, stderrLog as log } from '../surface/index.ts'
 import { ConsoleServer, type ServerDependencies } from './server.ts'
 
 /** How often the process checks whether it is still needed. */
@@ -19,8 +18,6 @@ export interface GuestProcessOptions extends Omit<ServerDependencies, 'log'> {
  * checks in a row have found no link or session. Until then an open page can still learn why its session has ended.
  */
 export async function serveForGuest({ socketPath, signal, onReady, ...parts }: GuestProcessOptions): Promise<void> {
-  const print: Log['error'] = (fields, message) => console.error(new Date().toISOString(), message, fields)
-  const log: Log = { debug: () => {}, info: () => {}, warn: print, error: print }
   const server = new ConsoleServer({ ...parts, log })
   const stopping = new AbortController()
   const routes = consoleControlRoutes({

@@ -1,6 +1,5 @@
 import type { IncomingMessage, ServerResponse } from 'node:http'
-import type { Socket } from 'node:net'
-import { socketOwner } from '../../http/index.ts'
+import { isOwnUser } from '../../http/index.ts'
 import type { CommandContext, Log } from '../../overlay/contract/index.ts'
 import { asRoostError, RoostError } from '../../overlay/index.ts'
 import type { BuiltInPlugins } from '../host/index.ts'
@@ -175,10 +174,4 @@ function parsePath(path = ''): URL {
 
 function ownValue<Value>(table: Readonly<Record<string, Value>>, name: string): Value | undefined {
   return Object.hasOwn(table, name) ? table[name] : undefined
-}
-
-/** Returns whether a connection comes from this Unix user, or from root, which can read the user's keys anyway. */
-async function isOwnUser({ remoteAddress, remotePort = 0, localPort = 0 }: Socket): Promise<boolean> {
-  const uid = remoteAddress === '127.0.0.1' ? await socketOwner(remotePort, localPort) : undefined
-  return uid !== undefined && (uid === 0 || uid === process.getuid?.())
 }

@@ -1,9 +1,7 @@
 import { randomBytes } from 'node:crypto'
-import { join } from 'node:path'
-import type { CommandContext, Fetch } from '../../overlay/contract/index.ts'
-import { COMMAND_HEADER, CONSOLE_HEADER, RoostError } from '../../overlay/index.ts'
-import { keyringOf } from '../client/index.ts'
-import { openUser, signStatement, userIn, type User } from '../keys/index.ts'
+import type { Fetch, MemberContext } from '../../overlay/contract/index.ts'
+import { COMMAND_HEADER, CONSOLE_HEADER } from '../../overlay/index.ts'
+import { memberContext } from '../plain/index.ts'
 import type { ConsoleIdentity } from '../surface/index.ts'
 
 /** How the console reaches the daemon and the keys of its user. */
@@ -29,45 +27,7 @@ export function contextFor(
   client: MemberClient,
   { node, grid: { fingerprint }, member }: ConsoleIdentity,
   signal: AbortSignal,
-): CommandContext & { readonly warnings: readonly string[] } {
+): MemberContext {
   const marks = { [CONSOLE_HEADER]: '1', [COMMAND_HEADER]: randomBytes(4).toString('hex') }
-  const fetch: Fetch = (input, init) =>
-    client.fetch(input, {
-      ...init,
-      headers: { ...Object.fromEntries(new Headers(init?.headers)), ...marks },
-      signal: init?.signal ?? signal,
-    })
-  const warnings: string[] = []
-  const discard = (): void => {}
-  let user: User | undefined
-  let gateway: Promise<string> | undefined
-  return {
-    fetch,
-    signal,
-    warnings,
-    node: async () => node.id,
-    submitNode: () =>
-      (gateway ??= fetch('/gateway').then(async (reply) => ((await reply.json()) as { id: string }).id)),
-    async sign(action, body) {
-      if (!member)
-        throw new RoostError('NOT_MEMBER', 'no member is logged in on this machine', { hint: 'run `roost vo login`' })
-      user ??= userIn(await openUser(client.userDir), fingerprint)
-      return signStatement(user, fingerprint, { action, body })
-    },
-    keys: keyringOf(client.userDir, fetch),
-    output: {
-      json: true,
-      document: discard,
-      record: discard,
-      line: discard,
-      table: discard,
-      write: discard,
-      progress: (text, level) => void (level === 'warning' && warnings.push(text)),
-    },
-    last: { get: () => undefined, set: discard },
-    stateDir: join(client.userDir, 'state'),
-    exit(status) {
-      throw new RoostError('INTERNAL', `a console action exited with status ${status}`)
-    },
-  }
+  return memberContext({ ...client, node: node.id, fingerprint, hasMember: member !== undefined }, signal, marks)
 }

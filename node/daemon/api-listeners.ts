@@ -9,6 +9,7 @@ import {
   listenOnLoopback,
   listenOnSocket,
   nodeListener,
+  withPlainApi,
   type NodeListener,
   type Surface,
 } from '../surface/index.ts'
@@ -29,6 +30,8 @@ export interface ApiListeners {
 export async function openApiListeners(
   surface: Surface,
   parts: {
+    /** Absent if a plugin has the plain API's prefix as its name. */
+    plain: Surface | undefined
     data: DataDirectory
     network: Network
     intake: Intake
@@ -38,21 +41,24 @@ export async function openApiListeners(
     vo: Pick<Vo, 'member'>
   },
 ): Promise<ApiListeners> {
-  const { data, network, intake, guests, apiPort, log, vo } = parts
+  const { plain, data, network, intake, guests, apiPort, log, vo } = parts
   const listener = (admit: (request: IncomingMessage) => Caller): NodeListener =>
     intake.guard(nodeListener(surface, admit, log))
+  // The plain API signs with the user's key, so only the user's own listeners serve it.
+  const ownListener: typeof listener = (admit) =>
+    plain ? withPlainApi(listener(admit), intake.guard(nodeListener(plain, admit, log))) : listener(admit)
   const token = randomBytes(32).toString('base64url')
   await writeFileAtomic(data.file(TOKEN_NAME), `${token}\n`, { mode: 0o600 })
   const bearer = bearerCaller(token)
   const loopback = await listenOnLoopback(
     apiPort,
-    listener((request) => ({ ...bearer(request), member: vo.member })),
+    ownListener((request) => ({ ...bearer(request), member: vo.member })),
   )
   try {
     await guests.start(surface)
     const socket = await listenOnSocket(
       data.file(SOCKET_NAME),
-      listener(() => ({ via: 'socket', member: vo.member })),
+      ownListener(() => ({ via: 'socket', member: vo.member })),
       { allowSlowUploads: true },
     )
     network.serveHttp(listener((request) => ({ via: 'peer', peer: callerOf(request) })))

@@ -32,6 +32,7 @@ import { MaintenancePlan } from './maintenance.ts'
 import { DaemonMembership, declareDeparture, declareMode } from './membership/index.ts'
 import { observe } from './observe.ts'
 import type { DaemonOptions } from './options.ts'
+import { plainSurface } from './plain-surface.ts'
 import { startPlugins } from './plugins.ts'
 import type { LogFile } from './log-file.ts'
 import { Reloader } from './reload.ts'
@@ -301,7 +302,10 @@ async function start(
   })
   const surface = audited(routes, audit)
   served.resolve(surface)
-  listeners = await openApiListeners(client ? clientSurface(surface, client, log) : surface, {
+  const exposed = client ? clientSurface(surface, client, log) : surface
+  const plain = plainSurface(exposed, { ...dependencies, options, node: network.self, fingerprint: vo.fingerprint })
+  listeners = await openApiListeners(exposed, {
+    plain: plugins.running('v1') ? undefined : plain,
     data,
     network,
     intake,

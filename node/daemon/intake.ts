@@ -5,6 +5,9 @@ import { httpStatus, type NodeListener } from '../surface/index.ts'
 /** The only routes other than reads that are accepted during shutdown. */
 const SHUTDOWN_PATHS: readonly string[] = ['/shutdown', '/leave']
 
+/** Matches the requests that stay open for as long as their client or job does. */
+const STANDING = /^\/(?:find\/watch\?|jobs\/\w+\/(?:wait|tunnel))/
+
 /** How much of a rejected request's body is read and discarded. */
 const REFUSED_BYTES_MAX = 16_777_216
 
@@ -61,7 +64,7 @@ function isAllowedDuringShutdown({ method, url = '' }: IncomingMessage): boolean
 }
 
 function isFollowing({ url = '' }: IncomingMessage): boolean {
-  return url.startsWith('/find/watch?') || new URLSearchParams(url.split('?')[1]).get('follow') === 'true'
+  return STANDING.test(url) || new URLSearchParams(url.split('?')[1]).get('follow') === 'true'
 }
 
 /**

@@ -1,1 +1,6 @@
-export { signRequest, type JsonObject } from './signing.ts'
+export { FileProcess } from './file-process.ts'
+export { parseJsonObject, type JsonObject } from './json-object.ts'
+export { memberContext } from './member-context.ts'
+export { PlainApi } from './plain-api.ts'
+export { servePlainApi, type ApiEndpoint } from './process-server.ts'
+export { signRequest } from './signing.ts'

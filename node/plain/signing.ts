@@ -1,16 +1,20 @@
 import type { CommandContext } from '../../overlay/contract/index.ts'
-import { asRoostError, AUDIT_ACTION, RoostError, type Plain } from '../../overlay/index.ts'
+import { asRoostError, AUDIT_ACTION, INSTANCE_DEFAULT, publicationBody, PUBLISH_ACTION, RoostError, UNPUBLISH_ACTION, type Plain } from '../../overlay/index.ts'
 import { encode } from '../codec/index.ts'
+import { invalidRequest, publishRequestSchema } from '../surface/index.ts'
+import type { JsonObject } from './json-object.ts'
 
-export type JsonObject = { readonly [name: string]: Plain }
+/** A program can do whatever its member can. A page of the web console can do less. */
+type Sender = 'page' | 'program'
 
-/** How the console signs a route's requests. The page neither chooses the action nor sees the signature. */
+/** How a route's requests are signed. The sender neither chooses the action nor sees the signature. */
 interface SigningRule {
   /** Matches `METHOD /path`. Its groups are passed to `sign`. */
   readonly route: RegExp
-  /** Whether the signed request replaces the page's JSON body, or goes into the `roost-statement` header. */
-  readonly in: 'body' | 'header'
-  /** Whether a header depends on the page's JSON body. */
+  /** Where the signed request goes: in place of the JSON body, into its `statement` field, or into a header. */
+  readonly in: 'body' | 'field' | 'header'
+  readonly only?: Sender
+  /** Whether a header depends on the JSON body. */
   readonly readsJson?: boolean
   sign(
     groups: readonly string[],
@@ -69,6 +73,29 @@ const RULES: readonly SigningRule[] = [
     sign: ([node, verb], { json }) => ({ action: `node.${verb}`, body: { ...json, node } }),
   },
   {
+    route: /^POST \/applications$/,
+    in: 'field',
+    only: 'program',
+    sign(_, { json, node }) {
+      const { data, error } = publishRequestSchema.safeParse(json)
+      if (error) throw invalidRequest(error, 'json')
+      const instance = data.instance ?? INSTANCE_DEFAULT
+      return { action: PUBLISH_ACTION, body: publicationBody(node, { ...data, instance }) }
+    },
+  },
+  {
+    route: /^POST \/applications\/removals$/,
+    in: 'body',
+    only: 'program',
+    sign: (_, { json }) => ({ action: UNPUBLISH_ACTION, body: json }),
+  },
+  {
+    route: /^POST \/monitor\/alerts\/(change|test)s$/,
+    in: 'body',
+    only: 'program',
+    sign: ([verb], { json }) => ({ action: `alerts.${verb}`, body: json }),
+  },
+  {
     route: /^POST \/monitor\/alerts\/changes$/,
     in: 'body',
     sign(_, { json }) {
@@ -79,15 +106,16 @@ const RULES: readonly SigningRule[] = [
   },
 ]
 
-/** Returns the headers to add to a request of the page and, if its body was read, the body to send instead. */
+/** Returns the headers to add to a request and, if its body was read, the body to send instead. */
 export async function signRequest(
   context: Pick<CommandContext, 'sign' | 'node' | 'keys'>,
   route: string,
   readJson: () => Promise<JsonObject>,
+  sender: Sender = 'page',
 ): Promise<{ readonly headers: Readonly<Record<string, string>>; readonly body?: Buffer<ArrayBuffer> }> {
-  const rule = RULES.find((one) => one.route.test(route))
+  const rule = RULES.find((one) => (one.only ?? sender) === sender && one.route.test(route))
   if (!rule) return { headers: {} }
-  const json = rule.in === 'body' || rule.readsJson ? await readJson() : {}
+  const json = rule.in !== 'header' || rule.readsJson ? await readJson() : {}
   const [, ...groups] = rule.route.exec(route) ?? []
   const { action, body, volume = '' } = rule.sign(groups, { json, node: await context.node() })
   const signing = context.sign(action, body).then((signed) => Buffer.from(encode(signed as unknown as Plain)))
@@ -96,6 +124,8 @@ export async function signRequest(
   const statement = await signing.catch((thrown: unknown) => {
     if (asRoostError(thrown).code !== 'NOT_MEMBER') throw thrown
   })
+  if (rule.in === 'field')
+    return { headers: {}, body: Buffer.from(JSON.stringify({ ...json, statement: statement?.toString('base64') })) }
   // The name becomes part of a path in the keyring.
   const key = /^\w[\w.-]{0,127}$/.test(volume) ? await context.keys.get(volume) : undefined
   return {

@@ -3,6 +3,7 @@ export {
   coreRoutes,
   gatewayResultSchema,
   gatewayViewSchema,
+  publishRequestSchema,
   refuseInvalid,
   type ApplicationReport,
   type ApplicationSurface,
@@ -90,7 +91,7 @@ export {
   type VoSurface,
 } from './routes/index.ts'
 export { audited, currentRequest, fieldsText } from './audited-request.ts'
-export { errorResponse } from './error-response.ts'
+export { errorResponse, routeNotFound } from './error-response.ts'
 export { httpStatus } from './http-status.ts'
 export {
   bearerCaller,
@@ -100,6 +101,8 @@ export {
   nodeListener,
   type NodeListener,
 } from './listen.ts'
+export { PLAIN_PREFIX, withPlainApi } from './plain-prefix.ts'
+export { stderrLog } from './stderr-log.ts'
 export { MetricsRegistry } from './metrics.ts'
 export {
   createSurface,

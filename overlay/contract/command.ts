@@ -43,6 +43,11 @@ export interface CommandContext {
   exit(status: number): never
 }
 
+/** A command's context for one HTTP request. Of its output, only the warnings are kept. */
+export interface MemberContext extends CommandContext {
+  readonly warnings: readonly string[]
+}
+
 /** The user's encryption keys for this grid, named after what they decrypt. Each is a file private to the user. */
 export interface Keyring {
   get(name: string): Promise<Uint8Array | undefined>
@@ -64,6 +69,8 @@ export interface Output {
   table(rows: readonly Readonly<Record<string, string | number>>[], columns: readonly string[]): void
   /** Writes raw job output. */
   write(stream: 'stdout' | 'stderr', bytes: Uint8Array): void
+  /** Resolves when the reader is ready for more raw output. */
+  drained?(): Promise<void>
   /**
    * Prints a line to stderr. Use the level `warning` for anything that was skipped, ignored or left at risk. With
    * `--json`, warnings are reported when the command ends, and other lines are dropped.

@@ -1,4 +1,4 @@
-export type { CommandContext, CommandModule, ConsoleAction, Keyring, Output } from './command.ts'
+export type { CommandContext, CommandModule, ConsoleAction, Keyring, MemberContext, Output } from './command.ts'
 export type { Application, ApplicationDirectory, Directory, JobDirectory, JobRecord, Publication } from './directory.ts'
 export type { AccessTable, CallerKind, RouteAccess } from '../vo/index.ts'
 export type { MailSetting, VolumeStatus } from './alert-sources.ts'
@@ -58,6 +58,8 @@ export type {
   PluginCheck,
   PluginCommands,
   PeerPort,
+  PlainBindings,
+  PlainRoutes,
   RouteBindings,
   Routes,
   RunningPlugin,

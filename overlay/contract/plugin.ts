@@ -13,7 +13,7 @@ import type { Maintenance } from './maintenance.ts'
 import type { MachineReading } from './measurements.ts'
 import type { Nodes } from './nodes.ts'
 import type { Caller, JobCaller, Trust } from './trust.ts'
-import type { CommandContext, CommandModule, ConsoleAction } from './command.ts'
+import type { CommandContext, CommandModule, ConsoleAction, MemberContext } from './command.ts'
 
 /**
  * A plugin, exported by its package as `plugin`. Keep the import cheap: load the implementation and the commands on
@@ -34,6 +34,8 @@ export interface Plugin {
   readonly commands?: PluginCommands
   /** Loads a built-in plugin's actions, which the page calls as `POST /api/console/actions/<plugin>/<name>`. */
   consoleActions?(): Promise<Readonly<Record<string, ConsoleAction>>>
+  /** Loads a built-in plugin's routes of the plain API, which are mounted at `/v1`. */
+  plainRoutes?(): Promise<PlainRoutes>
   /** Starts the plugin. If this rejects, its protocols are unmounted and the daemon continues without it. */
   start(host: Host): Promise<RunningPlugin>
 }
@@ -79,6 +81,24 @@ export interface RouteBindings {
      */
     readonly chunks?: AsyncIterable<Uint8Array> | undefined
   }
+}
+
+/** Per-request values available to a route of the plain API. */
+export interface PlainBindings {
+  Bindings: {
+    /** Calls the daemon and signs as the caller's member. */
+    readonly client: MemberContext
+    /**
+     * Present inside the daemon, where a route must not touch the user's files. Posts `body` to the same route in a
+     * separate process, and returns its JSON reply.
+     */
+    readonly offload?: ((body: object) => Promise<object>) | undefined
+  }
+}
+
+/** Routes that act as a client of the daemon, for programs that cannot sign requests. */
+export interface PlainRoutes extends Pick<Routes, 'describe'> {
+  readonly app: Hono<PlainBindings>
 }
 
 /** HTTP routes, relative to the plugin's mount point, and their OpenAPI 3.1 description. */

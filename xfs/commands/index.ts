@@ -1,5 +1,5 @@
 import type { Command } from 'commander'
-import type { CommandContext, CommandModule, ConsoleAction } from '../../overlay/contract/index.ts'
+import type { CommandContext, CommandModule, ConsoleAction, PlainRoutes } from '../../overlay/contract/index.ts'
 import { RoostError } from '../../overlay/index.ts'
 import type { AccessOptions } from './access.ts'
 import type { CopyOptions, TransferOptions } from './copy.ts'
@@ -17,6 +17,10 @@ export { createFileClient, type FileBytes } from './client-api.ts'
 
 export async function loadConsoleActions(): Promise<Readonly<Record<string, ConsoleAction>>> {
   return (await import('./console-actions.ts')).consoleActions
+}
+
+export async function loadPlainRoutes(): Promise<PlainRoutes> {
+  return (await import('./plain-routes.ts')).plainRoutes()
 }
 
 /** Declares the `roost fs` commands. Each implementation is loaded on first use. */

@@ -7,10 +7,11 @@ import { isWithin } from '../../disk/index.ts'
 import type { FolderContext } from './folder-job.ts'
 
 /** Asks before something surprising is sent. Throws `USAGE` without a terminal, and `CANCELLED` if the user declines. */
-export async function requireConsent({ output, signal }: FolderContext, concern: string): Promise<void> {
+export async function requireConsent(context: FolderContext, concern: string): Promise<void> {
+  const { output, signal } = context
   if (!output || !signal || output.json || !process.stdin.isTTY || !process.stderr.isTTY)
     throw new RoostError('USAGE', concern, {
-      hint: `pass ${output ? '--yes' : '`yes: true`'} to send it anyway; list files that the job does not need in .roostignore`,
+      hint: `pass ${output && !('warnings' in context) ? '--yes' : '`yes: true`'} to send it anyway; list files that the job does not need in .roostignore`,
     })
   if (/^y(es)?$/i.test(await ask(`${concern}. Send it? [y/N] `, signal).catch(() => ''))) return
   throw new RoostError('CANCELLED', 'the job was not submitted', {

@@ -1,2 +1,2 @@
 export { registerInteractive } from './register.ts'
-export { prepareAttachment } from './lazy.ts'
+export { loadPorts, prepareAttachment } from './lazy.ts'

@@ -6,3 +6,5 @@ import type { Attachment } from './attachment.ts'
 export async function prepareAttachment(context: CommandContext, interactive: Interactive): Promise<Attachment> {
   return (await import('./attachment.ts')).Attachment.prepare(context, interactive)
 }
+
+export const loadPorts = (): Promise<typeof import('./ports.ts')> => import('./ports.ts')

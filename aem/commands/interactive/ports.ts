@@ -35,14 +35,31 @@ export async function forwardPorts(target: Target, ports: readonly PortMapping[]
       output.progress(`the job runs on this machine, so its port ${port.remote} is at 127.0.0.1:${port.local}`)
       continue
     }
-    const server = await listen(port, target.signal)
-    const forwarder = new Forwarder(target, port.remote)
-    server.on('connection', (socket) => {
-      socket.on('error', () => socket.destroy())
-      void sessions.run(() => forwarder.forward(socket))
-    })
-    output.progress(`forwarding 127.0.0.1:${(server.address() as AddressInfo).port} to port ${port.remote} of the job`)
+    const local = await forwardPort(target, port, { sessions })
+    output.progress(`forwarding 127.0.0.1:${local} to port ${port.remote} of the job`)
   }
+}
+
+interface ForwardOptions {
+  readonly sessions?: Semaphore
+  /** Decides whether a connection is forwarded or closed. Default: all are forwarded. */
+  readonly admits?: (socket: Socket) => Promise<boolean>
+}
+
+/** Forwards one port until the target's signal aborts. Returns the local port. */
+export async function forwardPort(
+  target: Target,
+  port: PortMapping,
+  { sessions = new Semaphore(SESSIONS_COUNT_MAX), admits }: ForwardOptions,
+): Promise<number> {
+  const server = await listen(port, target.signal)
+  const forwarder = new Forwarder(target, port.remote)
+  server.on('connection', async (socket) => {
+    socket.on('error', () => socket.destroy())
+    if (admits && !(await admits(socket))) socket.destroy()
+    else await sessions.run(() => forwarder.forward(socket))
+  })
+  return (server.address() as AddressInfo).port
 }
 
 class Forwarder {

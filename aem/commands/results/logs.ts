@@ -12,6 +12,8 @@ export interface LogsOptions {
   readonly unit?: number
   readonly attempt?: number
   readonly label?: true
+  /** Leaves out what only helps a person: automatic labels, and notes about units that have not started. */
+  readonly isForProgram?: true
 }
 
 /** `roost logs JOB`: prints each unit's output in turn. With `--follow`, streams all units until the job ends. */
@@ -29,7 +31,7 @@ export async function logs(context: CommandContext, name: string, options: LogsO
   if (unit !== undefined && !job.array && unit >= job.units.length)
     throw new RoostError('UNIT_NOT_FOUND', `job ${job.id} has no unit ${unit} (it has ${job.units.length})`)
   const isSeveral = (job.array !== undefined || job.units.length > 1) && unit === undefined
-  const label = options.label === true || (isSeveral && process.stdout.isTTY === true)
+  const label = isLabelled(options, isSeveral)
   const failures: RoostError[] = []
   if (options.follow) {
     await watchJob(context, job.id, {
@@ -47,6 +49,7 @@ export async function logs(context: CommandContext, name: string, options: LogsO
     for (const { index, state, reason, unitId } of placed.units) {
       if (unit !== undefined && unit !== index) continue
       const isWaiting = attempt === undefined && (state === 'starting' || unitId === undefined)
+      if (isWaiting && options.isForProgram) continue
       if (isWaiting) context.output.progress(`unit ${unitName(index, element)} has not started: ${reason}`, 'warning')
       else
         await printUnit(context, { id: placed.id, index, attempt }, { element, label }).catch((thrown: unknown) => {
@@ -69,13 +72,17 @@ export async function logs(context: CommandContext, name: string, options: LogsO
 /** Prints what remains of a job whose log was lost with its submit node. */
 async function printBackups(context: CommandContext, plan: ResultPlan, options: LogsOptions): Promise<void> {
   const units = plan.units.filter(({ index }) => index === (options.unit ?? index))
-  const label = options.label === true || (units.length > 1 && process.stdout.isTTY === true)
+  const label = isLabelled(options, units.length > 1)
   let failure: unknown = missingUnitsError(plan)
   for (const { unitId, node, element } of units) {
     const { jobId: id, ...unit } = parseUnitId(unitId)!
     await printUnit(context, { id, node, ...unit }, { element, label }).catch((thrown: unknown) => (failure ??= thrown))
   }
   if (failure) throw failure
+}
+
+function isLabelled({ label, isForProgram }: LogsOptions, isSeveral: boolean): boolean {
+  return label === true || (isSeveral && !isForProgram && process.stdout.isTTY === true)
 }
 
 interface PrintOptions {
@@ -90,6 +97,7 @@ async function printUnit(context: CommandContext, unit: UnitName, shown: PrintOp
     try {
       for await (const chunk of unitOutput(context, unit, { stream, follow: false })) {
         writer.write(chunk)
+        await context.output.drained?.()
       }
     } catch (thrown) {
       if (asRoostError(thrown).code !== 'RESULTS_UNAVAILABLE') throw thrown

@@ -35,6 +35,7 @@ export class SetupProgress {
     for (let delayMs = POLL_MS.first; this.#starting.size > 0; delayMs = Math.min(POLL_MS.last, 1.25 * delayMs)) {
       const [id = ''] = this.#starting
       await sleep(delayMs, undefined, { ref: false })
+      if (this.#context.signal.aborted) return
       if (!this.#starting.has(id)) continue
       description ??= (await this.#ask<Job>(id, ''))?.description
       // Other jobs have nothing to report, so `#isPolling` stays set for good.

@@ -169,7 +169,10 @@ class UnitFollower {
         signal,
         cursor: this.#cursors[stream],
       })
-      for await (const chunk of chunks) writer.write(chunk)
+      for await (const chunk of chunks) {
+        writer.write(chunk)
+        await output.drained?.()
+      }
     } catch (thrown) {
       if (signal.aborted) return
       output.progress(

@@ -1,6 +1,6 @@
 import { z } from 'zod'
 import type { CommandContext } from '../../../overlay/contract/index.ts'
-import { cachesIn, listResults, unitLabel, type ResultSource } from '../../results/index.ts'
+import { cachesIn, listResults, unitLabel, type ResultSource, type ResultUnit } from '../../results/index.ts'
 import { readActionRequest } from '../client/index.ts'
 import { findPlan, missingUnitsError } from './plan.ts'
 import { resultSource } from './source.ts'
@@ -28,9 +28,23 @@ export interface ResultsReply {
   readonly omissions: readonly string[]
 }
 
-/** Lists the files that a job or a whole array wrote. */
+type UnitFile = Omit<ListedFile, 'node' | 'unitId' | 'unit'> & { readonly unit: ResultUnit }
+
 export async function listForPage(context: CommandContext, request: Request): Promise<ResultsReply> {
   const { id, attempt } = await readActionRequest(request, requestSchema)
+  const { files, omissions } = await listFiles(context, id, attempt)
+  return {
+    files: files.map(({ unit, ...file }) => ({ ...file, node: unit.node, unitId: unit.unitId, unit: unitLabel(unit) })),
+    omissions,
+  }
+}
+
+/** Lists the files that a job or a whole array wrote. */
+export async function listFiles(
+  context: CommandContext,
+  id: string,
+  attempt?: number,
+): Promise<{ readonly files: UnitFile[]; readonly omissions: string[] }> {
   const plan = await findPlan(context, id, attempt)
   if (plan.folder?.isShared)
     return { files: [], omissions: [`the job ran in place, so its files are in ${plan.folder.directory}`] }
@@ -49,7 +63,7 @@ export async function listForPage(context: CommandContext, request: Request): Pr
     failures.map(({ unit, error }) => `${unitLabel(unit)}: ${error.message}`),
     cachesIn(entries).map((name) => `${name} is a cache, which is fetched only by name`),
   ].flat()
-  const files: ListedFile[] = []
+  const files: UnitFile[] = []
   for (const { unit, replica, entry } of entries) {
     const { name } = entry
     if (entry.type === 'skipped') omissions.push(name === '.' ? entry.reason : `${name}: ${entry.reason}`)
@@ -57,7 +71,7 @@ export async function listForPage(context: CommandContext, request: Request): Pr
     if (entry.type !== 'file') continue
     const { bytes, mtimeMs, isOmitted } = entry
     if (isOmitted) omissions.push(`${name} was too large for the backup, and its machine is unavailable`)
-    else files.push({ node: unit.node, replica, unitId: unit.unitId, name, bytes, mtimeMs, unit: unitLabel(unit) })
+    else files.push({ replica, name, bytes, mtimeMs, unit })
   }
   return { files, omissions: [...new Set(omissions)] }
 }

@@ -1,4 +1,5 @@
 export { addAccountCommands } from './account.ts'
+export { addApiCommands } from './api.ts'
 export { addAuditCommands } from './audit.ts'
 export { addContextCommands } from './context.ts'
 export { addFindCommands } from './find.ts'

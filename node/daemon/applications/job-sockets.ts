@@ -1,5 +1,5 @@
 import type { ConnectInUnit, JobCaller, JobSocket, Log } from '../../../overlay/contract/index.ts'
-import { closeServer, listenOnSocket, nodeListener, type Surface } from '../../surface/index.ts'
+import { closeServer, listenOnSocket, nodeListener, withPlainApi, type Surface } from '../../surface/index.ts'
 import type { DaemonApplications } from './applications.ts'
 
 /** The maximum number of concurrent connections to a unit's socket. Further ones are closed immediately. */
@@ -22,10 +22,9 @@ export class JobSockets {
 
   async serve(path: string, job: JobCaller, connect?: ConnectInUnit): Promise<JobSocket & { close(): Promise<void> }> {
     const surface: Surface = async (request, caller) => (await this.#surface)(request, caller)
-    const server = await listenOnSocket(
-      path,
-      nodeListener(surface, () => ({ via: 'job', job }), this.#log),
-    )
+    const listener = nodeListener(surface, () => ({ via: 'job', job }), this.#log)
+    // A job may use the plain API's paths, but nothing is signed for it.
+    const server = await listenOnSocket(path, withPlainApi(listener, listener))
     server.maxConnections = CONNECTIONS_COUNT_MAX
     this.#applications.adopt(job.unit, connect)
     return {

@@ -116,3 +116,4 @@ export {
   type ReplicasQuery,
   type RetirementReport,
 } from './recovery-routes.ts'
+export { publishRequestSchema } from './application-schemas.ts'

@@ -5,7 +5,7 @@ import { browserCommands } from '../../../node/cli/commands/ui/browser.ts'
 import { decode } from '../../../node/codec/index.ts'
 import { headersForDaemon, headersForPage } from '../../../node/console/headers.ts'
 import { requireOwnSite } from '../../../node/console/origin.ts'
-import { signRequest, type JsonObject } from '../../../node/plain/signing.ts'
+import { signRequest, type JsonObject } from '../../../node/plain/index.ts'
 import { FILE_ACCESS } from '../../../xfs/service/access.ts'
 
 describe('Host and Origin', () => {

@@ -1,9 +1,7 @@
-import { spawn } from 'node:child_process'
-import { closeSync, openSync } from 'node:fs'
 import { join, resolve } from 'node:path'
 import type { Fetch } from '../../../../overlay/contract/index.ts'
 import { asRoostError, RoostError } from '../../../../overlay/index.ts'
-import { DAEMON_NODE_FLAGS, fetchFor, socketFetch } from '../../../client/index.ts'
+import { fetchFor, socketFetch, startHelper } from '../../../client/index.ts'
 import { get, send } from '../../request.ts'
 import type { Session } from '../../session.ts'
 
@@ -59,20 +57,7 @@ export async function runGuestConsole({ host, location, signal }: Session): Prom
 async function start({ host, globals, location }: Session): Promise<void> {
   const { dataDir } = await location()
   const config = globals.config === undefined ? [] : ['--config', resolve(globals.config)]
-  const log = openSync(join(dataDir, LOG_NAME), 'w', 0o600)
-  const child = spawn(
-    process.execPath,
-    [...DAEMON_NODE_FLAGS, host.entry, 'ui', '--serve', '--data', dataDir, ...config],
-    {
-      detached: true,
-      stdio: ['ignore', log, log, 'ipc'],
-      env: host.env,
-      cwd: '/',
-    },
-  )
-  closeSync(log)
-  await new Promise((settle) => child.once('disconnect', settle).once('error', settle))
-  child.unref()
+  await startHelper(host, ['ui', '--serve', '--data', dataDir, ...config], join(dataDir, LOG_NAME))
 }
 
 async function controlFetch({ location, signal }: Session): Promise<Fetch> {

@@ -1,0 +1,90 @@
+import { OpenAPIHono, z } from '@hono/zod-openapi'
+import type { PlainBindings, PlainRoutes } from '../../../overlay/contract/index.ts'
+import { RoostError } from '../../../overlay/index.ts'
+import { jobParamsSchema } from '../../service/http/index.ts'
+
+interface Route<Query, Body> {
+  readonly operationId: string
+  readonly summary: string
+  readonly description?: string
+  readonly query?: z.ZodObject & z.ZodType<Query>
+  readonly body?: z.ZodType<Body>
+  /** The response's schema, and its content type unless that is JSON. */
+  readonly reply: z.ZodType
+  readonly type?: string
+}
+
+interface Call<Query, Body> extends Readonly<PlainBindings['Bindings']> {
+  readonly id: string
+  readonly path: string
+  readonly query: Query
+  readonly body: Body
+  readonly request: Request
+}
+
+/**
+ * Declares routes together with their OpenAPI operations. Unlike the daemon's routers, it reads a body as JSON whatever
+ * its content type, and an empty body as an empty object, so that a request needs no headers.
+ */
+export class PlainRouter implements PlainRoutes {
+  readonly app = new OpenAPIHono<PlainBindings>()
+
+  /** Adds a route. `{id}` in the path is a job, and a final `{path}` may contain slashes. */
+  add<Query, Body>(
+    method: 'get' | 'post',
+    path: string,
+    { query, body, reply, type = 'application/json', ...about }: Route<Query, Body>,
+    handle: (call: Call<Query, Body>) => Promise<object>,
+  ): void {
+    const params = path.endsWith('{path}') ? jobParamsSchema.extend({ path: z.string() }) : jobParamsSchema
+    this.app.openAPIRegistry.registerPath({
+      ...about,
+      method,
+      path,
+      request: {
+        ...(path.includes('{id}') && { params }),
+        ...(query && { query }),
+        ...(body && {
+          body: { required: !body.safeParse({}).success, content: { 'application/json': { schema: body } } },
+        }),
+      },
+      responses: { 200: { description: 'Success', content: { [type]: { schema: reply } } } },
+    })
+    this.app.on(method, path.replace('{id}', ':id').replace('{path}', ':path{[^]+}'), async ({ env, req }) => {
+      // Nothing would read or close the body of a stream.
+      if (req.method === 'HEAD' && type !== 'application/json')
+        return new Response(null, { status: 405, headers: { allow: 'GET' } })
+      const result = await handle({
+        ...env,
+        id: req.param('id') ?? '',
+        path: req.param('path') ?? '',
+        query: validated('query', query, req.query()),
+        body: validated('body', body, body && parseJson(await req.text())),
+        request: req.raw,
+      })
+      return result instanceof Response ? result : Response.json(result)
+    })
+  }
+
+  describe(): ReturnType<PlainRoutes['describe']> {
+    const { paths, components } = this.app.getOpenAPI31Document({ openapi: '3.1.0', info: { title: '', version: '' } })
+    return { paths: paths ?? {}, schemas: components?.schemas ?? {} }
+  }
+}
+
+const HINT = 'see GET /v1/openapi.json for the parameters of each route'
+
+function parseJson(text: string): unknown {
+  try {
+    return JSON.parse(text || '{}')
+  } catch (cause) {
+    throw new RoostError('USAGE', `the request body is not JSON: ${(cause as Error).message}`, { cause, hint: HINT })
+  }
+}
+
+function validated<Value>(target: string, schema: z.ZodType<Value> | undefined, value: unknown): Value {
+  const { data, error } = schema?.safeParse(value) ?? {}
+  const [issue] = error?.issues ?? []
+  if (!issue) return data as Value
+  throw new RoostError('USAGE', `${[target, ...issue.path].join('.')}: ${issue.message}`, { hint: HINT })
+}

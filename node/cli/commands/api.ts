@@ -1,0 +1,103 @@
+import { existsSync, readFileSync } from 'node:fs'
+import { join, resolve } from 'node:path'
+import { asRoostError, RoostError } from '../../../overlay/index.ts'
+import { API_LOG_NAME, API_SOCKET_NAME, fetchFor, fetchStatus, socketFetch, startHelper } from '../../client/index.ts'
+import { chosenDaemonIn, SOCKET_NAME, TOKEN_NAME } from '../../data/index.ts'
+import type { ApiEndpoint } from '../../plain/index.ts'
+import type { Status } from '../../surface/index.ts'
+import type { Flags } from '../action.ts'
+import { get } from '../request.ts'
+import type { Session } from '../session.ts'
+
+/** `roost api env`: prints where the plain API is. For a guest, it first starts the process that serves it. */
+export async function apiEnv(session: Session): Promise<void> {
+  const { dataDir } = await session.location()
+  const endpoint = await (chosenDaemonIn(dataDir) ? guestEndpoint : ownEndpoint)(session, dataDir)
+  session.output.document(endpoint)
+  for (const name of ['socket', 'url', 'token'] as const)
+    session.output.line(`export ROOST_API_${name.toUpperCase()}='${endpoint[name].replaceAll("'", "'\\''")}'`)
+}
+
+/** `roost api stop`. */
+export async function apiStop(session: Session): Promise<void> {
+  requireGuest((await session.location()).dataDir)
+  const wasRunning = (await askProcess(session, 'DELETE')) !== undefined
+  session.output.document({ wasRunning })
+  session.output.line(wasRunning ? 'stopped the API process' : 'the API process is not running')
+}
+
+/** `roost api serve`: serves a guest until they leave, or the parent daemon until it disconnects. */
+export async function apiServe(session: Session, _args: readonly string[], { forDaemon }: Flags): Promise<void> {
+  const { host, stateDir } = session
+  const { dataDir, userDir: ownUserDir } = await session.location()
+  const isGuest = forDaemon === undefined
+  const userDir = isGuest ? ownUserDir : String(forDaemon)
+  const socketPath = join(dataDir, API_SOCKET_NAME)
+  const orphaned = new AbortController()
+  if (isGuest) requireGuest(dataDir)
+  else process.once('disconnect', () => orphaned.abort())
+  const signal = AbortSignal.any([session.signal, orphaned.signal])
+  const options = { userDir, env: host.env, signal, unreachableHint: 'check it with `roost status`' }
+  const { servePlainApi } = await import('../../plain/index.ts')
+  await servePlainApi({
+    plugins: host.builtInPlugins,
+    socketPath,
+    hasPort: isGuest,
+    signal,
+    // A guest may log in again, even at another daemon, so nothing is kept between requests.
+    async connect() {
+      const fetch = await fetchFor(dataDir, options)
+      const relay = await fetchFor(dataDir, { ...options, returnsErrors: true })
+      const daemon = chosenDaemonIn(dataDir) ?? (await fetchStatus(fetch).then(({ id, grid }) => ({ node: id, grid })))
+      const { fingerprint } = daemon.grid
+      return { fetch, relay, node: daemon.node, fingerprint, userDir, stateDir, hasMember: true }
+    },
+    isNeeded: () => existsSync(socketPath) && (isGuest ? chosenDaemonIn(dataDir) !== undefined : process.connected),
+    onReady: () => void (process.connected && process.send?.('ready')),
+  })
+}
+
+async function ownEndpoint(session: Session, dataDir: string): Promise<ApiEndpoint> {
+  const { api } = await get<Status>(session, '/v1/status').catch((cause: unknown) => {
+    if (asRoostError(cause).code !== 'ROUTE_NOT_FOUND') throw cause
+    throw new RoostError('ROUTE_NOT_FOUND', 'the running daemon is an older version, which has no plain API', {
+      cause,
+      hint: 'restart it: `roost down`, then `roost up --detach`',
+    })
+  })
+  const token = readFileSync(join(dataDir, TOKEN_NAME), 'utf8').trim()
+  return { socket: join(dataDir, SOCKET_NAME), url: `${api}/v1`, token }
+}
+
+async function guestEndpoint(session: Session, dataDir: string): Promise<ApiEndpoint> {
+  // Start nothing for a guest whom the daemon refuses.
+  await session.node()
+  const running = await askProcess(session, 'GET')
+  if (running) return running
+  const { host, globals } = session
+  const config = globals.config === undefined ? [] : ['--config', resolve(globals.config)]
+  const log = join(dataDir, API_LOG_NAME)
+  // The new process exits if another command was faster, whose process then answers.
+  await startHelper(host, ['api', 'serve', '--data', dataDir, ...config], log)
+  const started = await askProcess(session, 'GET')
+  if (started) return started
+  throw new RoostError('DAEMON_START_FAILED', 'the API process did not start', { hint: `see ${log}` })
+}
+
+/** Returns undefined if the guest's process is not running. */
+async function askProcess({ location, signal }: Session, method: string): Promise<ApiEndpoint | undefined> {
+  const fetch = socketFetch(join((await location()).dataDir, API_SOCKET_NAME), { signal, unreachableHint: '' })
+  try {
+    return (await (await fetch('/endpoint', { method })).json()) as ApiEndpoint
+  } catch (thrown) {
+    if (asRoostError(thrown).code === 'DAEMON_UNREACHABLE') return undefined
+    throw thrown
+  }
+}
+
+function requireGuest(dataDir: string): void {
+  if (chosenDaemonIn(dataDir)) return
+  throw new RoostError('USAGE', 'only a guest of a shared daemon has an API process', {
+    hint: 'your own daemon serves the API while it runs; see `roost api env`',
+  })
+}

@@ -1,0 +1,42 @@
+import { join } from 'node:path'
+import type { Log } from '../../overlay/contract/index.ts'
+import { SOCKET_NAME } from '../data/index.ts'
+import type { BuiltInPlugins } from '../host/index.ts'
+import type { Surface } from '../surface/index.ts'
+import type { DaemonOptions } from './options.ts'
+
+interface Dependencies {
+  readonly options: DaemonOptions
+  readonly node: string
+  readonly fingerprint: string
+  readonly builtInPlugins: BuiltInPlugins
+  readonly log: Log
+}
+
+/** Hosts the plain API for the daemon's user, in front of `surface`. Its code is loaded on the first request. */
+export function plainSurface(surface: Surface, dependencies: Dependencies): Surface {
+  let loaded: Promise<Surface> | undefined
+  return async (...call) => (await (loaded ??= load(surface, dependencies)))(...call)
+}
+
+async function load(
+  surface: Surface,
+  { options, node, fingerprint, builtInPlugins, log }: Dependencies,
+): Promise<Surface> {
+  const [{ FileProcess, PlainApi }, { socketFetch }] = await Promise.all([
+    import('../plain/index.ts'),
+    import('../client/index.ts'),
+  ])
+  const api = await PlainApi.load(builtInPlugins, log)
+  const files = new FileProcess(options)
+  const fetch = socketFetch(join(options.dataDir, SOCKET_NAME), {
+    signal: new AbortController().signal,
+    unreachableHint: 'start it: `roost up`',
+  })
+  return (request, caller, chunks) =>
+    api.handle(request, {
+      connection: { fetch, node, fingerprint, userDir: options.userDir, hasMember: caller.member !== undefined },
+      forward: (signed) => surface(signed, caller, signed === request ? chunks : undefined),
+      offload: (body) => files.post(new URL(request.url).pathname, body, request.signal),
+    })
+}
