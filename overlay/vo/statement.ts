@@ -25,10 +25,7 @@ export const STATEMENT_AGE_MS_MAX = 5 * 60 * 1000
 /** How far a user's clock may be ahead of this node's. */
 export const STATEMENT_AHEAD_MS_MAX = 2 * 60 * 1000
 export const NONCE_BYTES = 16
-/**
- * The size of the nonce cache. With the per-signer limit, it allows about 200 requests per second in total and 13 per
- * signer. Further ones get `BUSY`.
- */
+/** The size of the nonce cache. A signer's requests may arrive out of order by up to the per-signer count. */
 const NONCE_COUNT_MAX = 65_536
 const NONCE_PER_SIGNER_COUNT_MAX = 4_096
 
@@ -55,6 +52,13 @@ export function parseSignedStatement(value: unknown, path = 'signed statement'):
   return signedStatement(value, path)
 }
 
+interface SignerNonces {
+  /** The timestamps of the signer's cached requests, in order of arrival. */
+  readonly times: Map<string, number>
+  /** The newest timestamp among the nonces that were evicted before they expired. */
+  floorMs: number
+}
+
 /**
  * An in-memory cache that detects replayed requests. Requests signed before `sinceMs`, when the cache was created, are
  * rejected because a previous run may have accepted them.
@@ -64,7 +68,7 @@ export class NonceCache {
   readonly #limits: { readonly countMax: number; readonly perSignerCountMax: number }
   /** The signed requests already seen, in order of arrival. */
   readonly #seen = new Map<string, { readonly signer: string; readonly atMs: number }>()
-  readonly #countOf = new Map<string, number>()
+  readonly #signers = new Map<string, SignerNonces>()
   /** The newest timestamp among evicted nonces. A request that is not newer could be a replay. */
   #forgottenAtMs = Number.NEGATIVE_INFINITY
 
@@ -79,8 +83,8 @@ export class NonceCache {
 
   /**
    * Records a request whose signature has been verified. Throws `STATEMENT_STALE` if it is too old, too far in the
-   * future or a replay. Throws `BUSY` if the cache or the signer's quota is full, since evicting early would allow
-   * replays.
+   * future or a replay. If the cache or the signer's share of it is full, the signer's oldest nonce is evicted, and
+   * their requests that are not newer than it get `BUSY` from then on, because they could be replays.
    */
   take(signer: string, { atMs, nonce }: Pick<Statement, 'atMs' | 'nonce'>, wallMs: number): void {
     this.#forget(wallMs)
@@ -91,11 +95,18 @@ export class NonceCache {
     if (atMs <= this.#forgottenAtMs) throw stale("this node's clock was set back after it was signed")
     const key = `${signer} ${nonce.join(',')}`
     if (this.#seen.has(key)) throw stale('it has already been used')
-    const ofSigner = this.#countOf.get(signer) ?? 0
-    if (ofSigner >= this.#limits.perSignerCountMax || this.#seen.size >= this.#limits.countMax)
-      throw new RoostError('BUSY', 'too many signed requests within a few minutes')
+    const own: SignerNonces = this.#signers.get(signer) ?? { times: new Map(), floorMs: Number.NEGATIVE_INFINITY }
+    if (atMs <= own.floorMs) throw busy()
+    if (own.times.size >= this.#limits.perSignerCountMax || this.#seen.size >= this.#limits.countMax) {
+      const [[oldest, oldestMs] = ['', Infinity]] = own.times
+      if (atMs <= oldestMs) throw busy()
+      own.floorMs = Math.max(own.floorMs, oldestMs)
+      own.times.delete(oldest)
+      this.#seen.delete(oldest)
+    }
     this.#seen.set(key, { signer, atMs })
-    this.#countOf.set(signer, ofSigner + 1)
+    own.times.set(key, atMs)
+    this.#signers.set(signer, own)
   }
 
   /** Evicts expired nonces in arrival order, stopping at the first one that is still valid. */
@@ -104,11 +115,16 @@ export class NonceCache {
       if (wallMs - atMs <= STATEMENT_AGE_MS_MAX) return
       this.#seen.delete(key)
       this.#forgottenAtMs = Math.max(this.#forgottenAtMs, atMs)
-      const left = this.#countOf.get(signer)! - 1
-      if (left === 0) this.#countOf.delete(signer)
-      else this.#countOf.set(signer, left)
+      const own = this.#signers.get(signer)
+      own?.times.delete(key)
+      // A signer's last nonce is newer than their floor, which `#forgottenAtMs` therefore covers.
+      if (own?.times.size === 0) this.#signers.delete(signer)
     }
   }
+}
+
+function busy(): RoostError {
+  return new RoostError('BUSY', 'too many signed requests within a few minutes')
 }
 
 function stale(why: string): RoostError {

@@ -50,6 +50,16 @@ describe('NonceCache', () => {
     expect(nonces.count).toBe(1)
   })
 
+  test('accepts any number of requests in order, and no replay of an evicted one', () => {
+    const nonces = memory()
+    const take = (signer: string, number: number): void =>
+      nonces.take(signer, { atMs: NOW_MS + (number >> 2), nonce: nonce(number) }, NOW_MS)
+    for (let number = 0; number < 10_000; number++) take('a', number)
+    expect(nonces.count).toBe(4_096)
+    for (const number of [0, 5_903, 5_904, 9_999]) expect(() => take('a', number)).toThrow(RoostError)
+    take('b', 0)
+  })
+
   test('rejects a replay of an expired request after the clock is set back', () => {
     const nonces = memory()
     nonces.take('a', { atMs: NOW_MS, nonce: nonce(1) }, NOW_MS)
@@ -65,8 +75,8 @@ describe('NonceCache', () => {
       jumpMs: fc.integer({ min: -2 * STATEMENT_AGE_MS_MAX, max: 2 * STATEMENT_AGE_MS_MAX }),
     })
     fc.assert(
-      fc.property(fc.array(step, { maxLength: 60 }), (steps) => {
-        const nonces = memory({ countMax: 20, perSignerCountMax: 20 })
+      fc.property(fc.array(step, { maxLength: 60 }), fc.constantFrom(1, 2, 3, 20), (steps, perSignerCountMax) => {
+        const nonces = memory({ countMax: 20, perSignerCountMax })
         const statements = new Map<number, { atMs: number; nonce: Uint8Array }>()
         const taken = new Set<number>()
         let wallMs = NOW_MS
