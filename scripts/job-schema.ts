@@ -83,6 +83,7 @@ const job = table({
   'env-from': z
     .union([text, z.strictObject({ file: text, variables: z.array(text).optional(), sha256: text.optional() })])
     .describe('A requirements.txt, pyproject.toml or environment.yml from which nodes build the environment.'),
+  volumes: texts.describe('Volumes that the job may read and write through its socket.'),
   secrets: z.union([text, z.array(text)]).describe('Names of environment variables to pass as secrets.'),
   container: text.describe('Container image: docker://NAME:TAG, a name that nodes offer, or a staged file.'),
   stage: table({

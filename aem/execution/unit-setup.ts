@@ -325,8 +325,10 @@ export class UnitSetup {
       // The daemon's own connection would lead to the owner's service on the port that the unit publishes.
       const connect =
         confinement?.guard && !hasHostNetwork(confinement) ? connectInside.bind(undefined, unit) : undefined
+      const { owner, loans = [], volumes = [] } = unit.order
+      const grants = loans.filter(({ volume }) => volumes.includes(volume))
       const serve = (path: string): Promise<JobSocket> =>
-        serveJob(path, { id: jobId, unit: unitId, owner: unit.order.owner }, connect)
+        serveJob(path, { id: jobId, unit: unitId, owner, ...(grants.length > 0 && { grants }) }, connect)
       unit.socket = await UnitSocket.open(unit.directory!, serve, {
         isSeparate: confinement !== undefined,
         path: before,

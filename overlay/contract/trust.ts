@@ -1,5 +1,6 @@
 import type { PeerId, Plain } from '../env/index.ts'
 import type { Handover } from '../roster/index.ts'
+import type { KeyedVolumeGrant } from '../vo/index.ts'
 
 /** The sender of a request and the listener on which it arrived. */
 export interface Caller {
@@ -19,6 +20,8 @@ export interface JobCaller {
   readonly unit: string
   /** The member who submitted the job. */
   readonly owner?: string
+  /** The volumes that its owner has opened to the job's programs. A grant may contain a key, so never log it. */
+  readonly grants?: readonly KeyedVolumeGrant[]
 }
 
 /** A request for a user to sign. The fields other than `body` limit it to one purpose and a short time. */

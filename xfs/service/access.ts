@@ -5,14 +5,16 @@ import { USE_ACTION } from '../protocol/index.ts'
 const OPEN: RouteAccess = { callers: LOCAL_OR_PEER }
 /** For what is done as a member. Only the daemon's user may omit the signature. */
 const AS_MEMBER: RouteAccess = { callers: LOCAL_OR_PEER, signed: USE_ACTION }
+/** A job acts as its owner, in the volumes that it lists in `volumes`. */
+const AS_MEMBER_OR_JOB: RouteAccess = { ...AS_MEMBER, callers: [...LOCAL_OR_PEER, 'job'] }
 
 /** Access rules for the file routes. A route that is missing here is denied. */
 export const FILE_ACCESS: AccessTable = {
-  'GET /files/{volume}/{path}': AS_MEMBER,
-  'PUT /files/{volume}/{path}': AS_MEMBER,
-  'PATCH /files/{volume}/{path}': AS_MEMBER,
-  'POST /files/{volume}/{path}': AS_MEMBER,
-  'DELETE /files/{volume}/{path}': AS_MEMBER,
+  'GET /files/{volume}/{path}': AS_MEMBER_OR_JOB,
+  'PUT /files/{volume}/{path}': AS_MEMBER_OR_JOB,
+  'PATCH /files/{volume}/{path}': AS_MEMBER_OR_JOB,
+  'POST /files/{volume}/{path}': AS_MEMBER_OR_JOB,
+  'DELETE /files/{volume}/{path}': AS_MEMBER_OR_JOB,
 
   // Volumes and entries
   'GET /volumes': OPEN,
@@ -22,15 +24,15 @@ export const FILE_ACCESS: AccessTable = {
   'GET /volumes/{volume}': OPEN,
   'GET /volumes/{volume}/health': OPEN,
   'GET /stores': OPEN,
-  'GET /volumes/{volume}/entry': AS_MEMBER,
-  'GET /volumes/{volume}/entries': AS_MEMBER,
-  'GET /volumes/{volume}/names': AS_MEMBER,
-  'GET /volumes/{volume}/found': AS_MEMBER,
+  'GET /volumes/{volume}/entry': AS_MEMBER_OR_JOB,
+  'GET /volumes/{volume}/entries': AS_MEMBER_OR_JOB,
+  'GET /volumes/{volume}/names': AS_MEMBER_OR_JOB,
+  'GET /volumes/{volume}/found': AS_MEMBER_OR_JOB,
   'GET /volumes/{volume}/where': AS_MEMBER,
-  'GET /volumes/{volume}/writable': AS_MEMBER,
+  'GET /volumes/{volume}/writable': AS_MEMBER_OR_JOB,
   'POST /volumes/{volume}/deliveries': AS_MEMBER,
-  'POST /volumes/{volume}/batches': AS_MEMBER,
-  'POST /volumes/{volume}/changes': AS_MEMBER,
+  'POST /volumes/{volume}/batches': AS_MEMBER_OR_JOB,
+  'POST /volumes/{volume}/changes': AS_MEMBER_OR_JOB,
 
   // Physical names and URLs
   'GET /volumes/{volume}/objects/{store}/{hash}': AS_MEMBER,

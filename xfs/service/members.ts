@@ -1,6 +1,6 @@
 import { decode } from 'cborg'
 import type { Context } from 'hono'
-import type { Caller, RouteBindings, SignedStatement, Trust } from '../../overlay/contract/index.ts'
+import type { Caller, JobCaller, RouteBindings, SignedStatement, Trust } from '../../overlay/contract/index.ts'
 import {
   isOwner,
   parseSignedStatement,
@@ -38,6 +38,7 @@ export class Members {
 
   /** Returns the member who signed the request, or the local caller's member for an unsigned one. */
   memberOf(volume: string, { env, req }: Context<RouteBindings>): Member {
+    if (env.caller.job) return grantorOf(volume, env.caller.job)
     const statement = req.header(STATEMENT_HEADER)
     const key = req.header(KEY_HEADER)
     const member = statement === undefined ? this.#userFor(volume, env.caller) : this.#signerOf(volume, statement)
@@ -72,6 +73,17 @@ export class Members {
     if (this.#read.size > READ_COUNT_MAX) this.#read.delete(this.#read.keys().next().value!)
     return { id, statement: text, word: { ...use, atMs, nonce, signature: signed.signature, ...(login && { login }) } }
   }
+}
+
+/** Returns a job's owner with their grant for a volume. Throws `DENIED` if they have not opened it to the job. */
+function grantorOf(volume: string, { owner, grants = [] }: JobCaller): Member {
+  const grant = grants.find((one) => one.volume === volume)
+  if (!grant || owner === undefined)
+    throw new RoostError('DENIED', `this job has no access to volume ${volume}`, {
+      hint: `submit it with \`volumes: [${volume}]\``,
+    })
+  const { key, ...loan } = grant
+  return { id: owner, loan, ...(key && { key }) }
 }
 
 function read(text: string): SignedStatement {

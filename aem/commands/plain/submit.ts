@@ -6,7 +6,6 @@ import {
   malformedJob,
   mergeFields,
   readDescription,
-  volumesOf,
   type JobDescription,
   type JobFields,
 } from '../../protocol/index.ts'
@@ -16,7 +15,7 @@ import type { SubmitReply, SubmitRequest } from './schemas.ts'
 
 /** Submits a job for a program. Nothing comes from this process's environment variables or current directory. */
 export async function submit(client: MemberContext, request: SubmitRequest): Promise<SubmitReply> {
-  const { files = {}, secrets = {}, volumes = [], items, key, yes } = request
+  const { files = {}, secrets = {}, items, key, yes } = request
   const fields = fieldsOf(request)
   const description = readDescription(fields)
   if (description.interactive) throw malformedJob(['interactive'], 'only `roost run` can start an interactive job')
@@ -35,7 +34,6 @@ export async function submit(client: MemberContext, request: SubmitRequest): Pro
     raw: expanded.raw,
     inputs: [...local, ...inline, ...expanded.inputs],
     directory,
-    volumes: [...new Set([...volumesOf(description), ...volumes])],
     yes,
     ...(Object.keys(secrets).length > 0 && { secrets }),
     ...(key !== undefined && { key }),
@@ -49,7 +47,7 @@ export function usesLocalFiles(request: SubmitRequest): boolean {
   return localFieldOf(description, request) !== undefined || isRegistryImage(description.container)
 }
 
-function fieldsOf({ job, files = {}, items }: SubmitRequest): JobFields {
+function fieldsOf({ job, files = {}, volumes = [], items }: SubmitRequest): JobFields {
   const names = Object.keys(files)
   const odd = names.find((name) => name.split('/').some((part) => /^\.{0,2}$/.test(part)))
   if (odd !== undefined)
@@ -57,7 +55,7 @@ function fieldsOf({ job, files = {}, items }: SubmitRequest): JobFields {
       hint: 'use a relative path without `.` or `..`, such as data/a.csv',
     })
   const fields = { ...(items && { each: { lines: '-' } }), ...job } as JobFields
-  return mergeFields(fields, names.length > 0 ? { stage: { in: names } } : {})
+  return mergeFields(fields, { ...(names.length > 0 && { stage: { in: names } }), ...(volumes.length > 0 && { volumes }) })
 }
 
 /** Returns the name of a field that refers to the submit directory, if there is one. */

@@ -55,6 +55,8 @@ export interface JobDescription extends StartConditions, Supervision {
   readonly env: Readonly<Record<string, string>>
   /** The names of variables whose values travel outside the description. */
   readonly secrets?: readonly string[]
+  /** The volumes that units may read and write through their socket. */
+  readonly volumes?: readonly string[]
   readonly envFrom?: EnvFrom
   /** Tags for finding the job. They do not affect scheduling. */
   readonly labels: Readonly<Record<string, string>>

@@ -15,6 +15,7 @@ import {
   readTransfers,
   checkVolumes,
   readDestination,
+  readOpenVolumes,
 } from './staging/index.ts'
 import {
   readEnvFrom,
@@ -109,6 +110,7 @@ export function readDescription(value: unknown): JobDescription {
     ...(container !== undefined && { container }),
     ...(envFrom !== undefined && { envFrom }),
     ...(secrets !== undefined && { secrets }),
+    ...readOpenVolumes(job),
     ...(workdir !== undefined && { workdir }),
     ...(arrangement !== undefined && { arrangement }),
     ...(array !== undefined && { array }),

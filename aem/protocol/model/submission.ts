@@ -161,6 +161,7 @@ export function orderOf(submission: Submission, owner: string, assignment: Assig
     ...itemsOrderOf(description, inputs),
     ...(description.envFrom && { envFrom: description.envFrom }),
     ...(secrets && { secrets }),
+    ...(description.volumes && { volumes: description.volumes }),
     ...(folder && { folder }),
     ...transfersOf(description, unitId),
     ...(usesOtherJobsFiles(description) && { statement: assignment.statement }),

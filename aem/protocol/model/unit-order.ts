@@ -107,6 +107,8 @@ export interface UnitOrder extends SupervisionOrder {
   readonly inputs: readonly InputFile[]
   /** The input that holds the job's secrets. It never enters the sandbox. */
   readonly secrets?: InputFile
+  /** The volumes among `loans` that the unit may use through its socket. */
+  readonly volumes?: readonly string[]
   /** The folder that the sandbox starts with, or in which the unit runs. */
   readonly folder?: FolderOrder
   /** Files to fetch from their URLs into the sandbox. */
@@ -226,6 +228,7 @@ export const unitOrder: Shape<UnitOrder> = shape.record({
   envFrom: shape.optional(envFromShape),
   inputs: inputFiles,
   secrets: shape.optional(inputFile),
+  volumes: shape.optional(shape.list(shape.text(64), VOLUMES_COUNT_MAX)),
   folder: shape.optional(folderOrder),
   remoteInputs: shape.optional(remoteInputs),
   statement: shape.optional(statement),

@@ -40,3 +40,4 @@ export {
   VOLUMES_COUNT_MAX,
   volumesOf,
 } from './volume-files.ts'
+export { readOpenVolumes } from './open-volumes.ts'

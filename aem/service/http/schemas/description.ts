@@ -45,6 +45,7 @@ export const descriptionSchema = z
     envFrom: z
       .object({ file: z.string(), sha256: z.string().optional(), variables: z.array(z.string()).readonly().optional() })
       .optional(),
+    volumes: z.array(z.string()).readonly().optional(),
     secrets: z.array(z.string()).readonly().optional(),
     stage: z.object({
       here: z.union([z.literal(true), z.literal('copy')]).optional(),
