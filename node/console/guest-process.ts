@@ -1,6 +1,12 @@
 import { existsSync } from 'node:fs'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { consoleControlRoutes, errorResponse, listenOnSocket, nodeListener, stderrLog as log } from '../surface/index.ts'
+import {
+  consoleControlRoutes,
+  errorResponse,
+  listenOnSocket,
+  nodeListener,
+  stderrLog as log,
+} from '../surface/index.ts'
 import { ConsoleServer, type ServerDependencies } from './server.ts'
 
 /** How often the process checks whether it is still needed. */

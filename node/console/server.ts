@@ -1,6 +1,14 @@
 import type { Server } from 'node:http'
 import type { Server as TlsServer } from 'node:https'
-import { closeNow, socketOwner, listenAt, originOf, portOf, readTlsIdentity, requireEncrypted } from '../../http/index.ts'
+import {
+  closeNow,
+  socketOwner,
+  listenAt,
+  originOf,
+  portOf,
+  readTlsIdentity,
+  requireEncrypted,
+} from '../../http/index.ts'
 import type { Endpoint } from '../../http/index.ts'
 import { Mutex, RoostError } from '../../overlay/index.ts'
 import type { ConsoleLink, ConsoleLinkRequest, ConsoleListener } from '../surface/index.ts'

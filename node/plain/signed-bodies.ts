@@ -45,5 +45,8 @@ const bodies: Readonly<Record<string, z.ZodType>> = {
 
 /** The JSON Schemas of what a program sends to the routes that take a signed body. The routes validate it. */
 export const SIGNED_BODIES: Readonly<Record<string, object>> = Object.fromEntries(
-  Object.entries(bodies).map(([route, body]) => [route, { ...z.toJSONSchema(body, { io: 'input' }), $schema: undefined }]),
+  Object.entries(bodies).map(([route, body]) => [
+    route,
+    { ...z.toJSONSchema(body, { io: 'input' }), $schema: undefined },
+  ]),
 )

@@ -1,5 +1,14 @@
 import type { CommandContext } from '../../overlay/contract/index.ts'
-import { asRoostError, AUDIT_ACTION, INSTANCE_DEFAULT, publicationBody, PUBLISH_ACTION, RoostError, UNPUBLISH_ACTION, type Plain } from '../../overlay/index.ts'
+import {
+  asRoostError,
+  AUDIT_ACTION,
+  INSTANCE_DEFAULT,
+  publicationBody,
+  PUBLISH_ACTION,
+  RoostError,
+  UNPUBLISH_ACTION,
+  type Plain,
+} from '../../overlay/index.ts'
 import { encode } from '../codec/index.ts'
 import { invalidRequest, publishRequestSchema } from '../surface/index.ts'
 import type { JsonObject } from './json-object.ts'

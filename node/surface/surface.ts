@@ -247,7 +247,12 @@ function withOwnRoutes<Routes extends Described>(core: Routes): Routes {
 function describe(core: Described, own: GuardedRoutes, plugins: PluginRoutes, version: string): unknown {
   const document = core.getOpenAPI31Document({
     openapi: '3.1.0',
-    info: { title: 'roost', version, description: 'The HTTP API of a roost node. Local programs should use /v1/openapi.json, which needs no signatures.' },
+    info: {
+      title: 'roost',
+      version,
+      description:
+        'The HTTP API of a roost node. Local programs should use /v1/openapi.json, which needs no signatures.',
+    },
   })
   const paths: Record<string, unknown> = { ...document.paths }
   const schemas: Record<string, unknown> = { ...document.components?.schemas }

@@ -11,7 +11,13 @@ export async function listFiles(client: CommandContext, id: string): Promise<Job
   const { listFiles: list } = await loadResultFiles()
   const { files, omissions } = await list(client, id)
   return {
-    files: files.map(({ name, bytes, mtimeMs, unit }) => ({ name, bytes, mtimeMs, unit: unit.index, element: unit.element })),
+    files: files.map(({ name, bytes, mtimeMs, unit }) => ({
+      name,
+      bytes,
+      mtimeMs,
+      unit: unit.index,
+      element: unit.element,
+    })),
     omissions,
   }
 }

@@ -69,7 +69,9 @@ export const filesSchema = z
 
 export const downloadSchema = z
   .strictObject({
-    to: absolutePath.optional().openapi({ description: 'A local directory. Default: the folder that the job was sent with.' }),
+    to: absolutePath
+      .optional()
+      .openapi({ description: 'A local directory. Default: the folder that the job was sent with.' }),
     paths: z.array(word).optional().openapi({ description: 'Default: all changes to a folder, or else `stage.out`.' }),
     all: z.boolean().optional().openapi({ description: 'Download everything that the job wrote.' }),
     force: z.boolean().optional().openapi({ description: 'Overwrite existing files.' }),

@@ -55,7 +55,10 @@ function fieldsOf({ job, files = {}, volumes = [], items }: SubmitRequest): JobF
       hint: 'use a relative path without `.` or `..`, such as data/a.csv',
     })
   const fields = { ...(items && { each: { lines: '-' } }), ...job } as JobFields
-  return mergeFields(fields, { ...(names.length > 0 && { stage: { in: names } }), ...(volumes.length > 0 && { volumes }) })
+  return mergeFields(fields, {
+    ...(names.length > 0 && { stage: { in: names } }),
+    ...(volumes.length > 0 && { volumes }),
+  })
 }
 
 /** Returns the name of a field that refers to the submit directory, if there is one. */

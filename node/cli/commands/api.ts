@@ -48,9 +48,9 @@ export async function apiServe(session: Session, _args: readonly string[], { for
     async connect() {
       const fetch = await fetchFor(dataDir, options)
       const relay = await fetchFor(dataDir, { ...options, returnsErrors: true })
-      const daemon = chosenDaemonIn(dataDir) ?? (await fetchStatus(fetch).then(({ id, grid }) => ({ node: id, grid })))
-      const { fingerprint } = daemon.grid
-      return { fetch, relay, node: daemon.node, fingerprint, userDir, stateDir, hasMember: true }
+      const daemon = chosenDaemonIn(dataDir) ?? (await fetchStatus(fetch))
+      const node = 'id' in daemon ? daemon.id : daemon.node
+      return { fetch, relay, node, fingerprint: daemon.grid.fingerprint, userDir, stateDir, hasMember: true }
     },
     isNeeded: () => existsSync(socketPath) && (isGuest ? chosenDaemonIn(dataDir) !== undefined : process.connected),
     onReady: () => void (process.connected && process.send?.('ready')),

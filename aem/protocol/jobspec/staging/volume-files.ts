@@ -88,7 +88,10 @@ export function volumeInputsOf({ stage }: Staging): readonly VolumePath[] {
 }
 
 /** Returns the distinct volumes that a job reads or writes. */
-export function volumesOf({ stage, volumes = [] }: Staging & { readonly volumes?: readonly string[] }): readonly string[] {
+export function volumesOf({
+  stage,
+  volumes = [],
+}: Staging & { readonly volumes?: readonly string[] }): readonly string[] {
   const to = stage.to === undefined ? undefined : volumePathOf(stage.to)
   const uploads = (stage.upload ?? []).flatMap(({ url }) => volumePathOf(url) ?? [])
   const named = [...volumeInputsOf({ stage }), ...uploads, ...(to ? [to] : [])]
