@@ -508,6 +508,16 @@ export const ERROR_CODES = {
     meaning: 'the quota of the volume or of its owner is exceeded',
     hint: 'check usage with `roost fs df`, and delete files to free space',
   },
+  RECEIPTS_EXPIRED: {
+    exit: EXIT.failed,
+    meaning: 'a full store has freed space since the data was uploaded',
+    hint: 'the file was not changed; write it again, and upgrade roost on this machine if that fails too',
+  },
+  ARCHIVE_INVALID: {
+    exit: EXIT.failed,
+    meaning: 'the file is not an intact tar archive',
+    hint: 'the entries before the damage were imported; check the file with `tar tf`',
+  },
   ENOSPC: {
     exit: EXIT.failed,
     meaning: 'too few stores have free space',
@@ -550,7 +560,7 @@ export const ERROR_CODES = {
   },
   TRANSFER_FAILED: {
     exit: EXIT.failed,
-    meaning: 'an external server refused an upload or download',
+    meaning: 'some files could not be copied, or an external server refused an upload or download',
     hint: 'check the remote path and your permissions on the server',
   },
   ALERT_NOT_FOUND: {

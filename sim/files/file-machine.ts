@@ -17,6 +17,7 @@ import {
   Losses,
   OBJECT_BYTES_MAX,
   LocalObjects,
+  Reclaimer,
   Repair,
   FREE_SPACE_ATTRIBUTE,
   STORED_BYTES_MAX,
@@ -66,6 +67,7 @@ export interface FileDaemon {
   readonly writer: FileWriter
   readonly handles: FileHandles
   readonly collector: Collector
+  readonly reclaimer: Reclaimer
   readonly copies: Copies
   readonly objects: Objects
   readonly store: ObjectStore & { scrub(): void }
@@ -129,7 +131,7 @@ export class FileMachine {
       hash: digestOf,
       cipher: cheapCipher,
     }
-    const volumes = new Volumes(host)
+    const volumes: Volumes = new Volumes(host, () => objects)
     const losses = new Losses(volumes)
     const store = this.disk.open({
       rng: runtime.rng,
@@ -139,7 +141,9 @@ export class FileMachine {
       onRemove: (name) => onRemove(self, name),
     })
     const { check } = new Capabilities(host, volumes)
-    const own = new LocalObjects({ host, store, check })
+    const collector = new Collector({ host, store, volumes, losses })
+    const reclaimer = new Reclaimer({ host, store, volumes, collector })
+    const own = new LocalObjects({ host, store, check, reclaimer })
     const objects = new GridObjects({
       host,
       own,
@@ -161,11 +165,10 @@ export class FileMachine {
     )
     nodes.offer('xfs', () => ({
       CatalogFormat: CATALOG_FORMAT,
-      [FREE_SPACE_ATTRIBUTE]: this.disk.isFull || this.isLeaving ? 0 : FREE_BYTES,
+      [FREE_SPACE_ATTRIBUTE]: this.isLeaving ? 0 : Math.min(FREE_BYTES, this.disk.freeBytes),
       ...(this.isLeaving && { [DRAINING_ATTRIBUTE]: true }),
     }))
-    const collector = new Collector({ host, store, volumes, losses })
-    collector.run().catch(() => {})
+    for (const loop of [collector, reclaimer]) loop.run().catch(() => {})
     const member = { ...memberAt(node), ...(key && { key }) }
     const [reader, writer] = [new FileReader(parts), new FileWriter(parts)]
     this.daemon = {
@@ -177,6 +180,7 @@ export class FileMachine {
       writer,
       handles: new FileHandles({ host, reader, writer, stores }),
       collector,
+      reclaimer,
       copies,
       objects,
       store,

@@ -1,6 +1,12 @@
 import type { PeerId } from '../../overlay/env/index.ts'
 import type { AnyService, ApplyContext, ReplicaEvent } from '../../overlay/replica/index.ts'
-import { Catalog, OBJECT_BYTES_MAX, type CatalogCommand, type ObjectName } from '../../xfs/protocol/index.ts'
+import {
+  Catalog,
+  OBJECT_BYTES_MAX,
+  receiptsIn,
+  type CatalogCommand,
+  type ObjectName,
+} from '../../xfs/protocol/index.ts'
 import type { Simulation } from '../engine/index.ts'
 import { faultOf } from './catalog-fault.ts'
 import { cheapCipher } from './cheap-cipher.ts'
@@ -177,6 +183,7 @@ export class FilesGrid {
         try {
           const reply = service.apply(command, context)
           if (isNew) this.#requireCopyLeft(seen.catalog, command)
+          if (isNew) this.#requireUncollected(seen.catalog, command)
           const fault = this.#pins.observe(seen.catalog, { command, reply }, context)
           if (fault !== undefined) this.reportViolation('pinned files are protected', fault)
           return reply
@@ -223,6 +230,18 @@ export class FilesGrid {
         'the last intact replica is never dropped',
         `${gone} had the last one of ${hash.slice(0, 8)}`,
       )
+  }
+
+  /** Checks that an accepted command names no copy that its store has garbage-collected in the meantime. */
+  #requireUncollected(catalog: Catalog, command: CatalogCommand): void {
+    const copies = receiptsIn(command).flatMap((one) =>
+      'copy' in one
+        ? [one.copy]
+        : one.extents.flatMap(({ hash, stores }) => stores.map((at) => ({ hash, store: one.stores[at]! }))),
+    )
+    for (const { store, hash } of copies)
+      if (this.machines.get(store)?.disk.hasCollected({ volume: catalog.volume!.id, hash }))
+        this.reportViolation('collected objects are never registered', `${store} had deleted ${hash.slice(0, 8)}`)
   }
 
   #requireWithinQuota(catalog: Catalog, atMs: number): void {

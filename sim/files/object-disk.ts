@@ -31,12 +31,19 @@ const SYNC_MS = { min: 1, span: 8 } as const
 export class ObjectDisk {
   isLying = false
   isFull = false
+  capacityBytes = Infinity
   readonly #written = new Map<string, Written>()
   /** Objects that a crash may damage, because their sync is pending or was faked. */
   readonly #unsynced = new Map<string, Written>()
   /** Every object that was ever acknowledged. */
   readonly #acknowledged = new Set<string>()
+  /** The objects that were garbage-collected and have not been put since. */
+  readonly #collected = new Set<string>()
   #incarnation = 0
+
+  hasCollected(name: ObjectName): boolean {
+    return this.#collected.has(keyOf(name))
+  }
 
   hasAcknowledged({ volume, hash: digest }: ObjectName): boolean {
     return this.#acknowledged.has(`${volume}/${digest}`)
@@ -45,6 +52,13 @@ export class ObjectDisk {
   /** Reports whether an object is present and intact. */
   hasIntact(name: ObjectName): boolean {
     return this.#written.get(keyOf(name))?.isSound === true
+  }
+
+  get freeBytes(): number {
+    if (this.isFull) return 0
+    if (this.capacityBytes === Infinity) return Number.MAX_SAFE_INTEGER / 2 ** 20
+    const objects = [...new Map([...this.#written, ...this.#unsynced]).values()]
+    return Math.max(0, this.capacityBytes - objects.reduce((sum, { bytes }) => sum + bytes.length, 0))
   }
 
   get names(): readonly ObjectName[] {
@@ -95,24 +109,29 @@ export class ObjectDisk {
     const put = async (name: ObjectName, bytes: Uint8Array): Promise<void> => {
       if (digestOf(bytes) !== name.hash)
         throw new RoostError('OBJECT_CORRUPT', "the bytes do not match the object's hash")
-      if (this.isFull) throw new RoostError('STORE_FULL', 'this store is full')
+      if (bytes.length > this.freeBytes && !this.hasIntact(name))
+        throw new RoostError('STORE_FULL', 'this store is full')
       const key = keyOf(name)
       const fresh = { name, bytes: bytes.slice(), putMs: machine.wallMs(), isSound: true }
       if (!this.hasIntact(name)) this.#unsynced.set(key, fresh)
       await synced()
       written.set(key, fresh)
+      this.#collected.delete(key)
       if (!this.isLying) this.#unsynced.delete(key)
       this.#acknowledged.add(key)
     }
+    const freeBytes = (): number => this.freeBytes
     return {
       put,
       get: async (name, { isUnchecked } = {}) => (isUnchecked && written.get(keyOf(name))?.bytes) || examine(name),
       has: async (name) => written.has(keyOf(name)),
       delete: async (name) => void written.delete(keyOf(name)),
-      async deleteOlder(name, { beforeMs }) {
+      deleteOlder: async (name, { beforeMs }) => {
         const found = written.get(keyOf(name))
         if (found !== undefined && found.putMs >= beforeMs) return false
-        if (written.delete(keyOf(name))) machine.onRemove(name)
+        if (!written.delete(keyOf(name))) return true
+        this.#collected.add(keyOf(name))
+        machine.onRemove(name)
         return true
       },
       volumes: async () => volumesOf(written.values()),
@@ -120,7 +139,7 @@ export class ObjectDisk {
         for (const { name } of [...written.values()]) if (name.volume === volume) yield name
       },
       get usage(): StoreUsage {
-        return { usedBytes: 0, freeBytes: Number.MAX_SAFE_INTEGER / 2 ** 20, objectsCount: written.size }
+        return { usedBytes: 0, freeBytes: freeBytes(), objectsCount: written.size }
       },
       close: async () => undefined,
       scrub: () => {

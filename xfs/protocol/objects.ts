@@ -25,6 +25,18 @@ export const STORED_BYTES_MAX = OBJECT_BYTES_MAX + ENCRYPTION_OVERHEAD_BYTES
  */
 export const SMALL_OBJECT_BYTES_MAX = 16_384
 
+/**
+ * How long an unreferenced object is kept, unless its store is full. It is measured on the monotonic clock, because
+ * wall clocks can be off by days, even on all machines at once if they were suspended together. A writer uploads
+ * objects first and must register them with the catalog within half of this time.
+ */
+export const ORPHAN_MS = 6 * 3_600_000
+
+/** Returns the 48 bits by which garbage collection compares objects. A collision only keeps an object unnecessarily. */
+export function hashPrefixOf(hash: string): number {
+  return Number.parseInt(hash.slice(0, 12), 16)
+}
+
 const VOLUME = /^[a-z0-9][a-z0-9-]{0,63}$/
 const HASH = /^[0-9a-f]{64}$/
 

@@ -1,6 +1,13 @@
 import type { Hono } from 'hono'
 import type { Host, PluginCheck, RouteBindings } from '../../overlay/contract/index.ts'
-import { GridObjects, LocalObjects, type CheckCapability, type Objects, type ObjectStore } from '../protocol/index.ts'
+import {
+  GridObjects,
+  LocalObjects,
+  type CheckCapability,
+  type Objects,
+  type ObjectStore,
+  type Reclaimer,
+} from '../protocol/index.ts'
 import { objectHash } from '../store/index.ts'
 import { Channels } from './channels.ts'
 import { Listener } from './listener.ts'
@@ -12,6 +19,7 @@ export interface TransportDependencies {
   readonly host: Pick<Host, 'self' | 'runtime' | 'peerFetch' | 'peerPort' | 'nodes'>
   readonly store: ObjectStore
   readonly check: CheckCapability
+  readonly reclaimer?: Reclaimer
 }
 
 export interface Transport {

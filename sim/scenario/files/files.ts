@@ -1,4 +1,4 @@
-import { pick, sample, type PeerId } from '../../../overlay/env/index.ts'
+import { Abort, pick, sample, type PeerId } from '../../../overlay/env/index.ts'
 import {
   cheapCipher,
   directoryModel,
@@ -43,6 +43,8 @@ const KEY = new Uint8Array(32).fill(0xa5)
 const USER_START_MS = 1_000
 /** The interval between garbage collections. */
 const COLLECT_MS = 10_000
+/** One collection in this many reclaims space at once, as a full store does. */
+const RECLAIM_EVERY = 4
 /**
  * The grace period of the final garbage collection. It must exceed the time that a new replica takes to reach the
  * catalog.
@@ -121,6 +123,7 @@ class FilesRun {
     this.#isOver = true
     await simulation.run(OPERATION_MS)
     await this.#restore(REPAIR_MS)
+    for (const isCutOff of [false, true]) await this.#reclaimDuringWrite(isCutOff)
     await this.#age()
     await this.#trim(unlucky, directories[0]!)
     await this.#collectAll()
@@ -198,10 +201,10 @@ class FilesRun {
     }
   }
 
-  async #collect({ collector, sleep }: FileDaemon): Promise<void> {
+  async #collect({ collector, reclaimer, runtime, sleep }: FileDaemon): Promise<void> {
     while (!this.#isOver) {
       await sleep(COLLECT_MS)
-      await collector.collect()
+      await (runtime.rng.below(RECLAIM_EVERY) === 0 ? reclaimer.reclaim() : collector.collect())
     }
   }
 
@@ -243,6 +246,30 @@ class FilesRun {
       })
       await simulation.run(AWAKE_COLLECT_MS)
     }
+  }
+
+  /**
+   * Has all stores reclaim space between the upload of an object and its registration. A writer that was cut off from
+   * the start may fail, but must not register what is gone.
+   */
+  async #reclaimDuringWrite(isCutOff: boolean): Promise<void> {
+    const { simulation } = this.#context
+    const { writer, volume, self } = this.#grid.daemons.at(-1)!
+    const body = async function* (): AsyncGenerator<Uint8Array, void> {
+      yield Uint8Array.of(0xff, Number(isCutOff))
+    }
+    const signal = new Abort()
+    const upload = () => writer.upload(volume, body(), { path: '/stalled', isResumable: false, signal })
+    const { sizeBytes: _sizeBytes, ...uploaded } = await simulation.runTask(upload, OPERATION_MS)
+    if (isCutOff) simulation.network.partition([[self]])
+    const stores = this.#grid.daemons.filter((daemon) => !isCutOff || daemon.self !== self)
+    await simulation.runTask(() => Promise.all(stores.map(({ reclaimer }) => reclaimer.reclaim())), REPAIR_MS)
+    simulation.network.heal()
+    const register = (): Promise<string> =>
+      volume.execute('staged', { type: 'stage', ...uploaded }).then(() => '', String)
+    const failure = await simulation.runTask(register, REPAIR_MS)
+    simulation.require('reclaiming space spares writes in progress', isCutOff || failure === '', failure)
+    signal.abort()
   }
 
   /** Moves all clocks ahead by `LATER_MS`. */

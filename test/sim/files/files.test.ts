@@ -23,6 +23,7 @@ import {
 import { FileMaps } from '../../../xfs/protocol/catalog/file-maps.ts'
 import { Pins } from '../../../xfs/protocol/catalog/pins.ts'
 import { Quota } from '../../../xfs/protocol/catalog/quota.ts'
+import { ReferenceScans } from '../../../xfs/protocol/catalog/reference-scans.ts'
 import { Tree } from '../../../xfs/protocol/catalog/tree.ts'
 
 afterEach(() => vi.restoreAllMocks())
@@ -255,6 +256,35 @@ const FAULTS: readonly (readonly [fault: string, broken: string, plant: () => vo
       plant(Catalog.prototype, 'read', (_catalog, given, original) =>
         given[0].type === 'held' ? { type: 'held', hashes: [] } : original(...given),
       ),
+  ],
+  [
+    'the catalog accepts receipts from before a fence',
+    'collected objects are never registered',
+    () =>
+      plant(Catalog.prototype, 'apply', (catalog, [command, context], original) =>
+        original('extents' in command ? { ...command, fence: catalog.volume.fence } : command, context),
+      ),
+  ],
+  [
+    'a full store is not told about uploads',
+    'reclaiming space spares writes in progress',
+    () => plant(ReferenceScans.prototype, 'noteUploads', () => {}),
+  ],
+  [
+    'a full store is not told about the data of snapshots',
+    'referenced objects are never collected',
+    () =>
+      plant(Catalog.prototype, 'read', ({ rows }, given, original) => {
+        if (given[0].type !== 'references') return original(...given)
+        const { blocks } = rows
+        rows.blocks = blocks.clone()
+        for (const [, map] of rows.kept.entriesFrom('')) rows.blocks.delete(`${map}/00000000`)
+        try {
+          return original(...given)
+        } finally {
+          rows.blocks = blocks
+        }
+      }),
   ],
   [
     'a pin ends a second early',

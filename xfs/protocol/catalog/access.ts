@@ -92,6 +92,19 @@ export function changedAccess(
   return { ...own, defaults: changedList(defaults ?? first, ofDefaults, group) }
 }
 
+/** Returns the changes that turn an entry without an ACL into one with this list. `group` is the entry's group. */
+export function accessChangesFor(
+  list: DefaultAccess,
+  { isDefault, group }: { readonly isDefault: boolean; readonly group: string | undefined },
+): AccessChange[] {
+  const { [GROUP]: ofGroup, ...named } = list.members
+  return [
+    ...Object.entries(named).map(([member, given]) => ({ of: 'member' as const, member, rights: given })),
+    ...(group !== undefined || ofGroup !== undefined ? [{ of: 'group' as const, rights: groupRights(list) }] : []),
+    ...(['owner', 'mask', 'other'] as const).map((of) => ({ of, rights: (list.mode >> SHIFTS[of]) & 7 })),
+  ].map((change) => ({ ...change, isDefault }))
+}
+
 const SHIFTS = { owner: 6, mask: 3, other: 0 } as const
 
 function changedList(

@@ -33,6 +33,11 @@ const ACTIONS: Readonly<Partial<Record<CatalogCommand['type'], string | null>>> 
   rebalanced: null,
   'restore-quorum': null,
   tidy: null,
+  purge: null,
+  fence: null,
+  abandon: null,
+  'set-goal': null,
+  grow: null,
   // The roster records the handover.
   'set-heir': null,
 }

@@ -3,6 +3,8 @@ import type { ApplyContext, DefinedValue, PeerId, ReplicatedService } from '../.
 import { volumeNameOf } from '../objects.ts'
 import { applyAudited, recordRefusal } from './audit.ts'
 import { catalogOutdated, formatInUse, formatOf } from './format.ts'
+import { requireCurrentReceipts } from './fence.ts'
+import { ReferenceScans } from './reference-scans.ts'
 import type { FileMaps } from './file-maps.ts'
 import { catalogCommand, catalogQuery, type CatalogCommand, type CatalogQuery, type CatalogReply } from './messages.ts'
 import type { Rows, Volume } from './rows.ts'
@@ -45,6 +47,9 @@ import {
   restoreQuorum,
   setAccess,
   setAttributes,
+  setGoal,
+  growVolume,
+  reclaimSpace,
   setGroup,
   setMetadata,
   setPolicy,
@@ -81,6 +86,7 @@ export class Catalog implements ReplicatedService<CatalogCommand, CatalogReply, 
   readonly maps: FileMaps
   readonly snapshots: Snapshots
   readonly #state: CatalogState
+  readonly #scans = new ReferenceScans()
   readonly #allowances: CatalogAllowances | undefined
 
   constructor(host: CatalogHost & { readonly allowances?: CatalogAllowances | undefined }) {
@@ -94,8 +100,8 @@ export class Catalog implements ReplicatedService<CatalogCommand, CatalogReply, 
 
   admit(command: CatalogCommand, peer?: PeerId): void {
     this.#requireFormat(formatOf(command))
-    if (command.type === 'restore-quorum' && peer !== this.#state.host.runtime.self)
-      throw new RoostError('DENIED', "only the catalog's leader may restore the write quorum")
+    if ((command.type === 'restore-quorum' || command.type === 'grow') && peer !== this.#state.host.runtime.self)
+      throw new RoostError('DENIED', "only the catalog's leader may raise the copies or the write quorum")
     if (command.type === 'set-heir') return admitHeir(this.#state, command)
     if ('word' in command) this.#requireSession(command, command.word.login)
     if ('loan' in command)
@@ -125,6 +131,7 @@ export class Catalog implements ReplicatedService<CatalogCommand, CatalogReply, 
     const { atMs, peer } = context
     if (command.type === 'found') return createVolume(this.#state, command, { peer, atMs })
     const before = this.#state.requireVolume()
+    requireCurrentReceipts(before, command, atMs)
     const format = formatOf(command)
     if (format > formatInUse(before)) this.rows.volume.set('', { ...before, format })
     const index = this.#state.nextSerial(context.index)
@@ -132,6 +139,8 @@ export class Catalog implements ReplicatedService<CatalogCommand, CatalogReply, 
     if (command.type === 'tidy') return collectGarbage(this.#state, { atMs: command.atMs, groupMs: atMs })
     this.maps.sweep(atMs)
     if (command.type === 'set-heir') return setHeir(this.#state, command)
+    if (command.type === 'purge' || command.type === 'fence') return reclaimSpace(this.#state, command, index)
+    if (command.type === 'grow') return growVolume(this.#state, command)
     if (command.type === 'add-copy') return addCopy(this.#state, command)
     if (command.type === 'drop-copy') return dropCopy(this.#state, command)
     if (command.type === 'trimmed') return clearMaintenanceFlag(this.#state, 'hasSurplus')
@@ -146,6 +155,11 @@ export class Catalog implements ReplicatedService<CatalogCommand, CatalogReply, 
         return { type: 'done' }
       case 'set-policy':
         return setPolicy(this.#state, command, by)
+      case 'set-goal':
+        return setGoal(this.#state, command, by)
+      case 'abandon':
+        if (this.maps.isStaged(command.map, by)) this.maps.abandon(command.map, atMs)
+        return { type: 'done' }
       case 'rebalance':
         this.rows.volume.set('', { ...this.#state.requireVolumeOwner(by), isUneven: true })
         return { type: 'done' }
@@ -247,6 +261,14 @@ export class Catalog implements ReplicatedService<CatalogCommand, CatalogReply, 
         if (peer !== this.#state.host.runtime.self && this.#state.host.mayHoldSetAside?.(volume.id, peer))
           throw new RoostError('CONFLICT', 'the volume has been rebuilt; upgrade roost on this node')
         return listStoredObjects(this.#state, query.from, peer)
+      case 'uploading':
+        this.#scans.noteUploads(peer, query.prefixes, this.#state.host.runtime.wallMs)
+        return { type: 'done' }
+      case 'open-references':
+        this.#scans.open(peer, query.fence, this.#state.host.runtime.wallMs)
+        return { type: 'done' }
+      case 'references':
+        return this.#scans.page({ peer, store: this.#state.peers.find(peer) ?? -1, blocks: this.rows.blocks }, query)
       case 'damaged':
         this.#state.host.damaged(volume.id, { store: peer, hash: query.hash })
         return { type: 'done' }

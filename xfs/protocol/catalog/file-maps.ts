@@ -184,8 +184,23 @@ export class FileMaps {
   }
 
   /** Garbage-collects a limited number of expired rows. Returns false if more remain. */
-  sweep(atMs: number, countMax = SWEPT_COUNT_MAX): boolean {
-    return this.#release(atMs, countMax) && this.#clear(atMs, countMax)
+  sweep(atMs: number, countMax = SWEPT_COUNT_MAX, keptMs = RETIRED_MS): boolean {
+    return this.#release(atMs, countMax) && this.#clear(atMs, countMax, keptMs)
+  }
+
+  /** Retires an upload that will never be committed. */
+  abandon(map: number, atMs: number): void {
+    this.#rows.uploads.delete(String(map))
+    this.discard(map, atMs)
+  }
+
+  /** Retires the uploads that have stalled for `UPLOAD_MS`. */
+  expireUploads(atMs: number): void {
+    for (const [map, upload] of [...this.#rows.uploads.entriesFrom('')]) {
+      if (upload.atMs + UPLOAD_MS > atMs) continue
+      this.#rows.uploads.delete(map)
+      this.retire(Number(map), atMs)
+    }
   }
 
   /** Returns the number of extents that an upload has so far. */
@@ -218,10 +233,10 @@ export class FileMaps {
     return false
   }
 
-  #clear(atMs: number, countMax: number): boolean {
+  #clear(atMs: number, countMax: number, keptMs: number): boolean {
     for (let left = countMax; left > 0; left--) {
       const oldest = this.#rows.retired.entriesFrom('').next().value
-      if (!oldest || Number.parseInt(oldest[0], 10) + RETIRED_MS > atMs) return true
+      if (!oldest || Number.parseInt(oldest[0], 10) + keptMs > atMs) return true
       const [key, map] = oldest
       const block = this.#rows.blocks.entriesFrom(blockKey(map, 0)).next().value
       if (block?.[0].startsWith(`${map}/`)) this.#rows.blocks.delete(block[0])
@@ -247,11 +262,7 @@ export class FileMaps {
   }
 
   #requireCapacity(atMs: number): void {
-    for (const [map, upload] of [...this.#rows.uploads.entriesFrom('')]) {
-      if (upload.atMs + UPLOAD_MS > atMs) continue
-      this.#rows.uploads.delete(map)
-      this.retire(Number(map), atMs)
-    }
+    this.expireUploads(atMs)
     if (this.#rows.uploads.size >= UPLOADS_COUNT_MAX)
       throw new RoostError(
         'BUSY',

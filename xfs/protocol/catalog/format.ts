@@ -17,10 +17,20 @@ const S3_COMMANDS: ReadonlySet<CatalogCommand['type']> = new Set([
   'abort-multipart',
 ])
 
+/** These raise the format without an `upgrade`, which needs a member. An older leader rejects them by their type. */
+export const STORAGE_COMMANDS: ReadonlySet<CatalogCommand['type']> = new Set([
+  'purge',
+  'fence',
+  'abandon',
+  'set-goal',
+  'grow',
+])
+
 /** Returns the format that a command needs. Handovers and logins have checks of their own. */
 export function formatOf(command: CatalogCommand): number {
   if (command.type === 'upgrade') return command.format
   if (S3_COMMANDS.has(command.type) || command.type === 'remove-version' || 'ifEmpty' in command) return 3
+  if (STORAGE_COMMANDS.has(command.type) || (command.type === 'write' && 'modifiedMs' in command)) return 3
   return 1
 }
 

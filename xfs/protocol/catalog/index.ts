@@ -1,3 +1,6 @@
+export { ACCESS_COUNT_MAX, accessChangesFor } from './access.ts'
+export { receiptsIn, type Receipts } from './fence.ts'
+export { SUBTREE_NUMBERS_COUNT, SUBTREE_TYPES, type SubtreePage } from './subtree.ts'
 export { Catalog } from './catalog.ts'
 export type { CatalogHost } from './handlers/index.ts'
 export { isFieldName } from './inode-scope.ts'
@@ -14,6 +17,7 @@ export {
   catalogQuery,
   catalogReply,
   PATH_CHARS_MAX,
+  PREFIXES_COUNT_MAX,
   RETENTION_MS_MAX,
   WHERE_CHARS_MAX,
   type CatalogCommand,
@@ -23,15 +27,24 @@ export {
   type Located,
   type Place,
 } from './messages.ts'
-export { below, safeName, SNAPSHOTS_NAME, withoutSlash } from './path.ts'
+export { below, namesOf, safeName, SNAPSHOTS_NAME, withoutSlash } from './path.ts'
 export { CONSISTENCIES, COPIES_COUNT_MAX, STRIPE_COUNT_MAX, type Tuning } from './policy.ts'
 export { posixError, type PosixCode } from './posix.ts'
-export { BLOCK_BYTES, BLOCK_EXTENTS_COUNT, SECRET_BYTES, type Extent } from './rows.ts'
+export {
+  ATTRIBUTE_BYTES_MAX,
+  ATTRIBUTE_NAME_CHARS_MAX,
+  ATTRIBUTES_COUNT_MAX,
+  BLOCK_BYTES,
+  BLOCK_EXTENTS_COUNT,
+  SECRET_BYTES,
+  TARGET_CHARS_MAX,
+  type Extent,
+} from './rows.ts'
 export { USE_ACTION, type SignedAuthorization } from './node-authorizations.ts'
 export { GROUP_MEMBERS_COUNT_MAX } from './member-groups.ts'
-export { FILES_POLICY_SCHEMA, creationRequest } from './vo-policy.ts'
+export { FILES_POLICY_SCHEMA, creationRequest, policyRequest } from './vo-policy.ts'
 export type { Growth } from './growth.ts'
 export type { Inode } from './rows.ts'
 export { ROOT } from './tree.ts'
-export { CATALOG_FORMAT, catalogOutdated, formatInUse, formatOf } from './format.ts'
+export { CATALOG_FORMAT, catalogOutdated, formatInUse, formatOf, STORAGE_COMMANDS } from './format.ts'
 export { compareKeys, isKeyPath, PARTS_COUNT_MAX, type ListedKey, type Note, type Part } from './bucket/index.ts'

@@ -7,7 +7,7 @@ import { CATALOG_FORMAT } from './format.ts'
 import { healthShape } from './health.ts'
 import { GROUP_MEMBERS_COUNT_MAX, groupName, GROUPS_COUNT_MAX } from './member-groups.ts'
 import { PINS_COUNT_MAX } from './pins.ts'
-import { COPIES_COUNT_MAX, tuning } from './policy.ts'
+import { COPIES_COUNT_MAX, replication, tuning } from './policy.ts'
 import { RESERVATIONS_COUNT_MAX } from './quota.ts'
 import {
   ATTRIBUTE_NAME_CHARS_MAX,
@@ -21,6 +21,7 @@ import {
   TARGET_CHARS_MAX,
   type Extent,
 } from './rows.ts'
+import { subtreePage } from './subtree.ts'
 import { signedAuthorizationShape } from './node-authorizations.ts'
 
 /**
@@ -79,8 +80,11 @@ export const ATTESTED_COUNT_MAX = 64
 const attested = {
   ...located,
   signatures: shape.optional(shape.list(shape.list(shape.bytes(64), COPIES_COUNT_MAX), ATTESTED_COUNT_MAX)),
+  /** The volume's fence before the objects were stored; see fence.ts. */
+  fence: shape.optional(number),
 }
 export interface Attested extends Located {
+  readonly fence?: number
   readonly signatures?: readonly (readonly Uint8Array[])[]
 }
 /** Signed extents with the index of each chunk in the file. */
@@ -177,6 +181,7 @@ export const catalogCommand = shape.union({
     copy: parseAcknowledgement,
     lost: shape.optional(shape.peerId),
     key: shape.optional(key),
+    fence: shape.optional(number),
   }),
   /** Drops a replica. `kept` has fresh acknowledgements from as many other stores as the volume's policy requires. */
   'drop-copy': shape.record({
@@ -199,6 +204,16 @@ export const catalogCommand = shape.union({
   'remove-snapshot': shape.record({ ...by, name: text }),
   /** Garbage-collects expired rows, in a larger batch than other commands do on the side. */
   tidy: shape.record(by),
+  /** Like `tidy`, for a full store: keeps the maps of deleted files for only `keptMs`. */
+  purge: shape.record({ ...by, id: text, keptMs: number }),
+  /** Voids the receipts that stores have issued so far; see fence.ts. */
+  fence: shape.record({ ...by, id: text }),
+  /** Gives up an upload or a draft. */
+  abandon: shape.record({ ...by, map: number }),
+  /** Records the replication that the volume should reach once the grid has enough stores. */
+  'set-goal': shape.record({ ...by, goal: replication }),
+  /** Raises the number of copies towards the goal. */
+  grow: shape.record({ ...by, copiesCount: shape.integer(1, COPIES_COUNT_MAX) }),
   /** Records a handover from the roster. A member who is their own heir gets everything back. */
   'set-heir': shape.record({ ...by, member: shape.peerId, heir: shape.peerId }),
   /** Appends extents to an upload. Without `map`, starts a new upload. */
@@ -215,6 +230,7 @@ export const catalogCommand = shape.union({
     map: shape.optional(number),
     ...attested,
     ifVersion: shape.optional(number),
+    modifiedMs: shape.optional(number),
   }),
   /** Adds chunks to a draft for a later `amend`. Without `map`, starts a new draft. */
   draft: shape.record({ ...by, map: shape.optional(number), ...placed }),
@@ -265,6 +281,10 @@ export type CatalogCommand = ShapeOf<typeof catalogCommand>
 /** The maximum number of hashes in one reply. */
 export const HELD_COUNT_MAX = 800
 
+/** The maximum number of hash prefixes in one message. */
+export const PREFIXES_COUNT_MAX = 6_000
+const prefixes = shape.list(number, PREFIXES_COUNT_MAX)
+
 /** The maximum number of locks in one reply. */
 export const LOCKS_COUNT_MAX = 256
 
@@ -277,6 +297,12 @@ export const catalogQuery = shape.union({
   signers: shape.record({}),
   /** Lists the objects that the sending node should have, starting at a key. */
   held: shape.record({ from: text }),
+  /** Reports the objects that the sending node has stored for unfinished writes. */
+  uploading: shape.record({ prefixes }),
+  /** Announces a scan, so that it fails if the leader changes while writers report their uploads. */
+  'open-references': shape.record({ fence: number }),
+  /** Lists the objects in use on the sending node, or on any store, as they were when the first page was read. */
+  references: shape.record({ fence: number, from: text, isAnyStore: shape.boolean }),
   /** Reports that the sending node's replica of an object is missing or corrupt. */
   damaged: shape.record({ hash }),
   /** Returns the result of the leader's latest repair round. */
@@ -293,6 +319,8 @@ export const catalogQuery = shape.union({
   look: shape.record({ by: shape.peerId, place, isLink: shape.boolean }),
   /** Lists a directory's entries with their metadata, sorted by name and starting after `after`. */
   list: shape.record({ by: shape.peerId, place, after: text }),
+  /** Lists a directory recursively; see subtree.ts. */
+  subtree: shape.record({ by: shape.peerId, place, after: text }),
   /** Lists only the names in a directory, which fits about 20 times as many in a reply as `list`. */
   names: shape.record({ by: shape.peerId, place, after: text }),
   /** Finds the entries below a directory that match an expression, resuming after the previous reply's `next`. */
@@ -349,6 +377,8 @@ export const catalogReply = shape.union({
     keyId: shape.optional(shape.bytes(KEY_ID_BYTES)),
     format: shape.optional(number),
     epoch: shape.optional(number),
+    fence: shape.optional(number),
+    goal: shape.optional(replication),
     usedBytes: number,
     inodesCount: number,
     reservations: shape.optional(
@@ -365,7 +395,10 @@ export const catalogReply = shape.union({
   health: shape.record({ health: shape.optional(healthShape) }),
   /** `next` is the key at which the next page starts. */
   held: shape.record({ hashes: shape.list(hash, HELD_COUNT_MAX), next: shape.optional(text) }),
+  references: shape.record({ prefixes, next: shape.optional(text) }),
+  fenced: shape.record({ fence: number }),
   entry: shape.record({ entry }),
+  subtree: subtreePage,
   names: shape.record({ names: shape.list(text, 16_384), isWhole: shape.boolean }),
   entries: shape.record({
     entries: shape.list(shape.record({ name: text, entry }), 1_024),

@@ -25,3 +25,13 @@ export const tuning = {
   stripeCount: shape.optional(shape.integer(0, STRIPE_COUNT_MAX)),
   spareCount: shape.optional(shape.integer(0, COPIES_COUNT_MAX)),
 }
+
+export interface Replication {
+  readonly copiesCount: number
+  readonly quorumCount: number
+}
+
+export const replication = shape.record({
+  copiesCount: shape.integer(1, COPIES_COUNT_MAX),
+  quorumCount: shape.integer(1, COPIES_COUNT_MAX),
+})

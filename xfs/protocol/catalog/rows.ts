@@ -6,7 +6,7 @@ import { Deadlines } from './deadlines.ts'
 import { heldLocksShape, type HeldLocks } from './locks.ts'
 import { GROUP_MEMBERS_COUNT_MAX, groupName } from './member-groups.ts'
 import { SnapshotTrees } from './snapshot-trees.ts'
-import { COPIES_COUNT_MAX, tuning, type Tuning } from './policy.ts'
+import { COPIES_COUNT_MAX, replication, tuning, type Replication, type Tuning } from './policy.ts'
 import { authorizationShape, type Authorization } from './node-authorizations.ts'
 
 /**
@@ -25,8 +25,13 @@ export interface Volume extends Tuning {
   /** The number of replicas of each object. `quorumCount` of them must exist before a write succeeds. */
   readonly copiesCount: number
   readonly quorumCount: number
-  /** Set while a recovery has lowered the write quorum. Writes with `toCount` replicas are accepted until it is cleared. */
+  /** Set while the write quorum is due to rise. Writes with `toCount` replicas are accepted until it is cleared. */
   readonly lowered?: { readonly fromCount: number; readonly toCount: number; readonly raisedAtMs?: number }
+  /** The replication that the owner chose, or the default. Unset in volumes created by older versions. */
+  readonly goal?: Replication
+  /** The latest fence and its group time; see fence.ts. */
+  readonly fence?: number
+  readonly fencedAtMs?: number
   /** The limit on the total size of all files. */
   readonly quotaBytes?: number
   /** Identifies the key of an encrypted volume without revealing anything about it. */
@@ -127,7 +132,7 @@ export const SECRET_BYTES = 16
 export const HEIRS_COUNT_MAX = 1_000
 export const KEY_ID_BYTES = 16
 export const ATTRIBUTES_COUNT_MAX = 16
-const ATTRIBUTE_BYTES_MAX = 1_024
+export const ATTRIBUTE_BYTES_MAX = 1_024
 export const ATTRIBUTE_NAME_CHARS_MAX = 255
 export const TARGET_CHARS_MAX = 4_096
 
@@ -156,6 +161,9 @@ const volume = shape.record({
   copiesCount: number,
   quorumCount: number,
   lowered: shape.optional(shape.record({ fromCount: number, toCount: number, raisedAtMs: shape.optional(shape.real) })),
+  goal: shape.optional(replication),
+  fence: shape.optional(number),
+  fencedAtMs: shape.optional(shape.real),
   ...tuning,
   quotaBytes: shape.optional(number),
   keyId: shape.optional(shape.bytes(KEY_ID_BYTES)),

@@ -97,5 +97,11 @@ const ACTIONS: Readonly<
   rebalanced: undefined,
   'restore-quorum': undefined,
   tidy: undefined,
+  purge: undefined,
+  fence: undefined,
+  abandon: undefined,
+  // The leader checks the policy before it grows a volume.
+  'set-goal': undefined,
+  grow: undefined,
   'set-heir': undefined,
 }

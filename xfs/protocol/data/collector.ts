@@ -1,17 +1,11 @@
 import { asRoostError } from '../../../overlay/index.ts'
 import { CLOCKS_APART_MS } from '../capability.ts'
-import { volumeNameOf, type VolumeId } from '../objects.ts'
+import { hashPrefixOf, ORPHAN_MS, volumeNameOf, type VolumeId } from '../objects.ts'
 import type { DataHost } from './data-host.ts'
 import type { Losses } from './losses.ts'
 import type { ObjectStore } from './object-store.ts'
 import type { ReplyOf, Volumes } from './volumes.ts'
 
-/**
- * How long an unreferenced object is kept. It is measured on the monotonic clock, because wall clocks can be off by
- * days, even on all machines at once if they were suspended together. A writer uploads objects first and must register
- * them with the catalog within half of this time.
- */
-export const ORPHAN_MS = 6 * 3_600_000
 /** The maximum number of unreferenced objects tracked. Further ones are tracked once these have been deleted. */
 const UNREFERENCED_COUNT_MAX = 100_000
 /** The maximum age of the health report that allows garbage collection. */
@@ -21,8 +15,6 @@ const HEALTH_MS_MAX = 3_600_000
  * moves.
  */
 const READ_MS_MAX = 30 * 60_000
-/** Objects are compared by this many hex digits (48 bits). A collision only keeps an object unnecessarily. */
-const DIGITS_COUNT = 12
 /** The delay before the first pass. Later passes run every `COLLECT_MS`, or sooner after a loss. */
 const SOON_MS = 60_000
 const RETRY_MS = 5 * 60_000
@@ -69,10 +61,7 @@ export class Collector {
     const { host } = this.#dependencies
     for (const volume of await this.#volumes())
       try {
-        if (await this.#isRemoved(volume)) {
-          await this.#dropAll(volume)
-          continue
-        }
+        if (await this.dropIfRemoved(volume)) continue
         const { wanted, missing } = await this.#listExpected(volume)
         await this.#reportMissing(volume, missing)
         await this.#deleteUnreferenced(volume, wanted, orphanMs)
@@ -103,7 +92,7 @@ export class Collector {
   async #deleteUnreferenced(volume: VolumeId, wanted: ReadonlySet<number>, orphanMs: number): Promise<void> {
     const { store, host, volumes } = this.#dependencies
     const { runtime } = host
-    if (volumes.of(volumeNameOf(volume)).mayHoldSetAside() || !(await this.#isComplete(volume))) return
+    if (volumes.of(volumeNameOf(volume)).mayHoldSetAside() || !(await this.isFullyReplicated(volume))) return
     let removedCount = 0
     for await (const name of store.names(volume)) {
       const key = `${volume}/${name.hash}`
@@ -113,7 +102,7 @@ export class Collector {
       const isSetBack = seen && wallMs - seen.wallMs < nowMs - seen.nowMs - CLOCKS_APART_MS
       const since = seen && !isSetBack ? seen : { nowMs, wallMs }
       this.#unreferenced.delete(key)
-      if (wanted.has(numberOf(name.hash))) continue
+      if (wanted.has(hashPrefixOf(name.hash))) continue
       const isOver = nowMs - since.nowMs >= orphanMs
       if (isOver && (await store.deleteOlder(name, { beforeMs: since.wallMs }))) removedCount++
       else if (this.#unreferenced.size < UNREFERENCED_COUNT_MAX)
@@ -122,20 +111,25 @@ export class Collector {
     if (removedCount > 0) host.log.info({ volume, removedCount }, 'deleted unreferenced objects')
   }
 
-  /** Asks the catalog whether a volume was removed. Failing to find a volume is not evidence of that. */
-  async #isRemoved(volume: VolumeId): Promise<boolean> {
-    const catalog = this.#dependencies.volumes.of(volumeNameOf(volume))
-    return (await catalog.query('fate', { type: 'fate', id: volume })).isRemoved
-  }
-
-  async #dropAll(volume: VolumeId): Promise<void> {
-    const { store, host } = this.#dependencies
+  /** Deletes all objects of a volume if its catalog says that it was removed. Not finding it is no evidence of that. */
+  async dropIfRemoved(volume: VolumeId): Promise<boolean> {
+    const { store, host, volumes } = this.#dependencies
+    if (!(await volumes.of(volumeNameOf(volume)).query('fate', { type: 'fate', id: volume })).isRemoved) return false
     for await (const name of store.names(volume)) await store.delete(name)
     host.log.info({ volume }, 'deleted the remaining objects of a removed volume')
+    return true
+  }
+
+  /** Reports whether this store has an object that the catalog does not list for it. */
+  async hasUnreferenced(volume: VolumeId): Promise<boolean> {
+    const { wanted } = await this.#listExpected(volume, 0)
+    for await (const { hash } of this.#dependencies.store.names(volume))
+      if (!wanted.has(hashPrefixOf(hash))) return true
+    return false
   }
 
   /** Reports whether a recent health report shows the volume as fully replicated. */
-  async #isComplete(volume: VolumeId): Promise<boolean> {
+  async isFullyReplicated(volume: VolumeId): Promise<boolean> {
     const catalog = this.#dependencies.volumes.of(volumeNameOf(volume))
     const [{ id, copiesCount }, { health }] = await Promise.all([
       catalog.query('volume', { type: 'volume' }),
@@ -149,6 +143,7 @@ export class Collector {
   /** Returns the objects that the catalog expects on this node, and those of them that are missing. */
   async #listExpected(
     volume: VolumeId,
+    missingCountMax = MISSING_COUNT_MAX,
   ): Promise<{ readonly wanted: ReadonlySet<number>; readonly missing: readonly string[] }> {
     const { store } = this.#dependencies
     const catalog = this.#dependencies.volumes.of(volumeNameOf(volume))
@@ -159,16 +154,12 @@ export class Collector {
     for (let from: string | undefined = ''; from !== undefined;) {
       const { hashes, next }: ReplyOf<'held'> = await catalog.query('held', { type: 'held', from })
       for (const hash of hashes) {
-        wanted.add(numberOf(hash))
-        if (missing.length < MISSING_COUNT_MAX && !(await store.has({ volume, hash }))) missing.push(hash)
+        wanted.add(hashPrefixOf(hash))
+        if (missing.length < missingCountMax && !(await store.has({ volume, hash }))) missing.push(hash)
       }
       if (runtime.nowMs > untilMs) throw new Error('timed out scanning the catalog')
       from = next
     }
     return { wanted, missing }
   }
-}
-
-function numberOf(hash: string): number {
-  return Number.parseInt(hash.slice(0, DIGITS_COUNT), 16)
 }

@@ -1,12 +1,12 @@
 import { asRoostError, RoostError, Semaphore, type AbortSignalLike, type PeerId } from '../../../overlay/index.ts'
 import { ATTESTED_COUNT_MAX, BLOCK_BYTES, type Attested, type Entry } from '../catalog/index.ts'
-import { OBJECT_BYTES_MAX, SMALL_OBJECT_BYTES_MAX, volumeNameOf, type VolumeId } from '../objects.ts'
+import { OBJECT_BYTES_MAX, ORPHAN_MS, SMALL_OBJECT_BYTES_MAX, volumeNameOf, type VolumeId } from '../objects.ts'
 import { rankStores, rankStripedStores, type StoreOffer } from '../placement.ts'
-import { ORPHAN_MS } from './collector.ts'
 import { splitIntoChunks } from './chunking.ts'
 import type { DataHost } from './data-host.ts'
 import { LinkedAbort } from './linked-abort.ts'
 import type { Objects } from './objects.ts'
+import { isFullError, putWhenFreed } from './reclaimer.ts'
 import { Resumption } from './resumption.ts'
 import type { Stores } from './stores.ts'
 import type { VolumeSession } from './volume-session.ts'
@@ -31,8 +31,8 @@ const UNREGISTERED_MS_MAX = ORPHAN_MS / 2
  * How long to wait for the remaining replicas once the quorum is reached. Later ones are not recorded in the catalog.
  */
 const LATE_COPIES_MS = 2_000
-
-const FULL_CODES: ReadonlySet<string> = new Set(['STORE_FULL', 'DISK_FULL'])
+/** How long an object that has no room elsewhere waits for full stores to free space. */
+const RECLAIM_MS_MAX = 120_000
 
 export interface FileWriterDependencies {
   readonly host: Pick<DataHost, 'runtime' | 'log' | 'sleep' | 'hash'>
@@ -45,6 +45,8 @@ export interface WriteOptions {
   readonly mode: number
   /** The version that the file must have. 0 means that it must not exist. */
   readonly ifVersion?: number | undefined
+  /** The modification time. Default: now. */
+  readonly modifiedMs?: number | undefined
   /** The file's size, if known. A file that would exceed the quota is then rejected before it is uploaded. */
   readonly expectedBytes?: number | undefined
   readonly signal: AbortSignalLike
@@ -77,6 +79,8 @@ export interface StoredObject {
   readonly hash: string
   readonly bytes: number
   readonly stores: ReadonlyMap<PeerId, Uint8Array>
+  /** The volume's fence before the upload; see catalog/fence.ts. */
+  readonly fence?: number | undefined
 }
 
 /** An object upload in progress. `stores` grows as acknowledgements arrive. */
@@ -113,19 +117,31 @@ export class FileWriter {
     volume: VolumeSession,
     path: string,
     body: AsyncIterable<Uint8Array>,
-    { mode, ifVersion, expectedBytes = 0, signal }: WriteOptions,
+    { mode, ifVersion, modifiedMs, expectedBytes = 0, signal }: WriteOptions,
   ): Promise<Entry> {
     const check = (sizeBytes: number): Promise<void> =>
       requireWritable(volume, { path, sizeBytes: Math.max(expectedBytes, sizeBytes), ifVersion })
     const uploaded = await this.upload(volume, body, { path, check, isResumable: true, signal })
-    const { entry } = await volume.execute('entry', {
-      type: 'write',
-      place: { path },
-      mode,
-      ...uploaded,
-      ...(ifVersion !== undefined && { ifVersion }),
-    })
-    return entry
+    const time = modifiedMs !== undefined && (await volume.known()).format !== undefined && { modifiedMs }
+    const { entry } = await volume
+      .execute('entry', {
+        type: 'write',
+        place: { path },
+        mode,
+        ...uploaded,
+        ...time,
+        ...(ifVersion !== undefined && { ifVersion }),
+      })
+      .catch((thrown: unknown) => {
+        abandon(volume, uploaded.map)
+        throw thrown
+      })
+    if (modifiedMs === undefined || entry.modifiedMs === modifiedMs) return entry
+    // An older catalog needs a second command. If that fails, the file is written all the same, and its entry says so.
+    return volume.execute('entry', { type: 'set', place: { path }, modifiedMs }).then(
+      (reply) => reply.entry,
+      () => entry,
+    )
   }
 
   /** Stores a stream, and returns what a command needs to make it the contents of a file. */
@@ -171,7 +187,8 @@ export class FileWriter {
       return { sizeBytes, ...(map !== undefined && { map }), ...attestedOf(await this.settle(unregistered)) }
     } catch (thrown) {
       ending.abort()
-      throw thrown
+      abandon(volume, map)
+      throw failure ?? thrown
     }
   }
 
@@ -203,7 +220,7 @@ export class FileWriter {
   ): Promise<ObjectUpload> {
     const { objects, stores, host } = this.#dependencies
     const sinceMs = host.runtime.nowMs
-    const [{ id, copiesCount, quorumCount, stripeCount }, cipher] = await Promise.all([
+    const [{ id, copiesCount, quorumCount, stripeCount, fence }, cipher] = await Promise.all([
       volume.known(),
       volume.cipher(),
       volume.capability('write'),
@@ -217,6 +234,7 @@ export class FileWriter {
     const offers = cached.length < quorumCount ? await stores.offersFor(quorumCount) : cached
     const object = cipher.encrypt(bytes)
     const hash = host.hash(object)
+    volume.uploads.begin(hash, signal)
     const places = stores.sortHealthyFirst(
       stripeCount
         ? rankStripedStores(hash, offers, { path, count: stripeCount * copiesCount })
@@ -227,6 +245,9 @@ export class FileWriter {
     let failure: unknown
     let busyCount = 0
     const full = new Set<PeerId>()
+    // A full store is waited for only once the others have proved too few.
+    let patientUntilMs = -Infinity
+    const patience = { sleep: host.sleep, isOver: () => signal.aborted || host.runtime.nowMs > patientUntilMs }
     const copy = async (): Promise<void> => {
       for (let place = places.shift(); place !== undefined && !signal.aborted; place = places.shift())
         try {
@@ -239,7 +260,7 @@ export class FileWriter {
                 timeoutMs: PUT_MS,
                 signal,
               })
-            return resumption ? resumption.put(put) : put(false)
+            return putWhenFreed(() => (resumption ? resumption.put(put) : put(false)), patience)
           })
           kept.set(place, signature)
           if (kept.size >= quorumCount) resolve()
@@ -252,21 +273,31 @@ export class FileWriter {
             await host.sleep(BUSY_MS)
             continue
           }
-          if (FULL_CODES.has(asRoostError(thrown).code)) full.add(place)
+          if (isFullError(asRoostError(thrown))) full.add(place)
           stores.failed(place)
           host.log.debug({ store: place, error: asRoostError(thrown) }, 'failed to upload an object to a store')
         }
     }
-    const explain = async (): Promise<RoostError> => {
+    const explain = (): RoostError => {
       if (signal.aborted) return cancelled()
       if (failure instanceof RoostError && failure.code === 'DENIED') return failure
-      for (const store of await stores.full()) if (!kept.has(store)) full.add(store)
       return quorumError(id, { quorumCount, keptCount: kept.size, fullCount: full.size, cause: failure })
     }
-    const all = Promise.all(Array.from({ length: copiesCount }, copy)).then(() => {
-      if (kept.size < quorumCount) explain().then(reject, reject)
+    const copyToFull = async (): Promise<void> => {
+      for (const store of await stores.full()) if (!kept.has(store)) full.add(store)
+      // A store may have freed space between the two searches.
+      await stores.renew()
+      const freed = (await stores.offers()).filter((offer) => !offers.some((tried) => tried.id === offer.id))
+      places.push(...new Set([...freed.map((offer) => offer.id), ...full]))
+      patientUntilMs = host.runtime.nowMs + RECLAIM_MS_MAX
+      await Promise.all(Array.from({ length: copiesCount - kept.size }, copy))
+      for (const store of kept.keys()) full.delete(store)
+    }
+    const all = Promise.all(Array.from({ length: copiesCount }, copy)).then(async () => {
+      if (kept.size < quorumCount && !signal.aborted) await copyToFull().catch(reject)
+      if (kept.size < quorumCount) reject(explain())
     })
-    return { hash, bytes: bytes.length, sinceMs, stores: kept, enough, all }
+    return { hash, bytes: bytes.length, sinceMs, stores: kept, fence, enough, all }
   }
 
   /** Waits until each object has reached its write quorum. */
@@ -282,6 +313,11 @@ export class FileWriter {
       )
     return unregistered
   }
+}
+
+/** Lets full stores free the objects of a failed upload. If this fails, the upload expires after a day. */
+function abandon(volume: VolumeSession, map: number | undefined): void {
+  if (map !== undefined) volume.execute('done', { type: 'abandon', map }).catch(() => {})
 }
 
 /** Throws the error that committing a file of this size would cause, if any. */
@@ -310,7 +346,9 @@ export function attestedOf(objects: readonly StoredObject[]): Attested {
     bytes,
     stores: [...kept.keys()].map((store) => places.get(store)!),
   }))
-  return { stores, extents, signatures: objects.map((object) => [...object.stores.values()]) }
+  const fence = Math.min(...objects.map((object) => (object.hash === '' ? Infinity : (object.fence ?? 0))))
+  const signatures = objects.map((object) => [...object.stores.values()])
+  return { stores, extents, signatures, ...(fence > 0 && fence < Infinity && { fence }) }
 }
 
 function quorumError(

@@ -3,11 +3,13 @@ import { acknowledge, type Acknowledgement, type ObjectName } from '../objects.t
 import type { DataHost } from './data-host.ts'
 import type { GetOptions, Allocate, ObjectStore } from './object-store.ts'
 import type { CheckCapability, ObjectRequest } from './objects.ts'
+import type { Reclaimer } from './reclaimer.ts'
 
 export interface LocalObjectsDependencies {
   readonly host: Pick<DataHost, 'self' | 'runtime'>
   readonly store: ObjectStore
   readonly check: CheckCapability
+  readonly reclaimer?: Pick<Reclaimer, 'guard'> | undefined
 }
 
 /** Serves this node's objects. Local and remote callers go through the same capability check. */
@@ -26,10 +28,11 @@ export class LocalObjects {
     body: Uint8Array,
     { isHashed = false } = {},
   ): Promise<Acknowledgement> {
-    const { host, store, check } = this.#dependencies
+    const { host, store, check, reclaimer } = this.#dependencies
     await check(capability, caller, name, 'write')
     const bytes = body.length === 0 && (await store.has(name)) ? await store.get(name) : body
-    await store.put(name, bytes, { isHashed: isHashed || bytes !== body })
+    const put = (): Promise<void> => store.put(name, bytes, { isHashed: isHashed || bytes !== body })
+    await (reclaimer ? reclaimer.guard(name, put) : put())
     return acknowledge(name, bytes.length, { self: host.self, crypto: host.runtime.crypto })
   }
 

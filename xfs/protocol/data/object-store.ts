@@ -35,6 +35,8 @@ export interface ObjectStore {
    * was just acknowledged to a writer. Returns whether the object is gone.
    */
   deleteOlder(name: ObjectName, options: { readonly beforeMs: number }): Promise<boolean>
+  /** Frees the space that deleted objects still take up next to live ones. */
+  compact?(): Promise<void>
   /** Lists the volumes that have objects in this store. */
   volumes(): Promise<readonly VolumeId[]>
   /** Lists a volume's objects in hash order, starting after `after`. */

@@ -1,5 +1,5 @@
 import { Absences, asRoostError } from '../../../overlay/index.ts'
-import { formatInUse, type Catalog } from '../catalog/index.ts'
+import { formatInUse, policyRequest, type Catalog } from '../catalog/index.ts'
 import type { Copies } from './copies.ts'
 import type { DataHost } from './data-host.ts'
 import { maintainCatalogReplicas } from './catalog-replicas.ts'
@@ -91,6 +91,7 @@ export class RepairLoop {
       // Move catalog replicas first, so that a node is safe to remove once the health report shows no objects on it.
       const format = (): number => formatInUse(catalog.volume)
       if (await maintainCatalogReplicas({ host, absences: this.#absences, stores }, volume, format)) return 0
+      await this.#grow(volume, catalog)
       const lowered = catalog.volume?.lowered
       if (lowered && (await stores.offersFor(lowered.fromCount)).length >= lowered.fromCount)
         await volume.execute('done', { type: 'restore-quorum', by: host.self, atMs: Math.floor(host.runtime.wallMs) })
@@ -100,11 +101,41 @@ export class RepairLoop {
       const tookMs = host.runtime.nowMs - startMs
       if (isComplete && catalog.volume?.hasSurplus) await copies.trim(volume, catalog)
       const isWell = isComplete && !catalog.volume?.hasSurplus
+      // A node's store can be found some time after the node has joined.
+      if (this.#awaitsStores(catalog)) return Math.max(RETRY_MS, REST_FACTOR * tookMs)
       return isWell ? Math.max(CHECK_MS, REST_FACTOR * tookMs) : Math.max(RETRY_MS, tookMs)
     } catch (thrown) {
       host.log.warn({ volume: volume.name, error: asRoostError(thrown) }, 'volume maintenance failed')
       return RETRY_MS
     }
+  }
+
+  /** Gives a volume that was created in a small grid as many of its copies as there are stores now. */
+  async #grow(volume: Volume, catalog: Catalog): Promise<void> {
+    const { host, stores } = this.#dependencies
+    const before = catalog.volume
+    if (!before?.goal || before.copiesCount >= before.goal.copiesCount) return
+    await stores.renew()
+    const copiesCount = Math.min(before.goal.copiesCount, (await stores.offers()).length)
+    if (copiesCount <= before.copiesCount) return
+    try {
+      const { owner } = catalog
+      const grown = copiesCount === before.goal.copiesCount ? before.goal : { copiesCount }
+      host.policy.authorize(policyRequest(owner, 'fs.make', { ...before, ...grown, owner }))
+      await volume.execute('done', { type: 'grow', by: host.self, atMs: Math.floor(host.runtime.wallMs), copiesCount })
+      host.log.info({ volume: volume.name, copiesCount }, 'raised the number of copies of a volume')
+    } catch (thrown) {
+      host.log.debug({ volume: volume.name, error: asRoostError(thrown) }, 'could not raise the number of copies')
+    }
+  }
+
+  /** Reports whether a volume wants more copies and a node has just joined. */
+  #awaitsStores({ volume }: Catalog): boolean {
+    const { nodes, runtime, self } = this.#dependencies.host
+    if (!volume?.goal || volume.copiesCount >= volume.goal.copiesCount) return false
+    return nodes
+      .list()
+      .some(({ id, state, sinceMs }) => id !== self && state === 'alive' && runtime.nowMs - sinceMs < CHECK_MS)
   }
 
   /** Runs the catalog's garbage collection until no expired rows remain. */

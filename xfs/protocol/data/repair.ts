@@ -173,6 +173,7 @@ export class Repair {
       let bytes: Uint8Array | undefined
       for (const target of (await this.#targetsFor(round, status)).slice(0, missingCount)) {
         bytes ??= await fetchFromAny(objects, [...stores.sortHealthyFirst(available), ...doubted], name, options)
+        const fence = volume.fence !== undefined && { fence: volume.fence }
         const copy = await objects.put(target, name, bytes, options).catch((thrown: unknown) => {
           stores.failed(target)
           throw thrown
@@ -180,7 +181,14 @@ export class Repair {
         this.#damagedIn(id).delete(`${target} ${hash}`)
         // If the target is the store that lost the object, it replaces its own entry.
         const [lost] = replaced.splice(Math.max(0, replaced.indexOf(target)), 1)
-        await volume.execute('done', { type: 'add-copy', ...this.#sender, ...place, copy, ...(lost && { lost, key }) })
+        await volume.execute('done', {
+          type: 'add-copy',
+          ...this.#sender,
+          ...place,
+          copy,
+          ...fence,
+          ...(lost && { lost, key }),
+        })
         madeCount++
       }
     } catch (thrown) {

@@ -22,7 +22,7 @@ export class Resumption {
         this.#missedCount = 0
         return result
       } catch (thrown) {
-        if (asRoostError(thrown).code !== 'OBJECT_CORRUPT') throw thrown
+        if (!['OBJECT_CORRUPT', 'OBJECT_NOT_FOUND'].includes(asRoostError(thrown).code)) throw thrown
         this.#missedCount++
       }
     return put(false)

@@ -36,6 +36,14 @@ export class VolumeSession {
     return this.#volume.name
   }
 
+  get memberId(): PeerId {
+    return this.#member.id
+  }
+
+  get uploads(): Volume['uploads'] {
+    return this.#volume.uploads
+  }
+
   /** Returns the volume's cached id and policy. */
   known(): Promise<VolumeInfo> {
     return this.#volume.known()

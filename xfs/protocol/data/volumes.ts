@@ -16,6 +16,7 @@ import {
   formatOf,
   creationRequest,
   SECRET_BYTES,
+  STORAGE_COMMANDS,
   type CatalogCommand,
   type CatalogHost,
   type CatalogQuery,
@@ -28,6 +29,8 @@ import type { DataHost } from './data-host.ts'
 import { chooseCatalogReplicas, waitForVoters, CATALOG_REPLICAS_COUNT, replicaFormats } from './catalog-replicas.ts'
 import { VolumeKeys } from './cipher.ts'
 import type { Member } from './volume-session.ts'
+import type { Objects } from './objects.ts'
+import { Uploads } from './uploads.ts'
 import { Allowances } from './allowances.ts'
 
 /** The kind of the replica groups that hold catalogs. */
@@ -57,6 +60,8 @@ export type VolumeInfo = ReplyOf<'volume'>
 export interface VolumePolicy extends Tuning {
   readonly copiesCount: number
   readonly quorumCount: number
+  /** The replication to reach once the grid has enough stores. */
+  readonly goal?: VolumeInfo['goal']
   readonly quotaBytes?: number | undefined
   /** The id of the encryption key, if the volume is to be encrypted. */
   readonly keyId?: Uint8Array | undefined
@@ -78,8 +83,11 @@ export class Volumes {
   readonly #known = new Map<string, Volume>()
   /** This node's current and former catalog replicas. Reopening a replica creates a new instance. */
   #catalogs: Catalog[] = []
+  readonly #objects: (() => Objects) | undefined
 
-  constructor(host: DataHost) {
+  /** `objects` is a function because the transport is built later: it needs the volumes to check capabilities. */
+  constructor(host: DataHost, objects?: () => Objects) {
+    this.#objects = objects
     this.#host = host
   }
 
@@ -144,7 +152,7 @@ export class Volumes {
   }
 
   of(name: string): Volume {
-    const known = this.#known.get(name) ?? new Volume(name, this.#host)
+    const known = this.#known.get(name) ?? new Volume(name, this.#host, this.#objects)
     this.#known.set(name, known)
     if (this.#known.size > KNOWN_COUNT_MAX) this.#known.delete(this.#known.keys().next().value!)
     return known
@@ -197,7 +205,7 @@ export class Volumes {
   async make(name: string, { id: by, word, statement = '' }: Member, policy: VolumePolicy): Promise<VolumeInfo> {
     const { runtime, log } = this.#host
     if (!word) throw new RoostError('SIGNATURE_REQUIRED', `creating volume ${name} requires a signed request`)
-    const { quotaBytes, keyId, ...rest } = policy
+    const { quotaBytes, keyId, goal, ...rest } = policy
     const found: CatalogCommand = {
       type: 'found',
       by,
@@ -215,6 +223,11 @@ export class Volumes {
     await (this.#host.createCatalogElsewhere?.(name, statement) ?? this.createCatalog(name))
     const volume = this.of(name)
     await volume.execute('entry', found)
+    // If a replica is too old for this, the volume keeps its number of copies and `roost doctor` says when to raise it.
+    if (goal)
+      await volume
+        .execute('done', { type: 'set-goal', by, atMs: found.atMs, goal })
+        .catch((error: unknown) => log.info({ volume: name, error }, 'this volume will not gain copies by itself'))
     log.info({ volume: name, keepersCount: volume.group?.configuration.voters.length }, 'created volume')
     return volume.info()
   }
@@ -247,6 +260,7 @@ export class Volumes {
 export class Volume {
   readonly name: string
   readonly keys: VolumeKeys
+  readonly uploads: Uploads
   readonly #host: DataHost
   readonly #catalog: GroupAsker<CatalogCommand, CatalogReply, CatalogQuery>
   /** Cached capabilities, keyed by right and member, so that one member's permissions never apply to another. */
@@ -261,8 +275,9 @@ export class Volume {
   #isFound = false
   #wasSeen = false
 
-  constructor(name: string, host: DataHost) {
+  constructor(name: string, host: DataHost, objects?: () => Objects) {
     this.name = name
+    this.uploads = new Uploads(host, this, objects)
     this.keys = new VolumeKeys(name, host.cipher)
     this.#host = host
     this.#catalog = host.groups.client(VOLUMES_KIND, name, catalogReply)
@@ -279,9 +294,11 @@ export class Volume {
 
   /** Runs a command. When the promise resolves, the command has been applied exactly once. */
   async execute<Type extends CatalogReply['type']>(type: Type, command: CatalogCommand): Promise<ReplyOf<Type>> {
-    if (command.type !== 'upgrade' && formatOf(command) > 1) await this.#upgradeFor(command)
+    if (command.type !== 'upgrade' && !STORAGE_COMMANDS.has(command.type) && formatOf(command) > 1)
+      await this.#upgradeFor(command)
     try {
-      return expected(type, await this.#withCatalog(() => this.#catalog.execute(command, { timeoutMs: ASK_MS })))
+      const send = (sent: CatalogCommand): Promise<CatalogReply> => this.#catalog.execute(sent, { timeoutMs: ASK_MS })
+      return expected(type, await this.#withCatalog(() => this.uploads.register(command, send)))
     } catch (thrown) {
       throw this.#explain(thrown)
     }
@@ -310,6 +327,11 @@ export class Volume {
       if (error.code === 'VOLUME_NOT_FOUND') this.#wasSeen = false
       return error
     }
+  }
+
+  /** The latest fence that this node has seen; see catalog/fence.ts. */
+  get fence(): number | undefined {
+    return this.#info?.fence
   }
 
   /** Whether this daemon has seen the volume exist, and no listing has found it removed since. */

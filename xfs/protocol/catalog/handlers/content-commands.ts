@@ -12,11 +12,11 @@ import type { CatalogState, CommandOf, Moment } from './state.ts'
 
 /** Commands that change the contents of files. */
 
-type Bytes = Pick<Inode, 'sizeBytes' | 'version'> & { readonly map: number | undefined }
+type Bytes = Pick<Inode, 'sizeBytes' | 'version'> & { readonly map: number | undefined; readonly modifiedMs?: number }
 
 export function writeFile(
   state: CatalogState,
-  { place, mode, sizeBytes, map, ifVersion, atMs, ...attested }: CommandOf<'write'>,
+  { place, mode, sizeBytes, map, ifVersion, modifiedMs, atMs, ...attested }: CommandOf<'write'>,
   by: number,
   { index, atMs: groupMs }: Pick<ApplyContext, 'index' | 'atMs'>,
 ): CatalogReply {
@@ -26,7 +26,12 @@ export function writeFile(
   if (!state.maps.finish(written, verifyExtents(state, attested), sizeBytes))
     throw posixError('EINVAL', place.path, `the number of chunks does not match a size of ${sizeBytes} bytes`)
   const bytes = { sizeBytes, map: sizeBytes === 0 ? undefined : written, version: index }
-  return commitContents(state, target, bytes, { mode, by, atMs, groupMs })
+  return commitContents(
+    state,
+    target,
+    { ...bytes, ...(modifiedMs !== undefined && { modifiedMs }) },
+    { mode, by, atMs, groupMs },
+  )
 }
 
 export function stageExtents(
@@ -184,7 +189,7 @@ export function setContents(
   if (before !== undefined) state.maps.retire(before, groupMs)
   state.retention.quota.use(bytes.sizeBytes - inode.sizeBytes, by)
   const times = { modifiedMs: atMs, changedMs: atMs }
-  state.tree.setInode(number, { ...inode, ...bytes, ...times, ...(map !== undefined && { map }) })
+  state.tree.setInode(number, { ...inode, ...times, ...bytes, ...(map !== undefined && { map }) })
 }
 
 function verifyIndexedExtents(state: CatalogState, pieces: readonly number[], attested: Attested): readonly Extent[] {

@@ -6,6 +6,9 @@ export {
   removeVolume,
   restoreQuorum,
   setGroup,
+  setGoal,
+  growVolume,
+  reclaimSpace,
   setPolicy,
 } from './volume-commands.ts'
 export { createEntry, linkEntry, removeEntry, renameEntry } from './tree-commands.ts'

@@ -9,6 +9,7 @@ import type { Volume } from '../rows.ts'
 import type { ExistingPath, Tree } from '../tree.ts'
 import { describeInode, entryReply, entryReplyWithDeadlines, locateExtents, summarizeInode } from './replies.ts'
 import type { CatalogState } from './state.ts'
+import { listSubtree } from './subtree-query.ts'
 
 /** Read-only queries. */
 
@@ -18,7 +19,7 @@ const SEEN_COUNT_MAX = 10_000
 /** Answers a query about a path, which a node sends on behalf of a member. */
 export function answerPathQuery(
   state: CatalogState,
-  query: Extract<CatalogQuery, { type: 'look' | 'list' | 'names' | 'find' | 'open' | 'locks' }>,
+  query: Extract<CatalogQuery, { type: 'look' | 'list' | 'subtree' | 'names' | 'find' | 'open' | 'locks' }>,
   peer: PeerId,
 ): CatalogReply {
   state.requireAllowed('fs.read', query.by, peer)
@@ -30,6 +31,7 @@ export function answerPathQuery(
     return tree === state.tree ? entryReplyWithDeadlines(state, resolved) : entryReply(state, resolved.inode, tree)
   tree.require('read', resolved.inode, by, resolved.path)
   if (query.type === 'find') return findEntries(state, tree, resolved, query, by)
+  if (query.type === 'subtree') return listSubtree(state, tree, resolved, { after: query.after, by })
   if (query.type === 'locks') return listLocks(state, tree, resolved)
   if (query.type === 'names') return listNames(state, tree, resolved, query.after)
   return query.type === 'list' ? listEntries(state, tree, resolved, query.after) : openFile(state, tree, resolved)

@@ -62,6 +62,7 @@ export function describeVolume(
     hasSurplus: _hasSurplus,
     isUneven: _isUneven,
     lowered: _lowered,
+    fencedAtMs: _fencedAtMs,
     isAttested: _isAttested,
     heirs,
     owner,

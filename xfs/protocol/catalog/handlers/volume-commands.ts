@@ -49,6 +49,43 @@ export function collectGarbage(state: CatalogState, moment: Moment): CatalogRepl
   }
 }
 
+/** Applies a step of a store's attempt to free space; see data/reclaimer.ts. */
+export function reclaimSpace(state: CatalogState, command: CommandOf<'purge' | 'fence'>, serial: number): CatalogReply {
+  const volume = state.requireVolume()
+  if (volume.id !== command.id) throw new RoostError('CONFLICT', `volume ${command.id} is not in this catalog`)
+  if (command.type === 'fence') {
+    state.rows.volume.set('', { ...volume, fence: serial, fencedAtMs: state.atMs })
+    return { type: 'fenced', fence: serial }
+  }
+  state.maps.expireUploads(state.atMs)
+  return { type: 'tidied', isAll: state.maps.sweep(state.atMs, COLLECTED_COUNT_MAX, command.keptMs) }
+}
+
+export function setGoal(state: CatalogState, { goal }: CommandOf<'set-goal'>, by: number): CatalogReply {
+  const volume = state.requireVolumeOwner(by)
+  requireQuorum(goal)
+  if (volume.goal) throw new RoostError('CONFLICT', 'the replication of this volume has already been chosen')
+  state.rows.volume.set('', { ...volume, goal })
+  return { type: 'done' }
+}
+
+/**
+ * Raises the number of copies. The write quorum follows only with the last copy, because two stores with a quorum of 2
+ * would stop taking writes when either is off. It rises through `restoreQuorum`, which spares writes in progress.
+ */
+export function growVolume(state: CatalogState, { copiesCount }: CommandOf<'grow'>): CatalogReply {
+  const volume = state.requireVolume()
+  const { goal, quorumCount, lowered } = volume
+  if (!goal || copiesCount > goal.copiesCount || copiesCount <= volume.copiesCount) return { type: 'done' }
+  const raisesQuorum = copiesCount === goal.copiesCount && quorumCount < goal.quorumCount
+  state.rows.volume.set('', {
+    ...volume,
+    copiesCount,
+    ...(raisesQuorum && { lowered: { fromCount: goal.quorumCount, toCount: lowered?.toCount ?? quorumCount } }),
+  })
+  return { type: 'done' }
+}
+
 export function setPolicy(
   state: CatalogState,
   { type: _type, by: _by, atMs: _atMs, quotaBytes, ...policy }: CommandOf<'set-policy'>,
@@ -60,9 +97,15 @@ export function setPolicy(
   requireQuorum(volume)
   if (quotaBytes) state.retention.quota.requireKept(quotaBytes, { atMs: state.atMs, path: volumeNameOf(volume.id) })
   const quota = quotaBytes ?? quotaBefore
+  // The owner's choice replaces the default. Only catalogs of format 3 and later record it.
+  const goal =
+    policy.copiesCount !== undefined && before.format !== undefined
+      ? { copiesCount: volume.copiesCount, quorumCount: volume.quorumCount }
+      : before.goal && { ...before.goal, quorumCount: policy.quorumCount ?? before.goal.quorumCount }
   state.rows.volume.set('', {
     ...volume,
     ...(quota && { quotaBytes: quota }),
+    ...(goal && { goal }),
     ...(hasSurplus && { hasSurplus }),
     ...(lowered && policy.quorumCount === undefined && { lowered }),
   })

@@ -1,0 +1,69 @@
+import { expect, test } from 'vitest'
+import { Abort } from '../../../../overlay/index.ts'
+import { OBJECT_BYTES_MAX } from '../../../../xfs/protocol/index.ts'
+import { VolumeFixture } from './volume-fixture.ts'
+
+/** Creates a volume with a copy on each of the live stores, which hold this many chunks. */
+async function smallStores(chunksCount: number, storesCount = 3): Promise<VolumeFixture> {
+  const fixture = await VolumeFixture.begin(
+    { copiesCount: storesCount, quorumCount: Math.min(2, storesCount) },
+    6 - storesCount,
+  )
+  for (const { disk } of fixture.grid.machines.values()) disk.capacityBytes = chunksCount * OBJECT_BYTES_MAX
+  return fixture
+}
+
+const remove = (fixture: VolumeFixture, path: string): Promise<unknown> =>
+  fixture.do(({ volume }) => volume.execute('done', { type: 'remove', place: { path }, isDirectory: false }))
+
+const firstBytes = (fixture: VolumeFixture, path: string): Promise<unknown[]> =>
+  fixture.do(async ({ reader, volume }) => {
+    const { entry, read } = await reader.open(volume, path)
+    return Array.fromAsync(read(0, entry.sizeBytes, new Abort()), (chunk) => chunk[0])
+  })
+
+test('a write gets the space of a deleted file, but not while a snapshot has it', async () => {
+  const fixture = await smallStores(2)
+  await fixture.write('/a', 2)
+  await fixture.do(({ volume }) => volume.execute('done', { type: 'make-snapshot', name: 's' }))
+  await remove(fixture, '/a')
+  await expect(fixture.write('/b')).rejects.toMatchObject({ code: 'ENOSPC' })
+  expect(await firstBytes(fixture, '/.snap/s/a')).toEqual([1, 2])
+  await fixture.do(({ volume }) => volume.execute('done', { type: 'remove-snapshot', name: 's' }))
+  await fixture.write('/b', 2)
+  expect(await firstBytes(fixture, '/b')).toEqual([4, 5])
+})
+
+test('a write gets the space of an upload that did not fit', async () => {
+  const fixture = await smallStores(65, 1)
+  await expect(fixture.write('/huge', 66)).rejects.toMatchObject({ code: 'ENOSPC' })
+  await fixture.write('/b', 3)
+  expect(fixture.grid.orphan).toBeUndefined()
+})
+
+test('a stalled write keeps a chunk that it shares with a deleted file', async () => {
+  const fixture = await smallStores(2)
+  await fixture.write('/a', 2)
+  const resumed = Promise.withResolvers<void>()
+  const body = async function* (): AsyncGenerator<Uint8Array> {
+    yield new Uint8Array(OBJECT_BYTES_MAX).fill(1)
+    yield Uint8Array.of(0)
+    await resumed.promise
+  }
+  const [slow] = await fixture.do(async ({ writer, volume }) => [
+    writer.write(volume, '/slow', body(), { mode: 0o644, signal: new Abort() }),
+  ])
+  await fixture.simulation.run(60_000)
+  await remove(fixture, '/a')
+  await fixture.write('/b')
+  await fixture.do(async () => Promise.all([resumed.resolve(), slow]))
+  expect(await firstBytes(fixture, '/slow')).toEqual([1, 0])
+})
+
+test('a full store that no write asks for frees space by itself', async () => {
+  const fixture = await smallStores(1)
+  await fixture.write('/a')
+  await remove(fixture, '/a')
+  await fixture.simulation.run(8 * 60_000)
+  expect([...fixture.grid.machines.values()].flatMap(({ disk }) => disk.names)).toEqual([])
+})

@@ -1,0 +1,31 @@
+import { RoostError } from '../../../overlay/index.ts'
+import { ORPHAN_MS, volumeNameOf, type Acknowledgement } from '../objects.ts'
+import type { Attested, CatalogCommand } from './messages.ts'
+import type { Volume } from './rows.ts'
+
+/**
+ * A store's receipt normally holds for hours. A full store that wants to delete objects sooner first raises the
+ * volume's *fence*, which voids all receipts issued so far. Each command that brings receipts names the fence that its
+ * sender knew before it asked for them; see data/reclaimer.ts.
+ */
+
+/** A part of a command that brings receipts. */
+export type Receipts = Attested | { readonly copy: Acknowledgement; readonly fence?: number }
+
+/** Finds the receipts in a command, wherever they are, so that a new kind of command cannot bypass the fence. */
+export function receiptsIn(value: unknown): Receipts[] {
+  if (typeof value !== 'object' || value === null || value instanceof Uint8Array) return []
+  const { type, extents } = value as { readonly type?: unknown; readonly extents?: unknown }
+  return type === 'add-copy' || Array.isArray(extents) ? [value as Receipts] : Object.values(value).flatMap(receiptsIn)
+}
+
+/** Throws `RECEIPTS_EXPIRED` if a command brings a receipt from before the latest fence. */
+export function requireCurrentReceipts({ id, fence, fencedAtMs }: Volume, command: CatalogCommand, atMs: number): void {
+  // No writer uses a receipt this old, so older daemons, which know no fence, can write again.
+  if (fencedAtMs === undefined || atMs - fencedAtMs > ORPHAN_MS) return
+  if (receiptsIn(command).some((one) => one.fence !== fence && ('copy' in one || one.stores.length > 0)))
+    throw new RoostError(
+      'RECEIPTS_EXPIRED',
+      `a full store of volume ${volumeNameOf(id)} has freed space during this write`,
+    )
+}

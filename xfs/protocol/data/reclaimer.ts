@@ -1,0 +1,179 @@
+import { asRoostError, RoostError, Semaphore } from '../../../overlay/index.ts'
+import { hashPrefixOf, OBJECT_BYTES_MAX, volumeNameOf, type ObjectName, type VolumeId } from '../objects.ts'
+import type { Collector } from './collector.ts'
+import type { DataHost } from './data-host.ts'
+import type { ObjectStore } from './object-store.ts'
+import { FREE_SPACE_ATTRIBUTE } from './stores.ts'
+import { REPORT_MS } from './uploads.ts'
+import type { ReplyOf, Volume, Volumes } from './volumes.ts'
+
+/** How long writers get to report their uploads. A write that needs the space waits this long too. */
+const NOTICE_MS = 5 * REPORT_MS
+/** How often a full store looks for garbage while no write asks for space. A slow pass rests in proportion. */
+const IDLE = { intervalMs: 60_000, restFactor: 10, keptMs: 5 * 60_000 } as const
+/** The pause between passes that writes have asked for. */
+const REST_MS = 250
+const VOLUMES_CONCURRENCY = 8
+const DELETES_CONCURRENCY = 64
+/** Matches the nodes that cannot renew receipts, and whose writes a fence would therefore block. */
+const OUTDATED = `${FREE_SPACE_ATTRIBUTE} =!= undefined && (CatalogFormat =?= undefined || CatalogFormat < 3)`
+const FIND_MS = 2_000
+
+export interface ReclaimerDependencies {
+  readonly host: Pick<DataHost, 'self' | 'runtime' | 'nodes' | 'log' | 'sleep'>
+  readonly store: ObjectStore
+  readonly volumes: Pick<Volumes, 'of'>
+  readonly collector: Collector
+}
+
+/** Reports whether an error means that a store has no room. */
+export function isFullError({ code }: RoostError): boolean {
+  return code === 'STORE_FULL' || code === 'DISK_FULL'
+}
+
+/**
+ * Frees space in a full store without the six hours' wait of the `Collector`. An unreferenced object may belong to a
+ * write in progress, so a pass has these steps:
+ *
+ * 1. From now on, every object that is put is spared.
+ * 2. The store raises the volume's fence. The catalog then accepts no receipt from before step 1.
+ * 3. After `NOTICE_MS`, the store reads which objects files, snapshots and unfinished writes use, and deletes the rest.
+ *
+ * The fence alone keeps files intact, whatever the timing. The writers' reports in step 3 keep their writes from failing.
+ */
+export class Reclaimer {
+  readonly #dependencies: ReclaimerDependencies
+  /** The hash prefixes of the objects put during the current pass. */
+  #spared: Set<number> | undefined
+  #passesCount = 0
+  #isRequested = false
+  #running: Promise<void> | undefined
+
+  constructor(dependencies: ReclaimerDependencies) {
+    this.#dependencies = dependencies
+  }
+
+  /**
+   * Runs a put. If the store is full, starts a pass. The error then says how many passes had ended, and how many must
+   * end before it is certain that there is no garbage left to free.
+   */
+  async guard<Result>({ hash }: ObjectName, put: () => Promise<Result>): Promise<Result> {
+    const passesCount = this.#passesCount
+    this.#spared?.add(hashPrefixOf(hash))
+    try {
+      return await put()
+    } catch (cause) {
+      const error = asRoostError(cause)
+      if (!isFullError(error)) throw cause
+      const awaitedCount = this.#passesCount + (this.#spared ? 2 : 1)
+      void this.reclaim()
+      throw new RoostError(error.code, error.message, { cause, data: { passesCount, awaitedCount } })
+    }
+  }
+
+  /** Frees all that can be freed, including the files that were deleted while readers may still have them open. */
+  reclaim(): Promise<void> {
+    this.#isRequested = true
+    return (this.#running ??= this.#runPasses())
+  }
+
+  /** Runs until the node stops. Writers avoid a full store while others have room, so no put would start a pass. */
+  async run(): Promise<void> {
+    const { host, store } = this.#dependencies
+    for (let tookMs = 0; ;) {
+      await host.sleep(Math.max(IDLE.intervalMs, IDLE.restFactor * tookMs))
+      const [startMs, { freeBytes, objectsCount }] = [host.runtime.nowMs, store.usage]
+      if (freeBytes < OBJECT_BYTES_MAX && objectsCount > 0) await (this.#running ??= this.#runPasses())
+      tookMs = host.runtime.nowMs - startMs
+    }
+  }
+
+  async #runPasses(): Promise<void> {
+    const { host } = this.#dependencies
+    do {
+      const keptMs = this.#isRequested ? 0 : IDLE.keptMs
+      this.#isRequested = false
+      this.#spared = new Set()
+      await this.#pass(keptMs, this.#spared).catch((thrown: unknown) => this.#logFailure(thrown))
+      this.#spared = undefined
+      this.#passesCount++
+      await host.sleep(REST_MS).catch(() => (this.#isRequested = false))
+    } while (this.#isRequested)
+    this.#running = undefined
+  }
+
+  async #pass(keptMs: number, spared: ReadonlySet<number>): Promise<void> {
+    const { host, store, collector } = this.#dependencies
+    const { candidates: outdated } = await host.nodes.find({ where: OUTDATED, count: 1 }, { timeoutMs: FIND_MS })
+    if (outdated[0]) host.log.warn({ node: outdated[0].name }, 'cannot free space early until this node is upgraded')
+    const slots = new Semaphore(VOLUMES_CONCURRENCY)
+    const reclaim = async (id: VolumeId): Promise<void> => {
+      if (!(await collector.dropIfRemoved(id)) && outdated.length === 0) await this.#reclaimVolume(id, keptMs, spared)
+    }
+    const ids = await store.volumes()
+    await Promise.all(
+      ids.map((id) => slots.run(() => reclaim(id)).catch((thrown: unknown) => this.#logFailure(thrown, id))),
+    )
+    await store.compact?.()
+  }
+
+  async #reclaimVolume(id: VolumeId, keptMs: number, spared: ReadonlySet<number>): Promise<void> {
+    const { host, store, volumes, collector } = this.#dependencies
+    const volume = volumes.of(volumeNameOf(id))
+    const sender = { id, by: host.self, atMs: Math.floor(host.runtime.wallMs) }
+    if (volume.mayHoldSetAside()) return
+    for (let isAll = false; !isAll;) ({ isAll } = await volume.execute('tidied', { type: 'purge', ...sender, keptMs }))
+    // A fence costs every writer a round of probes.
+    if (!(await collector.hasUnreferenced(id))) return
+    const { fence } = await volume.execute('fenced', { type: 'fence', ...sender })
+    await volume.query('done', { type: 'open-references', fence })
+    await host.sleep(NOTICE_MS)
+    // While the volume lacks copies, one that the catalog does not list for this store may be the last.
+    const used = await readReferences(volume, { fence, isAnyStore: !(await collector.isFullyReplicated(id)) })
+    if (volume.mayHoldSetAside()) return
+    const garbage: ObjectName[] = []
+    let removedCount = 0
+    const removeGarbage = async (): Promise<void> => {
+      // The store orders a later put behind the deletion, provided that nothing is awaited after this check.
+      const names = garbage.splice(0).filter(({ hash }) => !spared.has(hashPrefixOf(hash)))
+      await Promise.all(names.map((name) => store.deleteOlder(name, { beforeMs: Infinity })))
+      removedCount += names.length
+    }
+    for await (const name of store.names(id))
+      if (!used.has(hashPrefixOf(name.hash)) && garbage.push(name) === DELETES_CONCURRENCY) await removeGarbage()
+    await removeGarbage()
+    if (removedCount > 0) host.log.info({ volume: id, removedCount }, 'deleted unreferenced objects to make room')
+  }
+
+  #logFailure(thrown: unknown, volume?: VolumeId): void {
+    this.#dependencies.host.log.warn({ volume, error: asRoostError(thrown) }, 'could not free space')
+  }
+}
+
+async function readReferences(volume: Volume, scan: { fence: number; isAnyStore: boolean }): Promise<Set<number>> {
+  const used = new Set<number>()
+  for (let from: string | undefined = ''; from !== undefined;) {
+    const page: ReplyOf<'references'> = await volume.query('references', { type: 'references', ...scan, from })
+    for (const prefix of page.prefixes) used.add(prefix)
+    from = page.next
+  }
+  return used
+}
+
+/** How often a write retries a store that is reclaiming space. */
+const RETRY_MS = 500
+
+/** Repeats a put until it succeeds, the store has freed all that it can, or `isOver` returns true. */
+export async function putWhenFreed<Result>(
+  put: () => Promise<Result>,
+  { sleep, isOver }: Pick<DataHost, 'sleep'> & { isOver(): boolean },
+): Promise<Result> {
+  for (let awaitedCount: number | undefined; ; await sleep(RETRY_MS))
+    try {
+      return await put()
+    } catch (thrown) {
+      const error = asRoostError(thrown)
+      awaitedCount ??= Number(error.data?.['awaitedCount'])
+      if (!isFullError(error) || !(Number(error.data?.['passesCount']) < awaitedCount) || isOver()) throw thrown
+    }
+}
