@@ -4,6 +4,9 @@ import { printable } from '../../terminal/index.ts'
 import type { Warnings } from './warnings.ts'
 import { formatTable } from './table.ts'
 
+/** How much of a long JSON list is buffered before it is written. */
+const LIST_CHARS_MAX = 1_048_576
+
 export interface Streams {
   readonly stdout: Writable
   readonly stderr: Writable
@@ -18,8 +21,25 @@ export function createOutput(
   { json }: { readonly json: boolean },
   warnings?: Warnings,
 ): Output {
+  const drained = async (): Promise<void> => {
+    if (stdout.writableNeedDrain) await new Promise((resolve) => stdout.once('drain', resolve))
+  }
   return {
     json,
+    drained,
+    async list(field, items) {
+      let text = `{\n  ${JSON.stringify(field)}: [`
+      let separator = ''
+      for await (const item of items) {
+        text += separator + `\n${JSON.stringify(item, undefined, 2)}`.replaceAll('\n', '\n    ')
+        separator = ','
+        if (text.length < LIST_CHARS_MAX) continue
+        stdout.write(text)
+        text = ''
+        await drained()
+      }
+      stdout.write(`${text}${separator && '\n  '}]\n}\n`)
+    },
     document(value) {
       if (json) stdout.write(`${JSON.stringify(value, undefined, 2)}\n`)
     },
@@ -29,8 +49,10 @@ export function createOutput(
     line(text) {
       if (!json) stdout.write(`${printable(text)}\n`)
     },
-    table(rows, columns) {
-      if (!json) stdout.write(`${formatTable(rows, columns)}\n`)
+    table(rows, columns, options) {
+      if (json) return
+      const text = `${formatTable(rows, columns)}\n`
+      stdout.write(options?.isContinued ? text.slice(text.indexOf('\n') + 1) : text)
     },
     write(stream, bytes) {
       if (!json) (stream === 'stdout' ? stdout : stderr).write(bytes)

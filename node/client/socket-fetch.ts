@@ -93,7 +93,7 @@ function send(
     const fail = (cause: Error): void => reject(connectionError(cause, socketPath, options))
     outgoing.on('error', fail)
     if (typeof body === 'string' || body instanceof Uint8Array) outgoing.end(body)
-    else if (body) sendBody(body, outgoing).catch(fail)
+    else if (body) sendBody(body, outgoing).catch((cause: Error) => outgoing.destroy(cause))
     else outgoing.end()
   })
 }

@@ -61,12 +61,20 @@ export interface Output {
   readonly json: boolean
   /** Prints the command's single JSON document. Does nothing without `--json`. */
   document(value: unknown): void
+  /** Prints the JSON document `{ [field]: items }` without holding the items in memory. Call it only with `--json`. */
+  list(field: string, items: AsyncIterable<unknown>): Promise<void>
+  /** Resolves once a slow reader of stdout has caught up. */
+  drained(): Promise<void>
   /** Prints one line of an NDJSON stream. Does nothing without `--json`. */
   record(value: unknown): void
   /** Prints a human-readable line. Does nothing with `--json`. */
   line(text: string): void
-  /** Prints a borderless table with upper-case headings. Does nothing with `--json`. */
-  table(rows: readonly Readonly<Record<string, string | number>>[], columns: readonly string[]): void
+  /** Prints a borderless table with upper-case headings, unless it `isContinued`. Does nothing with `--json`. */
+  table(
+    rows: readonly Readonly<Record<string, string | number>>[],
+    columns: readonly string[],
+    options?: { readonly isContinued: boolean },
+  ): void
   /** Writes raw job output. */
   write(stream: 'stdout' | 'stderr', bytes: Uint8Array): void
   /** Resolves when the reader is ready for more raw output. */

@@ -96,7 +96,7 @@ export function changeOf(word: string): Change {
   }
 }
 
-function bitsOf(rights: string): number {
+export function bitsOf(rights: string): number {
   if (/^[0-7]$/.test(rights)) return Number(rights)
   return (rights.includes('r') ? 4 : 0) | (rights.includes('w') ? 2 : 0) | (rights.includes('x') ? 1 : 0)
 }

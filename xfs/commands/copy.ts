@@ -1,36 +1,26 @@
-import { isUtf8 } from 'node:buffer'
-import { randomUUID } from 'node:crypto'
-import { readFileSync, type Stats } from 'node:fs'
-import { lstat, readdir, readlink, rm, stat, symlink } from 'node:fs/promises'
-import { basename, join, posix, resolve } from 'node:path'
-import { disposable, RoostError } from '../../overlay/index.ts'
+import { stat } from 'node:fs/promises'
+import { basename, dirname, join, resolve } from 'node:path'
+import { RoostError } from '../../overlay/index.ts'
 import type { CommandContext } from '../../overlay/contract/index.ts'
-import type { FileEntry, TransferLocation, TransferReport } from '../service/index.ts'
-import {
-  copiedDirectoryMode,
-  escapeName,
-  runConcurrently,
-  SNAPSHOTS_NAME,
-  TreeWriter,
-  UndecodableNames,
-} from '../protocol/index.ts'
+import { below } from '../protocol/index.ts'
+import type { TransferLocation, TransferReport } from '../service/index.ts'
 import { expand } from './expand.ts'
-import { fetchFile } from './fetch-file.ts'
 import { GridFiles } from './grid-files.ts'
 import { gridPath, nameOf, textOf, within, type GridPath } from './grid-path.ts'
-import {
-  openLocalFile,
-  makeLocalDirectory,
-  openStandardInput,
-  READ_BYTES,
-  readLocal,
-  STDIN,
-  writeError,
-} from './local-file.ts'
+import { makeLocalDirectory, openLocalFile, openStandardInput, STDIN } from './local-file.ts'
 import { Tally } from './tally.ts'
 import { asDirectory, locationOf, printStarted, startTransfer, waitForTransfer } from './transfers.ts'
-import { walkTree } from './tree.ts'
-import { volumeDestination } from './volume-destination.ts'
+import {
+  Download,
+  Failures,
+  LocalTree,
+  replaceEntry,
+  TreeCopy,
+  upload,
+  volumeCopier,
+  VolumeTree,
+} from './trees/index.ts'
+import type { Placement, TreeEntry } from './trees/index.ts'
 
 export interface CopyOptions {
   /** Copies directories with their contents. */
@@ -46,18 +36,34 @@ export async function put(
   target: string,
   options: CopyOptions,
 ): Promise<void> {
-  const grid = new GridFiles(context)
-  const tally = new Tally(context.output)
   const to = gridPath(target)
-  const undecodable = new UndecodableNames()
-  const location = destinationResolver(grid, to, sources.length)
-  for (const source of sources) {
-    const upload = { grid, tally, options, undecodable, writer: newTreeWriter(grid, to, options) }
-    if (source === STDIN) await putPiped(upload, openStandardInput(), await location(undefined))
-    else await putTree(upload, source, await location(basename(join(source, '.')).replace(/^\.\.$/, '.')))
+  const [local, volume, tally] = [new LocalTree(), new VolumeTree(context, to.volume), new Tally(context.output)]
+  const failures = new Failures(tally)
+  // Unlike `sync`, `put` may be given an unrelated file that happens to have the same size and time.
+  const rules = {
+    comparison: 'time-and-contents',
+    replaces: options.force ? 'trees' : 'entries',
+    tally,
+    failures,
+  } as const
+  const copying = new TreeCopy(upload(local, volume, tally), rules)
+  const location = destinationResolver(volume.grid, to, sources.length)
+  for (const text of sources) {
+    const { path } = await location(text === STDIN ? undefined : basename(join(text, '.')).replace(/^\.\.$/, '.'))
+    const source = text === STDIN ? undefined : local.require(text)
+    if (source && source.type !== 'special') {
+      requireRecursive(options, source, text)
+      await copying.run(await placeIn(volume, source, { path, isNamed: path === to.path }))
+      continue
+    }
+    const bytes = tally.counting(source ? await openLocalFile(text) : openStandardInput())
+    const write = (at: string): Promise<unknown> => volume.grid.write({ ...to, path: at }, bytes)
+    const existing = path === to.path ? undefined : await volume.find(path, { isLink: true })
+    await (!existing || (await volume.canOverwrite(existing)) ? write(path) : replaceEntry(volume, existing, write))
+    tally.file()
   }
   tally.end()
-  undecodable.requireNone()
+  failures.requireNone()
 }
 
 /** Implements `roost fs get`. */
@@ -79,17 +85,32 @@ export async function get(
   const matches = await expand(grid, sources)
   if (matches.length > 1 && !isDirectory) throw notDirectory(target)
   if (isDirectory) await makeLocalDirectory(target)
-  for (const source of matches) {
-    const entry = await grid.lookup(source)
-    const path = isDirectory ? join(target, copiedName(source) || source.volume) : target
-    await getTree({ grid, tally, options, namedPath: resolve(target) }, source, entry, path)
+  const [local, failures] = [new LocalTree(), new Failures(tally)]
+  const rules = options.force
+    ? ({ comparison: 'time-and-contents', replaces: 'trees' } as const)
+    : ({ comparison: 'time', replaces: 'nothing' } as const)
+  for (const [name, locations] of Map.groupBy(matches, ({ volume }) => volume)) {
+    const volume = new VolumeTree(context, name, grid)
+    const copying = new TreeCopy(new Download(volume, local, tally), { ...rules, tally, failures })
+    for (const location of locations) {
+      const source = await volume.require(location.path)
+      requireRecursive(options, source, textOf(location))
+      const path = isDirectory ? below(target, copiedName(location) || name) : target
+      const isNamed = source.type === 'directory' && resolve(path) === resolve(target)
+      await (source.type === 'directory' ? makeLocalDirectory(dirname(path)) : local.parts.scanBeside(path))
+      await copying.run({ source, path, existing: await local.find(path, { isLink: !isNamed }), relative: '', isNamed })
+      local.parts.removeFor(path)
+    }
   }
   tally.end()
+  failures.requireNone()
 }
 
 export interface TransferOptions extends CopyOptions {
   /** Returns without waiting for the daemon's transfers to finish. */
   readonly async?: true
+  /** Copies recursively, with owners, groups, attributes and ACLs. */
+  readonly archive?: true
 }
 
 /**
@@ -102,7 +123,11 @@ export function copy(
   target: string,
   options: TransferOptions,
 ): Promise<void> {
-  return copyOrMove(context, sources, target, { ...options, isMove: false })
+  return copyOrMove(context, sources, target, {
+    ...options,
+    ...(options.archive && { recursive: true }),
+    isMove: false,
+  })
 }
 
 /**
@@ -133,20 +158,21 @@ async function copyOrMove(
     matches.push(...('url' in location ? [location] : await expand(grid, [source])))
   }
   const started: TransferReport[] = []
+  const failures = new Failures(tally)
   for (const from of matches)
-    if ('volume' in from && 'volume' in to && from.volume === to.volume)
-      await (isMove ? moveWithin : copyWithin)(
-        { grid, tally, options, writer: newTreeWriter(grid, to, options) },
-        from,
-        await destinationResolver(grid, to, matches.length)(copiedName(from)),
-      )
-    else {
+    if ('volume' in from && 'volume' in to && from.volume === to.volume) {
+      const { path } = await destinationResolver(grid, to, matches.length)(copiedName(from))
+      const volume = new VolumeTree(context, to.volume, grid)
+      if (isMove) await volume.rename(from.path, path).then(() => tally.file())
+      else await copyWithin({ volume, tally, failures, options }, from.path, { path, isNamed: path === to.path })
+    } else {
       const into = matches.length > 1 ? asDirectory(to) : to
       const transfer = await startTransfer(grid, {
         from,
         to: into,
         isRecursive: options.recursive === true,
         isMove,
+        isArchive: options.archive,
         isForced: options.force,
       })
       started.push(transfer)
@@ -154,34 +180,33 @@ async function copyOrMove(
     }
   if (options.async) printStarted(context.output, started)
   else tally.end()
+  failures.requireNone()
 }
 
-interface CopyContext {
-  readonly grid: GridFiles
-  readonly tally: Tally
-  readonly options: CopyOptions
+type Target = Required<Pick<Placement, 'path' | 'isNamed'>>
+
+async function copyWithin(
+  {
+    volume,
+    tally,
+    failures,
+    options,
+  }: { volume: VolumeTree; tally: Tally; failures: Failures; options: TransferOptions },
+  path: string,
+  target: Target,
+): Promise<void> {
+  const source = await volume.require(path)
+  requireRecursive(options, source, volume.describe(path))
+  if (await volume.contains(source, target.path))
+    throw new RoostError('EINVAL', `${volume.describe(path)} cannot be copied into itself`)
+  const [replaces, isExtended] = [options.force ? 'trees' : 'entries', options.archive === true] as const
+  const rules = { comparison: 'nothing', replaces, isExtended, isMirror: isExtended, tally, failures } as const
+  await new TreeCopy(volumeCopier(volume, volume, tally), rules).run(await placeIn(volume, source, target))
 }
 
-interface VolumeCopy extends CopyContext {
-  readonly writer: TreeWriter
-}
-
-interface Upload extends VolumeCopy {
-  readonly undecodable: UndecodableNames
-}
-
-interface Download extends CopyContext {
-  /** The absolute path that the user gave as the destination. It may be a link to a directory. */
-  readonly namedPath: string
-}
-
-/** Returns a writer for one source. Two sources may have the same name, so they cannot share a writer. */
-function newTreeWriter(grid: GridFiles, { volume, path }: GridPath, { force }: CopyOptions): TreeWriter {
-  return new TreeWriter(volumeDestination(grid, volume), {
-    namedPath: path,
-    isForced: force === true,
-    newId: randomUUID,
-  })
+/** Looks up what a source replaces. A link that the user has named as the destination is followed. */
+async function placeIn(volume: VolumeTree, source: TreeEntry, { path, isNamed }: Target): Promise<Placement> {
+  return { source, path, isNamed, relative: '', existing: await volume.find(path, { isLink: !isNamed }) }
 }
 
 /**
@@ -214,166 +239,8 @@ function destinationResolver(
   }
 }
 
-/**
- * Uploads a local tree. Creates directories during the walk and uploads files concurrently. Follows a symbolic link
- * only if it is the source itself.
- */
-async function putTree(operation: Upload, source: string, target: GridPath): Promise<void> {
-  const { tally, options, writer, undecodable } = operation
-  const walk = async function* (from: string, to: GridPath): AsyncGenerator<() => Promise<void>, void, void> {
-    const isNamed = from === source
-    const found = await readLocal<Stats>(from, isNamed ? stat : lstat)
-    if (found.isDirectory()) {
-      requireRecursive(options, from)
-      await writer.writeDirectory(to.path, found.mode)
-      for (const name of await readLocal(from, (path) => readdir(path, 'buffer')))
-        if (isUtf8(name)) yield* walk(join(from, name.toString()), within(to, name.toString()))
-        else undecodable.add(join(from, escapeName(name)))
-    } else if (found.isFile()) yield () => putFile(operation, from, found, to)
-    else if (found.isSymbolicLink()) yield () => putLink(operation, from, to)
-    else if (isNamed) yield async () => putPiped(operation, await openLocalFile(from), to)
-    else tally.skip(from)
-  }
-  await runConcurrently(walk(source, target), PUT_CONCURRENCY)
-}
-
-/** Concurrent uploads. Higher than for downloads, which each read ahead, so that small files can be sent in batches. */
-const PUT_CONCURRENCY = 64
-
-async function putFile(
-  { grid, tally, writer }: Upload,
-  source: string,
-  { size, mode }: Stats,
-  target: GridPath,
-): Promise<void> {
-  await writer.writeFile(target.path, async (path) => {
-    if (size <= READ_BYTES) {
-      const bytes = await readLocal(source, () => readFileSync(source))
-      await grid.write({ ...target, path }, bytes, { mode })
-      tally.bytes(bytes.length)
-    } else {
-      tally.expect(size)
-      const bytes = tally.counting(await openLocalFile(source))
-      await grid.write({ ...target, path }, disposable(bytes), { mode, sizeBytes: size })
-    }
-  })
-  tally.file()
-}
-
-async function putLink({ tally, writer, undecodable }: Upload, source: string, { path }: GridPath): Promise<void> {
-  const linkTarget = await readLocal(source, () => readlink(source, 'buffer'))
-  if (!isUtf8(linkTarget)) return undecodable.add(source)
-  await writer.writeLink(path, linkTarget.toString())
-  tally.file()
-}
-
-async function putPiped(
-  { grid, tally, writer }: Upload,
-  bytes: AsyncIterable<Uint8Array>,
-  target: GridPath,
-): Promise<void> {
-  await writer.writeFile(target.path, (path) => grid.write({ ...target, path }, tally.counting(bytes)))
-  tally.file()
-}
-
-async function getTree(operation: Download, source: GridPath, entry: FileEntry, target: string): Promise<void> {
-  if (entry.type === 'directory') requireRecursive(operation.options, textOf(source))
-  const walk = async function* (): AsyncGenerator<() => Promise<void>, void, void> {
-    for await (const { location, entry: found, names } of walkTree(operation.grid, source, entry)) {
-      const path = join(target, ...names)
-      if (found.type === 'directory') await getDirectory(operation, found, path)
-      else yield () => getFile(operation, location, found, path)
-    }
-  }
-  await runConcurrently(walk())
-}
-
-async function getDirectory({ options, namedPath }: Download, { mode }: FileEntry, target: string): Promise<void> {
-  const existing = resolve(target) === namedPath ? undefined : await lstat(target).catch(() => undefined)
-  if (existing && !existing.isDirectory()) {
-    if (!options.force) throw alreadyExists(target)
-    await rm(target).catch((thrown: unknown) => Promise.reject(writeError(target, thrown)))
-  }
-  await makeLocalDirectory(target, copiedDirectoryMode(mode))
-}
-
-async function getFile(operation: CopyContext, source: GridPath, entry: FileEntry, target: string): Promise<void> {
-  const { grid, tally, options } = operation
-  const linkTarget = entry.type === 'link' ? (await grid.lookup(source, { isLink: true })).target! : undefined
-  const found = await lstat(target).catch(() => undefined)
-  const replacesDirectory = found?.isDirectory() === true
-  if (found && !options.force) {
-    // Accept an entry that an earlier attempt has already downloaded.
-    const isSame = found.isSymbolicLink()
-      ? (await readlink(target)) === linkTarget
-      : entry.type === 'file' &&
-        found.isFile() &&
-        found.size === entry.sizeBytes &&
-        found.mtime.getTime() === entry.modifiedMs
-    if (!isSame) throw alreadyExists(target)
-  } else if (linkTarget !== undefined) {
-    await rm(target, { force: true, recursive: replacesDirectory })
-      .then(() => symlink(linkTarget, target))
-      .catch((thrown: unknown) => Promise.reject(writeError(target, thrown)))
-  } else await fetchFile({ grid, tally, replacesDirectory }, source, entry, target)
-  tally.file()
-}
-
-async function moveWithin({ grid, tally }: CopyContext, source: GridPath, target: GridPath): Promise<void> {
-  await grid.change(target.volume, { type: 'rename', from: source.path, to: target.path })
-  tally.file()
-}
-
-/** Copies a file or tree within one volume. */
-async function copyWithin(operation: VolumeCopy, source: GridPath, target: GridPath): Promise<void> {
-  const { grid } = operation
-  const entry = await grid.lookup(source)
-  if (entry.type === 'directory') requireRecursive(operation.options, textOf(source))
-  // A snapshot shares its inode numbers with the live tree, so the check below would wrongly reject a restore.
-  const isSnapshot = source.path.split('/').find((name) => name !== '' && name !== '.') === SNAPSHOTS_NAME
-  if (entry.type === 'directory' && !isSnapshot && (await isBelow(grid, target, entry.inode)))
-    throw new RoostError('EINVAL', `${textOf(source)} cannot be copied into itself`)
-  const walk = async function* (): AsyncGenerator<() => Promise<void>, void, void> {
-    for await (const { location, entry: found, names } of walkTree(grid, source, entry)) {
-      const to = names.reduce(within, target)
-      if (found.type === 'directory') await operation.writer.writeDirectory(to.path, found.mode)
-      else yield () => copyFile(operation, location, found, to)
-    }
-  }
-  await runConcurrently(walk())
-}
-
-/**
- * Reports whether a path, which need not exist, is the given directory or lies inside it. Compares inodes, because `..`
- * and links give a directory many paths.
- */
-async function isBelow(grid: GridFiles, location: GridPath, directory: number): Promise<boolean> {
-  let at = (await grid.find(location)) ? location : { ...location, path: posix.dirname(location.path) }
-  for (let below: number | undefined; ; at = within(at, '..')) {
-    const { inode, type } = await grid.lookup(at)
-    if (inode === directory) return true
-    if (inode === below || type !== 'directory') return false
-    below = inode
-  }
-}
-
-async function copyFile(
-  { grid, tally, writer }: VolumeCopy,
-  source: GridPath,
-  entry: FileEntry,
-  target: GridPath,
-): Promise<void> {
-  if (entry.type === 'link') await writer.writeLink(target.path, (await grid.lookup(source, { isLink: true })).target!)
-  else await writer.writeFile(target.path, (to) => grid.change(target.volume, { type: 'copy', from: source.path, to }))
-  tally.file()
-}
-
-function alreadyExists(path: string): RoostError {
-  return new RoostError('CONFLICT', `${path} already exists`, { hint: 'use --force to replace it' })
-}
-
-function requireRecursive({ recursive }: CopyOptions, path: string): void {
-  if (!recursive) throw new RoostError('EISDIR', `${path} is a directory`)
+function requireRecursive({ recursive }: CopyOptions, { type }: TreeEntry, path: string): void {
+  if (type === 'directory' && !recursive) throw new RoostError('EISDIR', `${path} is a directory`)
 }
 
 function notDirectory(path: string): RoostError {

@@ -151,15 +151,19 @@ export class GridFiles {
       method = 'PUT',
       mode = NEW_MODE,
       sizeBytes,
+      modifiedMs,
       headers = {},
     }: {
       readonly method?: 'PUT' | 'PATCH' | 'POST'
       readonly mode?: number | undefined
       readonly sizeBytes?: number
+      readonly modifiedMs?: number
       readonly headers?: Headers
     } = {},
   ): Promise<FileEntry> {
-    const url = `${fileRouteOf(location)}?mode=${(mode & 0o777).toString(8).padStart(3, '0')}${sizeBytes === undefined ? '' : `&sizeBytes=${sizeBytes}`}`
+    const size = sizeBytes === undefined ? '' : `&sizeBytes=${sizeBytes}`
+    const time = modifiedMs === undefined ? '' : `&modifiedMs=${modifiedMs}`
+    const url = `${fileRouteOf(location)}?mode=${(mode & 0o777).toString(8).padStart(3, '0')}${size}${time}`
     const body = bytes instanceof Uint8Array ? bytes : ReadableStream.from(bytes)
     const init = { method, body, headers, duplex: 'half' }
     return (await (await this.#fetch(location.volume, url, init as RequestInit)).json()) as FileEntry

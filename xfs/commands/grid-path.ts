@@ -28,6 +28,11 @@ export function gridPath(text: string): GridPath {
   })
 }
 
+/** Parses a path, or the name of a volume, which stands for its root. */
+export function volumeOrPath(text: string): GridPath {
+  return gridPath(/^[a-z0-9][a-z0-9-]*$/.test(text) ? `${text}:` : text)
+}
+
 /** Returns the volume name in `home`, `home:` or `home:/`. */
 export function volumeName(text: string): string {
   return text.replace(/:\/?$/, '')

@@ -9,6 +9,7 @@ import type { LockCommandOptions } from './lock.ts'
 import type { RightsOptions } from './owners.ts'
 import type { EndOptions } from './read.ts'
 import { registerS3 } from './s3/index.ts'
+import type { FilterOption, MirrorOptions, SyncOptions } from './sync.ts'
 import { requireUtf8Arguments } from './utf8-arguments.ts'
 import type { KeyOptions } from './volume-keys.ts'
 import type { NewVolumeOptions, PolicyOptions } from './volumes.ts'
@@ -31,6 +32,7 @@ export const commands: CommandModule = {
       .description('store and manage files in volumes')
       .hook('preAction', requireUtf8Arguments)
     registerCopying(fs.commandsGroup('Copy files:'), context)
+    registerMirroring(fs, context)
     registerReading(fs.commandsGroup('Read files:'), context)
     registerChanging(fs.commandsGroup('Change files and permissions:'), context)
     registerVolumes(fs.commandsGroup('Manage volumes:'), context)
@@ -48,7 +50,7 @@ function registerVolumes(fs: Command, context: CommandContext): void {
   withTuning(fs.command('mk'))
     .description('create a volume')
     .argument('<volume>', 'volume name: 1 to 24 characters from a-z, 0-9 and "-"')
-    .option('--copies <count>', 'copies of each file (default: 3, or the number of stores if lower)', wholeNumber)
+    .option('--copies <count>', 'copies of each file (default: 3; a smaller grid adds them as it grows)', wholeNumber)
     .option('--quorum <count>', 'copies required before a write succeeds (default: a majority)', wholeNumber)
     .option('--quota <size>', 'limit on the total size of the files, for example 100GiB')
     .option('--encrypted', 'encrypt file contents, so that only users with the key can read them')
@@ -147,6 +149,14 @@ function registerSnapshots(fs: Command, context: CommandContext): void {
     .description('list the snapshots of a volume')
     .argument('<volume>', 'volume name')
     .action(async (volume: string) => (await import('./snapshots.ts')).listSnapshots(context, volumeName(volume)))
+  withMirroring(snap.command('restore'))
+    .description('bring files back from a snapshot, with their times, hard links, owners, attributes and ACLs')
+    .argument('<volume>', 'volume name')
+    .argument('<name>', 'snapshot name')
+    .argument('[paths...]', 'paths in the volume to restore (default: everything)')
+    .action(async (volume: string, name: string, paths: string[], options: MirrorOptions) =>
+      (await import('./sync.ts')).restoreSnapshot(context, { volume: volumeName(volume), name, paths }, options),
+    )
   snap
     .command('rm')
     .description('delete a snapshot and any data that only it refers to')
@@ -240,6 +250,7 @@ function registerCopying(fs: Command, context: CommandContext): void {
       '<paths...>',
       'sources, then the destination: VOLUME:/PATH, https://..., sftp://USER@HOST/PATH or file:///PATH',
     )
+    .option('-a, --archive', 'like -r, and also keep owners, groups, attributes and ACLs in volumes')
     .option('-r, --recursive', 'copy directories recursively')
     .option('--force', 'let a file or link replace a directory that is not empty')
     .option('--async', 'print the transfer ids and return without waiting')
@@ -252,6 +263,50 @@ function registerCopying(fs: Command, context: CommandContext): void {
     .option('--cancel', 'cancel the transfer and remove partially copied files')
     .action(async (id: string | undefined, options: { cancel?: true }) =>
       (await import('./transfers.ts')).transfers(context, id, options),
+    )
+}
+
+function withMirroring(command: Command): Command {
+  return command
+    .option('--delete', 'delete files in the destination that the source does not have')
+    .option('--force', 'let a file or link replace a directory that is not empty')
+    .option('-n, --dry-run', 'list the changes without making them')
+    .option('-v, --verbose', 'list each change')
+}
+
+function registerMirroring(fs: Command, context: CommandContext): void {
+  const filters: FilterOption[] = []
+  const collect = (name: FilterOption[0]) => (value: string) => filters.push([name, value])
+  withMirroring(fs.command('sync'))
+    .description('copy only what has changed to or from a volume, like rsync -aH')
+    .argument('<source>', `local path or ${PATH}; with a trailing slash, the directory's contents`)
+    .argument('<destination>', `local path or ${PATH}`)
+    .option('-c, --checksum', 'compare contents instead of modification times')
+    .option(
+      '--exclude <pattern>',
+      'neither copy nor delete files that match an rsync pattern; repeatable',
+      collect('exclude'),
+    )
+    .option('--include <pattern>', 'exempt files from the excludes that follow; repeatable', collect('include'))
+    .option('--exclude-from <file>', 'read exclude patterns from a file, one per line', collect('exclude-from'))
+    .option('-a, --archive', 'accepted for compatibility with rsync; always on')
+    .action(async (source: string, target: string, options: SyncOptions) =>
+      (await import('./sync.ts')).sync(context, source, target, { ...options, filters: filters.splice(0) }),
+    )
+  fs.command('export')
+    .description('write a volume or directory as a tar archive')
+    .argument('<source>', `volume name or ${PATH}`)
+    .argument('[file]', 'archive to write, compressed if it ends in .gz, .zst, .xz or .bz2 (default: standard output)')
+    .option('--force', 'replace an existing archive')
+    .action(async (source: string, file: string | undefined, options: { force?: true }) =>
+      (await import('./archive/index.ts')).exportArchive(context, source, file, options),
+    )
+  fs.command('import')
+    .description('unpack a tar archive into a volume, replacing files with the same names')
+    .argument('<file>', 'archive to read, which may be compressed; "-" for standard input')
+    .argument('<destination>', `volume name or ${PATH}`)
+    .action(async (file: string, target: string) =>
+      (await import('./archive/index.ts')).importArchive(context, file, target),
     )
 }
 

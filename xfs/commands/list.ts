@@ -40,21 +40,36 @@ export async function list(
     if (!['ENOENT', 'ELOOP'].includes(asRoostError(thrown).code)) throw thrown
     return grid.lookup(location, { isLink: true })
   })
-  const entries: Named[] = []
-  if (locations.length > 1)
-    for (const one of locations)
-      entries.push({ name: one.path.slice(1), ...(await grid.lookup(one, { isLink: true })) })
-  else if (found.type !== 'directory') entries.push({ name: nameOf(location), ...found })
-  else if (long || output.json) for await (const entry of grid.list(location)) entries.push(entry)
-  else for await (const names of grid.names(location)) output.line(names.map(nameText).join('\n'))
-  output.document({ entries })
-  if (entries.length === 0) return
-  const directory = found.type === 'directory' ? location : { ...location, path: posix.dirname(location.path) }
-  if (!long) return output.line(entries.map(({ name }) => nameText(name)).join('\n'))
-  const members = await loadMemberNames(context)
-  output.table(await Promise.all(entries.map((entry) => row(grid, directory, entry, members))), COLUMNS)
+  const entries = async function* (): AsyncGenerator<Named, void, void> {
+    if (locations.length > 1)
+      for (const one of locations) yield { name: one.path.slice(1), ...(await grid.lookup(one, { isLink: true })) }
+    else if (found.type === 'directory') yield* grid.list(location)
+    else yield { name: nameOf(location), ...found }
+  }
+  if (output.json) return output.list('entries', entries())
+  if (!long && locations.length === 1 && found.type === 'directory')
+    for await (const names of grid.names(location)) {
+      output.line(names.map(nameText).join('\n'))
+      await output.drained()
+    }
+  else if (!long) for await (const { name } of entries()) output.line(nameText(name))
+  else {
+    const directory = found.type === 'directory' ? location : { ...location, path: posix.dirname(location.path) }
+    const members = await loadMemberNames(context)
+    const rows: Record<string, string | number>[] = []
+    let isContinued = false
+    for await (const entry of entries()) {
+      if (rows.push(await row(grid, directory, entry, members)) < ROWS_COUNT_MAX) continue
+      output.table(rows.splice(0), COLUMNS, { isContinued })
+      isContinued = true
+      await output.drained()
+    }
+    if (rows.length > 0) output.table(rows, COLUMNS, { isContinued })
+  }
 }
 
+/** The number of rows of a long listing that are aligned together, which bounds its memory. */
+const ROWS_COUNT_MAX = 10_000
 const COLUMNS = ['mode', 'links', 'owner', 'group', 'size', 'modified', 'name']
 
 async function row(
@@ -120,9 +135,9 @@ export async function usage(context: CommandContext, path: string): Promise<void
 export async function showSpace(context: CommandContext): Promise<void> {
   const grid = new GridFiles(context)
   const { output } = context
-  const [listing, { stores }] = await Promise.all([grid.volumes(), grid.get<StoreList>('/stores')])
+  const [listing, { stores, fullStores }] = await Promise.all([grid.volumes(), grid.get<StoreList>('/stores')])
   const volumes = await Promise.all(reachableVolumes(listing).map((name) => grid.get<VolumeReport>(`/volumes/${name}`)))
-  output.document({ ...listing, volumes, stores })
+  output.document({ ...listing, volumes, stores, fullStores })
   const volumeRows = volumes.map(({ name, usedBytes, quotaBytes, inodesCount, copiesCount, quorumCount }) => ({
     volume: name,
     used: sizeText(usedBytes),
@@ -143,9 +158,13 @@ export async function showSpace(context: CommandContext): Promise<void> {
   if (reserved.length > 0) output.table(reserved, ['volume', 'reserved', 'by', 'for'])
   const nodeName = await loadNodeNames(context)
   output.table(
-    stores.map(({ id, freeBytes, zone = '' }) => ({ store: nodeName(id), free: sizeText(freeBytes), zone })),
+    [
+      ...stores.map(({ id, freeBytes, zone = '' }) => ({ store: nodeName(id), free: sizeText(freeBytes), zone })),
+      ...(fullStores ?? []).map((id) => ({ store: nodeName(id), free: 'full', zone: '' })),
+    ],
     ['store', 'free', 'zone'],
   )
+  if (fullStores) output.progress('a full store frees the space of deleted files as soon as a write needs it')
   reportUnreachable(output, listing)
 }
 

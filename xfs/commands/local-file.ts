@@ -19,8 +19,12 @@ export async function readLocal<Result>(
   try {
     return await read(path)
   } catch (cause) {
-    throw new RoostError('FILE_UNREADABLE', `cannot read ${path}: ${diskFault(cause).words}`, { cause })
+    throw readError(path, cause)
   }
+}
+
+export function readError(path: string, cause: unknown): RoostError {
+  return new RoostError('FILE_UNREADABLE', `cannot read ${path}: ${diskFault(cause).words}`, { cause })
 }
 
 /**
@@ -50,10 +54,10 @@ export function writeError(path: string, cause: unknown): RoostError {
 }
 
 /** Creates a directory and its parents unless they exist. Node's recursive `mkdir` hangs in places such as /proc. */
-export async function makeLocalDirectory(path: string, mode?: number): Promise<void> {
+export async function makeLocalDirectory(path: string): Promise<void> {
   if (await isDirectory(path)) return
   if (dirname(path) !== path) await makeLocalDirectory(dirname(path))
-  await mkdir(path, { mode }).catch(async (thrown: unknown) => {
+  await mkdir(path).catch(async (thrown: unknown) => {
     // Another process may have created it in the meantime.
     if (!(await isDirectory(path))) throw writeError(path, thrown)
   })

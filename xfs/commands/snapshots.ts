@@ -32,7 +32,9 @@ export async function listSnapshots(context: CommandContext, volume: string): Pr
 export async function removeSnapshot(context: CommandContext, volume: string, name: string): Promise<void> {
   await new GridFiles(context).send(volume, 'DELETE', `/volumes/${volume}/snapshots/${encodeURIComponent(name)}`)
   context.output.document({ volume, name })
-  context.output.line(`removed snapshot ${pathOf(volume, name)}; its space will be freed within a few hours`)
+  context.output.line(
+    `removed snapshot ${pathOf(volume, name)}; its space will be freed within a few hours, or sooner if it is needed`,
+  )
 }
 
 function pathOf(volume: string, name: string): string {

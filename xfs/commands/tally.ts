@@ -51,18 +51,31 @@ export class Tally {
   /** Reports a socket, pipe or device that is not copied. */
   skip(path: string): void {
     this.#skippedCount++
+    this.warn(`skipped ${path}: it is a socket, pipe or device`)
+  }
+
+  warn(text: string): void {
+    this.clear()
+    this.#output.progress(text, 'warning')
+  }
+
+  /** Clears the progress line to make way for other output. */
+  clear(): void {
     this.#line.end()
-    this.#output.progress(`skipped ${path}: it is a socket, pipe or device`, 'warning')
+  }
+
+  get totals(): { readonly filesCount: number; readonly bytes: number; readonly skippedCount?: number } {
+    return {
+      filesCount: this.#filesCount,
+      bytes: this.#bytes,
+      ...(this.#skippedCount > 0 && { skippedCount: this.#skippedCount }),
+    }
   }
 
   /** Clears the progress line and prints the totals if `--json` is set. */
   end(): void {
-    this.#line.end()
-    this.#output.document({
-      filesCount: this.#filesCount,
-      bytes: this.#bytes,
-      ...(this.#skippedCount > 0 && { skippedCount: this.#skippedCount }),
-    })
+    this.clear()
+    this.#output.document(this.totals)
   }
 
   #showProgress(): void {

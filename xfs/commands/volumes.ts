@@ -76,7 +76,9 @@ export async function removeVolume(
   await grid.send(name, 'DELETE', `/volumes/${name}?${new URLSearchParams({ id })}`)
   await context.keys.remove(name)
   context.output.document({ name, id })
-  context.output.line(`removed volume ${name} (${content}); its space will be freed within an hour`)
+  context.output.line(
+    `removed volume ${name} (${content}); its space will be freed within an hour, or sooner if it is needed`,
+  )
 }
 
 /** Implements `roost fs revoke`: invalidates capabilities that would otherwise stay valid for several minutes. */
@@ -117,6 +119,7 @@ function requireWithin(option: string, count: number | undefined, [least, most]:
 function policyText({ copiesCount, quorumCount, quotaBytes, keyId, ...tuning }: VolumeReport): string {
   const parts = [
     `${countText(copiesCount, 'copy', 'copies')}, write quorum ${quorumCount}`,
+    tuning.wantedCopiesCount && `growing to ${tuning.wantedCopiesCount} copies as machines join`,
     tuning.spareCount && `up to ${countText(tuning.spareCount, 'spare copy', 'spare copies')} for queued jobs`,
     tuning.stripeCount && `striped across ${countText(tuning.stripeCount, 'store')}`,
     quotaBytes !== undefined && `quota ${sizeText(quotaBytes)}`,

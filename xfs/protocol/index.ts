@@ -27,5 +27,6 @@ export {
 } from './objects.ts'
 export { rankStores, type StoreOffer } from './placement.ts'
 export { Batches, runConcurrently } from './concurrency/index.ts'
-export { copiedDirectoryMode, TreeWriter, type Destination, type DestinationEntry } from './tree-writer.ts'
+export { copiedMode, TreeWriter, type Destination, type DestinationEntry } from './tree-writer.ts'
 export { escapeName, UndecodableNames } from './undecodable-names.ts'
+export { HardLinks } from './hard-links.ts'

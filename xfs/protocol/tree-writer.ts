@@ -49,14 +49,15 @@ export class TreeWriter {
     this.#options = options
   }
 
-  /** Keeps an existing directory, or creates one with the source's mode plus full access for the owner. */
-  async writeDirectory(path: string, sourceMode: number): Promise<void> {
+  /** Creates a directory with the source's mode plus full access for the owner. Returns false if it exists. */
+  async writeDirectory(path: string, sourceMode: number): Promise<boolean> {
     const isNamed = path === this.#options.namedPath
     const existing = await (isNamed ? this.#destination.lookup(path) : this.#findExisting(path))
-    if (existing?.type === 'directory') return
+    if (existing?.type === 'directory') return false
     if (existing && !isNamed) await this.#destination.remove(path, existing.type)
     await this.#destination.makeDirectory(path, copiedDirectoryMode(sourceMode))
     this.#created.add(path)
+    return true
   }
 
   /** Creates or replaces a file. `write` must write the contents atomically to the path that it is given. */
@@ -71,6 +72,12 @@ export class TreeWriter {
     if (!existing) return this.#destination.makeLink(path, target)
     if (existing.type === 'link' && (await this.#destination.readLink(path)) === target) return
     await this.#replace(path, existing, (temporary) => this.#destination.makeLink(temporary, target))
+  }
+
+  /** Creates a further name for a file that this copy has written. */
+  async writeHardLink(path: string, link: (path: string) => Promise<void>): Promise<void> {
+    const existing = await this.#findExisting(path)
+    await (existing ? this.#replace(path, existing, link) : link(path))
   }
 
   /** Returns the entry that a write to `path` has to replace, if any. */
@@ -114,8 +121,17 @@ export class TreeWriter {
 }
 
 /** Returns the mode for the copy of a directory. The owner needs full access in order to fill it. */
-export function copiedDirectoryMode(sourceMode: number): number {
+function copiedDirectoryMode(sourceMode: number): number {
   return (sourceMode & 0o777) | 0o700
+}
+
+/**
+ * Returns the mode that an entry of a volume gets from a source that brings no ACL. If the entry has one, the copy may
+ * close access, but otherwise leaves it to the ACL, whose mask the group bits are.
+ */
+export function copiedMode(sourceMode: number, copy?: { readonly mode: number; readonly members?: unknown }): number {
+  if (!copy?.members) return sourceMode
+  return (sourceMode & ~0o077) | (copy.mode & ((sourceMode & 0o070 ? 0o070 : 0) | (sourceMode & 0o007)))
 }
 
 function parentOf(path: string): string {

@@ -5,6 +5,7 @@ import type { fileRoutes } from './routes.ts'
 import type { s3Routes } from './s3-routes.ts'
 import type { snapshotRoutes } from './snapshot-routes.ts'
 import type { transferRoutes } from './transfers/index.ts'
+import type { treeRoutes } from './trees/index.ts'
 import type { maintenanceRoutes } from './maintenance-routes.ts'
 
 /** The type of all file routes, for the typed client: `hc<FileApp>('http://roost/xfs', { fetch })`. */
@@ -16,5 +17,6 @@ export type FileApp = ReturnType<
   | typeof s3Routes
   | typeof snapshotRoutes
   | typeof transferRoutes
+  | typeof treeRoutes
   | typeof maintenanceRoutes
 >

@@ -1,4 +1,5 @@
 import { constants, open, type FileHandle } from 'node:fs/promises'
+import { nonZeroRuns } from '../../common/index.ts'
 import { diskFault, free, RoostError } from '../../overlay/index.ts'
 import type { OpenFile } from '../protocol/index.ts'
 
@@ -35,7 +36,8 @@ export async function deliver(
   for await (const chunk of read(0, entry.sizeBytes, signal)) {
     signal.throwIfAborted()
     try {
-      await writeAt(handle, chunk, position)
+      await Promise.all(Array.from(nonZeroRuns(chunk, position), (run) => writeAt(handle, ...run)))
+      if (position + chunk.length === entry.sizeBytes) await handle.truncate(entry.sizeBytes)
     } catch (cause) {
       const { code, words } = diskFault(cause)
       throw new RoostError(code ?? 'DIRECTORY_UNWRITABLE', `cannot write ${file}: ${words}`, { cause })

@@ -68,6 +68,7 @@ export async function putFile({ files }: Writers, location: FileLocation, contex
   const written = files.write(volume, path, bodyOf(context, context.env.chunks), {
     ...options,
     member,
+    modifiedMs: timeOf(context.req.query('modifiedMs')),
     ...(Number.isSafeInteger(expectedBytes) && { expectedBytes }),
   })
   return respondToWrite(written, context)
@@ -178,6 +179,12 @@ async function matchingVersion(
   const failed = failedPrecondition(header, entry && validatorsOf(entry), 'write')
   if (failed) throw posixError('ESTALE', path, entry ? `the precondition ${failed} failed` : 'the file does not exist')
   return entry?.version ?? 0
+}
+
+function timeOf(text: string | undefined): number | undefined {
+  if (text === undefined) return undefined
+  if (/^\d{1,15}$/.test(text)) return Number(text)
+  throw new RoostError('USAGE', `query.modifiedMs: invalid time ${text}`, { hint: 'use Unix time in milliseconds' })
 }
 
 function modeOf(text = '644'): number {

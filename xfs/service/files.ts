@@ -55,7 +55,7 @@ export class Files {
 
   async make({ name, copiesCount, quorumCount, keyId, ...rest }: NewVolume, member: Member): Promise<VolumeReport> {
     await this.#dependencies.volumes.requireNotLeaderless(name)
-    // The cached list can be arbitrarily old, and the default lasts for the life of the volume.
+    // The cached list can be arbitrarily old.
     if (copiesCount === undefined) await this.#dependencies.stores.renew()
     const storesCount = (await this.#dependencies.stores.offers()).length
     const copies = copiesCount ?? Math.max(1, Math.min(COPIES_COUNT, storesCount))
@@ -63,7 +63,9 @@ export class Files {
     if (quorum > copies)
       throw new RoostError('USAGE', `write quorum ${quorum} exceeds the number of copies (${copies})`)
     const key = keyId === undefined ? {} : { keyId: Buffer.from(keyId, 'hex') }
-    const policy = { copiesCount: copies, quorumCount: quorum, ...rest, ...key }
+    const wanted = copiesCount ?? COPIES_COUNT
+    const goal = { copiesCount: wanted, quorumCount: quorumCount ?? Math.floor(wanted / 2) + 1 }
+    const policy = { copiesCount: copies, quorumCount: quorum, goal, ...rest, ...key }
     return toVolumeReport(name, await this.#dependencies.volumes.make(name, member, policy))
   }
 
@@ -87,7 +89,9 @@ export class Files {
   }
 
   async stores(): Promise<StoreList> {
-    return { stores: [...(await this.#dependencies.stores.offers())] }
+    const { stores } = this.#dependencies
+    const [fullStores] = await Promise.all([stores.full(), stores.renew()])
+    return { stores: [...(await stores.offers())], ...(fullStores.length > 0 && { fullStores: [...fullStores] }) }
   }
 
   async lookup(
@@ -217,6 +221,11 @@ export class Files {
     return toFileEntry(await this.#dependencies.writer.write(this.#use(name, member), path, body, options))
   }
 
+  /** Returns direct access to a volume's catalog for a member. */
+  session(name: string, member: Member): VolumeSession {
+    return this.#use(name, member)
+  }
+
   #use(name: string, member: Member): VolumeSession {
     return new VolumeSession(this.#of(name), member, this.#dependencies.host)
   }
@@ -257,7 +266,13 @@ export function toFileEntry({ attributes = {}, ...entry }: Entry): FileEntry {
 /** Converts a catalog's volume information to its API form. */
 export function toVolumeReport(
   name: string,
-  { type: _type, epoch: _epoch, format: _format, keyId, ...info }: VolumeInfo,
+  { type: _type, epoch: _epoch, format: _format, fence: _fence, goal, keyId, ...info }: VolumeInfo,
 ): VolumeReport {
-  return { name, ...info, ...(keyId && { keyId: Buffer.from(keyId).toString('hex') }) }
+  const isGrowing = goal !== undefined && goal.copiesCount > info.copiesCount
+  return {
+    name,
+    ...info,
+    ...(isGrowing && { wantedCopiesCount: goal.copiesCount }),
+    ...(keyId && { keyId: Buffer.from(keyId).toString('hex') }),
+  }
 }

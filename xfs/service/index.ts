@@ -15,6 +15,7 @@ export type {
   Writable,
 } from './schemas.ts'
 export type { SnapshotList } from './snapshot-routes.ts'
+export type { FileMetadata, Subtree, SubtreeEntry } from './trees/index.ts'
 export { startFiles } from './start.ts'
 export type { Scrubbed } from './maintenance-schemas.ts'
 export type { NewTransfer, TransferLocation, TransferReport } from './transfers/index.ts'

@@ -184,7 +184,7 @@ export function fileRoutes({ files, parts, members }: FileRouteDependencies) {
     method: 'put',
     path: filePath,
     summary: 'Atomically create or replace a file of any size',
-    description: `${SIGNED} \`If-Match\` requires the file to have an \`ETag\`, and \`If-None-Match: *\` requires that it does not exist. The other preconditions of RFC 9110 and \`Content-MD5\` are checked too. The query parameter \`mode\` sets the mode of a new file, and \`sizeBytes\` announces the size of a chunked upload.`,
+    description: `${SIGNED} \`If-Match\` requires the file to have an \`ETag\`, and \`If-None-Match: *\` requires that it does not exist. The other preconditions of RFC 9110 and \`Content-MD5\` are checked too. The query parameter \`mode\` sets the mode of a new file, \`modifiedMs\` sets the modification time, and \`sizeBytes\` announces the size of a chunked upload.`,
     request: { params: fileParams, body: { content: bytes } },
     responses: json(entrySchema, 'The data has reached the write quorum'),
   })

@@ -45,6 +45,9 @@ export const volumeSchema = z
     creator: peer.optional().openapi({ description: 'The former owner, after a handover.' }),
     copiesCount: count.openapi({ description: 'The number of copies of each object.' }),
     quorumCount: count.openapi({ description: 'The number of copies required before a write succeeds.' }),
+    wantedCopiesCount: count
+      .optional()
+      .openapi({ description: 'The number of copies that the volume will reach as stores join, if that is more.' }),
     quotaBytes: count.optional(),
     keyId: keyId.optional(),
     ...tuningFields,
@@ -65,7 +68,7 @@ export const newVolumeSchema = z.object({
     .min(1)
     .max(COPIES_COUNT_MAX)
     .optional()
-    .openapi({ description: 'Default: 3, or the number of stores if lower.' }),
+    .openapi({ description: 'Default: 3. In a smaller grid, the volume gains them as stores join.' }),
   quorumCount: z
     .int()
     .min(1)
@@ -191,6 +194,7 @@ export const deliverySchema = z.object({
 
 export const storesSchema = z.object({
   stores: z.array(z.object({ id: peer, freeBytes: count, zone: text.optional() })),
+  fullStores: z.array(peer).optional().openapi({ description: 'The stores without free space, if any.' }),
 })
 
 export const healthSchema = z

@@ -15,6 +15,7 @@ import {
   FILES_POLICY_SCHEMA,
   FileWriter,
   Losses,
+  Reclaimer,
   Repair,
   Stores,
   Volumes,
@@ -37,6 +38,7 @@ import { lazyGateway, s3Routes } from './s3-routes.ts'
 import { Scrubbing } from './scrubbing.ts'
 import { snapshotRoutes } from './snapshot-routes.ts'
 import { transferRoutes, Transfers } from './transfers/index.ts'
+import { treeRoutes } from './trees/index.ts'
 import { fileTables } from './tables.ts'
 import { TemporaryUrls } from './temporary-urls.ts'
 import { VolumeMaintenance } from './maintenance.ts'
@@ -55,7 +57,7 @@ export async function startFiles(pluginHost: Host): Promise<RunningPlugin> {
   const host = { ...dataHost(pluginHost, stopping.signal), createCatalogElsewhere: catalogCreatorOf(pluginHost) }
   pluginHost.policy.declare(FILES_POLICY_SCHEMA)
   const directory = join(pluginHost.dataDir, 'store')
-  const volumes = new Volumes(host)
+  const volumes: Volumes = new Volumes(host, () => transport.objects)
   const losses = new Losses(volumes)
   const capacityBytes = pluginHost.isClient ? 0 : await capacityOf(pluginHost)
   const store = await openStore({
@@ -75,7 +77,9 @@ export async function startFiles(pluginHost: Host): Promise<RunningPlugin> {
       },
     }
   const { check } = new Capabilities(host, volumes)
-  const transport = startTransport({ host: pluginHost, store, check }, { port: portOf(pluginHost) })
+  const collector = new Collector({ host, store, volumes, losses })
+  const reclaimer = new Reclaimer({ host, store, volumes, collector })
+  const transport = startTransport({ host: pluginHost, store, check, reclaimer }, { port: portOf(pluginHost) })
   const stores = new Stores(host)
   const parts = { host, objects: transport.objects, stores }
   const fileAccess = { host, volumes, reader: new FileReader(parts), writer: new FileWriter(parts) }
@@ -93,8 +97,8 @@ export async function startFiles(pluginHost: Host): Promise<RunningPlugin> {
     },
     new CatalogInspector(host, stores, store),
   )
-  // The collector rejects when the node stops.
-  new Collector({ host, store, volumes, losses }).run().catch(() => {})
+  // These loops reject when the node stops.
+  for (const loop of [collector, reclaimer]) loop.run().catch(() => {})
   const stopOffering = host.nodes.offer('xfs', () => ({
     ...storeAttributesOf(pluginHost, store, capacityBytes),
     CatalogFormat: CATALOG_FORMAT,
@@ -133,6 +137,7 @@ export async function startFiles(pluginHost: Host): Promise<RunningPlugin> {
         maintenanceRoutes({ maintenance, scrubbing, members }),
         snapshotRoutes({ host, volumes, members }),
         transferRoutes({ transfers, members }),
+        treeRoutes({ files, members }),
         nameRoutes({ files, temporaryUrls, members }),
         s3Routes(s3),
         catalogRoutes(volumes, members),

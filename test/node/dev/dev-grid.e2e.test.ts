@@ -127,10 +127,14 @@ describe('a dev grid', () => {
     await statesBecome({ 'dev-1': 'alive', 'dev-2': 'alive', 'dev-3': 'alive' })
   })
 
-  test("checks all nodes, warns about a volume with few copies, and keeps other owners' paths private", async () => {
+  test("checks all nodes, warns about missing copies but not about a chosen number, and keeps other owners' paths private", async () => {
     expect((await run(['fs', 'mk', 'thin', '--copies', '1'])).status).toBe(0)
+    expect((await run(['fs', 'mk', 'thick', '--copies', '4', '--quorum', '1'])).status).toBe(0)
+    expect((await run(['fs', 'put', import.meta.filename, 'thick:/'])).status).toBe(0)
+    await run(['fs', 'health', 'thick', '--now'])
     const report = async () => (await run(['doctor', '--grid'])).stdout
-    await expect.poll(report, { timeout: 45_000 }).toMatch(/volume thin +keeps 1 copy, but the grid could hold 3/)
+    await expect.poll(report, { timeout: 45_000 }).toMatch(/volume thick +1 of 1 objects have fewer than 4 copies/)
+    expect(await report()).not.toContain('volume thin')
     const { nodes } = JSON.parse((await run(['doctor', '--grid', '--json'])).stdout)
     expect(nodes).toMatchObject([{ name: 'dev-1' }, { name: 'dev-2' }, { name: 'dev-3' }])
     expect(nodes[1].checks).toContainEqual(expect.objectContaining({ name: 'disk' }))

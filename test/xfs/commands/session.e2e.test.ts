@@ -223,13 +223,13 @@ test('put reads from a pipe, and needs a destination name for it', async () => {
   await expect(fs('put', join(machine.dataDir, SOCKET_NAME), 'home:/piped')).rejects.toThrow('FILE_UNREADABLE')
 })
 
-test('a copied directory keeps its mode, with full access for the owner added', async () => {
+test('a copied directory keeps its mode, even a read-only one', async () => {
   mkdirSync(join(machine.home, 'closed'))
   chmodSync(join(machine.home, 'closed'), 0o500)
   await fs('put', '-r', 'closed', 'home:/')
-  expect(await entryOf('/closed')).toMatchObject({ mode: 0o700 })
+  expect(await entryOf('/closed')).toMatchObject({ mode: 0o500 })
   await fs('get', '-r', 'home:/closed', 'closed-too')
-  expect(statSync(join(machine.home, 'closed-too')).mode & 0o777).toBe(0o700)
+  expect(statSync(join(machine.home, 'closed-too')).mode & 0o777).toBe(0o500)
 })
 
 test('get creates the destination directory, and reports an unwritable destination', async () => {
@@ -284,6 +284,7 @@ test('an interrupted get resumes unless the file has changed', async () => {
     const fetch: CommandContext['fetch'] = async (url, init) => {
       if (String(url).endsWith('/deliveries')) {
         await meanwhile?.()
+        meanwhile = undefined
         return Response.json({ isDelivered: false })
       }
       const response = await client.fetch(url, init)
@@ -300,17 +301,21 @@ test('an interrupted get resumes unless the file has changed', async () => {
   const [first, second] = [randomBytes(12 * MIB), randomBytes(12 * MIB)]
   await client.write('home:/large', first)
   await expect(fetchUpTo(10.5 * MIB)).rejects.toMatchObject({ hint: expect.stringContaining('to resume') })
-  expect(await fetchUpTo(Infinity)).toBe(3 * MIB)
+  expect(await fetchUpTo(Infinity)).toBe(2 * MIB)
   expect(readFileSync(join(directory, 'large')).equals(first)).toBe(true)
   expect(readdirSync(directory)).toEqual(['large'])
 
+  rmSync(join(directory, 'large'))
   await expect(fetchUpTo(10.5 * MIB)).rejects.toThrow('cut')
   await client.write('home:/large', second)
-  expect(await fetchUpTo(Infinity)).toBe(12 * MIB)
+  // The first chunk is fetched once more, to confirm that it differs.
+  expect(await fetchUpTo(Infinity)).toBe(13 * MIB)
+  expect(readdirSync(directory)).toEqual(['large'])
   expect(readFileSync(join(directory, 'large')).equals(second)).toBe(true)
 
   // The name refers to a different file during the first attempt only.
   await client.write('home:/other', first)
+  rmSync(join(directory, 'large'))
   const swap = async (): Promise<void> => {
     for (const [from, to] of [
       ['large', 'aside'],

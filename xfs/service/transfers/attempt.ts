@@ -36,14 +36,14 @@ export async function attempt(record: Readonly<TransferRecord>, context: Attempt
   try {
     if (!record.isPlaced) await context.place(await resolveDestination(to, record))
     const temporaryPath = below(posix.dirname(pathOf(record.to)), `.roost-${record.id}.part`)
-    const { isRecursive, isMove = false, isForced = false, beginningsCount } = record
+    const { isRecursive, isMove = false, isArchive = false, isForced = false, beginningsCount } = record
     const isThere = async (site: Site, location: TransferLocation) =>
       (await site.lookup(pathOf(location), { isLink: true })) !== undefined
     // The move had finished, but the daemon stopped before recording that.
     if (isMove && beginningsCount > 1 && !(await isThere(from, record.from)) && (await isThere(to, record.to))) return
     // A web server has no entries to inspect or replace: a PUT is all that it takes.
     const isNameDerived = record.isNameDerived === true && schemeOf(record.to) !== 'web'
-    const options = { isRecursive, isMove, isForced, isNameDerived, temporaryPath, progress, signal }
+    const options = { isRecursive, isMove, isArchive, isForced, isNameDerived, temporaryPath, progress, signal }
     try {
       await copy(toEndpoint(from, record.from), toEndpoint(to, record.to), options)
     } catch (thrown) {

@@ -20,6 +20,10 @@ export const newTransferSchema = z.object({
   to: locationSchema.openapi({ description: 'If this is an existing directory, the source is copied into it.' }),
   isRecursive: z.boolean().optional().openapi({ description: 'Copy directories recursively.' }),
   isMove: z.boolean().optional().openapi({ description: 'Remove each source file once it has been copied.' }),
+  isArchive: z
+    .boolean()
+    .optional()
+    .openapi({ description: 'Between volumes, also copy owners, groups, attributes and ACLs, as a move does.' }),
   isForced: z
     .boolean()
     .optional()
@@ -33,6 +37,7 @@ export const transferSchema = z
     to: locationSchema,
     isRecursive: z.boolean(),
     isMove: z.boolean().optional(),
+    isArchive: z.boolean().optional(),
     isForced: z.boolean().optional(),
     state: z.enum(['waiting', 'running', 'done', 'failed', 'cancelled']),
     createdMs: count,

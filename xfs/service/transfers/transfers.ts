@@ -36,7 +36,7 @@ export class Transfers {
 
   /** Queues a transfer. Throws `BUSY` if the queue is full. */
   async start(
-    { from, to, isRecursive = false, isMove, isForced }: NewTransfer,
+    { from, to, isRecursive = false, isMove, isArchive, isForced }: NewTransfer,
     member: string,
   ): Promise<TransferReport> {
     for (const location of [from, to]) schemeOf(location)
@@ -54,6 +54,7 @@ export class Transfers {
       to,
       isRecursive,
       ...(isMove && { isMove }),
+      ...(isArchive && { isArchive }),
       ...(isForced && { isForced }),
       isPlaced: false,
       state: 'waiting',

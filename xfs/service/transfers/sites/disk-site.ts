@@ -1,8 +1,10 @@
 import { isUtf8 } from 'node:buffer'
-import { createReadStream, createWriteStream, type Stats } from 'node:fs'
+import { createReadStream, type Stats } from 'node:fs'
 import {
   chmod,
+  link,
   lstat,
+  lutimes,
   mkdir,
   open,
   readdir,
@@ -15,7 +17,7 @@ import {
   unlink,
 } from 'node:fs/promises'
 import { dirname } from 'node:path'
-import { pipeline } from 'node:stream/promises'
+import { nonZeroRuns } from '../../../../common/index.ts'
 import { diskFault, RoostError, type ErrorCode } from '../../../../overlay/index.ts'
 import { below, escapeName } from '../../../protocol/index.ts'
 import type { OpenedFile, Site, SiteEntry, WriteOptions } from './site.ts'
@@ -56,7 +58,7 @@ export class DiskSite implements Site {
     { mode, temporaryPath, signal }: WriteOptions,
   ): Promise<void> {
     try {
-      await pipeline(bytes, createWriteStream(temporaryPath, { mode: 0o600, flush: true }), { signal })
+      await writeSparse(temporaryPath, bytes)
       await chmod(temporaryPath, mode)
       await rename(temporaryPath, path)
       await syncName(path)
@@ -87,6 +89,17 @@ export class DiskSite implements Site {
     await symlink(target, path).catch(failed(path))
   }
 
+  async makeHardLink(existing: string, path: string): Promise<void> {
+    await link(existing, path).catch(failed(path))
+    await syncName(path).catch(failed(path))
+  }
+
+  async setMetadata(path: string, { type, mode, modifiedMs }: SiteEntry): Promise<void> {
+    if (type === 'directory')
+      await chmod(path, (mode & 0o1777) | ((await stat(path)).mode & 0o2000)).catch(failed(path))
+    if (modifiedMs !== undefined) await lutimes(path, new Date(), new Date(modifiedMs)).catch(failed(path))
+  }
+
   async remove(path: string, type: SiteEntry['type']): Promise<void> {
     await (type === 'directory' ? rmdir : unlink)(path).catch(failed(path))
   }
@@ -106,12 +119,25 @@ async function syncName(path: string): Promise<void> {
   await directory?.sync()
 }
 
+async function writeSparse(path: string, chunks: AsyncIterable<Uint8Array>): Promise<void> {
+  await using file = await open(path, 'w', 0o600)
+  let sizeBytes = 0
+  for await (const chunk of chunks) {
+    for (const [run, position] of nonZeroRuns(chunk, sizeBytes))
+      for (let at = 0; at < run.length;) at += (await file.write(run, at, run.length - at, position + at)).bytesWritten
+    sizeBytes += chunk.length
+  }
+  await file.truncate(sizeBytes)
+  await file.sync()
+}
+
 function toSiteEntry(found: Stats): SiteEntry {
-  const mode = found.mode & 0o777
-  if (found.isFile()) return { type: 'file', mode }
-  if (found.isDirectory()) return { type: 'directory', mode }
-  if (found.isSymbolicLink()) return { type: 'link', mode }
-  return { type: 'special', mode }
+  const entry = { mode: found.mode & 0o777, modifiedMs: Math.max(0, Math.floor(found.mtimeMs)) }
+  // A rounded inode number could make two files look like one.
+  const links = Number.isSafeInteger(found.ino) && { inode: `${found.dev}:${found.ino}`, linksCount: found.nlink }
+  if (found.isFile()) return { type: 'file', ...entry, ...links }
+  if (found.isDirectory()) return { type: 'directory', ...entry }
+  return { type: found.isSymbolicLink() ? 'link' : 'special', ...entry }
 }
 
 async function* read(path: string): AsyncGenerator<Uint8Array, void, void> {

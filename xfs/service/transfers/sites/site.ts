@@ -1,4 +1,5 @@
 import type { Destination, DestinationEntry } from '../../../protocol/index.ts'
+import type { FileMetadata } from '../../trees/index.ts'
 
 /** The metadata that a copy needs. The type `special` covers sockets, pipes and devices. */
 export interface SiteEntry extends DestinationEntry {
@@ -6,6 +7,9 @@ export interface SiteEntry extends DestinationEntry {
   readonly isUndecodable?: true
   /** The permission bits. */
   readonly mode: number
+  readonly modifiedMs?: number | undefined
+  /** Equal for all hard links to a file, if the site reveals them. */
+  readonly inode?: number | string
 }
 
 export interface OpenedFile {
@@ -36,6 +40,9 @@ export interface Site extends Destination {
   open(path: string, signal: AbortSignal): Promise<OpenedFile>
   /** Creates or replaces a file atomically. */
   write(path: string, bytes: AsyncIterable<Uint8Array>, options: WriteOptions): Promise<void>
+  makeHardLink?(existing: string, path: string): Promise<void>
+  /** Gives a copy as much of its source's metadata as the site can store. */
+  setMetadata?(path: string, source: SiteEntry & Pick<FileMetadata, 'extended'>): Promise<void>
   /** Removes the temporary file of an unfinished write. */
   discard(temporaryPath: string): Promise<void>
   close(): void

@@ -1,6 +1,7 @@
 import { asRoostError, RoostError } from '../../../../overlay/index.ts'
-import type { Member } from '../../../protocol/index.ts'
+import { copiedMode, type Member, type VolumeSession } from '../../../protocol/index.ts'
 import type { Files } from '../../files.ts'
+import { readMetadata, writeMetadata, type FileMetadata } from '../../trees/index.ts'
 import type { OpenedFile, Site, SiteEntry, WriteOptions } from './site.ts'
 
 /** A volume, accessed on behalf of one member. */
@@ -10,6 +11,7 @@ export class VolumeSite implements Site {
   readonly #files: Files
   readonly #volume: string
   readonly #member: Member
+  readonly #groups = new Map<string, Promise<void>>()
 
   constructor(files: Files, volume: string, member: Member) {
     this.#files = files
@@ -68,6 +70,52 @@ export class VolumeSite implements Site {
 
   async rename(from: string, to: string): Promise<void> {
     await this.#files.change(this.#volume, { type: 'rename', from, to }, this.#member)
+  }
+
+  async makeHardLink(from: string, to: string): Promise<void> {
+    await this.#files.change(this.#volume, { type: 'link', from, to }, this.#member)
+  }
+
+  async setMetadata(
+    path: string,
+    { type, mode, modifiedMs, extended }: SiteEntry & Pick<FileMetadata, 'extended'>,
+  ): Promise<void> {
+    const named = { path, isLink: type === 'link' }
+    const wanted = extended ? mode : copiedMode(mode, await this.lookup(path, named))
+    await writeMetadata(this.#session, named, { mode: wanted, modifiedMs, extended })
+  }
+
+  /** Reads an entry's owner, group, attributes and ACLs from another volume, and creates its group here if necessary. */
+  async adoptMetadata(from: VolumeSite, path: string, isLink: boolean): Promise<FileMetadata['extended']> {
+    const { extended } = await readMetadata(from.#session, { path, isLink })
+    const name = extended?.group
+    if (name === undefined) return extended
+    if (!this.#groups.has(name)) this.#groups.set(name, this.#copyGroup(from, name))
+    await this.#groups.get(name)
+    return extended
+  }
+
+  async #copyGroup(from: VolumeSite, name: string): Promise<void> {
+    const has = async (site: VolumeSite): Promise<boolean> =>
+      (await site.#session.query('groups', { type: 'groups' })).names.includes(name)
+    if ((await has(this)) || !(await has(from))) return
+    const { members } = await from.#session.query('group', { type: 'group', name })
+    await this.#session
+      .execute('done', { type: 'set-group', name, given: members, gone: [] })
+      .catch((cause: unknown) => {
+        if (asRoostError(cause).code !== 'EPERM') throw cause
+        throw new RoostError(
+          'EPERM',
+          `volume ${this.#volume} has no group ${name}, and only its owner can create one`,
+          {
+            hint: 'ask the owner to run `roost fs group`, or copy without groups and ACLs with `roost fs cp -r`',
+          },
+        )
+      })
+  }
+
+  get #session(): VolumeSession {
+    return this.#files.session(this.#volume, this.#member)
   }
 
   async isSealed(): Promise<boolean> {

@@ -10,6 +10,7 @@ export const PACKET = {
   read: 5,
   write: 6,
   lstat: 7,
+  setstat: 9,
   opendir: 11,
   readdir: 12,
   remove: 13,
@@ -41,6 +42,7 @@ export interface Attributes {
   readonly sizeBytes?: number | undefined
   /** The mode, including the file type bits, as in `stat`. */
   readonly permissions: number
+  readonly modifiedMs?: number | undefined
 }
 
 export function uint32(value: number): Uint8Array {
@@ -64,6 +66,12 @@ export function text(value: string | Uint8Array): Uint8Array {
 /** Encodes an attribute block that contains only permissions. */
 export function permissions(mode: number): Uint8Array {
   return Buffer.concat([uint32(ATTRIBUTE.permissions), uint32(mode)])
+}
+
+/** Encodes an attribute block that contains only times, which have 32 bits of seconds. */
+export function times(atMs: number): Uint8Array {
+  const seconds = uint32(Math.min(0xffff_ffff, Math.floor(atMs / 1_000)))
+  return Buffer.concat([uint32(ATTRIBUTE.times), seconds, seconds])
 }
 
 export function packet(type: number, fields: readonly Uint8Array[]): Uint8Array {
@@ -112,10 +120,12 @@ export class Fields {
     const sizeBytes = flags & ATTRIBUTE.size ? this.uint64() : undefined
     if (flags & ATTRIBUTE.owner) this.#advance(8)
     const permissions = flags & ATTRIBUTE.permissions ? this.uint32() : 0
-    if (flags & ATTRIBUTE.times) this.#advance(8)
+    // The access time comes first.
+    if (flags & ATTRIBUTE.times) this.#advance(4)
+    const modifiedMs = flags & ATTRIBUTE.times ? 1_000 * this.uint32() : undefined
     if (flags & ATTRIBUTE.extended)
       for (let count = this.uint32(); count > 0; count--) void [this.bytes(), this.bytes()]
-    return { sizeBytes, permissions }
+    return { sizeBytes, permissions, modifiedMs }
   }
 
   #advance(count: number): number {

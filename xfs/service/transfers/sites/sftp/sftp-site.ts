@@ -72,6 +72,16 @@ export class SftpSite implements Site {
     )
   }
 
+  /** Sets the time if the server allows it. Those in front of object stores often do not. */
+  async setMetadata(path: string, { type, modifiedMs }: SiteEntry): Promise<void> {
+    if (type === 'link' || modifiedMs === undefined) return
+    await this.#on(path, (sftp, remotePath) =>
+      sftp.setTime(remotePath, modifiedMs).catch((thrown: unknown) => {
+        if (!(thrown instanceof SftpStatusError)) throw thrown
+      }),
+    )
+  }
+
   async discard(temporaryPath: string): Promise<void> {
     await this.#on(temporaryPath, async (sftp, remotePath) => sftp.remove(remotePath).catch(unlessAbsent))
   }
@@ -127,16 +137,16 @@ function toRemotePath(path: string): string {
   return path.replace(/^\/~(\/|$)/, './')
 }
 
-function toSiteEntry({ permissions }: Attributes): SiteEntry {
+function toSiteEntry({ permissions, modifiedMs }: Attributes): SiteEntry {
   const mode = permissions & 0o777
   switch (permissions & 0o170000) {
     case 0o100000:
-      return { type: 'file', mode }
+      return { type: 'file', mode, modifiedMs }
     case 0o040000:
-      return { type: 'directory', mode }
+      return { type: 'directory', mode, modifiedMs }
     case 0o120000:
-      return { type: 'link', mode }
+      return { type: 'link', mode, modifiedMs }
     default:
-      return { type: 'special', mode }
+      return { type: 'special', mode, modifiedMs }
   }
 }

@@ -8,6 +8,7 @@ import {
   permissions,
   STATUS,
   text,
+  times,
   uint32,
   uint64,
   type Attributes,
@@ -77,6 +78,10 @@ export class Sftp {
   /** Returns a path's attributes without following a final symbolic link. */
   async lstat(path: string): Promise<Attributes> {
     return (await this.#request(PACKET.lstat, [text(path)])).fields.attributes()
+  }
+
+  async setTime(path: string, atMs: number): Promise<void> {
+    await this.#request(PACKET.setstat, [text(path), times(atMs)])
   }
 
   async *list(path: string): AsyncGenerator<Attributes & { readonly name: Buffer }, void, void> {

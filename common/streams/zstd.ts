@@ -1,5 +1,6 @@
 import { Readable } from 'node:stream'
 import { createZstdDecompress } from 'node:zlib'
+import { ByteReader } from './byte-reader.ts'
 
 /**
  * A zstd file is a sequence of frames, some of which are skippable metadata (RFC 8878, section 3.1). pzstd and
@@ -21,13 +22,13 @@ export function isZstd(magic: Buffer): boolean {
 
 /** Decompresses all frames. Throws if the input is corrupt or ends in the middle of a frame. */
 export async function* decompressZstd(source: AsyncIterable<Buffer>): AsyncGenerator<Buffer, void, void> {
-  const reader = new ByteReader(source)
+  const reader = new ByteReader(source, 'zstd data')
   while (await reader.hasMore()) {
     const magic = await reader.read(4)
     if (!isZstd(magic)) throw new Error('unexpected data after a zstd frame')
     if (magic.readUInt32LE() === FRAME_MAGIC)
       yield* Readable.from(readFrame(magic, reader)).compose(createZstdDecompress())
-    else await reader.consume((await reader.read(4)).readUInt32LE())
+    else await reader.skip((await reader.read(4)).readUInt32LE())
   }
 }
 
@@ -46,40 +47,5 @@ async function* readFrame(magic: Buffer, reader: ByteReader): AsyncGenerator<Buf
     const blockBytes = ((fields >> 1) & 3) === RLE_BLOCK ? 1 : fields >> 3
     const checksumBytes = isLast && flags & CHECKSUM_FLAG ? 4 : 0
     yield Buffer.concat([header, await reader.read(blockBytes + checksumBytes)])
-  }
-}
-
-/** Reads exact numbers of bytes from a stream. */
-class ByteReader {
-  readonly #chunks: AsyncIterator<Buffer>
-  #buffered: Buffer = Buffer.alloc(0)
-
-  constructor(source: AsyncIterable<Buffer>) {
-    this.#chunks = source[Symbol.asyncIterator]()
-  }
-
-  async hasMore(): Promise<boolean> {
-    while (this.#buffered.length === 0) {
-      const next = await this.#chunks.next()
-      if (next.done) return false
-      this.#buffered = next.value
-    }
-    return true
-  }
-
-  async read(count: number): Promise<Buffer> {
-    const parts: Buffer[] = []
-    await this.consume(count, (part) => parts.push(part))
-    return Buffer.concat(parts)
-  }
-
-  async consume(count: number, onPart?: (part: Buffer) => void): Promise<void> {
-    for (let remaining = count; remaining > 0;) {
-      if (!(await this.hasMore())) throw new Error('unexpected end of zstd data')
-      const part = this.#buffered.subarray(0, remaining)
-      this.#buffered = this.#buffered.subarray(part.length)
-      remaining -= part.length
-      onPart?.(part)
-    }
   }
 }

@@ -1,0 +1,140 @@
+import { randomBytes } from 'node:crypto'
+import { mkdirSync, readdirSync, readFileSync, statSync, writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { afterAll, beforeAll, expect, test } from 'vitest'
+import { Machine } from '../../support/machine.ts'
+import { describeTree, shell, VARIED_TREE } from '../local-trees.ts'
+
+/** What copies keep, through the CLI and one real daemon with a small store. */
+
+const MIB = 1_048_576
+const ANN = '12D3KooWGRUfUR2hCv2bGjBv8fbAaBsGXG8ojuyTvyJjjbqSJBHe'
+
+let machine: Machine
+const local = (path: string): string => join(machine.home, path)
+const sh = (script: string): string => shell(machine.home, script)
+const fs = (line: string): Promise<any> => machine.json('fs', ...line.split(' '))
+const entryOf = (volume: string, path: string): Promise<any> =>
+  machine.ask(`/xfs/volumes/${volume}/entry?isLink=true&path=${path}`)
+
+beforeAll(async () => {
+  machine = new Machine()
+  machine.configure('plugins:\n  xfs: { store: 48MiB }\n')
+  await machine.up()
+  for (const volume of ['v', 'w', 'x']) await fs(`mk ${volume}`)
+  mkdirSync(local('tree'))
+  shell(local('tree'), VARIED_TREE)
+  await fs('put -r tree v:/')
+})
+afterAll(() => {
+  sh('chmod -R u+w .')
+  return machine.end()
+})
+
+test('put, cp, mv, sync and get keep times, modes, links, hard links and holes', async () => {
+  await fs('cp -r v:/tree v:/copy')
+  await fs('mv v:/copy w:/moved')
+  await fs('sync w:/moved/ v:/synced')
+  await fs('get -r v:/synced back')
+  expect(describeTree(local('back'))).toEqual(describeTree(local('tree')))
+  for (const name of ['hole', 'sparse']) expect(statSync(local(`back/${name}`)).blocks).toBeLessThan(200)
+})
+
+test('a second put leaves unchanged files alone and carries a changed mode, and get follows', async () => {
+  const before = await entryOf('v', '/tree/sub/one')
+  await fs('get -r v:/tree again/')
+  sh('chmod 700 tree/run.sh')
+  expect(await fs('put -r tree v:/')).toMatchObject({ bytes: 0 })
+  expect(await entryOf('v', '/tree/sub/one')).toEqual(before)
+  expect(await fs('get -r v:/tree again/')).toMatchObject({ bytes: 0 })
+  expect(describeTree(local('again/tree'))).toEqual(describeTree(local('tree')))
+})
+
+test('put notices other contents of the same size and time, also in an encrypted volume', async () => {
+  await fs('mk vault --encrypted')
+  sh('echo 1 >one; echo 2 >two; touch -r one two')
+  const sent = []
+  for (const name of ['one', 'one', 'two']) sent.push((await fs(`put ${name} vault:/f`)).bytes)
+  expect(sent).toEqual([2, 0, 2])
+})
+
+test('sync lists its changes, takes its filters in order, and deletes a local name that is not UTF-8', async () => {
+  sh(
+    String.raw`mkdir listed; touch listed/$'caf\xe9' listed/kept; printf '\xef\xbb\xbf# notes\r\n\r\n+ caf*\r\n*\r\n' >patterns`,
+  )
+  const words = 'fs sync --delete --include one --exclude-from patterns v:/tree/sub/ listed'.split(' ')
+  for (const flag of ['-n', '-v'])
+    expect((await machine.run(...words, flag)).stdout).toBe('create   one\nmetadata ./\ndelete   caf\\xe9\n')
+  expect(readdirSync(local('listed'))).toEqual(['kept', 'one'])
+  await expect(fs('sync --delete v:/tree/sub/ v:/tree')).rejects.toThrow('overlap')
+})
+
+test('snap restore, cp -a, mv and an archive keep owners, groups, attributes and ACLs', async () => {
+  sh('mkdir -p p/d; echo x >p/d/f; ln p/d/f p/d/hard; echo y >p/other')
+  await fs('put -r p v:/')
+  await fs(`group v lab ${ANN}`)
+  for (const path of ['/p/d', '/p/d/f'])
+    for (const change of [
+      { type: 'set-attributes', given: { run: '7' } },
+      { type: 'set', group: 'lab', owner: ANN },
+      { type: 'set-access', changes: [{ of: 'member', member: ANN, rights: 0, isDefault: path === '/p/d' }] },
+    ])
+      await machine.ask('/xfs/volumes/v/changes', { ...change, path })
+  const describe = (volume: string, top: string): Promise<unknown> =>
+    Promise.all(
+      ['', '/f', '/hard'].map(async (path) => ({
+        attributes: {},
+        members: {},
+        ...(await entryOf(volume, top + path)),
+        inode: 0,
+        version: 0,
+        changedMs: 0,
+      })),
+    )
+  const original = await describe('v', '/p/d')
+  await fs('snap make v s')
+  await fs('mv v:/p w:/')
+  expect(await describe('w', '/p/d')).toEqual(original)
+  await fs('export w:/p p.tgz')
+  await fs('import p.tgz x')
+  expect(await describe('x', '/d')).toEqual(original)
+  expect(await machine.ask('/xfs/volumes/x/groups/lab')).toEqual({ members: [ANN] })
+  await fs('cp -a v:/.snap/s/p/d v:/archived')
+  expect(await describe('v', '/archived')).toEqual(original)
+  await fs('snap restore v s /p/d')
+  expect(await describe('v', '/p/d')).toEqual(original)
+  await expect(entryOf('v', '/p/other')).rejects.toMatchObject({ code: 'ENOENT' })
+  await fs('acl --remove-all v:/p/d/f')
+  expect(await fs('snap restore --delete v s')).toMatchObject({ createdCount: 1, deletedCount: 3, bytes: 0 })
+  expect(await describe('v', '/p/d')).toEqual(original)
+})
+
+test('a killed get resumes after the last intact chunk, and leaves no part file', async () => {
+  writeFileSync(local('large'), randomBytes(6 * MIB))
+  await fs('put large v:/')
+  // The command kills itself after 4 MiB, so that the test does not depend on timing.
+  writeFileSync(
+    local('kill.cjs'),
+    `const fs = require('fs'), { writeSync } = fs
+    fs.writeSync = (...given) => (given[4] >= ${4 * MIB} ? process.kill(process.pid, 'SIGKILL') : writeSync(...given))`,
+  )
+  const { NODE_OPTIONS } = machine.env
+  machine.env['NODE_OPTIONS'] = `--require ${local('kill.cjs')}`
+  const { status } = await machine.run('fs', 'get', 'v:/large', 'killed/')
+  machine.env['NODE_OPTIONS'] = NODE_OPTIONS
+  expect(status).toBeNull()
+  // A power cut can also leave wrong bytes.
+  sh('echo damage | dd of=$(echo killed/.roost-*.part) bs=1M seek=2 conv=notrunc')
+  expect(await fs('get v:/large killed/')).toMatchObject({ bytes: 4 * MIB })
+  expect(readdirSync(local('killed'))).toEqual(['large'])
+  expect(readFileSync(local('killed/large')).equals(readFileSync(local('large')))).toBe(true)
+})
+
+test('a full store makes room for a write after rm', async () => {
+  for (const name of ['a', 'b']) writeFileSync(local(name), randomBytes(20 * MIB))
+  await fs('put a v:/')
+  await fs('rm v:/a')
+  await fs('put b v:/')
+  await fs('get v:/b b2')
+  expect(readFileSync(local('b2')).equals(readFileSync(local('b')))).toBe(true)
+})

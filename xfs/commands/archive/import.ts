@@ -1,0 +1,253 @@
+import type { CommandContext } from '../../../overlay/contract/index.ts'
+import { asRoostError, EXIT, resolveMemberId, RoostError } from '../../../overlay/index.ts'
+import { below, namesOf, runConcurrently, TARGET_CHARS_MAX, withoutSlash } from '../../protocol/index.ts'
+import { volumeOrPath } from '../grid-path.ts'
+import { openLocalFile, openStandardInput, READ_BYTES, STDIN } from '../local-file.ts'
+import { Tally } from '../tally.ts'
+import { displayName, Failures, initialMode, metadataChanges, overwriteFile, replaceEntry } from '../trees/index.ts'
+import { requireUtf8, unlock, UPLOAD_CONCURRENCY, VolumeTree, type Described, type TreeEntry } from '../trees/index.ts'
+import { decompress } from './compression.ts'
+import { groupIn, metadataOf, systemAttributesOf } from './pax-metadata.ts'
+import { readTar, type TarEntry } from './tar-reader.ts'
+
+/** The number of directories whose metadata is held back while they may still get entries. */
+const DIRECTORIES_COUNT_MAX = 50_000
+/** The number of user names and of attribute names that are remembered. */
+const NAMES_COUNT_MAX = 1_000
+
+type Member = Extract<TarEntry, { readonly body: unknown }>
+type Task = () => Promise<void>
+
+/** Implements `roost fs import`. */
+export async function importArchive(context: CommandContext, file: string, target: string): Promise<void> {
+  const { volume, path } = volumeOrPath(target)
+  const tree = new VolumeTree(context, volume)
+  const found = await tree.find(withoutSlash(path))
+  if (found && found.type !== 'directory') throw new RoostError('ENOTDIR', `destination ${target} is not a directory`)
+  const source = file === STDIN ? openStandardInput() : await openLocalFile(file)
+  try {
+    await new Import(context, tree, withoutSlash(path)).run(
+      readTar(decompress(source), file === STDIN ? 'standard input' : file),
+    )
+  } finally {
+    source.destroy()
+  }
+}
+
+/** Unpacks an archive. Nothing is written outside the top directory, or through a link below it. */
+class Import {
+  readonly #context: CommandContext
+  readonly #tree: VolumeTree
+  readonly #top: string
+  readonly #tally: Tally
+  readonly #failures: Failures
+  /** The paths that are known to be real directories, parents first, with the metadata that they get in the end. */
+  readonly #directories = new Map<string, Described | undefined>()
+  /** The writes in progress, by path. An archive may have the same path twice. */
+  readonly #writing = new Map<string, Promise<unknown>>()
+  readonly #memberIds = new Map<string, string | undefined>()
+  readonly #ignoredAttributes = new Set<string>()
+
+  constructor(context: CommandContext, tree: VolumeTree, top: string) {
+    this.#context = context
+    this.#tree = tree
+    this.#top = top
+    this.#tally = new Tally(context.output)
+    this.#failures = new Failures(this.#tally)
+  }
+
+  async run(entries: AsyncIterable<TarEntry>): Promise<void> {
+    await runConcurrently(this.#tasks(entries), UPLOAD_CONCURRENCY).catch(async (thrown: unknown) => {
+      if (asRoostError(thrown).code === 'ARCHIVE_INVALID') await this.#finishDirectories()
+      throw thrown
+    })
+    await this.#finishDirectories()
+    if (this.#ignoredAttributes.size > 0)
+      this.#tally.warn(`ignored attributes outside the user namespace: ${[...this.#ignoredAttributes].join(', ')}`)
+    this.#tally.end()
+    this.#failures.requireNone()
+  }
+
+  async *#tasks(entries: AsyncIterable<TarEntry>): AsyncGenerator<Task, void, void> {
+    for await (const entry of entries) {
+      if (!this.#directories.has(this.#top)) {
+        if (!(await this.#tree.find(this.#top))) await this.#tree.makeDirectory(this.#top, 0o755)
+        this.#directories.set(this.#top, undefined)
+      }
+      const fail = (thrown: unknown): undefined =>
+        void this.#failures.add('path' in entry ? displayName(entry.path) : '', thrown)
+      if (entry.type === 'global') await this.#createGroup(entry.records).catch(fail)
+      else if (entry.type === 'special') this.#tally.skip(displayName(entry.path))
+      else {
+        const task = await this.#prepare(entry).catch(fail)
+        if (task) yield () => task().catch(fail)
+      }
+    }
+  }
+
+  /** Does the part of an entry that must happen in order, and returns the rest. */
+  async #prepare(member: Member): Promise<Task | undefined> {
+    requireUtf8(member)
+    const path = await this.#resolve(member.path)
+    if (this.#directories.size > DIRECTORIES_COUNT_MAX) await this.#finishDirectories(path)
+    if (member.type !== 'directory' && path === this.#top)
+      throw unsafe(member.path, 'only a directory can have this name')
+    if (member.type === 'hard-link') return void (await this.#link(await this.#resolve(member.target ?? ''), path))
+    const source: Described = { ...member, type: member.type, ...(await this.#metadataOf(member)) }
+    if (member.type === 'directory') return void (await this.#openDirectory(path, source))
+    await this.#vacate(path)
+    if (member.sizeBytes > READ_BYTES) return void (await this.#writeLarge(path, source, member.body))
+    const bytes = Buffer.concat(await Array.fromAsync(this.#tally.counting(member.body)))
+    return () => {
+      const writing = this.#write(path, source, bytes).finally(() => this.#writing.delete(path))
+      this.#writing.set(
+        path,
+        writing.catch(() => {}),
+      )
+      return writing
+    }
+  }
+
+  /** Returns the place of a name from the archive, once its parents are real directories and no write to it is pending. */
+  async #resolve(name: string): Promise<string> {
+    const names = namesOf(name).filter((part) => part !== '.')
+    if (names.includes('..')) throw unsafe(name, 'the path contains ".."')
+    let path = this.#top
+    for (const part of names) {
+      if (!this.#directories.has(path)) {
+        const found = (await this.#tree.find(path, { isLink: true })) ?? (await this.#tree.makeDirectory(path, 0o755))
+        if (found.type !== 'directory')
+          throw unsafe(name, `${this.#tree.describe(path)} is a ${found.type}, not a directory`)
+        this.#directories.set(path, undefined)
+      }
+      path = below(path, part)
+      await this.#writing.get(path)
+    }
+    return path
+  }
+
+  async #openDirectory(
+    path: string,
+    { type, mode, modifiedMs, owner, group, attributes, members, defaults }: Described,
+  ): Promise<void> {
+    const source = { type, mode, modifiedMs, owner, group, attributes, members, defaults, sizeBytes: 0 }
+    const existing = await this.#tree.find(path, { isLink: path !== this.#top })
+    if (existing?.type === 'directory') await unlock(this.#tree, existing)
+    else {
+      if (existing) await this.#tree.remove(existing)
+      await this.#tree.makeDirectory(path, initialMode(this.#tree, source, true))
+    }
+    this.#directories.set(path, source)
+  }
+
+  /** Forgets a directory that a file or link is about to replace, after the writes into it. */
+  async #vacate(path: string): Promise<void> {
+    if (!this.#directories.has(path)) return
+    await Promise.all(this.#writing.values())
+    await this.#tree.remove({ path, type: 'directory' })
+    this.#directories.delete(path)
+  }
+
+  async #link(first: string, path: string): Promise<void> {
+    await this.#vacate(path)
+    const existing = await this.#tree.find(path, { isLink: true })
+    if (!existing) await this.#tree.makeHardLink(first, path)
+    else if (existing.inode !== (await this.#tree.require(first, { isLink: true })).inode)
+      await replaceEntry(this.#tree, existing, (at) => this.#tree.makeHardLink(first, at))
+    this.#tally.file()
+  }
+
+  async #writeLarge(path: string, source: Described, body: AsyncIterable<Buffer>): Promise<void> {
+    await this.#write(path, source, this.#tally.counting(body)).catch((thrown: unknown) => {
+      // A body that fails breaks its request.
+      const { cause } = asRoostError(thrown)
+      throw cause instanceof RoostError ? cause : thrown
+    })
+  }
+
+  async #write(path: string, source: Described, bytes: Parameters<VolumeTree['write']>[1]): Promise<void> {
+    const { type, target = '' } = source
+    if (type === 'link' && (target === '' || target.length > TARGET_CHARS_MAX))
+      throw unsafe(path, 'the link has no valid target')
+    const create = async (at: string): Promise<void> => {
+      const mode = initialMode(this.#tree, source, true)
+      await this.#setMetadata(
+        source,
+        await (type === 'link' ? this.#tree.makeLink(at, target) : this.#tree.write(at, bytes, { ...source, mode })),
+      )
+    }
+    const existing = await this.#tree.find(path, { isLink: true })
+    if (!existing) await create(path)
+    else if (type === 'file' && (await this.#tree.canOverwrite(existing)))
+      await overwriteFile(this.#tree, existing, create)
+    else await replaceEntry(this.#tree, existing, create)
+    this.#tally.file()
+  }
+
+  /** An entry that was exported from a volume is restored exactly. Any other keeps the group and ACL that it inherits. */
+  async #setMetadata(source: Described, copy: TreeEntry): Promise<void> {
+    const isExtended = (source.owner ?? source.attributes ?? source.members ?? source.defaults) !== undefined
+    const inherited = source.owner === undefined && {
+      group: copy.group,
+      defaults: source.defaults ?? copy.defaults,
+      ...(!source.members && { members: copy.members, mode: this.#tree.modeFor(source, copy) }),
+    }
+    const changes = metadataChanges(this.#tree, { ...source, ...inherited }, copy, isExtended)
+    if (changes) await this.#tree.setMetadata(copy, changes)
+  }
+
+  /** Sets the metadata of the directories, children first, except those above `current`. */
+  async #finishDirectories(current = ''): Promise<void> {
+    await Promise.all(this.#writing.values())
+    for (const [path, source] of [...this.#directories].reverse()) {
+      if (current.startsWith(below(path, ''))) continue
+      this.#directories.delete(path)
+      if (source)
+        await this.#tree
+          .require(path)
+          .then((copy) => this.#setMetadata(source, copy))
+          .catch((thrown: unknown) => this.#failures.add(path, thrown))
+    }
+  }
+
+  #metadataOf({ path, records }: Member): ReturnType<typeof metadataOf> {
+    for (const name of systemAttributesOf(records))
+      if (this.#ignoredAttributes.size < NAMES_COUNT_MAX) this.#ignoredAttributes.add(name.slice(0, 255))
+    const hint = 'the file was imported without it; see `roost fs acl` and `roost fs attr`'
+    return metadataOf(records, {
+      resolve: (user) => this.#memberId(user),
+      drop: (what) =>
+        this.#failures.add(path, new RoostError('TRANSFER_FAILED', `${path}: cannot keep ${what}`, { hint })),
+    })
+  }
+
+  async #memberId(user: string): Promise<string | undefined> {
+    if (this.#memberIds.has(user)) return this.#memberIds.get(user)
+    const id = await resolveMemberId(this.#context, user.slice(0, 255).toWellFormed()).catch((thrown: unknown) => {
+      if (asRoostError(thrown).exitCode === EXIT.unreachable) throw thrown
+      return undefined
+    })
+    if (this.#memberIds.size < NAMES_COUNT_MAX) this.#memberIds.set(user, id)
+    return id
+  }
+
+  /** Creates a group that the archive describes. An existing group keeps its members. */
+  async #createGroup(records: ReadonlyMap<string, Buffer>): Promise<void> {
+    const { grid, volume } = this.#tree
+    const group = groupIn(records)
+    if (!group || (await grid.get<{ groups: string[] }>(`/volumes/${volume}/groups`)).groups.includes(group.name))
+      return
+    await grid
+      .send(volume, 'PATCH', `/volumes/${volume}/groups/${group.name}`, { given: group.members })
+      .catch((cause: unknown) => {
+        if (asRoostError(cause).code !== 'EPERM') throw cause
+        throw new RoostError('EPERM', `only the owner of volume ${volume} can create group ${group.name}`, {
+          hint: 'its files were imported without a group',
+        })
+      })
+  }
+}
+
+function unsafe(name: string, reason: string): RoostError {
+  return new RoostError('EINVAL', `${name}: ${reason}`, { hint: 'list the archive with `tar tvf`' })
+}

@@ -1,0 +1,57 @@
+import { readFileSync } from 'node:fs'
+import { isDeepStrictEqual } from 'node:util'
+import { disposable } from '../../../overlay/index.ts'
+import { openLocalFile, READ_BYTES, readLocal } from '../local-file.ts'
+import type { Tally } from '../tally.ts'
+import { matchingLocalBytes } from './download.ts'
+import type { LocalTree } from './local-tree.ts'
+import type { FileCopier } from './tree.ts'
+import type { VolumeTree } from './volume-tree.ts'
+
+/** Concurrent uploads. It is high so that the daemon can send small files in batches. */
+export const UPLOAD_CONCURRENCY = 64
+
+/** Copies local files to a volume. */
+export function upload(from: LocalTree, to: VolumeTree, tally: Tally): FileCopier {
+  return {
+    from,
+    to,
+    concurrency: UPLOAD_CONCURRENCY,
+    async copy(source, path, mode) {
+      if (source.sizeBytes <= READ_BYTES) {
+        const bytes = await readLocal(source.path, () => readFileSync(source.path))
+        const entry = await to.write(path, bytes, { ...source, mode })
+        tally.bytes(bytes.length)
+        return entry
+      }
+      tally.expect(source.sizeBytes)
+      const file = await openLocalFile(source.path)
+      return to.write(path, disposable(tally.counting(file)), { ...source, mode }).finally(() => file.destroy())
+    },
+    hasSameContents: async (source, existing) =>
+      (await matchingLocalBytes(to, existing, source.path)) === source.sizeBytes,
+  }
+}
+
+/** Copies files between volumes. Within one volume, it moves no data. */
+export function volumeCopier(from: VolumeTree, to: VolumeTree, tally: Tally): FileCopier {
+  const isWithin = from.volume === to.volume
+  return {
+    from,
+    to,
+    concurrency: isWithin ? 32 : 8,
+    async copy(source, path, mode) {
+      if (!isWithin) return to.write(path, tally.counting(await from.read(source)), { ...source, mode })
+      // A clone gets its source's mode, so a file that has to start out private is created first.
+      if ((source.mode & ~mode & 0o777) !== 0 && !(await to.find(path)))
+        await to.write(path, new Uint8Array(0), { ...source, sizeBytes: 0, mode })
+      return to.clone(source.path, path)
+    },
+    async hasSameContents(source, existing) {
+      if (isWithin && source.inode === existing.inode && source.version === existing.version) return true
+      if (isDeepStrictEqual(await from.chunksOf(source), await to.chunksOf(existing))) return true
+      if (isWithin) return false
+      return (await to.matchingBytes(existing, (...range) => from.readChunk(source, ...range))) === source.sizeBytes
+    },
+  }
+}

@@ -1,0 +1,29 @@
+import type { Tally } from '../tally.ts'
+import type { Failures } from './failures.ts'
+import type { Filter } from './filter.ts'
+import type { TreeEntry } from './tree.ts'
+
+/** `update` replaces an entry or its contents, and `metadata` changes only its mode, time or the like. */
+export type Change = 'create' | 'update' | 'metadata' | 'delete'
+
+/** What distinguishes `put`, `get`, `cp`, `sync` and `snap restore`. */
+export interface CopyRules {
+  /** What must match, besides the size, for a file to count as unchanged. With `nothing`, every file is copied. */
+  readonly comparison: 'time' | 'contents' | 'time-and-contents' | 'nothing'
+  /** Which existing entries may be replaced. `entries` includes empty directories, and `trees` all directories. */
+  readonly replaces: 'nothing' | 'entries' | 'trees'
+  /**
+   * Makes the destination a mirror: an existing top directory gets the source's metadata too, and metadata that cannot
+   * be set is a failure rather than a warning.
+   */
+  readonly isMirror?: boolean
+  /** Also copies owners, groups, attributes and ACLs. */
+  readonly isExtended?: boolean
+  /** Deletes what the source does not have, once everything has been copied. */
+  readonly deletes?: boolean
+  readonly isDryRun?: boolean
+  readonly isExcluded?: Filter
+  readonly onChange?: (change: Change, relativePath: string, entry: TreeEntry) => void
+  readonly tally: Tally
+  readonly failures: Failures
+}

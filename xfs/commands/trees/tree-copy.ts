@@ -1,0 +1,288 @@
+import { RoostError } from '../../../overlay/index.ts'
+import { below, HardLinks, runConcurrently } from '../../protocol/index.ts'
+import type { CopyRules } from './copy-rules.ts'
+import { Deletion } from './deletion.ts'
+import { requireUtf8 } from './raw-names.ts'
+import { initialMode, isRefusedMetadata, metadataChanges, overwriteFile, replaceEntry, unlock } from './replace.ts'
+import type { Create } from './replace.ts'
+import { pairByName, relativeBelow, type FileCopier, type Tree, type TreeEntry } from './tree.ts'
+
+/** An entry to copy, and its place in the destination. */
+export interface Placement {
+  readonly source: TreeEntry
+  readonly path: string
+  readonly existing: TreeEntry | undefined
+  /** The path that patterns match and that reports show. */
+  readonly relative: string
+  /** Whether the user gave `path` itself. It is then written to, and never replaced. */
+  readonly isNamed?: boolean
+}
+
+interface Item extends Placement {
+  readonly parent?: OpenDirectory
+}
+
+/** A directory that is being filled. Its mode and time are set once nothing in it is pending. */
+interface OpenDirectory extends Item {
+  /** Undefined if a dry run would have created the directory. */
+  readonly copy: TreeEntry | undefined
+  pendingCount: number
+  /** Set before the first change in the directory. Resolves to whether its mode had to be widened. */
+  changing?: Promise<boolean>
+}
+
+/** The first copy of a file with several names. `inode` is set if an existing file was kept. */
+interface FirstCopy {
+  readonly path: string
+  readonly inode?: TreeEntry['inode']
+}
+
+type Task = () => Promise<void>
+
+/**
+ * Copies trees by rsync's rules. It walks the sorted listings of both sides together, so memory does not grow with the
+ * size of a directory, and an unchanged file costs no request. An entry that fails is reported and skipped.
+ */
+export class TreeCopy {
+  readonly #copier: FileCopier
+  readonly #to: Tree
+  readonly #rules: CopyRules
+  readonly #deletion: Deletion
+  readonly #hardLinks: HardLinks<Promise<FirstCopy | undefined>>
+  /** The source inode that each destination file with several names stands for. */
+  readonly #claims = new HardLinks<TreeEntry['inode']>()
+  #hasExtraneous = false
+  #hasUnlisted = false
+
+  constructor(copier: FileCopier, rules: CopyRules) {
+    this.#copier = copier
+    this.#to = copier.to
+    this.#rules = rules
+    this.#deletion = new Deletion(copier, rules)
+    this.#hardLinks = new HardLinks((error) => rules.failures.add('', error))
+  }
+
+  /** Copies one entry and everything below it. Throws if that entry itself fails. */
+  async run(top: Placement): Promise<void> {
+    if (top.source.type !== 'directory') return this.#copyEntry(top)
+    await runConcurrently(this.#walk(top), this.#copier.concurrency)
+    if (!this.#rules.deletes || !this.#hasExtraneous) return
+    if (this.#hasUnlisted) return this.#rules.tally.warn('skipped --delete, because a directory could not be copied')
+    const directory = await this.#to.find(top.path)
+    if (directory) await this.#deletion.prune(top.source, directory, top.relative)
+  }
+
+  async *#walk(item: Item): AsyncGenerator<Task, void, void> {
+    const { isExcluded, tally } = this.#rules
+    const parent = await this.#open(item)
+    const prefix = below(item.path, '')
+    try {
+      for await (const [source, existing] of this.#pairsIn(item)) {
+        const relative = relativeBelow(item.relative, (source ?? existing)?.name ?? '')
+        if (!source || isExcluded?.(relative, source.type === 'directory')) {
+          if (existing && !isExcluded?.(relative, existing.type === 'directory')) this.#hasExtraneous = true
+          continue
+        }
+        const child: Item = { source, existing, path: prefix + source.name, relative, parent }
+        if (source.type === 'special') tally.skip(this.#copier.from.describe(source.path))
+        else if (this.#isPlainlyUnchanged(child)) tally.file()
+        else if (source.type === 'directory')
+          try {
+            yield* this.#walk(child)
+          } catch (thrown) {
+            this.#fail(child, thrown)
+          }
+        else {
+          parent.pendingCount++
+          yield async () => {
+            await this.#copyEntry(child).catch((thrown: unknown) => this.#fail(child, thrown))
+            await this.#release(parent)
+          }
+        }
+      }
+    } catch (thrown) {
+      this.#hasUnlisted = true
+      this.#fail(item, thrown)
+    }
+    yield () => this.#release(parent)
+  }
+
+  async *#pairsIn({ source, existing }: Item): ReturnType<typeof pairByName> {
+    const { from } = this.#copier
+    if (existing?.type !== 'directory') return yield* pairByName(from.list(source), undefined)
+    // Others may write to a drop box, but cannot list it.
+    const isDropBox = !this.#rules.deletes && [0, 3].some((shift) => ((existing.mode >> shift) & 7) === 3)
+    if (!isDropBox) return yield* pairByName(from.list(source), this.#to.list(existing))
+    for await (const entry of from.list(source))
+      yield [entry, await this.#to.find(below(existing.path, entry.name), { isLink: true })]
+  }
+
+  async #open(item: Item): Promise<OpenDirectory> {
+    const { source, path, existing, parent, isNamed } = item
+    const { isDryRun, isExtended = false } = this.#rules
+    requireUtf8(source)
+    let copy = existing?.type === 'directory' ? existing : undefined
+    if (!copy) {
+      const replaced = isNamed ? undefined : existing
+      if (replaced) await this.#requireReplaceable(replaced)
+      if (!isDryRun) {
+        await this.#beginChange(parent)
+        if (replaced) await this.#to.remove(replaced)
+        copy = await this.#to.makeDirectory(path, initialMode(this.#to, source, isExtended))
+      }
+      this.#rules.onChange?.(existing ? 'update' : 'create', item.relative, source)
+    }
+    if (parent) parent.pendingCount++
+    return { ...item, copy, pendingCount: 1 }
+  }
+
+  async #beginChange(directory: OpenDirectory | undefined): Promise<void> {
+    if (directory?.copy && this.#setsMetadataOf(directory))
+      await (directory.changing ??= unlock(this.#to, directory.copy))
+  }
+
+  #setsMetadataOf({ parent, copy, existing }: OpenDirectory): boolean {
+    return parent !== undefined || copy !== existing || this.#rules.isMirror === true
+  }
+
+  async #release(directory: OpenDirectory): Promise<void> {
+    if (--directory.pendingCount > 0) return
+    const { source, copy, existing, changing, parent } = directory
+    const hadLeftovers = !this.#rules.isDryRun && this.#to.removeLeftovers?.(directory.path)
+    if (copy && this.#setsMetadataOf(directory)) {
+      // Changing a directory's entries has renewed its time.
+      const current = changing || hadLeftovers ? { ...copy, modifiedMs: -1 } : copy
+      try {
+        await this.#setMetadata(source, (await changing) ? { ...current, mode: copy.mode | 0o700 } : current)
+        if (copy === existing && !this.#hasMetadata(source, copy))
+          this.#rules.onChange?.('metadata', directory.relative, source)
+      } catch (thrown) {
+        this.#fail(directory, thrown)
+      }
+    }
+    if (parent) await this.#release(parent)
+  }
+
+  /** Recognises the common case of a repeated sync without starting a task. */
+  #isPlainlyUnchanged({ source, existing }: Item): boolean {
+    if (this.#rules.comparison !== 'time' || source.type !== 'file' || existing?.type !== 'file') return false
+    const isSingle = source.linksCount === 1 && existing.linksCount === 1
+    return isSingle && source.sizeBytes === existing.sizeBytes && this.#hasMetadata(source, existing)
+  }
+
+  /** Copies a file or a symbolic link. */
+  async #copyEntry(item: Item): Promise<void> {
+    const { source, existing } = item
+    requireUtf8(source)
+    const earlier = this.#hardLinks.take(source)
+    const first = earlier && (await earlier)
+    if (!first) {
+      const copying = this.#copyFirst(item)
+      // If this name fails, the other names become files of their own.
+      if (!earlier)
+        this.#hardLinks.add(
+          source,
+          copying.catch(() => undefined),
+        )
+      await copying
+    } else if (first.path !== item.path && (!existing || existing.inode !== first.inode)) {
+      const isKept = this.#rules.replaces === 'nothing' && existing && (await this.#hasContents(source, existing))
+      if (!isKept) await this.#place(item, (path) => this.#to.makeHardLink(first.path, path))
+    }
+    this.#rules.tally.file()
+  }
+
+  async #copyFirst(item: Item): Promise<FirstCopy> {
+    const { source, existing, path } = item
+    if (existing && this.#claim(item, existing) && (await this.#hasContents(source, existing))) {
+      if (await this.#setMetadata(source, existing)) this.#rules.onChange?.('metadata', item.relative, source)
+      return { path, inode: existing.inode }
+    }
+    const create: Create = async (at) => {
+      const copy = await (source.type === 'link'
+        ? this.#to.makeLink(at, source.target ?? '')
+        : this.#copier.copy(source, at, initialMode(this.#to, source, this.#rules.isExtended === true)))
+      if (copy) await this.#setMetadata(source, copy)
+    }
+    await this.#place(item, create, { isWrite: source.type === 'file' })
+    return { path }
+  }
+
+  /** Reports whether an existing file may serve as the copy. Two different sources cannot share one inode. */
+  #claim({ source, isNamed }: Item, existing: TreeEntry): boolean {
+    if (existing.linksCount === 1 || isNamed || this.#rules.replaces === 'nothing') return true
+    if (existing.type === 'directory' || (source.linksCount === 1 && !this.#hasMetadata(source, existing))) return false
+    const claimant = this.#claims.take(existing)
+    if (claimant === undefined) this.#claims.add(existing, source.inode)
+    return (claimant ?? source.inode) === source.inode
+  }
+
+  async #hasContents(source: TreeEntry, existing: TreeEntry): Promise<boolean> {
+    const { comparison } = this.#rules
+    if (source.type !== existing.type) return false
+    if (source.type === 'link') return source.target === existing.target
+    if (comparison === 'nothing' || source.sizeBytes !== existing.sizeBytes) return false
+    if (comparison !== 'contents' && !this.#to.hasTime(existing, source.modifiedMs)) return false
+    // A file that cannot be compared is copied, which reports any real problem.
+    return comparison === 'time' || this.#copier.hasSameContents(source, existing).catch(() => false)
+  }
+
+  async #place(item: Item, create: Create, { isWrite = false } = {}): Promise<void> {
+    const { existing, relative } = item
+    const empty = async (): Promise<void> => {
+      if (existing?.type !== 'directory' || this.#rules.replaces !== 'trees') return
+      if (!(await this.#deletion.prune(undefined, existing, relative)))
+        throw this.#notEmpty(existing, 'entries that are excluded or cannot be deleted')
+    }
+    if (existing) await this.#requireReplaceable(existing)
+    if (this.#rules.isDryRun) await empty()
+    else {
+      await this.#beginChange(item.parent)
+      if (!existing) await create(item.path)
+      else if (isWrite && (item.isNamed || (await this.#to.canOverwrite(existing))))
+        await overwriteFile(this.#to, existing, create)
+      else await replaceEntry(this.#to, existing, create, empty)
+    }
+    this.#rules.onChange?.(existing ? 'update' : 'create', relative, item.source)
+  }
+
+  async #requireReplaceable(existing: TreeEntry): Promise<void> {
+    if (this.#rules.replaces === 'nothing')
+      throw new RoostError('CONFLICT', `${this.#to.describe(existing.path)} already exists`, {
+        hint: 'use --force to replace it',
+      })
+    if (existing.type === 'directory' && this.#rules.replaces === 'entries')
+      for await (const { name } of this.#to.list(existing)) throw this.#notEmpty(existing, name)
+  }
+
+  #notEmpty({ path }: TreeEntry, contents: string): RoostError {
+    const force = this.#rules.replaces === 'trees' ? '' : ', or use --force to delete it with its contents'
+    return new RoostError(
+      'ENOTEMPTY',
+      `cannot replace directory ${this.#to.describe(path)}: it still contains ${contents}`,
+      {
+        hint: `move the directory away${force}`,
+      },
+    )
+  }
+
+  #hasMetadata(source: TreeEntry, copy: TreeEntry): boolean {
+    return metadataChanges(this.#to, source, copy, this.#rules.isExtended === true) === undefined
+  }
+
+  /** Gives a copy the metadata of its source. Returns false if it had it already. */
+  async #setMetadata(source: TreeEntry, copy: TreeEntry): Promise<boolean> {
+    const { isExtended = false, isDryRun, isMirror, tally } = this.#rules
+    const changes = metadataChanges(this.#to, source, copy, isExtended)
+    if (changes && !isDryRun)
+      await this.#to.setMetadata(copy, changes).catch((thrown: unknown) => {
+        if (isMirror || !isRefusedMetadata(thrown)) throw thrown
+        tally.warn(`could not set the mode and time of ${this.#to.describe(copy.path)}: permission denied`)
+      })
+    return changes !== undefined
+  }
+
+  #fail({ source }: Item, thrown: unknown): void {
+    this.#rules.failures.add(this.#copier.from.describe(source.path), thrown)
+  }
+}

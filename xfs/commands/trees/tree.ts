@@ -1,0 +1,74 @@
+import type { FileMetadata, SubtreeEntry } from '../../service/index.ts'
+
+/** An entry of a local directory tree or of a volume. The type `special` covers sockets, pipes and devices. */
+export interface TreeEntry extends Omit<SubtreeEntry, 'type' | 'inode' | 'owner' | 'version'> {
+  readonly path: string
+  readonly type: 'file' | 'directory' | 'link' | 'special'
+  /** Equal for all hard links to a file. */
+  readonly inode: number | string
+  readonly owner?: string
+  readonly version?: number
+}
+
+/** One side of a copy. Every failure is a `RoostError` that names the path. */
+export interface Tree {
+  /** Formats a path for a message. */
+  describe(path: string): string
+  /** Returns undefined if the path does not exist. With `isLink`, does not follow a final symbolic link. */
+  find(path: string, options?: { readonly isLink: boolean }): Promise<TreeEntry | undefined>
+  /** Yields a directory's entries, sorted by name, in bounded memory. */
+  list(directory: TreeEntry): AsyncGenerator<TreeEntry, void, void>
+  makeDirectory(path: string, mode: number): Promise<TreeEntry>
+  makeLink(path: string, target: string): Promise<TreeEntry>
+  makeHardLink(existing: string, path: string): Promise<void>
+  /** Renames an entry, replacing anything at `to` except a directory. */
+  rename(from: string, to: string): Promise<void>
+  /** Removes a file, a link or an empty directory. */
+  remove(entry: Pick<TreeEntry, 'path' | 'type'>): Promise<void>
+  setMetadata(entry: Pick<TreeEntry, 'path' | 'type'>, metadata: FileMetadata): Promise<void>
+  /** Returns the mode that a copy of `source` should have here, where `existing` is the entry that receives it. */
+  modeFor(source: Pick<TreeEntry, 'type' | 'mode'>, existing?: TreeEntry): number
+  /** Reports whether an entry has this modification time, as exactly as it could store it. */
+  hasTime(entry: TreeEntry, modifiedMs: number): boolean
+  /** Reports whether writing a file to this entry's path changes nothing that has another name. */
+  canOverwrite(existing: TreeEntry): Promise<boolean>
+  /** Returns an unused path in the same directory. */
+  temporaryFor(path: string): string
+  /** Removes what interrupted downloads have left in a listed directory. Returns whether there was anything. */
+  removeLeftovers?(directory: string): boolean
+}
+
+/** Moves the contents of files from one tree to another. */
+export interface FileCopier {
+  readonly from: Tree
+  readonly to: Tree
+  /** The number of files copied at once. */
+  readonly concurrency: number
+  /**
+   * Writes a file atomically. Returns its entry if the metadata may still need correcting. A new file gets `mode`.
+   */
+  copy(source: TreeEntry, path: string, mode: number): Promise<TreeEntry | undefined>
+  /** Compares two files of the same size. */
+  hasSameContents(source: TreeEntry, existing: TreeEntry): Promise<boolean>
+}
+
+/** Yields the entries of two sorted listings in pairs that have the same name. One side of a pair may be missing. */
+export async function* pairByName(
+  left: AsyncGenerator<TreeEntry, void, void>,
+  right: AsyncGenerator<TreeEntry, void, void> | undefined,
+): AsyncGenerator<readonly [TreeEntry | undefined, TreeEntry | undefined], void, void> {
+  let other = (await right?.next())?.value
+  for await (const one of left) {
+    for (; other && other.name < one.name; other = (await right?.next())?.value) yield [undefined, other]
+    if (other && other.name === one.name) {
+      yield [one, other]
+      other = (await right?.next())?.value
+    } else yield [one, undefined]
+  }
+  for (; other; other = (await right?.next())?.value) yield [undefined, other]
+}
+
+/** Appends a name to a path that is relative to the top of a copy. The top itself is the empty path. */
+export function relativeBelow(directory: string, name: string): string {
+  return directory === '' ? name : `${directory}/${name}`
+}

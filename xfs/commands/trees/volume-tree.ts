@@ -1,0 +1,220 @@
+import { hash, randomUUID } from 'node:crypto'
+import { posix } from 'node:path'
+import { asRoostError, RoostError } from '../../../overlay/index.ts'
+import { volumeCipher } from '../../encryption/index.ts'
+import { below, copiedMode, OBJECT_BYTES_MAX, safeName, SNAPSHOTS_NAME } from '../../protocol/index.ts'
+import type { FileChange, FileEntry, FileMetadata, Subtree, SubtreeEntry, VolumeReport } from '../../service/index.ts'
+import { GridFiles, type FilesContext } from '../grid-files.ts'
+import type { Tree, TreeEntry } from './tree.ts'
+
+/** The errors with which an older daemon or catalog rejects a request that it does not know. */
+const UNSUPPORTED: ReadonlySet<string> = new Set(['ROUTE_NOT_FOUND', 'MESSAGE_MALFORMED'])
+
+export type Bytes = AsyncIterable<Uint8Array> | Uint8Array<ArrayBuffer>
+
+/** A volume, accessed through the daemon. */
+export class VolumeTree implements Tree {
+  readonly grid: GridFiles
+  readonly volume: string
+  readonly #context: FilesContext
+  #report: Promise<VolumeReport> | undefined
+  #key: Promise<Uint8Array | undefined> | undefined
+  #hasSubtrees = true
+
+  constructor(context: FilesContext, volume: string, grid = new GridFiles(context)) {
+    this.#context = context
+    this.volume = volume
+    this.grid = grid
+  }
+
+  describe(path: string): string {
+    return `${this.volume}:${path}`
+  }
+
+  /** Returns the entry at a path, and throws `ENOENT` if there is none. */
+  async require(path: string, { isLink = false } = {}): Promise<TreeEntry> {
+    return toTreeEntry(path, await this.#lookup(path, isLink))
+  }
+
+  find(path: string, options?: { readonly isLink: boolean }): Promise<TreeEntry | undefined> {
+    return this.require(path, options).catch((thrown: unknown) => {
+      if (asRoostError(thrown).code !== 'ENOENT') throw thrown
+      return undefined
+    })
+  }
+
+  async *list({ path, children }: TreeEntry): AsyncGenerator<TreeEntry, void, void> {
+    const prefix = below(path, '')
+    for (let page: Subtree | undefined = children ?? (await this.#page(path, '')); page;) {
+      // Fetch the next page while the caller works on this one.
+      const next: Promise<Subtree> | undefined = page.isComplete
+        ? undefined
+        : this.#page(path, page.entries.at(-1)?.name ?? '')
+      next?.catch(() => {})
+      for (const entry of page.entries) yield toTreeEntry(prefix + safeName(entry.name), entry)
+      page = await next
+    }
+  }
+
+  /** Reads a file from an offset. Throws `ESTALE` if it has changed since it was listed. */
+  async read(
+    { path, version, sizeBytes }: TreeEntry,
+    from = 0,
+    until = sizeBytes,
+  ): Promise<AsyncIterable<Uint8Array> | Iterable<Uint8Array>> {
+    if (from >= until) return []
+    const range = until - from < sizeBytes && { range: `bytes=${from}-${until - 1}` }
+    const response = await this.grid.read({ volume: this.volume, path }, { 'if-match': `"${version}"`, ...range })
+    // Iterating over the response itself avoids the cost of a web stream.
+    return Symbol.asyncIterator in response ? (response as AsyncIterable<Uint8Array>) : (response.body ?? [])
+  }
+
+  async write(
+    path: string,
+    bytes: Bytes,
+    { mode, sizeBytes, modifiedMs }: Pick<TreeEntry, 'mode' | 'sizeBytes' | 'modifiedMs'>,
+  ): Promise<TreeEntry> {
+    const entry = await this.grid.write({ volume: this.volume, path }, bytes, { mode, sizeBytes, modifiedMs })
+    return toTreeEntry(path, { ...entry, name: posix.basename(path) })
+  }
+
+  /** Copies a file within the volume by sharing its data. */
+  clone(from: string, to: string): Promise<TreeEntry> {
+    return this.#create(to, { type: 'copy', from, to })
+  }
+
+  /** Returns the hash and length of each stored chunk of a file, by offset. Holes have no entry. */
+  async chunksOf({ path }: TreeEntry): Promise<ReadonlyMap<number, string>> {
+    const { pieces } = await this.grid.where({ volume: this.volume, path })
+    return new Map(pieces.filter((one) => one.hash !== '').map((one) => [one.from, `${one.hash}/${one.bytes}`]))
+  }
+
+  /** Returns how many bytes at the start of a file equal the chunks that `readChunk` returns for each offset. */
+  async matchingBytes(file: TreeEntry, readChunk: (from: number, until: number) => Promise<Buffer>): Promise<number> {
+    if (file.sizeBytes === 0) return 0
+    const [stored, key] = await Promise.all([this.chunksOf(file), (this.#key ??= this.#context.keys.get(this.volume))])
+    for (let from = 0; from < file.sizeBytes; from += OBJECT_BYTES_MAX) {
+      const until = Math.min(file.sizeBytes, from + OBJECT_BYTES_MAX)
+      const chunk = await readChunk(from, until)
+      if (chunk.length < until - from) return from
+      const isSame = stored.has(from)
+        ? stored.get(from) === `${hash('sha256', key ? volumeCipher.encrypt(key, chunk) : chunk)}/${chunk.length}`
+        : chunk.equals(Buffer.alloc(chunk.length))
+      // Equal bytes can have another hash, for example in a file that was truncated.
+      if (!isSame && !chunk.equals(await this.readChunk(file, from, until))) return from
+    }
+    return file.sizeBytes
+  }
+
+  async readChunk(file: TreeEntry, from: number, until: number): Promise<Buffer> {
+    return Buffer.concat(await Array.fromAsync(await this.read(file, from, until)))
+  }
+
+  makeDirectory(path: string, mode: number): Promise<TreeEntry> {
+    return this.#create(path, { type: 'make-directory', path, mode })
+  }
+
+  makeLink(path: string, target: string): Promise<TreeEntry> {
+    return this.#create(path, { type: 'make-link', path, target })
+  }
+
+  async makeHardLink(from: string, to: string): Promise<void> {
+    await this.grid.change(this.volume, { type: 'link', from, to })
+  }
+
+  async rename(from: string, to: string): Promise<void> {
+    await this.grid.change(this.volume, { type: 'rename', from, to })
+  }
+
+  async remove({ path, type }: Pick<TreeEntry, 'path' | 'type'>): Promise<void> {
+    await this.grid.change(this.volume, { type: 'remove', path, isDirectory: type === 'directory' })
+  }
+
+  async setMetadata({ path, type }: Pick<TreeEntry, 'path' | 'type'>, metadata: FileMetadata): Promise<void> {
+    try {
+      await this.#send('PUT', 'metadata', { path, isLink: String(type === 'link') }, metadata)
+    } catch (thrown) {
+      if (asRoostError(thrown).code !== 'ROUTE_NOT_FOUND' || metadata.extended) throw thrown
+      if (type !== 'link') await this.grid.change(this.volume, { type: 'set', path, ...metadata })
+    }
+  }
+
+  modeFor({ mode }: Pick<TreeEntry, 'mode'>, existing?: TreeEntry): number {
+    return copiedMode(mode, existing)
+  }
+
+  hasTime(entry: TreeEntry, modifiedMs: number): boolean {
+    return entry.modifiedMs === modifiedMs
+  }
+
+  /** Writing in place keeps a file's owner, ACL and attributes, and lets a sealed volume reject the change. */
+  async canOverwrite({ type, linksCount }: TreeEntry): Promise<boolean> {
+    if (type !== 'file' || linksCount === 1) return type === 'file'
+    return (await (this.#report ??= this.grid.get(`/volumes/${this.volume}`))).consistency === 'sealed'
+  }
+
+  temporaryFor(path: string): string {
+    return below(posix.dirname(path), `.roost-${randomUUID()}.part`)
+  }
+
+  /**
+   * Reports whether a path, which need not exist, is the given directory or lies inside it. Compares inodes, because
+   * `..` and links give a directory many paths.
+   */
+  async contains(directory: TreeEntry, path: string): Promise<boolean> {
+    // A snapshot shares its inode numbers with the live tree.
+    if (directory.type !== 'directory' || isInSnapshot(directory.path) || isInSnapshot(path)) return false
+    let at = path
+    while ((await this.find(at))?.type !== 'directory') at = posix.dirname(at)
+    for (let child: TreeEntry['inode'] | undefined; ; at = below(at, '..')) {
+      const { inode } = await this.require(at)
+      if (inode === directory.inode || inode === child) return inode === directory.inode
+      child = inode
+    }
+  }
+
+  async #lookup(path: string, isLink: boolean): Promise<SubtreeEntry> {
+    const entry = { ...(await this.grid.lookup({ volume: this.volume, path }, { isLink })), name: posix.basename(path) }
+    if (!entry.attributes) return entry
+    // That reply has attributes as text, which is all that an older daemon can store.
+    const exact = await this.#send<FileMetadata>('GET', 'metadata', { path, isLink: String(isLink) }).catch(
+      ifUnsupported,
+    )
+    const encoded = Object.entries(entry.attributes).map(([name, text]) => [name, Buffer.from(text).toString('base64')])
+    return { ...entry, attributes: exact?.extended?.attributes ?? Object.fromEntries(encoded) }
+  }
+
+  async #page(path: string, after: string): Promise<Subtree> {
+    const page =
+      this.#hasSubtrees && (await this.#send<Subtree>('GET', 'subtree', { path, after }).catch(ifUnsupported))
+    if (page) return page
+    this.#hasSubtrees = false
+    const listed = await this.#send<{ entries: SubtreeEntry[]; isWhole: boolean }>('GET', 'entries', { path, after })
+    const entries: SubtreeEntry[] = []
+    for (const { name } of listed.entries) entries.push(await this.#lookup(below(path, safeName(name)), true))
+    return { entries, isComplete: listed.isWhole }
+  }
+
+  async #create(path: string, change: FileChange): Promise<TreeEntry> {
+    const entry: FileEntry | undefined = await this.grid.change(this.volume, change)
+    if (!entry) throw new RoostError('MESSAGE_MALFORMED', `the daemon did not describe ${this.describe(path)}`)
+    return toTreeEntry(path, { ...entry, name: posix.basename(path) })
+  }
+
+  #send<Reply>(method: string, route: string, query: Record<string, string>, body?: unknown): Promise<Reply> {
+    return this.grid.send(this.volume, method, `/volumes/${this.volume}/${route}?${new URLSearchParams(query)}`, body)
+  }
+}
+
+function toTreeEntry(path: string, entry: SubtreeEntry): TreeEntry {
+  return { ...entry, path }
+}
+
+function ifUnsupported(thrown: unknown): undefined {
+  if (!UNSUPPORTED.has(asRoostError(thrown).code)) throw thrown
+  return undefined
+}
+
+function isInSnapshot(path: string): boolean {
+  return path.split('/').find((name) => name !== '' && name !== '.') === SNAPSHOTS_NAME
+}

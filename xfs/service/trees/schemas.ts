@@ -1,0 +1,58 @@
+import { z } from '@hono/zod-openapi'
+import { entrySchema } from '../schemas.ts'
+
+const { mode, modifiedMs, owner, group, members, defaults } = entrySchema.shape
+const attributes = z
+  .record(z.string().min(1).max(255), z.base64())
+  .optional()
+  .openapi({ description: 'User-defined attributes, with their values in base64.' })
+
+export const metadataSchema = z
+  .object({
+    mode: mode.optional(),
+    modifiedMs: modifiedMs.optional(),
+    extended: z.object({ owner: owner.optional(), group, attributes, members, defaults }).optional().openapi({
+      description: "Replaces the group, the attributes and both ACLs. Only the volume's owner can change the owner.",
+    }),
+  })
+  .openapi('FileMetadata')
+
+const listedSchema = entrySchema
+  .pick({
+    inode: true,
+    mode: true,
+    owner: true,
+    linksCount: true,
+    sizeBytes: true,
+    modifiedMs: true,
+    version: true,
+    target: true,
+  })
+  .extend({
+    name: z.string(),
+    type: z.enum(['file', 'directory', 'link', 'special']),
+    group,
+    attributes,
+    members,
+    defaults,
+  })
+
+export const subtreeSchema = z.object({
+  entries: z.array(
+    listedSchema.extend({
+      children: z.unknown().optional().openapi({
+        description: "The first page of a directory's own listing, in the same form. If it is absent, request it.",
+      }),
+    }),
+  ),
+  isComplete: z
+    .boolean()
+    .openapi({ description: 'If false, request the same directory with the last name as `after`.' }),
+})
+
+export type FileMetadata = z.infer<typeof metadataSchema>
+export type SubtreeEntry = z.infer<typeof listedSchema> & { children?: Subtree }
+export interface Subtree {
+  readonly entries: SubtreeEntry[]
+  isComplete: boolean
+}
