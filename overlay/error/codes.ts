@@ -543,6 +543,21 @@ export const ERROR_CODES = {
     meaning: "too few of the file's stores are reachable",
     hint: "check the stores with `roost fs df`, and the file's replicas with `roost fs where`",
   },
+  DIRECTORY_BUSY: {
+    exit: EXIT.conflict,
+    meaning: 'a mount is still saving a directory that it has just created',
+    hint: 'try again in a few seconds',
+  },
+  MOUNT_FAILED: {
+    exit: EXIT.failed,
+    meaning: 'a volume could not be mounted or unmounted',
+    hint: 'see docs/guides/mount.md for what a mount needs',
+  },
+  WRITES_LOST: {
+    exit: EXIT.failed,
+    meaning: 'a mount could not save everything that programs wrote to it',
+    hint: 'check the files that were written last, and write them again',
+  },
   CATALOG_OUTDATED: {
     exit: EXIT.conflict,
     meaning: "a replica of the volume's catalog is too old for this operation",

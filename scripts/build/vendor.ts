@@ -16,7 +16,7 @@ export const PACKAGE_FILES = ['package.json', 'package-lock.json', 'node_modules
  * Packages that are loaded from node_modules: native code, WebAssembly, and Hono, whose classes plugins share with the
  * daemon. The other `dependencies` in package.json are there because the published types refer to them.
  */
-export const UNBUNDLED_PACKAGES = ['level', '@cedar-policy/cedar-wasm', 'hono']
+export const UNBUNDLED_PACKAGES = ['level', 'koffi', '@cedar-policy/cedar-wasm', 'hono']
 const UNBUNDLED = new RegExp(`^(${UNBUNDLED_PACKAGES.join('|')})(/|$)`)
 
 /** Matches a package specifier in a static import, a dynamic import or a `require` of generated code. */

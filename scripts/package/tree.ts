@@ -20,6 +20,7 @@ const UNUSED = new RegExp(
     'cedar-wasm/(esm|web)$',
     `/prebuilds/(?!linux-${process.arch})`,
     'classic-level/deps$',
+    String.raw`/koffi/(doc|lib|vendor|cnoke\.cjs|src/koffi/src/abi)$|/koffi/.*\.(cc|hh|inc)$|/koffi-[^/]+/musl_`,
     'node-gyp-build/(bin|build-test|optional).js$',
   ].join('|'),
 )
@@ -66,7 +67,8 @@ function isUnused(source: string): boolean {
 
 /** Returns the directories of the packages that the bundle loads from node_modules, and of their dependencies. */
 function packageDirectories(): string[] {
-  const manifests = new Set(UNBUNDLED_PACKAGES.map((name) => resolve('node_modules', name, 'package.json')))
+  const names = [...UNBUNDLED_PACKAGES, `@koromix/koffi-linux-${process.arch}`]
+  const manifests = new Set(names.map((name) => resolve('node_modules', name, 'package.json')))
   for (const manifest of manifests) {
     const { dependencies = {} } = JSON.parse(readFileSync(manifest, 'utf8')) as { dependencies?: object }
     // A package such as `buffer` only stands in for a built-in module in browsers.

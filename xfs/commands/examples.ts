@@ -78,6 +78,9 @@ const EXAMPLES: readonly string[] = [
   's3 key backup --read-only --volume home --format rclone',
   's3 keys',
   's3 revoke backup',
+  'mount home ~/grid',
+  'mount --read-only home:/data ./data',
+  'unmount ~/grid',
 ]
 
 const OVERVIEW: readonly string[] = ['mk home', 'put data.csv home:/', 'ls home:/', 'get home:/data.csv copy.csv']

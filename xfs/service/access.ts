@@ -46,6 +46,10 @@ export const FILE_ACCESS: AccessTable = {
   'GET /volumes/{volume}/groups/{name}': OPEN,
   'PATCH /volumes/{volume}/groups/{name}': AS_MEMBER,
 
+  // Mounts
+  'POST /volumes/{volume}/mount/calls': { callers: LOCAL, signed: USE_ACTION, console: false },
+  'POST /volumes/{volume}/mount/chunks': { callers: LOCAL, signed: USE_ACTION, console: false },
+
   // Locks
   'POST /volumes/{volume}/locks': AS_MEMBER,
   'GET /volumes/{volume}/locks': AS_MEMBER,

@@ -289,7 +289,7 @@ export function asRoutes(described: readonly OpenAPIHono<RouteBindings, any>[], 
     app: all,
     access: FILE_ACCESS,
     audit: FILE_AUDIT,
-    isStream: (_method, path) => path.startsWith('/files/'),
+    isStream: (_method, path) => path.startsWith('/files/') || /^\/volumes\/[^/]+\/mount\//.test(path),
     describe: () => {
       const { paths, components } = app.getOpenAPI31Document({ openapi: '3.1.0', info: { title: 'xfs', version: '1' } })
       return { paths: paths ?? {}, schemas: components?.schemas ?? {} }

@@ -31,6 +31,7 @@ import { storeAttributesOf } from './store-attributes.ts'
 import { lockRoutes } from './lock-routes.ts'
 import { Locking } from './locking.ts'
 import { Members } from './members.ts'
+import { grantedMounts, mountRoutes } from './mount-routes.ts'
 import { nameRoutes } from './name-routes.ts'
 import { Parts } from './parts.ts'
 import { asRoutes, fileRoutes } from './routes.ts'
@@ -126,7 +127,7 @@ export async function startFiles(pluginHost: Host): Promise<RunningPlugin> {
   })
   return {
     services: {
-      files: gridFiles({ ...fileAccess, handles, copies }),
+      files: { ...gridFiles({ ...fileAccess, handles, copies }), mounts: grantedMounts(pluginHost.dataDir) },
       'roost.volume-status': volumeStatus(volumes, repair),
       'roost.file-tables': fileTables(pluginHost, files),
     },
@@ -140,6 +141,7 @@ export async function startFiles(pluginHost: Host): Promise<RunningPlugin> {
         treeRoutes({ files, members }),
         nameRoutes({ files, temporaryUrls, members }),
         s3Routes(s3),
+        mountRoutes({ ...fileAccess, stores, members }),
         catalogRoutes(volumes, members),
         groupRoutes({ host, volumes, members }),
       ],

@@ -2,6 +2,7 @@ import { asRoostError, isRefusal, type ApplyContext, type AuditEvent, type PeerI
 import { volumeNameOf } from '../objects.ts'
 import type { CatalogState } from './handlers/index.ts'
 import type { CatalogCommand, Place } from './messages.ts'
+import { FILE_TYPE, type MountChange } from './mount-messages.ts'
 
 /** The commands that are not recorded as `fs.` and their type. Null marks maintenance, locks and steps of a write. */
 const ACTIONS: Readonly<Partial<Record<CatalogCommand['type'], string | null>>> = {
@@ -17,6 +18,8 @@ const ACTIONS: Readonly<Partial<Record<CatalogCommand['type'], string | null>>> 
   'remove-version': 'fs.remove',
   // Each change in a batch is applied, and recorded, by itself.
   batch: null,
+  'mount-batch': null,
+  recall: null,
   stage: null,
   draft: null,
   'start-multipart': null,
@@ -42,7 +45,7 @@ const ACTIONS: Readonly<Partial<Record<CatalogCommand['type'], string | null>>> 
   'set-heir': null,
 }
 
-const DETAILS = ['name', 'owner', 'group', 'sizeBytes', 'copiesCount', 'quotaBytes', 'forMs']
+const DETAILS = ['inode', 'name', 'owner', 'group', 'sizeBytes', 'copiesCount', 'quotaBytes', 'forMs']
 
 /** Applies a command and records it. Every replica does so, because the leader may be the member's own machine. */
 export function applyAudited<Reply>(
@@ -62,6 +65,33 @@ export function applyAudited<Reply>(
   } catch (thrown) {
     recordRefusal(state, command, peer, thrown, same)
     throw thrown
+  }
+}
+
+/** Returns the command as which a mount's change is recorded, if any. Later records refer to new inodes by number. */
+export function auditedFormOf(
+  change: MountChange,
+  { by, atMs }: CatalogCommand,
+  state: CatalogState,
+): CatalogCommand | undefined {
+  switch (change.type) {
+    case 'create': {
+      const { place, mode, target, inode = state.volume?.nextInode } = change
+      const made = { by, atMs, place, mode, inode }
+      if (target) return { ...made, type: 'make-link', target }
+      if ((mode & FILE_TYPE.mask) === FILE_TYPE.directory) return { ...made, type: 'make-directory' }
+      return { ...made, type: 'write', sizeBytes: 0, stores: [], extents: [] }
+    }
+    case 'set':
+    case 'amend':
+      return { ...change, ...change.metadata, by, atMs }
+    case 'link':
+    case 'rename':
+    case 'remove':
+    case 'set-attributes':
+      return { ...change, by, atMs }
+    default:
+      return undefined
   }
 }
 
@@ -94,7 +124,8 @@ function eventOf(command: CatalogCommand, volume: string): AuditEvent {
   if (typeof fields['key'] === 'string') places.push({ path: fields['key'] })
   const paths = places.map(({ at, path }) => `${name}:${at === undefined ? '' : `#${at}`}/${path.replace(/^\/+/, '')}`)
   const details = DETAILS.flatMap((key) => (fields[key] === undefined ? [] : `${key}=${String(fields[key])}`))
-  if (command.type === 'set' && command.mode !== undefined) details.push(`mode=${command.mode.toString(8)}`)
+  if ((command.type === 'set' || (command.type === 'amend' && 'metadata' in command)) && command.mode !== undefined)
+    details.push(`mode=${command.mode.toString(8)}`)
   if (command.type === 'set-access') details.push(JSON.stringify(command.changes))
   if (command.type === 'set-group')
     details.push(...command.given.map((id) => `+${id}`), ...command.gone.map((id) => `-${id}`))

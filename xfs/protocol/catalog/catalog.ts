@@ -1,7 +1,7 @@
 import { RoostError, VOLUME_GRANT_ACTION, type CommandHold } from '../../../overlay/index.ts'
 import type { ApplyContext, DefinedValue, PeerId, ReplicatedService } from '../../../overlay/index.ts'
 import { volumeNameOf } from '../objects.ts'
-import { applyAudited, recordRefusal } from './audit.ts'
+import { applyAudited, auditedFormOf, recordRefusal } from './audit.ts'
 import { catalogOutdated, formatInUse, formatOf } from './format.ts'
 import { requireCurrentReceipts } from './fence.ts'
 import { ReferenceScans } from './reference-scans.ts'
@@ -61,6 +61,12 @@ import {
   pendingHeirs,
   setHeir,
   type HeirChange,
+  answerMountQuery,
+  applyMountBatch,
+  expireDelegations,
+  recallDelegations,
+  requireMountedVolume,
+  requireUndelegated,
 } from './handlers/index.ts'
 import { growthOf, writeGrowthOf, type Growth } from './growth.ts'
 
@@ -99,6 +105,7 @@ export class Catalog implements ReplicatedService<CatalogCommand, CatalogReply, 
   }
 
   admit(command: CatalogCommand, peer?: PeerId): void {
+    if (command.type === 'mount-batch') requireMountedVolume(this.#state, command.volume)
     this.#requireFormat(formatOf(command))
     if ((command.type === 'restore-quorum' || command.type === 'grow') && peer !== this.#state.host.runtime.self)
       throw new RoostError('DENIED', "only the catalog's leader may raise the copies or the write quorum")
@@ -127,7 +134,7 @@ export class Catalog implements ReplicatedService<CatalogCommand, CatalogReply, 
     return applyAudited(this.#state, command, context, () => this.#apply(command, context))
   }
 
-  #apply(command: CatalogCommand, context: ApplyContext): CatalogReply {
+  #apply(command: CatalogCommand, context: ApplyContext, isInBatch = false): CatalogReply {
     const { atMs, peer } = context
     if (command.type === 'found') return createVolume(this.#state, command, { peer, atMs })
     const before = this.#state.requireVolume()
@@ -136,6 +143,7 @@ export class Catalog implements ReplicatedService<CatalogCommand, CatalogReply, 
     if (format > formatInUse(before)) this.rows.volume.set('', { ...before, format })
     const index = this.#state.nextSerial(context.index)
     this.#state.atMs = atMs
+    expireDelegations(this.#state)
     if (command.type === 'tidy') return collectGarbage(this.#state, { atMs: command.atMs, groupMs: atMs })
     this.maps.sweep(atMs)
     if (command.type === 'set-heir') return setHeir(this.#state, command)
@@ -150,7 +158,17 @@ export class Catalog implements ReplicatedService<CatalogCommand, CatalogReply, 
     if (command.type === 'borrow') return acceptGrant(this.#state, command, { peer, atMs })
     this.#state.authorizations.require(peer, command.by, atMs)
     const by = this.#state.peers.numberOf(command.by)
+    // A batch is checked as a whole, because its sender retries it as a whole.
+    if (!isInBatch) requireUndelegated(this.#state, command)
     switch (command.type) {
+      case 'recall':
+        return recallDelegations(this.#state)
+      case 'mount-batch':
+        requireMountedVolume(this.#state, command.volume)
+        return applyMountBatch(this.#state, command, context, (change, apply) => {
+          const form = auditedFormOf(change, command, this.#state)
+          return form ? applyAudited(this.#state, form, context, apply) : apply()
+        })
       case 'upgrade':
         return { type: 'done' }
       case 'set-policy':
@@ -180,7 +198,10 @@ export class Catalog implements ReplicatedService<CatalogCommand, CatalogReply, 
         this.snapshots.remove(command.name)
         return { type: 'done' }
       case 'batch':
-        for (const change of command.changes) this.apply({ ...change, by: command.by, atMs: command.atMs }, context)
+        for (const change of command.changes) {
+          const one = { ...change, by: command.by, atMs: command.atMs }
+          applyAudited(this.#state, one, context, () => this.#apply(one, context, true))
+        }
         return { type: 'done' }
       case 'make-directory':
         return createEntry(this.#state, command, by, { type: 'directory', mode: command.mode, linksCount: 2 })
@@ -238,6 +259,8 @@ export class Catalog implements ReplicatedService<CatalogCommand, CatalogReply, 
 
   read(query: CatalogQuery, peer: PeerId): CatalogReply {
     if (query.type === 'fate') return { type: 'fate', isRemoved: this.rows.removed.get(query.id) !== undefined }
+    if (query.type === 'mount-view') return answerMountQuery(this.#state, query, peer)
+    requireUndelegated(this.#state, query)
     const volume = this.#state.requireVolume()
     switch (query.type) {
       case 'volume':
@@ -332,6 +355,7 @@ export class Catalog implements ReplicatedService<CatalogCommand, CatalogReply, 
   get hasGarbage(): boolean {
     return (
       this.rows.retired.size + this.rows.released.size + this.rows.multiparts.size > 0 ||
+      this.rows.mounts.orphans.size + this.rows.mounts.delegations.size > 0 ||
       this.#state.retention.isWaiting
     )
   }

@@ -31,6 +31,7 @@ export function formatOf(command: CatalogCommand): number {
   if (command.type === 'upgrade') return command.format
   if (S3_COMMANDS.has(command.type) || command.type === 'remove-version' || 'ifEmpty' in command) return 3
   if (STORAGE_COMMANDS.has(command.type) || (command.type === 'write' && 'modifiedMs' in command)) return 3
+  if (command.type === 'mount-batch' || command.type === 'recall') return 3
   return 1
 }
 

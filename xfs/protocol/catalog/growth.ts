@@ -18,6 +18,7 @@ export function growthOf(state: CatalogState, command: CatalogCommand): Growth |
   const { by } = command
   if (command.type === 'copy')
     return writeGrowthOf(state, { by, place: command.to, sizeBytes: inodeAt(state, command.from, by)?.sizeBytes })
+  if (command.type === 'mount-batch') return batchGrowthOf(state, command)
   if (command.type === 'put-part') return { path: command.key, sizeBytes: command.sizeBytes, freedBytes: 0 }
   if (command.type === 'put-key') return keyGrowthOf(state, command)
   return 'sizeBytes' in command ? writeGrowthOf(state, command) : undefined
@@ -30,6 +31,22 @@ export function writeGrowthOf(
   const { map, sizeBytes: oldBytes = 0 } = inodeAt(state, place, by) ?? {}
   const isKept = map !== undefined && findReferringSnapshot(state.rows.snapshots, map, '') !== undefined
   return { path: place.path, sizeBytes, freedBytes: isKept ? 0 : oldBytes }
+}
+
+/** Counts no space as freed by a file that shrinks, because its change can fail while the others succeed. */
+function batchGrowthOf(
+  state: CatalogState,
+  { by, changes }: CatalogCommand & { type: 'mount-batch' },
+): Growth | undefined {
+  const writes = changes.filter((change) => change.type === 'amend')
+  if (writes.length === 0) return undefined
+  const total = { path: '', sizeBytes: 0, freedBytes: 0 }
+  for (const { place, sizeBytes } of writes) {
+    total.sizeBytes += sizeBytes
+    // An earlier change in the batch could make a path lead to another file.
+    if (place.path === '') total.freedBytes += Math.min(sizeBytes, writeGrowthOf(state, { by, place }).freedBytes)
+  }
+  return total
 }
 
 function keyGrowthOf(

@@ -48,3 +48,15 @@ export type { Inode } from './rows.ts'
 export { ROOT } from './tree.ts'
 export { CATALOG_FORMAT, catalogOutdated, formatInUse, formatOf, STORAGE_COMMANDS } from './format.ts'
 export { compareKeys, isKeyPath, PARTS_COUNT_MAX, type ListedKey, type Note, type Part } from './bucket/index.ts'
+export {
+  FILE_TYPE,
+  mountBatch,
+  mountQuery,
+  STAT_WEIGHT_MAX,
+  type Aspect,
+  type Metadata,
+  type MountChange,
+  type Stat,
+} from './mount-messages.ts'
+export { DELEGATED_COUNT_MAX, DELEGATION_MS, MOUNT_CHANGES_COUNT_MAX } from './mount-sessions.ts'
+export { ATTRIBUTE_BYTES_MAX, hash as objectHashShape } from './rows.ts'

@@ -1,4 +1,4 @@
-import { volumeGrantShape, shape, VOTERS_MAX, type PeerId, type ShapeOf } from '../../../overlay/index.ts'
+import { volumeGrantShape, shape, VOTERS_MAX, type ShapeOf } from '../../../overlay/index.ts'
 import { capabilityShape } from '../capability.ts'
 import { parseAcknowledgement } from '../objects.ts'
 import { ACCESS_COUNT_MAX, accessChange, defaultAccess, memberRights } from './access.ts'
@@ -13,16 +13,24 @@ import {
   ATTRIBUTE_NAME_CHARS_MAX,
   attributes,
   ATTRIBUTES_COUNT_MAX,
-  BLOCK_EXTENTS_COUNT,
-  extents,
   hash,
   KEY_ID_BYTES,
   SECRET_BYTES,
   TARGET_CHARS_MAX,
-  type Extent,
 } from './rows.ts'
 import { subtreePage } from './subtree.ts'
 import { signedAuthorizationShape } from './node-authorizations.ts'
+import { attested, located, PATH_CHARS_MAX, place, placed } from './message-parts.ts'
+import { mountBatch, mountQuery, mountReplies } from './mount-messages.ts'
+
+export {
+  ATTESTED_COUNT_MAX,
+  BLOCK_STORES_COUNT_MAX,
+  PATH_CHARS_MAX,
+  type Attested,
+  type Located,
+  type Place,
+} from './message-parts.ts'
 
 /**
  * The catalog's commands, queries and replies. `by` is the member on whose behalf a request is made.
@@ -39,19 +47,6 @@ const number = shape.integer()
 const text = shape.text(TARGET_CHARS_MAX)
 const mode = shape.integer(0, 0o7777)
 
-/**
- * The maximum length of a path in a message. It is larger than the real path limit, so that a long path gets
- * `ENAMETOOLONG` rather than a decoding error.
- */
-export const PATH_CHARS_MAX = 8_192
-
-/**
- * A path relative to the inode `at`, which defaults to the root. An absolute path ignores `at`, and an empty path
- * refers to `at` itself.
- */
-export const place = shape.record({ at: shape.optional(number), path: shape.text(PATH_CHARS_MAX) })
-export type Place = ShapeOf<typeof place>
-
 /** The maximum length of a search expression. */
 export const WHERE_CHARS_MAX = 8_192
 
@@ -64,31 +59,6 @@ const forMs = shape.integer(1, RETENTION_MS_MAX)
 
 /** The requesting member and the sender's wall-clock time. */
 const by = { by: shape.peerId, atMs: number }
-
-/** The maximum number of stores for one block. A message lists each store once, and extents refer to them by index. */
-export const BLOCK_STORES_COUNT_MAX = 64
-const located = { stores: shape.list(shape.peerId, BLOCK_STORES_COUNT_MAX), extents }
-export interface Located {
-  readonly stores: readonly PeerId[]
-  readonly extents: readonly Extent[]
-}
-/**
- * Objects that a writer registers per command, so that they fit with all their signatures. It divides the block size.
- */
-export const ATTESTED_COUNT_MAX = 64
-/** Extents as a writer sends them, with the signatures of each extent's stores in the same order. */
-const attested = {
-  ...located,
-  signatures: shape.optional(shape.list(shape.list(shape.bytes(64), COPIES_COUNT_MAX), ATTESTED_COUNT_MAX)),
-  /** The volume's fence before the objects were stored; see fence.ts. */
-  fence: shape.optional(number),
-}
-export interface Attested extends Located {
-  readonly fence?: number
-  readonly signatures?: readonly (readonly Uint8Array[])[]
-}
-/** Signed extents with the index of each chunk in the file. */
-const placed = { pieces: shape.list(number, BLOCK_EXTENTS_COUNT), ...attested }
 
 /** A hash that grants access to one map, or to the operations reserved for catalog replicas. */
 const key = shape.bytes(32)
@@ -133,6 +103,9 @@ export const catalogCommand = shape.union({
   'remove-volume': shape.record({ ...by, id: text, ifEmpty: shape.optional(shape.boolean) }),
   /** Raises the volume's format; see format.ts. */
   upgrade: shape.record({ ...by, format: shape.integer(3, CATALOG_FORMAT) }),
+  'mount-batch': shape.record({ ...by, ...mountBatch }),
+  /** Asks mounts to return their delegations. */
+  recall: shape.record(by),
   /** Invalidates all capabilities issued so far. */
   revoke: shape.record(by),
   /** Authorises the sending node to act for `by`, who has signed the request. */
@@ -291,6 +264,7 @@ export const LOCKS_COUNT_MAX = 256
 export const catalogQuery = shape.union({
   volume: shape.record({}),
   ...bucketQueries,
+  'mount-view': shape.record({ by: shape.peerId, ...mountQuery }),
   /** Issues a capability to the sending node, on behalf of a member. */
   permit: shape.record({ by: shape.peerId, right: shape.oneOf('read', 'write') }),
   /** Lists the nodes that may sign capabilities. */
@@ -366,6 +340,7 @@ export type Entry = ShapeOf<typeof entry>
 export const catalogReply = shape.union({
   done: shape.record({}),
   ...bucketReplies,
+  ...mountReplies,
   volume: shape.record({
     id: text,
     owner: shape.peerId,

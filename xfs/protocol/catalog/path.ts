@@ -45,7 +45,7 @@ export function withoutSlash(path: string): string {
   return path.slice(0, length)
 }
 
-function utf8Bytes(text: string): number {
+export function utf8Bytes(text: string): number {
   let bytes = 0
   for (const character of text) {
     const point = character.codePointAt(0)!

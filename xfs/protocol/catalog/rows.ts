@@ -5,6 +5,7 @@ import { multipartShape, noteShape, partShape, type Multipart, type Note, type P
 import { Deadlines } from './deadlines.ts'
 import { heldLocksShape, type HeldLocks } from './locks.ts'
 import { GROUP_MEMBERS_COUNT_MAX, groupName } from './member-groups.ts'
+import { MountRows } from './mount-sessions.ts'
 import { SnapshotTrees } from './snapshot-trees.ts'
 import { COPIES_COUNT_MAX, replication, tuning, type Replication, type Tuning } from './policy.ts'
 import { authorizationShape, type Authorization } from './node-authorizations.ts'
@@ -49,6 +50,8 @@ export interface Volume extends Tuning {
   readonly format?: number
   /** The last number that `CatalogState.nextSerial` has returned. */
   readonly serial?: number
+  /** When delegations were last recalled, in group time. */
+  readonly recalledMs?: number
   /** Set when the replica count was lowered, until the surplus replicas have been removed. */
   readonly hasSurplus?: boolean
   /** Set while rebalancing is pending. */
@@ -81,6 +84,8 @@ export interface Inode {
   readonly members?: MemberRights
   /** A directory's default ACL. */
   readonly defaults?: DefaultAccess
+  /** What only mounts use. `kind` is the file type bits of a special file. The ids grant no rights in the grid. */
+  readonly unix?: { readonly [Field in 'kind' | 'device' | 'uid' | 'gid' | 'accessedMs']?: number }
   readonly note?: Note
   /** Marks a directory that exists only to hold S3 keys. */
   readonly isImplicit?: boolean
@@ -171,6 +176,7 @@ const volume = shape.record({
   nextInode: number,
   format: shape.optional(number),
   serial: shape.optional(number),
+  recalledMs: shape.optional(shape.real),
   heirs: shape.optional(shape.table(number, { countMax: HEIRS_COUNT_MAX, keyCharsMax: 16 })),
   epoch: shape.optional(number),
   isAttested: shape.optional(shape.boolean),
@@ -193,6 +199,15 @@ export const inodeShape = shape.record({
   attributes: shape.optional(attributes),
   members: shape.optional(memberRights),
   defaults: shape.optional(defaultAccess),
+  unix: shape.optional(
+    shape.record({
+      kind: shape.optional(number),
+      device: shape.optional(number),
+      uid: shape.optional(number),
+      gid: shape.optional(number),
+      accessedMs: shape.optional(number),
+    }),
+  ),
   note: shape.optional(noteShape),
   isImplicit: shape.optional(shape.boolean),
 })
@@ -238,6 +253,7 @@ export class Rows {
   /** Unfinished S3 uploads, keyed by id, and their parts, keyed by `id/number`. */
   readonly multiparts = new SortedTable<Multipart>(multipartShape)
   readonly parts = new SortedTable<Part>(partShape)
+  readonly mounts = new MountRows()
 
   /** The tables in the order used by Raft snapshots. New tables must be added at the end. */
   get #all(): readonly SortedTable<any>[] {
@@ -254,6 +270,7 @@ export class Rows {
       this.groups,
       this.multiparts,
       this.parts,
+      ...this.mounts.tables,
     ]
   }
 

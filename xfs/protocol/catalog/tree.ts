@@ -27,6 +27,7 @@ export interface ExistingPath extends ResolvedPath {
 export class Tree {
   readonly #rows: TreeTables & Pick<Rows, 'volume' | 'groups'>
   readonly #above: string
+  #overridesOwner = false
 
   /** For a snapshot's tree, `above` is the prefix of its paths. */
   constructor(rows: TreeTables & Pick<Rows, 'volume' | 'groups'>, above = '') {
@@ -38,20 +39,41 @@ export class Tree {
     return this.#rows.inodes.get(String(number))!
   }
 
+  has(number: number): boolean {
+    return this.#rows.inodes.get(String(number)) !== undefined
+  }
+
+  /**
+   * Runs a mount's request, for which owners have all rights on their inodes, as in NFS. The kernel has already checked
+   * the mode, and a program may write to a read-only file that it has just created. An owner could change the mode anyway.
+   */
+  withOwnerOverride<Result>(run: () => Result): Result {
+    this.#overridesOwner = true
+    try {
+      return run()
+    } finally {
+      this.#overridesOwner = false
+    }
+  }
+
   setInode(number: number, inode: Inode): void {
     this.#rows.inodes.set(String(number), inode)
   }
 
   /**
    * Resolves a path with a member's permissions. The last component need not exist. With `isLink`, a final symbolic
-   * link is not followed.
+   * link is not followed. `visit` is called for each inode on the way.
    */
-  find({ at = ROOT, path: below }: Place, by: number, { isLink = false } = {}): ResolvedPath {
+  find(
+    { at = ROOT, path: below }: Place,
+    by: number,
+    { isLink = false, visit }: { readonly isLink?: boolean; readonly visit?: (inode: number) => void } = {},
+  ): ResolvedPath {
     const path = this.#above + below
     const names = namesOf(below).reverse()
     let directory = below.startsWith('/') ? ROOT : at
-    if (!this.#rows.inodes.get(String(directory)))
-      throw posixError('ESTALE', path, 'the file or its directory no longer exists')
+    visit?.(directory)
+    if (!this.has(directory)) throw posixError('ESTALE', path, 'the file or its directory no longer exists')
     for (let linksCount = 0; names.length > 0;) {
       const name = names.pop()!
       const { type, parent } = this.inode(directory)
@@ -69,6 +91,7 @@ export class Tree {
         if (isLast) return { directory, name, inode, path }
         throw posixError('ENOENT', path)
       }
+      visit?.(inode)
       const { type: found, target } = this.inode(inode)
       const isMeant = isLast && isLink && !wantsDirectory(path)
       if (found === 'link' && !isMeant) {
@@ -104,7 +127,7 @@ export class Tree {
 
   /** Reports whether a member has a right on an inode. The volume's owner has all rights. */
   may(right: Right, number: number, by: number): boolean {
-    if (this.ownsVolume(by)) return true
+    if (this.#overridesOwner ? this.owns(number, by) : this.ownsVolume(by)) return true
     const inode = this.inode(number)
     const isInGroup = inode.group !== undefined && this.#rows.groups.get(inode.group)?.includes(by) === true
     return mayUse(
@@ -112,6 +135,11 @@ export class Tree {
       { by, isInGroup },
       right,
     )
+  }
+
+  /** Reports whether a member owns an inode or the volume. */
+  owns(number: number, by: number): boolean {
+    return this.ownsVolume(by) || actsAsOwner(this.#volume, by, this.inode(number).owner)
   }
 
   ownsVolume(by: number): boolean {
@@ -126,8 +154,7 @@ export class Tree {
 
   /** Throws `EPERM` unless the member owns the inode or the volume. */
   requireOwner(number: number, by: number, path: string): void {
-    if (!actsAsOwner(this.#volume, by, this.inode(number).owner) && !this.ownsVolume(by))
-      throw posixError('EPERM', path)
+    if (!this.owns(number, by)) throw posixError('EPERM', path)
   }
 
   /** Returns the name for a new entry. Throws unless the name is free and the member may write to the directory. */

@@ -1,6 +1,7 @@
 import type { PeerId, PolicyRequest } from '../../../overlay/index.ts'
 import { volumeNameOf } from '../objects.ts'
 import type { CatalogCommand } from './messages.ts'
+import type { MountChange } from './mount-messages.ts'
 import type { Volume } from './rows.ts'
 
 /** The Cedar schema for the rules about volumes in a VO's policy. */
@@ -46,14 +47,17 @@ export function policyRequestsOf(
 ): readonly PolicyRequest[] {
   const { by } = command
   if (command.type === 'set-policy') return [policyRequest(by, 'fs.configure', { ...volume, ...command })]
-  const parts = command.type === 'batch' ? command.changes : [command]
+  const parts = command.type === 'batch' || command.type === 'mount-batch' ? command.changes : [command]
   const actions = new Set(parts.flatMap(({ type }) => ACTIONS[type] ?? []))
   return [...actions].map((action) => policyRequest(by, action, volume))
 }
 
 /** The policy action for each command. Maintenance and unlocking have none, so no policy can block them. */
 const ACTIONS: Readonly<
-  Record<Exclude<CatalogCommand['type'], 'found' | 'set-policy' | 'batch'>, FileAction | undefined>
+  Record<
+    Exclude<CatalogCommand['type'], 'found' | 'set-policy' | 'batch' | 'mount-batch'> | MountChange['type'],
+    FileAction | undefined
+  >
 > = {
   'make-directory': 'fs.write',
   'make-link': 'fs.write',
@@ -75,6 +79,13 @@ const ACTIONS: Readonly<
   rebalance: 'fs.configure',
   revoke: 'fs.configure',
   upgrade: 'fs.read',
+  create: 'fs.write',
+  delegate: 'fs.write',
+  undelegate: undefined,
+  recall: undefined,
+  renew: undefined,
+  drop: undefined,
+  unmount: undefined,
   lock: 'fs.read',
   'renew-locks': 'fs.read',
   'put-key': 'fs.write',

@@ -27,6 +27,7 @@ const RELINKING: ReadonlySet<CatalogCommand['type']> = new Set([
   'make-link',
   'make-snapshot',
   'batch',
+  'mount-batch',
   'put-key',
 ])
 

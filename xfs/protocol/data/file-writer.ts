@@ -26,7 +26,7 @@ const BUSY_COUNT_MAX = 50
  * The time within which uploaded objects must be registered with the catalog. Stores keep unregistered objects for
  * twice as long.
  */
-const UNREGISTERED_MS_MAX = ORPHAN_MS / 2
+export const UNREGISTERED_MS_MAX = ORPHAN_MS / 2
 /**
  * How long to wait for the remaining replicas once the quorum is reached. Later ones are not recorded in the catalog.
  */

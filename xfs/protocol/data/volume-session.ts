@@ -59,7 +59,9 @@ export class VolumeSession {
     query: OmitFromEach<CatalogQuery, 'by'>,
   ): Promise<ReplyOf<Type>> {
     const request = { ...query, by: this.#member.id } as CatalogQuery
-    return this.#withAuthorization(() => this.#volume.query(type, request))
+    return this.#withAuthorization(() =>
+      this.#volume.withRecall(this.#member.id, () => this.#volume.query(type, request)),
+    )
   }
 
   execute<Type extends CatalogReply['type']>(
@@ -67,7 +69,9 @@ export class VolumeSession {
     command: OmitFromEach<CatalogCommand, 'by' | 'atMs'>,
   ): Promise<ReplyOf<Type>> {
     const request = { ...command, by: this.#member.id, atMs: this.#atMs } as CatalogCommand
-    return this.#withAuthorization(() => this.#volume.execute(type, request))
+    return this.#withAuthorization(() =>
+      this.#volume.withRecall(this.#member.id, () => this.#volume.execute(type, request)),
+    )
   }
 
   /** Returns a capability that lets this node access the volume's objects. */

@@ -13,6 +13,7 @@ import {
   Catalog,
   catalogOutdated,
   catalogReply,
+  DELEGATION_MS,
   formatOf,
   creationRequest,
   SECRET_BYTES,
@@ -38,6 +39,8 @@ const VOLUMES_KIND = 'volume'
 
 /** The timeout for a catalog request. It allows for a leader election. */
 const ASK_MS = 20_000
+/** The interval between attempts to reach a delegated directory. */
+const RECALL_MS = 100
 /** How long a listing waits for each catalog before it reports the volume as unreachable. */
 const PROBE_MS = 8_000
 /** How long to search for a volume that this node does not know. */
@@ -300,6 +303,8 @@ export class Volume {
       const send = (sent: CatalogCommand): Promise<CatalogReply> => this.#catalog.execute(sent, { timeoutMs: ASK_MS })
       return expected(type, await this.#withCatalog(() => this.uploads.register(command, send)))
     } catch (thrown) {
+      if (command.type === 'upgrade' && asRoostError(thrown).code === 'MESSAGE_MALFORMED')
+        throw catalogOutdated(this.name)
       throw this.#explain(thrown)
     }
   }
@@ -308,12 +313,22 @@ export class Volume {
   async #upgradeFor(command: CatalogCommand): Promise<void> {
     const format = formatOf(command)
     if (((await this.known()).format ?? 1) >= format) return
-    await this.execute('done', { type: 'upgrade', by: command.by, atMs: command.atMs, format }).catch(
-      (thrown: unknown) => {
-        throw asRoostError(thrown).code === 'MESSAGE_MALFORMED' ? catalogOutdated(this.name) : thrown
-      },
-    )
+    await this.execute('done', { type: 'upgrade', by: command.by, atMs: command.atMs, format })
     await this.info()
+  }
+
+  /** Runs a request. If it reaches a directory that is delegated to a mount, recalls the delegation and waits for it. */
+  async withRecall<Result>(by: PeerId, send: () => Promise<Result>): Promise<Result> {
+    const { runtime, sleep } = this.#host
+    for (const untilMs = runtime.nowMs + DELEGATION_MS + ASK_MS; ;)
+      try {
+        return await send()
+      } catch (thrown) {
+        if (asRoostError(thrown).code !== 'DIRECTORY_BUSY' || runtime.nowMs > untilMs) throw thrown
+        // Each recall also advances the group's time, by which the delegation of a dead mount expires.
+        await this.execute('done', { type: 'recall', by, atMs: Math.floor(runtime.wallMs) })
+        await sleep(RECALL_MS)
+      }
   }
 
   /** Checks whether the catalog answers. Returns the error if it does not. */

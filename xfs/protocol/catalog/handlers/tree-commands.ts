@@ -83,10 +83,11 @@ export function createInode(
   name: string,
   made: Pick<Inode, 'type' | 'mode' | 'owner'> & Partial<Inode>,
   atMs: number,
+  reserved?: number,
 ): number {
   const volume = state.requireVolume()
-  const number = volume.nextInode
-  state.rows.volume.set('', { ...volume, nextInode: number + 1 })
+  const number = reserved ?? volume.nextInode
+  if (reserved === undefined) state.rows.volume.set('', { ...volume, nextInode: number + 1 })
   const times = { modifiedMs: atMs, changedMs: atMs }
   const access = inherited(state.tree.inode(directory), made)
   state.tree.setInode(number, { linksCount: 1, sizeBytes: 0, version: 0, ...times, ...made, ...access })
@@ -113,6 +114,11 @@ export function unlink(state: CatalogState, resolved: ExistingPath, { atMs, grou
     state.tree.setInode(number, { ...inode, linksCount: inode.linksCount - 1, changedMs: atMs })
     return
   }
+  deleteInode(state, number, groupMs)
+}
+
+export function deleteInode(state: CatalogState, number: number, groupMs: number): void {
+  const inode = state.tree.inode(number)
   if (inode.map !== undefined) state.maps.retire(inode.map, groupMs)
   state.retention.quota.use(-inode.sizeBytes)
   state.rows.inodes.delete(String(number))

@@ -3,6 +3,7 @@ import { volumeNameOf } from '../../objects.ts'
 import type { CatalogReply } from '../messages.ts'
 import type { Volume } from '../rows.ts'
 import { ROOT } from '../tree.ts'
+import { expireMounts } from './mount-commands.ts'
 import { unlink } from './tree-commands.ts'
 import { sweepMultiparts } from './multipart-commands.ts'
 import { entryReply } from './replies.ts'
@@ -40,6 +41,7 @@ export function createVolume(
 }
 
 export function collectGarbage(state: CatalogState, moment: Moment): CatalogReply {
+  expireMounts(state)
   const hasEnded = state.retention.sweep(moment.groupMs, COLLECTED_COUNT_MAX, (resolved) =>
     unlink(state, resolved, moment),
   )

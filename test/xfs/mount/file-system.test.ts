@@ -1,0 +1,107 @@
+import { constants } from 'node:fs'
+import fc from 'fast-check'
+import { expect, test } from 'vitest'
+import { volumeLocationOf } from '../../../common/index.ts'
+import { RoostError } from '../../../overlay/index.ts'
+import { LOCK_MS } from '../../../xfs/protocol/index.ts'
+import { sweep } from '../../support/seed.ts'
+import { MIB } from '../protocol/catalog/catalog-fixture.ts'
+import { MemoryVolume } from './memory-mount.ts'
+
+const textOf = async (volume: MemoryVolume, name: string): Promise<string> =>
+  String(await (await (await volume.mount()).open(name)).read())
+
+test('a file matches a buffer after any writes, truncations and saves', async () => {
+  const position = fc
+    .tuple(fc.nat(4), fc.constantFrom(-7, -1, 0, 0, 1, 900))
+    .map(([halves, more]) => Math.max(0, (halves * MIB) / 2 + more))
+  const step = fc.tuple(fc.constantFrom('write', 'write', 'append', 'truncate', 'read', 'fsync'), position, position)
+  await fc.assert(
+    fc.asyncProperty(fc.array(step, { minLength: 6, maxLength: 14 }), async (steps) => {
+      const volume = new MemoryVolume()
+      const file = await (await volume.mount()).open('a')
+      let model = Buffer.alloc(0)
+      for (const [index, [kind, offset, size]] of steps.entries())
+        if (kind === 'fsync') await file.call('fsync')
+        else if (kind === 'read')
+          expect((await file.read(offset, size)).equals(model.subarray(offset, offset + size))).toBe(true)
+        else if (kind === 'truncate') {
+          await file.call('setattr', { sizeBytes: size, isThroughHandle: true, metadata: {} })
+          model = Buffer.concat([model], size)
+        } else if (size > 0) {
+          const [at, bytes] = [kind === 'append' ? model.length : offset, Buffer.alloc(size, `step ${index};`)]
+          await file.write(offset, bytes, kind === 'append' ? constants.O_APPEND : 0)
+          model = Buffer.concat([model], Math.max(model.length, at + size))
+          model.set(bytes, at)
+        }
+      await file.close()
+      expect((await (await (await volume.mount()).open('a')).read()).equals(model)).toBe(true)
+    }),
+    { numRuns: sweep(20, 500) },
+  )
+})
+
+test('concurrent writers keep both halves of a chunk, and every append once, even if replies are lost', async () => {
+  const volume = new MemoryVolume()
+  const files = [await (await volume.mount()).open('a'), await (await volume.mount()).open('a')]
+  for (const flags of [0, constants.O_APPEND]) {
+    for (const [at, file] of files.entries()) await file.write(2 * at, `${at}${flags ? '+' : '='}`, flags)
+    volume.lostRepliesCount = 2
+    await Promise.all(files.map((file) => file.call('fsync')))
+  }
+  expect(['0=1=0+1+', '0=1=1+0+']).toContain(await textOf(volume, 'a'))
+})
+
+test('files in a new directory share commits', async () => {
+  const volume = new MemoryVolume()
+  const mount = await volume.mount()
+  const directory = await mount.mkdir('tree')
+  for (let at = 0; at < 300; at++) {
+    const file = await mount.open(`file-${at}`, directory)
+    await file.write(0, 'data')
+    await file.call('setattr', { metadata: { modifiedMs: 5 } })
+    await file.close()
+    await file.call('setattr', { metadata: { mode: 0o400 } })
+  }
+  await mount.call('fsyncdir', directory)
+  expect(volume.commitsCount).toBeLessThan(30)
+  const { tree } = volume.fixture.catalog
+  expect(Array.from(tree.entriesAfter(directory, ''), ([, inode]) => tree.inode(inode))).toMatchObject(
+    Array(300).fill({ sizeBytes: 4, modifiedMs: 5, mode: 0o400 }),
+  )
+})
+
+test('a deferred write that fails is reported by the next sync, and later closes wait', async () => {
+  const volume = new MemoryVolume()
+  const mount = await volume.mount()
+  const directory = await mount.mkdir('tree')
+  const write = async (name: string): Promise<unknown> => {
+    const file = await mount.open(name, directory)
+    return file.write(0, 'data').then(file.close)
+  }
+  volume.uploadError = new RoostError('ENOSPC', 'full')
+  await write('a')
+  await expect(mount.call('fsyncdir', directory)).rejects.toMatchObject({ code: 'ENOSPC' })
+  await expect(write('b')).rejects.toMatchObject({ code: 'ENOSPC' })
+  expect(await mount.fileSystem.sync()).toMatchObject({ lostCount: 2, lastLoss: 'tree/b: full' })
+})
+
+test('writes under an expired lock are refused', async () => {
+  const volume = new MemoryVolume()
+  const file = await (await volume.mount()).open('a')
+  await file.call('setlk', { owner: 1n, from: 0, until: 9, kind: 'exclusive' })
+  await file.write(0, 'late')
+  volume.fixture.advance(LOCK_MS)
+  await expect(file.call('fsync')).rejects.toMatchObject({ code: 'ENOLCK' })
+  expect(await textOf(volume, 'a')).toBe('')
+})
+
+test('the mount table tells which volume a path is in', () => {
+  const table = String.raw`1 0 8:1 / / rw - ext4 /dev/sda rw
+2 1 0:5 / /my\040grid rw,nosuid shared:1 - fuse.roost home:/a\040b rw
+3 2 0:6 / /my\040grid/tmp rw - tmpfs tmpfs rw
+4 1 0:5 /sub /bound ro - fuse.roost home:/ rw`
+  expect(volumeLocationOf('/my grid/c', table)).toMatchObject({ volume: 'home', path: '/a b/c' })
+  expect(volumeLocationOf('/bound', table)).toMatchObject({ path: '/sub', mount: { isReadOnly: true } })
+  for (const path of ['/my grids', '/my grid/tmp/c']) expect(volumeLocationOf(path, table)).toBeUndefined()
+})

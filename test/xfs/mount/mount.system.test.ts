@@ -1,0 +1,159 @@
+import { execFile, spawnSync } from 'node:child_process'
+import { mkdirSync, writeFileSync } from 'node:fs'
+import { open } from 'node:fs/promises'
+import { join } from 'node:path'
+import { promisify } from 'node:util'
+import { afterAll, beforeAll, describe, expect, test } from 'vitest'
+import { listVolumeMounts } from '../../../common/index.ts'
+import { mountProblem } from '../../../xfs/mount/control/index.ts'
+import { ENTRY } from '../../support/entry.ts'
+import { LiveGrid } from '../../support/live-grid.ts'
+import { until } from '../../support/machine.ts'
+
+/** Runs real programs on the volume `v`, which is mounted on `a` through daemon 1 and on `b` through daemon 2. */
+
+const hasTools = ['fio', 'sqlite3', 'make', 'cc', 'python3'].every(
+  (name) => spawnSync(name, ['--version']).status === 0,
+)
+
+describe.skipIf(mountProblem() !== undefined || !hasTools)('a mounted volume', () => {
+  let grid: LiveGrid
+  let home: string
+
+  /** Runs a script, in which `fs` is `roost fs` on daemon $N, and returns its output. */
+  async function sh(script: string): Promise<string> {
+    const fs = `fs() { "${process.execPath}" "${ENTRY}" --data "${grid.dir}/\${N:-1}" fs "$@"; }`
+    const env = { PATH: process.env['PATH'], HOME: home, SOURCE: join(import.meta.dirname, '../../..') }
+    return (await promisify(execFile)('bash', ['-ec', `${fs}\n${script}`], { cwd: home, env })).stdout.trim()
+  }
+
+  function python(script: string): Promise<string> {
+    const prelude = `import errno, fcntl, mmap, os, signal, struct
+def code(call, *args):
+  try: call(*args)
+  except OSError as error: return errno.errorcode[error.errno]`
+    writeFileSync(join(home, 'script.py'), prelude + script.replaceAll(/^ {6}/gm, ''))
+    return sh('python3 script.py')
+  }
+
+  beforeAll(async () => {
+    grid = await LiveGrid.start(3, () => {})
+    home = join(grid.dir, '../home')
+    mkdirSync(join(home, '.config/roost'), { recursive: true })
+    writeFileSync(join(home, '.config/roost/config.yaml'), `user: ${grid.dir}/user`)
+    await grid.waitForStores()
+    await sh('fs mk v; fs mount v a --timeout 2min; N=2 fs mount v b --timeout 2min')
+  })
+
+  afterAll(async () => {
+    for (const { directory } of listVolumeMounts())
+      if (directory.startsWith(home)) spawnSync('fusermount3', ['-uz', directory])
+    await grid.end()
+  })
+
+  test('shows what was closed on one node to the next open on another', async () => {
+    const output = await sh(`
+      test ! -e b/f; echo one >a/f; cat b/f
+      echo much longer >a/f; cat b/f
+      echo new >a/g; mv a/f a/old; mv a/g a/f; cat b/f
+      echo x >>a/f; echo y >>b/f; echo z >>a/f; ln a/f a/hard; ln -s hard a/soft; cat b/soft; stat -c %h b/hard
+      mkdir a/d; echo deferred >a/d/f; cat b/d/f
+      rm -r a/d; mkdir a/d; touch a/d/other; ls b/d
+      echo cli | fs put - v:/f; cat a/f`)
+    expect(output.split('\n').join()).toBe('one,much longer,new,new,x,y,z,2,deferred,other,cli')
+  })
+
+  test('carries tar, git and a C build', async () => {
+    const output = await sh(`
+      tar cf tree.tar -C "$SOURCE" xfs/protocol; tar xf tree.tar --no-same-owner -C a; diff -r "$SOURCE/xfs/protocol" b/xfs/protocol
+      git init -q repo; cd repo; cp -r "$SOURCE/common" .; echo 'int puts(); int main() { puts("built"); }' >hello.c
+      git add .; git -c user.name=a -c user.email=a@example.org commit -qm first; cd ..
+      git clone -q --no-local repo a/clone; git -C b/clone fsck --strict; git -C b/clone status --short
+      make -s -C a/clone hello; make -sq -C b/clone hello; b/clone/hello`)
+    expect(output).toBe('built')
+  })
+
+  test('supports mmap, attributes, holes, long directories and files that are deleted while open', async () => {
+    const output = await python(`
+      fd = os.open('a/m', os.O_RDWR | os.O_CREAT); os.ftruncate(fd, 5 << 30)
+      with mmap.mmap(fd, 4096, offset=4 << 30) as pages: pages[1:4] = b'map'; pages.flush()
+      print(os.pread(os.open('b/m', 0), 4, 4 << 30))
+      os.setxattr('a/m', 'user.k', b'v')
+      print(os.listxattr('b/m'), os.getxattr('b/m', 'user.k'), code(os.getxattr, 'b/m', 'user.x'))
+      os.unlink('a/m'); os.write(fd, b'kept'); os.fsync(fd)
+      print(os.pread(fd, 4, 0), os.fstat(fd).st_nlink, 'm' in os.listdir('b'))
+      names = ['%0200d' % n for n in range(300)]; os.mkdir('a/long')
+      for name in names: os.symlink('x', 'a/long/' + name)
+      print(os.listdir('b/long') == names)`)
+    expect(output.split('\n')).toEqual([String.raw`b'\x00map'`, "['user.k'] b'v' ENODATA", "b'kept' 0 False", 'True'])
+  })
+
+  test('enforces flock and fcntl locks across nodes, and lets a signal end the wait', async () => {
+    const output = await python(`
+      a = open('a/lock', 'w'); b = open('b/lock', 'r+'); now = fcntl.LOCK_EX | fcntl.LOCK_NB
+      fcntl.lockf(a, now, 10, 5)
+      print(code(fcntl.lockf, b, now, 1, 14), code(fcntl.lockf, b, now, 1, 15))
+      print(struct.unpack('hhqqii', fcntl.fcntl(b, fcntl.F_GETLK, struct.pack('hhqqii', fcntl.F_WRLCK, 0, 0, 0, 0, 0)))[2:4])
+      a.close(); fcntl.lockf(b, now); b.close()
+      a = open('a/lock'); b = open('b/lock'); fcntl.flock(a, now)
+      def stop(*_): raise OSError(errno.ETIME, '')
+      signal.signal(signal.SIGALRM, stop); signal.setitimer(signal.ITIMER_REAL, 0.2)
+      print(code(fcntl.flock, b, fcntl.LOCK_EX))
+      a.close(); fcntl.flock(b, fcntl.LOCK_EX)`)
+    expect(output.split('\n')).toEqual(['EAGAIN None', '(5, 10)', 'ETIME'])
+  })
+
+  test('lets SQLite write one database from two nodes', async () => {
+    await sh('sqlite3 a/db "create table t(n); insert into t values (0)"')
+    const updates = 'begin immediate; update t set n = n + 1; commit;'.repeat(5)
+    await Promise.all(['a', 'b'].map((mount) => sh(`sqlite3 -cmd '.timeout 60000' ${mount}/db '${updates}'`)))
+    expect(await sh('sqlite3 b/db "pragma integrity_check; select n from t"')).toBe('ok\n10')
+  })
+
+  test('serves snapshots read-only, also as the root of a mount', async () => {
+    await sh(
+      `mkdir 'a/x, y'; echo then >'a/x, y/f'; fs snap make v s; echo now >'a/x, y/f'; fs mount 'v:/.snap/s/x, y' past`,
+    )
+    expect(await sh(`ls b/.snap; cat b/.snap/s/x,*/f past/f b/x,*/f`)).toBe('s\nthen\nthen\nnow')
+    await expect(sh('echo >a/.snap/s/f')).rejects.toThrow('Read-only file system')
+    expect(JSON.parse(await sh('fs unmount past --json'))).toMatchObject({ path: '/.snap/s/x, y', isReadOnly: true })
+  })
+
+  test('encrypts, and reports a full quota from close and again from unmount', async () => {
+    expect(
+      await sh('fs mk e --encrypted --quota 1MiB; fs mount e e; echo plain-marker >e/f; fs cat e:/f; stat -fc %b e'),
+    ).toBe('plain-marker\n256')
+    expect(await sh(`grep -rl plain-marker ${grid.dir}/*/plugins/xfs || true`)).toBe('')
+    await expect(sh('mkdir e/d; dd if=/dev/urandom of=e/d/big bs=1M count=1')).rejects.toThrow('quota exceeded')
+    await expect(sh('fs unmount e')).rejects.toThrow(/d\/big.*WRITES_LOST/)
+    await expect(sh('fs key e --forget; N=3 fs mount e e')).rejects.toThrow('KEY_REQUIRED')
+  })
+
+  test('refuses bad mounts and a busy unmount, and replaces a mount whose process was killed', async () => {
+    await expect(sh('fs mount v:/missing c')).rejects.toThrow('ENOENT')
+    await expect(sh('fs mount v .')).rejects.toThrow('ENOTEMPTY')
+    await expect(sh('fs mount v a')).rejects.toThrow('already mounted')
+    await expect(sh('cd a; fs unmount .')).rejects.toThrow('is in use')
+    process.kill(JSON.parse(await sh('fs mount v c --json')).pid, 'SIGKILL')
+    expect(await sh('echo back >a/back; N=3 fs mount v c --timeout 1s; cat c/back')).toBe('back')
+  })
+
+  test('passes fio while a store is killed; a mount on that node fails, and saves its data after the restart', async () => {
+    const fio = (mount: string, flags: string): Promise<string> =>
+      sh(`fio --name t --filename ${mount}/fio --size 16m --bs 96k --rw randwrite --verify crc32c ${flags}`)
+    const writing = fio('a', '--fsync 32')
+    await until('fio has started', async () => (await sh('ls a')).includes('fio'))
+    const file = await open(join(home, 'c/unsaved'), 'w')
+    await grid.kill(3)
+    await file.write('survived')
+    await expect(file.close()).rejects.toMatchObject({ code: 'EIO' })
+    await Promise.all([
+      expect(sh('ls c')).rejects.toThrow('Input/output error'),
+      expect(sh('fs unmount c')).rejects.toThrow('cannot be saved now'),
+      expect(writing.then(() => fio('b', '--verify_only'))).resolves.toContain('err= 0'),
+    ])
+    await grid.restart(3)
+    await until('the data is saved', async () => (await sh('cat a/unsaved')) === 'survived')
+    await sh('for mount in a b c; do fs unmount $mount; done')
+  })
+})

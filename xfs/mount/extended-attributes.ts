@@ -1,0 +1,48 @@
+import { ATTRIBUTE_BYTES_MAX } from '../protocol/index.ts'
+import { errnoOf, FuseError, xattrReply, type Operations } from './fuse/index.ts'
+import { writable, type Session } from './session/index.ts'
+
+const PREFIX = 'user.'
+const [XATTR_CREATE, XATTR_REPLACE] = [1, 2]
+
+/** Presents the attributes of `roost fs attr` in the `user` namespace. `idOf` converts the kernel's node ids. */
+export function extendedAttributes(
+  session: Session,
+  idOf: (node: number) => number,
+): Pick<Operations, `${'get' | 'set' | 'list' | 'remove'}xattr`> {
+  const read = async (node: number): Promise<Map<string, Uint8Array>> =>
+    new Map(Object.entries((await session.view(idOf(node), { type: 'details' })).attributes ?? {}))
+  const require = async (node: number, key: string): Promise<Uint8Array> => {
+    const value = (await read(node)).get(key)
+    if (!value) throw new FuseError('ENODATA')
+    return value
+  }
+  return {
+    getxattr: async ({ name, size }, { node }) => xattrReply(await require(node, keyOf(name)), size),
+    async listxattr({ size }, { node }) {
+      const keys = [...(await read(node)).keys()].filter((key) => !key.includes('\0'))
+      return xattrReply(Buffer.from(keys.map((key) => `${PREFIX}${key}\0`).join('')), size)
+    },
+    async setxattr({ name, value, flags }, { node }) {
+      const [key, place] = [keyOf(name), writable(idOf(node))]
+      if (value.length > ATTRIBUTE_BYTES_MAX) throw new FuseError('E2BIG')
+      if (flags & XATTR_REPLACE) await require(node, key)
+      if (flags & XATTR_CREATE && (await read(node)).has(key)) throw new FuseError('EEXIST')
+      await session
+        .commit({ type: 'set-attributes', place, given: { [key]: value }, gone: [] })
+        .catch((thrown: unknown) => {
+          throw errnoOf(thrown) === 'EDQUOT' ? new FuseError('ENOSPC') : thrown
+        })
+    },
+    async removexattr({ name }, { node }) {
+      await require(node, keyOf(name))
+      await session.commit({ type: 'set-attributes', place: writable(idOf(node)), given: {}, gone: [keyOf(name)] })
+    },
+  }
+}
+
+function keyOf(name: string): string {
+  if (!name.startsWith(PREFIX)) throw new FuseError('ENOTSUP')
+  if (name === PREFIX) throw new FuseError('EINVAL')
+  return name.slice(PREFIX.length)
+}

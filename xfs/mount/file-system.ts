@@ -1,0 +1,254 @@
+import { constants } from 'node:fs'
+import { asRoostError } from '../../overlay/index.ts'
+import { FILE_TYPE, type Metadata } from '../protocol/index.ts'
+import { STATUS_NAME, type MountStatus } from './control/index.ts'
+import { extendedAttributes } from './extended-attributes.ts'
+import { Descriptions, FileTable, LockTable } from './files/index.ts'
+import {
+  attributesReply,
+  entryReply,
+  errnoOf,
+  FuseError,
+  initReply,
+  lockReply,
+  openReply,
+  sizeReply,
+  statfsReply,
+  type Attributes,
+  type BodyOf,
+  type Header,
+  type KernelCache,
+  type Operations,
+} from './fuse/index.ts'
+import { Listings } from './listings.ts'
+import { isDirectory, Namespace, type NewInode } from './namespace.ts'
+import { writable, type Inode, type Name, type Session } from './session/index.ts'
+
+const ROOT_NODE = 1
+const STATUS_NODE = Number.MAX_SAFE_INTEGER
+const [SET_UID, SET_GID, GROUP_EXECUTE] = [0o4000, 0o2000, 0o010]
+const RENAME_NOREPLACE = 1
+/** The protocol version of Linux 6.6. */
+const COHERENT_DIRECT_WRITES_MINOR = 39
+
+export interface Ownership {
+  /** The account that appears to own the files. */
+  readonly uid: number
+  readonly gid: number
+  /** Record and show the accounts of other local users, instead of ignoring `chown`. */
+  readonly isShared: boolean
+}
+
+/** Implements the kernel's requests for one directory of a volume. */
+export class FileSystem {
+  readonly operations: Operations
+  readonly #session: Session
+  readonly #kernel: KernelCache
+  readonly #root: Inode
+  readonly #ownership: Ownership
+  readonly #files: FileTable
+  readonly #locks: LockTable
+  readonly #descriptions: Descriptions
+  readonly #namespace: Namespace
+
+  constructor(session: Session, kernel: KernelCache, root: Inode, ownership: Ownership) {
+    this.#session = session
+    this.#kernel = kernel
+    this.#root = root
+    this.#ownership = ownership
+    this.#files = new FileTable(session, kernel)
+    this.#locks = new LockTable(session, kernel)
+    this.#descriptions = new Descriptions(session, kernel, this.#files, this.#locks)
+    this.#namespace = new Namespace(session, this.#files)
+    session.cache.pin(root)
+    this.operations = {
+      ...this.#inodeOperations(),
+      ...this.#directoryOperations(),
+      ...this.#fileOperations(),
+      ...this.#lockOperations(),
+      ...extendedAttributes(session, (node) => this.#idOf(node)),
+    }
+  }
+
+  /** Saves old writes and renews leases. Call it about once a second. */
+  tick(): void {
+    this.#files.tick()
+    this.#locks.tick()
+  }
+
+  /** Saves everything that can be saved, and reports the rest. */
+  async sync(): Promise<MountStatus> {
+    const unsaved = await this.#files.saveAll().catch((thrown: unknown) => asRoostError(thrown).message)
+    const { lostCount, lastLoss } = this.#session.writeBehind
+    return {
+      pid: process.pid,
+      lostCount,
+      lastLoss: lastLoss.slice(-300),
+      ...(unsaved ? { unsaved: unsaved.slice(0, 300) } : {}),
+    }
+  }
+
+  #inodeOperations(): Pick<Operations, 'init' | 'statfs' | 'lookup' | 'getattr' | 'setattr' | 'readlink'> {
+    const session = this.#session
+    const status = (): Attributes => ({
+      ...this.#attributesOf(this.#root),
+      node: STATUS_NODE,
+      mode: FILE_TYPE.link | 0o777,
+    })
+    return {
+      init: (body) => {
+        this.#descriptions.hasCoherentDirectWrites = body.minor >= COHERENT_DIRECT_WRITES_MINOR
+        return initReply(body)
+      },
+      statfs: async () => statfsReply(await session.describe()),
+      lookup: async ({ name }, { node }) => {
+        if (node === ROOT_NODE && name === STATUS_NAME) return entryReply(status())
+        const inode = await session.lookup({ at: this.#idOf(node), path: name })
+        return entryReply(inode && this.#attributesOf(inode))
+      },
+      getattr: async (_, { node }) => {
+        if (node === STATUS_NODE) return attributesReply(status())
+        // An outage must not prevent unmounting, or listing the directory that contains the mount.
+        const inode = await (node === ROOT_NODE
+          ? session.inode(this.#root.id, 'brief').catch(() => this.#root)
+          : session.inode(node))
+        return attributesReply(this.#attributesOf(inode))
+      },
+      setattr: async ({ sizeBytes, isThroughHandle, dropsPrivileges, metadata }, { node }) => {
+        const inode = await session.inode(this.#idOf(node))
+        if (sizeBytes !== undefined) await this.#namespace.truncate(inode, sizeBytes, isThroughHandle)
+        if (dropsPrivileges) await this.#dropPrivileges(inode)
+        const { uid: _uid, gid: _gid, ...unowned } = metadata
+        const wanted: Metadata = this.#ownership.isShared ? metadata : unowned
+        if (Object.keys(wanted).length > 0) await this.#namespace.setMetadata(inode, wanted)
+        return attributesReply(this.#attributesOf(inode))
+      },
+      readlink: async (_, { node }) => {
+        if (node === STATUS_NODE) return Buffer.from(JSON.stringify(await this.sync()))
+        const inode = await session.inode(node)
+        inode.target ??= (await session.view(node, { type: 'details' })).target
+        if (inode.target === undefined) throw new FuseError('EINVAL')
+        return Buffer.from(inode.target)
+      },
+    }
+  }
+
+  #directoryOperations() {
+    const namespace = this.#namespace
+    const listings = new Listings(this.#session, (inode) => this.#attributesOf(inode))
+    const make = async (header: Header, name: string, made: NewInode): Promise<Uint8Array> =>
+      entryReply(this.#attributesOf(await this.#create(header, name, made)))
+    const rename = ({ name, toNode, toName, flags }: BodyOf<'rename2'>, { node }: Header): Promise<void> => {
+      if (flags & ~RENAME_NOREPLACE) throw new FuseError('EINVAL')
+      return namespace.rename(this.#nameIn(node, name), this.#nameIn(toNode, toName), flags === RENAME_NOREPLACE)
+    }
+    return {
+      mkdir: ({ name, mode }, header) => make(header, name, { mode: FILE_TYPE.directory | mode }),
+      mknod: ({ name, mode, device }, header) => make(header, name, { mode, ...(device > 0 && { device }) }),
+      symlink: ({ name, target }, header) => make(header, name, { mode: FILE_TYPE.link | 0o777, target }),
+      link: async ({ fromNode, name }, { node }) =>
+        entryReply(this.#attributesOf(await namespace.link(fromNode, this.#nameIn(node, name)))),
+      unlink: ({ name }, { node }) => namespace.remove(this.#nameIn(node, name), false),
+      rmdir: ({ name }, { node }) => namespace.remove(this.#nameIn(node, name), true),
+      rename,
+      rename2: rename,
+      opendir: async (_, { node }) => openReply(await listings.open(this.#idOf(node))),
+      readdir: (body) => listings.read(body, false),
+      readdirplus: (body) => listings.read(body, true),
+      releasedir: ({ handle }) => listings.close(handle),
+      fsyncdir: async () => {
+        await this.#session.writeBehind.drain()
+        this.#session.writeBehind.report()
+      },
+    } satisfies Partial<Operations>
+  }
+
+  #fileOperations() {
+    const descriptions = this.#descriptions
+    return {
+      create: async ({ name, mode, flags }, header) => {
+        const inode = await this.#create(header, name, { mode: FILE_TYPE.file | mode }).catch((thrown: unknown) => {
+          // Another client has just created it. `ESTALE` makes the kernel look again, check permissions and open it.
+          throw errnoOf(thrown) === 'EEXIST' && !(flags & constants.O_EXCL) ? new FuseError('ESTALE') : thrown
+        })
+        return [entryReply(this.#attributesOf(inode)), descriptions.add(inode, flags)]
+      },
+      open: async ({ flags, dropsPrivileges }, { node }) => {
+        if (dropsPrivileges)
+          await this.#dropPrivileges(this.#session.cache.get(node) ?? (await this.#session.inode(node)))
+        return descriptions.open(node, flags)
+      },
+      read: (body) => descriptions.read(body),
+      write: async (body, { pid }) => {
+        const reply = sizeReply(body.bytes.length)
+        if (body.dropsPrivileges) await this.#dropPrivileges(descriptions.fileOf(body.handle).inode)
+        await descriptions.write(body, pid)
+        return reply
+      },
+      fallocate: async ({ handle, offset, length, mode }) => {
+        if (mode !== 0) throw new FuseError('ENOTSUP')
+        const file = descriptions.fileOf(handle)
+        if (offset + length > file.stat.sizeBytes) await file.extend(offset + length)
+        // Saving charges the space to the quota.
+        if (this.#session.consistency !== 'sealed') await this.#files.save(file)
+      },
+      flush: (body, { pid }) => descriptions.flush(body, pid),
+      fsync: ({ handle }) => descriptions.sync(handle),
+      release: ({ handle }) => descriptions.release(handle),
+    } satisfies Partial<Operations>
+  }
+
+  #lockOperations(): Pick<Operations, 'getlk' | 'setlk' | 'setlkw' | 'interrupt'> {
+    const waiting = new Map<bigint, AbortController>()
+    return {
+      getlk: async (body) => lockReply(await this.#locks.findConflict(this.#descriptions.fileOf(body.handle), body)),
+      setlk: (body) => this.#locks.set(this.#descriptions.fileOf(body.handle), body),
+      setlkw: (body, { unique }) => {
+        const [file, interrupt] = [this.#descriptions.fileOf(body.handle), new AbortController()]
+        waiting.set(unique, interrupt)
+        return this.#locks.set(file, body, interrupt.signal).finally(() => waiting.delete(unique))
+      },
+      // Programs do not expect `EINTR` from other file operations, and those end within the timeout.
+      interrupt: ({ unique }) => waiting.get(unique)?.abort(),
+    }
+  }
+
+  async #create({ node, uid, gid: callerGid }: Header, name: string, made: NewInode): Promise<Inode> {
+    const place = this.#nameIn(node, name)
+    const own = this.#ownership
+    const { stat: parent } = await this.#session.inode(place.at)
+    const gid = parent.mode & SET_GID ? (parent.gid ?? own.gid) : callerGid
+    return this.#namespace.create(place, {
+      ...made,
+      ...(isDirectory(made) && { mode: made.mode | (parent.mode & SET_GID) }),
+      ...(own.isShared && uid !== own.uid && { uid }),
+      ...(own.isShared && gid !== own.gid && { gid }),
+    })
+  }
+
+  /** Clears the set-user-id and set-group-id bits, as a write or a change of owner must. */
+  async #dropPrivileges(inode: Inode): Promise<void> {
+    const { mode, isForeign } = this.#files.statOf(inode)
+    const bits = mode & (mode & GROUP_EXECUTE ? SET_UID | SET_GID : SET_UID)
+    if (bits === 0 || isForeign) return
+    await this.#namespace.setMetadata(inode, { mode: mode & 0o7777 & ~bits })
+    this.#kernel.forgetAttributes(inode.id)
+  }
+
+  #attributesOf(inode: Inode): Attributes {
+    const stat = this.#files.statOf(inode)
+    const { mode, linksCount, sizeBytes, modifiedMs, changedMs, accessedMs = modifiedMs, device = 0 } = stat
+    const own = this.#ownership
+    const { uid = own.uid, gid = own.gid } = own.isShared ? stat : own
+    const validMs = this.#session.validMs(inode)
+    return { node: inode.id, mode, linksCount, sizeBytes, accessedMs, modifiedMs, changedMs, uid, gid, device, validMs }
+  }
+
+  #idOf(node: number): number {
+    return node === ROOT_NODE ? this.#root.id : node
+  }
+
+  #nameIn(node: number, name: string): Name {
+    return writable(this.#idOf(node), name)
+  }
+}

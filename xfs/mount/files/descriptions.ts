@@ -1,0 +1,180 @@
+import { constants, existsSync } from 'node:fs'
+import { OBJECT_BYTES_MAX } from '../../protocol/index.ts'
+import { errnoOf, FuseError, openReply, type BodyOf, type KernelCache } from '../fuse/index.ts'
+import { isInSnapshot, writable, type Inode, type Session, type View } from '../session/index.ts'
+import type { FileTable } from './file-table.ts'
+import type { LockTable } from './lock-table.ts'
+import type { OpenFile } from './open-file.ts'
+
+const { O_APPEND, O_DSYNC, O_RDONLY, O_TRUNC, O_WRONLY } = constants
+const ACCESS_MODE = 3
+/** The most chunks that are fetched ahead of a sequential reader. */
+const AHEAD_COUNT_MAX = 8
+/** The largest file whose `close` does not wait in a delegated directory. */
+const DEFERRED_BYTES_MAX = OBJECT_BYTES_MAX
+const THREADS_COUNT_MAX = 1_024
+
+interface Description {
+  readonly file: OpenFile
+  readonly isWritable: boolean
+  /** The file's failure when it was opened. Any later one is reported. */
+  readonly oldFailure: OpenFile['failure']
+  /** The threads that have written through it since it was last flushed. */
+  readonly writers: Set<number>
+  /** The current run of sequential reads, and the last chunk that was prefetched for it. */
+  run: { readonly from: number; until: number; prefetched: number }
+}
+
+/** The kernel's open file descriptions, with close-to-open consistency. */
+export class Descriptions {
+  /** Whether the kernel keeps its page cache consistent with writes that bypass it, as it does since Linux 6.6. */
+  hasCoherentDirectWrites = false
+  readonly #session: Session
+  readonly #kernel: KernelCache
+  readonly #files: FileTable
+  readonly #locks: LockTable
+  readonly #open = new Map<number, Description>()
+  #lastHandle = 0
+
+  constructor(session: Session, kernel: KernelCache, files: FileTable, locks: LockTable) {
+    this.#session = session
+    this.#kernel = kernel
+    this.#files = files
+    this.#locks = locks
+  }
+
+  fileOf(handle: number): OpenFile {
+    return this.#get(handle).file
+  }
+
+  async open(id: number, flags: number): Promise<Uint8Array> {
+    const { delegation } = this.#session
+    const isRead = (flags & ACCESS_MODE) !== O_WRONLY
+    const isWrite = (flags & (ACCESS_MODE | O_TRUNC)) !== O_RDONLY
+    if (isWrite) writable(id)
+    // Acquire it first, so that it is kept if it is deleted meanwhile.
+    const file = this.#files.acquire(this.#session.cache.get(id) ?? (await this.#session.inode(id)))
+    try {
+      const view = delegation.covers(id) ? undefined : await this.#revalidate(file.inode, { isRead, isWrite })
+      if (view && isRead) file.opened(view)
+      if (flags & O_TRUNC) await file.truncate(0)
+      if (this.#session.consistency === 'strict') await this.#files.save(file)
+      if (file.inode.pagesVersion !== file.inode.stat.version) this.#kernel.forgetAttributes(id)
+      return this.add(file.inode, flags)
+    } finally {
+      void this.#files.release(file)
+    }
+  }
+
+  /** Opens a file whose attributes are up to date, and returns the reply. */
+  add(inode: Inode, flags: number): Uint8Array {
+    const file = this.#files.acquire(inode)
+    const isWritable = (flags & ACCESS_MODE) !== O_RDONLY
+    const keepsCache = inode.pagesVersion === inode.stat.version
+    inode.pagesVersion = inode.stat.version
+    if (isWritable) file.writersCount++
+    const run = { from: 0, until: 0, prefetched: 0 }
+    this.#open.set(++this.#lastHandle, { file, isWritable, oldFailure: file.failure, writers: new Set(), run })
+    const isDirect =
+      this.#session.consistency === 'strict' || (this.hasCoherentDirectWrites && (flags & ACCESS_MODE) === O_WRONLY)
+    return openReply(this.#lastHandle, { isDirect, keepsCache })
+  }
+
+  async read({ handle, offset, size }: BodyOf<'read'>): Promise<Uint8Array[]> {
+    const description = this.#get(handle)
+    const { file } = description
+    if (this.#session.consistency === 'strict') await this.#session.inode(file.inode.id)
+    const index = Math.floor(offset / OBJECT_BYTES_MAX)
+    if (Math.abs(offset - description.run.until) > OBJECT_BYTES_MAX / 2)
+      description.run = { from: offset, until: offset, prefetched: index }
+    const { run } = description
+    run.until = offset + size
+    const aheadCount = Math.min(AHEAD_COUNT_MAX, Math.floor((4 * (run.until - run.from)) / OBJECT_BYTES_MAX))
+    const reading = file.read(offset, size)
+    while (run.prefetched < index + aheadCount) file.prefetch(++run.prefetched)
+    return reading
+  }
+
+  async write({ handle, offset, bytes, flags, isFromMapping }: BodyOf<'write'>, thread: number): Promise<void> {
+    const description = this.#get(handle)
+    const { file, writers, isWritable } = description
+    if (!isWritable) throw new FuseError('EBADF')
+    await this.#files.makeRoom(file)
+    requireIntact(description)
+    // The kernel's idea of the end of the file may be out of date.
+    const isAppend = (flags & O_APPEND) !== 0 && !isFromMapping
+    const isMisplaced = isAppend && offset !== file.stat.sizeBytes
+    await file.write(isAppend ? 'end' : offset, bytes)
+    if (isMisplaced) file.inode.pagesVersion = undefined
+    writers.add(writers.size < THREADS_COUNT_MAX ? thread : 0)
+    if (flags & O_DSYNC || this.#session.consistency === 'strict') await this.sync(handle)
+  }
+
+  async sync(handle: number): Promise<void> {
+    const description = this.#get(handle)
+    await this.#session.writeBehind.drain()
+    await this.#files.save(description.file)
+    requireIntact(description)
+    this.#session.writeBehind.report()
+  }
+
+  /** Handles the `close` of one of a description's descriptors. */
+  async flush({ handle, owner }: BodyOf<'flush'>, thread: number): Promise<void> {
+    const { delegation, writeBehind } = this.#session
+    const description = this.#get(handle)
+    const { file, isWritable, writers } = description
+    if (file.lockHandles.size > 0) await this.#locks.release(file, { owner })
+    if (!isWritable || isBystander(thread, writers)) return
+    writers.clear()
+    await writeBehind.makeRoom()
+    const { sizeBytes, linksCount } = file.stat
+    if (linksCount === 0) return
+    if (delegation.covers(file.inode.id) && sizeBytes <= DEFERRED_BYTES_MAX) writeBehind.add(file.save())
+    else await this.#files.save(file)
+    requireIntact(description)
+    writeBehind.report()
+  }
+
+  /** Handles the end of a description, which the kernel does not wait for. */
+  release(handle: number): void {
+    const { file, isWritable } = this.#get(handle)
+    this.#open.delete(handle)
+    if (isWritable) file.writersCount--
+    // A lock that cannot be released expires.
+    if (file.lockHandles.size > 0) this.#locks.release(file, { description: handle }).catch(() => {})
+    void this.#files.release(file)
+  }
+
+  /**
+   * Fetches a file's latest version. The kernel may have reached it through a cached name that now leads elsewhere.
+   * `ESTALE` then makes it look up the path again, but only once.
+   */
+  async #revalidate(inode: Inode, access: { readonly isRead: boolean; readonly isWrite: boolean }): Promise<View> {
+    const name = isInSnapshot(inode.id) ? undefined : inode.name
+    try {
+      return await this.#session.view(inode.id, { type: 'open', ...access, ...(name && { name }) })
+    } catch (thrown) {
+      if (errnoOf(thrown) === 'ESTALE') inode.name = undefined
+      throw thrown
+    }
+  }
+
+  #get(handle: number): Description {
+    const description = this.#open.get(handle)
+    if (!description) throw new FuseError('EBADF')
+    return description
+  }
+}
+
+function requireIntact({ file: { failure }, oldFailure }: Description): void {
+  if (failure && failure !== oldFailure) throw failure.thrown
+}
+
+/**
+ * Reports whether all writers are alive in other processes, and so will close the file themselves. A child that merely
+ * inherited a descriptor should not wait for its parent's data.
+ */
+function isBystander(thread: number, writers: ReadonlySet<number>): boolean {
+  if (thread === 0 || writers.size === 0 || writers.has(thread)) return false
+  return [...writers].every((writer) => existsSync(`/proc/${writer}`) && !existsSync(`/proc/${thread}/task/${writer}`))
+}

@@ -1,0 +1,16 @@
+export { openDevice, type KernelCache } from './device.ts'
+export { errnoOf, FuseError } from './errno.ts'
+export {
+  attributesReply,
+  directoryEntry,
+  entryReply,
+  initReply,
+  lockReply,
+  openReply,
+  sizeReply,
+  statfsReply,
+  xattrReply,
+  type Attributes,
+} from './replies.ts'
+export type { BodyOf, Header } from './requests.ts'
+export { answer, type Operations } from './server.ts'

@@ -1,0 +1,1 @@
+export { serveMount } from './serve.ts'

@@ -1,0 +1,168 @@
+import { FILE_TYPE, type Metadata, type MountChange, type Stat } from '../protocol/index.ts'
+import { withMetadata, type FileTable } from './files/index.ts'
+import { errnoOf } from './fuse/index.ts'
+import { writable, type Inode, type Name, type Session } from './session/index.ts'
+
+export type NewInode = Pick<Stat, 'mode' | 'uid' | 'gid' | 'device'> & { readonly target?: string }
+
+/** Changes names and attributes. Creating and setting are deferred in delegated directories; the rest always waits. */
+export class Namespace {
+  readonly #session: Session
+  readonly #files: FileTable
+
+  constructor(session: Session, files: FileTable) {
+    this.#session = session
+    this.#files = files
+  }
+
+  async create(name: Name, made: NewInode): Promise<Inode> {
+    const { cache, delegation, writeBehind } = this.#session
+    await writeBehind.makeRoom()
+    const inode = this.#createLocally(name, made) ?? (await this.#createInCatalog(name, made))
+    inode.target = made.target
+    cache.setName(name, inode)
+    delegation.namesIn(name.at)?.set(name.path, inode.id)
+    // A default ACL determines the modes of new files, which only the catalog works out.
+    if (isDirectory(made) && !inode.stat.hasDefaultAcl) delegation.addDirectory(inode.id)
+    return inode
+  }
+
+  async link(id: number, to: Name): Promise<Inode> {
+    await this.#saveIfOpen(id)
+    await this.#commit({ type: 'link', from: writable(id), to })
+    this.#setName(to, id)
+    return this.#session.inode(id)
+  }
+
+  async remove(place: Name, isDirectory: boolean): Promise<void> {
+    await this.#removeName(place, { type: 'remove', place, isDirectory })
+  }
+
+  async rename(from: Name, to: Name, isExclusive: boolean): Promise<void> {
+    const { cache, delegation } = this.#session
+    // Another client may have replaced the source, and then the names in a delegated target would be wrong.
+    if (delegation.namesIn(to.at) && !delegation.namesIn(from.at)) delegation.end()
+    const id = await this.#idOf(from)
+    // Save first, so that a crash cannot leave the new name with missing contents.
+    await this.#saveIfOpen(id)
+    await this.#removeName(to, { type: 'rename', from, to, isExclusive })
+    cache.deleteName(from)
+    delegation.namesIn(from.at)?.delete(from.path)
+    this.#setName(to, id)
+  }
+
+  async setMetadata(inode: Inode, metadata: Metadata): Promise<void> {
+    const session = this.#session
+    const change = { type: 'set', place: writable(inode.id), atMs: Date.now(), metadata } as const
+    await session.writeBehind.makeRoom()
+    const file = this.#files.get(inode.id)
+    // Programs set the mode and times of a file before they close it, and one commit can carry it all.
+    if (file?.dirtySinceMs !== undefined && !inode.stat.isForeign) {
+      file.setMetadata(metadata)
+      if (file.writersCount === 0 && !session.delegation.covers(inode.id)) await this.#files.save(file)
+    } else if (session.delegation.covers(inode.id)) {
+      inode.stat = withMetadata(inode.stat, metadata, change.atMs)
+      session.defer(change, inode)
+    } else {
+      await this.#saveIfOpen(inode.id)
+      await session.commit(change)
+    }
+  }
+
+  /** A file that is truncated through a descriptor is saved when that is closed. */
+  async truncate(inode: Inode, sizeBytes: number, isThroughHandle: boolean): Promise<void> {
+    writable(inode.id)
+    if (!isThroughHandle) await this.#session.view(inode.id, { type: 'open', isRead: false, isWrite: true })
+    const file = this.#files.acquire(inode)
+    file.writersCount++
+    try {
+      await file.truncate(sizeBytes)
+      if (!isThroughHandle || this.#session.consistency === 'strict') await this.#files.save(file)
+    } finally {
+      file.writersCount--
+      void this.#files.release(file)
+    }
+  }
+
+  #createLocally(name: Name, made: NewInode): Inode | undefined {
+    const { cache, delegation } = this.#session
+    const [names, parent] = [delegation.namesIn(name.at), cache.get(name.at)]
+    if (!names || !parent || names.has(name.path)) return undefined
+    const id = delegation.takeNumber()
+    if (id === undefined) return undefined
+    const atMs = Date.now()
+    const { target = '', ...fields } = made
+    const [times, subdirectories] = [{ modifiedMs: atMs, changedMs: atMs }, Number(isDirectory(made))]
+    const stat = {
+      ...fields,
+      ...times,
+      inode: id,
+      linksCount: 1 + subdirectories,
+      sizeBytes: Buffer.byteLength(target),
+      version: 0,
+    }
+    const inode = cache.update(id, stat, { serial: 0, askedMs: performance.now() })
+    parent.stat = { ...parent.stat, ...times, linksCount: parent.stat.linksCount + subdirectories }
+    this.#session.defer({ type: 'create', place: name, atMs, inode: id, ...made }, inode, parent)
+    return inode
+  }
+
+  async #createInCatalog(place: Name, made: NewInode): Promise<Inode> {
+    const { delegation, writeBehind, queue } = this.#session
+    await writeBehind.drain()
+    if (isDirectory(made)) await delegation.acquire()
+    const inode = isDirectory(made) ? delegation.takeNumber() : undefined
+    return this.#session.inode(
+      await queue.run({ type: 'create', place, atMs: Date.now(), ...made, ...(inode && { inode }) }),
+    )
+  }
+
+  /** Commits a change that takes a name away from an inode, which is kept if it is open. */
+  async #removeName(name: Name, change: Extract<MountChange, { readonly type: 'remove' | 'rename' }>): Promise<void> {
+    const { cache, delegation, writeBehind } = this.#session
+    await writeBehind.drain()
+    const open = this.#files.get(await this.#idOf(name))
+    const file = open && this.#files.acquire(open.inode)
+    try {
+      const askedMs = performance.now()
+      const removed = cache.get(await this.#commit({ ...change, ...(file && { keep: file.inode.id }) }))
+      // The reply describes the inode unless it is gone.
+      if (removed && !file && removed.seen.askedMs < askedMs) removed.stat = { ...removed.stat, linksCount: 0 }
+      cache.deleteName(name)
+      delegation.namesIn(name.at)?.delete(name.path)
+    } finally {
+      if (file) void this.#files.release(file)
+    }
+  }
+
+  async #commit(change: MountChange): Promise<number> {
+    try {
+      return await this.#session.commit(change)
+    } catch (thrown) {
+      // It may still be applied, so the delegated directories are no longer known.
+      if (errnoOf(thrown) === 'EIO') this.#session.delegation.end()
+      throw thrown
+    }
+  }
+
+  /** Returns the inode that the kernel last found under a name, or 0. */
+  async #idOf(name: Name): Promise<number> {
+    return (this.#session.cache.named(name) ?? (await this.#session.lookup(name)))?.id ?? 0
+  }
+
+  #setName(name: Name, id: number): void {
+    const { cache, delegation } = this.#session
+    const inode = cache.get(id)
+    if (inode) cache.setName(name, inode)
+    delegation.namesIn(name.at)?.set(name.path, id)
+  }
+
+  async #saveIfOpen(id: number): Promise<void> {
+    const file = this.#files.get(id)
+    if (file) await this.#files.save(file)
+  }
+}
+
+export function isDirectory({ mode }: Pick<Stat, 'mode'>): boolean {
+  return (mode & FILE_TYPE.mask) === FILE_TYPE.directory
+}

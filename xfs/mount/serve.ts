@@ -1,0 +1,74 @@
+import { addAbortListener } from 'node:events'
+import { asRoostError } from '../../overlay/index.ts'
+import { posixError, ROOT, type MountedVolume } from '../protocol/index.ts'
+import { attach, detach, type MountStatus } from './control/index.ts'
+import { FileSystem, type Ownership } from './file-system.ts'
+import { answer, openDevice } from './fuse/index.ts'
+import { isDirectory } from './namespace.ts'
+import {
+  DaemonLink,
+  isInSnapshot,
+  Session,
+  type Inode,
+  type LinkOptions,
+  type SessionOptions,
+} from './session/index.ts'
+
+const TICK_MS = 1_000
+
+export interface ServeOptions extends LinkOptions, SessionOptions {
+  /** The directory of the volume to mount. */
+  readonly path: string
+  readonly directory: string
+  readonly isReadOnly: boolean
+  readonly ownership: Ownership
+  /** Unmounts when aborted. */
+  readonly signal: AbortSignal
+  onMounted(): void
+}
+
+/** Mounts a volume and serves it until it is unmounted. This process must not use the mount itself. */
+export async function serveMount(options: ServeOptions): Promise<MountStatus> {
+  const { volume, path, directory, ownership, signal, log } = options
+  const { session, root } = await openSession(options)
+  signal.throwIfAborted()
+  const device = await openDevice((socket) =>
+    attach(directory, socket, {
+      source: `${volume}:${path}`,
+      isReadOnly: options.isReadOnly || isInSnapshot(root.id),
+      allowsOthers: ownership.isShared || ownership.uid !== process.getuid?.(),
+    }),
+  )
+  const fileSystem = new FileSystem(session, device, root, ownership)
+  const onError = (thrown: unknown): void => log(asRoostError(thrown).message)
+  const timer = setInterval(() => fileSystem.tick(), TICK_MS)
+  await new Promise<void>((resolve) => {
+    void device.serve((message) => answer(fileSystem.operations, message, onError)).then(resolve)
+    addAbortListener(signal, () => void detach(directory, { isLazy: true }).catch(onError).then(resolve))
+    options.onMounted()
+  })
+  session.delegation.end()
+  const status = await fileSystem.sync()
+  clearInterval(timer)
+  if (session.queue.isUsed && !status.unsaved) await session.queue.run({ type: 'unmount' }).catch(onError)
+  return status
+}
+
+/** Connects to a volume and finds the directory to mount. */
+export async function openSession(
+  options: LinkOptions & SessionOptions & Pick<ServeOptions, 'path'>,
+): Promise<{ readonly session: Session; readonly root: Inode }> {
+  const link = new DaemonLink(options)
+  const session = new Session(link, await link.call<MountedVolume>({ type: 'describe' }, 'once'), options)
+  let root = await session.inode(ROOT, 'once')
+  for (const name of options.path.split('/').filter(Boolean)) {
+    const place = { at: root.id, path: name }
+    const next = await session.lookup(place, true)
+    if (!next || !isDirectory(next.stat))
+      throw posixError(next ? 'ENOTDIR' : 'ENOENT', `${options.volume}:${options.path}`)
+    // The name may be that of a symbolic link.
+    session.cache.deleteName(place)
+    root = next
+  }
+  return { session, root }
+}

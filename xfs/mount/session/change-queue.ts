@@ -1,0 +1,103 @@
+import { setTimeout as sleep } from 'node:timers/promises'
+import { errorFromRecord, weigh } from '../../../overlay/index.ts'
+import {
+  Batches,
+  MOUNT_CHANGES_COUNT_MAX,
+  STAT_WEIGHT_MAX,
+  type MountChange,
+  type ReplyOf,
+} from '../../protocol/index.ts'
+import type { DaemonLink } from './daemon-link.ts'
+import type { Inode, InodeCache } from './inode-cache.ts'
+
+/** Leaves room for the envelope within the limit on a command and on its reply. */
+const BATCH_WEIGHT_MAX = 58_000
+const TOUCHED_COUNTS: Partial<Record<MountChange['type'], number>> = { create: 2, link: 2, remove: 2, rename: 4 }
+const BUSY_MS = 100
+
+interface Queued {
+  readonly change: MountChange
+  readonly inodes: readonly Inode[]
+  isWithdrawn: boolean
+}
+
+/** Commits a mount's changes in order and exactly once. Those that arrive during a commit share the next one. */
+export class ChangeQueue {
+  /** When the latest batch was sent, if its reply confirmed a delegation. */
+  delegatedMs = -Infinity
+  /** Resolves when everything that is queued now has been answered. */
+  settled: Promise<unknown> = Promise.resolve()
+  readonly #link: DaemonLink
+  readonly #cache: InodeCache
+  readonly #sender: { readonly volume: string; readonly mount: number }
+  readonly #batches = new Batches<Queued, number | Error>({
+    run: (queued) => this.#commit(queued),
+    concurrency: 1,
+    countMax: MOUNT_CHANGES_COUNT_MAX,
+    weight: {
+      of: ({ change }) => Math.max(weigh(change), STAT_WEIGHT_MAX * (TOUCHED_COUNTS[change.type] ?? 1)),
+      max: BATCH_WEIGHT_MAX,
+    },
+  })
+  #sequence = 0
+
+  constructor(link: DaemonLink, cache: InodeCache, sender: { readonly volume: string; readonly mount: number }) {
+    this.#link = link
+    this.#cache = cache
+    this.#sender = sender
+  }
+
+  get isUsed(): boolean {
+    return this.#sequence > 0
+  }
+
+  /** Commits a change, however long that takes. Until then, `inodes` keep their local attributes. */
+  add(change: MountChange, inodes: readonly Inode[] = []): Promise<number> {
+    return this.#enqueue({ change, inodes, isWithdrawn: false })
+  }
+
+  /** Commits a change for a waiting program. After a timeout it is withdrawn, unless it has been sent. */
+  run(change: MountChange): Promise<number> {
+    const queued: Queued = { change, inodes: [], isWithdrawn: false }
+    return this.#link.wait(this.#enqueue(queued)).finally(() => (queued.isWithdrawn = true))
+  }
+
+  async #enqueue(queued: Queued): Promise<number> {
+    for (; ; await sleep(BUSY_MS)) {
+      for (const inode of queued.inodes) {
+        inode.unconfirmedCount++
+        this.#cache.pin(inode)
+      }
+      const answered = this.#batches.add(queued)
+      this.settled = answered
+      const outcome = await answered
+      for (const inode of queued.inodes) this.#cache.unpin(inode)
+      if (typeof outcome === 'number') return outcome
+      if (!('code' in outcome && outcome.code === 'DIRECTORY_BUSY')) throw outcome
+    }
+  }
+
+  async #commit(queued: readonly Queued[]): Promise<(number | Error)[]> {
+    const changes = queued.map(({ change, isWithdrawn }): MountChange => (isWithdrawn ? { type: 'renew' } : change))
+    const [askedMs, wallMs] = [performance.now(), Date.now()]
+    const reply = await this.#link
+      .call<ReplyOf<'mount-outcomes'>>(
+        { type: 'mount-batch', ...this.#sender, sequence: ++this.#sequence, changes },
+        'forever',
+      )
+      .catch((error: Error) => error)
+    if (reply instanceof Error && queued.length > 1) {
+      // A policy or quota refuses a batch as a whole, so find out which changes it objects to.
+      const outcomes: (number | Error)[] = []
+      for (const one of queued) outcomes.push(...(await this.#commit([one])))
+      return outcomes
+    }
+    for (const { inodes } of queued) for (const inode of inodes) inode.unconfirmedCount--
+    if (reply instanceof Error) return [reply]
+    const seen = { serial: reply.serial, askedMs }
+    this.#cache.saw(seen)
+    for (const stat of reply.stats) this.#cache.update(stat.inode, stat, seen)
+    this.delegatedMs = reply.isDelegated ? wallMs : -Infinity
+    return reply.outcomes.map((code) => (typeof code === 'number' ? code : errorFromRecord({ code, message: code })))
+  }
+}

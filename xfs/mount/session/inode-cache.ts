@@ -1,0 +1,114 @@
+import type { Stat } from '../../protocol/index.ts'
+import { RecentMap } from './recent-map.ts'
+
+/** The number of cached inodes, and of cached names. Together they take up to about 50 MB. */
+const CACHED_COUNT_MAX = 100_000
+/** How long a reply that shows an unchanged volume vouches for the whole cache. */
+const UNCHANGED_MS = 20
+const DEPTH_MAX = 64
+
+export interface Name {
+  readonly at: number
+  readonly path: string
+}
+
+/** The volume's serial number in a reply, and when the request was sent. */
+export interface Sighting {
+  readonly serial: number
+  readonly askedMs: number
+}
+
+export interface Inode {
+  /** The number that the kernel and programs see. Outside snapshots it is the catalog's. */
+  readonly id: number
+  stat: Stat
+  seen: Sighting
+  updatedMs: number
+  /** The number of queued changes that the catalog's replies may not reflect yet. */
+  unconfirmedCount: number
+  pinsCount: number
+  /** The name by which it was last found. */
+  name: Name | undefined
+  /** The version of the contents in the kernel's page cache. */
+  pagesVersion: number | undefined
+  target: string | undefined
+}
+
+/** What a mount knows about inodes and names. Everything that is not pinned can be fetched again. */
+export class InodeCache {
+  readonly #inodes = new RecentMap<number, Inode>(CACHED_COUNT_MAX)
+  readonly #pinned = new Map<number, Inode>()
+  readonly #names = new RecentMap<string, { readonly id: number; readonly seen: Sighting }>(CACHED_COUNT_MAX)
+  #latest: Sighting = { serial: -1, askedMs: -Infinity }
+
+  get(id: number): Inode | undefined {
+    return this.#pinned.get(id) ?? this.#inodes.get(id)
+  }
+
+  /** Records attributes from the catalog, unless a later reply has overtaken them or local changes are ahead. */
+  update(id: number, stat: Stat, seen: Sighting): Inode {
+    const known = this.get(id)
+    const updatedMs = performance.now()
+    if (!known) {
+      const inode: Inode = {
+        id,
+        stat,
+        seen,
+        updatedMs,
+        unconfirmedCount: 0,
+        pinsCount: 0,
+        name: undefined,
+        pagesVersion: undefined,
+        target: undefined,
+      }
+      this.#inodes.set(id, inode)
+      return inode
+    }
+    // A rebuilt catalog can go back to a lower serial number.
+    const isNewer = seen.serial >= known.seen.serial || seen.askedMs > known.updatedMs
+    return isNewer && known.unconfirmedCount === 0 ? Object.assign(known, { stat, seen, updatedMs }) : known
+  }
+
+  pin(inode: Inode): void {
+    if (inode.pinsCount++ === 0) this.#pinned.set(inode.id, inode)
+  }
+
+  unpin(inode: Inode): void {
+    if (--inode.pinsCount > 0) return
+    this.#pinned.delete(inode.id)
+    this.#inodes.set(inode.id, inode)
+  }
+
+  /** Notes a reply. Without one, stops trusting the cache until the next. */
+  saw(seen?: Sighting): void {
+    if (seen && seen.serial >= this.#latest.serial) this.#latest = seen
+    else this.#latest = { ...this.#latest, askedMs: -Infinity }
+  }
+
+  /** Reports whether the volume has just been found unchanged since a reply. */
+  isCurrent({ serial }: Sighting): boolean {
+    return serial === this.#latest.serial && performance.now() - this.#latest.askedMs < UNCHANGED_MS
+  }
+
+  named({ at, path }: Name): { readonly id: number; readonly seen: Sighting } | undefined {
+    return this.#names.get(`${at}/${path}`)
+  }
+
+  setName(name: Name, inode: Inode, seen: Sighting = inode.seen): void {
+    inode.name = name
+    this.#names.set(`${name.at}/${name.path}`, { id: inode.id, seen })
+  }
+
+  deleteName(name: Name): void {
+    const inode = this.get(this.named(name)?.id ?? 0)
+    if (inode) inode.name = undefined
+    this.#names.delete(`${name.at}/${name.path}`)
+  }
+
+  /** Returns as much of an inode's path as is known, for messages. */
+  pathOf({ id, name }: Inode): string {
+    const names: string[] = []
+    for (let next = name; next && names.length < DEPTH_MAX; next = this.get(next.at)?.name) names.unshift(next.path)
+    return names.join('/') || `inode ${id}`
+  }
+}

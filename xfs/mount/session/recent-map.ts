@@ -1,0 +1,28 @@
+/** A map that keeps at most `countMax` entries, and among them the most recently used half. */
+export class RecentMap<Key, Value> {
+  readonly #countMax: number
+  #young = new Map<Key, Value>()
+  #old = new Map<Key, Value>()
+
+  constructor(countMax: number) {
+    this.#countMax = countMax
+  }
+
+  get(key: Key): Value | undefined {
+    const young = this.#young.get(key)
+    if (young !== undefined) return young
+    const old = this.#old.get(key)
+    if (old !== undefined) this.set(key, old)
+    return old
+  }
+
+  set(key: Key, value: Value): void {
+    this.#young.set(key, value)
+    if (2 * this.#young.size >= this.#countMax) [this.#old, this.#young] = [this.#young, new Map()]
+  }
+
+  delete(key: Key): void {
+    this.#young.delete(key)
+    this.#old.delete(key)
+  }
+}

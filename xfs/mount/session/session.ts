@@ -1,0 +1,191 @@
+import { randomInt } from 'node:crypto'
+import {
+  ROOT,
+  SNAPSHOTS_NAME,
+  type Aspect,
+  type MountChange,
+  type MountedVolume,
+  type ReplyOf,
+  type Stat,
+} from '../../protocol/index.ts'
+import { errnoOf, FuseError } from '../fuse/index.ts'
+import { ChangeQueue } from './change-queue.ts'
+import type { DaemonLink, Patience } from './daemon-link.ts'
+import { Delegation } from './delegation.ts'
+import { InodeCache, type Inode, type Name, type Sighting } from './inode-cache.ts'
+import { WriteBehind } from './write-behind.ts'
+
+/** How old the attributes and names that programs see may be. */
+const ATTRIBUTES_MS = 1_000
+const SPACE_MS = 1_000
+/** With less free space than this, `close` always waits, so that it can report a full volume. */
+const DEFERRING_FREE_BYTES_MIN = 2 ** 30
+/** Snapshots reuse the volume's inode numbers, so each gets its own range of ids. */
+const TREE_IDS_COUNT = 2 ** 40
+const TREES_COUNT_MAX = 8_000
+const SNAPSHOTS = `/${SNAPSHOTS_NAME}`
+
+export type View = ReplyOf<'mount-view'> & { readonly seen: Sighting }
+
+export interface SessionOptions {
+  /** Commit every change before its system call returns, also in new directories. */
+  readonly isSyncClose: boolean
+  log(message: string): void
+}
+
+/** A mount's view of one volume's catalog, and its way of changing it. */
+export class Session {
+  readonly link: DaemonLink
+  readonly cache = new InodeCache()
+  readonly queue: ChangeQueue
+  readonly writeBehind: WriteBehind
+  readonly delegation: Delegation
+  readonly #sender: { readonly volume: string; readonly mount: number }
+  /** The path of the tree for each range of ids. */
+  readonly #trees = ['/', SNAPSHOTS]
+  #volume: MountedVolume
+  #describedMs = performance.now()
+
+  constructor(link: DaemonLink, volume: MountedVolume, { isSyncClose, log }: SessionOptions) {
+    this.link = link
+    this.#volume = volume
+    this.#sender = { volume: volume.id, mount: randomInt(2 ** 47) }
+    this.queue = new ChangeQueue(link, this.cache, this.#sender)
+    this.writeBehind = new WriteBehind(link, log)
+    this.delegation = new Delegation(this.queue, this.writeBehind, async () => {
+      if (isSyncClose) return false
+      const { consistency, freeBytes, hasOwnerQuota } = await this.describe()
+      return consistency === 'close-to-open' && freeBytes >= DEFERRING_FREE_BYTES_MIN && !hasOwnerQuota
+    })
+  }
+
+  get consistency(): MountedVolume['consistency'] {
+    return this.#volume.consistency
+  }
+
+  /** Returns the volume's policy and space. In an outage it returns the last known values, so that `df` works. */
+  async describe(): Promise<MountedVolume> {
+    if (performance.now() - this.#describedMs > SPACE_MS) {
+      this.#volume = await this.link.call<MountedVolume>({ type: 'describe' }, 'brief').catch(() => this.#volume)
+      this.#describedMs = performance.now()
+    }
+    return this.#volume
+  }
+
+  /** Returns for how much longer an inode's cached attributes may be used. */
+  validMs({ id, seen, unconfirmedCount }: Inode): number {
+    if (this.consistency === 'strict') return 0
+    if (unconfirmedCount > 0 || this.delegation.covers(id) || this.cache.isCurrent(seen)) return ATTRIBUTES_MS
+    return Math.max(0, Math.floor(seen.askedMs + ATTRIBUTES_MS - performance.now()))
+  }
+
+  /** Returns an inode with attributes that are recent enough. */
+  async inode(id: number, patience?: Patience): Promise<Inode> {
+    const known = this.cache.get(id)
+    if (known && (known.stat.linksCount === 0 || this.validMs(known) > 0)) return known
+    try {
+      return (await this.view(id, { type: 'stat' }, patience)).inode
+    } catch (thrown) {
+      // A file that was deleted elsewhere stays readable where it is open.
+      if (known && known.pinsCount > 0 && errnoOf(thrown) === 'ESTALE') return known
+      throw thrown
+    }
+  }
+
+  /** Asks the catalog about an inode, and updates its attributes. */
+  async view(id: number, aspect: Aspect, patience?: Patience): Promise<View & { readonly inode: Inode }> {
+    const view = await this.#query({ at: id, path: '' }, aspect, patience)
+    if (!view.stat) throw new FuseError('ESTALE')
+    return { ...view, inode: this.cache.update(id, view.stat, view.seen) }
+  }
+
+  async lookup(name: Name, isFollowed = false): Promise<Inode | undefined> {
+    const names = this.delegation.namesIn(name.at)
+    if (names) {
+      const id = names.get(name.path)
+      return id === undefined ? undefined : this.inode(id)
+    }
+    if (name.at === ROOT && name.path === SNAPSHOTS_NAME) return this.inode(TREE_IDS_COUNT + ROOT)
+    const known = this.cache.named(name)
+    const cached = known && this.cache.isCurrent(known.seen) ? this.cache.get(known.id) : undefined
+    if (cached && this.validMs(cached) > 0) return cached
+    const { stat, seen } = await this.#query(name, { type: 'stat', isFollowed })
+    return stat && this.found(name, stat, seen)
+  }
+
+  idOf({ at, path }: Name, { inode }: Stat): number {
+    return at === TREE_IDS_COUNT + ROOT ? this.#rootOf(`${SNAPSHOTS}/${path}`) : idBeside(at, inode)
+  }
+
+  /** Caches a directory entry from a reply. */
+  found(name: Name, stat: Stat, seen: Sighting): Inode {
+    const inode = this.cache.update(this.idOf(name, stat), stat, seen)
+    this.cache.setName(name, inode, seen)
+    return inode
+  }
+
+  /** Commits a change after all deferred ones, and waits for it. */
+  async commit(change: MountChange): Promise<number> {
+    await this.writeBehind.drain()
+    return this.queue.run(change)
+  }
+
+  /** Commits in the background a change to delegated inodes, which the caller has applied to their attributes. */
+  defer(change: MountChange, inode: Inode, ...others: Inode[]): void {
+    this.writeBehind.add(
+      this.queue.add(change, [inode, ...others]).catch((thrown: unknown) => {
+        this.delegation.end()
+        this.writeBehind.lose(this.cache.pathOf(inode), thrown)
+      }),
+    )
+  }
+
+  /** Waits until the catalog has the queued changes to an inode. */
+  async confirm(id: number, patience?: Patience): Promise<void> {
+    if (!this.cache.get(id)?.unconfirmedCount) return
+    await (patience === 'forever' ? this.queue.settled : this.link.wait(this.queue.settled))
+  }
+
+  async #query({ at, path }: Name, aspect: Aspect, patience?: Patience): Promise<View> {
+    const tree = this.#trees[Math.floor(at / TREE_IDS_COUNT)]
+    if (tree === undefined) throw new FuseError('ESTALE')
+    await this.confirm(at, patience)
+    const askedMs = performance.now()
+    const place = { at: at % TREE_IDS_COUNT, path }
+    try {
+      const view = await this.link.call<ReplyOf<'mount-view'>>(
+        { type: 'mount-view', ...this.#sender, tree, place, aspect },
+        patience,
+      )
+      const seen = { serial: view.serial, askedMs }
+      this.cache.saw(seen)
+      return { ...view, seen }
+    } catch (thrown) {
+      this.cache.saw()
+      throw thrown
+    }
+  }
+
+  #rootOf(tree: string): number {
+    if (!this.#trees.includes(tree)) {
+      if (this.#trees.length >= TREES_COUNT_MAX) throw new FuseError('EOVERFLOW')
+      this.#trees.push(tree)
+    }
+    return this.#trees.indexOf(tree) * TREE_IDS_COUNT + ROOT
+  }
+}
+
+/** Returns the id of an inode in the same tree as another id. */
+export function idBeside(id: number, inode: number): number {
+  return id - (id % TREE_IDS_COUNT) + inode
+}
+
+export function isInSnapshot(id: number): boolean {
+  return id >= TREE_IDS_COUNT
+}
+
+/** Returns the place of an inode, or of a name in it, for a change. Throws `EROFS` in a snapshot. */
+export function writable(at: number, path = ''): Name {
+  if (isInSnapshot(at)) throw new FuseError('EROFS')
+  return { at, path }
+}

@@ -1,0 +1,95 @@
+import type { PeerId } from '../../../../overlay/index.ts'
+import { pageOf } from '../listing.ts'
+import { conflicting } from '../lock-ranges.ts'
+import type { CatalogQuery, CatalogReply } from '../messages.ts'
+import { FILE_TYPE, type Aspect, type Stat } from '../mount-messages.ts'
+import { utf8Bytes } from '../path.ts'
+import { posixError } from '../posix.ts'
+import { ROOT, type ExistingPath, type Tree } from '../tree.ts'
+import { requireReplaceable } from './content-commands.ts'
+import { mountKeyOf, requireUndelegated } from './delegations.ts'
+import { locateExtents } from './replies.ts'
+import type { CatalogState } from './state.ts'
+
+type View = Partial<Extract<CatalogReply, { readonly type: 'mount-view' }>>
+
+export function answerMountQuery(
+  state: CatalogState,
+  query: Extract<CatalogQuery, { readonly type: 'mount-view' }>,
+  peer: PeerId,
+): CatalogReply {
+  const { aspect } = query
+  requireMountedVolume(state, query.volume)
+  state.requireAllowed('fs.read', query.by, peer)
+  if (aspect.type === 'open' && aspect.isWrite) state.requireAllowed('fs.write', query.by, peer)
+  const by = state.peers.find(query.by) ?? -1
+  const { tree } = state.selectTree({ path: query.tree ?? '/' })
+  if (tree === state.tree) requireUndelegated(state, query, mountKeyOf(query, peer))
+  const reply = { type: 'mount-view', serial: state.requireVolume().serial ?? 0 } as const
+  return tree.withOwnerOverride(() => {
+    const { inode, ...found } = tree.find(query.place, by, { isLink: !(aspect.type === 'stat' && aspect.isFollowed) })
+    if (inode === undefined) return reply
+    return { ...describeAspect(state, tree, { ...found, inode }, aspect, by), ...reply, stat: statOf(tree, inode, by) }
+  })
+}
+
+/** Throws `ESTALE` if the volume that was mounted has been removed. */
+export function requireMountedVolume({ volume }: CatalogState, id: string): void {
+  if (volume?.id !== id) throw posixError('ESTALE', '', 'the mounted volume was removed')
+}
+
+export function statOf(tree: Tree, inode: number, by: number): Stat {
+  const { type, mode, linksCount, sizeBytes, modifiedMs, changedMs, version, target, defaults, unix } =
+    tree.inode(inode)
+  const { kind = FILE_TYPE[type], ...others } = unix ?? {}
+  return {
+    inode,
+    // A special file that another client has given contents is a regular file.
+    mode: mode | (sizeBytes > 0 ? FILE_TYPE[type] : kind),
+    linksCount,
+    sizeBytes: target === undefined ? sizeBytes : utf8Bytes(target),
+    modifiedMs,
+    changedMs,
+    version,
+    ...others,
+    ...(!tree.owns(inode, by) && { isForeign: true }),
+    ...(defaults && { hasDefaultAcl: true }),
+  }
+}
+
+function describeAspect(state: CatalogState, tree: Tree, found: ExistingPath, aspect: Aspect, by: number): View {
+  const { inode, path } = found
+  const { target, attributes, parent = ROOT, map } = tree.inode(inode)
+  switch (aspect.type) {
+    case 'stat':
+      return {}
+    case 'details':
+      return { ...(target && { target }), ...(attributes && { attributes }) }
+    case 'list': {
+      tree.require('read', inode, by, path)
+      const { items, isWhole } = pageOf(tree, found, aspect.after, (name, child) => ({
+        name,
+        stat: statOf(tree, child, by),
+      }))
+      return { page: { entries: items, isWhole, parent } }
+    }
+    case 'open': {
+      const { name, isRead, isWrite } = aspect
+      if (name && tree.entry(name.at ?? ROOT, name.path) !== inode) throw posixError('ESTALE', name.path)
+      if (isWrite) requireReplaceable(state, { place: { at: inode, path: '' }, sizeBytes: 0 }, by)
+      if (!isRead) return {}
+      tree.require('read', inode, by, path)
+      if (map === undefined || !state.maps.exists(map)) return {}
+      return { contents: { map, key: state.deriveKey(map), ...locateExtents(state, state.maps.block(map, 0)) } }
+    }
+    case 'conflict': {
+      tree.require('read', inode, by, path)
+      const others = [...state.locks.held(inode, state.atMs)].filter(({ holder }) => holder.handle !== aspect.handle)
+      const conflict = conflicting(
+        others.map(({ range }) => range),
+        aspect,
+      )
+      return conflict ? { conflict } : {}
+    }
+  }
+}

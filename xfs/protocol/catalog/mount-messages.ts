@@ -1,0 +1,151 @@
+import { shape, type ShapeOf } from '../../../overlay/index.ts'
+import { located, place, placed } from './message-parts.ts'
+import { ATTRIBUTE_NAME_CHARS_MAX, attributes, ATTRIBUTES_COUNT_MAX, TARGET_CHARS_MAX } from './rows.ts'
+import { MOUNT_CHANGES_COUNT_MAX, outcomes } from './mount-sessions.ts'
+
+/** The messages that mounts exchange with a catalog. See docs/design/mount.md. */
+
+/** The file type bits of a mode, as in stat(2). */
+export const FILE_TYPE = { mask: 0o170000, file: 0o100000, directory: 0o040000, link: 0o120000 } as const
+
+const number = shape.integer()
+const optionalNumber = shape.optional(number)
+const id = shape.optional(shape.integer(0, 2 ** 32 - 1))
+const flag = shape.optional(shape.boolean)
+const text = shape.text(TARGET_CHARS_MAX)
+const typedMode = shape.integer(0, 0o177777)
+
+const metadata = shape.record({
+  mode: shape.optional(shape.integer(0, 0o7777)),
+  uid: id,
+  gid: id,
+  modifiedMs: optionalNumber,
+  accessedMs: optionalNumber,
+})
+export type Metadata = ShapeOf<typeof metadata>
+
+const range = { handle: number, from: number, until: number }
+const lock = { ...range, isExclusive: shape.boolean }
+
+/** `atMs` is when the program made the change. `keep` is an open file, which must outlive its last name. */
+const change = shape.union({
+  /** `inode` is one of the numbers that `delegate` has reserved. */
+  create: shape.record({
+    place,
+    atMs: number,
+    mode: typedMode,
+    inode: optionalNumber,
+    target: shape.optional(text),
+    uid: id,
+    gid: id,
+    device: id,
+  }),
+  link: shape.record({ from: place, to: place }),
+  rename: shape.record({ from: place, to: place, isExclusive: shape.boolean, keep: optionalNumber }),
+  remove: shape.record({ place, isDirectory: shape.boolean, keep: optionalNumber }),
+  /** Deletes a file that was kept. */
+  drop: shape.record({ inode: number }),
+  set: shape.record({ place, atMs: number, metadata }),
+  'set-attributes': shape.record({
+    place,
+    given: attributes,
+    gone: shape.list(shape.text(ATTRIBUTE_NAME_CHARS_MAX), ATTRIBUTES_COUNT_MAX),
+  }),
+  /** After `untilMs`, by the sender's clock, stores may have collected the chunks. */
+  draft: shape.record({ map: optionalNumber, ...placed, untilMs: number }),
+  /** Its outcome is the file's new version. */
+  amend: shape.record({
+    place,
+    atMs: number,
+    keptBytes: number,
+    sizeBytes: number,
+    map: optionalNumber,
+    ...placed,
+    ifVersion: number,
+    untilMs: number,
+    handle: optionalNumber,
+    metadata,
+  }),
+  lock: shape.record({ place, ...lock, isMore: shape.boolean }),
+  unlock: shape.record({ inode: number, ...range }),
+  'renew-locks': shape.record({ inode: number, handle: number }),
+  /** Reserves inode numbers, and leases those inodes to this mount alone. Its outcome is the first number. */
+  delegate: shape.record({}),
+  /** Ends the delegation. The numbers from `unusedFrom` on were never shown to a program. */
+  undelegate: shape.record({ unusedFrom: number }),
+  /** Does nothing, but like any change extends the session and its delegation. */
+  renew: shape.record({}),
+  unmount: shape.record({}),
+})
+export type MountChange = ShapeOf<typeof change>
+
+/** Identifies a mount. The volume's id keeps it from using inode numbers in a later volume with the same name. */
+const sender = { volume: shape.text(64), mount: number }
+
+/** Changes that succeed or fail one by one. A batch that is sent again with its `sequence` is not applied again. */
+export const mountBatch = {
+  ...sender,
+  sequence: shape.integer(1),
+  changes: shape.list(change, MOUNT_CHANGES_COUNT_MAX),
+}
+
+const aspect = shape.union({
+  stat: shape.record({ isFollowed: flag }),
+  /** A link's target and the extended attributes. */
+  details: shape.record({}),
+  list: shape.record({ after: text }),
+  /** Checks permissions and returns the map. Fails with `ESTALE` if `name` no longer leads to this file. */
+  open: shape.record({ isRead: shape.boolean, isWrite: shape.boolean, name: shape.optional(place) }),
+  conflict: shape.record(lock),
+})
+export type Aspect = ShapeOf<typeof aspect>
+
+/** Reads one aspect of an inode. `tree` is `/.snap` or a snapshot in it, and defaults to the current tree. */
+export const mountQuery = { ...sender, tree: shape.optional(text), place, aspect }
+
+const stat = shape.record({
+  inode: number,
+  mode: typedMode,
+  linksCount: number,
+  sizeBytes: number,
+  modifiedMs: number,
+  changedMs: number,
+  accessedMs: optionalNumber,
+  version: number,
+  uid: id,
+  gid: id,
+  device: id,
+  /** Set if the member may not change the mode. */
+  isForeign: flag,
+  hasDefaultAcl: flag,
+})
+export type Stat = ShapeOf<typeof stat>
+/** An upper bound on the weight of a `Stat`, for keeping a reply within its limit. */
+export const STAT_WEIGHT_MAX = 271
+
+/** In both replies, an unchanged `serial` means that nothing in the volume has changed. */
+export const mountReplies = {
+  /** `stats` describes the inodes that the batch has touched, as they are after it. */
+  'mount-outcomes': shape.record({
+    serial: number,
+    outcomes,
+    stats: shape.list(stat, 4 * MOUNT_CHANGES_COUNT_MAX),
+    isDelegated: shape.boolean,
+  }),
+  /** `stat` is absent if the name is free. The other fields depend on the aspect. */
+  'mount-view': shape.record({
+    serial: number,
+    stat: shape.optional(stat),
+    target: shape.optional(text),
+    attributes: shape.optional(attributes),
+    page: shape.optional(
+      shape.record({
+        entries: shape.list(shape.record({ name: text, stat }), 1_024),
+        isWhole: shape.boolean,
+        parent: number,
+      }),
+    ),
+    contents: shape.optional(shape.record({ map: number, key: shape.bytes(32), ...located })),
+    conflict: shape.optional(shape.record({ from: number, until: number, isExclusive: shape.boolean })),
+  }),
+}

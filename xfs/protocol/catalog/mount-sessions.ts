@@ -1,0 +1,43 @@
+import { shape, SortedTable, type ShapeOf } from '../../../overlay/index.ts'
+import { Deadlines } from './deadlines.ts'
+
+export const MOUNT_CHANGES_COUNT_MAX = 128
+/** The number of inodes in one delegation, which bounds the names that a mount must remember. */
+export const DELEGATED_COUNT_MAX = 65_536
+/** The lease of a delegation, in group time. A crashed mount blocks its newest directories for this long. */
+export const DELEGATION_MS = 10_000
+
+const number = shape.integer()
+
+/** For each change, its error code, or else the number of the inode or draft that it made or removed (0 if none). */
+export const outcomes = shape.list<number | string>(
+  (value, path) => (typeof value === 'string' ? shape.text(64) : number)(value, path),
+  MOUNT_CHANGES_COUNT_MAX,
+)
+
+const session = shape.record({
+  /** The last batch, and its results in case it is sent again. */
+  sequence: number,
+  outcomes,
+  touched: shape.list(number, 4 * MOUNT_CHANGES_COUNT_MAX),
+})
+export type MountSession = ShapeOf<typeof session>
+
+const inodeRange = { from: number, until: number }
+const reservation = shape.record(inodeRange)
+const delegation = shape.record({ ...inodeRange, untilMs: shape.real, isRecalled: shape.boolean })
+
+/** What a catalog remembers about mounts. The key of a mount is `node/member/number`. */
+export class MountRows {
+  readonly sessions = new SortedTable<MountSession>(session)
+  /** The inode numbers that a mount may still use. They outlast its delegation, so that late changes can be saved. */
+  readonly reserved = new SortedTable<ShapeOf<typeof reservation>>(reservation)
+  readonly delegations = new SortedTable<ShapeOf<typeof delegation>>(delegation)
+  /** Files that have no name but are still open, keyed by `mount/inode`. */
+  readonly orphans = new SortedTable<number>(number)
+  readonly expiries = new Deadlines()
+
+  get tables(): readonly SortedTable<any>[] {
+    return [this.sessions, this.reserved, this.delegations, this.orphans, ...this.expiries.tables]
+  }
+}

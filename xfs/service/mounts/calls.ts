@@ -1,0 +1,213 @@
+import { decode, encode } from 'cborg'
+import type { Context } from 'hono'
+import type { RouteBindings } from '../../../overlay/contract/index.ts'
+import {
+  asRoostError,
+  disposable,
+  free,
+  isOwner,
+  keyedVolumeGrantShape,
+  RoostError,
+  shape,
+  verifyVolumeGrant,
+} from '../../../overlay/index.ts'
+import {
+  CATALOG_FORMAT,
+  mountCall,
+  OBJECT_BYTES_MAX,
+  UPLOADED_COUNT_MAX,
+  VolumeSession,
+  type DataHost,
+  type Member,
+  type MountedVolume,
+  type UploadedChunk,
+} from '../../protocol/index.ts'
+import type { FilesDependencies } from '../files.ts'
+import type { Members } from '../members.ts'
+
+/** The header in which a job's mount presents its member and grant, as base64-encoded CBOR. */
+export const GRANT_HEADER = 'roost-grant'
+const CALL_BYTES_MAX = 131_072
+const GRANTS_COUNT_MAX = 256
+
+export interface MountDependencies extends Omit<FilesDependencies, 'host'> {
+  readonly host: Pick<DataHost, 'runtime' | 'trust' | 'quotas'>
+  readonly members: Members
+}
+
+type RouteContext = Context<RouteBindings>
+
+const grantShape = shape.record({ member: shape.peerId, grant: keyedVolumeGrantShape })
+/** The members of the grants whose signatures have been verified, by grid, volume and header. */
+const verified = new Map<string, Member>()
+
+export async function answerCall(dependencies: MountDependencies, context: RouteContext): Promise<Response> {
+  const volume = sessionOf(dependencies, context)
+  const call = mountCall(decoded(await readCall(context)), 'call')
+  switch (call.type) {
+    case 'describe':
+      return encoded(await describe(dependencies, volume))
+    case 'mount-view':
+      return encoded(await volume.query('mount-view', call))
+    case 'block':
+      return encoded(await volume.query('block', call))
+    case 'mount-batch':
+      return encoded(await volume.execute('mount-outcomes', call).catch(explainReclaimed))
+    case 'chunk': {
+      const bytes = await dependencies.reader.get(volume, call, context.req.raw.signal)
+      if (bytes.length < OBJECT_BYTES_MAX / 4) return new Response(bytes as Uint8Array<ArrayBuffer>)
+      const body = ReadableStream.from(disposable(ReadableStream.from([bytes])))
+      return new Response(body, { headers: { 'content-length': String(bytes.length) } })
+    }
+  }
+}
+
+export async function storeChunks(dependencies: MountDependencies, context: RouteContext): Promise<Response> {
+  const { writer, stores } = dependencies
+  const volume = sessionOf(dependencies, context)
+  const parts = parseParts(context.req.query('parts') ?? '')
+  const body = await readExactly(
+    context,
+    parts.reduce((sum, { length }) => sum + length, 0),
+  )
+  const [offers, ending] = [await stores.offers(), new AbortController()]
+  let at = 0
+  try {
+    const begun = parts.map(async ({ inode, length }) => {
+      const bytes = parts.length === 1 ? body : new Uint8Array(body.subarray(at, (at += length)))
+      // A striped volume chooses a file's stores by this name.
+      const upload = await writer.begin(volume, bytes, { path: `#${inode}`, offers, signal: ending.signal })
+      Promise.all([upload.enough, upload.all]).then(
+        () => free(bytes),
+        () => {},
+      )
+      return upload
+    })
+    const uploads = await writer.settle(await Promise.all(begun))
+    return encoded(
+      uploads.map(({ hash, bytes, stores: kept, fence }): UploadedChunk => ({ hash, bytes, fence, stores: [...kept] })),
+    )
+  } catch (thrown) {
+    ending.abort()
+    throw thrown
+  }
+}
+
+/** Stops a mount from retrying a batch whose chunks a full store has deleted, which would block all its changes. */
+function explainReclaimed(cause: unknown): never {
+  const { code, message } = asRoostError(cause)
+  throw code === 'STORES_UNREACHABLE' ? new RoostError('ENOSPC', message, { cause }) : cause
+}
+
+async function describe({ host, volumes, stores }: MountDependencies, volume: VolumeSession): Promise<MountedVolume> {
+  const info = await volumes.of(volume.name).info()
+  const {
+    id,
+    owner,
+    copiesCount,
+    usedBytes,
+    inodesCount,
+    consistency = 'close-to-open',
+    quotaBytes = Infinity,
+    reservations = [],
+  } = info
+  await volume.cipher()
+  if (info.format === undefined) await volume.execute('done', { type: 'upgrade', format: CATALOG_FORMAT })
+  const reservedBytes = reservations.reduce((sum, { bytes }) => sum + bytes, 0)
+  const storableBytes = spaceFor(
+    (await stores.offers()).map(({ freeBytes }) => freeBytes),
+    copiesCount,
+    info.quorumCount,
+  )
+  const freeBytes = Math.max(0, Math.floor(Math.min(storableBytes, quotaBytes - usedBytes - reservedBytes)))
+  const hasOwnerQuota = (host.quotas?.rules.storageAccounts(owner).length ?? 0) > 0
+  return { id, consistency, usedBytes, inodesCount, freeBytes, hasOwnerQuota }
+}
+
+/** Returns how much data fits in stores with this free space, given that no store holds two copies of a chunk. */
+function spaceFor(freeBytes: readonly number[], copiesCount: number, quorumCount: number): number {
+  const sorted = freeBytes.toSorted((one, other) => other - one)
+  const count = Math.max(quorumCount, Math.min(copiesCount, sorted.length))
+  const withoutLargest = (skipped: number): number =>
+    sorted.slice(skipped).reduce((sum, bytes) => sum + bytes, 0) / (count - skipped)
+  return Math.min(...Array.from({ length: count }, (_, skipped) => withoutLargest(skipped)))
+}
+
+function sessionOf({ host, volumes, members }: MountDependencies, context: RouteContext): VolumeSession {
+  const [name = '', grant] = [context.req.param('volume'), context.req.header(GRANT_HEADER)]
+  if (grant !== undefined && !isOwner(context.env.caller))
+    throw new RoostError('DENIED', "only the daemon's user may present a job's grant")
+  const member = grant === undefined ? members.memberOf(name, context) : grantorOf(host, name, grant)
+  return new VolumeSession(volumes.of(name), member, host)
+}
+
+function grantorOf(
+  { trust: { vo }, runtime: { crypto } }: MountDependencies['host'],
+  volume: string,
+  header: string,
+): Member {
+  const cacheKey = `${vo} ${volume} ${header}`
+  const known = verified.get(cacheKey)
+  if (known) return known
+  const {
+    member: id,
+    grant: { key, ...loan },
+  } = grantShape(decoded(Buffer.from(header, 'base64')), GRANT_HEADER)
+  if (loan.volume !== volume || !verifyVolumeGrant(id, loan, { vo, crypto }))
+    throw new RoostError('SIGNATURE_INVALID', `member ${id} has not granted access to volume ${volume}`)
+  const member = { id, loan, ...(key && { key }) }
+  if (verified.size >= GRANTS_COUNT_MAX) verified.clear()
+  verified.set(cacheKey, member)
+  return member
+}
+
+function parseParts(text: string): { readonly inode: string; readonly length: number }[] {
+  const parts = text.split('.').map((part) => {
+    const [, inode = '', length] = /^(\d{1,16})-([1-9]\d{0,6})$/.exec(part) ?? []
+    return { inode, length: Number(length) }
+  })
+  if (parts.length <= UPLOADED_COUNT_MAX && parts.reduce((sum, { length }) => sum + length, 0) <= OBJECT_BYTES_MAX)
+    return parts
+  throw new RoostError(
+    'USAGE',
+    `query.parts: expected up to ${UPLOADED_COUNT_MAX} chunks with ${OBJECT_BYTES_MAX} bytes in total`,
+  )
+}
+
+async function readCall(context: RouteContext): Promise<Uint8Array> {
+  const parts: Uint8Array[] = []
+  let length = 0
+  for await (const part of bodyOf(context)) {
+    if ((length += part.length) > CALL_BYTES_MAX)
+      throw new RoostError('MESSAGE_TOO_LARGE', `the request exceeds ${CALL_BYTES_MAX} bytes`)
+    parts.push(Buffer.from(part))
+  }
+  return Buffer.concat(parts)
+}
+
+async function readExactly(context: RouteContext, length: number): Promise<Uint8Array> {
+  const body = Buffer.allocUnsafeSlow(length)
+  let filled = 0
+  for await (const part of bodyOf(context)) {
+    if ((filled += part.length) > length) break
+    body.set(part, filled - part.length)
+  }
+  if (filled !== length) throw new RoostError('USAGE', `the body must have ${length} bytes`)
+  return body
+}
+
+function bodyOf({ env, req }: RouteContext): AsyncIterable<Uint8Array> | readonly Uint8Array[] {
+  return env.chunks ?? req.raw.body ?? []
+}
+
+function decoded(bytes: Uint8Array): unknown {
+  try {
+    return decode(bytes)
+  } catch (cause) {
+    throw new RoostError('MESSAGE_MALFORMED', 'the request is not valid CBOR', { cause })
+  }
+}
+
+function encoded(value: unknown): Response {
+  return new Response(encode(value, { ignoreUndefinedProperties: true }) as Uint8Array<ArrayBuffer>)
+}

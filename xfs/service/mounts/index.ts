@@ -1,0 +1,2 @@
+export { answerCall, storeChunks, type MountDependencies } from './calls.ts'
+export { mountForJob, releaseJobMount } from './job-mounts.ts'

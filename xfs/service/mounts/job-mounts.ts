@@ -1,0 +1,45 @@
+import { join, resolve } from 'node:path'
+import { encode } from 'cborg'
+import type { MountRequest } from '../../../overlay/contract/index.ts'
+import { KeyedMutex } from '../../../overlay/index.ts'
+import { detach, findMount, requireSaved, startMountProcess, syncMount } from '../../mount/control/index.ts'
+import { GRANT_HEADER } from './calls.ts'
+
+/** A job cannot retry as a person would, so it waits for longer before it gets an error. */
+const JOB_TIMEOUT = '2min'
+
+const directories = new KeyedMutex()
+
+/** Starts a mount process that presents a job's grant. `dataDir` is the plugin's, inside the daemon's. */
+export function mountForJob(
+  dataDir: string,
+  { member, grant, path, directory, isReadOnly, account }: MountRequest,
+): Promise<void> {
+  return directories.run(directory, async () => {
+    if ((await findMount(directory)) && (await syncMount(directory))) return
+    const flags = ['--timeout', JOB_TIMEOUT, ...(isReadOnly ? ['--read-only'] : [])]
+    const args = [
+      '--data',
+      resolve(dataDir, '../..'),
+      'fs',
+      'mount',
+      ...flags,
+      `${grant.volume}:${path}`,
+      resolve(directory),
+    ]
+    const headers = { [GRANT_HEADER]: Buffer.from(encode({ member, grant })).toString('base64') }
+    await startMountProcess(args, { headers, account }, join(dataDir, 'mounts.log'))
+  })
+}
+
+export function releaseJobMount(directory: string): Promise<void> {
+  return directories.run(directory, async () => {
+    const mount = await findMount(directory)
+    if (!mount) return
+    try {
+      if (!mount.isReadOnly) requireSaved(`${mount.volume}:${mount.path}`, await syncMount(mount.directory))
+    } finally {
+      await detach(mount.directory, { isLazy: true })
+    }
+  })
+}
