@@ -59,4 +59,4 @@ export {
   type Stat,
 } from './mount-messages.ts'
 export { DELEGATED_COUNT_MAX, DELEGATION_MS, MOUNT_CHANGES_COUNT_MAX } from './mount-sessions.ts'
-export { ATTRIBUTE_BYTES_MAX, hash as objectHashShape } from './rows.ts'
+export { hash as objectHashShape } from './rows.ts'
