@@ -21,6 +21,8 @@ import { connectToEndpoint, type Endpoints } from './tunnel-end.ts'
 
 /** The maximum number of forwarded local ports. */
 const LISTENERS_COUNT_MAX = 64
+/** The maximum number of ports that accept one connection each. A Python executor has one for each worker. */
+const SINGLE_USE_COUNT_MAX = 1_024
 /** The maximum number of connections per local port. Further ones are closed immediately. */
 const CONNECTIONS_COUNT_MAX = 256
 /** How long a new connection may search for a working endpoint. */
@@ -62,8 +64,10 @@ export class Tunnels {
    */
   async open(name: string, options: Parameters<OpenTunnel>[1]): Promise<{ readonly port: number }> {
     this.#parts.policy?.requireForward(name, options.guest)
-    if (this.#listeners.size >= LISTENERS_COUNT_MAX)
-      throw new RoostError('BUSY', `the limit of ${LISTENERS_COUNT_MAX} forwarded ports has been reached`)
+    const { once = false } = options
+    const countMax = once ? SINGLE_USE_COUNT_MAX : LISTENERS_COUNT_MAX
+    if ([...this.#listeners].filter(({ isSingleUse }) => isSingleUse === once).length >= countMax)
+      throw new RoostError('BUSY', `the limit of ${countMax} forwarded ports has been reached`)
     const listener = new Listener(this.#parts, name, options)
     this.#listeners.add(listener)
     const close = (): void => {
@@ -88,9 +92,11 @@ export class Tunnels {
 }
 
 class Listener {
+  readonly isSingleUse: boolean
   readonly #parts: TunnelParts
   readonly #name: string
   readonly #guest: string | undefined
+  readonly #node: string | undefined
   /**
    * The owner of the target application. It is fixed when the port opens, so that another owner who publishes the same
    * name later receives no connections.
@@ -104,7 +110,9 @@ class Listener {
   readonly #avoided = new Map<string, number>()
   #resolved: { readonly atMs: number; readonly records: Promise<readonly SignedApplicationRecord[]> } | undefined
 
-  constructor(parts: TunnelParts, name: string, { owner, guest, onEvent }: Parameters<OpenTunnel>[1]) {
+  constructor(parts: TunnelParts, name: string, { owner, node, once, guest, onEvent }: Parameters<OpenTunnel>[1]) {
+    this.isSingleUse = once === true
+    this.#node = node
     this.#parts = parts
     this.#name = name
     this.#guest = guest
@@ -134,6 +142,7 @@ class Listener {
   }
 
   #accept(socket: Socket): void {
+    if (this.isSingleUse) this.#server.close()
     this.#sockets.add(socket)
     socket.on('error', () => {})
     socket.once('close', () => this.#sockets.delete(socket))
@@ -207,7 +216,9 @@ class Listener {
   async #resolve(): Promise<readonly SignedApplicationRecord[]> {
     const isAny = this.#owner === undefined || this.#owner === ANY_OWNER
     const records = await this.#parts.resolve(this.#name, isAny ? {} : { owner: this.#owner! })
-    return records.filter(({ record }) => this.#parts.policy?.isVisible(record) ?? true)
+    return records
+      .filter(({ record }) => this.#node === undefined || record.publisher === this.#node)
+      .filter(({ record }) => this.#parts.policy?.isVisible(record) ?? true)
   }
 }
 

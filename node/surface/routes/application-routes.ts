@@ -141,14 +141,20 @@ export function applicationRoutes(applications: ApplicationSurface) {
     })
     .openapi(routes.tunnel, async (context) => {
       const { name } = context.req.valid('param')
-      const { port, owner } = context.req.valid('json')
+      const { port, owner, ...rest } = context.req.valid('json')
       const { signal } = context.req.raw
       if (context.env.caller.via === 'guest' && port > 0 && port < UNPRIVILEGED_PORT_MIN)
         throw new RoostError('DENIED', `a guest cannot listen on a port below ${UNPRIVILEGED_PORT_MIN}`)
       const ownerFilter = owner === undefined ? {} : { owner }
       const { via, member } = context.env.caller
       const guest = via === 'guest' && member ? { guest: member.id } : {}
-      const lines = await tunnelLines(applications.openTunnel, name, { port, ...ownerFilter, ...guest, signal })
+      const lines = await tunnelLines(applications.openTunnel, name, {
+        port,
+        ...rest,
+        ...ownerFilter,
+        ...guest,
+        signal,
+      })
       return context.body(lines, 200, { 'content-type': JSON_LINES }) as never
     })
 }

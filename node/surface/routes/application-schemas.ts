@@ -100,6 +100,10 @@ export const tunnelRequestSchema = z
       description:
         '`any` accepts every owner. By default, the name must have exactly one owner when the port opens, and the tunnel stays with that owner.',
     }),
+    node: z.string().min(1).max(64).optional().openapi({ description: 'Connect only to the node with this id.' }),
+    once: z.boolean().optional().openapi({
+      description: 'Stop listening after the first connection, which lasts until the client disconnects.',
+    }),
   })
   .openapi('TunnelRequest')
 

@@ -12,6 +12,10 @@ export type OpenTunnel = (
   options: {
     readonly port: number
     readonly owner?: string
+    /** The only publisher to connect to. Unlike a job's ownership of a record, a node's identity is proven. */
+    readonly node?: string | undefined
+    /** Whether the port accepts just one connection. */
+    readonly once?: boolean | undefined
     /** The member who asks, if that is another Unix user than the daemon's. */
     readonly guest?: string
     readonly signal: AbortSignal

@@ -47,7 +47,11 @@ interface OpenTunnel {
 }
 
 /** Opens a tunnel as `roost app connect` does, but in this process. */
-async function open(member: Member, name: string, options: { owner?: string } = {}): Promise<OpenTunnel> {
+async function open(
+  member: Member,
+  name: string,
+  options: { owner?: string; node?: string; once?: boolean } = {},
+): Promise<OpenTunnel> {
   const lines: any[] = []
   const outgoing = request({
     ...socketOf(member.machine.dataDir),
@@ -81,6 +85,17 @@ async function received(port: number): Promise<string> {
 }
 
 describe('a tunnel', () => {
+  test('for one connection leads to the chosen node, and does not count as a forwarded port', async () => {
+    const [first, second, third] = grid as [Member, Member, Member]
+    for (const member of [second, third])
+      await publish(member, 'twin', [await program((socket) => socket.end(member.id))])
+    const options = { owner: 'any', node: third.id, once: true }
+    const tunnels = await Promise.all(Array.from({ length: 65 }, () => open(first, 'twin', options)))
+    for (const { port } of tunnels) expect(await received(port)).toBe(third.id)
+    await expect(received(tunnels[0]!.port)).rejects.toThrow('ECONNREFUSED')
+    for (const tunnel of tunnels) tunnel.close()
+  })
+
   test('opened from the CLI reaches a remote application until it is interrupted', async () => {
     const [first, second] = grid as [Member, Member]
     await publish(second, 'echo', [await program((socket) => socket.pipe(socket))])
