@@ -323,8 +323,7 @@ export class UnitSetup {
     try {
       const { confinement } = unit
       // The daemon's own connection would lead to the owner's service on the port that the unit publishes.
-      const connect =
-        confinement?.guard && !hasHostNetwork(confinement) ? connectInside.bind(undefined, unit) : undefined
+      const connect = hasHostNetwork(confinement) ? undefined : connectInside.bind(undefined, unit)
       const { owner, loans = [], volumes = [] } = unit.order
       const grants = loans.filter(({ volume }) => volumes.includes(volume))
       const serve = (path: string): Promise<JobSocket> =>

@@ -13,7 +13,13 @@ export async function connectInside(unit: Unit, host: string, port: number): Ret
   const unreachable = new RoostError('ENDPOINT_UNREACHABLE', `cannot connect to port ${port} of job ${order.jobId}`)
   if (!directory || !confinement || !(port > 0)) throw unreachable
   // Without a relay, the connection cannot leave the unit.
-  const inside = { order, directory, cgroup, confinement: { ...confinement, guard: {} }, env: {} }
+  const inside = {
+    order,
+    directory,
+    cgroup,
+    confinement: { ...confinement, ...(confinement.guard && { guard: {} }) },
+    env: {},
+  }
   const session = perlSession(inside, SCRIPTS['connect.pl'], [host, String(port)])
   const output = session.output().getReader()
   const timeout = setTimeout(() => void output.cancel(), CONNECT_MS)
