@@ -1,6 +1,7 @@
 // Bundles roost into dist/, unless dist/ already holds a build of the same sources. Node.js takes about 1 ms to load a
 // module, and unbundled a command loads hundreds and a daemon thousands. The CLI, the client and the plugin contract
-// are one build, so that they share one `RoostError` class. With --web, only the web console is bundled.
+// are one build, so that they share one `RoostError` class. With --web, only the web console and the Python wheel
+// are built.
 import { readdirSync, writeFileSync } from 'node:fs'
 import { join, resolve } from 'node:path'
 import { build, type BuildOptions, type OutputChunk } from 'rolldown'
@@ -18,9 +19,10 @@ import {
 } from './build/startup-plugins.ts'
 import { buildVendor, importsFromVendor, PACKAGE_FILES, vendoredImports } from './build/vendor.ts'
 import { buildWeb } from './build/web.ts'
+import { buildWheel } from './build/wheel.ts'
 
 /** Top-level entries that the Node.js bundle never reads. A change to any other entry makes it stale. */
-const NOT_SOURCES = /^(\..*|.*\.(md|tgz)|bench|dist|docs|examples|node_modules|test|web)$/
+const NOT_SOURCES = /^(\..*|.*\.(md|tgz)|bench|dist|docs|examples|node_modules|sdk|test|web)$/
 
 /** Small packages that every command needs. They go into the command chunk instead of dist/vendor/. */
 const INLINED = ['commander', 'cborg', 'multiformats/bases/base58']
@@ -62,6 +64,7 @@ const OPTIONS = {
 } satisfies BuildOptions
 
 const sources = readdirSync('.').filter((name) => !NOT_SOURCES.test(name))
+await buildWheel()
 await buildWeb()
 if (!process.argv.includes('--web'))
   await buildIfStale('dist/.stamps/bundle', hashFiles([...sources, ...PACKAGE_FILES]), bundle)

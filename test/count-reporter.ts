@@ -2,6 +2,13 @@ import { appendFileSync } from 'node:fs'
 import type { Reporter, TestModule } from 'vitest/node'
 import { SEED, sweep } from './support/seed.ts'
 
+declare module 'vitest' {
+  interface TaskMeta {
+    /** Set by a test that runs another framework's tests, which are counted in its place. */
+    innerCounts?: { passed: number; failed: number }
+  }
+}
+
 /**
  * Ends a run with the commands that replay its failures, and the line `N passed, N failed`.
  *
@@ -20,7 +27,11 @@ export default class CountReporter implements Reporter {
         const { state, errors = [] } = test.result()
         const name = `${module.relativeModuleId} > ${test.fullName}`
         if (state === 'failed') noteFailure(name, errors)
-        if (state === 'passed' || state === 'failed') counts[state]++
+        const { innerCounts } = test.meta()
+        if (innerCounts) {
+          counts.passed += innerCounts.passed
+          counts.failed += Math.max(innerCounts.failed, state === 'failed' ? 1 : 0)
+        } else if (state === 'passed' || state === 'failed') counts[state]++
         else if (!process.env['ROOST_TEST_STRICT'] || test.meta().isOptional) counts.skipped++
         else {
           counts.failed++

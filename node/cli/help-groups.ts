@@ -39,7 +39,7 @@ const GROUPS: Readonly<Record<string, readonly string[]>> = {
   ],
   'Scheduling and accounting:': ['reserve', 'usage', 'history', 'forgive'],
   'Services and events:': ['app', 'events', 'event'],
-  'Tools:': ['api', 'dev', 'sim', 'expr', 'job', 'completion'],
+  'Tools:': ['api', 'sdk', 'dev', 'sim', 'expr', 'job', 'completion'],
 }
 
 /** Sorts the top-level commands into the sections of `roost --help`. */

@@ -275,6 +275,12 @@ export function createProgram(session: Session): Command {
     .addHelpText('after', examples('sim run smoke --nodes 200'))
     .allowUnknownOption()
   program
+    .command('sdk')
+    .description('print the path of a library for your programs, to install it from')
+    .addHelpText('after', examples('sdk python'))
+    .argument('<language>', 'python: a wheel for `pip install`')
+    .action(lazily(actions.sdk))
+  program
     .command('completion')
     .description('print a completion script for a shell')
     .addHelpText('after', examples('completion bash'))

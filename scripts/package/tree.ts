@@ -31,7 +31,9 @@ export async function buildTree(prefix: string, version: string, date: Date): Pr
   const docs = join(prefix, 'share/doc/roost')
   const node = `node_modules/node-linux-${process.arch}`
   // dist/ also holds the chunks of earlier builds. The stamps list the current files.
-  const built = ['bundle', 'web'].flatMap((name) => readFileSync(`dist/.stamps/${name}`, 'utf8').split('\n').slice(2))
+  const built = ['bundle', 'web', 'wheel'].flatMap((name) =>
+    readFileSync(`dist/.stamps/${name}`, 'utf8').split('\n').slice(2),
+  )
   for (const path of ['roost', 'package.json', 'LICENSE', 'examples', ...built, ...packageDirectories()])
     cpSync(path, join(home, path), { recursive: true, filter: (source) => !isUnused(source) })
   cpSync(`${node}/bin/node`, join(home, 'node_modules/.bin/node'))

@@ -52,6 +52,7 @@ export const actions = {
   devDown: async () => (await import('./dev.ts')).devDown,
   devDemo: async () => (await import('./dev.ts')).devDemo,
   devExample: async () => (await import('./dev.ts')).devExample,
+  sdk: async () => (await import('./sdk.ts')).sdk,
   completion: async () => (await import('./completion.ts')).completion,
 } satisfies Record<string, () => Promise<Action>>
 

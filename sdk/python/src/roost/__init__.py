@@ -1,0 +1,32 @@
+"""Runs jobs and Python functions on a roost grid. Start with `roost.connect()`."""
+
+from ._errors import JobFailedError, PlacementError, RemoteError, RoostError, WorkerLostError
+from ._grid import Grid, Node, connect
+from ._job import Job, JobFile, JobStatus
+from ._objects import Objects, SharedObject, Transaction
+from ._options import JobOptions
+from ._topics import Change, Message, Subscription, Topic
+from ._tunnel import Tunnel
+
+__all__ = [
+    "Change",
+    "Grid",
+    "Job",
+    "JobFailedError",
+    "JobFile",
+    "JobOptions",
+    "JobStatus",
+    "Message",
+    "Node",
+    "Objects",
+    "PlacementError",
+    "RemoteError",
+    "RoostError",
+    "SharedObject",
+    "Subscription",
+    "Topic",
+    "Transaction",
+    "Tunnel",
+    "WorkerLostError",
+    "connect",
+]

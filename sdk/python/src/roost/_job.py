@@ -1,0 +1,164 @@
+from __future__ import annotations
+
+import codecs
+import os
+import time
+from collections.abc import Iterator, Mapping, Sequence
+from contextlib import suppress
+from dataclasses import dataclass, field
+from typing import Any, Literal
+
+from ._errors import JobFailedError, RoostError, log, retry
+from ._http import Api, segment
+from ._tunnel import Tunnel
+
+Stream = Literal["stdout", "stderr", "both"]
+
+_FINAL_STATES = ("done", "failed", "timeout", "cancelled", "lost")
+#: The longest single request of `Job.wait`.
+_WAIT_S_MAX = 60.0
+#: How much of a failed job's stderr an error quotes.
+_TAIL_BYTES = 2_000
+
+
+@dataclass(frozen=True)
+class JobStatus:
+    """A job at one moment. `details` has all the fields that the API returns."""
+
+    id: str
+    name: str
+    state: str
+    reason: str
+    exit_code: int | None
+    details: Mapping[str, Any] = field(repr=False)
+
+    @property
+    def has_ended(self) -> bool:
+        return self.state in _FINAL_STATES
+
+
+def status_from(job: Mapping[str, Any]) -> JobStatus:
+    return JobStatus(job["id"], job["name"], job["state"], job["reason"], job.get("exitCode"), job)
+
+
+@dataclass(frozen=True)
+class JobFile:
+    """A file that a job has produced."""
+
+    name: str
+    size: int
+    unit: int
+    element: int | None
+
+
+class Job:
+    """A handle to a job. The job continues if the handle or this program goes away."""
+
+    def __init__(self, api: Api, id: str, *, is_here: bool = False) -> None:
+        self.id = id
+        self._api = api
+        self._route = f"/jobs/{segment(id)}"
+        self._owes_download = is_here
+
+    def __repr__(self) -> str:
+        return f"<roost.Job {self.id}>"
+
+    def status(self) -> JobStatus:
+        return status_from(self._api.get(self._route))
+
+    def wait(self, timeout: float | None = None, *, check: bool = True, download: bool = True) -> JobStatus:
+        """Waits for the job to end. If it was submitted with `here=True` and succeeds, downloads its results.
+
+        Raises `JobFailedError` if the job does not succeed, unless `check` is false. Raises `TimeoutError` after
+        `timeout` seconds, and leaves the job running.
+        """
+        deadline = time.monotonic() + (float("inf") if timeout is None else timeout)
+        while not (status := self._poll("ended", min(deadline - time.monotonic(), _WAIT_S_MAX))).has_ended:
+            if time.monotonic() >= deadline:
+                raise TimeoutError(f"job {self.id} is still {status.state} after {timeout} s: {status.reason}")
+        if status.state != "done" and check:
+            message = f"job {self.id} ended as {status.state}: {status.reason}"
+            data = {"id": self.id, "state": status.state, "exit_code": status.exit_code}
+            tail = "" if "array" in status.details else self._stderr_tail()
+            raise JobFailedError("UNIT_FAILED", message, tail or f"see `roost show {self.id}`", data=data)
+        if status.state == "done" and download and self._owes_download:
+            self.download()
+            self._owes_download = False
+        return status
+
+    def why(self) -> str:
+        """Explains why the job is not running."""
+        return str(self._api.get(f"/aem{self._route}/why")["headline"])
+
+    def logs(self, stream: Stream = "both", *, unit: int | None = None) -> str:
+        """Returns the output so far."""
+        return b"".join(self._output(stream=stream, unit=unit)).decode(errors="replace")
+
+    def follow(self, stream: Stream = "both", *, unit: int | None = None) -> Iterator[str]:
+        """Yields the output from its beginning, as it is written, until the job ends."""
+        return codecs.iterdecode(self._output(stream=stream, unit=unit, follow=True), "utf-8", "replace")
+
+    def events(self) -> Iterator[Mapping[str, Any]]:
+        """Yields the job's events from the first, until the job ends."""
+        return self._api.request("GET", f"/aem{self._route}/events", query={"follow": True}).lines()
+
+    def files(self) -> list[JobFile]:
+        """Lists the job's result files."""
+        reply = self._api.get(f"{self._route}/files")
+        for omission in reply["omissions"]:
+            log.warning("roost: %s", omission)
+        return [JobFile(file["name"], file["bytes"], file["unit"], file.get("element")) for file in reply["files"]]
+
+    def read(self, name: str, *, unit: int | None = None) -> bytes:
+        """Returns the contents of a result file."""
+        path = "/".join(map(segment, os.path.normpath(name).split("/")))
+        return self._api.request("GET", f"{self._route}/files/{path}", query={"unit": unit}).read()
+
+    def download(
+        self, to: str | os.PathLike[str] | None = None, *, paths: Sequence[str] | None = None, force: bool = False
+    ) -> None:
+        """Fetches results like `roost get`. `to` defaults to the folder of a job that has `here=True`."""
+        directory = None if to is None else os.path.abspath(to)
+        for warning in self._api.post(f"{self._route}/download", to=directory, paths=paths, force=force)["warnings"]:
+            log.warning("roost: %s", warning)
+
+    def tunnel(self, port: int, *, unit: int = 0, local_port: int = 0) -> Tunnel:
+        """Forwards a local port to a port on the running job's `localhost`."""
+        return Tunnel(self._api, f"{self._route}/tunnel", port=port, unit=unit, localPort=local_port)
+
+    def cancel(self) -> None:
+        self._api.post(f"{self._route}/cancel")
+
+    def hold(self) -> None:
+        self._api.post(f"{self._route}/hold")
+
+    def release(self) -> None:
+        self._api.post(f"{self._route}/release")
+
+    def suspend(self) -> None:
+        self._api.post(f"{self._route}/suspend")
+
+    def resume(self) -> None:
+        self._api.post(f"{self._route}/resume")
+
+    def signal(self, name: str) -> None:
+        """Sends a signal, such as `"USR1"`, to every process of the job."""
+        self._api.post(f"{self._route}/signal", signal=name)
+
+    def resize(self, count: int) -> None:
+        """Changes the number of units."""
+        self._api.post(f"{self._route}/resize", count=count)
+
+    def _poll(self, until: Literal["started", "ended"], timeout: float) -> JobStatus:
+        timeout_ms = max(1, round(timeout * 1000))
+        return status_from(retry(lambda: self._api.get(f"{self._route}/wait", until=until, timeoutMs=timeout_ms)))
+
+    def _output(self, **query: object) -> Iterator[bytes]:
+        return self._api.request("GET", f"{self._route}/logs", query=query).chunks()
+
+    def _stderr_tail(self) -> str:
+        tail = b""
+        with suppress(RoostError):
+            for chunk in self._output(stream="stderr"):
+                tail = (tail + chunk)[-_TAIL_BYTES:]
+        return tail.decode(errors="replace").strip()

@@ -1,0 +1,52 @@
+"""Finds the daemon, in the order that all of roost's SDKs use."""
+
+from __future__ import annotations
+
+import json
+import os
+import shutil
+import subprocess
+from pathlib import Path
+
+from ._errors import RoostError, error_from
+from ._http import Api
+
+_SOCKET_NAME = "roost.sock"
+
+
+def locate(context: str | None, data_dir: str | os.PathLike[str] | None) -> Api:
+    env = os.environ
+    if context is None and data_dir is None:
+        if env.get("ROOST_API_SOCKET"):
+            return Api(env["ROOST_API_SOCKET"])
+        if env.get("ROOST_API_URL"):
+            return Api(env["ROOST_API_URL"], env.get("ROOST_API_TOKEN"))
+        if env.get("ROOST_SOCKET"):
+            return Api(env["ROOST_SOCKET"])
+        data_dir = env.get("ROOST_DATA")
+        context = env.get("ROOST_CONTEXT")
+
+    command = shutil.which("roost")
+    if data_dir:
+        path = Path(data_dir, _SOCKET_NAME).expanduser().absolute()
+        return _ask(command, f"--data={path.parent}") if command and not path.exists() else Api(str(path))
+    if command:
+        return _ask(command, f"--context={context}") if context else _ask(command)
+    if context:
+        message = f"cannot look up the context {context} without the `roost` command"
+        raise RoostError("CONTEXT_NOT_FOUND", message, "add it to the PATH, or pass data_dir")
+    return Api(str(Path(env.get("XDG_DATA_HOME") or Path.home() / ".local/share", "roost", _SOCKET_NAME)))
+
+
+def _ask(command: str, *flags: str) -> Api:
+    """Asks the CLI, which knows about contexts, the configuration file, development grids and shared daemons."""
+    result = subprocess.run(
+        [command, *flags, "--json", "api", "env"], stdin=subprocess.DEVNULL, capture_output=True, text=True
+    )
+    if result.returncode == 0:
+        return Api(json.loads(result.stdout)["socket"])
+    try:
+        error = error_from(json.loads(result.stdout or result.stderr)["error"])
+    except (ValueError, KeyError):
+        error = RoostError("DAEMON_UNREACHABLE", f"`roost api env` failed: {result.stderr.strip()}")
+    raise error

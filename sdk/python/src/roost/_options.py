@@ -1,0 +1,101 @@
+"""Translates keyword arguments into a submission. The daemon validates their values."""
+
+from __future__ import annotations
+
+import base64
+import difflib
+import os
+from collections.abc import Mapping, Sequence
+from datetime import timedelta
+from typing import Any, TypedDict
+
+from ._http import without_none
+from ._job import Job
+
+
+class JobOptions(TypedDict, total=False):
+    """The options of a job. Sizes are bytes or text such as `"8GiB"`; durations are seconds or text such as `"2h"`."""
+
+    name: str
+    labels: Mapping[str, str]
+    env: Mapping[str, str]
+    workdir: str
+    where: str
+    rank: str
+    nodes: int
+    cores: int
+    memory: int | str
+    gpus: int | Mapping[str, Any]
+    exclusive: bool
+    tasks: int | Mapping[str, Any]
+    priority: int
+    reservation: str
+    queue_timeout: float | str | timedelta
+    array: str | Sequence[int]
+    after: Job | str | Sequence[Job | str | Mapping[str, Any]]
+    hold: bool
+    isolate: bool | Mapping[str, Any]
+    container: str
+    modules: Sequence[str]
+    env_from: str | os.PathLike[str]
+    limits: Mapping[str, Any]
+    retry: Mapping[str, Any]
+    stage: Mapping[str, Any]
+
+    # Short forms of the fields in `_NESTED`.
+    time: float | str | timedelta
+    here: bool | str
+    inputs: Sequence[str | os.PathLike[str]]
+    outputs: Sequence[str]
+
+    # These travel next to the description.
+    directory: str | os.PathLike[str]
+    files: Mapping[str, str | bytes]
+    secrets: Mapping[str, str]
+    volumes: Sequence[str]
+    key: str
+    yes: bool
+
+
+_NESTED = {
+    "time": ("limits", "time"),
+    "here": ("stage", "here"),
+    "inputs": ("stage", "in"),
+    "outputs": ("stage", "out"),
+}
+
+
+def submission(description: Mapping[str, Any], options: Mapping[str, Any]) -> dict[str, Any]:
+    """Returns the body of `POST /v1/jobs`. Options override the description."""
+    for name in options.keys() - JobOptions.__annotations__.keys():
+        similar = difflib.get_close_matches(name, JobOptions.__annotations__, 1)
+        hint = f"did you mean {similar[0]!r}?" if similar else "pass other job file fields to grid.submit()"
+        raise TypeError(f"unknown job option {name!r}; {hint}")
+
+    given = _to_json(without_none(options))
+    body = {name: given.pop(name) for name in ("secrets", "volumes", "key", "yes") if name in given}
+    body["directory"] = os.path.abspath(given.pop("directory", "."))
+    body["files"] = {name: inline_file(content) for name, content in given.pop("files", {}).items()}
+    job = _to_json(description) | {k.replace("_", "-"): v for k, v in given.items() if k not in _NESTED}
+    for name, (group, field) in _NESTED.items():
+        if name in given:
+            job.setdefault(group, {})[field] = given[name]
+    if isinstance(indexes := options.get("array"), range) and indexes:
+        job["array"] = f"{indexes[0]}-{indexes[-1]}:{indexes.step}"
+    return {**body, "job": job}
+
+
+def inline_file(content: str | bytes) -> dict[str, str]:
+    return {"text": content} if isinstance(content, str) else {"base64": base64.b64encode(content).decode()}
+
+
+def _to_json(value: object) -> Any:
+    if isinstance(value, Mapping):
+        return {key: _to_json(item) for key, item in value.items()}
+    if isinstance(value, (list, tuple)):
+        return [_to_json(item) for item in value]
+    if isinstance(value, os.PathLike):
+        return os.fspath(value)
+    if isinstance(value, timedelta):
+        return value.total_seconds()
+    return value.id if isinstance(value, Job) else value

@@ -1,0 +1,273 @@
+"""Volumes as an fsspec file system. `roost://home/a.csv` is the file `/a.csv` of the volume `home`."""
+
+from __future__ import annotations
+
+import errno
+import os
+import posixpath
+import tempfile
+from collections.abc import Iterable, Iterator, Mapping
+from contextlib import contextmanager, suppress
+from datetime import datetime, timezone
+from glob import has_magic
+from typing import IO, Any
+from urllib.parse import quote
+
+from fsspec.callbacks import Callback, NoOpCallback
+from fsspec.spec import AbstractBufferedFile, AbstractFileSystem
+
+from ._errors import RoostError
+from ._grid import Grid, connect
+from ._http import CHUNK_BYTES, Response, segment
+
+_ERRNO_NAMES = {"VOLUME_NOT_FOUND": "ENOENT", "DENIED": "EACCES"}
+
+
+class RoostFileSystem(AbstractFileSystem):  # type: ignore[misc]
+    """Takes a grid or the arguments of `roost.connect`. Writes are atomic, and create missing directories."""
+
+    protocol = "roost"
+
+    def __init__(self, grid: Grid | None = None, **options: Any) -> None:
+        super().__init__(**options)
+        self._grid = grid or connect(**{name: options.get(name) for name in ("context", "data_dir", "url", "token")})
+
+    def __reduce__(self) -> tuple[Any, ...]:
+        return type(self), (self._grid,)
+
+    @classmethod
+    def _strip_protocol(cls, path: Any) -> Any:
+        if isinstance(path, list):
+            return [cls._strip_protocol(one) for one in path]
+        return posixpath.normpath("/" + super()._strip_protocol(path)).lstrip("/")
+
+    def info(self, path: str, **_: Any) -> dict[str, Any]:
+        path = self._strip_protocol(path)
+        return _info(path, self._query("entry", path)) if path else _directory("")
+
+    def ls(self, path: str, detail: bool = True, **_: Any) -> list[Any]:
+        path = self._strip_protocol(path)
+        try:
+            found = list(self._entries(path))
+        except NotADirectoryError:
+            found = [self.info(path)]
+        return found if detail else [info["name"] for info in found]
+
+    def exists(self, path: str, **_: Any) -> bool:
+        return self._type(path) is not None
+
+    def isfile(self, path: str) -> bool:
+        return self._type(path) == "file"
+
+    def modified(self, path: str) -> datetime:
+        return datetime.fromtimestamp(self.info(path)["mtime"], timezone.utc)
+
+    def mkdir(self, path: str, create_parents: bool = True, **_: Any) -> None:
+        if create_parents:
+            self._make_parents(path)
+        self._change("make-directory", path)
+
+    def makedirs(self, path: str, exist_ok: bool = False) -> None:
+        if exist_ok and self.isdir(path):
+            return
+        try:
+            self.mkdir(path)
+        except FileExistsError:
+            if not (exist_ok and self.isdir(path)):
+                raise
+
+    def rmdir(self, path: str) -> None:
+        self._change("remove", path, isDirectory=True)
+
+    def rm_file(self, path: str) -> None:
+        self._change("remove", path, isDirectory=False)
+
+    def rm(self, path: str | list[str], recursive: bool = False, maxdepth: int | None = None) -> None:
+        """Removes files or, with `recursive`, directories. Never follows a link or empties a whole volume."""
+        for name in reversed(self.expand_path(path)):
+            if "/" not in name:
+                raise PermissionError(errno.EPERM, "cannot remove a volume; name the files in it", f"roost://{name}")
+            is_directory = recursive and self._query("entry", name, isLink=True)["type"] == "directory"
+            self._remove(name, is_directory, float("inf") if maxdepth is None else maxdepth)
+
+    def cp_file(self, path1: str, path2: str, **_: Any) -> None:
+        """Copies a file. Within a volume, no data moves."""
+        if self.info(path1)["type"] == "directory":
+            self.makedirs(path2, exist_ok=True)
+        elif self._split(path1)[0] == self._split(path2)[0]:
+            self._change_pair("copy", path1, path2)
+        else:
+            self._upload(path2, self._contents("GET", path1).chunks(), "wb")
+
+    def mv(self, path1: Any, path2: Any, recursive: bool = False, maxdepth: int | None = None, **kwargs: Any) -> None:
+        """Moves files. Moving one file or directory within a volume is an atomic rename."""
+        is_single = isinstance(path1, str) and isinstance(path2, str) and not has_magic(path1) and maxdepth is None
+        if not is_single or self._split(path1)[0] != self._split(path2)[0]:
+            super().mv(path1, path2, recursive=recursive, maxdepth=maxdepth, **kwargs)
+        elif self._split(path1) != self._split(path2):
+            if path2.endswith("/") or self.isdir(path2):
+                path2 = f"{path2}/{posixpath.basename(self._strip_protocol(path1))}"
+            self._change_pair("rename", path1, path2)
+
+    def cat_file(self, path: str, start: int | None = None, end: int | None = None, **_: Any) -> bytes:
+        if start is None and end is None:
+            return self._contents("GET", path).read()
+        with self._open(path) as file:
+            return bytes(file._fetch_range(*slice(start, end).indices(file.size)[:2]))
+
+    def pipe_file(self, path: str, value: bytes, mode: str = "overwrite", **_: Any) -> None:
+        with self.open(path, "xb" if mode == "create" else "wb") as file:
+            file.write(value)
+
+    def put_file(
+        self, lpath: str, rpath: str, callback: Callback | None = None, mode: str = "overwrite", **_: Any
+    ) -> None:
+        if os.path.isdir(lpath) or self._intrans:
+            super().put_file(lpath, rpath, callback or NoOpCallback(), mode=mode)
+            return
+        with open(lpath, "rb") as file:
+            self._upload(rpath, _chunks(file, callback or NoOpCallback()), "xb" if mode == "create" else "wb")
+
+    def _open(self, path: str, mode: str = "rb", **options: Any) -> RoostFile:
+        if mode == "xb" and self.exists(path):
+            raise _os_error(errno.EEXIST, path)
+        file = RoostFile(self, path, mode, **options)
+        if mode == "rb" and file.details["type"] == "directory":
+            raise _os_error(errno.EISDIR, path)
+        return file
+
+    def _type(self, path: str) -> str | None:
+        """Returns `None` only if the path does not exist. fsspec's defaults take any error to mean that."""
+        try:
+            return str(self.info(path)["type"])
+        except (FileNotFoundError, NotADirectoryError):
+            return None
+
+    def _entries(self, path: str) -> Iterator[dict[str, Any]]:
+        if not path:
+            yield from map(_directory, self._grid.api.get("/xfs/volumes")["volumes"])
+            return
+        after = None
+        while True:
+            page = self._query("entries", path, after=after)
+            for entry in page["entries"]:
+                after = entry["name"]
+                info = _info(f"{path}/{after}", entry)
+                # A link to a directory stays a link, so that a walk cannot loop.
+                with suppress(OSError):
+                    if info["type"] == "link" and (target := self.info(info["name"]))["type"] == "file":
+                        info = target | {"islink": True}
+                yield info
+            if page["isWhole"]:
+                return
+
+    def _remove(self, path: str, is_directory: bool, depth: float) -> None:
+        for child in self.ls(path) if is_directory and depth > 0 else ():
+            self._remove(child["name"], child["type"] == "directory", depth - 1)
+        self._change("remove", path, isDirectory=is_directory)
+
+    def _make_parents(self, path: str) -> None:
+        if "/" in (parent := self._parent(path)):
+            self.makedirs(parent, exist_ok=True)
+
+    def _upload(self, path: str, content: Iterable[bytes], mode: str) -> None:
+        self._make_parents(path)
+        headers = {"if-none-match": "*"} if mode == "xb" else {}
+        try:
+            self._contents("POST" if mode == "ab" else "PUT", path, content=content, headers=headers).read()
+        except OSError as error:
+            if mode == "xb" and error.errno == errno.ESTALE:
+                raise _os_error(errno.EEXIST, path) from None
+            raise
+
+    def _split(self, path: str) -> tuple[str, str]:
+        """Returns the volume, encoded for a URL, and the path in it."""
+        volume, _, rest = self._strip_protocol(path).partition("/")
+        return segment(volume), f"/{rest}"
+
+    def _contents(self, method: str, path: str, **options: Any) -> Response:
+        volume, rest = self._split(path)
+        with _os_errors(path):
+            return self._grid.api.request(method, f"/xfs/files/{volume}{quote(rest)}", **options)
+
+    def _query(self, route: str, path: str, **query: object) -> Any:
+        volume, rest = self._split(path)
+        with _os_errors(path):
+            return self._grid.api.get(f"/xfs/volumes/{volume}/{route}", path=rest, **query)
+
+    def _change(self, type: str, path: str, **fields: object) -> None:
+        volume, rest = self._split(path)
+        with _os_errors(path):
+            self._grid.api.post(f"/xfs/volumes/{volume}/changes", type=type, path=rest, **fields)
+
+    def _change_pair(self, type: str, source: str, target: str) -> None:
+        volume, rest = self._split(source)
+        self._make_parents(target)
+        with _os_errors(source):
+            self._grid.api.post(
+                f"/xfs/volumes/{volume}/changes", type=type, to=self._split(target)[1], **{"from": rest}
+            )
+
+
+class RoostFile(AbstractBufferedFile):  # type: ignore[misc]
+    """Reads one version of a file, or collects writes in a temporary file and uploads them when it is closed."""
+
+    def _fetch_range(self, start: int, end: int) -> bytes:
+        if start >= min(end, self.size):
+            return b""
+        headers = {"range": f"bytes={start}-{end - 1}", "if-match": f'"{self.details["version"]}"'}
+        return bytes(self.fs._contents("GET", self.path, headers=headers).read())
+
+    def _initiate_upload(self) -> None:
+        self._spool = tempfile.SpooledTemporaryFile(self.blocksize)  # noqa: SIM115
+
+    def _upload_chunk(self, final: bool = False) -> None:
+        self._spool.write(self.buffer.getvalue())
+        if final and self.autocommit:
+            self._send()
+
+    def commit(self) -> None:
+        self.close()
+        self._send()
+
+    def discard(self) -> None:
+        self.autocommit: bool = False
+        self.close()
+        self._spool.close()
+
+    def _send(self) -> None:
+        with self._spool:
+            self.fs._upload(self.path, _chunks(self._spool, NoOpCallback()), self.mode)
+
+
+def _chunks(file: IO[bytes], callback: Callback) -> Iterator[bytes]:
+    callback.set_size(file.seek(0, os.SEEK_END))
+    file.seek(0)
+    while chunk := file.read(CHUNK_BYTES):
+        yield chunk
+        callback.relative_update(len(chunk))
+
+
+def _info(name: str, entry: Mapping[str, Any]) -> dict[str, Any]:
+    kept = {field: entry[field] for field in ("type", "mode", "owner", "version")}
+    return {"name": name, "size": entry["sizeBytes"], "mtime": entry["modifiedMs"] / 1000, **kept}
+
+
+def _directory(name: str) -> dict[str, Any]:
+    return {"name": name, "size": 0, "type": "directory"}
+
+
+def _os_error(number: int, path: str) -> OSError:
+    return OSError(number, os.strerror(number), path)
+
+
+@contextmanager
+def _os_errors(path: str) -> Iterator[None]:
+    """Raises `OSError` for errors about a file. An outage stays a `RoostError`, which fsspec's walks do not skip."""
+    try:
+        yield
+    except RoostError as error:
+        if (number := getattr(errno, _ERRNO_NAMES.get(error.code, error.code), None)) is None:
+            raise
+        message = f"{error.message}; {error.hint}" if error.code in _ERRNO_NAMES else error.message
+        raise OSError(number, message, path) from None

@@ -1,0 +1,103 @@
+import errno
+import os
+import uuid
+
+import fsspec
+import pandas
+import pytest
+from fsspec.tests import abstract
+
+
+@pytest.fixture
+def fs():
+    return fsspec.filesystem("roost")
+
+
+@pytest.fixture
+def root():
+    return f"home/{uuid.uuid4().hex}"
+
+
+class TestAbstract(
+    abstract.AbstractFixtures,
+    abstract.AbstractCopyTests,
+    abstract.AbstractGetTests,
+    abstract.AbstractPutTests,
+    abstract.AbstractOpenTests,
+    abstract.AbstractPipeTests,
+):
+    @pytest.fixture
+    def fs(self):
+        return fsspec.filesystem("roost")
+
+    @pytest.fixture
+    def fs_path(self, root):
+        return root
+
+
+def test_pandas_writes_and_reads_urls_here_and_in_a_worker(fs, pool):
+    frame = pandas.DataFrame({"a": [1, 2], "é": ["x", "y"]})
+    frame.to_csv("roost://home/a.csv", index=False)
+    assert pandas.read_csv("roost://home/a.csv").equals(frame)
+    assert pool.submit(pandas.read_csv, "roost://home/a.csv").result().equals(frame)
+    pool.submit(fs.pipe_file, "home/from/worker", b"written").result()
+    assert fs.cat_file("home/from/worker") == b"written"
+
+
+def test_writes_atomically_and_reads_ranges_of_one_version(fs, root):
+    path, data = f"{root}/a b%20#?.bin", os.urandom(10_000)
+    with fs.open(path, "wb", block_size=1_000) as file:
+        file.write(data)
+        assert not fs.exists(path)
+    for start, end in [(5, 9), (-4, None), (None, -9_990), (9_999, 20_000), (20_000, None), (9, 5)]:
+        assert fs.cat_file(path, start, end) == data[start:end]
+    with fs.open(path, block_size=100) as reader:
+        assert reader.read(10) == data[:10]
+        with fs.open(path, "ab") as file:
+            file.write(b"more")
+        with pytest.raises(OSError) as raised:
+            reader.read()
+    assert raised.value.errno == errno.ESTALE
+    assert fs.cat_file(path) == data + b"more"
+
+
+def test_a_failed_transaction_writes_nothing(fs, root):
+    with fs.transaction:
+        fs.write_text(f"{root}/a", "kept")
+    with pytest.raises(KeyError), fs.transaction:
+        fs.write_text(f"{root}/a", "discarded")
+        fs.pipe_file(f"{root}/a", b"discarded")
+        raise KeyError
+    assert fs.read_text(f"{root}/a") == "kept"
+
+
+def test_moves_within_and_between_volumes(grid, fs, root):
+    grid.api.post("/volumes", name="secret", isEncrypted=True)
+    fs.pipe_file(f"{root}/d/a", b"moved")
+    fs.mv(f"{root}/d", f"{root}/e", recursive=True)
+    fs.mv(f"{root}/e/a", "secret/b")
+    assert fs.find(root, withdirs=True) == [root, f"{root}/e"]
+    assert fs.cat_file("roost://secret/b") == b"moved"
+    assert "home" in fs.ls("roost://", detail=False)
+
+
+def test_removes_a_link_but_not_its_target(grid, fs, root):
+    fs.pipe_file(f"{root}/d/a", b"kept")
+    grid.api.post("/xfs/volumes/home/changes", type="make-link", path=f"{root[4:]}/link", target="d")
+    assert fs.cat_file(f"{root}/link/a") == b"kept"
+    fs.rm(f"{root}/link", recursive=True)
+    assert fs.find(root) == [f"{root}/d/a"]
+
+
+def test_raises_the_usual_errors(fs, root):
+    fs.mkdir(root)
+    for error, action in [
+        (FileNotFoundError, lambda: fs.open(f"{root}/missing")),
+        (FileNotFoundError, lambda: fs.ls("no-such-volume")),
+        (FileExistsError, lambda: fs.mkdir(root)),
+        (IsADirectoryError, lambda: fs.open(root)),
+        (IsADirectoryError, lambda: fs.pipe_file(root, bytes(4 << 20))),
+        (PermissionError, lambda: fs.rm("home", recursive=True)),
+    ]:
+        with pytest.raises(error):
+            action()

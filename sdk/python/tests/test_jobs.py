@@ -1,0 +1,86 @@
+import os
+import pickle
+import socket
+import sys
+from pathlib import Path
+
+import pytest
+
+import roost
+
+
+def test_finds_machines(grid):
+    [node] = grid.find("Gpus >= 1")
+    assert (node.name, node.attributes["Gpus"]) == ("alice-pc", 1)
+    assert grid.find("Gpus > 1") == []
+
+
+def test_runs_a_job_and_reads_its_output_and_files(grid, tmp_path):
+    job = grid.run(
+        'echo "é $A ${#TOKEN}"; echo warned >&2; mkdir d; cp in "d/a b#?.bin"',
+        env={"A": "x"},
+        secrets={"TOKEN": "abc"},
+        files={"in": b"\0\xff"},
+        outputs=["d/*"],
+        time="1h",
+    )
+    assert "".join(job.follow("stdout")) == "é x 3\n"
+    assert job.wait().exit_code == 0
+    assert grid.job(job.id[:12]).logs("stderr") == "warned\n"
+    assert [(file.name, file.size) for file in job.files()] == [("d/a b#?.bin", 2)]
+    assert job.read("d/a b#?.bin") == b"\0\xff"
+    job.download(tmp_path)
+    assert (tmp_path / "d/a b#?.bin").read_bytes() == b"\0\xff"
+
+
+def test_wait_quotes_the_stderr_of_a_failed_job(grid):
+    job = grid.run("echo out of cheese >&2; exit 3")
+    with pytest.raises(roost.JobFailedError, match="out of cheese") as raised:
+        job.wait()
+    assert pickle.loads(pickle.dumps(raised.value)).data["exit_code"] == 3
+    assert job.wait(check=False).state == "failed"
+
+
+def test_lists_and_cancels_a_waiting_job(grid):
+    first = grid.run("true", hold=True, labels={"kind": "a,b"})
+    second = grid.run("true", after=first, array=range(0, 5, 2))
+    with pytest.raises(TimeoutError, match="still"):
+        first.wait(0.05)
+    assert "held" in first.why()
+    assert [job.id for job in grid.list_jobs(labels={"kind": "a,b"})] == [first.id]
+    first.cancel()
+    status = second.wait(check=False)
+    assert (status.state, status.details["array"]["count"]) == ("cancelled", 3)
+
+
+def test_tunnels_to_a_job_and_signals_it(grid):
+    script = "import socket\ns = socket.create_server(('localhost', 8000)); print(flush=True)\n"
+    job = grid.run([sys.executable, "-c", script + "while True: s.accept()[0].sendall(b'!')"])
+    next(job.follow())
+    with job.tunnel(8000) as tunnel, socket.create_connection(("127.0.0.1", tunnel.port)) as sock:
+        assert sock.recv(1) == b"!"
+    job.signal("USR1")
+    assert job.wait(check=False).state == "failed"
+
+
+def test_explains_mistakes(grid, tmp_path):
+    with pytest.raises(TypeError, match="did you mean 'gpus'"):
+        grid.run("true", gpu=1)
+    with pytest.raises(roost.RoostError, match=r"memory.*JOB_MALFORMED"):
+        grid.run("true", memory="lots")
+    with pytest.raises(roost.RoostError, match="EXPRESSION_MALFORMED"):
+        grid.find("Gpus >=")
+    with pytest.raises(roost.RoostError, match="CONTEXT_NOT_FOUND"):
+        roost.connect(context="nowhere")
+    with pytest.raises(roost.RoostError, match="roost up"):
+        roost.connect(data_dir=tmp_path).find()
+
+
+def test_uses_the_loopback_port_and_never_pickles_its_token(grid):
+    url = grid.api.get("/status")["api"] + "/v1"
+    token = Path(os.environ["ROOST_DATA"], "api.token").read_text().strip()
+    by_port = roost.connect(url=url, token=token)
+    assert by_port.find("Gpus >= 1") == grid.find("Gpus >= 1")
+    assert token.encode() not in pickle.dumps(by_port)
+    with pytest.raises(roost.RoostError):
+        roost.connect(url=url, token="wrong").find()
