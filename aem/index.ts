@@ -62,6 +62,7 @@ export const plugin: Plugin = {
       attach: 'manage a local process as a job',
       forgive: 'show or clear the node blocklist',
       reserve: 'reserve nodes in advance',
+      slurm: "use the grid through Slurm's commands",
     },
     load: async () => (await import('./commands/index.ts')).commands,
   },

@@ -4,6 +4,7 @@ import { registerInteractive } from './interactive/index.ts'
 import { launchActions, registerLaunch, registerRun } from './launch/index.ts'
 import { registerReservations } from './reservations/index.ts'
 import { registerResults, resultActions } from './results/index.ts'
+import { registerSlurm } from './slurm/index.ts'
 import { registerStatus } from './status/index.ts'
 
 export { submitFromDirectory } from './client/index.ts'
@@ -13,12 +14,14 @@ export const commands: CommandModule = {
   register(program, context, word) {
     // Declaring all commands takes several per cent of the time of a short job.
     if (word === 'run') return registerRun(program, context)
+    if (word === 'slurm') return registerSlurm(program, context)
     registerLaunch(program, context)
     registerStatus(program, context)
     registerResults(program, context)
     registerInteractive(program, context)
     registerControl(program, context)
     registerReservations(program, context)
+    registerSlurm(program, context)
   },
 }
 

@@ -5,6 +5,7 @@ import type { CommandContext } from '../../overlay/contract/index.ts'
 import type { Invocation } from '../description/index.ts'
 import { isFinal } from '../protocol/index.ts'
 import type { JobList } from '../service/index.ts'
+import { withoutSlurmCommands } from '../slurm/index.ts'
 import { requestJson, unreadable } from './client/index.ts'
 
 /** The size limit for a host list or a file of variables. */
@@ -55,6 +56,8 @@ async function ownJobs(context: CommandContext): Promise<ReturnType<NonNullable<
 function currentInvocation(): Invocation {
   const directory = process.cwd()
   const { PWD: logical = directory, ...env } = process.env
+  // On a Slurm back end, these commands would hide the cluster's srun from the job.
+  if (env['PATH']) env['PATH'] = withoutSlurmCommands(env['PATH'])
   // A pipe can be read only once, and the script may be parsed twice.
   const texts = new Map<string, string>()
   return {
@@ -81,7 +84,8 @@ function currentInvocation(): Invocation {
   }
 }
 
-function userName(): string {
+/** Returns the name of the local account. */
+export function userName(): string {
   try {
     return userInfo().username
   } catch {

@@ -2,6 +2,7 @@ import { isAbsolute, join } from 'node:path'
 import type { Host } from '../../overlay/contract/index.ts'
 import { parseBytes, RoostError } from '../../overlay/index.ts'
 import { probeHost, LAUNCHER_OPTIONS, LocalLauncher, Environments, type BackEnd } from '../execution/index.ts'
+import { withoutSlurmCommands } from '../slurm/index.ts'
 import type { Dependencies } from './batch-back-end.ts'
 import type { NodeIsolation } from './isolation/index.ts'
 import type { ProcessLimits } from './lending/index.ts'
@@ -13,6 +14,8 @@ export async function openBackEnd(
   { processLimits, ...dependencies }: Dependencies & { readonly processLimits?: ProcessLimits },
 ): Promise<BackEnd> {
   const { self, log, dataDir, config } = host
+  // If the daemon took roost's own sbatch for a cluster's, it would submit its units back to the grid.
+  if (process.env['PATH']) process.env['PATH'] = withoutSlurmCommands(process.env['PATH'])
   if (config['batch'] !== undefined) {
     const { openBatchBackEnd } = await import('./batch-back-end.ts')
     return openBatchBackEnd(host, isolation, dependencies)

@@ -134,7 +134,7 @@ export async function startJobs(host: Host): Promise<RunningPlugin> {
     controllerOf: (origin) => agent.controllerOf(origin),
     logGroups: () => logGroups,
   })
-  const steps = new StepService(stepSender(controllers), log)
+  const steps: StepService = new StepService(stepSender(controllers), (unitId) => agent.requeueFrom(unitId), log)
   const processLimits = new ProcessLimits(host)
   const launcher = await openBackEnd(host, isolation, {
     processLimits,

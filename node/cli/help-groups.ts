@@ -5,7 +5,7 @@ export const OTHER_COMMANDS = 'Other commands:'
 
 /** The sections of `roost --help`, with the most used first. The commands of a disabled plugin are left out. */
 const GROUPS: Readonly<Record<string, readonly string[]>> = {
-  'Jobs:': ['run', 'submit', 'ps', 'logs', 'show', 'why', 'wait', 'get', 'cancel', 'rerun', 'exec', 'ssh'],
+  'Jobs:': ['run', 'submit', 'ps', 'logs', 'show', 'why', 'wait', 'get', 'cancel', 'rerun', 'exec', 'ssh', 'slurm'],
   'Files:': ['fs'],
   'Machines:': ['nodes', 'find', 'attributes', 'top', 'node'],
   'Monitoring:': ['ui', 'metrics', 'sql', 'alerts', 'prometheus'],

@@ -21,6 +21,7 @@ export const LATER_COMMANDS: ReadonlySet<string> = new Set([
   'recover',
   'rerun',
   'service',
+  'slurm',
   'sql',
   'ssh',
   'ui',

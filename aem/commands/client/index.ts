@@ -18,9 +18,10 @@ export {
   type UnitName,
 } from './job-api.ts'
 export { checkInputs, INPUT_BYTES_MAX, withFolder, type InputSource } from './job-inputs.ts'
-export { fetchNode, loadNames, loadNodeNamer, type Names, fetchPause } from './nodes.ts'
+export { fetchNode, fetchNodes, loadNames, loadNodeNamer, type Names, fetchPause } from './nodes.ts'
 export { readingHeaders } from './read-authorization.ts'
 export { findReservation, withReservation } from './reservation-name.ts'
+export { signalNamed } from './signal-name.ts'
 export { encodeStatement } from './statement.ts'
 export {
   checkEnvironment,

@@ -7,6 +7,7 @@ import type { Job } from '../../service/index.ts'
 interface NamedNode {
   readonly id: string
   readonly name: string
+  readonly state: 'alive' | 'suspect' | 'dead' | 'left'
   readonly attributes: Attributes
 }
 
@@ -38,7 +39,7 @@ export async function fetchPause(context: CommandContext, job: Job): Promise<str
   return describePause(job, (id) => nodes.find((node) => node.id === id))
 }
 
-async function fetchNodes(context: CommandContext): Promise<readonly NamedNode[]> {
+export async function fetchNodes(context: CommandContext): Promise<readonly NamedNode[]> {
   return ((await (await context.fetch('http://roost/nodes')).json()) as { nodes: readonly NamedNode[] }).nodes
 }
 

@@ -15,6 +15,8 @@ import { startFieldsOf } from './start-fields.ts'
 export interface FileOptions extends JobOptions, SbatchFlags, StagingOptions {
   /** Arguments for the job's script or program. */
   readonly args?: readonly string[]
+  /** Job fields for a caller that stays connected to the job. They must include `interactive`. */
+  readonly foreground?: JobFields
 }
 
 /**
@@ -30,7 +32,7 @@ export async function planFile(
   if (file === '-' && options.eachLine === '-')
     throw new RoostError('USAGE', 'the job file and --each-line cannot both be standard input')
   // Expand --each first, because a script's output file names depend on whether it is an array.
-  const overrides = await expandItems({ ...jobFieldsOf(options), ...startFieldsOf(options) }, process.cwd(), known)
+  const overrides = await expandItems({ ...jobFieldsOf(options), ...startFieldsOf(options), ...options.foreground }, process.cwd(), known)
   const { args = [], sbatch = [], wrap } = options
   const jobs = await readSubmittedJobs(context, file, {
     overrides: overrides.raw,
@@ -54,7 +56,7 @@ export async function planFile(
   const given = [...localInputs(options), ...jobs.flatMap(({ inputs = [] }) => inputs)]
   const plans = new Map<JobText, Plan>()
   for (const [position, job] of jobs.entries()) {
-    if (job.description.interactive)
+    if (job.description.interactive && !options.foreground)
       throw job.placed(malformedJob(['interactive'], 'only `roost run` can start an interactive job'))
     const fields = job.raw as JobFields
     const {

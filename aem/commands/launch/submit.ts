@@ -20,12 +20,15 @@ export interface SubmitOptions extends FileOptions {
   readonly wait?: true
 }
 
+/** Prints the id of an accepted job. The options include those of the script's directives. */
+type Announce = (id: string, options: NonNullable<JobText['flags']>) => void | Promise<void>
+
 /**
  * `roost submit FILE|- [ARGS...]`: prints each job's id in file order. Input paths are relative to the job file. The whole file
  * is validated first. If a submission then fails, the earlier jobs are cancelled, unless `--key` is given. `--dry-run`
  * only shows the jobs.
  */
-export async function submit(context: CommandContext, file: string, flags: SubmitOptions = {}): Promise<void> {
+export async function submit(context: CommandContext, file: string, flags: SubmitOptions = {}, announce: Announce = (id, { parsable }) => context.output.line(parsable ? String(jobNumberOf(id)) : id)): Promise<void> {
   const planned = await planFile(context, file, flags)
   const jobs = [...planned.keys()]
   const options = { ...jobs[0]?.flags, ...flags }
@@ -56,7 +59,7 @@ export async function submit(context: CommandContext, file: string, flags: Submi
     submissionOf,
   })
   for (const { id } of jobs.map((job) => accepted.get(job)!))
-    context.output.line(options.parsable ? String(jobNumberOf(id)) : id)
+    await announce(id, options)
   let status = 0
   for (const [job, submitted] of options.wait ? accepted : []) {
     const finished = await finishJob(context, submitted.id, job.description)

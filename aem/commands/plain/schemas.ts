@@ -106,6 +106,7 @@ export const ACTION_BODIES: Readonly<Record<JobAction, z.ZodObject>> = {
   release: withReason,
   suspend: withReason,
   resume: withReason,
+  requeue: withReason,
   checkpoint: withReason,
   signal: z.strictObject({ signal: text.openapi({ examples: ['USR1'] }), units }),
   event: z.strictObject({ name: text, data: text.optional() }),

@@ -1,20 +1,20 @@
 import { RoostError } from '../../../overlay/index.ts'
-import { expandHostList } from '../../protocol/index.ts'
+import { showHosts } from '../../slurm/index.ts'
 import type { Environment, ToolCall } from './tool-call.ts'
 
 /** Returns the output of `scontrol`. `job` is the environment that the script started with. */
-export function scontrol({ words, env }: ToolCall, job: Environment): string[] {
+export async function scontrol({ words, env }: ToolCall, job: Environment, requeue: () => Promise<void>): Promise<string[]> {
   const [verb, entity = '', argument] = words.filter((word) => !word.startsWith('-')).flatMap((word) => word.split('='))
   const subject = verb === 'show' ? entity.toLowerCase() : ''
-  const hosts = (): string[] => expandHostList(argument ?? env.get('SLURM_JOB_NODELIST') ?? '')
-  if (/^hostn(a(m(es?)?)?)?$/.test(subject)) return hosts()
-  if (subject === 'hostlist') return [hosts().join(',')]
-  if (subject === 'hostlistsorted') return [hosts().toSorted().join(',')]
-  if (/^job(s|id)?$/.test(subject) && (argument === undefined || argument === job.get('SLURM_JOB_ID')))
+  const hosts = showHosts(subject, argument ?? env.get('SLURM_JOB_NODELIST') ?? '')
+  if (hosts) return hosts
+  const ownIds = [job.get('SLURM_JOB_ID'), `${job.get('SLURM_ARRAY_JOB_ID')}_${job.get('SLURM_ARRAY_TASK_ID')}`]
+  if (verb === 'requeue' && ownIds.includes(argument ?? entity)) return requeue().then(() => [])
+  if (/^job(s|id)?$/.test(subject) && (argument === undefined || ownIds.includes(argument)))
     return describeJob(job, env.get('ROOST_SCRIPT'))
   throw new RoostError(
     'USAGE',
-    `\`${words.join(' ')}\` is not available inside a roost job; use \`show hostnames\`, \`show hostlist\` or \`show job\``,
+    `\`${words.join(' ')}\` is not available inside a roost job; use \`show hostnames\`, \`show hostlist\`, \`show job\` or \`requeue $SLURM_JOB_ID\``,
   )
 }
 

@@ -19,6 +19,8 @@ interface AgentDependencies {
   readonly directory: UnitDirectory
   readonly spoolPath: string
   readonly send: SendToUnit
+  /** Stops the unit's job and queues it again. */
+  readonly requeue: () => Promise<void>
   readonly log: Log
   /** Aborts when the unit ends or the daemon stops. */
   readonly ended: AbortSignal
@@ -62,6 +64,7 @@ export class StepAgent {
       directory,
       spool: this.#spool,
       queue: this.#queue,
+      requeue: dependencies.requeue,
       unitAt: (index) => this.#linkTo(index).ask,
     })
   }

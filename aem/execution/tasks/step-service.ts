@@ -9,11 +9,13 @@ import type { StepAgent } from './step-agent.ts'
 /** Keeps a `StepAgent` for each running unit with tasks. Its code is loaded with the first such unit. */
 export class StepService {
   readonly #send: SendToUnit
+  readonly #requeue: (unitId: UnitId) => Promise<void>
   readonly #log: Log
   readonly #agents = new Map<UnitId, StepAgent>()
   readonly #closing = new AbortController()
 
-  constructor(send: SendToUnit, log: Log) {
+  constructor(send: SendToUnit, requeue: (unitId: UnitId) => Promise<void>, log: Log) {
+    this.#requeue = requeue
     this.#send = send
     this.#log = log
   }
@@ -26,7 +28,8 @@ export class StepService {
     const ending = new AbortController()
     const ended = AbortSignal.any([ending.signal, this.#closing.signal])
     const spoolPath = spoolPathsOf(directory, confinement).outside
-    const agent = new StepAgent({ order, directory, spoolPath, send: this.#send, log: this.#log, ended })
+    const requeue = (): Promise<void> => this.#requeue(order.unitId)
+    const agent = new StepAgent({ order, directory, spoolPath, send: this.#send, requeue, log: this.#log, ended })
     await agent.start()
     this.#agents.set(order.unitId, agent)
     void unit.ended.promise.finally(() => {

@@ -203,9 +203,10 @@ function taskSetup(order: UnitOrder, directory: UnitDirectory, tools: Tools, opt
 function installSlurmTools(tools: Tools, nodesCount: number): void {
   tools.writeProgram('exec-task', [SCRIPTS['tasks/exec-task.sh']])
   tools.writeProgram('bin/srun', [SCRIPTS['tasks/srun.sh']], ['../slurm/srun'])
-  tools.writeProgram('bin/scontrol', ['ask scontrol "$@"'], ['../slurm/scontrol'])
+  // `requeue` stops the job, but its caller must still see it succeed.
+  tools.writeProgram('bin/scontrol', [`[ "$1" != requeue ] || trap '' TERM`, 'ask scontrol "$@"'], ['../slurm/scontrol'])
   const [first, ...others] = UNAVAILABLE
-  const refusal = 'not available inside a roost job, which has only srun and scontrol show; use roost outside the job'
+  const refusal = 'not available inside a roost job, which has only srun and scontrol; use roost outside the job'
   tools.writeProgram(`bin/${first}`, [`echo "\${0##*/}: ${refusal}" >&2`, 'exit 1'], others)
   const [report, ...reports] = SKIPPED
   tools.writeProgram(

@@ -18,6 +18,7 @@ interface ToolServerDependencies {
   readonly directory: UnitDirectory
   readonly spool: Spool
   readonly queue: StepQueue
+  readonly requeue: () => Promise<void>
   /** Returns the way to a unit of this job, which may be this one. */
   readonly unitAt: (index: number) => AskUnit
 }
@@ -44,7 +45,7 @@ export class ToolServer {
       if (call.tool === 'collect') return printLines(await this.#collect(call.words), 'stderr')
       const initial = this.#dependencies.spool.read('environment', 0, CALL_BYTES_MAX)
       const initialEnv = parseEnvironment(initial?.toString('latin1').split('\0') ?? [])
-      if (call.tool === 'scontrol') return printLines(scontrol(call, initialEnv), 'stdout')
+      if (call.tool === 'scontrol') return printLines(await scontrol(call, initialEnv, this.#dependencies.requeue), 'stdout')
       return await this.#srun(id, call, initialEnv)
     } catch (thrown) {
       // The reply is written one byte per character, which could turn a wider character into a quote.

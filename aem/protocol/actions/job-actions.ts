@@ -65,6 +65,7 @@ const SPECS = {
     result: 'Recorded; complete when the job is running again',
   },
   restart: { summary: 'Restart a running job from a checkpoint', fields: 'checkpoint?', result: 'Recorded' },
+  requeue: { summary: 'Stop a running job and queue it again', fields: 'reason?', result: 'Recorded' },
 } satisfies Record<string, JobActionSpec>
 
 export type JobAction = keyof typeof SPECS

@@ -256,6 +256,12 @@ export class JobAgent implements Service<JobRequest, JobReply> {
     await this.#askFor(unitId, (requester) => ({ type: 'unit-resize', ...requester, size }))
   }
 
+  /** Requeues a job at the request of one of its local units. Fails like `sendFrom`. */
+  async requeueFrom(unitId: UnitId): Promise<void> {
+    const reason = 'requeued at its own request'
+    await this.#askFor(unitId, ({ home }) => ({ type: 'unit-preempt', unitId, home, reason, isRequeue: true }))
+  }
+
   /** Sends a request to the controller on behalf of a local unit. */
   async #askFor(
     unitId: UnitId,

@@ -8,6 +8,7 @@ import {
   readRestart,
   readSignal,
   readActionBody,
+  requeued,
   restarted,
   signedNameOf,
   type JobAction,
@@ -226,6 +227,11 @@ export class ActionHandler {
   protected async restart({ jobId, owned, body }: AuthorizedAction): Promise<JobView> {
     const { checkpoint } = readRestart(body)
     return this.#change(owned, jobId, (view) => restarted(view, checkpoint))
+  }
+
+  /** Stops a running job and queues it again under the same id. */
+  protected async requeue({ jobId, owned, reason = 'requeued by its owner' }: AuthorizedAction): Promise<JobView> {
+    return this.#change(owned, jobId, (view) => requeued(view, reason))
   }
 
   #authorize(action: JobAction, jobId: JobId, statement: NonNullable<Plain>): AuthorizedAction {

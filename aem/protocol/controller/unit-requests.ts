@@ -1,6 +1,7 @@
 import { asRoostError, type PeerId } from '../../../overlay/index.ts'
-import { nextCheckpoint } from '../actions/index.ts'
+import { nextCheckpoint, requeued } from '../actions/index.ts'
 import { parseUnitId, shorten } from '../base/index.ts'
+import type { Decision } from '../log/index.ts'
 import { isFinal, isUnitWanted, type JobReply, type JobRequest, type JobView } from '../model/index.ts'
 import type { ControllerPorts } from './controller-ports.ts'
 import { appendSentEvent, resizeJob } from './job-changes.ts'
@@ -59,14 +60,16 @@ export class UnitRequests {
     })
   }
 
-  /** Preempts a job because a worker needs its resources for one of higher priority. */
-  async unitPreempt(from: PeerId, { unitId, reason }: JobRequest & { type: 'unit-preempt' }): Promise<JobReply> {
+  /** Preempts a job because a worker needs its resources for one of higher priority, or because the job asks to be requeued. */
+  async unitPreempt(from: PeerId, { unitId, reason, isRequeue }: JobRequest & { type: 'unit-preempt' }): Promise<JobReply> {
     const job = this.#table.withUnit(unitId, from)
     if (!job) return NO_SUCH_UNIT
     const isWanted = (view: JobView): boolean =>
       view.units.some((unit) => unit.unitId === unitId && isUnitWanted(view, unit))
-    if (await job.append((view) => (isWanted(view) ? preempted(view, { by: from, reason }) : undefined))) job.wakeAll()
-    return { type: 'noted' }
+    const stop: Decision = (view) => (isRequeue ? requeued(view, reason) : preempted(view, { by: from, reason }))
+    return this.#replyTo(async () => {
+      if (await job.append((view) => (isWanted(view) ? stop(view) : undefined))) job.wakeAll()
+    })
   }
 
   /** Logs an event sent by one of the job's programs. */

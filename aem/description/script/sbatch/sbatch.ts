@@ -75,6 +75,8 @@ export function readSbatch(
   const isArray = options.has('array') || Boolean(given['array'] ?? given['each'])
   const batch = {
     ...readStreams(options, isArray),
+    // srun's streams go to its caller.
+    ...('interactive' in overrides && { streams: {} }),
     chdir: options.get('chdir'),
     exported: readExport(options, invocation),
   }

@@ -60,6 +60,16 @@ signal_tasks() {
   done
 } 2>/dev/null
 
+# Sends a signal to part of the job. Arguments: its name, and `script`, `group` (this process group) or `tasks`.
+# scancel calls this too (aem/commands/slurm/scancel.ts).
+send_signal() {
+  case $2 in
+    script) read -r _pid <"$_spool/script" && kill "-$1" "$_pid" ;;
+    group) kill "-$1" 0 ;;
+    tasks) for _events in "$_spool"/*.events; do [ ! -p "$_events" ] || echo "warn $1" 1<>"$_events"; done ;;
+  esac
+}
+
 # Kills what is left of the step on this node, and removes its files.
 close_step() {
   [ -e "$_step" ] && rm -f "$_step" || return 0

@@ -19,11 +19,7 @@ warn() {
   trap : $_signals
   trap - TERM
   wait_run_time "$_warn_after"
-  case $_warn_to in
-    script) read -r _pid <"$_spool/script" && kill "-$_warn_signal" "$_pid" ;;
-    group) kill "-$_warn_signal" 0 ;;
-    tasks) for _events in "$_spool"/*.events; do [ -p "$_events" ] && echo "warn $_warn_signal" 1<>"$_events"; done ;;
-  esac
+  send_signal "$_warn_signal" "$_warn_to"
 }
 
 # Checks whether the process group has live members other than this shell and the wrappers around it.

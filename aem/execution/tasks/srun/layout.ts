@@ -1,4 +1,4 @@
-import { usageError } from './options.ts'
+import { usageError } from '../../../slurm/index.ts'
 
 /** What a step asks for. Nodes are identified by their index in the job. */
 export interface Demand {

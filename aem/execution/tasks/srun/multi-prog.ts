@@ -1,5 +1,5 @@
 import { expandHostList } from '../../../protocol/index.ts'
-import { usageError } from './options.ts'
+import { usageError } from '../../../slurm/index.ts'
 
 /** Returns each task's command from a `--multi-prog` file. `%t` is the rank, and `%o` its position in the line's list. */
 export function readMultiProg(text: string, tasksCount: number): string[][] {

@@ -4,7 +4,7 @@ import { quoted } from '../../system/index.ts'
 import { exportsOf, quotedWithSecrets } from '../shell-text.ts'
 import type { Environment } from '../tool-call.ts'
 import type { Share } from './layout.ts'
-import { usageError } from './options.ts'
+import { usageError } from '../../../slurm/index.ts'
 import { countOf } from './step.ts'
 import {
   changedVariables,

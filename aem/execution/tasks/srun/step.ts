@@ -6,7 +6,7 @@ import { printLines } from '../shell-text.ts'
 import type { Environment, ToolCall } from '../tool-call.ts'
 import type { Demand } from './layout.ts'
 import { readMultiProg } from './multi-prog.ts'
-import { parseOptions, SRUN_HELP, usageError } from './options.ts'
+import { parseSrunOptions, SLURM_VERSION, SRUN_HELP, usageError } from '../../../slurm/index.ts'
 
 type Options = ReadonlyMap<string, string>
 
@@ -22,8 +22,6 @@ export interface Step {
   readonly kind: 'tasks' | 'ranks' | 'daemons'
 }
 
-/** The Slurm release whose behaviour is reproduced. MPI libraries choose their srun options by it. */
-const VERSION = 'slurm 22.05.8'
 const MPI_TYPES = /^(none|pmi2|pmix(_v\d)?|openmpi|cray_shasta)$/
 
 /** The variables that give options their defaults. */
@@ -50,8 +48,8 @@ const DEFAULTS = {
 export function readStep(call: ToolCall, nodeNames: readonly string[]): Step | string {
   const [mpi = '', filesCount, ...words] = call.words
   const texts = words.splice(0, Number(filesCount))
-  const { options: given, command } = parseOptions(words)
-  if (given.has('version')) return printLines([VERSION], 'stdout')
+  const { options: given, command } = parseSrunOptions(words)
+  if (given.has('version')) return printLines([`slurm ${SLURM_VERSION}`], 'stdout')
   if (given.has('help') || given.has('usage')) return printLines(SRUN_HELP, 'stdout')
   if (given.get('mpi') === 'list') return printLines(['none', 'pmi2', 'pmix'], 'stdout')
   const [program] = command

@@ -3,7 +3,7 @@ import type { Variables } from '../shell-text.ts'
 import { countsText } from '../slurm-variables.ts'
 import type { Environment } from '../tool-call.ts'
 import type { NodeResources, Share } from './layout.ts'
-import { usageError } from './options.ts'
+import { usageError } from '../../../slurm/index.ts'
 import type { Step } from './step.ts'
 
 /** A step with its number and its nodes. */

@@ -1,5 +1,5 @@
 import { splitFilePattern } from '../../../protocol/index.ts'
-import { usageError } from './options.ts'
+import { usageError } from '../../../slurm/index.ts'
 import type { Step } from './step.ts'
 
 /**

@@ -1,0 +1,1 @@
+export { registerSlurm } from './register.ts'

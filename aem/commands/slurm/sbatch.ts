@@ -1,0 +1,53 @@
+import { fstatSync } from 'node:fs'
+import type { CommandContext } from '../../../overlay/contract/index.ts'
+import { optionsNamed, SBATCH_OPTIONS } from '../../description/index.ts'
+import { jobNumberOf } from '../../protocol/index.ts'
+import { usageError, type Arguments } from '../../slurm/index.ts'
+import { showJob } from '../client/index.ts'
+import { loadSubmit } from '../launch/index.ts'
+import { withNotesOf, type Tool } from './tool.ts'
+
+export const sbatch: Tool = {
+  program: 'sbatch',
+  operands: '[SCRIPT [ARGUMENT...]]',
+  options: SBATCH_OPTIONS,
+  optionsNamed,
+  takesCommand: true,
+  async run(plain, { given, options, operands: [script, ...args] }) {
+    const wrap = options.get('wrap')
+    if (wrap !== undefined && script !== undefined) throw usageError('give either a script or --wrap')
+    const context = withNotesOf('sbatch', plain, options.has('parsable') && areStreamsMerged())
+    const file = wrap !== undefined ? 'wrap' : script === undefined || script === '/dev/stdin' ? '-' : script
+    // Naming the default makes any script a Slurm script, even without directives or other options.
+    const flags = { args, sbatch: ['--wait-all-nodes=0', ...sbatchWords(given)], ...(wrap !== undefined && { wrap }) }
+    const submit = await loadSubmit()
+    await submit(context, file, flags, async (id, { parsable, quiet, wait }) => {
+      if (!wait) await warnAboutCopy(context, id)
+      // Some engines merge stderr into stdout and take the last word, so this comes last.
+      if (parsable || !quiet) context.output.line(`${parsable ? '' : 'Submitted batch job '}${jobNumberOf(id)}`)
+    })
+  },
+}
+
+/** Writes options in the form that the script reader takes. */
+export function sbatchWords(given: Arguments['given']): string[] {
+  return given
+    .filter(([name]) => name !== 'wrap')
+    .map(([name, value]) => (value || optionsNamed(name)[0]?.value === 'required' ? `--${name}=${value}` : `--${name}`))
+}
+
+/** Returns whether one program reads both stdout and stderr, and would take a note for part of the job's number. */
+function areStreamsMerged(): boolean {
+  const [stdout, stderr] = [fstatSync(1), fstatSync(2)]
+  return (stdout.isFIFO() || stdout.isSocket()) && stdout.ino === stderr.ino
+}
+
+async function warnAboutCopy(context: CommandContext, id: string): Promise<void> {
+  // The job has been accepted, so its number must be printed whatever happens here.
+  const stage = (await showJob(context, id).catch(() => undefined))?.description?.stage
+  if (stage?.snapshot)
+    context.output.progress(
+      `the job runs in a copy of ${stage.directory}; fetch its files with \`roost get ${jobNumberOf(id)}\`, or submit from a mounted volume or a shared directory`,
+      'warning',
+    )
+}

@@ -1,0 +1,28 @@
+import type { JobState } from '../../protocol/index.ts'
+import { usageError } from '../../slurm/index.ts'
+
+/** Slurm's job states and their abbreviations. No job here reaches those from BOOT_FAIL on, but filters may name them. */
+export const STATE_CODES = {
+  PENDING: 'PD', RUNNING: 'R', SUSPENDED: 'S', COMPLETED: 'CD', CANCELLED: 'CA', FAILED: 'F', TIMEOUT: 'TO', NODE_FAIL: 'NF', OUT_OF_MEMORY: 'OOM',
+  BOOT_FAIL: 'BF', COMPLETING: 'CG', CONFIGURING: 'CF', DEADLINE: 'DL', PREEMPTED: 'PR', REQUEUED: 'RQ', RESIZING: 'RS', REVOKED: 'RV', SPECIAL_EXIT: 'SE', STOPPED: 'ST',
+} as const
+
+export type SlurmState = keyof typeof STATE_CODES
+
+/** A job counts as pending until its process has started, so a running one can always be signalled. */
+export const SLURM_STATES: Readonly<Record<JobState, SlurmState>> = {
+  submitted: 'PENDING', queued: 'PENDING', held: 'PENDING', matched: 'PENDING', 'staging-in': 'PENDING',
+  running: 'RUNNING', 'staging-out': 'RUNNING', suspended: 'SUSPENDED',
+  done: 'COMPLETED', failed: 'FAILED', cancelled: 'CANCELLED', timeout: 'TIMEOUT', lost: 'NODE_FAIL',
+}
+
+export const ACTIVE_STATES: readonly SlurmState[] = ['PENDING', 'RUNNING', 'SUSPENDED']
+
+/** Parses the names or abbreviations of states, or `all`. */
+export function parseStates(names: readonly string[]): SlurmState[] {
+  return names.flatMap((name) => {
+    const states = Object.entries(STATE_CODES).filter((spellings) => [...spellings, 'ALL'].includes(name.toUpperCase()))
+    if (states.length > 0) return states.map(([state]) => state as SlurmState)
+    throw usageError(`Invalid job state specified: ${name}; expected one of ${Object.keys(STATE_CODES).join(', ')}`)
+  })
+}

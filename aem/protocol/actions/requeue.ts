@@ -1,0 +1,20 @@
+import { RoostError } from '../../../overlay/index.ts'
+import { RETRIES_COUNT_MAX } from '../jobspec/index.ts'
+import { isActive, type JobEventPayload, type JobView } from '../model/index.ts'
+
+/**
+ * Returns the event that stops a job and queues it again, or undefined if it is already stopping. It is logged as a
+ * preemption, which uses no retry and which every version can apply. Throws `CONFLICT` if the job may not run again.
+ */
+export function requeued(view: JobView, reason: string): JobEventPayload | undefined {
+  if (!isActive(view)) return undefined
+  const obstacle = obstacleIn(view)
+  if (obstacle) throw new RoostError('CONFLICT', `job ${view.id} cannot be requeued: ${obstacle}`)
+  return { type: 'retrying', attempt: view.attempt, cause: 'preemption', reason }
+}
+
+function obstacleIn({ description, attempt, checkpoints }: JobView): string | undefined {
+  if (description.retries.nodeLoss === 0) return 'it was submitted with --no-requeue or --retry-node-loss 0'
+  if (attempt > RETRIES_COUNT_MAX) return `it has had over ${RETRIES_COUNT_MAX} attempts`
+  return checkpoints?.making && 'a checkpoint is in progress'
+}
