@@ -1,6 +1,6 @@
 import { spawnSync } from 'node:child_process'
 import { randomBytes } from 'node:crypto'
-import { accessSync, constants, existsSync, mkdirSync, rmSync, writeFileSync } from 'node:fs'
+import { accessSync, appendFileSync, constants, existsSync, mkdirSync, rmSync, writeFileSync } from 'node:fs'
 import { hostname, userInfo } from 'node:os'
 import { join } from 'node:path'
 import { until } from './machine.ts'
@@ -23,7 +23,7 @@ const MEMORY_GROUPS = '/sys/fs/cgroup/memory'
 export const ENFORCES_MEMORY = isWritable(MEMORY_GROUPS)
 
 /** Slurm names its cgroups after its hosts, so the clusters of concurrent test files need different host names. */
-const HOSTS = [1, 2].map((number) => `p${process.pid}n${number}`)
+export const HOSTS = [1, 2].map((number) => `p${process.pid}n${number}`)
 
 const PHASES: Readonly<Record<string, JobPhase>> = { PENDING: 'waits', RUNNING: 'runs', COMPLETING: 'runs' }
 
@@ -36,6 +36,8 @@ export class SlurmCluster implements TestCluster {
   readonly directory = clusterDirectory('slurm')
   /** Whether each host has two stand-in GPUs of type `a100_40gb`. Set it before `start`. */
   hasGpus = false
+  /** Whether sacct works, which needs the packages `slurmdbd` and `mariadb-server-core`. Set it before `start`. */
+  hasAccounting = false
   readonly #daemons = new ClusterDaemons()
 
   async start(): Promise<void> {
@@ -44,6 +46,7 @@ export class SlurmCluster implements TestCluster {
     const munge = ['key-file=key', 'socket=munge', 'pid-file=munged.pid', 'log-file=munged.log', 'seed-file=seed']
     const options = munge.map((option) => `--${option.replace('=', `=${this.directory}/`)}`)
     this.#daemons.run('munged', ['--force', '--foreground', '--num-threads=1', ...options])
+    if (this.hasAccounting) await this.#startAccounting()
     await this.startController()
     for (const node of HOSTS) this.#daemons.run(node, ['-D', '-N', node], 'slurmd')
     await until(`Slurm is up (logs: ${this.directory})`, () =>
@@ -76,6 +79,7 @@ export class SlurmCluster implements TestCluster {
     this.clear()
     await until('Slurm has no jobs left or is down', () => !outputMatches(/./, 'squeue', '--noheader'))
     for (const name of [...HOSTS, 'slurmctld', 'munged']) await this.#daemons.end(name)
+    for (const name of ['slurmdbd', 'mariadbd']) await this.#daemons.end(name, 'SIGKILL')
     rmSync(this.directory, { recursive: true, force: true, maxRetries: 5 })
     for (const group of HOSTS.map((host) => join(MEMORY_GROUPS, `slurm_${host}`)))
       await until(`cgroup ${group} is empty`, () => !existsSync(group) || isRemoved(group))
@@ -94,6 +98,7 @@ export class SlurmCluster implements TestCluster {
     )
     const settings = `
 ClusterName=test
+FirstJobId=50001
 SlurmctldHost=${host}(127.0.0.1)
 SlurmctldPort=${controllerPort}
 SlurmUser=${userInfo().username}
@@ -124,6 +129,32 @@ PartitionName=short Nodes=${HOSTS[0]} MaxTime=10
 `
     writeFileSync(this.#file('slurm.conf'), settings)
     if (ENFORCES_MEMORY) writeFileSync(this.#file('cgroup.conf'), 'CgroupPlugin=cgroup/v1\nConstrainRAMSpace=yes\n')
+  }
+
+  async #startAccounting(): Promise<void> {
+    const [databasePort, port] = await freePorts(2)
+    const [data, socket] = [this.#file('database'), this.#file('database.sock')]
+    ask('mariadb-install-db', '--no-defaults', `--datadir=${data}`, '--skip-test-db', '--skip-name-resolve', '--innodb-log-file-size=8M')
+    this.#daemons.run('mariadbd', [
+      ...['--no-defaults', '--user=root', '--skip-grant-tables', '--innodb-log-file-size=8M', '--innodb-flush-log-at-trx-commit=0'],
+      ...[`--datadir=${data}`, `--socket=${socket}`, '--bind-address=127.0.0.1', `--port=${databasePort}`, `--secure-file-priv=${data}`],
+    ])
+    await until('MariaDB is up', () => existsSync(socket))
+    const settings = `
+AuthInfo=socket=${this.#file('munge')}
+DbdHost=localhost
+DbdPort=${port}
+LogFile=${this.#file('slurmdbd.log')}
+PidFile=${this.#file('slurmdbd.pid')}
+StorageType=accounting_storage/mysql
+StorageHost=127.0.0.1
+StoragePort=${databasePort}
+`
+    writeFileSync(this.#file('slurmdbd.conf'), settings, { mode: 0o600 })
+    const storage = { Type: 'accounting_storage/slurmdbd', Host: '127.0.0.1', Port: port, Pass: this.#file('munge') }
+    for (const [name, value] of Object.entries(storage)) appendFileSync(this.#file('slurm.conf'), `AccountingStorage${name}=${value}\n`)
+    this.#daemons.run('slurmdbd', ['-D'])
+    await until(`slurmdbd is up (logs: ${this.directory})`, () => outputMatches(/Cluster/, 'sacctmgr', 'list', 'cluster'))
   }
 
   #file(name: string): string {
