@@ -25,6 +25,7 @@ export const plugin: Plugin = {
     'lease',
     'mail',
     'memoryBytes',
+    'mounts',
     'preempt',
     'resultBackup',
     'resultStore',

@@ -86,6 +86,7 @@ const job = table({
   volumes: texts.describe('Volumes that the job may read and write through its socket.'),
   secrets: z.union([text, z.array(text)]).describe('Names of environment variables to pass as secrets.'),
   container: text.describe('Container image: docker://NAME:TAG, a name that nodes offer, or a staged file.'),
+  mounts: either(text, z.array(either(text, table({ from: text, at: text, 'read-only': z.boolean() }).required({ from: true })))).describe('Volumes to mount in each unit, as VOLUME:/PATH[=DIR][:ro].'),
   stage: table({
     here: either(z.boolean(), z.literal('copy')).describe('Run in the submit directory, or in a copy of it.'),
     directory: text.describe('Absolute path of the submit directory. Default: the current directory.'),
@@ -95,6 +96,7 @@ const job = table({
     shared: table({ name: text, user: text })
       .required()
       .describe('The shared file system. Set by roost at submission.'),
+    mounted: z.boolean().describe('The submit directory is in one of the mounts. Set by roost at submission.'),
     in: texts.describe('Local files, directories and patterns to copy into each sandbox.'),
     from: z
       .record(text, either(text, table({ url: text, sha256: text }).required({ url: true })))

@@ -50,6 +50,7 @@ export interface JobOptions {
   readonly copy?: true
   readonly yes?: true
   readonly in?: readonly string[]
+  readonly mount?: readonly string[]
   readonly out?: readonly string[]
   readonly to?: string
   readonly env?: readonly string[]
@@ -75,7 +76,7 @@ const JOB_OPTIONS: Readonly<Record<string, readonly JobOption[]>> = {
     },
     {
       flags: '--copy',
-      help: 'like --here, but use a copy even on a shared file system',
+      help: 'like --here, but use a copy even on a shared file system or in a mounted volume',
       fields: () => ({ stage: { here: 'copy' } }),
     },
     { flags: '-y, --yes', help: 'do not ask before sending a home directory or over 1 GiB' },
@@ -84,6 +85,12 @@ const JOB_OPTIONS: Readonly<Record<string, readonly JobOption[]>> = {
       help: "copy a file, directory, pattern or VOLUME:/PATH into each unit's sandbox (repeatable)",
       parse: collect,
       fields: inputFields,
+    },
+    {
+      flags: '--mount <volume>',
+      help: 'mount VOLUME:/PATH[=DIR][:ro] in each unit; DIR defaults to its name, in the sandbox (repeatable)',
+      parse: collect,
+      field: 'mounts',
     },
     {
       flags: '--out <pattern>',

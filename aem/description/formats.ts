@@ -57,7 +57,9 @@ function parseByFormat(
   if (isScript(text)) return parseScript(text, file, options).map(withWarnings)
   // LSF and PBS scripts often lack `#!`. In a YAML job, such lines are comments or part of `run`.
   if (hasDialectDirectives(text) && !/\brun["']?\s*:/.test(text)) return parseScript(text, file, options)
-  const [flag] = options.sbatch ?? []
+  const flag = options.sbatch?.at(-1) === '--' ? '--' : options.sbatch?.[0]
+  if (flag === '--')
+    throw new RoostError('USAGE', `${file} is not a batch script: its first line must start with \`#!\``)
   if (flag !== undefined)
     throw new RoostError(
       'USAGE',

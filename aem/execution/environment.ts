@@ -1,5 +1,5 @@
 import type { PeerId } from '../../overlay/index.ts'
-import { jobNumberOf, submittedIdOf, type UnitOrder } from '../protocol/index.ts'
+import { isInPlace, jobNumberOf, submittedIdOf, type UnitOrder } from '../protocol/index.ts'
 import type { Confinement } from './confinement.ts'
 import { withGpuVariables } from './gpus/index.ts'
 import type { UnitDirectory } from './unit-directory.ts'
@@ -68,7 +68,7 @@ export function unitEnvironment(
 
 /** Returns the directory that holds a unit's files: its sandbox, or the submit directory if it runs in place. */
 export function folderOf({ folder }: UnitOrder, { work }: Pick<UnitDirectory, 'work'>): string {
-  return (folder?.shared && folder.directory) ?? work
+  return (isInPlace(folder) && folder?.directory) || work
 }
 
 /** The home directory of a unit that runs in the user's folder, relative to its temporary directory. */
@@ -77,7 +77,7 @@ export const HOME_NAME = '.home'
 /** Returns a unit's home directory. It is outside the user's folder, which programs would fill with their caches. */
 function homeOf({ folder }: UnitOrder, directory: UnitDirectory, confinement: Confinement | undefined): string {
   if (!folder?.here) return directory.work
-  return (folder.shared && process.env['HOME']) ?? `${confinement ? '/tmp' : directory.tmp}/${HOME_NAME}`
+  return (isInPlace(folder) && !confinement && process.env['HOME']) || `${confinement ? '/tmp' : directory.tmp}/${HOME_NAME}`
 }
 
 /** Returns the number of the checkpoint that a unit starts from, which may belong to another job. */

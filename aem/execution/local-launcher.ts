@@ -139,6 +139,7 @@ export class LocalLauncher implements BackEnd {
       unit.state = 'ended'
       await this.#setup.endSocket(unit)
       await this.#setup.removeCgroup(unit)
+      if (unit.directory) await this.#setup.mounts.release(unit.directory)
       await unit.directory?.removeInBackground(this.#remover).catch(() => {})
       unit.ended.resolve()
       throw diskError(thrown, 'the unit could not be prepared', 'UNIT_FAILED')
@@ -218,13 +219,14 @@ export class LocalLauncher implements BackEnd {
   readonly capacity = { cores: availableParallelism(), memoryBytes: measureTotalMemory() }
 
   checks(): readonly PluginCheck[] {
-    return checkCapabilities(this.#dependencies.capabilities ?? {})
+    return [...checkCapabilities(this.#dependencies.capabilities ?? {}), ...this.#setup.mounts.checks()]
   }
 
   attributes(): Attributes {
     return {
       ...this.#dependencies.environments?.attributes(),
       ...this.#dependencies.modules?.attributes(),
+      ...this.#setup.mounts.attributes(),
       ...capabilityAttributes(this.#dependencies.capabilities ?? {}),
     }
   }
@@ -360,6 +362,8 @@ export class LocalLauncher implements BackEnd {
       const cgroup = cgroupOf(directory)
       if (directory.isClaimed) await this.#killOrphans(unitId, directory, cgroup)
       await cgroup?.remove().catch(() => {})
+      // A mount may need the daemon's API, which opens only after recovery.
+      void this.#setup.mounts.release(directory)
       directory.remove()
       return record && { order: record.order, state: 'never-started' }
     }
@@ -374,6 +378,11 @@ export class LocalLauncher implements BackEnd {
     if (known === undefined && record.isFromThisBoot && shim !== undefined && isRunning(shim)) {
       await endPacking(directory, freezerOf(directory, unit.cgroup))
       if (!record.order.attached) await this.#setup.rejoin(unit)
+      this.#watch()
+      return { order: record.order, state: 'running' }
+    }
+    if (record.order.mounts && record.isFromThisBoot && !this.#setup.mounts.isReleased(directory)) {
+      // Saving its writes needs the daemon's API, so the unit is settled after recovery.
       this.#watch()
       return { order: record.order, state: 'running' }
     }
@@ -410,6 +419,7 @@ export class LocalLauncher implements BackEnd {
     unit.usage = usedBy(directory.readUsage(), unit.meter?.usage, unit.cgroup?.usage())
     unit.cleared = this.#setup.removeCgroup(unit)
     void this.#setup.endSocket(unit)
+    if (unit.order.mounts) exit = await this.#setup.mounts.settle(directory, exit)
     if (unit.order.folder) await this.#setup.folders.release(unit)
     unit.ended.resolve()
     return exit

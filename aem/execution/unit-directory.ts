@@ -35,6 +35,7 @@ import { EXIT_RECORD_BLANK } from './shim/index.ts'
  * - `work` (the sandbox), `tmp`, `stdout`, `stderr` and `order`
  * - the shim's files (shim/shim.ts) and the peer files in `grid`
  * - `cgroup`, `confinement`, and `view`, the mount point for isolation
+ * - `mounts`, the record of its mounted volumes (mounts/mount-record.ts)
  * - `over-quota`, if the unit was killed for exceeding its disk limit
  * - `checkpoint-N` archives, and `packing` while one is being written
  *

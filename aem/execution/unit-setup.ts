@@ -35,6 +35,7 @@ import type { DiskCipher } from '../secrets/index.ts'
 import { fetchSecrets, readSecrets } from './unit-secrets.ts'
 import { readBuiltEnvironment, type Environments } from './environments/index.ts'
 import { recordBaseline, restoreBaseline } from './results/index.ts'
+import { hostViewOf, readMountRecord, UnitMounts } from './mounts/index.ts'
 
 export interface SetupDependencies {
   readonly self: PeerId
@@ -60,6 +61,8 @@ export interface SetupDependencies {
   readonly inheritResults?: (order: UnitOrder, directory: UnitDirectory, signal: AbortSignal) => Promise<void>
   /** Required to stage files from volumes. */
   readonly files?: GridFiles | undefined
+  /** Whether the machine's owner lets units mount volumes. */
+  readonly allowsMounts?: boolean
   /** Resolves node addresses for the peer files, which have none without it. */
   readonly hostOf?: HostOf
   readonly coresOf?: CoresOf
@@ -75,6 +78,7 @@ export interface SetupDependencies {
 /** Prepares a unit's environment, starts it, and releases its system resources. */
 export class UnitSetup {
   readonly folders: UnitFolders
+  readonly mounts: UnitMounts
   readonly #dependencies: SetupDependencies
   readonly #items: ItemLists
   readonly #graceMs: number
@@ -91,6 +95,7 @@ export class UnitSetup {
     this.#items = new ItemLists(dependencies.fetchInput)
     this.#graceMs = graceMs
     this.folders = new UnitFolders(dependencies)
+    this.mounts = new UnitMounts(dependencies)
     this.#residents = residents
     this.#confinements = new Confinements(dependencies.capabilities ?? {}, residents)
   }
@@ -103,7 +108,7 @@ export class UnitSetup {
     if (order.envFrom && !this.#dependencies.environments?.canBuild(order.envFrom))
       return `this node cannot build environments with ${environmentToolOf(order.envFrom)}`
     return (
-      consoleRefusal(order) ?? this.#dependencies.modules?.refusalFor(order) ?? this.#confinements.refusalFor(order)
+      consoleRefusal(order) ?? this.mounts.refusalFor(order) ?? this.#dependencies.modules?.refusalFor(order) ?? this.#confinements.refusalFor(order)
     )
   }
 
@@ -130,15 +135,19 @@ export class UnitSetup {
     await this.#prepareResults(unit, directory)
     if (order.console) await createConsole(directory)
     requireNotCancelled(unit)
+    if (order.folder?.mounted) return join(folderOf(order, directory), order.workdir ?? '')
     if (order.workdir === undefined) return folderOf(order, directory)
     return makeWorkdir(folderOf(order, directory), order.workdir)
   }
 
   /** Applies the results of earlier jobs, and records the state that the unit's own results are compared with. */
-  async #prepareResults({ order, preparation }: Unit, directory: UnitDirectory): Promise<void> {
-    if (savedNumberOf(order) !== undefined) return restoreBaseline(directory)
-    if (order.earlierJobs) await this.#dependencies.inheritResults?.(order, directory, preparation.signal)
-    await recordBaseline(directory)
+  async #prepareResults(unit: Unit, directory: UnitDirectory): Promise<void> {
+    const { order, preparation } = unit
+    const isRestored = savedNumberOf(order) !== undefined
+    if (order.earlierJobs && !isRestored) await this.#dependencies.inheritResults?.(order, directory, preparation.signal)
+    // Mount points are checked once no more files arrive, and are not results.
+    if (order.mounts) await this.mounts.mount(unit, directory)
+    await (isRestored ? restoreBaseline(directory) : recordBaseline(directory))
   }
 
   async #restore({ order, directory, confinement, preparation }: Unit): Promise<void> {
@@ -233,6 +242,7 @@ export class UnitSetup {
       affinity: capabilities.affinity?.prefix() ?? [],
       needsFiles: order.checkpoint?.tool !== undefined,
       ...(unit.cgroup && { cgroup: unit.cgroup.shimLines }),
+      ...(order.mounts && !isolator && { wrapper: hostViewOf(directory, cwd) }),
       ...(isolator && {
         wrapper: [
           ...confinedPrefix(isolator, confinement, { ...viewOf(unit, cwd), prefix: claimTerminalPrefix(order) }),
@@ -244,7 +254,8 @@ export class UnitSetup {
     if (order.tasks) await this.#dependencies.steps?.serve(unit)
     if (unit.leasedUntilMs !== undefined) directory.lease(unit.leasedUntilMs)
     const outerEnv = isolator ? { ...packed, ROOST_SANDBOX: directory.work } : env
-    const beginning = { shim: supervised, cwd, env: { ...outerEnv, PATH: outerPath } }
+    // Only the wrapper can enter a mount.
+    const beginning = { shim: supervised, cwd: order.mounts ? directory.work : cwd, env: { ...outerEnv, PATH: outerPath } }
     return capabilities.forkServer ? capabilities.forkServer.begin(beginning) : startShellShim(beginning)
   }
 
@@ -392,6 +403,7 @@ function viewOf(
     peersDirectory: peers.directory,
     socketDirectory: socket && dirname(socket.path),
     environmentDirectory: environment?.root,
+    volumes: order.mounts && readMountRecord(directory!)?.binds,
     hostMounts: gpuMountsOf({ devices: order.devices ?? confinement?.unallocatedGpus ?? [] }, confinement),
   }
 }

@@ -215,7 +215,7 @@ export {
   SHARED_NAME_CHARS_MAX,
   STAGE_COUNT_MAX,
   VOLUMES_ATTRIBUTE,
-  volumesOf,
+  volumesOf, isInPlace, isSystemDirectory, MOUNTS_ATTRIBUTE, pathsOverlap,
   subsetText,
   ITEM_SEPARATOR,
   ITEMS_INPUT,

@@ -35,7 +35,7 @@ export async function openBackEnd(
   const environments =
     bytesMax === 0 ? undefined : await Environments.open({ ...cache, isOwner, capabilities, log, env: process.env })
   return new LocalLauncher(
-    { self, isOwner, log, root, capabilities: held, environments, serveJob, ...dependencies },
+    { self, isOwner, log, root, capabilities: held, environments, serveJob, allowsMounts: allowsMounts(host), ...dependencies },
     { ...LAUNCHER_OPTIONS, diskBytesMax: diskOf(host) },
   )
 }
@@ -52,6 +52,12 @@ function environmentBytesOf({ config: { environments } }: Host): number | undefi
   const bytes = environments === false ? 0 : parseBytes(environments)
   if (environments === undefined || bytes !== undefined) return bytes
   throw new RoostError('CONFIG_MALFORMED', 'plugins.aem.environments must be a size such as 50GiB, or false')
+}
+
+/** Reads `plugins.aem.mounts`. */
+function allowsMounts({ config: { mounts = true } }: Host): boolean {
+  if (typeof mounts === 'boolean') return mounts
+  throw new RoostError('CONFIG_MALFORMED', 'plugins.aem.mounts must be true or false')
 }
 
 function imagesOf({ config: { images } }: Host): string | undefined {

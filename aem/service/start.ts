@@ -357,7 +357,7 @@ export async function startJobs(host: Host): Promise<RunningPlugin> {
   }
   const resolver = new JobResolver(api)
   const jobs = new JobApi({ ...api, heirOf }, resolver)
-  const localUnits = new LocalUnitApi(api)
+  const localUnits = new LocalUnitApi({ ...api, files })
   const { nodes, runtime } = host
   const watch = new TopSampler({ self, isClient: host.isClient, gpus, nodes, agent, launcher, controllers })
   const { crypto } = runtime

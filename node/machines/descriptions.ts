@@ -26,6 +26,7 @@ export const DESCRIPTIONS: Readonly<Record<string, string>> = {
   Containers: 'can run containers',
   UserIds: 'runs jobs under separate user ids',
   Volumes: 'jobs can use volumes',
+  Mounts: 'jobs can mount volumes',
   Images: 'container images it has',
   Checkpointers: 'process checkpointing tools',
   OwnerOnly: 'the only member whose jobs it runs',

@@ -44,7 +44,7 @@ export const KNOWN_ATTRIBUTES: readonly KnownAttribute[] = [
   ...known(false, 'version', undefined, 'OsVersion', 'Kernel'),
   ...known(false, 'set', undefined, 'Software'),
   // The features available to jobs, and the container images on the node.
-  ...known(false, 'boolean', undefined, 'Isolation', 'Containers', 'UserIds', 'Volumes'),
+  ...known(false, 'boolean', undefined, 'Isolation', 'Containers', 'UserIds', 'Volumes', 'Mounts'),
   ...known(false, 'set', undefined, 'Images', 'Checkpointers'),
   // Set on a node that cannot isolate: the id of the only member whose jobs it runs.
   ...known(false, 'text', undefined, 'OwnerOnly'),
@@ -129,7 +129,7 @@ function times(factor: number): (value: AttributeValue) => AttributeValue {
 
 /** The built-in attributes that the first release lacks, in lower case. */
 const LATER_KEYS: ReadonlySet<string> = new Set([
-  ...'gpudevices jobcores jobmemory modulenames modulefilter jobformat freegpus freegpumemory'.split(' '),
+  ...'gpudevices jobcores jobmemory modulenames modulefilter jobformat freegpus freegpumemory mounts'.split(' '),
   ...'alertchannels armbits catalogformat nodepolicy owneronly quotas quotaledger leaderlessvolumes'.split(' '),
 ])
 

@@ -1,7 +1,7 @@
 import { existsSync, statSync } from 'node:fs'
 import { resolve } from 'node:path'
 import type { Plain } from '../../../overlay/index.ts'
-import { readDescription, type JobDescription, type JobFields } from '../../protocol/index.ts'
+import { isInPlace, mergeFields, readDescription, type JobDescription, type JobFields } from '../../protocol/index.ts'
 import type { FolderContext } from '../folder/index.ts'
 
 /** The limit on the files that travel in the submission's own request. Larger inputs are sent as a snapshot. */
@@ -46,7 +46,7 @@ export async function withFolder<Job extends JobWithInputs>(
   const description = readDescription(raw)
   const { stage } = description
   const inline = job.inputs.filter(isInline)
-  if (stage.snapshot || stage.shared) return { ...job, inputs: inline }
+  if (stage.snapshot || isInPlace(stage)) return { ...job, inputs: inline }
   if (!stage.here && (inline.length === job.inputs.length || fitInSubmission(job.inputs))) return job
   const { previewFolder, sendFolder } = await import('../folder/index.ts')
   const added = await (isDryRun ? previewFolder : sendFolder)(context, {
@@ -56,8 +56,8 @@ export async function withFolder<Job extends JobWithInputs>(
     inputs: job.inputs.filter((input) => !isInline(input)),
     yes: job.yes === true,
   })
-  const fields = { ...(raw['stage'] as JobFields), ...shortenedNames(description, inline), ...(added as JobFields) }
-  return { ...job, raw: { ...raw, stage: fields }, inputs: inline }
+  const fields = { ...(raw['stage'] as JobFields), ...shortenedNames(description, inline) }
+  return { ...job, raw: mergeFields({ ...raw, stage: fields }, added ?? {}), inputs: inline }
 }
 
 /** Throws `FILE_UNREADABLE` unless every input exists or is a pattern with a match. */

@@ -9,6 +9,7 @@ import {
   SUBMIT_ACTION,
   volumesOf,
   mergeFields,
+  isInPlace,
   isRegistryImage,
   type JobDescription,
   type JobFields,
@@ -79,7 +80,7 @@ export function requireSelfContained(
   if (missing.length > 0) throw malformedJob(['secrets'], `enter a value for ${missing.join(', ')}`)
   if (envFrom && envFrom.sha256 === undefined)
     throw malformedJob(['env-from'], 'only `roost submit` can collect the files of an environment')
-  if ((stage.here && !stage.snapshot && !stage.shared) || inputs.some(({ bytes }) => bytes === undefined))
+  if ((stage.here && !stage.snapshot && !isInPlace(stage)) || inputs.some(({ bytes }) => bytes === undefined))
     throw malformedJob(['stage'], 'only `roost submit` can send local files')
 }
 

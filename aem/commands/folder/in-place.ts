@@ -1,19 +1,47 @@
+import { realpath } from 'node:fs/promises'
 import { resolve } from 'node:path'
+import { volumeLocationOf } from '../../../common/index.ts'
 import { SEND_FOLDER_ACTION } from '../../folders/index.ts'
-import { mergeFields, type JobFields } from '../../protocol/index.ts'
+import { isSystemDirectory, mergeFields, type JobFields } from '../../protocol/index.ts'
 import type { Why } from '../../service/index.ts'
 import { callDaemon, type FolderContext, type FolderJob } from './folder-job.ts'
 
-/** Returns the `stage` fields that run a job in its submit directory, or undefined if it needs a copy. */
+/**
+ * Returns the fields that run a job in its submit directory if that is in a mounted volume. Its nodes mount the same part
+ * of the volume at the same path.
+ */
+export async function mountedFields({ output }: FolderContext, job: FolderJob): Promise<JobFields | undefined> {
+  const { stage, container, mounts = [] } = job.description
+  if (stage.here !== true) return undefined
+  const directory = await realpath(job.directory).catch(() => job.directory)
+  const mount = volumeLocationOf(directory)?.mount
+  if (!mount) return undefined
+  const obstacle = isSystemDirectory(mount.directory)
+    ? `nodes cannot mount it at ${mount.directory}`
+    : stage.in.some((name) => name === container) ? 'its image is one of its files' : obstacleIn(job)
+  if (obstacle !== undefined) {
+    output?.progress(`${directory} is in a mounted volume, but the job gets a copy: ${obstacle}`, 'warning')
+    return undefined
+  }
+  const from = `${mount.volume}:${mount.path}`
+  output?.progress(`running in place: the job's nodes mount ${from} at ${mount.directory}`)
+  const isListed = mounts.some((one) => one.directory === mount.directory && `${one.volume}:${one.path}` === from)
+  return {
+    stage: { directory, mounted: true },
+    mounts: isListed ? [] : [{ from, at: mount.directory, 'read-only': mount.isReadOnly }],
+  }
+}
+
+/** Returns the `stage` fields that run a job in its submit directory on a shared file system, or undefined if it needs a copy. */
 export async function inPlaceFields(context: FolderContext, job: FolderJob): Promise<JobFields | undefined> {
-  if (job.description.stage.here !== true) return undefined
+  if (job.description.stage.here !== true || volumeLocationOf(job.directory)) return undefined
   const { shared } = (await callDaemon(context, `/folders/shared?directory=${encodeURIComponent(job.directory)}`)) as {
     shared?: { name: string; directory: string }
   }
   if (shared === undefined) return undefined
   const { signer: user } = await context.sign(SEND_FOLDER_ACTION, {})
   const stage = { directory: shared.directory, shared: { name: shared.name, user } }
-  const obstacle = obstacleIn(job) ?? (await obstacleInGrid(context, mergeFields(job.raw, { stage })))
+  const obstacle = obstacleInView(job) ?? obstacleIn(job) ?? (await obstacleInGrid(context, mergeFields(job.raw, { stage })))
   if (obstacle === undefined) {
     context.output?.progress(`running in place: ${job.directory} is on a shared file system`)
     return stage
@@ -25,9 +53,13 @@ export async function inPlaceFields(context: FolderContext, job: FolderJob): Pro
   return undefined
 }
 
-function obstacleIn({ description, inputs, directory }: FolderJob): string | undefined {
-  const { isolate, container, checkpoint, stage } = description
+function obstacleInView({ description: { isolate, container, mounts } }: FolderJob): string | undefined {
   if (isolate || container !== undefined) return 'isolated units and containers cannot see it'
+  return mounts?.some(({ directory }) => !directory.startsWith('/')) ? 'it mounts a volume at a relative path' : undefined
+}
+
+function obstacleIn({ description, inputs, directory }: FolderJob): string | undefined {
+  const { checkpoint, stage } = description
   if (checkpoint) return 'checkpoints save only the sandbox'
   if (stage.results?.length) return 'it starts from the results of a job that ran in a copy'
   if (

@@ -16,7 +16,7 @@ import { remoteSink, SEND_FOLDER_ACTION, transfer } from '../../folders/index.ts
 import type { JobFields, Snapshot } from '../../protocol/index.ts'
 import { homeConcern, requireConsent } from './consent.ts'
 import { callDaemon, type FolderContext, type FolderJob } from './folder-job.ts'
-import { inPlaceFields } from './in-place.ts'
+import { inPlaceFields, mountedFields } from './in-place.ts'
 import { contentsText, largestText, reportOmissions } from './notes.ts'
 
 /** How much new content a submit directory may have before the user is asked. */
@@ -26,12 +26,14 @@ const UNASKED_HASH_BYTES_MAX = 8 * UNASKED_BYTES_MAX
 /** How many snapshots are tried if files change during the upload. */
 const ATTEMPTS_COUNT_MAX = 3
 
-/** Stores a job's files in the grid, unless it can run in place. Returns the fields to add to its `stage`. */
+/** Stores a job's files in the grid, unless it can run in place. Returns the fields to add to it. */
 export async function sendFolder(context: FolderContext, job: FolderJob): Promise<JobFields> {
+  const mounted = await mountedFields(context, job)
+  if (mounted) return mounted
   const inputs = inputsOf(job)
   try {
     const inPlace = await inPlaceFields(context, job)
-    return inPlace ?? { directory: job.directory, snapshot: { ...(await new Upload(context, job, inputs).run()) } }
+    return { stage: inPlace ?? { directory: job.directory, snapshot: { ...(await new Upload(context, job, inputs).run()) } } }
   } catch (cause) {
     if (context.signal?.aborted)
       throw new RoostError('CANCELLED', 'interrupted before the job was submitted', {
@@ -46,12 +48,15 @@ export async function sendFolder(context: FolderContext, job: FolderJob): Promis
 }
 
 /** Reports what `sendFolder` would send, without reading any file. Works without a daemon. */
-export async function previewFolder(context: FolderContext, job: FolderJob): Promise<void> {
+export async function previewFolder(context: FolderContext, job: FolderJob): Promise<JobFields | undefined> {
+  const mounted = await mountedFields(context, job)
+  if (mounted) return mounted
   const inputs = inputsOf(job)
-  if (await inPlaceFields(context, job).catch(() => undefined)) return
+  if (await inPlaceFields(context, job).catch(() => undefined)) return undefined
   const selection = await selectFiles(inputs, { signal: context.signal })
   context.output?.progress(`would send ${subjectOf(job)}: ${contentsText(selection)}`)
   reportOmissions(context.output, selection)
+  return undefined
 }
 
 function inputsOf({ description, directory, inputs }: FolderJob): LocalInput[] {

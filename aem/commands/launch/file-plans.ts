@@ -11,6 +11,7 @@ import { checked, type Plan } from './plan.ts'
 import type { SbatchFlags } from './sbatch-flags.ts'
 import { uriMapOf, type StagingOptions } from './staging-options.ts'
 import { startFieldsOf } from './start-fields.ts'
+import { withImpliedFolder } from './implied-folder.ts'
 
 export interface FileOptions extends JobOptions, SbatchFlags, StagingOptions {
   /** Arguments for the job's script or program. */
@@ -58,7 +59,7 @@ export async function planFile(
   for (const [position, job] of jobs.entries()) {
     if (job.description.interactive && !options.foreground)
       throw job.placed(malformedJob(['interactive'], 'only `roost run` can start an interactive job'))
-    const fields = job.raw as JobFields
+    const fields = withImpliedFolder(job.raw as JobFields)
     const {
       raw,
       inputs: added,

@@ -6,6 +6,7 @@ import { expandItems } from '../client/index.ts'
 import { jobFieldsOf, localInputs, type JobOptions } from '../job-options.ts'
 import { runInForeground } from './follow.ts'
 import { checked, type Plan } from './plan.ts'
+import { withImpliedFolder } from './implied-folder.ts'
 
 export interface RunOptions extends JobOptions {
   readonly label?: true
@@ -31,7 +32,7 @@ export async function planCommand(
   options: RunOptions,
   known?: readonly string[],
 ): Promise<Plan> {
-  const raw = descriptionFrom(words, options)
+  const raw = withImpliedFolder(descriptionFrom(words, options))
   // A job without local files also works in a directory that has been removed.
   if (!raw['stage'] && !raw['each'] && !raw['env-from']) return checked({ raw, inputs: [] })
   const directory = process.cwd()

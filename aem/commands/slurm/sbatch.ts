@@ -18,8 +18,8 @@ export const sbatch: Tool = {
     if (wrap !== undefined && script !== undefined) throw usageError('give either a script or --wrap')
     const context = withNotesOf('sbatch', plain, options.has('parsable') && areStreamsMerged())
     const file = wrap !== undefined ? 'wrap' : script === undefined || script === '/dev/stdin' ? '-' : script
-    // Naming the default makes any script a Slurm script, even without directives or other options.
-    const flags = { args, sbatch: ['--wait-all-nodes=0', ...sbatchWords(given)], ...(wrap !== undefined && { wrap }) }
+    // The final `--` makes any script a Slurm script, even without directives or options.
+    const flags = { args, sbatch: [...sbatchWords(given), '--'], ...(wrap !== undefined && { wrap }) }
     const submit = await loadSubmit()
     await submit(context, file, flags, async (id, { parsable, quiet, wait }) => {
       if (!wait) await warnAboutCopy(context, id)

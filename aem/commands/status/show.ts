@@ -224,6 +224,7 @@ function summaryLines(job: Job & Pick<JobDetails, 'why'>, names: Names): string[
     ['ended', job.endedAtMs === undefined ? undefined : time(job.endedAtMs)],
     ['results of', description?.stage.results?.join(' ')],
     ['uploads', description?.stage.upload?.map(({ name, url }) => `${name} to ${publicUrl(url)}`).join(', ')],
+    ['mounts', description?.mounts?.map(({ volume, path, directory }) => `${volume}:${path} at ${directory}`).join(', ')],
     ['folder', description && folderText(description.stage)],
     [
       'inputs',
@@ -242,9 +243,10 @@ function folderText({
   directory,
   snapshot,
   shared,
+  mounted,
   in: names,
 }: NonNullable<Job['description']>['stage']): string | undefined {
-  if (shared) return `${directory} (in place)`
+  if (shared || mounted) return `${directory} (in place)`
   if (!snapshot) return undefined
   const files = `${snapshot.files} ${snapshot.files === 1 ? 'file' : 'files'}`
   return `${here ? directory : names.join(', ')} (${files}, ${sizeText(snapshot.bytes)})`

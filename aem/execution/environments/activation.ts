@@ -45,10 +45,11 @@ export function parseActivation(output: string, root: string): Record<string, st
  * Makes a project's own code importable from the job's folder, like an editable install. It is not part of the cached
  * environment, which every edit would invalidate.
  */
-export function withProjectCode(environment: BuiltEnvironment, { file }: EnvFrom, folder: string): BuiltEnvironment {
+export function withProjectCode(environment: BuiltEnvironment, { file }: EnvFrom, folder: string, isMounted = false): BuiltEnvironment {
   if (environmentKindOf(file) !== 'project' || /^\/|(^|\/)\.\.\//.test(file)) return environment
   const project = join(folder, dirname(file))
-  const PYTHONPATH = [join(project, 'src'), project].filter(existsSync).join(':')
+  // Only the unit can look into its mount. Python skips a directory that is missing.
+  const PYTHONPATH = [join(project, 'src'), project].filter((path) => isMounted || existsSync(path)).join(':')
   return PYTHONPATH === '' ? environment : { ...environment, variables: { ...environment.variables, PYTHONPATH } }
 }
 

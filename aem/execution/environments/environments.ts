@@ -112,7 +112,7 @@ export class Environments {
     unit.activity = undefined
     const providing = this.#findOrBuild(key, request).finally(() => this.#busy.delete(key))
     this.#busy.set(key, { unit, settled: Promise.allSettled([providing]) })
-    unit.environment = withProjectCode(await providing, envFrom, folder)
+    unit.environment = withProjectCode(await providing, envFrom, folder, unit.order.folder?.mounted)
     unit.activity = undefined
     writeBuiltEnvironment(unitDirectory, unit.environment)
     // A unit that resumes on another node gets its files only from the checkpoint.

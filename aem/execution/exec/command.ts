@@ -8,6 +8,8 @@ import { helperPath } from '../system/index.ts'
 import { findProcesses } from '../unit-processes.ts'
 import type { UnitDirectory } from '../unit-directory.ts'
 import { SCRIPTS } from '../scripts/index.ts'
+import { folderOf } from '../environment.ts'
+import { hostViewOf } from '../mounts/index.ts'
 
 /** What `roost exec` needs to know about a running unit. */
 export interface RunningUnit {
@@ -42,17 +44,17 @@ export function wrapForUnit(
   command: readonly string[],
   { hasTerminal }: { readonly hasTerminal: boolean },
 ): WrappedCommand {
-  const { directory, cgroup, confinement, env, remoteAccess: remote } = unit
+  const { order, directory, cgroup, confinement, env, remoteAccess: remote } = unit
   const { packed, unpack } = packEnvironment(env)
   const groupFiles = (cgroup?.shimLines ?? []).flatMap(([what, file]) => (what === 'enter' ? [file] : []))
   const enter = confinement
     ? enterView(processWithin(directory), {
         isContainer: confinement.image !== undefined,
-        cwd: directory.work,
+        cwd: folderOf(order, directory),
         user: confinement.user,
         ...(unit.usesHostPrograms && { isContainer: false, cwd: '/' }),
       })
-    : unpack
+    : [...(order.mounts ? hostViewOf(directory, folderOf(order, directory)) : []), ...unpack]
   const before = remote?.before({ hasTerminal }) ?? []
   const argv = [
     ...before,

@@ -44,7 +44,8 @@ export function perlSession(unit: RunningUnit, script: string, args: readonly st
 
 /** Targets the unit's host, outside its isolation. Nothing that the job chose may reach such a command. */
 function beside(unit: RunningUnit): RunningUnit {
-  return { ...unit, env: {}, confinement: undefined }
+  const { mounts: _mounts, ...order } = unit.order
+  return { ...unit, order, env: {}, confinement: undefined }
 }
 
 /** A session whose input goes to the unit's own command. */

@@ -28,7 +28,7 @@ export class ExecSession {
     this.#hasTerminal = terminal !== undefined
     unit.directory.markEntered()
     this.#child = spawnClean(program!, words, {
-      cwd: folderOf(unit.order, unit.directory),
+      cwd: unit.order.folder?.mounted ? unit.directory.work : folderOf(unit.order, unit.directory),
       env: { ...env, SHELL: '/bin/sh' },
       detached: true,
     })

@@ -1,6 +1,6 @@
 import { existsSync } from 'node:fs'
 import { imageTreeOf } from './image-tree.ts'
-import type { IsolatedView, Isolator } from './isolator.ts'
+import type { IsolatedView, Isolator, SharedMount } from './isolator.ts'
 import { CONTAINER_ROOT, enterCommand } from './enter-command.ts'
 import { asCommand, asUser, systemEntries, type Tools } from './tools.ts'
 
@@ -39,6 +39,7 @@ export class Bubblewrap implements Isolator {
       ...(imageRoot === undefined ? [] : imageEntries(imageRoot, view)),
       ...ownEntries(view, root),
       ...hostEntries(view, root),
+      ...sharedEntries(view.volumes ?? [], root),
       ...hidden.flatMap((path) => ['--remount-ro', path]),
       ...['--remount-ro', `${root}/dev`, '--remount-ro', '/', '--chdir', '/', '--'],
       ...(view.prefix ?? []),
@@ -57,17 +58,16 @@ function ownEntries(
   return [
     ...['--proc', `${root}/proc`, '--dev', `${root}/dev`, '--perms', '1777', '--tmpfs', `${root}/dev/shm`],
     ...['--bind', tmp, `${root}/tmp`, '--dir', `${root}/var`, '--symlink', '/tmp', `${root}/var/tmp`],
-    ...shares.flatMap(({ source, path, isWritable }) => [
-      ...above(`${root}${path}`),
-      isWritable ? '--bind' : '--ro-bind',
-      source,
-      `${root}${path}`,
-    ]),
+    ...sharedEntries(shares, root),
     ...[...above(`${root}${work}`), '--bind', work, `${root}${work}`],
     ...[peersDirectory, socketDirectory, environmentDirectory]
       .filter((path) => path !== undefined)
       .flatMap((path) => [...above(`${root}${path}`), '--ro-bind', path, `${root}${path}`]),
   ]
+}
+
+function sharedEntries(mounts: readonly SharedMount[], root: string): string[] {
+  return mounts.flatMap(({ source, path, isWritable }) => [...above(`${root}${path}`), isWritable ? '--bind' : '--ro-bind', source, `${root}${path}`])
 }
 
 function hostEntries({ hostMounts = [] }: IsolatedView, root: string): string[] {

@@ -27,6 +27,8 @@ export interface IsolatedView {
   readonly isRelayed?: boolean
   /** The paths that the machine's owner shares, parents first. */
   readonly shares?: readonly SharedMount[] | undefined
+  /** The job's mounted volumes, which may be inside its sandbox. Only bubblewrap supports them. */
+  readonly volumes?: readonly SharedMount[] | undefined
   /** The user that runs the unit and owns its sandbox. Default: the daemon's user. */
   readonly user: UnitUser | undefined
   /** The image directory to mount read-only as `/`. It is never modified. */

@@ -1,4 +1,6 @@
 import { readdirSync, readFileSync } from 'node:fs'
+import { listVolumeMounts } from '../../../common/index.ts'
+import { isFlushingInExec } from '../system/index.ts'
 
 /** A snapshot of /proc/PID/stat (proc(5)). */
 export interface ProcessRow {
@@ -21,7 +23,7 @@ export interface CpuTime {
 /** The kernel reports CPU time in ticks of 10 ms (USER_HZ). */
 const TICK_MS = 10
 
-/** Lists all processes. Returns an empty list without /proc. */
+/** Lists all processes that can be read without waiting for a mounted volume. Returns an empty list without /proc. */
 export function readProcesses(): ProcessRow[] {
   let names: string[]
   try {
@@ -29,8 +31,9 @@ export function readProcesses(): ProcessRow[] {
   } catch {
     return []
   }
+  const hasMounts = listVolumeMounts().length > 0
   return names.flatMap((name) => {
-    const stat = /^\d+$/.test(name) ? readProcessFile(name, 'stat') : undefined
+    const stat = /^\d+$/.test(name) && !(hasMounts && isFlushingInExec(name)) ? readProcessFile(name, 'stat') : undefined
     return stat === undefined ? [] : [rowOf(Number(name), stat)]
   })
 }

@@ -1,12 +1,15 @@
 import { closeSync, existsSync, fstatSync, openSync, readSync } from 'node:fs'
 import { resolve } from 'node:path'
-import { diskError } from '../../disk/index.ts'
+import { diskError, leadsIntoVolume } from '../../disk/index.ts'
 import { REDIRECT_VARIABLE, type OutputStream, type UnitOrder } from '../../protocol/index.ts'
 import { readRange } from '../../results/index.ts'
 import { Changes, type ReadOutputOptions } from '../output-reader.ts'
 import { requireKept } from '../output-rotation.ts'
 import type { UnitDirectory } from '../unit-directory.ts'
 import { openWithin } from './open-within.ts'
+import type { BorrowedFile, GridFiles } from '../../../overlay/contract/index.ts'
+import { RoostError } from '../../../overlay/index.ts'
+import { readMountRecord, volumeFileOf } from '../mounts/index.ts'
 
 /**
  * Before a command redirects a stream to a file, it writes a marker to that stream: a tag, its working directory and
@@ -23,7 +26,7 @@ interface Marker {
   readonly file: string
 }
 
-type Segment = Uint8Array | { readonly fd: number; readonly start: number; readonly length: number }
+type Segment = Uint8Array | { readonly fd: number; readonly start: number; readonly length: number } | { readonly file: BorrowedFile; readonly length: number }
 
 /** Returns the variable that enables markers, or undefined if the unit's command writes none. */
 export function redirectVariables({ run }: Pick<UnitOrder, 'run'>): Record<string, string> | undefined {
@@ -42,8 +45,13 @@ export class UnitLog {
   #searchedBytes = 0
   #marker: Marker | undefined
   #fileFd: number | undefined
+  readonly #files: GridFiles | undefined
+  readonly #closing = new AbortController()
+  #volumeFile: BorrowedFile | undefined
 
-  constructor(order: UnitOrder, directory: UnitDirectory, stream: OutputStream) {
+  /** Without `files`, a file in one of the unit's mounts is named but not read. */
+  constructor(order: UnitOrder, directory: UnitDirectory, stream: OutputStream, files?: GridFiles) {
+    this.#files = files
     this.#order = order
     this.#directory = directory
     this.#stream = stream
@@ -60,12 +68,14 @@ export class UnitLog {
   }
 
   async *read(from: number, to = Infinity, hasEnded = true): AsyncGenerator<Uint8Array, void, void> {
+    if (this.#order.mounts) await this.#reopenInVolume()
     let offset = 0
     for (const segment of this.#segments(hasEnded)) {
       const [start, end] = [Math.max(0, from - offset), Math.min(segment.length, to - offset)]
       offset += segment.length
       if (start >= end) continue
       if (segment instanceof Uint8Array) yield segment.subarray(start, end)
+      else if ('file' in segment) yield* segment.file.read(start, this.#closing.signal)
       else yield* readRange(segment.fd, segment.start + start, segment.start + end)
     }
   }
@@ -93,6 +103,7 @@ export class UnitLog {
   }
 
   close(): void {
+    this.#closing.abort()
     closeSync(this.#fd)
     if (this.#fileFd !== undefined) closeSync(this.#fileFd)
   }
@@ -121,6 +132,9 @@ export class UnitLog {
   }
 
   #redirected({ file }: Marker, hasEnded: boolean): Segment[] {
+    if (this.#volumeFile) return [{ file: this.#volumeFile, length: this.#volumeFile.sizeBytes }]
+    const mounted = volumeFileOf(this.#order, this.#directory, file)
+    if (mounted) return hasEnded ? [Buffer.from(`roost: ${this.#stream} went to ${mounted.volume}:${mounted.path}\n`)] : []
     try {
       this.#fileFd ??= this.#open(file)
       return [{ fd: this.#fileFd, start: 0, length: fstatSync(this.#fileFd).size }]
@@ -129,11 +143,27 @@ export class UnitLog {
     }
   }
 
+  /** Opens the latest version of a file in one of the unit's mounts. It is read from its volume, never through the mount. */
+  async #reopenInVolume(): Promise<void> {
+    const marker = this.#findMarker(fstatSync(this.#fd).size)
+    const mounted = marker && volumeFileOf(this.#order, this.#directory, marker.file)
+    const grant = mounted && readMountRecord(this.#directory)?.grants.find(({ volume }) => volume === mounted.volume)
+    if (!grant) return
+    this.#volumeFile = await this.#files?.borrow(this.#order.owner, grant).open(mounted.path).catch((thrown: NodeJS.ErrnoException) => {
+      if (thrown.code !== 'ENOENT') throw thrown
+      return this.#volumeFile
+    })
+  }
+
   /** Opens a file that the unit could read itself: an isolated unit has only its sandbox and its own /tmp. */
   #open(file: string): number {
     const { work, tmp, view } = this.#directory
-    if (!this.#order.isolate && !existsSync(view)) return openWithin('/', file)
+    const open = (root: string, name: string): number => {
+      if (leadsIntoVolume(resolve(root, name))) throw new RoostError('RECORD_NOT_FOUND', 'read it in its mounted volume')
+      return openWithin(root, name)
+    }
+    if (!this.#order.isolate && !existsSync(view)) return open('/', file)
     const isTemporary = file.startsWith('/tmp/') && !file.startsWith(`${work}/`)
-    return isTemporary ? openWithin(tmp, file.slice('/tmp/'.length)) : openWithin(work, file)
+    return isTemporary ? open(tmp, file.slice('/tmp/'.length)) : open(work, file)
   }
 }

@@ -1,4 +1,4 @@
-export { isRunning, readMark, signalGroup, type ProcessMark } from './process.ts'
+export { isFlushingInExec, isRunning, readMark, signalGroup, type ProcessMark } from './process.ts'
 export { findProgram, helperPath, isExecutable, quoted } from './programs.ts'
 export { Remover } from './remover.ts'
 export { spawnClean } from './spawn-clean.ts'

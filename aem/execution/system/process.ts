@@ -20,7 +20,7 @@ export function readMark(file: string): ProcessMark | undefined {
  * Checks whether the marked process is still running. Zombies are not; they can linger if process 1 is slow to reap.
  */
 export function isRunning(mark: ProcessMark): boolean {
-  const now = inspectProcess(mark.pid)
+  const now = inspectMarked(mark)
   return now !== undefined && !now.ended && now.begun === mark.begun
 }
 
@@ -32,7 +32,7 @@ export function markOf(pid: number): ProcessMark | undefined {
 
 /** Signals the process group led by `mark`. Returns false if the group is gone or its id was reused. */
 export function signalGroup(mark: ProcessMark, signal: NodeJS.Signals): boolean {
-  const now = inspectProcess(mark.pid)
+  const now = inspectMarked(mark)
   // A zombie leader still reserves the id for its group.
   if (now === undefined || now.begun !== mark.begun) return false
   try {
@@ -41,6 +41,19 @@ export function signalGroup(mark: ProcessMark, signal: NodeJS.Signals): boolean 
   } catch {
     return false
   }
+}
+
+/**
+ * Checks whether a process is inside execve(2) and waits for a FUSE mount to save a file that closes on exec. It then
+ * holds a lock that most of its files in /proc need, so reading one would block the daemon that the mount is calling.
+ * These two need no lock, and the size of the program's text is 0 until it has been loaded.
+ */
+export function isFlushingInExec(pid: number | string): boolean {
+  return /request_wait_answer|fuse/.test(readText(`/proc/${pid}/wchan`) ?? '') && /^[1-9]\d* \d+ \d+ 0 /.test(readText(`/proc/${pid}/statm`) ?? '')
+}
+
+function inspectMarked({ pid, begun }: ProcessMark): ReturnType<typeof inspectProcess> {
+  return isFlushingInExec(pid) ? { ended: false, begun } : inspectProcess(pid)
 }
 
 function inspectProcess(pid: number): { ended: boolean; begun: string } | undefined {

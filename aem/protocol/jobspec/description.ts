@@ -5,7 +5,7 @@ import type { AttachedProcess } from './attached.ts'
 import type { CheckpointPlan } from './checkpoint-plan.ts'
 import type { Dependency } from './dependencies.ts'
 import type { EnvFrom, Interactive, Supervision } from './runtime/index.ts'
-import type { FolderFields, RemoteFile, Transfers } from './staging/index.ts'
+import type { FolderFields, JobMount, RemoteFile, Transfers } from './staging/index.ts'
 import type { GpuRequest } from './gpus.ts'
 import type { Notify } from './notify.ts'
 import type { Reserve } from './reserve.ts'
@@ -80,6 +80,8 @@ export interface JobDescription extends StartConditions, Supervision {
        */
       readonly to?: string
     }
+  /** The volumes that each unit sees as file systems. */
+  readonly mounts?: readonly JobMount[]
   /** The working directory, relative to the sandbox. */
   readonly workdir?: string
   /** How many times the job may be retried. */

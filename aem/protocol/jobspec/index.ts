@@ -72,7 +72,7 @@ export {
   volumeInputsOf,
   volumePathOf,
   VOLUMES_COUNT_MAX,
-  volumesOf,
+  volumesOf, isInPlace, isSystemDirectory, MOUNTS_ATTRIBUTE, pathsOverlap, mountsShape, type JobMount,
   FILE_URL,
   isStagingUrl,
   publicUrl,

@@ -10,6 +10,7 @@ import { isStaged, type Isolation, type JobDescription } from './description.ts'
 import {
   readEarlierJobs,
   readFolderFields,
+  readMounts,
   readRemoteFiles,
   checkTransfers,
   readTransfers,
@@ -115,6 +116,7 @@ export function readDescription(value: unknown): JobDescription {
     ...(arrangement !== undefined && { arrangement }),
     ...(array !== undefined && { array }),
     ...readArraySubset(job, array),
+    ...readMounts(job, stage),
     ...readEach(job),
     ...readInteractive(job),
     ...(after !== undefined && { after }),
@@ -133,6 +135,8 @@ export function readDescription(value: unknown): JobDescription {
     throw malformedJob([], 'a job needs `run`: a shell command, or a list of a program and its arguments')
   checkVolumes(description)
   checkTransfers(description, PATH_CHARS_MAX)
+  if (description.mounts && checkpoint?.tool !== undefined)
+    throw malformedJob(['mounts'], `${checkpoint.tool} cannot restore files in a mount; use \`checkpoint: true\` instead`)
   if (secrets && checkpoint?.tool !== undefined)
     throw malformedJob(
       ['secrets'],

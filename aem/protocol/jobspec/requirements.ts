@@ -6,7 +6,7 @@ import {
   supervisionNeeds,
   type Supervision,
 } from './runtime/index.ts'
-import { sharedNeed, SFTP_URL, volumesOf } from './staging/index.ts'
+import { MOUNTS_ATTRIBUTE, sharedNeed, SFTP_URL, volumesOf } from './staging/index.ts'
 import { gpuExpressions } from './gpus.ts'
 import { JOB_FORMAT_ATTRIBUTE, jobFormatOf } from './job-format.ts'
 
@@ -18,7 +18,7 @@ export function requirementOf(description: RequirementFields & Pick<JobDescripti
 
 type RequirementFields = Supervision &
   Partial<Pick<JobDescription, 'nodes'>> &
-  Pick<JobDescription, 'isolate' | 'container' | 'envFrom' | 'stage' | 'reserve' | 'checkpoint'>
+  Pick<JobDescription, 'isolate' | 'container' | 'envFrom' | 'stage' | 'mounts' | 'reserve' | 'checkpoint'>
 
 /** A requirement implied by a field other than `where`: the field as written, and the equivalent node expression. */
 export interface Need {
@@ -51,7 +51,9 @@ export function needsOf(description: RequirementFields): Need[] {
   }
   if (stage.shared) needs.push(sharedNeed(stage.shared))
   needs.push(...supervisionNeeds(description))
-  const [volume] = volumesOf(description)
+  if (description.mounts)
+    needs.push({ text: 'mounts (fuse3, bubblewrap and plugins.aem.mounts)', expression: `${MOUNTS_ATTRIBUTE} == true` })
+  const [volume] = volumesOf({ stage })
   if (volume !== undefined) needs.push({ text: `stage: ${volume}:/`, expression: `${VOLUMES_ATTRIBUTE} == true` })
   else if (stage.upload || stage.to !== undefined || stage.from?.some(({ url }) => SFTP_URL.test(url)))
     needs.push({ text: 'stage: the file plugin', expression: `${VOLUMES_ATTRIBUTE} == true` })

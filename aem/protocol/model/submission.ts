@@ -163,6 +163,7 @@ export function orderOf(submission: Submission, owner: string, assignment: Assig
     ...(secrets && { secrets }),
     ...(description.volumes && { volumes: description.volumes }),
     ...(folder && { folder }),
+    ...(description.mounts && { mounts: description.mounts }),
     ...transfersOf(description, unitId),
     ...(usesOtherJobsFiles(description) && { statement: assignment.statement }),
     ...(stagingUrlsOf(description).some((url) => FILE_URL.test(url)) && { statement: assignment.statement }),

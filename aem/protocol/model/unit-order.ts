@@ -32,6 +32,8 @@ import {
   ENV_COUNT_MAX,
   folderOrder,
   loginsShape,
+  mountsShape,
+  type JobMount,
   itemsOrder,
   type ItemsOrder,
   NAME_CHARS_MAX,
@@ -111,6 +113,7 @@ export interface UnitOrder extends SupervisionOrder {
   readonly volumes?: readonly string[]
   /** The folder that the sandbox starts with, or in which the unit runs. */
   readonly folder?: FolderOrder
+  readonly mounts?: readonly JobMount[]
   /** Files to fetch from their URLs into the sandbox. */
   readonly remoteInputs?: readonly RemoteFile[]
   /**
@@ -230,6 +233,7 @@ export const unitOrder: Shape<UnitOrder> = shape.record({
   secrets: shape.optional(inputFile),
   volumes: shape.optional(shape.list(shape.text(64), VOLUMES_COUNT_MAX)),
   folder: shape.optional(folderOrder),
+  mounts: shape.optional(mountsShape),
   remoteInputs: shape.optional(remoteInputs),
   statement: shape.optional(statement),
   earlierJobs: shape.optional(shape.list(path, EARLIER_JOBS_MAX)),

@@ -1,4 +1,5 @@
 import { Readable } from 'node:stream'
+import type { GridFiles } from '../../../overlay/contract/index.ts'
 import { RoostError } from '../../../overlay/index.ts'
 import { listOutputs, openOutput, readOutput, redirectVariables, requireKept, UnitLog } from '../../execution/index.ts'
 import type { UnitId, UnitWait } from '../../protocol/index.ts'
@@ -6,7 +7,7 @@ import { decodeStatement, type Attachable, type OutputFiles, type OutputQuery } 
 import type { ApiDependencies, ApiRequest } from './context.ts'
 import type { ExecInput } from './exec-sessions.ts'
 
-type Dependencies = Pick<ApiDependencies, 'launcher' | 'readers' | 'sessions'>
+type Dependencies = Pick<ApiDependencies, 'launcher' | 'readers' | 'sessions'> & { readonly files?: GridFiles | undefined }
 
 /** Serves the output, files and exec sessions of the units on this node. */
 export class LocalUnitApi {
@@ -47,7 +48,7 @@ export class LocalUnitApi {
     await requireKept(file, query.from)
     const options = { from: query.from, signal, ...(query.follow && { untilEnded: launcher.whenEnded(unitId) }) }
     if (!order || !redirectVariables(order)) return readOutput(file, options)
-    return readOutput(file, options, (_, within) => new UnitLog(order, directory, query.stream).follow(within))
+    return readOutput(file, options, (_, within) => new UnitLog(order, directory, query.stream, this.#dependencies.files).follow(within))
   }
 
   async unitFiles(unitId: UnitId, call: ApiRequest): Promise<OutputFiles> {

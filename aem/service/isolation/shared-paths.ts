@@ -2,6 +2,7 @@ import { realpathSync } from 'node:fs'
 import { tmpdir, userInfo } from 'node:os'
 import { resolve } from 'node:path'
 import { isBelow, SYSTEM_PATHS, type SharedMount } from '../../execution/index.ts'
+import { leadsIntoVolume } from '../../disk/index.ts'
 
 /** The real paths of the directories that jobs never see. Parts of a home can be shared, but nothing next to keys. */
 export interface PrivatePaths {
@@ -52,7 +53,8 @@ export function mountsOf(shares: readonly SharedPath[]): SharedMount[] {
   ].toSorted((one, other) => one.path.length - other.path.length)
 }
 
-function problemOf({ source }: SharedMount, { keys, homes }: PrivatePaths): string | undefined {
+function problemOf({ source, path: written }: SharedMount, { keys, homes }: PrivatePaths): string | undefined {
+  if (source === '' && leadsIntoVolume(written)) return 'it is in a mounted volume; jobs get volumes with --mount'
   if (source === '') return "it does not exist, or the daemon's user cannot reach it"
   const contains = (path: string): boolean => source === '/' || isBelow(path, source)
   const overlaps = (path: string): boolean => contains(path) || isBelow(source, path)
@@ -80,7 +82,7 @@ function nestingProblem(share: SharedMount, all: readonly SharedMount[]): string
 
 function realPathOf(path: string): string | undefined {
   try {
-    return realpathSync.native(path)
+    return leadsIntoVolume(resolve(path)) ? undefined : realpathSync.native(path)
   } catch {
     return undefined
   }

@@ -62,7 +62,7 @@ export class ResultPlans {
     const { id, description, submittedAtMs } = job
     const runsOnce = description?.tasks !== undefined
     const units = await this.unitsOf(id, call.signal, attempt)
-    const { here, shared, directory, out = [], results = [] } = description?.stage ?? {}
+    const { here, shared, mounted, directory, out = [], results = [] } = description?.stage ?? {}
     return {
       id,
       submittedAtMs,
@@ -72,7 +72,7 @@ export class ResultPlans {
       units: units.filter(({ index }) => index === 0 || !runsOnce),
       unitsCount: runsOnce ? 1 : job.units.length || (description?.nodes ?? 1),
       ...(description && { outputs: out, after: results }),
-      ...(here && { folder: { isShared: Boolean(shared), directory, isLocal: await this.#isLocal(id, directory) } }),
+      ...(here && { folder: { isShared: Boolean(shared ?? mounted), directory, isLocal: await this.#isLocal(id, directory) } }),
     }
   }
 

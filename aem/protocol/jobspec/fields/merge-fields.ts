@@ -4,7 +4,7 @@ import type { Plain } from '../../../../overlay/index.ts'
 export type JobFields = Readonly<Record<string, Plain>>
 
 /** Lists that an override extends. It replaces any other list. */
-const EXTENDED_LISTS: ReadonlySet<string> = new Set(['stage.in', 'stage.out', 'secrets', 'volumes'])
+const EXTENDED_LISTS: ReadonlySet<string> = new Set(['stage.in', 'stage.out', 'secrets', 'volumes', 'mounts'])
 /** Fields whose scalar form is short for a mapping with this key. */
 const SHORT_FORMS: ReadonlyMap<string, string> = new Map([
   ['gpus', 'count'],

@@ -9,8 +9,15 @@ export interface FolderFields {
   readonly directory?: string
   /** The stored tree of files that each sandbox starts with. */
   readonly snapshot?: Snapshot
-  /** Set if the job runs in `directory` itself. */
+  /** Set if the job runs in `directory` itself, on a shared file system. */
   readonly shared?: SharedFolder
+  /** Set if the job runs in `directory` itself, which is in one of its `mounts`. */
+  readonly mounted?: boolean
+}
+
+/** Returns whether a job runs in its submit directory, and not in a copy. */
+export function isInPlace(folder: { readonly shared?: unknown; readonly mounted?: unknown } | undefined): boolean {
+  return Boolean(folder?.shared ?? folder?.mounted)
 }
 
 export interface Snapshot {
@@ -47,6 +54,7 @@ export const folderOrder: Shape<FolderOrder> = shape.record({
   directory: shape.optional(shape.text(DIRECTORY_CHARS_MAX)),
   snapshot: shape.optional(shape.record({ sha256: shape.text(64), files: shape.integer(), bytes: shape.integer() })),
   shared: shape.optional(shape.record({ name: shape.text(SHARED_NAME_CHARS_MAX), user: shape.text(USER_CHARS_MAX) })),
+  mounted: shape.optional(shape.boolean),
   hasImage: shape.optional(shape.boolean),
 })
 
@@ -59,7 +67,11 @@ export function readFolderFields(stage: FieldReader): FolderFields {
   const shared = readShared(stage.table('shared'))
   if (shared && (here !== true || directory === undefined || snapshot))
     throw stage.fault(['shared'], 'this field needs `here: true` and `directory`, and excludes `snapshot`')
+  const mounted = stage.take('mounted') ?? false
+  if (mounted !== false && (mounted !== true || here !== true || snapshot || shared))
+    throw stage.fault(['mounted'], 'roost sets this field for a job with `here: true` in a mounted volume')
   return {
+    ...(mounted && { mounted }),
     ...(here !== false && { here }),
     ...(directory !== undefined && { directory }),
     ...(snapshot && { snapshot }),
@@ -97,13 +109,14 @@ export function folderOrderOf(description: {
   readonly stage: FolderFields & { readonly in: readonly string[] }
   readonly container?: string
 }): FolderOrder | undefined {
-  const { here, directory, snapshot, shared, in: names } = description.stage
-  if (!snapshot && !shared) return undefined
+  const { here, directory, snapshot, shared, mounted, in: names } = description.stage
+  if (!snapshot && !shared && !mounted) return undefined
   return {
     ...(here && { here }),
     ...(directory !== undefined && { directory }),
     ...(snapshot && { snapshot }),
     ...(shared && { shared }),
+    ...(mounted && { mounted }),
     ...(names.some((name) => name === description.container) && { hasImage: true }),
   }
 }

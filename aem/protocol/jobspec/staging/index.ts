@@ -2,6 +2,7 @@ export { EARLIER_JOBS_MAX, earlierJobFor, readEarlierJobs, SAME_ELEMENT } from '
 export {
   folderOrder,
   folderOrderOf,
+  isInPlace,
   readFolderFields,
   SHARED_ATTRIBUTE,
   SHARED_NAME_CHARS_MAX,
@@ -10,6 +11,7 @@ export {
   type FolderOrder,
   type Snapshot,
 } from './folder.ts'
+export { isSystemDirectory, MOUNTS_ATTRIBUTE, pathsOverlap, mountsShape, readMounts, type JobMount } from './mounts.ts'
 export { readRemoteFiles, sandboxFileOf, sandboxUrl, type RemoteFile, type SandboxFile } from './remote-files.ts'
 export {
   FILE_URL,

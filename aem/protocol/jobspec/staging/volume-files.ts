@@ -11,6 +11,7 @@ export interface VolumePath {
 
 /** The part of a job description that can refer to volumes. */
 interface Staging {
+  readonly mounts?: readonly VolumePath[] | undefined
   readonly stage: {
     readonly from?: readonly { readonly url: string }[]
     readonly upload?: readonly { readonly url: string }[]
@@ -62,11 +63,12 @@ export function checkPlaceholders(text: string, path: FieldPath, parameters: rea
 /** Checks the number of volumes, and that each unit gets its own output directory. */
 export function checkVolumes({
   stage,
+  mounts,
   nodes,
   array,
   tasks,
 }: Staging & { readonly tasks?: object; readonly nodes: number; readonly array?: ArrayDescription }): void {
-  if (volumesOf({ stage }).length > VOLUMES_COUNT_MAX)
+  if (volumesOf({ stage, mounts }).length > VOLUMES_COUNT_MAX)
     throw malformedJob(['stage'], `a job can use at most ${VOLUMES_COUNT_MAX} volumes`)
   if (stage.to === undefined) return
   if (stage.out.length === 0)
@@ -91,9 +93,10 @@ export function volumeInputsOf({ stage }: Staging): readonly VolumePath[] {
 export function volumesOf({
   stage,
   volumes = [],
+  mounts = [],
 }: Staging & { readonly volumes?: readonly string[] }): readonly string[] {
   const to = stage.to === undefined ? undefined : volumePathOf(stage.to)
   const uploads = (stage.upload ?? []).flatMap(({ url }) => volumePathOf(url) ?? [])
-  const named = [...volumeInputsOf({ stage }), ...uploads, ...(to ? [to] : [])]
+  const named = [...volumeInputsOf({ stage }), ...uploads, ...(to ? [to] : []), ...mounts]
   return [...new Set([...named.map(({ volume }) => volume), ...volumes])]
 }

@@ -47,11 +47,13 @@ export const descriptionSchema = z
       .optional(),
     volumes: z.array(z.string()).readonly().optional(),
     secrets: z.array(z.string()).readonly().optional(),
+    mounts: z.array(z.object({ volume: z.string(), path: z.string(), directory: z.string(), isReadOnly: z.boolean().optional() })).readonly().optional(),
     stage: z.object({
       here: z.union([z.literal(true), z.literal('copy')]).optional(),
       directory: z.string().optional(),
       snapshot: z.object({ sha256: z.string(), files: z.int(), bytes: z.int() }).optional(),
       shared: z.object({ name: z.string(), user: z.string() }).optional(),
+      mounted: z.boolean().optional(),
       in: z.array(z.string()),
       from: z.array(z.object({ name: z.string(), url: z.string(), sha256: z.string().optional() })).optional(),
       out: z.array(z.string()),

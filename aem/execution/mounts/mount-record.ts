@@ -1,0 +1,53 @@
+import { readFileSync, renameSync, writeFileSync } from 'node:fs'
+import { join, relative, resolve } from 'node:path'
+import { decode, encode } from 'cborg'
+import { RoostError, type KeyedVolumeGrant } from '../../../overlay/index.ts'
+import type { UnitOrder } from '../../protocol/index.ts'
+import { isBelow, type SharedMount } from '../isolation/index.ts'
+import type { UnitDirectory } from '../unit-directory.ts'
+import { findProgram } from '../system/index.ts'
+
+/** A unit's mounts. It is stored in the unit's directory before the first is made, so a later daemon can release them. */
+export interface MountRecord {
+  /** The private directory that holds the mount points. */
+  readonly root: string
+  /** Each mount point, the unit's path for it, and the `VOLUME:/PATH` that it shows. */
+  readonly binds: readonly (SharedMount & { readonly name: string })[]
+  /** For a unit that is not isolated: the command prefix that adds the mounts to its view of the host. */
+  readonly hostView: readonly string[]
+  /** The order has these too, but is stored as JSON, which does not keep their bytes. */
+  readonly grants: readonly KeyedVolumeGrant[]
+  /** Set once all are unmounted: a description of each mount that may have lost a write. */
+  readonly losses?: readonly string[]
+}
+
+const FILE_NAME = 'mounts'
+
+export function readMountRecord({ path }: UnitDirectory): MountRecord | undefined {
+  try {
+    return decode(new Uint8Array(readFileSync(join(path, FILE_NAME)))) as MountRecord
+  } catch {
+    return undefined
+  }
+}
+
+export function writeMountRecord({ path }: UnitDirectory, record: MountRecord): void {
+  const file = join(path, FILE_NAME)
+  writeFileSync(`${file}.new`, encode(record), { mode: 0o600 })
+  renameSync(`${file}.new`, file)
+}
+
+/** Returns the prefix that runs a command of a unit that is not isolated with its mounts, in a directory of that view. */
+export function hostViewOf(directory: UnitDirectory, cwd: string): string[] {
+  const record = readMountRecord(directory)
+  if (!record) throw new RoostError('UNIT_FAILED', "the record of the unit's mounts is missing")
+  const env = findProgram('env') ?? 'env'
+  // bubblewrap stays as the command's parent, and must survive a terminal's signals.
+  return [env, '--ignore-signal=INT,QUIT', ...record.hostView, '--chdir', cwd, '--', env, '--default-signal']
+}
+
+/** Returns where a unit's absolute path is in a volume, if it is in one of the unit's mounts. */
+export function volumeFileOf({ mounts = [] }: UnitOrder, { work }: UnitDirectory, file: string): { readonly volume: string; readonly path: string } | undefined {
+  const mount = mounts.find(({ directory }) => isBelow(file, resolve(work, directory)))
+  return mount && { volume: mount.volume, path: join(mount.path, relative(resolve(work, mount.directory), file)) }
+}

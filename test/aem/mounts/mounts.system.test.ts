@@ -1,0 +1,121 @@
+import { execFileSync } from 'node:child_process'
+import { existsSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { afterAll, afterEach, beforeAll, describe, expect, test } from 'vitest'
+import { listVolumeMounts } from '../../../common/index.ts'
+import { until, type Machine } from '../../support/machine.ts'
+import { gridOf, stablePort, type Member } from '../../support/machines.ts'
+import { whyUnavailable } from '../../support/test-cluster.ts'
+import { makeMinimalRoot } from '../execution/minimal-root.ts'
+
+/** n1 runs the user's units as they are. n2 belongs to another member, so it isolates them under a separate user. */
+describe.skipIf(whyUnavailable(['fusermount3', 'bwrap']))('jobs that mount volumes', () => {
+  const machines: Machine[] = []
+  const on = (node: string): string[] => ['--where', `Name == "${node}"`]
+  let scratch: string
+  let first: Member
+  let second: Member
+  let here: Machine
+
+  beforeAll(async () => {
+    scratch = mkdtempSync(join(tmpdir(), 'roost-test-'))
+    makeMinimalRoot(join(scratch, 'images/little'))
+    const settings = async () => ({ ...(await stablePort()), TMPDIR: scratch })
+    const config = { all: `plugins: { aem: { cores: 2, copies: 1, images: ${scratch}/images } }` }
+    ;[first, second] = (await gridOf(2, machines, settings, config)) as [Member, Member]
+    here = first.machine
+    await here.json('fs', 'mk', 'work', '--encrypted')
+    mkdirSync(join(here.home, 'work'))
+    await here.json('fs', 'mount', 'work', 'work')
+    mkdirSync(join(here.home, 'work/a b'))
+    writeFileSync(join(here.home, 'work/a b/in'), 'input\n')
+  })
+
+  afterAll(async () => {
+    await here.run('fs', 'unmount', 'work')
+    for (const directory of jobMounts()) execFileSync('fusermount3', ['-uz', directory])
+    await Promise.all(machines.map((machine) => machine.end()))
+    rmSync(scratch, { recursive: true })
+  })
+
+  afterEach(() => expect(readdirSync(scratch).filter((name) => name.startsWith('roost-mounts-'))).toEqual([]))
+
+  const jobMounts = (): string[] => listVolumeMounts().map(({ directory }) => directory).filter((path) => path.startsWith(scratch))
+  const stored = async (path: string): Promise<string> => (await here.run('fs', 'cat', `work:/${path}`)).stdout
+
+  /** Starts a script on n1. It has written to descriptor 3, which is the volume's file `name`, and waits for `go`. */
+  async function start(name: string, rest: string): Promise<{ id: string; go: () => void }> {
+    const flag = join(scratch, name)
+    const run = `exec 3>work/${name}; echo before >&3; touch ${flag}; while [ -e ${flag} ]; do sleep 0.1 3>&-; done; ${rest}`
+    const { stdout } = await here.runWith({ stdin: JSON.stringify({ run, mounts: ['work:/'] }) }, 'submit', ...on('n1'), '-')
+    await until('the job has started', () => existsSync(flag))
+    return { id: stdout.trim(), go: () => rmSync(flag) }
+  }
+
+  test.each([
+    ['plain', on('n1')],
+    ['isolated', [...on('n2'), '--isolate']],
+    ['contained', [...on('n2'), '--container=little']],
+  ])('a %s unit reads and writes them', async (name, flags) => {
+    const mounts = ['--mount=work:/a b=/roost-test/data:ro', '--mount=work:/']
+    const outcome = await here.run('run', ...flags, ...mounts, `cat /roost-test/data/in >work/${name} && ! touch /roost-test/data/no`)
+    expect(outcome).toMatchObject({ status: 0, stderr: expect.stringContaining('Read-only file system') })
+    expect(await stored(name)).toBe('input\n')
+    expect(existsSync('/roost-test')).toBe(false)
+  })
+
+  test('a job from inside a mounted volume runs in that directory on every node', async () => {
+    const cwd = join(here.home, 'work/a b')
+    const wrap = `srun sh -c 'echo "$(pwd) $(cat in)" >../rank$SLURM_PROCID'; cat ../rank0 ../rank1`
+    expect(await here.runWith({ cwd }, 'submit', '--wait', '--nodes=2', '--output=log', '--wrap', wrap)).toMatchObject({ status: 0 })
+    expect(readFileSync(join(cwd, 'log'), 'utf8')).toBe(`${cwd} input\n`.repeat(2))
+    expect((await here.run('logs', '@last')).stdout).toBe(`${cwd} input\n`.repeat(2))
+    expect((await here.runWith({ cwd }, 'run', ...on('n2'), 'pwd')).stdout).toBe(`${cwd}\n`)
+  })
+
+  test('a unit does not start with a missing directory, or with a link as its mount point', async () => {
+    const missing = await here.run('run', ...on('n1'), '--mount=work:/', '--mount=work:/typo', 'true')
+    expect(missing).toMatchObject({ status: 126, stderr: expect.stringContaining('cannot mount work:/typo') })
+    const cwd = join(here.home, 'linked')
+    mkdirSync(join(cwd, 'real'), { recursive: true })
+    symlinkSync('real', join(cwd, 'work'))
+    const linked = await here.runWith({ cwd }, 'run', ...on('n2'), '--here', '--mount=work:/', 'true')
+    expect(linked).toMatchObject({ status: 126, stderr: expect.stringContaining('work is not a directory') })
+  })
+
+  test('a session sees the mounts, and a killed unit keeps what it wrote', async () => {
+    const { id } = await start('killed', '')
+    expect((await here.run('exec', id, 'cat work/a*/in')).stdout).toBe('input\n')
+    await here.json('signal', id, 'KILL')
+    expect((await here.run('wait', id)).status).toBe(137)
+    expect(await stored('killed')).toBe('before\n')
+  })
+
+  test('a unit that loses a mount fails, although it exits with 0', async () => {
+    const { id, go } = await start('lost', 'exit 0')
+    execFileSync('umount', ['--force', '--lazy', ...jobMounts()])
+    go()
+    expect((await here.run('wait', id)).status).toBe(73)
+  })
+
+  test('the next daemon saves and unmounts for units that continued or ended without one', async () => {
+    const [continuing, ending] = await Promise.all([start('continued', 'echo after >&3'), start('ended', `touch ${scratch}/over`)])
+    await here.kill(first.daemon)
+    ending.go()
+    await until('the script is over', () => existsSync(join(scratch, 'over')))
+    first.daemon = await here.up()
+    continuing.go()
+    expect(await here.run('wait', continuing.id, ending.id)).toMatchObject({ status: 0 })
+    expect([await stored('continued'), await stored('ended')]).toEqual(['before\nafter\n', 'before\n'])
+  })
+
+  test("a machine's owner can refuse mounts, and `why` says so", async () => {
+    await second.machine.kill(second.daemon, 'SIGTERM')
+    second.machine.configure('plugins: { aem: { copies: 1, mounts: false } }')
+    await second.machine.up()
+    await until('n2 is back', async () => (await here.ask('/find', { where: 'JobFormat > 0 && Mounts =!= true' })).nodes.length === 1)
+    await here.runWith({ stdin: 'run: "true"' }, 'submit', ...on('n2'), '--mount=work:/', '-')
+    expect((await here.run('why', '@last')).stdout).toMatch(/n2.*plugins\.aem\.mounts|plugins\.aem\.mounts.*n2/)
+  })
+})
