@@ -79,6 +79,7 @@ export {
   describeExit,
   eventText,
   type EventFormat,
+  EXIT_CODES,
   exitCodeOf,
   FINAL_STATES,
   groupsOf,

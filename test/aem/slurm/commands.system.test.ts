@@ -42,6 +42,7 @@ describe.skipIf(whyNoSlurm() ?? whyUnavailable(['slurmdbd', 'mariadbd']))("Slurm
     const env = { PATH: process.env['PATH'], SLURM_CONF: process.env['SLURM_CONF'], USER: 'root' }
     const [own, real] = await Promise.all([shell(script), bash(script, { cwd: slurm.directory, env })])
     expect(withNames(own.stdout), own.stderr + real.stderr).toBe(withNames(real.stdout))
+    expect(own.stdout).not.toContain('timed out')
     expect(own.stdout).toMatch(/1: sh 2 input\nstatus 4\n$/)
   })
 

@@ -1,6 +1,12 @@
 # Runs under both Slurm and roost, which must print the same. Lines that start with `id` name the job numbers.
 export SBATCH_ACCOUNT=roost
-await() { until eval "$1"; do sleep 0.3; done; }
+await() {
+  local deadline=$((SECONDS + 60))
+  until eval "$1"; do
+    ((SECONDS < deadline)) || { echo "timed out: $1"; return; }
+    sleep 0.3
+  done
+}
 show() { echo "\$ $*"; "$@"; echo "status $?"; }
 submit() {
   local name=$1 reply
