@@ -86,7 +86,10 @@ const job = table({
   volumes: texts.describe('Volumes that the job may read and write through its socket.'),
   secrets: z.union([text, z.array(text)]).describe('Names of environment variables to pass as secrets.'),
   container: text.describe('Container image: docker://NAME:TAG, a name that nodes offer, or a staged file.'),
-  mounts: either(text, z.array(either(text, table({ from: text, at: text, 'read-only': z.boolean() }).required({ from: true })))).describe('Volumes to mount in each unit, as VOLUME:/PATH[=DIR][:ro].'),
+  mounts: either(
+    text,
+    z.array(either(text, table({ from: text, at: text, 'read-only': z.boolean() }).required({ from: true }))),
+  ).describe('Volumes to mount in each unit, as VOLUME:/PATH[=DIR][:ro].'),
   stage: table({
     here: either(z.boolean(), z.literal('copy')).describe('Run in the submit directory, or in a copy of it.'),
     directory: text.describe('Absolute path of the submit directory. Default: the current directory.'),

@@ -77,7 +77,9 @@ export const HOME_NAME = '.home'
 /** Returns a unit's home directory. It is outside the user's folder, which programs would fill with their caches. */
 function homeOf({ folder }: UnitOrder, directory: UnitDirectory, confinement: Confinement | undefined): string {
   if (!folder?.here) return directory.work
-  return (isInPlace(folder) && !confinement && process.env['HOME']) || `${confinement ? '/tmp' : directory.tmp}/${HOME_NAME}`
+  return (
+    (isInPlace(folder) && !confinement && process.env['HOME']) || `${confinement ? '/tmp' : directory.tmp}/${HOME_NAME}`
+  )
 }
 
 /** Returns the number of the checkpoint that a unit starts from, which may belong to another job. */

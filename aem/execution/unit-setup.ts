@@ -108,7 +108,10 @@ export class UnitSetup {
     if (order.envFrom && !this.#dependencies.environments?.canBuild(order.envFrom))
       return `this node cannot build environments with ${environmentToolOf(order.envFrom)}`
     return (
-      consoleRefusal(order) ?? this.mounts.refusalFor(order) ?? this.#dependencies.modules?.refusalFor(order) ?? this.#confinements.refusalFor(order)
+      consoleRefusal(order) ??
+      this.mounts.refusalFor(order) ??
+      this.#dependencies.modules?.refusalFor(order) ??
+      this.#confinements.refusalFor(order)
     )
   }
 
@@ -144,7 +147,8 @@ export class UnitSetup {
   async #prepareResults(unit: Unit, directory: UnitDirectory): Promise<void> {
     const { order, preparation } = unit
     const isRestored = savedNumberOf(order) !== undefined
-    if (order.earlierJobs && !isRestored) await this.#dependencies.inheritResults?.(order, directory, preparation.signal)
+    if (order.earlierJobs && !isRestored)
+      await this.#dependencies.inheritResults?.(order, directory, preparation.signal)
     // Mount points are checked once no more files arrive, and are not results.
     if (order.mounts) await this.mounts.mount(unit, directory)
     await (isRestored ? restoreBaseline(directory) : recordBaseline(directory))
@@ -255,7 +259,11 @@ export class UnitSetup {
     if (unit.leasedUntilMs !== undefined) directory.lease(unit.leasedUntilMs)
     const outerEnv = isolator ? { ...packed, ROOST_SANDBOX: directory.work } : env
     // Only the wrapper can enter a mount.
-    const beginning = { shim: supervised, cwd: order.mounts ? directory.work : cwd, env: { ...outerEnv, PATH: outerPath } }
+    const beginning = {
+      shim: supervised,
+      cwd: order.mounts ? directory.work : cwd,
+      env: { ...outerEnv, PATH: outerPath },
+    }
     return capabilities.forkServer ? capabilities.forkServer.begin(beginning) : startShellShim(beginning)
   }
 

@@ -35,7 +35,17 @@ export async function openBackEnd(
   const environments =
     bytesMax === 0 ? undefined : await Environments.open({ ...cache, isOwner, capabilities, log, env: process.env })
   return new LocalLauncher(
-    { self, isOwner, log, root, capabilities: held, environments, serveJob, allowsMounts: allowsMounts(host), ...dependencies },
+    {
+      self,
+      isOwner,
+      log,
+      root,
+      capabilities: held,
+      environments,
+      serveJob,
+      allowsMounts: allowsMounts(host),
+      ...dependencies,
+    },
     { ...LAUNCHER_OPTIONS, diskBytesMax: diskOf(host) },
   )
 }

@@ -35,7 +35,7 @@ export function parseArguments(words: readonly string[], syntax: Syntax): Argume
     if (value && option.value === 'none') throw usageError(`--${option.name} takes no value`)
     given.push([option.name, value])
   }
-  for (let word; (word = rest.shift()) !== undefined && word !== '--'; ) {
+  for (let word; (word = rest.shift()) !== undefined && word !== '--';) {
     if (!/^-./s.test(word)) {
       operands.push(word)
       if (syntax.takesCommand) break
@@ -59,7 +59,12 @@ function longOption(written: string, { program, options, optionsNamed }: Syntax)
   const matches = optionsNamed?.(written) ?? options.filter((option) => option.name.startsWith(name))
   const option = matches.length === 1 ? matches[0] : matches.find((match) => match.name === name)
   if (option) return option
-  const guess = matches[0]?.name ?? nearest(name, options.map((known) => known.name))
+  const guess =
+    matches[0]?.name ??
+    nearest(
+      name,
+      options.map((known) => known.name),
+    )
   const hint = guess === undefined ? `see ${program} --help` : `did you mean --${guess}?`
   throw usageError(`${matches.length > 1 ? 'ambiguous' : 'unknown'} option --${written}; ${hint}`)
 }

@@ -36,7 +36,7 @@ export class SlurmCluster implements TestCluster {
   readonly directory = clusterDirectory('slurm')
   /** Whether each host has two stand-in GPUs of type `a100_40gb`. Set it before `start`. */
   hasGpus = false
-  /** Whether sacct works, which needs the packages `slurmdbd` and `mariadb-server-core`. Set it before `start`. */
+  /** Whether sacct works, which needs the packages of slurmdbd and MariaDB. Set it before `start`. */
   hasAccounting = false
   readonly #daemons = new ClusterDaemons()
 
@@ -134,10 +134,29 @@ PartitionName=short Nodes=${HOSTS[0]} MaxTime=10
   async #startAccounting(): Promise<void> {
     const [databasePort, port] = await freePorts(2)
     const [data, socket] = [this.#file('database'), this.#file('database.sock')]
-    ask('mariadb-install-db', '--no-defaults', `--datadir=${data}`, '--skip-test-db', '--skip-name-resolve', '--innodb-log-file-size=8M')
+    ask(
+      'mariadb-install-db',
+      '--no-defaults',
+      `--datadir=${data}`,
+      '--skip-test-db',
+      '--skip-name-resolve',
+      '--innodb-log-file-size=8M',
+    )
     this.#daemons.run('mariadbd', [
-      ...['--no-defaults', '--user=root', '--skip-grant-tables', '--innodb-log-file-size=8M', '--innodb-flush-log-at-trx-commit=0'],
-      ...[`--datadir=${data}`, `--socket=${socket}`, '--bind-address=127.0.0.1', `--port=${databasePort}`, `--secure-file-priv=${data}`],
+      ...[
+        '--no-defaults',
+        '--user=root',
+        '--skip-grant-tables',
+        '--innodb-log-file-size=8M',
+        '--innodb-flush-log-at-trx-commit=0',
+      ],
+      ...[
+        `--datadir=${data}`,
+        `--socket=${socket}`,
+        '--bind-address=127.0.0.1',
+        `--port=${databasePort}`,
+        `--secure-file-priv=${data}`,
+      ],
     ])
     await until('MariaDB is up', () => existsSync(socket))
     const settings = `
@@ -152,9 +171,12 @@ StoragePort=${databasePort}
 `
     writeFileSync(this.#file('slurmdbd.conf'), settings, { mode: 0o600 })
     const storage = { Type: 'accounting_storage/slurmdbd', Host: '127.0.0.1', Port: port, Pass: this.#file('munge') }
-    for (const [name, value] of Object.entries(storage)) appendFileSync(this.#file('slurm.conf'), `AccountingStorage${name}=${value}\n`)
+    for (const [name, value] of Object.entries(storage))
+      appendFileSync(this.#file('slurm.conf'), `AccountingStorage${name}=${value}\n`)
     this.#daemons.run('slurmdbd', ['-D'])
-    await until(`slurmdbd is up (logs: ${this.directory})`, () => outputMatches(/Cluster/, 'sacctmgr', 'list', 'cluster'))
+    await until(`slurmdbd is up (logs: ${this.directory})`, () =>
+      outputMatches(/Cluster/, 'sacctmgr', 'list', 'cluster'),
+    )
   }
 
   #file(name: string): string {

@@ -18,7 +18,9 @@ export async function mountedFields({ output }: FolderContext, job: FolderJob): 
   if (!mount) return undefined
   const obstacle = isSystemDirectory(mount.directory)
     ? `nodes cannot mount it at ${mount.directory}`
-    : stage.in.some((name) => name === container) ? 'its image is one of its files' : obstacleIn(job)
+    : stage.in.some((name) => name === container)
+      ? 'its image is one of its files'
+      : obstacleIn(job)
   if (obstacle !== undefined) {
     output?.progress(`${directory} is in a mounted volume, but the job gets a copy: ${obstacle}`, 'warning')
     return undefined
@@ -41,7 +43,8 @@ export async function inPlaceFields(context: FolderContext, job: FolderJob): Pro
   if (shared === undefined) return undefined
   const { signer: user } = await context.sign(SEND_FOLDER_ACTION, {})
   const stage = { directory: shared.directory, shared: { name: shared.name, user } }
-  const obstacle = obstacleInView(job) ?? obstacleIn(job) ?? (await obstacleInGrid(context, mergeFields(job.raw, { stage })))
+  const obstacle =
+    obstacleInView(job) ?? obstacleIn(job) ?? (await obstacleInGrid(context, mergeFields(job.raw, { stage })))
   if (obstacle === undefined) {
     context.output?.progress(`running in place: ${job.directory} is on a shared file system`)
     return stage
@@ -55,7 +58,9 @@ export async function inPlaceFields(context: FolderContext, job: FolderJob): Pro
 
 function obstacleInView({ description: { isolate, container, mounts } }: FolderJob): string | undefined {
   if (isolate || container !== undefined) return 'isolated units and containers cannot see it'
-  return mounts?.some(({ directory }) => !directory.startsWith('/')) ? 'it mounts a volume at a relative path' : undefined
+  return mounts?.some(({ directory }) => !directory.startsWith('/'))
+    ? 'it mounts a volume at a relative path'
+    : undefined
 }
 
 function obstacleIn({ description, inputs, directory }: FolderJob): string | undefined {

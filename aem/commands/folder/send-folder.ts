@@ -33,7 +33,9 @@ export async function sendFolder(context: FolderContext, job: FolderJob): Promis
   const inputs = inputsOf(job)
   try {
     const inPlace = await inPlaceFields(context, job)
-    return { stage: inPlace ?? { directory: job.directory, snapshot: { ...(await new Upload(context, job, inputs).run()) } } }
+    return {
+      stage: inPlace ?? { directory: job.directory, snapshot: { ...(await new Upload(context, job, inputs).run()) } },
+    }
   } catch (cause) {
     if (context.signal?.aborted)
       throw new RoostError('CANCELLED', 'interrupted before the job was submitted', {

@@ -33,7 +33,11 @@ export async function planFile(
   if (file === '-' && options.eachLine === '-')
     throw new RoostError('USAGE', 'the job file and --each-line cannot both be standard input')
   // Expand --each first, because a script's output file names depend on whether it is an array.
-  const overrides = await expandItems({ ...jobFieldsOf(options), ...startFieldsOf(options), ...options.foreground }, process.cwd(), known)
+  const overrides = await expandItems(
+    { ...jobFieldsOf(options), ...startFieldsOf(options), ...options.foreground },
+    process.cwd(),
+    known,
+  )
   const { args = [], sbatch = [], wrap } = options
   const jobs = await readSubmittedJobs(context, file, {
     overrides: overrides.raw,

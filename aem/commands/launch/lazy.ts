@@ -8,6 +8,9 @@ export async function loadSubmit(): Promise<typeof submit> {
 }
 
 /** Loads what another command needs to run a script in the foreground. */
-export async function loadForeground(): Promise<{ planFile: typeof planFile; runInForeground: typeof runInForeground }> {
+export async function loadForeground(): Promise<{
+  planFile: typeof planFile
+  runInForeground: typeof runInForeground
+}> {
   return { ...(await import('./file-plans.ts')), ...(await import('./follow.ts')) }
 }

@@ -28,7 +28,12 @@ type Announce = (id: string, options: NonNullable<JobText['flags']>) => void | P
  * is validated first. If a submission then fails, the earlier jobs are cancelled, unless `--key` is given. `--dry-run`
  * only shows the jobs.
  */
-export async function submit(context: CommandContext, file: string, flags: SubmitOptions = {}, announce: Announce = (id, { parsable }) => context.output.line(parsable ? String(jobNumberOf(id)) : id)): Promise<void> {
+export async function submit(
+  context: CommandContext,
+  file: string,
+  flags: SubmitOptions = {},
+  announce: Announce = (id, { parsable }) => context.output.line(parsable ? String(jobNumberOf(id)) : id),
+): Promise<void> {
   const planned = await planFile(context, file, flags)
   const jobs = [...planned.keys()]
   const options = { ...jobs[0]?.flags, ...flags }
@@ -58,8 +63,7 @@ export async function submit(context: CommandContext, file: string, flags: Submi
     rawOf: ({ raw }) => withLogins(raw, options),
     submissionOf,
   })
-  for (const { id } of jobs.map((job) => accepted.get(job)!))
-    await announce(id, options)
+  for (const { id } of jobs.map((job) => accepted.get(job)!)) await announce(id, options)
   let status = 0
   for (const [job, submitted] of options.wait ? accepted : []) {
     const finished = await finishJob(context, submitted.id, job.description)

@@ -23,8 +23,11 @@ export const sacctmgr: Tool = {
   options: optionsIn('associations/s help/h noheader/n parsable/p parsable2/P'),
   async run(context, args) {
     if (!/^(list|show) (user|account|assoc|cluster)/i.test(args.operands.join(' ')))
-      throw usageError('only `list user`, `account`, `association` and `cluster` are available; manage members with `roost vo`')
-    const format = args.operands.find((word) => /^format=/i.test(word))?.slice('format='.length) ?? 'Cluster,Account,User'
+      throw usageError(
+        'only `list user`, `account`, `association` and `cluster` are available; manage members with `roost vo`',
+      )
+    const format =
+      args.operands.find((word) => /^format=/i.test(word))?.slice('format='.length) ?? 'Cluster,Account,User'
     await printColumns(context, args, columnsOf(format.split(','), FIELDS), accounts())
   },
 }
@@ -32,5 +35,6 @@ export const sacctmgr: Tool = {
 export const sshare: Tool = {
   program: 'sshare',
   options: optionsIn('format/o= noheader/n parsable/p parsable2/P Users/U'),
-  run: (context, args) => printColumns(context, args, columnsOf(listOf(args, 'format') ?? ['Account%-20', 'User'], FIELDS), accounts()),
+  run: (context, args) =>
+    printColumns(context, args, columnsOf(listOf(args, 'format') ?? ['Account%-20', 'User'], FIELDS), accounts()),
 }

@@ -15,7 +15,11 @@ interface EnvOptions {
 }
 
 /** `roost slurm env`: prints a PATH that starts with a directory of scripts, one for each of Slurm's commands. */
-export function printEnvironment({ output, stateDir }: CommandContext, names: readonly string[], options: EnvOptions): void {
+export function printEnvironment(
+  { output, stateDir }: CommandContext,
+  names: readonly string[],
+  options: EnvOptions,
+): void {
   const directory = options.unset ? undefined : writeCommands(stateDir, names, options)
   const path = [directory, withoutSlurmCommands(process.env['PATH'] ?? '')].filter(Boolean).join(':')
   output.write('stdout', Buffer.from(`export PATH=${quote(path)}\n`))
@@ -25,7 +29,11 @@ export function printEnvironment({ output, stateDir }: CommandContext, names: re
 }
 
 /** Writes the scripts and returns their directory. Each installation and choice of daemon has its own. */
-function writeCommands(stateDir: string | undefined, names: readonly string[], { data, config, context }: EnvOptions): string {
+function writeCommands(
+  stateDir: string | undefined,
+  names: readonly string[],
+  { data, config, context }: EnvOptions,
+): string {
   if (stateDir === undefined || stateDir.includes(':'))
     throw new RoostError('USAGE', `the state directory ${stateDir ?? ''} cannot be put on the PATH`, {
       hint: 'set XDG_STATE_HOME to a directory without a colon in its path',
@@ -35,8 +43,13 @@ function writeCommands(stateDir: string | undefined, names: readonly string[], {
     ...(data ? [`--data=${resolve(data)}`] : []),
     ...(config ? [`--config=${resolve(config)}`] : []),
     ...(context ? [`--context=${context}`] : []),
-  ].map(quote).join(' ')
-  const directory = resolve(stateDir, COMMANDS_DIRECTORY_PREFIX + createHash('sha256').update(roost).digest('hex').slice(0, 8))
+  ]
+    .map(quote)
+    .join(' ')
+  const directory = resolve(
+    stateDir,
+    COMMANDS_DIRECTORY_PREFIX + createHash('sha256').update(roost).digest('hex').slice(0, 8),
+  )
   try {
     mkdirSync(directory, { recursive: true, mode: 0o700 })
     for (const name of names) {

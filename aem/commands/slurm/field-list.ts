@@ -27,9 +27,16 @@ export function columnsOf<Row>(items: readonly string[], fields: ListFields<Row>
 }
 
 /** Prints rows as a table, or with `--parsable` or `--parsable2`, separated by `|`. */
-export async function printColumns<Row>({ output }: CommandContext, { options }: Arguments, columns: readonly Column<Row>[], rows: readonly Row[]): Promise<void> {
+export async function printColumns<Row>(
+  { output }: CommandContext,
+  { options }: Arguments,
+  columns: readonly Column<Row>[],
+  rows: readonly Row[],
+): Promise<void> {
   const headings = columns.map(({ heading }) => heading)
-  const lines = await mapBatches(rows, (row) => Promise.all(columns.map(async ({ read }) => String((await read(row)) ?? ''))))
+  const lines = await mapBatches(rows, (row) =>
+    Promise.all(columns.map(async ({ read }) => String((await read(row)) ?? ''))),
+  )
   output.document({ rows: lines.map((cells) => Object.fromEntries(cells.map((cell, at) => [headings[at], cell]))) })
   const hasHeader = !options.has('noheader')
   if (options.has('parsable') || options.has('parsable2')) {

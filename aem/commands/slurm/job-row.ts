@@ -1,5 +1,13 @@
 import type { CommandContext } from '../../../overlay/contract/index.ts'
-import { EXIT_CODES, isFinal, jobNumberOf, parseElementId, SIGNAL_NUMBERS, submittedIdOf, type JobState } from '../../protocol/index.ts'
+import {
+  EXIT_CODES,
+  isFinal,
+  jobNumberOf,
+  parseElementId,
+  SIGNAL_NUMBERS,
+  submittedIdOf,
+  type JobState,
+} from '../../protocol/index.ts'
 import type { Job, JobSummary } from '../../service/index.ts'
 import { findJob, readingHeaders, requestJson } from '../client/index.ts'
 import { SLURM_STATES, type SlurmState } from './states.ts'
@@ -130,7 +138,9 @@ export class JobRow {
   }
 
   /** Returns what the job asked for, or undefined if it is another member's. */
-  async request(): Promise<{ cpus: number; tasks: number; memoryBytes: number; limitMs: number | undefined } | undefined> {
+  async request(): Promise<
+    { cpus: number; tasks: number; memoryBytes: number; limitMs: number | undefined } | undefined
+  > {
     const description = await this.description()
     if (!description) return undefined
     const { nodes, cores, tasks, limits, memoryBytes = limits.memoryBytes ?? 0 } = description
@@ -169,5 +179,8 @@ export class JobRow {
 }
 
 const END_REASONS: Partial<Record<SlurmState, string>> = {
-  FAILED: 'NonZeroExitCode', TIMEOUT: 'TimeLimit', NODE_FAIL: 'NodeDown', OUT_OF_MEMORY: 'OutOfMemory',
+  FAILED: 'NonZeroExitCode',
+  TIMEOUT: 'TimeLimit',
+  NODE_FAIL: 'NodeDown',
+  OUT_OF_MEMORY: 'OutOfMemory',
 }

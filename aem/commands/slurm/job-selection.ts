@@ -42,30 +42,46 @@ export function filtersOf(args: Arguments): Selection {
  * Returns the selected jobs, oldest first, and the ids that name no job. Throws if part of the answer is unavailable,
  * because engines take a job that is not listed for one that has ended.
  */
-export async function selectJobs(context: CommandContext, selection: Selection): Promise<{ rows: JobRow[]; unknown: string[] }> {
+export async function selectJobs(
+  context: CommandContext,
+  selection: Selection,
+): Promise<{ rows: JobRow[]; unknown: string[] }> {
   const { ids, users, names, nodes, states } = selection
   const listing = await openListing(context)
   const isMe = (user: string): boolean => [userName(), process.env['USER'], String(process.getuid?.())].includes(user)
-  const owners = users && (await mapBatches(users, async (user) => (isMe(user) ? listing.me : resolveMemberId(context, user))))
-  const { jobs, unknown } = ids ? await findJobs(context, ids) : { jobs: await listJobs(context, selection, owners), unknown: [] }
+  const owners =
+    users && (await mapBatches(users, async (user) => (isMe(user) ? listing.me : resolveMemberId(context, user))))
+  const { jobs, unknown } = ids
+    ? await findJobs(context, ids)
+    : { jobs: await listJobs(context, selection, owners), unknown: [] }
   const matching = jobs
     .filter(({ owner, name }) => (owners?.includes(owner) ?? true) && (names?.includes(name) ?? true))
     .toSorted((one, other) => one.submittedAtMs - other.submittedAtMs)
   const rows = (await mapBatches(matching, (job) => rowsOf(listing, job, selection))).flat()
   const areSelected = await mapBatches(
     rows,
-    async (row) => (!states || states.includes(await row.state())) && (!nodes || (await row.nodes()).some((node) => nodes.includes(node))),
+    async (row) =>
+      (!states || states.includes(await row.state())) &&
+      (!nodes || (await row.nodes()).some((node) => nodes.includes(node))),
   )
   return { rows: rows.filter((_, index) => areSelected[index]), unknown }
 }
 
 /** Applies an action to every job, even if it fails for some, and then throws one error for all failures. */
-export async function actOnJobs(context: CommandContext, selection: Selection, act: (row: JobRow) => Promise<unknown>): Promise<void> {
+export async function actOnJobs(
+  context: CommandContext,
+  selection: Selection,
+  act: (row: JobRow) => Promise<unknown>,
+): Promise<void> {
   const { rows, unknown } = await selectJobs(context, selection)
   const errors = unknown.map(invalidJob)
   await mapBatches(rows, (row) => act(row).catch((thrown: unknown) => errors.push(asRoostError(thrown))))
   const [first] = errors
-  if (first) throw new RoostError(first.code, errors.map(({ message }) => message).join('; '), { hint: first.hint, certain: first.certain })
+  if (first)
+    throw new RoostError(first.code, errors.map(({ message }) => message).join('; '), {
+      hint: first.hint,
+      certain: first.certain,
+    })
   context.output.document({ jobs: rows.map(({ id, number }) => ({ id, number })) })
 }
 
@@ -75,7 +91,10 @@ export function invalidJob(id: string): RoostError {
 }
 
 /** Maps items in order, a few at a time. */
-export async function mapBatches<Item, Result>(items: readonly Item[], map: (item: Item) => Promise<Result>): Promise<Result[]> {
+export async function mapBatches<Item, Result>(
+  items: readonly Item[],
+  map: (item: Item) => Promise<Result>,
+): Promise<Result[]> {
   const results: Result[] = []
   for (let start = 0; start < items.length; start += REQUESTS_AT_ONCE)
     results.push(...(await Promise.all(items.slice(start, start + REQUESTS_AT_ONCE).map(map))))
@@ -99,9 +118,13 @@ async function openListing(context: CommandContext): Promise<Listing> {
   }
 }
 
-async function findJobs(context: CommandContext, lists: readonly string[]): Promise<{ jobs: Job[]; unknown: string[] }> {
+async function findJobs(
+  context: CommandContext,
+  lists: readonly string[],
+): Promise<{ jobs: Job[]; unknown: string[] }> {
   const text = lists.join(',').replaceAll(/%\d+(?=\])|_\*/g, '')
-  if (!/^[\w\s,[\]-]*$/.test(text)) throw usageError(`Invalid job id specified: ${text}; expected NUMBER, NUMBER_INDEX or NUMBER_[1-5]`)
+  if (!/^[\w\s,[\]-]*$/.test(text))
+    throw usageError(`Invalid job id specified: ${text}; expected NUMBER, NUMBER_INDEX or NUMBER_[1-5]`)
   const ids = [...new Set(expandHostList(text))]
   const found = await mapBatches(ids, async (id) => {
     const { submitted } = splitElement(id)
@@ -115,9 +138,16 @@ async function findJobs(context: CommandContext, lists: readonly string[]): Prom
   return { jobs: found.filter((job) => job !== undefined), unknown: ids.filter((_, index) => !found[index]) }
 }
 
-async function listJobs(context: CommandContext, { endedSinceMs }: Selection, owners: readonly string[] = []): Promise<(Job | JobSummary)[]> {
+async function listJobs(
+  context: CommandContext,
+  { endedSinceMs }: Selection,
+  owners: readonly string[] = [],
+): Promise<(Job | JobSummary)[]> {
   const user = owners.length === 1 ? `&user=${owners[0]}` : ''
-  const list = await requestJson<JobList>(context, `/jobs?reserved=false&details=true&limit=${JOBS_COUNT_MAX}&all=${endedSinceMs !== undefined}${user}`)
+  const list = await requestJson<JobList>(
+    context,
+    `/jobs?reserved=false&details=true&limit=${JOBS_COUNT_MAX}&all=${endedSinceMs !== undefined}${user}`,
+  )
   requireCoverage(context, list, 'the job list')
   const jobs = list.jobs.filter(({ endedAtMs = Infinity }) => endedAtMs >= (endedSinceMs ?? 0))
   if (!list.isWhole && jobs.length === list.jobs.length)
@@ -130,7 +160,10 @@ async function rowsOf(listing: Listing, listed: Job | JobSummary, { arrays, stat
   if (arrays === 'whole' || !('array' in job) || !job.array) return [new JobRow(listing, job)]
   const { id } = job
   const parts = job.array.groups
-    .filter(({ state }) => !states || states.includes(SLURM_STATES[state]) || (state === 'failed' && states.includes('OUT_OF_MEMORY')))
+    .filter(
+      ({ state }) =>
+        !states || states.includes(SLURM_STATES[state]) || (state === 'failed' && states.includes('OUT_OF_MEMORY')),
+    )
     .flatMap(({ state, indexes }) =>
       !arrays && (state === 'queued' || (state === 'cancelled' && job.startedAtMs === undefined && job.state === state))
         ? [{ id, state, indexes, index: Infinity }]

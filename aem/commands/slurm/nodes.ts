@@ -20,13 +20,18 @@ export interface SlurmNode {
 
 /** Lists the nodes that offer to run jobs, and those of the home cell that are down or take none, by name. */
 export async function listNodes(context: CommandContext): Promise<SlurmNode[]> {
-  const [offers, known] = await Promise.all([requestJson<{ nodes: Attributes[] }>(context, '/offers'), fetchNodes(context)])
+  const [offers, known] = await Promise.all([
+    requestJson<{ nodes: Attributes[] }>(context, '/offers'),
+    fetchNodes(context),
+  ])
   const offering = new Set(offers.nodes.map((attributes) => attributes['Name']))
   return [
     ...offers.nodes.map((attributes) => nodeOf(attributes)),
     ...known
       .filter(({ name, state }) => state !== 'left' && !offering.has(name))
-      .map(({ name, state, attributes }) => nodeOf({ ...attributes, Name: name }, state === 'alive' ? 'drained' : 'down')),
+      .map(({ name, state, attributes }) =>
+        nodeOf({ ...attributes, Name: name }, state === 'alive' ? 'drained' : 'down'),
+      ),
   ].toSorted((one, other) => one.name.localeCompare(other.name, 'en', { numeric: true }))
 }
 

@@ -49,15 +49,27 @@ function namedColumn<Row>(item: string, fields: Fields<Row>): Format<Row> {
   const [, name = '', dot, width = NAMED_WIDTH, suffix = ''] = /^([^:]*)(?::(\.?)(\d{0,4})(.*))?$/s.exec(item) ?? []
   const field = Object.values(fields).find(([known]) => known.toLowerCase() === name.toLowerCase())
   if (field) return [{ field, width: Number(width), isRightAligned: dot === '.' }, suffix]
-  throw usageError(`the field ${name} is not available; use ${Object.values(fields).map(([known]) => known).join(', ')}`)
+  throw usageError(
+    `the field ${name} is not available; use ${Object.values(fields)
+      .map(([known]) => known)
+      .join(', ')}`,
+  )
 }
 
 /** Prints rows. As in Slurm, a value that is wider than its column is cut off. */
-export async function printFormatted<Row>({ output }: CommandContext, { options }: Arguments, format: Format<Row>, rows: readonly Row[]): Promise<void> {
+export async function printFormatted<Row>(
+  { output }: CommandContext,
+  { options }: Arguments,
+  format: Format<Row>,
+  rows: readonly Row[],
+): Promise<void> {
   const columns = format.filter((part) => typeof part !== 'string')
   const records = await mapBatches(rows, async (row) => {
     const record: Record<string, string> = {}
-    for (const { field: [name, , read] } of columns) record[name] = String((await read(row)) ?? 'N/A')
+    for (const {
+      field: [name, , read],
+    } of columns)
+      record[name] = String((await read(row)) ?? 'N/A')
     return record
   })
   output.document({ rows: records })
@@ -66,9 +78,12 @@ export async function printFormatted<Row>({ output }: CommandContext, { options 
   const printers = format.map((part) => {
     if (typeof part === 'string') return () => part
     const [name] = part.field
-    const width = part.width === 'fit' ? lines.reduce((most, line) => Math.max(most, line[name]?.length ?? 0), 0) : part.width
-    return ({ [name]: value = '' }: Record<string, string>) => value.slice(0, width || undefined)[part.isRightAligned ? 'padStart' : 'padEnd'](width)
+    const width =
+      part.width === 'fit' ? lines.reduce((most, line) => Math.max(most, line[name]?.length ?? 0), 0) : part.width
+    return ({ [name]: value = '' }: Record<string, string>) =>
+      value.slice(0, width || undefined)[part.isRightAligned ? 'padStart' : 'padEnd'](width)
   })
   if (options.has('long') && !options.has('noheader')) output.line(dateLine())
-  for (const line of options.has('noheader') ? records : lines) output.line(printers.map((print) => print(line)).join(''))
+  for (const line of options.has('noheader') ? records : lines)
+    output.line(printers.map((print) => print(line)).join(''))
 }

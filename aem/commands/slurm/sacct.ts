@@ -20,7 +20,8 @@ interface Line {
 
 export const sacct: Tool = {
   program: 'sacct',
-  options: optionsIn(`accounts/A= allclusters/L allocations/X allusers/a array brief/b delimiter= endtime/E= fields= format/o=
+  options:
+    optionsIn(`accounts/A= allclusters/L allocations/X allusers/a array brief/b delimiter= endtime/E= fields= format/o=
     help/h helpformat/e jobs/j= local name= nodelist/N= noheader/n parsable/p parsable2/P partition/r= starttime/S= state/s=
     uid= users/u=`),
   async run(context, args) {
@@ -40,7 +41,9 @@ export const sacct: Tool = {
       endedSinceMs: sinceMs,
       arrays: options.has('array') ? 'expanded' : undefined,
     })
-    const inPeriod = rows.filter(({ listed: { submittedAtMs, endedAtMs = Infinity } }) => submittedAtMs <= untilMs && endedAtMs >= sinceMs)
+    const inPeriod = rows.filter(
+      ({ listed: { submittedAtMs, endedAtMs = Infinity } }) => submittedAtMs <= untilMs && endedAtMs >= sinceMs,
+    )
     const isStepsOnly = ids?.every((id) => id.endsWith('.batch')) && !options.has('allocations')
     const lines = await mapBatches(inPeriod, async (row) => [
       ...(isStepsOnly ? [] : [{ row, isStep: false }]),
@@ -54,15 +57,26 @@ function timeOf({ options }: Arguments, name: string): number | undefined {
   const text = options.get(name)
   if (text === undefined) return undefined
   // A time of day is today's, and a date without a year is this year's; sbatch would take their next occurrence.
-  const dated = /^(\d\d?:|midnight|noon)/i.test(text) ? `today ${text}` : text.replace(/^\d\d[/.]?\d\d(?=$|-\d\d:)/, `$&/${new Date().getFullYear() % 100}`)
+  const dated = /^(\d\d?:|midnight|noon)/i.test(text)
+    ? `today ${text}`
+    : text.replace(/^\d\d[/.]?\d\d(?=$|-\d\d:)/, `$&/${new Date().getFullYear() % 100}`)
   const timeMs = parseSlurmTime(dated, Date.now())
   if (timeMs === undefined) throw usageError(`--${name}=${text}: expected a time such as 2027-01-31T16:00 or now-2days`)
   return timeMs
 }
 
-const ofBoth = (read: Read<JobRow>): Read<Line> => ({ row }) => read(row)
-const ofJob = (read: Read<JobRow>): Read<Line> => ({ row, isStep }) => (isStep ? '' : read(row))
-const ofStep = (read: Read<JobRow>): Read<Line> => ({ row, isStep }) => (isStep ? read(row) : '')
+const ofBoth =
+  (read: Read<JobRow>): Read<Line> =>
+  ({ row }) =>
+    read(row)
+const ofJob =
+  (read: Read<JobRow>): Read<Line> =>
+  ({ row, isStep }) =>
+    isStep ? '' : read(row)
+const ofStep =
+  (read: Read<JobRow>): Read<Line> =>
+  ({ row, isStep }) =>
+    isStep ? read(row) : ''
 const cpus = ofBoth(async (row) => (await row.request())?.cpus)
 
 const FIELDS: ListFields<Line> = {

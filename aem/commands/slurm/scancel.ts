@@ -12,12 +12,15 @@ import { listOf, type Tool } from './tool.ts'
 export const scancel: Tool = {
   program: 'scancel',
   operands: '[JOB[_INDEX]...]',
-  options: optionsIn('account/A= batch/b full/f jobname= me name/n= nodelist/w= partition/p= quiet/Q signal/s= state/t= users/u='),
+  options: optionsIn(
+    'account/A= batch/b full/f jobname= me name/n= nodelist/w= partition/p= quiet/Q signal/s= state/t= users/u=',
+  ),
   async run(context, args) {
     const { options, operands } = args
     const [filters, states, groups] = [filtersOf(args), listOf(args, 'state'), listOf(args, 'partition', 'account')]
     const ids = operands.length > 0 ? operands : undefined
-    if (![ids, states, groups, ...Object.values(filters)].some((list) => list?.length)) throw usageError('No job identification provided')
+    if (![ids, states, groups, ...Object.values(filters)].some((list) => list?.length))
+      throw usageError('No job identification provided')
     // Ignoring the filter, as squeue does, would cancel more jobs than the user means.
     if (groups?.some((name) => name !== CLUSTER_NAME))
       throw usageError(`every job's partition and account is ${CLUSTER_NAME}; select jobs by number, --name or --state`)
@@ -43,7 +46,12 @@ export const scancel: Tool = {
 }
 
 /** Signals only a job's script, or only the tasks of its steps. The daemon cannot tell them apart, but the unit can. */
-async function signalPart(context: CommandContext, row: JobRow, signal: string, part: 'script' | 'tasks'): Promise<void> {
+async function signalPart(
+  context: CommandContext,
+  row: JobRow,
+  signal: string,
+  part: 'script' | 'tasks',
+): Promise<void> {
   if ((await row.state()) === 'SUSPENDED')
     throw new RoostError('CONFLICT', `job ${row.number} is suspended`, { hint: 'resume it first, or use --full' })
   const { Session } = await loadExec()

@@ -23,12 +23,21 @@ export const scontrol: Tool = {
   async run(context, { options, operands }) {
     const [verb = '', ...words] = operands
     const action = ACTIONS.find((name) => name === verb.toLowerCase().replace('uhold', 'hold'))
-    if (action && words.length > 0) return act(context, action, words.map((word) => word.replace(/^job(id)?=/i, '')))
+    if (action && words.length > 0)
+      return act(
+        context,
+        action,
+        words.map((word) => word.replace(/^job(id)?=/i, '')),
+      )
     if (verb === 'ping')
-      return printLines(context, [`Slurmctld(primary) at ${(await fetchNode(context, await context.node())).name} is UP`])
+      return printLines(context, [
+        `Slurmctld(primary) at ${(await fetchNode(context, await context.node())).name} is UP`,
+      ])
     const [entity = '', name] = verb.toLowerCase() === 'show' ? words.flatMap((word) => word.split('=')) : []
     const subject = entity.toLowerCase()
-    const lines = /^conf(ig)?$/.test(subject) ? configuration() : showHosts(subject, name ?? process.env['SLURM_JOB_NODELIST'] ?? '')
+    const lines = /^conf(ig)?$/.test(subject)
+      ? configuration()
+      : showHosts(subject, name ?? process.env['SLURM_JOB_NODELIST'] ?? '')
     if (lines) return printLines(context, lines)
     const entries = await entriesOf(context, subject, name)
     if (!entries) throw usageError(`\`${['scontrol', ...operands].join(' ')}\` is not available; use ${USAGE}`)
@@ -39,7 +48,9 @@ export const scontrol: Tool = {
 function act(context: CommandContext, action: (typeof ACTIONS)[number], ids: readonly string[]): Promise<void> {
   return actOnJobs(context, { ids, arrays: 'whole' }, async ({ id, number, hasEnded }) => {
     if (!hasEnded) return sendJobAction(context, action, { id })
-    throw new RoostError('CONFLICT', `job ${number} has already finished`, { hint: `run it again with \`roost rerun ${number}\`` })
+    throw new RoostError('CONFLICT', `job ${number} has already finished`, {
+      hint: `run it again with \`roost rerun ${number}\``,
+    })
   })
 }
 
@@ -47,7 +58,11 @@ function printEntries({ output }: CommandContext, entries: readonly Entry[], isO
   output.document({ rows: entries.map((entry) => Object.assign({}, ...entry)) })
   for (const entry of entries) {
     const lines = entry
-      .map((pairs) => Object.entries(pairs).flatMap(([key, value]) => (value === undefined ? [] : `${key}=${value}`)).join(' '))
+      .map((pairs) =>
+        Object.entries(pairs)
+          .flatMap(([key, value]) => (value === undefined ? [] : `${key}=${value}`))
+          .join(' '),
+      )
       .filter(Boolean)
     output.line(isOneLine ? lines.join(' ') : `${lines.join('\n   ')}\n`)
   }
@@ -64,12 +79,22 @@ function configuration(): string[] {
     SelectType: 'select/cons_tres',
     SLURM_VERSION,
   }
-  return [`Configuration data as of ${timestamp(Date.now())}`, ...Object.entries(settings).map(([key, value]) => `${key.padEnd(23)} = ${value}`)]
+  return [
+    `Configuration data as of ${timestamp(Date.now())}`,
+    ...Object.entries(settings).map(([key, value]) => `${key.padEnd(23)} = ${value}`),
+  ]
 }
 
-async function entriesOf(context: CommandContext, subject: string, name: string | undefined): Promise<Entry[] | undefined> {
+async function entriesOf(
+  context: CommandContext,
+  subject: string,
+  name: string | undefined,
+): Promise<Entry[] | undefined> {
   if (/^job(s|id)?$/.test(subject)) {
-    const { rows, unknown } = await selectJobs(context, name === undefined ? { endedSinceMs: Date.now() - MIN_JOB_AGE_MS } : { ids: [name] })
+    const { rows, unknown } = await selectJobs(
+      context,
+      name === undefined ? { endedSinceMs: Date.now() - MIN_JOB_AGE_MS } : { ids: [name] },
+    )
     if (unknown.length > 0) throw invalidJob(unknown.join(','))
     if (rows.length === 0) context.output.line('No jobs in the system')
     return mapBatches(rows, jobEntry)
@@ -86,7 +111,13 @@ async function entriesOf(context: CommandContext, subject: string, name: string 
 }
 
 async function jobEntry(row: JobRow): Promise<Entry> {
-  const [indexes, request, description, nodes, times] = await Promise.all([row.indexes(), row.request(), row.description(), row.nodes(), row.times()])
+  const [indexes, request, description, nodes, times] = await Promise.all([
+    row.indexes(),
+    row.request(),
+    row.description(),
+    row.nodes(),
+    row.times(),
+  ])
   return [
     { JobId: row.number, ArrayJobId: indexes && row.arrayNumber, ArrayTaskId: indexes, JobName: row.listed.name },
     { UserId: row.user === userName() ? `${row.user}(${process.getuid?.()})` : row.user },
@@ -99,7 +130,12 @@ async function jobEntry(row: JobRow): Promise<Entry> {
     { Partition: CLUSTER_NAME },
     { NodeList: nodes.join(',') },
     { BatchHost: nodes[0] },
-    { NumNodes: await row.nodesCount(), NumCPUs: request?.cpus, NumTasks: request?.tasks, 'CPUs/Task': description && (description.tasks?.cores ?? 1) },
+    {
+      NumNodes: await row.nodesCount(),
+      NumCPUs: request?.cpus,
+      NumTasks: request?.tasks,
+      'CPUs/Task': description && (description.tasks?.cores ?? 1),
+    },
     { MinMemoryNode: request && memoryText(request.memoryBytes) },
     { WorkDir: await row.workDir() },
     { Comment: row.listed.labels['comment'] },

@@ -9,24 +9,32 @@ type Group = readonly SlurmNode[]
 
 export const sinfo: Tool = {
   program: 'sinfo',
-  options: optionsIn('all/a exact/e format/o= Format/O= local long/l Node/N nodes/n= noheader/h partition/p= states/t= summarize/s'),
+  options: optionsIn(
+    'all/a exact/e format/o= Format/O= local long/l Node/N nodes/n= noheader/h partition/p= states/t= summarize/s',
+  ),
   async run(context, args) {
     const { options } = args
     const format = formatOf(args, FIELDS, defaultFormat(options))
     const names = options.has('nodes') ? expandHostList(options.get('nodes') ?? '') : undefined
     const states = listOf(args, 'states')?.flatMap(statesNamed)
-    const nodes = (await listNodes(context)).filter(({ name, state }) => (names?.includes(name) ?? true) && (states?.includes(state) ?? true))
+    const nodes = (await listNodes(context)).filter(
+      ({ name, state }) => (names?.includes(name) ?? true) && (states?.includes(state) ?? true),
+    )
     // Nodes share a line unless they differ in one of these fields. Sizes are otherwise shown as a minimum, as in `8+`.
     const separating = Array.from(options.has('exact') ? 'fGnTtcdemO' : 'fGnTt', (letter) => FIELDS[letter])
-    const readers = format.flatMap((part) => (typeof part !== 'string' && separating.includes(part.field) ? [part.field[2]] : []))
-    const groups = Map.groupBy(nodes, (node) => (options.has('Node') ? node : JSON.stringify(readers.map((read) => read([node])))))
+    const readers = format.flatMap((part) =>
+      typeof part !== 'string' && separating.includes(part.field) ? [part.field[2]] : [],
+    )
+    const groups = Map.groupBy(nodes, (node) =>
+      options.has('Node') ? node : JSON.stringify(readers.map((read) => read([node]))),
+    )
     await printFormatted(context, args, format, groups.size > 0 || options.has('Node') ? [...groups.values()] : [[]])
   },
 }
 
 function defaultFormat(options: ReadonlyMap<string, string>): string {
   if (options.has('summarize')) return '%#P %.5a %.10l %.16F %N'
-  if (options.has('Node')) return options.has('long') ? '%#N %.6D %.9P %.11T %4c %.6m %.8d %.8f' : '%#N %.6D %.9P %6t'
+  if (options.has('Node')) return options.has('long') ? '%#N  %.6D %.9P %.11T %4c %.6m %.8d %.8f' : '%#N  %.6D %.9P %6t'
   if (options.has('long')) return '%#P %.5a %.10l %.6D %.11T %N'
   return process.env['SINFO_FORMAT'] || '%#P %.5a %.10l %.6D %.6t %N'
 }
@@ -78,6 +86,8 @@ function nodeCounts(nodes: Group): number[] {
 function cpuCounts(nodes: Group): string {
   const sum = (count: (node: SlurmNode) => number): number => nodes.reduce((total, node) => total + count(node), 0)
   const [all, allocated] = [sum(({ cpus }) => cpus), sum(({ allocatedCpus }) => allocatedCpus)]
-  const idle = sum(({ state, cpus, allocatedCpus }) => (state === 'idle' || state === 'mixed' ? cpus - allocatedCpus : 0))
+  const idle = sum(({ state, cpus, allocatedCpus }) =>
+    state === 'idle' || state === 'mixed' ? cpus - allocatedCpus : 0,
+  )
   return [allocated, idle, all - allocated - idle, all].join('/')
 }

@@ -11,14 +11,22 @@ const LONG_FORMAT = '%.18i %.9P %.8j %.8u %.8T %.10M %.9l %.6D %R'
 
 export const squeue: Tool = {
   program: 'squeue',
-  options: optionsIn(`account/A= all/a array/r format/o= Format/O= jobs/j= local long/l me name/n= nodelist/w= noheader/h
+  options:
+    optionsIn(`account/A= all/a array/r format/o= Format/O= jobs/j= local long/l me name/n= nodelist/w= noheader/h
     partition/p= qos/q= sort/S= states/t= users/u=`),
   async run(context, args) {
     const { options } = args
-    const format = formatOf(args, FIELDS, options.has('long') ? LONG_FORMAT : process.env['SQUEUE_FORMAT'] || DEFAULT_FORMAT)
+    const format = formatOf(
+      args,
+      FIELDS,
+      options.has('long') ? LONG_FORMAT : process.env['SQUEUE_FORMAT'] || DEFAULT_FORMAT,
+    )
     const ids = listOf(args, 'jobs')
     const states = parseStates(listOf(args, 'states') ?? ACTIVE_STATES)
-    const { rows, unknown: [unknown] } = await selectJobs(context, {
+    const {
+      rows,
+      unknown: [unknown],
+    } = await selectJobs(context, {
       ...filtersOf(args),
       ids,
       states,
@@ -77,7 +85,10 @@ async function sorted(rows: readonly JobRow[], keys: readonly string[]): Promise
   for (const key of keys.toReversed()) {
     const letter = key.replace(/^[+-]/, '').replace('p', 'Q')
     const [, , read] = fieldOf(letter, FIELDS)
-    const keyed = await mapBatches(result, async (row) => ({ row, text: String(await (SORT_KEYS[letter] ?? read)(row)) }))
+    const keyed = await mapBatches(result, async (row) => ({
+      row,
+      text: String(await (SORT_KEYS[letter] ?? read)(row)),
+    }))
     const sign = key.startsWith('-') ? -1 : 1
     result = keyed.toSorted((one, other) => sign * compare(one.text, other.text)).map(({ row }) => row)
   }

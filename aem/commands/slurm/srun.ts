@@ -31,7 +31,11 @@ export const srun: Tool = {
     const plans = await planFile(context, 'srun', {
       wrap: 'exec "$@"',
       args: step(given.filter(([name]) => !isForJob(name) || COMMON_OPTIONS.has(name))),
-      sbatch: [`--job-name=${basename(program)}`, '--no-requeue', ...sbatchWords(given.filter(([name]) => isForJob(name)))],
+      sbatch: [
+        `--job-name=${basename(program)}`,
+        '--no-requeue',
+        ...sbatchWords(given.filter(([name]) => isForJob(name))),
+      ],
       foreground: {
         interactive: { input: process.stdin.isTTY || !fstatSync(0).isCharacterDevice(), terminal },
         ...(terminal && { env: { TERM: process.env['TERM'] ?? 'xterm' } }),

@@ -3,17 +3,44 @@ import { usageError } from '../../slurm/index.ts'
 
 /** Slurm's job states and their abbreviations. No job here reaches those from BOOT_FAIL on, but filters may name them. */
 export const STATE_CODES = {
-  PENDING: 'PD', RUNNING: 'R', SUSPENDED: 'S', COMPLETED: 'CD', CANCELLED: 'CA', FAILED: 'F', TIMEOUT: 'TO', NODE_FAIL: 'NF', OUT_OF_MEMORY: 'OOM',
-  BOOT_FAIL: 'BF', COMPLETING: 'CG', CONFIGURING: 'CF', DEADLINE: 'DL', PREEMPTED: 'PR', REQUEUED: 'RQ', RESIZING: 'RS', REVOKED: 'RV', SPECIAL_EXIT: 'SE', STOPPED: 'ST',
+  PENDING: 'PD',
+  RUNNING: 'R',
+  SUSPENDED: 'S',
+  COMPLETED: 'CD',
+  CANCELLED: 'CA',
+  FAILED: 'F',
+  TIMEOUT: 'TO',
+  NODE_FAIL: 'NF',
+  OUT_OF_MEMORY: 'OOM',
+  BOOT_FAIL: 'BF',
+  COMPLETING: 'CG',
+  CONFIGURING: 'CF',
+  DEADLINE: 'DL',
+  PREEMPTED: 'PR',
+  REQUEUED: 'RQ',
+  RESIZING: 'RS',
+  REVOKED: 'RV',
+  SPECIAL_EXIT: 'SE',
+  STOPPED: 'ST',
 } as const
 
 export type SlurmState = keyof typeof STATE_CODES
 
 /** A job counts as pending until its process has started, so a running one can always be signalled. */
 export const SLURM_STATES: Readonly<Record<JobState, SlurmState>> = {
-  submitted: 'PENDING', queued: 'PENDING', held: 'PENDING', matched: 'PENDING', 'staging-in': 'PENDING',
-  running: 'RUNNING', 'staging-out': 'RUNNING', suspended: 'SUSPENDED',
-  done: 'COMPLETED', failed: 'FAILED', cancelled: 'CANCELLED', timeout: 'TIMEOUT', lost: 'NODE_FAIL',
+  submitted: 'PENDING',
+  queued: 'PENDING',
+  held: 'PENDING',
+  matched: 'PENDING',
+  'staging-in': 'PENDING',
+  running: 'RUNNING',
+  'staging-out': 'RUNNING',
+  suspended: 'SUSPENDED',
+  done: 'COMPLETED',
+  failed: 'FAILED',
+  cancelled: 'CANCELLED',
+  timeout: 'TIMEOUT',
+  lost: 'NODE_FAIL',
 }
 
 export const ACTIVE_STATES: readonly SlurmState[] = ['PENDING', 'RUNNING', 'SUSPENDED']

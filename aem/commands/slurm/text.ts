@@ -16,7 +16,9 @@ export function shortDuration(ms: number): string {
 
 /** Formats CPU time as sacct does: below an hour, `05:00.250`. */
 export function cpuDuration(ms: number): string {
-  return ms === 0 || ms >= 3_600_000 ? longDuration(ms) : `${longDuration(ms).slice(3)}.${String(ms % 1_000).padStart(3, '0')}`
+  return ms === 0 || ms >= 3_600_000
+    ? longDuration(ms)
+    : `${longDuration(ms).slice(3)}.${String(ms % 1_000).padStart(3, '0')}`
 }
 
 /** Formats a time in the local zone: `2027-01-31T16:00:00`. */

@@ -1,6 +1,14 @@
 import type { CommandContext } from '../../../overlay/contract/index.ts'
 import { ERROR_CODES, RoostError } from '../../../overlay/index.ts'
-import { optionLines, optionsIn, parseArguments, SLURM_VERSION, usageError, type Arguments, type Syntax } from '../../slurm/index.ts'
+import {
+  optionLines,
+  optionsIn,
+  parseArguments,
+  SLURM_VERSION,
+  usageError,
+  type Arguments,
+  type Syntax,
+} from '../../slurm/index.ts'
 
 /** One of Slurm's commands. */
 export interface Tool extends Syntax {
@@ -14,7 +22,10 @@ const COMMON_OPTIONS = optionsIn('clusters/M= help usage verbose/v version/V')
 /** Runs a tool. As in Slurm, an error starts with the tool's name and gives the exit status 1. */
 export async function runTool(context: CommandContext, tool: Tool, words: readonly string[]): Promise<void> {
   const { output } = context
-  const options = [...tool.options, ...COMMON_OPTIONS.filter(({ name }) => !tool.options.some((own) => own.name === name))]
+  const options = [
+    ...tool.options,
+    ...COMMON_OPTIONS.filter(({ name }) => !tool.options.some((own) => own.name === name)),
+  ]
   try {
     const args = parseArguments(words, { ...tool, options })
     if (args.options.has('version')) return printLines(context, [`slurm ${SLURM_VERSION}`])
@@ -29,7 +40,9 @@ export async function runTool(context: CommandContext, tool: Tool, words: readon
     await tool.run(context, args)
   } catch (thrown) {
     if (output.json || !(thrown instanceof RoostError)) throw thrown
-    output.progress(`${tool.program}: error: ${thrown.message}${thrown.certain ? '' : '; it may still have taken effect'}`)
+    output.progress(
+      `${tool.program}: error: ${thrown.message}${thrown.certain ? '' : '; it may still have taken effect'}`,
+    )
     if (thrown.hint !== ERROR_CODES.USAGE.hint) output.progress(thrown.hint)
     context.exit(1)
   }
@@ -46,10 +59,15 @@ export function listOf({ given }: Arguments, ...names: string[]): string[] | und
   return values.length > 0 ? values.flatMap(([, value]) => value.split(',')).filter(Boolean) : undefined
 }
 
-/** Returns a context whose notes start with the program's name. Only a terminal gets those that are not warnings. */
+/** The notes that only report what Slurm would do too. */
+const ROUTINE_NOTE = /^(exporting |running in place|job \w+$)/
+
+/** Returns a context whose notes start with the program's name, and that leaves out routine ones. */
 export function withNotesOf(program: string, context: CommandContext, isQuiet: boolean): CommandContext {
   const progress = (text: string, level?: 'warning'): void => {
-    if (!isQuiet && (level || process.stderr.isTTY)) context.output.progress(`${program}: ${text}`, level)
+    if (!isQuiet && !ROUTINE_NOTE.test(text)) context.output.progress(`${program}: ${text}`, level)
   }
-  return { ...context, output: { ...context.output, progress } }
+  // Spreading would read `signal`, which takes over Ctrl-C while sbatch may still be waiting for its script.
+  const copy = Object.defineProperties({}, Object.getOwnPropertyDescriptors(context)) as CommandContext
+  return Object.assign(copy, { output: { ...context.output, progress } })
 }

@@ -224,7 +224,10 @@ function summaryLines(job: Job & Pick<JobDetails, 'why'>, names: Names): string[
     ['ended', job.endedAtMs === undefined ? undefined : time(job.endedAtMs)],
     ['results of', description?.stage.results?.join(' ')],
     ['uploads', description?.stage.upload?.map(({ name, url }) => `${name} to ${publicUrl(url)}`).join(', ')],
-    ['mounts', description?.mounts?.map(({ volume, path, directory }) => `${volume}:${path} at ${directory}`).join(', ')],
+    [
+      'mounts',
+      description?.mounts?.map(({ volume, path, directory }) => `${volume}:${path} at ${directory}`).join(', '),
+    ],
     ['folder', description && folderText(description.stage)],
     [
       'inputs',

@@ -45,7 +45,12 @@ export function parseActivation(output: string, root: string): Record<string, st
  * Makes a project's own code importable from the job's folder, like an editable install. It is not part of the cached
  * environment, which every edit would invalidate.
  */
-export function withProjectCode(environment: BuiltEnvironment, { file }: EnvFrom, folder: string, isMounted = false): BuiltEnvironment {
+export function withProjectCode(
+  environment: BuiltEnvironment,
+  { file }: EnvFrom,
+  folder: string,
+  isMounted = false,
+): BuiltEnvironment {
   if (environmentKindOf(file) !== 'project' || /^\/|(^|\/)\.\.\//.test(file)) return environment
   const project = join(folder, dirname(file))
   // Only the unit can look into its mount. Python skips a directory that is missing.

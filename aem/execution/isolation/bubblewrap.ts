@@ -67,7 +67,12 @@ function ownEntries(
 }
 
 function sharedEntries(mounts: readonly SharedMount[], root: string): string[] {
-  return mounts.flatMap(({ source, path, isWritable }) => [...above(`${root}${path}`), isWritable ? '--bind' : '--ro-bind', source, `${root}${path}`])
+  return mounts.flatMap(({ source, path, isWritable }) => [
+    ...above(`${root}${path}`),
+    isWritable ? '--bind' : '--ro-bind',
+    source,
+    `${root}${path}`,
+  ])
 }
 
 function hostEntries({ hostMounts = [] }: IsolatedView, root: string): string[] {

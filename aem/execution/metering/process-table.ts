@@ -33,7 +33,8 @@ export function readProcesses(): ProcessRow[] {
   }
   const hasMounts = listVolumeMounts().length > 0
   return names.flatMap((name) => {
-    const stat = /^\d+$/.test(name) && !(hasMounts && isFlushingInExec(name)) ? readProcessFile(name, 'stat') : undefined
+    const stat =
+      /^\d+$/.test(name) && !(hasMounts && isFlushingInExec(name)) ? readProcessFile(name, 'stat') : undefined
     return stat === undefined ? [] : [rowOf(Number(name), stat)]
   })
 }

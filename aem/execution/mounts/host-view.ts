@@ -19,7 +19,12 @@ export async function hostViewPrefix(binds: readonly SharedMount[]): Promise<str
   const parents = [...new Set(places.flatMap(({ parent }) => parent ?? []))].toSorted()
   const words = [findProgram('bwrap') ?? 'bwrap', ...(parents.includes('/') ? [] : ['--dev-bind', '/', '/'])]
   for (const parent of parents)
-    words.push(...(await rebuild(parent, places.flatMap((place) => (place.parent === parent ? [place.path] : [])))))
+    words.push(
+      ...(await rebuild(
+        parent,
+        places.flatMap((place) => (place.parent === parent ? [place.path] : [])),
+      )),
+    )
   return [
     ...words,
     ...places.flatMap(({ source, path, isWritable }) => [isWritable ? '--bind' : '--ro-bind', source, path]),
@@ -36,7 +41,10 @@ async function placeOf(wanted: string): Promise<{ readonly path: string; readonl
   const path = join(parent, relative(existing, wanted))
   if (existing === wanted) return { path }
   if (parent === '/') return { path, parent }
-  return mkdir(path, { recursive: true }).then(() => ({ path }), () => ({ path, parent }))
+  return mkdir(path, { recursive: true }).then(
+    () => ({ path }),
+    () => ({ path, parent }),
+  )
 }
 
 /** Returns the arguments that replace a directory with one that has the same entries, except those in the way. */
@@ -44,7 +52,10 @@ async function rebuild(directory: string, mountPoints: readonly string[]): Promi
   // The unit could not list it either.
   const entries = await readdir(directory, { withFileTypes: true }).catch(() => [])
   if (entries.length > ENTRIES_COUNT_MAX)
-    throw new RoostError('UNIT_FAILED', `cannot mount in ${directory}, which has over ${ENTRIES_COUNT_MAX} entries; create ${mountPoints.join(', ')} on this node`)
+    throw new RoostError(
+      'UNIT_FAILED',
+      `cannot mount in ${directory}, which has over ${ENTRIES_COUNT_MAX} entries; create ${mountPoints.join(', ')} on this node`,
+    )
   const words = directory === '/' ? [] : ['--tmpfs', directory]
   for (const entry of entries) {
     const path = join(directory, entry.name)

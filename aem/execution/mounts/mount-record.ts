@@ -47,7 +47,11 @@ export function hostViewOf(directory: UnitDirectory, cwd: string): string[] {
 }
 
 /** Returns where a unit's absolute path is in a volume, if it is in one of the unit's mounts. */
-export function volumeFileOf({ mounts = [] }: UnitOrder, { work }: UnitDirectory, file: string): { readonly volume: string; readonly path: string } | undefined {
+export function volumeFileOf(
+  { mounts = [] }: UnitOrder,
+  { work }: UnitDirectory,
+  file: string,
+): { readonly volume: string; readonly path: string } | undefined {
   const mount = mounts.find(({ directory }) => isBelow(file, resolve(work, directory)))
   return mount && { volume: mount.volume, path: join(mount.path, relative(resolve(work, mount.directory), file)) }
 }

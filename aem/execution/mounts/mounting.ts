@@ -12,7 +12,10 @@ import { hostViewPrefix } from './host-view.ts'
 import { writeMountRecord, type MountRecord } from './mount-record.ts'
 
 export async function mountVolumes(unit: Unit, directory: UnitDirectory, service: GrantedMounts): Promise<void> {
-  const { order: { owner: member, mounts = [], loans: grants = [] }, confinement } = unit
+  const {
+    order: { owner: member, mounts = [], loans: grants = [] },
+    confinement,
+  } = unit
   for (const { directory: path } of mounts) {
     if (!path.startsWith('/')) await makeMountPoint(directory.work, path)
     else if (confinement && isBelow(path, '/tmp')) await makeMountPoint(directory.tmp, relative('/tmp', path))
@@ -38,7 +41,14 @@ export async function mountVolumes(unit: Unit, directory: UnitDirectory, service
     const grant = grants.find((one) => one.volume === volume)
     try {
       if (!grant) throw new RoostError('DENIED', 'the job has no grant for it')
-      await service.mount({ member, grant, path, directory: join(root, String(index)), isReadOnly, account: confinement?.user })
+      await service.mount({
+        member,
+        grant,
+        path,
+        directory: join(root, String(index)),
+        isReadOnly,
+        account: confinement?.user,
+      })
     } catch (cause) {
       throw new RoostError('UNIT_FAILED', `cannot mount ${volume}:${path}: ${asRoostError(cause).message}`, { cause })
     }
@@ -47,12 +57,19 @@ export async function mountVolumes(unit: Unit, directory: UnitDirectory, service
 }
 
 /** Releases all mounts. Returns a description of each that may have lost a write. */
-export async function unmountVolumes({ root, binds }: MountRecord, service: GrantedMounts | undefined): Promise<string[]> {
+export async function unmountVolumes(
+  { root, binds }: MountRecord,
+  service: GrantedMounts | undefined,
+): Promise<string[]> {
   const mounted = new Set(listVolumeMounts().map(({ directory }) => directory))
   const losses = await Promise.all(
     binds.map(async ({ name, source, isWritable }) => {
-      const failure = await service?.release(source).then(() => undefined, (thrown: unknown) => asRoostError(thrown).message)
-      const problem = failure ?? (service && mounted.has(source) ? undefined : 'the mount ended without confirming its writes')
+      const failure = await service?.release(source).then(
+        () => undefined,
+        (thrown: unknown) => asRoostError(thrown).message,
+      )
+      const problem =
+        failure ?? (service && mounted.has(source) ? undefined : 'the mount ended without confirming its writes')
       return isWritable && problem !== undefined ? [`${name}: ${problem}`] : []
     }),
   )
@@ -69,14 +86,19 @@ async function makeMountPoint(root: string, name: string): Promise<void> {
     const found = await lstat(path).catch(() => undefined)
     if (!found) await mkdir(path)
     else if (!found.isDirectory())
-      throw new RoostError('UNIT_FAILED', `cannot mount at ${name}: the job's file ${relative(root, path)} is not a directory`)
+      throw new RoostError(
+        'UNIT_FAILED',
+        `cannot mount at ${name}: the job's file ${relative(root, path)} is not a directory`,
+      )
   }
 }
 
 /** Takes from an isolated unit the shared paths that overlap a mount, so that no mount point is made in the host's files. */
 function hideShares(unit: Unit, path: string): void {
   if (!unit.confinement?.shares) return
-  const { hidden = [], shares = [] } = Object.groupBy(unit.confinement.shares, (share) => (pathsOverlap(share.path, path) ? 'hidden' : 'shares'))
+  const { hidden = [], shares = [] } = Object.groupBy(unit.confinement.shares, (share) =>
+    pathsOverlap(share.path, path) ? 'hidden' : 'shares',
+  )
   for (const share of hidden) noteInOutput(unit, `the mount at ${path} hides this node's ${share.path}`)
   unit.confinement = { ...unit.confinement, shares }
 }

@@ -55,7 +55,8 @@ export class UnitMounts {
   async mount(unit: Unit, directory: UnitDirectory): Promise<void> {
     const refusal = this.refusalFor(unit.order)
     const service = this.#dependencies.files?.mounts
-    if (refusal !== undefined || !service) throw new RoostError('UNIT_FAILED', refusal ?? 'this node cannot mount volumes')
+    if (refusal !== undefined || !service)
+      throw new RoostError('UNIT_FAILED', refusal ?? 'this node cannot mount volumes')
     await (await import('./mounting.ts')).mountVolumes(unit, directory, service)
   }
 
@@ -89,6 +90,8 @@ export class UnitMounts {
     const { allowsMounts, files, capabilities } = this.#dependencies
     if (!allowsMounts) return 'its settings do not allow it (plugins.aem.mounts)'
     if (!files?.mounts) return 'the file plugin is not running'
-    return capabilities?.isolator?.name === 'bubblewrap' ? files.mounts.problem() : 'bubblewrap is missing or does not work'
+    return capabilities?.isolator?.name === 'bubblewrap'
+      ? files.mounts.problem()
+      : 'bubblewrap is missing or does not work'
   }
 }

@@ -26,7 +26,10 @@ interface Marker {
   readonly file: string
 }
 
-type Segment = Uint8Array | { readonly fd: number; readonly start: number; readonly length: number } | { readonly file: BorrowedFile; readonly length: number }
+type Segment =
+  | Uint8Array
+  | { readonly fd: number; readonly start: number; readonly length: number }
+  | { readonly file: BorrowedFile; readonly length: number }
 
 /** Returns the variable that enables markers, or undefined if the unit's command writes none. */
 export function redirectVariables({ run }: Pick<UnitOrder, 'run'>): Record<string, string> | undefined {
@@ -134,7 +137,8 @@ export class UnitLog {
   #redirected({ file }: Marker, hasEnded: boolean): Segment[] {
     if (this.#volumeFile) return [{ file: this.#volumeFile, length: this.#volumeFile.sizeBytes }]
     const mounted = volumeFileOf(this.#order, this.#directory, file)
-    if (mounted) return hasEnded ? [Buffer.from(`roost: ${this.#stream} went to ${mounted.volume}:${mounted.path}\n`)] : []
+    if (mounted)
+      return hasEnded ? [Buffer.from(`roost: ${this.#stream} went to ${mounted.volume}:${mounted.path}\n`)] : []
     try {
       this.#fileFd ??= this.#open(file)
       return [{ fd: this.#fileFd, start: 0, length: fstatSync(this.#fileFd).size }]
@@ -149,17 +153,21 @@ export class UnitLog {
     const mounted = marker && volumeFileOf(this.#order, this.#directory, marker.file)
     const grant = mounted && readMountRecord(this.#directory)?.grants.find(({ volume }) => volume === mounted.volume)
     if (!grant) return
-    this.#volumeFile = await this.#files?.borrow(this.#order.owner, grant).open(mounted.path).catch((thrown: NodeJS.ErrnoException) => {
-      if (thrown.code !== 'ENOENT') throw thrown
-      return this.#volumeFile
-    })
+    this.#volumeFile = await this.#files
+      ?.borrow(this.#order.owner, grant)
+      .open(mounted.path)
+      .catch((thrown: NodeJS.ErrnoException) => {
+        if (thrown.code !== 'ENOENT') throw thrown
+        return this.#volumeFile
+      })
   }
 
   /** Opens a file that the unit could read itself: an isolated unit has only its sandbox and its own /tmp. */
   #open(file: string): number {
     const { work, tmp, view } = this.#directory
     const open = (root: string, name: string): number => {
-      if (leadsIntoVolume(resolve(root, name))) throw new RoostError('RECORD_NOT_FOUND', 'read it in its mounted volume')
+      if (leadsIntoVolume(resolve(root, name)))
+        throw new RoostError('RECORD_NOT_FOUND', 'read it in its mounted volume')
       return openWithin(root, name)
     }
     if (!this.#order.isolate && !existsSync(view)) return open('/', file)

@@ -49,7 +49,10 @@ export function signalGroup(mark: ProcessMark, signal: NodeJS.Signals): boolean 
  * These two need no lock, and the size of the program's text is 0 until it has been loaded.
  */
 export function isFlushingInExec(pid: number | string): boolean {
-  return /request_wait_answer|fuse/.test(readText(`/proc/${pid}/wchan`) ?? '') && /^[1-9]\d* \d+ \d+ 0 /.test(readText(`/proc/${pid}/statm`) ?? '')
+  return (
+    /request_wait_answer|fuse/.test(readText(`/proc/${pid}/wchan`) ?? '') &&
+    /^[1-9]\d* \d+ \d+ 0 /.test(readText(`/proc/${pid}/statm`) ?? '')
+  )
 }
 
 function inspectMarked({ pid, begun }: ProcessMark): ReturnType<typeof inspectProcess> {

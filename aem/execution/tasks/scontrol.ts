@@ -3,7 +3,11 @@ import { showHosts } from '../../slurm/index.ts'
 import type { Environment, ToolCall } from './tool-call.ts'
 
 /** Returns the output of `scontrol`. `job` is the environment that the script started with. */
-export async function scontrol({ words, env }: ToolCall, job: Environment, requeue: () => Promise<void>): Promise<string[]> {
+export async function scontrol(
+  { words, env }: ToolCall,
+  job: Environment,
+  requeue: () => Promise<void>,
+): Promise<string[]> {
   const [verb, entity = '', argument] = words.filter((word) => !word.startsWith('-')).flatMap((word) => word.split('='))
   const subject = verb === 'show' ? entity.toLowerCase() : ''
   const hosts = showHosts(subject, argument ?? env.get('SLURM_JOB_NODELIST') ?? '')

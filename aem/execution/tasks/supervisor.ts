@@ -204,7 +204,11 @@ function installSlurmTools(tools: Tools, nodesCount: number): void {
   tools.writeProgram('exec-task', [SCRIPTS['tasks/exec-task.sh']])
   tools.writeProgram('bin/srun', [SCRIPTS['tasks/srun.sh']], ['../slurm/srun'])
   // `requeue` stops the job, but its caller must still see it succeed.
-  tools.writeProgram('bin/scontrol', [`[ "$1" != requeue ] || trap '' TERM`, 'ask scontrol "$@"'], ['../slurm/scontrol'])
+  tools.writeProgram(
+    'bin/scontrol',
+    [`[ "$1" != requeue ] || trap '' TERM`, 'ask scontrol "$@"'],
+    ['../slurm/scontrol'],
+  )
   const [first, ...others] = UNAVAILABLE
   const refusal = 'not available inside a roost job, which has only srun and scontrol; use roost outside the job'
   tools.writeProgram(`bin/${first}`, [`echo "\${0##*/}: ${refusal}" >&2`, 'exit 1'], others)

@@ -45,7 +45,8 @@ export class ToolServer {
       if (call.tool === 'collect') return printLines(await this.#collect(call.words), 'stderr')
       const initial = this.#dependencies.spool.read('environment', 0, CALL_BYTES_MAX)
       const initialEnv = parseEnvironment(initial?.toString('latin1').split('\0') ?? [])
-      if (call.tool === 'scontrol') return printLines(await scontrol(call, initialEnv, this.#dependencies.requeue), 'stdout')
+      if (call.tool === 'scontrol')
+        return printLines(await scontrol(call, initialEnv, this.#dependencies.requeue), 'stdout')
       return await this.#srun(id, call, initialEnv)
     } catch (thrown) {
       // The reply is written one byte per character, which could turn a wider character into a quote.

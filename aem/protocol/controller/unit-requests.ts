@@ -61,7 +61,10 @@ export class UnitRequests {
   }
 
   /** Preempts a job because a worker needs its resources for one of higher priority, or because the job asks to be requeued. */
-  async unitPreempt(from: PeerId, { unitId, reason, isRequeue }: JobRequest & { type: 'unit-preempt' }): Promise<JobReply> {
+  async unitPreempt(
+    from: PeerId,
+    { unitId, reason, isRequeue }: JobRequest & { type: 'unit-preempt' },
+  ): Promise<JobReply> {
     const job = this.#table.withUnit(unitId, from)
     if (!job) return NO_SUCH_UNIT
     const isWanted = (view: JobView): boolean =>

@@ -136,7 +136,10 @@ export function readDescription(value: unknown): JobDescription {
   checkVolumes(description)
   checkTransfers(description, PATH_CHARS_MAX)
   if (description.mounts && checkpoint?.tool !== undefined)
-    throw malformedJob(['mounts'], `${checkpoint.tool} cannot restore files in a mount; use \`checkpoint: true\` instead`)
+    throw malformedJob(
+      ['mounts'],
+      `${checkpoint.tool} cannot restore files in a mount; use \`checkpoint: true\` instead`,
+    )
   if (secrets && checkpoint?.tool !== undefined)
     throw malformedJob(
       ['secrets'],

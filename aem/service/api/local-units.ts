@@ -7,7 +7,9 @@ import { decodeStatement, type Attachable, type OutputFiles, type OutputQuery } 
 import type { ApiDependencies, ApiRequest } from './context.ts'
 import type { ExecInput } from './exec-sessions.ts'
 
-type Dependencies = Pick<ApiDependencies, 'launcher' | 'readers' | 'sessions'> & { readonly files?: GridFiles | undefined }
+type Dependencies = Pick<ApiDependencies, 'launcher' | 'readers' | 'sessions'> & {
+  readonly files?: GridFiles | undefined
+}
 
 /** Serves the output, files and exec sessions of the units on this node. */
 export class LocalUnitApi {
@@ -48,7 +50,9 @@ export class LocalUnitApi {
     await requireKept(file, query.from)
     const options = { from: query.from, signal, ...(query.follow && { untilEnded: launcher.whenEnded(unitId) }) }
     if (!order || !redirectVariables(order)) return readOutput(file, options)
-    return readOutput(file, options, (_, within) => new UnitLog(order, directory, query.stream, this.#dependencies.files).follow(within))
+    return readOutput(file, options, (_, within) =>
+      new UnitLog(order, directory, query.stream, this.#dependencies.files).follow(within),
+    )
   }
 
   async unitFiles(unitId: UnitId, call: ApiRequest): Promise<OutputFiles> {

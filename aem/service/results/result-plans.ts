@@ -72,7 +72,9 @@ export class ResultPlans {
       units: units.filter(({ index }) => index === 0 || !runsOnce),
       unitsCount: runsOnce ? 1 : job.units.length || (description?.nodes ?? 1),
       ...(description && { outputs: out, after: results }),
-      ...(here && { folder: { isShared: Boolean(shared ?? mounted), directory, isLocal: await this.#isLocal(id, directory) } }),
+      ...(here && {
+        folder: { isShared: Boolean(shared ?? mounted), directory, isLocal: await this.#isLocal(id, directory) },
+      }),
     }
   }
 

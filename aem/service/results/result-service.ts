@@ -104,9 +104,10 @@ export class ResultService {
 
   /** Applies the results of earlier jobs to a new sandbox, and writes any warnings to the unit's stderr. */
   async inherit(order: UnitOrder, directory: UnitDirectory, signal: AbortSignal): Promise<void> {
-    const warnings = order.folder?.shared || order.folder?.mounted
-      ? ['this job runs in place, so it sees the results of earlier jobs only after `roost get`']
-      : await inheritResults(this, order, directory.work, signal)
+    const warnings =
+      order.folder?.shared || order.folder?.mounted
+        ? ['this job runs in place, so it sees the results of earlier jobs only after `roost get`']
+        : await inheritResults(this, order, directory.work, signal)
     await appendFile(directory.stream('stderr'), warnings.map((text) => `roost: ${text}\n`).join(''))
   }
 

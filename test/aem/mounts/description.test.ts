@@ -12,7 +12,10 @@ test.each([
   ['home:/', { path: '/', directory: 'home' }],
   ['home:/a/data/:ro', { path: '/a/data', directory: 'data', isReadOnly: true }],
   ['home:/year=2026=/mnt//a b/.:rw', { path: '/year=2026', directory: '/mnt/a b' }],
-  [{ from: 'home:/a', at: './x=y', 'read-only': true }, { path: '/a', directory: 'x=y', isReadOnly: true }],
+  [
+    { from: 'home:/a', at: './x=y', 'read-only': true },
+    { path: '/a', directory: 'x=y', isReadOnly: true },
+  ],
 ])('reads the mount %j', (written, mount) => {
   expect(read([written]).mounts).toEqual([{ volume: 'home', ...mount }])
 })
@@ -30,7 +33,13 @@ test.each([
 })
 
 test('refuses a mount in or above anything that isolation takes from the host', () => {
-  for (const path of ['/', '/tmp', '/run', '//etc/.', ...[...SYSTEM_PATHS, ...NETWORK_PATHS].flatMap((one) => [one, `${one}/x`])])
+  for (const path of [
+    '/',
+    '/tmp',
+    '/run',
+    '//etc/.',
+    ...[...SYSTEM_PATHS, ...NETWORK_PATHS].flatMap((one) => [one, `${one}/x`]),
+  ])
     expect(() => read(`home:/=${path}`), path).toThrow("belongs to the node's system")
 })
 
@@ -49,7 +58,8 @@ test('needs a grant, and a node that can mount', () => {
 test('finds a mount behind symbolic links', () => {
   const root = mkdtempSync(join(tmpdir(), 'roost-test-'))
   onTestFinished(() => rmSync(root, { recursive: true }))
-  for (const [name, target] of Object.entries({ near: 'mount/a', far: `${root}/near`, loop: 'loop' })) symlinkSync(target, join(root, name))
+  for (const [name, target] of Object.entries({ near: 'mount/a', far: `${root}/near`, loop: 'loop' }))
+    symlinkSync(target, join(root, name))
   const leadsIn = (name: string): boolean => leadsIntoVolume(`${root}/${name}`, [{ directory: `${root}/mount` }])
   expect(['mount', 'far/b', 'mount/../b', 'mounted', 'loop'].map(leadsIn)).toEqual([true, true, true, false, false])
 })

@@ -1,5 +1,14 @@
 import { execFileSync } from 'node:child_process'
-import { existsSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
+import {
+  existsSync,
+  mkdirSync,
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  symlinkSync,
+  writeFileSync,
+} from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterAll, afterEach, beforeAll, describe, expect, test } from 'vitest'
@@ -41,14 +50,22 @@ describe.skipIf(whyUnavailable(['fusermount3', 'bwrap']))('jobs that mount volum
 
   afterEach(() => expect(readdirSync(scratch).filter((name) => name.startsWith('roost-mounts-'))).toEqual([]))
 
-  const jobMounts = (): string[] => listVolumeMounts().map(({ directory }) => directory).filter((path) => path.startsWith(scratch))
+  const jobMounts = (): string[] =>
+    listVolumeMounts()
+      .map(({ directory }) => directory)
+      .filter((path) => path.startsWith(scratch))
   const stored = async (path: string): Promise<string> => (await here.run('fs', 'cat', `work:/${path}`)).stdout
 
   /** Starts a script on n1. It has written to descriptor 3, which is the volume's file `name`, and waits for `go`. */
   async function start(name: string, rest: string): Promise<{ id: string; go: () => void }> {
     const flag = join(scratch, name)
     const run = `exec 3>work/${name}; echo before >&3; touch ${flag}; while [ -e ${flag} ]; do sleep 0.1 3>&-; done; ${rest}`
-    const { stdout } = await here.runWith({ stdin: JSON.stringify({ run, mounts: ['work:/'] }) }, 'submit', ...on('n1'), '-')
+    const { stdout } = await here.runWith(
+      { stdin: JSON.stringify({ run, mounts: ['work:/'] }) },
+      'submit',
+      ...on('n1'),
+      '-',
+    )
     await until('the job has started', () => existsSync(flag))
     return { id: stdout.trim(), go: () => rmSync(flag) }
   }
@@ -59,7 +76,12 @@ describe.skipIf(whyUnavailable(['fusermount3', 'bwrap']))('jobs that mount volum
     ['contained', [...on('n2'), '--container=little']],
   ])('a %s unit reads and writes them', async (name, flags) => {
     const mounts = ['--mount=work:/a b=/roost-test/data:ro', '--mount=work:/']
-    const outcome = await here.run('run', ...flags, ...mounts, `cat /roost-test/data/in >work/${name} && ! touch /roost-test/data/no`)
+    const outcome = await here.run(
+      'run',
+      ...flags,
+      ...mounts,
+      `cat /roost-test/data/in >work/${name} && ! touch /roost-test/data/no`,
+    )
     expect(outcome).toMatchObject({ status: 0, stderr: expect.stringContaining('Read-only file system') })
     expect(await stored(name)).toBe('input\n')
     expect(existsSync('/roost-test')).toBe(false)
@@ -68,7 +90,9 @@ describe.skipIf(whyUnavailable(['fusermount3', 'bwrap']))('jobs that mount volum
   test('a job from inside a mounted volume runs in that directory on every node', async () => {
     const cwd = join(here.home, 'work/a b')
     const wrap = `srun sh -c 'echo "$(pwd) $(cat in)" >../rank$SLURM_PROCID'; cat ../rank0 ../rank1`
-    expect(await here.runWith({ cwd }, 'submit', '--wait', '--nodes=2', '--output=log', '--wrap', wrap)).toMatchObject({ status: 0 })
+    expect(await here.runWith({ cwd }, 'submit', '--wait', '--nodes=2', '--output=log', '--wrap', wrap)).toMatchObject({
+      status: 0,
+    })
     expect(readFileSync(join(cwd, 'log'), 'utf8')).toBe(`${cwd} input\n`.repeat(2))
     expect((await here.run('logs', '@last')).stdout).toBe(`${cwd} input\n`.repeat(2))
     expect((await here.runWith({ cwd }, 'run', ...on('n2'), 'pwd')).stdout).toBe(`${cwd}\n`)
@@ -100,7 +124,10 @@ describe.skipIf(whyUnavailable(['fusermount3', 'bwrap']))('jobs that mount volum
   })
 
   test('the next daemon saves and unmounts for units that continued or ended without one', async () => {
-    const [continuing, ending] = await Promise.all([start('continued', 'echo after >&3'), start('ended', `touch ${scratch}/over`)])
+    const [continuing, ending] = await Promise.all([
+      start('continued', 'echo after >&3'),
+      start('ended', `touch ${scratch}/over`),
+    ])
     await here.kill(first.daemon)
     ending.go()
     await until('the script is over', () => existsSync(join(scratch, 'over')))
@@ -114,7 +141,10 @@ describe.skipIf(whyUnavailable(['fusermount3', 'bwrap']))('jobs that mount volum
     await second.machine.kill(second.daemon, 'SIGTERM')
     second.machine.configure('plugins: { aem: { copies: 1, mounts: false } }')
     await second.machine.up()
-    await until('n2 is back', async () => (await here.ask('/find', { where: 'JobFormat > 0 && Mounts =!= true' })).nodes.length === 1)
+    await until(
+      'n2 is back',
+      async () => (await here.ask('/find', { where: 'JobFormat > 0 && Mounts =!= true' })).nodes.length === 1,
+    )
     await here.runWith({ stdin: 'run: "true"' }, 'submit', ...on('n2'), '--mount=work:/', '-')
     expect((await here.run('why', '@last')).stdout).toMatch(/n2.*plugins\.aem\.mounts|plugins\.aem\.mounts.*n2/)
   })

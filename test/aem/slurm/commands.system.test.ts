@@ -23,7 +23,9 @@ describe.skipIf(whyNoSlurm() ?? whyUnavailable(['slurmdbd', 'mariadbd']))("Slurm
   beforeAll(async () => {
     machines.push((machine = new Machine({ ROOST_NAME: HOSTS[0]! })))
     mkdirSync(join(machine.home, 'shared'))
-    machine.configure(`plugins: { aem: { cores: 4, memoryBytes: ${1000 * 2 ** 20}, copies: 1, shared: [${machine.home}/shared] } }`)
+    machine.configure(
+      `plugins: { aem: { cores: 4, memoryBytes: ${1000 * 2 ** 20}, copies: 1, shared: [${machine.home}/shared] } }`,
+    )
     slurm.hasAccounting = true
     await Promise.all([slurm.start(), machine.up()])
     for (const name of ['main', 'short']) ask('scontrol', 'delete', `PartitionName=${name}`)

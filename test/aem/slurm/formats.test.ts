@@ -21,7 +21,11 @@ test.each([
 
 test("leaves everything after sbatch's script to the script", () => {
   expect(parseArguments('-Hn4 --job a job.sh -n 2 --'.split(' '), sbatch)).toMatchObject({
-    given: [['hold', ''], ['ntasks', '4'], ['job-name', 'a']],
+    given: [
+      ['hold', ''],
+      ['ntasks', '4'],
+      ['job-name', 'a'],
+    ],
     operands: ['job.sh', '-n', '2', '--'],
   })
 })

@@ -32,15 +32,26 @@ export const mountsShape: Shape<readonly JobMount[]> = shape.list(
 )
 
 /** Parses `mounts`, whose items are `VOLUME:/PATH[=DIR][:ro]` or `{ from, at, read-only }`. */
-export function readMounts(job: FieldReader, { mounted, directory = '' }: FolderFields): { readonly mounts?: readonly JobMount[] } {
+export function readMounts(
+  job: FieldReader,
+  { mounted, directory = '' }: FolderFields,
+): { readonly mounts?: readonly JobMount[] } {
   const items = [job.take('mounts') ?? []].flat()
-  if (items.length > MOUNTS_COUNT_MAX) throw malformedJob(['mounts'], `a job can have at most ${MOUNTS_COUNT_MAX} mounts`)
+  if (items.length > MOUNTS_COUNT_MAX)
+    throw malformedJob(['mounts'], `a job can have at most ${MOUNTS_COUNT_MAX} mounts`)
   const mounts = items.map((item, index) => readMount(item, ['mounts', index]))
   for (const [index, mount] of mounts.entries()) {
     const other = mounts.slice(0, index).find((earlier) => pathsOverlap(earlier.directory, mount.directory))
-    if (other) throw malformedJob(['mounts', index], `${mount.directory} overlaps the mount at ${other.directory}; choose another directory with =DIR`)
+    if (other)
+      throw malformedJob(
+        ['mounts', index],
+        `${mount.directory} overlaps the mount at ${other.directory}; choose another directory with =DIR`,
+      )
     if (mounted && !mount.directory.startsWith('/'))
-      throw malformedJob(['mounts', index], `the job runs in a mounted volume, so ${mount.directory} would be inside it; give an absolute directory with =DIR`)
+      throw malformedJob(
+        ['mounts', index],
+        `the job runs in a mounted volume, so ${mount.directory} would be inside it; give an absolute directory with =DIR`,
+      )
   }
   if (mounted && !mounts.some((mount) => `${directory}/`.startsWith(`${mount.directory}/`)))
     throw malformedJob(['stage', 'mounted'], '`stage.directory` must be inside one of the `mounts`')
@@ -61,7 +72,10 @@ function readMount(item: unknown, at: FieldPath): JobMount {
   if (directory === '' || directory.startsWith('~'))
     throw malformedJob(at, 'the directory must be an absolute path, or a name inside the sandbox')
   if (isSystemDirectory(directory))
-    throw malformedJob(at, `${directory} belongs to the node's system; choose another directory, such as /mnt/${source.volume}`)
+    throw malformedJob(
+      at,
+      `${directory} belongs to the node's system; choose another directory, such as /mnt/${source.volume}`,
+    )
   return { volume: source.volume, path, directory, ...(isReadOnly && { isReadOnly }) }
 }
 

@@ -47,7 +47,12 @@ export const descriptionSchema = z
       .optional(),
     volumes: z.array(z.string()).readonly().optional(),
     secrets: z.array(z.string()).readonly().optional(),
-    mounts: z.array(z.object({ volume: z.string(), path: z.string(), directory: z.string(), isReadOnly: z.boolean().optional() })).readonly().optional(),
+    mounts: z
+      .array(
+        z.object({ volume: z.string(), path: z.string(), directory: z.string(), isReadOnly: z.boolean().optional() }),
+      )
+      .readonly()
+      .optional(),
     stage: z.object({
       here: z.union([z.literal(true), z.literal('copy')]).optional(),
       directory: z.string().optional(),
