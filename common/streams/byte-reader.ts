@@ -31,7 +31,7 @@ export class ByteReader {
   }
 
   async read(count: number): Promise<Buffer> {
-    return Buffer.concat(await Array.fromAsync(this.stream(count)))
+    return collect(this.stream(count))
   }
 
   async skip(count: number): Promise<void> {
@@ -52,4 +52,11 @@ export class ByteReader {
       yield part
     }
   }
+}
+
+/** Reads a whole stream into one buffer. */
+export async function collect(source: AsyncIterable<Uint8Array> | Iterable<Uint8Array>): Promise<Buffer<ArrayBuffer>> {
+  const parts: Uint8Array[] = []
+  for await (const part of source) parts.push(part)
+  return Buffer.concat(parts)
 }

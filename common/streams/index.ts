@@ -1,2 +1,2 @@
-export { ByteReader } from './byte-reader.ts'
+export { ByteReader, collect } from './byte-reader.ts'
 export { decompressZstd, isZstd } from './zstd.ts'

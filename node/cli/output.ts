@@ -21,12 +21,12 @@ export function createOutput(
   { json }: { readonly json: boolean },
   warnings?: Warnings,
 ): Output {
-  const drained = async (): Promise<void> => {
+  const printed = async (): Promise<void> => {
     if (stdout.writableNeedDrain) await new Promise((resolve) => stdout.once('drain', resolve))
   }
   return {
     json,
-    drained,
+    printed,
     async list(field, items) {
       let text = `{\n  ${JSON.stringify(field)}: [`
       let separator = ''
@@ -36,7 +36,7 @@ export function createOutput(
         if (text.length < LIST_CHARS_MAX) continue
         stdout.write(text)
         text = ''
-        await drained()
+        await printed()
       }
       stdout.write(`${text}${separator && '\n  '}]\n}\n`)
     },

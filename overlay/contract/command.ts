@@ -63,8 +63,8 @@ export interface Output {
   document(value: unknown): void
   /** Prints the JSON document `{ [field]: items }` without holding the items in memory. Call it only with `--json`. */
   list(field: string, items: AsyncIterable<unknown>): Promise<void>
-  /** Resolves once a slow reader of stdout has caught up. */
-  drained(): Promise<void>
+  /** Resolves once a slow reader of stdout has caught up with the lines and tables printed so far. */
+  printed(): Promise<void>
   /** Prints one line of an NDJSON stream. Does nothing without `--json`. */
   record(value: unknown): void
   /** Prints a human-readable line. Does nothing with `--json`. */

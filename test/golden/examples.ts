@@ -57,6 +57,7 @@ import {
   type UnitEvent,
   type UnitExit,
 } from '../../aem/protocol/index.ts'
+import { storageProtocols } from './storage-examples.ts'
 import {
   catalogCommand,
   catalogQuery,
@@ -761,6 +762,7 @@ export const goldenProtocols: readonly GoldenProtocol[] = [
   { name: 'job-events-1', parse: parseJobEvent, examples: jobEvent },
   { name: 'job-events-2', parse: parseJobEvent, examples: { eligible: { ...base, type: 'eligible' } } },
   { name: 'unit-events-1', parse: parseUnitEvent, examples: unitEvent },
+  ...storageProtocols,
   { name: 'catalog-1-command', parse: (value) => catalogCommand(value, 'command'), examples: catalogCommands },
   {
     name: 'catalog-2-command',

@@ -50,7 +50,7 @@ export async function list(
   if (!long && locations.length === 1 && found.type === 'directory')
     for await (const names of grid.names(location)) {
       output.line(names.map(nameText).join('\n'))
-      await output.drained()
+      await output.printed()
     }
   else if (!long) for await (const { name } of entries()) output.line(nameText(name))
   else {
@@ -62,7 +62,7 @@ export async function list(
       if (rows.push(await row(grid, directory, entry, members)) < ROWS_COUNT_MAX) continue
       output.table(rows.splice(0), COLUMNS, { isContinued })
       isContinued = true
-      await output.drained()
+      await output.printed()
     }
     if (rows.length > 0) output.table(rows, COLUMNS, { isContinued })
   }

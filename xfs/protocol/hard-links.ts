@@ -27,6 +27,10 @@ export class HardLinks<Value> {
     this.#onOverflow = undefined
   }
 
+  clear(): void {
+    this.#open.clear()
+  }
+
   /** Counts a further name of a file and returns its value, or returns undefined if this is the first name. */
   take({ inode }: Linked): Value | undefined {
     const known = this.#open.get(inode)

@@ -58,6 +58,12 @@ test('put notices other contents of the same size and time, also in an encrypted
   expect(sent).toEqual([2, 0, 2])
 })
 
+test('put does not link to a copy that a later source has overwritten', async () => {
+  sh('mkdir first second; echo 1 >first/same; echo 22 >second/same; ln first/same linked')
+  await fs('put first/same second/same linked w:/')
+  expect(await entryOf('w', '/linked')).toMatchObject({ sizeBytes: 2, linksCount: 1 })
+})
+
 test('sync lists its changes, takes its filters in order, and deletes a local name that is not UTF-8', async () => {
   sh(
     String.raw`mkdir listed; touch listed/$'caf\xe9' listed/kept; printf '\xef\xbb\xbf# notes\r\n\r\n+ caf*\r\n*\r\n' >patterns`,

@@ -1,3 +1,4 @@
+import { collect } from '../../../common/streams/index.ts'
 import type { CommandContext } from '../../../overlay/contract/index.ts'
 import { asRoostError, EXIT, resolveMemberId, RoostError } from '../../../overlay/index.ts'
 import { below, namesOf, runConcurrently, TARGET_CHARS_MAX, withoutSlash } from '../../protocol/index.ts'
@@ -97,7 +98,7 @@ class Import {
     if (member.type === 'directory') return void (await this.#openDirectory(path, source))
     await this.#vacate(path)
     if (member.sizeBytes > READ_BYTES) return void (await this.#writeLarge(path, source, member.body))
-    const bytes = Buffer.concat(await Array.fromAsync(this.#tally.counting(member.body)))
+    const bytes = await collect(this.#tally.counting(member.body))
     return () => {
       const writing = this.#write(path, source, bytes).finally(() => this.#writing.delete(path))
       this.#writing.set(

@@ -48,6 +48,7 @@ export class TreeCopy {
   readonly #to: Tree
   readonly #rules: CopyRules
   readonly #deletion: Deletion
+  readonly #topPaths = new Set<string>()
   readonly #hardLinks: HardLinks<Promise<FirstCopy | undefined>>
   /** The source inode that each destination file with several names stands for. */
   readonly #claims = new HardLinks<TreeEntry['inode']>()
@@ -64,6 +65,10 @@ export class TreeCopy {
 
   /** Copies one entry and everything below it. Throws if that entry itself fails. */
   async run(top: Placement): Promise<void> {
+    // Sources with the same name overwrite each other, so an earlier copy may no longer be fit to link to.
+    if (this.#topPaths.has(top.path) || top.path.endsWith('/.') || this.#topPaths.has(top.path.replace(/[^/]*$/, '.')))
+      this.#hardLinks.clear()
+    this.#topPaths.add(top.path)
     if (top.source.type !== 'directory') return this.#copyEntry(top)
     await runConcurrently(this.#walk(top), this.#copier.concurrency)
     if (!this.#rules.deletes || !this.#hasExtraneous) return
@@ -187,9 +192,20 @@ export class TreeCopy {
       await copying
     } else if (first.path !== item.path && (!existing || existing.inode !== first.inode)) {
       const isKept = this.#rules.replaces === 'nothing' && existing && (await this.#hasContents(source, existing))
-      if (!isKept) await this.#place(item, (path) => this.#to.makeHardLink(first.path, path))
+      if (!isKept) await this.#link(item, first)
     }
     this.#rules.tally.file()
+  }
+
+  async #link(item: Item, first: FirstCopy): Promise<void> {
+    try {
+      await this.#place(item, (path) => this.#to.makeHardLink(first.path, path))
+    } catch (thrown) {
+      // Some local file systems have no hard links.
+      if (!isRefusedMetadata(thrown)) throw thrown
+      await this.#copyFirst(item)
+      this.#rules.tally.warn(`${this.#to.describe(item.path)} is a separate file, because it cannot be a hard link`)
+    }
   }
 
   async #copyFirst(item: Item): Promise<FirstCopy> {

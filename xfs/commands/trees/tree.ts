@@ -6,7 +6,7 @@ export interface TreeEntry extends Omit<SubtreeEntry, 'type' | 'inode' | 'owner'
   readonly type: 'file' | 'directory' | 'link' | 'special'
   /** Equal for all hard links to a file. */
   readonly inode: number | string
-  readonly owner?: string
+  readonly owner?: string | undefined
   readonly version?: number
 }
 

@@ -107,7 +107,9 @@ export class VolumeTree implements Tree {
   }
 
   async readChunk(file: TreeEntry, from: number, until: number): Promise<Buffer> {
-    return Buffer.concat(await Array.fromAsync(await this.read(file, from, until)))
+    const parts: Uint8Array[] = []
+    for await (const part of await this.read(file, from, until)) parts.push(part)
+    return Buffer.concat(parts)
   }
 
   makeDirectory(path: string, mode: number): Promise<TreeEntry> {

@@ -39,7 +39,7 @@ export function listSubtree(
     const isUnlisted =
       inode.type === 'directory' &&
       !(depth < SUBTREE_DEPTH_MAX && tree.may('read', number, by) && tree.may('enter', number, by))
-    const type = SUBTREE_TYPES.indexOf(isUnlisted ? 'unlisted' : inode.type)
+    const type = SUBTREE_TYPES.indexOf(isUnlisted ? 'unlisted' : inode.unix?.kind ? 'special' : inode.type)
     const { mode, linksCount, sizeBytes, modifiedMs, version } = inode
     const owner = owners.indexOf(inode.owner)
     const row: SubtreeNumbers = [depth, type, owner, number, mode, linksCount, sizeBytes, modifiedMs, version]

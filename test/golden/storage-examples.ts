@@ -1,0 +1,50 @@
+import { catalogCommand, catalogQuery, catalogReply } from '../../xfs/protocol/index.ts'
+import type { CatalogCommand, CatalogQuery, CatalogReply } from '../../xfs/protocol/index.ts'
+
+/** The catalog's messages for reclaiming space, gaining copies and copying trees. */
+
+const by = '12D3KooWGRUfUR2hCv2bGjBv8fbAaBsGXG8ojuyTvyJjjbqSJBHe'
+const sender = { by, atMs: 1_795_000_000_000 }
+const id = 'home-0123456789ab'
+const place = { path: '/results' }
+const goal = { copiesCount: 3, quorumCount: 2 }
+
+const commands: CatalogCommand[] = [
+  { type: 'purge', ...sender, id, keptMs: 300_000 },
+  { type: 'fence', ...sender, id },
+  { type: 'abandon', ...sender, map: 7 },
+  { type: 'set-goal', ...sender, goal },
+  { type: 'grow', ...sender, copiesCount: 2 },
+  { type: 'write', ...sender, place, mode: 0o644, sizeBytes: 0, stores: [], extents: [], fence: 9, modifiedMs: 1 },
+]
+const queries: CatalogQuery[] = [
+  { type: 'uploading', prefixes: [2 ** 48 - 1] },
+  { type: 'open-references', fence: 9 },
+  { type: 'references', fence: 9, from: '', isAnyStore: false },
+  { type: 'subtree', by, place, after: '' },
+]
+const replies: CatalogReply[] = [
+  { type: 'fenced', fence: 9 },
+  { type: 'references', prefixes: [1], next: '7/00000000' },
+  { type: 'volume', id, owner: by, ...goal, goal, fence: 9, usedBytes: 0, inodesCount: 1 },
+  {
+    type: 'subtree',
+    names: 'a/',
+    numbers: new Uint8Array(72),
+    owners: [by],
+    extras: [{ at: 0, group: 'lab' }],
+    nextDepth: 0,
+  },
+]
+
+export const storageProtocols = (
+  [
+    ['command', catalogCommand, commands],
+    ['query', catalogQuery, queries],
+    ['reply', catalogReply, replies],
+  ] as const
+).map(([kind, parse, messages]) => ({
+  name: `catalog-3-storage-${kind}`,
+  parse: (value: unknown) => parse(value, kind),
+  examples: Object.fromEntries(messages.map((message) => [message.type, message])),
+}))
