@@ -35,6 +35,16 @@ def test_workers_exchange_data_and_restart_after_a_crash(client):
     until(lambda: first not in (threads := client.nthreads()) and list(threads.values()) == [2, 2])
 
 
+def test_keeps_the_data_of_a_worker_that_it_stops(client):
+    client.cluster.scale(2)
+    client.wait_for_workers(2)
+    addresses = list(client.nthreads())
+    futures = [client.scatter(address, workers=[address]) for address in addresses]
+    client.cluster.scale(1)
+    until(lambda: len(client.cluster.workers) == len(client.nthreads()) == 1)
+    assert client.gather(futures) == addresses
+
+
 def test_refuses_a_client_without_the_certificate(client):
     async def ask(context):
         async with rpc(

@@ -87,6 +87,12 @@ class RoostCluster(SpecCluster):  # type: ignore[misc]
         # SpecCluster would close a worker that has been away for 15 s, but its replacement may still be queued.
         Cluster._update_worker_status(self, op, msg)
 
+    async def _correct_state_internal(self) -> None:
+        # SpecCluster retires workers by name where the scheduler expects addresses, which would lose their data.
+        if self.worker_spec and (leaving := self.workers.keys() - self.worker_spec.keys()):
+            await self.scheduler_comm.retire_workers(names=list(leaving))
+        await super()._correct_state_internal()
+
     async def _wait_for_workers(self, n_workers: int = 0, timeout: float | None = None) -> None:
         """Waits like any cluster, but raises the error of a worker that cannot start."""
         waiting = asyncio.ensure_future(super()._wait_for_workers(n_workers, timeout))

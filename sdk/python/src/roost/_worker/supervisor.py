@@ -30,9 +30,12 @@ CONNECT_S = 60
 BACKLOG_S = 0.5
 #: Further connections wait until one of these handshakes has failed.
 HANDSHAKES_MAX = 8
+#: On a node without cgroups, whole stacks count towards the job's memory limit.
+_STACK_BYTES = 512 << 10
 
 
 def main() -> None:
+    threading.stack_size(_STACK_BYTES)
     threading.excepthook = _exit_on_error
     client = QueuedChannel(_accept_client(os.environ.pop(KEY_VARIABLE)))
     if not (setup := client.receive()):

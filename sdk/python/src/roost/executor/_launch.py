@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import functools
 import json
 import secrets
 import socket
@@ -20,12 +21,16 @@ from .._tunnel import Tunnel
 from .._worker.channel import KEY_VARIABLE, SERVICE, Frame, Kind, QueuedChannel, authenticate
 from ._code import local_packages, start_script, worker_archive
 
-#: The number of workers that may fail to start before the executor stops trying other nodes.
+#: The number of workers that may fail to start in a row before the executor stops trying other nodes.
 FAILED_STARTS_MAX = 128
+#: If workers have started nowhere and failed on this many nodes, the job is at fault: its requirements, for example.
+FAILED_NODES_MAX = 3
 _WHY_INTERVAL_S_MAX = 30.0
 _PROBLEMS_SHOWN_MAX = 3
 
 _VERSION = f"{sys.version_info.major}.{sys.version_info.minor}"
+#: How start.sh reports that a node lacks this version.
+_MISMATCH = f"no Python {_VERSION}:"
 _ARCHIVE = ".roost-worker.zip"
 _VERSION_HINT = (
     f"functions travel as bytecode, so workers need Python {_VERSION} like this program; run it with the nodes' "
@@ -82,7 +87,7 @@ class Launcher:
         #: Why a worker could not start, by node name.
         self._unfit: dict[str, str] = {}
         self._failures_count = 0
-        self._warned: set[str] = set()
+        self._has_connected = False
 
     def forget_failures(self) -> None:
         self._unfit.clear()
@@ -92,6 +97,9 @@ class Launcher:
         """Submits a worker's job, and returns it with the worker's key."""
         if self._failures_count >= FAILED_STARTS_MAX:
             raise self._placement_error(f"gave up after {FAILED_STARTS_MAX} attempts")
+        failures = [problem for problem in self._unfit.copy().values() if _MISMATCH not in problem]
+        if len(failures) >= FAILED_NODES_MAX and not self._has_connected:
+            raise self._placement_error(f"gave up after {len(failures)} nodes")
         # Units in a batch system have no job socket, on which a worker publishes its port.
         conditions = ["BatchSystem =?= undefined"]
         conditions += [f"Name =!= {json.dumps(name, ensure_ascii=False)}" for name in self._unfit.copy()]
@@ -105,9 +113,8 @@ class Launcher:
         # If a repeated request creates a second job, that worker exits because no client connects.
         reply = retry(lambda: self._api.post("/jobs", **body))
         if not self._unfit:
-            for warning in set(reply["warnings"]) - self._warned:
-                self._warned.add(warning)
-                log.warning("roost: %s", warning)
+            for warning in reply["warnings"]:
+                _warn_once(warning)
         return Job(self._api, reply["id"]), key
 
     def connect(self, job: Job, key: str, on_waiting: Callable[[str], None]) -> Link:
@@ -141,7 +148,7 @@ class Launcher:
             if not is_queued or why["matchingCount"] > 0 or not why["isWhole"] or not why["nodes"]:
                 matched_at = time.monotonic()
             elif time.monotonic() - matched_at > RECONNECT_S or all(n["kind"] != "unreachable" for n in why["nodes"]):
-                raise self._placement_error("no other node matches" if self._unfit else why["headline"])
+                raise self._placement_error("all matching nodes have been tried" if self._unfit else why["headline"])
             if is_queued or "activity" in why:
                 on_waiting(why["headline"])
 
@@ -165,13 +172,20 @@ class Launcher:
             setup = {"processes": self.processes, "local_packages": local_packages()}
             channel.send(Frame(Kind.SETUP, payload=json.dumps(setup).encode()))
             stack.pop_all()
+        self._has_connected = True
+        self._failures_count = 0
         return Link(job, node, tunnel, channel)
 
     def _placement_error(self, reason: str) -> PlacementError:
         problems = [f"{name}: {problem}" for name, problem in self._unfit.copy().items()][:_PROBLEMS_SHOWN_MAX]
-        is_mismatch = any(f"no Python {_VERSION}" in problem for problem in problems)
+        is_mismatch = any(_MISMATCH in problem for problem in problems)
         hint = _VERSION_HINT if is_mismatch else "change the executor's options; `roost nodes` shows what the grid has"
-        return PlacementError("UNSCHEDULABLE", f"cannot start a worker: {'; '.join([*problems, reason])}", hint)
+        return PlacementError("UNSCHEDULABLE", "\n".join([f"cannot start a worker: {reason}", *problems]), hint)
+
+
+@functools.lru_cache(maxsize=64)
+def _warn_once(warning: str) -> None:
+    log.warning("roost: %s", warning)
 
 
 def _ready_or_ended(job: Job) -> Mapping[str, Any]:
