@@ -67,7 +67,7 @@ function isLoopback(host: string): boolean {
 }
 
 function write(path: string, text: string): void {
-  writeFileSync(path, text, { mode: 0o644 })
+  writeFileSync(path, text, { mode: 0o644, encoding: 'utf8' })
 }
 
 function replace(path: string, text: string): void {

@@ -343,7 +343,7 @@ export class UnitDirectory {
   }
 
   #file(name: string): string {
-    return join(this.path, name)
+    return `${this.path}/${name}`
   }
 }
 
@@ -391,7 +391,8 @@ const ARCHIVE_PREFIX = 'checkpoint-'
 /** The fixed width of the expiry in a lease file, which fits any uptime in seconds. */
 const LEASE_CHARS = 12
 
-const PRIVATE = { mode: 0o600 } as const
+/** With an explicit encoding, Node writes a file in one native call. */
+const PRIVATE = { mode: 0o600, encoding: 'utf8' } as const
 const PRIVATE_DIRECTORY = { mode: 0o700 } as const
 
 const BOOT_ID = bootId()

@@ -1,4 +1,5 @@
-import { chown, mkdtemp } from 'node:fs/promises'
+import { mkdtempSync } from 'node:fs'
+import { chown } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
 import type { JobSocket } from '../../overlay/contract/index.ts'
@@ -36,7 +37,7 @@ export class UnitSocket {
     serve: (path: string) => Promise<JobSocket>,
     { isSeparate, path: before }: { readonly isSeparate: boolean; readonly path: string | undefined },
   ): Promise<UnitSocket> {
-    const path = before ?? (await choosePath(directory, isSeparate))
+    const path = before ?? choosePath(directory, isSeparate)
     return new UnitSocket(path, await serve(path))
   }
 
@@ -52,12 +53,12 @@ export class UnitSocket {
   }
 }
 
-async function choosePath(directory: UnitDirectory, isSeparate: boolean): Promise<string> {
+function choosePath(directory: UnitDirectory, isSeparate: boolean): string {
   const inside = join(directory.path, NAME)
   const path =
     !isSeparate && Buffer.byteLength(inside) <= PATH_BYTES_MAX
       ? inside
-      : join(await mkdtemp(join(shortPlace(), FALLBACK_PREFIX)), NAME)
+      : join(mkdtempSync(join(shortPlace(), FALLBACK_PREFIX)), NAME)
   directory.writeSocketPath(path)
   return path
 }

@@ -37,14 +37,19 @@ export function createCrypto(key: Key): Crypto {
   }
   return {
     hash: (value) => sha256(encode(value)),
-    sign: (context, value) => key.sign(bytesToSign(context, value)),
+    sign: (context, value) => {
+      const bytes = bytesToSign(context, value)
+      const signature = key.sign(bytes)
+      // A node's own signatures come back to it, for example on the usage records that it replicates.
+      verified.set(cacheKeyOf(key.id, signature, bytes), true)
+      return signature
+    },
     verify: (signer, context, value, signature) => {
       try {
         const publicKey = imported(signer)
         if (publicKey === undefined || signature.length !== SIGNATURE_BYTES) return false
         const bytes = bytesToSign(context, value)
-        // The concatenation is unambiguous because signatures have a fixed length.
-        const name = signer + hash('sha256', Buffer.concat([signature, bytes]), 'base64')
+        const name = cacheKeyOf(signer, signature, bytes)
         const isGood = verified.get(name) ?? verify(null, bytes, publicKey, signature)
         if (isGood) verified.set(name, true)
         return isGood
@@ -54,6 +59,11 @@ export function createCrypto(key: Key): Crypto {
       }
     },
   }
+}
+
+/** Identifies a signed message. The concatenation is unambiguous because signatures have a fixed length. */
+function cacheKeyOf(signer: PeerId, signature: Uint8Array, bytes: Uint8Array): string {
+  return signer + hash('sha256', Buffer.concat([signature, bytes]), 'base64')
 }
 
 export function sha256(bytes: Uint8Array): Uint8Array {
