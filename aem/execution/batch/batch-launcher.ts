@@ -179,6 +179,7 @@ export class BatchLauncher implements BackEnd {
   async recover(isUnloaded?: (unitId: UnitId) => boolean): Promise<readonly RecoveredUnit[]> {
     const recovered: RecoveredUnit[] = []
     for (const { unitId, directory } of await UnitDirectory.list(this.#dependencies.root)) {
+      this.#unloaded.merged.recover(unitId, directory.path)
       if (isUnloaded?.(unitId)) {
         this.#unloaded.add(unitId, directory)
         continue
@@ -195,6 +196,10 @@ export class BatchLauncher implements BackEnd {
     if (unit?.directory === undefined || !hasEnded(unit)) return
     this.#unloaded.add(unitId, unit.directory)
     this.#units.delete(unitId)
+  }
+
+  merge(unitId: UnitId, intoId: UnitId): boolean {
+    return this.#unloaded.merge(unitId, intoId, this.#remover)
   }
 
   async forget(unitId: UnitId): Promise<void> {

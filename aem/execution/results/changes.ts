@@ -7,6 +7,7 @@ import { diskPath, listNames, readTarget, TimeSlice } from '../../folders/index.
 import { ENTRIES_COUNT_MAX, type Base, type ResultEntry } from '../../results/index.ts'
 import type { UnitDirectory } from '../unit-directory.ts'
 import { openDirectoryWithin } from './open-within.ts'
+import { currentPath } from './merged-elements.ts'
 
 /**
  * Finds what a unit wrote by comparing its sandbox with a baseline of sizes, times, modes and inodes, taken before it
@@ -152,7 +153,8 @@ function changeOf(work: string, found: Found, before: Stamp | undefined): Result
   if (stats.isFile()) return { type: 'file', name, bytes: stats.size, mode, mtimeMs: stats.mtimeMs, ...base }
   if (target === undefined) return { type: 'skipped', name, reason: 'it is not a regular file', isError: false }
   // `ln -s "$PWD/a" b` must still work once the files have left the sandbox.
-  const portable = `${target}/`.startsWith(`${work}/`) ? relative(dirname(join(work, name)), target) || '.' : target
+  const current = currentPath(target, work)
+  const portable = `${current}/`.startsWith(`${work}/`) ? relative(dirname(join(work, name)), current) || '.' : target
   return { type: 'link', name, target: portable, ...base }
 }
 

@@ -10,6 +10,7 @@ import { openWithin } from './open-within.ts'
 import type { BorrowedFile, GridFiles } from '../../../overlay/contract/index.ts'
 import { RoostError } from '../../../overlay/index.ts'
 import { readMountRecord, volumeFileOf } from '../mounts/index.ts'
+import { currentPath } from './merged-elements.ts'
 
 /**
  * Before a command redirects a stream to a file, it writes a marker to that stream: a tag, its working directory and
@@ -131,7 +132,7 @@ export class UnitLog {
     const end = head.indexOf(0, nameAt) + 1
     if (start === -1 || nameAt === 0 || end === 0) return undefined
     const file = resolve(head.toString('utf8', directoryAt, nameAt - 1), head.toString('utf8', nameAt, end - 1))
-    return (this.#marker = { start, end, file })
+    return (this.#marker = { start, end, file: currentPath(file, this.#directory.work) })
   }
 
   #redirected({ file }: Marker, hasEnded: boolean): Segment[] {

@@ -51,6 +51,11 @@ export interface Launcher {
   recover(isUnloaded?: (unitId: UnitId) => boolean): Promise<readonly RecoveredUnit[]>
   /** Drops an ended unit's exit and usage from memory, but keeps its files. */
   unload?(unitId: UnitId): void
+  /**
+   * Moves the files of an unloaded array element in with those of another, so that it takes no memory and is deleted
+   * together with it. They stay readable. Returns false if that is not possible now.
+   */
+  merge?(unitId: UnitId, intoId: UnitId): boolean
   /** Deletes an ended unit's sandbox, output and exit record. */
   forget(unitId: UnitId): Promise<void>
 }

@@ -1,4 +1,4 @@
-import { EXPIRY_GAP_MS, KEEP_MS, type UnitId } from '../base/index.ts'
+import { EXPIRY_GAP_MS, KEEP_MS, JOB_ID_CHARS, submittedIdOf, type UnitId, type JobId } from '../base/index.ts'
 import { inBackground, type JobPorts, type JobContext } from '../ports/index.ts'
 
 /**
@@ -8,6 +8,8 @@ import { inBackground, type JobPorts, type JobContext } from '../ports/index.ts'
 export const UNITS_KEPT_COUNT_MAX = 20_000
 /** How many finished units stay in memory, since a controller may still ask to checkpoint one. */
 export const UNITS_RECENT_COUNT = 1_000
+/** How many elements of one array are kept separately. Older ones are merged, and then count as one unit. */
+export const ELEMENTS_SEPARATE_COUNT = 4_000
 /** How many units are unloaded or deleted in one batch. */
 export const UNITS_FORGOTTEN_COUNT = 50
 /** How long files are kept even if the disk limit is exceeded, so that a waiting client can fetch its results. */
@@ -25,6 +27,10 @@ export class UnitRetention {
   #untilMs = new Map<UnitId, number>()
   /** The units that are still in memory. */
   #recent: UnitId[] = []
+  /** The kept elements of each array, oldest first. The first receives the merged ones. */
+  readonly #elements = new Map<JobId, Set<UnitId>>()
+  /** The entries of `#elements` in which a merge has succeeded. */
+  readonly #merging = new WeakSet<Set<UnitId>>()
   #isExpiring = false
 
   /** `drop` removes a unit from the worker's memory. */
@@ -42,6 +48,7 @@ export class UnitRetention {
   add(unitId: UnitId): void {
     if (this.has(unitId)) return
     this.restore(unitId, this.#context.runtime.nowMs)
+    this.#mergeOldest(this.#noteElement(unitId))
     if (this.#untilMs.size > UNITS_KEPT_COUNT_MAX) void this.#forget(this.#oldest())
     this.#watch()
   }
@@ -59,7 +66,11 @@ export class UnitRetention {
 
   /** Starts expiring units. Call it after the launcher has recovered. */
   resume(): void {
-    this.#untilMs = new Map([...this.#untilMs].sort(([, one], [, other]) => one - other))
+    this.#sortByExpiry()
+    for (const unitId of this.#untilMs.keys()) this.#noteElement(unitId)
+    for (const elements of this.#elements.values())
+      if (elements.size >= ELEMENTS_SEPARATE_COUNT) this.#keepFirstLongest(elements)
+    this.#sortByExpiry()
     this.#watch()
   }
 
@@ -69,6 +80,40 @@ export class UnitRetention {
     if (this.#context.runtime.nowMs - settledMs < KEEP_MS_MIN) return false
     await this.#forget([unitId])
     return true
+  }
+
+  /** Returns the kept elements of a unit's array, or undefined if it belongs to none. */
+  #noteElement(unitId: UnitId): Set<UnitId> | undefined {
+    if (unitId[JOB_ID_CHARS] !== '_') return undefined
+    const elements = this.#elements.get(submittedIdOf(unitId)) ?? new Set()
+    this.#elements.set(submittedIdOf(unitId), elements.add(unitId))
+    return elements
+  }
+
+  /** Merges a batch of old elements, so that a large array displaces neither its own results nor those of other jobs. */
+  #mergeOldest(elements: Set<UnitId> | undefined): void {
+    if (!elements || elements.size <= ELEMENTS_SEPARATE_COUNT || elements.size % UNITS_FORGOTTEN_COUNT !== 0) return
+    const [first = '', ...others] = elements
+    for (const unitId of others.slice(0, elements.size - ELEMENTS_SEPARATE_COUNT)) {
+      if (!this.#ports.launcher.merge?.(unitId, first)) continue
+      this.#merging.add(elements)
+      elements.delete(unitId)
+      this.#untilMs.delete(unitId)
+      inBackground(this.#context, unitId, this.#ports.units.remove(unitId))
+    }
+    // If nothing could be merged so far, the first element may have no files, so try the next one next time.
+    if (this.#merging.has(elements)) this.#keepFirstLongest(elements)
+    else elements.delete(first)
+  }
+
+  /** Keeps the element that holds the merged ones for as long as the array's newest. */
+  #keepFirstLongest([first = '', ...others]: ReadonlySet<UnitId>): void {
+    this.#untilMs.delete(first)
+    this.#untilMs.set(first, this.#untilMs.get(others.at(-1)!)!)
+  }
+
+  #sortByExpiry(): void {
+    this.#untilMs = new Map([...this.#untilMs].sort(([, one], [, other]) => one - other))
   }
 
   #watch(): void {
@@ -98,6 +143,8 @@ export class UnitRetention {
   async #forget(unitIds: readonly UnitId[]): Promise<void> {
     const removals = unitIds.map(async (unitId) => {
       this.#untilMs.delete(unitId)
+      const elements = this.#elements.get(submittedIdOf(unitId))
+      if (elements?.delete(unitId) && elements.size === 0) this.#elements.delete(submittedIdOf(unitId))
       this.#drop(unitId)
       await this.#ports.launcher.forget(unitId)
       await this.#ports.units.remove(unitId)

@@ -4,6 +4,7 @@ import {
   UNITS_FORGOTTEN_COUNT,
   UNITS_KEPT_COUNT_MAX,
   UNITS_RECENT_COUNT,
+  ELEMENTS_SEPARATE_COUNT,
 } from '../../../../aem/protocol/worker/unit-retention.ts'
 import { EXPIRY_GAP_MS, KEEP_MS } from '../../../../aem/protocol/base/timing.ts'
 import { JobGrid } from '../job-grid.ts'
@@ -69,4 +70,21 @@ test('units are removed early only above the count limit, and all share one time
   kept.add('one more')
   expect(forgotten).toEqual(Array.from({ length: UNITS_FORGOTTEN_COUNT }, (_, index) => `${index}`))
   expect(sleptMs).toEqual([KEEP_MS + EXPIRY_GAP_MS])
+})
+
+test('an array above the count limit is merged, and displaces nothing', () => {
+  const [forgotten, holders] = [[] as string[], [] as string[]]
+  const context = { runtime: { nowMs: 0 }, sleep: () => new Promise(() => {}) }
+  const launcher = {
+    forget: (unitId: string) => forgotten.push(unitId),
+    merge: (_: string, into: string) => holders.push(into),
+  }
+  const kept = new UnitRetention(context as never, { launcher, units: { remove: async () => {} } } as never, () => {})
+  const unitIds = Array.from(
+    { length: UNITS_KEPT_COUNT_MAX + 1_000 },
+    (_, element) => `${'a'.repeat(26)}_${element}.1.0`,
+  )
+  for (const unitId of ['other', ...unitIds]) kept.add(unitId)
+  expect(forgotten).toEqual([])
+  expect([holders.length, ...new Set(holders)]).toEqual([unitIds.length - ELEMENTS_SEPARATE_COUNT, unitIds[0]])
 })
