@@ -1,14 +1,16 @@
 import type { Host } from '../../overlay/contract/index.ts'
-import { publicEvent, type JobEvent, type JobView } from '../protocol/index.ts'
+import { publicEvent, isRangeEvent, type JobEvent, type JobView } from '../protocol/index.ts'
 
 /** Events that every job goes through. They are in the job's own log, so the daemon logs them at debug level. */
 const ROUTINE_EVENTS: ReadonlySet<string> = new Set(['matched', 'placed', 'unit-started', 'unit-exited', 'elements'])
 
 /** Writes a job's event to the daemon's log and publishes it. */
 export function announceEvent(host: Host, event: JobEvent, view: JobView): void {
-  const level = ROUTINE_EVENTS.has(event.type) ? 'debug' : 'info'
+  // Followers expand range events themselves. Older ones cannot parse them, and read the log instead.
+  const isRange = isRangeEvent(event)
+  const level = isRange || ROUTINE_EVENTS.has(event.type) ? 'debug' : 'info'
   host.log[level]({ job: view.id, event: event.type, state: view.state }, 'job event')
-  void publish(host, view.id, publicEvent(event))
+  void publish(host, view.id, isRange ? event : publicEvent(event))
 }
 
 /** Notifies watchers through pub/sub, on a best-effort basis. The job's log is authoritative. */

@@ -130,7 +130,7 @@ export async function startJobs(host: Host): Promise<RunningPlugin> {
     host,
     controllers,
     check,
-    view: (jobId) => agent.view(jobId) ?? logGroups.view(jobId),
+    view: (jobId) => agent.placedView(jobId) ?? logGroups.view(jobId),
     controllerOf: (origin) => agent.controllerOf(origin),
     logGroups: () => logGroups,
   })
@@ -228,6 +228,7 @@ export async function startJobs(host: Host): Promise<RunningPlugin> {
     heirOf,
     keeps: (jobId) => logGroups.keeps(jobId),
     replicasOf: (origin) => logGroups.replicasOf(origin),
+    readsRanges: (origin) => logGroups.readsRanges(origin),
     remoteEnd: (jobId) => remoteJobs.end(jobId),
     remoteProgress: (jobId) => remoteJobs.progress(jobId),
     remoteJobsOf: (owner) => remoteJobs.unfinishedOf(owner),

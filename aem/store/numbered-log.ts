@@ -1,7 +1,7 @@
 import assert from 'node:assert'
 import { decode, encode } from 'cborg'
 import { RoostError } from '../../overlay/index.ts'
-import { storeError, type Database } from './database.ts'
+import { storeError, type Database, type Range } from './database.ts'
 
 interface Numbered {
   /** The entry's number in its log. Numbers are consecutive, starting at 1. */
@@ -52,8 +52,8 @@ export class NumberedLogs<Entry extends Numbered> {
   }
 
   /** Reads entries starting at `fromNumber`. Throws `STORE_FAILED` if one is corrupt or the log has a gap. */
-  async read(id: string, fromNumber: number): Promise<readonly Entry[]> {
-    const rows = await this.#rows({ gte: this.#key(id, fromNumber), lt: this.#end(id) })
+  async read(id: string, fromNumber: number, limit = Infinity): Promise<readonly Entry[]> {
+    const rows = await this.#rows({ gte: this.#key(id, fromNumber), lt: this.#end(id), limit })
     return rows.map(([key, value], index) => {
       const entry = this.#decode(key, value)
       const first = Number(rows[0]![0].slice(-NUMBER_DIGITS))
@@ -93,7 +93,7 @@ export class NumberedLogs<Entry extends Numbered> {
     }
   }
 
-  async #rows(range: { gte: string; lt: string }): Promise<[string, Uint8Array][]> {
+  async #rows(range: Range): Promise<[string, Uint8Array][]> {
     try {
       return await this.#database.entries(range)
     } catch (thrown) {

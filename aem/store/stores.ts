@@ -15,7 +15,7 @@ export function openJobLogs(database: Database): JobStore {
   const logs = new NumberedLogs<JobEvent>(database, 'job', parseJobEvent)
   return {
     append: (jobId, events) => logs.append(jobId, events),
-    read: (jobId, fromNumber) => logs.read(jobId, fromNumber),
+    read: (jobId, fromNumber, count) => logs.read(jobId, fromNumber, count),
     list: () => logs.list(),
     remove: (jobId) => logs.remove(jobId),
   }

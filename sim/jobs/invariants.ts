@@ -10,6 +10,8 @@ import {
   parseElementId,
   submittedIdOf,
   viewOf,
+  publicEvent,
+  hasElement,
   type Dependency,
   type JobEvent,
   type JobId,
@@ -182,6 +184,25 @@ export const FINALLY: Readonly<Record<string, Check>> = {
     }
     return undefined
   },
+  'an element starts only where the log has placed it': (grid) => {
+    for (const { order } of startedOn(grid)) {
+      const { array, jobId, unitId, attempt, peers, index } = order
+      const isPlacement = (event: JobEvent): boolean =>
+        event.type === 'matched' && event.attempt === attempt && event.nodes[index] === peers[index]
+      if (array && !logOf(grid, jobId).some(isPlacement))
+        return `the log does not show that ${unitId} ran on ${peers[index]}`
+    }
+    return undefined
+  },
+  'an acknowledged result is never lost': (grid) => {
+    for (const { acknowledgedResults } of grid.machines.values())
+      for (const [jobId, code] of acknowledgedResults) {
+        const { attempt, exitCode } = viewOf(logOf(grid, jobId)) ?? {}
+        if (attempt !== 1 || exitCode !== code)
+          return `${jobId} was acknowledged with exit code ${code}, but the log has ${exitCode} from attempt ${attempt}`
+      }
+    return undefined
+  },
   'every exit is reported correctly': (grid) => {
     for (const [jobId, log] of allPlacedLogs(grid))
       for (const event of log) {
@@ -268,7 +289,7 @@ export const FINALLY: Readonly<Record<string, Check>> = {
   },
   'an event feed matches the job log': (grid) => {
     for (const [jobId, got] of grid.feeds) {
-      const log = grid.logOf(jobId) ?? []
+      const log = (grid.logOf(jobId) ?? []).map(publicEvent)
       if (words(got) !== words(log)) return `${jobId}: the feed gave ${words(got)}, the log has ${words(log)}`
     }
     return undefined
@@ -436,7 +457,8 @@ function words(events: readonly JobEvent[]): string {
 /** Says how a unit's start breaks a dependency, given the log of the other job or of its array. */
 function unmetDependency({ job, on }: Dependency, order: UnitOrder, log: readonly JobEvent[]): string | undefined {
   const element = parseElementId(job)?.element ?? (on === 'corresponding' ? order.array?.index : undefined)
-  const isElement = element !== undefined && viewOf(log.slice(0, 1))?.array?.indexes.includes(element)
+  const array = viewOf(log.slice(0, 1))?.description.array
+  const isElement = element !== undefined && array && hasElement(array, element)
   const events = isElement ? elementEvents(log, element) : log
   if (on === 'started' && viewOf(events)?.startedAtMs !== undefined) return undefined
   const end = events.at(-1)

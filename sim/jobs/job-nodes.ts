@@ -94,6 +94,7 @@ export class JobNodes implements JobsGrid {
       interimJobs: () => localJobs.resumeInterim(),
       nodes,
       check: trustRequest,
+      observe: machine.observe,
       capacity: { cores, memoryBytes: MEMORY_BYTES },
       replicasOf: (origin) => logGroups.replicasOf(origin),
       onError: ({ about, error }) => this.#noteFailure(about, error),

@@ -2,6 +2,7 @@ import { RoostError, type CallEnv, type PeerId, type Rng } from '../../overlay/i
 import { LEASE_DRIFT_SHARE, LEASE_STOP_MS } from '../../aem/protocol/base/timing.ts'
 import {
   CHECKPOINTED_CODE,
+  parseUnitId,
   type ControllerEntry,
   type ControllerStore,
   type JobEvent,
@@ -20,6 +21,8 @@ import {
   type UnitStore,
   type UsageRecord,
   type OfferedGpu,
+  type JobReply,
+  type JobRequest,
 } from '../../aem/protocol/index.ts'
 import type { Simulation } from '../engine/index.ts'
 import { fetchWork, saverOf, SavedWork, type Reach } from './checkpoints.ts'
@@ -72,6 +75,8 @@ export class Machine {
   readonly confirmedMs = new Map<UnitId, number>()
   readonly registry = new Map<PeerId, ControllerEntry>()
   readonly ledger = new Map<UnitId, UsageRecord>()
+  /** The exit codes of leased elements that a controller on this machine has acknowledged. */
+  readonly acknowledgedResults = new Map<JobId, number>()
   readonly processes = new Map<UnitId, Process>()
   /** Every process ever started, in order. */
   readonly started: Process[] = []
@@ -149,6 +154,17 @@ export class Machine {
       }),
       ledger: this.#ledgerStore(env),
     }
+  }
+
+  /** Watches the replies of this machine's daemon for acknowledged results. */
+  readonly observe = (_from: PeerId, request: JobRequest, replying: Promise<JobReply>): void => {
+    if (request.type !== 'range-sync') return
+    const note = (reply: JobReply): void => {
+      for (const { unitId, exit } of request.results.map(({ record }) => record))
+        if (reply.type === 'ranges' && !reply.unrecorded.includes(unitId) && exit.kind === 'exited')
+          this.acknowledgedResults.set(parseUnitId(unitId)!.jobId, exit.code)
+    }
+    replying.then(note, () => undefined)
   }
 
   loseProcesses(): void {
@@ -318,10 +334,10 @@ export class Machine {
   /**
    * Starts a process described by `order.run`. `exit CODE in MS` takes exactly that long, and `exit CODE after MS`
    * takes 50% to 150% of it. With a trailing `by MS`, the process exits with 85 after that much work, and does the rest
-   * when it restarts from its checkpoint.
+   * when it restarts from its checkpoint. `A, every N B` and `A, from N B` make some elements of an array run B.
    */
   #begin(order: UnitOrder, doneMs: number): void {
-    const [, code, how, ms, by = Infinity] = /^exit (\d+) (after|in) (\d+)(?: by (\d+))?$/.exec(String(order.run))!
+    const [, code, how, ms, by = Infinity] = /^exit (\d+) (after|in) (\d+)(?: by (\d+))?$/.exec(commandOf(order))!
     const beganMs = this.#sim.nowMs
     const dueMs = beganMs + Number(ms) - doneMs
     const process: Process = { order, beganMs, dueMs, endedMs: Infinity, exit: undefined, doneMs }
@@ -361,6 +377,16 @@ export class Machine {
     process.exit = exit
     process.endedMs = this.#sim.nowMs
   }
+}
+
+function commandOf({ run, array }: UnitOrder): string {
+  const [usual = '', ...exceptions] = String(run).split(', ')
+  for (const exception of exceptions) {
+    const [rule, number, ...words] = exception.split(' ')
+    if (array && (rule === 'every' ? array.index % Number(number) === 0 : array.index >= Number(number)))
+      return words.join(' ')
+  }
+  return usual
 }
 
 /** Returns a process's CPU time. Every process keeps one core busy throughout. */

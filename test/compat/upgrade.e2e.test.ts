@@ -87,6 +87,8 @@ test.each([
   await Promise.all([checkFiles(node, peer), checkFiles(peer, node)])
   await checkNewFormat(node, outdated)
   if (node === n2) await checkReleasedScript(node)
+  // The array is long enough for range leases, which the two released replicas could not store.
+  if (node === n2) expect(await node.json('run', '--array', '1-100', 'true')).toMatchObject({ state: 'done' })
 })
 
 test('a job that ran throughout finishes without a restart', async () => {

@@ -58,7 +58,9 @@ function addAttacker(
   grid: JobGrid,
   rng: Rng,
 ): { forge(jobIds: readonly JobId[]): void; readonly replies: ReadonlyMap<string, number> } {
-  const { examples } = goldenProtocols.find(({ name }) => name === 'aem-1-request')!
+  const examples = goldenProtocols
+    .filter(({ name }) => /^aem-1-.*request$/.test(name))
+    .flatMap((one) => Object.values(one.examples))
   const replies = new Map<string, number>()
   const count = (name: string): void => void replies.set(name, (replies.get(name) ?? 0) + 1)
   let env: CallEnv<JobRequest, JobReply> | undefined
@@ -72,7 +74,7 @@ function addAttacker(
   const forge = (jobIds: readonly JobId[]): void => {
     for (const id of grid.ids) forger!.peers.add(id)
     const victim: PeerId = pick(grid.ids, rng)!
-    const template = pick(Object.values(examples), rng) as object
+    const template = pick(examples, rng) as object
     const request = forger!.forge({ ...template, ...realIds(template, jobIds, rng) }, victim)
     env!.call(victim, request as JobRequest, { timeoutMs: 5_000 }).then(
       ({ type }) => count(type),

@@ -268,7 +268,7 @@ const room = {
   reserved,
   reservation: jobId,
 }
-const jobRequest: Examples<JobRequest> = {
+const jobRequest: Examples<Exclude<JobRequest, { type: `range-${string}` }>> = {
   hold: { type: 'hold', unitId, ...room },
   'when-free': { type: 'when-free', jobId, cores: 2, memoryBytes: 1_073_741_824, owner: other, reserved },
   wait: {
@@ -317,7 +317,7 @@ const jobRequest: Examples<JobRequest> = {
   'who-controls': { type: 'who-controls', home: peer },
   'who-has': { type: 'who-has', jobId },
 }
-const jobReply: Examples<JobReply> = {
+const jobReply: Examples<Exclude<JobReply, { type: 'ranges' | 'recalled' }>> = {
   has: { type: 'has', isController: true },
   held: { type: 'held' },
   waiting: {
@@ -337,7 +337,7 @@ const jobReply: Examples<JobReply> = {
   holders: { type: 'holders', holders: [peer, other] },
   renewed: { type: 'renewed', unwanted: [unitId] },
 }
-const jobEvent: Examples<Exclude<JobEvent, { type: 'eligible' }>> = {
+const jobEvent: Examples<Exclude<JobEvent, { type: 'eligible' | `range-${string}` }>> = {
   submitted: { ...base, type: 'submitted', jobId, owner: other, controller: peer, body: { run: 'true' }, statement },
   queued: { ...base, type: 'queued', reason: 'no nodes' },
   matched: { ...base, type: 'matched', attempt: 1, nodes: [peer] },
@@ -370,6 +370,35 @@ const jobEvent: Examples<Exclude<JobEvent, { type: 'eligible' }>> = {
     ...base,
     type: 'elements',
     events: [{ element: 7, event: { ...base, type: 'matched', attempt: 1, nodes: [peer] } }],
+  },
+}
+const range = { leaseMs: 45_000, indexes: '7-70,72' }
+const ofSession = { home: peer, jobId, session: 2 ** 47 }
+const rangeRequest: Examples<Extract<JobRequest, { type: `range-${string}` }>> = {
+  'range-sync': {
+    type: 'range-sync',
+    ...ofSession,
+    atMs: base.atMs,
+    results: [{ record, empty: ['stderr'] }],
+    pendingCount: 3,
+    wantedCount: 64,
+    isLast: false,
+  },
+  'range-recall': { type: 'range-recall', ...ofSession, range: 3, indexes: range.indexes },
+}
+const rangeReply: Examples<Extract<JobReply, { type: 'ranges' | 'recalled' }>> = {
+  ranges: { type: 'ranges', ranges: [{ id: 3, ...range }], unrecorded: [unitId], hasMore: true },
+  recalled: { type: 'recalled', started: [7, 8], running: [8] },
+}
+const rangeEvent: Examples<Extract<JobEvent, { type: `range-${string}` }>> = {
+  'range-leased': { type: 'range-leased', ...base, node: peer, session: ofSession.session, ...range },
+  'range-returned': { type: 'range-returned', ...base, indexes: range.indexes },
+  'range-finished': {
+    type: 'range-finished',
+    ...base,
+    node: peer,
+    leaseMs: range.leaseMs,
+    results: '7,0,3,120,4,0,0,0,0,0,,;8,3,2,90,500,500,480,10,0,4096,1048576,2',
   },
 }
 const unitEvent: Examples<UnitEvent> = {
@@ -688,6 +717,9 @@ const catalogReplies: Examples<CatalogReply> = {
 
 /** Every protocol whose messages cross the network or are kept on disk. */
 export const goldenProtocols: readonly GoldenProtocol[] = [
+  { name: 'aem-1-range-request', parse: jobWire.parseRequest, examples: rangeRequest },
+  { name: 'aem-1-range-reply', parse: jobWire.parseReply, examples: rangeReply },
+  { name: 'job-events-3', parse: parseJobEvent, examples: rangeEvent },
   { name: 'sampling-1', parse: samplingWire.parse, examples: sampling },
   { name: 'membership-1', parse: membershipWire.parse, examples: membership },
   { name: 'selection-1', parse: selectionWire.parse, examples: selection },

@@ -1,6 +1,6 @@
 import { asRoostError, RoostError } from '../../../overlay/index.ts'
 import type { CommandContext } from '../../../overlay/contract/index.ts'
-import { OUTPUT_STREAMS, parseUnitId } from '../../protocol/index.ts'
+import { OUTPUT_STREAMS, parseUnitId, LISTED_COUNT_MAX } from '../../protocol/index.ts'
 import { findJob, placedOf, unitName, unitOutput, type UnitName } from '../client/index.ts'
 import { OutputWriter } from './output-writer.ts'
 import { watchJob } from './watch.ts'
@@ -25,7 +25,7 @@ export async function logs(context: CommandContext, name: string, options: LogsO
     throw new RoostError('USAGE', '--follow cannot be combined with --attempt')
   const job = await findJob(context, name).catch(async (thrown: unknown) => {
     const plan = await findPlan(context, name, attempt).catch(() => Promise.reject(thrown))
-    await printBackups(context, plan, options)
+    await printPlan(context, plan, options)
   })
   if (!job) return
   if (unit !== undefined && !job.array && unit >= job.units.length)
@@ -45,6 +45,9 @@ export async function logs(context: CommandContext, name: string, options: LogsO
     if (truncation) throw truncation
     return
   }
+  // A large array may have been cancelled early, so do not ask about each of its elements.
+  if ((job.array?.count ?? 0) > LISTED_COUNT_MAX)
+    return printPlan(context, await findPlan(context, job.id, attempt), options)
   for await (const { job: placed, element } of placedOf(context, job))
     for (const { index, state, reason, unitId } of placed.units) {
       if (unit !== undefined && unit !== index) continue
@@ -69,8 +72,8 @@ export async function logs(context: CommandContext, name: string, options: LogsO
     })
 }
 
-/** Prints what remains of a job whose log was lost with its submit node. */
-async function printBackups(context: CommandContext, plan: ResultPlan, options: LogsOptions): Promise<void> {
+/** Prints the units that have started, or what remains of a job whose log was lost with its submit node. */
+async function printPlan(context: CommandContext, plan: ResultPlan, options: LogsOptions): Promise<void> {
   const units = plan.units.filter(({ index }) => index === (options.unit ?? index))
   const label = isLabelled(options, units.length > 1)
   let failure: unknown = missingUnitsError(plan)

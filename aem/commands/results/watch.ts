@@ -74,14 +74,19 @@ class UnitFollowers {
       output.progress(`retrying after attempt ${event.attempt}${whose}: ${event.reason}`)
     }
     if (!('unit' in event)) return
-    const unit = this.#unitOf({ id, index: event.unit, attempt: event.attempt, element })
+    const about = { id, index: event.unit, attempt: event.attempt, element }
+    const unit = this.#unitOf(about)
     switch (event.type) {
       case 'unit-started':
         return this.#isGrouped ? undefined : unit?.follow()
       case 'unit-exited':
         // A unit has output even if it exited before its start was reported.
         // One that never started has output only after a failed build, and then its stdout is listed as empty.
-        return event.exit.kind === 'unstartable' && !event.empty ? undefined : unit?.follow(event.empty)
+        if (event.exit.kind !== 'unstartable' || event.empty) unit?.follow(event.empty)
+        return void unit?.done.then(
+          () => this.#units.delete(keyOf(about)),
+          () => {},
+        )
       case 'unit-lost':
         output.progress(`unit ${unitName(event.unit, element)} lost: ${event.reason}`)
         return unit?.stop()
@@ -97,15 +102,19 @@ class UnitFollowers {
 
   /** Returns a unit's follower. Each attempt has its own, so that their output is not mixed up. */
   #unitOf({ id, ...unitOfJob }: FollowedUnit): UnitFollower | undefined {
-    const { index, attempt, element } = unitOfJob
+    const { index, element } = unitOfJob
     if (this.#options.unit !== undefined && this.#options.unit !== index) return undefined
     const placedId = element === undefined ? id : elementIdOf(id, element)
-    const key = `${placedId}.${attempt}.${index}`
+    const key = keyOf(unitOfJob)
     const about = { id: placedId, ...unitOfJob }
     const unit = this.#units.get(key) ?? new UnitFollower(this.#context, about, this.#semaphore, this.#options)
     this.#units.set(key, unit)
     return unit
   }
+}
+
+function keyOf({ element, attempt, index }: Omit<FollowedUnit, 'id'>): string {
+  return `${element}.${attempt}.${index}`
 }
 
 interface FollowedUnit extends UnitName {

@@ -106,11 +106,21 @@ async function append(context: CommandContext, name: string): Promise<void> {
   }
 }
 
+/** Shortens a list of indexes, which can take megabytes. */
+function firstRangesOf(indexes: string): string {
+  const end = indexes.indexOf(',', 2_000)
+  return end === -1 ? indexes : `${indexes.slice(0, end)},… (--json lists all)`
+}
+
 function print({ output }: CommandContext, details: JobDetails, names: Names): void {
   for (const line of summaryLines(details, names)) output.line(line)
   output.line('')
   if (details.array) {
-    const rows = details.array.groups.map(({ state, count, indexes }) => ({ state, count, elements: indexes }))
+    const rows = details.array.groups.map(({ state, count, indexes }) => ({
+      state,
+      count,
+      elements: firstRangesOf(indexes),
+    }))
     return output.table(rows, ['state', 'count', 'elements'])
   }
   output.table(

@@ -1,6 +1,6 @@
 import { posix } from 'node:path'
 import { nearest } from '../../../overlay/index.ts'
-import { ELEMENTS_COUNT_MAX, indexesText } from '../../protocol/index.ts'
+import { LISTED_COUNT_MAX, indexesText } from '../../protocol/index.ts'
 import { Draft, type Origin } from '../draft.ts'
 import type { JobText, ReadOptions } from '../job-text.ts'
 import { Locations } from '../locations.ts'
@@ -86,8 +86,8 @@ function readGroups(source: NonNullable<Origin['source']>, reading: Reading): Gr
   macros.live = new Map(constants)
   for (const statement of queueStatements(source, reading)) {
     for (const variables of queuedJobs(statement, reading)) {
-      if (process === ELEMENTS_COUNT_MAX)
-        throw draft.fault(statement.origin, `a file can queue at most ${ELEMENTS_COUNT_MAX} jobs`)
+      if (process === LISTED_COUNT_MAX)
+        throw draft.fault(statement.origin, `a file can queue at most ${LISTED_COUNT_MAX} jobs`)
       macros.live = new Map([...constants, ['process', String(process)], ['procid', String(process)], ...variables])
       const requests = requestsOf(reading)
       const [executable, getenv, limit] = [

@@ -1,4 +1,4 @@
-import { ELEMENTS_COUNT_MAX } from '../../protocol/index.ts'
+import { LISTED_COUNT_MAX } from '../../protocol/index.ts'
 import type { Draft } from '../draft.ts'
 import { quote, type Template } from '../shell.ts'
 import type { JobAd } from './job-ad.ts'
@@ -35,8 +35,9 @@ export class Parameters {
       if (end <= start)
         throw draft.fault(origin, `the parameter range is empty: ${end} is not greater than the start, ${start}`)
       draft.set(['array'], `${start}-${end - 1}:${step}`, origin)
-      // An oversized array is reported later, when the description is validated.
-      const count = Math.min(Math.ceil((end - start) / step), ELEMENTS_COUNT_MAX)
+      const count = Math.ceil((end - start) / step)
+      if (count > LISTED_COUNT_MAX)
+        throw draft.fault(origin, `a parametric job can have at most ${LISTED_COUNT_MAX} elements`)
       const values = Array.from({ length: count }, (_, index) => String(start + index * step))
       return new Parameters(values, 'ROOST_ARRAY_INDEX', [])
     }

@@ -1,4 +1,4 @@
-import { ELEMENTS_COUNT_MAX } from '../../protocol/index.ts'
+import { LISTED_COUNT_MAX } from '../../protocol/index.ts'
 import type { Draft } from '../draft.ts'
 import { quote, type Template } from '../shell.ts'
 import { SWEEP } from './names.ts'
@@ -57,6 +57,8 @@ export class Sweep {
     if (sweeps[1])
       throw draft.unsupported(sweeps[1].origin, 'only one top-level sweep is supported; sweeps can be nested')
     this.#count = sweeps[0] ? read(sweeps[0], true) : 1
+    if (sweeps[0] && this.#count > LISTED_COUNT_MAX)
+      throw draft.fault(sweeps[0].origin, `a sweep can have at most ${LISTED_COUNT_MAX} elements`)
     if (sweeps[0]) draft.set(['array'], `0-${this.#count - 1}`, sweeps[0].origin)
     this.before = before
   }
@@ -96,8 +98,7 @@ export class Sweep {
   /** Returns an element's trimmed text for each array index, or just once if the sweep does not change it. */
   texts(element: Element): string[] {
     const template = this.name(element)
-    // An oversized array is reported when the description is validated.
-    const length = this.#changes.has(element) ? Math.min(this.#count, ELEMENTS_COUNT_MAX) : 1
+    const length = this.#changes.has(element) ? this.#count : 1
     return Array.from({ length }, (_, index) =>
       template.map((part) => (typeof part === 'string' ? part : this.#values.get(part.variable)?.(index))).join(''),
     )
@@ -158,8 +159,7 @@ function valuesOf(assignment: Element, draft: Draft): Values {
       given.origin,
       'expected numeric `start`, `end` and `step` attributes that give at least one value',
     )
-  if (count > ELEMENTS_COUNT_MAX)
-    throw draft.fault(given.origin, `an array can have at most ${ELEMENTS_COUNT_MAX} elements`)
+  if (count > LISTED_COUNT_MAX) throw draft.fault(given.origin, `a sweep can have at most ${LISTED_COUNT_MAX} elements`)
   const left = new Set(
     given.children.filter((one) => one.name === 'Exception').map((one) => Number(one.attributes['value'])),
   )

@@ -1,6 +1,6 @@
 import type { PeerId } from '../../../overlay/index.ts'
 import { Ledger } from '../accounting/index.ts'
-import type { JobId } from '../base/index.ts'
+import type { JobId, UnitId } from '../base/index.ts'
 import type { JobReply, JobRequest } from '../model/index.ts'
 import type { JobPorts, JobContext } from '../ports/index.ts'
 import type { UnitHost } from '../worker/index.ts'
@@ -28,7 +28,15 @@ export class RequestDispatcher {
   }
 
   async dispatch(host: UnitHost, from: PeerId, request: JobRequest): Promise<JobReply> {
+    const adoptions = startedUnitsIn(request).flatMap((unitId) =>
+      this.#controllers.ready().flatMap(({ jobs }) => jobs.adopt(unitId, from) ?? []),
+    )
+    if (adoptions.length > 0) await Promise.all(adoptions)
     switch (request.type) {
+      case 'range-sync':
+        return this.#syncRanges(from, request)
+      case 'range-recall':
+        return host.recall(from, request)
       case 'hold':
         return host.hold(from, request)
       case 'when-free':
@@ -108,6 +116,18 @@ export class RequestDispatcher {
     return { type: 'renewed', unwanted: replies.flatMap((reply) => (reply.type === 'renewed' ? reply.unwanted : [])) }
   }
 
+  async #syncRanges(from: PeerId, request: JobRequest & { type: 'range-sync' }): Promise<JobReply> {
+    const { controller, leadership } = this.#controllers.requireLeadership(request.home)
+    const array = controller.jobs.arrayRun(request.jobId)
+    if (!array) return { type: 'given-up', reason: 'the array has ended' }
+    const ownerOf = (jobId: JobId): string | undefined => controller.jobs.view(jobId)?.owner
+    const [reply] = await Promise.all([
+      array.ranges.sync(from, request),
+      ...request.results.map(({ record }) => this.#ledger.take(from, record, { leadership, ownerOf })),
+    ])
+    return reply
+  }
+
   /** Stores a unit's events and its usage record. The worker resends the report until both are stored. */
   async #applyReport(from: PeerId, report: JobRequest & { type: 'unit-report' }): Promise<JobReply> {
     const { controller, leadership } = this.#controllers.requireFor(
@@ -121,4 +141,12 @@ export class RequestDispatcher {
     ])
     return reply
   }
+}
+
+/** Returns the units that a request to a controller shows to have started. */
+function startedUnitsIn(request: JobRequest): readonly UnitId[] {
+  if (request.type === 'renew') return request.units
+  if (request.type === 'unit-report')
+    return request.events.some(({ type }) => type === 'started' || type === 'exited') ? [request.unitId] : []
+  return 'home' in request && 'unitId' in request ? [request.unitId] : []
 }

@@ -8,12 +8,22 @@ import {
   type Service,
 } from '../../../overlay/index.ts'
 import type { JobAction } from '../actions/index.ts'
-import { CALL_MS, isJobId, jobIdOf, submittedIdOf, type JobId, type UnitExit, type UnitId } from '../base/index.ts'
+import {
+  CALL_MS,
+  isJobId,
+  jobIdOf,
+  submittedIdOf,
+  parseElementId,
+  type JobId,
+  type UnitExit,
+  type UnitId,
+} from '../base/index.ts'
 import { JobController, EndWatcher, ProgressWatcher, type JobOptions } from '../controller/index.ts'
 import { ArchivedJobs } from '../log/index.ts'
 import {
   jobNotFound,
   VerifiedSubmission,
+  leasedViewOf,
   type JobEvent,
   type JobReply,
   type JobRequest,
@@ -289,6 +299,13 @@ export class JobAgent implements Service<JobRequest, JobReply> {
       if (view) return view
     }
     return undefined
+  }
+
+  /** Returns a job like `view`, but shows a leased element as placed, because its node may fetch its inputs. */
+  placedView(jobId: JobId): JobView | undefined {
+    const { arrayId = '', element = -1 } = parseElementId(jobId) ?? {}
+    const array = this.view(arrayId)
+    return this.view(jobId) ?? (array && leasedViewOf(array, element))
   }
 
   /** Returns whether this node controls the job or has it in its archive. */

@@ -13,7 +13,7 @@ import {
   signedNameOf,
   type JobAction,
 } from '../actions/index.ts'
-import { jobIdOf, submittedIdOf, type JobId } from '../base/index.ts'
+import { jobIdOf, submittedIdOf, parseElementId, type JobId } from '../base/index.ts'
 import type { Decision, ControlledJob } from '../log/index.ts'
 import {
   countOf,
@@ -64,7 +64,12 @@ export class ActionHandler {
 
   /** Authorises a signed request and applies it. The change is durable when the promise resolves. */
   perform(action: JobAction, jobId: JobId, statement: NonNullable<Plain>): Promise<JobView> {
-    return this[action](this.#authorize(action, jobId, statement))
+    const request = this.#authorize(action, jobId, statement)
+    const ranges = this.#table.arrayRun(request.owned.id)?.ranges
+    if (!ranges?.isInUse) return this[action](request)
+    if (action === 'cancel' || action === 'hold') return this[action](request).finally(() => ranges.review())
+    // The other actions apply to active elements, which running elements of a range become when they are recalled.
+    return ranges.recall(parseElementId(jobId)?.element).then(() => this[action](request))
   }
 
   /** Cancels these owners' jobs. A running job continues until its owner's deadline, but starts no more array elements. */

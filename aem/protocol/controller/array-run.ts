@@ -7,19 +7,34 @@ import {
   outcomeOf,
   positionOf,
   stateAt,
+  runningCountOf,
   type ArrayProgress,
   type JobEvent,
   type JobEventPayload,
   type JobView,
 } from '../model/index.ts'
-import { inBackground, retryForever, type JobContext } from '../ports/index.ts'
+import { inBackground, retryForever, type JobContext, type Leadership } from '../ports/index.ts'
 import type { ElementCheck } from './element-dependencies.ts'
+import type { PeerId } from '../../../overlay/index.ts'
+import type { ControllerPorts } from './controller-ports.ts'
+import { RangeLeases } from './range-leases.ts'
+import { RangeRules } from './range-rules.ts'
 
 /** How many elements of one array search for nodes at once. The rest wait at no cost. */
 const ELEMENTS_PLACING_MAX = 16
+/** While ranges are in use, an element is placed this long after the last one, to find further nodes. */
+const SCOUT_GAP_MS = 2_000
+/** How many elements that wait for another array may be overtaken. Each is checked again on every wake-up. */
+const OVERTAKEN_COUNT_MAX = 10_000
+/** An array starts no more elements once its log takes about this much memory on each replica. */
+const LOG_BYTES_MAX = 512 * 1024 ** 2
+const LOG_FULL = "the array's log is full; run the remaining elements with `roost rerun --failed`"
 
 export interface ArrayRunPorts {
   readonly context: JobContext
+  readonly controller: ControllerPorts
+  readonly leadership: Leadership
+  readonly leaseMs: number
   /** Runs an element to completion, like an ordinary job. */
   readonly drive: (element: ControlledJob) => Promise<void>
 }
@@ -28,6 +43,9 @@ export interface ArrayRunPorts {
  * Runs a job array. Elements start in index order, and each is placed and monitored like an ordinary job. Their events
  * go into the array's log (`ElementLog`), from which a new controller can resume. An inactive element takes one byte of
  * state.
+ *
+ * A node on which an element ends quickly goes on to lease whole ranges (`range-leases.ts`). Ordinary placement then
+ * slows to a few *scouts*, and speeds up again for as long as they land on nodes without a range.
  */
 export class ArrayRun {
   readonly #array: ControlledJob
@@ -36,8 +54,15 @@ export class ArrayRun {
   readonly #active = new Map<JobId, ControlledJob>()
   readonly #driven = new WeakSet<ControlledJob>()
   readonly #first: JobEvent
-  /** All elements before this position have been started. */
+  readonly #rules: RangeRules
+  readonly ranges: RangeLeases
+  /** The leased elements that are being recalled in order to be cancelled. */
+  readonly #withheld = new Set<number>()
+  /** All elements before this position have been started or leased. */
   #nextPosition = 0
+  /** How many elements may be placed although ranges are in use. */
+  #scoutsCount = 0
+  #scoutedMs = -Infinity
 
   /** Restores the active elements from `log`, the array's events so far. */
   constructor(array: ControlledJob, log: readonly JobEvent[], ports: ArrayRunPorts) {
@@ -45,6 +70,22 @@ export class ArrayRun {
     this.#ports = ports
     this.#log = new ElementLog(array)
     this.#first = log[0]!
+    const { context, controller, leadership, leaseMs } = ports
+    this.#rules = new RangeRules(array.view.description, context, controller, leadership)
+    this.ranges = new RangeLeases(array, {
+      context,
+      leaseMs,
+      jobs: controller.jobs,
+      blocklist: controller.blocklist,
+      mayLease: (node) => !isFull(array.view) && this.#rules.mayLease(array.view, node),
+      take: (count) => this.#take(count),
+      rewind: (element) => this.#rewind(element),
+      activate: async (element, events) => {
+        await this.#log.append(element, events)
+        this.#drive(this.#keep(element, events))
+      },
+      onLeft: () => this.#addScouts(),
+    })
     for (const [element, events] of unfinished(log)) this.#keep(element, events)
   }
 
@@ -59,15 +100,21 @@ export class ArrayRun {
 
   /** Cancels an active or waiting element. Returns undefined if it does not exist or has ended. */
   async cancel(id: JobId, cancelling: Cancelling): Promise<JobView | undefined> {
-    const active = this.#active.get(id)
     const { element } = parseElementId(id)!
+    while (this.ranges.has(element)) {
+      this.#withheld.add(element)
+      await this.ranges.recall(element)
+      await this.ranges.adopt(element)
+      this.#withheld.delete(element)
+    }
+    const active = this.#active.get(id)
     const position = positionOf(this.#progress, element)
     if (!active && (position === undefined || stateAt(this.#progress, position) !== 'queued')) return undefined
     const record = active ?? this.#keep(element, [])
     try {
       await record.append((view) => cancelled(view, cancelling))
     } catch (thrown) {
-      if (!active) this.#putBack(id, position!)
+      if (!active) this.#putBack(id, element)
       throw thrown
     }
     record.wakeAll()
@@ -78,13 +125,14 @@ export class ArrayRun {
   /** Starts elements until the array has ended. With `check`, an element that has to wait is overtaken. */
   async run(check?: ElementCheck): Promise<void> {
     for (const element of this.#active.values()) this.#drive(element)
+    this.ranges.review()
     while (!isFinal(this.#array.view.state)) {
       if (this.#array.view.cancelling) await this.#cancelActive()
-      else if (!this.#array.view.held) this.#beginSome(check)
+      else if (!this.#array.view.held && !isFull(this.#array.view)) this.#beginSome(check)
       const hasEnded =
         this.#active.size === 0 &&
         (await retryForever(this.#ports.context, this.#array.id, () => this.#array.append(ending)))
-      if (!hasEnded) await this.#array.placing.wait(FOLLOW_MS)
+      if (!hasEnded) await this.#array.placing.wait(this.ranges.isInUse ? SCOUT_GAP_MS : FOLLOW_MS)
     }
   }
 
@@ -95,20 +143,69 @@ export class ArrayRun {
   /** Starts as many elements as the concurrency limits allow. */
   #beginSome(check: ElementCheck | undefined): void {
     const { atOnce = Infinity } = this.#array.view.description.array!
-    let placingCount = 0
+    const { nowMs } = this.#ports.context.runtime
+    let [placingCount, overtakenCount] = [0, 0]
     for (const { view } of this.#active.values()) if (view.placement !== 'placed') placingCount++
+    if (placingCount > 0) this.#scoutedMs = nowMs
+    if (!this.ranges.isInUse) this.#scoutsCount = 0
+    else if (nowMs - this.#scoutedMs >= SCOUT_GAP_MS) this.#scoutsCount ||= 1
     for (let position = this.#nextPosition; position < this.#progress.indexes.length; position++) {
       if (placingCount >= ELEMENTS_PLACING_MAX || this.#active.size >= atOnce) return
-      const element = this.#progress.indexes[position]!
-      if (stateAt(this.#progress, position) === 'queued' && !this.#active.has(elementIdOf(this.#array.id, element))) {
+      if ((this.ranges.isInUse && this.#scoutsCount === 0) || overtakenCount >= OVERTAKEN_COUNT_MAX) return
+      if (this.#isWaiting(position)) {
+        const element = this.#progress.indexes.at(position)
         const verdict = check?.(element) ?? 'ready'
-        if (verdict === 'waiting') continue
-        if (verdict === 'ready') this.#drive(this.#keep(element, []))
+        if (verdict === 'waiting') {
+          overtakenCount++
+          continue
+        }
+        if (verdict === 'ready') this.#begin(element)
         else this.#endUnstarted(this.#keep(element, []), verdict.reason)
         placingCount++
       }
       if (position === this.#nextPosition) this.#nextPosition++
     }
+  }
+
+  #begin(element: number): void {
+    const job = this.#keep(element, [])
+    job.offersRanges = this.#rules.invites(this.#array.view)
+    this.#scoutsCount = Math.max(0, this.#scoutsCount - 1)
+    this.#scoutedMs = this.#ports.context.runtime.nowMs
+    this.#drive(job)
+  }
+
+  #notePlacement(node: PeerId): void {
+    this.#rules.placed(this.#array.view, node)
+    if (!this.ranges.isHeldBy(node)) this.#addScouts()
+  }
+
+  /** Allows two more placements, so that their number doubles while they find unused nodes. */
+  #addScouts(): void {
+    this.#scoutsCount = Math.min(ELEMENTS_PLACING_MAX, this.#scoutsCount + 2)
+    this.#array.placing.wake()
+  }
+
+  #take(count: number): number[] {
+    const { indexes } = this.#progress
+    const elements: number[] = []
+    for (; elements.length < count && this.#nextPosition < indexes.length; this.#nextPosition++)
+      if (this.#isWaiting(this.#nextPosition)) elements.push(indexes.at(this.#nextPosition))
+    return elements
+  }
+
+  #isWaiting(position: number): boolean {
+    if (stateAt(this.#progress, position) !== 'queued') return false
+    const element = this.#progress.indexes.at(position)
+    return (
+      !this.ranges.has(element) &&
+      !this.#withheld.has(element) &&
+      !this.#active.has(elementIdOf(this.#array.id, element))
+    )
+  }
+
+  #rewind(element: number): void {
+    this.#nextPosition = Math.min(this.#nextPosition, positionOf(this.#progress, element) ?? Infinity)
   }
 
   #endUnstarted(element: ControlledJob, reason: string): void {
@@ -130,9 +227,9 @@ export class ArrayRun {
   }
 
   /** Returns an element to the waiting state after a failed cancellation. */
-  #putBack(id: JobId, position: number): void {
+  #putBack(id: JobId, element: number): void {
     this.#active.delete(id)
-    this.#nextPosition = Math.min(this.#nextPosition, position)
+    this.#rewind(element)
     this.#array.placing.wake()
   }
 
@@ -145,7 +242,8 @@ export class ArrayRun {
   #keep(element: number, events: readonly JobEvent[]): ControlledJob {
     const { runtime, sleep } = this.#ports.context
     const id = elementIdOf(this.#array.id, element)
-    const onEvent = ({ type }: JobEvent): void => {
+    const onEvent = ({ type }: JobEvent, { units: [unit] }: JobView): void => {
+      if (type === 'placed' && unit?.node) this.#notePlacement(unit.node)
       if (type === 'ended') this.#active.delete(id)
       if (type === 'ended' || type === 'placed') this.#array.placing.wake()
     }
@@ -180,6 +278,14 @@ function unfinished(log: readonly JobEvent[]): ReadonlyMap<number, readonly JobE
 
 /** Returns the final event of an array with no active elements, or undefined if some are still to run. */
 function ending(view: JobView): JobEventPayload | undefined {
-  const isOver = view.cancelling !== undefined || countOf(view.array!, 'queued') === 0
-  return isFinal(view.state) || !isOver ? undefined : { type: 'ended', ...outcomeOf(view) }
+  const array = view.array!
+  if (isFinal(view.state) || array.ranges.length > 0 || runningCountOf(array) > 0) return undefined
+  if (view.cancelling || countOf(array, 'queued') === 0) return { type: 'ended', ...outcomeOf(view) }
+  return isFull(view)
+    ? { type: 'ended', state: 'cancelled', exitCode: EXIT_CODES.neverStarted, reason: LOG_FULL }
+    : undefined
+}
+
+function isFull({ array }: JobView): boolean {
+  return array!.logBytes >= LOG_BYTES_MAX
 }

@@ -13,7 +13,7 @@ export interface JobOptions {
 }
 
 export interface ControllerPorts
-  extends ReservedNodesPorts, Pick<JobPorts, 'check' | 'onJobEvent' | 'misfitOf' | 'quotas'> {
+  extends ReservedNodesPorts, Pick<JobPorts, 'check' | 'onJobEvent' | 'misfitOf' | 'quotas' | 'readsRanges'> {
   readonly jobs: JobStore
   readonly blocklist: NodeBlocklist
   readonly ends: EndWatcher

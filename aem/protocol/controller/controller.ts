@@ -25,7 +25,7 @@ export class JobController {
   constructor(context: JobContext, ports: ControllerPorts, leadership: Leadership, options: JobOptions = {}) {
     const { graceMs = GRACE_MS, leaseMs = LEASE_MS } = options
     const placer = new Placer(context, ports, leadership, { leaseMs })
-    const table = (this.jobs = new JobTable(context, ports, leadership, (job) => this.lifecycle.drive(job)))
+    const table = (this.jobs = new JobTable(context, ports, leadership, (job) => this.lifecycle.drive(job), leaseMs))
     const queue = (this.queue = new WaitQueue(context, leadership, table, placer))
     const reports = (this.reports = new UnitReports({ context, ports, table, placer, queue }))
     this.lifecycle = new JobLifecycle({ context, ports, leadership, table, placer, queue, reports, graceMs })

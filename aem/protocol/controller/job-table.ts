@@ -6,6 +6,7 @@ import {
   isUnplaced,
   jobNotFound,
   positionOf,
+  applyEvent,
   type CheckedStatement,
   type JobEvent,
   type JobView,
@@ -15,12 +16,14 @@ import { inBackground, retryForever, type JobContext, type Leadership } from '..
 import { ArrayRun } from './array-run.ts'
 import type { ControllerPorts } from './controller-ports.ts'
 import { EndedJobs } from './ended-jobs.ts'
+import { firstAttemptOf } from './range-leases.ts'
 
 /**
  * The maximum number of jobs that a controller keeps. At the limit it evicts the oldest finished job, or fails with
  * `BUSY` if there is none.
  */
 export const JOBS_COUNT_MAX = 10_000
+const REPLAYED_AT_ONCE_COUNT = 1_000
 
 /** Holds the jobs of one controller in memory: loads them from the log, accepts new ones, and evicts finished ones. */
 export class JobTable {
@@ -28,6 +31,7 @@ export class JobTable {
   readonly #ports: ControllerPorts
   readonly #leadership: Leadership
   readonly #drive: (job: ControlledJob) => Promise<void>
+  readonly #leaseMs: number
   readonly #jobs = new Map<JobId, ControlledJob>()
   /** Arrays that have not ended. */
   readonly #arrays = new Map<JobId, ArrayRun>()
@@ -46,7 +50,9 @@ export class JobTable {
     ports: ControllerPorts,
     leadership: Leadership,
     drive: (job: ControlledJob) => Promise<void>,
+    leaseMs: number,
   ) {
+    this.#leaseMs = leaseMs
     this.#context = context
     this.#ports = ports
     this.#leadership = leadership
@@ -62,7 +68,17 @@ export class JobTable {
       if (log.length > 0) logs.push(log)
     }
     logs.sort(([one], [other]) => one!.atMs - other!.atMs)
-    for (const log of logs) this.#keep(log)
+    for (const log of logs) this.#keep(log, log.length > REPLAYED_AT_ONCE_COUNT ? await this.#replay(log) : undefined)
+  }
+
+  /** Replays a long log with pauses, in which a new leader can send its heartbeats. */
+  async #replay(log: readonly JobEvent[]): Promise<JobView | undefined> {
+    let view: JobView | undefined
+    for (let from = 0; from < log.length; from += REPLAYED_AT_ONCE_COUNT) {
+      view = log.slice(from, from + REPLAYED_AT_ONCE_COUNT).reduce(applyEvent, view)
+      await this.#context.sleep(1)
+    }
+    return view
   }
 
   get queuedCount(): number {
@@ -96,6 +112,13 @@ export class JobTable {
     return this.#jobs.get(jobId) ?? this.#arrays.get(submittedIdOf(jobId))?.element(jobId)
   }
 
+  /** Makes an ordinary element of a unit that a node has started from a range. Returns undefined for other units. */
+  adopt(unitId: UnitId, node: PeerId): Promise<void> | undefined {
+    const { arrayId = '', element = -1 } = firstAttemptOf(unitId) ?? {}
+    const ranges = this.#arrays.get(arrayId)?.ranges
+    return ranges?.has(element) ? ranges.adopt(element, node) : undefined
+  }
+
   /** Returns the job whose current attempt has this unit on this node. */
   withUnit(unitId: UnitId, node: PeerId): ControlledJob | undefined {
     const { jobId, index } = parseUnitId(unitId)!
@@ -126,7 +149,7 @@ export class JobTable {
     const element = parseElementId(jobId)?.element
     if (!array?.array || element === undefined || positionOf(array.array, element) === undefined)
       throw jobNotFound(jobId)
-    return this.#pastElements.view(array, jobId, () => this.#ports.jobs.read(array.id, 1))
+    return this.#pastElements.view(array, jobId, (from) => this.#ports.jobs.read(array.id, from))
   }
 
   /** Returns all jobs in the order of submission. */
@@ -139,7 +162,7 @@ export class JobTable {
     if (!job) throw jobNotFound(jobId)
     const { lastNumber } = job.view
     if (fromNumber > lastNumber) return []
-    const events = await this.#ports.jobs.read(jobId, fromNumber)
+    const events = await this.#ports.jobs.read(jobId, fromNumber, EVENTS_COUNT_MAX)
     // The store may hold later events whose write has not been confirmed.
     return events.filter((event) => event.number <= lastNumber).slice(0, EVENTS_COUNT_MAX)
   }
@@ -213,15 +236,24 @@ export class JobTable {
     inBackground(this.#context, oldest, this.forget(oldest))
   }
 
-  #keep(events: readonly JobEvent[]): ControlledJob {
+  #keep(events: readonly JobEvent[], view?: JobView): ControlledJob {
     const { runtime, sleep } = this.#context
-    const job = new ControlledJob(events, { store: this.#ports.jobs, runtime, sleep, onEvent: this.#onEvent })
+    const job = new ControlledJob(events, { store: this.#ports.jobs, runtime, sleep, onEvent: this.#onEvent }, view)
     this.#count(job.view)
     this.#jobs.set(job.id, job)
     const [first] = events
     if (first?.type === 'submitted') this.#keys.keep(job.id, first)
     if (job.view.array && !isFinal(job.view.state))
-      this.#arrays.set(job.id, new ArrayRun(job, events, { context: this.#context, drive: (one) => this.#drive(one) }))
+      this.#arrays.set(
+        job.id,
+        new ArrayRun(job, events, {
+          context: this.#context,
+          controller: this.#ports,
+          leadership: this.#leadership,
+          leaseMs: this.#leaseMs,
+          drive: this.#drive,
+        }),
+      )
     return job
   }
 

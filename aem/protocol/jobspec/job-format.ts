@@ -1,5 +1,6 @@
 import { parseElementId } from '../base/index.ts'
 import { sandboxFileOf, type RemoteFile, WEB_URL, volumePathOf } from './staging/index.ts'
+import { elementCountOf, LISTED_COUNT_MAX, type ArrayDescription } from './arrays/index.ts'
 
 /**
  * A daemon refuses a description with a field that it does not know. During a rolling upgrade, jobs that use newer
@@ -26,6 +27,8 @@ const FORMAT_3_FIELDS = ['volumes', 'mounts']
 
 /** The fields of a description that later formats give new kinds of value. */
 interface ExtendedFields {
+  readonly array?: ArrayDescription
+  readonly wholeArray?: ArrayDescription
   readonly container?: string
   readonly after?: readonly { readonly job: string; readonly on: string }[]
   readonly stage: { readonly from?: readonly RemoteFile[]; readonly to?: string }
@@ -38,6 +41,8 @@ export function jobFormatOf(description: ExtendedFields): number {
 }
 
 function needsFormat3(description: ExtendedFields): boolean {
+  const array = description.wholeArray ?? description.array
+  if (array && elementCountOf(array) > LISTED_COUNT_MAX) return true
   return FORMAT_3_FIELDS.some((name) => name in description)
 }
 

@@ -46,8 +46,8 @@ export class ArchivedJobs {
   /** Returns an archived job or element. Its checkpoints are omitted, because they were deleted with its inputs. */
   async find(jobId: JobId): Promise<JobView> {
     const log = await this.#log(submittedIdOf(jobId))
-    const { checkpoints: _checkpoints, ...view } = viewOf(log)!
     const element = parseElementId(jobId)?.element
+    const { checkpoints: _checkpoints, ...view } = viewOf(element === undefined ? log : log.slice(0, 1))!
     if (element === undefined) return view
     if (!view.array || positionOf(view.array, element) === undefined) throw jobNotFound(jobId)
     return viewOf(elementEvents(log, element))!

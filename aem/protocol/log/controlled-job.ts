@@ -25,6 +25,8 @@ export class ControlledJob {
   readonly #mutex = new Mutex()
   readonly #sleep: Sleep
   #view: JobView
+  /** For an array element: whether its worker is invited to lease ranges of the array. */
+  offersRanges = false
   /** Wakes the placement loop. */
   readonly placing: Waker
   /** Wakes the checkpoint loop. */
@@ -39,11 +41,12 @@ export class ControlledJob {
    */
   readonly #leasedMs: number[]
 
-  constructor(events: readonly JobEvent[], { store, runtime, sleep, onEvent }: ControlledJobPorts) {
+  /** `view` is the state after `events`, if the caller has derived it already. */
+  constructor(events: readonly JobEvent[], { store, runtime, sleep, onEvent }: ControlledJobPorts, view?: JobView) {
     const [first] = events
     if (first?.type !== 'submitted' || first.statement === undefined)
       throw new TypeError('a job log must start with a signed submission')
-    this.#view = viewOf(events)!
+    this.#view = view ?? viewOf(events)!
     this.id = first.jobId
     this.statement = first.statement
     this.#store = store

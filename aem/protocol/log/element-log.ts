@@ -1,6 +1,13 @@
 import type { Plain } from '../../../overlay/index.ts'
 import { APPEND_BYTES_MAX, elementIdOf, plainBytes } from '../base/index.ts'
-import { ELEMENT_EVENTS_COUNT_MAX, EXIT_CODES, isFinal, type ElementEvent, type JobEvent } from '../model/index.ts'
+import {
+  ELEMENT_EVENTS_COUNT_MAX,
+  EXIT_CODES,
+  isFinal,
+  elementEventsIn,
+  type ElementEvent,
+  type JobEvent,
+} from '../model/index.ts'
 import type { ControlledJob } from './controlled-job.ts'
 
 /**
@@ -59,8 +66,8 @@ export function elementReader(element: number): (event: JobEvent) => readonly Jo
   let submitted: JobEvent | undefined
   let last: JobEvent | undefined
   const extract = (event: JobEvent): readonly JobEvent[] => {
-    if (event.type === 'elements') return event.events.filter((one) => one.element === element).map((one) => one.event)
-    if (event.type !== 'ended' || last?.type === 'ended') return []
+    if (event.type !== 'ended') return elementEventsIn(event, element).map((one) => one.event)
+    if (last?.type === 'ended') return []
     const { atMs, reason } = event
     const number = (last?.number ?? 1) + 1
     return [{ type: 'ended', state: 'cancelled', exitCode: EXIT_CODES.cancelled, reason, atMs, number }]

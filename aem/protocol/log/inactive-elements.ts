@@ -1,25 +1,52 @@
+import { Mutex } from '../../../overlay/index.ts'
 import { parseElementId, type JobId } from '../base/index.ts'
-import { viewOf, type JobEvent, type JobView } from '../model/index.ts'
+import { exitCodesIn, viewOf, jobNotFound, type JobEvent, type JobView } from '../model/index.ts'
 import { elementEvents, submissionOf } from './element-log.ts'
 
+/** How many neighbouring indexes share a list of log entries. */
+const BUCKET_COUNT = 64
+
 /**
- * Derives the state of waiting and finished elements from their array's log. It caches the last log, because clients
+ * Derives the state of waiting and finished elements from their array's log. It indexes the last log, because clients
  * usually read many elements in a row.
  */
 export class InactiveElements {
-  #log: readonly JobEvent[] = []
+  readonly #mutex = new Mutex()
+  readonly #buckets = new Map<number, JobEvent[]>()
+  #first: JobEvent | undefined
+  #last: JobEvent | undefined
 
-  /** Returns an element's state. `read` loads the array's log. */
-  async view(array: JobView, id: JobId, read: () => Promise<readonly JobEvent[]>): Promise<JobView> {
-    const { element } = parseElementId(id)!
-    const isKept = this.#log[0]?.type === 'submitted' && this.#log[0].jobId === array.id
-    const kept = isKept ? elementEvents(this.#log, element) : []
-    if (kept.at(-1)?.type === 'ended') return viewOf(kept)!
-    if (!isKept || this.#log.length < array.lastNumber) this.#log = await read()
-    const view = viewOf(elementEvents(this.#log, element))
-    if (view) return view
-    const [first] = this.#log
-    const waiting = viewOf([submissionOf(first!, { element, atMs: first!.atMs })])!
-    return { ...waiting, state: 'queued', reason: 'waiting for its turn in the array' }
+  /** Returns an element's state. `read` loads the array's log from an event number on. */
+  view(array: JobView, id: JobId, read: (from: number) => Promise<readonly JobEvent[]>): Promise<JobView> {
+    return this.#mutex.run(async () => {
+      const { element } = parseElementId(id)!
+      const isKept = this.#first?.type === 'submitted' && this.#first.jobId === array.id
+      const from = isKept ? this.#last!.number + 1 : 1
+      if (from <= array.lastNumber)
+        for (const entry of await read(from)) if (entry.number <= array.lastNumber) this.#add(entry)
+      const first = this.#first
+      if (first?.type !== 'submitted' || first.jobId !== array.id) throw jobNotFound(id)
+      const entries = this.#buckets.get(Math.floor(element / BUCKET_COUNT)) ?? []
+      const end = this.#last?.type === 'ended' ? [this.#last] : []
+      const view = viewOf(elementEvents([first, ...entries, ...end], element))
+      if (view) return view
+      const waiting = viewOf([submissionOf(first, { element, atMs: first.atMs })])!
+      return { ...waiting, state: 'queued', reason: 'waiting for its turn in the array' }
+    })
+  }
+
+  #add(entry: JobEvent): void {
+    if (entry.type === 'submitted') {
+      this.#first = entry
+      this.#buckets.clear()
+    }
+    this.#last = entry
+    if (entry.type !== 'elements' && entry.type !== 'range-finished') return
+    for (const { element } of entry.type === 'elements' ? entry.events : exitCodesIn(entry.results)) {
+      const key = Math.floor(element / BUCKET_COUNT)
+      const bucket = this.#buckets.get(key) ?? []
+      if (bucket.at(-1) !== entry) bucket.push(entry)
+      this.#buckets.set(key, bucket)
+    }
   }
 }

@@ -42,8 +42,8 @@ export class LocalJobStore implements JobStore {
     return this.#write(() => this.#logs.remove(jobId))
   }
 
-  read(jobId: JobId, fromNumber: number): Promise<readonly JobEvent[]> {
-    return this.#logs.read(jobId, fromNumber)
+  read(jobId: JobId, fromNumber: number, count?: number): Promise<readonly JobEvent[]> {
+    return this.#logs.read(jobId, fromNumber, count)
   }
 
   list(): Promise<readonly JobId[]> {

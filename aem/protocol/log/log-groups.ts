@@ -10,7 +10,16 @@ import {
 } from '../../../overlay/index.ts'
 import { jobIdOf, parseElementId, submittedIdOf, type JobId } from '../base/index.ts'
 import type { JobDescription } from '../jobspec/index.ts'
-import { isFinal, viewOf, type JobEvent, type JobView, type Delegation } from '../model/index.ts'
+import {
+  isFinal,
+  viewOf,
+  applyEvent,
+  leasedViewOf,
+  RANGES_FORMAT,
+  type JobEvent,
+  type JobView,
+  type Delegation,
+} from '../model/index.ts'
 import type { JobStore } from '../ports/index.ts'
 import { elementEvents } from './element-log.ts'
 import {
@@ -79,6 +88,8 @@ export class LogGroups {
   readonly #clients = new Map<string, LogGroupClient>()
   /** The logs of other origins whose membership this node is changing. */
   readonly #changing = new Set<string>()
+  /** The latest known state of arrays, by their first event. */
+  readonly #replayed = new WeakMap<JobEvent, { readonly view: JobView; readonly last: JobEvent }>()
   readonly #ownGroup: OwnLogGroup
   readonly #inputCopier: InputCopier
   readonly #formats: ReplicaFormats
@@ -104,7 +115,8 @@ export class LogGroups {
       name: this.#own,
       client: () => this.#client(this.#own),
       head: () => this.#logs.get(this.#own)?.head,
-      isUnfit: (peer) => this.#formats.isUnfit(peer),
+      isUnfit: (peer) =>
+        this.#formats.isUnfit(peer) || (this.#formats.isOutdated(peer, RANGES_FORMAT) && this.#hasOwnRanges),
       hasInterimJobs: () => dependencies.agent.interim !== undefined,
       sleep: (delayMs) => this.#env!.sleep(delayMs),
       copyInputs: (others) => this.#inputCopier.copy(this.#logs.get(this.#own), others),
@@ -244,6 +256,22 @@ export class LogGroups {
     this.#formats.admit(description, this.#ownGroup.members())
   }
 
+  /** Returns whether every replica of an origin's log can read range leases. Until it has a group, any node may become one. */
+  readsRanges(origin: PeerId): boolean {
+    if (this.#logs.get(this.#nameOf(origin))?.hasRanges) return true
+    const group = this.#groupOf(origin)
+    if (group) return membersOf(group).every((peer) => this.#formats.reads(peer, RANGES_FORMAT))
+    return !this.#dependencies.host.nodes.list().some(({ id }) => this.#formats.isOutdated(id, RANGES_FORMAT))
+  }
+
+  get #hasOwnRanges(): boolean {
+    const { agent, host } = this.#dependencies
+    return (
+      this.#logs.get(this.#own)?.hasRanges ||
+      agent.views().some(({ controller, array }) => controller === host.self && array?.hasLeased)
+    )
+  }
+
   #ownViews(): readonly JobView[] {
     const { agent, host } = this.#dependencies
     const replicated = (this.#logs.get(this.#own)?.jobs() ?? []).flatMap((id) => this.view(id) ?? [])
@@ -338,7 +366,7 @@ export class LogGroups {
     const { localJobs, jobLogs } = this.#dependencies
     const isMoving = localJobs.isClosed && !this.#ownGroup.isShared
     if (isMoving && (await jobLogs.read(jobId, 1)).length > 0) return true
-    return [...this.#logs.values()].some((jobLog) => jobLog.log(jobId, 1).length > 0)
+    return [...this.#logs.values()].some((jobLog) => jobLog.log(jobId, 1, 1).length > 0)
   }
 
   /** Returns the job ids with this prefix in this node's replicas. */
@@ -351,9 +379,21 @@ export class LogGroups {
     const element = parseElementId(jobId)?.element
     for (const jobLog of this.#logs.values()) {
       const log = jobLog.log(submittedIdOf(jobId), 1)
-      if (log.length > 0) return viewOf(element === undefined ? log : elementEvents(log, element))
+      if (log.length === 0) continue
+      if (element === undefined) return this.#replay(log)
+      return leasedViewOf(this.#replay(log), element) ?? viewOf(elementEvents(log, element))
     }
     return undefined
+  }
+
+  /** Derives a job's state. For an array, whose log can be long, it continues from the previous call. */
+  #replay(log: readonly JobEvent[]): JobView {
+    const known = this.#replayed.get(log[0]!)
+    // The last append may have been overwritten since.
+    const before = known && log[known.last.number - 1] === known.last ? known.view : undefined
+    const view = log.slice(before?.lastNumber).reduce(applyEvent, before)!
+    if (view.array) this.#replayed.set(log[0]!, { view, last: log.at(-1)! })
+    return view
   }
 
   /** Returns a job's events from a local replica, which may lag behind the leader. */
@@ -439,7 +479,9 @@ export class LogGroups {
       const change =
         jobLog &&
         !this.#changing.has(name) &&
-        nextOrphanChange(host, group, jobLog, (peer) => this.#formats.isOutdated(peer))
+        nextOrphanChange(host, group, jobLog, (peer) =>
+          this.#formats.isOutdated(peer, jobLog.hasRanges ? RANGES_FORMAT : 2),
+        )
       if (!change) continue
       this.#changing.add(name)
       void Promise.all(

@@ -54,6 +54,11 @@ export class ReplicaFormats {
     )
   }
 
+  /** Returns whether a node is known to read a format. */
+  reads(peer: PeerId, format: number): boolean {
+    return Number(this.#nodes.get(peer)?.attributes[JOB_FORMAT_ATTRIBUTE]) >= format
+  }
+
   /** Returns whether a node is known to be unable to read a format. */
   isOutdated(peer: PeerId, format = 2): boolean {
     const { attributes = {} } = this.#nodes.get(peer) ?? {}

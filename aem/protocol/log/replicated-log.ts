@@ -24,6 +24,7 @@ export class ReplicatedJobLog implements ReplicatedService<LogCommand, LogReply,
   readonly #listeners: LogListeners
   /** The length of each job's log. Rebuilt lazily after a snapshot is restored. */
   #lengths: Map<JobId, number> | undefined = new Map()
+  #hasRanges = false
 
   constructor(listeners: LogListeners = {}) {
     this.#listeners = listeners
@@ -34,14 +35,20 @@ export class ReplicatedJobLog implements ReplicatedService<LogCommand, LogReply,
     return this.#rows.get(HEAD) as unknown as LogHead | undefined
   }
 
+  /** Whether this replica has seen a range lease, which older daemons cannot read. */
+  get hasRanges(): boolean {
+    this.#lengthsNow()
+    return this.#hasRanges
+  }
+
   jobs(): readonly JobId[] {
     return [...this.#lengthsNow().keys()]
   }
 
-  /** Returns a job's events, starting at number `from`. */
-  log(id: JobId, from: number): readonly JobEvent[] {
+  /** Returns up to `count` of a job's events, starting at number `from`. */
+  log(id: JobId, from: number, count = Infinity): readonly JobEvent[] {
     const events: JobEvent[] = []
-    const length = this.#lengthsNow().get(id) ?? 0
+    const length = Math.min(this.#lengthsNow().get(id) ?? 0, from + count - 1)
     for (let number = from; number <= length; number++) events.push(this.#eventRow(id, number)!.event)
     return events
   }
@@ -164,6 +171,7 @@ export class ReplicatedJobLog implements ReplicatedService<LogCommand, LogReply,
   }
 
   #setEvent(id: JobId, eventRow: EventRow): void {
+    this.#hasRanges ||= eventRow.event.type === 'range-leased'
     this.#rows.set(keyOf(id, eventRow.event.number), eventRow as unknown as DefinedValue)
   }
 
@@ -172,7 +180,8 @@ export class ReplicatedJobLog implements ReplicatedService<LogCommand, LogReply,
     const lengths = new Map<JobId, number>()
     for (const [key, value] of this.#rows.entries()) {
       if (key === HEAD) continue
-      const { number } = (value as unknown as EventRow).event
+      const { number, type } = (value as unknown as EventRow).event
+      this.#hasRanges ||= type === 'range-leased'
       const id = key.slice(0, key.indexOf('!'))
       lengths.set(id, Math.max(number, lengths.get(id) ?? 0))
     }

@@ -40,8 +40,8 @@ export class ReplicatedJobStore implements JobStore {
     await this.#execute({ type: 'append', epoch: this.#epoch, serial: ++this.#serial, jobId, events })
   }
 
-  async read(jobId: JobId, fromNumber: number): Promise<readonly JobEvent[]> {
-    return this.#jobLog.log(jobId, fromNumber)
+  async read(jobId: JobId, fromNumber: number, count?: number): Promise<readonly JobEvent[]> {
+    return this.#jobLog.log(jobId, fromNumber, count)
   }
 
   held(jobId: JobId, number: number): JobEvent | undefined {

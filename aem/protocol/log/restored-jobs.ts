@@ -44,7 +44,7 @@ function eventFor({
 }: JobView): JobEventPayload | undefined {
   // A reservation runs nothing.
   if (isFinal(state) || reserved || cancelling) return undefined
-  if (placement === 'placed' || (array && runningCountOf(array) > 0))
+  if (placement === 'placed' || (array && runningCountOf(array) + array.ranges.length > 0))
     return {
       type: 'ended',
       state: 'lost',

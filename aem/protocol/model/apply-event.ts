@@ -1,5 +1,5 @@
 import type { PeerId } from '../../../overlay/index.ts'
-import { parseElementId, shorten, unitIdOf, type JobId } from '../base/index.ts'
+import { parseElementId, shorten, unitIdOf, elementIdOf, type JobId } from '../base/index.ts'
 import { spanOf, timesText, type RetryCounts } from '../jobspec/index.ts'
 import {
   countOf,
@@ -18,6 +18,8 @@ import { describeExit } from './exit-text.ts'
 import type { JobView, UnitState, UnitView } from './job-view.ts'
 import { ownUnits, sizeAfter, sizeForRetry } from './size.ts'
 import { readSubmission } from './submission.ts'
+import { placedInRange } from './public-event.ts'
+import { rangeWith } from './ranges.ts'
 
 /** Derives a job's state from its whole log. Returns undefined for an empty log. */
 export function viewOf(events: readonly JobEvent[]): JobView | undefined {
@@ -166,6 +168,9 @@ export function applyEvent(view: JobView | undefined, event: JobEvent): JobView 
         ...(view.array && { array: progressAtEnd(view.array) }),
         ...(view.checkpoints && { checkpoints: withoutPending(view.checkpoints) }),
       }
+    case 'range-leased':
+    case 'range-returned':
+    case 'range-finished':
     case 'elements': {
       const array = progressAfter(view.array!, event, { hasInputs: hasInputs(view) })
       const state = stateOfArray(array, { isHeld: view.held !== undefined })
@@ -178,6 +183,13 @@ export function applyEvent(view: JobView | undefined, event: JobEvent): JobView 
       }
     }
   }
+}
+
+/** Returns the state that a leased element has if its node has started it, or undefined if the element is not leased. */
+export function leasedViewOf({ array, ...job }: JobView, element: number): JobView | undefined {
+  const range = array && rangeWith(array.ranges, element)
+  const waiting: JobView = { ...job, id: elementIdOf(job.id, element), units: [unplaced(0)] }
+  return range && placedInRange(range, job.submittedAtMs).reduce(applyEvent, waiting)
 }
 
 function firstView(event: JobEvent & { type: 'submitted' }): JobView {
@@ -208,7 +220,7 @@ function firstView(event: JobEvent & { type: 'submitted' }): JobView {
 function reasonOfArray(array: ArrayProgress, held?: JobView['held']): string {
   const progress = progressText(array)
   if (held) return shorten(`${progress}; held: ${held.reason}`)
-  const isStalled = runningCountOf(array) === 0 && countOf(array, 'queued') > 0
+  const isStalled = runningCountOf(array) === 0 && countOf(array, 'queued') > 0 && array.ranges.length === 0
   return isStalled && array.waitReason ? shorten(`${progress}; ${array.waitReason}`) : progress
 }
 

@@ -1,12 +1,32 @@
-import { elementCountOf, ELEMENTS_COUNT_MAX, indexesOf, indexesText, type ArrayDescription } from '../jobspec/index.ts'
-import { isFinal, JOB_STATES, type FinalState, type JobEvent, type JobState } from './events.ts'
+import {
+  elementCountOf,
+  ELEMENTS_COUNT_MAX,
+  indexesOf,
+  indexesText,
+  IndexSet,
+  type ArrayDescription,
+} from '../jobspec/index.ts'
+import { isFinal, JOB_STATES, type FinalState, type JobEvent, type JobState, type JobEventPayload } from './events.ts'
+import { endOf } from './public-event.ts'
+import { rangesWithout, exitCodesIn, type LeasedRange, type RangeEventPayload } from './ranges.ts'
 
-/** The state of an array, with one byte per element. */
+/** How many elements share a page of states. An event copies the pages that it changes, and the list of all pages. */
+const PAGE_COUNT = 2_048
+
+/** Elements' states as indexes into `JOB_STATES`, or a single index if they are all equal. */
+type Page = Uint8Array | number
+
+/** The state of an array, with at most one byte per element. */
 export interface ArrayProgress {
-  /** The sorted element indexes. `states` uses the same positions. */
-  readonly indexes: Uint32Array
-  /** Each element's state, as an index into `JOB_STATES`. */
-  readonly states: Uint8Array
+  readonly indexes: IndexSet
+  /** The states, in the order of `indexes`. */
+  readonly pages: readonly Page[]
+  /** The open ranges. Their elements count as queued. */
+  readonly ranges: readonly LeasedRange[]
+  /** Whether the log has ever leased a range. */
+  readonly hasLeased?: true
+  /** Estimates the memory that the log takes on a replica. */
+  readonly logBytes: number
   /** The number of elements in each of `JOB_STATES`. */
   readonly counts: readonly number[]
   /** The unsuccessful element with the lowest index, which determines the array's outcome. */
@@ -15,7 +35,7 @@ export interface ArrayProgress {
   readonly waitReason?: string | undefined
 }
 
-export type ElementStates = Pick<ArrayProgress, 'indexes' | 'states'>
+export type ElementStates = Pick<ArrayProgress, 'indexes' | 'pages'>
 
 interface Fault {
   readonly element: number
@@ -24,60 +44,111 @@ interface Fault {
   readonly reason: string
 }
 
-type ElementsEvent = JobEvent & { readonly type: 'elements' }
+type ElementsEvent = JobEvent & { readonly type: 'elements' | RangeEventPayload['type'] }
+
+/** The approximate memory of a log entry, and of each element event in it. */
+const [ENTRY_BYTES, EVENT_BYTES] = [400, 200]
 
 export function firstProgress(description: ArrayDescription): ArrayProgress {
-  const indexes = indexesOf(description)
-  const states = new Uint8Array(indexes.length).fill(WAITING)
-  return { indexes, states, counts: JOB_STATES.map((_, code) => (code === WAITING ? indexes.length : 0)) }
+  const indexes = IndexSet.of(description)
+  const counts = JOB_STATES.map((_, code) => (code === WAITING ? indexes.length : 0))
+  return { indexes, pages: waitingPages(indexes), ranges: [], logBytes: 0, counts }
 }
 
-/** Applies a batch of element events. `hasInputs` says whether elements stage files before they start. */
+/** Applies a log entry about elements. `hasInputs` says whether elements stage files before they start. */
 export function progressAfter(
-  progress: ArrayProgress,
-  { events }: ElementsEvent,
+  before: ArrayProgress,
+  entry: ElementsEvent,
   { hasInputs }: { readonly hasInputs: boolean },
 ): ArrayProgress {
-  const states = progress.states.slice()
+  const logBytes = before.logBytes + ENTRY_BYTES
+  switch (entry.type) {
+    case 'range-leased': {
+      const { number: id, node, session, leaseMs } = entry
+      const range = { id, node, session, leaseMs, elements: [...indexesOf(entry)] }
+      return { ...before, logBytes, hasLeased: true, ranges: [...before.ranges, range] }
+    }
+    case 'range-returned':
+      return { ...before, logBytes, ranges: rangesWithout(before.ranges, indexesOf(entry)) }
+    case 'range-finished': {
+      const ends = exitCodesIn(entry.results).map(({ element, code }) => ({ element, event: endOf(code) }))
+      return { ...withEvents(before, ends, hasInputs), logBytes: logBytes + entry.results.length }
+    }
+    case 'elements':
+      return { ...withEvents(before, entry.events, hasInputs), logBytes: logBytes + EVENT_BYTES * entry.events.length }
+  }
+}
+
+function withEvents(
+  progress: ArrayProgress,
+  events: readonly { readonly element: number; readonly event: JobEventPayload }[],
+  hasInputs: boolean,
+): ArrayProgress {
+  const changes = new Map<number, JobState>()
   const counts = [...progress.counts]
   let { fault, waitReason } = progress
   for (const { element, event } of events) {
     const position = positionOf(progress, element)
     const state = stateAfter(event, hasInputs)
     if (position === undefined || state === undefined) continue
-    counts[states[position]!]!--
-    states[position] = JOB_STATES.indexOf(state)
-    counts[states[position]]!++
+    counts[JOB_STATES.indexOf(changes.get(position) ?? stateAt(progress, position))]!--
+    counts[JOB_STATES.indexOf(state)]!++
+    changes.set(position, state)
     if (event.type === 'queued') waitReason = event.reason
     else if (event.type === 'placed') waitReason = undefined
     if (event.type === 'ended' && event.state !== 'done' && element < (fault?.element ?? Infinity))
       fault = { element, state: event.state, exitCode: event.exitCode, reason: event.reason }
   }
-  return { ...progress, states, counts, waitReason, ...(fault && { fault }) }
+  const ranges = rangesWithout(
+    progress.ranges,
+    events.map(({ element }) => element),
+  )
+  return { ...progress, pages: pagesWith(progress, changes), ranges, counts, waitReason, ...(fault && { fault }) }
+}
+
+function waitingPages({ length }: IndexSet): Page[] {
+  return Array.from({ length: Math.ceil(length / PAGE_COUNT) }, () => WAITING)
+}
+
+/** Returns the pages with new states at some positions. */
+function pagesWith({ indexes, pages }: ElementStates, changes: Iterable<readonly [number, JobState]>): Page[] {
+  const copies = new Map<number, Uint8Array>()
+  const copyOf = (at: number, page: Page = WAITING): Uint8Array =>
+    typeof page === 'number'
+      ? new Uint8Array(Math.min(PAGE_COUNT, indexes.length - at * PAGE_COUNT)).fill(page)
+      : page.slice()
+  for (const [position, state] of changes) {
+    const at = Math.floor(position / PAGE_COUNT)
+    const copy = copies.get(at) ?? copyOf(at, pages[at])
+    copy[position % PAGE_COUNT] = JOB_STATES.indexOf(state)
+    copies.set(at, copy)
+  }
+  const changed = [...pages]
+  for (const [at, copy] of copies) {
+    const last = copy.at(-1) ?? WAITING
+    changed[at] = copy.every((code) => code === last) ? last : copy
+  }
+  return changed
 }
 
 /** Marks the elements that never started as cancelled when the array ends. */
 export function progressAtEnd(progress: ArrayProgress): ArrayProgress {
-  const states = progress.states.map((code) => (code === WAITING ? CANCELLED : code))
+  const atEnd = (code: number): number => (code === WAITING ? CANCELLED : code)
+  const pages = progress.pages.map((page) => (typeof page === 'number' ? atEnd(page) : page.map(atEnd)))
   const counts = [...progress.counts]
   counts[CANCELLED]! += counts[WAITING]!
   counts[WAITING] = 0
-  return { ...progress, states, counts }
+  return { ...progress, pages, ranges: [], counts }
 }
 
 /** Returns the position of an element index, or undefined if the array does not contain it. */
 export function positionOf({ indexes }: ElementStates, element: number): number | undefined {
-  let [low, high] = [0, indexes.length]
-  while (low < high) {
-    const middle = (low + high) >>> 1
-    if (indexes[middle]! < element) low = middle + 1
-    else high = middle
-  }
-  return indexes[low] === element ? low : undefined
+  return indexes.positionOf(element)
 }
 
-export function stateAt({ states }: ElementStates, position: number): JobState {
-  return JOB_STATES[states[position]!]!
+export function stateAt({ pages }: ElementStates, position: number): JobState {
+  const page = pages[Math.floor(position / PAGE_COUNT)]!
+  return JOB_STATES[typeof page === 'number' ? page : page[position % PAGE_COUNT]!]!
 }
 
 /** Returns the state of the element with this index, or undefined if the array does not contain it. */
@@ -125,22 +196,36 @@ export interface ElementGroup {
 
 /** Groups the elements by state, final states first. */
 export function groupsOf(progress: ArrayProgress): readonly ElementGroup[] {
-  const { indexes, states } = progress
-  return STATES_ENDED_FIRST.filter((state) => countOf(progress, state) > 0).map((state) => {
-    const code = JOB_STATES.indexOf(state)
-    const members = indexes.filter((_, position) => states[position] === code)
-    return { state, count: members.length, indexes: indexesText(members) }
-  })
+  const { indexes, pages } = progress
+  const runs = new Map(STATES_ENDED_FIRST.map((state) => [state, [] as string[]]))
+  for (let [from, to] = [0, 0]; from < indexes.length; from = to) {
+    const state = stateAt(progress, from)
+    while (to < indexes.length && stateAt(progress, to) === state)
+      to += typeof pages[Math.floor(to / PAGE_COUNT)] === 'number' ? PAGE_COUNT : 1
+    runs.get(state)?.push(indexes.text(from, Math.min(to, indexes.length)))
+  }
+  return [...runs]
+    .filter(([, texts]) => texts.length > 0)
+    .map(([state, texts]) => ({ state, count: countOf(progress, state), indexes: texts.join(',') }))
 }
 
-/** Rebuilds the states from the result of `groupsOf`. */
-export function statesOfGroups(groups: readonly ElementGroup[]): ElementStates {
-  const codes = new Map<number, number>()
-  for (const group of groups.slice(0, JOB_STATES.length))
-    if (elementCountOf(group) <= ELEMENTS_COUNT_MAX)
-      for (const index of indexesOf(group)) codes.set(index, JOB_STATES.indexOf(group.state))
-  const indexes = Uint32Array.from(codes.keys()).toSorted()
-  return { indexes, states: Uint8Array.from(indexes, (index) => codes.get(index) ?? WAITING) }
+/** Rebuilds the states from the result of `groupsOf`. Returns undefined if the groups cannot be those of an array. */
+export function statesOfGroups(groups: readonly ElementGroup[]): ElementStates | undefined {
+  const count = groups.reduce((sum, group) => sum + elementCountOf(group), 0)
+  if (count === 0 || count > ELEMENTS_COUNT_MAX) return undefined
+  const all = new Uint32Array(count)
+  let filledCount = 0
+  for (const group of groups) {
+    all.set(indexesOf(group), filledCount)
+    filledCount += elementCountOf(group)
+  }
+  const indexes = IndexSet.of({ indexes: indexesText(all.sort()) })
+  function* changes(): Generator<[number, JobState]> {
+    for (const group of groups)
+      if (group.state !== 'queued')
+        for (const index of indexesOf(group)) yield [indexes.positionOf(index)!, group.state]
+  }
+  return { indexes, pages: pagesWith({ indexes, pages: waitingPages(indexes) }, changes()) }
 }
 
 const STATES_ENDED_FIRST: readonly JobState[] = [
@@ -153,7 +238,7 @@ const WAITING = JOB_STATES.indexOf('queued')
 const CANCELLED = JOB_STATES.indexOf('cancelled')
 
 /** Returns an element's state after an event, or undefined if it does not change. */
-function stateAfter(event: JobEvent, hasInputs: boolean): JobState | undefined {
+function stateAfter(event: JobEventPayload, hasInputs: boolean): JobState | undefined {
   switch (event.type) {
     case 'queued':
     case 'matched':

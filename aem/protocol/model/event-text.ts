@@ -66,6 +66,11 @@ export function eventText(event: JobEvent, format: EventFormat): string {
       return event.reason
     case 'ended':
       return `${event.state}, exit status ${event.exitCode}: ${event.reason}`
+    case 'range-leased':
+    case 'range-returned':
+      return `elements ${event.indexes}`
+    case 'range-finished':
+      return 'results of leased elements'
     case 'elements':
       return `events from ${new Set(event.events.map(({ element }) => element)).size} elements`
   }

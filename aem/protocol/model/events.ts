@@ -22,6 +22,7 @@ import {
 } from '../base/index.ts'
 import { spanShape, type Span } from '../jobspec/index.ts'
 import { CHECKPOINT_SEQUELS, checkpointNumber, replicas, type AfterCheckpoint } from './checkpoints.ts'
+import { rangeEventFields, isRangeEvent, type RangeEventPayload } from './ranges.ts'
 
 /**
  * An entry in a job's log. Every change to a job is logged durably before it takes effect, and the job's state is
@@ -183,6 +184,8 @@ export type JobEventPayload =
   | { readonly type: 'ended'; readonly state: FinalState; readonly exitCode: number; readonly reason: string }
   /** A batch of events of an array's elements. */
   | { readonly type: 'elements'; readonly events: readonly ElementEvent[] }
+  /** Only logs have these events. Clients get `elements` in their place (`public-event.ts`). */
+  | RangeEventPayload
 
 /**
  * An event of one array element, numbered within that element. Number 1 is the array's submission, which is not
@@ -233,7 +236,8 @@ const elementEvent = shape.record({
   element: shape.integer(0, ELEMENT_INDEX_MAX),
   event: (value: unknown, path: string): JobEvent => {
     const event = jobEvent(value, path) as JobEvent
-    if (event.type === 'submitted' || event.type === 'elements') throw shape.malformed(path, 'an event of an element')
+    if (event.type === 'submitted' || event.type === 'elements' || isRangeEvent(event))
+      throw shape.malformed(path, 'an event of an element')
     return event
   },
 })
@@ -329,19 +333,12 @@ const jobEvent = shape.union({
   cancelling: shape.record({ ...base, by: shape.peerId, reason }),
   ended: shape.record({ ...base, state: shape.oneOf(...FINAL_STATES), exitCode: shape.integer(0, 255), reason }),
   elements: shape.record({ ...base, events: shape.list(elementEvent, ELEMENT_EVENTS_COUNT_MAX) }),
+  'range-leased': shape.record({ ...base, ...rangeEventFields.leased }),
+  'range-returned': shape.record({ ...base, ...rangeEventFields.returned }),
+  'range-finished': shape.record({ ...base, ...rangeEventFields.finished }),
 })
 
 /** Validates a job event from a peer or from disk, or throws `MESSAGE_MALFORMED`. */
 export function parseJobEvent(value: unknown): JobEvent {
   return jobEvent(value, 'event') as JobEvent
-}
-
-/**
- * Returns a JSON-safe event that any member may see. It omits the signed request and empties the body, which holds the
- * description.
- */
-export function publicEvent(event: JobEvent): JobEvent {
-  if (event.type !== 'submitted' && event.type !== 'moved') return event
-  const { statement: _statement, ...visible } = event
-  return visible.type === 'submitted' ? { ...visible, body: {} } : visible
 }

@@ -1,4 +1,4 @@
-export { applyEvent, viewOf } from './apply-event.ts'
+export { applyEvent, leasedViewOf, viewOf } from './apply-event.ts'
 export {
   countOf,
   groupsOf,
@@ -21,7 +21,6 @@ export {
   isFinal,
   JOB_STATES,
   parseJobEvent,
-  publicEvent,
   RETRY_CAUSES,
   type ElementEvent,
   type AwaitedState,
@@ -92,3 +91,17 @@ export {
 } from './eligibility.ts'
 export { allocationEndOf, isHeldForCommand } from './held-units.ts'
 export { eventText, type EventFormat } from './event-text.ts'
+export { elementEventsIn, placedInRange, publicEvent } from './public-event.ts'
+export {
+  isRangeEvent,
+  PACKED_COUNT_MAX,
+  packResults,
+  RANGE_COUNT_MAX,
+  RANGES_FORMAT,
+  rangeWith,
+  SESSION_RANGES_MAX,
+  SYNCED_COUNT_MAX,
+  exitCodesIn,
+  type ElementResult,
+  type LeasedRange,
+} from './ranges.ts'

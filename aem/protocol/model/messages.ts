@@ -12,6 +12,9 @@ import {
   unitIndex,
   unitUsage,
   wallMs,
+  ELEMENT_INDEX_MAX,
+  leaseMs,
+  unitEndFields,
 } from '../base/index.ts'
 import { CORES_MAX, PRIORITY_MAX, spanShape, TIME_LIMIT_MS_MAX, gpuRequest } from '../jobspec/index.ts'
 import { checkpointNumber, replicas } from './checkpoints.ts'
@@ -19,6 +22,7 @@ import { REPLICAS_COUNT_MAX, delegationShape } from './delegation.ts'
 import { readSize } from './size.ts'
 import { assignmentFields, laterUnitEvents, peerListFields, type UnitEvent } from './unit-log.ts'
 import { KEPT_COUNT_MAX, usageRecord } from './usage-record.ts'
+import { RANGE_COUNT_MAX, rangeIndexes, SESSION_RANGES_MAX, SYNCED_COUNT_MAX } from './ranges.ts'
 
 /**
  * The requests between controllers and workers. A controller asks a worker to `hold` resources (in memory, with a
@@ -106,6 +110,9 @@ const holdFields = {
   reservation: shape.optional(jobId),
 } as const
 
+const elements = shape.list(shape.integer(0, ELEMENT_INDEX_MAX), RANGE_COUNT_MAX)
+const ofSession = { home: shape.peerId, jobId, session: shape.integer() } as const
+
 const request = shape.union({
   /**
    * Holds resources, or restarts the unit's hold. Replies `held`, or `refused` if they are in use or queued jobs go
@@ -189,6 +196,21 @@ const request = shape.union({
   'unit-preempt': shape.record({ unitId, home: shape.peerId, reason, isRequeue: shape.optional(shape.boolean) }),
   /** Asks the controller to renew leases. Replies `renewed`. The new leases count from when the request was sent. */
   renew: shape.record({ home: shape.peerId, units: shape.list(unitId, RENEWED_COUNT_MAX) }),
+  /**
+   * Reports the results of leased array elements, renews the session's ranges and asks for `wantedCount` more elements.
+   * `pendingCount` have not started, and `atMs` is the worker's time. Replies `ranges` once the results and their usage
+   * records are stored, or `given-up`. It is sent only after a `confirm` with `offersRanges`.
+   */
+  'range-sync': shape.record({
+    ...ofSession,
+    atMs: wallMs,
+    results: shape.list(shape.record({ record: usageRecord, empty: unitEndFields.empty }), SYNCED_COUNT_MAX),
+    pendingCount: shape.integer(),
+    wantedCount: shape.integer(0, RANGE_COUNT_MAX),
+    isLast: shape.boolean,
+  }),
+  /** Forbids a worker to start these elements of a range from now on. Replies `recalled`. */
+  'range-recall': shape.record({ ...ofSession, range: eventNumber, indexes: rangeIndexes }),
   /** Announces a new controller to a worker. Replies `noted` once this is on disk. */
   govern: shape.record({ home: shape.peerId, ...right }),
   /**
@@ -221,6 +243,17 @@ const reply = shape.union({
   events: shape.record({ events: unitEvents }),
   controls: shape.record(right),
   holders: shape.record({ holders: shape.list(shape.peerId, REPLICAS_COUNT_MAX) }),
+  /**
+   * Lists all that a session holds. The results of `unrecorded` need a `unit-report` each. Without `hasMore`, the session
+   * will get no further elements.
+   */
+  ranges: shape.record({
+    ranges: shape.list(shape.record({ id: eventNumber, leaseMs, indexes: rangeIndexes }), SESSION_RANGES_MAX),
+    unrecorded: shape.list(unitId, SYNCED_COUNT_MAX),
+    hasMore: shape.boolean,
+  }),
+  /** Lists the recalled elements that have started already, and those among them whose process is running. */
+  recalled: shape.record({ started: elements, running: elements }),
   /** All leases were renewed except those of the `unwanted` units, which must stop. */
   renewed: shape.record({ unwanted: shape.list(unitId, RENEWED_COUNT_MAX) }),
 })

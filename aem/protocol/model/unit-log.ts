@@ -68,6 +68,8 @@ export interface Assignment {
   readonly leaseMs?: number
   /** The checkpoint to resume from. */
   readonly saved?: SavedState
+  /** Invites the worker to lease ranges of the element's array, if the element turns out to be short. */
+  readonly offersRanges?: boolean
 }
 
 export const peerListFields = {
@@ -87,6 +89,7 @@ export const assignmentFields = {
   modified: shape.optional(statement),
   leaseMs: shape.optional(leaseMs),
   saved: shape.optional(savedState),
+  offersRanges: shape.optional(shape.boolean),
 } as const
 
 const reason = shape.text(REASON_CHARS_MAX)

@@ -141,6 +141,7 @@ export class WorkerClient {
       ...(modified !== undefined && { modified }),
       ...(leaseMs !== undefined && { leaseMs }),
       ...(saved !== undefined && { saved }),
+      ...(job.offersRanges && { offersRanges: true }),
     }
     let isLeased = false
     const refusal = await this.#ask(node, request, (reply) => {

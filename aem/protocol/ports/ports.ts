@@ -44,6 +44,8 @@ export interface JobPorts {
   readonly keeps?: (jobId: JobId) => Promise<boolean>
   /** Returns the replicas of an origin's job log, if this node is one of them. */
   readonly replicasOf?: (origin: PeerId) => readonly PeerId[]
+  /** Returns whether all replicas of an origin's job log can store range leases. Default: they can. */
+  readonly readsRanges?: (origin: PeerId) => boolean
   /** Waits for the final state of a remote job. It may reject if the controller is unreachable, and is then retried. */
   readonly remoteEnd?: (jobId: JobId) => Promise<FinalState>
   /** Looks up a remote or archived job. Rejects if its controller is unreachable. */

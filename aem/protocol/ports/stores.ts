@@ -10,8 +10,8 @@ import type { JobEvent, UnitEvent, UsageRecord } from '../model/index.ts'
  */
 export interface JobStore {
   append(jobId: JobId, events: readonly JobEvent[]): Promise<void>
-  /** Returns all events from `fromNumber` on, or none for an unknown job. */
-  read(jobId: JobId, fromNumber: number): Promise<readonly JobEvent[]>
+  /** Returns all events from `fromNumber` on, or none for an unknown job. It may stop after `count` of them. */
+  read(jobId: JobId, fromNumber: number, count?: number): Promise<readonly JobEvent[]>
   /** Returns the store's in-memory copy of an event, so that the caller can share it instead of keeping its own. */
   held?(jobId: JobId, number: number): JobEvent | undefined
   list(): Promise<readonly JobId[]>

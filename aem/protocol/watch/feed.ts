@@ -1,6 +1,6 @@
 import { asRoostError, type CallEnv, type PeerId } from '../../../overlay/index.ts'
 import { Backoff, Waker } from '../base/index.ts'
-import { parseJobEvent, type JobEvent } from '../model/index.ts'
+import { parseJobEvent, publicEvent, type JobEvent } from '../model/index.ts'
 import { isStopping } from '../ports/index.ts'
 
 /** The most out-of-order events to buffer. The furthest ahead are dropped, and read from the log later. */
@@ -65,7 +65,7 @@ export class JobFeed {
     if (from !== this.#source.controller) return this.#nudge()
     let event: JobEvent
     try {
-      event = parseJobEvent(value)
+      event = publicEvent(parseJobEvent(value))
     } catch {
       return
     }

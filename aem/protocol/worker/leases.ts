@@ -25,6 +25,8 @@ export class UnitLeases {
   readonly #batches = new Map<string, Waker>()
   /** The loops whose renewal is due and has not succeeded yet. */
   readonly #overdue = new Set<Waker>()
+  /** When each loop wakes by itself, so that a stream of short units need not wake it. */
+  readonly #dueMs = new WeakMap<Waker, number>()
 
   constructor(context: JobContext, launcher: Launcher, actions: LeaseActions) {
     this.#context = context
@@ -43,11 +45,13 @@ export class UnitLeases {
   }
 
   /** Keeps renewing a unit's lease until the unit ends. */
-  keep({ order }: UnitRecord): void {
+  keep(unit: UnitRecord): void {
+    const { order } = unit
     const batch = leaseBatchOf(order)
     if (order.leaseMs === undefined) return
     const waker = this.#batches.get(batch)
-    if (waker) return waker.wake()
+    if (waker)
+      return unit.isBatched && renewalDueMs(unit) >= (this.#dueMs.get(waker) ?? Infinity) ? undefined : waker.wake()
     const fresh = new Waker(this.#context.sleep)
     this.#batches.set(batch, fresh)
     inBackground(
@@ -68,7 +72,9 @@ export class UnitLeases {
       const units = this.#actions.leasedOf(batch)
       this.#overdue.delete(waker)
       if (units.length === 0) return
-      const dueInMs = Math.min(...units.map(renewalDueMs)) - this.#launcher.uptimeMs
+      const dueMs = Math.min(...units.map(renewalDueMs))
+      this.#dueMs.set(waker, dueMs)
+      const dueInMs = dueMs - this.#launcher.uptimeMs
       if (dueInMs > 0) {
         await waker.wait(dueInMs)
         continue

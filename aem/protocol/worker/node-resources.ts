@@ -204,6 +204,11 @@ export class NodeResources {
     return this.#allocations.claimOf(unitId)
   }
 
+  /** Returns a user's fair-share factor, which is higher for less recent use. */
+  shareOf(owner: string): number {
+    return this.#usage.factorOf(owner, this.#context.runtime.nowMs)
+  }
+
   /** Rebuilds fair-share usage from the unit logs after a restart. */
   restoreUsage(): void {
     this.#usage = new RecentUsage(this.#context.runtime.nowMs, this.#pastUse())

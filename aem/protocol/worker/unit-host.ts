@@ -1,6 +1,6 @@
 import { RoostError, type PeerId } from '../../../overlay/index.ts'
-import { EVENTS_COUNT_MAX, unitIdOf, type UnitExit, type UnitId } from '../base/index.ts'
-import type { Assignment, JobReply, UnitOrder } from '../model/index.ts'
+import { EVENTS_COUNT_MAX, unitIdOf, elementIdOf, HOLD_MS, type UnitExit, type UnitId } from '../base/index.ts'
+import type { Assignment, JobReply, UnitOrder, UnitEvent } from '../model/index.ts'
 import { inBackground, retryForever, type JobPorts, type JobContext, type RemovalDeadline } from '../ports/index.ts'
 import { authorizeOrder } from '../policy/index.ts'
 import { ControllerRegistry } from './controller-registry.ts'
@@ -13,6 +13,9 @@ import { steadyMs, UnitRecord } from './unit-record.ts'
 import { UnitRetention } from './unit-retention.ts'
 import { UnitRunner } from './unit-runner.ts'
 import { matchesClaim, verifyOrder } from './verify-order.ts'
+import { indexesOf } from '../jobspec/index.ts'
+import { RangeSessions } from './range-sessions.ts'
+import type { RangeHost } from './range-session.ts'
 
 /** The maximum number of units in memory, including recently finished ones. At the limit, no more are confirmed. */
 const UNITS_COUNT_MAX = 10_000
@@ -39,6 +42,7 @@ export class UnitHost {
   readonly #reclaimer: Reclaimer | undefined
   readonly #registry: ControllerRegistry
   readonly #units = new Map<UnitId, UnitRecord>()
+  readonly #ranges: RangeSessions
   readonly #kept: UnitRetention
   /** Confirmations that are being written. Other requests for these units wait for them. */
   readonly #confirming = new Map<UnitId, Promise<JobReply>>()
@@ -63,6 +67,13 @@ export class UnitHost {
       kept: this.#kept,
       registry: this.#registry,
       resources: this.resources,
+      onEnded: (unit) => this.#ranges.ended(unit),
+    })
+    this.#ranges = new RangeSessions(context, ports, {
+      controllerOf: (origin) => this.controllerOf(origin),
+      shareOf: (owner) => this.resources.shareOf(owner),
+      start: this.#startLeased,
+      report: (unit) => this.#runner.report(unit),
     })
     if (ports.lending)
       this.#reclaimer = new Reclaimer(context, {
@@ -165,7 +176,10 @@ export class UnitHost {
     const confirming = this.#admitWithinQuota(allocated, uptimeMs)
     this.#confirming.set(unitId, confirming)
     try {
-      return await confirming
+      const reply = await confirming
+      const unit = this.#units.get(unitId)
+      if (unit && assignment.offersRanges) unit.invitation = assignment
+      return reply
     } finally {
       this.#confirming.delete(unitId)
     }
@@ -181,6 +195,53 @@ export class UnitHost {
     if (isFirst) this.#runner.launch(unit)
     this.#reclaimer?.watch()
     return unit.status.phase === 'released' ? refused('the unit was stopped') : { type: 'noted' }
+  }
+
+  /** Holds, confirms and starts an element of a range in one step, under the same checks as any other unit. */
+  readonly #startLeased: RangeHost['start'] = (order, { askedMs, waitedMs }) => {
+    const { unitId, cores, memoryBytes = 0, owner, priority = 0, limits } = order
+    const isKnown = this.#units.has(unitId) || this.#confirming.has(unitId) || this.#kept.has(unitId)
+    if (isKnown || order.reservation || this.#runner.grants?.applies(order)) return Promise.resolve(undefined)
+    if (this.#units.size >= UNITS_COUNT_MAX) return 'busy'
+    const from = this.controllerOf(order.controller)
+    const claim = { owner, priority, waitedMs, ...(limits.timeMs !== undefined && { limitMs: limits.timeMs }) }
+    if (this.resources.hold(from, { type: 'hold', unitId, cores, memoryBytes, holdMs: HOLD_MS, claim }).type !== 'held')
+      return 'busy'
+    const allocated = this.resources.confirm(order)
+    if (typeof allocated === 'string') {
+      this.resources.release(unitId)
+      return Promise.resolve(undefined)
+    }
+    const starting = this.#admit(allocated, askedMs, { isBatched: true })
+      .then((): JobReply => {
+        this.resources.claims.started(unitId)
+        this.#runner.launch(this.#units.get(unitId)!)
+        this.#reclaimer?.watch()
+        return { type: 'noted' }
+      })
+      .finally(() => this.#confirming.delete(unitId))
+    this.#confirming.set(unitId, starting)
+    this.#ports.observe?.(from, { type: 'start', unitId }, starting, () => allocated)
+    inBackground(this.#context, unitId, starting)
+    return starting.then(
+      () => this.#units.get(unitId),
+      () => undefined,
+    )
+  }
+
+  /** Gives up leased elements. The unit logs show which have started, even if the session is gone. */
+  async recall(from: PeerId, request: RequestOf<'range-recall'>): Promise<JobReply> {
+    this.#registry.require(request.home, from)
+    this.#ranges.recall(request)
+    const [started, running] = [[] as number[], [] as number[]]
+    for (const element of indexesOf(request)) {
+      const unitId = unitIdOf(elementIdOf(request.jobId, element), 1, 0)
+      await this.#confirming.get(unitId)?.catch(() => undefined)
+      const phase = this.#units.get(unitId)?.status.phase
+      if (phase === 'starting' || phase === 'running' || phase === 'exited') started.push(element)
+      if (phase === 'running') running.push(element)
+    }
+    return { type: 'recalled', started, running }
   }
 
   async stop(from: PeerId, { unitId, reason, isOnlyHeld }: RequestOf<'stop'>): Promise<JobReply> {
@@ -307,11 +368,13 @@ export class UnitHost {
     })
   }
 
-  async #admit(order: UnitOrder, askedMs: number): Promise<JobReply> {
+  async #admit(order: UnitOrder, askedMs: number, { isBatched = false } = {}): Promise<JobReply> {
     const { runtime, sleep } = this.#context
-    const event = { type: 'confirmed', order, number: 1, atMs: Math.floor(runtime.wallMs) } as const
+    const atMs = Math.floor(runtime.wallMs)
+    const events: UnitEvent[] = [{ type: 'confirmed', order, number: 1, atMs }]
+    if (isBatched) events.push({ type: 'starting', number: 2, atMs })
     try {
-      await this.#ports.units.append(order.unitId, [event])
+      await this.#ports.units.append(order.unitId, events)
     } catch (thrown) {
       // The write may have succeeded and would claim the cores after a restart, so remove it before releasing them.
       await retryForever(this.#context, order.unitId, () => this.#ports.units.remove(order.unitId))
@@ -320,7 +383,8 @@ export class UnitHost {
       throw thrown
     }
     this.resources.countUse()
-    const unit = new UnitRecord([event], this.#ports.units, runtime, sleep)
+    const unit = new UnitRecord(events, this.#ports.units, runtime, sleep)
+    unit.isBatched = isBatched
     unit.leasedUntilMs = askedMs + (order.leaseMs ?? 0)
     this.#units.set(order.unitId, unit)
     this.#runner.grants?.track(unit)

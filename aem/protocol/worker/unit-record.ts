@@ -11,6 +11,7 @@ import {
   type UnitOrder,
   type UnitStatus,
   type UsageRecord,
+  type Assignment,
 } from '../model/index.ts'
 import type { UnitStore } from '../ports/index.ts'
 
@@ -24,6 +25,7 @@ export class UnitRecord {
   readonly #runtime: Runtime
   readonly #mutex = new Mutex()
   #status: UnitStatus
+  #deferred: UnitEvent | undefined
   /** The unit's log without the order, which leaves a few small events. */
   readonly unitEvents: ReportedEvent[]
   /** The number of the last event that the controller has acknowledged. */
@@ -31,6 +33,10 @@ export class UnitRecord {
   /** Wakes the reporting loop. */
   readonly reporting: Waker
   isReporting = false
+  /** Whether a range session reports for this unit. */
+  isBatched = false
+  /** The unit's assignment, if it came with an invitation to lease ranges. */
+  invitation: Assignment | undefined
   /** The signed usage record, cached until the controller has acknowledged it. */
   usageRecord: UsageRecord | undefined
   /** When the lease expires, by `Launcher.uptimeMs`. Unknown after a restart, until the next renewal. */
@@ -96,6 +102,14 @@ export class UnitRecord {
     return hasEnded(this.#status)
   }
 
+  /** Writes the event that `append` has deferred, if there is one. */
+  flush(): Promise<void> {
+    return this.#mutex.run(async () => {
+      if (this.#deferred) await this.#store.append(this.id, [this.#deferred])
+      this.#deferred = undefined
+    })
+  }
+
   /**
    * Appends the event that `decide` returns, if any, and resolves once it is durable. Calls are serialised. If the
    * write fails, the state is unchanged, and the next event reuses the number.
@@ -109,7 +123,10 @@ export class UnitRecord {
         number: this.#status.lastNumber + 1,
         atMs: Math.floor(this.#runtime.wallMs),
       }
-      await this.#store.append(this.id, [event])
+      // A batched unit's start is usually written with its exit. Recovery needs only `starting`.
+      const isDeferred = this.isBatched && event.type === 'started'
+      if (!isDeferred) await this.#store.append(this.id, this.#deferred ? [this.#deferred, event] : [event])
+      this.#deferred = isDeferred ? event : undefined
       this.#status = applyUnitEvent(this.#status, event)
       this.unitEvents.push(toReportedEvent(event))
       this.reporting.wake()

@@ -30,6 +30,8 @@ interface UnitRunnerDependencies {
   readonly kept: UnitRetention
   readonly registry: ControllerRegistry
   readonly resources: NodeResources
+  /** Called when a unit's resources have been released, possibly more than once. */
+  readonly onEnded: (unit: UnitRecord) => void
 }
 
 /** Starts and stops the processes of confirmed units, logs each step, and reports it to the controller. */
@@ -40,12 +42,14 @@ export class UnitRunner {
   readonly #kept: UnitRetention
   readonly #registry: ControllerRegistry
   readonly #resources: NodeResources
+  readonly #onEnded: (unit: UnitRecord) => void
   readonly reporter: UnitReporter
   readonly leases: UnitLeases
   readonly saver: UnitSaver
   readonly grants: UnitGrants | undefined
 
-  constructor({ context, ports, units, kept, registry, resources }: UnitRunnerDependencies) {
+  constructor({ context, ports, units, kept, registry, resources, onEnded }: UnitRunnerDependencies) {
+    this.#onEnded = onEnded
     this.#context = context
     this.#ports = ports
     this.#units = units
@@ -177,9 +181,11 @@ export class UnitRunner {
     this.grants?.release(unit)
     this.report(unit)
     if (unit.order.reserved) this.#resources.reserved.stopOrphanedUnits()
+    this.#onEnded(unit)
   }
 
   report(unit: UnitRecord): void {
+    if (unit.isBatched) return
     inBackground(
       this.#context,
       unit.id,

@@ -38,7 +38,7 @@ export class EventApi {
   ): Promise<(signal: AbortSignal) => AsyncGenerator<JobEvent, void, void>> {
     const { agent, growth, remoteJobs, self } = this.#dependencies
     if (controller !== undefined) {
-      if (!query.follow) return () => eachOf(remoteJobs.events(id, query.from, call.signal))
+      if (!query.follow) return () => remoteJobs.log(id, query.from, call.signal)
       // Contact the controller before the response starts, so that a failure can still be returned as an error.
       await remoteJobs.events(id, query.from, call.signal)
       return (signal) => remoteJobs.follow(id, controller, query.from, signal)
@@ -94,8 +94,4 @@ async function* sentIn(
     yield event
     if (--left === 0) return
   }
-}
-
-async function* eachOf(events: Promise<readonly JobEvent[]>): AsyncGenerator<JobEvent, void, void> {
-  yield* await events
 }

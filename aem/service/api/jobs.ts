@@ -151,7 +151,7 @@ export class JobApi {
   /** Streams an input file. Inputs are private, so only nodes that run a unit of the job may fetch them. */
   async input(id: JobId, name: string, { caller }: ApiRequest): Promise<ReadableStream<Uint8Array>> {
     const { agent, inputs, logGroups } = this.#dependencies
-    const view = agent.view(id) ?? logGroups.view(id)
+    const view = agent.placedView(id) ?? logGroups.view(id)
     if (view === undefined) throw new RoostError('JOB_NOT_FOUND', `this node does not control job ${id}`)
     const isOurs = caller.via === 'peer' && view.units.some((unit) => unit.node === caller.peer)
     if (!isOurs) throw new RoostError('DENIED', 'only the nodes that run a job may fetch its input files')

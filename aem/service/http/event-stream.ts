@@ -1,4 +1,5 @@
-import type { JobEvent, JobId } from '../../protocol/index.ts'
+import { setImmediate as turn } from 'node:timers/promises'
+import { EVENTS_COUNT_MAX, type JobEvent, type JobId } from '../../protocol/index.ts'
 
 /** Wakes a job's local followers when its log grows. They then read the new events from the log. */
 export class LogNotifier {
@@ -61,6 +62,8 @@ export async function* eventStream(
         yield event
         if (event.type === 'ended') return
       }
+      // A long log is read from memory, which would otherwise keep timers and sockets waiting.
+      if (events.length >= EVENTS_COUNT_MAX) await turn()
       if (events.length > 0) continue
       if (!follow) return
       const look = setTimeout(wake, LOOK_MS).unref()

@@ -12,9 +12,9 @@ import {
 import { jobCoverage, nodeCoverage, unreachedNode, type Coverage, type UnreachedNode } from './coverage.ts'
 import {
   boundedJson,
-  boundedText,
   jobListSchema,
   JOBS_LISTED_DEFAULT,
+  boundedLines,
   type JobList,
   type JobListQuery,
 } from '../http/index.ts'
@@ -28,8 +28,9 @@ const LIST_BYTES_MAX = 4_194_304
 /** The limits for a list that is longer or more detailed than the default. */
 const LONG_LIST_BYTES_MAX = 8 * LIST_BYTES_MAX
 const LONG_LIST_TIMEOUT_MS = 8_000
-/** Size limit for a job log. A job of 1,000 units has a few thousand 300-byte events, plus the signed submission. */
-const LOG_BYTES_MAX = 16_777_216
+/** A read of a job's log stops after this much, and the caller continues from there. */
+const PAGE_BYTES = 4_194_304
+const EVENT_CHARS_MAX = 1_048_576
 /** Size limit for an error response. */
 const ERROR_BYTES_MAX = 65_536
 /** Timeout for fetching a log, so that a stalled controller does not block watchers forever. */
@@ -179,8 +180,13 @@ export class ControllerClient {
     try {
       const path = `/jobs/${id}/events?from=${from}`
       const response = await this.ask(controller, path, { signal: AbortSignal.any([signal, late]) })
-      const lines = (await boundedText(response, LOG_BYTES_MAX)).split('\n').filter((line) => line !== '')
-      return lines.map((line) => parseJobEvent(JSON.parse(line)))
+      const events: JobEvent[] = []
+      let bytes = 0
+      for await (const line of boundedLines(response, EVENT_CHARS_MAX)) {
+        events.push(parseJobEvent(JSON.parse(line)))
+        if ((bytes += line.length) >= PAGE_BYTES) break
+      }
+      return events
     } catch (thrown) {
       if (!late.aborted || signal.aborted) throw thrown
       throw new RoostError(

@@ -45,11 +45,22 @@ export class RemoteJobs {
     return this.#atController(id, (controller) => this.#dependencies.controllers.ask(controller, path, init))
   }
 
-  /** Reads a job's events, locally if this node has become its controller in the meantime. */
+  /** Reads a page of a job's events, locally if this node has become its controller in the meantime. */
   async events(id: JobId, from: number, signal: AbortSignal): Promise<readonly JobEvent[]> {
     const { agent, controllers } = this.#dependencies
     if (await agent.answersFor(id)) return (await agent.events(id, from)).map(publicEvent)
     return this.#atController(id, (controller) => controllers.events(controller, id, { from, signal }))
+  }
+
+  /** Yields the events that a job's log has so far. */
+  async *log(id: JobId, from: number, signal: AbortSignal): AsyncGenerator<JobEvent, void, void> {
+    for (let next = from; ;) {
+      const page = await this.events(id, next, signal)
+      yield* page
+      const last = page.at(-1)
+      if (!last || last.type === 'ended' || last.number < next) return
+      next = last.number + 1
+    }
   }
 
   /** Follows a job's events until it ends. `controller` is its last known controller. */

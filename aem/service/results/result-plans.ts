@@ -17,6 +17,7 @@ import type { ApiDependencies, ApiRequest, JobApi } from '../api/index.ts'
 import type { Job, ResultPlan } from '../http/index.ts'
 import { BackupFile } from './backup-file.ts'
 import type { BackupStore } from './backup-store.ts'
+import { TimeSlice } from '../../folders/index.ts'
 
 /** The errors that may mean that a job's log was lost with its submit node. */
 const LOG_GONE_CODES: ReadonlySet<string> = new Set([
@@ -80,22 +81,30 @@ export class ResultPlans {
 
   /** Returns the started units of a job, array or element in one attempt. Default: the latest that started. */
   async unitsOf(id: JobId, signal: AbortSignal, attempt?: number): Promise<ResultUnit[]> {
-    const submittedId = submittedIdOf(id)
     const started = new Map<UnitId, StartedUnit>()
-    for (let from: number | undefined = 1; from !== undefined;) {
-      const page = await this.#dependencies.remoteJobs.events(submittedId, from, signal)
-      for (const entry of page)
-        for (const { element, event } of entry.type === 'elements' ? entry.events : [{ element: -1, event: entry }]) {
-          const hasExited = event.type === 'unit-exited' && event.exit.kind !== 'unstartable'
-          if (event.type !== 'unit-started' && !hasExited) continue
-          const jobId = element < 0 ? submittedId : elementIdOf(submittedId, element)
-          const unitId = unitIdOf(jobId, event.attempt, event.unit)
-          started.set(unitId, { unitId, node: event.node, hasExited })
-        }
-      const last = page.at(-1)
-      from = last && last.type !== 'ended' && last.number >= from ? last.number + 1 : undefined
-    }
+    for await (const unit of this.#startsAndExits(id, signal)) started.set(unit.unitId, unit)
     return chooseUnits(id, [...started.values()], attempt)
+  }
+
+  /** Returns the nodes on which units of a job, array or element have exited. */
+  async nodesOf(id: JobId, signal: AbortSignal): Promise<ReadonlySet<PeerId>> {
+    const nodes = new Set<PeerId>()
+    for await (const { node, hasExited } of this.#startsAndExits(id, signal)) if (hasExited) nodes.add(node)
+    return nodes
+  }
+
+  async *#startsAndExits(id: JobId, signal: AbortSignal): AsyncGenerator<StartedUnit, void, void> {
+    const [submittedId, slice] = [submittedIdOf(id), new TimeSlice()]
+    for await (const entry of this.#dependencies.remoteJobs.log(submittedId, 1, signal)) {
+      for (const { element, event } of entry.type === 'elements' ? entry.events : [{ element: -1, event: entry }]) {
+        const hasExited = event.type === 'unit-exited' && event.exit.kind !== 'unstartable'
+        if (event.type !== 'unit-started' && !hasExited) continue
+        const jobId = element < 0 ? submittedId : elementIdOf(submittedId, element)
+        if (id === submittedId || id === jobId)
+          yield { unitId: unitIdOf(jobId, event.attempt, event.unit), node: event.node, hasExited }
+      }
+      if (slice.isOver) await slice.next()
+    }
   }
 
   /** Checks in this node's own log that a job was submitted here, so that no peer can choose where files are written. */

@@ -128,8 +128,7 @@ export class ResultService {
     const { self, host, controllers } = this.#dependencies
     const flushOwn = (): Promise<number> => this.#sender.flush(submittedIdOf(jobId), FLUSH_MS)
     if (caller.via === 'peer') return flushOwn()
-    const units = await this.plans.unitsOf(jobId, signal)
-    const nodes = new Set(units.filter(({ hasExited }) => hasExited).map(({ node }) => node))
+    const nodes = await this.plans.nodesOf(jobId, signal)
     const init = { method: 'POST', signal: AbortSignal.any([signal, AbortSignal.timeout(FLUSH_MS + 2_000)]) }
     const flushing = [...nodes].map(async (node) => {
       if (node === self) return flushOwn()

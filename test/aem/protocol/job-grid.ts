@@ -65,6 +65,10 @@ export interface Bugs extends MachineBugs, LogBugs {
   readonly ignoresMaintenance?: boolean
   /** Nodes lose their reservations on restart. */
   readonly shortMemory?: boolean
+  /** Controllers assume that no recalled element has started, without asking the worker. */
+  readonly stealsUnasked?: boolean
+  /** Workers take their ranges' leases to be 100 times as long. */
+  readonly stretchesRanges?: boolean
   /** Controllers see every node as alive. */
   readonly deafControllers?: boolean
 }
@@ -380,6 +384,7 @@ export class JobGrid {
       ...(!this.#logs && { jobs }),
       nodes: this.#nodesFor(self, env),
       check: this.#check,
+      observe: machine.observe,
       quotas: this.#options.startQuotas?.(node, env),
       sponsorOf: this.#options.sponsorOf,
       ...(this.#options.publish && { publisher: { publish: this.#options.publish, stop: () => {} } }),
@@ -551,12 +556,16 @@ export class JobGrid {
       if (halfStarts && request.type === 'start' && !request.unitId.endsWith('.0'))
         return env.call(to, { type: 'stop', unitId: request.unitId, reason: 'half is enough' }, options)
       if (stalePeerLists && request.type === 'regroup') return env.call(to, { ...request, absent: [] }, options)
+      if (this.#bugs.stealsUnasked && request.type === 'range-recall')
+        return { type: 'recalled', started: [], running: [] }
       const sent = garbledExits && request.type === 'unit-report' ? garbled(request) : request
       if (ignoresFailedConfirm && sent.type === 'confirm')
         return env.call(to, sent, options).catch((): JobReply => ({ type: 'confirmed' }))
       const reply = await env.call(to, sent, options)
       if (startsBeforeAdded && sent.type === 'confirm' && sent.absent && reply.type === 'confirmed')
         await env.call(to, { type: 'start', unitId: unitIdOf(sent.jobId, sent.attempt, sent.index) }, options)
+      if (this.#bugs.stretchesRanges && reply.type === 'ranges')
+        return { ...reply, ranges: reply.ranges.map((range) => ({ ...range, leaseMs: 100 * range.leaseMs })) }
       if (omitsLeases && reply.type === 'confirmed') return { type: 'confirmed' }
       return leaksUnits && reply.type === 'given-up' ? { type: 'noted' } : reply
     }

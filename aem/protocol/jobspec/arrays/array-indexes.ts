@@ -1,5 +1,7 @@
 /** The maximum number of elements in one array. */
-export const ELEMENTS_COUNT_MAX = 10_000
+export const ELEMENTS_COUNT_MAX = 1_000_000
+/** The maximum number of elements whose values a job description lists one by one. */
+export const LISTED_COUNT_MAX = 10_000
 /** The maximum length of an index expression. */
 const INDEXES_CHARS_MAX = 8_192
 
@@ -33,9 +35,10 @@ export function sortIndexes(expression: string): string {
   const [list = '', ...limit] = expression.split('%')
   if (list.length > INDEXES_CHARS_MAX || typeof parseRanges(list) !== 'string') return expression
   const indexes = new Set<number>()
+  let count = 0
   for (const part of list.split(',')) {
     const array = readArray(part)
-    if (typeof array === 'string' || indexes.size > ELEMENTS_COUNT_MAX) return expression
+    if (typeof array === 'string' || (count += elementCountOf(array)) > 2 * ELEMENTS_COUNT_MAX) return expression
     for (const index of indexesOf(array)) indexes.add(index)
   }
   return [indexesText(Uint32Array.from(indexes).toSorted()), ...limit].join('%')
@@ -53,13 +56,61 @@ export function indexesOf(array: ArrayDescription): Uint32Array {
 
 /** Returns the number of elements. */
 export function elementCountOf(array: ArrayDescription): number {
-  return countIn(rangesOf(array))
+  return IndexSet.of(array).length
 }
 
 export function hasElement(array: ArrayDescription, index: number): boolean {
-  return rangesOf(array).some(
-    ({ first, last, step }) => index >= first && index <= last && (index - first) % step === 0,
-  )
+  return IndexSet.of(array).positionOf(index) !== undefined
+}
+
+/** Maps between an array's indexes and their positions, which count from 0, without expanding its ranges. */
+export class IndexSet {
+  static readonly #parsed = new WeakMap<ArrayDescription, IndexSet>()
+  readonly length: number = 0
+  readonly #ranges: (Range & { readonly position: number })[] = []
+
+  private constructor(ranges: readonly Range[]) {
+    for (const range of ranges) {
+      this.#ranges.push({ ...range, position: this.length })
+      this.length += countIn([range])
+    }
+  }
+
+  static of(array: ArrayDescription): IndexSet {
+    const set = IndexSet.#parsed.get(array) ?? new IndexSet(rangesOf(array))
+    IndexSet.#parsed.set(array, set)
+    return set
+  }
+
+  /** Returns the index at a position, which must be below `length`. */
+  at(position: number): number {
+    const range = this.#find('position', position)
+    return range.first + (position - range.position) * range.step
+  }
+
+  positionOf(index: number): number | undefined {
+    const { first, last, step, position } = this.#find('first', index)
+    const steps = (index - first) / step
+    return index >= first && index <= last && Number.isInteger(steps) ? position + steps : undefined
+  }
+
+  /** Formats the indexes from position `from` up to, but not including, `to` like `indexesText`. */
+  text(from: number, to: number): string {
+    const [first, last] = [this.at(from), this.at(to - 1)]
+    if (last > first && last - first === to - 1 - from) return `${first}-${last}`
+    return indexesText(Array.from({ length: to - from }, (_, offset) => this.at(from + offset)))
+  }
+
+  /** Returns the last range that starts at or before a value, or else the first range. */
+  #find(key: 'first' | 'position', value: number): Range & { readonly position: number } {
+    let [low, high] = [0, this.#ranges.length - 1]
+    while (low < high) {
+      const middle = (low + high + 1) >>> 1
+      if (this.#ranges[middle]![key] <= value) low = middle
+      else high = middle - 1
+    }
+    return this.#ranges[low]!
+  }
 }
 
 /** Formats sorted indexes as ranges: `1-80,95`. */

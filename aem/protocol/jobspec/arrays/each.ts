@@ -1,5 +1,5 @@
 import { shape, type Shape } from '../../../../overlay/index.ts'
-import { ELEMENTS_COUNT_MAX } from './array-indexes.ts'
+import { LISTED_COUNT_MAX } from './array-indexes.ts'
 import { malformedJob, type FieldReader } from '../fields/index.ts'
 
 /** Where an array's items come from. Element N works on item N. */
@@ -47,7 +47,7 @@ export function readEach(job: FieldReader): { readonly each?: Each } {
 
 function readPatterns(fields: FieldReader, name: string): readonly string[] | undefined {
   if (Array.isArray(fields.take(name)))
-    return fields.texts(name, { countMax: ELEMENTS_COUNT_MAX, charsMax: SOURCE_CHARS_MAX })
+    return fields.texts(name, { countMax: LISTED_COUNT_MAX, charsMax: SOURCE_CHARS_MAX })
   const pattern = fields.text(name, SOURCE_CHARS_MAX)
   return pattern === undefined ? undefined : [pattern]
 }

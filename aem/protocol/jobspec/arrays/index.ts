@@ -2,6 +2,8 @@ export {
   elementCountOf,
   ELEMENTS_COUNT_MAX,
   hasElement,
+  IndexSet,
+  LISTED_COUNT_MAX,
   indexesOf,
   indexesText,
   readArray,

@@ -1,5 +1,5 @@
 import { shape } from '../../../../overlay/index.ts'
-import { indexesOf, type ArrayDescription } from '../arrays/index.ts'
+import { IndexSet, type ArrayDescription } from '../arrays/index.ts'
 import type { FieldReader } from '../fields/index.ts'
 import { moduleNeeds, modulesShape, readModules, type Modules } from './modules.ts'
 import { readGrace, readWarningSignal, warningSignalShape, type WarningSignal } from './stopping.ts'
@@ -52,10 +52,10 @@ export function supervisionOrderOf(
 }
 
 function rangeOf(array: ArrayDescription): NonNullable<SupervisionOrder['arrayRange']> {
-  const indexes = indexesOf(array)
-  const [min = 0] = indexes
+  const indexes = IndexSet.of(array)
+  const [min, max] = [indexes.at(0), indexes.at(indexes.length - 1)]
   // Slurm reports the first step that was written, however the indexes are spaced.
-  return { min, max: indexes.at(-1) ?? min, step: Number(/:(\d+)/.exec(array.indexes)?.[1] ?? 1) }
+  return { min, max, step: Number(/:(\d+)/.exec(array.indexes)?.[1] ?? 1) }
 }
 
 /** Returns the node requirements that these fields imply. */

@@ -1,6 +1,6 @@
 import { shape, type Shape } from '../../../../overlay/index.ts'
 import { parseElementId, parseUnitId, type UnitId } from '../../base/index.ts'
-import { elementCountOf, ELEMENTS_COUNT_MAX, indexesOf, type ArrayDescription } from '../arrays/index.ts'
+import { elementCountOf, LISTED_COUNT_MAX, IndexSet, type ArrayDescription } from '../arrays/index.ts'
 import { malformedJob, type FieldReader } from '../fields/index.ts'
 import type { RemoteFile } from './remote-files.ts'
 import { EXPECTED_URL, isStagingUrl, URL_CHARS_MAX, urlBelow } from './staging-urls.ts'
@@ -54,7 +54,7 @@ export const loginsShape: Shape<Logins> = shape.table(
 /** Parses `stage.upload`, `stage.logins` and `stage.parameters`. */
 export function readTransfers(stage: FieldReader, bounds: Bounds): Transfers {
   const [upload, logins, parameters] = ['upload', 'logins', 'parameters'].map((name) => stage.table(name))
-  const valueBounds = { ...bounds, countMax: ELEMENTS_COUNT_MAX }
+  const valueBounds = { ...bounds, countMax: LISTED_COUNT_MAX }
   return {
     ...(upload && { upload: readUploads(upload, bounds, parameters?.names()) }),
     ...(logins && { logins: readLogins(logins) }),
@@ -133,7 +133,7 @@ export function transfersOf({ array, wholeArray, stage, tasks }: StagedJob, unit
   if (!from && to === undefined && upload.length === 0) return {}
   const { jobId = '', index } = parseUnitId(unitId) ?? {}
   const position =
-    parameters && array ? indexesOf(wholeArray ?? array).indexOf(parseElementId(jobId)?.element ?? -1) : -1
+    parameters && array ? (IndexSet.of(wholeArray ?? array).positionOf(parseElementId(jobId)?.element ?? -1) ?? -1) : -1
   const fill = (text: string): string =>
     text.replaceAll(PLACEHOLDER, (all, name: string) => parameters?.[name]?.[position] ?? all)
   const uploads = upload

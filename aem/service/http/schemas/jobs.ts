@@ -7,7 +7,7 @@ import { answeredJobId, count, isDegraded, jobId, peer, unreachedNode } from './
 import { unitSchema } from './units.ts'
 
 /** Size limit for a job in a response. Allows 1,000 units, each with a reason. */
-export const JOB_BYTES_MAX = 4_194_304
+export const JOB_BYTES_MAX = 16_777_216
 
 /** The default and the maximum length of a job list. A longer list is cut to the newest jobs. */
 export const JOBS_LISTED_DEFAULT = 1_000

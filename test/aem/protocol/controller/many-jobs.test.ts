@@ -27,7 +27,7 @@ test('a single array element cannot be released', async () => {
   await expect(released).rejects.toMatchObject({ code: 'CONFLICT' })
 })
 
-test('1,000 elements share one compact log and take one byte each when finished', async () => {
+test('1,000 elements share one compact log and share one state when finished', async () => {
   const COUNT = 1_000
   const grid = new JobGrid({ seed: 3, machineCount: 10, cores: 100 })
   await grid.sim.run(100)
@@ -37,7 +37,7 @@ test('1,000 elements share one compact log and take one byte each when finished'
   const bytes = encode(grid.logOf(id) as unknown as Plain).length
   expect(reason).toBe(`all ${COUNT} elements are done`)
   expect(groupsOf(array!)).toEqual([{ state: 'done', count: COUNT, indexes: `1-${COUNT}` }])
-  expect(array!.states).toHaveLength(COUNT)
+  expect(array!.pages).toEqual([expect.any(Number)])
   expect(lastNumber).toBeLessThan(2 * COUNT)
   expect(bytes).toBeLessThan(800 * COUNT)
 })

@@ -6,7 +6,9 @@ import {
   indexesOf,
   indexesText,
   readArray,
+  IndexSet,
 } from '../../../../aem/protocol/jobspec/arrays/array-indexes.ts'
+import { jobFormatOf, readDescription, subsetText } from '../../../../aem/protocol/jobspec/index.ts'
 
 describe('array indexes', () => {
   test.each([
@@ -30,7 +32,7 @@ describe('array indexes', () => {
     ['1-9:0', 'is an empty range'],
     ['1-9,5', 'ascending'],
     ['1-9%0', 'at least 1'],
-    ['0-10000', 'at most 10000'],
+    ['0-1000000', 'at most 1000000'],
     ['10000000', 'expected indexes'],
     [{ from: 1 }, 'expected indexes'],
   ])('%j is rejected with an explanation', (value, words) => {
@@ -48,4 +50,30 @@ describe('array indexes', () => {
       }),
     )
   })
+})
+
+test('positions and indexes convert without expanding the ranges', () => {
+  const array = { indexes: '3,5-20:4,21-25,90-99:9' }
+  const [set, all] = [IndexSet.of(array), [...indexesOf(array)]]
+  expect(all.map((_, position) => set.at(position))).toEqual(all)
+  for (let index = 0; index <= 110; index++) expect(set.positionOf(index) ?? -1).toBe(all.indexOf(index))
+  for (let from = 0; from < all.length; from++)
+    for (let to = from + 1; to <= all.length; to++) expect(set.text(from, to)).toBe(indexesText(all.slice(from, to)))
+})
+
+test('a large array needs job format 3, and thousands of its elements can be run again', () => {
+  const job = { run: 'true', array: '0-1999998:2' }
+  const chosen = [0, 2, 4, ...Array.from({ length: 5_000 }, (_, at) => 398 * (at + 1)), 1_999_998]
+  const subset = readDescription({ ...job, only: subsetText({ indexes: job.array }, chosen) })
+  expect([...indexesOf(subset.array!)]).toEqual(chosen)
+  expect([subset, readDescription(job), readDescription({ ...job, array: '1-10000' })].map(jobFormatOf)).toEqual([
+    3, 3, 1,
+  ])
+  expect(() => readDescription({ ...job, only: 'runs:AzzzzZ' })).toThrow('expected indexes of the array')
+  expect(() =>
+    subsetText(
+      { indexes: job.array },
+      Array.from({ length: 20_000 }, (_, at) => 4 * at),
+    ),
+  ).toThrow('too many')
 })

@@ -1,0 +1,55 @@
+import type { ElementEvent, JobEvent, JobEventPayload } from './events.ts'
+import { describeExit } from './exit-text.ts'
+import { unpackResults, isRangeEvent, type LeasedRange } from './ranges.ts'
+
+/**
+ * Returns a JSON-safe event that any member may see. It omits the signed request and empties the body, which holds the
+ * description. Elements that ran in a range get the same events as any others, which clients of all versions can read.
+ */
+export function publicEvent(event: JobEvent): JobEvent {
+  if (isRangeEvent(event))
+    return { type: 'elements', events: elementEventsIn(event), number: event.number, atMs: event.atMs }
+  if (event.type !== 'submitted' && event.type !== 'moved') return event
+  const { statement: _statement, ...visible } = event
+  return visible.type === 'submitted' ? { ...visible, body: {} } : visible
+}
+
+/** Returns the element events in one entry of an array's log, or only those of one element. */
+export function elementEventsIn(entry: JobEvent, only?: number): readonly ElementEvent[] {
+  const isWanted = ({ element }: { readonly element: number }): boolean => element === (only ?? element)
+  if (entry.type === 'elements') return entry.events.filter(isWanted)
+  if (entry.type !== 'range-finished' || (only !== undefined && !entry.results.includes(`${only},`))) return []
+  const unit = { unit: 0, node: entry.node, attempt: 1 }
+  return unpackResults(entry.results)
+    .filter(isWanted)
+    .flatMap(({ element, code, empty, agoMs, ranMs, usage }) => {
+      const atMs = Math.max(0, entry.atMs - agoMs)
+      const exit = { kind: 'exited', code } as const
+      const events: JobEvent[] = [
+        ...placedInRange(entry, Math.max(0, atMs - ranMs), { type: 'unit-started', ...unit }),
+        { type: 'unit-exited', ...unit, exit, usage, ...(empty.length > 0 && { empty }), number: 5, atMs },
+        { ...endOf(code), number: 6, atMs },
+      ]
+      return events.map((event) => ({ element, event }))
+    })
+}
+
+/** Returns the events that place a leased element on its range's node, followed by `next` if it is given. */
+export function placedInRange(
+  { node, leaseMs }: Pick<LeasedRange, 'node' | 'leaseMs'>,
+  atMs: number,
+  next?: JobEventPayload,
+): JobEvent[] {
+  return [
+    { type: 'matched', attempt: 1, nodes: [node], number: 2, atMs },
+    { type: 'placed', attempt: 1, leaseMs, number: 3, atMs },
+    ...(next ? [{ ...next, number: 4, atMs }] : []),
+  ]
+}
+
+/** Returns the last event of an element whose only unit exited with this code. */
+export function endOf(code: number): JobEventPayload {
+  return code === 0
+    ? { type: 'ended', state: 'done', exitCode: 0, reason: 'every unit exited with 0' }
+    : { type: 'ended', state: 'failed', exitCode: code, reason: `unit 0: ${describeExit({ kind: 'exited', code })}` }
+}

@@ -1,0 +1,76 @@
+import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { afterAll, beforeAll, expect, test } from 'vitest'
+import { until, type Machine } from '../../support/machine.ts'
+import { gridOf, stablePort, type Member } from '../../support/machines.ts'
+import type { ElementEvent } from '../../../aem/protocol/model/index.ts'
+
+const machines: Machine[] = []
+let members: Member[]
+let home: Machine
+
+beforeAll(async () => {
+  members = await gridOf(3, machines, stablePort, { all: 'plugins: { aem: { cores: 2 } }' })
+  home = members[0]!.machine
+  await home.untilReplicated((await home.json('run', 'true')).id)
+})
+afterAll(() => Promise.all(machines.map((machine) => machine.end())))
+
+const numbers = (count: number): number[] => Array.from({ length: count }, (_, at) => at + 1)
+const numbersIn = (text: string): number[] =>
+  text
+    .trim()
+    .split('\n')
+    .map(Number)
+    .sort((one, other) => one - other)
+
+async function submit(array: string, run: string): Promise<string> {
+  const file = join(home.home, 'job.yaml')
+  writeFileSync(file, JSON.stringify({ run }))
+  return (await home.json('submit', '--array', array, file)).id
+}
+
+test('leased elements get their folder and item, and keep their output, files, usage and exit code', async () => {
+  const [cwd, count] = [join(home.home, 'project'), 200]
+  mkdirSync(cwd)
+  writeFileSync(join(cwd, 'items'), numbers(count).join('\n'))
+  writeFileSync(join(cwd, 'work.sh'), 'echo $1; echo $1 >out$1; test $1 != 150')
+  const ran = await home.runWith({ cwd }, 'run', '--each-line', 'items', '--', 'sh', 'work.sh', '{}')
+  expect(ran).toMatchObject({ status: 1, stderr: expect.stringContaining('199 done, 1 failed; element 150') })
+  expect(numbersIn(ran.stdout)).toEqual(numbers(count))
+  expect(numbers(count).map((item) => Number(readFileSync(join(cwd, `out${item}`), 'utf8')))).toEqual(numbers(count))
+
+  const { id } = await home.json('show', '@last')
+  const other = members[1]!.machine
+  expect(await other.ask(`/aem/jobs/${id}_150`)).toMatchObject({ state: 'failed', exitCode: 1 })
+  const entries = (await other.run('--json', 'events', id)).stdout
+    .trim()
+    .split('\n')
+    .map((line) => JSON.parse(line))
+  // Only a range commits an element's placement and end together.
+  const typesIn = ({ events = [] }: { events?: ElementEvent[] }): string =>
+    events.map(({ element, event }) => `${element}:${event.type}`).join(' ')
+  expect(entries.map(typesIn).join('\n')).toMatch(/\b(\d+):matched .* \1:ended/)
+  await expect.poll(async () => (await home.ask(`/aem/usage?by=job&job=${id}`)).totals[0].unitsCount).toBe(count)
+  writeFileSync(join(cwd, 'work.sh'), 'echo fixed $1')
+  expect(await home.runWith({ cwd }, 'rerun', id, '--failed')).toMatchObject({ status: 0, stdout: 'fixed 150\n' })
+})
+
+test('every element runs exactly once although the controller is killed', async () => {
+  const [file, count] = [join(home.home, 'ran'), 400]
+  const id = await submit(`1-${count}`, `echo $ROOST_ARRAY_INDEX >>${file}`)
+  await until('ranges are running', () => existsSync(file) && numbersIn(readFileSync(file, 'utf8')).length > 150)
+  await home.kill(members[0]!.daemon)
+  await home.up()
+  expect(await home.run('wait', id)).toMatchObject({ status: 0 })
+  expect(numbersIn(readFileSync(file, 'utf8'))).toEqual(numbers(count))
+})
+
+test('an array of a million elements starts, and can be cancelled and read', async () => {
+  const id = await submit('1-1000000', 'echo $ROOST_ARRAY_INDEX/$ROOST_ARRAY_COUNT')
+  await home.json('wait', `${id}_60`)
+  await home.json('cancel', id)
+  await home.run('wait', id)
+  expect(await members[2]!.machine.ask(`/aem/jobs/${id}_1000000`)).toMatchObject({ state: 'cancelled' })
+  expect(await home.run('logs', id)).toMatchObject({ status: 0, stdout: expect.stringContaining('\n60/1000000\n') })
+})
