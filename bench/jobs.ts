@@ -12,15 +12,11 @@ import { readFileSync, symlinkSync } from 'node:fs'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { parseArgs } from 'node:util'
-import { encodeStatement } from '../aem/commands/client/statement.ts'
 import { send } from '../node/cli/request.ts'
-import { openUser, signStatement, type User } from '../node/keys/index.ts'
-import type { Fetch } from '../overlay/contract/index.ts'
-import type { Plain } from '../overlay/index.ts'
-import { makeUsers } from '../test/support/users.ts'
 import { withGrid, type BenchGrid } from './support/grid.ts'
 import { peakResidentMib } from './support/process.ts'
 import { header, quick, row, summary, timeMs } from './support/report.ts'
+import { Jobs, type Submission } from './support/jobs.ts'
 
 const { values } = parseArgs({
   options: {
@@ -47,56 +43,6 @@ const TRUE = { name: 'true', run: ['true'] }
 /** A job that occupies its core for the whole benchmark, so that later jobs queue behind it. */
 const LONG = { name: 'long', run: ['sleep', '3600'] }
 const ROOT = join(import.meta.dirname, '..')
-
-type Submission = { readonly fetch: Fetch; readonly body: Uint8Array<ArrayBuffer> }
-
-class Jobs {
-  readonly #grid: BenchGrid
-  readonly #fingerprint: string
-  /** The first user owns the nodes, so that user's units are not isolated even if the daemons run as root. */
-  readonly users: readonly User[]
-  readonly first: Fetch
-
-  private constructor(grid: BenchGrid, fingerprint: string, users: readonly User[]) {
-    this.#grid = grid
-    this.#fingerprint = fingerprint
-    this.users = users
-    this.first = grid.fetchOf(grid.daemons[0]!)
-  }
-
-  static async on(grid: BenchGrid): Promise<Jobs> {
-    const [daemon] = grid.daemons
-    const status = (await (await grid.fetchOf(daemon!)('/status')).json()) as { grid: { fingerprint: string } }
-    const { fingerprint } = status.grid
-    const others = await makeUsers({ dataDir: daemon!.dataDir, home: grid.dir }, fingerprint, USER_COUNT - 1)
-    return new Jobs(grid, fingerprint, [await openUser(join(grid.dir, 'user')), ...others])
-  }
-
-  /** Signs a submission without sending it. */
-  async prepare(description: Plain, { daemon = 0, user = 0 } = {}): Promise<Submission> {
-    const controller = this.#grid.daemons[daemon]!
-    const body = { controller: controller.id, description, inputs: [] }
-    const statement = await signStatement(this.users[user]!, this.#fingerprint, { action: 'job.submit', body })
-    return { fetch: this.#grid.fetchOf(controller), body: encodeStatement(statement) }
-  }
-
-  /** Submits a job and resolves with its id once it is acknowledged. */
-  async submit({ fetch, body }: Submission): Promise<string> {
-    const response = await fetch('/aem/jobs', { method: 'POST', headers: { 'content-type': 'application/cbor' }, body })
-    return ((await response.json()) as { id: string }).id
-  }
-
-  async end(id: string): Promise<void> {
-    const text = await (await this.first(`/aem/jobs/${id}/events?from=1&follow=true`)).text()
-    const last = JSON.parse(text.trim().split('\n').at(-1)!) as { type: string; state: string }
-    if (last.type !== 'ended' || last.state !== 'done')
-      throw new Error(`job ${id} did not succeed: ${JSON.stringify(last)}`)
-  }
-
-  async list(query = ''): Promise<readonly unknown[]> {
-    return ((await (await this.first(`/aem/jobs${query}`)).json()) as { jobs: readonly unknown[] }).jobs
-  }
-}
 
 /** Submits the jobs with limited concurrency and returns the latency of each submission. */
 async function submitAll(
@@ -244,7 +190,7 @@ header('Job latency and throughput, compared with other ways to run `true`', { D
 await withGrid(
   DAEMON_COUNT,
   async (grid) => {
-    const jobs = await Jobs.on(grid)
+    const jobs = await Jobs.on(grid, USER_COUNT)
     if (values.policy !== undefined) {
       await send({ fetch: jobs.first }, 'PUT', '/vo/policy', { text: readFileSync(values.policy, 'utf8') })
       // Each node loads Cedar for its first job.

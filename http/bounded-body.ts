@@ -14,13 +14,13 @@ export async function boundedText(response: Response, bytesMax: number): Promise
 }
 
 /** Streams the lines of an untrusted response. Throws `MESSAGE_TOO_LARGE` if a line exceeds `LINE_CHARS_MAX`. */
-export async function* boundedLines({ body }: Response): AsyncGenerator<string, void, void> {
+export async function* boundedLines({ body }: Response, charsMax = LINE_CHARS_MAX): AsyncGenerator<string, void, void> {
   const decoder = new TextDecoder()
   let rest = ''
   for await (const chunk of body ?? []) {
     const lines = (rest + decoder.decode(chunk, { stream: true })).split('\n')
     rest = lines.pop()!
-    if (rest.length > LINE_CHARS_MAX) throw new RoostError('MESSAGE_TOO_LARGE', 'a line of the response is too long')
+    if (rest.length > charsMax) throw new RoostError('MESSAGE_TOO_LARGE', 'a line of the response is too long')
     yield* lines
   }
 }
