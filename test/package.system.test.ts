@@ -111,6 +111,11 @@ test.runIf(machines && queries)("answers real queries on simulated Grid'5000 mac
   expect(JSON.parse(report)).toMatchObject({ nodes: 100, selection: { satisfied: 1, wrong: 0 } })
 })
 
+test('has the prebuilt binary that mounts need', async () => {
+  const script = `require('@koromix/koffi-linux-${process.arch}'); typeof require('koffi').node.poll`
+  expect((await run(installed, join(app, 'node_modules/.bin/node'), '--print', script)).stdout).toBe('function\n')
+})
+
 test('every bundled package loads', async () => {
   const script = 'for (const file of process.argv.slice(1)) await import(`./${file}`); console.log("loaded")'
   const vendor = join(installed, 'dist/vendor')

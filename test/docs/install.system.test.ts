@@ -47,7 +47,7 @@ function documented(page: string, heading: string): string {
   return /```sh\n([^]*?)```/.exec(readPage(`operations/${page}.md`).split(`# ${heading}\n`)[1]!)![1]!
 }
 
-describe.skipIf(whyUnavailable(['apt', 'man', 'nsenter', 'ip']))('the packages', () => {
+describe.skipIf(whyUnavailable(['apt', 'man', 'nsenter', 'ip', 'fusermount3']))('the packages', () => {
   beforeAll(async () => {
     directory = mkdtempSync(join(tmpdir(), 'roost-install-'))
     chmodSync(directory, 0o755)
@@ -98,6 +98,13 @@ describe.skipIf(whyUnavailable(['apt', 'man', 'nsenter', 'ip']))('the packages',
       await shell('root', documented('upgrade', step))
     await expect.poll(() => shell('root', documented('upgrade', '3. Check the node'))).toContain('alive')
     expect(await shell('root', 'touch gate; roost wait @last >&2; cat starts')).toBe('once\n')
+  })
+
+  test('the Debian package and the tarball mount a volume', async () => {
+    const script = `for roost in roost roost-user/.local/bin/roost; do
+      $roost fs mount home mnt >&2; cat mnt/file; $roost fs unmount mnt >&2
+    done`
+    expect(await shell('root', script)).toBe('precious\nprecious\n')
   })
 
   test('an ordinary user runs a job, a policy, SQL and the console from the Debian package', async () => {

@@ -142,6 +142,7 @@ export const TARGETS: readonly Target[] = [
     ...ofParse('login-claim', JOIN_BYTES_MAX, (value) => loginClaimShape(value, 'claim')),
     seeds: [encode(loginOf(peer, ''))],
   },
+  ofGolden('mount-call-1', BODY_BYTES_MAX),
   ofGolden('statement-1', BODY_BYTES_MAX),
   ofGolden('job-events-1', BODY_BYTES_MAX),
   ofGolden('replica-entries-1', BODY_BYTES_MAX),

@@ -66,6 +66,7 @@ import {
   type CatalogQuery,
   type CatalogReply,
 } from '../../xfs/protocol/index.ts'
+import { mountProtocols } from './mount-examples.ts'
 import { holePunchWire } from '../../node/net/hole-punch.ts'
 import { forwardRequestShape } from '../../node/net/nat/forwarding.ts'
 
@@ -801,6 +802,7 @@ export const goldenProtocols: readonly GoldenProtocol[] = [
     parse: (value) => catalogCommand(value, 'command'),
     examples: { 'set-heir': { type: 'set-heir', ...said, member: peer, heir: other } },
   },
+  ...mountProtocols(peer),
   { name: 'catalog-1-query', parse: (value) => catalogQuery(value, 'query'), examples: catalogQueries },
   { name: 'catalog-1-reply', parse: (value) => catalogReply(value, 'reply'), examples: catalogReplies },
 ]

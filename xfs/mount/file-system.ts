@@ -188,7 +188,8 @@ export class FileSystem {
       fallocate: async ({ handle, offset, length, mode }) => {
         if (mode !== 0) throw new FuseError('ENOTSUP')
         const file = descriptions.fileOf(handle)
-        if (offset + length > file.stat.sizeBytes) await file.extend(offset + length)
+        if (offset + length <= file.stat.sizeBytes) return
+        await file.extend(offset + length)
         // Saving charges the space to the quota.
         if (this.#session.consistency !== 'sealed') await this.#files.save(file)
       },

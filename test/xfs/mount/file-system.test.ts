@@ -5,7 +5,7 @@ import { volumeLocationOf } from '../../../common/index.ts'
 import { RoostError } from '../../../overlay/index.ts'
 import { LOCK_MS } from '../../../xfs/protocol/index.ts'
 import { sweep } from '../../support/seed.ts'
-import { MIB } from '../protocol/catalog/catalog-fixture.ts'
+import { MIB, OTHER } from '../protocol/catalog/catalog-fixture.ts'
 import { MemoryVolume } from './memory-mount.ts'
 
 const textOf = async (volume: MemoryVolume, name: string): Promise<string> =>
@@ -84,6 +84,18 @@ test('a deferred write that fails is reported by the next sync, and later closes
   await expect(mount.call('fsyncdir', directory)).rejects.toMatchObject({ code: 'ENOSPC' })
   await expect(write('b')).rejects.toMatchObject({ code: 'ENOSPC' })
   expect(await mount.fileSystem.sync()).toMatchObject({ lostCount: 2, lastLoss: 'tree/b: full' })
+})
+
+test("another member can write a file only once its mode allows it", async () => {
+  const volume = new MemoryVolume()
+  const [own, other] = [await (await volume.mount()).open('a'), await volume.mount(OTHER)]
+  await expect(other.open('a')).rejects.toMatchObject({ code: 'EACCES' })
+  await own.call('setattr', { metadata: { mode: 0o666 } })
+  const file = await other.open('a')
+  await file.write(0, 'shared')
+  await expect(file.call('setattr', { metadata: { mode: 0o600 } })).rejects.toMatchObject({ code: 'EPERM' })
+  await file.close()
+  expect(await textOf(volume, 'a')).toBe('shared')
 })
 
 test('writes under an expired lock are refused', async () => {

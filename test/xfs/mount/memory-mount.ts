@@ -6,7 +6,7 @@ import { FileSystem } from '../../../xfs/mount/file-system.ts'
 import type { Operations } from '../../../xfs/mount/fuse/index.ts'
 import { openSession } from '../../../xfs/mount/serve.ts'
 import { mountCall } from '../../../xfs/protocol/index.ts'
-import { CatalogFixture, STORE } from '../protocol/catalog/catalog-fixture.ts'
+import { CatalogFixture, OWNER, STORE } from '../protocol/catalog/catalog-fixture.ts'
 
 /** A real catalog with its chunks in memory, for driving mounts without a kernel or daemons. */
 export class MemoryVolume {
@@ -17,7 +17,7 @@ export class MemoryVolume {
   lostRepliesCount = 0
   uploadError: RoostError | undefined
 
-  async mount(): Promise<MemoryMount> {
+  async mount(by = OWNER): Promise<MemoryMount> {
     this.fixture.execute({ type: 'upgrade', format: 3 })
     const { session, root } = await openSession({
       volume: 'home',
@@ -29,7 +29,7 @@ export class MemoryVolume {
       fetch: async (url, init) => {
         await yieldTurn()
         const [parts, body] = [new URL(String(url)).searchParams.get('parts'), init!.body as Uint8Array]
-        const reply = parts ? this.#store(parts, body) : this.#answer(body)
+        const reply = parts ? this.#store(parts, body) : this.#answer(body, by)
         return new Response(new Uint8Array(reply instanceof Uint8Array ? reply : encode(reply)))
       },
     })
@@ -48,8 +48,8 @@ export class MemoryVolume {
     })
   }
 
-  #answer(body: Uint8Array): unknown {
-    const call = mountCall(decode(body), 'call')
+  #answer(body: Uint8Array, by: string): unknown {
+    const call = { ...mountCall(decode(body), 'call'), by }
     if (call.type === 'chunk') return this.#chunks.get(call.hash)
     if (call.type === 'describe')
       return { ...this.fixture.query({ type: 'volume' }), consistency: 'close-to-open', freeBytes: 2 ** 40 }

@@ -121,7 +121,7 @@ def code(call, *args):
 
   test('encrypts, and reports a full quota from close and again from unmount', async () => {
     expect(
-      await sh('fs mk e --encrypted --quota 1MiB; fs mount e e; echo plain-marker >e/f; fs cat e:/f; stat -fc %b e'),
+      await sh('fs mk e --encrypted --quota 1MiB >&2; fs mount e e >&2; echo plain-marker >e/f; fs cat e:/f; stat -fc %b e'),
     ).toBe('plain-marker\n256')
     expect(await sh(`grep -rl plain-marker ${grid.dir}/*/plugins/xfs || true`)).toBe('')
     await expect(sh('mkdir e/d; dd if=/dev/urandom of=e/d/big bs=1M count=1')).rejects.toThrow('quota exceeded')
@@ -135,7 +135,7 @@ def code(call, *args):
     await expect(sh('fs mount v a')).rejects.toThrow('already mounted')
     await expect(sh('cd a; fs unmount .')).rejects.toThrow('is in use')
     process.kill(JSON.parse(await sh('fs mount v c --json')).pid, 'SIGKILL')
-    expect(await sh('echo back >a/back; N=3 fs mount v c --timeout 1s; cat c/back')).toBe('back')
+    expect(await sh('echo back >a/back; N=3 fs mount v c --timeout 5s >&2; cat c/back')).toBe('back')
   })
 
   test('passes fio while a store is killed; a mount on that node fails, and saves its data after the restart', async () => {

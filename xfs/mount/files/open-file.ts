@@ -10,13 +10,12 @@ import {
   type Attested,
   type Metadata,
   type Stat,
-  type StoredObject,
 } from '../../protocol/index.ts'
 import { errnoOf, FuseError, type KernelCache } from '../fuse/index.ts'
 import { writable, type Inode, type Patience, type Session, type View } from '../session/index.ts'
 import type { ChunkStore } from './chunk-store.ts'
 import { chunkRanges, DirtyData, overlay, type ChunkEdits } from './dirty-data.ts'
-import { SavedContents } from './saved-contents.ts'
+import { addressOf, SavedContents, type Piece } from './saved-contents.ts'
 
 const FILE_BYTES_MAX = 2 ** 50
 /** How long a file's map is used. Repair moves chunks to other stores without changing the version. */
@@ -38,8 +37,6 @@ export interface FileContext {
   /** The memory that unsaved writes take. */
   heldBytes: number
 }
-
-type Piece = readonly [index: number, object: StoredObject]
 
 /** A file that is open or has unsaved changes. All its descriptors on this mount share one instance. */
 export class OpenFile {
@@ -200,7 +197,7 @@ export class OpenFile {
     const { object, keptBytes = Math.min(saved.sizeBytes, this.#dirty.keptBytes) - index * OBJECT_BYTES_MAX } =
       this.#dirty.chunks.get(index)?.stored ?? {}
     if (keptBytes <= 0) return NOTHING
-    const address = object ? { ...object, stores: [...object.stores.keys()] } : await saved.locate(index, patience)
+    const address = object ? addressOf(object) : await saved.locate(index, patience)
     return address ? (await chunks.get(address, patience)).subarray(0, keptBytes) : NOTHING
   }
 
@@ -230,9 +227,10 @@ export class OpenFile {
   async #saveAll(): Promise<void> {
     const { session, kernel } = this.#context
     const { inode } = this
+    const draft: { map?: number } = {}
     try {
       await this.#uploads
-      if (!this.#dirty.isEmpty) await this.#saveData()
+      if (!this.#dirty.isEmpty) await this.#saveData(draft)
       while (this.dirtySinceMs !== undefined) {
         const metadata = this.#metadata
         await session.queue.add({ type: 'set', place: writable(inode.id), atMs: this.stat.changedMs, metadata })
@@ -241,6 +239,7 @@ export class OpenFile {
     } catch (thrown) {
       this.#reset(this.#metadata)
       this.failure = { thrown }
+      if (draft.map !== undefined) session.queue.add({ type: 'abandon', map: draft.map }).catch(() => {})
       inode.pagesVersion = undefined
       session.delegation.end()
       session.writeBehind.lose(session.cache.pathOf(inode), thrown, this.writersCount > 0)
@@ -250,11 +249,10 @@ export class OpenFile {
   }
 
   /** Applies the unsaved data to the file's latest version, and starts again if another writer comes first. */
-  async #saveData(): Promise<void> {
+  async #saveData(draft: { map?: number }): Promise<void> {
     const { session } = this.#context
     const { inode } = this
     await session.confirm(inode.id, 'forever')
-    let draft: { readonly map?: number } = {}
     for (let triesCount = 1; ; triesCount++) {
       const saved = await this.#savedContents('forever')
       this.#edit((dirty) => dirty.followEnd(saved.sizeBytes))
@@ -263,9 +261,10 @@ export class OpenFile {
         Array.from(this.#dirty.chunks, ([index, chunk]) => this.#store(saved, index, chunk, sizeBytes)),
       )
       const untilMs = Math.min(this.#storedMs, Date.now()) + UNREGISTERED_MS_MAX
-      let placed = takePlaced(pieces)
-      for (; pieces.length > 0; placed = takePlaced(pieces))
-        draft = { map: await session.queue.add({ type: 'draft', ...draft, ...placed, untilMs }) }
+      const unsent = [...pieces]
+      let placed = takePlaced(unsent)
+      for (; unsent.length > 0; placed = takePlaced(unsent))
+        draft.map = await session.queue.add({ type: 'draft', ...draft, ...placed, untilMs })
       const [metadata, [handle]] = [this.#metadata, this.lockHandles]
       const change = {
         type: 'amend',
@@ -282,6 +281,7 @@ export class OpenFile {
       } as const
       try {
         const version = await session.queue.add(change, [inode])
+        this.#saved = saved.amended({ version, sizeBytes }, change.keptBytes, pieces)
         if (inode.pagesVersion === saved.version) inode.pagesVersion = version
         else this.#context.kernel.forgetAttributes(inode.id)
         return this.#reset(metadata)

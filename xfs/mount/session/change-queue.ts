@@ -53,13 +53,18 @@ export class ChangeQueue {
 
   /** Commits a change, however long that takes. Until then, `inodes` keep their local attributes. */
   add(change: MountChange, inodes: readonly Inode[] = []): Promise<number> {
-    return this.#enqueue({ change, inodes, isWithdrawn: false })
+    return this.#enqueue({ change: this.#keyed(change), inodes, isWithdrawn: false })
   }
 
   /** Commits a change for a waiting program. After a timeout it is withdrawn, unless it has been sent. */
   run(change: MountChange): Promise<number> {
-    const queued: Queued = { change, inodes: [], isWithdrawn: false }
+    const queued: Queued = { change: this.#keyed(change), inodes: [], isWithdrawn: false }
     return this.#link.wait(this.#enqueue(queued)).finally(() => (queued.isWithdrawn = true))
+  }
+
+  #keyed(change: MountChange): MountChange {
+    if (change.type === 'link') return { ...change, from: this.#cache.keyed(change.from) }
+    return 'place' in change ? { ...change, place: this.#cache.keyed(change.place) } : change
   }
 
   async #enqueue(queued: Queued): Promise<number> {

@@ -1,4 +1,4 @@
-import type { Stat } from '../../protocol/index.ts'
+import type { MountPlace, Stat } from '../../protocol/index.ts'
 import { RecentMap } from './recent-map.ts'
 
 /** The number of cached inodes, and of cached names. Together they take up to about 50 MB. */
@@ -67,6 +67,12 @@ export class InodeCache {
     // A rebuilt catalog can go back to a lower serial number.
     const isNewer = seen.serial >= known.seen.serial || seen.askedMs > known.updatedMs
     return isNewer && known.unconfirmedCount === 0 ? Object.assign(known, { stat, seen, updatedMs }) : known
+  }
+
+  /** Adds the key that the catalog requires for another member's file. */
+  keyed(place: MountPlace, id = place.at ?? 0): MountPlace {
+    const key = this.get(id)?.stat.key
+    return key === undefined ? place : { ...place, key }
   }
 
   pin(inode: Inode): void {

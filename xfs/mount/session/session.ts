@@ -151,7 +151,7 @@ export class Session {
     if (tree === undefined) throw new FuseError('ESTALE')
     await this.confirm(at, patience)
     const askedMs = performance.now()
-    const place = { at: at % TREE_IDS_COUNT, path }
+    const place = this.cache.keyed({ at: at % TREE_IDS_COUNT, path }, at)
     try {
       const view = await this.link.call<ReplyOf<'mount-view'>>(
         { type: 'mount-view', ...this.#sender, tree, place, aspect },

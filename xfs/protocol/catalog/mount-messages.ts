@@ -1,5 +1,5 @@
 import { shape, type ShapeOf } from '../../../overlay/index.ts'
-import { located, place, placed } from './message-parts.ts'
+import { located, PATH_CHARS_MAX, placed } from './message-parts.ts'
 import { ATTRIBUTE_NAME_CHARS_MAX, attributes, ATTRIBUTES_COUNT_MAX, TARGET_CHARS_MAX } from './rows.ts'
 import { MOUNT_CHANGES_COUNT_MAX, outcomes } from './mount-sessions.ts'
 
@@ -14,6 +14,10 @@ const id = shape.optional(shape.integer(0, 2 ** 32 - 1))
 const flag = shape.optional(shape.boolean)
 const text = shape.text(TARGET_CHARS_MAX)
 const typedMode = shape.integer(0, 0o177777)
+
+/** A `Place` with the key of its inode; see handlers/inode-access.ts. */
+const place = shape.record({ at: optionalNumber, path: shape.text(PATH_CHARS_MAX), key: optionalNumber })
+export type MountPlace = ShapeOf<typeof place>
 
 const metadata = shape.record({
   mode: shape.optional(shape.integer(0, 0o7777)),
@@ -53,6 +57,7 @@ const change = shape.union({
   }),
   /** After `untilMs`, by the sender's clock, stores may have collected the chunks. */
   draft: shape.record({ map: optionalNumber, ...placed, untilMs: number }),
+  abandon: shape.record({ map: number }),
   /** Its outcome is the file's new version. */
   amend: shape.record({
     place,
@@ -117,11 +122,12 @@ const stat = shape.record({
   device: id,
   /** Set if the member may not change the mode. */
   isForeign: flag,
+  key: optionalNumber,
   hasDefaultAcl: flag,
 })
 export type Stat = ShapeOf<typeof stat>
 /** An upper bound on the weight of a `Stat`, for keeping a reply within its limit. */
-export const STAT_WEIGHT_MAX = 271
+export const STAT_WEIGHT_MAX = 288
 
 /** In both replies, an unchanged `serial` means that nothing in the volume has changed. */
 export const mountReplies = {

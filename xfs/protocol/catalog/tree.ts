@@ -35,6 +35,11 @@ export class Tree {
     this.#above = above
   }
 
+  /** The path of the tree's root: empty, or that of a snapshot. */
+  get prefix(): string {
+    return this.#above
+  }
+
   inode(number: number): Inode {
     return this.#rows.inodes.get(String(number))!
   }

@@ -4,7 +4,7 @@ import {
   DELEGATION_MS,
   FILE_TYPE,
   STAT_WEIGHT_MAX,
-  type MountChange,
+  type Aspect, type MountChange, type MountPlace,
   type ReplyOf,
   type Stat,
 } from '../../../../xfs/protocol/index.ts'
@@ -34,9 +34,9 @@ const create = (path: string, more: object = {}): MountChange => ({
   mode: FILE_TYPE.file | 0o444,
   ...more,
 })
-const write = ({ inode, version }: Stat, sizeBytes: number, untilMs = 1e9): MountChange => ({
+const write = ({ inode, version, key = 0 }: Stat, sizeBytes: number, untilMs = 1e9): MountChange => ({
   type: 'amend',
-  place: { at: inode, path: '' },
+  place: { at: inode, path: '', key },
   atMs: 2,
   ifVersion: version,
   keptBytes: 0,
@@ -49,6 +49,21 @@ const write = ({ inode, version }: Stat, sizeBytes: number, untilMs = 1e9): Moun
 })
 const filesIn = ({ stats }: ReplyOf<'mount-outcomes'>): Stat[] => stats.filter(({ inode }) => inode !== 1)
 const look = (fixture: CatalogFixture, path: string) => fixture.query({ type: 'look', place: { path }, isLink: true })
+const view = (fixture: CatalogFixture, place: MountPlace, aspect: Aspect = { type: 'stat' }) =>
+  fixture.query({ type: 'mount-view', by: OTHER, volume, mount: 2, place, aspect }) as ReplyOf<'mount-view'>
+
+test('an inode number does not lead past a closed directory', () => {
+  const fixture = new CatalogFixture()
+  mountOf(fixture)(create('closed', { mode: FILE_TYPE.directory | 0o744 }), create('closed/open', { mode: FILE_TYPE.directory | 0o755 }), create('closed/file'), create('public'))
+  const key = view(fixture, { path: 'public' }).stat!.key!
+  expect(view(fixture, { at: 5, path: '', key }).stat).toMatchObject({ inode: 5 })
+  expect(() => view(fixture, { at: 3, path: '' })).toThrow(withCode('EACCES'))
+  for (const from of [{ at: 4, path: '' }, { at: 4, path: '', key }]) {
+    expect(() => view(fixture, from)).toThrow(withCode('ESTALE'))
+    expect(mountOf(fixture, from.key ?? 2, OTHER)({ type: 'link', from, to: { path: 'mine' } })).toMatchObject({ outcomes: ['ESTALE'], stats: [] })
+  }
+  expect(view(fixture, { path: 'closed' }, { type: 'list', after: '' }).page!.entries[0]!.stat).not.toHaveProperty('key')
+})
 
 describe('the format', () => {
   test.each([[[3, 2]], [[3, 1]], [[3, undefined]]])('stays as it is while the replicas read %j', (formats) => {
@@ -103,7 +118,7 @@ describe('a batch', () => {
     const place = { path: 'foreign' }
     const { outcomes } = other(
       write(own!, 1),
-      write(foreign!, 1),
+      write(view(fixture, place).stat!, 1),
       { type: 'set', place, atMs: 1, metadata: { mode: 0o777 } },
       { type: 'remove', place, isDirectory: false, keep: foreign!.inode },
     )
@@ -133,7 +148,7 @@ describe('a batch', () => {
       uid: 1,
       gid: 1,
       device: 1,
-      isForeign: true,
+      isForeign: true, key: 1,
       hasDefaultAcl: true,
     }
     expect(weigh(largest)).toBeLessThanOrEqual(STAT_WEIGHT_MAX)

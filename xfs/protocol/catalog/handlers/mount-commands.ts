@@ -14,6 +14,7 @@ import {
   requireUndelegated,
   undelegate,
 } from './delegations.ts'
+import { requireReachable } from './inode-access.ts'
 import { acquireLock, lockHolderOf } from './lock-commands.ts'
 import { setAttributes } from './metadata-commands.ts'
 import { statOf } from './mount-queries.ts'
@@ -68,7 +69,7 @@ export function applyMountBatch(
     type: 'mount-outcomes',
     serial: state.requireVolume().serial ?? 0,
     outcomes: session.outcomes,
-    stats: session.touched.filter((inode) => state.tree.has(inode)).map((inode) => statOf(state.tree, inode, by)),
+    stats: session.touched.filter((inode) => state.tree.has(inode)).map((inode) => statOf({ state, tree: state.tree, by }, inode)),
     isDelegated: renewDelegation(state, mount),
   }
 }
@@ -100,6 +101,7 @@ function touchedBy(state: CatalogState, changes: readonly MountChange[], outcome
 function applyChange(state: CatalogState, change: MountChange, origin: Origin): number {
   const { mount, by, sender, context } = origin
   requireUndelegated(state, change, mount)
+  for (const place of placesOf(change)) requireReachable({ state, tree: state.tree, by }, place)
   if ('untilMs' in change && sender.atMs > change.untilMs)
     throw new RoostError('TIMEOUT', 'the chunks were stored too long ago')
   switch (change.type) {
@@ -123,6 +125,9 @@ function applyChange(state: CatalogState, change: MountChange, origin: Origin): 
     }
     case 'set':
       setMetadata(state, requireSettable(state, change, by), change.metadata, change.atMs)
+      break
+    case 'abandon':
+      if (state.maps.isStaged(change.map, by)) state.maps.abandon(change.map, state.atMs)
       break
     case 'link':
       linkEntry(state, { ...sender, ...change }, by)

@@ -5,9 +5,10 @@ import type { CatalogQuery, CatalogReply } from '../messages.ts'
 import { FILE_TYPE, type Aspect, type Stat } from '../mount-messages.ts'
 import { utf8Bytes } from '../path.ts'
 import { posixError } from '../posix.ts'
-import { ROOT, type ExistingPath, type Tree } from '../tree.ts'
+import { ROOT, type ExistingPath } from '../tree.ts'
 import { requireReplaceable } from './content-commands.ts'
 import { mountKeyOf, requireUndelegated } from './delegations.ts'
+import { inodeKeyOf, requireReachable, type Viewer } from './inode-access.ts'
 import { locateExtents } from './replies.ts'
 import type { CatalogState } from './state.ts'
 
@@ -26,10 +27,12 @@ export function answerMountQuery(
   const { tree } = state.selectTree({ path: query.tree ?? '/' })
   if (tree === state.tree) requireUndelegated(state, query, mountKeyOf(query, peer))
   const reply = { type: 'mount-view', serial: state.requireVolume().serial ?? 0 } as const
+  const viewer = { state, tree, by }
   return tree.withOwnerOverride(() => {
+    requireReachable(viewer, query.place)
     const { inode, ...found } = tree.find(query.place, by, { isLink: !(aspect.type === 'stat' && aspect.isFollowed) })
     if (inode === undefined) return reply
-    return { ...describeAspect(state, tree, { ...found, inode }, aspect, by), ...reply, stat: statOf(tree, inode, by) }
+    return { ...describeAspect(viewer, { ...found, inode }, aspect), ...reply, stat: statOf(viewer, inode) }
   })
 }
 
@@ -38,7 +41,9 @@ export function requireMountedVolume({ volume }: CatalogState, id: string): void
   if (volume?.id !== id) throw posixError('ESTALE', '', 'the mounted volume was removed')
 }
 
-export function statOf(tree: Tree, inode: number, by: number): Stat {
+export function statOf(viewer: Viewer, inode: number, isReachable = true): Stat {
+  const { tree, by } = viewer
+  const key = isReachable ? inodeKeyOf(viewer, inode) : undefined
   const { type, mode, linksCount, sizeBytes, modifiedMs, changedMs, version, target, defaults, unix } =
     tree.inode(inode)
   const { kind = FILE_TYPE[type], ...others } = unix ?? {}
@@ -53,11 +58,13 @@ export function statOf(tree: Tree, inode: number, by: number): Stat {
     version,
     ...others,
     ...(!tree.owns(inode, by) && { isForeign: true }),
+    ...(key !== undefined && { key }),
     ...(defaults && { hasDefaultAcl: true }),
   }
 }
 
-function describeAspect(state: CatalogState, tree: Tree, found: ExistingPath, aspect: Aspect, by: number): View {
+function describeAspect(viewer: Viewer, found: ExistingPath, aspect: Aspect): View {
+  const { state, tree, by } = viewer
   const { inode, path } = found
   const { target, attributes, parent = ROOT, map } = tree.inode(inode)
   switch (aspect.type) {
@@ -69,7 +76,7 @@ function describeAspect(state: CatalogState, tree: Tree, found: ExistingPath, as
       tree.require('read', inode, by, path)
       const { items, isWhole } = pageOf(tree, found, aspect.after, (name, child) => ({
         name,
-        stat: statOf(tree, child, by),
+        stat: statOf(viewer, child, tree.may('enter', inode, by)),
       }))
       return { page: { entries: items, isWhole, parent } }
     }
