@@ -45,6 +45,7 @@ export async function mount(
   if (directory === undefined)
     throw new RoostError('USAGE', 'missing the directory to mount on', { hint: `run \`roost fs mount ${source} DIR\`` })
   if (process.env[CHILD_VARIABLE] && process.send) return serveForParent(context, source, directory, options)
+  timeoutOf(options)
   const target = await prepare(source, directory)
   const report = (pid: number): void => {
     output.document({ ...target, pid })
@@ -143,11 +144,6 @@ async function serve(
   order: MountOrder,
   onMounted: () => void,
 ): Promise<void> {
-  const timeoutMs = parseDurationMs(options.timeout)
-  if (!timeoutMs)
-    throw new RoostError('USAGE', `--timeout: invalid duration ${options.timeout}`, {
-      hint: 'use a duration such as 30s or 10min',
-    })
   const { serveMount } = await import('../mount/index.ts')
   const account = order.account ?? { uid: process.getuid?.() ?? 0, gid: process.getgid?.() ?? 0 }
   let files = new GridFiles(context)
@@ -156,7 +152,7 @@ async function serve(
     fetch: context.fetch,
     headers: async (isStale) =>
       order.headers ?? (files = isStale ? new GridFiles(context) : files).headers(target.volume),
-    timeoutMs,
+    timeoutMs: timeoutOf(options),
     isReadOnly: options.readOnly === true,
     isSyncClose: options.syncClose === true,
     ownership: { ...account, isShared: options.allowOther === true },
@@ -169,6 +165,15 @@ async function serve(
     },
   })
   requireSaved(textOf(target), status)
+}
+
+function timeoutOf(options: MountOptions): number {
+  const timeoutMs = parseDurationMs(options.timeout)
+  if (!timeoutMs)
+    throw new RoostError('USAGE', `--timeout: invalid duration ${options.timeout}`, {
+      hint: 'use a duration such as 30s or 10min',
+    })
+  return timeoutMs
 }
 
 function loggerFor(directory: string): (message: string) => void {

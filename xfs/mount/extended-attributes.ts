@@ -3,6 +3,8 @@ import { errnoOf, FuseError, xattrReply, type Operations } from './fuse/index.ts
 import { writable, type Session } from './session/index.ts'
 
 const PREFIX = 'user.'
+/** Created once, because the kernel and `ls` ask for security attributes of every file. */
+const UNSUPPORTED = new FuseError('ENOTSUP')
 const [XATTR_CREATE, XATTR_REPLACE] = [1, 2]
 
 /** Presents the attributes of `roost fs attr` in the `user` namespace. `idOf` converts the kernel's node ids. */
@@ -42,7 +44,7 @@ export function extendedAttributes(
 }
 
 function keyOf(name: string): string {
-  if (!name.startsWith(PREFIX)) throw new FuseError('ENOTSUP')
+  if (!name.startsWith(PREFIX)) throw UNSUPPORTED
   if (name === PREFIX) throw new FuseError('EINVAL')
   return name.slice(PREFIX.length)
 }

@@ -10,6 +10,8 @@ import type { MountRequest } from '../../../overlay/contract/index.ts'
 export const STATUS_NAME = '.roost-mount'
 /** Tells `roost fs mount` that it is the background process, and gets a `MountOrder` from its parent. */
 export const CHILD_VARIABLE = 'ROOST_MOUNT_CHILD'
+/** Makes glibc reuse the memory of chunks, instead of returning it and faulting it in again. */
+const MALLOC_ENV = { MALLOC_MMAP_THRESHOLD_: String(2 ** 22), MALLOC_TRIM_THRESHOLD_: String(2 ** 26) }
 const LOG_BYTES_MAX = 2 ** 20
 const LINKS_COUNT_MAX = 40
 
@@ -38,7 +40,7 @@ export async function startMountProcess(args: readonly string[], order: MountOrd
     {
       detached: true,
       stdio: ['ignore', 'ignore', log, 'ipc'],
-      env: { ...process.env, [CHILD_VARIABLE]: '1' },
+      env: { ...MALLOC_ENV, ...process.env, [CHILD_VARIABLE]: '1' },
     },
   )
   closeSync(log)

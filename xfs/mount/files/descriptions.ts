@@ -129,7 +129,7 @@ export class Descriptions {
     await writeBehind.makeRoom()
     const { sizeBytes, linksCount } = file.stat
     if (linksCount === 0) return
-    if (delegation.covers(file.inode.id) && sizeBytes <= DEFERRED_BYTES_MAX) writeBehind.add(file.save())
+    if (delegation.covers(file.inode.id) && sizeBytes <= DEFERRED_BYTES_MAX) this.#files.saveLater(file)
     else await this.#files.save(file)
     requireIntact(description)
     writeBehind.report()

@@ -65,6 +65,14 @@ export class FileTable {
     if (file.failure && file.failure !== before) throw file.failure.thrown
   }
 
+  /** Saves a delegated file in the background. */
+  saveLater(file: OpenFile): void {
+    const { queue, writeBehind } = this.#context.session
+    if (file.dirtySinceMs === undefined) return
+    this.acquire(file.inode)
+    writeBehind.add(queue.gathering.hold(() => file.save()).then(() => this.release(file)))
+  }
+
   async saveAll(): Promise<void> {
     await this.#context.session.writeBehind.drain()
     await this.#context.session.link.wait(Promise.all(Array.from(this.#files.values(), (file) => file.save())))

@@ -8,6 +8,7 @@ import {
   type ReplyOf,
 } from '../../protocol/index.ts'
 import type { DaemonLink } from './daemon-link.ts'
+import { Gathering } from './gathering.ts'
 import type { Inode, InodeCache } from './inode-cache.ts'
 
 /** Leaves room for the envelope within the limit on a command and on its reply. */
@@ -25,8 +26,7 @@ interface Queued {
 export class ChangeQueue {
   /** When the latest batch was sent, if its reply confirmed a delegation. */
   delegatedMs = -Infinity
-  /** Resolves when everything that is queued now has been answered. */
-  settled: Promise<unknown> = Promise.resolve()
+  readonly gathering = new Gathering()
   readonly #link: DaemonLink
   readonly #cache: InodeCache
   readonly #sender: { readonly volume: string; readonly mount: number }
@@ -40,6 +40,7 @@ export class ChangeQueue {
     },
   })
   #sequence = 0
+  #last: Promise<unknown> = Promise.resolve()
 
   constructor(link: DaemonLink, cache: InodeCache, sender: { readonly volume: string; readonly mount: number }) {
     this.#link = link
@@ -56,9 +57,21 @@ export class ChangeQueue {
     return this.#enqueue({ change: this.#keyed(change), inodes, isWithdrawn: false })
   }
 
+  /** Like `add`, but lets more changes gather first. A later `add` can overtake it, and a later `run` cannot. */
+  defer(change: MountChange, inodes: readonly Inode[]): Promise<number> {
+    return this.#enqueue({ change, inodes, isWithdrawn: false }, true)
+  }
+
+  /** Resolves when everything that is queued now has been answered. */
+  settled(): Promise<unknown> {
+    this.gathering.release()
+    return this.#last
+  }
+
   /** Commits a change for a waiting program. After a timeout it is withdrawn, unless it has been sent. */
   run(change: MountChange): Promise<number> {
     const queued: Queued = { change: this.#keyed(change), inodes: [], isWithdrawn: false }
+    this.gathering.release()
     return this.#link.wait(this.#enqueue(queued)).finally(() => (queued.isWithdrawn = true))
   }
 
@@ -67,15 +80,14 @@ export class ChangeQueue {
     return 'place' in change ? { ...change, place: this.#cache.keyed(change.place) } : change
   }
 
-  async #enqueue(queued: Queued): Promise<number> {
+  async #enqueue(queued: Queued, isDeferred = false): Promise<number> {
+    const send = (): Promise<number | Error> => (this.#last = this.#batches.add(queued))
     for (; ; await sleep(BUSY_MS)) {
       for (const inode of queued.inodes) {
         inode.unconfirmedCount++
         this.#cache.pin(inode)
       }
-      const answered = this.#batches.add(queued)
-      this.settled = answered
-      const outcome = await answered
+      const outcome = await (isDeferred ? this.gathering.hold(send) : send())
       for (const inode of queued.inodes) this.#cache.unpin(inode)
       if (typeof outcome === 'number') return outcome
       if (!('code' in outcome && outcome.code === 'DIRECTORY_BUSY')) throw outcome

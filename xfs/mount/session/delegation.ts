@@ -85,6 +85,7 @@ export class Delegation {
     this.#usedMs = performance.now()
     while (this.#valid() && performance.now() - this.#usedMs < IDLE_MS && (await this.#isAllowed())) {
       await sleep(RENEW_MS)
+      if (!this.#writeBehind.isEmpty) this.#usedMs = performance.now()
       if (Date.now() - this.#queue.delegatedMs > RENEW_MS / 2)
         await this.#queue.add({ type: 'renew' }).catch(() => this.end())
     }

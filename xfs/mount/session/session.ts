@@ -51,7 +51,7 @@ export class Session {
     this.#volume = volume
     this.#sender = { volume: volume.id, mount: randomInt(2 ** 47) }
     this.queue = new ChangeQueue(link, this.cache, this.#sender)
-    this.writeBehind = new WriteBehind(link, log)
+    this.writeBehind = new WriteBehind(link, this.queue.gathering, log)
     this.delegation = new Delegation(this.queue, this.writeBehind, async () => {
       if (isSyncClose) return false
       const { consistency, freeBytes, hasOwnerQuota } = await this.describe()
@@ -133,7 +133,7 @@ export class Session {
   /** Commits in the background a change to delegated inodes, which the caller has applied to their attributes. */
   defer(change: MountChange, inode: Inode, ...others: Inode[]): void {
     this.writeBehind.add(
-      this.queue.add(change, [inode, ...others]).catch((thrown: unknown) => {
+      this.queue.defer(change, [inode, ...others]).catch((thrown: unknown) => {
         this.delegation.end()
         this.writeBehind.lose(this.cache.pathOf(inode), thrown)
       }),
@@ -143,7 +143,7 @@ export class Session {
   /** Waits until the catalog has the queued changes to an inode. */
   async confirm(id: number, patience?: Patience): Promise<void> {
     if (!this.cache.get(id)?.unconfirmedCount) return
-    await (patience === 'forever' ? this.queue.settled : this.link.wait(this.queue.settled))
+    await (patience === 'forever' ? this.queue.settled() : this.link.wait(this.queue.settled()))
   }
 
   async #query({ at, path }: Name, aspect: Aspect, patience?: Patience): Promise<View> {

@@ -1,5 +1,6 @@
 import { asRoostError } from '../../../overlay/index.ts'
 import type { DaemonLink } from './daemon-link.ts'
+import type { Gathering } from './gathering.ts'
 
 /** The most changes that can be acknowledged but not committed. They must drain well within a delegation's lease. */
 const DEFERRED_COUNT_MAX = 1_024
@@ -9,13 +10,19 @@ export class WriteBehind {
   lostCount = 0
   lastLoss = ''
   readonly #link: DaemonLink
+  readonly #gathering: Gathering
   readonly #log: (message: string) => void
   readonly #deferred = new Set<Promise<unknown>>()
   #unreported: unknown
 
-  constructor(link: DaemonLink, log: (message: string) => void) {
+  constructor(link: DaemonLink, gathering: Gathering, log: (message: string) => void) {
     this.#link = link
+    this.#gathering = gathering
     this.#log = log
+  }
+
+  get isEmpty(): boolean {
+    return this.#deferred.size === 0
   }
 
   /** Tracks work that handles its own errors. */
@@ -26,12 +33,13 @@ export class WriteBehind {
 
   /** Resolves when everything that has been deferred so far is committed or lost. */
   settled(): Promise<unknown> {
+    this.#gathering.release()
     return Promise.all(this.#deferred)
   }
 
   /** Like `settled`, but throws `EIO` in an outage. */
   async drain(): Promise<void> {
-    if (this.#deferred.size > 0) await this.#link.wait(this.settled())
+    if (!this.isEmpty) await this.#link.wait(this.settled())
   }
 
   async makeRoom(): Promise<void> {

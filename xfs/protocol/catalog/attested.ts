@@ -6,10 +6,10 @@ import type { Volume } from './rows.ts'
 /**
  * Throws unless a write quorum of stores has signed for each object, so that a writer cannot falsely claim that a file
  * is durable. Further signatures are not checked: a listed store that does not have the object reports that itself (see
- * `Collector`).
+ * `Collector`). Only the catalog itself can set `isVerified`, because no message has that field.
  */
 export function requireAttested(
-  { stores, extents, signatures = [] }: Attested,
+  { stores, extents, signatures = [], isVerified }: Attested & { readonly isVerified?: true },
   { id: volume, quorumCount: advertisedCount, lowered, keyId, isAttested }: Volume,
   crypto: Pick<Crypto, 'verify'>,
 ): void {
@@ -17,7 +17,7 @@ export function requireAttested(
   for (const [index, { hash, bytes, stores: places }] of extents.entries()) {
     if (places.some((at) => at >= stores.length) || (hash !== '' && new Set(places).size < quorumCount))
       throw new RoostError('USAGE', `each object must be on ${quorumCount} stores before it can be added to a file`)
-    if (hash === '' || !isAttested) continue
+    if (hash === '' || !isAttested || isVerified) continue
     const object = { volume, hash, bytesCount: bytes + (keyId ? ENCRYPTION_OVERHEAD_BYTES : 0) }
     const signers = places.slice(0, quorumCount).flatMap((place, at) => {
       const [store, signature] = [stores[place]!, signatures[index]?.[at]]

@@ -61,6 +61,7 @@ import {
   pendingHeirs,
   setHeir,
   type HeirChange,
+  admitMountBatch,
   answerMountQuery,
   applyMountBatch,
   expireDelegations,
@@ -105,7 +106,7 @@ export class Catalog implements ReplicatedService<CatalogCommand, CatalogReply, 
   }
 
   admit(command: CatalogCommand, peer?: PeerId): void {
-    if (command.type === 'mount-batch') requireMountedVolume(this.#state, command.volume)
+    if (command.type === 'mount-batch') admitMountBatch(this.#state, command)
     this.#requireFormat(formatOf(command))
     if ((command.type === 'restore-quorum' || command.type === 'grow') && peer !== this.#state.host.runtime.self)
       throw new RoostError('DENIED', "only the catalog's leader may raise the copies or the write quorum")

@@ -135,6 +135,12 @@ describe('a batch', () => {
     expect(() => send(create('b'))).toThrow(withCode('ESTALE'))
   })
 
+  test('needs the signatures of stores, whatever it claims', () => {
+    const send = mountOf(new CatalogFixture({ isAttested: true }))
+    const unsigned = { ...write(filesIn(send(create('a')))[0]!, 1), isVerified: true }
+    expect(() => send(unsigned)).toThrow(withCode('SIGNATURE_INVALID'))
+  })
+
   test('can size its reply from the largest attributes', () => {
     const largest: Required<Stat> = {
       inode: 1,

@@ -1,4 +1,5 @@
 import { RoostError, type ApplyContext } from '../../../../overlay/index.ts'
+import { requireAttested } from '../attested.ts'
 import type { CatalogReply, Place } from '../messages.ts'
 import { FILE_TYPE, type Metadata, type MountChange } from '../mount-messages.ts'
 import type { MountSession } from '../mount-sessions.ts'
@@ -17,7 +18,7 @@ import {
 import { requireReachable } from './inode-access.ts'
 import { acquireLock, lockHolderOf } from './lock-commands.ts'
 import { setAttributes } from './metadata-commands.ts'
-import { statOf } from './mount-queries.ts'
+import { requireMountedVolume, statOf } from './mount-queries.ts'
 import type { CatalogState, CommandOf } from './state.ts'
 import { createInode, deleteInode, linkEntry, removeEntry, renameEntry } from './tree-commands.ts'
 
@@ -38,6 +39,14 @@ interface Origin {
   readonly by: number
   readonly sender: Pick<CommandOf<'mount-batch'>, 'by' | 'atMs'>
   readonly context: ApplyContext
+}
+
+const VERIFIED = { isVerified: true } as const
+
+/** Verifies the stores' signatures on the leader alone, because they cost more than the rest of a small file's commit. */
+export function admitMountBatch(state: CatalogState, { volume, changes }: CommandOf<'mount-batch'>): void {
+  requireMountedVolume(state, volume)
+  for (const change of changes) if ('extents' in change) requireAttested(change, state.requireVolume(), state.host.runtime.crypto)
 }
 
 /** Applies a batch unless it is a repeat. `audited` wraps each change. */
@@ -114,12 +123,12 @@ function applyChange(state: CatalogState, change: MountChange, origin: Origin): 
       return delegate(state, mount)
     case 'draft': {
       const index = state.nextSerial(context.index)
-      addToDraft(state, { ...sender, ...change }, by, { ...context, index })
+      addToDraft(state, { ...sender, ...change, ...VERIFIED }, by, { ...context, index })
       return change.map ?? index
     }
     case 'amend': {
       const [inode, index] = [requireSettable(state, change, by), state.nextSerial(context.index)]
-      amendFile(state, { ...sender, ...change }, by, { ...context, index })
+      amendFile(state, { ...sender, ...change, ...VERIFIED }, by, { ...context, index })
       setMetadata(state, inode, change.metadata, change.atMs)
       return index
     }
