@@ -86,7 +86,7 @@ test('a deferred write that fails is reported by the next sync, and later closes
   expect(await mount.fileSystem.sync()).toMatchObject({ lostCount: 2, lastLoss: 'tree/b: full' })
 })
 
-test("another member can write a file only once its mode allows it", async () => {
+test('another member can write a file only once its mode allows it', async () => {
   const volume = new MemoryVolume()
   const [own, other] = [await (await volume.mount()).open('a'), await volume.mount(OTHER)]
   await expect(other.open('a')).rejects.toMatchObject({ code: 'EACCES' })

@@ -121,7 +121,9 @@ def code(call, *args):
 
   test('encrypts, and reports a full quota from close and again from unmount', async () => {
     expect(
-      await sh('fs mk e --encrypted --quota 1MiB >&2; fs mount e e >&2; echo plain-marker >e/f; fs cat e:/f; stat -fc %b e'),
+      await sh(
+        'fs mk e --encrypted --quota 1MiB >&2; fs mount e e >&2; echo plain-marker >e/f; fs cat e:/f; stat -fc %b e',
+      ),
     ).toBe('plain-marker\n256')
     expect(await sh(`grep -rl plain-marker ${grid.dir}/*/plugins/xfs || true`)).toBe('')
     await expect(sh('mkdir e/d; dd if=/dev/urandom of=e/d/big bs=1M count=1')).rejects.toThrow('quota exceeded')

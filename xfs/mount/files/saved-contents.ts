@@ -1,4 +1,10 @@
-import { BLOCK_BYTES, BLOCK_EXTENTS_COUNT, OBJECT_BYTES_MAX, type Located, type StoredObject } from '../../protocol/index.ts'
+import {
+  BLOCK_BYTES,
+  BLOCK_EXTENTS_COUNT,
+  OBJECT_BYTES_MAX,
+  type Located,
+  type StoredObject,
+} from '../../protocol/index.ts'
 import { RecentMap, type DaemonLink, type Patience, type View } from '../session/index.ts'
 import type { ChunkAddress } from './chunk-store.ts'
 
@@ -37,7 +43,8 @@ export class SavedContents {
     if (block === 0 || !this.#contents) return this.#first[index]
     const { map, key } = this.#contents
     this.#others ??= new RecentMap(BLOCKS_COUNT_MAX)
-    const addresses = this.#others.get(block) ?? addressesIn(await this.#link.call({ type: 'block', map, key, block }, patience))
+    const addresses =
+      this.#others.get(block) ?? addressesIn(await this.#link.call({ type: 'block', map, key, block }, patience))
     this.#others.set(block, addresses)
     return addresses[index % BLOCK_EXTENTS_COUNT]
   }

@@ -14,6 +14,13 @@ import type { Inode, InodeCache } from './inode-cache.ts'
 /** Leaves room for the envelope within the limit on a command and on its reply. */
 const BATCH_WEIGHT_MAX = 58_000
 const TOUCHED_COUNTS: Partial<Record<MountChange['type'], number>> = { create: 2, link: 2, remove: 2, rename: 4 }
+const LEASE_CHANGES: ReadonlySet<MountChange['type']> = new Set([
+  'renew',
+  'undelegate',
+  'lock',
+  'unlock',
+  'renew-locks',
+])
 const BUSY_MS = 100
 
 interface Queued {
@@ -112,7 +119,10 @@ export class ChangeQueue {
     for (const { inodes } of queued) for (const inode of inodes) inode.unconfirmedCount--
     if (reply instanceof Error) return [reply]
     const seen = { serial: reply.serial, askedMs }
-    this.#cache.saw(seen)
+    this.#cache.saw(
+      seen,
+      changes.every(({ type }) => LEASE_CHANGES.has(type)),
+    )
     for (const stat of reply.stats) this.#cache.update(stat.inode, stat, seen)
     this.delegatedMs = reply.isDelegated ? wallMs : -Infinity
     return reply.outcomes.map((code) => (typeof code === 'number' ? code : errorFromRecord({ code, message: code })))

@@ -40,6 +40,8 @@ export class InodeCache {
   readonly #pinned = new Map<number, Inode>()
   readonly #names = new RecentMap<string, { readonly id: number; readonly seen: Sighting }>(CACHED_COUNT_MAX)
   #latest: Sighting = { serial: -1, askedMs: -Infinity }
+  /** The earliest serial number at which all inodes and names were as in the latest reply. */
+  #unchangedSince = 0
 
   get(id: number): Inode | undefined {
     return this.#pinned.get(id) ?? this.#inodes.get(id)
@@ -85,15 +87,16 @@ export class InodeCache {
     this.#inodes.set(inode.id, inode)
   }
 
-  /** Notes a reply. Without one, stops trusting the cache until the next. */
-  saw(seen?: Sighting): void {
+  /** Notes a reply. Without one, stops trusting the cache until the next. `isInert` marks a batch that changed no inode. */
+  saw(seen?: Sighting, isInert = false): void {
+    if (seen && seen.serial > this.#latest.serial + Number(isInert)) this.#unchangedSince = seen.serial
     if (seen && seen.serial >= this.#latest.serial) this.#latest = seen
     else this.#latest = { ...this.#latest, askedMs: -Infinity }
   }
 
   /** Reports whether the volume has just been found unchanged since a reply. */
   isCurrent({ serial }: Sighting): boolean {
-    return serial === this.#latest.serial && performance.now() - this.#latest.askedMs < UNCHANGED_MS
+    return serial >= this.#unchangedSince && performance.now() - this.#latest.askedMs < UNCHANGED_MS
   }
 
   named({ at, path }: Name): { readonly id: number; readonly seen: Sighting } | undefined {

@@ -55,7 +55,8 @@ export {
   STAT_WEIGHT_MAX,
   type Aspect,
   type Metadata,
-  type MountChange, type MountPlace,
+  type MountChange,
+  type MountPlace,
   type Stat,
 } from './mount-messages.ts'
 export { DELEGATED_COUNT_MAX, DELEGATION_MS, MOUNT_CHANGES_COUNT_MAX } from './mount-sessions.ts'

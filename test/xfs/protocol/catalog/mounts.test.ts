@@ -4,7 +4,9 @@ import {
   DELEGATION_MS,
   FILE_TYPE,
   STAT_WEIGHT_MAX,
-  type Aspect, type MountChange, type MountPlace,
+  type Aspect,
+  type MountChange,
+  type MountPlace,
   type ReplyOf,
   type Stat,
 } from '../../../../xfs/protocol/index.ts'
@@ -54,15 +56,28 @@ const view = (fixture: CatalogFixture, place: MountPlace, aspect: Aspect = { typ
 
 test('an inode number does not lead past a closed directory', () => {
   const fixture = new CatalogFixture()
-  mountOf(fixture)(create('closed', { mode: FILE_TYPE.directory | 0o744 }), create('closed/open', { mode: FILE_TYPE.directory | 0o755 }), create('closed/file'), create('public'))
+  mountOf(fixture)(
+    create('closed', { mode: FILE_TYPE.directory | 0o744 }),
+    create('closed/open', { mode: FILE_TYPE.directory | 0o755 }),
+    create('closed/file'),
+    create('public'),
+  )
   const key = view(fixture, { path: 'public' }).stat!.key!
   expect(view(fixture, { at: 5, path: '', key }).stat).toMatchObject({ inode: 5 })
   expect(() => view(fixture, { at: 3, path: '' })).toThrow(withCode('EACCES'))
-  for (const from of [{ at: 4, path: '' }, { at: 4, path: '', key }]) {
+  for (const from of [
+    { at: 4, path: '' },
+    { at: 4, path: '', key },
+  ]) {
     expect(() => view(fixture, from)).toThrow(withCode('ESTALE'))
-    expect(mountOf(fixture, from.key ?? 2, OTHER)({ type: 'link', from, to: { path: 'mine' } })).toMatchObject({ outcomes: ['ESTALE'], stats: [] })
+    expect(mountOf(fixture, from.key ?? 2, OTHER)({ type: 'link', from, to: { path: 'mine' } })).toMatchObject({
+      outcomes: ['ESTALE'],
+      stats: [],
+    })
   }
-  expect(view(fixture, { path: 'closed' }, { type: 'list', after: '' }).page!.entries[0]!.stat).not.toHaveProperty('key')
+  expect(view(fixture, { path: 'closed' }, { type: 'list', after: '' }).page!.entries[0]!.stat).not.toHaveProperty(
+    'key',
+  )
 })
 
 describe('the format', () => {
@@ -154,7 +169,8 @@ describe('a batch', () => {
       uid: 1,
       gid: 1,
       device: 1,
-      isForeign: true, key: 1,
+      isForeign: true,
+      key: 1,
       hasDefaultAcl: true,
     }
     expect(weigh(largest)).toBeLessThanOrEqual(STAT_WEIGHT_MAX)

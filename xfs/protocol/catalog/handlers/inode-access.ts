@@ -29,7 +29,7 @@ export function requireReachable(viewer: Viewer, { at = ROOT, path, key }: Mount
   const { tree, by } = viewer
   if (tree.ownsVolume(by) || !tree.has(at)) return
   if ((inodeKeyOf(viewer, at) ?? key) !== key) throw posixError('ESTALE', path, 'look the file up again')
-  for (let inode = at; inode !== ROOT; ) {
+  for (let inode = at; inode !== ROOT;) {
     inode = tree.inode(inode).parent ?? ROOT
     tree.require('enter', inode, by, path)
   }

@@ -46,7 +46,8 @@ const VERIFIED = { isVerified: true } as const
 /** Verifies the stores' signatures on the leader alone, because they cost more than the rest of a small file's commit. */
 export function admitMountBatch(state: CatalogState, { volume, changes }: CommandOf<'mount-batch'>): void {
   requireMountedVolume(state, volume)
-  for (const change of changes) if ('extents' in change) requireAttested(change, state.requireVolume(), state.host.runtime.crypto)
+  for (const change of changes)
+    if ('extents' in change) requireAttested(change, state.requireVolume(), state.host.runtime.crypto)
 }
 
 /** Applies a batch unless it is a repeat. `audited` wraps each change. */
@@ -78,7 +79,9 @@ export function applyMountBatch(
     type: 'mount-outcomes',
     serial: state.requireVolume().serial ?? 0,
     outcomes: session.outcomes,
-    stats: session.touched.filter((inode) => state.tree.has(inode)).map((inode) => statOf({ state, tree: state.tree, by }, inode)),
+    stats: session.touched
+      .filter((inode) => state.tree.has(inode))
+      .map((inode) => statOf({ state, tree: state.tree, by }, inode)),
     isDelegated: renewDelegation(state, mount),
   }
 }

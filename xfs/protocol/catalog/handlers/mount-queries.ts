@@ -1,4 +1,4 @@
-import { RoostError, type PeerId } from '../../../../overlay/index.ts'
+import type { PeerId } from '../../../../overlay/index.ts'
 import { pageOf } from '../listing.ts'
 import { conflicting } from '../lock-ranges.ts'
 import type { CatalogQuery, CatalogReply } from '../messages.ts'
@@ -37,11 +37,8 @@ export function answerMountQuery(
 }
 
 /** Throws `ESTALE` if the volume that was mounted has been removed. */
-export function requireMountedVolume({ volume, rows }: CatalogState, id: string): void {
-  if (volume?.id === id) return
-  // A new leader admits commands before it has replayed its log, and then the mount must retry.
-  if (rows.removed.get(id) === undefined) throw new RoostError('CONFLICT', `the catalog does not hold volume ${id}`)
-  throw posixError('ESTALE', '', 'the mounted volume was removed')
+export function requireMountedVolume({ volume }: CatalogState, id: string): void {
+  if (volume?.id !== id) throw posixError('ESTALE', '', 'the mounted volume was removed')
 }
 
 export function statOf(viewer: Viewer, inode: number, isReachable = true): Stat {
