@@ -1,3 +1,4 @@
+import { bucketProtocols } from './bucket-examples.ts'
 import {
   applicationsWire,
   guestsWire,
@@ -796,6 +797,7 @@ export const goldenProtocols: readonly GoldenProtocol[] = [
   { name: 'job-events-2', parse: parseJobEvent, examples: { eligible: { ...base, type: 'eligible' } } },
   { name: 'unit-events-1', parse: parseUnitEvent, examples: unitEvent },
   ...storageProtocols,
+  ...bucketProtocols(peer),
   { name: 'catalog-1-command', parse: (value) => catalogCommand(value, 'command'), examples: catalogCommands },
   {
     name: 'catalog-2-command',

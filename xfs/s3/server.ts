@@ -34,6 +34,8 @@ async function respond(
 ): Promise<void> {
   const signal = new Abort()
   response.once('close', () => signal.abort())
+  const cleanups: (() => void)[] = []
+  const onFailure = (cleanUp: () => void): void => void cleanups.push(cleanUp)
   let keepAliveTimer: NodeJS.Timeout | undefined
   const keepAlive = (): void => {
     keepAliveTimer ??= setInterval(() => {
@@ -49,8 +51,9 @@ async function respond(
       throw new S3Error('AccessDenied', 'this access key is read-only')
     const operation = operationOf(request)
     const body = new Body(receive(incoming, response, request.headers.has('expect')), request.headers, verifyChunk)
-    await send(response, await operation({ ...request, grid, account, body, signal, keepAlive }), signal)
+    await send(response, await operation({ ...request, grid, account, body, signal, keepAlive, onFailure }), signal)
   } catch (thrown) {
+    for (const cleanUp of cleanups) cleanUp()
     const error = asS3Error(thrown)
     if (error.code === 'InternalError' && !signal.aborted) grid.host.log.error({ error: thrown }, 'S3 request failed')
     // Only a broken connection tells a client that a download is incomplete.

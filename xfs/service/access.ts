@@ -33,6 +33,7 @@ export const FILE_ACCESS: AccessTable = {
   'PUT /volumes/{volume}/metadata': AS_MEMBER,
   'GET /volumes/{volume}/where': AS_MEMBER,
   'GET /volumes/{volume}/writable': AS_MEMBER_OR_JOB,
+  'POST /volumes/{volume}/contents': AS_MEMBER,
   'POST /volumes/{volume}/deliveries': AS_MEMBER,
   'POST /volumes/{volume}/batches': AS_MEMBER_OR_JOB,
   'POST /volumes/{volume}/changes': AS_MEMBER_OR_JOB,

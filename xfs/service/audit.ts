@@ -8,6 +8,7 @@ const CHANGE: RouteAudit = { action: 'fs.request', when: 'command' }
 /** How the file routes appear in the audit log. */
 export const FILE_AUDIT: AuditTable = {
   ...Object.fromEntries(Object.keys(FILE_ACCESS).map((key) => [key, key.startsWith('GET ') ? READ : CHANGE])),
+  'POST /volumes/{volume}/contents': READ,
   'POST /volumes/{volume}/deliveries': READ,
   'POST /volumes/{volume}/urls': { action: 'fs.url' },
   'PUT /s3': { action: 'fs.s3.serve' },

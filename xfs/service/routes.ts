@@ -29,6 +29,7 @@ import {
   writableSchema,
 } from './schemas.ts'
 import type { FileLocation, Parts } from './parts.ts'
+import { readSmallFiles } from './small-files.ts'
 import { FILE_ACCESS } from './access.ts'
 import { FILE_AUDIT } from './audit.ts'
 
@@ -122,6 +123,17 @@ const routes = {
     description: SIGNED,
     request: { params: volumeParamsSchema, body: jsonBody(deliverySchema) },
     responses: json(z.object({ isDelivered: z.boolean() }), 'If `isDelivered` is false, nothing was written'),
+  }),
+  contents: createRoute({
+    method: 'post',
+    path: '/volumes/{volume}/contents',
+    summary: 'Read up to 64 files of at most 16 KiB',
+    description: SIGNED,
+    request: {
+      params: volumeParamsSchema,
+      body: jsonBody(z.object({ files: z.array(lookQuerySchema.pick({ path: true }).extend({ version: z.int() })).max(64) })),
+    },
+    responses: json(z.object({ contents: z.array(z.string().nullable()) }), 'Each file in base64, or null if it must be read by itself'),
   }),
   batch: createRoute({
     method: 'post',
@@ -266,6 +278,12 @@ export function fileRoutes({ files, parts, members }: FileRouteDependencies) {
       // The file is written with the daemon's permissions, so only callers that can open its socket may ask for this.
       const isDelivered = context.env.caller.via === 'socket' && (await deliver(file, target, context.req.raw.signal))
       return context.json({ isDelivered }, 200)
+    })
+    .openapi(routes.contents, async (context) => {
+      const { volume } = context.req.valid('param')
+      const member = members.memberOf(volume, context)
+      const contents = await readSmallFiles(context.req.valid('json').files, (path) => files.open(volume, path, member))
+      return context.json({ contents }, 200)
     })
     .openapi(routes.batch, async (context) => {
       const { volume } = context.req.valid('param')

@@ -1,11 +1,12 @@
 import { randomBytes } from 'node:crypto'
 import { mkdirSync, readFileSync, utimesSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
+import { text } from 'node:stream/consumers'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import { MIB, run } from '../../../bench/support/copies.ts'
 import { Machine } from '../../support/machine.ts'
 import { CONDA_BIN, hasCondaPackages } from '../../support/python.ts'
-import { s3Environment } from '../../support/s3.ts'
+import { s3Environment, sendS3, type S3Credentials } from '../../support/s3.ts'
 
 /** The S3 gateway with the real boto3, AWS CLI and rclone. */
 
@@ -14,6 +15,7 @@ const CASES = join(import.meta.dirname, 'boto3_cases.py')
 describe.skipIf(!hasCondaPackages('boto3', 'awscli', 'rclone'))('S3 clients', { timeout: 240_000 }, () => {
   const machine = new Machine()
   const local = (path: string): string => join(machine.home, path)
+  let key: S3Credentials
   let env: NodeJS.ProcessEnv
 
   async function client(program: string, ...words: string[]): Promise<string> {
@@ -26,7 +28,8 @@ describe.skipIf(!hasCondaPackages('boto3', 'awscli', 'rclone'))('S3 clients', { 
     await machine.up()
     await Promise.all([machine.json('fs', 'mk', 'home'), machine.json('fs', 'mk', 'secret', '--encrypted')])
     await machine.json('fs', 's3', 'serve', '--port', '0')
-    env = s3Environment(await machine.json('fs', 's3', 'key'), machine.home)
+    key = await machine.json('fs', 's3', 'key')
+    env = s3Environment(key, machine.home)
     mkdirSync(local('tree/a'), { recursive: true })
     for (const [name, sizeBytes] of Object.entries({ large: 9 * MIB + 1, 'a.txt': 5, 'a/é +&%20': 9, empty: 0 })) {
       writeFileSync(local(`tree/${name}`), randomBytes(sizeBytes))
@@ -65,6 +68,22 @@ describe.skipIf(!hasCondaPackages('boto3', 'awscli', 'rclone'))('S3 clients', { 
     readFileSync(local('tree/a.txt')).copy(expected, 2)
     await Promise.all([aws('s3', 'sync', 's3://home/tree/a', 'one'), rclone('copy', 's3:home/tree/a', 'other')])
     for (const copy of ['one', 'other']) expect(readFileSync(local(`${copy}/é +&%20`))).toEqual(expected)
+  })
+
+  test('S3 and a mount share files, and a write through the mount changes the ETag', async () => {
+    const path = '/home/shared/file'
+    const { headers } = (await sendS3(key, { method: 'PUT', path, body: 'old', headers: { 'x-amz-meta-a': '1' } })).resume()
+    mkdirSync(local('mounted'))
+    await machine.json('fs', 'mount', 'home', 'mounted')
+    try {
+      const script = 'cat file && printf n 1<>file && mkdir made && printf text > made/new'
+      expect((await run('sh', ['-c', `cd mounted/shared && ${script}`], { cwd: machine.home })).stdout).toBe('old')
+      const changed = await sendS3(key, { path, headers: { 'if-none-match': headers.etag! } })
+      expect([await text(changed), changed.headers['x-amz-meta-a']]).toEqual(['nld', undefined])
+      expect(await rclone('cat', 's3:home/shared/made')).toBe('text')
+    } finally {
+      await machine.json('fs', 'unmount', 'mounted')
+    }
   })
 
   test('all three work over TLS, with the configuration that `key` prints', async () => {

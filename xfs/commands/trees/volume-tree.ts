@@ -2,7 +2,7 @@ import { hash, randomUUID } from 'node:crypto'
 import { posix } from 'node:path'
 import { asRoostError, RoostError } from '../../../overlay/index.ts'
 import { volumeCipher } from '../../encryption/index.ts'
-import { below, copiedMode, OBJECT_BYTES_MAX, safeName, SNAPSHOTS_NAME } from '../../protocol/index.ts'
+import { Batches, below, copiedMode, OBJECT_BYTES_MAX, safeName, SMALL_OBJECT_BYTES_MAX, SNAPSHOTS_NAME } from '../../protocol/index.ts'
 import type { FileChange, FileEntry, FileMetadata, Subtree, SubtreeEntry, VolumeReport } from '../../service/index.ts'
 import { GridFiles, type FilesContext } from '../grid-files.ts'
 import type { Tree, TreeEntry } from './tree.ts'
@@ -20,6 +20,9 @@ export class VolumeTree implements Tree {
   #report: Promise<VolumeReport> | undefined
   #key: Promise<Uint8Array | undefined> | undefined
   #hasSubtrees = true
+  #hasBatchedReads = true
+  /** With two batches under way, the daemon reads one while this process writes the other. */
+  readonly #smallReads = new Batches({ run: (files: readonly object[]) => this.#readBatch(files), concurrency: 2, countMax: 16 })
 
   constructor(context: FilesContext, volume: string, grid = new GridFiles(context)) {
     this.#context = context
@@ -63,6 +66,10 @@ export class VolumeTree implements Tree {
     until = sizeBytes,
   ): Promise<AsyncIterable<Uint8Array> | Iterable<Uint8Array>> {
     if (from >= until) return []
+    if (sizeBytes <= SMALL_OBJECT_BYTES_MAX && this.#hasBatchedReads) {
+      const contents = await this.#smallReads.add({ path, version })
+      if (contents !== null) return [Buffer.from(contents, 'base64').subarray(from, until)]
+    }
     const range = until - from < sizeBytes && { range: `bytes=${from}-${until - 1}` }
     const response = await this.grid.read({ volume: this.volume, path }, { 'if-match': `"${version}"`, ...range })
     // Iterating over the response itself avoids the cost of a web stream.
@@ -173,6 +180,12 @@ export class VolumeTree implements Tree {
       if (inode === directory.inode || inode === child) return inode === directory.inode
       child = inode
     }
+  }
+
+  async #readBatch(files: readonly object[]): Promise<(string | null)[]> {
+    const reply = await this.#send<{ contents: (string | null)[] }>('POST', 'contents', {}, { files }).catch(ifUnsupported)
+    this.#hasBatchedReads = reply !== undefined
+    return reply?.contents ?? files.map(() => null)
   }
 
   async #lookup(path: string, isLink: boolean): Promise<SubtreeEntry> {

@@ -316,7 +316,7 @@ export class FileWriter {
 }
 
 /** Lets full stores free the objects of a failed upload. If this fails, the upload expires after a day. */
-function abandon(volume: VolumeSession, map: number | undefined): void {
+export function abandon(volume: VolumeSession, map: number | undefined): void {
   if (map !== undefined) volume.execute('done', { type: 'abandon', map }).catch(() => {})
 }
 

@@ -8,6 +8,11 @@ import { RecentTimes } from './recent-times.ts'
 const LATE_FACTOR = 3
 /** The minimum hedging delay. Users do not notice shorter waits. */
 const LATE_MS_MIN = 20
+/**
+ * The hedging delay for the local store. Shorter delays mostly mean that this process is busy, and fetching from
+ * another node would make it several times busier.
+ */
+const LOCAL_LATE_MS = 1_000
 /** The hedging delay until enough response times have been measured. */
 const LATE_MS_UNKNOWN = 500
 /** The budget of hedged requests per ordinary request. Unused budget accumulates up to `HEDGE_BURST_MAX`. */
@@ -21,6 +26,8 @@ const PROBATION_COUNT_MAX = 1_000
 export interface HedgingOptions {
   /** Disables hedging, so that a read waits for one store at a time. */
   readonly isOff?: boolean
+  /** This node's own store, if its replies pass through the same event loop as the reader's work. */
+  readonly local?: PeerId
 }
 
 interface Asked<Result> {
@@ -43,6 +50,7 @@ type Outcome<Result> =
 export class Hedging {
   readonly #host: Pick<DataHost, 'runtime' | 'sleep'>
   readonly #isOff: boolean
+  readonly #local: PeerId | undefined
   readonly #distances: Distances
   readonly #times = new RecentTimes()
   /** When each store was last late, oldest first. */
@@ -50,9 +58,10 @@ export class Hedging {
   #leftCount = HEDGE_BURST_MAX
   #hedgedCount = 0
 
-  constructor(host: Pick<DataHost, 'runtime' | 'sleep'>, { isOff = false }: HedgingOptions = {}) {
+  constructor(host: Pick<DataHost, 'runtime' | 'sleep'>, { isOff = false, local }: HedgingOptions = {}) {
     this.#host = host
     this.#isOff = isOff
+    this.#local = local
     this.#distances = new Distances(host.runtime)
   }
 
@@ -95,7 +104,7 @@ export class Hedging {
     this.#leftCount = Math.min(this.#leftCount + HEDGE_SHARE, HEDGE_BURST_MAX)
     // Hedge only once: a third store is asked only after failures. If the node stops, the requests fail by themselves.
     const nothing = (): undefined => undefined
-    let late = this.#isOff ? undefined : sleep(this.#lateMs).then(nothing, nothing)
+    let late = this.#isOff ? undefined : sleep(stores[0] === this.#local ? LOCAL_LATE_MS : this.#lateMs).then(nothing, nothing)
     let failure: unknown
     try {
       for (askNext(); asked.size > 0;) {
@@ -108,6 +117,10 @@ export class Hedging {
           continue
         }
         if ('result' in outcome) {
+          if (outcome.store === this.#local && late) {
+            this.#distances.add(outcome.store, 0)
+            return outcome.result
+          }
           // Record aborted requests too, as a lower bound. Otherwise the median would only reflect fast replies.
           for (const { sinceMs } of asked.values()) this.#times.add(runtime.nowMs - sinceMs)
           const askedMs = asked.get(outcome.store)!.sinceMs

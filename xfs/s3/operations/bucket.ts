@@ -1,7 +1,7 @@
 import { hash } from 'node:crypto'
 import { failedPrecondition, writePreconditionsOf, type HeaderOf, type Validators } from '../../../http/index.ts'
 import { asRoostError } from '../../../overlay/index.ts'
-import { VolumeSession, type ChunkCipher, type Note, type OpenFile, type VolumeInfo } from '../../protocol/index.ts'
+import { abandon, VolumeSession, type ChunkCipher, type Note, type OpenFile, type VolumeInfo } from '../../protocol/index.ts'
 import { S3Error } from '../wire/index.ts'
 import type { Call } from './call.ts'
 import { parseDetails, withModificationTime, type Details } from './details.ts'
@@ -111,6 +111,7 @@ export class Bucket {
     const { grid, key, signal } = this.#call
     const options = { path: `/${key}`, isResumable: isCopy, signal }
     const { sizeBytes, ...data } = await grid.writer.upload(this.volume, bytes, options)
+    this.#call.onFailure(() => abandon(this.volume, data.map))
     return { sizeBytes, source: { type: 'data', ...data } as const }
   }
 }

@@ -30,6 +30,8 @@ export interface Call extends S3Request {
   readonly signal: AbortSignalLike
   /** Keeps the client waiting through a long operation, whose reply must be an XML document with the status 200. */
   keepAlive(): void
+  /** Registers a cleanup for the case that the request fails. */
+  onFailure(cleanUp: () => void): void
 }
 
 export interface Reply {

@@ -119,3 +119,12 @@ test('retries a store that timed out exactly once', async () => {
   ).rejects.toThrow('no')
   expect(asked).toEqual([near, far, near])
 })
+
+test("the local store gets a longer delay, and its quick replies do not shorten the others'", async () => {
+  const delaysMs: number[] = []
+  const sleep = (delayMs: number) => new Promise<void>(() => delaysMs.push(delayMs))
+  const hedging = new Hedging({ runtime: { nowMs: 0 } as never, sleep }, { local: near })
+  for (const first of [...Array<PeerId>(100).fill(near), far])
+    await hedging.first([first, third], async () => {}, { signal: new Abort(), onFailure: () => {} })
+  expect(delaysMs.slice(-2)).toEqual([1_000, 500])
+})

@@ -90,7 +90,7 @@ export const bucketQueries = {
     part: shape.optional(shape.record({ upload: number, number: partNumber })),
   }),
   /** Fails if a `put-key` of this size would fail now. */
-  'key-writable': shape.record({ by: shape.peerId, key, sizeBytes: number, ifVersion: optionalNumber }),
+  'key-writable': shape.record({ by: shape.peerId, key, sizeBytes: number }),
   /** Lists the multipart uploads that the member may continue, starting after the id `after`. */
   multiparts: shape.record({ by: shape.peerId, prefix: key, after: number }),
   parts: shape.record({ by: shape.peerId, key, upload: number, after: shape.integer(0, PARTS_COUNT_MAX) }),

@@ -16,7 +16,7 @@ export interface KeyTarget extends ResolvedPath {
   readonly name: string
   /** The directories to create between `directory` and `name`. */
   readonly missing: readonly string[]
-  /** Whether the name is a link, which must be removed first so that no other key changes. */
+  /** Whether the name is a link or a special file, which is replaced instead of being written to. */
   readonly isShared: boolean
 }
 
@@ -68,11 +68,11 @@ export function requireKeyWritable(
   requireVersion(tree, { path }, ifVersion, by)
   if (inode === undefined) tree.require('write', directory, by, path)
   else {
-    const { type, linksCount } = tree.inode(inode)
+    const { type, linksCount, unix } = tree.inode(inode)
     if ((type === 'directory') !== wantsDirectory(key))
       throw posixError(type === 'directory' ? 'EISDIR' : 'ENOTDIR', path)
     tree.require('write', inode, by, path)
-    target.isShared = type === 'file' ? linksCount > 1 : type !== 'directory'
+    target.isShared = type === 'file' ? linksCount > 1 || unix?.kind !== undefined : type !== 'directory'
     if (target.isShared) {
       tree.requireRemovable({ ...target, inode }, by)
       state.retention.quota.require(sizeBytes, { by, atMs: state.atMs, path })
