@@ -1,4 +1,14 @@
+import { closeSync, openSync, readSync } from 'node:fs'
 import { mkdir, open, readdir, rename, rm, stat, statfs } from 'node:fs/promises'
+import { SMALL_OBJECT_BYTES_MAX } from '../protocol/index.ts'
+
+/**
+ * Small reads are synchronous, because three trips to the thread pool cost ten times as much as reading the page cache.
+ * After one that takes over `slowMs`, reads use the pool for `backoffFactor` times as long, so a slow disk blocks the
+ * daemon for at most 5% of the time.
+ */
+const DIRECT_READS = { slowMs: 1, backoffFactor: 20 } as const
+let directFromMs = 0
 
 /**
  * All file system operations that a store uses. Tests substitute a disk on which each step fails once or is followed by
@@ -64,6 +74,8 @@ function bytesOf(parts: readonly Uint8Array[]): number {
 }
 
 async function readPart(path: string, from: number, into: Uint8Array): Promise<Uint8Array> {
+  const isDirect = into.length <= SMALL_OBJECT_BYTES_MAX && performance.now() >= directFromMs
+  if (isDirect && readDirectly(path, from, into) === into.length) return into
   const file = await open(path, 'r')
   try {
     let length = 0
@@ -72,6 +84,18 @@ async function readPart(path: string, from: number, into: Uint8Array): Promise<U
     return into.subarray(0, length)
   } finally {
     await file.close()
+  }
+}
+
+function readDirectly(path: string, from: number, into: Uint8Array): number {
+  const startMs = performance.now()
+  const fd = openSync(path, 'r')
+  try {
+    return readSync(fd, into, 0, into.length, from)
+  } finally {
+    closeSync(fd)
+    const tookMs = performance.now() - startMs
+    if (tookMs > DIRECT_READS.slowMs) directFromMs = startMs + DIRECT_READS.backoffFactor * tookMs
   }
 }
 

@@ -1,4 +1,4 @@
-import { createHmac, hash, timingSafeEqual } from 'node:crypto'
+import { createHmac, createSecretKey, hash, timingSafeEqual, type KeyObject } from 'node:crypto'
 import { S3Error } from './errors.ts'
 import { splitAt, uriDecode, uriEncode, type S3Request } from './request.ts'
 
@@ -34,7 +34,7 @@ interface Claim {
 }
 
 /** The latest signing key derived from each secret. It changes once a day. */
-const signingKeys = new WeakMap<Secret, { readonly scope: string; readonly bytes: Buffer }>()
+const signingKeys = new WeakMap<Secret, { readonly scope: string; readonly derived: KeyObject }>()
 
 /** Verifies a request's signature, and returns its access key. `keyOf` must throw for an unknown id. */
 export function authenticate<Key extends Secret>(
@@ -162,13 +162,15 @@ function verifyVersion2<Key extends Secret>(
   return key
 }
 
-function signingKeyOf(key: Secret, scope: string): Buffer {
+function signingKeyOf(key: Secret, scope: string): KeyObject {
   const known = signingKeys.get(key)
-  if (known?.scope === scope) return known.bytes
+  if (known?.scope === scope) return known.derived
   let bytes: Buffer = Buffer.from(`AWS4${key.secret}`)
   for (const part of scope.split('/')) bytes = createHmac('sha256', bytes).update(part).digest()
-  signingKeys.set(key, { scope, bytes })
-  return bytes
+  // `createHmac` takes a key object much faster than a buffer.
+  const derived = createSecretKey(bytes)
+  signingKeys.set(key, { scope, derived })
+  return derived
 }
 
 function requireLifetime(lifetimeMs: number): number {
