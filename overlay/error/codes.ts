@@ -392,6 +392,11 @@ export const ERROR_CODES = {
     meaning: 'the node does not store this file chunk',
     hint: 'try another replica; `roost fs where` lists them',
   },
+  UPLOAD_NOT_FOUND: {
+    exit: EXIT.notFound,
+    meaning: 'the multipart upload has been completed or aborted, or has expired',
+    hint: 'start a new upload',
+  },
   CHECKSUM_MISMATCH: {
     exit: EXIT.usage,
     meaning: 'the uploaded data does not match the checksum that was sent with it',

@@ -56,6 +56,7 @@ export class S3Error extends Error {
 
 const BY_CODE: Partial<Record<ErrorCode, S3Code>> = {
   ENOENT: 'NoSuchKey',
+  UPLOAD_NOT_FOUND: 'NoSuchUpload',
   VOLUME_NOT_FOUND: 'NoSuchBucket',
   ENOTEMPTY: 'BucketNotEmpty',
   ENOTDIR: 'KeyConflict',
@@ -84,10 +85,9 @@ const BY_EXIT: Readonly<Record<number, S3Code>> = {
 /** Converts any error to the one that an S3 client expects. */
 export function asS3Error(thrown: unknown): S3Error {
   if (thrown instanceof S3Error) return thrown
-  const { code, exitCode, message, hint, data } = asRoostError(thrown)
-  if (code === 'ENOENT' && data?.['upload'] !== undefined) return new S3Error('NoSuchUpload', message)
+  const { code, exitCode, message, hint } = asRoostError(thrown)
   // A catalog from before format 3 rejects queries about keys as malformed.
-  if (code === 'MESSAGE_MALFORMED' && String(data?.['path']).endsWith('.type'))
+  if (code === 'MESSAGE_MALFORMED' && message.includes('.type: expected'))
     return new S3Error('NotImplemented', "the volume's catalog is on a node with an older roost; upgrade that node")
   // The hints of POSIX errors are about the flags of `roost fs`.
   const text = /^E[A-Z]+$/.test(code) ? message : `${message}; ${hint}`

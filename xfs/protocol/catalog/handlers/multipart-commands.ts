@@ -83,7 +83,7 @@ export function sweepMultiparts(state: CatalogState): boolean {
   return true
 }
 
-/** Returns an upload. Throws `ENOENT` unless the member started it or owns the volume. */
+/** Returns an upload. Throws `UPLOAD_NOT_FOUND` unless the member started it or owns the volume. */
 export function requireMultipart(
   state: CatalogState,
   { key, upload }: { readonly key: string; readonly upload: number },
@@ -91,7 +91,7 @@ export function requireMultipart(
 ): Multipart {
   const multipart = state.rows.multiparts.get(rowKey(upload))
   if (multipart?.key === key && (multipart.by === by || state.tree.ownsVolume(by))) return multipart
-  throw new RoostError('ENOENT', `upload ${upload} has been completed or aborted, or has expired`, { data: { upload } })
+  throw new RoostError('UPLOAD_NOT_FOUND', `upload ${upload} has been completed or aborted, or has expired`)
 }
 
 export function* partsOf(state: CatalogState, upload: number, after = 0): Generator<Part, void, void> {
