@@ -36,7 +36,13 @@ export function bucketProtocols(by: PeerId) {
       keys: { type: 'keys', keys: [{ key, file: { sizeBytes: 5, changedMs: atMs, version: 3, tag } }], next: key },
       multipart: { type: 'multipart', upload },
       multiparts: { type: 'multiparts', uploads: [{ upload, key, startedMs: atMs }], isComplete: true },
-      parts: { type: 'parts', details, version: 8, parts: [{ number: 1, map: 8, sizeBytes: 5, changedMs: atMs, tag }], isComplete: true },
+      parts: {
+        type: 'parts',
+        details,
+        version: 8,
+        parts: [{ number: 1, map: 8, sizeBytes: 5, changedMs: atMs, tag }],
+        isComplete: true,
+      },
     }),
   ]
 }

@@ -1,4 +1,3 @@
-import { bucketProtocols } from './bucket-examples.ts'
 import {
   applicationsWire,
   guestsWire,
@@ -40,6 +39,7 @@ import {
   type SignedApplicationRecord,
   type TunnelRequest,
 } from '../../overlay/index.ts'
+import { bucketProtocols } from './bucket-examples.ts'
 import { instanceProtocols } from './instance-examples.ts'
 import { historyProtocols } from './history-examples.ts'
 import { alertProtocols } from './alert-examples.ts'

@@ -131,9 +131,14 @@ const routes = {
     description: SIGNED,
     request: {
       params: volumeParamsSchema,
-      body: jsonBody(z.object({ files: z.array(lookQuerySchema.pick({ path: true }).extend({ version: z.int() })).max(64) })),
+      body: jsonBody(
+        z.object({ files: z.array(lookQuerySchema.pick({ path: true }).extend({ version: z.int() })).max(64) }),
+      ),
     },
-    responses: json(z.object({ contents: z.array(z.string().nullable()) }), 'Each file in base64, or null if it must be read by itself'),
+    responses: json(
+      z.object({ contents: z.array(z.string().nullable()) }),
+      'Each file in base64, or null if it must be read by itself',
+    ),
   }),
   batch: createRoute({
     method: 'post',

@@ -83,7 +83,12 @@ export async function startFiles(pluginHost: Host): Promise<RunningPlugin> {
   const transport = startTransport({ host: pluginHost, store, check, reclaimer }, { port: portOf(pluginHost) })
   const stores = new Stores(host)
   const parts = { host, objects: transport.objects, stores }
-  const fileAccess = { host, volumes, reader: new FileReader(parts, { local: host.self }), writer: new FileWriter(parts) }
+  const fileAccess = {
+    host,
+    volumes,
+    reader: new FileReader(parts, { local: host.self }),
+    writer: new FileWriter(parts),
+  }
   const files = new Files({ ...fileAccess, stores })
   const temporaryUrls = new TemporaryUrls({ host: pluginHost, files })
   const handles = new FileHandles({ ...fileAccess, stores })

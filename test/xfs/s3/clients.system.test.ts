@@ -72,7 +72,9 @@ describe.skipIf(!hasCondaPackages('boto3', 'awscli', 'rclone'))('S3 clients', { 
 
   test('S3 and a mount share files, and a write through the mount changes the ETag', async () => {
     const path = '/home/shared/file'
-    const { headers } = (await sendS3(key, { method: 'PUT', path, body: 'old', headers: { 'x-amz-meta-a': '1' } })).resume()
+    const { headers } = (
+      await sendS3(key, { method: 'PUT', path, body: 'old', headers: { 'x-amz-meta-a': '1' } })
+    ).resume()
     mkdirSync(local('mounted'))
     await machine.json('fs', 'mount', 'home', 'mounted')
     try {

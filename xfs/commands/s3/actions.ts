@@ -56,7 +56,8 @@ export async function key(context: CommandContext, name: string, options: KeyOpt
   context.output.document({ ...issued, endpoint, region: REGION })
   for (const line of configuration({ ...issued, endpoint }, options.format)) context.output.line(line)
   if (issued.isReadOnly) context.output.progress('this key is read-only')
-  if (issued.volumes) context.output.progress(`this key covers only these volumes: ${issued.volumes.join(', ') || 'none'}`)
+  if (issued.volumes)
+    context.output.progress(`this key covers only these volumes: ${issued.volumes.join(', ') || 'none'}`)
   if (issued.expiresMs !== undefined)
     context.output.progress(
       `valid until ${dayOf(issued.expiresMs)}; run this again to renew the key or to cover new volumes`,

@@ -2,7 +2,15 @@ import { hash, randomUUID } from 'node:crypto'
 import { posix } from 'node:path'
 import { asRoostError, RoostError } from '../../../overlay/index.ts'
 import { volumeCipher } from '../../encryption/index.ts'
-import { Batches, below, copiedMode, OBJECT_BYTES_MAX, safeName, SMALL_OBJECT_BYTES_MAX, SNAPSHOTS_NAME } from '../../protocol/index.ts'
+import {
+  Batches,
+  below,
+  copiedMode,
+  OBJECT_BYTES_MAX,
+  safeName,
+  SMALL_OBJECT_BYTES_MAX,
+  SNAPSHOTS_NAME,
+} from '../../protocol/index.ts'
 import type { FileChange, FileEntry, FileMetadata, Subtree, SubtreeEntry, VolumeReport } from '../../service/index.ts'
 import { GridFiles, type FilesContext } from '../grid-files.ts'
 import type { Tree, TreeEntry } from './tree.ts'
@@ -22,7 +30,11 @@ export class VolumeTree implements Tree {
   #hasSubtrees = true
   #hasBatchedReads = true
   /** With two batches under way, the daemon reads one while this process writes the other. */
-  readonly #smallReads = new Batches({ run: (files: readonly object[]) => this.#readBatch(files), concurrency: 2, countMax: 16 })
+  readonly #smallReads = new Batches({
+    run: (files: readonly object[]) => this.#readBatch(files),
+    concurrency: 2,
+    countMax: 16,
+  })
 
   constructor(context: FilesContext, volume: string, grid = new GridFiles(context)) {
     this.#context = context
@@ -183,7 +195,9 @@ export class VolumeTree implements Tree {
   }
 
   async #readBatch(files: readonly object[]): Promise<(string | null)[]> {
-    const reply = await this.#send<{ contents: (string | null)[] }>('POST', 'contents', {}, { files }).catch(ifUnsupported)
+    const reply = await this.#send<{ contents: (string | null)[] }>('POST', 'contents', {}, { files }).catch(
+      ifUnsupported,
+    )
     this.#hasBatchedReads = reply !== undefined
     return reply?.contents ?? files.map(() => null)
   }

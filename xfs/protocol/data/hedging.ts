@@ -104,7 +104,9 @@ export class Hedging {
     this.#leftCount = Math.min(this.#leftCount + HEDGE_SHARE, HEDGE_BURST_MAX)
     // Hedge only once: a third store is asked only after failures. If the node stops, the requests fail by themselves.
     const nothing = (): undefined => undefined
-    let late = this.#isOff ? undefined : sleep(stores[0] === this.#local ? LOCAL_LATE_MS : this.#lateMs).then(nothing, nothing)
+    let late = this.#isOff
+      ? undefined
+      : sleep(stores[0] === this.#local ? LOCAL_LATE_MS : this.#lateMs).then(nothing, nothing)
     let failure: unknown
     try {
       for (askNext(); asked.size > 0;) {

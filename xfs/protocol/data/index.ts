@@ -5,7 +5,14 @@ export { Copies } from './copies.ts'
 export type { DataHost } from './data-host.ts'
 export { LinkedAbort } from './linked-abort.ts'
 export { FileReader, type FileReaderDependencies, type OpenFile } from './file-reader.ts'
-export { abandon, FileWriter, attestedOf, type StoredObject, type ObjectUpload, type WriteOptions } from './file-writer.ts'
+export {
+  abandon,
+  FileWriter,
+  attestedOf,
+  type StoredObject,
+  type ObjectUpload,
+  type WriteOptions,
+} from './file-writer.ts'
 export { GridObjects } from './grid-objects.ts'
 export { DRAINING_ATTRIBUTE } from './draining.ts'
 export { Losses } from './losses.ts'

@@ -1,7 +1,14 @@
 import { hash } from 'node:crypto'
 import { failedPrecondition, writePreconditionsOf, type HeaderOf, type Validators } from '../../../http/index.ts'
 import { asRoostError } from '../../../overlay/index.ts'
-import { abandon, VolumeSession, type ChunkCipher, type Note, type OpenFile, type VolumeInfo } from '../../protocol/index.ts'
+import {
+  abandon,
+  VolumeSession,
+  type ChunkCipher,
+  type Note,
+  type OpenFile,
+  type VolumeInfo,
+} from '../../protocol/index.ts'
 import { S3Error } from '../wire/index.ts'
 import type { Call } from './call.ts'
 import { parseDetails, withModificationTime, type Details } from './details.ts'

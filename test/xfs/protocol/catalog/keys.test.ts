@@ -174,7 +174,9 @@ test('other members see neither private directories, nor the tags of private fil
   const page = bucket.query({ type: 'keys', by, prefix: '', delimiter: '/', after: '', count: 9 })
   expect(page).toMatchObject({ keys: [{ key: 'closed/' }, { key: 'secret', file: expect.not.objectContaining(note) }] })
   expect(() => bucket.query({ type: 'open-key', by, key: 'secret' })).toThrow(failure('EACCES'))
-  expect(() => bucket.execute({ type: 'abort-multipart', by, ...bucket.upload(1) })).toThrow(failure('UPLOAD_NOT_FOUND'))
+  expect(() => bucket.execute({ type: 'abort-multipart', by, ...bucket.upload(1) })).toThrow(
+    failure('UPLOAD_NOT_FOUND'),
+  )
   expect(bucket.query({ type: 'multiparts', by, prefix: '', after: 0 })).toMatchObject({ uploads: [] })
 })
 
