@@ -69,14 +69,14 @@ export class AddressBook {
     this.#save({ grid, port, contacts: grid === this.#book.grid && !first ? this.contacts : (first ?? []) })
   }
 
-  /** Records live nodes. A full book replaces only nodes that are not alive. Returns a function that stops it. */
-  follow(self: PeerId, discovery: Pick<Discovery, 'get' | 'watch'>): () => Promise<void> {
+  /** Records live nodes. A full book keeps the live members of the home cell. Returns a function that stops it. */
+  follow(self: PeerId, discovery: Pick<Discovery, 'list' | 'watch'>): () => Promise<void> {
     const unwatch = discovery.watch(({ id, name, state, addresses }) => {
       if (id === self || state !== 'alive' || addresses.length === 0) return
       const known = this.contacts.find(({ peer }) => peer === id)
       if (known?.addresses.join() === addresses.join() && known.name === name) return
       const isFull = this.contacts.length === CONTACTS_COUNT_MAX
-      const replaced = known ?? (isFull && this.contacts.find(({ peer }) => discovery.get(peer)?.state !== 'alive'))
+      const replaced = known ?? (isFull && this.#findReplaceable(discovery))
       if (isFull && !replaced) return
       this.#save({
         ...this.#book,
@@ -87,6 +87,13 @@ export class AddressBook {
       unwatch()
       return this.#mutex.run(async () => {})
     }
+  }
+
+  /** Avoids `Discovery.get`, which would start polling every contact that has moved to another cell. */
+  #findReplaceable(discovery: Pick<Discovery, 'list'>): TicketContact | undefined {
+    const unconfirmed = new Set(this.contacts.map(({ peer }) => peer))
+    for (const { id, state } of discovery.list()) if (state === 'alive') unconfirmed.delete(id)
+    return this.contacts.find(({ peer }) => unconfirmed.has(peer))
   }
 
   #save(book: ShapeOf<typeof bookShape>): void {

@@ -16,7 +16,7 @@ test('keeps the port and nodes that have shut down, until it needs their place o
     const book = await AddressBook.open(data, console)
     book.enter(grid, 40_000)
     const stop = book.follow('self', {
-      get: (id) => nodes.get(id),
+      list: () => [...nodes.values()],
       watch(listener) {
         for (const [id, state] of events) {
           const node = { id, state, addresses: [`/ip4/127.0.0.1/tcp/1/p2p/${id}`] } as unknown as NodeInfo
@@ -34,5 +34,8 @@ test('keeps the port and nodes that have shut down, until it needs their place o
   const full = await run('lab', [...ids.map((id) => [id, 'alive'] as const), [ids[0]!, 'left']])
   expect([full.port, peersOf(full)]).toEqual([40_000, ids.slice(0, 16)])
   expect(peersOf(await run('lab', [[ids[16]!, 'alive']]))).toEqual(ids.slice(1, 17))
+  // A node that has moved to another cell is replaced as well.
+  nodes.delete(ids[1]!)
+  expect(peersOf(await run('lab', [[ids[17]!, 'alive']]))).toEqual(ids.slice(2))
   expect(peersOf(await run('other', []))).toEqual([])
 })
