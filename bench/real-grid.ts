@@ -21,11 +21,11 @@ const scenario: Scenario = {
   cellSize: quick ? 8 : 20,
   delayMs: Number(flags.delay ?? 40),
   // In real time, 60 daemons overload two cores.
-  slowdown: Number(flags.slowdown ?? (quick ? 1 : 3)),
+  slowdown: Number(flags.slowdown ?? (quick ? 1 : 4)),
   layoutIntervalMs: quick ? 20_000 : 40_000,
   joinEveryMs: quick ? 0 : 1_000,
   replaceEveryMs: 12_000,
-  queryEveryMs: 500,
+  queryEveryMs: quick ? 500 : 1_000,
   churnMs: quick ? 25_000 : 108_000,
 }
 const SEEDS = [1, 2, 3, 4, 5]
@@ -56,7 +56,8 @@ console.log(
 for (const [label, value] of figuresOf(trace, observations)) {
   const values = simulated.tcp.map((figures) => figures.get(label)!)
   const range = `${format(Math.min(...values))} to ${format(Math.max(...values))}`
-  const difference = (value / mean(values) - 1).toLocaleString('en', { style: 'percent', signDisplay: 'exceptZero' })
+  const ratio = value === mean(values) ? 1 : value / mean(values)
+  const difference = (ratio - 1).toLocaleString('en', { style: 'percent', signDisplay: 'exceptZero' })
   const instant = format(mean(simulated.instant.map((figures) => figures.get(label)!)))
   console.log(`| ${label} | ${format(value)} | ${format(mean(values))} (${range}) | ${difference} | ${instant} |`)
 }

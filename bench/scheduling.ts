@@ -2,7 +2,7 @@
 //
 // Runs `roost sim run jobs --nodes 50 --faults 0` on the synthetic workload and on any logs in `$ROOST_CASES/workload`
 // (default for ROOST_CASES: ../shared/cases). The results depend only on the seeds. `--seeds 1,2,3` selects those;
-// `--workload`, `--latency` and `--cycles` are passed to the scenario; `--quick` runs a small synthetic case.
+// `--workload`, `--latency`, `--cycles` and `--discovery` are passed to the scenario; `--quick` runs a small case.
 //
 // `--central` instead compares EASY with first come, first served on each log as it was recorded, at the original
 // arrival rate and at higher ones. `--cores N` then changes the machine size, and `--quick` uses the first 300 jobs.
@@ -32,6 +32,7 @@ const { values } = parseArgs({
     seeds: { type: 'string', default: quick ? '1' : '101,102,103' },
     latency: { type: 'string' },
     cycles: { type: 'string' },
+    discovery: { type: 'string' },
     central: { type: 'boolean', default: false },
     cores: { type: 'string' },
   },
@@ -56,8 +57,14 @@ if (values.central) {
 }
 
 async function compareWithEasy(workload: string, nodesCount: number, seed: number): Promise<void> {
-  const { latency, cycles } = values
-  const given = { faults: '0', workload, ...(latency && { latency }), ...(cycles && { cycles }) }
+  const { latency, cycles, discovery } = values
+  const given = {
+    faults: '0',
+    workload,
+    ...(latency && { latency }),
+    ...(cycles && { cycles }),
+    ...(discovery && { discovery }),
+  }
   const { sections } = await play(jobsScenario, { nodesCount, seed, codecMode: 'plain', given, progress: () => {} })
   const { jobs: grid, easy } = sections as unknown as Record<'jobs' | 'easy', ScheduleMetrics>
   const compare = (read: (metrics: ScheduleMetrics) => number): string =>
