@@ -537,7 +537,45 @@ const word = { volume: 'home', node: other, atMs: 1_795_000_000_000, nonce: new 
 const object = { volume: 'home-0123456789ab', hash: 'ab'.repeat(32) }
 const copy = { ...object, store: other, bytesCount: 7, signature }
 const located = { stores: [peer, other], extents: [{ hash: object.hash, bytes: 7, stores: [1, 0] }] }
-const catalogCommands: Examples<Exclude<CatalogCommand, { type: 'set-heir' }>> = {
+type LaterCommand =
+  | 'abandon'
+  | 'abort-multipart'
+  | 'delete-key'
+  | 'fence'
+  | 'grow'
+  | 'mount-batch'
+  | 'purge'
+  | 'put-key'
+  | 'put-part'
+  | 'recall'
+  | 'remove-version'
+  | 'set-goal'
+  | 'set-heir'
+  | 'start-multipart'
+  | 'upgrade'
+type LaterQuery =
+  | 'key-writable'
+  | 'keys'
+  | 'mount-view'
+  | 'multiparts'
+  | 'open-key'
+  | 'open-references'
+  | 'parts'
+  | 'references'
+  | 'subtree'
+  | 'uploading'
+type LaterReply =
+  | 'fenced'
+  | 'keys'
+  | 'mount-outcomes'
+  | 'mount-view'
+  | 'multipart'
+  | 'multiparts'
+  | 'parts'
+  | 'references'
+  | 'subtree'
+/** Format 1. Later formats have their own examples. */
+const catalogCommands: Examples<Exclude<CatalogCommand, { type: LaterCommand }>> = {
   found: {
     type: 'found',
     ...said,
@@ -617,7 +655,7 @@ const catalogCommands: Examples<Exclude<CatalogCommand, { type: 'set-heir' }>> =
   unreserve: { type: 'unreserve', ...said, place: filePlace, isAll: false },
 }
 const mapKey = new Uint8Array(32)
-const catalogQueries: Examples<CatalogQuery> = {
+const catalogQueries: Examples<Exclude<CatalogQuery, { type: LaterQuery }>> = {
   volume: { type: 'volume' },
   permit: { type: 'permit', by: peer, right: 'read' },
   signers: { type: 'signers' },
@@ -658,7 +696,7 @@ const capability = {
   signer: other,
   signature,
 } as const
-const catalogReplies: Examples<CatalogReply> = {
+const catalogReplies: Examples<Exclude<CatalogReply, { type: LaterReply }>> = {
   groups: { type: 'groups', names: ['lab'] },
   group: { type: 'group', members: [peer] },
   done: { type: 'done' },
