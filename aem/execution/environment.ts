@@ -6,6 +6,7 @@ import type { UnitDirectory } from './unit-directory.ts'
 import type { JobSecrets } from '../secrets/index.ts'
 import { activate, type BuiltEnvironment } from './environments/index.ts'
 import { redirectVariables } from './results/index.ts'
+import { shortTmpOf } from './short-tmp.ts'
 
 /** The conventional PATH for images that do not set one. */
 const CONTAINER_PATH = '/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin'
@@ -33,7 +34,7 @@ export function unitEnvironment(
     PATH: image ? CONTAINER_PATH : (process.env['PATH'] ?? '/usr/local/bin:/usr/bin:/bin'),
     ...(process.env['TZ'] !== undefined && { TZ: process.env['TZ'] }),
     HOME: homeOf(order, directory, confinement),
-    TMPDIR: confinement ? '/tmp' : directory.tmp,
+    TMPDIR: confinement ? '/tmp' : shortTmpOf(directory),
     LANG: 'C.UTF-8',
     SHELL: '/bin/sh',
     USER: user ? (user.name ?? '') : (process.env['USER'] ?? ''),

@@ -39,6 +39,7 @@ import { UnitSetup, type SetupDependencies } from './unit-setup.ts'
 import { hasEnded, newUnit, unitNotFound, requireRunning, unlessEnded, type Unit } from './unit.ts'
 import { UnloadedUnits } from './unloaded-units.ts'
 import { UsageSampler } from './usage-sampler.ts'
+import { unlinkShortTmp } from './short-tmp.ts'
 
 export interface LauncherDependencies extends SetupDependencies {
   /**
@@ -139,6 +140,7 @@ export class LocalLauncher implements BackEnd {
       unit.state = 'ended'
       await this.#setup.endSocket(unit)
       await this.#setup.removeCgroup(unit)
+      if (unit.directory) unlinkShortTmp(unit.directory)
       if (unit.directory) await this.#setup.mounts.release(unit.directory)
       await unit.directory?.removeInBackground(this.#remover).catch(() => {})
       unit.ended.resolve()
@@ -369,6 +371,7 @@ export class LocalLauncher implements BackEnd {
       await cgroup?.remove().catch(() => {})
       // A mount may need the daemon's API, which opens only after recovery.
       void this.#setup.mounts.release(directory)
+      unlinkShortTmp(directory)
       directory.remove()
       return record && { order: record.order, state: 'never-started' }
     }
@@ -424,6 +427,7 @@ export class LocalLauncher implements BackEnd {
     unit.usage = usedBy(directory.readUsage(), unit.meter?.usage, unit.cgroup?.usage())
     unit.cleared = this.#setup.removeCgroup(unit)
     void this.#setup.endSocket(unit)
+    unlinkShortTmp(directory)
     if (unit.order.mounts) exit = await this.#setup.mounts.settle(directory, exit)
     if (unit.order.folder) await this.#setup.folders.release(unit)
     unit.ended.resolve()

@@ -36,6 +36,7 @@ import { fetchSecrets, readSecrets } from './unit-secrets.ts'
 import { readBuiltEnvironment, type Environments } from './environments/index.ts'
 import { recordBaseline, restoreBaseline } from './results/index.ts'
 import { hostViewOf, readMountRecord, UnitMounts } from './mounts/index.ts'
+import { linkShortTmp } from './short-tmp.ts'
 
 export interface SetupDependencies {
   readonly self: PeerId
@@ -224,6 +225,7 @@ export class UnitSetup {
     const [socket] = await Promise.all([this.#openSocket(unit), this.#makeCgroup(unit)])
     this.writePeerFiles(unit)
     if (confinement?.user) await directory.changeOwner(confinement.user)
+    if (!confinement && order.checkpoint?.tool === undefined) linkShortTmp(directory)
     const env = unitEnvironment(order, {
       node: self,
       directory,

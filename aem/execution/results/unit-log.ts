@@ -11,6 +11,7 @@ import type { BorrowedFile, GridFiles } from '../../../overlay/contract/index.ts
 import { RoostError } from '../../../overlay/index.ts'
 import { readMountRecord, volumeFileOf } from '../mounts/index.ts'
 import { currentPath } from './merged-elements.ts'
+import { withoutShortTmp } from '../short-tmp.ts'
 
 /**
  * Before a command redirects a stream to a file, it writes a marker to that stream: a tag, its working directory and
@@ -171,7 +172,7 @@ export class UnitLog {
         throw new RoostError('RECORD_NOT_FOUND', 'read it in its mounted volume')
       return openWithin(root, name)
     }
-    if (!this.#order.isolate && !existsSync(view)) return open('/', file)
+    if (!this.#order.isolate && !existsSync(view)) return open('/', withoutShortTmp(this.#directory, file))
     const isTemporary = file.startsWith('/tmp/') && !file.startsWith(`${work}/`)
     return isTemporary ? open(tmp, file.slice('/tmp/'.length)) : open(work, file)
   }

@@ -39,7 +39,7 @@ const UNAVAILABLE = 'sacctmgr salloc sattach sbatch sbcast scancel sgather sinfo
 /** Scripts often end with one of these reports, whose failure would fail a job that has done its work. */
 const SKIPPED = 'sacct seff sprio sreport sshare sstat'.split(' ')
 /** Creates empty profiles in a unit's private home directory, because scripts source them under `set -e`. */
-const CREATE_PROFILES = `[ "$HOME" != "$TMPDIR/${HOME_NAME}" ] ||
+const CREATE_PROFILES = `[ ! "$HOME" -ef "$TMPDIR/${HOME_NAME}" ] ||
   for _name in .bashrc .bash_profile .profile; do true >>"$HOME/$_name"; done`
 const SESSION_PROGRAM = 'session'
 

@@ -12,6 +12,7 @@ import { readStep, StepScripts, type NodeResources, type Step } from './srun/ind
 import type { StepQueue } from './step-queue.ts'
 import { SandboxSync } from './sync/index.ts'
 import { CALL_BYTES_MAX, parseEnvironment, parseToolCall, type Environment, type ToolCall } from './tool-call.ts'
+import { shortTmpOf } from '../short-tmp.ts'
 
 interface ToolServerDependencies {
   readonly order: UnitOrder
@@ -86,6 +87,7 @@ export class ToolServer {
   #directories(): Map<string, string> {
     const { work, tmp, peers } = this.#dependencies.directory
     const variables = Object.entries({ ROOST_SANDBOX: work, ROOST_TOOLS: peers.directory, ROOST_TMPDIR: tmp })
+    variables.push(['ROOST_TMPDIR', shortTmpOf(this.#dependencies.directory)])
     return new Map(
       variables.flatMap(([name, path]) => [realpathSync(path), path].map((form) => [asBytes(form), name] as const)),
     )

@@ -74,7 +74,7 @@ describe.skipIf(whyUnavailable(['fusermount3', 'bwrap']))('jobs that mount volum
     ['plain', on('n1')],
     ['isolated', [...on('n2'), '--isolate']],
     ['contained', [...on('n2'), '--container=little']],
-  ])('a %s unit reads and writes them', async (name, flags) => {
+  ])('%s units read and write them', async (name, flags) => {
     const mounts = ['--mount=work:/a b=/roost-test/data:ro', '--mount=work:/']
     const outcome = await here.run(
       'run',

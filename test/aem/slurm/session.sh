@@ -76,7 +76,7 @@ show scancel "$held" "$dependent" "$ok"
 show scancel --name running
 show scancel
 await '[ "$(sacct -XnP -o State -j "$running,$held,$dependent" | grep -c CANCELLED)" = 3 ]'
-sacct -XnP -o JobID,State,ExitCode -j "$running,$held,$dependent" | sed 's/ by 0//'
+sacct -XnP -o JobName,JobID,State,ExitCode -j "$running,$held,$dependent" | sed 's/ by 0//' | sort
 
 echo input | srun --ntasks 2 -l sh -c 'echo "$SLURM_JOB_NAME $SLURM_NTASKS $(cat)"; exit 4' | sort
 echo "status ${PIPESTATUS[1]}"

@@ -12,7 +12,7 @@ interface ShellOptions {
 }
 
 export function bash(script: string, { cwd, env, through = [] }: ShellOptions): Promise<Outcome> {
-  const [program = 'bash', ...words] = [...through, 'bash', '-c', `exec </dev/null\n${script}`]
+  const [program = 'bash', ...words] = [...through, 'bash', '--norc', '-c', `exec </dev/null\n${script}`]
   return new Promise((resolve) => {
     const child = execFile(program, words, { cwd, env, timeout: 280_000 }, (_, stdout, stderr) =>
       resolve({ status: child.exitCode, stdout, stderr }),

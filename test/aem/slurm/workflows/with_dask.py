@@ -8,5 +8,5 @@ if __name__ == "__main__":
     with SLURMCluster(cores=1, memory="2GB", nanny=False, scheduler_options=options) as cluster, Client(cluster) as client:
         cluster.scale(jobs=1)
         total = client.submit(sum, client.map(abs, range(-4, 0))).result()
-        (worker,) = cluster.workers.values()
-        print(total, client.submit(os.getenv, "SLURM_JOB_ID").result() == worker.job_id)
+        (job_id,) = (worker.job_id for worker in cluster.workers.values())
+        print(total, client.submit(os.getenv, "SLURM_JOB_ID").result() == job_id)
