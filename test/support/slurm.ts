@@ -3,6 +3,7 @@ import { randomBytes } from 'node:crypto'
 import { accessSync, appendFileSync, constants, existsSync, mkdirSync, rmSync, writeFileSync } from 'node:fs'
 import { hostname, userInfo } from 'node:os'
 import { join } from 'node:path'
+import { withoutSlurmCommands } from '../../aem/slurm/index.ts'
 import { until } from './machine.ts'
 import {
   ask,
@@ -41,6 +42,8 @@ export class SlurmCluster implements TestCluster {
   readonly #daemons = new ClusterDaemons()
 
   async start(): Promise<void> {
+    // In a shell with roost's own commands, the clean-up would cancel the developer's jobs.
+    process.env['PATH'] = withoutSlurmCommands(process.env['PATH'] ?? '')
     await this.#configure()
     process.env['SLURM_CONF'] = this.#file('slurm.conf')
     const munge = ['key-file=key', 'socket=munge', 'pid-file=munged.pid', 'log-file=munged.log', 'seed-file=seed']

@@ -44,8 +44,8 @@ export function signalGroup(mark: ProcessMark, signal: NodeJS.Signals): boolean 
 }
 
 /**
- * Checks whether a process is inside execve(2) and waits for a FUSE mount to save a file that closes on exec. It then
- * holds a lock that most of its files in /proc need, so reading one would block the daemon that the mount is calling.
+ * Checks whether a process is inside execve(2) and waits for a FUSE mount to save a file that closes on exec. It may then
+ * hold a lock that most of its files in /proc need, so reading one would block the daemon that the mount is calling.
  * These two need no lock, and the size of the program's text is 0 until it has been loaded.
  */
 export function isFlushingInExec(pid: number | string): boolean {
