@@ -52,7 +52,9 @@ describe.skipIf(!hasSshd)('an SFTP site (needs sshd)', () => {
     expect(found).toHaveLength(301)
     expect(found.find(({ name }) => name === 'link')).toMatchObject({ type: 'link' })
     expect(await site.readLink(join(home, 'tree/link'))).toBe('../file')
-    expect(await site.lookup(join(home, 'tree'))).toEqual({ type: 'directory', mode: 0o750 })
+    const directory = { type: 'directory', mode: 0o750, modifiedMs: 1e12 } as const
+    await site.setMetadata(join(home, 'tree'), directory)
+    expect(await site.lookup(join(home, 'tree'))).toEqual(directory)
     expect(await site.lookup(join(home, 'tree/absent'))).toBeUndefined()
     await site.makeDirectory(join(home, 'tree'), 0o750)
     await site.makeLink(join(home, 'elsewhere'), 'tree')
