@@ -9,7 +9,7 @@ import { run } from '../bench/support/copies.ts'
 import { withGrid } from '../bench/support/grid.ts'
 import { peakResidentMib } from '../bench/support/process.ts'
 
-const HEAP_MIB = 64
+const HEAP_MIB = 96
 const entriesCount = Number(process.argv[2] ?? 1_000_000)
 
 await withGrid(1, async ({ dir, daemons }) => {
