@@ -49,6 +49,8 @@ export function memberContext(
     output: {
       json: true,
       document: discard,
+      list: async () => {},
+      printed: async () => {},
       record: discard,
       line: discard,
       table: discard,
