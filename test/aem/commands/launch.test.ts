@@ -84,7 +84,7 @@ describe('items', () => {
   test.each([
     ['\n', 'is empty'],
     ['a\n\xE9', 'list:2'],
-    ['a\n'.repeat(10_001), 'at most 10000'],
+    ['a\n'.repeat(1_000_001), 'at most 1000000'],
   ])('are refused in bad list %#', async (text, message) => {
     await expect(listItems({ lines: 'list' }, folderWith({ list: Buffer.from(text, 'latin1') }))).rejects.toThrow(
       message,

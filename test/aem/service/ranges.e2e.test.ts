@@ -62,7 +62,7 @@ test('every element runs exactly once although the controller is killed', async 
   await until('ranges are running', () => existsSync(file) && numbersIn(readFileSync(file, 'utf8')).length > 150)
   await home.kill(members[0]!.daemon)
   await home.up()
-  expect(await home.run('wait', id)).toMatchObject({ status: 0 })
+  expect(await home.json('wait', id)).toMatchObject({ jobs: [{ state: 'done' }] })
   expect(numbersIn(readFileSync(file, 'utf8'))).toEqual(numbers(count))
 })
 
