@@ -10,7 +10,7 @@ let members: Member[]
 let home: Machine
 
 beforeAll(async () => {
-  members = await gridOf(3, machines, stablePort, { all: 'plugins: { aem: { cores: 2 } }' })
+  members = await gridOf(3, machines, stablePort, { all: 'plugins: { aem: { cores: 2, users: false } }' })
   home = members[0]!.machine
   await home.untilReplicated((await home.json('run', 'true')).id)
 })
