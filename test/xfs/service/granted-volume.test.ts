@@ -9,7 +9,10 @@ import { CatalogFixture, MIB, OTHER, OWNER, STORE } from '../protocol/catalog/ca
 const grant = { volume: 'home', atMs: 0, nonce: new Uint8Array(16), signature: new Uint8Array(64) }
 
 function openGranted(fixture: CatalogFixture, member = OWNER): BorrowedVolume {
-  const volume = { query: async (_type: string, query: CatalogQuery) => fixture.query(query) }
+  const volume = {
+    query: async (_type: string, query: CatalogQuery) => fixture.query(query),
+    withRecall: (_by: string, send: () => unknown) => send(),
+  }
   const parts = { host: { runtime: { wallMs: 0 } }, volumes: { of: () => volume } }
   return gridFiles(parts as unknown as GrantedVolumeDependencies).borrow(member, grant)
 }
