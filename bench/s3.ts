@@ -2,7 +2,8 @@
 // copies, and sync to disk. The S3 client is rclone with the same flags for both, and is timed as a whole process.
 //
 // Garage is started by `s3_stores.sh` in the directory ROOST_PEERS (default: ../shared/peers), and is left out if that
-// is missing or with --quick. Run it with ROOST_BUILT=1. `--only large|small` runs one part.
+// is missing or with --quick. Run it with ROOST_BUILT=1. `--only large|small` runs one part, and
+// `--rounds N` repeats it.
 
 import { randomBytes } from 'node:crypto'
 import { existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
@@ -19,7 +20,7 @@ import { cpuSeconds } from './support/process.ts'
 import { header, quick, row, summary, timeMs } from './support/report.ts'
 
 const options = { quick: { type: 'boolean' }, only: { type: 'string' }, rounds: { type: 'string' } } as const
-const { only, rounds = quick ? 1 : 3 } = parseArgs({ options }).values
+const { only, rounds = 1 } = parseArgs({ options }).values
 const sizes = { largeMib: quick ? 4 : 512, smallCount: quick ? 20 : 3_000, transfers: 32, rounds: Number(rounds) }
 const RCLONE = join(CONDA_BIN, 'rclone')
 const PEER_SCRIPT = join(process.env['ROOST_PEERS'] ?? join(import.meta.dirname, '../../shared/peers'), 's3_stores.sh')

@@ -1,5 +1,5 @@
 import fc from 'fast-check'
-import { expect, test } from 'vitest'
+import { expect, test, vi } from 'vitest'
 import type { ReplyOf } from '../../../../xfs/protocol/index.ts'
 import { SEED, sweep } from '../../../support/seed.ts'
 import { CatalogFixture, foundIn, MIB, OTHER, STORE } from './catalog-fixture.ts'
@@ -202,4 +202,26 @@ test('parts that end within a chunk are not joined, and an abandoned upload is d
   })
   expect(usage).toEqual([MIB + 2, 0, 0])
   expect(bucket.catalog.rows.blocks.size).toBe(0)
+})
+
+test('a deleted key can be listed in a snapshot and copied back', () => {
+  const bucket = new BucketFixture()
+  bucket.put('a/b', 3)
+  bucket.execute({ type: 'make-snapshot', name: 'monday' })
+  bucket.execute({ type: 'delete-key', key: 'a/b' })
+  const key = '.snap/monday/a/b'
+  expect([bucket.list(), bucket.list({ prefix: '.snap/monday/' })]).toEqual([[], [key]])
+  bucket.put('a/b', 3, { source: { type: 'copy', key, version: bucket.open(key).entry.version } })
+  expect(bucket.open('a/b').extents).toEqual(dataOf(3).extents)
+})
+
+test('a page from the middle of a large directory reads only its own entries', () => {
+  const bucket = new BucketFixture()
+  const keys = Array.from({ length: 2_000 }, (_, at) => `many/${1_000 + at}`)
+  for (const key of keys) bucket.put(key)
+  expect(bucket.list()).toEqual(keys)
+  const reads = vi.spyOn(bucket.catalog.tree, 'inode')
+  const page = bucket.query({ type: 'keys', prefix: '', delimiter: '', after: 'many/1999', count: 5 })
+  expect(page).toMatchObject({ next: 'many/2004' })
+  expect(reads.mock.calls.length).toBeLessThan(50)
 })
