@@ -62,10 +62,10 @@ await withGrid(
   { plugins: { aem: { cores } } },
 )
 const samples = JSON.parse(report) as Record<'firstMs' | 'callMs' | 'map' | 'submit', number[]>
-const dask = values.beside === undefined ? undefined : (await daskRates(values.beside, callsCount)).noOp
 
 row('first call of a new pool', samples.firstMs, 'ms')
 row('one call, submit to result', samples.callMs, 'ms')
 row('separate submits', samples.submit, '/s')
+const dask = values.beside === undefined ? undefined : (await daskRates(values.beside, callsCount)).noOp
 if (dask !== undefined) row("Dask's map", [dask], '/s')
 row('map; the target is a ratio of at least 1', samples.map, '/s', dask)
