@@ -6,6 +6,7 @@ export const builtInPlugins: Readonly<Record<string, () => Promise<Plugin>>> = {
   aem: async () => (await import('../aem/index.ts')).plugin,
   xfs: async () => (await import('../xfs/index.ts')).plugin,
   monitor: async () => (await import('../monitor/index.ts')).plugin,
+  shared: async () => (await import('../sharing/index.ts')).plugin,
 }
 
 /** Runs a daemon in this process until it is stopped, and returns the exit status. */

@@ -43,6 +43,7 @@ const COMMAND_ENTRIES = [
   'aem/index.ts',
   'xfs/index.ts',
   'monitor/index.ts',
+  'sharing/index.ts',
   'aem/commands/index.ts',
   'aem/commands/launch/run.ts',
   'aem/commands/client/statement.ts',

@@ -38,8 +38,8 @@ const GROUPS: Readonly<Record<string, readonly string[]>> = {
     'attach',
   ],
   'Scheduling and accounting:': ['reserve', 'usage', 'history', 'forgive'],
-  'Services and events:': ['app', 'events', 'event'],
-  'Tools:': ['api', 'sdk', 'dev', 'sim', 'expr', 'job', 'completion'],
+  'Services and events:': ['app', 'topic', 'object', 'space', 'events', 'event'],
+  'Tools:': ['api', 'sdk', 'dev', 'sim', 'expr', 'job', 'tes', 'completion'],
 }
 
 /** Sorts the top-level commands into the sections of `roost --help`. */

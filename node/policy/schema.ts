@@ -41,7 +41,13 @@ action "app.publish", "app.connect" appliesTo { principal: Member, resource: App
 const GRID_SCHEMA = `${NODE_SCHEMA}
 
 entity Invitation { role: String, uses: Long, ttlSeconds: Long, labels: Set<String> };
-action "vo.invite" appliesTo { principal: Member, resource: Invitation };`
+action "vo.invite" appliesTo { principal: Member, resource: Invitation };
+
+entity Space { name: String };
+action "space.create", "object.read", "object.write" appliesTo { principal: Member, resource: Space };
+
+entity Topic { name: String, space: String };
+action "topic.publish", "topic.subscribe" appliesTo { principal: Member, resource: Topic };`
 
 /** The types, actions and attributes that the first release lacks. */
 const LATER_TERMS: ReadonlySet<string> = new Set(

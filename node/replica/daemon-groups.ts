@@ -238,7 +238,7 @@ export class DaemonGroups {
       await database.add(group, name.kind)
       const { storage } = await database.load(group)
       const learners = members.filter((peer) => peer !== network.self)
-      this.#replicas.create(group, { service: make(), storage }, { learners })
+      this.#replicas.create(group, { service: make(name.name), storage }, { learners })
     } finally {
       this.#opening.delete(group)
     }
@@ -314,7 +314,7 @@ export class DaemonGroups {
       if (this.#withheld.has(group)) return
       // The plugin may have stopped, or the group been rebuilt, in the meantime.
       if (this.recovery.hooksOf(group) === kind && this.recovery.mayOpen(group) && !this.#isStopped)
-        this.#replicas.open(group, { service: kind.make(), storage }, stored)
+        this.#replicas.open(group, { service: kind.make(splitGroupId(group).name), storage }, stored)
     } catch (thrown) {
       this.#parts.log.error({ group, error: asRoostError(thrown) }, 'failed to open a replica; will retry')
       this.#reopenLater(group)

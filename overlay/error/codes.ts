@@ -583,6 +583,36 @@ export const ERROR_CODES = {
     meaning: 'some files could not be copied, or an external server refused an upload or download',
     hint: 'check the remote path and your permissions on the server',
   },
+  SPACE_NOT_FOUND: {
+    exit: EXIT.notFound,
+    meaning: 'no space has this name',
+    hint: 'list the spaces with `roost space ls`, or create one with `roost space create NAME`',
+  },
+  SPACE_EXISTS: {
+    exit: EXIT.conflict,
+    meaning: 'a space with this name already exists',
+    hint: 'use it, or choose another name',
+  },
+  SPACE_FULL: {
+    exit: EXIT.conflict,
+    meaning: 'a space has too many objects, or the grid has too many spaces',
+    hint: 'remove objects, give them lifetimes, or use another space',
+  },
+  KEY_NOT_FOUND: {
+    exit: EXIT.notFound,
+    meaning: 'no shared object has this key',
+    hint: 'it may have expired; list the objects with `roost object ls`',
+  },
+  VERSION_MISMATCH: {
+    exit: EXIT.conflict,
+    meaning: 'a shared object does not have the expected version',
+    hint: 'nothing was changed; read the current version and try again',
+  },
+  HISTORY_TRIMMED: {
+    exit: EXIT.conflict,
+    meaning: 'a subscriber or watcher has missed entries that are no longer retained',
+    hint: 'read the current state again, or use `--after 0` to start with the oldest retained entry',
+  },
   ALERT_NOT_FOUND: {
     exit: EXIT.notFound,
     meaning: 'no such alert rule or silence exists',

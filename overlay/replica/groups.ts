@@ -22,7 +22,7 @@ export interface Groups {
    * if the kind is already registered. Kinds and names have 1 to 24 characters from `a-z`, `0-9` and `-`, and start and
    * end with a letter or digit.
    */
-  register(kind: string, make: () => AnyService, hooks?: GroupHooks): Promise<void>
+  register(kind: string, make: (name: string) => AnyService, hooks?: GroupHooks): Promise<void>
   /**
    * Creates a group with this node as its only voter. `members` become voters as they respond; they must have
    * registered the kind too. Returns the group's id once it has a leader and can be found. Throws `CONFLICT` if the

@@ -116,7 +116,7 @@ export class FileMachine {
       runtime,
       nodes,
       groups: {
-        register: (kind, make, hooks) => groups.register(kind, () => observeService(self, make()), hooks),
+        register: (kind, make, hooks) => groups.register(kind, (name) => observeService(self, make(name)), hooks),
         recovery: groups.recovery,
         create: (kind, name, options) => groups.create(kind, name, options),
         client: (kind, name, reply) => groups.client(kind, name, reply),

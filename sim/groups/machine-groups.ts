@@ -69,7 +69,7 @@ export class MachineGroups implements Groups {
     })
   }
 
-  async register(kind: string, make: () => AnyService, hooks?: GroupHooks): Promise<void> {
+  async register(kind: string, make: (name: string) => AnyService, hooks?: GroupHooks): Promise<void> {
     this.#kinds.set(kind, { ...hooks, make })
     for (const [id, { stored }] of this.#parts.disks) if (stored && kindOf(id) === kind) this.#open(id)
   }
@@ -174,7 +174,7 @@ export class MachineGroups implements Groups {
   }
 
   #partsOf(group: string): ReplicaParts {
-    const service = this.#kinds.get(kindOf(group))!.make()
+    const service = this.#kinds.get(kindOf(group))!.make(splitGroupId(group).name)
     this.#services.set(group, service)
     return { service, storage: this.#storageOf(group) }
   }

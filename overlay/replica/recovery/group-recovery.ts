@@ -10,7 +10,7 @@ import { ReleaseFence } from './release-fence.ts'
 import { ReplicaCopy, writeGeneration } from './replica-copy.ts'
 
 export interface GroupKind extends GroupHooks {
-  make(): AnyService
+  make(name: string): AnyService
 }
 
 /** A node's replicas and their storage, by group id. */
@@ -210,7 +210,7 @@ export class GroupRecovery implements RecoveryView {
     const kind = this.hooksOf(source)
     try {
       if (!kind) throw new RoostError('CONFLICT', `no running plugin can read group ${source}`)
-      const service = kind.make()
+      const service = kind.make(splitGroupId(source).name)
       const machine = await (await this.copyOf(source)).replay(service, () => host.env.sleep(0))
       await kind.inspector?.adapt?.(service)
       await writeGeneration(machine, (await host.load(successor)).storage, generation, host.env)

@@ -33,6 +33,7 @@ test('up --detach fails if a plugin does not start, and leaves the other plugins
     { name: 'xfs', state: 'running' },
     { name: 'aem', state: 'failed' },
     { name: 'monitor', state: 'running' },
+    { name: 'shared', state: 'running' },
   ])
 })
 

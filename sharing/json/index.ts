@@ -1,0 +1,1 @@
+export { parseExactJson } from './exact-json.ts'

@@ -1,0 +1,53 @@
+import {
+  closeSync,
+  existsSync,
+  fsyncSync,
+  mkdirSync,
+  openSync,
+  readdirSync,
+  readFileSync,
+  renameSync,
+  rmSync,
+  writeFileSync,
+} from 'node:fs'
+import { join } from 'node:path'
+import { registrationShape, SPACE_NAME, type Registration } from '../protocol/index.ts'
+
+/** This machine's records about the names of spaces, with one small file for each. */
+export class NameRecords {
+  readonly #directory: string
+
+  constructor(directory: string) {
+    this.#directory = directory
+    mkdirSync(directory, { recursive: true, mode: 0o700 })
+  }
+
+  names(): string[] {
+    return readdirSync(this.#directory).filter((name) => SPACE_NAME.test(name))
+  }
+
+  get(name: string): Registration {
+    const path = join(this.#directory, name)
+    if (!existsSync(path)) return { type: 'free' }
+    try {
+      return registrationShape(JSON.parse(readFileSync(path, 'utf8')), path)
+    } catch {
+      // A damaged record must not let a second group be created.
+      return { type: 'exists' }
+    }
+  }
+
+  set(name: string, record: Registration): void {
+    const [path, text] = [join(this.#directory, name), JSON.stringify(record)]
+    if (text === JSON.stringify(this.get(name))) return
+    if (record.type === 'free') return rmSync(path)
+    writeFileSync(`${path}.new`, text, { flush: true })
+    renameSync(`${path}.new`, path)
+    const directory = openSync(this.#directory, 'r')
+    try {
+      fsyncSync(directory)
+    } finally {
+      closeSync(directory)
+    }
+  }
+}
