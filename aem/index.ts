@@ -61,6 +61,7 @@ export const plugin: Plugin = {
       migrate: 'checkpoint a job and resume it on other nodes',
       restart: 'restart a job from a checkpoint',
       attach: 'manage a local process as a job',
+      tes: 'serve the GA4GH Task Execution Service API to workflow engines',
       forgive: 'show or clear the node blocklist',
       reserve: 'reserve nodes in advance',
       slurm: "use the grid through Slurm's commands",

@@ -6,6 +6,7 @@ import { registerReservations } from './reservations/index.ts'
 import { registerResults, resultActions } from './results/index.ts'
 import { registerSlurm } from './slurm/index.ts'
 import { registerStatus } from './status/index.ts'
+import { registerTes } from './tes/index.ts'
 
 export { submitFromDirectory } from './client/index.ts'
 
@@ -19,6 +20,7 @@ export const commands: CommandModule = {
     registerStatus(program, context)
     registerResults(program, context)
     registerInteractive(program, context)
+    registerTes(program, context)
     registerControl(program, context)
     registerReservations(program, context)
     registerSlurm(program, context)

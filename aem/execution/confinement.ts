@@ -3,6 +3,7 @@ import type { UnitGpu, UnitOrder } from '../protocol/index.ts'
 import type { Image } from './images/index.ts'
 import {
   guardPrefix,
+  isBelow,
   NOBODY,
   type IsolatedView,
   type Isolator,
@@ -49,9 +50,13 @@ export interface OwnerRules {
 /** Returns the prefix that runs a command with the given directories and a unit's confinement. */
 export function confinedPrefix(
   isolator: Isolator,
-  { hasNetwork, user, image, guard, shares }: Confinement,
+  { hasNetwork, user, image, guard, shares: offered }: Confinement,
   own: Omit<IsolatedView, 'hasNetwork' | 'user' | 'imageRoot'>,
 ): string[] {
+  // The job's own paths take precedence. Nothing may be mounted inside them unchecked.
+  const shares = offered?.filter(
+    ({ path }) => !own.binds?.some((bind) => isBelow(path, bind.path) || isBelow(bind.path, path)),
+  )
   const view = { ...own, hasNetwork, user, shares, imageRoot: image?.root, isRelayed: guard?.relay !== undefined }
   return [...(guard ? guardPrefix('unit', guard.relay) : []), ...isolator.wrap(view)]
 }

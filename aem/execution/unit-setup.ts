@@ -21,7 +21,7 @@ import {
   type FetchSaved,
   type SandboxSource,
 } from './staging/index.ts'
-import { packEnvironment, type IsolatedView } from './isolation/index.ts'
+import { packEnvironment, prepareOverlay, type IsolatedView } from './isolation/index.ts'
 import type { HostCapabilities } from './host-capabilities.ts'
 import { startShellShim, type StartedShim, type ShimOptions } from './shim/index.ts'
 import type { CoresOf, HostOf } from './peers.ts'
@@ -224,6 +224,8 @@ export class UnitSetup {
     const isolator = confinement && capabilities.isolator
     const [socket] = await Promise.all([this.#openSocket(unit), this.#makeCgroup(unit)])
     this.writePeerFiles(unit)
+    const overlay =
+      order.overlay && confinement?.image && prepareOverlay(order.overlay, confinement.image, viewOf(unit, cwd))
     if (confinement?.user) await directory.changeOwner(confinement.user)
     if (!confinement && order.checkpoint?.tool === undefined) linkShortTmp(directory)
     const env = unitEnvironment(order, {
@@ -251,7 +253,11 @@ export class UnitSetup {
       ...(order.mounts && !isolator && { wrapper: hostViewOf(directory, cwd) }),
       ...(isolator && {
         wrapper: [
-          ...confinedPrefix(isolator, confinement, { ...viewOf(unit, cwd), prefix: claimTerminalPrefix(order) }),
+          ...confinedPrefix(isolator, confinement, {
+            ...viewOf(unit, cwd),
+            ...overlay,
+            prefix: claimTerminalPrefix(order),
+          }),
           ...(confinement.image ? [] : unpack),
         ],
       }),

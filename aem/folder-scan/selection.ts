@@ -171,7 +171,7 @@ const PRIVATE_MARKERS: readonly (readonly string[])[] = [
 ]
 
 /** Recognises roost's directories by their contents, which also finds backups and those of development grids. */
-function isPrivate(directory: string): boolean {
+export function isPrivate(directory: string): boolean {
   const has = (name: string): boolean => existsSync(`${directory}/${name}`)
   return PRIVATE_MARKERS.some((names) => names.every(has)) || (directory.endsWith('/roost') && has('user.key'))
 }

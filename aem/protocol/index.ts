@@ -289,3 +289,4 @@ export {
 } from './why/index.ts'
 export { isTransient } from './worker/index.ts'
 export { JobPolicy, subjectOf, withOwnerOnlyNodes } from './policy/index.ts'
+export { OVERLAY_ROOT, overlayPathFault, type Overlay } from './jobspec/index.ts'

@@ -128,11 +128,11 @@ export class Destination {
   }
 
   /** Removes an input that a unit deleted, unless it differs from the one that the unit had. */
-  async remove(entry: ResultEntry): Promise<void> {
+  async remove(entry: ResultEntry, { isForced = false } = {}): Promise<void> {
     if (!fs.lstatSync(join(this.root, entry.name), OPTIONAL)) return
     const [name] = this.#candidates(entry.name)
     const local = name === entry.name ? await this.#inspect(name) : undefined
-    if (local && isUnchangedInput(local, entry)) fs.unlinkSync(join(this.root, entry.name))
+    if (local && (isForced || isUnchangedInput(local, entry))) fs.unlinkSync(join(this.root, entry.name))
   }
 
   /** Finds the name for a result, and moves `temporary` there if it is given. */

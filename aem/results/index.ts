@@ -17,6 +17,7 @@ export {
   cachesIn,
   FILES_PER_REQUEST_MAX,
   listResults,
+  listWithCaches,
   unitLabel,
   UNITS_PER_REQUEST_MAX,
   type FileRequest,

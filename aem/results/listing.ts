@@ -93,6 +93,17 @@ export async function listResults(
   return { entries, failures, unmatched: [...unmatched] }
 }
 
+/** Lists the results below a directory, including the contents of caches. */
+export async function listWithCaches(
+  source: ResultSource,
+  units: readonly ResultUnit[],
+  directory: string,
+): Promise<Listing> {
+  const listing = await listResults(source, units, { paths: [directory] })
+  const caches = listing.entries.flatMap(({ entry }) => (entry.type === 'cache' ? entry.name : []))
+  return caches.length === 0 ? listing : listResults(source, units, { paths: [directory, ...caches] })
+}
+
 /** Splits each group into batches of at most `size`, and handles a few batches at a time. */
 export async function inBatches<Item>(
   groups: Iterable<readonly Item[]>,

@@ -4,6 +4,8 @@ import { RoostError } from '../../../overlay/index.ts'
 export interface Image {
   readonly root: string
   readonly env: Readonly<Record<string, string>>
+  /** The image's working directory, unless it is the root. Only a job with `overlay` starts there. */
+  readonly workdir?: string | undefined
 }
 
 /** Creates an image error. The owner sees only the message, so `why` should include the fix. */

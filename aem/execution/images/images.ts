@@ -147,10 +147,10 @@ export class Images {
   async #readCached(key: string): Promise<Image | undefined> {
     const directory = join(this.#dependencies.root, key)
     try {
-      const { env } = await readRecord(directory)
+      const { env, workdir } = await readRecord(directory)
       const now = new Date()
       await utimes(join(directory, RECORD), now, now)
-      return { root: join(directory, 'root'), env }
+      return { root: join(directory, 'root'), env, workdir }
     } catch {
       return undefined
     }
@@ -174,14 +174,17 @@ export class Images {
       // An archive may contain a root file system, image layers or a bundle.
       const within = layers ? undefined : await readLayers(unpacked.root, name)
       if (within) unpacked = await unpack(within, { ...unpacking, workDirectory: join(workDirectory, 'layers') })
-      const { root = unpacked.root, env }: Partial<Image> & Pick<Image, 'env'> =
-        layers ?? within ?? (await readTree(unpacked.root, name))
+      const {
+        root = unpacked.root,
+        env,
+        workdir,
+      }: Partial<Image> & Pick<Image, 'env'> = layers ?? within ?? (await readTree(unpacked.root, name))
       const done = join(workDirectory, 'done')
       await mkdir(done)
       await rename(root, join(done, 'root'))
-      await writeFile(join(done, RECORD), JSON.stringify({ bytes: unpacked.bytes, env } satisfies ImageRecord))
+      await writeFile(join(done, RECORD), JSON.stringify({ bytes: unpacked.bytes, env, workdir } satisfies ImageRecord))
       await rename(done, join(cacheDirectory, key))
-      return { root: join(cacheDirectory, key, 'root'), env }
+      return { root: join(cacheDirectory, key, 'root'), env, workdir }
     } catch (thrown) {
       throw diskError(thrown, `image ${name} could not be unpacked`, 'UNIT_FAILED')
     } finally {
@@ -210,17 +213,16 @@ export class Images {
   }
 }
 
-function keyOf(hashes: readonly string[], { env, diffIds }: Partial<Layers>): string {
-  return hash('sha256', JSON.stringify([CACHE_VERSION, hashes, env, diffIds]))
+function keyOf(hashes: readonly string[], { env, diffIds, workdir }: Partial<Layers>): string {
+  return hash('sha256', JSON.stringify([CACHE_VERSION, hashes, env, diffIds, ...(workdir ? [workdir] : [])]))
 }
 
 function isOwnFile({ container, folder, inputs, remoteInputs = [] }: UnitOrder): boolean {
   return folder?.hasImage === true || [...inputs, ...remoteInputs].some(({ name }) => name === container)
 }
 
-interface ImageRecord {
+interface ImageRecord extends Omit<Image, 'root'> {
   readonly bytes: number
-  readonly env: Readonly<Record<string, string>>
 }
 
 async function readRecord(directory: string): Promise<ImageRecord> {

@@ -10,6 +10,7 @@ export interface Layers {
   /** The digest of each decompressed layer, as `sha256:HEX`, if the image's configuration lists them. */
   readonly diffIds?: readonly string[] | undefined
   readonly env: Image['env']
+  readonly workdir?: Image['workdir']
 }
 
 /** How deeply indexes may be nested. */
@@ -23,7 +24,7 @@ const layers = <Item extends z.ZodType>(item: Item): z.ZodArray<Item> => z.array
 const indexSchema = z.object({ manifests: z.array(descriptor) })
 const manifestSchema = z.object({ config: descriptor, layers: layers(descriptor) })
 export const configSchema = z.object({
-  config: z.object({ Env: z.array(z.string()).nullish() }).nullish(),
+  config: z.object({ Env: z.array(z.string()).nullish(), WorkingDir: z.string().nullish() }).nullish(),
   rootfs: z.object({ diff_ids: z.array(z.string().regex(/^sha(256|512):[0-9a-f]+$/)).nullish() }).nullish(),
 })
 const dockerSchema = z.tuple([z.object({ Config: z.string(), Layers: layers(z.string()) })])
@@ -146,7 +147,8 @@ export function settingsOf(
   const diffIds = rootfs?.diff_ids ?? undefined
   if (diffIds && diffIds.length !== layersCount)
     throw unusable(image, `it has ${layersCount} layers but ${diffIds.length} diff_ids; export the image again`)
-  return { diffIds, env: variablesOf(config?.Env) }
+  const workdir = config?.WorkingDir
+  return { diffIds, env: variablesOf(config?.Env), ...(workdir && workdir !== '/' && { workdir }) }
 }
 
 function pathOf({ digest }: z.infer<typeof descriptor>): string {

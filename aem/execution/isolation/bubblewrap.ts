@@ -52,13 +52,13 @@ export class Bubblewrap implements Isolator {
 
 /** Returns the arguments that mount a unit's private paths below `root`. */
 function ownEntries(
-  { work, tmp, peersDirectory, socketDirectory, environmentDirectory, shares = [] }: IsolatedView,
+  { work, tmp, peersDirectory, socketDirectory, environmentDirectory, shares = [], binds = [] }: IsolatedView,
   root: string,
 ): string[] {
   return [
     ...['--proc', `${root}/proc`, '--dev', `${root}/dev`, '--perms', '1777', '--tmpfs', `${root}/dev/shm`],
     ...['--bind', tmp, `${root}/tmp`, '--dir', `${root}/var`, '--symlink', '/tmp', `${root}/var/tmp`],
-    ...sharedEntries(shares, root),
+    ...sharedEntries([...binds.map((bind) => ({ ...bind, isWritable: true })), ...shares], root),
     ...[...above(`${root}${work}`), '--bind', work, `${root}${work}`],
     ...[peersDirectory, socketDirectory, environmentDirectory]
       .filter((path) => path !== undefined)

@@ -18,12 +18,16 @@ export interface EnterOptions {
   readonly isContainer: boolean
   readonly cwd: string
   readonly user: UnitUser | undefined
+  readonly stdio?: readonly string[]
   /** For entering a running unit: its namespace files, with the user namespace first. */
   readonly namespaces?: readonly string[]
 }
 
 /** Returns a command prefix that enters the unit and unpacks its environment (environment.ts). */
-export function enterCommand(perl: string, { isContainer, cwd, user, namespaces = [] }: EnterOptions): string[] {
+export function enterCommand(
+  perl: string,
+  { isContainer, cwd, user, namespaces = [], stdio = ['', '', ''] }: EnterOptions,
+): string[] {
   const numbers = [systemCall('prctl'), systemCall('setns')].map(String)
   const root = isContainer ? CONTAINER_ROOT : ''
   return [
@@ -36,5 +40,6 @@ export function enterCommand(perl: string, { isContainer, cwd, user, namespaces 
     cwd,
     user ? [user.uid, user.gid, ...(user.groups ?? [])].join(' ') : '',
     namespaces.join('\n'),
+    ...stdio,
   ]
 }

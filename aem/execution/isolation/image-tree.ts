@@ -38,7 +38,13 @@ export function imageTreeOf(root: string, view: IsolatedView): ImageTree {
     environmentDirectory,
   ]
   const directories = ['']
-  for (const { path } of [...(view.hostMounts ?? []), ...(view.shares ?? []), ...(view.volumes ?? [])]) own.push(path)
+  for (const { path } of [
+    ...(view.hostMounts ?? []),
+    ...(view.shares ?? []),
+    ...(view.volumes ?? []),
+    ...(view.binds ?? []),
+  ])
+    own.push(path)
   const entries: string[] = []
   const links: { path: string; target: string }[] = []
   for (const directory of directories)

@@ -14,3 +14,4 @@ export {
 export { CONTAINER_ROOT } from './enter-command.ts'
 export { guardPrefix, guardProblem, type Relay } from './guard.ts'
 export { servePortRegistry } from './port-registry.ts'
+export { prepareOverlay } from './overlay.ts'

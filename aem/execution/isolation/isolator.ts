@@ -33,6 +33,10 @@ export interface IsolatedView {
   readonly user: UnitUser | undefined
   /** The image directory to mount read-only as `/`. It is never modified. */
   readonly imageRoot: string | undefined
+  /** Parts of the sandbox that a container sees, writable, at other paths (overlay.ts). */
+  readonly binds?: readonly HostMount[]
+  /** The files in a container for standard input, output and error. An empty path leaves the stream as it is. */
+  readonly stdio?: readonly string[]
   /** The device files and drivers of the unit's GPUs. */
   readonly hostMounts?: readonly HostMount[]
 }

@@ -63,11 +63,13 @@ function hostSteps({ hostMounts = [], shares = [] }: IsolatedView, hidden: reado
  */
 function containerSteps(imageRoot: string, view: IsolatedView): string[] {
   const { entries, links, hostPaths } = imageTreeOf(imageRoot, view)
-  const own = ['/proc', '/dev', '/tmp', view.work, view.peersDirectory, view.socketDirectory, view.environmentDirectory]
+  const own = [view.work, view.peersDirectory, view.socketDirectory, view.environmentDirectory]
   return [
     ...entries.map((path) => ['bind', `${IMAGE_PATH}${path}`, path]),
     ...[...links, { path: '/var/tmp', target: '/tmp' }].map(({ path, target }) => ['link', target, path]),
-    ...[...hostPaths, ...own].filter((path) => path !== undefined).map((path) => ['bind', path, path]),
+    ...[...hostPaths, '/proc', '/dev', '/tmp'].map((path) => ['bind', path, path]),
+    ...(view.binds ?? []).map(({ source, path }) => ['bind', source, path]),
+    ...own.filter((path) => path !== undefined).map((path) => ['bind', path, path]),
     ...(view.hostMounts ?? []).filter(({ isDevice }) => !isDevice).map(({ path }) => ['bind', path, path]),
     ...(view.shares ?? []).map(({ path }) => ['bind', path, path]),
   ].flatMap(([kind, source, path]) => [kind!, source!, `${CONTAINER_ROOT}${path}`])

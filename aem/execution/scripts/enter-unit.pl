@@ -2,9 +2,10 @@
 # PID namespace, so it forks and leaves terminal signals to the child.
 #
 # Arguments: the numbers of prctl(2) and setns(2), new root, working directory, user id followed by group ids, namespace
-# files (one per line, the user namespace first), command. Root, ids and namespaces may be empty.
+# files (one per line, the user namespace first), files for the three standard streams, command. Root, ids, namespaces
+# and streams may be empty.
 
-my ($prctl, $setns, $root, $cwd, $ids, $spaces, @command) = @ARGV;
+my ($prctl, $setns, $root, $cwd, $ids, $spaces, $in, $out, $err, @command) = @ARGV;
 sub check { $_[0] or die "roost: cannot enter the unit: $_[1]: $!\n" }
 # EINVAL: already in that namespace.
 sub enter { check(syscall($setns, $_[0] + 0, 0) == 0 || $! == 22, "setns") }
@@ -42,6 +43,9 @@ if (my ($id, @groups) = split " ", $ids) {
 check(chdir $cwd, $cwd);
 check(syscall($prctl, 38, 1, 0, 0, 0) == 0, "PR_SET_NO_NEW_PRIVS");
 check(syscall($prctl, 47, 4, 0, 0, 0) == 0, "PR_CAP_AMBIENT_CLEAR_ALL");
+check(open(STDIN, "<", $in), $in) if $in;
+check(open(STDOUT, ">", $out), $out) if $out;
+check($err eq $out ? open(STDERR, ">&", STDOUT) : open(STDERR, ">", $err), $err) if $err;
 my %own;
 for (my $index = 0; defined $ENV{"ROOST_PASSED_$index"}; $index++) {
   my ($name, $value) = split /=/, $ENV{"ROOST_PASSED_$index"}, 2;

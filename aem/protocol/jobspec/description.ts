@@ -4,7 +4,7 @@ import type { ArrayDescription, Each } from './arrays/index.ts'
 import type { AttachedProcess } from './attached.ts'
 import type { CheckpointPlan } from './checkpoint-plan.ts'
 import type { Dependency } from './dependencies.ts'
-import type { EnvFrom, Interactive, Supervision } from './runtime/index.ts'
+import type { EnvFrom, Interactive, Supervision, Overlay } from './runtime/index.ts'
 import type { FolderFields, JobMount, RemoteFile, Transfers } from './staging/index.ts'
 import type { GpuRequest } from './gpus.ts'
 import type { Notify } from './notify.ts'
@@ -84,6 +84,7 @@ export interface JobDescription extends StartConditions, Supervision {
   readonly mounts?: readonly JobMount[]
   /** The working directory, relative to the sandbox. */
   readonly workdir?: string
+  readonly overlay?: Overlay
   /** How many times the job may be retried. */
   readonly retries: Retries
   /** Set if the program can resume from a saved sandbox. Otherwise each attempt starts with an empty one. */

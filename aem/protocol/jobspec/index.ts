@@ -136,3 +136,4 @@ export {
   type Interactive,
   type PortMapping,
 } from './runtime/index.ts'
+export { OVERLAY_ROOT, overlayPathFault, overlayShape, type Overlay } from './runtime/index.ts'

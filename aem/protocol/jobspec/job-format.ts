@@ -23,7 +23,7 @@ const DEPENDENCY_FIELDS = new Set(['job', 'on'])
 const DEPENDENCY_OUTCOMES = new Set(['done', 'failed', 'any'])
 
 /** The fields of a parsed description that format 3 adds. */
-const FORMAT_3_FIELDS = ['volumes', 'mounts']
+const FORMAT_3_FIELDS = ['volumes', 'mounts', 'overlay']
 
 /** The fields of a description that later formats give new kinds of value. */
 interface ExtendedFields {

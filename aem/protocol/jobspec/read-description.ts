@@ -23,6 +23,7 @@ import {
   isRegistryImage,
   parseImageReference,
   readInteractive,
+  readOverlay,
   readSecretNames,
   readSupervision,
 } from './runtime/index.ts'
@@ -117,6 +118,7 @@ export function readDescription(value: unknown): JobDescription {
     ...(array !== undefined && { array }),
     ...readArraySubset(job, array),
     ...readMounts(job, stage),
+    ...readOverlay(job),
     ...readEach(job),
     ...readInteractive(job),
     ...(after !== undefined && { after }),

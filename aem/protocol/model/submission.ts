@@ -170,6 +170,7 @@ export function orderOf(submission: Submission, owner: string, assignment: Assig
     ...(description.stage.results && { earlierJobs: description.stage.results, statement: assignment.statement }),
     outputs: description.stage.out,
     ...(loans && { loans }),
+    ...(description.overlay && { overlay: description.overlay }),
     ...(description.workdir !== undefined && { workdir: description.workdir }),
     controller,
     ...(replicas && { holders: replicas }),

@@ -34,6 +34,8 @@ import {
   loginsShape,
   mountsShape,
   type JobMount,
+  overlayShape,
+  type Overlay,
   itemsOrder,
   type ItemsOrder,
   NAME_CHARS_MAX,
@@ -134,6 +136,7 @@ export interface UnitOrder extends SupervisionOrder {
   readonly loans?: readonly KeyedVolumeGrant[]
   /** The working directory, relative to the sandbox. Default: the sandbox itself. */
   readonly workdir?: string
+  readonly overlay?: Overlay
   /** The origin: the node at which the job was submitted. */
   readonly controller: PeerId
   /** The job log replicas, which may become the controller. */
@@ -243,6 +246,7 @@ export const unitOrder: Shape<UnitOrder> = shape.record({
   logins: shape.optional(loginsShape),
   loans: shape.optional(shape.list(keyedVolumeGrantShape, VOLUMES_COUNT_MAX)),
   workdir: shape.optional(path),
+  overlay: shape.optional(overlayShape),
   controller: shape.peerId,
   holders: shape.optional(shape.list(shape.peerId, REPLICAS_COUNT_MAX)),
   isInterim: shape.optional(shape.boolean),

@@ -1,12 +1,13 @@
 import { setTimeout } from 'node:timers/promises'
 import { asRoostError, RoostError } from '../../../overlay/index.ts'
-import { earlierJobFor, type JobId, type UnitOrder } from '../../protocol/index.ts'
+import { earlierJobFor, OVERLAY_ROOT, type JobId, type UnitOrder } from '../../protocol/index.ts'
 import {
   cachesIn,
   Destination,
   download,
   isUnchangedInput,
   listResults,
+  listWithCaches,
   type ReplacePolicy,
   type ResultSource,
 } from '../../results/index.ts'
@@ -48,7 +49,9 @@ export async function inheritResults(
     const jobId = earlierJobFor(reference, order.array?.index)
     for (let tries = 1; ; tries++)
       try {
-        warnings.push(await apply(dependencies, sandbox, { jobId, submission, signal, caller: { via: 'process' } }))
+        warnings.push(
+          await apply(dependencies, order, sandbox, { jobId, submission, signal, caller: { via: 'process' } }),
+        )
         break
       } catch (thrown) {
         if (tries === TRIES_COUNT_MAX) throw cannotInherit(jobId, thrown)
@@ -58,7 +61,13 @@ export async function inheritResults(
   return warnings.flat()
 }
 
-async function apply({ plans, router }: Dependencies, sandbox: string, call: ResultCall): Promise<string[]> {
+/** With an overlay, the jobs are steps in one file system, so everything in it carries over, whatever its age. */
+async function apply(
+  { plans, router }: Dependencies,
+  { overlay }: UnitOrder,
+  sandbox: string,
+  call: ResultCall,
+): Promise<string[]> {
   const source: ResultSource = {
     list: (request) => router.list(request, call),
     async *read(request) {
@@ -67,13 +76,16 @@ async function apply({ plans, router }: Dependencies, sandbox: string, call: Res
   }
   const units = await plans.unitsOf(call.jobId, call.signal)
   const exited = units.filter(({ hasExited }) => hasExited)
-  const { entries, failures } = await listResults(source, exited, { hashes: true })
+  const { entries, failures } = await (overlay
+    ? listWithCaches(source, exited, OVERLAY_ROOT)
+    : listResults(source, exited, { hashes: true }))
   if (failures[0]) throw failures[0].error
   const destination = new Destination(sandbox, {
-    policy: LAST_WRITER_WINS,
+    policy: overlay ? { decide: () => 'replace' } : LAST_WRITER_WINS,
     suffix: `.roost-${call.jobId.slice(0, 10)}`,
   })
-  for (const { entry } of entries) if (entry.type === 'deleted') await destination.remove(entry)
+  for (const { entry } of entries)
+    if (entry.type === 'deleted') await destination.remove(entry, { isForced: Boolean(overlay) })
   const { placed, skipped } = await download(source, entries, destination, { keepsAllLinks: true })
   const failed = skipped.find(({ entry, error }) => error && entry.type !== 'skipped')
   if (failed) throw new RoostError('TRANSFER_FAILED', `${JSON.stringify(failed.entry.name)}: ${failed.reason}`)

@@ -27,7 +27,7 @@ import {
   type Started,
 } from './fixture.ts'
 import { isolators } from './isolators.ts'
-import { tarOf } from './layout.ts'
+import { tarOf, writeTree } from './layout.ts'
 import { makeMinimalRoot } from './minimal-root.ts'
 import { until } from './processes.ts'
 
@@ -85,6 +85,47 @@ describe.each(isolators.filter((one) => !one.containersProblem))('in a $name con
   ] as const)('reports the exit status of %j', async (command, exit) => {
     expect((await see(command)).exit).toEqual(exit)
   })
+
+  const overlaid = (overlay: object, fill: (rootfs: string) => void, command: string) => {
+    const started = start({ inheritResults: async (_, { work }) => fill(writeTree(join(work, 'rootfs'), {})) })
+    return [
+      started,
+      contained(command, { earlierJobs: [], overlay: { directories: [], files: [], ...overlay } }),
+    ] as const
+  }
+
+  test('sees its overlay merged into the image', async () => {
+    const [started, order] = overlaid(
+      {
+        directories: ['/var/lib'],
+        files: ['/etc/new'],
+        workdir: '/data',
+        stdin: '/data/in',
+        stdout: '/tmp/log',
+        stderr: '/tmp/log',
+      },
+      (rootfs) => writeTree(rootfs, { 'data/in': 'in\n', 'etc/tool': 'tool\n' }),
+      'cat - /etc/tool /etc/os-release; pwd >&2; ls /var/lib; echo new >/etc/new',
+    )
+    expect(await run(started, order)).toEqual({ kind: 'exited', code: 0 })
+    const read = (path: string): string =>
+      readFileSync(join(started.launcher.directoryOf(order.unitId).work, 'rootfs', path), 'utf8')
+    expect([read('tmp/log'), read('etc/new')]).toEqual(['in\ntool\nlittle\n/data\n', 'new\n'])
+  })
+
+  test.each([{}, { directories: ['/data/new'] }, { stdout: '/data/log' }])(
+    'does not start if its overlay %j leads through a link',
+    async (overlay) => {
+      const outside = temporaryDirectory()
+      const [started, order] = overlaid(
+        overlay,
+        (rootfs) => symlinkSync(outside, join(rootfs, 'data')),
+        'touch /data/x',
+      )
+      await expect(run(started, order)).rejects.toThrow('cannot provide')
+      expect(readdirSync(outside)).toEqual([])
+    },
+  )
 
   test('needs no shell', async () => {
     const root = makeMinimalRoot(join(offered, 'no-shell'))

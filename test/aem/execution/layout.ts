@@ -21,6 +21,7 @@ export function writeTree(directory: string, files: Readonly<Record<string, stri
 
 export interface LayoutOptions {
   readonly env?: readonly string[]
+  readonly workdir?: string
   readonly architecture?: string
   /** Default: gzip. */
   readonly compress?: (tar: Buffer) => Buffer
@@ -40,7 +41,7 @@ export function makeLayout(directory: string, layers: readonly string[], options
   const rootfs = { type: 'layers', diff_ids: tars.map((tar) => `sha256:${sha256(tar)}`) }
   const manifest = {
     schemaVersion: 2,
-    config: put('config.v1+json', json({ ...platform, config: { Env: env }, rootfs })),
+    config: put('config.v1+json', json({ ...platform, config: { Env: env, WorkingDir: options.workdir }, rootfs })),
     layers: tars.map((tar) => put('layer.v1.tar+gzip', compress(tar))),
   }
   const manifests = [{ ...put('manifest.v1+json', json(manifest)), platform }]

@@ -32,3 +32,4 @@ export {
   type SupervisionOrder,
 } from './supervision.ts'
 export { taskCountOf, TASKS_MAX, tasksPerNode, type Tasks } from './tasks.ts'
+export { OVERLAY_ROOT, overlayPathFault, overlayShape, readOverlay, type Overlay } from './overlay.ts'

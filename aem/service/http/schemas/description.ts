@@ -85,6 +85,7 @@ export const descriptionSchema = z
     graceMs: z.number().optional(),
     signal: z.object({ name: z.string(), beforeMs: z.number(), to: z.enum(['script', 'tasks']) }).optional(),
     workdir: z.string().optional(),
+    overlay: z.looseObject({ directories: z.array(z.string()), files: z.array(z.string()) }).optional(),
     after: z.array(z.object({ job: jobId, on: z.enum(DEPENDENCY_TYPES), delayMs: z.number().optional() })).optional(),
     afterMode: z.literal('any').optional(),
     singleton: z.literal(true).optional(),

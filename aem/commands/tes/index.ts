@@ -1,0 +1,1 @@
+export { registerTes } from './register.ts'

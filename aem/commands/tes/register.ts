@@ -1,0 +1,26 @@
+import type { Command } from 'commander'
+import type { CommandContext } from '../../../overlay/contract/index.ts'
+import type { ServeOptions } from './serve.ts'
+
+const EXAMPLES = '\nExamples:\n  roost tes serve\n  roost tes serve --allow ~/workflows --allow /data --port 8000'
+
+export function registerTes(program: Command, context: CommandContext): void {
+  program
+    .command('tes')
+    .description('serve the GA4GH Task Execution Service API to workflow engines')
+    .addHelpText('after', EXAMPLES)
+    .command('serve')
+    .description('accept TES 1.1 tasks and run them as your jobs, until interrupted')
+    .option(
+      '--allow <directory>',
+      'let tasks read and write local files below it (repeatable; default: the current directory)',
+      (value: string, earlier: string[] = []) => [...earlier, value],
+    )
+    .option('--port <port>', 'port to listen on; 0 picks a free one', '7680')
+    .option('--listen <address>', 'address to listen on; any but loopback needs TLS', '127.0.0.1')
+    .option('--tls-cert <file>', 'certificate chain in PEM')
+    .option('--tls-key <file>', 'private key in PEM')
+    .option('--state <directory>', "where to keep the tasks and the token (default: roost's state directory)")
+    .addHelpText('after', EXAMPLES)
+    .action(async (options: ServeOptions) => (await import('./serve.ts')).serveTes(context, options))
+}
