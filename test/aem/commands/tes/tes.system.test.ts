@@ -126,7 +126,10 @@ describe.runIf(hasRegistry && isolators.some((one) => !one.containersProblem))('
     expect([read('new/stdout'), read('out/link/.hidden'), uploaded]).toEqual([stdout, 'hidden\n', 'top\n'])
     expect(readdirSync(at('out'))).toEqual(['1.csv', '2.csv', 'empty', 'link'])
     expect((await machine.run('fs', 'cat', 'home:/x/y/2.csv')).stdout).toBe('2\n')
-    expect(task.logs[0].logs).toMatchObject([{ exit_code: 3 }, { exit_code: 0, stdout, stderr: expect.stringMatching(/^roost: pulled .*\na\ntree\nweb\n$/) }])
+    expect(task.logs[0].logs).toMatchObject([
+      { exit_code: 3 },
+      { exit_code: 0, stdout, stderr: expect.stringMatching(/^roost: pulled .*\na\ntree\nweb\n$/) },
+    ])
     expect(task.logs[0].outputs).toContainEqual({ url: 'roost://home/x/y/1.csv', path: '/out/1.csv', size_bytes: '2' })
     expect(task.logs[0].system_logs[0]).toContain('VmSize')
     expect(task.resources.backend_parameters).toEqual({ TIME: '1h' })
