@@ -261,6 +261,11 @@ export {
   type Tasks,
   type JobFields,
   type GpuRequest,
+  CORES_MAX,
+  EXIT_CODE_MAX,
+  NAME_CHARS_MAX,
+  PROCESSES_MAX,
+  RETRIES_COUNT_MAX,
 } from './jobspec/index.ts'
 export {
   CONTROLLERS_ASKED_MAX,

@@ -25,7 +25,7 @@ const OMITTED = /^\/(?:console|aem\/(?:folders|units|result-backups))(?:\/|$)/
 /** The actions that are signed in a header, which leaves a route's body as it is. */
 const HEADER_ACTIONS: ReadonlySet<string> = new Set(['fs.use', 'job.read', 'vo.audit'])
 /** Matches a sentence that tells the caller how to sign. */
-const ABOUT_SIGNING = /CBOR|who signed|Without the header|^Sign for|must also have used/
+const ABOUT_SIGNING = /CBOR|(?:who|one|a) signed|Without the header|^Sign for|must also have used/
 const FAILURE = {
   description: 'An error',
   content: { 'application/json': { schema: { $ref: '#/components/schemas/Error' } } },

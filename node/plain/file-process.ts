@@ -3,7 +3,7 @@ import { join } from 'node:path'
 import { Mutex } from '../../overlay/index.ts'
 import { API_LOG_NAME, API_SOCKET_NAME, socketFetch, startHelper } from '../client/index.ts'
 
-/** How long the process stays after its last request. Starting it takes some hundred milliseconds. */
+/** How long the process stays after its last request. A shorter time frees its memory sooner, but more requests wait for it to start. */
 const IDLE_MS = 60_000
 
 /**

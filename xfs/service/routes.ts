@@ -162,6 +162,13 @@ const routes = {
 }
 
 const filePath = '/files/{volume}/{path}'
+const optionalTexts = (...names: readonly string[]): z.ZodObject =>
+  z.object(Object.fromEntries(names.map((name) => [name, z.string().optional()])))
+const conditions = optionalTexts('If-Match', 'If-None-Match', 'If-Unmodified-Since')
+const readHeaders = conditions.extend(optionalTexts('If-Modified-Since', 'If-Range', 'Range').shape)
+const writeHeaders = conditions.extend(optionalTexts('Content-MD5', 'Content-Range').shape)
+const partQuery = optionalTexts('mode')
+const putQuery = partQuery.extend({ modifiedMs: z.int().optional(), sizeBytes: z.int().optional() })
 const fileParams = z.object({
   volume: z.string(),
   path: z.string().openapi({ description: 'The path within the volume. Slashes need no encoding.' }),
@@ -194,15 +201,15 @@ export function fileRoutes({ files, parts, members }: FileRouteDependencies) {
     path: filePath,
     summary: 'Read a file or a `Range` of it; the `ETag` changes whenever the contents do',
     description: SIGNED,
-    request: { params: fileParams },
-    responses: { 200: { description: 'The contents of the file', content: bytes }, ...failure },
+    request: { params: fileParams, headers: readHeaders },
+    responses: { 200: { description: 'The contents of the file', content: bytes }, 206: { description: 'The requested range', content: bytes }, ...failure },
   })
   app.openAPIRegistry.registerPath({
     method: 'put',
     path: filePath,
     summary: 'Atomically create or replace a file of any size',
     description: `${SIGNED} \`If-Match\` requires the file to have an \`ETag\`, and \`If-None-Match: *\` requires that it does not exist. The other preconditions of RFC 9110 and \`Content-MD5\` are checked too. The query parameter \`mode\` sets the mode of a new file, \`modifiedMs\` sets the modification time, and \`sizeBytes\` announces the size of a chunked upload.`,
-    request: { params: fileParams, body: { content: bytes } },
+    request: { params: fileParams, query: putQuery, headers: writeHeaders, body: { content: bytes } },
     responses: json(entrySchema, 'The data has reached the write quorum'),
   })
   app.openAPIRegistry.registerPath({
@@ -210,7 +217,7 @@ export function fileRoutes({ files, parts, members }: FileRouteDependencies) {
     path: filePath,
     summary: 'Atomically overwrite the range given by `Content-Range: bytes FIRST-LAST/*`',
     description: `${SIGNED} \`If-Match\` and \`mode\` work as for \`PUT\`. A \`PUT\` with \`Content-Range\` is equivalent. Any gap after the end of the file is filled with zeros.`,
-    request: { params: fileParams, body: { content: bytes } },
+    request: { params: fileParams, query: partQuery, headers: writeHeaders, body: { content: bytes } },
     responses: json(entrySchema, 'The data has reached the write quorum'),
   })
   app.openAPIRegistry.registerPath({
@@ -218,7 +225,7 @@ export function fileRoutes({ files, parts, members }: FileRouteDependencies) {
     path: filePath,
     summary: 'Atomically append to a file',
     description: `${SIGNED} The file is created if it does not exist.`,
-    request: { params: fileParams, body: { content: bytes } },
+    request: { params: fileParams, query: partQuery, headers: writeHeaders, body: { content: bytes } },
     responses: json(entrySchema, 'The data has reached the write quorum'),
   })
   app.openAPIRegistry.registerPath({
@@ -226,7 +233,7 @@ export function fileRoutes({ files, parts, members }: FileRouteDependencies) {
     path: filePath,
     summary: 'Remove a file, a symbolic link or an empty directory',
     description: `${SIGNED} Preconditions work as for \`PUT\`.`,
-    request: { params: fileParams },
+    request: { params: fileParams, headers: conditions },
     responses: { 204: { description: 'The name has been removed' }, ...failure },
   })
   const locationOf = (context: Context<RouteBindings>): FileLocation => {

@@ -1,5 +1,6 @@
 import { z } from '@hono/zod-openapi'
 import type { PlainRoutes } from '../../../overlay/contract/index.ts'
+import { jobFileSchema } from '../../description/schema/index.ts'
 import { JOB_ACTIONS, type JobAction } from '../../protocol/index.ts'
 import { jobListQuerySchema, jobListSchema, jobSchema, whySchema } from '../../service/http/index.ts'
 import { findJob, readingHeaders, requestJson, sendJobAction, showJob } from '../client/index.ts'
@@ -28,7 +29,11 @@ export function plainRoutes(): PlainRoutes {
       async ({ client, id, body }) => sendJobAction(client, action, { ...body, id: (await findJob(client, id)).id }),
     )
   }
-  return router
+  const describe: PlainRoutes['describe'] = () => {
+    const { paths, schemas: named } = router.describe()
+    return { paths, schemas: { ...named, JobFile: { ...z.toJSONSchema(jobFileSchema), $schema: undefined } } }
+  }
+  return { app: router.app, describe }
 }
 
 function addJobRoutes(router: PlainRouter): void {

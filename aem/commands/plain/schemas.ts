@@ -27,7 +27,8 @@ const inlineFile = z
 
 export const submitSchema = z
   .strictObject({
-    job: z.record(text, z.unknown(), 'expected the fields of a job file, such as { "run": "hostname" }'),
+    // The job parser validates it, with better messages than a schema's. `plainRoutes` describes its fields.
+    job: z.record(text, z.unknown(), 'expected the fields of a job file, such as { "run": "hostname" }').openapi('JobFile'),
     directory: absolutePath.optional().openapi({
       description: 'The local folder for `stage.here`, and the base of `stage.in`, `each` and `env-from`.',
     }),

@@ -9,6 +9,9 @@ import { ReplyStream } from './reply-stream.ts'
 import type { TunnelRequest } from './schemas.ts'
 import { ownJob, waitFor } from './wait.ts'
 
+/** How long connections stay open after the job has ended. */
+const LINGER_MS = 5_000
+
 /** Forwards a port on loopback to a unit, until the job ends or the caller disconnects. */
 export async function openTunnel(
   client: CommandContext,
@@ -45,6 +48,3 @@ export async function openTunnel(
   )
   return reply.response('application/x-ndjson')
 }
-
-/** How long connections stay open after the job has ended. */
-const LINGER_MS = 5_000

@@ -45,6 +45,7 @@ export {
   RUN_CHARS_MAX,
   STAGE_COUNT_MAX,
   TIME_LIMIT_MS_MAX,
+  PROCESSES_MAX,
 } from './limits.ts'
 export {
   CHECKPOINTERS_ATTRIBUTE,
@@ -101,7 +102,7 @@ export {
 export { gpuExpressions, gpuRequest, GPUS_MAX, gpusText, isSuitableGpu, type GpuRequest } from './gpus.ts'
 export { JOB_FORMAT, JOB_FORMAT_ATTRIBUTE, jobFormatOf, needsFormat2 } from './job-format.ts'
 export type { Notify } from './notify.ts'
-export { NODE_LOSS_CHOICES, RETRIES_COUNT_MAX, RETRIES_DEFAULT, type RetryCounts } from './retry.ts'
+export { EXIT_CODE_MAX, NODE_LOSS_CHOICES, RETRIES_COUNT_MAX, RETRIES_DEFAULT, type RetryCounts } from './retry.ts'
 export { spanFault, spanOf, spanShape, timesText, type Span } from './span.ts'
 export {
   splitFilePattern,

@@ -1,0 +1,1 @@
+export { jobFileSchema } from './job-file.ts'
