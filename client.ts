@@ -1,5 +1,6 @@
 import { hc } from 'hono/client'
-import { loadSubmitJob, type Job, type JobApp, type JobAction } from './aem/index.ts'
+import { loadSubmitJob, type Job, type JobApp, type JobAction, type JobList } from './aem/index.ts'
+import { Api, JobHandle, Objects, plainFetch, run, Topic, type RunOptions } from './client/index.ts'
 import { loadSqlClient, type SqlClient, loadMetricClient, type MetricClient } from './monitor/index.ts'
 import { loadFileClient, type FileApp, type FileBytes } from './xfs/index.ts'
 import {
@@ -17,11 +18,13 @@ import {
   type FindQuery,
 } from './node/client/index.ts'
 import { loadSettings, selectContext } from './node/config/index.ts'
-import type { CoreRoutes } from './node/surface/index.ts'
+import type { CoreRoutes, FindReply, FoundNode } from './node/surface/index.ts'
 import type { Fetch, SignedStatement } from './overlay/contract/index.ts'
 import type { Plain } from './overlay/index.ts'
 
 export { RoostError } from './overlay/index.ts'
+export type { Job } from './aem/index.ts'
+export type { JobHandle, JobTunnel, LogOptions, ObjectChange, Objects, RunOptions, SharedObject, Subscription, Topic, TopicMessage, Transaction, WaitOptions } from './client/index.ts'
 export type { FindEvent, FindQuery, WatchEvent } from './node/client/index.ts'
 export type { SqlResult, MetricEvent, MetricHistory } from './monitor/index.ts'
 export type { SignedStatement } from './overlay/contract/index.ts'
@@ -49,6 +52,20 @@ export interface RoostClient extends FileBytes {
   /** The file routes. Requests are signed with the user's key. */
   readonly files: ReturnType<typeof hc<FileApp>>
   readonly metrics: MetricClient
+  /** Submits a shell command, or a program and its arguments. Resolves once the job is stored. */
+  run(command: string | readonly string[], options?: RunOptions): Promise<JobHandle>
+  /** Finds a job by its id, a prefix of it or its number. */
+  job(id: string | number): Promise<JobHandle>
+  /** Lists unfinished jobs, or `all`, newest first. Check `unreached` and `isWhole` for what may be missing. */
+  listJobs(options?: { readonly all?: boolean; readonly labels?: Readonly<Record<string, string>> }): Promise<JobList>
+  topic<Data = unknown>(name: string, options?: { readonly space?: string }): Topic<Data>
+  /** The shared objects of the space `default`. */
+  readonly objects: Objects
+  objectsIn(space: string): Objects
+  /** Calls a route of the plain API, such as `/xfs/files/home/a.csv`. Inside a job, it uses the job's socket. */
+  api(path: string, init?: RequestInit): Promise<Response>
+  /** Returns the nodes that match an expression, best `rank` first. Default `count`: 1,000. */
+  find(where: string, options?: { readonly rank?: string; readonly count?: number }): Promise<FoundNode[]>
   /**
    * Searches for nodes and yields each as it responds. The last item has type `end`. Leaving the loop cancels the
    * search.
@@ -73,7 +90,7 @@ export interface RoostClient extends FileBytes {
       readonly yes?: boolean
       readonly secrets?: Readonly<Record<string, string>>
     },
-  ): Promise<{ readonly id: string }>
+  ): Promise<JobHandle>
   /**
    * Signs and sends a job action, such as `wish('resize', id, { change: 2 })`, and returns the updated job. `id` must
    * be the full id. `GET /openapi.json` lists each action's parameters.
@@ -92,12 +109,15 @@ export async function connect(options: ConnectOptions = {}): Promise<RoostClient
   const selected = selectContext({ data: options.dataDir, context: options.context }, process.env)
   const settings = await loadSettings({ context: selected, flags: {}, env: process.env, pluginNames: [] })
   const { dataDir = settings.dataDir, userDir = settings.userDir, signal = new AbortController().signal } = options
-  const request = await fetchFor(dataDir, {
-    userDir,
-    env: process.env,
-    signal,
-    unreachableHint: 'start it: `roost up`',
-  })
+  const connection = { userDir, env: process.env, signal, unreachableHint: 'start it: `roost up`' }
+  const request = await fetchFor(dataDir, connection)
+  const orInJob = (own: Fetch): Fetch => (options.dataDir || options.context ? own : jobFetch(process.env, signal, own))
+  const plain = plainFetch(dataDir, connection)
+  const [api, sharedApi] = [new Api(plain, signal), new Api(orInJob(plain), signal)]
+  const find = (query: FindQuery | string, more?: object): unknown =>
+    typeof query === 'string'
+      ? api.json<FindReply>('/find', { body: { where: query, count: 1_000, ...more } }).then(({ nodes }) => nodes)
+      : findStream(fetch, query, more)
   const fetch: Fetch = async (input, init) => nativeResponse(await request(input, init))
   const sign: RoostClient['sign'] = (action, body) => signAsUser(userDir, fetch, { action, body })
   const signed = async (action: string, body: Plain): Promise<Uint8Array<ArrayBuffer>> => {
@@ -113,19 +133,31 @@ export async function connect(options: ConnectOptions = {}): Promise<RoostClient
     core,
     sql: (await loadSqlClient())(
       fetch,
-      options.dataDir || options.context ? fetch : jobFetch(process.env, signal, fetch),
+      orInJob(fetch),
     ),
     jobs: hc<JobApp>('http://roost/aem', { fetch }),
     files: hc<FileApp>('http://roost/xfs', { fetch: signingFetch }),
     metrics: (await loadMetricClient())(fetch),
-    find: (query, findOptions) => findStream(fetch, query, findOptions),
+    run: (command, runOptions) => run(api, command, runOptions),
+    job: async (id) => new JobHandle(api, (await new JobHandle(api, String(id)).status()).id),
+    listJobs({ all, labels = {} } = {}) {
+      const pairs = Object.entries(labels).map(([name, value]) => `${name}=${encodeURIComponent(value)}`)
+      return api.json('/jobs', { query: { all, label: pairs.join(',') || undefined } })
+    },
+    topic: (name, { space = 'default' } = {}) => new Topic(sharedApi, name, space),
+    objects: new Objects(sharedApi, 'default'),
+    objectsIn: (space) => new Objects(sharedApi, space),
+    api: async (path, init) => nativeResponse(await orInJob(plain)(`/v1${path}`, init)),
+    find: find as RoostClient['find'],
     watch: (query, watchOptions) => watchStream(fetch, query, watchOptions),
     submit: async (description, { directory, yes, volumes, secrets } = {}) => {
       const submitJob = await loadSubmitJob()
       let chosen: Promise<string> | undefined
       const submitNode = (): Promise<string> =>
         (chosen ??= fetchStatus(fetch).then((status) => fetchSubmitNode(fetch, status)))
-      return submitJob({ ...context, submitNode }, { raw: description, directory, yes, volumes, secrets })
+      const reply = await submitJob({ ...context, submitNode }, { raw: description, directory, yes, volumes, secrets })
+      // The first release returned the reply, so the handle has its fields.
+      return Object.assign(new JobHandle(api, reply.id, { warnings: reply.lacks?.split('\n') ?? [] }), reply)
     },
     wish: async (what, id, more = {}) => {
       const body = await signed(`job.${what}`, { jobId: id, ...more })

@@ -80,4 +80,4 @@ export async function loadSubmitJob(): Promise<typeof submitFromDirectory> {
 
 export type { DownloadReply, DownloadRequest, JobFiles, SubmitReply } from './commands/plain/index.ts'
 export type { Job, JobApp, JobList, Why } from './service/index.ts'
-export type { JobAction } from './protocol/index.ts'
+export type { JobAction, JobEvent } from './protocol/index.ts'

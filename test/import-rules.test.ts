@@ -48,6 +48,7 @@ describe('the linter reports an error when', () => {
     'a subfolder of aem/protocol imports a driver': ['aem/protocol/a/a.ts', use('x', '../../execution/index.ts')],
     'aem/protocol uses the process global': ['aem/protocol/a.ts', 'export const id = process.pid\n'],
     'aem imports node': ['aem/service/a.ts', use('x', '../../node/host/index.ts')],
+    'the client library imports the daemon': ['client/a.ts', use('x', '../node/daemon/index.ts')],
     'http imports a plugin': ['http/a.ts', use('x', '../xfs/index.ts')],
     'overlay imports http': ['overlay/env/http.ts', use('x', '../../http/index.ts')],
     'aem imports xfs': ['aem/service/a.ts', use('x', '../../xfs/index.ts')],
