@@ -278,7 +278,7 @@ export function createProgram(session: Session): Command {
     .command('sdk')
     .description('print the path of a library for your programs, to install it from')
     .addHelpText('after', examples('sdk python'))
-    .argument('<language>', 'python: a wheel for `pip install`')
+    .argument('<language>', 'python: a wheel for `pip install`; cpp or java: a source directory')
     .action(lazily(actions.sdk))
   program
     .command('completion')

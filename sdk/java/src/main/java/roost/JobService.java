@@ -1,0 +1,38 @@
+package roost;
+
+import java.util.List;
+
+/** Creates and finds jobs. */
+public final class JobService {
+  private final Session session;
+
+  public JobService(Session session) {
+    this.session = session;
+  }
+
+  /** Returns a new job, which {@link Job#run} submits. Later changes to the description do not affect it. */
+  public Job createJob(JobDescription description) {
+    return new Job(session, null, description.toRequest());
+  }
+
+  /** Submits a shell command, to any machine or to one of those named. */
+  public Job runJob(String commandLine, String... hosts) {
+    Job job = createJob(new JobDescription("/bin/sh", "-c", commandLine).candidateHosts(hosts));
+    job.run();
+    return job;
+  }
+
+  /** Finds a job by its id, a prefix of it or its number. */
+  public Job getJob(String id) {
+    return new Job(session, session.get("/jobs/" + Session.escape(id)).get("id").asString(), null);
+  }
+
+  /** Returns the ids of the grid's unfinished jobs, newest first. */
+  public List<String> list() {
+    Json reply = session.get("/jobs?limit=20000");
+    if (!reply.get("isWhole").asBoolean() || !reply.get("unreached").asList().isEmpty()) {
+      Session.warn(Json.of(List.of("the job list may be incomplete")));
+    }
+    return reply.get("jobs").column("id");
+  }
+}

@@ -1,0 +1,73 @@
+// Checks what the tour does not. After it has printed a line, the test restarts the daemon and releases the job argv[1].
+
+#undef NDEBUG
+#include <cassert>
+#include <iostream>
+#include <roost/roost.hpp>
+#include <sstream>
+
+namespace fs = roost::filesystem;
+using roost::error;
+
+static bool fails(error kind, const std::function<void()>& work) {
+  try {
+    work();
+    return false;
+  } catch (const roost::exception& failure) {
+    std::cerr << failure.what() << '\n';
+    return failure.get_error() == kind;
+  }
+}
+
+int main(int, char** argv) {
+  const roost::session grid;
+  const roost::job::service jobs(grid);
+  assert(fails(error::NoSuccess, [] { roost::session({"./no.sock", "", ""}).call("GET", "/status"); }));
+  assert(fails(error::DoesNotExist, [&] { jobs.get_job("zzzz"); }));
+  assert(fails(error::BadParameter, [&] { jobs.run_job("\xff"); }));
+  assert(fails(error::DoesNotExist, [&] { fs::file(grid, "java:/missing"); }));
+
+  std::string bytes;
+  for (int at = 0; at < 3'000'000; ++at) bytes += static_cast<char>(at % 251);
+  fs::file large(grid, "roost://java/c++ ü?#%", fs::Create | fs::Read);
+  std::stringstream in(bytes), out;
+  large.write_all(in);
+  large.read_all(out);
+  assert(out.str() == bytes);
+  large.seek(-2, fs::seek_mode::End);
+  assert(large.read(SIZE_MAX) == bytes.substr(bytes.size() - 2));
+  assert(fails(error::AlreadyExists, [&] { fs::file(grid, large.get_url(), fs::Create | fs::Exclusive); }));
+  assert(fs::file(grid, large.get_url(), fs::Create | fs::Truncate).get_size() == 0);
+  large.remove();
+  assert(!large.exists());
+
+  roost::job::description what;
+  what.executable = "sh";
+  what.arguments = {"-c", "echo $A$B > c.txt"};
+  what.environment["A"] = "a";
+  what.secrets["B"] = "b";
+  what.total_physical_memory = 64;
+  what.output_files = {"c.txt"};
+  auto job = jobs.create_job(what);
+  assert(fails(error::IncorrectState, [&] { job.wait(); }));
+  job.run();
+  assert(job.wait() && job.read_file("c.txt") == "ab\n" && job.download("results").size() == 1);
+
+  const roost::objects shared(grid);
+  int attempts = 0;
+  shared.transact([&](roost::transaction& change) {
+    change.put("c++", change.get("c++", 0).get<int>() + 1);
+    if (++attempts == 1) shared.put("c++", 10);
+  });
+  assert(shared.get("c++")->value == 11 && !shared.list().empty());
+
+  const roost::topic topic(grid, "c++");
+  auto messages = topic.subscribe();
+  assert(!messages.next(0));
+  topic.publish({"a", 1});
+  const auto held = jobs.get_job(argv[1]);
+  std::cout << "ready" << std::endl;
+  assert(held.wait());
+  topic.publish(nullptr);
+  assert(messages.next()->at("data").dump() == R"(["a",1])" && messages.next()->at("data").is_null());
+}
