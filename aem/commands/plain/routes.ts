@@ -3,7 +3,8 @@ import type { PlainRoutes } from '../../../overlay/contract/index.ts'
 import { jobFileSchema } from '../../description/schema/index.ts'
 import { JOB_ACTIONS, type JobAction } from '../../protocol/index.ts'
 import { jobListQuerySchema, jobListSchema, jobSchema, whySchema } from '../../service/http/index.ts'
-import { findJob, readingHeaders, requestJson, sendJobAction, showJob } from '../client/index.ts'
+import { findJob, readingHeaders, requestJson, showJob } from '../client/index.ts'
+import { act } from './actions.ts'
 import { download, listFiles, readFile } from './files.ts'
 import { streamLogs } from './logs.ts'
 import { PlainRouter } from './router.ts'
@@ -26,7 +27,7 @@ export function plainRoutes(): PlainRoutes {
       'post',
       `/jobs/{id}/${action}`,
       { operationId, summary, description, body: schemas.ACTION_BODIES[action], reply: jobSchema },
-      async ({ client, id, body }) => sendJobAction(client, action, { ...body, id: (await findJob(client, id)).id }),
+      ({ client, id, body }) => act(client, action, id, body),
     )
   }
   const describe: PlainRoutes['describe'] = () => {

@@ -54,6 +54,9 @@ function fieldsOf({ job, files = {}, volumes = [], items }: SubmitRequest): JobF
     throw new RoostError('USAGE', `files: ${JSON.stringify(odd)} is not a path inside the sandbox`, {
       hint: 'use a relative path without `.` or `..`, such as data/a.csv',
     })
+  // Merging would replace it instead of reporting it.
+  if (typeof (job['stage'] ?? {}) !== 'object' || Array.isArray(job['stage']))
+    throw malformedJob(['stage'], 'expected a mapping')
   const fields = { ...(items && { each: { lines: '-' } }), ...job } as JobFields
   return mergeFields(fields, {
     ...(names.length > 0 && { stage: { in: names } }),

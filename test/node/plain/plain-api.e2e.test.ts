@@ -72,6 +72,7 @@ describe('curl', () => {
     [{ job: { run: 'true', stage: { in: ['a'] } }, directory: machine.home }, 'does not exist'],
     [{ job: { run: 'true' }, files: { '../a': { text: '' } } }, 'inside the sandbox'],
     [{ job: { run: 'true' }, files: { a: { base64: 'not base64!' } } }, 'invalid base64'],
+    [{ job: { run: 'true', stage: 'here' }, files: { a: { text: '' } } }, 'stage: expected a mapping'],
     [{ job: { run: 'true', secrets: ['DAEMON_ONLY'] } }, 'give the value of DAEMON_ONLY'],
     [{ job: { run: 'true', volumes: ['home:/a'] } }, 'only the name of a volume'],
   ])('is told what is wrong with submission %#', async (request, message) => {
@@ -189,6 +190,8 @@ describe('the TypeScript client', () => {
       ),
     )
     await expect(job.wait({ timeoutMs: 10 })).rejects.toMatchObject({ code: 'CALL_TIMEOUT' })
+    await job.signal('SIGCONT')
+    await expect(job.resize(-1)).rejects.toMatchObject({ code: 'USAGE' })
     await job.cancel()
     await expect(job.wait()).rejects.toMatchObject({ code: 'UNIT_FAILED', data: { job: { state: 'cancelled' } } })
   })
