@@ -3,10 +3,15 @@ import type { RouteAccess } from '../../overlay/index.ts'
 import { PLAIN_PREFIX } from '../surface/index.ts'
 import { SIGNED_BODIES } from './signed-bodies.ts'
 
+interface Parameter {
+  readonly name: string
+  readonly schema?: { readonly type?: unknown; readonly default?: unknown }
+}
+
 interface Operation {
   readonly operationId?: string
   readonly description?: string | undefined
-  readonly parameters?: readonly { readonly name: string }[] | undefined
+  readonly parameters?: readonly Parameter[] | undefined
   readonly responses?: object
   readonly 'x-roost-access'?: RouteAccess
 }
@@ -21,7 +26,7 @@ export interface OpenApiDocument {
 }
 
 /** Routes that only roost's own clients need, or that `/jobs` replaces. */
-const OMITTED = /^\/(?:console|aem\/(?:folders|units|result-backups))(?:\/|$)/
+const OMITTED = /^\/(?:console|aem\/(?:folders|units|result-backups)|xfs\/volumes\/\{volume\}\/mount)(?:\/|$)/
 /** The actions that are signed in a header, which leaves a route's body as it is. */
 const HEADER_ACTIONS: ReadonlySet<string> = new Set(['fs.use', 'job.read', 'vo.audit'])
 /** Matches a sentence that tells the caller how to sign. */
@@ -66,10 +71,16 @@ function plainOperation(method: string, path: string, operation: Operation): obj
     tags: [path.split(/[/.]/)[1]],
     ...operation,
     description: sentences?.join(' ') || undefined,
-    parameters: parameters?.filter(({ name }) => name !== 'roost-statement'),
+    parameters: parameters?.filter(({ name }) => name !== 'roost-statement').map(withFlagType),
     ...(schema && { requestBody: { required: true, content: { 'application/json': { schema } } } }),
     responses: { ...responses, default: FAILURE },
   }
+}
+
+/** Corrects the type of a flag. zod describes it as the text that it parses, which contradicts its default. */
+function withFlagType(parameter: Parameter): Parameter {
+  const { schema } = parameter
+  return typeof schema?.default === 'boolean' ? { ...parameter, schema: { ...schema, type: 'boolean' } } : parameter
 }
 
 /** Returns a name such as `getNodesById`. Only a last parameter is needed to tell routes apart. */

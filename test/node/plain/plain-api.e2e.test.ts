@@ -140,7 +140,9 @@ test('the OpenAPI document has every local route, with unique names and nothing 
   const operations = Object.values<object>(document.paths).flatMap((item) => Object.values(item))
   const ids = operations.map(({ operationId }) => operationId)
   expect(ids.filter((id, at) => ids.indexOf(id) !== at)).toEqual([])
-  expect(operations.filter((one) => /cbor|roost-statement/i.test(JSON.stringify(one)))).toEqual([])
+  const signing = operations.filter((one) => /cbor|roost-statement/i.test(JSON.stringify(one)))
+  // Only a guest's S3 key needs signed grants, which are an optional field.
+  expect(signing.map(({ operationId }) => operationId)).toEqual(['postXfsS3Keys'])
   for (const [, name] of json.matchAll(/"\$ref":"(?:#\/components\/schemas\/)?(.*?)"/g))
     expect(document.components.schemas).toHaveProperty([name!])
   const rules = Object.entries<any>((await machine.ask('/openapi.json'))['x-roost-access'])
@@ -149,7 +151,7 @@ test('the OpenAPI document has every local route, with unique names and nothing 
     const item = document.paths[path]?.[method.toLowerCase()] ?? document.paths[path.replace('/aem', '')]?.post
     return callers.includes('owner') && !item
   })
-  const internal = /^\w+ \/(console|xfs\/objects|aem\/(folders|units|result-backups|jobs\/\{id\}\/checkpoints))/
+  const internal = /^\w+ \/(console|xfs\/(objects|.*\/mount\/)|aem\/(folders|units|result-backups|jobs\/\{id\}\/checkpoints))/
   expect(missing.map(([route]) => route).filter((route) => !internal.test(route))).toEqual([])
 })
 

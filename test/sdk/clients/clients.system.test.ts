@@ -100,13 +100,13 @@ describe.skipIf(isUnavailable)('programs in other languages', { timeout: 400_000
     writeFileSync(join(built, 'roost.json'), JSON.stringify(await laptop.ask('/v1/openapi.json')))
     writeFileSync(join(built, 'openapi-ts.config.mjs'), `export default ${JSON.stringify(config)}`)
     await build(`${GENERATOR} >&2; cp "$HERE/use-generated.mts" .; ln -s "$ROOT/node_modules" .
-      node_modules/.bin/tsc --noEmit --strict --skipLibCheck --types node --module preserve use-generated.mts >&2
       node_modules/.bin/rolldown use-generated.mts --platform node --file use-generated.mjs`)
     laptop.write('project/in.txt', 'from a folder')
     expect((await runAs(laptop, `eval "$(roost api env)"; node ${built}/use-generated.mjs`)).stdout).toBe(
       'owner-pc\nfrom a volume\nFROM A FOLDER\ndone\nout.txt FROM A FOLDER\nroost\nJOB_MALFORMED\n',
     )
     expect(readFileSync(join(laptop.home, 'project/out.txt'), 'utf8')).toBe('FROM A FOLDER')
+    await build('node_modules/.bin/tsc --noEmit --strict --skipLibCheck --types node --module preserve use-generated.mts >&2')
   })
 
   test('the C++ library installs without warnings, and a guest runs its tour', async () => {
