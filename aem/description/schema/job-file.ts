@@ -134,6 +134,17 @@ export const jobFileSchema = table({
       to: z.enum(['script', 'tasks']),
     }).required({ name: true }),
   ).describe('A signal that is sent before the time limit, such as USR1@60.'),
+  overlay: z
+    .strictObject({
+      directories: z.array(text),
+      files: z.array(text),
+      workdir: text,
+      stdin: text,
+      stdout: text,
+      stderr: text,
+    })
+    .partial()
+    .describe("Merges the sandbox's directory `rootfs` into the container's root. All paths are absolute."),
   workdir: text.describe('Working directory, relative to the sandbox.'),
   retry: table({
     'node-loss': count(RETRIES_COUNT_MAX, 0).describe('Number of retries after losing a node. Default: 3.'),
