@@ -41,7 +41,7 @@ const useVolume = (volume: string, node: string): ReturnType<SigningRule['sign']
 const RULES: readonly SigningRule[] = [
   {
     route:
-      /^POST \/aem\/jobs\/(\w+)\/(cancel|hold|release|suspend|resume|signal|resize|checkpoint|migrate|restart|event|modify)$/,
+      /^POST \/aem\/jobs\/(\w+)\/(cancel|hold|release|suspend|resume|signal|resize|checkpoint|migrate|restart|requeue|event|modify)$/,
     in: 'body',
     sign: ([jobId, action], { json }) => ({ action: `job.${action}`, body: { ...json, jobId } }),
   },
