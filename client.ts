@@ -24,7 +24,20 @@ import type { Plain } from './overlay/index.ts'
 
 export { RoostError } from './overlay/index.ts'
 export type { Job } from './aem/index.ts'
-export type { JobHandle, JobTunnel, LogOptions, ObjectChange, Objects, RunOptions, SharedObject, Subscription, Topic, TopicMessage, Transaction, WaitOptions } from './client/index.ts'
+export type {
+  JobHandle,
+  JobTunnel,
+  LogOptions,
+  ObjectChange,
+  Objects,
+  RunOptions,
+  SharedObject,
+  Subscription,
+  Topic,
+  TopicMessage,
+  Transaction,
+  WaitOptions,
+} from './client/index.ts'
 export type { FindEvent, FindQuery, WatchEvent } from './node/client/index.ts'
 export type { SqlResult, MetricEvent, MetricHistory } from './monitor/index.ts'
 export type { SignedStatement } from './overlay/contract/index.ts'
@@ -131,10 +144,7 @@ export async function connect(options: ConnectOptions = {}): Promise<RoostClient
   return {
     ...fileBytes,
     core,
-    sql: (await loadSqlClient())(
-      fetch,
-      orInJob(fetch),
-    ),
+    sql: (await loadSqlClient())(fetch, orInJob(fetch)),
     jobs: hc<JobApp>('http://roost/aem', { fetch }),
     files: hc<FileApp>('http://roost/xfs', { fetch: signingFetch }),
     metrics: (await loadMetricClient())(fetch),

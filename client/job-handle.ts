@@ -112,7 +112,10 @@ export class JobHandle {
   }
 
   /** Waits for the job to start, and forwards a local port to it until it ends or the tunnel is closed. */
-  async tunnel(port: number, options: { readonly unit?: number; readonly localPort?: number } = {}): Promise<JobTunnel> {
+  async tunnel(
+    port: number,
+    options: { readonly unit?: number; readonly localPort?: number } = {},
+  ): Promise<JobTunnel> {
     const closing = new AbortController()
     const call = { body: { ...options, port }, signal: closing.signal }
     const { value } = await this.#api.lines<{ port: number }>(`${this.#path}/tunnel`, call).next()
@@ -154,7 +157,7 @@ export class JobHandle {
   }
 
   async #untilEnded(deadlineMs: number): Promise<Job> {
-    for (let failuresCount = 0; ; ) {
+    for (let failuresCount = 0; ;) {
       const leftMs = Math.ceil(Math.max(0, deadlineMs - performance.now()))
       try {
         const job = await this.#api.json<Job>(`${this.#path}/wait`, { query: { timeoutMs: Math.min(leftMs, POLL_MS) } })

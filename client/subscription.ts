@@ -24,7 +24,7 @@ export async function subscribe<Entry>(api: Api, path: string, query: object): P
   let { revision: after } = await next()
   async function* entries(): AsyncGenerator<Entry, void, void> {
     try {
-      for (let failuresCount = 0; !signal.aborted; ) {
+      for (let failuresCount = 0; !signal.aborted;) {
         const line = await next().catch(async (thrown: unknown) => {
           if (!signal.aborted) await pauseOrThrow(thrown, ++failuresCount)
           lines = api.lines(path, { query: { ...query, after }, signal })

@@ -34,7 +34,16 @@ export async function buildTree(prefix: string, version: string, date: Date): Pr
   const built = ['bundle', 'web', 'wheel'].flatMap((name) =>
     readFileSync(`dist/.stamps/${name}`, 'utf8').split('\n').slice(2),
   )
-  for (const path of ['roost', 'package.json', 'LICENSE', 'examples', 'sdk/cpp', 'sdk/java', ...built, ...packageDirectories()])
+  for (const path of [
+    'roost',
+    'package.json',
+    'LICENSE',
+    'examples',
+    'sdk/cpp',
+    'sdk/java',
+    ...built,
+    ...packageDirectories(),
+  ])
     cpSync(path, join(home, path), { recursive: true, filter: (source) => !isUnused(source) })
   cpSync(`${node}/bin/node`, join(home, 'node_modules/.bin/node'))
   writeFileSync(join(home, 'THIRD-PARTY-LICENSES'), nativeLicences(node))

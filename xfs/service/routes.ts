@@ -202,7 +202,11 @@ export function fileRoutes({ files, parts, members }: FileRouteDependencies) {
     summary: 'Read a file or a `Range` of it; the `ETag` changes whenever the contents do',
     description: SIGNED,
     request: { params: fileParams, headers: readHeaders },
-    responses: { 200: { description: 'The contents of the file', content: bytes }, 206: { description: 'The requested range', content: bytes }, ...failure },
+    responses: {
+      200: { description: 'The contents of the file', content: bytes },
+      206: { description: 'The requested range', content: bytes },
+      ...failure,
+    },
   })
   app.openAPIRegistry.registerPath({
     method: 'put',

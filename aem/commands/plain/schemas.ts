@@ -28,7 +28,9 @@ const inlineFile = z
 export const submitSchema = z
   .strictObject({
     // The job parser validates it, with better messages than a schema's. `plainRoutes` describes its fields.
-    job: z.record(text, z.unknown(), 'expected the fields of a job file, such as { "run": "hostname" }').openapi('JobFile'),
+    job: z
+      .record(text, z.unknown(), 'expected the fields of a job file, such as { "run": "hostname" }')
+      .openapi('JobFile'),
     directory: absolutePath.optional().openapi({
       description: 'The local folder for `stage.here`, and the base of `stage.in`, `each` and `env-from`.',
     }),

@@ -1,5 +1,17 @@
 import { z } from 'zod'
-import { CORES_MAX, DEPENDENCY_TYPES, EXIT_CODE_MAX, GPUS_MAX, NAME_CHARS_MAX, NODES_MAX, NODE_LOSS_CHOICES, PRIORITY_MAX, PROCESSES_MAX, RETRIES_COUNT_MAX, TASKS_MAX } from '../../protocol/index.ts'
+import {
+  CORES_MAX,
+  DEPENDENCY_TYPES,
+  EXIT_CODE_MAX,
+  GPUS_MAX,
+  NAME_CHARS_MAX,
+  NODES_MAX,
+  NODE_LOSS_CHOICES,
+  PRIORITY_MAX,
+  PROCESSES_MAX,
+  RETRIES_COUNT_MAX,
+  TASKS_MAX,
+} from '../../protocol/index.ts'
 
 const text = z.string()
 const texts = z.array(text)
@@ -187,4 +199,3 @@ export const jobFileSchema = table({
   sample: duration('Interval for logging resource use'),
   'queue-timeout': duration('Maximum time to wait for nodes'),
 })
-

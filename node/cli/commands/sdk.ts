@@ -5,7 +5,11 @@ import { RoostError } from '../../../overlay/index.ts'
 import type { Action } from '../action.ts'
 
 /** Where each language's library is, as a pattern relative to the installation. */
-const LOCATIONS: ReadonlyMap<string, string> = new Map([['python', 'dist/python/*.whl'], ['cpp', 'sdk/cpp'], ['java', 'sdk/java']])
+const LOCATIONS: ReadonlyMap<string, string> = new Map([
+  ['python', 'dist/python/*.whl'],
+  ['cpp', 'sdk/cpp'],
+  ['java', 'sdk/java'],
+])
 
 /** `roost sdk LANGUAGE`: prints the path of a library that ships with roost. */
 export const sdk: Action = async ({ output }, [language = '']) => {

@@ -151,7 +151,8 @@ test('the OpenAPI document has every local route, with unique names and nothing 
     const item = document.paths[path]?.[method.toLowerCase()] ?? document.paths[path.replace('/aem', '')]?.post
     return callers.includes('owner') && !item
   })
-  const internal = /^\w+ \/(console|xfs\/(objects|.*\/mount\/)|aem\/(folders|units|result-backups|jobs\/\{id\}\/checkpoints))/
+  const internal =
+    /^\w+ \/(console|xfs\/(objects|.*\/mount\/)|aem\/(folders|units|result-backups|jobs\/\{id\}\/checkpoints))/
   expect(missing.map(([route]) => route).filter((route) => !internal.test(route))).toEqual([])
 })
 

@@ -24,8 +24,7 @@ slow job: cancelled
 words: 4, total: 4
 words: 4, total: 8
 `
-const isUnavailable =
-  NO_OWNERS || whyUnavailable(['cmake', 'g++', 'javac', 'curl']) || !existsSync(GENERATOR)
+const isUnavailable = NO_OWNERS || whyUnavailable(['cmake', 'g++', 'javac', 'curl']) || !existsSync(GENERATOR)
 
 type Running = PromiseWithChild<{ stdout: string; stderr: string }>
 
@@ -106,7 +105,9 @@ describe.skipIf(isUnavailable)('programs in other languages', { timeout: 400_000
       'owner-pc\nfrom a volume\nFROM A FOLDER\ndone\nout.txt FROM A FOLDER\nroost\nJOB_MALFORMED\n',
     )
     expect(readFileSync(join(laptop.home, 'project/out.txt'), 'utf8')).toBe('FROM A FOLDER')
-    await build('node_modules/.bin/tsc --noEmit --strict --skipLibCheck --types node --module preserve use-generated.mts >&2')
+    await build(
+      'node_modules/.bin/tsc --noEmit --strict --skipLibCheck --types node --module preserve use-generated.mts >&2',
+    )
   })
 
   test('the C++ library installs without warnings, and a guest runs its tour', async () => {
@@ -129,7 +130,9 @@ describe.skipIf(isUnavailable)('programs in other languages', { timeout: 400_000
 
   test('both libraries report errors, stream large files, and outlast a restart of the daemon', async () => {
     const { id } = await owner.ask('/v1/jobs', { job: { run: 'true', hold: true } })
-    const programs = [`${built}/cpp/checks`, 'java -ea -cp roost.jar:. Checks'].map((one) => runAs(owner, `${one} ${id}`))
+    const programs = [`${built}/cpp/checks`, 'java -ea -cp roost.jar:. Checks'].map((one) =>
+      runAs(owner, `${one} ${id}`),
+    )
     await Promise.all(programs.map((program) => Promise.race([program, once(program.child.stdout!, 'data')])))
     await owner.kill(owner.daemon!)
     await grid.start(owner)
@@ -140,7 +143,10 @@ describe.skipIf(isUnavailable)('programs in other languages', { timeout: 400_000
   test("a guest's API refuses them once they are revoked, and can be stopped", async () => {
     const { socket } = await guest.json('api', 'env')
     await owner.ask('/vo/revocations', { targets: ['guest'] })
-    const { stdout } = await runAs(guest, `curl -s --unix-socket ${socket} http://roost/v1/xfs/volumes/cpp/names?path=/`)
+    const { stdout } = await runAs(
+      guest,
+      `curl -s --unix-socket ${socket} http://roost/v1/xfs/volumes/cpp/names?path=/`,
+    )
     expect(stdout).toContain('CREDENTIAL_REVOKED')
     expect(await guest.json('api', 'stop')).toEqual({ wasRunning: true })
     await until('its socket is gone', () => !existsSync(socket))
