@@ -117,7 +117,7 @@ export function readDescription(value: unknown): JobDescription {
     ...(arrangement !== undefined && { arrangement }),
     ...(array !== undefined && { array }),
     ...readArraySubset(job, array),
-    ...readMounts(job, stage),
+    ...readMounts(job, stage, container !== undefined),
     ...readOverlay(job),
     ...readEach(job),
     ...readInteractive(job),

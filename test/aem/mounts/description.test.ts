@@ -43,6 +43,15 @@ test('refuses a mount in or above anything that isolation takes from the host', 
     expect(() => read(`home:/=${path}`), path).toThrow("belongs to the node's system")
 })
 
+test("refuses a mount where the host's name services keep their users, except in a container", () => {
+  for (const path of ['/var/lib', '/var/lib/sss/mc', '/var/lib/extrausers', '/var/db', '/run/userdb', '/run/host']) {
+    expect(() => read(`home:/=${path}`), path).toThrow("belongs to the node's system")
+    expect(read(`home:/=${path}`, { container: 'debian' }).mounts).toMatchObject([{ directory: path }])
+  }
+  for (const directory of ['/var/home/alice/grid', '/run/user/1000/grid', '/runs', '/variants', 'var/lib'])
+    expect(read(`home:/=${directory}`).mounts).toMatchObject([{ directory }])
+})
+
 test('runs in place only inside one of the mounts', () => {
   const stage = { here: true, mounted: true, directory: '/data/a' }
   expect(read('home:/=/data', { stage }).stage.mounted).toBe(true)

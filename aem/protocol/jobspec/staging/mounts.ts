@@ -24,6 +24,13 @@ const PATH_CHARS_MAX = 4_096
 const SYSTEM_TREES = `/bin /dev /etc /gnu /lib /lib32 /lib64 /libx32 /nix /opt /proc /sbin /sys /usr /var/tmp /var/run
   /run/current-system /run/gpu-driver /run/opengl-driver /run/systemd /run/resolvconf /run/NetworkManager`.split(/\s+/)
 
+/**
+ * Outside a container, these are closed too, except for the parts that hold users' files. setpriv(1) looks up even a
+ * numeric user id as a name, and name services keep their databases here, for example in /var/lib/sss.
+ */
+const STATE_TREES = /^\/(?:var|run)(?:\/|$)/
+const USER_TREES = /^\/(?:var\/(?:home|mnt|scratch)|run\/(?:media|user))(?:\/|$)/
+
 const pathShape = shape.text(PATH_CHARS_MAX)
 
 export const mountsShape: Shape<readonly JobMount[]> = shape.list(
@@ -35,11 +42,12 @@ export const mountsShape: Shape<readonly JobMount[]> = shape.list(
 export function readMounts(
   job: FieldReader,
   { mounted, directory = '' }: FolderFields,
+  isContainer: boolean,
 ): { readonly mounts?: readonly JobMount[] } {
   const items = [job.take('mounts') ?? []].flat()
   if (items.length > MOUNTS_COUNT_MAX)
     throw malformedJob(['mounts'], `a job can have at most ${MOUNTS_COUNT_MAX} mounts`)
-  const mounts = items.map((item, index) => readMount(item, ['mounts', index]))
+  const mounts = items.map((item, index) => readMount(item, ['mounts', index], isContainer))
   for (const [index, mount] of mounts.entries()) {
     const other = mounts.slice(0, index).find((earlier) => pathsOverlap(earlier.directory, mount.directory))
     if (other)
@@ -58,7 +66,7 @@ export function readMounts(
   return mounts.length > 0 ? { mounts } : {}
 }
 
-function readMount(item: unknown, at: FieldPath): JobMount {
+function readMount(item: unknown, at: FieldPath, isContainer: boolean): JobMount {
   const expected = 'expected VOLUME:/PATH[=DIR][:ro], such as `home:/data=/data`'
   const fields = FieldReader.of(typeof item === 'string' ? splitMount(item) : item, at, expected)
   const source = volumePathOf(fields.text('from', PATH_CHARS_MAX) ?? '')
@@ -71,7 +79,7 @@ function readMount(item: unknown, at: FieldPath): JobMount {
   const directory = normalized(written ?? (path.split('/').at(-1) || source.volume), at)
   if (directory === '' || directory.startsWith('~'))
     throw malformedJob(at, 'the directory must be an absolute path, or a name inside the sandbox')
-  if (isSystemDirectory(directory))
+  if (isSystemDirectory(directory, isContainer))
     throw malformedJob(
       at,
       `${directory} belongs to the node's system; choose another directory, such as /mnt/${source.volume}`,
@@ -91,7 +99,8 @@ function normalized(path: string, at: FieldPath): string {
 }
 
 /** Returns whether a mount at this normalised path would hide or change the system's files. */
-export function isSystemDirectory(directory: string): boolean {
+export function isSystemDirectory(directory: string, isContainer = false): boolean {
+  if (!isContainer && STATE_TREES.test(directory) && !USER_TREES.test(directory)) return true
   return directory === '/' || directory === '/tmp' || SYSTEM_TREES.some((tree) => pathsOverlap(tree, directory))
 }
 
