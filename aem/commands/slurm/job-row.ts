@@ -22,7 +22,7 @@ export interface Listing {
   readonly descriptions: Map<string, Promise<Job['description']>>
 }
 
-/** One element of an array, or with `indexes`, all that have not started. */
+/** One element of an array, or with `indexes`, all that are in one state. */
 interface Part {
   readonly id: string
   readonly state: JobState

@@ -14,6 +14,8 @@ export const MIN_JOB_AGE_MS = 300_000
 /** The most jobs that the daemon lists. */
 const JOBS_COUNT_MAX = 20_000
 const REQUESTS_AT_ONCE = 8
+/** If more of an array's elements are in one state, they share a row, because each row may cost a request. */
+const GROUP_ROWS_MAX = 10_000
 
 /** The conditions on jobs, all of which must hold. */
 export interface Selection {
@@ -24,8 +26,10 @@ export interface Selection {
   readonly states?: readonly SlurmState[] | undefined
   /** Without `ids`: adds the jobs that have ended since then. */
   readonly endedSinceMs?: number | undefined
-  /** Whether an array is one row, or each element is. Default: only its pending elements share a row. */
+  /** Whether an array is one row, or each element is. Default: pending elements and very large groups share a row. */
   readonly arrays?: 'whole' | 'expanded' | undefined
+  /** Refuses a number that several jobs have, instead of taking the likeliest. */
+  readonly isStrict?: boolean
 }
 
 /** Reads the filters that squeue, sacct and scancel have in common. */
@@ -52,7 +56,7 @@ export async function selectJobs(
   const owners =
     users && (await mapBatches(users, async (user) => (isMe(user) ? listing.me : resolveMemberId(context, user))))
   const { jobs, unknown } = ids
-    ? await findJobs(context, ids)
+    ? await findJobs(listing, ids, selection)
     : { jobs: await listJobs(context, selection, owners), unknown: [] }
   const matching = jobs
     .filter(({ owner, name }) => (owners?.includes(owner) ?? true) && (names?.includes(name) ?? true))
@@ -73,7 +77,8 @@ export async function actOnJobs(
   selection: Selection,
   act: (row: JobRow) => Promise<unknown>,
 ): Promise<void> {
-  const { rows, unknown } = await selectJobs(context, selection)
+  if (selection.ids?.some((id) => id.trim() === '')) throw usageError('Invalid job id specified: it is empty')
+  const { rows, unknown } = await selectJobs(context, { ...selection, isStrict: true })
   const errors = unknown.map(invalidJob)
   await mapBatches(rows, (row) => act(row).catch((thrown: unknown) => errors.push(asRoostError(thrown))))
   const [first] = errors
@@ -119,8 +124,9 @@ async function openListing(context: CommandContext): Promise<Listing> {
 }
 
 async function findJobs(
-  context: CommandContext,
+  listing: Listing,
   lists: readonly string[],
+  { isStrict }: Selection,
 ): Promise<{ jobs: Job[]; unknown: string[] }> {
   const text = lists.join(',').replaceAll(/%\d+(?=\])|_\*/g, '')
   if (!/^[\w\s,[\]-]*$/.test(text))
@@ -130,12 +136,27 @@ async function findJobs(
     const { submitted } = splitElement(id)
     // A short number, such as one from a real cluster, must not select a job whose id starts with those digits.
     if (!isJobNumber(submitted) && !isJobId(submitted)) return undefined
-    return findJob(context, id).catch((thrown: unknown) => {
-      if (asRoostError(thrown).code === 'JOB_NOT_FOUND') return undefined
-      throw thrown
+    return findJob(listing.context, id).catch((thrown: unknown) => {
+      const { code, data } = asRoostError(thrown)
+      if (code === 'JOB_NOT_FOUND') return undefined
+      const candidates: unknown = data?.['ids']
+      if (code !== 'ID_AMBIGUOUS' || isStrict || id !== submitted || !Array.isArray(candidates)) throw thrown
+      return likeliestOf(listing, id, candidates.map(String))
     })
   })
   return { jobs: found.filter((job) => job !== undefined), unknown: ids.filter((_, index) => !found[index]) }
+}
+
+/**
+ * Of the jobs that share a number, returns the one that sbatch last gave this user. An engine asks for all of its jobs in
+ * one call, so an error would stop its whole workflow.
+ */
+async function likeliestOf({ context, me }: Listing, number: string, ids: readonly string[]): Promise<Job | undefined> {
+  const rankOf = ({ id, owner }: Job): number => (owner === me ? 0 : 2) + (splitElement(id).element ? 1 : 0)
+  const jobs = await mapBatches(ids, (id) => findJob(context, id))
+  const [job] = jobs.toSorted((one, other) => rankOf(one) - rankOf(other) || other.submittedAtMs - one.submittedAtMs)
+  if (job) context.output.progress(`several jobs have the number ${number}; showing ${job.id}`, 'warning')
+  return job
 }
 
 async function listJobs(
@@ -155,17 +176,25 @@ async function listJobs(
   return jobs
 }
 
-async function rowsOf(listing: Listing, listed: Job | JobSummary, { arrays, states }: Selection): Promise<JobRow[]> {
+async function rowsOf(
+  listing: Listing,
+  listed: Job | JobSummary,
+  { arrays, states, nodes }: Selection,
+): Promise<JobRow[]> {
   const job = arrays !== 'whole' && 'elements' in listed ? await findJob(listing.context, listed.id) : listed
   if (arrays === 'whole' || !('array' in job) || !job.array) return [new JobRow(listing, job)]
   const { id } = job
+  const neverStarted = job.state === 'cancelled' && job.startedAtMs === undefined
+  // These filters can tell the elements of one group apart.
+  const needsEach = nodes !== undefined || states?.includes('OUT_OF_MEMORY') !== states?.includes('FAILED')
   const parts = job.array.groups
     .filter(
       ({ state }) =>
         !states || states.includes(SLURM_STATES[state]) || (state === 'failed' && states.includes('OUT_OF_MEMORY')),
     )
-    .flatMap(({ state, indexes }) =>
-      !arrays && (state === 'queued' || (state === 'cancelled' && job.startedAtMs === undefined && job.state === state))
+    .flatMap(({ state, count, indexes }) =>
+      !arrays &&
+      (state === 'queued' || (state === 'cancelled' && neverStarted) || (count > GROUP_ROWS_MAX && !needsEach))
         ? [{ id, state, indexes, index: Infinity }]
         : Array.from(indexesOf({ indexes }), (index) => ({ id: elementIdOf(id, index), state, index })),
     )

@@ -38,6 +38,8 @@ test.each([
   ['-o JobID,Stat%x', sacct, 'Invalid field requested: "Stat%x"'],
   ['-S yesterday', sacct, '--starttime=yesterday: expected a time'],
   ['--name=', scancel, 'No job identification provided'],
+  ['', scancel, 'Invalid job id specified'],
+  ['hold ', scontrol, 'Invalid job id specified'],
   ['-p gpu', scancel, "every job's partition and account is roost"],
   ['-s USR3 1', scancel, 'unknown signal'],
   ['update JobId=1', scontrol, 'is not available'],

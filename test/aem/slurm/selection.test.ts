@@ -1,0 +1,39 @@
+import { expect, test } from 'vitest'
+import { actOnJobs, selectJobs } from '../../../aem/commands/slurm/job-selection.ts'
+import type { CommandContext } from '../../../overlay/contract/index.ts'
+import { RoostError } from '../../../overlay/index.ts'
+
+const NUMBER = '1000000000'
+const idOf = (last: string): string => last.padStart(26, '0')
+const job = (id: string, more = {}) => ({ id, owner: 'me', state: 'done', units: [], submittedAtMs: 1, ...more })
+
+/** Stands for a daemon whose jobs all have one number, which a real one cannot be made to give them. */
+function contextWith(...jobs: { id: string }[]): CommandContext {
+  async function fetch(url: string): Promise<Response> {
+    if (url.endsWith(`/${NUMBER}`))
+      throw new RoostError('ID_AMBIGUOUS', 'several jobs', { data: { ids: jobs.map(({ id }) => id) } })
+    return Response.json(jobs.find(({ id }) => url.endsWith(id)) ?? { nodes: [], members: [] })
+  }
+  return { fetch, sign: async () => ({ signer: 'me' }), output: { progress() {} } } as unknown as CommandContext
+}
+
+test("lists the user's newest submission for a shared number, but acts on none", async () => {
+  const context = contextWith(
+    job(idOf('a')),
+    job(`${idOf('b')}_7`, { submittedAtMs: 3 }),
+    job(idOf('c'), { submittedAtMs: 2 }),
+    job(idOf('d'), { submittedAtMs: 4, owner: 'other' }),
+  )
+  expect((await selectJobs(context, { ids: [NUMBER] })).rows.map(({ id }) => id)).toEqual([idOf('c')])
+  await expect(actOnJobs(context, { ids: [NUMBER] }, async () => {})).rejects.toThrow('several jobs')
+})
+
+test('gives a very large group of elements one row', async () => {
+  const groups = [
+    { state: 'done', count: 999_998, indexes: '3-1000000' },
+    { state: 'failed', count: 2, indexes: '1-2' },
+  ]
+  const { rows } = await selectJobs(contextWith(job(idOf('a'), { array: { groups } })), { ids: [idOf('a')] })
+  expect(rows.length).toBe(3)
+  expect(await Promise.all(rows.map((row) => row.state()))).toEqual(['FAILED', 'FAILED', 'COMPLETED'])
+})
