@@ -39,7 +39,7 @@ import { UnitSetup, type SetupDependencies } from './unit-setup.ts'
 import { hasEnded, newUnit, unitNotFound, requireRunning, unlessEnded, type Unit } from './unit.ts'
 import { UnloadedUnits } from './unloaded-units.ts'
 import { UsageSampler } from './usage-sampler.ts'
-import { unlinkShortTmp } from './short-tmp.ts'
+import { touchShortTmp, unlinkShortTmp } from './short-tmp.ts'
 
 export interface LauncherDependencies extends SetupDependencies {
   /**
@@ -65,6 +65,7 @@ export const LAUNCHER_OPTIONS: LauncherOptions = { graceMs: 5_000, outputBytesMa
 
 /** How often to check output sizes and to poll shims that are not the daemon's children. */
 const CHECK_INTERVAL_MS = 250
+const TOUCH_INTERVAL_MS = 3_600_000
 /** The maximum age of a reading that is shown to a user. */
 const READING_AGE_MS_MAX = 900
 /** How long a signal waits for a starting unit's first process. */
@@ -88,6 +89,7 @@ export class LocalLauncher implements BackEnd {
   readonly #units = new Map<UnitId, Unit>()
   readonly #portRegistry: Server | undefined
   #timer: NodeJS.Timeout | undefined
+  #touchedAtMs = 0
   #isClosed = false
 
   constructor(dependencies: LauncherDependencies, options: LauncherOptions = LAUNCHER_OPTIONS) {
@@ -462,6 +464,10 @@ export class LocalLauncher implements BackEnd {
       const { shim } = unit.directory!
       if (!unit.isExitReported && !(shim && isRunning(shim))) await this.#settle(unit)
       else unit.bounding ??= limitOutput(unit, this.#options).finally(() => (unit.bounding = undefined))
+    }
+    if (Math.abs(Date.now() - this.#touchedAtMs) > TOUCH_INTERVAL_MS) {
+      this.#touchedAtMs = Date.now()
+      for (const { directory } of running) if (directory) touchShortTmp(directory)
     }
     this.#sampler.sample(this.#units.values())
     this.#quotas

@@ -1,5 +1,5 @@
 import { hash } from 'node:crypto'
-import { lstatSync, symlinkSync, unlinkSync } from 'node:fs'
+import { lstatSync, lutimesSync, symlinkSync, unlinkSync } from 'node:fs'
 import type { UnitDirectory } from './unit-directory.ts'
 
 /**
@@ -12,6 +12,15 @@ export function linkShortTmp(directory: UnitDirectory): void {
     symlinkSync(directory.path, linkOf(directory))
   } catch {
     // The unit gets the long path.
+  }
+}
+
+/** Keeps the link from cleaners of `/tmp`, which remove entries that have not been used for some days. */
+export function touchShortTmp(directory: UnitDirectory): void {
+  try {
+    lutimesSync(linkOf(directory), new Date(), new Date())
+  } catch {
+    // The unit has no link.
   }
 }
 

@@ -35,9 +35,9 @@ export class UnitMounts {
 
   checks(): PluginCheck[] {
     const { allowsMounts, files } = this.#dependencies
-    const problem = allowsMounts && files?.mounts && this.#problem()
+    const problem = process.platform === 'linux' && allowsMounts && files?.mounts && this.#problem()
     if (!problem) return []
-    const hint = 'install fuse3 and bubblewrap, or set plugins.aem.mounts to false'
+    const hint = 'install fuse3 and bubblewrap and allow access to /dev/fuse, or set plugins.aem.mounts to false'
     return [{ name: 'mounts', state: 'warning', detail: `jobs that mount volumes cannot run here: ${problem}`, hint }]
   }
 

@@ -1,6 +1,8 @@
 import { execFileSync } from 'node:child_process'
 import {
   existsSync,
+  lstatSync,
+  lutimesSync,
   mkdirSync,
   mkdtempSync,
   readdirSync,
@@ -10,13 +12,14 @@ import {
   writeFileSync,
 } from 'node:fs'
 import { tmpdir } from 'node:os'
-import { join } from 'node:path'
+import { dirname, join } from 'node:path'
 import { afterAll, afterEach, beforeAll, describe, expect, test } from 'vitest'
 import { listVolumeMounts } from '../../../common/index.ts'
 import { until, type Machine } from '../../support/machine.ts'
 import { gridOf, stablePort, type Member } from '../../support/machines.ts'
 import { whyUnavailable } from '../../support/test-cluster.ts'
 import { makeMinimalRoot } from '../execution/minimal-root.ts'
+import { slurmShell } from '../slurm/shell.ts'
 
 /** n1 runs the user's units as they are. n2 belongs to another member, so it isolates them under a separate user. */
 describe.skipIf(whyUnavailable(['fusermount3', 'bwrap']))('jobs that mount volumes', () => {
@@ -59,7 +62,7 @@ describe.skipIf(whyUnavailable(['fusermount3', 'bwrap']))('jobs that mount volum
   /** Starts a script on n1. It has written to descriptor 3, which is the volume's file `name`, and waits for `go`. */
   async function start(name: string, rest: string): Promise<{ id: string; go: () => void }> {
     const flag = join(scratch, name)
-    const run = `exec 3>work/${name}; echo before >&3; touch ${flag}; while [ -e ${flag} ]; do sleep 0.1 3>&-; done; ${rest}`
+    const run = `exec 3>work/${name}; echo before >&3; echo $TMPDIR >${flag}.tmp; touch ${flag}; while [ -e ${flag} ]; do sleep 0.1 3>&-; done; ${rest}`
     const { stdout } = await here.runWith(
       { stdin: JSON.stringify({ run, mounts: ['work:/'] }) },
       'submit',
@@ -98,6 +101,22 @@ describe.skipIf(whyUnavailable(['fusermount3', 'bwrap']))('jobs that mount volum
     expect((await here.runWith({ cwd }, 'run', ...on('n2'), 'pwd')).stdout).toBe(`${cwd}\n`)
   })
 
+  test("Slurm's commands control an array that is large enough for ranges", async () => {
+    const script = `set -e
+      id=$(sbatch --parsable -w n1 -a 1-100 -o out%a --wrap 'case $SLURM_ARRAY_TASK_ID,$SLURM_RESTART_COUNT in
+        [1-4],|[57],1) echo ok;; 5,) scontrol requeue $SLURM_JOB_ID; sleep 600;; 6,) exit 3;; *) touch asleep; sleep 600;; esac')
+      until [ -e asleep ]; do sleep 0.2; done
+      scancel $id"_[8-99]"
+      until [ "$(squeue -hj $id"_7" -o %t)" = R ]; do sleep 0.5; done
+      scontrol requeue $id"_7"
+      roost wait $id"_"{1..7} >&2 || true
+      scancel $id
+      roost wait $id >&2 || true
+      sacct -XnPj $id -o State | uniq -c | xargs; cat out[1-7] | grep -cx ok`
+    const { stdout, stderr } = await slurmShell(here, script, { cwd: join(here.home, 'work') })
+    expect(stdout, stderr).toBe('5 COMPLETED 1 FAILED 1 COMPLETED 93 CANCELLED\n6\n')
+  })
+
   test('a unit does not start with a missing directory, or with a link as its mount point', async () => {
     const missing = await here.run('run', ...on('n1'), '--mount=work:/', '--mount=work:/typo', 'true')
     expect(missing).toMatchObject({ status: 126, stderr: expect.stringContaining('cannot mount work:/typo') })
@@ -129,12 +148,16 @@ describe.skipIf(whyUnavailable(['fusermount3', 'bwrap']))('jobs that mount volum
       start('ended', `touch ${scratch}/over`),
     ])
     await here.kill(first.daemon)
+    const link = dirname(readFileSync(join(scratch, 'continued.tmp'), 'utf8'))
+    lutimesSync(link, 0, 0)
     ending.go()
     await until('the script is over', () => existsSync(join(scratch, 'over')))
     first.daemon = await here.up()
+    await until('the link to TMPDIR is safe from cleaners', () => lstatSync(link).mtimeMs > 0)
     continuing.go()
     expect(await here.run('wait', continuing.id, ending.id)).toMatchObject({ status: 0 })
     expect([await stored('continued'), await stored('ended')]).toEqual(['before\nafter\n', 'before\n'])
+    expect(lstatSync(link, { throwIfNoEntry: false })).toBeUndefined()
   })
 
   test("a machine's owner can refuse mounts, and `why` says so", async () => {
