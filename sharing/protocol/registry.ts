@@ -8,7 +8,8 @@ const RETRY_MS = 400
 export const registrationShape = shape.union({
   free: shape.record({}),
   claimed: shape.record({ creator: shape.peerId, attempt: shape.integer() }),
-  exists: shape.record({}),
+  /** `isHosted` is set if the machine has a replica. It is not stored. */
+  exists: shape.record({ isHosted: shape.optional(shape.boolean) }),
 })
 
 /** What one machine knows about a name. */
@@ -63,7 +64,7 @@ export class Registry {
   look(name: string): Registration {
     const { groups, records } = this.#ports
     const isHosted = groups.list().some((group) => group.kind === SPACE_KIND && group.name === name)
-    return isHosted ? { type: 'exists' } : records.get(name)
+    return isHosted ? { type: 'exists', isHosted } : records.get(name)
   }
 
   async answer(from: PeerId, name: string, request: RegistryRequest): Promise<Registration> {
@@ -98,6 +99,8 @@ export class Registry {
     for (let count = 1; ; count++) {
       const { answers, silentCount, exists } = await this.survey(name)
       if (exists && !isForced) return
+      // The directory forgets a group without a quorum, but `roost recover` can rebuild it from this replica.
+      if (answers.some((answer) => answer.type === 'exists' && answer.isHosted)) return
       const [first] = answers
       if (!first || (answers.length <= silentCount && !isForced))
         throw cannotCreate(name, `only ${answers.length} of ${answers.length + silentCount} machines answered`)

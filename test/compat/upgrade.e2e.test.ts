@@ -86,6 +86,9 @@ test.each([
   await Promise.all([waitForStores(node, 'shared'), waitForStores(peer, 'shared')])
   await Promise.all([checkFiles(node, peer), checkFiles(peer, node)])
   await checkNewFormat(node, outdated)
+  // Released daemons neither vote on a space nor store it.
+  if (node === n2) await node.text('object put first n2')
+  expect(await node.text('object get first')).toBe('n2\n')
   if (node === n2) await checkReleasedScript(node)
   // The array is long enough for range leases, which the two released replicas could not store.
   if (node === n2) expect(await node.json('run', '--array', '1-100', 'true')).toMatchObject({ state: 'done' })

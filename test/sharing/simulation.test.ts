@@ -147,6 +147,20 @@ test('only one machine creates a space, and an interrupted creation is completed
   for (const seed of seedsFrom(1, 20, 1_000)) await expect(raceToCreate(seed)).resolves.toBeUndefined()
 })
 
+test('a forced creation starts a second group only if no replica answers', async () => {
+  const grid = new SpaceGrid(1, 6)
+  await grid.createSpace()
+  const { replicas } = await grid.run(({ client }) => client.read({ type: 'info' }))
+  const force = () => grid.run(({ id, registry }) => registry.ensureGroup(SPACE, id, true))
+  grid.creators.clear()
+  for (const id of replicas.slice(1)) grid.crash(id)
+  await force()
+  expect(grid.creators.size).toBe(0)
+  grid.crash(replicas[0]!)
+  await force()
+  expect(grid.creators.size).toBe(1)
+})
+
 test('a space outlives all of its first machines if they are lost one at a time', async () => {
   const grid = new SpaceGrid(1, 6)
   await grid.createSpace()
