@@ -23,8 +23,6 @@ export class FileTree {
     const [root, ...parts] = entry.name.split('/')
     const name = parts.pop()
     if (root !== OVERLAY_ROOT || name === undefined || !isSafeName(entry.name)) return
-    // The overlay's placeholder for a file that no executor has written.
-    if (entry.type === 'file' && entry.bytes === 0 && entry.mtimeMs === 0) return
     if (entry.type === 'deleted') {
       const parent = this.find(`/${parts.join('/')}`, { followsLinks: false })
       if (parent?.type === 'directory') parent.children.delete(name)

@@ -47,8 +47,10 @@ export function planOutputs(
     const wildcard = wildcardOf(output)
     if (!wildcard) {
       const path = containerPath(output.path)
-      const isIntoDirectory = output.url.endsWith('/') && tree.find(path)?.type === 'file'
-      add(path, isIntoDirectory ? urlWithin(output.url, posix.basename(path)) : output.url)
+      const node = tree.find(path)
+      const isIntoDirectory = output.url.endsWith('/') && node?.type === 'file'
+      if (isPlaceholder(node)) problems.push(`output ${path} is missing`)
+      else add(path, isIntoDirectory ? urlWithin(output.url, posix.basename(path)) : output.url)
       continue
     }
     let paths = [wildcard.directory]
@@ -62,4 +64,9 @@ export function planOutputs(
     }
   }
   return { deliveries, problems }
+}
+
+/** Recognises what the overlay creates for a named output. Elsewhere, such a file is real: archives often set the time 0. */
+function isPlaceholder(node: TreeNode | undefined): boolean {
+  return node?.type === 'file' && node.listed.entry.bytes === 0 && node.listed.entry.mtimeMs === 0
 }

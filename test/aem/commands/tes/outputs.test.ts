@@ -17,6 +17,7 @@ for (const name of [
   '/p/x../f',
 ])
   add(name, { type: 'file' })
+for (const name of ['/unwritten', '/unpacked/__init__.py']) add(name, { type: 'file', bytes: 0, mtimeMs: 0 })
 add('/o/gone.txt', { type: 'deleted' })
 for (const [name, target] of Object.entries({
   absolute: '/o/sub',
@@ -35,6 +36,8 @@ test.each<[Output, string[], number]>([
   [{ path: '/o/*.csv', url: '/r' }, [], 0],
   [{ path: '/o/', url: '/r' }, ['/r/.hidden.txt', '/r/a1.txt', '/r/b #.txt', '/r/sub/c.txt'], 0],
   [{ path: '/o/gone.txt', url: '/r' }, [], 1],
+  [{ path: '/unwritten', url: '/r' }, [], 1],
+  [{ path: '/unpacked', url: '/r' }, ['/r/__init__.py'], 0],
   [{ path: '/l', url: '/r' }, ['/r/absolute/c.txt', '/r/relative'], 3],
   [{ path: '/p/x*', path_prefix: '/p/x', url: '/r' }, [], 1],
 ])('%j is delivered to %j, with %i problems', (output, urls, problemsCount) => {

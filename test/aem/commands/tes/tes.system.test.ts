@@ -4,8 +4,8 @@ import { existsSync, readdirSync, readFileSync, symlinkSync } from 'node:fs'
 import { join } from 'node:path'
 import { text } from 'node:stream/consumers'
 import { promisify } from 'node:util'
-import { afterAll, beforeAll, describe, expect, test } from 'vitest'
-import { until, type Machine } from '../../../support/machine.ts'
+import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest'
+import { Machine, until } from '../../../support/machine.ts'
 import { gridOf, type Member } from '../../../support/machines.ts'
 import { hasCondaPackages, PYTHON } from '../../../support/python.ts'
 import { hasRegistry, startRegistry, type Registry } from '../../../support/registry.ts'
@@ -24,10 +24,10 @@ describe.runIf(hasRegistry && isolators.some((one) => !one.containersProblem))('
   const read = (path: string): string => readFileSync(at(path), 'utf8')
   const sh = (script: string, image = 'one') => ({ image: `${registry.host}/${image}`, command: ['sh', '-ec', script] })
 
-  async function startServer(): Promise<void> {
+  async function startServer({ env } = member.machine): Promise<void> {
     const args = ['--json', 'tes', 'serve', '--port', '0', '--allow', at(''), '--allow', at('../.config')]
     const child = spawn(join(import.meta.dirname, '../../../../roost'), args, {
-      env: member.machine.env,
+      env,
       stdio: ['ignore', 'pipe', 'inherit'],
     })
     const { url, tokenFile } = JSON.parse(String(await once(child.stdout, 'data')))
@@ -201,5 +201,31 @@ describe.runIf(hasRegistry && isolators.some((one) => !one.containersProblem))('
     await Promise.all([waitFor(id, 'COMPLETE'), waitFor(later.id, 'COMPLETE')])
     expect(read('resumed')).toBe('1\n2\n')
     expect((await machine.json('ps', '--all', '--label', `tes=${id}`)).jobs).toHaveLength(2)
+  })
+
+  test("serves from a laptop, and passes files between executors on other members' nodes", async () => {
+    const invite = async (): Promise<string> => (await member.machine.json('invite')).ticket
+    for (const name of ['left', 'right']) {
+      const node = new Machine({ ROOST_NAME: name })
+      machines.push(node)
+      makeMinimalRoot(join(node.home, 'images', name), name)
+      node.configure(`plugins: { aem: { images: ${node.home}/images } }`)
+      await node.up('--join', await invite())
+    }
+    const laptop = new Machine({ ROOST_USER_NAME: 'carol' })
+    machines.push(laptop)
+    onTestFinished(async () => void (await laptop.run('down')))
+    await laptop.json('join', '--client', await invite())
+    await member.machine.kill(server.child)
+    await startServer(laptop)
+    const task = await run({
+      inputs: [{ path: '/in', url: at('tree') }],
+      executors: [
+        { ...sh('cat /in/x/deep /etc/os-release >/out/log'), image: 'node://left' },
+        { ...sh('cat /etc/os-release >>/out/log; echo done'), image: 'node://right' },
+      ],
+      outputs: [{ path: '/out/log', url: at('remote') }],
+    })
+    expect([read('remote'), task.logs[0].logs[1].stdout]).toEqual(['deep\nleft\nright\n', 'done\n'])
   })
 })
