@@ -81,6 +81,24 @@ def test_moves_within_and_between_volumes(grid, fs, root):
     assert "home" in fs.ls("roost://", detail=False)
 
 
+def test_a_move_removes_only_what_it_has_moved(fs, root):
+    def names():
+        return [name.removeprefix(f"{root}/") for name in fs.find(root)]
+
+    fs.pipe({f"{root}/{name}": name.encode() for name in ("a", "b", "deep/a")})
+    fs.mv(f"{root}/?", f"{root}/")
+    with pytest.raises(FileExistsError):
+        fs.mv([f"{root}/a", f"{root}/deep/a"], f"{root}/flat/")
+    assert names() == ["a", "b", "deep/a"]
+    fs.mv(f"{root}/*", f"{root}/old/", recursive=True)
+    assert fs.ls(root, detail=False) == [f"{root}/old"]
+    assert names() == ["old/a", "old/b", "old/deep/a"]
+    with pytest.raises(OSError, match="into itself"):
+        fs.mv(f"{root}/old/*", f"{root}/old/deep/more/", recursive=True)
+    fs.mv(f"{root}/old", f"{root}/new", recursive=True, maxdepth=1)
+    assert names() == ["new/a", "new/b", "old/deep/a"]
+
+
 def test_removes_a_link_but_not_its_target(grid, fs, root):
     fs.pipe_file(f"{root}/d/a", b"kept")
     grid.api.post("/xfs/volumes/home/changes", type="make-link", path=f"{root[4:]}/link", target="d")

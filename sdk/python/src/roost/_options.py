@@ -36,6 +36,7 @@ class JobOptions(TypedDict, total=False):
     hold: bool
     isolate: bool | Mapping[str, Any]
     container: str
+    mounts: Sequence[str | Mapping[str, Any]]
     modules: Sequence[str]
     env_from: str | os.PathLike[str]
     limits: Mapping[str, Any]

@@ -6,6 +6,7 @@ import errno
 import os
 import posixpath
 import tempfile
+from collections import Counter
 from collections.abc import Iterable, Iterator, Mapping
 from contextlib import contextmanager, suppress
 from datetime import datetime, timezone
@@ -90,9 +91,11 @@ class RoostFileSystem(AbstractFileSystem):  # type: ignore[misc]
             is_directory = recursive and self._query("entry", name, isLink=True)["type"] == "directory"
             self._remove(name, is_directory, float("inf") if maxdepth is None else maxdepth)
 
-    def cp_file(self, path1: str, path2: str, **_: Any) -> None:
+    def cp_file(self, path1: str, path2: str, *, _plan: list[tuple[str, str]] | None = None, **_: Any) -> None:
         """Copies a file. Within a volume, no data moves."""
-        if self.info(path1)["type"] == "directory":
+        if _plan is not None:
+            _plan.append((self._strip_protocol(path1), self._strip_protocol(path2)))
+        elif self.info(path1)["type"] == "directory":
             self.makedirs(path2, exist_ok=True)
         elif self._split(path1)[0] == self._split(path2)[0]:
             self._change_pair("copy", path1, path2)
@@ -103,7 +106,14 @@ class RoostFileSystem(AbstractFileSystem):  # type: ignore[misc]
         """Moves files. Moving one file or directory within a volume is an atomic rename."""
         is_single = isinstance(path1, str) and isinstance(path2, str) and not has_magic(path1) and maxdepth is None
         if not is_single or self._split(path1)[0] != self._split(path2)[0]:
-            super().mv(path1, path2, recursive=recursive, maxdepth=maxdepth, **kwargs)
+            # fsspec's default copies, and then removes all that matches: even the copies, and files that it left out.
+            pairs: list[tuple[str, str]] = []
+            if isinstance(path1, list) and isinstance(path2, list) and len(path1) != len(path2):
+                raise ValueError("the lists of sources and targets differ in length")
+            self.copy(path1, path2, recursive=recursive, maxdepth=maxdepth, _plan=pairs)
+            if not pairs:
+                raise _os_error(errno.EISDIR, str(path1))
+            self._move_pairs([(source, target) for source, target in pairs if source != target])
         elif self._split(path1) != self._split(path2):
             if path2.endswith("/") or self.isdir(path2):
                 path2 = f"{path2}/{posixpath.basename(self._strip_protocol(path1))}"
@@ -165,6 +175,26 @@ class RoostFileSystem(AbstractFileSystem):  # type: ignore[misc]
         for child in self.ls(path) if is_directory and depth > 0 else ():
             self._remove(child["name"], child["type"] == "directory", depth - 1)
         self._change("remove", path, isDirectory=is_directory)
+
+    def _move_pairs(self, pairs: list[tuple[str, str]]) -> None:
+        """Moves each file, and then removes the source directories. Raises `OSError` if one is not empty."""
+        directories = {source for source, _ in pairs if self.isdir(source)}
+        for path, count in Counter(path for pair in pairs if pair[0] not in directories for path in pair).items():
+            if count > 1:
+                raise FileExistsError(errno.EEXIST, "the move would overwrite one of the files that it moves", path)
+        for source, target in pairs:
+            if source in directories and target.startswith(f"{source}/"):
+                raise OSError(errno.EINVAL, "cannot move a directory into itself", source)
+        for source, target in pairs:
+            if source in directories:
+                self.makedirs(target, exist_ok=True)
+            elif self._split(source)[0] == self._split(target)[0]:
+                self._change_pair("rename", source, target)
+            else:
+                self.cp_file(source, target)
+                self.rm_file(source)
+        for source in sorted(directories - {target for _, target in pairs}, reverse=True):
+            self.rmdir(source)
 
     def _make_parents(self, path: str) -> None:
         if "/" in (parent := self._parent(path)):
