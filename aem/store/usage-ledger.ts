@@ -20,14 +20,16 @@ export interface Period {
 }
 
 /**
- * Stores usage records in LevelDB, keyed by end time and unit id. A duplicate overwrites itself, so writes need no
- * prior lookup.
+ * Stores usage records in LevelDB, keyed by end time and unit id. Duplicates are common, because a node can get a record
+ * as its worker, as a replica and from other replicas. They must not count towards the limit.
  */
 export class UsageLedger implements LedgerStore {
   readonly #database: Database
   readonly #countMax: number
-  /** Number of records. Duplicates inflate it until the next start, so records may be removed slightly early. */
+  /** The keys of the new records that are being written. */
+  readonly #adding = new Set<string>()
   #count: number
+  #dropping: Promise<void> | undefined
 
   private constructor(database: Database, count: number, countMax: number) {
     this.#database = database
@@ -46,12 +48,25 @@ export class UsageLedger implements LedgerStore {
   }
 
   async put(records: readonly UsageRecord[]): Promise<void> {
+    const [writes, added] = [[] as Write[], [] as string[]]
     try {
-      await this.#database.write(records.map((record) => ({ type: 'put', key: keyOf(record), value: encode(record) })))
-      this.#count += records.length
-      if (this.#count > this.#countMax) await this.#drop()
+      for (const record of records) {
+        const [key, value] = [keyOf(record), encode(record)]
+        const stored = await this.#database.get(key)
+        if (!stored || Buffer.compare(stored, value) !== 0) writes.push({ type: 'put', key, value })
+        if (stored || this.#adding.has(key)) continue
+        this.#adding.add(key)
+        added.push(key)
+      }
+      await this.#database.write(writes)
+      this.#count += added.length
+      // Concurrent removals would all pick the same records.
+      if (this.#count > this.#countMax)
+        await (this.#dropping ??= this.#drop().finally(() => (this.#dropping = undefined)))
     } catch (thrown) {
       throw storeError(thrown, 'usage records could not be written')
+    } finally {
+      for (const key of added) this.#adding.delete(key)
     }
   }
 

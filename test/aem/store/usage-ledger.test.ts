@@ -38,3 +38,23 @@ test('a full ledger evicts the oldest records', async () => {
   expect(left.length).toBeLessThanOrEqual(6_000)
   expect(left).toEqual(all.slice(-left.length))
 })
+
+test('duplicates evict nothing', async () => {
+  const database = await openDatabase(join(temporaryDirectory(), 'database'))
+  onTestFinished(() => database.close())
+  const ledger = await UsageLedger.open(database, 3)
+  const records = [1, 2, 3].map(ended)
+  await Promise.all([ledger.put(records), ledger.put(records)])
+  await ledger.put(records)
+  expect(await read(ledger)).toEqual(records)
+})
+
+test('the limit still holds after many writers have crossed it at once', async () => {
+  const database = await openDatabase(join(temporaryDirectory(), 'database'))
+  onTestFinished(() => database.close())
+  const ledger = await UsageLedger.open(database, 10)
+  const all = Array.from({ length: 40 }, (_, index) => ended(index))
+  await Promise.all(all.slice(0, 20).map((record) => ledger.put([record])))
+  await ledger.put(all.slice(20))
+  expect((await read(ledger)).length).toBeLessThanOrEqual(10)
+})
