@@ -169,13 +169,13 @@ export class ControllerClient {
   }
 
   /**
-   * Fetches a job's events from its controller, starting at number `from`. Throws `CALL_TIMEOUT` if that is too slow.
+   * Fetches a page of a job's events from its controller, starting at number `from`. Throws `CALL_TIMEOUT` if that is too slow.
    */
   async events(
     controller: PeerId,
     id: JobId,
     { from, signal }: { readonly from: number; readonly signal: AbortSignal },
-  ): Promise<readonly JobEvent[]> {
+  ): Promise<EventPage> {
     const late = AbortSignal.timeout(LOG_TIMEOUT_MS)
     try {
       const path = `/jobs/${id}/events?from=${from}`
@@ -184,9 +184,9 @@ export class ControllerClient {
       let bytes = 0
       for await (const line of boundedLines(response, EVENT_CHARS_MAX)) {
         events.push(parseJobEvent(JSON.parse(line)))
-        if ((bytes += line.length) >= PAGE_BYTES) break
+        if ((bytes += line.length) >= PAGE_BYTES) return { events, isFull: true }
       }
-      return events
+      return { events, isFull: false }
     } catch (thrown) {
       if (!late.aborted || signal.aborted) throw thrown
       throw new RoostError(
@@ -261,4 +261,10 @@ function notFound(prefix: string, unsearchedCount: number): RoostError {
       hint: 'use the full id, or run the command on the node where the job was submitted',
     },
   )
+}
+
+export interface EventPage {
+  readonly events: readonly JobEvent[]
+  /** Whether the read stopped at its size limit, so that the log may have had more. */
+  readonly isFull: boolean
 }

@@ -1,6 +1,7 @@
 import type { Host } from '../../../overlay/contract/index.ts'
 import { asRoostError, RoostError, type PeerId } from '../../../overlay/index.ts'
 import {
+  EVENTS_COUNT_MAX,
   publicEvent,
   statesOfGroups,
   submittedIdOf,
@@ -12,7 +13,7 @@ import {
   type ReservationView,
 } from '../../protocol/index.ts'
 import { boundedJson, JOB_BYTES_MAX, jobSchema, publicJob, type Job, type JobSummary } from '../http/index.ts'
-import type { ControllerClient } from './controller-client.ts'
+import type { ControllerClient, EventPage } from './controller-client.ts'
 import { remoteEvents, type RemoteEventsDependencies } from './remote-events.ts'
 
 /** Errors that indicate a replaced or unreachable controller. The requests retried after them are idempotent. */
@@ -47,18 +48,26 @@ export class RemoteJobs {
 
   /** Reads a page of a job's events, locally if this node has become its controller in the meantime. */
   async events(id: JobId, from: number, signal: AbortSignal): Promise<readonly JobEvent[]> {
+    return (await this.#page(id, from, signal)).events
+  }
+
+  async #page(id: JobId, from: number, signal: AbortSignal): Promise<EventPage> {
     const { agent, controllers } = this.#dependencies
-    if (await agent.answersFor(id)) return (await agent.events(id, from)).map(publicEvent)
+    if (await agent.answersFor(id)) {
+      const events = (await agent.events(id, from)).map(publicEvent)
+      return { events, isFull: events.length >= EVENTS_COUNT_MAX }
+    }
     return this.#atController(id, (controller) => controllers.events(controller, id, { from, signal }))
   }
 
   /** Yields the events that a job's log has so far. */
   async *log(id: JobId, from: number, signal: AbortSignal): AsyncGenerator<JobEvent, void, void> {
     for (let next = from; ;) {
-      const page = await this.events(id, next, signal)
-      yield* page
-      const last = page.at(-1)
-      if (!last || last.type === 'ended' || last.number < next) return
+      const { events, isFull } = await this.#page(id, next, signal)
+      yield* events
+      const last = events.at(-1)
+      // Do not wait for an empty page: a busy array adds events faster than a round trip.
+      if (!isFull || !last || last.type === 'ended' || last.number < next) return
       next = last.number + 1
     }
   }

@@ -4,6 +4,7 @@ import { JobResolver } from '../../../../aem/service/api/job-resolver.ts'
 import { JobApi } from '../../../../aem/service/api/jobs.ts'
 import { jobListQuerySchema } from '../../../../aem/service/http/schemas/index.ts'
 import { ControllerClient } from '../../../../aem/service/peers/controller-client.ts'
+import { RemoteJobs } from '../../../../aem/service/peers/remote-jobs.ts'
 import { peerIds } from '../../../overlay/descriptor/manual-env.ts'
 import { USER } from '../grid.ts'
 
@@ -94,4 +95,21 @@ test('JOB_NOT_FOUND is returned only if every node was searched', async () => {
       code: 'PEER_UNREACHABLE',
       data: { unsearchedCount: 1 },
     })
+})
+
+test('a remote log is read in pages, and the read ends although the log keeps growing', async () => {
+  let [length, readsCount] = [30_000, 0]
+  const peerFetch = () => async (url: string) => {
+    const from = Number(new URL(url).searchParams.get('from'))
+    const event = { type: 'queued', reason: 'x'.repeat(120), atMs: 0 }
+    const lineOf = (_: unknown, at: number): string => `${JSON.stringify({ ...event, number: from + at })}\n`
+    if (++readsCount < 10) length++
+    return new Response(Array.from({ length: length - from + 1 }, lineOf).join(''))
+  }
+  const host = { self: 'self', nodes: { get: () => undefined }, peerFetch }
+  const controllers = new ControllerClient(host as never, async () => SUCCESSOR)
+  const jobs = new RemoteJobs({ agent: { answersFor: async () => false }, controllers } as never)
+  let count = 0
+  for await (const { number } of jobs.log(idOf('a'), 1, new AbortController().signal)) if (number !== ++count) break
+  expect([count, readsCount]).toEqual([30_002, 2])
 })
