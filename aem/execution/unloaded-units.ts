@@ -1,4 +1,4 @@
-import type { UnitId, UnitOrder } from '../protocol/index.ts'
+import { parseUnitId, type UnitId, type UnitOrder } from '../protocol/index.ts'
 import type { Remover } from './system/index.ts'
 import { unitNotFound } from './unit.ts'
 import { UnitDirectory } from './unit-directory.ts'
@@ -59,7 +59,9 @@ export class UnloadedUnits {
     const directory = this.directoryOf(unitId)
     const order = directory?.readOrder()?.order
     if (directory && !order) throw unitNotFound(unitId)
-    return order
+    if (!order || order.unitId === unitId) return order
+    // Merged elements that wrote nothing share the directory of one of them.
+    return { ...order, unitId, jobId: parseUnitId(unitId)?.jobId ?? order.jobId }
   }
 
   /** Deletes a unit's directory. Does nothing if the unit is unknown. */

@@ -2,4 +2,4 @@ export { discardBaseline, recordBaseline, restoreBaseline, sealResults, withBase
 export { SandboxResults, type UnitResults } from './sandbox-results.ts'
 export { Selector } from './selector.ts'
 export { redirectVariables, UnitLog } from './unit-log.ts'
-export { MergedElements } from './merged-elements.ts'
+export { holdsMergedElements, MergedElements } from './merged-elements.ts'

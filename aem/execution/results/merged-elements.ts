@@ -20,7 +20,7 @@ export class MergedElements {
 
   /** Registers a unit's directory if it holds merged elements. */
   recover(unitId: UnitId, path: string): void {
-    if (unitId.includes('_') && existsSync(join(path, MERGED))) this.#register(unitId, path)
+    if (holdsMergedElements(unitId, path)) this.#register(unitId, path)
   }
 
   /** Unregisters a unit's directory that is being deleted. */
@@ -58,6 +58,11 @@ export class MergedElements {
     const arrayId = submittedIdOf(unitId)
     this.#holders.set(arrayId, (this.#holders.get(arrayId) ?? new Set<string>()).add(path))
   }
+}
+
+/** Returns whether a unit's directory also holds the files of other elements. */
+export function holdsMergedElements(unitId: UnitId, path: string): boolean {
+  return unitId.includes('_') && existsSync(join(path, MERGED))
 }
 
 /** Translates an absolute path that a unit wrote down before its sandbox, now `work`, was merged. */

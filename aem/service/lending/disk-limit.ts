@@ -1,5 +1,5 @@
 import { join } from 'node:path'
-import { sizesBelow, UnitDirectory } from '../../execution/index.ts'
+import { holdsMergedElements, sizesBelow, UnitDirectory } from '../../execution/index.ts'
 import type { UnitId } from '../../protocol/index.ts'
 
 /** The share of the limit above which caches are emptied, so that they do not crowd out jobs and files. */
@@ -20,6 +20,8 @@ export interface DiskUse {
   readonly totalBytes: number
   /** The size of each unit's directory, whether the unit is running or has finished. */
   readonly units: ReadonlyMap<UnitId, number>
+  /** The units whose directories also hold other elements of their array, which their own backup does not cover. */
+  readonly holders?: ReadonlySet<UnitId>
   /** What the limit leaves for all those directories. */
   readonly unitsBytesMax: number
   /** The size of the images and environments, which can be removed once their units have left. */
@@ -45,20 +47,20 @@ export async function discardFinished(
     isBackedUp,
     onLoss,
   }: Pick<DiskLimitDependencies, 'discard' | 'isBackedUp'> & { readonly onLoss: (unitId: UnitId) => void },
-  { totalBytes, units, unitsBytesMax, softwareBytes }: DiskUse,
+  { totalBytes, units, holders, unitsBytesMax, softwareBytes }: DiskUse,
   { limitBytes, staying }: { readonly limitBytes: number; readonly staying: ReadonlySet<UnitId> },
 ): Promise<number> {
   let [bytes, pendingBytes] = [totalBytes, unitsBytesMax < 0 ? softwareBytes : 0]
+  const hasCopy = (unitId: UnitId): boolean => isBackedUp(unitId) && !holders?.has(unitId)
   const inOrder = [...units].sort(
-    ([one, oneBytes], [other, otherBytes]) =>
-      Number(isBackedUp(other)) - Number(isBackedUp(one)) || otherBytes - oneBytes,
+    ([one, oneBytes], [other, otherBytes]) => Number(hasCopy(other)) - Number(hasCopy(one)) || otherBytes - oneBytes,
   )
   for (const [unitId, unitBytes] of inOrder) {
     if (bytes - pendingBytes < limitBytes) break
     if (staying.has(unitId)) continue
     if (await discard(unitId)) {
       bytes -= unitBytes
-      if (!isBackedUp(unitId)) onLoss(unitId)
+      if (!hasCopy(unitId)) onLoss(unitId)
     } else pendingBytes += unitBytes
   }
   return bytes
@@ -70,11 +72,13 @@ async function measure(dataDir: string, limitBytes: number): Promise<DiskUse> {
     ['units', 'batch'].map((name) => UnitDirectory.list(join(dataDir, name)).catch(() => [])),
   )
   const units = new Map(listed.flat().map(({ unitId, directory }) => [unitId, sizes.get(directory.path) ?? 0]))
+  const holders = listed.flat().filter(({ unitId, directory }) => holdsMergedElements(unitId, directory.path))
   // The database holds job logs, which a node cannot delete.
   const totalBytes = (sizes.get(dataDir) ?? 0) - (sizes.get(join(dataDir, 'database')) ?? 0)
   return {
     totalBytes,
     units,
+    holders: new Set(holders.map(({ unitId }) => unitId)),
     softwareBytes: SOFTWARE_CACHES.reduce((sum, name) => sum + (sizes.get(join(dataDir, name)) ?? 0), 0),
     unitsBytesMax: [...units.values()].reduce((sum, bytes) => sum + bytes, limitBytes - totalBytes),
   }

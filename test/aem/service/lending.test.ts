@@ -1,8 +1,11 @@
+import { mkdirSync, writeFileSync } from 'node:fs'
+import { join } from 'node:path'
 import { expect, test } from 'vitest'
 import { ownerLoadBetween, type CpuSample } from '../../../aem/execution/lending/owner-cpu.ts'
 import type { ProcessRow } from '../../../aem/execution/metering/index.ts'
-import { discardFinished } from '../../../aem/service/lending/disk-limit.ts'
+import { discardFinished, measureDisk } from '../../../aem/service/lending/disk-limit.ts'
 import { findOveruse } from '../../../aem/service/lending/overuse.ts'
+import { temporaryDirectory } from '../execution/fixture.ts'
 
 function row(pid: number, parentId: number, ownMs: number, childrenMs = 0): ProcessRow {
   const times = { own: { userMs: ownMs, systemMs: 0 }, ofChildren: { userMs: childrenMs, systemMs: 0 } }
@@ -64,4 +67,23 @@ test.each([
   const use = { totalBytes: 40, units, softwareBytes: 0, unitsBytesMax: limitBytes }
   await discardFinished(dependencies, use, { limitBytes, staying: new Set() })
   expect([deleted, warnings]).toEqual([expected, reported])
+})
+
+test("the disk limit does not take an element's backup for that of the elements merged into it", async () => {
+  const dataDir = temporaryDirectory()
+  const [holder, other] = [1, 2].map((element) => `${'a'.repeat(26)}_${element}.1.0`)
+  for (const path of [`${holder}.00000000/elements`, `${holder}.00000000/work`, `${other}.00000000/work`]) {
+    mkdirSync(join(dataDir, 'units', path), { recursive: true })
+    writeFileSync(join(dataDir, 'units', path, 'data'), 'data')
+  }
+  const [deleted, warnings]: [string[], string[]] = [[], []]
+  const dependencies = {
+    dataDir,
+    clearCaches: async () => {},
+    discard: async (unitId: string) => deleted.push(unitId) > 0,
+    isBackedUp: () => true,
+    onLoss: (unitId: string) => void warnings.push(unitId),
+  }
+  await discardFinished(dependencies, await measureDisk(dependencies, 0), { limitBytes: 0, staying: new Set() })
+  expect([deleted, warnings]).toEqual([[other, holder], [holder]])
 })
