@@ -1,4 +1,5 @@
 import { elementIdOf, FOLLOW_MS, parseElementId, type JobId } from '../base/index.ts'
+import { LISTED_COUNT_MAX } from '../jobspec/index.ts'
 import { ElementLog, ControlledJob, submissionOf } from '../log/index.ts'
 import {
   countOf,
@@ -286,6 +287,7 @@ function ending(view: JobView): JobEventPayload | undefined {
     : undefined
 }
 
+/** A smaller array always runs to its end: the limits of each element bound its log. */
 function isFull({ array }: JobView): boolean {
-  return array!.logBytes >= LOG_BYTES_MAX
+  return array!.indexes.length > LISTED_COUNT_MAX && array!.logBytes >= LOG_BYTES_MAX
 }

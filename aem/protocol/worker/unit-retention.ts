@@ -1,4 +1,5 @@
 import { EXPIRY_GAP_MS, KEEP_MS, JOB_ID_CHARS, submittedIdOf, type UnitId, type JobId } from '../base/index.ts'
+import { LISTED_COUNT_MAX } from '../jobspec/index.ts'
 import { inBackground, type JobPorts, type JobContext } from '../ports/index.ts'
 
 /**
@@ -8,7 +9,7 @@ import { inBackground, type JobPorts, type JobContext } from '../ports/index.ts'
 export const UNITS_KEPT_COUNT_MAX = 20_000
 /** How many finished units stay in memory, since a controller may still ask to checkpoint one. */
 export const UNITS_RECENT_COUNT = 1_000
-/** How many elements of one array are kept separately. Older ones are merged, and then count as one unit. */
+/** How many elements of a large array are kept separately. Older ones are merged, and then count as one unit. */
 export const ELEMENTS_SEPARATE_COUNT = 4_000
 /** How many units are unloaded or deleted in one batch. */
 export const UNITS_FORGOTTEN_COUNT = 50
@@ -44,11 +45,12 @@ export class UnitRetention {
     return this.#untilMs.has(unitId)
   }
 
-  /** Starts the retention period of a unit that has just settled. */
-  add(unitId: UnitId): void {
+  /** Starts the retention period of a unit that has just settled. `elementsCount` is the size of its array. */
+  add(unitId: UnitId, elementsCount = 0): void {
     if (this.has(unitId)) return
     this.restore(unitId, this.#context.runtime.nowMs)
-    this.#mergeOldest(this.#noteElement(unitId))
+    // Merging moves sandboxes, which breaks absolute links into them, so arrays that fit are left alone.
+    if (elementsCount > LISTED_COUNT_MAX) this.#mergeOldest(this.#noteElement(unitId))
     if (this.#untilMs.size > UNITS_KEPT_COUNT_MAX) void this.#forget(this.#oldest())
     this.#watch()
   }

@@ -213,7 +213,7 @@ export class UnitRunner {
   }
 
   #keep(unit: UnitRecord): void {
-    if (unit.status.isSettled && this.#units.has(unit.id)) this.#kept.add(unit.id)
+    if (unit.status.isSettled && this.#units.has(unit.id)) this.#kept.add(unit.id, unit.order.array?.count)
   }
 }
 

@@ -11,9 +11,10 @@ import {
   type JobId,
   type JobView,
 } from '../../../../aem/protocol/index.ts'
+import { countOf } from '../../../../aem/protocol/model/index.ts'
 import type { PeerId, Plain } from '../../../../overlay/index.ts'
 import { ALWAYS, FINALLY, type Machine } from '../../../../sim/jobs/index.ts'
-import { seedsFrom } from '../../../support/seed.ts'
+import { seedsFrom, sweep } from '../../../support/seed.ts'
 import { assertInvariants, faultyGrid, runFaults } from '../faults.ts'
 import { JobGrid, type GridOptions } from '../job-grid.ts'
 
@@ -115,6 +116,23 @@ test('an array of a million elements runs with a few kilobytes of state, and can
   await run.grid.sim.run(10_000)
   expect(run.started).toHaveLength(length)
   expect(run.groups['cancelled']).toMatch(/-1000000$/)
+})
+
+test.each([
+  [10_000, 'running'],
+  [10_001, 'cancelled'],
+])('with a full log, an array of %i elements is %s', async (count, state) => {
+  const run = await Run.start({ array: `1-${count}`, run: 'exit 0 in 200' })
+  await run.until(() => run.view.array!.ranges.length > 0)
+  // A write that is under way replaces the view, so repeat until a later view has inherited the size.
+  const logBytes = 512 * 1024 ** 2
+  await run.until(() => run.view.array!.logBytes > logBytes || !Object.assign(run.view.array!, { logBytes }))
+  await run.grid.sim.run(6_000)
+  expect(run.view.state).toBe(state)
+  if (state === 'running') return
+  expect(run.view.reason).toContain('log is full')
+  expect(run.view.exitCode).toBeGreaterThan(0)
+  expect(countOf(run.view.array!, 'done')).toBe(run.started.length)
 })
 
 test('idle nodes steal from a node whose elements have become slow', async () => {
@@ -246,7 +264,7 @@ describe('the invariants detect', () => {
   })
 })
 
-describe.each([false, true])(
+describe.each(sweep([true], [false, true]))(
   'arrays under crashes, power cuts, partitions and pauses, replicated: %s',
   (isReplicated) => {
     test.each(seedsFrom(2_000, 1, 40))('seed %i satisfies all invariants', async (seed) => {

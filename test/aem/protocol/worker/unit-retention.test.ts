@@ -72,7 +72,7 @@ test('units are removed early only above the count limit, and all share one time
   expect(sleptMs).toEqual([KEEP_MS + EXPIRY_GAP_MS])
 })
 
-test('an array above the count limit is merged, and displaces nothing', () => {
+test('only an array of over 10,000 elements is merged, and it displaces nothing', () => {
   const [forgotten, holders] = [[] as string[], [] as string[]]
   const context = { runtime: { nowMs: 0 }, sleep: () => new Promise(() => {}) }
   const launcher = {
@@ -84,7 +84,9 @@ test('an array above the count limit is merged, and displaces nothing', () => {
     { length: UNITS_KEPT_COUNT_MAX + 1_000 },
     (_, element) => `${'a'.repeat(26)}_${element}.1.0`,
   )
-  for (const unitId of ['other', ...unitIds]) kept.add(unitId)
+  for (let element = 0; element < 10_000; element++) kept.add(`${'b'.repeat(26)}_${element}.1.0`, 10_000)
+  expect(holders).toEqual([])
+  for (const unitId of unitIds) kept.add(unitId, unitIds.length)
   expect(forgotten).toEqual([])
   expect([holders.length, ...new Set(holders)]).toEqual([unitIds.length - ELEMENTS_SEPARATE_COUNT, unitIds[0]])
 })
