@@ -29,10 +29,6 @@ export type Overlay = ShapeOf<typeof overlayShape>
 export function readOverlay(job: FieldReader): { readonly overlay?: Overlay } {
   const table = job.table('overlay')
   if (!table) return {}
-  if (job.take('container') === undefined) throw table.fault([], 'this field needs `container`')
-  // A volume's mount point inside the overlay could lead through one of the job's links.
-  const other = ['mounts', 'workdir', 'tasks', 'interactive'].find((name) => job.take(name) !== undefined)
-  if (other !== undefined) throw table.fault([], `this field cannot be combined with \`${other}\``)
   const checked = (text: string, at: FieldPath): string => {
     const fault = at[0] === 'workdir' && text === '/' ? undefined : overlayPathFault(text)
     if (fault !== undefined) throw table.fault(at, fault)
@@ -48,6 +44,10 @@ export function readOverlay(job: FieldReader): { readonly overlay?: Overlay } {
   })
   const overlay = { directories: list('directories'), files: list('files'), ...Object.fromEntries(single) }
   table.refuseOthers({})
+  if (job.take('container') === undefined) throw table.fault([], 'this field needs `container`')
+  // A volume's mount point inside the overlay could lead through one of the job's links.
+  const other = ['mounts', 'workdir', 'tasks', 'interactive'].find((name) => job.take(name) !== undefined)
+  if (other !== undefined) throw table.fault([], `this field cannot be combined with \`${other}\``)
   return { overlay }
 }
 
