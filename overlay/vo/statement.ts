@@ -57,6 +57,8 @@ interface SignerNonces {
   readonly times: Map<string, number>
   /** The newest timestamp among the nonces that were evicted before they expired. */
   floorMs: number
+  /** The newest timestamp accepted. The floor always stays below it. */
+  newestMs: number
 }
 
 /**
@@ -83,8 +85,8 @@ export class NonceCache {
 
   /**
    * Records a request whose signature has been verified. Throws `STATEMENT_STALE` if it is too old, too far in the
-   * future or a replay. If the cache or the signer's share of it is full, the signer's oldest nonce is evicted, and
-   * their requests that are not newer than it get `BUSY` from then on, because they could be replays.
+   * future or a replay. If the signer's share is full, their oldest nonce is evicted; if the cache is, that of the
+   * busiest signer. From then on, that signer's requests that are not newer get `BUSY`, because they could be replays.
    */
   take(signer: string, { atMs, nonce }: Pick<Statement, 'atMs' | 'nonce'>, wallMs: number): void {
     this.#forget(wallMs)
@@ -95,18 +97,31 @@ export class NonceCache {
     if (atMs <= this.#forgottenAtMs) throw stale("this node's clock was set back after it was signed")
     const key = `${signer} ${nonce.join(',')}`
     if (this.#seen.has(key)) throw stale('it has already been used')
-    const own: SignerNonces = this.#signers.get(signer) ?? { times: new Map(), floorMs: Number.NEGATIVE_INFINITY }
+    const own: SignerNonces = this.#signers.get(signer) ?? { times: new Map(), floorMs: -Infinity, newestMs: atMs }
     if (atMs <= own.floorMs) throw busy()
-    if (own.times.size >= this.#limits.perSignerCountMax || this.#seen.size >= this.#limits.countMax) {
-      const [[oldest, oldestMs] = ['', Infinity]] = own.times
-      if (atMs <= oldestMs) throw busy()
-      own.floorMs = Math.max(own.floorMs, oldestMs)
-      own.times.delete(oldest)
-      this.#seen.delete(oldest)
+    const newestMs = Math.max(own.newestMs, atMs)
+    if (own.times.size >= this.#limits.perSignerCountMax) this.#evictOldest(own, newestMs)
+    else if (this.#seen.size >= this.#limits.countMax) {
+      let busiest = own
+      for (const other of this.#signers.values()) if (other.times.size > busiest.times.size) busiest = other
+      this.#evictOldest(busiest, busiest === own ? newestMs : busiest.newestMs)
     }
     this.#seen.set(key, { signer, atMs })
     own.times.set(key, atMs)
+    own.newestMs = newestMs
     this.#signers.set(signer, own)
+  }
+
+  /** Evicts the first of a signer's nonces that is older than `newestMs`. Throws `BUSY` if there is none. */
+  #evictOldest(nonces: SignerNonces, newestMs: number): void {
+    for (const [key, atMs] of nonces.times) {
+      if (atMs >= newestMs) continue
+      nonces.floorMs = Math.max(nonces.floorMs, atMs)
+      nonces.times.delete(key)
+      this.#seen.delete(key)
+      return
+    }
+    throw busy()
   }
 
   /** Evicts expired nonces in arrival order, stopping at the first one that is still valid. */
@@ -117,7 +132,7 @@ export class NonceCache {
       this.#forgottenAtMs = Math.max(this.#forgottenAtMs, atMs)
       const own = this.#signers.get(signer)
       own?.times.delete(key)
-      // A signer's last nonce is newer than their floor, which `#forgottenAtMs` therefore covers.
+      // A signer's newest nonce leaves only by expiring, so `#forgottenAtMs` now covers their floor.
       if (own?.times.size === 0) this.#signers.delete(signer)
     }
   }

@@ -60,6 +60,16 @@ describe('NonceCache', () => {
     take('b', 0)
   })
 
+  test('admits a new signer although busy ones have filled the cache', () => {
+    const nonces = memory({ countMax: 4, perSignerCountMax: 2 })
+    const take = (signer: string, number: number): void =>
+      nonces.take(signer, { atMs: NOW_MS + number, nonce: nonce(number) }, NOW_MS)
+    for (const number of [1, 2, 3]) for (const signer of 'ab') take(signer, number)
+    take('c', 2)
+    expect(nonces.count).toBe(4)
+    for (const signer of 'abc') expect(() => take(signer, 2)).toThrow(RoostError)
+  })
+
   test('rejects a replay of an expired request after the clock is set back', () => {
     const nonces = memory()
     nonces.take('a', { atMs: NOW_MS, nonce: nonce(1) }, NOW_MS)
@@ -76,7 +86,7 @@ describe('NonceCache', () => {
     })
     fc.assert(
       fc.property(fc.array(step, { maxLength: 60 }), fc.constantFrom(1, 2, 3, 20), (steps, perSignerCountMax) => {
-        const nonces = memory({ countMax: 20, perSignerCountMax })
+        const nonces = memory({ countMax: perSignerCountMax + 1, perSignerCountMax })
         const statements = new Map<number, { atMs: number; nonce: Uint8Array }>()
         const taken = new Set<number>()
         let wallMs = NOW_MS
@@ -85,7 +95,7 @@ describe('NonceCache', () => {
           const statement = statements.get(number) ?? { atMs: wallMs - ageMs, nonce: nonce(number) }
           statements.set(number, statement)
           try {
-            nonces.take('a', statement, wallMs)
+            nonces.take(number % 2 ? 'a' : 'b', statement, wallMs)
           } catch (error) {
             expect(error).toBeInstanceOf(RoostError)
             continue
