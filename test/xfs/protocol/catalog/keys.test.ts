@@ -165,6 +165,15 @@ test('links to files are keys, and a put replaces them without changing the file
   expect(bucket.list().map((key) => bucket.open(key).entry.sizeBytes)).toEqual([3, 5, 5])
 })
 
+test('a put to a private file with several names keeps it private', () => {
+  const bucket = new BucketFixture()
+  bucket.put('file', 3)
+  bucket.execute({ type: 'set', place: { path: '/file' }, mode: 0o600 })
+  bucket.execute({ type: 'link', from: { path: '/file' }, to: { path: '/backup' } })
+  bucket.put('file', 5)
+  expect(() => bucket.query({ type: 'open-key', by: OTHER, key: 'file' })).toThrow(failure('EACCES'))
+})
+
 test('other members see neither private directories, nor the tags of private files, nor uploads', () => {
   const bucket = new BucketFixture()
   for (const key of ['closed/a', 'secret']) bucket.put(key, 1)

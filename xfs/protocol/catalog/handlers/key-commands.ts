@@ -4,6 +4,7 @@ import { isKeyPath } from '../bucket/index.ts'
 import type { CatalogReply } from '../messages.ts'
 import { wantsDirectory } from '../path.ts'
 import { posixError } from '../posix.ts'
+import type { Inode } from '../rows.ts'
 import { ROOT, type Tree } from '../tree.ts'
 import { setContents } from './content-commands.ts'
 import { ifFound, requireKeyWritable, requireVersion } from './key-paths.ts'
@@ -43,6 +44,7 @@ export function putKey(
   // Nothing can fail from here on.
   if (upload !== undefined) dropMultipart(state, upload)
   let { directory, inode } = target
+  const replaced = inode !== undefined && target.isShared ? state.tree.inode(inode) : undefined
   if (inode !== undefined && target.isShared) {
     unlink(state, { ...target, inode }, { atMs, groupMs })
     inode = undefined
@@ -50,6 +52,7 @@ export function putKey(
   for (const name of target.missing)
     directory = createInode(state, directory, name, { ...DIRECTORY, owner: by, isImplicit: true }, atMs)
   inode ??= createInode(state, directory, target.name, { ...(isDirectory ? DIRECTORY : FILE), owner: by }, atMs)
+  if (replaced?.type === 'file') keepAccess(state.tree, inode, replaced)
   if (!isDirectory)
     setContents(
       state,
@@ -78,6 +81,12 @@ export function deleteKey(state: CatalogState, command: CommandOf<'delete-key'>,
     tree.setInode(found.inode, { ...inode, isImplicit: true })
   }
   return { type: 'done' }
+}
+
+/** Gives a file the permissions of the hard link that it replaces, as if that had been overwritten. */
+function keepAccess(tree: Tree, number: number, { owner, mode, group, members }: Inode): void {
+  const { group: _group, members: _members, ...inode } = tree.inode(number)
+  tree.setInode(number, { ...inode, owner, mode, ...(group && { group }), ...(members && { members }) })
 }
 
 /** Builds the map of the new contents and returns its number. */
