@@ -84,6 +84,12 @@ test.each<[string, string, ...Parameters<typeof receive>]>([
   await expect(receive(...request)).rejects.toMatchObject({ code })
 })
 
+test('refuses chunks in a request that declares a plain payload', async () => {
+  const { headers } = parse('PUT /a/b\ncontent-encoding:aws-chunked\nx-amz-decoded-content-length:1')
+  const body = new Body(inPieces('1\r\na\r\n0\r\n\r\n', 4), headers)
+  await expect(body.text()).rejects.toMatchObject({ code: 'IncompleteBody' })
+})
+
 test.each([
   ['crc32', 'cbf43926'],
   ['crc32c', 'e3069283'],

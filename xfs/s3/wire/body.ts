@@ -35,7 +35,9 @@ export class Body {
     if (md5 !== undefined && !/^[A-Za-z0-9+/]{22}==$/.test(md5))
       throw new S3Error('InvalidDigest', 'Content-MD5 must be an MD5 digest in base64')
     const isChunked = payload.startsWith('STREAMING-')
-    const length = headers.get(isChunked ? 'x-amz-decoded-content-length' : 'content-length')
+    // Chunks that are not declared as such then have the wrong size, and are not stored with their framing.
+    const length =
+      headers.get('x-amz-decoded-content-length') ?? (isChunked ? undefined : headers.get('content-length'))
     const names = [...headers.keys(), headers.get('x-amz-trailer') ?? '']
     const algorithms = names.flatMap((name) => CHECKSUM_HEADER.exec(name)?.[1] ?? []).map(algorithmNamed)
     if (algorithms.length > 1) throw new S3Error('InvalidRequest', 'a request can have only one x-amz-checksum header')
