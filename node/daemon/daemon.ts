@@ -20,7 +20,7 @@ import { startQuotas } from '../quota/index.ts'
 import { DaemonGroups, GroupDatabase } from '../replica/index.ts'
 import { audited, createSurface, MetricsRegistry, type Surface } from '../surface/index.ts'
 import { requireRole, type Vo } from '../vo/index.ts'
-import { DaemonSessions, Enrolment, SharedListener } from './accounts/index.ts'
+import { admitsGuests, DaemonSessions, Enrolment, SharedListener } from './accounts/index.ts'
 import { DaemonApplications, JobSockets, Tunnels } from './applications/index.ts'
 import { DaemonCore } from './core.ts'
 import { startDiscovery } from './discovery.ts'
@@ -212,6 +212,7 @@ async function start(
       dataDir: data.path,
       restored,
       userDir: options.userDir,
+      admitsGuests: () => admitsGuests(data),
       privateDirs: [data.path, options.userDir, ...standardDirectories()],
       network,
       nodes: discovery,

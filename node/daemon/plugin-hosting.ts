@@ -28,6 +28,7 @@ export interface PluginHostingDependencies {
   readonly restored?: Host['restored']
   readonly privateDirs?: readonly string[]
   readonly userDir?: string
+  readonly admitsGuests?: Host['admitsGuests']
   readonly network: Network
   readonly nodes: Nodes
   /** Set on a client. */
@@ -107,6 +108,7 @@ export async function leaseHost(
     },
     trust: dependencies.trust,
     user: userDir === undefined ? undefined : () => openUser(userDir, dependencies.surface),
+    admitsGuests: dependencies.admitsGuests,
     audit: dependencies.audit,
     policy: {
       placement: dependencies.placement,

@@ -147,6 +147,8 @@ export interface Host extends ProtocolHost {
   readonly trust: Trust
   /** Opens the keys of the daemon's user, for a plugin that has authenticated that user on a listener of its own. */
   readonly user?: (() => Promise<Pick<CommandContext, 'sign' | 'keys'>>) | undefined
+  /** Returns whether the daemon is open to guests, for a plugin that serves them on a listener of its own. */
+  readonly admitsGuests?: (() => boolean) | undefined
   /** This node's audit log. Absent on hosts that keep none. */
   readonly audit?: Audit
   readonly policy: Policy

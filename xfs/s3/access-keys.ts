@@ -20,11 +20,11 @@ const SIGNED_COUNT_MAX = 256
  * a guest's signing key, so a guest's access key carries volume grants, as a job does.
  */
 export class AccessKeys {
-  readonly #host: Pick<Host, 'self' | 'trust' | 'user' | 'runtime'>
+  readonly #host: Pick<Host, 'self' | 'trust' | 'user' | 'runtime' | 'admitsGuests'>
   readonly #file: StateFile
   readonly #signed = new Map<string, { readonly member: Promise<Member>; readonly atMs: number }>()
 
-  constructor(host: Pick<Host, 'self' | 'trust' | 'user' | 'runtime'>, file: StateFile) {
+  constructor(host: Pick<Host, 'self' | 'trust' | 'user' | 'runtime' | 'admitsGuests'>, file: StateFile) {
     this.#host = host
     this.#file = file
   }
@@ -39,6 +39,8 @@ export class AccessKeys {
   accountOf(key: AccessKey): Account {
     const { member, isReadOnly, grants, expiresMs = Infinity } = key
     this.#requireSession(key)
+    if (grants && !this.#host.admitsGuests?.())
+      throw new S3Error('AccessDenied', "this machine's owner has closed its daemon to guests")
     if (this.#host.runtime.wallMs > expiresMs)
       throw new S3Error('AccessDenied', `this access key has expired; renew it with \`roost fs s3 key ${key.name}\``)
     return {

@@ -1,3 +1,3 @@
 export { DaemonSessions } from './sessions.ts'
 export { Enrolment } from './enrolment.ts'
-export { SharedListener } from './shared-listener.ts'
+export { admitsGuests, SharedListener } from './shared-listener.ts'

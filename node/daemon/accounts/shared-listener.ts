@@ -34,6 +34,11 @@ interface Dependencies {
   readonly log: Log
 }
 
+/** Returns whether the owner has opened the daemon to other Unix users. */
+export function admitsGuests(data: DataDirectory): boolean {
+  return existsSync(data.file(MARKER))
+}
+
 /** The socket on which other Unix users reach the daemon, if its owner allows that. */
 export class SharedListener {
   readonly #parts: Dependencies
@@ -49,7 +54,7 @@ export class SharedListener {
   async start(surface: Surface): Promise<void> {
     this.#surface.resolve(surface)
     const { data, log } = this.#parts
-    if (existsSync(data.file(MARKER)))
+    if (admitsGuests(data))
       await this.#mutex
         .run(() => this.#listen())
         .catch((error: unknown) => log.error({ error }, 'failed to open the socket for other users'))
