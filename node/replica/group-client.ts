@@ -8,7 +8,7 @@ import {
   type Replicas,
   type Shape,
 } from '../../overlay/index.ts'
-import { applicationOf, type GroupId } from './group-id.ts'
+import { applicationOf, parseGroupId, type GroupId } from './group-id.ts'
 
 /** The timeout for one directory lookup. */
 const RESOLVE_MS = 1_500
@@ -109,7 +109,7 @@ export class NamedGroup<Command, Reply, Query> implements GroupAsker<Command, Re
     return found.flatMap(({ publisher, attributes }) => {
       const id = attributes[GROUP_ATTRIBUTE]
       const members = attributes[MEMBERS_ATTRIBUTE]
-      if (typeof id !== 'string' || !Array.isArray(members)) return []
+      if (typeof id !== 'string' || !parseGroupId(id) || !Array.isArray(members)) return []
       return [{ id, members: [publisher, ...(members as readonly string[])] }]
     })
   }

@@ -31,6 +31,7 @@ import {
 import { encode } from '../../codec/index.ts'
 import type { DataDirectory } from '../../data/index.ts'
 import type { Network } from '../../net/index.ts'
+import { GROUP_ATTRIBUTE, parseGroupId } from '../../replica/index.ts'
 import { PublicationStore, type StoredPublication, type Owner } from './publications.ts'
 
 /** The maximum number of publications per unit or guest. Each unit of an array has its own allowance. */
@@ -234,6 +235,11 @@ export class DaemonApplications {
       attributes: publication.attributes ?? {},
       ttlMs: publication.ttlMs ?? APPLICATION_TTL_MS_DEFAULT,
     })
+    // Clients would take such a record for a second group, and could no longer open the volume or job log of that name.
+    if (owner.type !== 'plugin' && parseGroupId(String(fields.attributes[GROUP_ATTRIBUTE])))
+      throw new RoostError('DENIED', `cannot publish ${fields.name}: its ${GROUP_ATTRIBUTE} names a replica group`, {
+        hint: 'give the attribute another name',
+      })
     this.#requireOwn(fields, owner)
     const stored: StoredPublication = { fields, owner, ...(statement !== undefined && { statement }) }
     const replaced = this.#publications.get(keyOf(fields))

@@ -105,6 +105,13 @@ describe('an application', () => {
     expect(await names(second, 'true')).toEqual([])
   })
 
+  test('cannot pose as a replica group', async () => {
+    const attributes = { GroupId: 'space.default.0123456789ab', GroupMembers: [grid[0]!.id] }
+    expect((await publish(grid[0]!, 'space.default', { attributes })).body.error.code).toBe('DENIED')
+    expect((await publish(grid[0]!, 'consumer', { attributes: { GroupId: 'billing' } })).body.name).toBe('consumer')
+    await remove(grid[0]!, '/applications/consumer')
+  })
+
   test("is scoped to its owner, and a bare name means the caller's own", async () => {
     const [first, second, third] = grid as [Member, Member, Member]
     const mine = await first.machine.json('app', 'publish', 'till', '--port', '1')
