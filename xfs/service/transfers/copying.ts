@@ -83,7 +83,7 @@ export async function copy(from: Endpoint, to: Endpoint, options: CopyOptions): 
   const copyFile = async (source: string, target: string, found: SiteEntry): Promise<void> => {
     const link = to.site.makeHardLink?.bind(to.site)
     const isLinkable = link && found.type === 'file' && found.inode !== undefined
-    const file = { inode: found.inode ?? '', linksCount: isLinkable ? (found.linksCount ?? 1) : 1 }
+    const file = { ...found, inode: found.inode ?? '', linksCount: isLinkable ? (found.linksCount ?? 1) : 1 }
     const earlier = hardLinks.take(file)
     const copying = earlier ?? copyFirst(source, target, found)
     if (!earlier) hardLinks.add(file, copying)

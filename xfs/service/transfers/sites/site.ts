@@ -10,6 +10,8 @@ export interface SiteEntry extends DestinationEntry {
   readonly modifiedMs?: number | undefined
   /** Equal for all hard links to a file, if the site reveals them. */
   readonly inode?: number | string
+  /** In a volume, the version of the contents. */
+  readonly version?: number | undefined
 }
 
 export interface OpenedFile {
