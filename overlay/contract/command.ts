@@ -62,9 +62,9 @@ export interface Output {
   /** Prints the command's single JSON document. Does nothing without `--json`. */
   document(value: unknown): void
   /** Prints the JSON document `{ [field]: items }` without holding the items in memory. Call it only with `--json`. */
-  list(field: string, items: AsyncIterable<unknown>): Promise<void>
+  list?(field: string, items: AsyncIterable<unknown>): Promise<void>
   /** Resolves once a slow reader of stdout has caught up with the lines and tables printed so far. */
-  printed(): Promise<void>
+  printed?(): Promise<void>
   /** Prints one line of an NDJSON stream. Does nothing without `--json`. */
   record(value: unknown): void
   /** Prints a human-readable line. Does nothing with `--json`. */

@@ -63,7 +63,7 @@ export async function put(
     tally.file()
   }
   tally.end()
-  failures.requireNone()
+  failures.requireNone({ keepsCode: true })
 }
 
 /** Implements `roost fs get`. */
@@ -103,7 +103,7 @@ export async function get(
     }
   }
   tally.end()
-  failures.requireNone()
+  failures.requireNone({ keepsCode: true })
 }
 
 export interface TransferOptions extends CopyOptions {
@@ -180,7 +180,7 @@ async function copyOrMove(
     }
   if (options.async) printStarted(context.output, started)
   else tally.end()
-  failures.requireNone()
+  failures.requireNone({ keepsCode: true })
 }
 
 type Target = Required<Pick<Placement, 'path' | 'isNamed'>>

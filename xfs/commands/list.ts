@@ -46,11 +46,16 @@ export async function list(
     else if (found.type === 'directory') yield* grid.list(location)
     else yield { name: nameOf(location), ...found }
   }
-  if (output.json) return output.list('entries', entries())
+  if (output.json) {
+    if (output.list) return output.list('entries', entries())
+    const all: Named[] = []
+    for await (const entry of entries()) all.push(entry)
+    return output.document({ entries: all })
+  }
   if (!long && locations.length === 1 && found.type === 'directory')
     for await (const names of grid.names(location)) {
       output.line(names.map(nameText).join('\n'))
-      await output.printed()
+      await output.printed?.()
     }
   else if (!long) for await (const { name } of entries()) output.line(nameText(name))
   else {
@@ -62,7 +67,7 @@ export async function list(
       if (rows.push(await row(grid, directory, entry, members)) < ROWS_COUNT_MAX) continue
       output.table(rows.splice(0), COLUMNS, { isContinued })
       isContinued = true
-      await output.printed()
+      await output.printed?.()
     }
     if (rows.length > 0) output.table(rows, COLUMNS, { isContinued })
   }

@@ -2,6 +2,7 @@ import { randomBytes } from 'node:crypto'
 import { mkdirSync, readdirSync, readFileSync, statSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { afterAll, beforeAll, expect, test } from 'vitest'
+import { EXIT } from '../../../overlay/index.ts'
 import { Machine } from '../../support/machine.ts'
 import { describeTree, shell, VARIED_TREE } from '../local-trees.ts'
 
@@ -62,6 +63,23 @@ test('put does not link to a copy that a later source has overwritten', async ()
   sh('mkdir first second; echo 1 >first/same; echo 22 >second/same; ln first/same linked')
   await fs('put first/same second/same linked w:/')
   expect(await entryOf('w', '/linked')).toMatchObject({ sizeBytes: 2, linksCount: 1 })
+})
+
+test('get does not take two versions of a file for hard links', async () => {
+  sh('mkdir versions; echo old >versions/a; ln versions/a versions/b; echo newer >newer')
+  await fs('put -r versions w:/')
+  await fs('snap make w old')
+  await fs('put newer w:/versions/b')
+  await fs('get w:/.snap/old/versions/a w:/versions/b both/')
+  expect(sh('cat both/a both/b')).toBe('old\nnewer\n')
+})
+
+test('get copies the rest of a tree after a conflict, and fails with the code of that conflict', async () => {
+  sh('mkdir -p pair taken/pair; echo 1 >pair/a; echo 2 >pair/b; echo mine >taken/pair/a')
+  await fs('put -r pair w:/')
+  const { status, stderr } = await machine.run('--json', 'fs', 'get', '-r', 'w:/pair', 'taken')
+  expect([status, JSON.parse(stderr).code]).toEqual([EXIT.conflict, 'CONFLICT'])
+  expect(sh('cat taken/pair/*')).toBe('mine\n2\n')
 })
 
 test('sync lists its changes, takes its filters in order, and deletes a local name that is not UTF-8', async () => {

@@ -46,16 +46,19 @@ export class Failures {
     this.#tally.warn(`${error.message} (${error.code})`)
   }
 
-  /** Throws `TRANSFER_FAILED` if anything was skipped. */
-  requireNone(): void {
+  /**
+   * Throws `TRANSFER_FAILED` if anything was skipped. With `keepsCode`, the error has the first failure's code and exit
+   * status instead, on which scripts that use `put`, `get` and `cp` rely.
+   */
+  requireNone({ keepsCode = false } = {}): void {
     if (!this.#first) return
-    const { code, message, hint } = this.#first
+    const { code, message, hint, data } = this.#first
     throw new RoostError(
-      'TRANSFER_FAILED',
+      keepsCode ? code : 'TRANSFER_FAILED',
       `${countText(this.#count, 'entry', 'entries')} failed${this.#count > 1 ? ', starting with' : ''}: ${message}`,
       {
         hint: `everything else was copied; ${hint}`,
-        data: { paths: this.#paths, count: this.#count, firstCode: code },
+        data: { ...data, paths: this.#paths, count: this.#count, firstCode: code },
       },
     )
   }
