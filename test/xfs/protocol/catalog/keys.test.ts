@@ -66,6 +66,15 @@ class BucketFixture extends CatalogFixture {
   }
 }
 
+test('a copy out of a snapshot brings back the ETag and metadata', () => {
+  const bucket = new BucketFixture()
+  bucket.put('a', 1)
+  bucket.execute({ type: 'make-snapshot', name: 's' })
+  bucket.put('a', 2, { note: { tag: 'later' } })
+  bucket.execute({ type: 'copy', from: { path: '/.snap/s/a' }, to: { path: '/a' } })
+  expect(bucket.open('a')).toMatchObject({ entry: { sizeBytes: 1 }, note })
+})
+
 test('puts, deletes and paged listings agree with a flat set of keys sorted by their bytes', () => {
   const text = (maxLength: number) => fc.string({ unit: fc.constantFrom(...'aaa///-!0\uff21\uffff😀😁'), maxLength })
   const listing = fc.record({

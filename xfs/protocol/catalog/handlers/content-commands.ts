@@ -12,7 +12,7 @@ import type { CatalogState, CommandOf, Moment } from './state.ts'
 
 /** Commands that change the contents of files. */
 
-type Bytes = Pick<Inode, 'sizeBytes' | 'version'> & { readonly map: number | undefined; readonly modifiedMs?: number }
+type Bytes = Pick<Inode, 'sizeBytes' | 'version' | 'note'> & { readonly map: number | undefined; readonly modifiedMs?: number }
 
 export function writeFile(
   state: CatalogState,
@@ -88,14 +88,15 @@ export function copyFile(
 ): CatalogReply {
   const { tree, place } = state.selectTree(from)
   const source = tree.findExisting(place, by)
-  const { type, map, sizeBytes, mode } = tree.inode(source.inode)
+  const { type, map, sizeBytes, mode, note } = tree.inode(source.inode)
   if (type === 'directory') throw posixError('EISDIR', source.path)
   tree.require('read', source.inode, by, source.path)
   const target = requireWritable(state, to, by, sizeBytes)
   if (tree === state.tree && target.inode === source.inode)
     throw posixError('EINVAL', source.path, 'source and destination are the same file')
   if (map !== undefined) state.maps.copy(map, index)
-  const bytes = { sizeBytes, map: map && index, version: index }
+  // S3's ETag and metadata describe the contents. Only catalogs of format 3 and later have them.
+  const bytes = { sizeBytes, map: map && index, version: index, ...(note && { note }) }
   return commitContents(state, target, bytes, { mode: mode & 0o777, by, atMs, groupMs })
 }
 
