@@ -108,6 +108,7 @@ export function mountProtocols(peer: PeerId) {
       view,
       { type: 'block', map: 8, key, block: 1 },
       { type: 'chunk', hash, stores: [peer] },
+      { type: 'release', hashes: [hash] },
     ]),
   ]
 }

@@ -41,6 +41,17 @@ test('a file matches a buffer after any writes, truncations and saves', async ()
   )
 })
 
+test('a mount gives up the chunks that were overwritten or could not be committed, and no others', async () => {
+  const volume = new MemoryVolume()
+  const file = await (await volume.mount()).open('a')
+  for (const byte of [1, 2]) await file.write(0, Buffer.alloc(MIB, byte))
+  await file.call('fsync')
+  volume.fixture.execute({ type: 'set-policy', quotaBytes: MIB })
+  await file.write(MIB, Buffer.alloc(MIB, 3))
+  await expect(file.call('fsync')).rejects.toMatchObject({ code: 'EDQUOT' })
+  await expect.poll(() => volume.released, { timeout: 10_000 }).toEqual([1, 3])
+})
+
 test('concurrent writers keep both halves of a chunk, and every append once, even if replies are lost', async () => {
   const volume = new MemoryVolume()
   const files = [await (await volume.mount()).open('a'), await (await volume.mount()).open('a')]

@@ -12,6 +12,8 @@ import { CatalogFixture, OWNER, STORE } from '../protocol/catalog/catalog-fixtur
 export class MemoryVolume {
   readonly fixture = new CatalogFixture()
   readonly #chunks = new Map<string, Uint8Array>()
+  /** The first byte of each chunk that a mount has given up. */
+  readonly released: unknown[] = []
   commitsCount = 0
   /** The number of commits whose replies are still to be lost. */
   lostRepliesCount = 0
@@ -51,6 +53,7 @@ export class MemoryVolume {
   #answer(body: Uint8Array, by: string): unknown {
     const call = { ...mountCall(decode(body), 'call'), by }
     if (call.type === 'chunk') return this.#chunks.get(call.hash)
+    if (call.type === 'release') return this.released.push(...call.hashes.map((hash) => this.#chunks.get(hash)?.[0]))
     if (call.type === 'describe')
       return { ...this.fixture.query({ type: 'volume' }), consistency: 'close-to-open', freeBytes: 2 ** 40 }
     if (call.type !== 'mount-batch') return this.fixture.query(call)

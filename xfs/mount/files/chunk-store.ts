@@ -57,6 +57,16 @@ export class ChunkStore {
     return (2 * bytes.length > OBJECT_BYTES_MAX ? this.#large : this.#small).add({ inode, bytes })
   }
 
+  /** Lets full stores delete chunks that will not be committed. If this fails, they stay for a few hours. */
+  release(objects: Iterable<StoredObject>): void {
+    const hashes = Array.from(objects, ({ hash }) => hash).filter((hash) => hash !== '')
+    const send = async (): Promise<void> => {
+      while (hashes.length > 0)
+        await this.#link.call({ type: 'release', hashes: hashes.splice(0, UPLOADED_COUNT_MAX) }, 'once')
+    }
+    send().catch(() => {})
+  }
+
   remember(hash: string, bytes: Uint8Array): void {
     this.#forget(hash)
     this.#cached.set(hash, bytes)

@@ -10,6 +10,7 @@ import {
   type Attested,
   type Metadata,
   type Stat,
+  type StoredObject,
 } from '../../protocol/index.ts'
 import { errnoOf, FuseError, type KernelCache } from '../fuse/index.ts'
 import { writable, type Inode, type Patience, type Session, type View } from '../session/index.ts'
@@ -58,6 +59,8 @@ export class OpenFile {
   #uploads: Promise<unknown> | undefined
   /** When the oldest chunk that the catalog does not know of was stored. */
   #storedMs = Infinity
+  /** The chunks stored since the last save, including those that later writes have replaced. */
+  readonly #uncommitted = new Set<StoredObject>()
 
   constructor(context: FileContext, inode: Inode) {
     this.#context = context
@@ -170,6 +173,8 @@ export class OpenFile {
   #reset(handled: Metadata): void {
     this.#edit(() => (this.#dirty = new DirtyData()))
     this.#storedMs = Infinity
+    this.#context.chunks.release(this.#uncommitted)
+    this.#uncommitted.clear()
     if (this.#metadata !== handled) return
     this.#metadata = {}
     this.dirtySinceMs = undefined
@@ -201,16 +206,24 @@ export class OpenFile {
     return address ? (await chunks.get(address, patience)).subarray(0, keptBytes) : NOTHING
   }
 
+  /** Stores a chunk of `dirty`, which may be discarded meanwhile. */
+  async #put(bytes: Uint8Array, dirty: DirtyData): Promise<StoredObject> {
+    const { chunks } = this.#context
+    const object = await chunks.put(this.inode.id, bytes)
+    if (dirty === this.#dirty) this.#uncommitted.add(object)
+    else chunks.release([object])
+    return object
+  }
+
   #uploadAhead(chunk: ChunkEdits): void {
-    const { chunks, uploads } = this.#context
+    const { uploads } = this.#context
     const dirty = this.#dirty
     const bytes = overlay(NOTHING, chunk.segments, 0, OBJECT_BYTES_MAX)
     for (const segment of chunk.segments) if (segment.bytes !== bytes) free(segment.bytes)
     chunk.replace([{ at: 0, bytes }])
     chunk.uploading = bytes
     dirty.appendedAt = undefined
-    const upload: Promise<void> = chunks
-      .put(this.inode.id, bytes)
+    const upload: Promise<void> = this.#put(bytes, dirty)
       .then((object) => {
         if (chunk.uploading !== bytes || dirty !== this.#dirty) return
         this.#storedMs = Math.min(this.#storedMs, Date.now())
@@ -281,6 +294,7 @@ export class OpenFile {
       } as const
       try {
         const version = await session.queue.add(change, [inode])
+        for (const [, object] of pieces) this.#uncommitted.delete(object)
         this.#saved = saved.amended({ version, sizeBytes }, change.keptBytes, pieces)
         if (inode.pagesVersion === saved.version) inode.pagesVersion = version
         else this.#context.kernel.forgetAttributes(inode.id)
@@ -296,11 +310,12 @@ export class OpenFile {
   async #store(saved: SavedContents, index: number, chunk: ChunkEdits, sizeBytes: number): Promise<Piece> {
     const { chunks, merging } = this.#context
     const { segments, stored, writtenBytes } = chunk
+    const dirty = this.#dirty
     if (stored?.keptBytes === OBJECT_BYTES_MAX && segments.length === 0) return [index, stored.object]
     const length = Math.min(OBJECT_BYTES_MAX, sizeBytes - index * OBJECT_BYTES_MAX)
     const put = async (under: Uint8Array): Promise<Piece> => {
       const bytes = overlay(under, segments, 0, length)
-      const object = await chunks.put(this.inode.id, bytes)
+      const object = await this.#put(bytes, dirty)
       this.#storedMs = Math.min(this.#storedMs, Date.now())
       chunks.remember(object.hash, bytes)
       return [index, object]

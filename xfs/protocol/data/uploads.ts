@@ -59,15 +59,20 @@ export class Uploads {
     if (!this.#isReporting) this.#report().catch(() => {})
   }
 
+  /** Undoes one `begin` for each hash. */
+  release(hashes: readonly string[]): void {
+    for (const hash of hashes) {
+      const upload = this.#uploads.get(hash)
+      if (upload && --upload.count === 0) this.#uploads.delete(hash)
+    }
+  }
+
   /** Sends a command. If a fence has voided its receipts, has the stores confirm its objects and sends it again. */
   async register<Reply>(command: CatalogCommand, send: (command: CatalogCommand) => Promise<Reply>): Promise<Reply> {
     const hashes = receiptsIn(command).flatMap((one) => ('copy' in one ? [] : one.extents.map(({ hash }) => hash)))
     try {
       const reply = await this.#send(command, send)
-      for (const hash of hashes) {
-        const upload = this.#uploads.get(hash)
-        if (upload && --upload.count === 0) this.#uploads.delete(hash)
-      }
+      this.release(hashes)
       return reply
     } catch (thrown) {
       for (const upload of hashes.map((hash) => this.#uploads.get(hash)))
@@ -87,7 +92,10 @@ export class Uploads {
       }
   }
 
-  /** Returns the command with the current fence, and with only those stores that still have each object. */
+  /**
+   * Returns the command with the current fence, and with only those stores that still have each object. If they are too
+   * few, the error's `isDeleted` says whether waiting for the other stores would be pointless.
+   */
   async renew(command: CatalogCommand, objects: Objects): Promise<CatalogCommand> {
     // The fence must be read before the stores are asked.
     const { id: volume, keyId, quorumCount, fence = 0 } = await this.#volume.info()
@@ -105,12 +113,14 @@ export class Uploads {
         ),
       )
       const confirmed = outcomes.map(({ status }) => status === 'fulfilled')
-      if (confirmed.filter(Boolean).length >= Math.min(quorumCount, stores.length)) return confirmed
+      const neededCount = Math.min(quorumCount, stores.length)
+      if (confirmed.filter(Boolean).length >= neededCount) return confirmed
       throw new RoostError(
         'STORES_UNREACHABLE',
         `too few stores of volume ${this.#volume.name} still confirm the uploaded data`,
         {
           hint: 'the file was not changed; write it again',
+          data: { isDeleted: stores.length - outcomes.filter(isDenial).length < neededCount },
         },
       )
     }
@@ -161,6 +171,11 @@ export class Uploads {
     }
     this.#isReporting = false
   }
+}
+
+/** Reports whether a store has answered a probe by saying that it does not have the object. */
+function isDenial(probe: PromiseSettledResult<unknown>): boolean {
+  return probe.status === 'rejected' && ['OBJECT_CORRUPT', 'OBJECT_NOT_FOUND'].includes(asRoostError(probe.reason).code)
 }
 
 function isActive({ untilMs, signals }: Upload, nowMs: number): boolean {

@@ -19,6 +19,7 @@ import {
   VolumeSession,
   type DataHost,
   type Member,
+  type MountChange,
   type MountedVolume,
   type UploadedChunk,
 } from '../../protocol/index.ts'
@@ -52,7 +53,13 @@ export async function answerCall(dependencies: MountDependencies, context: Route
     case 'block':
       return encoded(await volume.query('block', call))
     case 'mount-batch':
-      return encoded(await volume.execute('mount-outcomes', call).catch(explainReclaimed))
+      return encoded(
+        await volume.execute('mount-outcomes', call).catch((thrown: unknown) => explainReclaimed(thrown, call.changes)),
+      )
+    case 'release':
+      await volume.capability('write')
+      volume.uploads.release(call.hashes)
+      return encoded({})
     case 'chunk': {
       const bytes = await dependencies.reader.get(volume, call, context.req.raw.signal)
       if (bytes.length < OBJECT_BYTES_MAX / 4) return new Response(bytes as Uint8Array<ArrayBuffer>)
@@ -93,10 +100,14 @@ export async function storeChunks(dependencies: MountDependencies, context: Rout
   }
 }
 
-/** Stops a mount from retrying a batch whose chunks a full store has deleted, which would block all its changes. */
-function explainReclaimed(cause: unknown): never {
-  const { code, message } = asRoostError(cause)
-  throw code === 'STORES_UNREACHABLE' ? new RoostError('ENOSPC', message, { cause }) : cause
+/**
+ * Stops a mount from retrying a batch whose chunks a full store has deleted, which would block all its changes. Stores
+ * that merely do not answer are waited for, until the chunks are too old to commit.
+ */
+function explainReclaimed(cause: unknown, changes: readonly MountChange[]): never {
+  const { code, message, data } = asRoostError(cause)
+  const isLost = data?.['isDeleted'] === true || changes.some((one) => 'untilMs' in one && Date.now() > one.untilMs)
+  throw code === 'STORES_UNREACHABLE' && isLost ? new RoostError('ENOSPC', message, { cause }) : cause
 }
 
 async function describe({ host, volumes, stores }: MountDependencies, volume: VolumeSession): Promise<MountedVolume> {

@@ -67,3 +67,33 @@ test('a full store that no write asks for frees space by itself', async () => {
   await fixture.simulation.run(8 * 60_000)
   expect([...fixture.grid.machines.values()].flatMap(({ disk }) => disk.names)).toEqual([])
 })
+
+test('a released chunk is freed, and its receipts cannot commit a file', async () => {
+  const fixture = await smallStores(1)
+  const uploaded = await upload(fixture)
+  await expect(fixture.write('/b')).rejects.toMatchObject({ code: 'ENOSPC' })
+  await fixture.do(async ({ volume }) => volume.uploads.release(uploaded.extents.map(({ hash }) => hash)))
+  await fixture.write('/b')
+  await fixture.simulation.run(60_000)
+  await expect(commit(fixture, uploaded)).rejects.toMatchObject({ data: { isDeleted: true } })
+})
+
+test('a store that is down after a fence does not count as having deleted a chunk', async () => {
+  const fixture = await smallStores(1, 2)
+  const uploaded = await upload(fixture)
+  await expect(fixture.write('/b')).rejects.toMatchObject({ code: 'ENOSPC' })
+  fixture.grid.crash(fixture.grid.ids[1]!)
+  await expect(commit(fixture, uploaded)).rejects.toMatchObject({ data: { isDeleted: false } })
+})
+
+function upload(fixture: VolumeFixture) {
+  const body = ReadableStream.from([new Uint8Array(OBJECT_BYTES_MAX).fill(99)])
+  const options = { path: '/a', isResumable: false, signal: new Abort() }
+  return fixture.do(({ writer, volume }) => writer.upload(volume, body, options))
+}
+
+function commit(fixture: VolumeFixture, uploaded: Awaited<ReturnType<typeof upload>>): Promise<unknown> {
+  return fixture.do(({ volume }) =>
+    volume.execute('entry', { type: 'write', place: { path: '/a' }, mode: 0o644, ...uploaded }),
+  )
+}

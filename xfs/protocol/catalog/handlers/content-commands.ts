@@ -12,7 +12,10 @@ import type { CatalogState, CommandOf, Moment } from './state.ts'
 
 /** Commands that change the contents of files. */
 
-type Bytes = Pick<Inode, 'sizeBytes' | 'version' | 'note'> & { readonly map: number | undefined; readonly modifiedMs?: number }
+type Bytes = Pick<Inode, 'sizeBytes' | 'version' | 'note'> & {
+  readonly map: number | undefined
+  readonly modifiedMs?: number
+}
 
 export function writeFile(
   state: CatalogState,
