@@ -1,4 +1,10 @@
-import { seededRng, STATEMENT_CONTEXT, statementToSign, type PeerId } from '../../../../overlay/index.ts'
+import {
+  GENERATION_STRIDE,
+  seededRng,
+  STATEMENT_CONTEXT,
+  statementToSign,
+  type PeerId,
+} from '../../../../overlay/index.ts'
 import { SimulatedCrypto } from '../../../../sim/engine/crypto.ts'
 import { drawPeerId } from '../../../../sim/engine/peer-ids.ts'
 import {
@@ -84,6 +90,11 @@ export class CatalogFixture {
     this.#atMs += ms
     for (const by of [OWNER, OTHER])
       this.execute({ type: 'vouch', by, word: signAuthorization(by, { atMs: this.#atMs }) })
+  }
+
+  /** Continues the log as a recovery would. */
+  startGeneration(generation: number): void {
+    this.#index = generation * GENERATION_STRIDE
   }
 
   execute(request: Request<CatalogCommand>, peer = STORE): CatalogReply {

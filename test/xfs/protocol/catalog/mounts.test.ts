@@ -80,6 +80,34 @@ test('an inode number does not lead past a closed directory', () => {
   )
 })
 
+test('a repeated batch does not describe an inode that it named in advance', () => {
+  const fixture = new CatalogFixture()
+  const send = mountOf(fixture)
+  send(create('open', { mode: FILE_TYPE.file | 0o666 }), create('closed', { mode: FILE_TYPE.directory | 0o700 }))
+  const touch = () =>
+    mountOf(fixture, 2, OTHER)({ type: 'set', place: { at: 4, path: '/open' }, atMs: 1, metadata: {} })
+  touch()
+  expect(send(create('closed/file')).outcomes).toEqual([4])
+  expect(touch().stats).toEqual([])
+})
+
+test('a symbolic link cannot be given contents', () => {
+  const fixture = new CatalogFixture()
+  mountOf(fixture)(create('link', { mode: FILE_TYPE.link | 0o777, target: 'a' }))
+  expect(mountOf(fixture, 2, OTHER)(write(view(fixture, { path: 'link' }).stat!, 9)).outcomes).toEqual(['EINVAL'])
+})
+
+test('catalogs that are rebuilt from one state reuse neither inode numbers nor versions', () => {
+  const files = [0, 1, 2].flatMap((generation) => {
+    const fixture = new CatalogFixture()
+    const send = mountOf(fixture)
+    send(create('kept'))
+    if (generation > 0) fixture.startGeneration(generation)
+    return filesIn(send(create('a'), create('b')))
+  })
+  for (const field of ['inode', 'version'] as const) expect(new Set(files.map((file) => file[field])).size).toBe(6)
+})
+
 describe('the format', () => {
   test.each([[[3, 2]], [[3, 1]], [[3, undefined]]])('stays as it is while the replicas read %j', (formats) => {
     const fixture = new CatalogFixture({ host: { replicaFormats: () => formats } })

@@ -27,7 +27,9 @@ export function inodeKeyOf({ state, tree, by }: Viewer, inode: number): number |
 /** Throws unless a member may start a path at its inode. `ESTALE` makes a kernel look the file up again. */
 export function requireReachable(viewer: Viewer, { at = ROOT, path, key }: MountPlace): void {
   const { tree, by } = viewer
-  if (tree.ownsVolume(by) || !tree.has(at)) return
+  if (tree.ownsVolume(by)) return
+  // An absolute path ignores `at`, but the reply to a repeated batch would describe the file that has it by then.
+  if (!tree.has(at)) throw posixError('ESTALE', path, 'the file or its directory no longer exists')
   if ((inodeKeyOf(viewer, at) ?? key) !== key) throw posixError('ESTALE', path, 'look the file up again')
   for (let inode = at; inode !== ROOT;) {
     inode = tree.inode(inode).parent ?? ROOT

@@ -131,6 +131,8 @@ function applyChange(state: CatalogState, change: MountChange, origin: Origin): 
     }
     case 'amend': {
       const [inode, index] = [requireSettable(state, change, by), state.nextSerial(context.index)]
+      // Everyone has write permission on a symbolic link.
+      if (state.tree.inode(inode).type === 'link') throw posixError('EINVAL', change.place.path)
       amendFile(state, { ...sender, ...change, ...VERIFIED }, by, { ...context, index })
       setMetadata(state, inode, change.metadata, change.atMs)
       return index

@@ -1,4 +1,11 @@
-import { RoostError, type Audit, type PeerId, type Policy, type Runtime } from '../../../../overlay/index.ts'
+import {
+  GENERATION_STRIDE,
+  RoostError,
+  type Audit,
+  type PeerId,
+  type Policy,
+  type Runtime,
+} from '../../../../overlay/index.ts'
 import { volumeNameOf, type VolumeId } from '../../objects.ts'
 import { ChangedMaps } from '../changed-maps.ts'
 import { FileMaps } from '../file-maps.ts'
@@ -16,6 +23,12 @@ import { policyRequest, type PolicyResource } from '../vo-policy.ts'
 import { NodeAuthorizations } from '../node-authorizations.ts'
 import { Tree } from '../tree.ts'
 import { currentOwner } from '../heirs.ts'
+
+/**
+ * The inode numbers that each recovery skips. Mounts may still hold those of files that were lost with the old log, and
+ * would write to any new file that got one.
+ */
+const SKIPPED_INODES_COUNT = 2 ** 26
 
 /**
  * The node that hosts a catalog replica. It helps to answer queries on the leader, but never affects the replicated
@@ -95,7 +108,10 @@ export class CatalogState {
     const volume = this.requireVolume()
     if (volume.format === undefined) return index
     const serial = Math.max(index, (volume.serial ?? 0) + 1)
-    this.rows.volume.set('', { ...volume, serial })
+    const generationsCount =
+      Math.floor(serial / GENERATION_STRIDE) - Math.floor((volume.serial ?? 0) / GENERATION_STRIDE)
+    const nextInode = volume.nextInode + generationsCount * SKIPPED_INODES_COUNT
+    this.rows.volume.set('', { ...volume, serial, nextInode })
     return serial
   }
 
