@@ -1,11 +1,12 @@
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
-import { accessSync, constants, existsSync } from 'node:fs'
+import { accessSync, constants, existsSync, statSync } from 'node:fs'
 import { join } from 'node:path'
 import { RoostError } from '../../../overlay/index.ts'
 
 const DEVICE = '/dev/fuse'
 const HELPER = 'fusermount3'
+const SET_UID = 0o4000
 
 /** Returns why this user cannot mount on this machine, if they cannot. */
 export function mountProblem(): RoostError | undefined {
@@ -62,6 +63,10 @@ async function runHelper(args: readonly string[], socket?: number): Promise<void
     throw new RoostError('EBUSY', `${args.at(-1)} is in use`, {
       hint: 'leave the directory and close its files (`fuser -vm` lists their users), or use --force',
     })
+  if (message.includes('mount failed: Operation not permitted'))
+    throw new RoostError('MOUNT_FAILED', message.trim(), {
+      hint: `${HELPER} must be setuid root, and a container needs \`--cap-add SYS_ADMIN\``,
+    })
   throw new RoostError('MOUNT_FAILED', message.trim() || `${HELPER} failed`)
 }
 
@@ -69,7 +74,11 @@ function findHelper(): string | undefined {
   const directories = [...(process.env['PATH'] ?? '').split(':'), '/usr/bin', '/bin'].filter((path) =>
     path.startsWith('/'),
   )
-  return directories.map((directory) => join(directory, HELPER)).find((path) => isAccessible(path, constants.X_OK))
+  const found = directories
+    .map((directory) => join(directory, HELPER))
+    .filter((path) => isAccessible(path, constants.X_OK))
+  // A copy that a user has installed comes first in PATH, but has no privileges.
+  return found.find((path) => (statSync(path).mode & SET_UID) !== 0) ?? found[0]
 }
 
 function isAccessible(path: string, mode: number): boolean {
