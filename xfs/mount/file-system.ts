@@ -88,6 +88,18 @@ export class FileSystem {
     }
   }
 
+  /** Saves what it can before the process exits, and logs the files that it cannot. */
+  async stop(): Promise<MountStatus> {
+    const { cache, delegation, writeBehind } = this.#session
+    // After a lazy unmount, programs can still write.
+    delegation.stop()
+    const status = await this.sync()
+    const cause = new FuseError('EIO', status.unsaved ?? 'it was still being written')
+    for (const inode of this.#files.unsaved)
+      if (inode.stat.linksCount > 0) writeBehind.lose(cache.pathOf(inode), cause, true)
+    return { ...status, lostCount: writeBehind.lostCount, lastLoss: writeBehind.lastLoss }
+  }
+
   #inodeOperations(): Pick<Operations, 'init' | 'statfs' | 'lookup' | 'getattr' | 'setattr' | 'readlink'> {
     const session = this.#session
     const status = (): Attributes => ({

@@ -39,12 +39,15 @@ export class Namespace {
   }
 
   async rename(from: Name, to: Name, isExclusive: boolean): Promise<void> {
-    const { cache, delegation } = this.#session
+    const { cache, delegation, writeBehind } = this.#session
     // Another client may have replaced the source, and then the names in a delegated target would be wrong.
     if (delegation.namesIn(to.at) && !delegation.namesIn(from.at)) delegation.end()
     const id = await this.#idOf(from)
     // Save first, so that a crash cannot leave the new name with missing contents.
     await this.#saveIfOpen(id)
+    // A file whose deferred save has failed is empty, and must not replace a good one.
+    await writeBehind.drain()
+    writeBehind.report()
     await this.#removeName(to, { type: 'rename', from, to, isExclusive })
     cache.deleteName(from)
     delegation.namesIn(from.at)?.delete(from.path)

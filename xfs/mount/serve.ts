@@ -47,8 +47,7 @@ export async function serveMount(options: ServeOptions): Promise<MountStatus> {
     addAbortListener(signal, () => void detach(directory, { isLazy: true }).catch(onError).then(resolve))
     options.onMounted()
   })
-  session.delegation.end()
-  const status = await fileSystem.sync()
+  const status = await fileSystem.stop()
   clearInterval(timer)
   if (session.queue.isUsed && !status.unsaved) await session.queue.run({ type: 'unmount' }).catch(onError)
   return status

@@ -1,4 +1,5 @@
 import { constants } from 'node:fs'
+import { setImmediate as yieldTurn } from 'node:timers/promises'
 import fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { volumeLocationOf } from '../../../common/index.ts'
@@ -95,6 +96,38 @@ test('a deferred write that fails is reported by the next sync, and later closes
   await expect(mount.call('fsyncdir', directory)).rejects.toMatchObject({ code: 'ENOSPC' })
   await expect(write('b')).rejects.toMatchObject({ code: 'ENOSPC' })
   expect(await mount.fileSystem.sync()).toMatchObject({ lostCount: 2, lastLoss: 'tree/b: full' })
+})
+
+test.each(['before', 'after'])('a file whose deferred save fails %s its release replaces no other', async (when) => {
+  const volume = new MemoryVolume()
+  const mount = await volume.mount()
+  const old = await mount.open('a')
+  await old.write(0, 'old').then(old.close)
+  const directory = await mount.mkdir('tmp')
+  const file = await mount.open('a', directory)
+  volume.uploadError = new RoostError('ENOSPC', 'full')
+  await file.write(0, 'new')
+  await file.call('flush')
+  if (when === 'before') await mount.fileSystem.sync()
+  await file.call('release')
+  await mount.fileSystem.sync()
+  const renaming = mount.call('rename', directory, { name: 'a', toNode: 1, toName: 'a', flags: 0 })
+  await expect(renaming).rejects.toMatchObject({ code: 'ENOSPC' })
+  expect(await textOf(volume, 'a')).toBe('old')
+})
+
+test('a mount that is stopping reports files that are still being written, and defers nothing', async () => {
+  const volume = new MemoryVolume()
+  const mount = await volume.mount()
+  const [early, late] = [await mount.open('early'), await mount.open('late')]
+  await early.write(0, 'data')
+  const stopping = mount.fileSystem.stop()
+  await yieldTurn()
+  await late.write(0, 'data')
+  expect(await stopping).toMatchObject({ lostCount: 1, lastLoss: 'late: it was still being written' })
+  const file = await mount.open('a', await mount.mkdir('tree'))
+  await file.write(0, 'data').then(file.close)
+  expect(volume.fixture.query({ type: 'open', place: { path: '/tree/a' } })).toMatchObject({ entry: { sizeBytes: 4 } })
 })
 
 test('another member can write a file only once its mode allows it', async () => {

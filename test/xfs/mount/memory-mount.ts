@@ -8,6 +8,9 @@ import { openSession } from '../../../xfs/mount/serve.ts'
 import { mountCall } from '../../../xfs/protocol/index.ts'
 import { CatalogFixture, OWNER, STORE } from '../protocol/catalog/catalog-fixture.ts'
 
+/** Carries a request to the volume, which `deliver` stands for, and its reply back. */
+export type Network = (deliver: () => unknown) => Promise<unknown>
+
 /** A real catalog with its chunks in memory, for driving mounts without a kernel or daemons. */
 export class MemoryVolume {
   readonly fixture = new CatalogFixture()
@@ -19,7 +22,7 @@ export class MemoryVolume {
   lostRepliesCount = 0
   uploadError: RoostError | undefined
 
-  async mount(by = OWNER): Promise<MemoryMount> {
+  async mount(by = OWNER, network: Network = (deliver) => yieldTurn().then(deliver)): Promise<MemoryMount> {
     this.fixture.execute({ type: 'upgrade', format: 3 })
     const { session, root } = await openSession({
       volume: 'home',
@@ -29,9 +32,8 @@ export class MemoryVolume {
       log() {},
       headers: async () => ({}),
       fetch: async (url, init) => {
-        await yieldTurn()
         const [parts, body] = [new URL(String(url)).searchParams.get('parts'), init!.body as Uint8Array]
-        const reply = parts ? this.#store(parts, body) : this.#answer(body, by)
+        const reply = await network(() => (parts ? this.#store(parts, body) : this.#answer(body, by)))
         return new Response(new Uint8Array(reply instanceof Uint8Array ? reply : encode(reply)))
       },
     })

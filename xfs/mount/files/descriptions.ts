@@ -140,6 +140,11 @@ export class Descriptions {
     const { file, isWritable } = this.#get(handle)
     this.#open.delete(handle)
     if (isWritable) file.writersCount--
+    // A description outlives its last `close`, in a mapping for any length of time, and a save can fail meanwhile.
+    if (file.writersCount === 0 && file.failure?.isOwed && file.inode.stat.linksCount > 0) {
+      file.failure.isOwed = false
+      this.#session.writeBehind.reportLater(file.failure.thrown)
+    }
     // A lock that cannot be released expires.
     if (file.lockHandles.size > 0) this.#locks.release(file, { description: handle }).catch(() => {})
     void this.#files.release(file)
@@ -166,8 +171,8 @@ export class Descriptions {
   }
 }
 
-function requireIntact({ file: { failure }, oldFailure }: Description): void {
-  if (failure && failure !== oldFailure) throw failure.thrown
+function requireIntact({ file, oldFailure }: Description): void {
+  file.requireIntact(oldFailure)
 }
 
 /**

@@ -30,6 +30,10 @@ export class FileTable {
     return this.#files.get(id)
   }
 
+  get unsaved(): Inode[] {
+    return [...this.#files.values()].filter((file) => file.dirtySinceMs !== undefined).map(({ inode }) => inode)
+  }
+
   statOf(inode: Inode): Stat {
     return (this.#files.get(inode.id) ?? inode).stat
   }
@@ -62,7 +66,7 @@ export class FileTable {
     if (file.dirtySinceMs === undefined) return
     await writeBehind.drain()
     await link.wait(file.save())
-    if (file.failure && file.failure !== before) throw file.failure.thrown
+    file.requireIntact(before)
   }
 
   /** Saves a delegated file in the background. */

@@ -44,8 +44,8 @@ export class OpenFile {
   readonly inode: Inode
   /** The handles under which this mount has locked the file. A save fails if the first has expired. */
   readonly lockHandles = new Set<number>()
-  /** Why changes were last discarded. */
-  failure: { readonly thrown: unknown } | undefined
+  /** Why changes were last discarded. `isOwed` means that a writer has yet to get the error. */
+  failure: { readonly thrown: unknown; isOwed: boolean } | undefined
   usersCount = 0
   writersCount = 0
   /** When the oldest unsaved change was made. */
@@ -143,6 +143,13 @@ export class OpenFile {
   save(): Promise<void> {
     if (this.dirtySinceMs !== undefined) this.#saving ??= this.#saveAll()
     return this.#saving ?? Promise.resolve()
+  }
+
+  /** Throws if changes have been discarded since `failure` had this value. */
+  requireIntact(before: OpenFile['failure']): void {
+    if (!this.failure || this.failure === before) return
+    this.failure.isOwed = false
+    throw this.failure.thrown
   }
 
   /** Drops the unsaved changes of a file that has been deleted. */
@@ -251,11 +258,11 @@ export class OpenFile {
       }
     } catch (thrown) {
       this.#reset(this.#metadata)
-      this.failure = { thrown }
+      this.failure = { thrown, isOwed: this.writersCount > 0 }
       if (draft.map !== undefined) session.queue.add({ type: 'abandon', map: draft.map }).catch(() => {})
       inode.pagesVersion = undefined
       session.delegation.end()
-      session.writeBehind.lose(session.cache.pathOf(inode), thrown, this.writersCount > 0)
+      session.writeBehind.lose(session.cache.pathOf(inode), thrown, this.failure.isOwed)
       void kernel.forgetContents(inode.id)
     }
     this.#saving = undefined

@@ -27,6 +27,7 @@ export class Delegation {
   #held: Held | undefined
   /** Whether a delegation is being acquired, held or returned. */
   #isBusy = false
+  #isStopped = false
   #usedMs = 0
 
   constructor(queue: ChangeQueue, writeBehind: WriteBehind, isAllowed: () => Promise<boolean>) {
@@ -37,7 +38,7 @@ export class Delegation {
 
   /** Tries to obtain a delegation, unless there is one. */
   async acquire(): Promise<void> {
-    if (this.#isBusy) return
+    if (this.#isBusy || this.#isStopped) return
     this.#isBusy = true
     const from = (await this.#isAllowed()) ? await this.#queue.run({ type: 'delegate' }).catch(() => 0) : 0
     if (from === 0) this.#isBusy = false
@@ -69,6 +70,12 @@ export class Delegation {
     this.#held = undefined
   }
 
+  /** Stops deferring for good. */
+  stop(): void {
+    this.#isStopped = true
+    this.end()
+  }
+
   #valid(): Held | undefined {
     const held = this.#held
     // Unlike the monotonic clock, the wall clock also counts the time for which this machine was suspended.
@@ -81,7 +88,7 @@ export class Delegation {
   }
 
   async #hold(held: Held): Promise<void> {
-    this.#held = held
+    if (!this.#isStopped) this.#held = held
     this.#usedMs = performance.now()
     while (this.#valid() && performance.now() - this.#usedMs < IDLE_MS && (await this.#isAllowed())) {
       await sleep(RENEW_MS)

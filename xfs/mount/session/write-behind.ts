@@ -48,12 +48,17 @@ export class WriteBehind {
     if (oldest) await this.#link.wait(oldest)
   }
 
-  /** Records that changes were discarded. `isReported` means that the program gets the error through an open file. */
+  /** Records that changes were discarded. `isReported` means that the caller passes the error on by itself. */
   lose(path: string, thrown: unknown, isReported = false): void {
     this.lostCount++
     this.lastLoss = `${path}: ${asRoostError(thrown).message}`
     this.#log(`could not save ${this.lastLoss}`)
-    if (!isReported) this.#unreported = thrown
+    if (!isReported) this.reportLater(thrown)
+  }
+
+  /** Keeps an error for the next `report`. */
+  reportLater(thrown: unknown): void {
+    this.#unreported = thrown
   }
 
   /** Throws, once, the error of a deferred change. */
