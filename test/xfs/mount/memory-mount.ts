@@ -21,6 +21,9 @@ export class MemoryVolume {
   /** The number of commits whose replies are still to be lost. */
   lostRepliesCount = 0
   uploadError: RoostError | undefined
+  /** If set, batches of several changes are refused: at once, or when they are repeated after a lost reply. */
+  refusal: 'at once' | 'on retry' | undefined
+  refusedCount = 0
 
   async mount(by = OWNER, network: Network = (deliver) => yieldTurn().then(deliver)): Promise<MemoryMount> {
     this.fixture.execute({ type: 'upgrade', format: 3 })
@@ -59,6 +62,11 @@ export class MemoryVolume {
     if (call.type === 'describe')
       return { ...this.fixture.query({ type: 'volume' }), consistency: 'close-to-open', freeBytes: 2 ** 40 }
     if (call.type !== 'mount-batch') return this.fixture.query(call)
+    if (this.refusal && call.changes.length > 1) {
+      if (this.refusal === 'on retry') this.fixture.execute(call)
+      this.refusedCount++
+      throw new RoostError('DENIED', 'the policy has changed')
+    }
     const reply = this.fixture.execute(call)
     this.commitsCount++
     if (this.lostRepliesCount-- > 0) throw new RoostError('CONNECTION_LOST', 'the daemon was killed')

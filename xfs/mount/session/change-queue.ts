@@ -104,20 +104,15 @@ export class ChangeQueue {
   async #commit(queued: readonly Queued[]): Promise<(number | Error)[]> {
     const changes = queued.map(({ change, isWithdrawn }): MountChange => (isWithdrawn ? { type: 'renew' } : change))
     const [askedMs, wallMs] = [performance.now(), Date.now()]
-    const reply = await this.#link
-      .call<ReplyOf<'mount-outcomes'>>(
-        { type: 'mount-batch', ...this.#sender, sequence: ++this.#sequence, changes },
-        'forever',
-      )
-      .catch((error: Error) => error)
+    const sequence = ++this.#sequence
+    let reply = await this.#send(sequence, changes)
     if (reply instanceof Error && queued.length > 1) {
-      // A policy or quota refuses a batch as a whole, so find out which changes it objects to.
-      const outcomes: (number | Error)[] = []
-      for (const one of queued) outcomes.push(...(await this.#commit([one])))
-      return outcomes
+      // The refusal may have hit the retry of an applied batch. A no-op with its number then returns all its outcomes.
+      reply = await this.#send(sequence, [{ type: 'renew' }])
+      if (!(reply instanceof Error) && reply.outcomes.length === 1) return this.#commitEach(queued)
     }
     for (const { inodes } of queued) for (const inode of inodes) inode.unconfirmedCount--
-    if (reply instanceof Error) return [reply]
+    if (reply instanceof Error) return Array<Error>(queued.length).fill(reply)
     const seen = { serial: reply.serial, askedMs }
     this.#cache.saw(
       seen,
@@ -126,5 +121,18 @@ export class ChangeQueue {
     for (const stat of reply.stats) this.#cache.update(stat.inode, stat, seen)
     this.delegatedMs = reply.isDelegated ? wallMs : -Infinity
     return reply.outcomes.map((code) => (typeof code === 'number' ? code : errorFromRecord({ code, message: code })))
+  }
+
+  /** Finds out which changes a policy or quota objects to, after it has refused their batch as a whole. */
+  async #commitEach(queued: readonly Queued[]): Promise<(number | Error)[]> {
+    const outcomes: (number | Error)[] = []
+    for (const one of queued) outcomes.push(...(await this.#commit([one])))
+    return outcomes
+  }
+
+  #send(sequence: number, changes: readonly MountChange[]): Promise<ReplyOf<'mount-outcomes'> | Error> {
+    return this.#link
+      .call<ReplyOf<'mount-outcomes'>>({ type: 'mount-batch', ...this.#sender, sequence, changes }, 'forever')
+      .catch((error: Error) => error)
   }
 }
