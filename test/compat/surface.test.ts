@@ -1,4 +1,5 @@
 import { expect, test } from 'vitest'
+import { LATER_COMMANDS } from '../../node/cli/plugin-commands.ts'
 import { builtInPlugins } from '../../node/main.ts'
 import { readRecording, removedEntries } from './recording.ts'
 import { CURRENT } from './release.ts'
@@ -8,6 +9,13 @@ import { readBatch } from '../../aem/service/batch-back-end.ts'
 
 test.each(Object.entries(STATIC_SURFACE))('keeps every released entry of %s', async (name, list) => {
   expect(removedEntries(name, await list(CURRENT))).toEqual([])
+})
+
+test("every command added since the release gives way to a package's command of that name", async () => {
+  const wordsOf = (entries: string[]) => new Set(entries.flatMap((entry) => /^roost ([a-z][\w-]*)/.exec(entry)?.[1] ?? []))
+  const released = wordsOf(readRecording('commands'))
+  const added = [...wordsOf(await STATIC_SURFACE['commands']!(CURRENT))].filter((word) => !released.has(word))
+  expect(added.sort()).toEqual([...LATER_COMMANDS].sort())
 })
 
 // The release read these keys ad hoc, so there is no list to record them from.
