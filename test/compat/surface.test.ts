@@ -12,7 +12,8 @@ test.each(Object.entries(STATIC_SURFACE))('keeps every released entry of %s', as
 })
 
 test("every command added since the release gives way to a package's command of that name", async () => {
-  const wordsOf = (entries: string[]) => new Set(entries.flatMap((entry) => /^roost ([a-z][\w-]*)/.exec(entry)?.[1] ?? []))
+  const wordsOf = (entries: string[]) =>
+    new Set(entries.flatMap((entry) => /^roost ([a-z][\w-]*)/.exec(entry)?.[1] ?? []))
   const released = wordsOf(readRecording('commands'))
   const added = [...wordsOf(await STATIC_SURFACE['commands']!(CURRENT))].filter((word) => !released.has(word))
   expect(added.sort()).toEqual([...LATER_COMMANDS].sort())

@@ -64,17 +64,20 @@ test('concurrent writers keep both halves of a chunk, and every append once, eve
   expect(['0=1=0+1+', '0=1=1+0+']).toContain(await textOf(volume, 'a'))
 })
 
-test.each(['at once', 'on retry'] as const)('each append of a batch that is refused %s happens once', async (refusal) => {
-  const volume = new MemoryVolume()
-  const mount = await volume.mount()
-  const names = ['a', 'b', 'c', 'd']
-  const files = await Promise.all(names.map((name) => mount.open(name)))
-  for (const file of files) await file.write(0, 'line', constants.O_APPEND)
-  volume.refusal = refusal
-  await Promise.all(files.map((file) => file.call('fsync')))
-  expect(volume.refusedCount).toBeGreaterThan(0)
-  for (const name of names) expect(await textOf(volume, name)).toBe('line')
-})
+test.each(['at once', 'on retry'] as const)(
+  'each append of a batch that is refused %s happens once',
+  async (refusal) => {
+    const volume = new MemoryVolume()
+    const mount = await volume.mount()
+    const names = ['a', 'b', 'c', 'd']
+    const files = await Promise.all(names.map((name) => mount.open(name)))
+    for (const file of files) await file.write(0, 'line', constants.O_APPEND)
+    volume.refusal = refusal
+    await Promise.all(files.map((file) => file.call('fsync')))
+    expect(volume.refusedCount).toBeGreaterThan(0)
+    for (const name of names) expect(await textOf(volume, name)).toBe('line')
+  },
+)
 
 test('files in a new directory share commits', async () => {
   const volume = new MemoryVolume()
