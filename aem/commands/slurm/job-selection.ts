@@ -148,7 +148,7 @@ async function findJobs(
 }
 
 /**
- * Of the jobs that share a number, returns the one that sbatch last gave this user. An engine asks for all of its jobs in
+ * Returns the job that sbatch last gave this user, if several share a number. An engine asks for all of its jobs in
  * one call, so an error would stop its whole workflow.
  */
 async function likeliestOf({ context, me }: Listing, number: string, ids: readonly string[]): Promise<Job | undefined> {

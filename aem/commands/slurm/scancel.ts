@@ -36,7 +36,7 @@ export const scancel: Tool = {
     await actOnJobs(context, selection, async (row) => {
       if (cancels) return row.hasEnded || sendJobAction(context, 'cancel', { id: row.id })
       const isRunning = !row.hasEnded && !row.isPending
-      // Of the jobs that a filter or an array's number selects, only the running ones are meant.
+      // A filter or an array's number selects only running jobs.
       if (!isRunning && (!ids || row.id !== row.listed.id || options.has('quiet'))) return undefined
       if (!isRunning || options.has('full') || !(await row.description())?.tasks)
         return sendJobAction(context, 'signal', { id: row.id, signal })
