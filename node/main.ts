@@ -7,6 +7,7 @@ export const builtInPlugins: Readonly<Record<string, () => Promise<Plugin>>> = {
   xfs: async () => (await import('../xfs/index.ts')).plugin,
   monitor: async () => (await import('../monitor/index.ts')).plugin,
   shared: async () => (await import('../sharing/index.ts')).plugin,
+  fleet: async () => (await import('../fleet/index.ts')).plugin,
 }
 
 /** Runs a daemon in this process until it is stopped, and returns the exit status. */

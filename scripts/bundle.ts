@@ -44,6 +44,7 @@ const COMMAND_ENTRIES = [
   'xfs/index.ts',
   'monitor/index.ts',
   'sharing/index.ts',
+  'fleet/index.ts',
   'aem/commands/index.ts',
   'aem/commands/launch/run.ts',
   'aem/commands/client/statement.ts',

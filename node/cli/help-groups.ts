@@ -7,7 +7,7 @@ export const OTHER_COMMANDS = 'Other commands:'
 const GROUPS: Readonly<Record<string, readonly string[]>> = {
   'Jobs:': ['run', 'submit', 'ps', 'logs', 'show', 'why', 'wait', 'get', 'cancel', 'rerun', 'exec', 'ssh', 'slurm'],
   'Files:': ['fs'],
-  'Machines:': ['nodes', 'find', 'attributes', 'top', 'node'],
+  'Machines:': ['nodes', 'find', 'attributes', 'top', 'node', 'fleet'],
   'Monitoring:': ['ui', 'metrics', 'sql', 'alerts', 'prometheus'],
   'Setup and administration:': [
     'up',

@@ -14,6 +14,7 @@ export const LATER_COMMANDS: ReadonlySet<string> = new Set([
   'attributes',
   'backup',
   'context',
+  'fleet',
   'history',
   'metrics',
   'object',

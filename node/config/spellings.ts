@@ -2,7 +2,7 @@ import { isRecord } from './literal-text.ts'
 
 /** The settings whose values are whole numbers or booleans, and those that are durations. */
 const SCALARS =
-  /^(port|api-port|log-files|plugins\.(aem|xfs|monitor|shared)|plugins\.monitor\.history|plugins\.xfs\.port|plugins\.aem\.(copies|cores|memoryBytes|preempt|users|gpus|hideGpus|environments))$/
+  /^(port|api-port|log-files|plugins\.(aem|xfs|monitor|shared|fleet)|plugins\.monitor\.history|plugins\.xfs\.port|plugins\.aem\.(copies|cores|memoryBytes|preempt|users|gpus|hideGpus|environments))$/
 const DURATIONS = /^(sensors\..+\.(every|timeout)|plugins\.monitor\.interval|plugins\.aem\.(lease|keep))$/
 /** No such setting is nested more deeply. This also ends the walk through a value that contains itself. */
 const DEPTH_MAX = 3

@@ -9,7 +9,7 @@ import { RoostError } from '../../overlay/index.ts'
 export type BuiltInPlugins = Readonly<Record<string, () => Promise<Plugin>>>
 
 /** The built-in plugins that the first release lacks. A configured package that uses one of these names keeps it. */
-export const LATER_PLUGINS: ReadonlySet<string> = new Set(['monitor', 'shared'])
+export const LATER_PLUGINS: ReadonlySet<string> = new Set(['monitor', 'shared', 'fleet'])
 
 /** Returns whether the built-in plugin `name` gives way to one of the plugins, which are listed by configured name. */
 export function isDisplaced(

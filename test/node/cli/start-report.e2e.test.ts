@@ -34,6 +34,7 @@ test('up --detach fails if a plugin does not start, and leaves the other plugins
     { name: 'aem', state: 'failed' },
     { name: 'monitor', state: 'running' },
     { name: 'shared', state: 'running' },
+    { name: 'fleet', state: 'running' },
   ])
 })
 

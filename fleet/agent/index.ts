@@ -1,0 +1,3 @@
+export { actionSchema, specOf, type ActionEntry, type ActionSpec } from './action-spec.ts'
+export { actionNameSchema, isKind, namedWork } from './named-action.ts'
+export * from './types.ts'

@@ -1,0 +1,46 @@
+import { setMaxListeners } from 'node:events'
+import { existsSync } from 'node:fs'
+import { join } from 'node:path'
+import type { Host, RunningPlugin } from '../../overlay/contract/index.ts'
+import type { Fleet, RunningPart } from './part.ts'
+import { PARTS, type RunningParts } from './parts.ts'
+import { fleetRoutes } from './routes.ts'
+
+/** Starts the plugin. Unless the machine is enrolled, each part is loaded by the first request for it. */
+export async function startFleet(host: Host): Promise<RunningPlugin> {
+  const stopping = new AbortController()
+  setMaxListeners(0, stopping.signal)
+  const names = Object.keys(PARTS) as (keyof RunningParts)[]
+  const loading = new Map<string, Promise<RunningPart>>()
+  const running: RunningPart[] = []
+  const load = async (name: keyof RunningParts): Promise<RunningPart> => {
+    const part: RunningPart = await PARTS[name].load(fleet)
+    running.push(part)
+    return part
+  }
+  const fleet: Fleet = {
+    host,
+    signal: stopping.signal,
+    part<Name extends keyof RunningParts>(name: Name) {
+      if (!loading.has(name)) loading.set(name, load(name))
+      return loading.get(name) as Promise<RunningParts[Name]>
+    },
+    async announceEnrollment(isEnrolled) {
+      for (const name of names) {
+        const part: RunningPart = await fleet.part(name)
+        await part.onEnrollment?.(isEnrolled)
+      }
+    },
+  }
+  for (const name of names) await PARTS[name].boot?.(fleet)
+  if (existsSync(join(host.dataDir, 'enrollment.json'))) await fleet.announceEnrollment(true)
+  return {
+    routes: fleetRoutes(fleet),
+    checks: () => running.flatMap((part) => part.checks?.() ?? []),
+    async stop() {
+      stopping.abort()
+      await Promise.allSettled(loading.values())
+      await Promise.all(running.map((part) => part.stop?.()))
+    },
+  }
+}

@@ -1,0 +1,1 @@
+export { decodeSigned, encodeSigned, requireAdmin, signedText } from './signed-request.ts'
