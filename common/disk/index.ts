@@ -1,0 +1,3 @@
+export { mapDiskError } from './disk-error.ts'
+export { createFileAtomic, makePrivateDirectory, syncDirectory, writeFileAtomic } from './write-file.ts'
+export type { WriteFileOptions } from './write-file.ts'
