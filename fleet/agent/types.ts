@@ -3,7 +3,15 @@ import type { ActionSpec } from './action-spec.ts'
 
 /** What an owner can allow, besides the profile's named actions. */
 export const KINDS = [
-  'packages', 'files', 'services', 'settings', 'labels', 'sensors', 'upgrade', 'exec', 'reboot',
+  'packages',
+  'files',
+  'services',
+  'settings',
+  'labels',
+  'sensors',
+  'upgrade',
+  'exec',
+  'reboot',
 ] as const
 export type Kind = (typeof KINDS)[number]
 

@@ -32,5 +32,7 @@ export async function askNode(
   }
   const error = errorFromRecord((reply as { error?: unknown } | null)?.error)
   if (error.code !== 'ROUTE_NOT_FOUND') throw error
-  throw new RoostError('NODE_TOO_OLD', `${name} runs an older roost, or has turned the fleet plugin off`)
+  throw new RoostError('NODE_TOO_OLD', `${name} runs an older roost, or has turned the fleet plugin off`, {
+    hint: 'upgrade it, or check its configuration',
+  })
 }

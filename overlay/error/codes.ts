@@ -583,6 +583,16 @@ export const ERROR_CODES = {
     meaning: 'some files could not be copied, or an external server refused an upload or download',
     hint: 'check the remote path and your permissions on the server',
   },
+  NOT_ENROLLED: {
+    exit: EXIT.denied,
+    meaning: 'the machine is not enrolled in fleet management',
+    hint: 'its owner can run `roost fleet enroll` on it',
+  },
+  ACTION_NOT_FOUND: {
+    exit: EXIT.notFound,
+    meaning: 'no fleet action has this name or handle',
+    hint: 'list the handles with `roost fleet actions`, or the names with `roost fleet show NODE actions`',
+  },
   SPACE_NOT_FOUND: {
     exit: EXIT.notFound,
     meaning: 'no space has this name',
