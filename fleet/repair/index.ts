@@ -1,0 +1,1 @@
+export { ruleFieldsSchema, ruleProblems, rulesSchema, type RuleEntry } from './rule-schema.ts'
