@@ -7,7 +7,7 @@ export const plugin: Plugin = {
   version: '1',
   needs: [],
   uses: ['files'],
-  provides: ['roost.mail', 'roost.job-tables', 'roost.unit-meters'],
+  provides: ['roost.mail', 'roost.job-tables', 'roost.unit-meters', 'roost.workload'],
   settings: [
     'accounts',
     'batch',

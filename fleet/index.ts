@@ -5,8 +5,9 @@ export const plugin: Plugin = {
   name: 'fleet',
   version: '1',
   needs: [],
+  uses: ['roost.workload'],
   provides: [],
-  settings: [],
+  settings: ['reboot'],
   commands: {
     words: { fleet: 'configure, update and repair many machines at once' },
     load: async () => (await import('./commands/index.ts')).commands,

@@ -1,5 +1,5 @@
 import { join } from 'node:path'
-import type { GridFiles, Host, RunningPlugin } from '../../overlay/contract/index.ts'
+import type { GridFiles, Host, RunningPlugin, Workload } from '../../overlay/contract/index.ts'
 import type { Attributes, CallEnv } from '../../overlay/index.ts'
 import { hostIn, ModuleCatalog, StepService, readSecrets } from '../execution/index.ts'
 import { Notifier, NoticeSender } from '../notices/index.ts'
@@ -370,6 +370,7 @@ export async function startJobs(host: Host): Promise<RunningPlugin> {
       'roost.mail': { command: mailCommand },
       'roost.job-tables': jobTables({ host, agent, launcher, logGroups, archive, ledger }),
       'roost.unit-meters': meters,
+      'roost.workload': { unitsCount: () => agent.allocatedCount() } satisfies Workload,
     },
     routes: asRoutes(
       jobRoutes({

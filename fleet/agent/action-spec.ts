@@ -1,9 +1,6 @@
 import { z } from 'zod'
 import { parseDurationMs } from '../../overlay/index.ts'
-
-export const COMMAND_CHARS_MAX = 16_384
-export const TIMEOUT_MS_DEFAULT = 600_000
-export const TIMEOUT_MS_MAX = 86_400_000
+import { COMMAND_CHARS_MAX, TIMEOUT_MS_DEFAULT, TIMEOUT_MS_MAX } from './limits.ts'
 
 /** A named action of a profile, with its defaults filled in. */
 export interface ActionSpec {

@@ -1,6 +1,7 @@
 import { z } from 'zod'
 import { RoostError } from '../../overlay/index.ts'
-import { specOf, TIMEOUT_MS_DEFAULT, type ActionEntry } from './action-spec.ts'
+import { specOf, type ActionEntry } from './action-spec.ts'
+import { TIMEOUT_MS_DEFAULT } from './limits.ts'
 import { KINDS, type Kind, type Work } from './types.ts'
 
 export function isKind(name: string): name is Kind {

@@ -1,8 +1,17 @@
 import type { CommandModule } from '../../overlay/contract/index.ts'
+import { registerActions, registerEnrollment } from './agent/index.ts'
 import { declare } from './declare.ts'
 
 export const commands: CommandModule = {
-  register(program) {
-    declare(program, 'fleet', 'configure, update and repair many machines at once', 'enroll', 'exec -- uptime')
+  register(program, context) {
+    const fleet = declare(
+      program,
+      'fleet',
+      'configure, update and repair many machines at once',
+      'enroll',
+      'exec -- uptime',
+    )
+    registerEnrollment(fleet, context)
+    registerActions(fleet, context)
   },
 }

@@ -29,6 +29,7 @@ async function readCall(
   if (access.signed) {
     const signed = decodeSigned(new Uint8Array(await req.arrayBuffer()))
     const admin = requireAdmin(host.trust, signed, access.signed, 'fresh')
+    host.audit?.describe(access.signed, { member: admin.id })
     return { ...call, signed, admin, input: validate(input(), signed.statement.body) }
   }
   const hasQuery = ['GET', 'HEAD', 'DELETE'].includes(req.method)

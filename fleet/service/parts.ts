@@ -1,6 +1,11 @@
+import { agentPart, type AgentApi } from './agent/index.ts'
 import type { Part } from './part.ts'
 
 /** Each part's interface to the others. */
-export interface RunningParts {}
+export interface RunningParts {
+  readonly agent: AgentApi
+}
 
-export const PARTS: { readonly [Name in keyof RunningParts]: Part<RunningParts[Name]> } = {}
+export const PARTS: { readonly [Name in keyof RunningParts]: Part<RunningParts[Name]> } = {
+  agent: agentPart,
+}

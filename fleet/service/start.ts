@@ -1,7 +1,7 @@
 import { setMaxListeners } from 'node:events'
 import { existsSync } from 'node:fs'
-import { join } from 'node:path'
 import type { Host, RunningPlugin } from '../../overlay/contract/index.ts'
+import { enrollmentPathOf } from './agent/index.ts'
 import type { Fleet, RunningPart } from './part.ts'
 import { PARTS, type RunningParts } from './parts.ts'
 import { fleetRoutes } from './routes.ts'
@@ -33,7 +33,7 @@ export async function startFleet(host: Host): Promise<RunningPlugin> {
     },
   }
   for (const name of names) await PARTS[name].boot?.(fleet)
-  if (existsSync(join(host.dataDir, 'enrollment.json'))) await fleet.announceEnrollment(true)
+  if (existsSync(enrollmentPathOf(host))) await fleet.announceEnrollment(true)
   return {
     routes: fleetRoutes(fleet),
     checks: () => running.flatMap((part) => part.checks?.() ?? []),

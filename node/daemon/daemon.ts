@@ -221,7 +221,7 @@ async function start(
       audit,
       policy,
       placement: policies.placement,
-      maintenance,
+      maintenance: maintenance.forPlugins(() => discovery.update({ attributes: self.attributes() })),
       lending,
       gpus: self.gpus,
       measure: machineMeter(data.path, () => Object.assign({}, ...sensors.states.map(({ reading }) => reading))),

@@ -1,5 +1,5 @@
 import { Mutex, RoostError, type Attributes, type Runtime } from '../../overlay/index.ts'
-import type { Maintenance, MaintenanceWindow } from '../../overlay/contract/index.ts'
+import type { Drains, Maintenance, MaintenanceWindow } from '../../overlay/contract/index.ts'
 import type { MaintenanceRequest } from '../surface/index.ts'
 import type { NodeStateStore } from './state-store.ts'
 
@@ -7,26 +7,50 @@ import type { NodeStateStore } from './state-store.ts'
 const WINDOWS_COUNT_MAX = 100
 const RETIREMENT: MaintenanceWindow = { fromMs: 0, reason: 'being removed with `roost node rm`', movesOut: true }
 
-/** The periods in which this node accepts no work, as set by its owner. They persist across restarts. */
+type Store = Pick<NodeStateStore, 'maintenance' | 'saveMaintenance' | 'drains' | 'saveDrains'>
+
+/** The periods in which this node accepts no work, as set by its owner and plugins. They persist across restarts. */
 export class MaintenancePlan implements Maintenance {
   /** Whether an admin is removing this machine from the grid, which drains it. */
   isRetiring = false
-  readonly #stateStore: Pick<NodeStateStore, 'maintenance' | 'saveMaintenance'>
+  readonly #stateStore: Store
   readonly #runtime: Pick<Runtime, 'wallMs'>
   #windows: readonly MaintenanceWindow[] = []
+  #drains: ReturnType<Drains['list']> = {}
   readonly #mutex = new Mutex()
 
-  constructor(stateStore: Pick<NodeStateStore, 'maintenance' | 'saveMaintenance'>, runtime: Pick<Runtime, 'wallMs'>) {
+  constructor(stateStore: Store, runtime: Pick<Runtime, 'wallMs'>) {
     this.#stateStore = stateStore
     this.#runtime = runtime
   }
 
   async load(): Promise<void> {
     this.#windows = await this.#stateStore.maintenance()
+    this.#drains = await this.#stateStore.drains()
   }
 
   windows(): readonly MaintenanceWindow[] {
-    return this.isRetiring ? [RETIREMENT, ...this.#planned()] : this.#planned()
+    const drains = Object.values(this.#drains).map((reason) => ({ fromMs: 0, reason }))
+    return [...(this.isRetiring ? [RETIREMENT] : []), ...this.#planned(), ...drains]
+  }
+
+  /** Returns the plugins' view of the plan. `onChange` is called after they have changed it. */
+  forPlugins(onChange: () => void): Required<Maintenance> {
+    const set: Drains['set'] = (key, reason) =>
+      this.#mutex.run(async () => {
+        const { [key]: current, ...others } = this.#drains
+        if (current === reason) return
+        if (Object.keys(others).length >= WINDOWS_COUNT_MAX)
+          throw new RoostError('CONFLICT', `this machine already has ${WINDOWS_COUNT_MAX} drains`)
+        await this.#saveDrains(reason === undefined ? others : { ...others, [key]: reason })
+        onChange()
+      })
+    return { windows: () => this.windows(), drains: { list: () => this.#drains, set } }
+  }
+
+  async #saveDrains(drains: ReturnType<Drains['list']>): Promise<void> {
+    await this.#stateStore.saveDrains(drains)
+    this.#drains = drains
   }
 
   #planned(): readonly MaintenanceWindow[] {
@@ -63,8 +87,10 @@ export class MaintenancePlan implements Maintenance {
     })
   }
 
-  /** Ends the active window. If none is active, cancels all scheduled windows. */
+  /** Ends the owner's active window, or else the plugins' drains, or else cancels all scheduled windows. */
   end(): Promise<void> {
+    if (Object.keys(this.#drains).length > 0 && !this.#planned().some((window) => this.#isOn(window)))
+      return this.#mutex.run(() => this.#saveDrains({}))
     return this.#change((windows) => (this.isOn ? windows.filter((window) => !this.#isOn(window)) : []))
   }
 

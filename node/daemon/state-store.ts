@@ -56,6 +56,15 @@ export class NodeStateStore {
     )
   }
 
+  async drains(): Promise<Readonly<Record<string, string>>> {
+    return ((await this.#read('drains')) as Record<string, string> | undefined) ?? {}
+  }
+
+  /** Saves the reasons for the plugins' drains. Throws `DISK_FULL` or `STORE_FAILED`. */
+  saveDrains(drains: Readonly<Record<string, string>>): Promise<void> {
+    return this.#write('drains', drains)
+  }
+
   charter(): Promise<unknown> {
     return this.#read('charter')
   }

@@ -56,6 +56,8 @@ export const KNOWN_ATTRIBUTES: readonly KnownAttribute[] = [
   ...known(false, 'set', undefined, 'AlertChannels'),
   // The version of the node's own policy. Absent if it has none.
   ...known(false, 'integer', undefined, 'NodePolicy'),
+  // Set on a node whose owner lets admins manage it.
+  ...known(false, 'boolean', undefined, 'Enrolled'),
   // Set on a node that represents a batch cluster.
   ...known(false, 'text', undefined, 'BatchSystem', 'Partition'),
   ...known(false, 'real', 'bit/s', 'Bandwidth'),
@@ -129,7 +131,9 @@ function times(factor: number): (value: AttributeValue) => AttributeValue {
 
 /** The built-in attributes that the first release lacks, in lower case. */
 const LATER_KEYS: ReadonlySet<string> = new Set([
-  ...'gpudevices jobcores jobmemory modulenames modulefilter jobformat freegpus freegpumemory mounts'.split(' '),
+  ...'gpudevices jobcores jobmemory modulenames modulefilter jobformat freegpus freegpumemory mounts enrolled'.split(
+    ' ',
+  ),
   ...'alertchannels armbits catalogformat nodepolicy owneronly quotas quotaledger leaderlessvolumes'.split(' '),
 ])
 

@@ -11,4 +11,23 @@ export interface MaintenanceWindow {
 export interface Maintenance {
   /** Returns the current and future windows, in no particular order. */
   windows(): readonly MaintenanceWindow[]
+  /** Absent on hosts that plugins cannot drain. */
+  readonly drains?: Drains
+}
+
+/**
+ * The drains that plugins have started. They appear in `windows`, leave the owner's windows alone, and are in force
+ * again after a restart before any plugin starts. The owner can end them with `roost node undrain`.
+ */
+export interface Drains {
+  /** Returns the reason for each drain, by key. Start a key with the plugin's name. */
+  list(): Readonly<Record<string, string>>
+  /** Starts a drain durably or, without a reason, ends it. Throws `CONFLICT` if there are too many. */
+  set(key: string, reason: string | undefined): Promise<void>
+}
+
+/** The service `roost.workload`, which the job plugin provides. */
+export interface Workload {
+  /** Returns how many units have resources on this node, including those that are about to start. */
+  unitsCount(): number
 }

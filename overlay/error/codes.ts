@@ -588,6 +588,11 @@ export const ERROR_CODES = {
     meaning: 'the machine is not enrolled in fleet management',
     hint: 'its owner can run `roost fleet enroll` on it',
   },
+  ACTION_FAILED: {
+    exit: EXIT.failed,
+    meaning: 'a fleet action did not succeed on every selected machine',
+    hint: 'see `roost fleet actions --all`',
+  },
   ACTION_NOT_FOUND: {
     exit: EXIT.notFound,
     meaning: 'no fleet action has this name or handle',

@@ -391,6 +391,11 @@ export class JobAgent implements Service<JobRequest, JobReply> {
     return this.#openHost().resources.capacityReport
   }
 
+  /** Returns how many units have resources on this node, including those that are about to start. */
+  allocatedCount(): number {
+    return this.#host?.resources.allocatedCount ?? 0
+  }
+
   /** Returns the dynamic attributes that the scheduler contributes to this node. */
   attributes(): Readonly<Record<string, number>> {
     const free = this.#host?.resources.free ?? { cores: 0, memoryBytes: 0 }

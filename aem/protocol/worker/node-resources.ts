@@ -256,6 +256,11 @@ export class NodeResources {
     )
   }
 
+  /** The number of units that have resources, including those that are not confirmed yet. */
+  get allocatedCount(): number {
+    return this.#allocations.allocated(this.#context.runtime.nowMs).length
+  }
+
   /** Returns the confirmed units that have resources, without scanning the many finished ones. */
   allocated(): UnitRecord[] {
     return this.#allocations.allocated(this.#context.runtime.nowMs).flatMap(([unitId]) => this.#units.get(unitId) ?? [])

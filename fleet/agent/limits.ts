@@ -1,0 +1,3 @@
+export const COMMAND_CHARS_MAX = 16_384
+export const TIMEOUT_MS_DEFAULT = 600_000
+export const TIMEOUT_MS_MAX = 86_400_000

@@ -1,0 +1,1 @@
+export { registerActions, registerEnrollment } from './register.ts'

@@ -1,0 +1,27 @@
+import type { ActionEntry, Converger, Kind } from '../../agent/index.ts'
+import type { Fleet } from '../part.ts'
+
+type Actions = Readonly<Record<string, ActionEntry>>
+
+/** Makes a version this machine's profile, and applies as much of it as the owner allows. */
+export async function converge(
+  fleet: Fleet,
+  ...[task, { signal, print }]: Parameters<Converger>
+): ReturnType<Converger> {
+  const [agent, profiles] = [await fleet.part('agent'), await fleet.part('profiles')]
+  const resolved = await profiles.resolve(task.version, signal)
+  signal.throwIfAborted()
+  await profiles.adopt(resolved)
+  const allows = (kind: Kind): boolean => agent.allows(kind)
+  return (await fleet.part('resources')).apply(resolved.profile, { signal, print, allows })
+}
+
+export async function currentProfile(fleet: Fleet): Promise<{ version: number; actions: Actions } | undefined> {
+  const current = (await fleet.part('profiles')).current()
+  return current && { version: current.version, actions: current.profile.actions ?? {} }
+}
+
+/** Returns the actions that an owner can allow. */
+export async function offeredActions(fleet: Fleet): Promise<Actions> {
+  return (await currentProfile(fleet))?.actions ?? {}
+}
