@@ -42,6 +42,20 @@ export async function cancelAction(context: CommandContext, handle: string, scop
   requireAnswers(nodes)
 }
 
+export async function undrain(context: CommandContext, { where }: Scope): Promise<void> {
+  const ask = async (node: string): Promise<ActionReport[]> =>
+    (await signedRequest<ActionsReply>(context, '/undrains', 'fleet.undrain', { node })).actions
+  const nodes = await fanOut(context, await selectTargets(context, where), ask)
+  const { done = [], failed = [] } = Object.groupBy(nodes, ({ error }) => (error ? 'failed' : 'done'))
+  context.output.document({ nodes })
+  if (done.length > 0) context.output.line(`in service: ${foldNames(done)}`)
+  printOutcomes(context.output, failed)
+  if (failed.length > 0)
+    throw new RoostError('ACTION_FAILED', `could not return ${foldNames(failed)} to service`, {
+      hint: "this command ends only the drains of failed actions; a machine's owner can run `roost node undrain`",
+    })
+}
+
 /** Returns the machines that have actions or gave no answer. Throws `ACTION_NOT_FOUND` if none can have `handle`. */
 async function askScope(
   context: CommandContext,

@@ -2,7 +2,7 @@ import type { Command } from 'commander'
 import type { CommandContext } from '../../../overlay/contract/index.ts'
 import { KINDS } from '../../agent/index.ts'
 import { declare } from '../declare.ts'
-import { cancelAction, showActions } from './actions.ts'
+import { cancelAction, showActions, undrain } from './actions.ts'
 import { enroll, leave, showStatus } from './enrollment.ts'
 import { FANOUT_DEFAULT } from './fan-out.ts'
 import { execCommand, runAction } from './run.ts'
@@ -37,6 +37,9 @@ export function registerActions(fleet: Command, context: CommandContext): void {
   withScope(declare(fleet, 'cancel', 'cancel a queued or running action', '3f9c01d27ab4 --all'))
     .argument('<handle>', 'the action to cancel')
     .action(cancelAction.bind(undefined, context))
+  declare(fleet, 'undrain', 'return machines to service after a rollout failed on them', `--where 'Name == "gpu4"'`)
+    .requiredOption('--where <expression>', 'select machines')
+    .action(undrain.bind(undefined, context))
 }
 
 function withRunOptions(command: Command, timeout: string): Command {

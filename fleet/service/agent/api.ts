@@ -108,9 +108,13 @@ export class AgentApi implements Agent, RunningPart {
     return this.#drains.list()
   }
 
+  /** Returns the ended actions that still keep this machine drained. */
+  failedWhileDrained(): Action[] {
+    return Object.keys(this.drains()).flatMap((handle) => this.get(handle) ?? []).filter(hasEnded)
+  }
+
   checks(): PluginCheck[] {
-    const drainers = Object.keys(this.drains()).flatMap((handle) => this.get(handle) ?? [])
-    return drainers.filter(hasEnded).map(({ handle, origin }) => ({
+    return this.failedWhileDrained().map(({ handle, origin }) => ({
       name: 'fleet',
       state: 'warning',
       detail: `this machine stays drained because ${origin} failed on it`,

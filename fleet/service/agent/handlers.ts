@@ -81,6 +81,14 @@ export function agentHandlers(fleet: Fleet, agent: AgentApi, queue: ActionQueue)
         return read(handle)
       }),
     cancel: (call) => atTarget(OPERATIONS.cancel, call, () => cancel(call.input.handle, call.admin.name)),
+    undrain: (call) =>
+      atTarget(OPERATIONS.undrain, call, async () => {
+        const failed = agent.failedWhileDrained()
+        for (const { handle } of failed) await agent.undrain(handle)
+        const other = host.maintenance.windows().find(({ fromMs }) => fromMs <= host.runtime.wallMs)
+        if (other) throw new RoostError('CONFLICT', `still drained (${other.reason})`)
+        return { actions: failed.map((action) => reportOf(action, host.trust)) }
+      }),
   }
 }
 

@@ -139,4 +139,12 @@ export const OPERATIONS = {
     input: () => z.object({ node: name(), handle: name() }),
     reply: actionsSchema,
   },
+  undrain: {
+    route: 'POST /undrains',
+    summary: 'End the drains that failed actions have left on a machine, and list those actions',
+    access: { callers: LOCAL_OR_PEER, signed: 'fleet.undrain' },
+    audit: { when: 'command' },
+    input: () => z.object({ node: name() }),
+    reply: actionsSchema,
+  },
 } as const satisfies Operations
