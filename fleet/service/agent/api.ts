@@ -110,7 +110,9 @@ export class AgentApi implements Agent, RunningPart {
 
   /** Returns the ended actions that still keep this machine drained. */
   failedWhileDrained(): Action[] {
-    return Object.keys(this.drains()).flatMap((handle) => this.get(handle) ?? []).filter(hasEnded)
+    return Object.keys(this.drains())
+      .flatMap((handle) => this.get(handle) ?? [])
+      .filter(hasEnded)
   }
 
   checks(): PluginCheck[] {
