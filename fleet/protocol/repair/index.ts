@@ -1,1 +1,3 @@
 export * from './permits.ts'
+export * from './ports.ts'
+export { Repairer } from './repairer.ts'
