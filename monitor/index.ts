@@ -7,7 +7,7 @@ export const plugin: Plugin = {
   version: '1',
   needs: [],
   uses: ['roost.mail', 'roost.volume-status', 'roost.job-tables', 'roost.file-tables', 'roost.unit-meters'],
-  provides: [],
+  provides: ['roost.alert-conditions'],
   settings: ['alertCommands', 'alertWebhooks', 'alertPrivateWebhooks', 'mail', 'history', 'interval'],
   commands: {
     words: {

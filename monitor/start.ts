@@ -22,6 +22,7 @@ export async function startMonitor(host: Host): Promise<RunningPlugin> {
     throw error
   }
   return {
+    services: Object.assign({}, ...parts.map(({ services }) => services)),
     routes: routesOf(parts),
     checks: () => parts.flatMap((part) => part.checks?.() ?? []),
     drain: () => parts.forEach((part) => part.drain?.()),

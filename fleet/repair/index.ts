@@ -1,1 +1,2 @@
 export { ruleFieldsSchema, ruleProblems, rulesSchema, type RuleEntry } from './rule-schema.ts'
+export { ruleOf } from './rule.ts'

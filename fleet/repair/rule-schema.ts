@@ -1,7 +1,7 @@
 import { z } from 'zod'
 import { asRoostError, parseDurationMs, parseUserExpression } from '../../overlay/index.ts'
+import { RULES_COUNT_MAX } from '../protocol/repair/index.ts'
 
-const RULES_COUNT_MAX = 32
 const CONDITION_CHARS_MAX = 1_024
 const ATTEMPTS_COUNT_MAX = 100
 const DURATION_MS_MAX = 7 * 86_400_000

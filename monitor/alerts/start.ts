@@ -1,6 +1,7 @@
 import type { Host, PluginCheck, Trust, VolumeStatus } from '../../overlay/contract/index.ts'
 import type { MonitorPart } from '../shared/index.ts'
 import { AlertApi } from './api.ts'
+import { conditionServices } from './conditions.ts'
 import {
   Alerting,
   CHANGE_ACTION,
@@ -18,7 +19,7 @@ const STOP_MS = 3_000
 
 /** Connects the alerting protocol to the daemon. A client only forwards requests. */
 export async function startAlerts(host: Host): Promise<MonitorPart> {
-  if (host.isClient) return alertRoutes(host, undefined)
+  if (host.isClient) return { ...alertRoutes(host, undefined), services: conditionServices(host, undefined) }
   const { nodes, log, trust } = host
   const stopping = new AbortController()
   const sender = new Sender(host, stopping.signal)
@@ -39,6 +40,7 @@ export async function startAlerts(host: Host): Promise<MonitorPart> {
   const api = new AlertApi({ host, alerting, authority: ports.authority })
   return {
     ...alertRoutes(host, api),
+    services: conditionServices(host, alerting),
     checks: () => [...file.checks(), ...sender.checks(), ...deliveryChecks(api, trust.user)],
     async stop() {
       stopWatching?.()

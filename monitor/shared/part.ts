@@ -10,6 +10,7 @@ export interface MonitorPart {
   readonly app?: OpenAPIHono<RouteBindings>
   readonly access?: AccessTable
   readonly audit?: AuditTable
+  readonly services?: Readonly<Record<string, unknown>>
   checks?(): readonly PluginCheck[]
   drain?(): void
   stop?(): void | Promise<void>

@@ -1,7 +1,7 @@
 export type { CommandContext, CommandModule, ConsoleAction, Keyring, MemberContext, Output } from './command.ts'
 export type { Application, ApplicationDirectory, Directory, JobDirectory, JobRecord, Publication } from './directory.ts'
 export type { AccessTable, CallerKind, RouteAccess } from '../vo/index.ts'
-export type { MailSetting, VolumeStatus } from './alert-sources.ts'
+export type { AlertConditions, AlertVerdict, MailSetting, VolumeStatus } from './alert-sources.ts'
 export type { Events } from './events.ts'
 export type { Fetch } from './fetch.ts'
 export type {

@@ -27,6 +27,8 @@ export interface RepairRule {
   readonly cooldownMs: number
   readonly limit: number
   readonly isDryRun: boolean
+  /** Why the rule may not act on this machine. */
+  readonly objection?: string | undefined
 }
 
 /** The state of a trigger. `between` and `unknown` neither start nor end a repair. */
@@ -50,6 +52,8 @@ const incidentShape = shape.record({
   open: shape.optional(shape.record({ handle: text, action: text })),
   isDrained: shape.boolean,
   isEscalated: shape.boolean,
+  /** Whether the machine's owner has ended the drain. The rule then does nothing more about this failure. */
+  isOverruled: shape.optional(shape.boolean),
 })
 export type Incident = ShapeOf<typeof incidentShape>
 
@@ -72,7 +76,7 @@ export const storedRepairsShape = shape.record({
 })
 export type StoredRepairs = ShapeOf<typeof storedRepairsShape>
 
-export const RULE_STATES = ['ok', 'unknown', 'pending', 'waiting', 'repairing', 'cooldown', 'escalated', 'dry-run'] as const
+export const RULE_STATES = ['ok', 'unknown', 'pending', 'denied', 'waiting', 'repairing', 'cooldown', 'escalated', 'dry-run'] as const
 
 export interface RuleStatus {
   readonly rule: string
@@ -90,8 +94,9 @@ export interface RepairPorts {
   /** Queues an action unless its handle is known, and returns its progress. An action that is refused has ended. */
   attempt(handle: string, rule: string, action: string): Promise<Attempt>
   cancel(handle: string, reason: string): Promise<void>
-  /** Drains the machine for exactly these rules. */
-  setDrains(rules: readonly string[]): Promise<void>
+  /** Lists the rules for which the machine is drained. */
+  drains(): readonly string[]
+  setDrain(rule: string, isDrained: boolean): Promise<void>
   save(state: StoredRepairs): Promise<void>
   onEvent(event: RepairEvent): void
   /** Sends a request to the fleet's group. */

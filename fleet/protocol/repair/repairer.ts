@@ -6,7 +6,7 @@
  * Each step decides, saves, acts, and only then reports to the group. A crash therefore neither repeats an attempt nor
  * releases a permit that is still in use.
  */
-import { asRoostError, Mutex, type Runtime } from '../../../overlay/index.ts'
+import { asRoostError, Mutex, RoostError, type Runtime } from '../../../overlay/index.ts'
 import { observeEscalations } from './escalation.ts'
 import { PermitClient } from './permit-client.ts'
 import type { Claim, Permit, RepairRecord } from './permits.ts'
@@ -29,6 +29,7 @@ const STEP_MS_MAX = 10_000
 const PAUSE_MS_MAX = 120_000
 /** How long a rule waits for a permit before it escalates. The holders may be stuck on the same failure. */
 const PERMIT_WAIT_MS = 600_000
+const OVERRULED = "the machine's owner returned it to service"
 
 /** A rule with its latest observation, and the monotonic time since which its verdict has been the same. */
 interface Watch extends Observation {
@@ -47,8 +48,11 @@ export class Repairer {
   /** Guards the incidents and their file. It is never held while waiting for the network. */
   readonly #mutex = new Mutex()
   #watches = new Map<string, Watch>()
+  /** The drains that the last step left in place. */
+  #drains: readonly string[] = []
   #observedMs = 0
   #isUnsaved = false
+  #isStopped = false
 
   constructor(clock: Clock, ports: RepairPorts, stored?: StoredRepairs) {
     this.#clock = clock
@@ -62,13 +66,13 @@ export class Repairer {
   async step(): Promise<number | undefined> {
     const rules = this.#ports.rules()
     await this.#observe(rules)
-    const wanted = await this.#mutex.run(async () => {
+    const wanted = await this.#exclusively(async () => {
       for (const incident of this.#incidents.values()) this.#windDown(incident)
       for (const watch of this.#watches.values()) this.#respond(watch)
       await this.#act()
       return this.#wanted()
     })
-    if (await this.#permits.update(wanted, () => this.#mutex.run(() => this.#save()))) return 0
+    if (await this.#permits.update(wanted, () => this.#exclusively(() => this.#save()))) return 0
     if (rules.length + this.#incidents.size === 0 && this.#permits.isIdle) return undefined
     const durations = rules.flatMap(({ forMs, cooldownMs }) => [forMs || Infinity, cooldownMs])
     return Math.max(STEP_MS_MIN, Math.min(STEP_MS_MAX, Math.min(...durations) / 4))
@@ -76,7 +80,7 @@ export class Repairer {
 
   /** Stops the repairs of one rule or of all, and forgets their attempts. Returns the rules that had any. */
   reset(rule: string | undefined, reason: string): Promise<string[]> {
-    return this.#mutex.run(async () => {
+    return this.#exclusively(async () => {
       const incidents = [...this.#incidents.values()].filter((incident) => incident.rule === (rule ?? incident.rule))
       for (const incident of incidents) {
         if (incident.open) await this.#ports.cancel(incident.open.handle, reason)
@@ -85,6 +89,12 @@ export class Repairer {
       await this.#act()
       return incidents.map((incident) => incident.rule)
     })
+  }
+
+  /** Resolves when the last change is complete. A step that is waiting for the network then throws `CANCELLED`. */
+  stop(): Promise<void> {
+    this.#isStopped = true
+    return this.#mutex.run(async () => {})
   }
 
   /** Lists the rules that have escalated. */
@@ -102,7 +112,7 @@ export class Repairer {
       const { name: rule, attemptsMax } = watch.rule
       const { attemptsCount, isDrained, isDryRun } = this.#incidentOf(watch.rule)
       const state = this.#stateOf(watch)
-      const detail = shorten(state === 'waiting' ? this.#permits.whyWaiting(rule) : watch.detail)
+      const detail = shorten(state === 'waiting' ? this.#permits.whyWaiting(rule) : (this.#objectionTo(rule) ?? watch.detail))
       return { rule, state, attemptsCount, attemptsMax, isDrained: isDrained && !isDryRun, detail }
     })
   }
@@ -111,6 +121,7 @@ export class Repairer {
     const incident = this.#incidents.get(watch.rule.name)
     if (incident?.isDryRun) return 'dry-run'
     if (incident?.open) return 'repairing'
+    if (this.#objectionTo(watch.rule.name) !== undefined) return 'denied'
     if (this.#wantsToAct(watch)) return 'waiting'
     if (incident?.isEscalated) return 'escalated'
     if (watch.verdict === 'unknown') return 'unknown'
@@ -143,6 +154,10 @@ export class Repairer {
 
   /** Ends the drain and the escalation once the failure is over, and the incident after its cooldown. */
   #windDown(incident: Incident): void {
+    if (incident.isDrained && this.#drains.includes(incident.rule) && !this.#ports.drains().includes(incident.rule)) {
+      this.#put({ ...incident, isDrained: false, isOverruled: true })
+      return this.#record(incident, 'undrained', OVERRULED)
+    }
     if (incident.open) return
     const reason = this.#whyAbandoned(incident)
     if (reason !== undefined) return this.#close(incident, 'reset', reason)
@@ -183,7 +198,10 @@ export class Repairer {
   async #act(): Promise<void> {
     if (this.#isUnsaved) await this.#save()
     const incidents = [...this.#incidents.values()].filter(({ isDryRun }) => !isDryRun)
-    await this.#ports.setDrains(incidents.filter(({ isDrained }) => isDrained).map(({ rule }) => rule))
+    const drains = incidents.filter(({ isDrained }) => isDrained).map(({ rule }) => rule)
+    for (const rule of drains) if (!this.#drains.includes(rule)) await this.#ports.setDrain(rule, true)
+    for (const rule of this.#ports.drains()) if (!drains.includes(rule)) await this.#ports.setDrain(rule, false)
+    this.#drains = drains
     for (const incident of incidents) {
       const { open, rule } = incident
       if (!open) continue
@@ -192,7 +210,8 @@ export class Repairer {
         this.#put({ ...incident, open: undefined, actedAtMs: this.#wallMs })
         this.#record(incident, 'ended', `${open.action} ${attempt.result}`)
       } else if (attempt.type === 'queued') {
-        const reason = this.#watches.get(rule)?.verdict === 'clear' ? 'the failure is over' : this.#whyAbandoned(incident)
+        const isOver = this.#watches.get(rule)?.verdict === 'clear'
+        const reason = isOver ? 'the failure is over' : (this.#objectionTo(rule) ?? this.#whyAbandoned(incident))
         if (reason !== undefined) await this.#ports.cancel(open.handle, reason)
       }
     }
@@ -215,6 +234,10 @@ export class Repairer {
     return { permits, claims, escalated: this.escalated() }
   }
 
+  #objectionTo(rule: string): string | undefined {
+    return this.#incidents.get(rule)?.isOverruled ? OVERRULED : this.#watches.get(rule)?.rule.objection
+  }
+
   #wantsToAct(watch: Watch): boolean {
     const { attemptsCount, isDrained } = this.#incidentOf(watch.rule)
     return this.#isDue(watch) && (attemptsCount < watch.rule.attemptsMax || (watch.rule.drains && !isDrained))
@@ -222,6 +245,7 @@ export class Repairer {
 
   /** Returns whether the failure has lasted long enough, and has outlasted the last attempt and its cooldown. */
   #isDue({ rule, verdict, sinceMs }: Watch): boolean {
+    if (this.#objectionTo(rule.name) !== undefined) return false
     const hasFired = verdict === 'holds' && this.#observedMs - sinceMs >= rule.forMs
     return hasFired && !this.#incidentOf(rule).open && !this.#isCoolingDown(rule)
   }
@@ -250,6 +274,10 @@ export class Repairer {
     this.events = [...this.events, event].slice(-EVENTS_COUNT_MAX)
     this.#isUnsaved = true
     this.#ports.onEvent(event)
+  }
+
+  #exclusively<Result>(task: () => Promise<Result>): Promise<Result> {
+    return this.#mutex.run(() => (this.#isStopped ? Promise.reject(new RoostError('CANCELLED', 'the daemon is stopping')) : task()))
   }
 
   async #save(): Promise<void> {

@@ -1,0 +1,1 @@
+export { registerRepairs } from './register.ts'

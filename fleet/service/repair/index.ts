@@ -1,0 +1,2 @@
+export type { RepairHolder, RepairReport } from './operations.ts'
+export { repairPart } from './part.ts'
