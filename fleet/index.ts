@@ -5,7 +5,7 @@ export const plugin: Plugin = {
   name: 'fleet',
   version: '1',
   needs: [],
-  uses: ['roost.workload'],
+  uses: ['roost.workload', 'roost.alert-conditions'],
   provides: [],
   settings: ['reboot'],
   commands: {

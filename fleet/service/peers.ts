@@ -1,6 +1,9 @@
+import type { z } from 'zod'
 import { boundedJson } from '../../http/index.ts'
 import type { Host } from '../../overlay/contract/index.ts'
 import { errorFromRecord, RoostError, type PeerId } from '../../overlay/index.ts'
+import { encodeSigned } from '../signing/index.ts'
+import type { SignedCall } from './part.ts'
 
 const REPLY_BYTES_MAX = 4 * 1024 * 1024
 const CALL_MS_MAX = 20_000
@@ -35,4 +38,16 @@ export async function askNode(
   throw new RoostError('NODE_TOO_OLD', `${name} runs an older roost, or has turned the fleet plugin off`, {
     hint: 'upgrade it, or check its configuration',
   })
+}
+
+/** Passes a local user's signed request, unchanged, to the machine that it names. Returns the validated reply. */
+export async function relayToTarget<Reply>(
+  host: Host,
+  { route, reply }: { readonly route: string; readonly reply: () => z.ZodType<Reply> },
+  { input, caller, signed }: SignedCall<{ readonly node: PeerId }>,
+): Promise<Reply> {
+  if (caller.via === 'peer') throw new RoostError('DENIED', 'the request was signed for another machine')
+  const parsed = reply().safeParse(await askNode(host, input.node, route.replace('POST ', ''), encodeSigned(signed)))
+  if (parsed.success) return parsed.data
+  throw new RoostError('MESSAGE_MALFORMED', 'the machine sent an invalid reply')
 }

@@ -15,7 +15,8 @@ export function conditionServices(
     const condition = new Condition(expressions)
     const verdict = condition.check(attributes, runtime)
     try {
-      if (verdict === 'unknown') checkRule({ ...expressions, on: 'machine' }, { machines: [attributes], isForced: false, runtime })
+      if (verdict === 'unknown')
+        checkRule({ ...expressions, on: 'machine' }, { machines: [attributes], isForced: false, runtime })
     } catch (error) {
       return { verdict, detail: asRoostError(error).message }
     }
@@ -33,7 +34,8 @@ export function conditionServices(
     const own = await check(rule.definition)
     if (own.verdict !== 'holds') return own
     const { ledger } = alerting
-    if (runtime.wallMs < ledger.settings.silencedUntilMs(rule, self)) return { verdict: 'between', detail: `${name} is silenced` }
+    if (runtime.wallMs < ledger.settings.silencedUntilMs(rule, self))
+      return { verdict: 'between', detail: `${name} is silenced` }
     const alert = ledger.get('alert', alertKey({ ruleKey: rule.key, subjectId: self }))
     return alert && isFiring(alert) ? own : { verdict: 'between', detail: `${name} is pending` }
   }

@@ -11,6 +11,7 @@ export const DESCRIPTIONS: Readonly<Record<string, string>> = {
   Country: 'location label',
   Zone: 'failure domain label',
   Maintenance: 'why it is draining or paused',
+  FailedRepairs: 'repair rules that have given up and escalated',
   Enrolled: 'admins may manage it with `roost fleet`',
   Memory: 'physical memory',
   VirtualMemory: 'memory and swap',

@@ -76,6 +76,8 @@ export const KNOWN_ATTRIBUTES: readonly KnownAttribute[] = [
   ...known(true, 'integer', 's', 'FreeTime'),
   // The expected wait for a one-core unit. Absent if unknown.
   ...known(true, 'integer', 's', 'WaitTime'),
+  // The number of repair rules that have escalated. Absent on a node without rules.
+  ...known(true, 'integer', undefined, 'FailedRepairs'),
   ...known(true, 'real', undefined, 'Load'),
   ...known(true, 'boolean', undefined, 'Production'),
 ]
@@ -135,6 +137,7 @@ const LATER_KEYS: ReadonlySet<string> = new Set([
     ' ',
   ),
   ...'alertchannels armbits catalogformat nodepolicy owneronly quotas quotaledger leaderlessvolumes'.split(' '),
+  'failedrepairs',
 ])
 
 /**

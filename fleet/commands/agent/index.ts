@@ -1,1 +1,3 @@
-export { registerActions, registerEnrollment } from './register.ts'
+export { fanOut, selectTargets, type NodeResult } from './fan-out.ts'
+export { foldNames } from './host-list.ts'
+export { registerActions, registerEnrollment, withScope } from './register.ts'

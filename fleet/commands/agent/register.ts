@@ -51,7 +51,7 @@ function withRunOptions(command: Command, timeout: string): Command {
     .option('-d, --detach', 'queue it on all machines at once, print its handle and exit')
 }
 
-function withScope(command: Command): Command {
+export function withScope(command: Command): Command {
   return command
     .option('--where <expression>', 'select machines; for admins (default: this machine)')
     .option('-a, --all', 'select all enrolled machines; for admins')

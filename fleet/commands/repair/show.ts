@@ -7,7 +7,12 @@ import { request, signedRequest } from '../requests.ts'
 
 const EVENTS_SHOWN_COUNT = 20
 const DRY_RUN_WORDS = new Map(
-  Object.entries({ started: 'would run', drained: 'would drain', undrained: 'would undrain', escalated: 'would escalate' }),
+  Object.entries({
+    started: 'would run',
+    drained: 'would drain',
+    undrained: 'would undrain',
+    escalated: 'would escalate',
+  }),
 )
 
 type NodeReport = RepairReport & Omit<NodeResult, 'actions'>
@@ -21,7 +26,11 @@ export async function showRepairs(
   const isLocal = where === undefined && !all
   const isShown = (item: { readonly rule: string }): boolean => item.rule === (rule ?? item.rule)
   const reports = isLocal ? [await askOwn(context)] : await askAll(context, where)
-  const nodes = reports.map((node) => ({ ...node, rules: node.rules.filter(isShown), events: node.events.filter(isShown) }))
+  const nodes = reports.map((node) => ({
+    ...node,
+    rules: node.rules.filter(isShown),
+    events: node.events.filter(isShown),
+  }))
   const missing = nodes.filter(({ error }) => error && error.code !== 'NOT_ENROLLED')
   if (missing.length === 0 && nodes.every(({ rules, events }) => rules.length + events.length === 0)) {
     const hint = isLocal ? 'add --all to look on all enrolled machines' : 'rules take effect with `roost fleet rollout`'
@@ -32,7 +41,8 @@ export async function showRepairs(
   output.document({ nodes })
   printRules(output, nodes)
   printEvents(output, nodes, rule === undefined ? EVENTS_SHOWN_COUNT : Infinity)
-  if (missing.length > 0) throw new RoostError('PEER_UNREACHABLE', `no report from ${foldNames(missing)}: ${missing[0]?.error?.message}`)
+  if (missing.length > 0)
+    throw new RoostError('PEER_UNREACHABLE', `no report from ${foldNames(missing)}: ${missing[0]?.error?.message}`)
 }
 
 export async function listHolders(context: CommandContext): Promise<RepairHolder[]> {
@@ -50,13 +60,22 @@ async function askAll(context: CommandContext, where: string | undefined): Promi
     reports.set(node, await signedRequest(context, '/repairs/reads', 'fleet.repairs', { node }))
     return []
   })
-  return results.map(({ id, name, error }) => ({ id, name, rules: [], events: [], ...reports.get(id), ...(error && { error }) }))
+  return results.map(({ id, name, error }) => ({
+    id,
+    name,
+    rules: [],
+    events: [],
+    ...reports.get(id),
+    ...(error && { error }),
+  }))
 }
 
 /** Names the machines that may be holding up the others, and that the tables cannot show. */
 async function warnAboutHolders(context: CommandContext, nodes: readonly NodeReport[]): Promise<void> {
   const warn = (text: string): void => context.output.progress(oneLine(text), 'warning')
-  const holders = await listHolders(context).catch((error: unknown) => warn(`no repair can start: ${asRoostError(error).message}`))
+  const holders = await listHolders(context).catch((error: unknown) =>
+    warn(`no repair can start: ${asRoostError(error).message}`),
+  )
   for (const { id, name, rules } of holders ?? [])
     if (!nodes.some((node) => node.id === id && !node.error))
       warn(`${name} still counts for ${rules.join(', ')}; if it is gone, run \`roost fleet rearm ${name} --force\``)
@@ -75,7 +94,9 @@ function printRules(output: Output, nodes: readonly NodeReport[]): void {
       },
     })),
   )
-  const groups = [...Map.groupBy(entries, ({ row }) => JSON.stringify(row))].sort(([one], [other]) => one.localeCompare(other))
+  const groups = [...Map.groupBy(entries, ({ row }) => JSON.stringify(row))].sort(([one], [other]) =>
+    one.localeCompare(other),
+  )
   const rows = groups.map(([, group]) => ({ ...group[0]?.row, nodes: foldNames(group) }))
   if (rows.length > 0) output.table(rows, ['rule', 'nodes', 'state', 'attempts', 'detail'])
 }
@@ -96,5 +117,6 @@ function printEvents(output: Output, nodes: readonly NodeReport[], countMax: num
   if (rows.length === 0) return
   output.line('')
   output.table(rows, ['age', 'node', 'rule', 'event', 'handle', 'detail'])
-  if (rows.length < all.length) output.progress(`the last ${rows.length} of ${all.length} events; name a rule to see all of its events`)
+  if (rows.length < all.length)
+    output.progress(`the last ${rows.length} of ${all.length} events; name a rule to see all of its events`)
 }

@@ -25,6 +25,7 @@ export async function observeEscalations(
         names.push(ports.nameOf(node))
       }),
     )
-  if (confirmed.length >= count) return { verdict: 'holds', detail: `${confirmed.toSorted().join(', ')} escalated ${source}` }
+  if (confirmed.length >= count)
+    return { verdict: 'holds', detail: `${confirmed.toSorted().join(', ')} escalated ${source}` }
   return { verdict: 'between', detail: `${unconfirmed.toSorted().join(', ')} did not confirm ${source}` }
 }

@@ -76,7 +76,17 @@ export const storedRepairsShape = shape.record({
 })
 export type StoredRepairs = ShapeOf<typeof storedRepairsShape>
 
-export const RULE_STATES = ['ok', 'unknown', 'pending', 'denied', 'waiting', 'repairing', 'cooldown', 'escalated', 'dry-run'] as const
+export const RULE_STATES = [
+  'ok',
+  'unknown',
+  'pending',
+  'denied',
+  'waiting',
+  'repairing',
+  'cooldown',
+  'escalated',
+  'dry-run',
+] as const
 
 export interface RuleStatus {
   readonly rule: string

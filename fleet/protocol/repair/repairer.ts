@@ -112,7 +112,9 @@ export class Repairer {
       const { name: rule, attemptsMax } = watch.rule
       const { attemptsCount, isDrained, isDryRun } = this.#incidentOf(watch.rule)
       const state = this.#stateOf(watch)
-      const detail = shorten(state === 'waiting' ? this.#permits.whyWaiting(rule) : (this.#objectionTo(rule) ?? watch.detail))
+      const detail = shorten(
+        state === 'waiting' ? this.#permits.whyWaiting(rule) : (this.#objectionTo(rule) ?? watch.detail),
+      )
       return { rule, state, attemptsCount, attemptsMax, isDrained: isDrained && !isDryRun, detail }
     })
   }
@@ -132,11 +134,18 @@ export class Repairer {
   async #observe(rules: readonly RepairRule[]): Promise<void> {
     const watches = rules.map(async (rule): Promise<[string, Watch]> => {
       const { trigger, name } = rule
-      const observing = trigger.type === 'escalated' ? observeEscalations(trigger, this.#ports) : this.#ports.observe(trigger)
-      const seen = await observing.catch((error: unknown): Observation => ({ verdict: 'unknown', detail: asRoostError(error).message }))
+      const observing =
+        trigger.type === 'escalated' ? observeEscalations(trigger, this.#ports) : this.#ports.observe(trigger)
+      const seen = await observing.catch((error: unknown): Observation => ({
+        verdict: 'unknown',
+        detail: asRoostError(error).message,
+      }))
       const { nowMs } = this.#clock
       const before = this.#watches.get(name)
-      const isUnbroken = before?.verdict === seen.verdict && before.rule.isDryRun === rule.isDryRun && nowMs - this.#observedMs <= PAUSE_MS_MAX
+      const isUnbroken =
+        before?.verdict === seen.verdict &&
+        before.rule.isDryRun === rule.isDryRun &&
+        nowMs - this.#observedMs <= PAUSE_MS_MAX
       return [name, { ...seen, rule, sinceMs: isUnbroken ? before.sinceMs : nowMs }]
     })
     this.#watches = new Map(await Promise.all(watches))
@@ -177,7 +186,10 @@ export class Repairer {
     const incident = this.#incidentOf(rule)
     if (incident.isEscalated || (rule.action !== undefined && !this.#isDue(watch))) return
     const isExhausted = incident.attemptsCount >= rule.attemptsMax
-    const waitedMs = Math.min(this.#clock.nowMs - sinceMs - rule.forMs, this.#wallMs - incident.actedAtMs - rule.cooldownMs)
+    const waitedMs = Math.min(
+      this.#clock.nowMs - sinceMs - rule.forMs,
+      this.#wallMs - incident.actedAtMs - rule.cooldownMs,
+    )
     if (!isExhausted && (rule.trigger.type === 'escalated' || waitedMs < PERMIT_WAIT_MS)) return
     this.#put({ ...incident, isEscalated: true })
     this.#record(incident, 'escalated', isExhausted ? detail : this.#permits.whyWaiting(rule.name))
@@ -191,7 +203,11 @@ export class Repairer {
     const attemptsCount = before.attemptsCount + 1
     const open = rule.isDryRun ? undefined : { handle: this.#ports.newHandle(), action: rule.action }
     this.#put({ ...incident, attemptsCount, open })
-    this.#record({ ...incident, open }, 'started', `${rule.action}, attempt ${attemptsCount} of ${rule.attemptsMax} (${detail})`)
+    this.#record(
+      { ...incident, open },
+      'started',
+      `${rule.action}, attempt ${attemptsCount} of ${rule.attemptsMax} (${detail})`,
+    )
   }
 
   /** Saves the decisions, carries them out, and collects the results of actions. */
@@ -229,7 +245,8 @@ export class Repairer {
       const wantsToAct = watch !== undefined && this.#wantsToAct(watch)
       if (wantsToAct) permits.push({ rule, limit, drains: watch.rule.drains })
       else if (incident?.open || incident?.isDrained) permits.push({ rule, limit, drains: incident.isDrained })
-      if (trigger?.type === 'escalated' && (wantsToAct || incident)) claims.push({ rule, source: trigger.source, count: trigger.count })
+      if (trigger?.type === 'escalated' && (wantsToAct || incident))
+        claims.push({ rule, source: trigger.source, count: trigger.count })
     }
     return { permits, claims, escalated: this.escalated() }
   }
@@ -255,7 +272,16 @@ export class Repairer {
   }
 
   #incidentOf({ name: rule, isDryRun }: RepairRule): Incident {
-    return this.#incidents.get(rule) ?? { rule, isDryRun, attemptsCount: 0, actedAtMs: 0, isDrained: false, isEscalated: false }
+    return (
+      this.#incidents.get(rule) ?? {
+        rule,
+        isDryRun,
+        attemptsCount: 0,
+        actedAtMs: 0,
+        isDrained: false,
+        isEscalated: false,
+      }
+    )
   }
 
   #put(incident: Incident): void {
@@ -277,7 +303,9 @@ export class Repairer {
   }
 
   #exclusively<Result>(task: () => Promise<Result>): Promise<Result> {
-    return this.#mutex.run(() => (this.#isStopped ? Promise.reject(new RoostError('CANCELLED', 'the daemon is stopping')) : task()))
+    return this.#mutex.run(() =>
+      this.#isStopped ? Promise.reject(new RoostError('CANCELLED', 'the daemon is stopping')) : task(),
+    )
   }
 
   async #save(): Promise<void> {

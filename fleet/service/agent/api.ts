@@ -42,7 +42,7 @@ export class AgentApi implements Agent, RunningPart {
       log: host.log,
       isDrained: () => host.maintenance.windows().some(({ fromMs }) => fromMs <= host.runtime.wallMs),
       unitsCount: () => host.service<Workload | undefined>('roost.workload')?.unitsCount() ?? 0,
-      refusalOf: (submission) => this.#refusalOf(submission),
+      refusalOf: (submission) => this.refusalOf(submission),
       record: (action) => host.audit?.record(auditEventOf(action, host.self)),
       perform: taskRunner({
         converge: (task, context) => converge(fleet, task, context),
@@ -136,7 +136,7 @@ export class AgentApi implements Agent, RunningPart {
     if (!this.#enrollment) await endDrains(this.#drains)
   }
 
-  #refusalOf(submission: Submission): RoostError | undefined {
+  refusalOf(submission: Submission): RoostError | undefined {
     const { trust } = this.#fleet.host
     const { name = submission.by, role } = trust.members?.get(submission.by) ?? {}
     if (role === 'admin' && !trust.removed?.().has(submission.by)) return ownerRefusalOf(this.#enrollment, submission)

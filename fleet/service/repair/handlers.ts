@@ -5,7 +5,11 @@ import { relayToTarget } from '../peers.ts'
 import { OPERATIONS } from './operations.ts'
 import { nameOf } from './ports.ts'
 
-export function repairHandlers(fleet: Fleet, opening: Promise<Repairer>, wake: () => void): Handlers<typeof OPERATIONS> {
+export function repairHandlers(
+  fleet: Fleet,
+  opening: Promise<Repairer>,
+  wake: () => void,
+): Handlers<typeof OPERATIONS> {
   const { host } = fleet
   const readOwn = async (): Promise<object> => {
     const repairer = await opening
@@ -20,7 +24,9 @@ export function repairHandlers(fleet: Fleet, opening: Promise<Repairer>, wake: (
       const repairer = await opening
       const known = repairer.status().map((status) => status.rule)
       if (rule !== undefined && !known.includes(rule))
-        throw new RoostError('USAGE', `${nameOf(host, node)} has no rule "${rule}"`, { hint: `it has: ${known.join(', ') || 'none'}` })
+        throw new RoostError('USAGE', `${nameOf(host, node)} has no rule "${rule}"`, {
+          hint: `it has: ${known.join(', ') || 'none'}`,
+        })
       return { rules: await repairer.reset(rule, `reset by ${call.admin.name}`).finally(wake) }
     },
     async holders() {

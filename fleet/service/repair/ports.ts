@@ -19,7 +19,11 @@ const CONFIRM_MS_MAX = 5_000
 /** Connects the repair rules to the other parts. `wake` is called when one of their actions ends. */
 export async function repairPorts(fleet: Fleet, path: string, wake: () => void): Promise<RepairPorts> {
   const { host } = fleet
-  const [agent, profiles, { group }] = await Promise.all([fleet.part('agent'), fleet.part('profiles'), fleet.part('rollout')])
+  const [agent, profiles, { group }] = await Promise.all([
+    fleet.part('agent'),
+    fleet.part('profiles'),
+    fleet.part('rollout'),
+  ])
   const namesSchema = ruleNamesSchema()
   const submit = async (handle: string, rule: string, action: string): Promise<Action> => {
     const current = profiles.current()
@@ -46,8 +50,10 @@ export async function repairPorts(fleet: Fleet, path: string, wake: () => void):
     async cancel(handle, reason) {
       if (agent.get(handle)) await agent.cancel(handle, reason)
     },
-    drains: () => Object.keys(agent.drains()).flatMap((key) => (key.startsWith(PREFIX) ? key.slice(PREFIX.length) : [])),
-    setDrain: (rule, isDrained) => (isDrained && agent.enrollment() ? agent.drain(PREFIX + rule, PREFIX + rule) : agent.undrain(PREFIX + rule)),
+    drains: () =>
+      Object.keys(agent.drains()).flatMap((key) => (key.startsWith(PREFIX) ? key.slice(PREFIX.length) : [])),
+    setDrain: (rule, isDrained) =>
+      isDrained && agent.enrollment() ? agent.drain(PREFIX + rule, PREFIX + rule) : agent.undrain(PREFIX + rule),
     async save(state) {
       await makePrivateDirectory(dirname(path))
       await writeFileAtomic(path, JSON.stringify(state))
@@ -61,7 +67,8 @@ export async function repairPorts(fleet: Fleet, path: string, wake: () => void):
     request: (wanted) => group.repair(wanted),
     records: () => group.repairs(),
     async failuresOf(node) {
-      return namesSchema.parse(await askNode(host, node, '/repairs/failures', {}, AbortSignal.timeout(CONFIRM_MS_MAX))).rules
+      return namesSchema.parse(await askNode(host, node, '/repairs/failures', {}, AbortSignal.timeout(CONFIRM_MS_MAX)))
+        .rules
     },
     nameOf: (node) => nameOf(host, node),
   }
@@ -73,7 +80,9 @@ export function nameOf({ nodes, trust }: Host, node: PeerId): string {
 
 function rulesOf({ nodes, trust }: Host, agent: AgentApi, current: NodeProfile | undefined): RepairRule[] {
   if (!current?.profile.rules) return []
-  const enrolledCount = nodes.list().filter(({ state, attributes }) => state === 'alive' && attributes['Enrolled'] === true).length
+  const enrolledCount = nodes
+    .list()
+    .filter(({ state, attributes }) => state === 'alive' && attributes['Enrolled'] === true).length
   const isByAdmin = trust.members?.get(current.by)?.role === 'admin' && !trust.removed?.().has(current.by)
   return Object.entries(current.profile.rules).map(([name, entry]) => {
     const work = entry.run === undefined ? undefined : submissionOf(current, name, entry.run, '')

@@ -20,7 +20,9 @@ export function startRepairs(fleet: Fleet, path: string): RunningPart {
   let failure: string | undefined
   let withdrawAttribute: (() => void) | undefined
   const wake = (): void => woken.abort()
-  const opening = repairPorts(fleet, path, wake).then(async (ports) => new Repairer(host.runtime, ports, await readState(fleet, path)))
+  const opening = repairPorts(fleet, path, wake).then(
+    async (ports) => new Repairer(host.runtime, ports, await readState(fleet, path)),
+  )
 
   const step = async (): Promise<number> => {
     const running = (repairer = await opening)
@@ -57,9 +59,17 @@ export function startRepairs(fleet: Fleet, path: string): RunningPart {
     onEnrollment: wake,
     checks() {
       const stuck = repairer?.status().filter(({ state }) => state === 'escalated' || state === 'unknown') ?? []
-      const details = stuck.map(({ rule, state, detail }) => `rule ${rule} ${state === 'unknown' ? 'cannot be evaluated' : 'has escalated'}: ${detail}`)
+      const details = stuck.map(
+        ({ rule, state, detail }) =>
+          `rule ${rule} ${state === 'unknown' ? 'cannot be evaluated' : 'has escalated'}: ${detail}`,
+      )
       if (failure !== undefined) details.push(`the repair rules are not running: ${failure}`)
-      return details.map((detail): PluginCheck => ({ name: 'repairs', state: 'warning', detail, hint: 'see `roost fleet repairs`' }))
+      return details.map((detail): PluginCheck => ({
+        name: 'repairs',
+        state: 'warning',
+        detail,
+        hint: 'see `roost fleet repairs`',
+      }))
     },
     async stop() {
       wake()
