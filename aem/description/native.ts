@@ -1,4 +1,5 @@
 import { LineCounter, parseAllDocuments, parseDocument, type Document, type YAMLError } from 'yaml'
+import { NESTED_TOO_DEEPLY, resolveTrees } from '../../common/yaml/index.ts'
 import { asRoostError, RoostError, type Plain } from '../../overlay/index.ts'
 import { malformedJob, readDescription, type FieldPath } from '../protocol/index.ts'
 import { where, type JobText } from './job-text.ts'
@@ -6,7 +7,6 @@ import { positionIn, positionOf, type Position } from './position.ts'
 import { normalizeSpellings } from './spellings.ts'
 import { keepTypedText } from './typed-text.ts'
 import { mapStagingUris, type UriMap } from './uri.ts'
-import { NESTED_TOO_DEEPLY, resolveTrees } from './yaml-tree.ts'
 
 /**
  * Parses one or more jobs in the native format, YAML 1.2 or JSON. Several jobs are separate YAML documents or a list

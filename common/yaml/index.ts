@@ -1,0 +1,1 @@
+export { NESTED_TOO_DEEPLY, resolveTrees } from './yaml-tree.ts'
