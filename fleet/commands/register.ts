@@ -1,6 +1,7 @@
 import type { CommandModule } from '../../overlay/contract/index.ts'
 import { registerActions, registerEnrollment } from './agent/index.ts'
 import { declare } from './declare.ts'
+import { registerProfiles } from './profiles/index.ts'
 
 export const commands: CommandModule = {
   register(program, context) {
@@ -12,6 +13,7 @@ export const commands: CommandModule = {
       'exec -- uptime',
     )
     registerEnrollment(fleet, context)
+    registerProfiles(fleet, context)
     registerActions(fleet, context)
   },
 }

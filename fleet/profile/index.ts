@@ -1,1 +1,7 @@
+export { compileProfiles } from './compile.ts'
+export { decodeContent, encodeContent, hashContent, profilesSchema } from './content.ts'
+export { mergeProfiles, type RankedSetting, type Winner } from './merge.ts'
+export { findPath, isMap, pathNotFound, pathsIn, pathText, startsWith } from './paths.ts'
+export { namesText, planProfiles, type Change, type Machine, type PlannedMachine } from './plan.ts'
+export { problemText, requireNoProblems } from './problems.ts'
 export * from './types.ts'

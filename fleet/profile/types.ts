@@ -68,14 +68,16 @@ export interface NodeProfile {
   /** The profiles that select the machine. */
   readonly sources: readonly Profile[]
   readonly profile: MergedProfile
+  /** The whole version in base64, so that it can be merged again offline. */
+  readonly stored: { readonly signed: string; readonly content: string }
 }
 
 /** This machine's cached profile. */
 export interface Profiles {
   /** Needs no network. Returns undefined before the first rollout, and after `leave`. */
   current(): NodeProfile | undefined
-  /** Fetches a version, verifies its signature and merges it, but changes nothing. Throws `PROFILE_INVALID`. */
-  resolve(version: number, signal?: AbortSignal): Promise<NodeProfile>
+  /** Fetches, verifies and merges a version, by default the newest. Throws `PROFILE_NOT_FOUND` or `PROFILE_INVALID`. */
+  resolve(version?: number, signal?: AbortSignal): Promise<NodeProfile>
   /** Caches a profile durably and notifies its watchers. Throws `CONFLICT` if the cached one is newer. */
   adopt(profile: NodeProfile): Promise<void>
   /** Calls `listener` when `current` changes. Returns a function that unsubscribes. */

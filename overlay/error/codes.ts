@@ -65,6 +65,11 @@ export const ERROR_CODES = {
     meaning: 'invalid configuration',
     hint: 'fix the file; see docs/reference/configuration.md for the available settings',
   },
+  PROFILE_INVALID: {
+    exit: EXIT.usage,
+    meaning: 'a fleet profile does not parse, has an invalid value or conflicts with another',
+    hint: 'nothing was changed; see docs/operations/profiles.md for the format',
+  },
   POLICY_INVALID: {
     exit: EXIT.usage,
     meaning: 'the policy has a syntax error or refers to an unknown action, type or attribute',
@@ -592,6 +597,11 @@ export const ERROR_CODES = {
     exit: EXIT.failed,
     meaning: 'a fleet action did not succeed on every selected machine',
     hint: 'see `roost fleet actions --all`',
+  },
+  PROFILE_NOT_FOUND: {
+    exit: EXIT.notFound,
+    meaning: 'the fleet profile, its version or a value in it does not exist',
+    hint: 'list the stored versions with `roost fleet history`',
   },
   ACTION_NOT_FOUND: {
     exit: EXIT.notFound,

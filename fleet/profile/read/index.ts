@@ -1,0 +1,2 @@
+export { readDirectory } from './directory.ts'
+export { parseProfiles, type ParsedProfiles } from './parse.ts'

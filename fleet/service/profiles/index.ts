@@ -1,0 +1,3 @@
+export type { ProfilesApi } from './api.ts'
+export type { CachedReply, VersionReport } from './operations.ts'
+export { profilesPart } from './part.ts'

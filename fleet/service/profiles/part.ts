@@ -1,0 +1,8 @@
+import type { Part } from '../part.ts'
+import type { ProfilesApi } from './api.ts'
+import { OPERATIONS } from './operations.ts'
+
+export const profilesPart: Part<ProfilesApi> = {
+  operations: OPERATIONS,
+  load: async (fleet) => (await import('./api.ts')).openProfiles(fleet),
+}
