@@ -5,9 +5,9 @@ export const plugin: Plugin = {
   name: 'fleet',
   version: '1',
   needs: [],
-  uses: ['roost.workload', 'roost.alert-conditions'],
+  uses: ['files', 'roost.workload', 'roost.alert-conditions'],
   provides: [],
-  settings: ['reboot'],
+  settings: ['packages', 'reboot'],
   commands: {
     words: { fleet: 'configure, update and repair many machines at once' },
     load: async () => (await import('./commands/index.ts')).commands,

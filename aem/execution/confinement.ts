@@ -1,3 +1,4 @@
+import type { ManagedPackages } from '../../overlay/contract/index.ts'
 import { RoostError } from '../../overlay/index.ts'
 import type { UnitGpu, UnitOrder } from '../protocol/index.ts'
 import type { Image } from './images/index.ts'
@@ -45,6 +46,8 @@ export interface OwnerRules {
   /** Returns the GPUs for a unit that selects GPU nodes with `where` but requests no GPU. */
   unallocatedGpusOf(order: UnitOrder): readonly UnitGpu[]
   mounts(): readonly SharedMount[]
+  /** Returns the software that the node's fleet profile has installed for jobs. */
+  packages?(): ManagedPackages | undefined
 }
 
 /** Returns the prefix that runs a command with the given directories and a unit's confinement. */

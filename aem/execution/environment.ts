@@ -1,3 +1,4 @@
+import type { ManagedPackages } from '../../overlay/contract/index.ts'
 import type { PeerId } from '../../overlay/index.ts'
 import { isInPlace, jobNumberOf, submittedIdOf, type UnitOrder } from '../protocol/index.ts'
 import type { Confinement } from './confinement.ts'
@@ -17,6 +18,7 @@ export interface UnitLocation {
   readonly socketPath: string | undefined
   readonly confinement: Confinement | undefined
   readonly environment?: BuiltEnvironment | undefined
+  readonly packages?: ManagedPackages | undefined
   readonly secrets?: JobSecrets | undefined
 }
 
@@ -26,12 +28,15 @@ export interface UnitLocation {
  */
 export function unitEnvironment(
   order: UnitOrder,
-  { node, directory, socketPath, confinement, secrets, environment }: UnitLocation,
+  { node, directory, socketPath, confinement, secrets, environment, packages }: UnitLocation,
 ): Record<string, string> {
   const { image, user } = confinement ?? {}
   const saved = savedNumberOf(order)
   const env = {
-    PATH: image ? CONTAINER_PATH : (process.env['PATH'] ?? '/usr/local/bin:/usr/bin:/bin'),
+    PATH: image
+      ? CONTAINER_PATH
+      : [...(packages?.path ?? []), process.env['PATH'] ?? '/usr/local/bin:/usr/bin:/bin'].join(':'),
+    ...(packages && { ROOST_PACKAGES: packages.directory }),
     ...(process.env['TZ'] !== undefined && { TZ: process.env['TZ'] }),
     HOME: homeOf(order, directory, confinement),
     TMPDIR: confinement ? '/tmp' : shortTmpOf(directory),

@@ -301,6 +301,7 @@ export class LocalLauncher implements BackEnd {
       confinement,
       secrets,
       environment,
+      packages: this.#dependencies.capabilities?.rules?.packages?.(),
     }
     return { order, directory: directory!, cgroup, confinement, env: unitEnvironment(order, location) }
   }

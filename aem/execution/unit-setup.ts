@@ -235,6 +235,7 @@ export class UnitSetup {
       confinement,
       secrets: unit.secrets,
       environment: unit.environment,
+      packages: capabilities.rules?.packages?.(),
     })
     const outerPath = helperPath()
     const { packed, unpack = [] } = isolator ? packEnvironment(env) : {}

@@ -1,6 +1,7 @@
 import type { CommandModule } from '../../overlay/contract/index.ts'
 import { registerActions, registerEnrollment } from './agent/index.ts'
 import { declare } from './declare.ts'
+import { registerResources } from './resources/index.ts'
 import { registerProfiles } from './profiles/index.ts'
 
 export const commands: CommandModule = {
@@ -14,6 +15,7 @@ export const commands: CommandModule = {
     )
     registerEnrollment(fleet, context)
     registerProfiles(fleet, context)
+    registerResources(fleet, context)
     registerActions(fleet, context)
   },
 }

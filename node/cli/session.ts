@@ -39,7 +39,7 @@ export interface Session extends CommandContext {
   readonly host: CommandLineHost
   readonly globals: Globals
   /** Loads the settings from flags, environment variables and configuration files. */
-  settings(flags?: SettingTexts): Promise<Settings>
+  settings(flags?: SettingTexts, managed?: Settings['managed']): Promise<Settings>
   /** Locates the daemon that commands use. */
   location(): Promise<DaemonLocation>
   /** Returns a session for another context. */
@@ -57,7 +57,11 @@ export function createSession(
   // Select once, so that `roost context use` does not affect a command that is running.
   let selected: Context | undefined
   const context = (): Context | undefined => (selected ??= selectContext(globals, host.env))
-  const settingsWith = async (flags: SettingTexts, warn?: (text: string) => void): Promise<Settings> =>
+  const settingsWith = async (
+    flags: SettingTexts,
+    warn?: (text: string) => void,
+    managed?: Settings['managed'],
+  ): Promise<Settings> =>
     loadSettings({
       flags: { ...flags, ...(globals.data !== undefined && { data: globals.data }) },
       env: host.env,
@@ -65,6 +69,7 @@ export function createSession(
       configFile: globals.config,
       pluginNames: Object.keys(host.builtInPlugins),
       warn,
+      managed,
     })
   const settings = once(() => settingsWith({}))
   const location = once(async () =>
@@ -100,7 +105,8 @@ export function createSession(
     globals,
     output,
     // Only the commands that start a daemon pass flags, so the others do not repeat the warnings.
-    settings: (flags) => (flags ? settingsWith(flags, (text) => output.progress(text, 'warning')) : settings()),
+    settings: (flags, managed) =>
+      flags ? settingsWith(flags, (text) => output.progress(text, 'warning'), managed) : settings(),
     location,
     inContext(name) {
       const { data: _data, ...others } = globals

@@ -15,6 +15,8 @@ export type Settings = Omit<DaemonOptions, 'ticket' | 'gridName' | 'logFormat' |
   /** The name of the context, unless it is the first one. */
   readonly context?: string
   readonly ui?: Layer['ui']
+  /** The managed settings and sensors that the owner's take precedence over. */
+  readonly overridden?: readonly string[]
 }
 
 export interface SettingsSources {
@@ -26,6 +28,7 @@ export interface SettingsSources {
   readonly configFile?: string | undefined
   /** The plugins that run unless a configuration file disables them. */
   readonly pluginNames: readonly string[]
+  readonly managed?: Settings['managed']
   /** Receives warnings about values that are valid but probably not what was meant. */
   readonly warn?: Warn | undefined
 }
@@ -47,13 +50,17 @@ export async function loadSettings(sources: SettingsSources): Promise<Settings> 
     ...(await readFiles(files, sources.configFile === undefined, sources.warn)),
   ]
   const context = sources.context?.id === undefined ? undefined : sources.context
-  const layers = [flags, ...(context ? await contextLayers(context, shared, sources) : shared)]
+  const own = [flags, ...(context ? await contextLayers(context, shared, sources) : shared)]
+  const { managed } = sources
+  const merged = managed && (await import('./managed.ts')).addManagedLayer(own, managed)
+  const layers = merged?.layers ?? own
 
   const first = <Key extends keyof Layer>(key: Key): Layer[Key] =>
     layers.find((layer) => layer[key] !== undefined)?.[key]
   const discovery = first('discovery')
   return {
     ...(context && { context: context.name }),
+    ...(merged && { managed, overridden: merged.overridden }),
     dataDir: first('data') ?? paths.dataDir,
     userDir: first('user') ?? paths.userDir,
     name: first('name') ?? (hostname() || 'node'),

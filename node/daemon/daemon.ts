@@ -9,7 +9,7 @@ import {
   standardDirectories,
   switchGridState,
 } from '../data/index.ts'
-import type { BuiltInPlugins } from '../host/index.ts'
+import type { BuiltInPlugins, PluginHost } from '../host/index.ts'
 import { IdentityGuard } from '../identity/index.ts'
 import { createRuntime, loadOrCreateKey } from '../keys/index.ts'
 import { MachineLending } from '../lending/index.ts'
@@ -28,6 +28,7 @@ import { enterGrid } from './grid.ts'
 import { Intake } from './intake.ts'
 import { NodeStateStore } from './state-store.ts'
 import { lazyMachines } from './machines.ts'
+import { daemonManagement, withManaged } from './management.ts'
 import { MaintenancePlan } from './maintenance.ts'
 import { DaemonMembership, declareDeparture, declareMode } from './membership/index.ts'
 import { observe } from './observe.ts'
@@ -35,7 +36,7 @@ import type { DaemonOptions } from './options.ts'
 import { plainSurface } from './plain-surface.ts'
 import { startPlugins } from './plugins.ts'
 import type { LogFile } from './log-file.ts'
-import { Reloader } from './reload.ts'
+import { configureLog, Reloader } from './reload.ts'
 import { followRecoveryOrders, lazyRecovery, listOutdated } from './recovery.ts'
 import { SelfDescription } from './self-description.ts'
 import { DaemonConsole } from './web-console.ts'
@@ -52,13 +53,15 @@ const GROUPS_OWNER = 'roost:groups'
 /** A client opens no port for peers, and has nothing to advertise. */
 const CLIENT_OPTIONS = { listen: [], announce: [], sensors: {}, software: [] } as const
 
+export type StopReason = 'shutdown' | 'leave' | 'restart'
+
 export interface DaemonDependencies {
   readonly log: Logger
   readonly logFile?: LogFile | undefined
   readonly builtInPlugins: BuiltInPlugins
   readonly version: string
-  /** Called when an API client asks the daemon to shut down or to leave the grid. */
-  readonly onStop: (how: 'shutdown' | 'leave') => void
+  /** Called when an API client or a plugin asks the daemon to stop. */
+  readonly onStop: (how: StopReason) => void
 }
 
 export interface Daemon {
@@ -70,7 +73,7 @@ export interface Daemon {
   /** Applies the current configuration files, as far as that is possible without a restart. */
   reload(): Promise<void>
   /** Stops all components in reverse start order, and leaves the grid if requested. Idempotent. */
-  stop(how: 'shutdown' | 'leave'): Promise<void>
+  stop(how: StopReason): Promise<void>
 }
 
 /**
@@ -99,16 +102,16 @@ async function start(
   cleanups.push(() => data.close())
   const restoredMarker = readMarker(data.path, 'restored.json')
   const isClient = await readClientMode(given)
-  const options: DaemonOptions = { ...given, isClient, ...(isClient && CLIENT_OPTIONS) }
+  const own: DaemonOptions = { ...given, isClient, ...(isClient && CLIENT_OPTIONS) }
   const nodeKey = await loadOrCreateKey(data.file('node.key'))
   const runtime = createRuntime(nodeKey)
-  const identity = new IdentityGuard({ ...options, nodeKey, runtime, log })
+  const identity = new IdentityGuard({ ...own, nodeKey, runtime, log })
   // Names come from discovery, which starts after the network.
   let knownNodes: Discovery | undefined
   let audit: DaemonAudit | undefined
   const onRefused: DaemonAudit['refused'] = (action, peer, error) => audit?.refused(action, peer, error)
   const peerName = (peer: string): string => knownNodes?.get(peer)?.name ?? peer
-  const { vo, network, link, addressBook, labels, contacts } = await enterGrid(options, {
+  const { vo, network, link, addressBook, labels, contacts } = await enterGrid(own, {
     data,
     nodeKey,
     identity,
@@ -120,6 +123,8 @@ async function start(
   cleanups.push(() => link.stop())
   cleanups.push(() => network.stop())
   await switchGridState(data, vo.fingerprint)
+  const options = await withManaged(own, log)
+  if (options.managed) configureLog(dependencies, options)
   await saveClientMode(data.path, isClient)
   await options.onJoined?.().catch((error: unknown) => log.warn({ error }, 'failed to record the flags for a service'))
   declareMode({ vo, network, log }, isClient)
@@ -206,7 +211,14 @@ async function start(
   const jobSockets = new JobSockets(applications, served.promise, log)
 
   const metrics = new MetricsRegistry()
-  const plugins = await startPlugins(options.plugins, {
+  const management = daemonManagement({
+    dataDir: data.path,
+    reloader,
+    self,
+    plugins: () => served.promise.then(() => plugins),
+    restart: () => dependencies.onStop('restart'),
+  })
+  const plugins: PluginHost = await startPlugins(options.plugins, {
     builtInPlugins: dependencies.builtInPlugins,
     hosting: {
       dataDir: data.path,
@@ -223,6 +235,7 @@ async function start(
       placement: policies.placement,
       maintenance: maintenance.forPlugins(() => discovery.update({ attributes: self.attributes() })),
       lending,
+      management: isClient ? undefined : management,
       gpus: self.gpus,
       measure: machineMeter(data.path, () => Object.assign({}, ...sensors.states.map(({ reading }) => reading))),
       quotas: quota.quotas,

@@ -1,3 +1,4 @@
+import type { ManagedConfiguration } from '../../overlay/contract/index.ts'
 import type { AttributeValue, CellSettings } from '../../overlay/index.ts'
 import type { SensorOptions } from '../sensors/index.ts'
 import type { OfferChange } from '../lending/index.ts'
@@ -38,6 +39,8 @@ export interface DaemonOptions {
   readonly sensors: Readonly<Record<string, SensorOptions>>
   /** Programs to look for on the PATH and advertise in `Software`. */
   readonly software: readonly string[]
+  /** What the fleet profile adds. Its settings and sensors are already merged into the other options. */
+  readonly managed?: ManagedConfiguration | undefined
   readonly discovery?: CellSettings
   readonly logLevel: 'debug' | 'info' | 'warn' | 'error'
   /** JSON lines, or human-readable lines for a terminal. */

@@ -38,6 +38,7 @@ export interface PluginHostingDependencies {
   readonly policy: Omit<Policy, 'demand'>
   readonly placement: NonNullable<Policy['placement']>
   readonly maintenance: Maintenance
+  readonly management?: Host['management']
   readonly lending: Lending
   readonly gpus: Gpus
   readonly measure: NonNullable<Host['measure']>
@@ -117,6 +118,7 @@ export async function leaseHost(
       demand: (request) => policy.authorize(request),
     },
     maintenance: dependencies.maintenance,
+    management: dependencies.management,
     lending: dependencies.lending,
     gpus: dependencies.gpus,
     measure: dependencies.measure,

@@ -24,18 +24,23 @@ export interface Configuration {
   /** The settings with which the daemon started. */
   readonly initial: Settings
   /** Reads the files again. Flags and variables keep their precedence. */
-  read(): Promise<Settings>
+  read(managed?: Settings['managed']): Promise<Settings>
 }
 
 /** Reloads the configuration on request, and keeps the last outcome for `roost doctor`. */
 export class Reloader {
   checks: readonly Check[] = []
-  readonly #reload: () => Promise<Check>
+  /** The settings that were last applied. */
+  settings: Settings
+  readonly #configuration: Configuration
+  readonly #parts: ReloadedParts
   readonly #mutex = new Mutex()
   #isQueued = false
 
   constructor(configuration: Configuration, parts: ReloadedParts) {
-    this.#reload = () => reloadConfiguration(configuration, parts)
+    this.settings = configuration.initial
+    this.#configuration = configuration
+    this.#parts = parts
   }
 
   /** Requests that arrive during a reload are merged into one more. */
@@ -44,29 +49,51 @@ export class Reloader {
     this.#isQueued = true
     await this.#mutex.run(async () => {
       this.#isQueued = false
-      this.checks = [await this.#reload()]
+      await this.#apply(this.settings.managed).catch((thrown: unknown) => {
+        this.checks = [reportFailure(thrown, this.#parts.log)]
+      })
     })
   }
-}
 
-/** Applies the current configuration, or nothing if it is invalid. Logs the outcome and returns it as a health check. */
-async function reloadConfiguration({ initial, read }: Configuration, parts: ReloadedParts): Promise<Check> {
-  const { log, logFile, self, sensors, discovery } = parts
-  const name = 'configuration'
-  let settings: Settings
-  try {
-    settings = await read()
-    if (!parts.isClient) {
+  /** Reloads with another managed configuration. */
+  manage(managed: Settings['managed']): Promise<void> {
+    return this.#mutex.run(() => this.#apply(managed))
+  }
+
+  /** Applies the current configuration. Throws and changes nothing if it is invalid. */
+  async #apply(managed: Settings['managed']): Promise<void> {
+    const { log, isClient, self, sensors, discovery } = this.#parts
+    const settings = await this.#configuration.read(managed)
+    if (!isClient) {
       await self.configure(settings, () => discovery.update({ attributes: self.attributes() }))
       sensors.configure(settings.sensors)
     }
-  } catch (thrown) {
-    const { message, hint } = asRoostError(thrown)
-    log.error({ problem: message, hint }, 'failed to reload the configuration; keeping the previous one')
-    return { name, state: 'warning', detail: `not reloaded: ${message}`, hint: 'correct it and send SIGHUP again' }
+    configureLog(this.#parts, settings)
+    this.settings = settings
+    this.checks = [reportReload(this.#configuration.initial, settings, log)]
   }
+}
+
+/** Applies the settings of the log. */
+export function configureLog({ log, logFile }: Pick<ReloadedParts, 'log' | 'logFile'>, settings: Settings): void {
   log.level = settings.logLevel
   if (logFile) logFile.limits = settings
+}
+
+function reportFailure(thrown: unknown, log: Logger): Check {
+  const { message, hint } = asRoostError(thrown)
+  log.error({ problem: message, hint }, 'failed to reload the configuration; keeping the previous one')
+  return {
+    name: 'configuration',
+    state: 'warning',
+    detail: `not reloaded: ${message}`,
+    hint: 'correct it and send SIGHUP again',
+  }
+}
+
+/** Logs the outcome of a reload, and returns it as a health check. */
+function reportReload(initial: Settings, settings: Settings, log: Logger): Check {
+  const name = 'configuration'
   const needsRestart = changedSettings(initial, settings).filter((key) => !LIVE.test(key))
   if (needsRestart.length === 0) {
     log.info({}, 'reloaded the configuration')

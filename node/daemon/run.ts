@@ -2,7 +2,7 @@ import { flushCompileCache } from 'node:module'
 import { isatty } from 'node:tty'
 import { EXIT } from '../../overlay/index.ts'
 import type { BuiltInPlugins } from '../host/index.ts'
-import { startDaemon, type Daemon } from './daemon.ts'
+import { startDaemon, type Daemon, type StopReason } from './daemon.ts'
 import { relaxHeapWhileBusy } from './heap-growth.ts'
 import { createLog, openLogFile } from './log.ts'
 import type { DaemonOptions } from './options.ts'
@@ -24,6 +24,9 @@ const ABANDON_START_MS = 3_000
  */
 const BUFFER_POOL_BYTES = 4_096
 
+/** EX_TEMPFAIL, after which systemd starts the service again. */
+const EXIT_RESTART = 75
+
 /**
  * Runs a daemon in this process until a signal or request stops it, and returns the exit status. If start-up fails,
  * throws a `RoostError` and leaves nothing running.
@@ -38,9 +41,13 @@ export async function runDaemon(
   const notifySocket = process.env['NOTIFY_SOCKET']
   // Child processes must not speak for the daemon.
   for (const name of ['NOTIFY_SOCKET', 'WATCHDOG_PID', 'WATCHDOG_USEC']) delete process.env[name]
-  let stop: (how: 'shutdown' | 'leave') => void = () => {}
-  const asked = new Promise<'shutdown' | 'leave'>((resolve) => (stop = resolve))
-  const onSignal = (): void => stop('shutdown')
+  let stop: (how: StopReason) => void = () => {}
+  const asked = new Promise<StopReason>((resolve) => (stop = resolve))
+  let isSignalled = false
+  const onSignal = (): void => {
+    isSignalled = true
+    stop('shutdown')
+  }
   const started = Promise.withResolvers<Daemon>()
   const terminals = [0, 1, 2].filter(isatty)
   const onHangUp = (): void => {
@@ -56,7 +63,9 @@ export async function runDaemon(
   const errorHandler = handleUncaughtErrors(log, () => process.exit(EXIT.failed))
   process.on('SIGINT', onSignal).on('SIGTERM', onSignal).on('SIGHUP', onHangUp)
   let abandoning: NodeJS.Timeout | undefined
-  void asked.then(() => (abandoning = setTimeout(() => process.exit(EXIT.interrupted), ABANDON_START_MS)))
+  void asked.then((how) => {
+    if (how !== 'restart') abandoning = setTimeout(() => process.exit(EXIT.interrupted), ABANDON_START_MS)
+  })
   try {
     const daemon = await skippingRepeatedJoin(options, (chosen) =>
       startDaemon(chosen, { ...parts, log, logFile, onStop: (how) => setImmediate(() => stop(how)) }),
@@ -75,7 +84,8 @@ export async function runDaemon(
     setTimeout(() => process.exit(EXIT.failed), STOP_MS_MAX).unref()
     await daemon.stop(how)
     log.info({}, 'stopped')
-    return EXIT.ok
+    if (how !== 'restart' || isSignalled) return EXIT.ok
+    return notifySocket ? EXIT_RESTART : replaceProcess(options)
   } catch (error) {
     if (options.isService) log.error({ error }, 'the daemon failed')
     throw error
@@ -84,4 +94,12 @@ export async function runDaemon(
     errorHandler.release()
     process.off('SIGINT', onSignal).off('SIGTERM', onSignal).off('SIGHUP', onHangUp)
   }
+}
+
+/** Starts the installed roost with the recorded flags. It keeps the process id, so any supervisor keeps track of it. */
+function replaceProcess({ dataDir, watchdogMs }: DaemonOptions): number {
+  const { execPath, execArgv, argv } = process
+  const flags = ['--service', '--data', dataDir, ...(watchdogMs ? ['--watchdog', `${watchdogMs}ms`] : [])]
+  process.execve?.(execPath, [execPath, ...execArgv, ...argv.slice(1, 2), 'up', ...flags], process.env)
+  return EXIT_RESTART
 }

@@ -1,17 +1,17 @@
-import { Mutex, type Attributes, type AttributeValue } from '../../overlay/index.ts'
+import { ATTRIBUTE_SET_COUNT_MAX, Mutex, type Attributes, type AttributeValue } from '../../overlay/index.ts'
 import { measureStatic, withLabels, MachineGpus } from '../measure/index.ts'
 import type { NodeStateStore, LabelChanges } from './state-store.ts'
 import type { MaintenancePlan } from './maintenance.ts'
 import type { DaemonOptions } from './options.ts'
 
 /**
- * This node's static attributes. In increasing precedence: measurements, configured labels, labels set at run time, and
- * the maintenance state.
+ * This node's static attributes. In increasing precedence: measurements, the fleet profile's labels, configured labels,
+ * labels set at run time, and the maintenance state.
  */
 export class SelfDescription {
   readonly gpus = new MachineGpus()
   readonly #stateStore: NodeStateStore
-  #options: Pick<DaemonOptions, 'name' | 'dataDir' | 'software' | 'labels'>
+  #options: Pick<DaemonOptions, 'name' | 'dataDir' | 'software' | 'labels' | 'managed'>
   readonly #maintenance: Pick<MaintenancePlan, 'attributes'>
   #static: Attributes = {}
   #changes: LabelChanges = { set: {}, removed: [] }
@@ -19,7 +19,7 @@ export class SelfDescription {
 
   constructor(
     stateStore: NodeStateStore,
-    options: Pick<DaemonOptions, 'name' | 'dataDir' | 'software' | 'labels'>,
+    options: Pick<DaemonOptions, 'name' | 'dataDir' | 'software' | 'labels' | 'managed'>,
     maintenance: Pick<MaintenancePlan, 'attributes'>,
   ) {
     this.#stateStore = stateStore
@@ -41,12 +41,12 @@ export class SelfDescription {
 
   /** Replaces the configured labels and software, and calls `publish`. If that throws, nothing changes. */
   async configure(
-    { labels, software }: Pick<DaemonOptions, 'labels' | 'software'>,
+    { labels, software, managed }: Pick<DaemonOptions, 'labels' | 'software' | 'managed'>,
     publish: () => void,
   ): Promise<void> {
     const measured = await measureStatic({ dataDir: this.#options.dataDir, software, labels: {} })
     const [options, attributes] = [this.#options, this.#static]
-    this.#options = { ...options, labels, software }
+    this.#options = { ...options, labels, software, managed }
     this.#static = { Name: options.name, ...measured }
     try {
       publish()
@@ -61,18 +61,33 @@ export class SelfDescription {
     return { ...this.#static, ...this.gpus.attributes() }
   }
 
-  attributes(): Attributes {
-    return withLabels(described(this.#measured, this.#options.labels, this.#changes), this.#maintenance.attributes())
+  get #withSoftware(): Attributes {
+    const [measured, added] = [this.#static['Software'], this.#options.managed?.software]
+    if (!added || typeof measured !== 'object') return this.#measured
+    return { ...this.#measured, Software: [...new Set([...measured, ...added])].slice(0, ATTRIBUTE_SET_COUNT_MAX) }
   }
 
-  /** Returns the attributes that the owner has set, in the configuration or at run time. */
+  get #configured(): Attributes {
+    return withLabels(this.#options.managed?.labels ?? {}, this.#options.labels)
+  }
+
+  /** Returns the attributes that the node would have without a fleet profile. */
+  unmanaged(): Attributes {
+    return described(this.#measured, this.#options.labels, this.#changes)
+  }
+
+  attributes(): Attributes {
+    return withLabels(described(this.#withSoftware, this.#configured, this.#changes), this.#maintenance.attributes())
+  }
+
+  /** Returns the attributes that are set in the fleet profile, in the configuration or at run time. */
   labels(): Attributes {
-    return described({}, this.#options.labels, this.#changes)
+    return described({}, this.#configured, this.#changes)
   }
 
   /** Returns the attributes that would result from `changes`, without applying them. */
   preview(changes: LabelChanges): Attributes {
-    return described(this.#measured, this.#options.labels, merged(this.#changes, changes))
+    return described(this.#withSoftware, this.#configured, merged(this.#changes, changes))
   }
 
   /** Persists and then applies label changes, one call at a time. If the write fails, nothing changes. */

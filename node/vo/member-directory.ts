@@ -25,6 +25,10 @@ export class MemberDirectory implements Members {
     return this.#known().map((member) => this.profileOf(member))
   }
 
+  ownersOf(node: PeerId): string[] {
+    return [...(this.#roster.view.nodes.get(node)?.owners ?? [])]
+  }
+
   sponsorOf(node: PeerId): string | undefined {
     const { owners = [], invitedBy = [] } = this.#roster.view.nodes.get(node) ?? {}
     return [...owners, ...invitedBy].find((member) => member !== undefined)

@@ -36,6 +36,7 @@ export type { GpuLoad, GpuProcess, Gpus } from './gpus.ts'
 export type { DiskShares, Lending, LendingJobs, LendingStore, LentResource, OfferLimits, Pause } from './lending.ts'
 export type { IsolationChange, IsolationReport } from './isolation.ts'
 export type { Counters, MachineReading, MeteredJob, UnitMeters, UnitObserver, UnitReading } from './measurements.ts'
+export type { ManagedConfiguration, ManagedPackages, Management } from './management.ts'
 export type { Drains, Maintenance, MaintenanceWindow, Workload } from './maintenance.ts'
 export type {
   Candidate,

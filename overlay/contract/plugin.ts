@@ -10,6 +10,7 @@ import type { Fetch } from './fetch.ts'
 import type { Gpus } from './gpus.ts'
 import type { Lending } from './lending.ts'
 import type { Maintenance } from './maintenance.ts'
+import type { Management } from './management.ts'
 import type { MachineReading } from './measurements.ts'
 import type { Nodes } from './nodes.ts'
 import type { Caller, JobCaller, Trust } from './trust.ts'
@@ -156,6 +157,8 @@ export interface Host extends ProtocolHost {
   readonly quotas?: Quotas
   /** The periods in which this machine accepts no work. */
   readonly maintenance: Maintenance
+  /** What a fleet profile can change in the daemon. Absent on a client. */
+  readonly management?: Management | undefined
   /** What the machine's owner lends. Absent on hosts without an offer. */
   readonly lending?: Lending
   /** This machine's GPUs. Absent on hosts that do not detect them. */

@@ -66,6 +66,8 @@ export interface MemberProfile extends Member {
 export interface Members {
   get(id: string): MemberProfile | undefined
   list(): readonly MemberProfile[]
+  /** Returns the ids of a node's owners. A node-only machine has none. */
+  ownersOf?(node: PeerId): readonly string[]
   /** Returns the id of the member who answers for a node: its owner, or else its inviter. */
   sponsorOf(node: PeerId): string | undefined
   /** Returns the roster's current nodes, without clients, whether they are up or not. */

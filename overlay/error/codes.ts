@@ -268,6 +268,11 @@ export const ERROR_CODES = {
     meaning: 'the daemon exited during start-up',
     hint: 'run `roost up` in the foreground to see the cause',
   },
+  CONVERGE_FAILED: {
+    exit: EXIT.failed,
+    meaning: 'a machine could not bring itself to its profile',
+    hint: 'see `roost fleet verify`; correct the profile or the machine, and roll out again',
+  },
   SERVICE_FAILED: {
     exit: EXIT.failed,
     meaning: 'the service could not be installed, started or stopped',

@@ -1,5 +1,11 @@
 import { join, resolve } from 'node:path'
-import type { Host, IsolationChange, IsolationReport, PluginCheck } from '../../../overlay/contract/index.ts'
+import type {
+  Host,
+  IsolationChange,
+  IsolationReport,
+  ManagedPackages,
+  PluginCheck,
+} from '../../../overlay/contract/index.ts'
 import { Mutex, RoostError, type Attributes } from '../../../overlay/index.ts'
 import {
   guardProblem,
@@ -25,7 +31,7 @@ import {
 import { findPrivatePaths, mountsOf, resolveShares, type PrivatePaths, type SharedPath } from './shared-paths.ts'
 import { summarise, type IsolationFacts } from './summary.ts'
 
-type IsolationHost = Pick<Host, 'self' | 'dataDir' | 'privateDirs' | 'config' | 'log' | 'isClient'> & {
+type IsolationHost = Pick<Host, 'self' | 'dataDir' | 'privateDirs' | 'config' | 'log' | 'isClient' | 'management'> & {
   readonly trust: Pick<Host['trust'], 'user' | 'members'>
 }
 
@@ -130,7 +136,12 @@ export class NodeIsolation implements OwnerRules {
   }
 
   mounts(): readonly SharedMount[] {
-    return mountsOf(this.#shares())
+    const directory = this.packages()?.directory
+    return mountsOf(this.#shares({ ...(directory && { [directory]: 'read' as const }), ...this.#changed.paths }))
+  }
+
+  packages(): ManagedPackages | undefined {
+    return this.#host.management?.current().packages
   }
 
   report(): IsolationReport {

@@ -6,14 +6,14 @@ type Actions = Readonly<Record<string, ActionEntry>>
 /** Makes a version this machine's profile, and applies as much of it as the owner allows. */
 export async function converge(
   fleet: Fleet,
-  ...[task, { signal, print }]: Parameters<Converger>
+  ...[task, { action, signal, print }]: Parameters<Converger>
 ): ReturnType<Converger> {
   const [agent, profiles] = [await fleet.part('agent'), await fleet.part('profiles')]
   const resolved = await profiles.resolve(task.version, signal)
   signal.throwIfAborted()
   await profiles.adopt(resolved)
   const allows = (kind: Kind): boolean => agent.allows(kind)
-  return (await fleet.part('resources')).apply(resolved.profile, { signal, print, allows })
+  return (await fleet.part('resources')).apply(resolved.profile, { signal, print, allows, by: action.by })
 }
 
 export async function currentProfile(fleet: Fleet): Promise<{ version: number; actions: Actions } | undefined> {

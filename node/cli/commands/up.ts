@@ -97,7 +97,7 @@ async function run(
       ...settings,
       ...extra,
       watchdogMs,
-      configuration: { initial: settings, read: () => session.settings(texts) },
+      configuration: { initial: settings, read: (managed) => session.settings(texts, managed) },
       ...(offer && { offer }),
       ...(typeof flags['join'] === 'string' && { ticket: flags['join'] }),
       ...(typeof flags['grid'] === 'string' && { gridName: flags['grid'] }),

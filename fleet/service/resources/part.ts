@@ -1,0 +1,15 @@
+import { existsSync } from 'node:fs'
+import { enrollmentPathOf } from '../agent/index.ts'
+import type { Part } from '../part.ts'
+import type { ResourcesApi } from './api.ts'
+import { OPERATIONS } from './operations.ts'
+
+export const resourcesPart: Part<ResourcesApi> = {
+  operations: OPERATIONS,
+  async boot({ host }) {
+    // The daemon may have crashed during `leave`.
+    if (Object.keys(host.management?.current() ?? {}).length > 0 && !existsSync(enrollmentPathOf(host)))
+      await host.management?.configure({})
+  },
+  load: async (fleet) => new (await import('./api.ts')).ResourcesApi(fleet),
+}
