@@ -16,6 +16,7 @@ export function ruleOf(
     trigger: triggerOf(entry),
     forMs: parseDurationMs(entry.for ?? '') ?? 0,
     action: run,
+    isIntrusive,
     drains: isIntrusive || entry.drain === true,
     attemptsMax: run === undefined ? 0 : attempts,
     cooldownMs: parseDurationMs(entry.cooldown ?? '') ?? COOLDOWN_MS_DEFAULT,

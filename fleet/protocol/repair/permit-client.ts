@@ -1,5 +1,5 @@
 import { asRoostError, type Runtime } from '../../../overlay/index.ts'
-import { EMPTY_RECORD, type RepairRecord, type RepairReply } from './permits.ts'
+import { covers, EMPTY_RECORD, type Permit, type RepairRecord, type RepairReply } from './permits.ts'
 import type { RepairPorts } from './ports.ts'
 
 /** How often a machine repeats a granted request, to learn whether an admin has dropped its record. */
@@ -34,16 +34,21 @@ export class PermitClient {
     return this.#reply !== undefined && keyOf(this.#reply.granted) === keyOf(EMPTY_RECORD)
   }
 
-  holds(rule: string, drains: boolean): boolean {
-    return this.#reply?.granted.permits.some((permit) => permit.rule === rule && (permit.drains || !drains)) ?? false
+  holds(wanted: Permit): boolean {
+    return this.#reply?.granted.permits.some((held) => held.rule === wanted.rule && covers(held, wanted)) ?? false
   }
 
-  refusalOf(rule: string): string | undefined {
+  /** Returns whether the group has refused a rule and holds no permit for it. */
+  isRefused(rule: string): boolean {
+    return this.#refusalOf(rule) !== undefined && !this.#reply?.granted.permits.some((held) => held.rule === rule)
+  }
+
+  #refusalOf(rule: string): string | undefined {
     return this.#reply?.refusals.find((refusal) => refusal.rule === rule)?.reason
   }
 
   whyWaiting(rule: string): string {
-    return this.refusalOf(rule) ?? this.#error ?? 'asking for a permit'
+    return this.#refusalOf(rule) ?? this.#error ?? 'asking for a permit'
   }
 
   /** Sends a request if one is due. `save` must store the new `sequence`. Returns whether the grant has changed. */
@@ -79,5 +84,9 @@ export class PermitClient {
 }
 
 function keyOf({ permits, claims, escalated }: Wanted): string {
-  return JSON.stringify([permits.map(({ rule, drains }) => [rule, drains]), claims.map(({ rule }) => rule), escalated])
+  return JSON.stringify([
+    permits.map(({ rule, drains, mayGoDown }) => [rule, drains, mayGoDown]),
+    claims.map(({ rule }) => rule),
+    escalated,
+  ])
 }

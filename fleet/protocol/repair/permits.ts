@@ -16,6 +16,8 @@ const permitShape = shape.record({
   limit: shape.integer(1),
   /** Whether the machine goes out of service. */
   drains: shape.boolean,
+  /** Whether it also runs an intrusive action, during which its replicas cannot be counted on. */
+  mayGoDown: shape.boolean,
 })
 /** The sole right to act for a grid-wide rule, granted once `count` machines have escalated the rule `source`. */
 const claimShape = shape.record({ rule: name, source: name, count: shape.integer(1) })
@@ -41,7 +43,12 @@ export type RepairSnapshot = readonly (RepairRecord & { readonly node: PeerId })
 
 export const EMPTY_RECORD: RepairRecord = { sequence: 0, permits: [], claims: [], escalated: [] }
 
-export function isEmptyRecord({ permits, claims, escalated }: RepairRecord): boolean {
+/** Returns whether a permit allows all that another does. */
+export function covers(held: Permit, wanted: Permit): boolean {
+  return (held.drains || !wanted.drains) && (held.mayGoDown || !wanted.mayGoDown)
+}
+
+function isEmptyRecord({ permits, claims, escalated }: RepairRecord): boolean {
   return permits.length + claims.length + escalated.length === 0
 }
 
@@ -66,6 +73,11 @@ export class RepairPermits {
     return this.#nodesWith(({ permits }) => permits.some(({ drains }) => drains))
   }
 
+  /** Lists the drained machines that may also be down. */
+  down(): PeerId[] {
+    return this.#nodesWith(({ permits }) => permits.some(({ mayGoDown }) => mayGoDown))
+  }
+
   /** Applies a machine's request. `objection` returns why it may not have a new permit for other reasons, if so. */
   request(node: PeerId, wanted: RepairRecord, objection: (permit: Permit) => string | undefined): RepairReply {
     const held = this.#records.get(node) ?? EMPTY_RECORD
@@ -79,12 +91,14 @@ export class RepairPermits {
     const claims = wanted.claims.filter(
       (claim) => held.claims.some(({ rule }) => rule === claim.rule) || grants(claim, this.claimRefusal(claim)),
     )
-    const permits = wanted.permits.filter((permit) => {
-      if (held.permits.some(({ rule, drains }) => rule === permit.rule && (drains || !permit.drains))) return true
-      if (refusals.some(({ rule }) => rule === permit.rule)) return false
+    const permits = wanted.permits.flatMap((permit) => {
+      const before = held.permits.find(({ rule }) => rule === permit.rule)
+      if (before && covers(before, permit)) return permit
+      if (refusals.some(({ rule }) => rule === permit.rule)) return []
       // A grid-wide rule must not wait for the permits of the machines that are waiting for it.
-      const isClaimed = claims.some(({ rule }) => rule === permit.rule)
-      return grants(permit, (isClaimed ? undefined : this.limitRefusal(node, permit)) ?? objection(permit))
+      const isExempt = before !== undefined || claims.some(({ rule }) => rule === permit.rule)
+      const refusal = (isExempt ? undefined : this.limitRefusal(node, permit)) ?? objection(permit)
+      return grants(permit, refusal) ? permit : (before ?? [])
     })
     const granted = { ...wanted, claims, permits }
     this.#records.set(node, granted)

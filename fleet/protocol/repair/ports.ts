@@ -21,6 +21,7 @@ export interface RepairRule {
   readonly trigger: LocalTrigger | GridTrigger
   readonly forMs: number
   readonly action: string | undefined
+  readonly isIntrusive: boolean
   readonly drains: boolean
   /** 0 for a rule without an action. */
   readonly attemptsMax: number
@@ -49,7 +50,7 @@ const incidentShape = shape.record({
   /** The Unix time from which the cooldown counts. */
   actedAtMs: shape.integer(),
   /** The action that has not ended yet. */
-  open: shape.optional(shape.record({ handle: text, action: text })),
+  open: shape.optional(shape.record({ handle: text, action: text, isIntrusive: shape.boolean })),
   isDrained: shape.boolean,
   isEscalated: shape.boolean,
   /** Whether the machine's owner has ended the drain. The rule then does nothing more about this failure. */

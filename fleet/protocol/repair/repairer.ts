@@ -157,7 +157,7 @@ export class Repairer {
     const current = this.#watches.get(rule)?.rule
     if (!current) return 'the rule no longer applies'
     if (current.isDryRun !== isDryRun || (isDrained && !current.drains)) return 'the rule has changed'
-    if ((isDrained || open) && this.#permits.refusalOf(rule) !== undefined) return 'its permit was released'
+    if ((isDrained || open) && this.#permits.isRefused(rule)) return 'its permit was released'
     return undefined
   }
 
@@ -182,7 +182,7 @@ export class Repairer {
   #respond(watch: Watch): void {
     const { rule, sinceMs, detail } = watch
     if (!this.#isDue(watch)) return
-    if (this.#wantsToAct(watch) && (rule.isDryRun || this.#permits.holds(rule.name, rule.drains))) this.#begin(watch)
+    if (this.#wantsToAct(watch) && (rule.isDryRun || this.#permits.holds(this.#permitFor(rule)))) this.#begin(watch)
     const incident = this.#incidentOf(rule)
     if (incident.isEscalated || (rule.action !== undefined && !this.#isDue(watch))) return
     const isExhausted = incident.attemptsCount >= rule.attemptsMax
@@ -201,7 +201,9 @@ export class Repairer {
     if (rule.drains && !before.isDrained) this.#record(incident, 'drained', detail)
     if (rule.action === undefined || before.attemptsCount >= rule.attemptsMax) return this.#put(incident)
     const attemptsCount = before.attemptsCount + 1
-    const open = rule.isDryRun ? undefined : { handle: this.#ports.newHandle(), action: rule.action }
+    const open = rule.isDryRun
+      ? undefined
+      : { handle: this.#ports.newHandle(), action: rule.action, isIntrusive: rule.isIntrusive }
     this.#put({ ...incident, attemptsCount, open })
     this.#record(
       { ...incident, open },
@@ -243,12 +245,19 @@ export class Repairer {
       if ((incident ?? watch?.rule)?.isDryRun) continue
       const { limit = 1, trigger } = watch?.rule ?? {}
       const wantsToAct = watch !== undefined && this.#wantsToAct(watch)
-      if (wantsToAct) permits.push({ rule, limit, drains: watch.rule.drains })
-      else if (incident?.open || incident?.isDrained) permits.push({ rule, limit, drains: incident.isDrained })
+      const mayGoDown = incident?.open?.isIntrusive ?? false
+      if (wantsToAct) permits.push(this.#permitFor(watch.rule))
+      else if (incident?.open || incident?.isDrained)
+        permits.push({ rule, limit, drains: incident.isDrained || mayGoDown, mayGoDown })
       if (trigger?.type === 'escalated' && (wantsToAct || incident))
         claims.push({ rule, source: trigger.source, count: trigger.count })
     }
     return { permits, claims, escalated: this.escalated() }
+  }
+
+  #permitFor(rule: RepairRule): Permit {
+    const mayGoDown = rule.isIntrusive && this.#incidentOf(rule).attemptsCount < rule.attemptsMax
+    return { rule: rule.name, limit: rule.limit, drains: rule.drains, mayGoDown }
   }
 
   #objectionTo(rule: string): string | undefined {

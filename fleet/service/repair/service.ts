@@ -2,7 +2,7 @@ import { existsSync } from 'node:fs'
 import { readFile, rm } from 'node:fs/promises'
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { PluginCheck } from '../../../overlay/contract/index.ts'
-import { asRoostError } from '../../../overlay/index.ts'
+import { asRoostError, RoostError } from '../../../overlay/index.ts'
 import { Repairer, storedRepairsShape, type StoredRepairs } from '../../protocol/repair/index.ts'
 import type { Fleet, RunningPart } from '../part.ts'
 import { repairHandlers } from './handlers.ts'
@@ -81,6 +81,7 @@ export function startRepairs(fleet: Fleet, path: string): RunningPart {
 async function readState({ host }: Fleet, path: string): Promise<StoredRepairs | undefined> {
   if (!existsSync(path)) return undefined
   const text = await readFile(path, 'utf8')
+  if (/^\{"format":(?!1,)\d+,/.test(text)) throw new RoostError('CONFLICT', `${path} was written by a newer roost`)
   try {
     return storedRepairsShape(JSON.parse(text), 'repairs')
   } catch (cause) {
