@@ -1,6 +1,6 @@
 export * from './limits.ts'
 export type * from './messages.ts'
-export { registrationShape, Registry, type Registration, type RegistryPorts, type RegistryRequest } from './registry.ts'
+export { SPACE_NAMES } from './space-names.ts'
 export { SpaceClient } from './space-client.ts'
 export { SpaceHost, WAIT_MS } from './space-host.ts'
 export { objectNotFound, type SpaceState } from './space-state.ts'

@@ -24,6 +24,5 @@ export const HISTORY_WEIGHT_MAX = 8 * 1024 ** 2
 
 /** The limit on a grid's space names. A removed space keeps its empty group, so it counts too. */
 export const SPACES_COUNT_MAX = 100
-export const REPLICAS_COUNT = 3
 /** The timeout of a request to a space. It allows for an election on overloaded machines. */
 export const ASK = { timeoutMs: 20_000 } as const

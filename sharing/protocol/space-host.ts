@@ -1,8 +1,8 @@
-import { asRoostError, RoostError, type Groups, type GroupState, type Log } from '../../overlay/index.ts'
+import { asRoostError, ReplicaPlacement, RoostError } from '../../overlay/index.ts'
+import type { Groups, GroupState, Log, PlacementPorts } from '../../overlay/index.ts'
 import { spaceInspector } from './inspector.ts'
 import { ASK, SPACE_KIND } from './limits.ts'
 import { spaceReply } from './messages.ts'
-import { ReplicaPlacement, type PlacementPorts } from './replica-placement.ts'
 import { SpaceReplica, type ReplicaHost } from './space-replica.ts'
 
 /** How long a long poll lasts. It bounds the delay of a follower whose leader has been cut off. */
@@ -42,7 +42,7 @@ export class SpaceHost {
 
   constructor(ports: HostPorts) {
     this.#ports = ports
-    this.placement = new ReplicaPlacement(ports)
+    this.placement = new ReplicaPlacement(SPACE_KIND, ports)
   }
 
   /** Opens the stored replicas. No timer runs while there is none. */

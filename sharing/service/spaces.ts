@@ -1,16 +1,14 @@
-import { hash } from 'node:crypto'
 import { join } from 'node:path'
+import { NameRecords, registryVoters, rosterMachines } from '../../common/groups/index.ts'
 import { boundedJson } from '../../http/index.ts'
 import type { Host } from '../../overlay/contract/index.ts'
-import { asRoostError, errorFromRecord, RoostError, type PeerId } from '../../overlay/index.ts'
-import { ASK, DEFAULT_SPACE, registrationShape, Registry, SPACE_KIND, SpaceClient, WAIT_MS } from '../protocol/index.ts'
-import type { Registration, RegistryRequest, Settings, SpaceHost } from '../protocol/index.ts'
-import { NameRecords } from './name-records.ts'
+import { asRoostError, errorFromRecord, registrationShape, Registry, RoostError } from '../../overlay/index.ts'
+import type { PeerId, Registration, RegistryRequest } from '../../overlay/index.ts'
+import { ASK, DEFAULT_SPACE, SPACE_KIND, SPACE_NAMES, SpaceClient, WAIT_MS } from '../protocol/index.ts'
+import type { Settings, SpaceHost } from '../protocol/index.ts'
 import type { Permissions } from './permissions.ts'
 import type { SpaceList, SpaceView } from './schemas.ts'
 
-/** In a larger grid, a hash of the name chooses this many machines to vote on it. */
-const VOTERS_COUNT_MAX = 31
 const PROBE_MS = 5_000
 const FIND_MS = 3_000
 const REPLY_BYTES_MAX = 8_192
@@ -36,11 +34,12 @@ export class Spaces {
     const { host, replicas, sleep } = (this.#parts = parts)
     this.#records = new NameRecords(join(host.dataDir, 'names'))
     this.registry = new Registry({
+      kind: SPACE_NAMES,
       runtime: host.runtime,
       groups: host.groups,
       records: this.#records,
       sleep,
-      votersFor: (name) => this.#votersFor(name),
+      votersFor: (name) => registryVoters(host, name),
       ask: (node, name, request) => this.#ask(node, name, request),
       chooseReplicas: (name) => replicas.placement.choose(name, [host.self]),
     })
@@ -78,7 +77,7 @@ export class Spaces {
     const { host, permissions } = this.#parts
     const { settings, revision, objectsCount, bytes, replicas } = await client.read({ type: 'info' }, timeoutMs)
     const owner = permissions.heirOf(settings.owner)
-    const machines = new Map(this.#machines().map(({ id, name }) => [id, name]))
+    const machines = new Map(rosterMachines(host).map(({ id, name }) => [id, name]))
     return {
       name: client.name,
       ...(owner && { owner, ownerName: host.trust.members?.get(owner)?.name ?? owner }),
@@ -147,22 +146,6 @@ export class Spaces {
         await this.#post(node, `/waits/${space}`, { revision }, WAIT_MS + 1_000)
       },
     })
-  }
-
-  #machines(): { readonly id: PeerId; readonly name: string }[] {
-    const { trust, nodes } = this.#parts.host
-    return [...(trust.members?.nodes?.() ?? []), ...nodes.list().filter(({ state }) => state === 'alive')]
-  }
-
-  #votersFor(name: string): PeerId[] {
-    const { groups, nodes } = this.#parts.host
-    const isLost = (id: PeerId): boolean => groups.recovery?.isGivenUp(id) === true && nodes.get(id)?.state !== 'alive'
-    return [...new Set(this.#machines().map(({ id }) => id))]
-      .filter((id) => !isLost(id))
-      .map((id) => ({ id, rank: hash('sha256', `${name} ${id}`) }))
-      .sort((one, other) => (one.rank < other.rank ? -1 : 1))
-      .slice(0, VOTERS_COUNT_MAX)
-      .map(({ id }) => id)
   }
 
   async #ask(node: PeerId, name: string, request: RegistryRequest): Promise<Registration | undefined> {

@@ -1,4 +1,5 @@
 import {
+  Registry,
   RoostError,
   seededRng,
   shuffle,
@@ -6,13 +7,13 @@ import {
   type MemoryDisk,
   type NodeInfo,
   type PeerId,
-} from '../../overlay/index.ts'
-import {
-  Registry,
-  SpaceClient,
-  SpaceHost,
   type Registration,
   type RegistryRequest,
+} from '../../overlay/index.ts'
+import {
+  SPACE_NAMES,
+  SpaceClient,
+  SpaceHost,
 } from '../../sharing/protocol/index.ts'
 import { DiskTimers, diskWire, Simulation, uniformLatency, type NodeHost } from '../../sim/engine/index.ts'
 import { MachineGroups, SILENT, type GroupDirectory } from '../../sim/groups/index.ts'
@@ -139,6 +140,7 @@ export class SpaceGrid {
       canHost: async () => true,
     })
     const registry: Registry = new Registry({
+      kind: SPACE_NAMES,
       runtime,
       sleep,
       groups: {

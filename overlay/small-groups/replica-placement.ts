@@ -1,8 +1,10 @@
-import { Absences, shuffle } from '../../overlay/index.ts'
-import type { GroupAsker, Groups, GroupState, Nodes, PeerId, Runtime } from '../../overlay/index.ts'
-import { ASK, REPLICAS_COUNT, SPACE_KIND } from './limits.ts'
+import { Absences, type Nodes } from '../discovery/index.ts'
+import { shuffle, type PeerId, type Runtime } from '../env/index.ts'
+import type { GroupAsker, Groups, GroupState } from '../replica/index.ts'
 
-/** How long a replica may be down before it is replaced. A space is small, so a replacement is cheap. */
+export const REPLICAS_COUNT = 3
+const ASK = { timeoutMs: 20_000 } as const
+/** How long a replica may be down before it is replaced. The state is small, so a replacement is cheap. */
 const REPLACE_MS = 60_000
 const CANDIDATES_COUNT = 8
 
@@ -14,12 +16,14 @@ export interface PlacementPorts {
   canHost(node: PeerId, name: string): Promise<boolean>
 }
 
-/** Keeps each space on three live nodes. */
+/** Keeps each group of a kind on three live nodes. */
 export class ReplicaPlacement {
+  readonly #kind: string
   readonly #ports: PlacementPorts
   readonly #absences: Absences
 
-  constructor(ports: PlacementPorts) {
+  constructor(kind: string, ports: PlacementPorts) {
+    this.#kind = kind
     this.#ports = ports
     this.#absences = new Absences(ports)
   }
@@ -33,7 +37,7 @@ export class ReplicaPlacement {
     const eligible = nodes
       .list()
       .filter(({ id, state }) => state === 'alive' && !voters.includes(id) && !this.#isGone(id))
-      .filter(({ id }) => groups.recovery?.mayHost(SPACE_KIND, name, id) !== false)
+      .filter(({ id }) => groups.recovery?.mayHost(this.#kind, name, id) !== false)
     if (eligible.length < neededCount) return []
     const probes = shuffle(eligible, runtime.rng)
       .slice(0, CANDIDATES_COUNT)

@@ -1,6 +1,6 @@
-import { KeyedMutex, pick, RoostError, shape } from '../../overlay/index.ts'
-import type { Groups, PeerId, Runtime, ShapeOf } from '../../overlay/index.ts'
-import { SPACE_KIND, SPACES_COUNT_MAX } from './limits.ts'
+import { KeyedMutex, pick, shape, type PeerId, type Runtime, type ShapeOf } from '../env/index.ts'
+import { RoostError } from '../error/index.ts'
+import type { Groups } from '../replica/index.ts'
 
 const ATTEMPTS_COUNT_MAX = 4
 const RETRY_MS = 400
@@ -20,7 +20,17 @@ export type RegistryRequest =
   | { readonly type: 'claim' | 'release'; readonly attempt: number }
   | { readonly type: 'create'; readonly by: PeerId; readonly isForced: boolean }
 
+/** A kind of group whose names are registered. */
+export interface RegisteredKind {
+  readonly name: string
+  /** The limit on a grid's names, if callers can choose them. */
+  readonly limit?: { readonly count: number; error(): RoostError }
+  /** Returns the error for a group that cannot be created because it may exist. */
+  cannotCreate(name: string, reason: string): RoostError
+}
+
 export interface RegistryPorts {
+  readonly kind: RegisteredKind
   readonly runtime: Pick<Runtime, 'self' | 'rng' | 'wallMs'>
   readonly groups: Pick<Groups, 'create' | 'list'>
   readonly records: {
@@ -45,7 +55,7 @@ export interface Survey {
 }
 
 /**
- * Makes sure that each space gets one replica group, although a hundred jobs may ask for it at once, and although the
+ * Makes sure that each name gets one replica group, although a hundred jobs may ask for it at once, and although the
  * directory forgets a group that has no leader.
  *
  * A creator first claims the name on a majority of the machines. A claim is durable and never expires, so there is at
@@ -62,8 +72,8 @@ export class Registry {
 
   /** Returns what this machine knows about a name. */
   look(name: string): Registration {
-    const { groups, records } = this.#ports
-    const isHosted = groups.list().some((group) => group.kind === SPACE_KIND && group.name === name)
+    const { groups, records, kind } = this.#ports
+    const isHosted = groups.list().some((group) => group.kind === kind.name && group.name === name)
     return isHosted ? { type: 'exists', isHosted } : records.get(name)
   }
 
@@ -95,7 +105,7 @@ export class Registry {
 
   /** Has a name's group created unless it exists. `isForced` disregards the records, and the machines that are down. */
   async ensureGroup(name: string, by: PeerId, isForced = false): Promise<void> {
-    const { ask, runtime, sleep } = this.#ports
+    const { ask, runtime, sleep, kind } = this.#ports
     for (let count = 1; ; count++) {
       const { answers, silentCount, exists } = await this.survey(name)
       if (exists && !isForced) return
@@ -103,24 +113,21 @@ export class Registry {
       if (answers.some((answer) => answer.type === 'exists' && answer.isHosted)) return
       const [first] = answers
       if (!first || (answers.length <= silentCount && !isForced))
-        throw cannotCreate(name, `only ${answers.length} of ${answers.length + silentCount} machines answered`)
+        throw kind.cannotCreate(name, `only ${answers.length} of ${answers.length + silentCount} machines answered`)
       const creators = answers.flatMap((answer) => (answer.type === 'claimed' && !isForced ? answer.creator : []))
       const reachable = creators.filter((creator) => answers.some(({ node }) => node === creator))
       const creator = pick(reachable, runtime.rng) ?? first.node
       if ((await ask(creator, name, { type: 'create', by, isForced }))?.type === 'exists') return
-      if (count === ATTEMPTS_COUNT_MAX) throw cannotCreate(name, 'a machine that is down may have created it')
+      if (count === ATTEMPTS_COUNT_MAX) throw kind.cannotCreate(name, 'a machine that is down may have created it')
       await sleep(count * RETRY_MS * runtime.rng.real())
     }
   }
 
   async #createHere(name: string, isForced: boolean): Promise<Registration> {
-    const { groups, records, chooseReplicas } = this.#ports
-    if (!this.#hasCapacityFor(name))
-      throw new RoostError('SPACE_FULL', `a grid has at most ${SPACES_COUNT_MAX} space names, including removed ones`, {
-        hint: 'reuse a name, or separate your objects by key prefix',
-      })
+    const { groups, records, chooseReplicas, kind } = this.#ports
+    if (kind.limit && !this.#hasCapacityFor(name)) throw kind.limit.error()
     if (!isForced && (this.look(name).type === 'exists' || !(await this.#claim(name)))) return this.look(name)
-    await groups.create(SPACE_KIND, name, { members: await chooseReplicas(name) }).catch((thrown: unknown) => {
+    await groups.create(kind.name, name, { members: await chooseReplicas(name) }).catch((thrown: unknown) => {
       if (!(thrown instanceof RoostError && thrown.code === 'CONFLICT')) throw thrown
     })
     records.set(name, { type: 'exists' })
@@ -140,12 +147,6 @@ export class Registry {
 
   #hasCapacityFor(name: string): boolean {
     const names = this.#ports.records.names()
-    return names.length < SPACES_COUNT_MAX || names.includes(name)
+    return names.length < (this.#ports.kind.limit?.count ?? Infinity) || names.includes(name)
   }
-}
-
-function cannotCreate(name: string, reason: string): RoostError {
-  return new RoostError('GROUP_UNREACHABLE', `cannot tell whether space ${name} exists: ${reason}`, {
-    hint: `start the other machines; if you are sure that none has it, an admin can run \`roost space create ${name} --force\``,
-  })
 }

@@ -11,9 +11,9 @@ import {
   writeFileSync,
 } from 'node:fs'
 import { join } from 'node:path'
-import { registrationShape, SPACE_NAME, type Registration } from '../protocol/index.ts'
+import { registrationShape, type Registration } from '../../overlay/index.ts'
 
-/** This machine's records about the names of spaces, with one small file for each. */
+/** This machine's records about the names of groups, with one small file for each. */
 export class NameRecords {
   readonly #directory: string
 
@@ -23,7 +23,7 @@ export class NameRecords {
   }
 
   names(): string[] {
-    return readdirSync(this.#directory).filter((name) => SPACE_NAME.test(name))
+    return readdirSync(this.#directory).filter((name) => !name.includes('.'))
   }
 
   get(name: string): Registration {

@@ -1,0 +1,2 @@
+export { NameRecords } from './name-records.ts'
+export { registryVoters, rosterMachines } from './registry-voters.ts'
