@@ -593,6 +593,11 @@ export const ERROR_CODES = {
     meaning: 'some files could not be copied, or an external server refused an upload or download',
     hint: 'check the remote path and your permissions on the server',
   },
+  ROLLOUT_NOT_FOUND: {
+    exit: EXIT.notFound,
+    meaning: 'no rollout has this number',
+    hint: 'list the rollouts with `roost fleet rollout list`',
+  },
   NOT_ENROLLED: {
     exit: EXIT.denied,
     meaning: 'the machine is not enrolled in fleet management',
