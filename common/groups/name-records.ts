@@ -11,7 +11,7 @@ import {
   writeFileSync,
 } from 'node:fs'
 import { join } from 'node:path'
-import { registrationShape, type Registration } from '../../overlay/index.ts'
+import { nameRecordShape, type NameRecord } from '../../overlay/index.ts'
 
 /** This machine's records about the names of groups, with one small file for each. */
 export class NameRecords {
@@ -26,18 +26,18 @@ export class NameRecords {
     return readdirSync(this.#directory).filter((name) => !name.includes('.'))
   }
 
-  get(name: string): Registration {
+  get(name: string): NameRecord {
     const path = join(this.#directory, name)
     if (!existsSync(path)) return { type: 'free' }
     try {
-      return registrationShape(JSON.parse(readFileSync(path, 'utf8')), path)
+      return nameRecordShape(JSON.parse(readFileSync(path, 'utf8')), path)
     } catch {
       // A damaged record must not let a second group be created.
       return { type: 'exists' }
     }
   }
 
-  set(name: string, record: Registration): void {
+  set(name: string, record: NameRecord): void {
     const [path, text] = [join(this.#directory, name), JSON.stringify(record)]
     if (text === JSON.stringify(this.get(name))) return
     if (record.type === 'free') return rmSync(path)

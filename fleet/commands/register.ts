@@ -3,6 +3,7 @@ import { registerActions, registerEnrollment } from './agent/index.ts'
 import { declare } from './declare.ts'
 import { registerResources } from './resources/index.ts'
 import { registerProfiles } from './profiles/index.ts'
+import { registerRollouts } from './rollout/index.ts'
 
 export const commands: CommandModule = {
   register(program, context) {
@@ -16,6 +17,7 @@ export const commands: CommandModule = {
     registerEnrollment(fleet, context)
     registerProfiles(fleet, context)
     registerResources(fleet, context)
+    registerRollouts(fleet, context)
     registerActions(fleet, context)
   },
 }

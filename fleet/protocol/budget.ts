@@ -1,10 +1,15 @@
 import { listText, Semaphore, splitGroupId, type GroupState, type PeerId } from '../../overlay/index.ts'
 import { FLEET_KIND } from './limits.ts'
-import type { Probe, Row } from './messages.ts'
+import type { Probe, Row, Slot } from './messages.ts'
 
 export const SILENT = 'it does not answer'
+export const NO_MAJORITY = 'would lose its majority'
 const PROBES_COUNT_MAX = 128
-const GROUP_TITLES: Readonly<Record<string, string>> = { jobs: 'job log', fleet: 'fleet group' }
+const GROUP_TITLES: Readonly<Record<string, string>> = {
+  jobs: 'a job log',
+  fleet: "the fleet's group",
+  quota: 'the quota ledger',
+}
 
 export interface SurveyPorts {
   /** Asks a machine about itself. Resolves with `outdated` if it is up but lacks this plugin, and rejects if silent. */
@@ -38,15 +43,14 @@ export function probeOf(isInService: boolean, groups: readonly GroupState[]): Pr
  */
 export class Budget {
   readonly #ports: SurveyPorts
-  /** Whether each holder may be down. */
-  readonly #holders: Map<PeerId, boolean>
+  readonly #holders: Map<PeerId, Row<'holders'>['phase']>
   readonly #probes = new Map<PeerId, Promise<Probe | 'outdated' | 'silent'>>()
   readonly #available = new Map<Pool, Set<PeerId>>()
   readonly #semaphore = new Semaphore(PROBES_COUNT_MAX)
 
   constructor(ports: SurveyPorts, holders: readonly Row<'holders'>[]) {
     this.#ports = ports
-    this.#holders = new Map(holders.map(({ node, mayBeDown }) => [node, mayBeDown]))
+    this.#holders = new Map(holders.map(({ node, phase }) => [node, phase]))
   }
 
   get probesCount(): number {
@@ -65,8 +69,8 @@ export class Budget {
   }
 
   /** Counts a machine as out of service in later decisions. */
-  take(node: PeerId, mayBeDown: boolean): void {
-    this.#holders.set(node, mayBeDown || this.#holders.get(node) === true)
+  take(node: PeerId, phase: Slot['phase']): void {
+    if (phase === 'updating' || !this.#holders.has(node)) this.#holders.set(node, phase)
     for (const available of this.#available.values()) available.delete(node)
   }
 
@@ -91,21 +95,22 @@ export class Budget {
       const others = voters.filter((voter) => voter !== node)
       if (others.length === 0 || others.length === voters.length) continue
       const areUp = await Promise.all(others.map((voter) => this.#serves(voter, id)))
-      const busy = others.filter((voter) => this.#holders.get(voter))
-      const missing = others.filter((voter, at) => !areUp[at] || busy.includes(voter))
+      const busy = others.filter((voter) => this.#holders.get(voter) === 'updating')
+      const missing = others.filter((_, at) => !areUp[at])
       if (2 * (others.length - missing.length) > voters.length) continue
-      const group = `${GROUP_TITLES[kind] ?? kind} ${name}`
+      const group = GROUP_TITLES[kind] ?? `${kind} ${name}`
       const names = (nodes: PeerId[]): string => listText(nodes.map((one) => this.#ports.nameOf(one)))
       if (busy.length > 0) return `${group} needs it while ${names(busy)} may be down`
       // Only rollouts and repairs wait while the fleet's own group is unavailable.
       if (allowsOutage || (kind === FLEET_KIND && missing.length === 0)) continue
-      const cause = missing.length > 0 ? `has no working replica on ${names(missing)}` : 'has only two replicas'
-      return `${group} ${cause}, and would lose its majority`
+      const cause = missing.length > 0 ? `cannot count on ${names(missing)}` : 'has only two replicas'
+      return `${group} ${cause}, and ${NO_MAJORITY}`
     }
     return undefined
   }
 
   async #serves(node: PeerId, group: string): Promise<boolean> {
+    if ((this.#holders.get(node) ?? 'draining') !== 'draining') return false
     const probe = await this.#probe(node)
     if (typeof probe === 'string') return probe === 'outdated'
     return probe.groups.some(({ id, hasLeader }) => id === group && hasLeader)

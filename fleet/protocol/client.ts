@@ -97,8 +97,11 @@ export class FleetClient {
     const row: Shape<unknown> = TABLES[table]
     const pageShape = shape.record({ rows: shape.list(row, TARGETS_COUNT_MAX), next: shape.optional(shape.text(64)) })
     const all: unknown[] = []
-    for (let after = ''; ; ) {
-      const { rows, next } = await this.#read({ type: 'rows', table, after, ...(id !== undefined && { id }) }, pageShape)
+    for (let after = ''; ;) {
+      const { rows, next } = await this.#read(
+        { type: 'rows', table, after, ...(id !== undefined && { id }) },
+        pageShape,
+      )
       all.push(...rows)
       if (next === undefined) return all as Row<Name>[]
       after = next

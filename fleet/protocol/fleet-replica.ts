@@ -127,7 +127,8 @@ export class FleetReplica implements ReplicatedService<FleetCommand, unknown, Fl
     const counts: Record<string, number> = {}
     for (const { state } of targets) counts[state] = (counts[state] ?? 0) + 1
     const waiting = targets.filter(({ detail }) => detail)
-    const first = waiting.find(({ state }) => state === 'draining' || state === 'updating') ?? waiting.find(isUnfinished)
+    const first =
+      waiting.find(({ state }) => state === 'draining' || state === 'updating') ?? waiting.find(isUnfinished)
     const { signed, state, progress } = rollout
     const waitingFor = first && detailOf(`${first.name}: ${first.detail}`)
     return { signed, state, sequence: progress.sequence, counts, ...(waitingFor && { waitingFor }) }

@@ -38,9 +38,13 @@ export class FleetState {
   }
 
   holders(): Row<'holders'>[] {
-    const holders = new Map(Array.from(this.slots, ([node, { phase }]) => [node, phase === 'updating']))
-    for (const node of this.repairs.drained()) holders.set(node, true)
-    return Array.from(holders, ([node, mayBeDown]) => ({ node, mayBeDown }))
+    const holders = new Map<PeerId, Row<'holders'>['phase']>(this.repairs.drained().map((node) => [node, 'parked']))
+    for (const { node, phase, rollout } of this.slots.values()) {
+      const isSkipped = this.rollout(rollout).targets.get(node)?.state === 'skipped'
+      if (phase === 'updating') holders.set(node, isSkipped ? 'parked' : phase)
+      else if (!holders.has(node)) holders.set(node, phase)
+    }
+    return Array.from(holders, ([node, phase]) => ({ node, phase }))
   }
 
   /** Lists a rollout's slots, except those of machines that an admin has skipped. */

@@ -36,7 +36,7 @@ export interface Machine {
   enrolledAtMs(): number | undefined
   matches(where: string): Promise<boolean>
   /** Throws unless the order can run here, with `DENIED` if the owner forbids it. Returns whether it needs a drain. */
-  prepare(order: Order): Promise<boolean>
+  prepare(handle: string, order: Order, by: PeerId): Promise<boolean>
   drain(handle: string, order: Order): Promise<void>
   undrain(handle: string): Promise<void>
   /** Lists the handles of the drains in force. */
@@ -82,25 +82,6 @@ export class Participant {
         await this.#attempt(step, () => this.#update(step, turn))
       return this.#status(slot)
     })
-  }
-
-  /** Checks in until `sleep` rejects. `isReady` returns whether the group is known to exist. */
-  async keepUp(
-    sleep: (delayMs: number) => Promise<void>,
-    isReady: () => Promise<boolean>,
-    onError: (error: RoostError) => void,
-  ): Promise<never> {
-    for (let delayMs = RETRY_MS_MIN; ; delayMs = Math.min(2 * delayMs, CHECK_IN_MS)) {
-      try {
-        if (await isReady()) {
-          await this.checkIn()
-          delayMs = CHECK_IN_MS
-        }
-      } catch (thrown) {
-        onError(asRoostError(thrown))
-      }
-      await sleep(delayMs)
-    }
   }
 
   /** Asks for a turn in the newest profile rollout that selects this machine, unless it has had one. */
@@ -149,7 +130,7 @@ export class Participant {
     // A first attempt may have changed the labels by which the machine was selected.
     if (this.#steps[step.kind]?.signedAtMs !== step.signedAtMs && !(await machine.matches(order.where)))
       return { state: 'declined', detail: 'it no longer matches the condition' }
-    const drains = await machine.prepare(order)
+    const drains = await machine.prepare(step.handle, order, turn.signed.signer)
     if (drains) await machine.drain(step.handle, order)
     await this.#save({ latest: { ...step, drains } })
     return undefined
@@ -238,5 +219,16 @@ export class Participant {
     const steps = { ...this.#steps, ...change }
     await this.#machine.save(steps)
     this.#steps = steps
+  }
+}
+
+/** Calls `checkIn` at intervals, which are short until it first returns true. Ends when `sleep` rejects. */
+export async function keepUp(
+  checkIn: () => Promise<boolean>,
+  sleep: (delayMs: number) => Promise<void>,
+): Promise<void> {
+  for (let delayMs = RETRY_MS_MIN, isRunning = true; isRunning; delayMs = Math.min(2 * delayMs, CHECK_IN_MS)) {
+    if (await checkIn()) delayMs = CHECK_IN_MS
+    await sleep(delayMs).catch(() => (isRunning = false))
   }
 }

@@ -77,12 +77,13 @@ export class Rollout {
     const hint = `see \`roost fleet rollout status ${id}\``
     if (sequence !== this.progress.sequence + 1)
       throw new RoostError('CONFLICT', `another request has just changed rollout ${id}`, { hint })
-    if (this.state === 'cancelled' && verb !== 'cancel')
+    if (this.state === 'cancelled' && (verb === 'pause' || verb === 'resume'))
       throw new RoostError('CONFLICT', `rollout ${id} was cancelled`, { hint: 'start a new rollout' })
     this.progress = { ...this.progress, sequence, allowsOutage }
     if (verb === 'cancel') this.setMode('cancelled')
     if (verb === 'pause' && this.state !== 'failed') this.setMode('paused')
-    if (verb === 'skip') for (const node of nodes) if (this.targets.get(node)?.state !== 'done') this.mark(node, 'skipped')
+    if (verb === 'skip')
+      for (const node of nodes) if (this.targets.get(node)?.state !== 'done') this.mark(node, 'skipped')
     if (verb !== 'resume') return
     this.progress = { ...this.progress, mode: 'running', resume: signed }
     for (const target of this.targets.values()) if (target.state === 'failed') this.mark(target.id, 'retrying')

@@ -75,7 +75,7 @@ export class Round {
     await budget.survey(idle)
     for (const node of idle) {
       if (this.#mustWait(node, await budget.majorityObjection(node, rollout.progress.allowsOutage))) continue
-      budget.take(node, true)
+      budget.take(node, 'updating')
       nodes.push(node)
     }
     await this.#draw({ type: 'approve', rollout: rollout.order.id, nodes, epoch }, budget)
@@ -111,7 +111,7 @@ export class Round {
           (await budget.majorityObjection(node, rollout.progress.allowsOutage)) ??
           (await budget.minimumObjection(node, pools))
         if (this.#mustWait(node, objection)) continue
-        budget.take(node, false)
+        budget.take(node, 'draining')
         chosen.push(node)
       }
     }

@@ -593,6 +593,11 @@ export const ERROR_CODES = {
     meaning: 'some files could not be copied, or an external server refused an upload or download',
     hint: 'check the remote path and your permissions on the server',
   },
+  ROLLOUT_INCOMPLETE: {
+    exit: EXIT.failed,
+    meaning: 'a rollout failed, was stopped, or did not change every selected machine',
+    hint: 'see `roost fleet rollout status`',
+  },
   ROLLOUT_NOT_FOUND: {
     exit: EXIT.notFound,
     meaning: 'no rollout has this number',

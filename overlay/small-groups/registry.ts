@@ -5,7 +5,7 @@ import type { Groups } from '../replica/index.ts'
 const ATTEMPTS_COUNT_MAX = 4
 const RETRY_MS = 400
 
-export const registrationShape = shape.union({
+export const nameRecordShape = shape.union({
   free: shape.record({}),
   claimed: shape.record({ creator: shape.peerId, attempt: shape.integer() }),
   /** `isHosted` is set if the machine has a replica. It is not stored. */
@@ -13,7 +13,7 @@ export const registrationShape = shape.union({
 })
 
 /** What one machine knows about a name. */
-export type Registration = ShapeOf<typeof registrationShape>
+export type NameRecord = ShapeOf<typeof nameRecordShape>
 
 export type RegistryRequest =
   | { readonly type: 'look' | 'confirm' }
@@ -35,21 +35,21 @@ export interface RegistryPorts {
   readonly groups: Pick<Groups, 'create' | 'list'>
   readonly records: {
     names(): readonly string[]
-    get(name: string): Registration
+    get(name: string): NameRecord
     /** Returns once the record is durable. */
-    set(name: string, record: Registration): void
+    set(name: string, record: NameRecord): void
   }
   /** Returns the machines that vote on a name, up or not, in an order that is the same on all nodes. */
   votersFor(name: string): readonly PeerId[]
   /** Calls `answer` on a node. Resolves with undefined if it does not run this plugin. */
-  ask(node: PeerId, name: string, request: RegistryRequest): Promise<Registration | undefined>
+  ask(node: PeerId, name: string, request: RegistryRequest): Promise<NameRecord | undefined>
   /** Chooses the other replicas of a new group. */
   chooseReplicas(name: string): Promise<readonly PeerId[]>
   sleep(delayMs: number): Promise<void>
 }
 
 export interface Survey {
-  readonly answers: readonly (Registration & { readonly node: PeerId })[]
+  readonly answers: readonly (NameRecord & { readonly node: PeerId })[]
   readonly silentCount: number
   readonly exists: boolean
 }
@@ -71,13 +71,13 @@ export class Registry {
   }
 
   /** Returns what this machine knows about a name. */
-  look(name: string): Registration {
+  look(name: string): NameRecord {
     const { groups, records, kind } = this.#ports
     const isHosted = groups.list().some((group) => group.kind === kind.name && group.name === name)
     return isHosted ? { type: 'exists', isHosted } : records.get(name)
   }
 
-  async answer(from: PeerId, name: string, request: RegistryRequest): Promise<Registration> {
+  async answer(from: PeerId, name: string, request: RegistryRequest): Promise<NameRecord> {
     const { records } = this.#ports
     const record = this.look(name)
     const isSuperseded = (attempt: number): boolean =>
@@ -123,7 +123,7 @@ export class Registry {
     }
   }
 
-  async #createHere(name: string, isForced: boolean): Promise<Registration> {
+  async #createHere(name: string, isForced: boolean): Promise<NameRecord> {
     const { groups, records, chooseReplicas, kind } = this.#ports
     if (kind.limit && !this.#hasCapacityFor(name)) throw kind.limit.error()
     if (!isForced && (this.look(name).type === 'exists' || !(await this.#claim(name)))) return this.look(name)

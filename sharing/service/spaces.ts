@@ -2,8 +2,8 @@ import { join } from 'node:path'
 import { NameRecords, registryVoters, rosterMachines } from '../../common/groups/index.ts'
 import { boundedJson } from '../../http/index.ts'
 import type { Host } from '../../overlay/contract/index.ts'
-import { asRoostError, errorFromRecord, registrationShape, Registry, RoostError } from '../../overlay/index.ts'
-import type { PeerId, Registration, RegistryRequest } from '../../overlay/index.ts'
+import { asRoostError, errorFromRecord, nameRecordShape, Registry, RoostError } from '../../overlay/index.ts'
+import type { PeerId, NameRecord, RegistryRequest } from '../../overlay/index.ts'
 import { ASK, DEFAULT_SPACE, SPACE_KIND, SPACE_NAMES, SpaceClient, WAIT_MS } from '../protocol/index.ts'
 import type { Settings, SpaceHost } from '../protocol/index.ts'
 import type { Permissions } from './permissions.ts'
@@ -148,10 +148,10 @@ export class Spaces {
     })
   }
 
-  async #ask(node: PeerId, name: string, request: RegistryRequest): Promise<Registration | undefined> {
+  async #ask(node: PeerId, name: string, request: RegistryRequest): Promise<NameRecord | undefined> {
     const timeoutMs = request.type === 'create' ? 2 * ASK.timeoutMs : PROBE_MS
     try {
-      return registrationShape(await this.#post(node, `/registry/${name}`, request, timeoutMs), 'registration')
+      return nameRecordShape(await this.#post(node, `/registry/${name}`, request, timeoutMs), 'registration')
     } catch (thrown) {
       if (asRoostError(thrown).code === 'ROUTE_NOT_FOUND') return undefined
       throw thrown

@@ -7,14 +7,10 @@ import {
   type MemoryDisk,
   type NodeInfo,
   type PeerId,
-  type Registration,
+  type NameRecord,
   type RegistryRequest,
 } from '../../overlay/index.ts'
-import {
-  SPACE_NAMES,
-  SpaceClient,
-  SpaceHost,
-} from '../../sharing/protocol/index.ts'
+import { SPACE_NAMES, SpaceClient, SpaceHost } from '../../sharing/protocol/index.ts'
 import { DiskTimers, diskWire, Simulation, uniformLatency, type NodeHost } from '../../sim/engine/index.ts'
 import { MachineGroups, SILENT, type GroupDirectory } from '../../sim/groups/index.ts'
 
@@ -23,11 +19,11 @@ export const SPACE = 'lab'
 type Request = RegistryRequest | { readonly type: 'wait'; readonly revision: number }
 
 /** Stands in for the two HTTP routes between daemons. */
-const peerWire: CallWire<Request, Registration> = {
+const peerWire: CallWire<Request, NameRecord> = {
   id: '/test/sharing/1',
   messageBytesMax: 1_024,
   parseRequest: (value) => value as Request,
-  parseReply: (value) => value as Registration,
+  parseReply: (value) => value as NameRecord,
 }
 
 export interface Daemon {
@@ -48,7 +44,7 @@ export class SpaceGrid {
   /** The machines that have tried to create the group. */
   readonly creators = new Set<PeerId>()
   readonly #directory: GroupDirectory = new Map()
-  readonly #disks = new Map<PeerId, { groups: Map<string, MemoryDisk>; names: Map<string, Registration> }>()
+  readonly #disks = new Map<PeerId, { groups: Map<string, MemoryDisk>; names: Map<string, NameRecord> }>()
   readonly #crashedMs = new Map<PeerId, number>()
 
   constructor(seed: number, machinesCount: number) {
@@ -115,12 +111,12 @@ export class SpaceGrid {
     const timers = new DiskTimers()
     node.mount(diskWire, timers, () => {})
     const groups = new MachineGroups({ node, timers, disks: disk.groups, directory: this.#directory, onEvent() {} })
-    const answer = (from: PeerId, request: Request): Promise<Registration> =>
+    const answer = (from: PeerId, request: Request): Promise<NameRecord> =>
       request.type === 'wait'
         ? host.waitForChange(SPACE, request.revision).then(() => ({ type: 'exists' }))
         : registry.answer(from, SPACE, request)
     const env = node.serve(peerWire, { answer })
-    const call = (to: PeerId, request: Request): Promise<Registration> =>
+    const call = (to: PeerId, request: Request): Promise<NameRecord> =>
       to === self
         ? answer(self, request)
         : env.call(to, request, { timeoutMs: 'by' in request || 'revision' in request ? 6_000 : 500 })

@@ -10,6 +10,7 @@ import { endDrains, fleetDrains } from './drains.ts'
 import { allows, notEnrolled, ownerRefusalOf, readEnrollment, saveEnrollment } from './enrollment.ts'
 import { agentHandlers } from './handlers.ts'
 import { auditEventOf } from './reports.ts'
+import { findTargets } from './targets.ts'
 
 /** Connects the owner's enrollment and the action queue to the daemon. */
 export class AgentApi implements Agent, RunningPart {
@@ -84,6 +85,15 @@ export class AgentApi implements Agent, RunningPart {
 
   get(handle: string): Action | undefined {
     return this.#queue.get(handle)
+  }
+
+  /** Returns the action that has started and not ended, if any. */
+  running(): Action | undefined {
+    return this.#queue.list().find((action) => action.startedAtMs !== undefined && !hasEnded(action))
+  }
+
+  findTargets(where: string): ReturnType<typeof findTargets> {
+    return findTargets(this.#fleet.host, where)
   }
 
   wait(handle: string, signal?: AbortSignal): Promise<Action> {

@@ -1,0 +1,1 @@
+export { registerRollouts } from './register.ts'
