@@ -1,6 +1,7 @@
 import type { CommandModule } from '../../overlay/contract/index.ts'
 import { registerActions, registerEnrollment } from './agent/index.ts'
 import { declare } from './declare.ts'
+import { registerRepairs } from './repair/index.ts'
 import { registerResources } from './resources/index.ts'
 import { registerProfiles } from './profiles/index.ts'
 import { registerRollouts } from './rollout/index.ts'
@@ -19,5 +20,6 @@ export const commands: CommandModule = {
     registerResources(fleet, context)
     registerRollouts(fleet, context)
     registerActions(fleet, context)
+    registerRepairs(fleet, context)
   },
 }

@@ -75,7 +75,7 @@ export class FleetClient {
 
   /** Replaces this machine's repair record. A permit that drains needs room in the budget. */
   async repair(wanted: RepairRecord): Promise<RepairReply> {
-    const verdict = wanted.permits.some(({ drains }) => drains) ? await this.#mayGoDown() : {}
+    const verdict = wanted.permits.some(({ drains }) => drains) ? await this.#checkBudget(wanted) : {}
     return repairReplyShape(await this.asker.execute({ type: 'repair', wanted, ...verdict }, ASK), 'reply')
   }
 
@@ -108,14 +108,15 @@ export class FleetClient {
     }
   }
 
-  async #mayGoDown(): Promise<{ epoch: number; objection?: string }> {
+  async #checkBudget({ permits }: RepairRecord): Promise<{ epoch: number; objection?: string }> {
     const { self } = this.#ports
     const { epoch, open } = await this.#read({ type: 'budget' }, budgetShape)
     const budget = new Budget(this.#ports, await this.rows('holders'))
     const pools: Pool[] = []
     if (open?.minAvailableCount)
       pools.push({ ...open, nodes: new Set((await this.rows('targets', open.id)).map(({ id }) => id)) })
-    const objection = (await budget.minimumObjection(self, pools)) ?? (await budget.majorityObjection(self, false))
+    let objection = await budget.minimumObjection(self, pools)
+    if (permits.some(({ mayGoDown }) => mayGoDown)) objection ??= await budget.majorityObjection(self, false)
     return { epoch, ...(objection && { objection: detailOf(objection) }) }
   }
 

@@ -38,7 +38,8 @@ export class FleetState {
   }
 
   holders(): Row<'holders'>[] {
-    const holders = new Map<PeerId, Row<'holders'>['phase']>(this.repairs.drained().map((node) => [node, 'parked']))
+    const holders = new Map<PeerId, Row<'holders'>['phase']>(this.repairs.drained().map((node) => [node, 'draining']))
+    for (const node of this.repairs.down()) holders.set(node, 'parked')
     for (const { node, phase, rollout } of this.slots.values()) {
       const isSkipped = this.rollout(rollout).targets.get(node)?.state === 'skipped'
       if (phase === 'updating') holders.set(node, isSkipped ? 'parked' : phase)
@@ -211,13 +212,14 @@ export class FleetState {
   }
 
   #repair(node: PeerId, { wanted, epoch, objection }: CommandOf<'repair'>): RepairReply {
-    const [slot, drainedCount] = [this.slots.get(node), this.repairs.drained().length]
+    const countDraws = (): number => this.repairs.drained().length + this.repairs.down().length
+    const [slot, drawsCount] = [this.slots.get(node), countDraws()]
     const reply = this.repairs.request(node, wanted, ({ drains }) => {
       if (slot) return `rollout ${slot.rollout} is changing this machine`
       if (!drains) return undefined
       return epoch === this.epoch ? objection : 'another machine has just gone out of service'
     })
-    if (this.repairs.drained().length > drainedCount) this.epoch++
+    if (countDraws() > drawsCount) this.epoch++
     return reply
   }
 }

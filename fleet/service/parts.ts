@@ -1,5 +1,6 @@
 import { agentPart, type AgentApi } from './agent/index.ts'
-import type { Part } from './part.ts'
+import type { Part, RunningPart } from './part.ts'
+import { repairPart } from './repair/index.ts'
 import { resourcesPart, type ResourcesApi } from './resources/index.ts'
 import { profilesPart, type ProfilesApi } from './profiles/index.ts'
 import { rolloutPart, type RolloutApi } from './rollout/index.ts'
@@ -10,6 +11,7 @@ export interface RunningParts {
   readonly resources: ResourcesApi
   readonly profiles: ProfilesApi
   readonly rollout: RolloutApi
+  readonly repair: RunningPart
 }
 
 export const PARTS: { readonly [Name in keyof RunningParts]: Part<RunningParts[Name]> } = {
@@ -17,4 +19,5 @@ export const PARTS: { readonly [Name in keyof RunningParts]: Part<RunningParts[N
   resources: resourcesPart,
   profiles: profilesPart,
   rollout: rolloutPart,
+  repair: repairPart,
 }
