@@ -87,6 +87,8 @@ export function issuesOf(schema: z.ZodType, value: unknown): Issue[] {
       case 'invalid_key':
         return { path, message: issue.issues[0]?.message ?? message }
       case 'invalid_value':
+        if (path[0] === 'packages' && /^\d/.test(String(input)))
+          return { path, input, message: `to pin a version, write \`{ version: ${input} }\`` }
         return { path, input, message: `invalid value; ${advice(input, issue.values.map(String))}` }
       default:
         return { path, input, message }

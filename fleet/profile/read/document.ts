@@ -23,10 +23,10 @@ export function readDocument(file: string, written: readonly Leaf[], findings: F
   findings.warnings.push(...leaves.flatMap(ambiguityOf).map(locate))
   if (issues.length > 0 || leaves.length === 0) return undefined
 
-  const implied = impliedBy(file)
+  const place = placeOf(file)
   const header = documentSchema.parse(treeOf(leaves.filter(isHeader)))
-  const { layer = implied.layer ?? 'grid', priority = 0 } = header
-  const where = header.where?.trim() ?? implied.where ?? (layer === 'grid' ? 'true' : undefined)
+  const { layer = place.layer ?? 'grid', priority = 0 } = header
+  const where = conditionOf(layer, header.where, place)
   const line = (leaves.find(({ path }) => path[0] === 'where') ?? leaves[0])?.lines[0] ?? 1
   if (where === undefined) {
     const message = `a ${layer} profile needs a condition, such as \`where: Gpus > 0\`, or \`where: true\` for all`
@@ -95,15 +95,31 @@ function treeOf(leaves: readonly Leaf[], depth = 0): JsonMap {
   )
 }
 
-/** Returns the defaults for a file's place: `machines/lab-1.yaml` and `machines/lab-1/*` are for that machine. */
-function impliedBy(file: string): { layer?: Layer; where?: string } {
+/** Returns the condition of a profile, if it has one or needs none. */
+function conditionOf(layer: Layer, written: string | undefined, { folder, name }: Place): string | undefined {
+  const own = written?.trim() ?? name
+  if (own === undefined && (layer === 'role' || (layer !== 'grid' && folder.length === 0))) return undefined
+  if (folder.length === 0) return own ?? 'true'
+  return [...folder, ...(own === undefined ? [] : [`(${own})`])].join(' && ')
+}
+
+/** What a file's path implies. */
+interface Place {
+  readonly layer: Layer | undefined
+  /** The conditions of folders such as `sites/lyon/`, which hold for everything in them. */
+  readonly folder: readonly string[]
+  /** The condition of a name such as `machines/lab-1.yaml`, which `where` replaces. */
+  readonly name: string | undefined
+}
+
+function placeOf(file: string): Place {
   const { dir, name } = parse(file)
-  const segments = [...dir.split('/'), name]
-  const layers = dir.split('/').map((folder) => LAYERS.find((one) => one === folder.toLowerCase().replace(/s$/, '')))
-  const conditions = layers.flatMap((layer, index) => {
-    const subject = JSON.stringify(segments[index + 1])
-    return layer === 'site' ? `Site == ${subject}` : layer === 'machine' ? `Name == ${subject}` : []
+  const folders = dir.split('/')
+  const layers = folders.map((folder) => LAYERS.find((layer) => layer === folder.toLowerCase().replace(/s$/, '')))
+  const conditions = layers.map((layer, index) => {
+    const subject = JSON.stringify(folders[index + 1] ?? name)
+    return layer === 'site' ? `Site == ${subject}` : layer === 'machine' ? `Name == ${subject}` : undefined
   })
-  const layer = layers.findLast(Boolean)
-  return { ...(layer && { layer }), ...(layer !== 'role' && conditions[0] && { where: conditions.join(' && ') }) }
+  const folder = conditions.slice(0, -1).filter((condition) => condition !== undefined)
+  return { layer: layers.findLast(Boolean), folder, name: conditions.at(-1) }
 }
