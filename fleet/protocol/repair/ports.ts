@@ -2,7 +2,7 @@ import { shape, type PeerId, type ShapeOf } from '../../../overlay/index.ts'
 import type { RepairRecord, RepairReply, RepairSnapshot } from './permits.ts'
 
 export const EVENTS_COUNT_MAX = 100
-export const DETAIL_CHARS_MAX = 512
+export const EVENT_CHARS_MAX = 512
 
 export type LocalTrigger =
   | { readonly type: 'condition'; readonly when: string; readonly clear?: string | undefined }
@@ -40,7 +40,7 @@ export interface Observation {
 
 export type Attempt = { readonly type: 'queued' | 'running' } | { readonly type: 'ended'; readonly result: string }
 
-const text = shape.text(DETAIL_CHARS_MAX)
+const text = shape.text(EVENT_CHARS_MAX)
 
 /** One rule's response to one failure. It lasts until the failure and the cooldown are both over. */
 const incidentShape = shape.record({

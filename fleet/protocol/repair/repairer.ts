@@ -11,7 +11,7 @@ import { observeEscalations } from './escalation.ts'
 import { PermitClient } from './permit-client.ts'
 import type { Claim, Permit, RepairRecord } from './permits.ts'
 import {
-  DETAIL_CHARS_MAX,
+  EVENT_CHARS_MAX,
   EVENTS_COUNT_MAX,
   type Incident,
   type Observation,
@@ -204,12 +204,9 @@ export class Repairer {
     const open = rule.isDryRun
       ? undefined
       : { handle: this.#ports.newHandle(), action: rule.action, isIntrusive: rule.isIntrusive }
-    this.#put({ ...incident, attemptsCount, open })
-    this.#record(
-      { ...incident, open },
-      'started',
-      `${rule.action}, attempt ${attemptsCount} of ${rule.attemptsMax} (${detail})`,
-    )
+    const started = { ...incident, attemptsCount, ...(open && { open }) }
+    this.#put(started)
+    this.#record(started, 'started', `${rule.action}, attempt ${attemptsCount} of ${rule.attemptsMax} (${detail})`)
   }
 
   /** Saves the decisions, carries them out, and collects the results of actions. */
@@ -221,11 +218,12 @@ export class Repairer {
     for (const rule of this.#ports.drains()) if (!drains.includes(rule)) await this.#ports.setDrain(rule, false)
     this.#drains = drains
     for (const incident of incidents) {
-      const { open, rule } = incident
+      const { open, ...idle } = incident
+      const { rule } = incident
       if (!open) continue
       const attempt = await this.#ports.attempt(open.handle, rule, open.action)
       if (attempt.type === 'ended') {
-        this.#put({ ...incident, open: undefined, actedAtMs: this.#wallMs })
+        this.#put({ ...idle, actedAtMs: this.#wallMs })
         this.#record(incident, 'ended', `${open.action} ${attempt.result}`)
       } else if (attempt.type === 'queued') {
         const isOver = this.#watches.get(rule)?.verdict === 'clear'
@@ -305,7 +303,14 @@ export class Repairer {
   }
 
   #record({ rule, isDryRun, open }: Incident, type: RepairEvent['type'], detail: string): void {
-    const event = { atMs: this.#wallMs, rule, type, isDryRun, detail: shorten(detail), handle: open?.handle }
+    const event = {
+      atMs: this.#wallMs,
+      rule,
+      type,
+      isDryRun,
+      detail: shorten(detail),
+      ...(open && { handle: open.handle }),
+    }
     this.events = [...this.events, event].slice(-EVENTS_COUNT_MAX)
     this.#isUnsaved = true
     this.#ports.onEvent(event)
@@ -329,5 +334,5 @@ export class Repairer {
 }
 
 function shorten(detail: string): string {
-  return detail.slice(0, DETAIL_CHARS_MAX).toWellFormed()
+  return detail.slice(0, EVENT_CHARS_MAX).toWellFormed()
 }
