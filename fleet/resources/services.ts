@@ -15,21 +15,15 @@ export async function planStops(context: Context): Promise<Change[]> {
   for (const [name, { entry, wasRunning }] of state.services) {
     const next = wanted.get(name)
     if (next && next.start === entry.start && (next.scope === 'user') === (entry.scope === 'user')) continue
+    if (!next && wasRunning) continue
     const control = new ServiceControl(context, name, entry)
-    const isOurs = next !== undefined || !wasRunning
-    const mustStop = isOurs && (await control.isRunning())
+    const mustStop = await control.isRunning()
     changes.push({
       drift: mustStop ? [driftOf(name, 'stopped', 'running')] : [],
-      async apply() {
-        try {
+      apply: () => forgetAfter(context, name, async () => {
           if (mustStop) await control.stop()
-          if (isOurs && !next && entry.enabled && (await control.isEnabled())) await control.setEnabled(false)
-        } finally {
-          // An old stop command that is broken must not block every later rollout.
-          if (!context.signal.aborted) state.services.delete(name)
-          await state.save()
-        }
-      },
+          if (!next && entry.enabled && (await control.isEnabled())) await control.setEnabled(false)
+}),
     })
   }
   return changes
@@ -39,7 +33,30 @@ export async function planServices(context: Context): Promise<Change[]> {
   const changes: Change[] = []
   for (const [name, entry] of Object.entries(context.profile.services ?? {}))
     changes.push(...(await planService(context, name, entry)))
+  for (const [name, { entry, wasRunning }] of context.state.services)
+    if (wasRunning && !Object.hasOwn(context.profile.services ?? {}, name)) changes.push(await planRelease(context, name, entry))
   return changes
+}
+
+/** A service that ran before the profile named it keeps running, and must pick up its restored files. */
+async function planRelease(context: Context, name: string, entry: ServiceEntry): Promise<Change> {
+  const control = new ServiceControl(context, name, entry)
+  const changed = entry.watch?.find((watched) => context.state.changed.has(watched))
+  const mustRestart = changed !== undefined && (await control.isRunning())
+  return {
+    drift: mustRestart ? [driftOf(name, 'restarted', `older than ${changed}`)] : [],
+    apply: () => forgetAfter(context, name, async () => void (mustRestart && (await control.restart(true)))),
+  }
+}
+
+/** Forgets a service even if `work` fails, because a broken old command must not block every later rollout. */
+async function forgetAfter({ state, signal }: Context, name: string, work: () => Promise<void>): Promise<void> {
+  try {
+    await work()
+  } finally {
+    if (!signal.aborted) state.services.delete(name)
+    await state.save()
+  }
 }
 
 /** Plans to start the services that no init system knows about, if the machine has booted since they were started. */

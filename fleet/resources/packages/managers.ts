@@ -9,8 +9,10 @@ export interface PackageManager {
   installed(context: Context, names: readonly string[]): Promise<Map<string, string>>
   /** Returns the name and the version of a package file, separated by a space. */
   identify(context: Context, file: string): Promise<string>
+  /** Updates the lists of available packages, unless `install` does that. */
+  refresh?(context: Context): Promise<void>
   /** Returns the argument that asks `install` for one version. */
-  pin(name: string, version: string): string
+  pin(context: Context, name: string, version: string): string | Promise<string>
   /** Installs names, pinned versions and files in one transaction, with their dependencies. */
   install(context: Context, targets: readonly string[]): Promise<void>
   /** Installs files over packages of the same version. */
@@ -46,11 +48,18 @@ const apt: PackageManager = {
     return versionsIn(broken.replaceAll(/^triggers-\w+/gm, 'installed'))
   },
   identify: (context, file) => run(context, ['dpkg-deb', '--show', '--showformat=${Package} ${Version}', file]),
-  pin: (name, version) => `${name}=${version}`,
-  async install(context, targets) {
+  async pin(context, name, version) {
+    // apt itself needs the epoch and the revision. The newest version is listed first.
+    const listing = await run(context, ['apt-cache', 'madison', name])
+    const available = listing.split('\n').flatMap((line) => line.split('|')[1]?.trim() ?? [])
+    return `${name}=${available.find((one) => matchesVersion(one, version)) ?? version}`
+  },
+  async refresh(context) {
     // One broken repository must not block packages from the others.
     const update = await attempt(context, ['apt-get', 'update', '-q'], CHANGING)
     if (!update.isSuccess) context.print?.(`apt-get update ${update.ending}: ${update.stderr.trim()}`)
+  },
+  async install(context, targets) {
     const install = [...APT_INSTALL, ...targets]
     const outcome = await attempt(context, install, CHANGING)
     if (!outcome.stderr.includes('dpkg was interrupted')) return void requireSuccess(context, 'apt-get', outcome)
@@ -72,7 +81,7 @@ const dnf: PackageManager = {
     return versionsIn(outcome.stdout)
   },
   identify: (context, file) => run(context, ['rpm', '--query', '--queryformat', RPM_FIELDS, '--package', file]),
-  pin: (name, version) => `${name}-${version}`,
+  pin: (_context, name, version) => `${name}-${version}`,
   install: async (context, targets) =>
     void (await run(context, ['dnf', '-y', '--refresh', 'install', ...targets], CHANGING)),
   reinstall: async (context, files) => void (await run(context, ['dnf', '-y', 'reinstall', ...files], CHANGING)),
@@ -86,6 +95,12 @@ export function findManager(context: Context): PackageManager {
   if (findProgram(context, 'apt-get')) return apt
   if (findProgram(context, 'dnf')) return dnf
   throw failure('this machine has neither apt nor dnf; use archives or conda environments')
+}
+
+/** A wanted version may leave out the epoch and the revision, or end in `*`. */
+export function matchesVersion(actual: string, wanted = '*'): boolean {
+  const prefix = wanted.endsWith('*') ? wanted.slice(0, -1) : `${wanted}-`
+  return [actual, actual.replace(/^\d+:/, '')].some((version) => `${version}-`.startsWith(prefix))
 }
 
 function versionsIn(output: string): Map<string, string> {

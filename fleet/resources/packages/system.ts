@@ -1,7 +1,7 @@
 import { formatOf, type PackageEntry } from '../schema/index.ts'
 import { fetchSource, shortHash, sourceOf } from '../sources.ts'
 import { failure, type Change, type Context, type Drift } from '../types.ts'
-import { findManager, HALF_INSTALLED } from './managers.ts'
+import { findManager, HALF_INSTALLED, matchesVersion } from './managers.ts'
 
 type Packages = readonly (readonly [name: string, entry: PackageEntry])[]
 
@@ -41,30 +41,25 @@ function isSatisfied({ state }: Context, name: string, entry: PackageEntry, actu
   if (entry.state === 'absent') return actual === undefined
   if (actual === undefined || actual === HALF_INSTALLED) return false
   const [source, record] = [sourceOf(entry), state.packageFiles.get(name)]
-  return source ? record?.sha256 === source.sha256 && record.version === actual : matches(actual, entry.version)
-}
-
-function matches(actual: string, wanted = '*'): boolean {
-  return wanted.endsWith('*')
-    ? actual.startsWith(wanted.slice(0, -1))
-    : actual === wanted || actual.startsWith(`${wanted}-`)
+  return source ? record?.sha256 === source.sha256 && record.version === actual : matchesVersion(actual, entry.version)
 }
 
 async function install(context: Context, packages: Packages, installed: ReadonlyMap<string, string>): Promise<void> {
   const manager = findManager(context)
   const { packageFiles, save } = context.state
+  await manager.refresh?.(context)
   const targets: string[] = []
   const rebuilt = new Map<string, () => void>()
   for (const [name, entry] of packages) {
     const source = sourceOf(entry)
     if (!source) {
-      targets.push(entry.version ? manager.pin(name, entry.version) : name)
+      targets.push(entry.version ? await manager.pin(context, name, entry.version) : name)
       continue
     }
     if (formatOf(source.from) !== manager.format) throw failure(`${name}: this machine needs a .${manager.format} file`)
     const file = await fetchSource(context, source)
     const [actualName, version = ''] = (await manager.identify(context, file)).split(' ')
-    if (actualName !== name || !matches(version, entry.version))
+    if (actualName !== name || !matchesVersion(version, entry.version))
       throw failure(`the file for ${name} ${entry.version ?? ''}`.trim() + ` contains ${actualName} ${version}`)
     const record = (): void => void packageFiles.set(name, { sha256: source.sha256, version })
     // Only the record tells two builds of one version apart, so it is written afterwards. roost's own package may
