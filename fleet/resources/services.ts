@@ -20,10 +20,11 @@ export async function planStops(context: Context): Promise<Change[]> {
     const mustStop = await control.isRunning()
     changes.push({
       drift: mustStop ? [driftOf(name, 'stopped', 'running')] : [],
-      apply: () => forgetAfter(context, name, async () => {
+      apply: () =>
+        forgetAfter(context, name, async () => {
           if (mustStop) await control.stop()
           if (!next && entry.enabled && (await control.isEnabled())) await control.setEnabled(false)
-}),
+        }),
     })
   }
   return changes
@@ -34,7 +35,8 @@ export async function planServices(context: Context): Promise<Change[]> {
   for (const [name, entry] of Object.entries(context.profile.services ?? {}))
     changes.push(...(await planService(context, name, entry)))
   for (const [name, { entry, wasRunning }] of context.state.services)
-    if (wasRunning && !Object.hasOwn(context.profile.services ?? {}, name)) changes.push(await planRelease(context, name, entry))
+    if (wasRunning && !Object.hasOwn(context.profile.services ?? {}, name))
+      changes.push(await planRelease(context, name, entry))
   return changes
 }
 

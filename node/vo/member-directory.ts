@@ -26,7 +26,7 @@ export class MemberDirectory implements Members {
   }
 
   ownersOf(node: PeerId): string[] {
-    return [...(this.#roster.view.nodes.get(node)?.owners ?? [])]
+    return [...(this.#roster.view.nodes.get(node)?.owners ?? [])].filter((owner) => owner !== undefined)
   }
 
   sponsorOf(node: PeerId): string | undefined {

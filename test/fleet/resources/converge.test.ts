@@ -8,7 +8,10 @@ import { describeProcess } from '../../../node/client/index.ts'
 import { archiveOf, Home, prints, sourceAt } from './support.ts'
 
 const SERVICE = { start: 'touch up; cat conf >>starts', stop: 'rm up', status: 'test -e up', watch: ['~/conf'] }
-const serving = (content: string, service = {}): object => ({ files: { '~/conf': { content } }, services: { web: { ...SERVICE, ...service } } })
+const serving = (content: string, service = {}): object => ({
+  files: { '~/conf': { content } },
+  services: { web: { ...SERVICE, ...service } },
+})
 
 test.each([
   [{ packages: { '-oAPT::x': 'present' } }, 'packages.-oAPT::x'],
@@ -53,7 +56,9 @@ describe('files', () => {
     const home = new Home()
     home.sh('mkdir data dir; ln -s data alias')
     await expect(home.apply({ files: { '~/dir': 'absent' } })).rejects.toThrow('neither a regular file nor a link')
-    await expect(home.apply({ files: { '~/alias/new/x': { content: '' } } })).rejects.toThrow("only the machine's owner")
+    await expect(home.apply({ files: { '~/alias/new/x': { content: '' } } })).rejects.toThrow(
+      "only the machine's owner",
+    )
     expect(await home.drift({ files: { '~/dir': 'absent' }, labels: { Rack: 1 } })).toHaveLength(2)
   })
 
@@ -76,7 +81,9 @@ describe('services', () => {
     const home = new Home()
     for (const content of ['a', 'a', 'b']) await home.apply(serving(content))
     const crash = new AbortController()
-    await expect(home.apply(serving('c'), { signal: crash.signal, audit: () => crash.abort() })).rejects.toThrow('aborted')
+    await expect(home.apply(serving('c'), { signal: crash.signal, audit: () => crash.abort() })).rejects.toThrow(
+      'aborted',
+    )
     expect(await home.drift(serving('c'))).toEqual(['web: older than ~/conf'])
     await home.apply(serving('c'))
     expect(home.sh('cat starts')).toBe('abc')
@@ -103,9 +110,13 @@ describe('services', () => {
 
   test('fail with the output of their command, and are killed on cancellation', async () => {
     const home = new Home()
-    await expect(home.apply(serving('a', { start: 'echo port in use; exit 3' }))).rejects.toThrow('web exited with 3: port in use')
+    await expect(home.apply(serving('a', { start: 'echo port in use; exit 3' }))).rejects.toThrow(
+      'web exited with 3: port in use',
+    )
     const cancel = new AbortController()
-    const applying = home.apply(serving('a', { start: 'sleep 600 & echo $! >new; mv new pid; wait' }), { signal: cancel.signal })
+    const applying = home.apply(serving('a', { start: 'sleep 600 & echo $! >new; mv new pid; wait' }), {
+      signal: cancel.signal,
+    })
     await expect.poll(() => existsSync(home.at('pid')), { timeout: 30_000 }).toBe(true)
     cancel.abort()
     await expect(applying).rejects.toThrow('aborted')
@@ -144,7 +155,9 @@ describe('archives', () => {
   test('replace roost only with a version that runs and can be managed', async () => {
     const home = new Home()
     home.sh('mkdir -p lib/roost; echo old >lib/roost/roost')
-    const upgrade = (text: string): object => ({ packages: { roost: archiveOf(home.path, { 'roost-2/lib/roost/roost': text }) } })
+    const upgrade = (text: string): object => ({
+      packages: { roost: archiveOf(home.path, { 'roost-2/lib/roost/roost': text }) },
+    })
     await expect(home.apply(upgrade('#!/bin/false'))).rejects.toThrow('the new roost exited with 1')
     await expect(home.apply(upgrade(prints('0.0.1')))).rejects.toThrow('no working fleet plugin')
     await home.apply(upgrade(prints('new "$@"')))

@@ -29,7 +29,10 @@ describe.skipIf(whyUnavailable(['bwrap']))('a machine without an owner', () => {
     await worker.up('--join', ticket)
     await worker.json('fleet', 'enroll', '--yes')
     await matches('Enrolled && Role == "gpu"')
-    expect(await admin.run('fleet', 'verify')).toMatchObject({ status: 1, stdout: 'worker: not reached by a rollout yet\n' })
+    expect(await admin.run('fleet', 'verify')).toMatchObject({
+      status: 1,
+      stdout: 'worker: not reached by a rollout yet\n',
+    })
   })
 
   test('installs from a volume, restarts with its settings, and gives the package to isolated jobs', async () => {

@@ -63,18 +63,23 @@ test.skipIf(whyUnavailable(['apt-get']))('a .deb is installed by its hash, even 
   expect(home.sh('root/opt/libdemo; root/opt/demo')).toBe('1\nrebuilt')
 })
 
-test.skipIf(whyUnavailable(['micromamba']))('a conda environment is built, and kept if the next build fails', async () => {
-  const home = new Home()
-  const index = { name: 'demo', version: '1.0', build: '0', build_number: 0, depends: [], subdir: 'noarch' }
-  const files = { 'bin/demo': prints('$GREETING'), 'etc/conda/activate.d/demo.sh': 'export GREETING=hello' }
-  const info = { 'info/index.json': JSON.stringify(index), 'info/files': Object.keys(files).join('\n') }
-  const { from, sha256 } = archiveOf(home.path, { ...files, ...info }, 'tar.bz2')
-  const packages = { 'demo-1.0-0.tar.bz2': { ...index, sha256, size: statSync(from).size } }
-  const channel = treeOf(home.path, { 'noarch/repodata.json': JSON.stringify({ packages }) })
-  renameSync(from, `${channel}/noarch/demo-1.0-0.tar.bz2`)
-  const profileOf = (spec: string): object => ({ packages: { ml: { conda: [spec], channels: [`file://${channel}`] } } })
-  await home.apply(profileOf('demo=1'))
-  await expect(home.apply(profileOf('demo=2'))).rejects.toThrow('micromamba exited')
-  expect([home.sh('. packages/ml/activate; demo'), home.managed.software]).toEqual(['hello', ['ml']])
-  expect(await home.apply(profileOf('demo=1'))).toEqual([])
-})
+test.skipIf(whyUnavailable(['micromamba']))(
+  'a conda environment is built, and kept if the next build fails',
+  async () => {
+    const home = new Home()
+    const index = { name: 'demo', version: '1.0', build: '0', build_number: 0, depends: [], subdir: 'noarch' }
+    const files = { 'bin/demo': prints('$GREETING'), 'etc/conda/activate.d/demo.sh': 'export GREETING=hello' }
+    const info = { 'info/index.json': JSON.stringify(index), 'info/files': Object.keys(files).join('\n') }
+    const { from, sha256 } = archiveOf(home.path, { ...files, ...info }, 'tar.bz2')
+    const packages = { 'demo-1.0-0.tar.bz2': { ...index, sha256, size: statSync(from).size } }
+    const channel = treeOf(home.path, { 'noarch/repodata.json': JSON.stringify({ packages }) })
+    renameSync(from, `${channel}/noarch/demo-1.0-0.tar.bz2`)
+    const profileOf = (spec: string): object => ({
+      packages: { ml: { conda: [spec], channels: [`file://${channel}`] } },
+    })
+    await home.apply(profileOf('demo=1'))
+    await expect(home.apply(profileOf('demo=2'))).rejects.toThrow('micromamba exited')
+    expect([home.sh('. packages/ml/activate; demo'), home.managed.software]).toEqual(['hello', ['ml']])
+    expect(await home.apply(profileOf('demo=1'))).toEqual([])
+  },
+)

@@ -4,7 +4,13 @@ import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'nod
 import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
 import { expect, onTestFinished } from 'vitest'
-import { applyProfile, checkProfile, type Machine, type RunOptions, type Source } from '../../../fleet/resources/index.ts'
+import {
+  applyProfile,
+  checkProfile,
+  type Machine,
+  type RunOptions,
+  type Source,
+} from '../../../fleet/resources/index.ts'
 import type { ManagedConfiguration } from '../../../overlay/contract/index.ts'
 
 /** A home directory to which profiles are applied, without a daemon. It lasts for one test. */
@@ -42,7 +48,12 @@ export class Home {
   }
 
   sh(script: string): string {
-    return execFileSync('sh', ['-ec', script], { cwd: this.path, env: this.machine.env, encoding: 'utf8', stdio: 'pipe' }).trim()
+    return execFileSync('sh', ['-ec', script], {
+      cwd: this.path,
+      env: this.machine.env,
+      encoding: 'utf8',
+      stdio: 'pipe',
+    }).trim()
   }
 
   /** Returns the lines that it printed. */
