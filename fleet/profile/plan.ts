@@ -1,6 +1,6 @@
 import { isDeepStrictEqual } from 'node:util'
 import { suggestExpression, type Attributes, type PeerId } from '../../overlay/index.ts'
-import { compileProfiles } from './compile.ts'
+import { compileProfiles, type Compiled } from './compile.ts'
 import { mergeProfiles, type Winner } from './merge.ts'
 import { pathText } from './paths.ts'
 import { problemText } from './problems.ts'
@@ -38,9 +38,11 @@ export interface Plan {
   readonly warnings: readonly Problem[]
 }
 
+type Result = Omit<Compiled, 'profile'> & { readonly machine: Machine }
+
 /** Works out what a set of profiles would change on each machine. */
 export function planProfiles(profiles: readonly Profile[], machines: readonly Machine[]): Plan {
-  const results = machines.map((machine) => ({
+  const results = machines.map((machine): Result => ({
     machine,
     ...(machine.attributes ? compileProfiles(profiles, machine.attributes) : { sources: [], problems: [] }),
   }))
@@ -70,7 +72,7 @@ export function namesText(machines: readonly { readonly name: string }[]): strin
 }
 
 /** Reports each problem once, with the machines that have it. */
-function groupProblems(results: readonly { machine: Machine; problems: readonly Problem[] }[]): Problem[] {
+function groupProblems(results: readonly Result[]): Problem[] {
   const all = results.flatMap(({ machine, problems }) => problems.map((one) => ({ ...one, name: machine.name })))
   return [...Map.groupBy(all, problemText).values()].flatMap((group) =>
     group

@@ -27,6 +27,7 @@ export function parseProfiles(texts: Readonly<Record<string, string>>): ParsedPr
   const findings: Findings = { problems: [], warnings: [] }
   const { problems, warnings } = findings
   const profiles = Object.entries(texts).flatMap(([file, text]) => {
+    if (text.trim() === '') warnings.push({ file, line: 1, message: 'the file is empty' })
     try {
       return readLeaves(text).flatMap((leaves) => readDocument(file, leaves, findings) ?? [])
     } catch (error) {

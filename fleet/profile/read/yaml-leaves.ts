@@ -33,6 +33,15 @@ const SYNTAX_PROBLEMS: Partial<Record<YAMLError['code'], string>> = {
   RESOURCE_EXHAUSTION: NESTED_TOO_DEEPLY,
 }
 
+const STRAY_TEXTS = [
+  [/^<{7} /m, 'this is an unresolved merge conflict'],
+  [/^```/m, 'remove this Markdown code fence'],
+] as const
+
+/** Text copied from a web page may have a no-break space, which does not end a key. */
+const GLUED_KEY = /^ *[^\s#]+:\u00a0/m
+const GLUED_KEY_PROBLEM = 'the colon is followed by a no-break space; replace it with an ordinary one'
+
 /** Returns the leaves of each document in a file. Throws `PROFILE_INVALID` with a line. */
 export function readLeaves(saved: string): Leaf[][] {
   const text = saved.replaceAll(/\r\n?/g, '\n')
@@ -63,6 +72,7 @@ export function readLeaves(saved: string): Leaf[][] {
     if (isMap(node)) return Object.fromEntries([...entriesOf(node)].map(([name, { value }]) => [name, valueOf(value)]))
     if (!isScalar(node)) return null
     const { value, source = '', tag } = node
+    if (node.type === 'PLAIN' && GLUED_KEY.test(source)) throw errorAt(node, GLUED_KEY_PROBLEM)
     if (tag === '!') throw errorAt(node, TAG_PROBLEM)
     if (/[\0\ufffd]/.test(source)) throw errorAt(node, 'this text is not valid UTF-8; save the file as UTF-8')
     // A number that would be written back differently, such as 1.10 or 0644, stays text.
@@ -91,9 +101,9 @@ export function readLeaves(saved: string): Leaf[][] {
   }
 
   const documents = parseAllDocuments(text, { ...OPTIONS, lineCounter })
-  const marker = text.search(/^<{7} /m)
-  if (marker >= 0) throw errorAt(marker, 'this is an unresolved merge conflict')
+  for (const [pattern, message] of STRAY_TEXTS) if (pattern.test(text)) throw errorAt(text.search(pattern), message)
   const [fault] = documents.flatMap(({ errors, warnings }) => [...errors, ...warnings])
+  if (fault && GLUED_KEY.test(text)) throw errorAt(text.search(GLUED_KEY), GLUED_KEY_PROBLEM)
   if (fault) throw errorAt(fault.pos[0], SYNTAX_PROBLEMS[fault.code] ?? fault.message.replace(/\n.*/s, ''))
   resolveTrees(documents, errorAt)
   return documents.map(({ contents }) => {

@@ -75,6 +75,9 @@ test.each([
   ['values:\n  a: &a [*a]', 2, 'contains it'],
   ['values:\n<<<<<<< HEAD\n  a: 1\n=======\n  a: 2\n>>>>>>> b', 2, 'merge conflict'],
   ['labels:\n  rack: 1\n  Rack: 2', 3, 'different case'],
+  ['values:\n  a:\n    b:\u00a01', 3, 'no-break space'],
+  ['values:\n  a:\u00a01\n  b: 1', 2, 'no-break space'],
+  ['```yaml\nvalues: {}\n```', 1, 'code fence'],
   ['- hosts: all', 1, '.roostignore'],
   ['layer: rol', 1, 'did you mean `role`'],
   ['layer: role', 1, 'needs a condition'],
@@ -100,6 +103,7 @@ test('reads a git checkout, and takes layers and conditions from its folders', a
     '.github/ci.yml': 'on: push',
     '.roostignore': 'vendor/\r\n',
     'vendor/other.yaml': '- 1',
+    'c.yaml': '',
     'a.yaml~': '[',
     'b.yaml.txt': text,
     'all.YML': `\ufeff${text}`,
@@ -115,7 +119,7 @@ test('reads a git checkout, and takes layers and conditions from its folders', a
     ['site', 'Site == "lyon"', 'café'],
     ['role', 'Site == "lyon" && (Gpus > 0)', 'café'],
   ])
-  expect(warnings).toMatchObject([{ file: 'b.yaml.txt' }])
+  expect(warnings).toMatchObject([{ file: 'b.yaml.txt' }, { file: 'c.yaml', message: 'the file is empty' }])
 })
 
 test('refuses an empty directory, a single file, a broken link and text in another encoding', async () => {
