@@ -49,10 +49,16 @@ export class Round {
       if (rollout.progress.mode !== 'running' || rollout.unfinished().length === 0) continue
       await this.#approve(rollout)
       await this.#grant(rollout)
-      const rest = rollout.unfinished().map(({ id }) => id)
-      if (rollout.isDeployment && rest.length > 0 && rest.every((node) => this.silent.has(node) && isLost(node)))
-        await this.#client.execute({ type: 'miss', rollout: rollout.order.id, nodes: rest.slice(0, BATCH_COUNT_MAX) })
+      if (rollout.isDeployment) await this.#giveUp(rollout, isLost)
     }
+  }
+
+  /** Lets a rollout complete if all that is left are lost machines that it has not touched. */
+  async #giveUp(rollout: Rollout, isLost: (node: PeerId) => boolean): Promise<void> {
+    const rest = rollout.unfinished()
+    const nodes = rest.slice(0, BATCH_COUNT_MAX).map(({ id }) => id)
+    if (rest.length > 0 && rest.every(({ id, state }) => state === 'pending' && this.silent.has(id) && isLost(id)))
+      await this.#client.execute({ type: 'miss', rollout: rollout.order.id, nodes })
   }
 
   async #poll(slot: Slot): Promise<void> {
