@@ -39,10 +39,10 @@ export class FleetState {
 
   holders(): Row<'holders'>[] {
     const holders = new Map<PeerId, Row<'holders'>['phase']>(this.repairs.drained().map((node) => [node, 'draining']))
-    for (const node of this.repairs.down()) holders.set(node, 'parked')
+    for (const node of this.repairs.down()) holders.set(node, 'updating')
     for (const { node, phase, rollout } of this.slots.values()) {
       const isSkipped = this.rollout(rollout).targets.get(node)?.state === 'skipped'
-      if (phase === 'updating') holders.set(node, isSkipped ? 'parked' : phase)
+      if (phase === 'updating') holders.set(node, isSkipped ? 'abandoned' : phase)
       else if (!holders.has(node)) holders.set(node, phase)
     }
     return Array.from(holders, ([node, phase]) => ({ node, phase }))

@@ -82,8 +82,8 @@ export const TABLES = {
   /** The profile rollouts that late machines follow, with the caller's state in each. */
   deployments: record({ signed, isStalled: boolean, state: optional(oneOf(...TARGET_STATES)) }),
   repairs: repairRow,
-  /** The machines that are out of service. `parked` may be down indefinitely: under repair, or skipped in mid-change. */
-  holders: record({ node, phase: oneOf('draining', 'updating', 'parked') }),
+  /** The machines that are out of service. `abandoned` was skipped in mid-change, and may be down for good. */
+  holders: record({ node, phase: oneOf('draining', 'updating', 'abandoned') }),
 }
 export type Table = keyof typeof TABLES
 export type Row<Name extends Table> = ShapeOf<(typeof TABLES)[Name]>

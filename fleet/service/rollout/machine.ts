@@ -28,7 +28,7 @@ export async function localMachine(fleet: Fleet): Promise<Machine> {
       const submission = await submissionOf(fleet, handle, order, by)
       const refusal = agent.refusalOf(submission)
       if (refusal) throw refusal
-      return submission.drains === true
+      return submission.drains === true && !(await changesNothing(fleet, order))
     },
     drain: (handle, { id }) => agent.drain(handle, `rollout ${id}`),
     undrain: (handle) => agent.undrain(handle),
@@ -56,6 +56,16 @@ export function readSteps({ host }: Fleet): Steps {
   } catch (cause) {
     throw new RoostError('STORE_FAILED', `${path} is damaged; delete it to take part in rollouts again`, { cause })
   }
+}
+
+/** Returns whether an order would only record a new version number here, which is not worth a drain. */
+async function changesNothing(fleet: Fleet, { change, check }: Order): Promise<boolean> {
+  if (change.type !== 'profile' || check !== undefined) return false
+  const [profiles, resources] = [await fleet.part('profiles'), await fleet.part('resources')]
+  const { profile } = await profiles.resolve(change.version, fleet.signal)
+  if (JSON.stringify(profile) !== JSON.stringify(profiles.current()?.profile)) return false
+  const drift = await resources.check(profile, AbortSignal.timeout(MEASURE_MS)).catch(() => undefined)
+  return drift?.length === 0
 }
 
 async function submissionOf(fleet: Fleet, handle: string, order: Order, by: PeerId): Promise<Submission> {

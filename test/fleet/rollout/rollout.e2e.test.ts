@@ -19,6 +19,15 @@ const status = async (): Promise<string> => (await rollout('status')).stdout
 const hasMotd = (machine: FleetMachine): boolean => existsSync(join(machine.home, 'motd'))
 const isDrained = async (machine: FleetMachine) => (await machine.json('fleet', 'status')).drains.length > 0
 
+/** Starts a job on n2 that runs until a file exists in that machine's home. */
+async function startJob(file: string): Promise<{ id: string }> {
+  const path = join(n2.home, file)
+  const script = `touch ${path}.started; until test -e ${path}; do sleep 0.2; done`
+  const job = await n2.json('submit', '--where', 'Name == "n2"', '--', 'sh', '-c', script)
+  await expect.poll(() => existsSync(`${path}.started`), LONG).toBe(true)
+  return job
+}
+
 test('mistakes are explained, and start nothing', async () => {
   expect((await rollout()).stderr).toContain('no profiles are stored')
   await n1.json('fleet', 'apply', n1.directoryOf({ 'grid.yaml': PROFILE }))
@@ -31,9 +40,7 @@ test('mistakes are explained, and start nothing', async () => {
 })
 
 test('a rollout waits for a job, can be paused, and carries on when the machine that started it dies', async () => {
-  const script = `touch ${n2.home}/started; until test -e ${n2.home}/go; do sleep 0.2; done`
-  const job = await n2.json('submit', '--where', 'Name == "n2"', '--', 'sh', '-c', script)
-  await expect.poll(() => existsSync(join(n2.home, 'started')), LONG).toBe(true)
+  const job = await startJob('go')
   await n1.json('fleet', 'rollout', '--min-available', '1', '--check', 'has-motd', '--detach')
   await expect.poll(status, LONG).toContain('n2: draining (1 job is still running)')
   await n1.json('fleet', 'rollout', 'pause')
@@ -56,10 +63,16 @@ test('a machine that enrolls later catches up', async () => {
   expect(hasMotd(n1)).toBe(true)
 })
 
+test('a machine with nothing to change does not wait for its jobs', async () => {
+  await startJob('again')
+  expect((await rollout('--where', 'Name == "n2"')).status).toBe(0)
+  writeFileSync(join(n2.home, 'again'), '')
+})
+
 test('a failure stops a rollout, which can retry or skip the machine', async () => {
   const failed = await rollout('--action', 'count')
   expect(failed.status).toBe(1)
-  expect(failed.stderr).toContain('rollout 2 failed: 0 of 3 done, 2 pending, 1 failed')
+  expect(failed.stderr).toContain('rollout 3 failed: 0 of 3 done, 2 pending, 1 failed')
   const [, advice = ''] = /`roost (fleet actions .*?)`/.exec(failed.stderr) ?? []
   expect((await n1.run(...advice.split(' '))).stdout).toContain('no luck')
   expect(await isDrained(n1)).toBe(true)
@@ -67,7 +80,7 @@ test('a failure stops a rollout, which can retry or skip the machine', async () 
   for (const { home } of [n1, n3]) writeFileSync(join(home, 'fixed'), '')
   expect((await rollout('resume')).stderr).toContain('n2: failed')
   await n1.json('fleet', 'rollout', 'skip', 'n2')
-  expect(await rollout('resume')).toMatchObject({ status: 0, stdout: 'rollout 2 completed: 2 of 3 done, 1 skipped\n' })
+  expect(await rollout('resume')).toMatchObject({ status: 0, stdout: 'rollout 3 completed: 2 of 3 done, 1 skipped\n' })
   expect([n1, n2, n3].map(({ home }) => readFileSync(join(home, 'runs')).length)).toEqual([2, 1, 1])
   expect(await Promise.all([n1, n2, n3].map(isDrained))).toEqual([false, true, false])
 })
