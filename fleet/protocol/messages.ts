@@ -4,10 +4,10 @@ import { BATCH_COUNT_MAX, DETAIL_CHARS_MAX, PAGE_WEIGHT_MAX, TARGETS_COUNT_MAX }
 import { signedShape as signed } from './orders.ts'
 import { repairRecordShape, type RepairSnapshot } from './repair/index.ts'
 
-const { boolean, list, oneOf, optional, peerId: node, record, union } = shape
+const node = shape.peerId
 const count = shape.integer()
 const name = shape.text(256)
-const detail = optional(shape.text(DETAIL_CHARS_MAX))
+const detail = shape.optional(shape.text(DETAIL_CHARS_MAX))
 export const chunkShape = shape.bytes(PAGE_WEIGHT_MAX)
 
 /**
@@ -28,19 +28,19 @@ export const TARGET_STATES = [
 export const ROLLOUT_STATES = ['running', 'paused', 'failed', 'cancelled', 'completed'] as const
 
 /** A machine that a rollout has selected. */
-export const targetShape = record({ id: node, name, state: oneOf(...TARGET_STATES), detail })
+export const targetShape = shape.record({ id: node, name, state: shape.oneOf(...TARGET_STATES), detail })
 /** The right to be out of service. Only in the phase `updating` may the machine go down. */
-export const slotShape = record({ node, number: count, rollout: count, phase: oneOf('draining', 'updating') })
+export const slotShape = shape.record({ node, number: count, rollout: count, phase: shape.oneOf('draining', 'updating') })
 /** How a machine has ended its turn. After `withdrawn` it is unchanged, and gets another turn. */
-export const outcomeShape = record({ state: oneOf('done', 'failed', 'declined', 'withdrawn'), detail })
-const progressShape = record({
-  mode: oneOf('running', 'paused', 'failed', 'cancelled'),
+export const outcomeShape = shape.record({ state: shape.oneOf('done', 'failed', 'declined', 'withdrawn'), detail })
+const progressShape = shape.record({
+  mode: shape.oneOf('running', 'paused', 'failed', 'cancelled'),
   /** Stays set while late machines catch up. */
-  hasCompleted: boolean,
+  hasCompleted: shape.boolean,
   sequence: count,
-  allowsOutage: boolean,
+  allowsOutage: shape.boolean,
   /** The latest request to resume, which lets machines repeat a failed step. */
-  resume: optional(signed),
+  resume: shape.optional(signed),
 })
 const repairRow: Shape<RepairSnapshot[number]> = (value, path) => ({
   ...repairRecordShape(value, path),
@@ -48,68 +48,68 @@ const repairRow: Shape<RepairSnapshot[number]> = (value, path) => ({
 })
 
 /** A version and a list of targets are uploaded in parts, of which the last one takes effect. */
-const part = { signed, part: count, isLast: boolean }
+const part = { signed, part: count, isLast: shape.boolean }
 const uploads = {
-  store: record({ ...part, bytes: chunkShape }),
-  start: record({ ...part, targets: list(record({ id: node, name }), TARGETS_COUNT_MAX) }),
+  store: shape.record({ ...part, bytes: chunkShape }),
+  start: shape.record({ ...part, targets: shape.list(shape.record({ id: node, name }), TARGETS_COUNT_MAX) }),
 }
-const nodes = { rollout: count, nodes: list(node, BATCH_COUNT_MAX) }
+const nodes = { rollout: count, nodes: shape.list(node, BATCH_COUNT_MAX) }
 
 /** A command with an `epoch` was decided from a survey. It is refused if the budget has been drawn on since. */
-export const fleetCommand = union({
+export const fleetCommand = shape.union({
   ...uploads,
-  control: record({ signed }),
-  'forget-repair': record({ signed }),
-  join: record({ rollout: count, name }),
-  repair: record({ wanted: repairRecordShape, epoch: optional(count), objection: detail }),
-  grant: record({ ...nodes, epoch: count }),
-  approve: record({ ...nodes, epoch: count }),
-  miss: record(nodes),
-  release: record({ ended: list(record({ node, slot: count, outcome: outcomeShape }), TARGETS_COUNT_MAX) }),
+  control: shape.record({ signed }),
+  'forget-repair': shape.record({ signed }),
+  join: shape.record({ rollout: count, name }),
+  repair: shape.record({ wanted: repairRecordShape, epoch: shape.optional(count), objection: detail }),
+  grant: shape.record({ ...nodes, epoch: count }),
+  approve: shape.record({ ...nodes, epoch: count }),
+  miss: shape.record(nodes),
+  release: shape.record({ ended: shape.list(shape.record({ node, slot: count, outcome: outcomeShape }), TARGETS_COUNT_MAX) }),
 })
 
 /** The rows of the tables that clients read page by page. */
 export const TABLES = {
-  versions: record({ version: count, signed, chunksCount: count }),
-  rollouts: record({
+  versions: shape.record({ version: count, signed, chunksCount: count }),
+  rollouts: shape.record({
     signed,
-    state: oneOf(...ROLLOUT_STATES),
+    state: shape.oneOf(...ROLLOUT_STATES),
     sequence: count,
     counts: shape.table(count, { countMax: 32, keyCharsMax: 32 }),
     waitingFor: detail,
   }),
   targets: targetShape,
   /** The profile rollouts that late machines follow, with the caller's state in each. */
-  deployments: record({ signed, isStalled: boolean, state: optional(oneOf(...TARGET_STATES)) }),
+  deployments: shape.record({ signed, isStalled: shape.boolean, state: shape.optional(shape.oneOf(...TARGET_STATES)) }),
   repairs: repairRow,
   /** The machines that are out of service. `abandoned` was skipped in mid-change, and may be down for good. */
-  holders: record({ node, phase: oneOf('draining', 'updating', 'abandoned') }),
+  holders: shape.record({ node, phase: shape.oneOf('draining', 'updating', 'abandoned') }),
 }
 export type Table = keyof typeof TABLES
 export type Row<Name extends Table> = ShapeOf<(typeof TABLES)[Name]>
 
-export const fleetQuery = union({
-  rows: record({ table: oneOf(...(Object.keys(TABLES) as Table[])), id: optional(count), after: shape.text(64) }),
-  chunk: record({ version: count, index: count }),
-  budget: record({}),
-  assignment: record({}),
+export const fleetQuery = shape.union({
+  rows: shape.record({ table: shape.oneOf(...(Object.keys(TABLES) as Table[])), id: shape.optional(count), after: shape.text(64) }),
+  chunk: shape.record({ version: count, index: count }),
+  budget: shape.record({}),
+  assignment: shape.record({}),
 })
-export const budgetShape = record({ epoch: count, open: optional(record({ id: count, minAvailableCount: count })) })
+export const budgetShape = shape.record({ epoch: count, open: shape.optional(shape.record({ id: count, minAvailableCount: count })) })
 /** The caller's slot, if it has one. */
-export const assignmentShape = record({
+export const assignmentShape = shape.record({
   leader: node,
-  turn: optional(record({ slot: slotShape, isWanted: boolean, signed, resume: optional(signed) })),
+  turn: shape.optional(shape.record({ slot: slotShape, isWanted: shape.boolean, signed, resume: shape.optional(signed) })),
 })
 
-export const snapshotRow = union({
-  epoch: record({ epoch: count }),
-  version: record({ signed }),
-  chunk: record({ bytes: chunkShape }),
-  rollout: record({ signed, progress: progressShape }),
-  target: record({ target: targetShape }),
-  slot: record({ slot: slotShape }),
-  repair: record({ record: repairRow }),
-  upload: record({ peer: node, command: union(uploads) }),
+export const snapshotRow = shape.union({
+  epoch: shape.record({ epoch: count }),
+  version: shape.record({ signed }),
+  chunk: shape.record({ bytes: chunkShape }),
+  rollout: shape.record({ signed, progress: progressShape }),
+  target: shape.record({ target: targetShape }),
+  slot: shape.record({ slot: slotShape }),
+  repair: shape.record({ record: repairRow }),
+  upload: shape.record({ peer: node, command: shape.union(uploads) }),
 })
 
 /** The leader's request to a machine that holds a slot. */
@@ -117,18 +117,18 @@ export interface StepRequest {
   readonly slot: number
   readonly verb: 'poll' | 'drain' | 'update' | 'withdraw'
 }
-export const stepReply = union({
-  unknown: record({}),
-  draining: record({ detail }),
-  idle: record({}),
-  updating: record({ detail }),
-  ended: record({ outcome: outcomeShape }),
+export const stepReply = shape.union({
+  unknown: shape.record({}),
+  draining: shape.record({ detail }),
+  idle: shape.record({}),
+  updating: shape.record({ detail }),
+  ended: shape.record({ outcome: outcomeShape }),
 })
 /** A machine's account of itself, and of the groups in which it has a replica. */
-export const probeShape = record({
-  isInService: boolean,
-  groups: list(
-    record({ id: shape.text(GROUP_CHARS_MAX), voters: list(node, VOTERS_MAX), hasLeader: boolean }),
+export const probeShape = shape.record({
+  isInService: shape.boolean,
+  groups: shape.list(
+    shape.record({ id: shape.text(GROUP_CHARS_MAX), voters: shape.list(node, VOTERS_MAX), hasLeader: shape.boolean }),
     GROUP_COUNT_MAX,
   ),
 })
