@@ -30,7 +30,12 @@ export const ROLLOUT_STATES = ['running', 'paused', 'failed', 'cancelled', 'comp
 /** A machine that a rollout has selected. */
 export const targetShape = shape.record({ id: node, name, state: shape.oneOf(...TARGET_STATES), detail })
 /** The right to be out of service. Only in the phase `updating` may the machine go down. */
-export const slotShape = shape.record({ node, number: count, rollout: count, phase: shape.oneOf('draining', 'updating') })
+export const slotShape = shape.record({
+  node,
+  number: count,
+  rollout: count,
+  phase: shape.oneOf('draining', 'updating'),
+})
 /** How a machine has ended its turn. After `withdrawn` it is unchanged, and gets another turn. */
 export const outcomeShape = shape.record({ state: shape.oneOf('done', 'failed', 'declined', 'withdrawn'), detail })
 const progressShape = shape.record({
@@ -65,7 +70,9 @@ export const fleetCommand = shape.union({
   grant: shape.record({ ...nodes, epoch: count }),
   approve: shape.record({ ...nodes, epoch: count }),
   miss: shape.record(nodes),
-  release: shape.record({ ended: shape.list(shape.record({ node, slot: count, outcome: outcomeShape }), TARGETS_COUNT_MAX) }),
+  release: shape.record({
+    ended: shape.list(shape.record({ node, slot: count, outcome: outcomeShape }), TARGETS_COUNT_MAX),
+  }),
 })
 
 /** The rows of the tables that clients read page by page. */
@@ -89,16 +96,25 @@ export type Table = keyof typeof TABLES
 export type Row<Name extends Table> = ShapeOf<(typeof TABLES)[Name]>
 
 export const fleetQuery = shape.union({
-  rows: shape.record({ table: shape.oneOf(...(Object.keys(TABLES) as Table[])), id: shape.optional(count), after: shape.text(64) }),
+  rows: shape.record({
+    table: shape.oneOf(...(Object.keys(TABLES) as Table[])),
+    id: shape.optional(count),
+    after: shape.text(64),
+  }),
   chunk: shape.record({ version: count, index: count }),
   budget: shape.record({}),
   assignment: shape.record({}),
 })
-export const budgetShape = shape.record({ epoch: count, open: shape.optional(shape.record({ id: count, minAvailableCount: count })) })
+export const budgetShape = shape.record({
+  epoch: count,
+  open: shape.optional(shape.record({ id: count, minAvailableCount: count })),
+})
 /** The caller's slot, if it has one. */
 export const assignmentShape = shape.record({
   leader: node,
-  turn: shape.optional(shape.record({ slot: slotShape, isWanted: shape.boolean, signed, resume: shape.optional(signed) })),
+  turn: shape.optional(
+    shape.record({ slot: slotShape, isWanted: shape.boolean, signed, resume: shape.optional(signed) }),
+  ),
 })
 
 export const snapshotRow = shape.union({

@@ -32,7 +32,9 @@ export async function openRollouts(fleet: Fleet): Promise<RolloutApi> {
       if (fleet.signal.aborted || error.code.endsWith('UNREACHABLE')) return false
       const detail = `this machine cannot catch up with rollouts: ${error.message}`
       if (checks.length === 0) fleet.host.log.warn({ error }, 'failed to look for missed rollouts; will retry')
-      checks = [{ name: 'rollouts', state: 'warning', detail, hint: 'an admin may need to run `roost fleet rollout` again' }]
+      checks = [
+        { name: 'rollouts', state: 'warning', detail, hint: 'an admin may need to run `roost fleet rollout` again' },
+      ]
       return false
     }
   }

@@ -64,8 +64,8 @@ async function changesNothing(fleet: Fleet, { change, check }: Order): Promise<b
   const [profiles, resources] = [await fleet.part('profiles'), await fleet.part('resources')]
   const { profile } = await profiles.resolve(change.version, fleet.signal)
   if (JSON.stringify(profile) !== JSON.stringify(profiles.current()?.profile)) return false
-  const drift = await resources.check(profile, AbortSignal.timeout(MEASURE_MS)).catch(() => undefined)
-  return drift?.length === 0
+  const { drift, error } = await resources.report()
+  return error === undefined && drift.every(({ skipped }) => skipped)
 }
 
 async function submissionOf(fleet: Fleet, handle: string, order: Order, by: PeerId): Promise<Submission> {

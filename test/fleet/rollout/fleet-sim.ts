@@ -110,7 +110,12 @@ export class FleetSim {
   }
 
   async control(verb: Control['verb'], more: Partial<Control> = {}): Promise<void> {
-    const signed = this.sign(SIGNED_ACTIONS.control, { id: 1, sequence: (await this.after(0)).sequence + 1, verb, ...more })
+    const signed = this.sign(SIGNED_ACTIONS.control, {
+      id: 1,
+      sequence: (await this.after(0)).sequence + 1,
+      verb,
+      ...more,
+    })
     await this.run((client) => client.execute({ type: 'control', signed }))
   }
 
@@ -137,13 +142,21 @@ export class FleetSim {
     node.mount(diskWire, timers, () => {})
     const groups = new MachineGroups({ node, timers, disks: machine.disks, directory: this.#directory, onEvent() {} })
     const answer = (from: PeerId, request: Request): unknown =>
-      request.verb === 'probe' ? { isInService: !machine.isOut, groups: this.groupsOf(machine) } : participant.answer(from, request)
+      request.verb === 'probe'
+        ? { isInService: !machine.isOut, groups: this.groupsOf(machine) }
+        : participant.answer(from, request)
     const env = node.serve(peerWire, { answer })
     const call = async (to: PeerId, request: Request) =>
-      to === self ? answer(self, request) : env.call(to, request, { timeoutMs: /probe|poll/.test(request.verb) ? 5_000 : 20_000 })
+      to === self
+        ? answer(self, request)
+        : env.call(to, request, { timeoutMs: /probe|poll/.test(request.verb) ? 5_000 : 20_000 })
     const isDown = (id: PeerId): boolean => !sim.isUp(id) && sim.nowMs - this.machine(id).downSinceMs > DETECT_MS
     const get = (id: PeerId): NodeInfo =>
-      ({ id, state: isDown(id) ? 'dead' : 'alive', sinceMs: runtime.nowMs - sim.nowMs + this.machine(id).downSinceMs }) as NodeInfo
+      ({
+        id,
+        state: isDown(id) ? 'dead' : 'alive',
+        sinceMs: runtime.nowMs - sim.nowMs + this.machine(id).downSinceMs,
+      }) as NodeInfo
     const requireAdmin: RequireAdmin = ({ signer, statement }, action) => {
       if (signer !== this.laptop.id || statement.action !== action) throw new RoostError('DENIED', 'not an admin')
     }

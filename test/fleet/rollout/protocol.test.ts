@@ -39,7 +39,11 @@ test('pause and cancel end drains, and a request cannot be replayed', async () =
   await grid.start()
   expect((await grid.after(5)).waitingFor).toBe('n0: 1 job is still running')
   await expect(grid.start({ id: 2, ...REBOOT })).rejects.toThrow('rollout 1 has not ended')
-  for (const [verb, state, names] of [['pause', 'paused', []], ['resume', 'running', ['n0']], ['cancel', 'cancelled', []]] as const) {
+  for (const [verb, state, names] of [
+    ['pause', 'paused', []],
+    ['resume', 'running', ['n0']],
+    ['cancel', 'cancelled', []],
+  ] as const) {
     await grid.control(verb)
     expect([(await grid.after(5)).state, drained(grid)]).toEqual([state, names])
     await expect(grid.control('pause', { sequence: 1 })).rejects.toMatchObject({ code: 'CONFLICT' })
@@ -97,11 +101,16 @@ test('repairs and rollouts share one budget', async () => {
 test('a machine runs only an order that an admin signed for it, and only once, whatever the group says', async () => {
   const [grid, n0, , , n3] = await sixMachines()
   const limits = { batchCount: 1, minAvailableCount: 0, drains: true, allowsOutage: false }
-  const order = (where: string, signer?: string) => grid.sign(SIGNED_ACTIONS.start, { id: 1, ...REBOOT, where, ...limits }, signer)
+  const order = (where: string, signer?: string) =>
+    grid.sign(SIGNED_ACTIONS.start, { id: 1, ...REBOOT, where, ...limits }, signer)
   const [older, valid] = [order('n3'), order('n3')]
-  await expect(grid.run((client) => client.start(order('', n0.id), [{ id: n3.id, name: '' }]))).rejects.toThrow('not an admin')
+  await expect(grid.run((client) => client.start(order('', n0.id), [{ id: n3.id, name: '' }]))).rejects.toThrow(
+    'not an admin',
+  )
   await expect(grid.run((client) => client.execute({ type: 'release', ended: [] }))).rejects.toThrow('only the leader')
-  await expect(grid.run(() => grid.daemon(n3).participant.answer(n0.id, { slot: 1, verb: 'drain' }))).rejects.toThrow('does not confirm')
+  await expect(grid.run(() => grid.daemon(n3).participant.answer(n0.id, { slot: 1, verb: 'drain' }))).rejects.toThrow(
+    'does not confirm',
+  )
 
   grid.referee.limits = limits
   using assignment = vi.spyOn(FleetClient.prototype, 'assignment')
@@ -109,11 +118,13 @@ test('a machine runs only an order that an admin signed for it, and only once, w
   const offer = async (signed: Signed, resume?: Signed): Promise<number> => {
     const slot = { node: n3.id, number: ++number, rollout: 1, phase: 'updating' } as const
     assignment.mockResolvedValue({ leader: n0.id, turn: { slot, isWanted: true, signed, ...(resume && { resume }) } })
-    for (const verb of ['drain', 'update'] as const) await grid.run(() => grid.daemon(n3).participant.answer(n0.id, { slot: number, verb }))
+    for (const verb of ['drain', 'update'] as const)
+      await grid.run(() => grid.daemon(n3).participant.answer(n0.id, { slot: number, verb }))
     await grid.sim.run(10_000)
     return n3.runs.length
   }
-  const control = (verb: string, signer?: string) => grid.sign(SIGNED_ACTIONS.control, { id: 1, sequence: 1, verb }, signer)
+  const control = (verb: string, signer?: string) =>
+    grid.sign(SIGNED_ACTIONS.control, { id: 1, sequence: 1, verb }, signer)
   n3.isBroken = true
   expect([await offer(order('n3', n0.id)), await offer(order('n4'))]).toEqual([0, 0])
   expect([await offer(valid), await offer(valid), await offer(older)]).toEqual([1, 1, 1])
@@ -128,7 +139,9 @@ test('versions are stored in order and in parts, are pruned unless deployed, and
   for (let version = 2; version <= 104; version++) await grid.store(version)
   const content = Uint8Array.from({ length: 50_000 }, (_, index) => index % 251)
   await expect(grid.store(104)).rejects.toMatchObject({ code: 'CONFLICT' })
-  await expect(grid.store(105, new Uint8Array(VERSION_BYTES_MAX + 1))).rejects.toMatchObject({ code: 'MESSAGE_TOO_LARGE' })
+  await expect(grid.store(105, new Uint8Array(VERSION_BYTES_MAX + 1))).rejects.toMatchObject({
+    code: 'MESSAGE_TOO_LARGE',
+  })
   await grid.store(105, content)
   expect(Buffer.compare((await grid.run((client) => client.version()))!.content, content)).toBe(0)
   expect((await grid.run((client) => client.versions())).slice(0, 2)).toMatchObject([{ version: 1 }, { version: 6 }])

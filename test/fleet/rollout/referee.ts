@@ -45,7 +45,8 @@ export class Referee {
       if (voters.length < 3 || !voters.includes(machine.id)) continue
       const others = voters.filter((voter) => voter !== machine.id).map((voter) => this.#grid.machine(voter))
       const count = others.filter((one) => !one.isChanging && this.#seemsUp(one)).length
-      if (2 * count <= voters.length) this.#violations.set('majorities', `${id} keeps ${count} of ${voters.length} voters`)
+      if (2 * count <= voters.length)
+        this.#violations.set('majorities', `${id} keeps ${count} of ${voters.length} voters`)
     }
   }
 

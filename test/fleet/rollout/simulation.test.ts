@@ -61,7 +61,11 @@ async function rollOutWithFaults(seed: number, count: number): Promise<FleetSim>
     sim.require(stage, behind().length === 0, `${behind().length} machines are behind`)
     for (const machine of late) machine.enrolled = 1
   }
-  sim.require('once', machines.every(({ runs }) => runs.length === 1), 'a machine was changed twice')
+  sim.require(
+    'once',
+    machines.every(({ runs }) => runs.length === 1),
+    'a machine was changed twice',
+  )
   expect(await grid.after(30)).toMatchObject({ state: 'completed', counts: { done: count } })
   return grid
 }
@@ -100,7 +104,10 @@ class Repairs {
     this.#asked.set(machine, sequence)
     sim.act(0, async () => {
       if (!sim.isUp(machine.id)) return
-      const reply = await this.#grid.daemon(machine).client.repair({ ...EMPTY_RECORD, sequence, permits }).catch(ignoreOutage)
+      const reply = await this.#grid
+        .daemon(machine)
+        .client.repair({ ...EMPTY_RECORD, sequence, permits })
+        .catch(ignoreOutage)
       if (reply && reply.refusals.length === 0 && this.#asked.get(machine) === sequence) onGranted()
     })
   }
@@ -156,7 +163,11 @@ describe('the simulation catches', () => {
           return apply.call(this, { ...command, ended }, context)
         }),
     ],
-    ['a machine that never checks in', 'catch-up', () => vi.spyOn(Participant.prototype, 'checkIn').mockResolvedValue()],
+    [
+      'a machine that never checks in',
+      'catch-up',
+      () => vi.spyOn(Participant.prototype, 'checkIn').mockResolvedValue(),
+    ],
   ])('%s', async (_, invariant, plantBug) => {
     plantBug()
     const sweep = async (): Promise<void> => {
