@@ -17,7 +17,7 @@ const replySchema = reportsSchema()
 export class ResourcesApi implements RunningPart {
   readonly handlers: Handlers<typeof OPERATIONS> = {
     verify: (call) => this.#verify(call),
-    verifyOwn: async () => ({ nodes: [await this.#report()] }),
+    verifyOwn: async () => ({ nodes: [await this.report()] }),
     relay: ({ input, request }) => relaySource(this.#fleet, input, request.signal),
   }
   readonly #fleet: Fleet
@@ -63,13 +63,13 @@ export class ResourcesApi implements RunningPart {
     const { host } = this.#fleet
     if (caller.via === 'peer') {
       if (!input.nodes.includes(host.self)) throw new RoostError('DENIED', 'the request was signed for other machines')
-      return { nodes: [await this.#report()] }
+      return { nodes: [await this.report()] }
     }
     const [slots, body] = [new Semaphore(FANOUT), encodeSigned(signed)]
     const ask = async (id: PeerId): Promise<DriftReport> => {
       const name = host.nodes.get(id)?.name ?? id
       try {
-        if (id === host.self) return await this.#report()
+        if (id === host.self) return await this.report()
         const reply = await askNode(host, id, '/verify', body, AbortSignal.timeout(REPLY_MS_MAX))
         const report = replySchema.safeParse(reply).data?.nodes[0]
         return { ...(report ?? { drift: [], error: 'sent an invalid reply' }), id, name }
@@ -81,7 +81,7 @@ export class ResourcesApi implements RunningPart {
   }
 
   /** Requests that arrive during a check share its result. */
-  #report(): Promise<DriftReport> {
+  report(): Promise<DriftReport> {
     return (this.#checking ??= this.#check().finally(() => (this.#checking = undefined)))
   }
 

@@ -1,4 +1,5 @@
 import { existsSync, readFileSync } from 'node:fs'
+import { setTimeout as delay } from 'node:timers/promises'
 import { writeFileAtomic } from '../../../common/disk/index.ts'
 import type { Workload } from '../../../overlay/contract/index.ts'
 import { matches, parseUserExpression, RoostError, type PeerId } from '../../../overlay/index.ts'
@@ -64,8 +65,9 @@ async function changesNothing(fleet: Fleet, { change, check }: Order): Promise<b
   const [profiles, resources] = [await fleet.part('profiles'), await fleet.part('resources')]
   const { profile } = await profiles.resolve(change.version, fleet.signal)
   if (JSON.stringify(profile) !== JSON.stringify(profiles.current()?.profile)) return false
-  const { drift, error } = await resources.report()
-  return error === undefined && drift.every(({ skipped }) => skipped)
+  // A slow check must not delay the drain, which was granted for the grid as it is now.
+  const report = await Promise.race([resources.report(), delay(MEASURE_MS, undefined, { ref: false })])
+  return report !== undefined && report.error === undefined && report.drift.every(({ skipped }) => skipped)
 }
 
 async function submissionOf(fleet: Fleet, handle: string, order: Order, by: PeerId): Promise<Submission> {

@@ -23,7 +23,7 @@ const isDrained = async (machine: FleetMachine) => (await machine.json('fleet', 
 async function startJob(file: string): Promise<{ id: string }> {
   const path = join(n2.home, file)
   const script = `touch ${path}.started; until test -e ${path}; do sleep 0.2; done`
-  const job = await n2.json('submit', '--where', 'Name == "n2"', '--', 'sh', '-c', script)
+  const job = await n2.json('run', '--detach', '--where', 'Name == "n2"', '--', 'sh', '-c', script)
   await expect.poll(() => existsSync(`${path}.started`), LONG).toBe(true)
   return job
 }
