@@ -3,18 +3,24 @@ import type { Member, SignedStatement, Trust } from '../../overlay/contract/inde
 import { parseSignedStatement, RoostError } from '../../overlay/index.ts'
 
 /**
- * Returns the signer of a request, who must be an admin now. A `fresh` request is accepted once, within minutes of
- * being signed. A `lasting` one may be of any age, so the caller must prevent replays. In both cases the caller must
- * check that the body is meant for this node.
+ * Returns the signer of a request, whose key must have admin rights now: a stolen key could backdate its requests. A
+ * `fresh` request is accepted once, within minutes of being signed. A `lasting` one may be of any age, so the caller
+ * must prevent replays. In both cases the caller must check that the body is meant for this node.
  */
 export function requireAdmin(trust: Trust, signed: SignedStatement, action: string, age: 'fresh' | 'lasting'): Member {
   const member =
     age === 'lasting' && trust.checkLasting
       ? trust.checkLasting(signed, action)
       : trust.check(signed, action, { fresh: age === 'fresh' })
-  if (trust.members?.get(member.id)?.role === 'admin') return member
+  if (trust.members?.get(member.id)?.role !== 'admin')
   throw new RoostError('DENIED', `${member.name} is not an admin, and so cannot manage the fleet`, {
     hint: '`roost vo members` lists the admins',
+  })
+  const key = signed.login ?? signed.signer
+  trust.requireSession?.(member.id, key)
+  if (trust.isAdminKey?.(member.id, key)) return member
+  throw new RoostError('DENIED', `${member.name} signed in a session without admin rights; see \`roost vo sessions grant\``, {
+    hint: 'that is also needed after `roost vo rotate` or `recover`; never grant them to a session whose key leaked',
   })
 }
 

@@ -177,6 +177,7 @@ export class Vo {
       requireSession: (member, key, stored) => requireSession(roster.view, { member, key, wallMs: wallMs() }, stored),
       check: (signed, action, { fresh, job }) => requests.check(signed, action, fresh, job),
       checkLasting: (signed, action) => requests.checkLasting(signed, action),
+      isAdminKey: (member, key) => roster.view.admins.some((one) => one.member === member && one.key === key),
       removed: () => roster.view.removed,
       handovers: () => roster.view.handovers,
       isNodeRemoved: (node) => isNodeRemoved(roster.view, node),

@@ -97,6 +97,8 @@ export interface Trust {
    * valid at its date, and the signer must still be a member. Throws the errors of `check`.
    */
   checkLasting?(signed: SignedStatement, action: string): Member
+  /** Returns whether a key has a member's admin rights now. An admin's other sessions and former keys do not. */
+  isAdminKey?(member: string, key: string): boolean
   /** Returns the members whose volumes and jobs belong to someone else now. */
   readonly handovers?: () => ReadonlyMap<string, Handover>
   /**

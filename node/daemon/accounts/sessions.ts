@@ -169,12 +169,13 @@ export class DaemonSessions implements SessionSurface {
   async grantAdmin(caller: Caller, text: string): Promise<Member> {
     const member = this.#memberFor(caller)
     const account = this.#accountOf(member, caller)
-    const { id, name, state, expiresAtMs, isAdmin } = account.report(account.find(text, 'session'))
+    const { id, name, state, expiresAtMs } = account.report(account.find(text, 'session'))
     if (state !== 'active' || expiresAtMs !== undefined)
       throw new RoostError('CONFLICT', `session ${name} has ended or will expire, which admin rights do not`, {
         hint: 'log in there without --expires',
       })
-    if (!isAdmin) await this.#parts.vo.admin.appointSession(member, id)
+    // After a rotation, the session's machine has an admin key, but the session's own key is not one.
+    if (!this.#parts.vo.trust.isAdminKey?.(member.id, id)) await this.#parts.vo.admin.appointSession(member, id)
     return { id, name }
   }
 
