@@ -27,8 +27,8 @@ export type Task =
   | { readonly type: 'exec'; readonly command: string }
   | { readonly type: 'action'; readonly name: string; readonly command: string }
   | { readonly type: 'reboot' }
-  /** Brings the machine to a version of the profiles. `input` is JSON for the registered `Converger`. */
-  | { readonly type: 'converge'; readonly version: number; readonly input?: unknown }
+  /** Brings the machine to a version of the profiles, whose content must have this hash. */
+  | { readonly type: 'converge'; readonly version: number; readonly input: { readonly hash: string } }
 
 /** A task with its limit and its place in the queue. */
 export interface Work extends Omit<ActionSpec, 'command'> {

@@ -16,14 +16,24 @@ const LINGER_MS = 200
 const WRAPPER = `(trap '' TERM; { read -r _ <&3 || { kill 0; sleep ${GRACE_SECONDS}; kill -9 0; }; } >/dev/null &)
 exec /bin/sh -c "$1" 2>&1 3<&-`
 
+interface ShellOptions {
+  readonly signal: AbortSignal
+  write(bytes: Uint8Array): void
+}
+
 /**
  * Runs a script in `/` and returns its exit status, which is 128 plus the number of a fatal signal. Processes that it
  * leaves in the background keep running. If `signal` aborts, this ends its process group and throws the reason.
  */
-export async function runShell(script: string, write: (bytes: Buffer) => void, signal: AbortSignal): Promise<number> {
+export async function runShell(
+  script: string,
+  { write, signal }: ShellOptions,
+  env: NodeJS.ProcessEnv,
+): Promise<number> {
   signal.throwIfAborted()
   const child = spawn('/bin/sh', ['-c', WRAPPER, 'sh', script], {
     cwd: '/',
+    env,
     detached: true,
     stdio: ['ignore', 'pipe', 'ignore', 'pipe'],
   })

@@ -22,6 +22,7 @@ export interface Run {
 export interface Machine {
   readonly converge: Converger
   readonly rebootCommand: string
+  environment(): NodeJS.ProcessEnv
   /** Returns a value that changes at each boot. */
   bootId(): string
 }
@@ -68,7 +69,7 @@ async function perform(task: Task, run: Run, machine: Machine): Promise<Outcome>
   switch (task.type) {
     case 'exec':
     case 'action':
-      return outcomeOf(await runShell(task.command, write, signal))
+      return outcomeOf(await runShell(task.command, run, machine.environment()))
     case 'reboot':
       return reboot(run, machine)
     case 'converge': {
@@ -89,7 +90,7 @@ async function perform(task: Task, run: Run, machine: Machine): Promise<Outcome>
 async function reboot({ action, signal, write, save }: Run, { bootId, rebootCommand }: Machine): Promise<Outcome> {
   if (action.bootId === undefined) {
     await save({ state: 'restarting', bootId: bootId() })
-    const status = await runShell(rebootCommand, write, signal)
+    const status = await runShell(rebootCommand, { write, signal }, process.env)
     // The shutdown may kill the command that asked for it.
     if (![0, 137, 143].includes(status)) return outcomeOf(status)
   } else if (action.bootId !== bootId()) return { state: 'succeeded' }

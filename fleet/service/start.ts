@@ -1,6 +1,7 @@
 import { setMaxListeners } from 'node:events'
 import { existsSync } from 'node:fs'
 import type { Host, RunningPlugin } from '../../overlay/contract/index.ts'
+import { RoostError } from '../../overlay/index.ts'
 import { enrollmentPathOf } from './agent/index.ts'
 import type { Fleet, RunningPart } from './part.ts'
 import { PARTS, type RunningParts } from './parts.ts'
@@ -8,6 +9,8 @@ import { fleetRoutes } from './routes.ts'
 
 /** Starts the plugin. Unless the machine is enrolled, each part is loaded by the first request for it. */
 export async function startFleet(host: Host): Promise<RunningPlugin> {
+  if (typeof (host.config['reboot'] ?? '') !== 'string')
+    throw new RoostError('CONFIG_MALFORMED', 'plugins.fleet.reboot must be a shell command')
   const stopping = new AbortController()
   setMaxListeners(0, stopping.signal)
   const names = Object.keys(PARTS) as (keyof RunningParts)[]
@@ -33,7 +36,8 @@ export async function startFleet(host: Host): Promise<RunningPlugin> {
     },
   }
   for (const name of names) await PARTS[name].boot?.(fleet)
-  if (existsSync(enrollmentPathOf(host))) await fleet.announceEnrollment(true)
+  if (existsSync(enrollmentPathOf(host)))
+    await fleet.announceEnrollment((await fleet.part('agent')).enrollment() !== undefined)
   return {
     routes: fleetRoutes(fleet),
     checks: () => running.flatMap((part) => part.checks?.() ?? []),

@@ -13,15 +13,19 @@ export function requireAdmin(trust: Trust, signed: SignedStatement, action: stri
       ? trust.checkLasting(signed, action)
       : trust.check(signed, action, { fresh: age === 'fresh' })
   if (trust.members?.get(member.id)?.role !== 'admin')
-  throw new RoostError('DENIED', `${member.name} is not an admin, and so cannot manage the fleet`, {
-    hint: '`roost vo members` lists the admins',
-  })
+    throw new RoostError('DENIED', `${member.name} is not an admin, and so cannot manage the fleet`, {
+      hint: '`roost vo members` lists the admins',
+    })
   const key = signed.login ?? signed.signer
   trust.requireSession?.(member.id, key)
   if (trust.isAdminKey?.(member.id, key)) return member
-  throw new RoostError('DENIED', `${member.name} signed in a session without admin rights; see \`roost vo sessions grant\``, {
-    hint: 'that is also needed after `roost vo rotate` or `recover`; never grant them to a session whose key leaked',
-  })
+  throw new RoostError(
+    'DENIED',
+    `${member.name} signed in a session without admin rights; see \`roost vo sessions grant\``,
+    {
+      hint: 'that is also needed after `roost vo rotate` or `recover`; never grant them to a session whose key leaked',
+    },
+  )
 }
 
 export function encodeSigned(signed: SignedStatement): Uint8Array<ArrayBuffer> {

@@ -1,6 +1,6 @@
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
-import type { Drains, PluginCheck, Workload } from '../../../overlay/contract/index.ts'
+import type { Drains, Host, PluginCheck, Workload } from '../../../overlay/contract/index.ts'
 import { Mutex, RoostError } from '../../../overlay/index.ts'
 import { hasEnded, type Action, type Agent, type Enrollment, type Kind, type Submission } from '../../agent/index.ts'
 import { ActionQueue, ActionStore, taskRunner } from '../../queue/index.ts'
@@ -48,6 +48,7 @@ export class AgentApi implements Agent, RunningPart {
       perform: taskRunner({
         converge: (task, context) => converge(fleet, task, context),
         rebootCommand: String(host.config['reboot'] ?? `${process.getuid?.() === 0 ? '' : 'sudo -n '}/sbin/reboot`),
+        environment: () => environmentOf(host),
         bootId: () => readFileSync('/proc/sys/kernel/random/boot_id', 'utf8'),
       }),
     })
@@ -152,4 +153,12 @@ export class AgentApi implements Agent, RunningPart {
     if (role === 'admin' && !trust.removed?.().has(submission.by)) return ownerRefusalOf(this.#enrollment, submission)
     return new RoostError('DENIED', `${name} is no longer an admin`)
   }
+}
+
+/** Returns the daemon's environment with the profile's packages added, as they are for services and jobs. */
+function environmentOf({ management }: Host): NodeJS.ProcessEnv {
+  const packages = management?.current().packages
+  if (!packages) return process.env
+  const path = [...packages.path, process.env['PATH'] ?? '/usr/bin:/bin']
+  return { ...process.env, PATH: path.join(':'), ROOST_PACKAGES: packages.directory }
 }

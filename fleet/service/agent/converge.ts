@@ -1,3 +1,4 @@
+import { asRoostError, RoostError } from '../../../overlay/index.ts'
 import type { ActionEntry, Converger, Kind } from '../../agent/index.ts'
 import type { Fleet } from '../part.ts'
 
@@ -10,6 +11,8 @@ export async function converge(
 ): ReturnType<Converger> {
   const [agent, profiles] = [await fleet.part('agent'), await fleet.part('profiles')]
   const resolved = await profiles.resolve(task.version, signal)
+  if (resolved.hash !== task.input.hash)
+    throw new RoostError('SIGNATURE_INVALID', `version ${task.version} is not the one that the admin rolled out`)
   signal.throwIfAborted()
   await profiles.adopt(resolved)
   const allows = (kind: Kind): boolean => agent.allows(kind)
@@ -21,7 +24,12 @@ export async function currentProfile(fleet: Fleet): Promise<{ version: number; a
   return current && { version: current.version, actions: current.profile.actions ?? {} }
 }
 
-/** Returns the actions that an owner can allow. */
+/** Returns the actions that an owner can allow: those of the newest version, which need not have been rolled out. */
 export async function offeredActions(fleet: Fleet): Promise<Actions> {
-  return (await currentProfile(fleet))?.actions ?? {}
+  try {
+    return (await (await fleet.part('profiles')).resolve()).profile.actions ?? {}
+  } catch (thrown) {
+    if (asRoostError(thrown).code === 'PROFILE_NOT_FOUND') return {}
+    throw thrown
+  }
 }

@@ -2,19 +2,17 @@ import { userInfo } from 'node:os'
 import { RoostError } from '../../../overlay/index.ts'
 import { hasEnded, isKind, KINDS, namedWork, TIMEOUT_MS_DEFAULT, type Work } from '../../agent/index.ts'
 import type { ActionQueue } from '../../queue/index.ts'
-import { encodeSigned } from '../../signing/index.ts'
 import type { Fleet, Handlers, SignedCall } from '../part.ts'
-import { askNode } from '../peers.ts'
+import { relayToTarget } from '../peers.ts'
 import type { AgentApi } from './api.ts'
 import { currentProfile, offeredActions } from './converge.ts'
 import { notEnrolled } from './enrollment.ts'
-import { actionsSchema, OPERATIONS, type ActionsReply, type EnrollmentPreview } from './operations.ts'
+import { OPERATIONS, type actionsSchema, type ActionsReply, type EnrollmentPreview } from './operations.ts'
 import { reportOf } from './reports.ts'
 import { findTargets } from './targets.ts'
 
 /** How long a read waits for an action to end. */
 const WAIT_MS = 10_000
-const replySchema = actionsSchema()
 
 export function agentHandlers(fleet: Fleet, agent: AgentApi, queue: ActionQueue): Handlers<typeof OPERATIONS> {
   const { host } = fleet
@@ -39,15 +37,13 @@ export function agentHandlers(fleet: Fleet, agent: AgentApi, queue: ActionQueue)
   })
   /** Handles a signed request here, or passes it unchanged to the machine that it names. */
   const atTarget = async (
-    { route }: { readonly route: string },
-    { input: { node }, caller, signed }: SignedCall<{ readonly node: string }>,
+    operation: { readonly route: string; readonly reply: typeof actionsSchema },
+    call: SignedCall<{ readonly node: string }>,
     handle: () => Promise<ActionsReply>,
   ): Promise<ActionsReply> => {
-    if (node === host.self) return agent.enrollment() ? handle() : Promise.reject(notEnrolled())
-    if (caller.via === 'peer') throw new RoostError('DENIED', 'the request was signed for another machine')
-    const { data } = replySchema.safeParse(await askNode(host, node, route.replace('POST ', ''), encodeSigned(signed)))
-    if (data) return data
-    throw new RoostError('MESSAGE_MALFORMED', 'the machine sent an invalid reply')
+    if (call.input.node !== host.self) return relayToTarget(host, operation, call)
+    if (!agent.enrollment()) throw notEnrolled()
+    return handle()
   }
   return {
     status,
