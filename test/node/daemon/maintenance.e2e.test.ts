@@ -39,6 +39,19 @@ describe('a maintenance plan', () => {
     expect([plan.isOn, plan.windows()]).toEqual([false, []])
   })
 
+  test("keeps a plugin's drain apart from the owner's, who can end both", async () => {
+    const reasons = async (): Promise<string[]> => (await loaded()).windows().map(({ reason }) => reason)
+    const plan = await loaded()
+    const { drains } = plan.forPlugins(() => {})
+    await Promise.all([drains.set('a', 'rollout'), drains.set('b', 'repair'), plan.add({ reason: 'dust' })])
+    await drains.set('b', undefined)
+    expect(await reasons()).toEqual(['dust', 'rollout'])
+    await plan.end()
+    expect(await reasons()).toEqual(['rollout'])
+    await plan.end()
+    expect(await reasons()).toEqual([])
+  })
+
   test('survives a restart', async () => {
     await (await loaded()).add({ reason: 'new disks' })
     expect((await loaded()).windows()).toEqual([{ fromMs: 1_000, reason: 'new disks' }])
