@@ -86,8 +86,14 @@ test('runs one action at a time, urgent ones first, and each handle once', async
 
 test('records the exit status and the end of the output', async () => {
   const node = await start()
-  expect(await node.run('a', 'head -c 100000 /dev/zero; echo oops >&2; exit 3')).toMatchObject({ state: 'failed', exitCode: 3 })
-  expect(await node.queue.outputOf('a')).toMatchObject({ text: expect.stringMatching(/oops\n$/), omittedBytes: 100_005 - OUTPUT_BYTES_MAX })
+  expect(await node.run('a', 'head -c 100000 /dev/zero; echo oops >&2; exit 3')).toMatchObject({
+    state: 'failed',
+    exitCode: 3,
+  })
+  expect(await node.queue.outputOf('a')).toMatchObject({
+    text: expect.stringMatching(/oops\n$/),
+    omittedBytes: 100_005 - OUTPUT_BYTES_MAX,
+  })
   expect(await node.run('b', 'kill -9 $$')).toMatchObject({ state: 'failed', exitCode: 137 })
   expect(await node.run('c', '\0')).toMatchObject({ state: 'failed' })
   expect(await node.run('d', 'sleep 600', { timeoutMs: 20 })).toMatchObject({ state: 'timed-out' })
@@ -95,7 +101,10 @@ test('records the exit status and the end of the output', async () => {
 
 test('cancelling lets child processes clean up, and a normal end leaves them running', async () => {
   const node = await start()
-  await node.submit('a', `(trap 'echo cleaned >>runs; exit' TERM; echo child >>runs; while :; do sleep 0.05; done) & wait`)
+  await node.submit(
+    'a',
+    `(trap 'echo cleaned >>runs; exit' TERM; echo child >>runs; while :; do sleep 0.05; done) & wait`,
+  )
   await node.untilStarted('child')
   expect(await node.queue.cancel('a', 'enough')).toMatchObject({ state: 'cancelled', reason: 'enough' })
   expect(node.runs).toContain('cleaned')
@@ -147,7 +156,11 @@ test('a queued action never runs after a restore, a withdrawal of consent, an un
 
 test('a reboot is asked for once, and is checked and undrained only in the next boot', async () => {
   const node = await start()
-  await node.submit('a', '', { ...namedWork('reboot'), drains: true, check: { task: node.task('check'), timeoutMs: 60_000 } })
+  await node.submit('a', '', {
+    ...namedWork('reboot'),
+    drains: true,
+    check: { task: node.task('check'), timeoutMs: 60_000 },
+  })
   await node.untilStarted('reboot')
   await node.restart()
   expect([node.queue.get('a')?.state, node.drains]).toEqual(['restarting', { a: 'test' }])
@@ -164,7 +177,10 @@ test('a machine that fails its health check stays drained', async () => {
   expect((await node.restart()).drains).toEqual({ a: 'test' })
 })
 
-test.each([[1, 'succeeded'], [5, 'interrupted']])('converging that restarts the daemon %i times ends as %s', async (restartsCount, state) => {
+test.each([
+  [1, 'succeeded'],
+  [5, 'interrupted'],
+])('converging that restarts the daemon %i times ends as %s', async (restartsCount, state) => {
   const node = await start()
   let [runsCount, asked] = [0, Promise.withResolvers<void>()]
   node.converge = async (_, { print }) => {
@@ -186,7 +202,9 @@ test('limits the queue and the history', async () => {
   await node.run('oldest')
   const ended = node.queue.require('oldest')
   const copy = (count: number, name: string, changes: object) =>
-    Array.from({ length: count }, (_, at) => node.store.save({ ...ended, handle: name + at, sequence: 2 + at, ...changes }))
+    Array.from({ length: count }, (_, at) =>
+      node.store.save({ ...ended, handle: name + at, sequence: 2 + at, ...changes }),
+    )
   await Promise.all([
     ...copy(ENDED_COUNT_MAX, 'ended', {}),
     ...copy(OPEN_COUNT_MAX - 1, 'open', { state: 'queued', runsCount: 0, isIntrusive: true }),

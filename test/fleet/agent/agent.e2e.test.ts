@@ -27,7 +27,10 @@ test('nothing runs on a machine until its owner has agreed', async () => {
     stdout: block('n[1-2] (2)', "$HOME; it's --json"),
     stderr: expect.stringContaining('skipping n3: not enrolled'),
   })
-  expect(await exec('--where', 'true', 'touch ~/touched')).toMatchObject({ status: 1, stderr: expect.stringMatching(/n3: not enrolled\n.*2 of 3/) })
+  expect(await exec('--where', 'true', 'touch ~/touched')).toMatchObject({
+    status: 1,
+    stderr: expect.stringMatching(/n3: not enrolled\n.*2 of 3/),
+  })
   expect([n1, n2, n3].map((machine) => has(machine, 'touched'))).toEqual([true, true, false])
 })
 
@@ -57,23 +60,47 @@ test('exec groups output, reports failures and keeps to its fan-out', async () =
   })
   expect((await n3.run('fleet', 'actions', (await lastOn(n3)).handle)).stdout).toBe(block('n3', 'no'))
   expect((await n1.run('fleet', 'actions', '--all')).stdout).toMatch(/n3 +failed .* owner-n1 +fleet exec +mkdir/)
-  expect(await exec('--where', 'Coress > 0', 'true')).toMatchObject({ status: 3, stderr: expect.stringContaining('`Cores > 0`') })
+  expect(await exec('--where', 'Coress > 0', 'true')).toMatchObject({
+    status: 3,
+    stderr: expect.stringContaining('`Cores > 0`'),
+  })
 })
 
 test('Ctrl-C cancels the command, and starts it on no further machine', async () => {
   let child: ChildProcess | undefined
-  const running = n1.runWith({ onSpawn: (one) => (child = one) }, 'fleet', 'exec', '--fanout', '1', 'touch ~/slow; sleep 600')
+  const running = n1.runWith(
+    { onSpawn: (one) => (child = one) },
+    'fleet',
+    'exec',
+    '--fanout',
+    '1',
+    'touch ~/slow; sleep 600',
+  )
   await until('it runs', () => has(n1, 'slow'))
   child?.kill('SIGINT')
-  expect(await running).toMatchObject({ status: 130, stderr: expect.stringContaining('n1: cancelled by owner-n1\nn[2-3]: not started') })
+  expect(await running).toMatchObject({
+    status: 130,
+    stderr: expect.stringContaining('n1: cancelled by owner-n1\nn[2-3]: not started'),
+  })
 })
 
 test("a reboot waits for maintenance and for running jobs, and leaving keeps the owner's drain", async () => {
   const gate = join(n1.home, 'gate')
   writeFileSync(gate, '')
-  const { id } = await n1.json('submit', join(n1.directoryOf({ 'job.yaml': JSON.stringify({ run: `while [ -e ${gate} ]; do sleep 0.1; done`, where: 'Name == "n1"' }) }), 'job.yaml'))
+  const { id } = await n1.json(
+    'submit',
+    join(
+      n1.directoryOf({
+        'job.yaml': JSON.stringify({ run: `while [ -e ${gate} ]; do sleep 0.1; done`, where: 'Name == "n1"' }),
+      }),
+      'job.yaml',
+    ),
+  )
   await until('the job runs', async () => (await n1.ask(`/aem/jobs/${id}`)).state === 'running')
-  expect(await n1.run('fleet', 'run', 'reboot', ...on(n1))).toMatchObject({ status: 1, stderr: expect.stringContaining('n1: waiting for the machine to be drained') })
+  expect(await n1.run('fleet', 'run', 'reboot', ...on(n1))).toMatchObject({
+    status: 1,
+    stderr: expect.stringContaining('n1: waiting for the machine to be drained'),
+  })
   await n1.json('node', 'drain', '--reason', 'mine')
   await until('it waits for the job', async () => (await lastOn(n1)).reason === 'waiting for 1 running job')
   expect(has(n1, 'reboots')).toBe(false)
@@ -87,12 +114,20 @@ test("a reboot waits for maintenance and for running jobs, and leaving keeps the
 })
 
 test('a killed daemon takes its command with it, is named as unreachable, and resumes its queue', async () => {
-  await exec('-d', ...on(n2), `exec >/dev/null 2>&1; trap 'touch ~/ended; exit' TERM; echo first >>~/runs; while :; do sleep 0.1; done`)
+  await exec(
+    '-d',
+    ...on(n2),
+    `exec >/dev/null 2>&1; trap 'touch ~/ended; exit' TERM; echo first >>~/runs; while :; do sleep 0.1; done`,
+  )
   await exec('-d', ...on(n2), 'echo second >>~/runs')
   await until('the first runs', () => has(n2, 'runs'))
   await n2.down()
   await until('the first has ended', () => has(n2, 'ended'))
-  expect(await exec('--where', 'Enrolled && FreeDisk >= 0', 'echo up')).toMatchObject({ status: 1, stdout: block('n3', 'up'), stderr: expect.stringContaining('n2: unreachable') })
+  expect(await exec('--where', 'Enrolled && FreeDisk >= 0', 'echo up')).toMatchObject({
+    status: 1,
+    stdout: block('n3', 'up'),
+    stderr: expect.stringContaining('n2: unreachable'),
+  })
   await n2.up()
   await until('the second has run', async () => (await lastOn(n2)).state === 'succeeded')
   expect((await actionsOf(n2)).at(-2)).toMatchObject({ state: 'interrupted' })
@@ -102,10 +137,17 @@ test('a killed daemon takes its command with it, is named as unreachable, and re
 
 test('an owner who allows one named action allows only the command that they saw', async () => {
   const apply = (word: string) =>
-    n1.json('fleet', 'apply', n1.directoryOf({ 'grid.yaml': `actions: {greet: {command: echo ${word}}, other: {command: id}}` }))
+    n1.json(
+      'fleet',
+      'apply',
+      n1.directoryOf({ 'grid.yaml': `actions: {greet: {command: echo ${word}}, other: {command: id}}` }),
+    )
   const run = (name: string) => n1.run('fleet', 'run', name, ...on(n3))
   await apply('hello')
-  expect(await n3.run('fleet', 'enroll', '-y', '--allow', 'great')).toMatchObject({ status: 3, stderr: expect.stringContaining('greet') })
+  expect(await n3.run('fleet', 'enroll', '-y', '--allow', 'great')).toMatchObject({
+    status: 3,
+    stderr: expect.stringContaining('greet'),
+  })
   expect((await n3.run('fleet', 'enroll', '-y', '--allow', 'greet')).stderr).toContain('run: echo hello')
   expect(await n1.run('fleet', 'rollout', ...on(n3))).toMatchObject({ status: 0 })
   expect(await run('greet')).toMatchObject({ status: 0, stdout: block('n3', 'hello') })
@@ -127,7 +169,8 @@ test('a failed step keeps its machine drained across a restart, until an admin e
 })
 
 test('the audit log has every change and action, but no arguments of commands', async () => {
-  const expected = 'enroll allow leave drain undrain action.queued action.started action.failed action.interrupted'.split(' ')
+  const expected =
+    'enroll allow leave drain undrain action.queued action.started action.failed action.interrupted'.split(' ')
   let text = ''
   await until('all records have arrived', async () => {
     text = JSON.stringify(await n1.json('vo', 'audit', '--action', 'fleet', '-n', '1000'))
@@ -139,7 +182,10 @@ test('the audit log has every change and action, but no arguments of commands', 
 
 test("an admin's key that has been rotated out runs nothing until it is granted the rights again", async () => {
   await n1.json('vo', 'rotate')
-  expect(await exec(...on(n2), 'true')).toMatchObject({ status: 1, stderr: expect.stringContaining('without admin rights') })
+  expect(await exec(...on(n2), 'true')).toMatchObject({
+    status: 1,
+    stderr: expect.stringContaining('without admin rights'),
+  })
   await n1.json('vo', 'sessions', 'grant', 'n1')
   await until('n2 knows', async () => (await exec(...on(n2), 'true')).status === 0)
 })
