@@ -1,6 +1,5 @@
-import { readdir, stat, statfs } from 'node:fs/promises'
-import { join } from 'node:path'
 import { Level } from 'level'
+import { requireSpaceToReopen } from '../../common/disk/index.ts'
 import { RoostError } from '../../overlay/index.ts'
 import { diskError } from '../disk/index.ts'
 
@@ -20,9 +19,6 @@ const GROUP_COUNT_MAX = 256
 
 /** LevelDB's buffer sizes, at 25% of its defaults. Job logs are rarely read and are written in small batches. */
 const MEMORY = { writeBufferSize: 1_048_576, cacheSize: 2_097_152 }
-
-/** Free space needed to reopen the database, on top of the size of its log, which is rewritten as a table. */
-const REOPEN_BYTES = 256 * 1024
 
 interface Waiting {
   readonly writes: readonly Write[]
@@ -122,19 +118,10 @@ export class Database {
 
   async #reopen(): Promise<void> {
     if (this.#isClosed) throw new RoostError('STORE_FAILED', `the database ${this.#path} is closed`)
-    await this.#requireSpace()
+    await requireSpaceToReopen(this.#path)
     await this.#level.close()
     await this.#level.open()
     this.#isTorn = false
-  }
-
-  /** Throws unless there is space to reopen. Otherwise the database would stay closed and could not even be read. */
-  async #requireSpace(): Promise<void> {
-    let neededBytes = REOPEN_BYTES
-    for (const name of await readdir(this.#path))
-      if (name.endsWith('.log')) neededBytes += (await stat(join(this.#path, name))).size
-    const { bavail, bsize } = await statfs(this.#path)
-    if (bavail * bsize < neededBytes) throw new RoostError('DISK_FULL', `no space left on the disk of ${this.#path}`)
   }
 }
 

@@ -48,6 +48,11 @@ export class FileStore implements ObjectStore {
   readonly #mutex = new KeyedMutex()
   #waitingBytes = 0
   #refreshedMs = -Infinity
+  /**
+   * The time of the latest repeated put that a full disk kept out of the index. It counts for every object. It need
+   * not survive a restart, which also restarts the timers of garbage collection.
+   */
+  #unrecordedPutMs = -Infinity
 
   constructor(dependencies: FileStoreDependencies, { onDamaged }: Pick<StoreOptions, 'onDamaged'>) {
     this.#dependencies = dependencies
@@ -117,7 +122,7 @@ export class FileStore implements ObjectStore {
     try {
       return await this.#withLock(name, async () => {
         const entry = await index.get(name)
-        if (entry !== undefined && entry.putMs >= beforeMs) return false
+        if (entry !== undefined && Math.max(entry.putMs, this.#unrecordedPutMs) >= beforeMs) return false
         if (entry !== undefined) await packs.change([[name, undefined]])
         return true
       })
@@ -208,11 +213,17 @@ export class FileStore implements ObjectStore {
     return true
   }
 
+  /** Records that an object is intact. A full disk does not make this fail, or the copy would count as lost. */
   async #renew(name: ObjectName, { putMs }: { readonly putMs?: number }): Promise<void> {
     const { index, packs, nowMs, dueMs } = this.#dependencies
     const entry = (await index.get(name))!
     const renewed = { ...entry, putMs: putMs ?? entry.putMs, verifiedMs: nowMs(), dueMs: dueMs() }
-    await packs.change([[name, renewed]], { sync: putMs !== undefined })
+    try {
+      await packs.change([[name, renewed]], { sync: putMs !== undefined })
+    } catch (thrown) {
+      if (storeError(thrown, 'cannot update the index').code !== 'DISK_FULL') throw thrown
+      this.#unrecordedPutMs = putMs ?? this.#unrecordedPutMs
+    }
   }
 
   /**

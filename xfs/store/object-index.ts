@@ -1,4 +1,5 @@
 import { Level } from 'level'
+import { requireSpaceToReopen } from '../../common/disk/index.ts'
 import { diskFault, KeyedMutex } from '../../overlay/index.ts'
 import { Batches, type ObjectName, type VolumeId } from '../protocol/index.ts'
 import type { PackId } from './layout.ts'
@@ -45,8 +46,9 @@ const BEHIND = '~'
 export class ObjectIndex {
   readonly #level: Level<string, string>
   readonly #mutex = new KeyedMutex()
-  readonly #lookups = new Batches({ ...LOOKUPS, run: (keys: readonly string[]) => this.#level.getMany([...keys]) })
+  readonly #lookups = new Batches({ ...LOOKUPS, run: async (keys: readonly string[]) => (await this.#readable()).getMany([...keys]) })
   #isTorn = false
+  #isClosed = false
   #objectsCount = 0
 
   private constructor(level: Level<string, string>) {
@@ -87,7 +89,7 @@ export class ObjectIndex {
     }: { readonly added?: { readonly pack: PackId; readonly fileBytes: number }; readonly sync?: boolean } = {},
   ): Promise<ReadonlyMap<PackId, PackEntry>> {
     return this.#mutex.run('', async () => {
-      if (this.#isTorn) await this.#reopen()
+      await this.#reopenIfTorn()
       const before = (await this.#level.getMany(changes.map(([name]) => keyOf(name)))).map(parseObject)
       const packs = new Map<PackId, PackEntry>()
       if (added !== undefined) packs.set(added.pack, { fileBytes: added.fileBytes, liveBytes: 0, liveCount: 0 })
@@ -126,7 +128,7 @@ export class ObjectIndex {
   async *objects(volume?: VolumeId, after?: ObjectName): AsyncGenerator<[ObjectName, ObjectEntry]> {
     const prefix = volume === undefined ? OBJECTS : `${OBJECTS}${volume}/`
     const range = { gt: after === undefined ? prefix : keyOf(after), lt: prefix + BEHIND }
-    for await (const [key, value] of this.#level.iterator(range)) {
+    for await (const [key, value] of (await this.#readable()).iterator(range)) {
       const entry = parseObject(value)
       if (entry !== undefined) yield [nameOf(key), entry]
     }
@@ -135,7 +137,7 @@ export class ObjectIndex {
   /** Yields the packs in one directory, or all packs. */
   async *packs(directory?: string): AsyncGenerator<[PackId, PackEntry]> {
     const prefix = directory === undefined ? PACKS : `${PACKS}${directory}/`
-    for await (const [key, value] of this.#level.iterator({ gt: prefix, lt: prefix + BEHIND })) {
+    for await (const [key, value] of (await this.#readable()).iterator({ gt: prefix, lt: prefix + BEHIND })) {
       const entry = parsePack(value)
       if (entry !== undefined) yield [key.slice(PACKS.length), entry]
     }
@@ -162,6 +164,7 @@ export class ObjectIndex {
   }
 
   async close(): Promise<void> {
+    this.#isClosed = true
     await this.#mutex.idle()
     await this.#level.close()
   }
@@ -178,8 +181,17 @@ export class ObjectIndex {
     }
   }
 
-  /** Reopens the database. After a failed write, LevelDB rejects all writes until then. */
-  async #reopen(): Promise<void> {
+  /** Returns the database once it is open. Every put starts with a read, so reads must retry a failed reopening. */
+  async #readable(): Promise<Level<string, string>> {
+    if (this.#level.status !== 'open') await this.#mutex.run('', () => this.#reopenIfTorn())
+    return this.#level
+  }
+
+  /** Reopens the database after a failed write. Until then it can be read, but not safely written. */
+  async #reopenIfTorn(): Promise<void> {
+    if (!this.#isTorn) return
+    if (this.#isClosed) throw new Error('the index is closed')
+    await requireSpaceToReopen(this.#level.location)
     await this.#level.close()
     await this.#level.open()
     this.#isTorn = false
@@ -188,7 +200,7 @@ export class ObjectIndex {
   async #firstParts(prefix: string): Promise<string[]> {
     const parts: string[] = []
     for (let gt = prefix; ;) {
-      const [key] = await this.#level.keys({ gt, lt: prefix + BEHIND, limit: 1 }).all()
+      const [key] = await (await this.#readable()).keys({ gt, lt: prefix + BEHIND, limit: 1 }).all()
       if (key === undefined) return parts
       const [part] = key.slice(prefix.length).split('/') as [string]
       parts.push(part)

@@ -6,6 +6,7 @@ import { health } from '../../../xfs/commands/health.ts'
 import { showSpace, where } from '../../../xfs/commands/list.ts'
 import { makeVolume, policy } from '../../../xfs/commands/volumes.ts'
 import type { FileChunks, VolumeHealth } from '../../../xfs/service/index.ts'
+import { objectHash } from '../../../xfs/store/index.ts'
 import { LiveGrid } from '../../support/live-grid.ts'
 import { until } from '../../support/machine.ts'
 import { NO_MOUNT, SmallDisk } from '../../support/small-disk.ts'
@@ -75,6 +76,8 @@ async function allHave(copiesCount: number): Promise<void> {
 test('detects a flipped byte on disk, reads from another store and repairs the object', async () => {
   const bytes = randomBytes(MIB)
   await write('flipped', bytes)
+  // A write waits only briefly for the copies beyond its quorum.
+  await allHave(3)
   const [pack] = globSync(join(storeOf(1), 'packs/*/*'))
   const packed = readFileSync(pack!)
   packed[MIB / 2]! ^= 1
@@ -89,25 +92,7 @@ test('detects a flipped byte on disk, reads from another store and repairs the o
   expect(globSync(join(storeOf(1), 'packs/*/*')).some((file) => readFileSync(file).includes(bytes))).toBe(true)
 })
 
-test('a write moves to other stores if a disk fills up, and the disk is offered again once it has space', async ({
-  skip,
-}) => {
-  skip(!disk, NO_MOUNT)
-  const bytes = randomBytes(24 * MIB)
-  await write(
-    'filling',
-    interrupted(bytes, () => disk!.fill()),
-  )
-  disk!.free()
-  const chunks = await chunksOf('filling')
-  expect(chunks[0]!.stores).toContain(ids[0])
-  // This need not be the last chunk, because a failed write frees its space again.
-  expect(chunks.some(({ stores }) => !stores.includes(ids[0]!))).toBe(true)
-  expect(bytes.equals(await read('filling'))).toBe(true)
-  await allHave(3)
-  await allOffer()
-})
-
+// This must precede the full disk, whose fences would make the writer drop the killed store's receipts.
 test('a write survives a store being killed partway', async () => {
   await write(
     'large',
@@ -117,6 +102,29 @@ test('a write survives a store being killed partway', async () => {
   expect(large.equals(await read('large'))).toBe(true)
   await grid.restart(4)
   await allHave(3)
+})
+
+test('a write moves to other stores if a disk fills up, and the disk is offered again once it has space', async ({
+  skip,
+}) => {
+  skip(!disk, NO_MOUNT)
+  const bytes = randomBytes(24 * MIB)
+  const fill = async (): Promise<void> => {
+    const first = `/xfs/volumes/home/objects/${ids[0]}/${objectHash(bytes.subarray(0, MIB))}`
+    await until('the disk has the first chunk', async () => {
+      const response = await grid.fetchOf(USER)(first).catch(() => undefined)
+      return (await response?.bytes())?.length === MIB
+    })
+    disk!.fill()
+  }
+  await write('filling', interrupted(bytes, fill)).finally(() => disk!.free())
+  const chunks = await chunksOf('filling')
+  expect(chunks[0]!.stores).toContain(ids[0])
+  // This need not be the last chunk, because a failed write frees its space again.
+  expect(chunks.some(({ stores }) => !stores.includes(ids[0]!))).toBe(true)
+  expect(bytes.equals(await read('filling'))).toBe(true)
+  await allHave(3)
+  await allOffer()
 })
 
 test('a restarted store answers the first request', async () => {
@@ -143,7 +151,7 @@ test('reads and writes continue when a whole zone is killed', async () => {
 
 test('repair continues when a store is killed, and completes when it returns', async () => {
   await grid.command(USER, (context) => policy(context, 'home', { copies: 5 }))
-  await until('copies are being made', async () => (await healthOf()).repairing?.leftMs !== undefined)
+  await until('copies are being made', async () => (await chunksOf('large')).some(({ stores }) => stores.length > 3))
   await grid.kill(3)
   await allHave(4)
   await grid.restart(3)
@@ -155,7 +163,7 @@ test('repair continues when a store is killed, and completes when it returns', a
 })
 
 /**
- * Streams data and injects a fault 2 MiB before the end. The writer's buffer is smaller than the rest, so the first
+ * Streams data and injects a fault 2 MiB before the end. The writer's buffer is smaller than the rest, so some
  * chunks are already stored.
  */
 function interrupted(bytes: Buffer, happen: () => unknown): ReadableStream<Uint8Array> {

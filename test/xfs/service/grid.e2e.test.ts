@@ -81,6 +81,8 @@ test('a tree uploaded on one node reads identically on another, even after a sto
   await at(2, (context) => get(context, ['home:/tree'], fetched, { recursive: true }))
   expect(contentOf(fetched)).toEqual(contentOf(tree))
 
+  // A write waits only briefly for the copies beyond its quorum, and leaves the late ones to repair.
+  await at(1, (context) => health(context, 'home', { now: true }))
   const { pieces } = await at(1, (context) => where(context, 'home:/tree/large'))
   expect(pieces.map(({ stores }: { stores: string[] }) => stores.length)).toEqual(pieces.map(() => 3))
   await grid.kill(3)

@@ -146,7 +146,11 @@ test('a cancelled transfer leaves no files behind', async () => {
   // Ctrl-C in a waiting command cancels the transfer too.
   const interrupt = new AbortController()
   const waiting = command((context) => copy(context, [`${web.url}/copy`], 'home:/never', {}), interrupt.signal)
-  setTimeout(() => interrupt.abort(), 500)
+  await until('the second transfer has data', async () => {
+    const last = (await command((context) => transfers(context, undefined, {}))).transfers.at(-1)
+    return last.id !== id && last.bytes > 0
+  })
+  interrupt.abort()
   await expect(waiting).rejects.toThrow()
   const { transfers: all } = await command((context) => transfers(context, undefined, {}))
   expect(all.at(-1)).toMatchObject({ state: 'cancelled' })
