@@ -50,7 +50,9 @@ function command(
   // Admission needs all commits of earlier leaders, so wait until an entry of this term has been applied.
   if (machine.isAdmitting && log.termAt(machine.appliedIndex) !== replica.core.term) return 'busy'
   try {
-    const content = { type: 'command', peer, session, sequence, settled, command: machine.checkCommand(given) } as const
+    const command = machine.checkCommand(given)
+    const content = machine.rewrite({ type: 'command', peer, session, sequence, settled, command })
+    if (content === 'busy') return content
     const release = machine.admit(content)
     if (release === 'busy') return release
     const taken = propose(replica, content, (outcome) => {

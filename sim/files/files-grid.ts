@@ -173,6 +173,7 @@ export class FilesGrid {
     return {
       command: service.command,
       query: service.query,
+      rewrite: (command, peer, id) => service.rewrite?.(command, peer, id),
       apply: (command, context: ApplyContext) => {
         // Check only the first replica to apply a command, because the disks may have changed when the others do.
         const isNew = !this.#log.has(context.index)

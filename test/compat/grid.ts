@@ -10,7 +10,7 @@ const WAIT_MS_MAX = 120_000
 export const CONFIG_FILE = 'node.yaml'
 
 /** Uses every released plugin setting except `aem.batch`, which needs a cluster and has its own test. */
-const configuration = ({ home, name }: GridNode, port: number): string => `
+const configuration = ({ home, name, store }: GridNode, port: number): string => `
 name: ${name}
 user-name: user-${name}
 listen: 127.0.0.1
@@ -19,19 +19,22 @@ plugins:
   aem:
     { checkpoints: 1GiB, copies: 3, cores: 8, disk: 1GiB, images: ${home}/images, keep: 7d, lease: 10m, mail: cat,
       memoryBytes: 8000000000, preempt: false, users: false }
-  xfs: { http: '127.0.0.1:0', port: 0, store: 1GiB }
+  xfs: { http: '127.0.0.1:0', port: 0, store: ${store} }
 software: [sh]
 `
 
 /** A machine whose daemon can be restarted as another version, with the same data directory and port. */
 export class GridNode extends Machine {
   readonly name: string
+  /** The capacity of its object store. */
+  readonly store: string
   #daemon: ChildProcess | undefined
 
-  constructor(name: string) {
+  constructor(name: string, store = '1GiB') {
     // Only the daemon gets settings. Commands start much faster if they have none to validate.
     super({ ROOST_LISTEN: '', ROOST_PORT: '', ROOST_API_PORT: '' })
     this.name = name
+    this.store = store
   }
 
   async start(build: Build, ...flags: string[]): Promise<void> {

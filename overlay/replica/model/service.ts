@@ -29,6 +29,11 @@ export interface ReplicatedService<Command = DefinedValue, Reply = DefinedValue,
   readonly command: Shape<Command>
   readonly query: Shape<Query>
   /**
+   * Runs on the leader before `admit`, and may return a command to log instead, for example to complete that of an
+   * older client. `busy` makes the client retry. It may throw like `admit`, and `id` is as for `hold`.
+   */
+  rewrite?(command: Command, peer: PeerId, id: string): Command | 'busy' | undefined
+  /**
    * Runs on the leader before a command enters the log; throw a `RoostError` to reject it. It may use unreplicated
    * inputs, such as a policy that is still propagating. Recently admitted commands may not have been applied yet.
    */

@@ -54,13 +54,21 @@ export class StateMachine {
     return this.#service.admit !== undefined || this.#service.hold !== undefined
   }
 
+  /** Lets the service replace a command that has not been applied yet. */
+  rewrite(content: CommandContent): CommandContent | 'busy' {
+    if (!this.#service.rewrite || this.#sessions.hasRun(content)) return content
+    const command: unknown = this.#service.rewrite(content.command, content.peer, idOf(content))
+    if (command === undefined) return content
+    return command === 'busy' ? command : { ...content, command: this.checkCommand(command) }
+  }
+
   /** Runs the service's admission check, except for a retry of an applied command, which must get its cached result. */
   admit(content: CommandContent): CommandHold {
     try {
       if (this.#sessions.hasRun(content)) return undefined
-      const { command, peer, session, sequence } = content
+      const { command, peer } = content
       this.#service.admit?.(command, peer)
-      return this.#service.hold?.(command, `${session}:${sequence}:${peer}`)
+      return this.#service.hold?.(command, idOf(content))
     } catch (error) {
       this.#service.refused?.(content.command, content.peer, error)
       throw error
@@ -148,3 +156,8 @@ function resultOf(run: () => DefinedValue): Result {
 }
 
 const MESSAGE_CHARS_MAX = 1_000
+
+/** Returns an id that all retries of a command share. */
+function idOf({ session, sequence, peer }: CommandContent): string {
+  return `${session}:${sequence}:${peer}`
+}

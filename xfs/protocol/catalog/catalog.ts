@@ -3,7 +3,7 @@ import type { ApplyContext, DefinedValue, PeerId, ReplicatedService } from '../.
 import { volumeNameOf } from '../objects.ts'
 import { applyAudited, auditedFormOf, recordRefusal } from './audit.ts'
 import { catalogOutdated, formatInUse, formatOf } from './format.ts'
-import { requireCurrentReceipts } from './fence.ts'
+import { expiredReceipts, requireCurrentReceipts } from './fence.ts'
 import { ReferenceScans } from './reference-scans.ts'
 import type { FileMaps } from './file-maps.ts'
 import { catalogCommand, catalogQuery, type CatalogCommand, type CatalogQuery, type CatalogReply } from './messages.ts'
@@ -103,6 +103,16 @@ export class Catalog implements ReplicatedService<CatalogCommand, CatalogReply, 
     this.tree = this.#state.tree
     this.maps = this.#state.maps
     this.snapshots = this.#state.snapshots
+  }
+
+  /** Renews the receipts of a sender that may be of the first release. All others renew their own. */
+  rewrite(command: CatalogCommand, peer: PeerId, id: string): CatalogCommand | 'busy' | undefined {
+    const { volume, host, atMs } = this.#state
+    if (volume?.fence === undefined || peer === host.runtime.self || formatOf(command) > 1) return undefined
+    if (!expiredReceipts(volume, command, atMs).some(({ fence }) => fence === undefined)) return undefined
+    // The outcome would tell the sender which objects exist.
+    this.#state.authorizations.require(peer, command.by, atMs)
+    return host.renewReceipts?.(command, id, volume.fence)
   }
 
   admit(command: CatalogCommand, peer?: PeerId): void {

@@ -19,13 +19,18 @@ export function receiptsIn(value: unknown): Receipts[] {
   return type === 'add-copy' || Array.isArray(extents) ? [value as Receipts] : Object.values(value).flatMap(receiptsIn)
 }
 
+/** Returns the receipts in a command that may be from before the latest fence. */
+export function expiredReceipts({ fence, fencedAtMs }: Volume, command: CatalogCommand, atMs: number): Receipts[] {
+  // No writer uses a receipt this old.
+  if (fencedAtMs === undefined || atMs - fencedAtMs > ORPHAN_MS) return []
+  return receiptsIn(command).filter((one) => one.fence !== fence && ('copy' in one || one.stores.length > 0))
+}
+
 /** Throws `RECEIPTS_EXPIRED` if a command brings a receipt from before the latest fence. */
-export function requireCurrentReceipts({ id, fence, fencedAtMs }: Volume, command: CatalogCommand, atMs: number): void {
-  // No writer uses a receipt this old, so older daemons, which know no fence, can write again.
-  if (fencedAtMs === undefined || atMs - fencedAtMs > ORPHAN_MS) return
-  if (receiptsIn(command).some((one) => one.fence !== fence && ('copy' in one || one.stores.length > 0)))
+export function requireCurrentReceipts(volume: Volume, command: CatalogCommand, atMs: number): void {
+  if (expiredReceipts(volume, command, atMs).length > 0)
     throw new RoostError(
       'RECEIPTS_EXPIRED',
-      `a full store of volume ${volumeNameOf(id)} has freed space during this write`,
+      `a full store of volume ${volumeNameOf(volume.id)} has freed space during this write`,
     )
 }

@@ -43,11 +43,11 @@ export class Copies {
     for await (const { place, hash, stores: sources } of chunksOf(volume, path)) {
       if (sources.includes(store) || sources.length >= copiesCountMax) continue
       // Order matters: refreshing the volume's information discards revoked capabilities.
-      const { id } = await volume.known()
+      const { id, fence } = await volume.known()
       const options = { capability: await volume.capability('write'), timeoutMs: COPY_MS }
       const bytes = await fetchFromAny(objects, stores.sortHealthyFirst(sources), { volume: id, hash }, options)
       const copy = await objects.put(store, { volume: id, hash }, bytes, options)
-      await volume.execute('done', { type: 'add-copy', ...place, copy })
+      await volume.execute('done', { type: 'add-copy', ...place, copy, ...(fence !== undefined && { fence }) })
       addedCount++
     }
     return addedCount

@@ -15,7 +15,7 @@ const IDLE = { intervalMs: 60_000, restFactor: 10, keptMs: 5 * 60_000 } as const
 const REST_MS = 250
 const VOLUMES_CONCURRENCY = 8
 const DELETES_CONCURRENCY = 64
-/** Matches the nodes that cannot renew receipts, and whose writes a fence would therefore block. */
+/** Matches the nodes that do not report their uploads, and whose unfinished writes a pass would therefore break. */
 const OUTDATED = `${FREE_SPACE_ATTRIBUTE} =!= undefined && (CatalogFormat =?= undefined || CatalogFormat < 3)`
 const FIND_MS = 2_000
 

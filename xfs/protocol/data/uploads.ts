@@ -86,9 +86,9 @@ export class Uploads {
       try {
         return await send(command)
       } catch (thrown) {
-        if (asRoostError(thrown).code !== 'RECEIPTS_EXPIRED' || triesCount === TRIES_COUNT_MAX || !this.#objects)
+        if (asRoostError(thrown).code !== 'RECEIPTS_EXPIRED' || triesCount === TRIES_COUNT_MAX)
           throw thrown
-        command = await this.renew(first, this.#objects())
+        command = await this.renew(first, first.by)
       }
   }
 
@@ -96,11 +96,13 @@ export class Uploads {
    * Returns the command with the current fence, and with only those stores that still have each object. If they are too
    * few, the error's `isDeleted` says whether waiting for the other stores would be pointless.
    */
-  async renew(command: CatalogCommand, objects: Objects): Promise<CatalogCommand> {
+  async renew(command: CatalogCommand, by: PeerId): Promise<CatalogCommand> {
+    const objects = this.#objects?.()
+    if (!objects) throw new RoostError('STORES_UNREACHABLE', 'this client has no access to stores')
     // The fence must be read before the stores are asked.
     const { id: volume, keyId, quorumCount, fence = 0 } = await this.#volume.info()
     const options = {
-      capability: await this.#volume.capability('write', command.by),
+      capability: await this.#volume.capability('write', by),
       isThere: true,
       timeoutMs: PROBE.timeoutMs,
     }

@@ -31,6 +31,7 @@ import { chooseCatalogReplicas, waitForVoters, CATALOG_REPLICAS_COUNT, replicaFo
 import { VolumeKeys } from './cipher.ts'
 import type { Member } from './volume-session.ts'
 import type { Objects } from './objects.ts'
+import { ReceiptRenewals } from './receipt-renewals.ts'
 import { Uploads } from './uploads.ts'
 import { Allowances } from './allowances.ts'
 
@@ -112,7 +113,8 @@ export class Volumes {
       },
       ...(inspector && { inspector }),
     }
-    const make = (): Catalog => {
+    const make = (name: string): Catalog => {
+      const renewals = new ReceiptRenewals(this.#host, (command) => this.of(name).uploads.renew(command, runtime.self))
       const catalog = new Catalog({
         runtime,
         vo: trust.vo,
@@ -121,6 +123,7 @@ export class Volumes {
         hasOutdatedReplica: (id) => formatsOf(id).includes(1),
         replicaFormats: formatsOf,
         mayHoldSetAside: (id, store) => this.of(volumeNameOf(id)).mayHoldSetAside(store),
+        renewReceipts: (command, id, fence) => renewals.take(command, id, fence),
         requireSession: trust.requireSession,
         policy,
         members,

@@ -51,6 +51,8 @@ export interface CatalogHost {
   replicaFormats?(volume: VolumeId): readonly (number | undefined)[]
   /** Returns whether a store may have objects that only a set-aside replica of the catalog refers to. */
   mayHoldSetAside?(volume: VolumeId, store: PeerId): boolean
+  /** Has the stores confirm the objects of a command; see data/receipt-renewals.ts. */
+  renewReceipts?(command: CatalogCommand, id: string, fence: number): CatalogCommand | 'busy' | undefined
   /** Returns the nodes that replicate the volume's catalog. */
   members(volume: VolumeId): readonly PeerId[]
   /** Returns the result of this node's latest repair round. */
