@@ -1,11 +1,11 @@
 import { Option, type Command } from 'commander'
 import type { CommandContext } from '../../../overlay/contract/index.ts'
 import { volumeName } from '../grid-path.ts'
-import type { KeyOptions, ServeOptions } from './actions.ts'
+import type { KeyOptions, ServeOptions } from '../s3.ts'
 
 /** Declares the `roost fs s3` commands. */
 export function registerS3(fs: Command, context: CommandContext): void {
-  const load = () => import('./actions.ts')
+  const load = () => import('../s3.ts')
   const s3 = fs.command('s3').description('serve volumes as buckets to S3 clients')
   s3.command('serve')
     .description("start this node's S3 gateway; it runs in the daemon until you stop it")

@@ -1,9 +1,9 @@
 import { resolve } from 'node:path'
 import { encode } from 'cborg'
-import type { CommandContext } from '../../../overlay/contract/index.ts'
-import { RoostError, VOLUME_GRANT_ACTION, volumeGrantOf } from '../../../overlay/index.ts'
-import type { S3Key, S3Report, S3Status } from '../../service/index.ts'
-import { GridFiles } from '../grid-files.ts'
+import type { CommandContext } from '../../overlay/contract/index.ts'
+import { RoostError, VOLUME_GRANT_ACTION, volumeGrantOf } from '../../overlay/index.ts'
+import type { S3Key, S3Report, S3Status } from '../service/index.ts'
+import { GridFiles } from './grid-files.ts'
 
 const REGION = 'us-east-1'
 

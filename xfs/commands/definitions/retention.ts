@@ -1,0 +1,64 @@
+import type { Command } from 'commander'
+import type { CommandContext } from '../../../overlay/contract/index.ts'
+import { volumeName } from '../grid-path.ts'
+import type { LockCommandOptions } from '../lock.ts'
+import { PATH, wholeNumber } from './arguments.ts'
+
+export function registerLocking(fs: Command, context: CommandContext): void {
+  fs.command('lock')
+    .description('run a local command while holding a grid-wide file lock')
+    .argument('<path>', `file to lock (${PATH}); created if it does not exist`)
+    .argument('<command...>', 'program and arguments, after --')
+    .option('-s, --shared', 'take a shared lock instead of an exclusive one')
+    .option(
+      '-w, --wait <seconds>',
+      'fail if the lock is not acquired within this time; 0 to fail immediately',
+      wholeNumber,
+    )
+    .action(async (path: string, command: string[], options: LockCommandOptions) =>
+      (await import('../lock.ts')).lock(context, path, command, options),
+    )
+  fs.command('locks')
+    .description('list the locks on a file')
+    .argument('<path>', PATH)
+    .action(async (path: string) => (await import('../lock.ts')).listLocks(context, path))
+}
+
+export function registerRetention(fs: Command, context: CommandContext): void {
+  fs.command('pin')
+    .description('temporarily protect files and all their copies from changes and deletion')
+    .argument('<paths...>', PATH)
+    .requiredOption('--for <duration>', 'how long the pin lasts, for example 12h or 30d')
+    .action(async (paths: string[], options: { for: string }) =>
+      (await import('../retention.ts')).pin(context, paths, options),
+    )
+  fs.command('unpin')
+    .description('remove your pins from files')
+    .argument('<paths...>', PATH)
+    .option('--all', "remove all members' pins (file owner only)")
+    .action(async (paths: string[], options: { all?: true }) =>
+      (await import('../retention.ts')).unpin(context, paths, options),
+    )
+  fs.command('expire')
+    .description('delete files automatically after a given time')
+    .argument('<paths...>', PATH)
+    .requiredOption('--in <duration>', 'time until deletion, for example 12h or 30d; `never` cancels it')
+    .action(async (paths: string[], options: { in: string }) =>
+      (await import('../retention.ts')).expire(context, paths, options),
+    )
+  fs.command('reserve')
+    .description("reserve part of a volume's quota for your own writes")
+    .argument('<directory>', `any directory that you can write to (${PATH})`)
+    .argument('<size>', 'space to reserve, for example 50GiB')
+    .requiredOption('--for <duration>', 'how long the reservation lasts, for example 12h or 30d')
+    .action(async (path: string, size: string, options: { for: string }) =>
+      (await import('../retention.ts')).reserve(context, path, size, options),
+    )
+  fs.command('unreserve')
+    .description('release the unused part of your reservation')
+    .argument('<volume>', 'volume name')
+    .option('--all', "release all members' reservations (volume owner only)")
+    .action(async (volume: string, options: { all?: true }) =>
+      (await import('../retention.ts')).unreserve(context, volumeName(volume), options),
+    )
+}

@@ -1,0 +1,128 @@
+import type { Command } from 'commander'
+import type { CommandContext } from '../../../overlay/contract/index.ts'
+import { volumeName } from '../grid-path.ts'
+import type { MirrorOptions } from '../sync.ts'
+import type { KeyOptions } from '../volume-keys.ts'
+import type { NewVolumeOptions, PolicyOptions } from '../volumes.ts'
+import { PATH, wholeNumber, withMirroring } from './arguments.ts'
+
+export function registerVolumes(fs: Command, context: CommandContext): void {
+  withTuning(fs.command('mk'))
+    .description('create a volume')
+    .argument('<volume>', 'volume name: 1 to 24 characters from a-z, 0-9 and "-"')
+    .option('--copies <count>', 'copies of each file (default: 3; a smaller grid adds them as it grows)', wholeNumber)
+    .option('--quorum <count>', 'copies required before a write succeeds (default: a majority)', wholeNumber)
+    .option('--quota <size>', 'limit on the total size of the files, for example 100GiB')
+    .option('--encrypted', 'encrypt file contents, so that only users with the key can read them')
+    .action(async (name: string, options: NewVolumeOptions) =>
+      (await import('../volumes.ts')).makeVolume(context, volumeName(name), options),
+    )
+  withTuning(fs.command('policy'))
+    .description("show or change a volume's policy; copies are adjusted in the background")
+    .argument('<volume>', 'volume name')
+    .option('--copies <count>', 'copies of each file', wholeNumber)
+    .option('--quorum <count>', 'copies required before a write succeeds', wholeNumber)
+    .option('--quota <size>', 'limit on the total size of the files; 0 for no limit')
+    .action(async (name: string, options: PolicyOptions) =>
+      (await import('../volumes.ts')).policy(context, volumeName(name), options),
+    )
+  fs.command('key')
+    .description('print, import or delete the key of an encrypted volume')
+    .argument('<volume>', 'volume name')
+    .option('--take', 'import the key from standard input')
+    .option('--forget', 'delete the key from this machine')
+    .action(async (name: string, options: KeyOptions) =>
+      (await import('../volume-keys.ts')).key(context, volumeName(name), options),
+    )
+  fs.command('revoke')
+    .description('revoke cached access to a volume, so that all nodes check permissions again')
+    .argument('<volume>', 'volume name')
+    .action(async (name: string) => (await import('../volumes.ts')).revoke(context, volumeName(name)))
+  fs.command('rm-volume')
+    .description('delete a volume and all its files')
+    .argument('<volume>', 'volume name')
+    .option('--yes', 'do not ask for confirmation')
+    .action(async (name: string, options: { yes?: true }) =>
+      (await import('../volumes.ts')).removeVolume(context, volumeName(name), options),
+    )
+  fs.command('df')
+    .description('show volume usage and the free space on each node')
+    .action(async () => (await import('../list.ts')).showSpace(context))
+  fs.command('health')
+    .description('show the replication status of volumes')
+    .argument('[volume]', 'volume to show (default: all)')
+    .option('--now', 'check now instead of showing a result that is up to a minute old')
+    .action(async (volume: string | undefined, options: { now?: true }) =>
+      (await import('../health.ts')).health(context, volume && volumeName(volume), options),
+    )
+  fs.command('repair')
+    .description('create missing copies now and report the result')
+    .argument('[volume]', 'volume to repair (default: all)')
+    .action(async (volume?: string) =>
+      (await import('../health.ts')).repair(context, volume && volumeName(volume), 'tend'),
+    )
+  fs.command('rebalance')
+    .description("redistribute a volume's copies according to the nodes' free space and zones")
+    .argument('<volume>', 'volume name')
+    .action(async (volume: string) => (await import('../health.ts')).repair(context, volumeName(volume), 'rebalance'))
+  fs.command('scrub')
+    .description("verify a volume's data on every node to detect disk corruption")
+    .argument('<volume>', 'volume name')
+    .action(async (volume: string) => (await import('../scrub.ts')).scrub(context, volumeName(volume)))
+  const replica = fs.command('replica').description('add or remove copies of files on a specific node')
+  for (const [word, action] of [
+    ['add', 'add'],
+    ['rm', 'remove'],
+  ] as const)
+    replica
+      .command(word)
+      .description(word === 'add' ? 'store an extra copy of files on a node' : "remove a node's copy of files")
+      .argument('<path>', PATH)
+      .argument('<node>', 'node name, id or id prefix')
+      .action(async (path: string, node: string) =>
+        (await import('../replica.ts')).changeReplica(context, action, path, node),
+      )
+}
+
+function withTuning(command: Command): Command {
+  return command
+    .option(
+      '--consistency <kind>',
+      'close-to-open (default), strict (writes are visible immediately) or sealed (files are immutable)',
+    )
+    .option('--stripe <count>', 'number of stores to stripe each copy of a file across; 0 for all', wholeNumber)
+    .option('--spare <count>', 'extra copies allowed on nodes where queued jobs need the file', wholeNumber)
+}
+
+export function registerSnapshots(fs: Command, context: CommandContext): void {
+  const snap = fs.command('snap').description('manage read-only snapshots of a volume')
+  snap
+    .command('make')
+    .description('create a snapshot, readable at VOLUME:/.snap/NAME')
+    .argument('<volume>', 'volume name')
+    .argument('<name>', 'snapshot name, for example monday or 2026-12-21')
+    .action(async (volume: string, name: string) =>
+      (await import('../snapshots.ts')).makeSnapshot(context, volumeName(volume), name),
+    )
+  snap
+    .command('ls')
+    .description('list the snapshots of a volume')
+    .argument('<volume>', 'volume name')
+    .action(async (volume: string) => (await import('../snapshots.ts')).listSnapshots(context, volumeName(volume)))
+  withMirroring(snap.command('restore'))
+    .description('bring files back from a snapshot, with their times, hard links, owners, attributes and ACLs')
+    .argument('<volume>', 'volume name')
+    .argument('<name>', 'snapshot name')
+    .argument('[paths...]', 'paths in the volume to restore (default: everything)')
+    .action(async (volume: string, name: string, paths: string[], options: MirrorOptions) =>
+      (await import('../sync.ts')).restoreSnapshot(context, { volume: volumeName(volume), name, paths }, options),
+    )
+  snap
+    .command('rm')
+    .description('delete a snapshot and any data that only it refers to')
+    .argument('<volume>', 'volume name')
+    .argument('<name>', 'snapshot name')
+    .action(async (volume: string, name: string) =>
+      (await import('../snapshots.ts')).removeSnapshot(context, volumeName(volume), name),
+    )
+}

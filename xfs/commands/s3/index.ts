@@ -1,1 +1,0 @@
-export { registerS3 } from './definitions.ts'
