@@ -12,8 +12,9 @@ const PUBLIC_KEY_COUNT_MAX = 4_096
 
 /**
  * The size of the cache of valid signatures. A request may be verified repeatedly, for example once per array element.
+ * It also holds a mount's receipts, three for each of hundreds of files, from their upload until their commit.
  */
-const VERIFIED_COUNT_MAX = 512
+const VERIFIED_COUNT_MAX = 2_048
 const SIGNATURE_BYTES = 64
 
 /**
