@@ -46,7 +46,10 @@ const BEHIND = '~'
 export class ObjectIndex {
   readonly #level: Level<string, string>
   readonly #mutex = new KeyedMutex()
-  readonly #lookups = new Batches({ ...LOOKUPS, run: async (keys: readonly string[]) => (await this.#readable()).getMany([...keys]) })
+  readonly #lookups = new Batches({
+    ...LOOKUPS,
+    run: async (keys: readonly string[]) => (await this.#readable()).getMany([...keys]),
+  })
   #isTorn = false
   #isClosed = false
   #objectsCount = 0

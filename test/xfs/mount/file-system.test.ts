@@ -1,7 +1,7 @@
 import { constants } from 'node:fs'
 import { setImmediate as yieldTurn } from 'node:timers/promises'
 import fc from 'fast-check'
-import { expect, test } from 'vitest'
+import { expect, onTestFinished, test, vi } from 'vitest'
 import { volumeLocationOf } from '../../../common/index.ts'
 import { RoostError } from '../../../overlay/index.ts'
 import { LOCK_MS } from '../../../xfs/protocol/index.ts'
@@ -175,4 +175,26 @@ test('the mount table tells which volume a path is in', () => {
   expect(volumeLocationOf('/my grid/c', table)).toMatchObject({ volume: 'home', path: '/a b/c' })
   expect(volumeLocationOf('/bound', table)).toMatchObject({ path: '/sub', mount: { isReadOnly: true } })
   for (const path of ['/my grids', '/my grid/tmp/c']) expect(volumeLocationOf(path, table)).toBeUndefined()
+})
+
+test('a scan over a slow link needs few round trips, and a repeated lookup gets a fresh answer', async () => {
+  let [nowMs, tripsCount] = [0, 0]
+  const clock = vi.spyOn(performance, 'now').mockImplementation(() => nowMs)
+  onTestFinished(() => clock.mockRestore())
+  const volume = new MemoryVolume()
+  const names = Array.from({ length: 100 }, (_, at) => String(at))
+  for (const path of names) volume.fixture.execute({ type: 'make-directory', place: { path }, mode: 0o755 })
+  const mount = await volume.mount(undefined, async (deliver) => {
+    nowMs += 40
+    tripsCount++
+    return deliver()
+  })
+  const exists = async (name: string): Promise<boolean> => (await mount.call('lookup', 1, { name })).readUInt32LE() > 0
+  for (const name of names) await exists(name)
+  nowMs += 2_000
+  tripsCount = 0
+  for (const name of names.slice(1)) expect(await exists(name)).toBe(true)
+  expect(tripsCount).toBe(16)
+  for (const path of ['0', '99']) volume.fixture.execute({ type: 'remove', place: { path }, isDirectory: true })
+  expect([await exists('99'), await exists('0')]).toEqual([false, false])
 })

@@ -112,7 +112,9 @@ test('a write moves to other stores if a disk fills up, and the disk is offered 
   const fill = async (): Promise<void> => {
     const first = `/xfs/volumes/home/objects/${ids[0]}/${objectHash(bytes.subarray(0, MIB))}`
     await until('the disk has the first chunk', async () => {
-      const response = await grid.fetchOf(USER)(first).catch(() => undefined)
+      const response = await grid
+        .fetchOf(USER)(first)
+        .catch(() => undefined)
       return (await response?.bytes())?.length === MIB
     })
     disk!.fill()

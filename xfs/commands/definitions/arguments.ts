@@ -4,7 +4,10 @@ import { RoostError } from '../../../overlay/index.ts'
 export const PATH = 'VOLUME:/PATH'
 
 /** Splits arguments into the sources and the destination, which comes last. */
-export function splitDestination(paths: readonly string[], otherwise?: string): [sources: readonly string[], target: string] {
+export function splitDestination(
+  paths: readonly string[],
+  otherwise?: string,
+): [sources: readonly string[], target: string] {
   if (paths.length === 1 && otherwise !== undefined) return [paths, otherwise]
   if (paths.length > 1) return [paths.slice(0, -1), paths.at(-1)!]
   throw new RoostError('USAGE', 'missing destination')

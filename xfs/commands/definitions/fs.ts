@@ -29,4 +29,3 @@ export const commands: CommandModule = {
     addExamples(fs)
   },
 }
-

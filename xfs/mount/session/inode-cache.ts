@@ -5,6 +5,11 @@ import { RecentMap } from './recent-map.ts'
 const CACHED_COUNT_MAX = 100_000
 /** How long a reply that shows an unchanged volume vouches for the whole cache. */
 const UNCHANGED_MS = 20
+/**
+ * A scan, such as `git status`, asks in a row for `countMin` names that have been idle for `idleMs`. A reply then
+ * vouches for such names for `unchangedMs`. Otherwise a round trip longer than `UNCHANGED_MS` would be paid for each.
+ */
+const SCAN = { countMin: 16, idleMs: 500, unchangedMs: 250 } as const
 const DEPTH_MAX = 64
 
 export interface Name {
@@ -38,10 +43,13 @@ export interface Inode {
 export class InodeCache {
   readonly #inodes = new RecentMap<number, Inode>(CACHED_COUNT_MAX)
   readonly #pinned = new Map<number, Inode>()
-  readonly #names = new RecentMap<string, { readonly id: number; readonly seen: Sighting }>(CACHED_COUNT_MAX)
+  readonly #names = new RecentMap<string, { readonly id: number; readonly seen: Sighting; usedMs: number }>(
+    CACHED_COUNT_MAX,
+  )
   #latest: Sighting = { serial: -1, askedMs: -Infinity }
   /** The earliest serial number at which all inodes and names were as in the latest reply. */
   #unchangedSince = 0
+  #scan = { count: 0, lastMs: -Infinity }
 
   get(id: number): Inode | undefined {
     return this.#pinned.get(id) ?? this.#inodes.get(id)
@@ -99,13 +107,31 @@ export class InodeCache {
     return serial >= this.#unchangedSince && performance.now() - this.#latest.askedMs < UNCHANGED_MS
   }
 
+  /** Returns the inode with this name, if a recent reply shows that neither has changed. */
+  revalidate({ at, path }: Name): Inode | undefined {
+    const entry = this.#names.get(`${at}/${path}`)
+    const inode = entry && this.get(entry.id)
+    if (!inode || entry.seen.serial < this.#unchangedSince) return undefined
+    const [nowMs, { askedMs }] = [performance.now(), this.#latest]
+    // The kernel asks again for a name that it has just got if it needs a fresh answer, as for `O_EXCL`.
+    const isIdle = nowMs - entry.usedMs > SCAN.idleMs
+    if (isIdle)
+      this.#scan = { count: nowMs - this.#scan.lastMs < SCAN.unchangedMs ? this.#scan.count + 1 : 1, lastMs: nowMs }
+    entry.usedMs = nowMs
+    if (nowMs - askedMs >= (isIdle && this.#scan.count > SCAN.countMin ? SCAN.unchangedMs : UNCHANGED_MS))
+      return undefined
+    if (inode.seen.serial >= this.#unchangedSince && inode.seen.askedMs < askedMs)
+      inode.seen = { ...inode.seen, askedMs }
+    return inode
+  }
+
   named({ at, path }: Name): { readonly id: number; readonly seen: Sighting } | undefined {
     return this.#names.get(`${at}/${path}`)
   }
 
   setName(name: Name, inode: Inode, seen: Sighting = inode.seen): void {
     inode.name = name
-    this.#names.set(`${name.at}/${name.path}`, { id: inode.id, seen })
+    this.#names.set(`${name.at}/${name.path}`, { id: inode.id, seen, usedMs: performance.now() })
   }
 
   deleteName(name: Name): void {

@@ -106,8 +106,7 @@ export class Session {
       return id === undefined ? undefined : this.inode(id)
     }
     if (name.at === ROOT && name.path === SNAPSHOTS_NAME) return this.inode(TREE_IDS_COUNT + ROOT)
-    const known = this.cache.named(name)
-    const cached = known && this.cache.isCurrent(known.seen) ? this.cache.get(known.id) : undefined
+    const cached = this.cache.revalidate(name)
     if (cached && this.validMs(cached) > 0) return cached
     const { stat, seen } = await this.#query(name, { type: 'stat', isFollowed })
     return stat && this.found(name, stat, seen)

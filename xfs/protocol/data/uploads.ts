@@ -86,8 +86,7 @@ export class Uploads {
       try {
         return await send(command)
       } catch (thrown) {
-        if (asRoostError(thrown).code !== 'RECEIPTS_EXPIRED' || triesCount === TRIES_COUNT_MAX)
-          throw thrown
+        if (asRoostError(thrown).code !== 'RECEIPTS_EXPIRED' || triesCount === TRIES_COUNT_MAX) throw thrown
         command = await this.renew(first, first.by)
       }
   }
