@@ -39,12 +39,11 @@ export class ServiceControl {
 
   /** Starts or restarts the service, and waits until its status is good. */
   async restart(isRunning: boolean): Promise<void> {
-    const { start, stop, restart } = this.#entry
+    const { start, restart } = this.#entry
     if (!start) await this.#systemctl('daemon-reload')
     if (isRunning && restart) await this.#launch(restart)
-    else if (start && stop) {
-      // A service that hangs fails its status check too, and must not be started twice.
-      await (isRunning ? this.stop() : this.#shell(stop))
+    else if (start) {
+      await (isRunning ? this.stop() : this.stopIfHung())
       await this.#launch(start)
     } else await this.#systemctl('restart', this.#name)
     await this.#waitUntil(true)
@@ -55,6 +54,11 @@ export class ServiceControl {
     if (stop) requireSuccess(this.#context, `the stop command of ${this.#name}`, await this.#shell(stop))
     else await this.#systemctl('stop', this.#name)
     await this.#waitUntil(false)
+  }
+
+  /** Runs the stop command and ignores its result, because a status check cannot tell a hung service from a stopped one. */
+  async stopIfHung(): Promise<void> {
+    if (this.#entry.stop) await this.#shell(this.#entry.stop)
   }
 
   async #launch(command: string): Promise<void> {

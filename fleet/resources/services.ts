@@ -22,7 +22,7 @@ export async function planStops(context: Context): Promise<Change[]> {
       drift: mustStop ? [driftOf(name, 'stopped', 'running')] : [],
       apply: () =>
         forgetAfter(context, name, async () => {
-          if (mustStop) await control.stop()
+          await (mustStop ? control.stop() : control.stopIfHung())
           if (!next && entry.enabled && (await control.isEnabled())) await control.setEnabled(false)
         }),
     })
@@ -90,6 +90,7 @@ async function planService(context: Context, name: string, entry: ServiceEntry):
   const changed = [...watch, ...(before?.entry.watch ?? []), name].find((watched) => state.changed.has(watched))
   if (entry.state === 'stopped') {
     if (isRunning) plan('stopped', 'running', () => control.stop())
+    else changes.push({ drift: [], apply: () => control.stopIfHung() })
   } else if (!isRunning) plan('running', 'not running', () => control.restart(false))
   else if (changed !== undefined) plan('restarted', `older than ${changed}`, () => control.restart(true))
 

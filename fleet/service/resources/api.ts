@@ -1,5 +1,6 @@
 import { isAbsolute, join } from 'node:path'
 import { asRoostError, Mutex, RoostError, Semaphore, type PeerId } from '../../../overlay/index.ts'
+import { KINDS, type Kind } from '../../agent/index.ts'
 import { applyProfile, checkProfile, restrictConfiguration, resumeServices } from '../../resources/index.ts'
 import type { Machine, RunOptions } from '../../resources/index.ts'
 import { encodeSigned } from '../../signing/index.ts'
@@ -22,8 +23,9 @@ export class ResourcesApi implements RunningPart {
   }
   readonly #fleet: Fleet
   readonly #mutex = new Mutex()
-  /** Aborts when the enrollment changes. */
+  /** Aborts when the owner takes a permission away. */
   #consent = new AbortController()
+  #allowed: readonly Kind[] = []
   #isApplying = false
   #checking: Promise<DriftReport> | undefined
 
@@ -36,7 +38,8 @@ export class ResourcesApi implements RunningPart {
     this.#isApplying = true
     try {
       const audit = this.#auditFor(options.by)
-      return await this.#mutex.run(() => applyProfile(this.#machine(), profile, { ...options, audit }))
+      const signal = AbortSignal.any([options.signal, this.#consent.signal])
+      return await this.#mutex.run(() => applyProfile(this.#machine(), profile, { ...options, signal, audit }))
     } finally {
       this.#isApplying = false
     }
@@ -44,8 +47,13 @@ export class ResourcesApi implements RunningPart {
 
   async onEnrollment(isEnrolled: boolean): Promise<void> {
     const { management, log } = this.#fleet.host
-    this.#consent.abort(new RoostError('CANCELLED', "the machine's enrollment has changed"))
-    this.#consent = new AbortController()
+    const agent = await this.#fleet.part('agent')
+    if (this.#allowed.some((kind) => !agent.allows(kind))) {
+      this.#consent.abort(new RoostError('CANCELLED', "the machine's owner has limited its enrollment"))
+      this.#consent = new AbortController()
+      await this.#idle()
+    }
+    this.#allowed = KINDS.filter((kind) => agent.allows(kind))
     const options = await this.#options()
     if (management) await restrictConfiguration(management, options.allows)
     if (!isEnrolled) return
@@ -56,6 +64,10 @@ export class ResourcesApi implements RunningPart {
   }
 
   stop(): Promise<void> {
+    return this.#idle()
+  }
+
+  #idle(): Promise<void> {
     return this.#mutex.run(async () => {})
   }
 

@@ -97,6 +97,14 @@ describe('services', () => {
     expect([existsSync(home.at('up')), home.sh('cat starts')]).toEqual([wasRunning, wasRunning ? 'amine' : 'a'])
   })
 
+  test('are stopped even if they hang', async () => {
+    const home = new Home()
+    await home.apply(serving('a', { stop: 'rm up || rm hung' }))
+    home.sh('mv up hung')
+    await home.apply({})
+    expect(home.sh('ls')).toBe('data\nstarts')
+  })
+
   test('start again after a reboot, but not after a restart of the daemon', async () => {
     const home = new Home()
     await home.apply(serving('a'))
