@@ -51,7 +51,9 @@ describe.skipIf(whyUnavailable(['bwrap']))('a machine without an owner', () => {
     await matches(where)
     const job = await admin.runWith({}, 'run', '--where', where, '--', 'sh', '-c', 'solve; touch $ROOST_PACKAGES/x')
     expect(job).toMatchObject({ stdout: 'solved\n', stderr: expect.stringContaining('Read-only') })
-    expect((await admin.run('audit')).stdout).toContain('packages solver: absent -> 2.10')
+    expect((await admin.run('--json', 'vo', 'audit', '--action', 'fleet.change')).stdout).toContain(
+      'packages solver: absent -> 2.10',
+    )
   })
 
   test("reports drift and the owner's overrides, and changes nothing", async () => {
