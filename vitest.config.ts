@@ -24,7 +24,7 @@ const PURE = globSync(
   ],
   { cwd: import.meta.dirname },
 ).filter((file) => !STATEFUL_HELPER.test(readFileSync(join(import.meta.dirname, file), 'utf8')))
-const WITH_DAEMONS = '**/*.{smoke,e2e,system}.test.ts'
+const WITH_DAEMONS = '**/*.{smoke,e2e,system,soak}.test.ts'
 
 /** Simulations allocate heavily; a large young generation saves a fifth of their time. */
 const CPU_BOUND: ProjectOptions = {
@@ -42,6 +42,7 @@ const PROJECTS: readonly ProjectOptions[] = [
   { name: 'smoke', include: ['test/**/*.smoke.test.ts'] },
   { name: 'e2e', include: ['test/**/*.e2e.test.ts'], maxWorkers: DAEMON_FILES_COUNT },
   { name: 'system', include: ['test/**/*.system.test.ts'], maxWorkers: DAEMON_FILES_COUNT },
+  { name: 'soak', include: ['test/**/*.soak.test.ts'], maxWorkers: DAEMON_FILES_COUNT },
 ]
 
 export default defineConfig({

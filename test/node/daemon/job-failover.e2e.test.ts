@@ -3,6 +3,7 @@ import { join } from 'node:path'
 import { afterEach, beforeEach, expect, test } from 'vitest'
 import { JOB_RETENTION } from '../../../aem/store/index.ts'
 import { connect } from '../../../client.ts'
+import { longTest } from '../../support/long-test.ts'
 import { Machine, until } from '../../support/machine.ts'
 import { gridOf, stablePort, type Member } from '../../support/machines.ts'
 
@@ -110,7 +111,8 @@ test('a job and its files are replicated once the grid grows to three nodes, and
   await until('it is done', async () => (await stateOf(second, id)) === 'done', 60_000)
 })
 
-test('an archived job can still be read and waited for, even without its submit node', async () => {
+// Archiving starts only after a thousand later jobs.
+longTest('an archived job can still be read and waited for, even without its submit node', async () => {
   const [first, second, , fourth] = members as [Member, Member, Member, Member]
   const array = await submit('run: echo element $ROOST_ARRAY_INDEX\narray: 3-4\nwhere: worker == "n2"\n')
   const keyed = (script: string) =>
