@@ -46,6 +46,7 @@ export class Machine {
       ROOST_PORT: '0',
       ROOST_API_PORT: '0',
       ...(process.env['ROOST_TEST_DELAY_MS'] && { NODE_OPTIONS: process.env['NODE_OPTIONS'] }),
+      ...(process.env['ROOST_TEST_SOFTWARE'] && { ROOST_SOFTWARE: process.env['ROOST_TEST_SOFTWARE'] }),
       ...settings,
     }
   }
