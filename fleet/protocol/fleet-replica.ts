@@ -7,7 +7,7 @@ import { detailOf, fleetCommand, fleetQuery, snapshotRow } from './messages.ts'
 import type { Assignment, FleetCommand, FleetQuery, Row, Table, Target } from './messages.ts'
 import { SIGNED_ACTIONS, type RequireAdmin } from './orders.ts'
 import { pagesOf } from './pages.ts'
-import { isUnfinished, type Rollout } from './rollout.ts'
+import { countStates, isUnfinished, type Rollout } from './rollout.ts'
 
 export interface ReplicaPorts {
   readonly self: PeerId
@@ -124,8 +124,7 @@ export class FleetReplica implements ReplicatedService<FleetCommand, unknown, Fl
 
   #summary(rollout: Rollout): Row<'rollouts'> {
     const targets = this.#targets(rollout)
-    const counts: Record<string, number> = {}
-    for (const { state } of targets) counts[state] = (counts[state] ?? 0) + 1
+    const counts = countStates(targets)
     const waiting = targets.filter(({ detail }) => detail)
     const first =
       waiting.find(({ state }) => state === 'draining' || state === 'updating') ?? waiting.find(isUnfinished)

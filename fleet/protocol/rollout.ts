@@ -7,6 +7,12 @@ export function isUnfinished({ state }: Pick<Target, 'state'>): boolean {
   return state === 'pending' || state === 'retrying'
 }
 
+export function countStates(targets: readonly Target[]): Record<string, number> {
+  const counts: Record<string, number> = {}
+  for (const { state } of targets) counts[state] = (counts[state] ?? 0) + 1
+  return counts
+}
+
 /** The replicated record of one rollout. A target keeps its state while it holds a slot. */
 export class Rollout {
   readonly signed: Signed

@@ -30,7 +30,7 @@ export function nodeLines(nodes: RolloutDetails['nodes']): string[] {
 }
 
 /** Says what an admin can do about a rollout that does not advance by itself. */
-export function adviceOn({ id, state, nodes }: RolloutDetails): string | undefined {
+export function adviceOn({ id, state, nodes, action }: RolloutDetails): string | undefined {
   const resume = `roost fleet rollout resume ${id}`
   const skip = (name: string): string => `\`roost fleet rollout skip --id ${id} ${shellWord(oneLine(name))}\``
   const failed = nodes.find((node) => node.state === 'failed')
@@ -45,7 +45,8 @@ export function adviceOn({ id, state, nodes }: RolloutDetails): string | undefin
   const stuck = active.length > 0 ? active : nodes
   if (stuck.some(({ detail }) => detail?.endsWith(NO_MAJORITY)))
     return `if that lasts, \`${resume} --allow-outage\` accepts the risk`
-  const silent = stuck.find(({ detail }) => detail === SILENT)
+  // A profile rollout passes over pending machines by itself, and skipping would keep them from catching up.
+  const silent = stuck.find((node) => node.detail === SILENT && (node.state !== 'pending' || action !== undefined))
   if (silent) return `if ${oneLine(silent.name)} does not come back, run ${skip(silent.name)}`
   return nodes.some((node) => node.state === 'missed')
     ? 'machines that missed it catch up when they are back'

@@ -1,6 +1,6 @@
 import type { Trust } from '../../../overlay/contract/index.ts'
 import { RoostError } from '../../../overlay/index.ts'
-import { FLEET_GROUP, orderOf, probeOf, type Participant, type Row } from '../../protocol/index.ts'
+import { countStates, FLEET_GROUP, orderOf, probeOf, type Participant, type Row } from '../../protocol/index.ts'
 import type { Fleet, Handlers } from '../part.ts'
 import type { FleetGroup } from './group.ts'
 import type { OPERATIONS, RolloutDetails, RolloutView } from './operations.ts'
@@ -20,9 +20,10 @@ export function rolloutHandlers(
       throw new RoostError('ROLLOUT_NOT_FOUND', 'there has been no rollout', {
         hint: 'see `roost fleet rollout --help`',
       })
-    const view = viewOf(row, host.trust)
-    const nodes = await client.rows('targets', view.id)
-    return { ...view, nodes: nodes.sort((one, other) => NAMES.compare(one.name, other.name)) }
+    const nodes = await client.rows('targets', orderOf(row.signed).id)
+    nodes.sort((one, other) => NAMES.compare(one.name, other.name))
+    // The rollout may have advanced between the two reads.
+    return { ...viewOf({ ...row, counts: countStates(nodes) }, host.trust), nodes }
   }
   return {
     list: async () => ({ rollouts: (await client.rows('rollouts')).map((row) => viewOf(row, host.trust)).reverse() }),

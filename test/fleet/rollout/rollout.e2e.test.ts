@@ -22,8 +22,9 @@ const isDrained = async (machine: FleetMachine) => (await machine.json('fleet', 
 /** Starts a job on n2 that runs until a file exists in that machine's home. */
 async function startJob(file: string): Promise<{ id: string }> {
   const path = join(n2.home, file)
-  const script = `touch ${path}.started; until test -e ${path}; do sleep 0.2; done`
-  const job = await n2.json('run', '--detach', '--where', 'Name == "n2"', '--', 'sh', '-c', script)
+  const run = `touch ${path}.started; until test -e ${path}; do sleep 0.2; done`
+  const directory = n2.directoryOf({ 'job.json': JSON.stringify({ run, where: 'Name == "n2"' }) })
+  const job = await n2.json('submit', join(directory, 'job.json'))
   await expect.poll(() => existsSync(`${path}.started`), LONG).toBe(true)
   return job
 }

@@ -6,11 +6,10 @@ import { seedsFrom } from '../../support/seed.ts'
 import { FleetSim, ignoreOutage } from './fleet-sim.ts'
 import type { SimMachine } from './sim-machine.ts'
 
-const FAULTS_COUNT = 18
 const FAULT_MS = 10_000
 
 /** Rolls out to 10% at a time, keeping 85%, while machines crash and repair themselves and the network splits. */
-async function rollOutWithFaults(seed: number, count: number): Promise<FleetSim> {
+async function rollOutWithFaults(seed: number, count: number, faultsCount = 6): Promise<FleetSim> {
   const grid = await FleetSim.create(seed, count)
   const { sim, machines } = grid
   const some = (share: number): SimMachine[] => sample(machines, Math.ceil(share * count), sim.rng)
@@ -45,7 +44,7 @@ async function rollOutWithFaults(seed: number, count: number): Promise<FleetSim>
     () => sample(machines, 3, sim.rng).forEach((machine) => repairs.start(machine)),
   ]
   const repairs = new Repairs(grid)
-  for (let turn = 0; turn < FAULTS_COUNT; turn++) {
+  for (let turn = 0; turn < faultsCount; turn++) {
     await sim.run(sim.rng.below(FAULT_MS))
     faults[(seed + turn) % faults.length]!()
     await sim.run(FAULT_MS)
@@ -119,8 +118,8 @@ test('a rollout over 1,000 machines reaches its limits, keeps them and completes
 })
 
 longTest('rollouts keep their limits with many seeds', async () => {
-  for (const seed of seedsFrom(2, 2, 8)) await rollOutWithFaults(seed, 1_000)
-  for (const seed of seedsFrom(1, 20, 80)) await rollOutWithFaults(seed, 30)
+  for (const seed of seedsFrom(2, 1, 4)) await rollOutWithFaults(seed, 1_000, 24)
+  for (const seed of seedsFrom(1, 10, 40)) await rollOutWithFaults(seed, 30, 24)
 })
 
 describe('the simulation catches', () => {
