@@ -49,7 +49,7 @@ const progressShape = shape.record({
 })
 const repairRow: Shape<RepairSnapshot[number]> = (value, path) => ({
   ...repairRecordShape(value, path),
-  ...record({ node })(value, path),
+  ...shape.record({ node })(value, path),
 })
 
 /** A version and a list of targets are uploaded in parts, of which the last one takes effect. */

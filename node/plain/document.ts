@@ -8,7 +8,12 @@ interface Parameter {
   readonly schema?: { readonly type?: unknown; readonly default?: unknown }
 }
 
+interface Schema {
+  readonly properties?: Readonly<Record<string, Schema>>
+}
+
 interface Operation {
+  readonly requestBody?: { readonly content?: Readonly<Record<string, { readonly schema?: Schema }>> }
   readonly operationId?: string
   readonly description?: string | undefined
   readonly parameters?: readonly Parameter[] | undefined
@@ -62,7 +67,7 @@ export function plainDocument(daemon: OpenApiDocument, routes: readonly PlainRou
 
 function plainOperation(method: string, path: string, operation: Operation): object | undefined {
   const { 'x-roost-access': access, description, parameters, responses } = operation
-  const schema = SIGNED_BODIES[`${method.toUpperCase()} ${path}`]
+  const schema = SIGNED_BODIES[`${method.toUpperCase()} ${path}`] ?? fleetBodyOf(path, operation)
   if (access?.callers.every((kind) => kind === 'peer')) return undefined
   if (access?.signed && !HEADER_ACTIONS.has(access.signed) && !schema) return undefined
   const sentences = description?.split(/(?<=\.) (?=[A-Z`])/).filter((sentence) => !ABOUT_SIGNING.test(sentence))
@@ -75,6 +80,12 @@ function plainOperation(method: string, path: string, operation: Operation): obj
     ...(schema && { requestBody: { required: true, content: { 'application/json': { schema } } } }),
     responses: { ...responses, default: FAILURE },
   }
+}
+
+/** Returns the body inside a signed request, which the fleet's routes describe themselves. */
+function fleetBodyOf(path: string, { requestBody }: Operation): Schema | undefined {
+  const signed = path.startsWith('/fleet/') ? requestBody?.content?.['application/cbor']?.schema : undefined
+  return signed?.properties?.['statement']?.properties?.['body']
 }
 
 /** Corrects the type of a flag. zod describes it as the text that it parses, which contradicts its default. */

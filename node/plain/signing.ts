@@ -37,6 +37,21 @@ const useVolume = (volume: string, node: string): ReturnType<SigningRule['sign']
   volume,
 })
 
+/** The action that a program signs for each of these routes below `/fleet`. */
+const FLEET_ACTIONS = {
+  actions: 'fleet.run',
+  'actions/reads': 'fleet.actions',
+  'actions/cancellations': 'fleet.cancel',
+  undrains: 'fleet.undrain',
+  'profile/reads': 'fleet.show',
+  rollouts: 'fleet.rollout',
+  'rollouts/controls': 'fleet.rollout.control',
+  group: 'fleet.init',
+  'repairs/reads': 'fleet.repairs',
+  'repairs/resets': 'fleet.repair.reset',
+  'repairs/releases': 'fleet.repair.forget',
+}
+
 /** The first matching rule applies. */
 const RULES: readonly SigningRule[] = [
   {
@@ -113,6 +128,12 @@ const RULES: readonly SigningRule[] = [
       throw new RoostError('DENIED', 'the web console can only silence alerts', { hint: 'use `roost alerts`' })
     },
   },
+  ...Object.entries(FLEET_ACTIONS).map(([path, action]): SigningRule => ({
+    route: new RegExp(`^POST /fleet/${path}$`),
+    in: 'body',
+    only: 'program',
+    sign: (_, { json }) => ({ action, body: json }),
+  })),
 ]
 
 /** Returns the headers to add to a request and, if its body was read, the body to send instead. */

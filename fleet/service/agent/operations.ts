@@ -1,5 +1,5 @@
 import { z } from 'zod'
-import { LOCAL, LOCAL_OR_PEER } from '../../../overlay/index.ts'
+import { LOCAL_OR_PEER } from '../../../overlay/index.ts'
 import { COMMAND_CHARS_MAX, FINAL_STATES, KINDS, OPEN_STATES, TIMEOUT_MS_MAX } from '../../agent/index.ts'
 import type { Operations } from '../part.ts'
 
@@ -103,7 +103,7 @@ export const OPERATIONS = {
   targets: {
     route: 'POST /targets',
     summary: 'List the machines that match an expression, including those that are down',
-    access: { callers: LOCAL, role: 'admin' },
+    access: { callers: ['owner'], role: 'admin' },
     audit: { when: 'refused' },
     input: () => z.object({ where: z.string() }),
     reply: () => z.object({ targets: z.array(target()) }),

@@ -1,5 +1,5 @@
 import { z } from 'zod'
-import { LOCAL, LOCAL_OR_PEER } from '../../../overlay/index.ts'
+import { LOCAL_OR_PEER } from '../../../overlay/index.ts'
 import type { JsonMap, Profile } from '../../profile/index.ts'
 import type { Operations } from '../part.ts'
 
@@ -27,7 +27,7 @@ export interface CachedReply {
   readonly node: { readonly id: string; readonly name: string }
 }
 
-const ADMIN = { callers: LOCAL, role: 'admin' } as const
+const ADMIN = { callers: ['owner'], role: 'admin' } as const
 
 export const OPERATIONS = {
   cached: {

@@ -63,7 +63,7 @@ export const OPERATIONS = {
   holders: {
     route: 'GET /repairs/holders',
     summary: 'List the machines that hold a repair permit or have escalated',
-    access: { callers: LOCAL, role: 'admin' },
+    access: { callers: ['owner'], role: 'admin' },
     input: nothing,
     reply: () => z.object({ holders: z.array(holder()) }),
   },

@@ -35,7 +35,7 @@ const details = () => view().extend({ nodes: z.array(node()) })
 export type RolloutView = z.infer<ReturnType<typeof view>>
 export type RolloutDetails = z.infer<ReturnType<typeof details>>
 
-const ADMIN = { callers: LOCAL, role: 'admin' } as const
+const ADMIN = { callers: ['owner'], role: 'admin' } as const
 const PEER = { callers: ['peer'] } as const
 
 export const OPERATIONS = {

@@ -49,6 +49,17 @@ test("a machine accepts only an admin's request, only once, and only while it is
   await expect(send()).rejects.toMatchObject({ code: 'STATEMENT_STALE' })
 })
 
+test('the JSON API signs for every route that needs it', async () => {
+  const rules = Object.entries<any>((await n2.ask('/openapi.json'))['x-roost-access'])
+  const routes = rules.filter(([, { signed }]) => signed?.startsWith('fleet.')).map(([route]) => route)
+  expect(routes).toContain('POST /fleet/actions')
+  // The role is checked only after the signature and its action.
+  for (const route of routes)
+    await expect(n2.ask(route.replace('POST ', '/v1'), {}), route).rejects.toThrow('is not an admin')
+  const { actions } = await n1.ask('/v1/fleet/actions/reads', { node: (await n2.ask('/status')).id })
+  expect(actions).toContainEqual(expect.objectContaining({ command: 'touch ~/touched' }))
+})
+
 test('exec groups output, reports failures and keeps to its fan-out', async () => {
   await n3.json('fleet', 'enroll', '--yes')
   const lock = join(n1.home, 'lock')
