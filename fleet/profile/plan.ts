@@ -4,6 +4,7 @@ import { compileProfiles, type Compiled } from './compile.ts'
 import { mergeProfiles, type Winner } from './merge.ts'
 import { pathText } from './paths.ts'
 import { problemText } from './problems.ts'
+import { ruleWarnings } from './rule-warnings.ts'
 import type { Json, Path, Problem, Profile } from './types.ts'
 
 const NAMES_COUNT_MAX = 8
@@ -58,6 +59,7 @@ export function planProfiles(profiles: readonly Profile[], machines: readonly Ma
     problems: groupProblems(fleet.length > 0 ? fleet : results),
     warnings: [
       ...groupProblems(results),
+      ...ruleWarnings(profiles, attributes),
       ...unused.map(({ file, line, where }) => {
         const guess = suggestExpression(where, attributes)
         return { file, line, message: `\`${where}\` selects no machine${guess ? `; did you mean \`${guess}\`?` : ''}` }

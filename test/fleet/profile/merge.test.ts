@@ -89,6 +89,13 @@ test('only warns about a machine outside the fleet, and about a condition that s
   expect(warnings.map(problemText).join()).toMatch(/missing \(on b\).*did you mean `Gpus > 0`/)
 })
 
+test('warns about a misspelled name in a repair rule', () => {
+  const profiles = profilesOf('sensors: {NfsOk: {run: probe}}\nrules: {a: {when: NfsOx && Load > 1, clear: NfsOk}}')
+  expect(planProfiles(profiles, [machine('a')]).warnings).toMatchObject([
+    { line: 2, message: expect.stringMatching(/^rules.a.when: .*did you mean `NfsOk`/) },
+  ])
+})
+
 test('groups machines with the same changes, and shows the changed lines of a text', () => {
   const sources = profilesOf('values: {a: 1, b: 1, t: "x\\ny\\nz\\n"}')
   const next = profilesOf('values: {a: "1", c: {}, t: "x\\nY\\nz\\n"}')
