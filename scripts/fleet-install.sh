@@ -46,9 +46,10 @@ ROOST_NAME=system sh <join.sh
 ROOST_NAME=system sh <join.sh
 echo 'files: { ~/hello: { content: hello } }' >profiles/grid.yaml
 admin fleet apply profiles
-admin fleet rollout
+admin fleet rollout --allow-outage
 
 step 'an ordinary user bootstraps from the tarball, and catches up'
+# Hide the installed package from alice, or the script would use it.
 chmod o-x /usr/lib/roost
 chgrp roost /usr/lib/roost
 bootstrap "$packages"/*.tar.gz | ROOST_NAME=home runuser -u alice sh
@@ -68,7 +69,7 @@ echo "packages: { roost: { from: 'apps:/next.tar.zst', sha256: $(sum next.tar.zs
 echo "packages: { roost: { from: 'apps:/next.deb', sha256: $(sum next.deb) } }
 files: { /etc/fleet-demo: { content: managed, owner: alice } }" >profiles/machines/system.yaml
 admin fleet apply profiles
-admin fleet rollout
+admin fleet rollout --allow-outage
 verified Enrolled
 runuser -u roost -- roost status --json | grep -o '"version": *"99.0.0"'
 runuser -u alice -- alice/.local/bin/roost status --json | grep -o '"version": *"99.0.0"'
@@ -77,11 +78,11 @@ admin run --where 'Name == "home"' -- echo a job runs
 
 step 'roll back a system file'
 admin fleet rollback 1
-admin fleet rollout
+admin fleet rollout --allow-outage
 [ "$(stat -c '%U %a' /etc/fleet-demo) $(cat /etc/fleet-demo)" = 'root 600 original' ]
 
 step 'a daemon without sudo says what it needs'
 echo 'packages: { fleet-demo: present }' >profiles/machines/home.yaml
 admin fleet apply profiles
-{ admin fleet rollout --where 'Name == "home"' 2>&1 || true; } | grep 'needs root'
+{ admin fleet rollout --allow-outage --where 'Name == "home"' 2>&1 || true; } | grep 'needs root'
 step passed

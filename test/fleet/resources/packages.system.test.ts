@@ -83,3 +83,14 @@ test.skipIf(whyUnavailable(['micromamba']))(
     expect(await home.apply(profileOf('demo=1'))).toEqual([])
   },
 )
+
+test.skipIf(whyUnavailable(['unzip', 'python3']))(
+  'a zip archive is made readable for all, and writable only for the daemon',
+  async () => {
+    const home = new Home()
+    home.sh('mkdir -m 700 tool; echo true >tool/run; chmod 4722 tool/run; python3 -m zipfile -c tool.zip tool')
+    await home.apply({ packages: { tool: sourceAt(home.at('tool.zip')) } })
+    expect(home.sh('stat -Lc %a packages/tool packages/tool/run')).toBe('755\n755')
+    expect(home.managed.packages?.path).toEqual([home.at('packages/tool')])
+  },
+)
