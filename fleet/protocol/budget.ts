@@ -86,14 +86,17 @@ export class Budget {
     return undefined
   }
 
-  /** Returns why a machine must stay up, if so. With `allowsOutage`, a group still loses only one replica at a time. */
-  async majorityObjection(node: PeerId, allowsOutage: boolean): Promise<string | undefined> {
+  /**
+   * Returns why a machine must stay up, if so. With `allowsOutage`, a group still loses only one replica at a time. A
+   * group with one replica holds back only a reboot, or else a grid of two machines could never change anything.
+   */
+  async majorityObjection(node: PeerId, { allowsOutage = false, isReboot = false } = {}): Promise<string | undefined> {
     const probe = await this.#probe(node)
     if (typeof probe === 'string') return SILENT
     for (const { id, voters } of probe.groups) {
       const { kind, name } = splitGroupId(id)
       const others = voters.filter((voter) => voter !== node)
-      if (others.length === 0 || others.length === voters.length) continue
+      if ((others.length === 0 && !isReboot) || others.length === voters.length) continue
       const areUp = await Promise.all(others.map((voter) => this.#serves(voter, id)))
       const busy = others.filter((voter) => this.#holders.get(voter) === 'updating')
       const missing = others.filter((_, at) => !areUp[at])
@@ -103,7 +106,8 @@ export class Budget {
       if (busy.length > 0) return `${group} needs it while ${names(busy)} may be down`
       // Only rollouts and repairs wait while the fleet's own group is unavailable.
       if (allowsOutage || (kind === FLEET_KIND && missing.length === 0)) continue
-      const cause = missing.length > 0 ? `cannot count on ${names(missing)}` : 'has only two replicas'
+      const size = others.length === 0 ? 'one replica' : 'two replicas'
+      const cause = missing.length > 0 ? `cannot count on ${names(missing)}` : `has only ${size}`
       return `${group} ${cause}, and ${NO_MAJORITY}`
     }
     return undefined

@@ -116,7 +116,7 @@ export class FleetClient {
     if (open?.minAvailableCount)
       pools.push({ ...open, nodes: new Set((await this.rows('targets', open.id)).map(({ id }) => id)) })
     let objection = await budget.minimumObjection(self, pools)
-    if (permits.some(({ mayGoDown }) => mayGoDown)) objection ??= await budget.majorityObjection(self, false)
+    if (permits.some(({ mayGoDown }) => mayGoDown)) objection ??= await budget.majorityObjection(self)
     return { epoch, ...(objection && { objection: detailOf(objection) }) }
   }
 

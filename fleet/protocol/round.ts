@@ -80,7 +80,7 @@ export class Round {
     const nodes: PeerId[] = []
     await budget.survey(idle)
     for (const node of idle) {
-      if (this.#mustWait(node, await budget.majorityObjection(node, rollout.progress.allowsOutage))) continue
+      if (this.#mustWait(node, await budget.majorityObjection(node, riskOf(rollout)))) continue
       budget.take(node, 'updating')
       nodes.push(node)
     }
@@ -114,8 +114,7 @@ export class Round {
         if (!answered.has(node)) this.silent.add(node)
         if (chosen.length === count || this.#state.slots.has(node)) continue
         const objection =
-          (await budget.majorityObjection(node, rollout.progress.allowsOutage)) ??
-          (await budget.minimumObjection(node, pools))
+          (await budget.majorityObjection(node, riskOf(rollout))) ?? (await budget.minimumObjection(node, pools))
         if (this.#mustWait(node, objection)) continue
         budget.take(node, 'draining')
         chosen.push(node)
@@ -154,6 +153,10 @@ export class Round {
     if (reason !== undefined) this.waits.set(node, reason)
     return reason !== undefined
   }
+}
+
+function riskOf({ order: { change }, progress }: Rollout): { allowsOutage: boolean; isReboot: boolean } {
+  return { allowsOutage: progress.allowsOutage, isReboot: change.type === 'action' && change.name === 'reboot' }
 }
 
 function poolOf({ order: { id, minAvailableCount }, targets }: Rollout): Pool {

@@ -83,6 +83,17 @@ test('a machine stays up if its group has lost a replica during the drain, or ha
   expect((await grid.after(40)).state).toBe('completed')
 })
 
+test('the only replica of a group holds back a reboot, but not a profile', async () => {
+  const grid = await FleetSim.create(1, 1)
+  grid.addGroup('jobs.a', grid.machines)
+  await grid.start()
+  expect((await grid.after(20)).state).toBe('completed')
+  await grid.start({ id: 2, ...REBOOT })
+  expect((await grid.after(5)).waitingFor).toBe('n0: a job log has only one replica, and would lose its majority')
+  await grid.control('resume', { id: 2, allowsOutage: true })
+  expect((await grid.after(20)).state).toBe('completed')
+})
+
 test('repairs and rollouts share one budget', async () => {
   const [grid, n0, , , n3, n4, n5] = await sixMachines()
   grid.addGroup('jobs.a', [n0, n3, n4])

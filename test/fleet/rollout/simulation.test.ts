@@ -117,8 +117,12 @@ test('a rollout over 1,000 machines reaches its limits, keeps them and completes
   expect(referee).toMatchObject({ batchCountMax: 100, availableCountMin: 850 })
 })
 
-longTest('rollouts keep their limits with many seeds', async () => {
-  for (const seed of seedsFrom(2, 1, 4)) await rollOutWithFaults(seed, 1_000, 24)
+for (const seed of seedsFrom(2, 1, 4))
+  longTest(`1,000 machines keep their limits through more faults, seed ${seed}`, () =>
+    rollOutWithFaults(seed, 1_000, 24),
+  )
+
+longTest('30 machines keep their limits with many seeds', async () => {
   for (const seed of seedsFrom(1, 10, 40)) await rollOutWithFaults(seed, 30, 24)
 })
 
