@@ -90,6 +90,7 @@ const RULES: readonly SigningRule[] = [
     in: 'header',
     sign: (_, { node }) => ({ action: AUDIT_ACTION, body: { node } }),
   },
+  { route: /^POST \/fleet\/verify$/, in: 'body', sign: (_, { json }) => ({ action: 'fleet.verify', body: json }) },
   { route: /^POST \/invites$/, in: 'body', sign: (_, { json }) => ({ action: 'vo.invite', body: json }) },
   {
     route: /^POST \/machines\/(\w+)\/(inspect|control)$/,
