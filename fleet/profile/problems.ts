@@ -9,7 +9,9 @@ export function problemText({ file, line, message }: Problem): string {
 
 /** Throws `PROFILE_INVALID` if there are problems. The error has the position of the first. */
 export function requireNoProblems(all: readonly Problem[]): void {
-  const problems = all.slice(0, SHOWN_COUNT_MAX)
+  const problems = all
+    .toSorted((one, other) => one.file.localeCompare(other.file) || one.line - other.line)
+    .slice(0, SHOWN_COUNT_MAX)
   const [first] = problems
   if (!first) return
   const lines = problems.map(problemText)

@@ -19,7 +19,7 @@ export function readDocument(file: string, written: readonly Leaf[], findings: F
     const { lines = [] } = leaves.find((leaf) => startsWith(leaf.path, path) || startsWith(path, leaf.path)) ?? {}
     return { file, line: lines.slice(0, path.length).at(-1) ?? 1, message: `${pathText(path)}: ${message}` }
   }
-  findings.problems.push(...issues.map(locate).sort((one, other) => one.line - other.line))
+  findings.problems.push(...issues.map(locate))
   findings.warnings.push(...leaves.flatMap(ambiguityOf).map(locate))
   if (issues.length > 0 || leaves.length === 0) return undefined
 

@@ -26,6 +26,7 @@ const OPTIONS = {
 const TAG_PROBLEM = 'YAML takes a leading ! for a tag; put the whole value in single quotes'
 const SYNTAX_PROBLEMS: Partial<Record<YAMLError['code'], string>> = {
   TAG_RESOLVE_FAILED: TAG_PROBLEM,
+  UNEXPECTED_TOKEN: 'unexpected text; check the indentation, and single-quote a value that starts with ", [ or {',
   TAB_AS_INDENT: 'indent with spaces, not tabs',
   BLOCK_AS_IMPLICIT_KEY: 'check the indentation of the next line, and quote a value that contains ": "',
   MULTILINE_IMPLICIT_KEY: 'expected `key: value`, with a space after the colon',

@@ -51,7 +51,10 @@ describe('profiles', { timeout: 240_000 }, () => {
     expect(await versions()).toMatchObject([{ by: 'owner-desk', message: expect.stringMatching(/^\w+ Set up$/) }])
     expect((await desk.run('vo', 'audit')).stdout).toMatch(/fleet.apply.*version 1/)
     expect(await printed(rig, 'get')).toContain('has no profile')
-    expect(await desk.json('fleet', 'show', 'rig', 'values.nfs.export')).toMatchObject({ from: 'stored', value: '/lyon' })
+    expect(await desk.json('fleet', 'show', 'rig', 'values.nfs.export')).toMatchObject({
+      from: 'stored',
+      value: '/lyon',
+    })
   })
 
   test('after a rollout, show explains each value, and a job reads only `values`', async () => {
@@ -65,7 +68,18 @@ describe('profiles', { timeout: 240_000 }, () => {
     expect(await printed(desk, 'show', 'rgi')).toContain('did you mean rig')
     expect(await printed(rig, 'show', 'desk')).toContain('DENIED')
     expect(await printed(desk, 'plan', dir)).toContain('0 of 2 machines would change')
-    const job = await desk.runWith({}, 'run', '--where', 'Name == "desk"', '--', 'env', 'ROOST_BUILT=1', LAUNCHER, 'fleet', 'get')
+    const job = await desk.runWith(
+      {},
+      'run',
+      '--where',
+      'Name == "desk"',
+      '--',
+      'env',
+      'ROOST_BUILT=1',
+      LAUNCHER,
+      'fleet',
+      'get',
+    )
     expect(job).toMatchObject({ status: 0 })
     expect(JSON.parse(job.stdout)).toEqual({ values: { nfs: { server: 'one', export: '/data' } } })
   })

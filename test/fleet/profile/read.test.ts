@@ -78,6 +78,8 @@ test.each([
   ['values:\n  a:\n    b:\u00a01', 3, 'no-break space'],
   ['values:\n  a:\u00a01\n  b: 1', 2, 'no-break space'],
   ['```yaml\nvalues: {}\n```', 1, 'code fence'],
+  ['actions:\n  a:\n    command: [ -e x ] && y', 3, 'single-quote'],
+  ['where: "lyon" == Site', 1, 'single-quote'],
   ['- hosts: all', 1, '.roostignore'],
   ['layer: rol', 1, 'did you mean `role`'],
   ['layer: role', 1, 'needs a condition'],

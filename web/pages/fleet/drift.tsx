@@ -30,9 +30,12 @@ export function Drift({ epoch, newest = 0 }: { epoch: string; newest: number | u
   const columns = [
     MACHINE_COLUMN,
     stateColumn(STATES),
-    { ...textColumn<Row>('Version', 0.6, ({ version }) =>
-      version && version < newest ? `${version} (older)` : version?.toString(),
-    ), optional: true },
+    {
+      ...textColumn<Row>('Version', 0.6, ({ version }) =>
+        version && version < newest ? `${version} (older)` : version?.toString(),
+      ),
+      optional: true,
+    },
     textColumn<Row>('Item', 2, ({ item }) => item && `${item.kind}: ${item.name}`),
     textColumn<Row>('Expected', 1.2, ({ item }) => item?.expected),
     textColumn<Row>('Found', 1.2, ({ item, error }) => item?.actual ?? error),

@@ -88,7 +88,10 @@ function Progress({ rollout }: { rollout: RolloutDetails }): JSX.Element {
           items={[
             ['Started', [<Time ms={rollout.startedAtMs} />, ` by ${rollout.by}`]],
             ['Machines', where === 'true' ? 'All that are enrolled' : <code>{where}</code>],
-            ['Pace', `${rollout.batchCount} at a time${rollout.minAvailableCount > 0 ? `, keeping ${rollout.minAvailableCount} available` : ''}`],
+            [
+              'Pace',
+              `${rollout.batchCount} at a time${rollout.minAvailableCount > 0 ? `, keeping ${rollout.minAvailableCount} available` : ''}`,
+            ],
             rollout.check && ['Health check', rollout.check],
           ]}
         />
