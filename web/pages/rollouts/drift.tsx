@@ -55,7 +55,7 @@ export function Drift({ epoch, newest = 0 }: { epoch: string; newest: number | u
         {({ machines }) => (
           <>
             {machines.length > 0 && (
-              <div class="fleet-summary">
+              <div class="rollouts-summary">
                 <StackedBar label="Machines" parts={barParts(STATES, machines)} legend />
               </div>
             )}

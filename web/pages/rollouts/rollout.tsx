@@ -63,7 +63,7 @@ function Progress({ rollout }: { rollout: RolloutDetails }): JSX.Element {
   const failed = nodes.find((node) => node.state === 'failed')
   return (
     <>
-      <div class="stack fleet-summary">
+      <div class="stack rollouts-summary">
         <div class="row">
           <Badge tone={tone} dot>
             {label}
