@@ -50,7 +50,7 @@ export function planProfiles(profiles: readonly Profile[], machines: readonly Ma
   // Once the fleet has machines, those outside it cannot block a change.
   const fleet = results.filter(({ machine }) => machine.state !== 'not-enrolled' && machine.attributes)
   const used = new Set(results.flatMap(({ sources }) => sources))
-  const attributes = machines.flatMap((machine) => machine.attributes ?? [])
+  const attributes = machines.map((machine) => machine.attributes).filter((one) => one !== undefined)
   const unused = profiles.filter((profile) => !used.has(profile))
   return {
     nodes: results.map(({ machine: { id, name, state, version, sources: before }, sources }) => {
