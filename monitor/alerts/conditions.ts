@@ -8,7 +8,8 @@ export function conditionServices(
   { nodes, runtime, self, trust }: Host,
   alerting: Alerting | undefined,
 ): { readonly 'roost.alert-conditions': AlertConditions } {
-  const check: AlertConditions['check'] = async (expressions) => {
+  const check: AlertConditions['check'] = async ({ when, clear }) => {
+    const expressions = { when, ...(clear !== undefined && { clear }) }
     const [own] = await searchesOf(nodes).measure([self])
     if (!own) return { verdict: 'unknown', detail: 'this machine could not be measured' }
     const attributes = { ...own.attributes, State: 'alive' }
@@ -21,7 +22,7 @@ export function conditionServices(
       return { verdict, detail: asRoostError(error).message }
     }
     const values = Object.entries(condition.valuesIn(attributes)).map(([name, value]) => `${name} = ${value}`)
-    return { verdict, detail: values.join(', ') || expressions.when }
+    return { verdict, detail: values.join(', ') || when }
   }
 
   const isTrusted = ({ owner }: Rule): boolean => owner === undefined || trust.members?.get(owner)?.role === 'admin'
