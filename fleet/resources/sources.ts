@@ -49,9 +49,10 @@ export async function fetchSource(context: Context, source: Source): Promise<str
     await file.close()
   }
   const actual = hash.digest('hex')
-  if (actual !== source.sha256)
-    throw failure(`${shown} has the SHA-256 ${actual}, but the profile expects ${source.sha256}`)
-  return path
+  if (actual === source.sha256) return path
+  // Other sources are read with the owner's rights. Their hash is all that an admin needs to have them installed.
+  const found = /^https?:\/\//.test(source.from) ? `the SHA-256 ${actual}` : 'another SHA-256'
+  throw failure(`${shown} has ${found}, but the profile expects ${source.sha256}`)
 }
 
 /** Yields a source's bytes, and `start` whenever a download starts over. */

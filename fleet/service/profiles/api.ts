@@ -6,9 +6,12 @@ import type { Fleet, RunningPart } from '../part.ts'
 import { ProfileCache } from './cache.ts'
 import { profileHandlers } from './handlers.ts'
 import { isEnrolled, ownAttributes } from './machines.ts'
-import { fetchVersion, verifyVersion } from './versions.ts'
+import { fetchVersion, verifyVersion, type SignedVersion, type VerifiedVersion } from './versions.ts'
 
-export type ProfilesApi = Profiles & RunningPart
+export interface ProfilesApi extends Profiles, RunningPart {
+  /** Fetches and verifies a version, which need not be valid for this machine. */
+  read(version: number): Promise<VerifiedVersion>
+}
 
 export async function openProfiles(fleet: Fleet): Promise<ProfilesApi> {
   const { host } = fleet
@@ -19,6 +22,7 @@ export async function openProfiles(fleet: Fleet): Promise<ProfilesApi> {
     handlers: profileHandlers(fleet, cache),
     current: () => cache.current,
     watch: (listener) => cache.watch(listener),
+    read: async (version) => verifyVersion(host.trust, await load(fleet, version, cache.current), version),
     async resolve(version, signal) {
       const resolved = await resolve(fleet, version, cache.current)
       signal?.throwIfAborted()
@@ -39,13 +43,16 @@ export async function openProfiles(fleet: Fleet): Promise<ProfilesApi> {
 
 /** Merges a version for this machine. The cached version needs no network, but the attributes may have changed. */
 async function resolve(fleet: Fleet, wanted: number | undefined, cached?: NodeProfile): Promise<NodeProfile> {
-  const { signed, content } =
-    cached && cached.version === wanted
-      ? { signed: decodeSigned(cached.stored.signed), content: Buffer.from(cached.stored.content, 'base64') }
-      : await fetchVersion(fleet, wanted)
+  const { signed, content } = await load(fleet, wanted, cached)
   const { version, hash, by, profiles } = verifyVersion(fleet.host.trust, { signed, content }, wanted)
   const { sources, profile, problems } = compileProfiles(profiles, ownAttributes(fleet.host))
   requireNoProblems(problems)
   const stored = { signed: signedText(signed), content: Buffer.from(content).toString('base64') }
   return { version, hash, by, profile, sources, stored }
+}
+
+async function load(fleet: Fleet, wanted: number | undefined, cached?: NodeProfile): Promise<SignedVersion> {
+  return cached && cached.version === wanted
+    ? { signed: decodeSigned(cached.stored.signed), content: Buffer.from(cached.stored.content, 'base64') }
+    : fetchVersion(fleet, wanted)
 }

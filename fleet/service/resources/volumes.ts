@@ -1,13 +1,14 @@
+import { createHash } from 'node:crypto'
 import { boundedJson } from '../../../http/index.ts'
-import type { GridFiles, Host } from '../../../overlay/contract/index.ts'
+import type { BorrowedFile, GridFiles, Host } from '../../../overlay/contract/index.ts'
 import { errorFromRecord, RoostError, VOLUME_GRANT_ACTION, volumeGrantOf } from '../../../overlay/index.ts'
-import { decodeContent } from '../../profile/index.ts'
+import type { Profile } from '../../profile/index.ts'
 import type { Fleet } from '../part.ts'
 
 /**
  * Reads packages from volumes. A machine reads as its owner. If that fails, as it does on a machine without an owner,
- * another node relays the file. A grant from the admin would instead let every machine write to the whole volume, and
- * would expire. The reader checks the hash, so it need not trust the relay.
+ * a node of the admin who signed the version relays the file. A grant from the admin would instead let every machine
+ * write to the whole volume, and would expire. The reader checks the hash, so it need not trust the relay.
  */
 
 const RELAYS_COUNT_MAX = 8
@@ -17,7 +18,7 @@ export async function readVolume(fleet: Fleet, from: string, signal: AbortSignal
   const { host } = fleet
   let problem: unknown
   try {
-    if (host.trust.user) return await readAsOwner(host, from, signal)
+    if (host.trust.user) return (await openAsOwner(host, from)).read(0, signal)
   } catch (error) {
     problem = error
   }
@@ -38,12 +39,12 @@ export async function readVolume(fleet: Fleet, from: string, signal: AbortSignal
     const error = reply ? errorFromRecord((reply as { error?: unknown }).error) : undefined
     if (error?.code !== 'DENIED') problem ??= error
   }
-  throw problem ?? new Error('this machine has no owner, and no node of a member relayed it; enroll one, or use a URL')
+  throw problem ?? new Error('no node of the admin who stored the version relayed it; start one, or use a URL')
 }
 
 /**
- * Serves a file that a signed version names. The owner of this machine must have signed that version, or must allow
- * packages, which already lets admins read anything that the owner can.
+ * Serves a file to any node, so the owner of this machine must have published it: by signing a version with both its
+ * path and its hash. Enrollment is not enough, or an admin could publish a member's private files.
  */
 export async function relaySource(
   fleet: Fleet,
@@ -51,21 +52,32 @@ export async function relaySource(
   signal: AbortSignal,
 ): Promise<Response> {
   const { host } = fleet
-  const { by, hash, stored } = await (await fleet.part('profiles')).resolve(version, signal)
-  const profiles = decodeContent(Buffer.from(stored.content, 'base64'), hash)
-  const isNamed = profiles.some(({ settings }) =>
-    settings.some(
-      ({ path: [section, , field], value }) =>
-        (section === 'packages' || section === 'files') && field === 'from' && value === from,
-    ),
-  )
-  const isAllowed = by === host.trust.user || (await fleet.part('agent')).allows('packages')
-  if (!isNamed || !isAllowed) throw new RoostError('DENIED', `this node does not relay ${from}`)
+  const { by, profiles } = await (await fleet.part('profiles')).read(version)
+  const hashes = hashesOf(profiles, from)
+  if (by !== host.trust.user || hashes.length === 0) throw new RoostError('DENIED', `this node does not relay ${from}`)
+  // An open file is a snapshot, so both reads see the same bytes.
+  const file = await openAsOwner(host, from)
+  const hash = createHash('sha256')
+  for await (const chunk of file.read(0, signal)) hash.update(chunk)
+  if (!hashes.includes(hash.digest('hex')))
+    throw new RoostError('CONVERGE_FAILED', 'it does not have the SHA-256 that the profile expects')
   const headers = { 'content-type': 'application/octet-stream' }
-  return new Response(ReadableStream.from(await readAsOwner(host, from, signal)), { headers })
+  return new Response(ReadableStream.from(file.read(0, signal)), { headers })
 }
 
-async function readAsOwner(host: Host, from: string, signal: AbortSignal): Promise<AsyncIterable<Uint8Array>> {
+/** Returns the hashes of the packages and files that come from a source. They may be set in other layers. */
+function hashesOf(profiles: readonly Profile[], from: string): string[] {
+  const fields = profiles
+    .flatMap(({ settings }) => settings)
+    .filter(({ path: [section] }) => section === 'packages' || section === 'files')
+    .map(({ path: [section, name, field], value }) => ({ entry: `${section} ${name}`, field, value }))
+  const named = new Set(fields.filter(({ field, value }) => field === 'from' && value === from).map(({ entry }) => entry))
+  return fields.flatMap(({ entry, field, value }) =>
+    named.has(entry) && field === 'sha256' && typeof value === 'string' ? [value.toLowerCase()] : [],
+  )
+}
+
+async function openAsOwner(host: Host, from: string): Promise<BorrowedFile> {
   const [, volume = '', path = ''] = /^([^:]*):(.*)$/s.exec(from) ?? []
   const files = host.service<GridFiles | undefined>('files')
   const member = host.trust.user
@@ -73,17 +85,13 @@ async function readAsOwner(host: Host, from: string, signal: AbortSignal): Promi
   const { sign, keys } = await host.user()
   const key = await keys.get(volume)
   const grant = { ...volumeGrantOf(await sign(VOLUME_GRANT_ACTION, { volume }), volume), ...(key && { key }) }
-  return (await files.borrow(member, grant).open(path)).read(0, signal)
+  return files.borrow(member, grant).open(path)
 }
 
-/** Returns the signer's nodes, and then enrolled nodes of other members. */
+/** Returns the signer's nodes, with those that are known to be down last. */
 function findRelays({ nodes, trust: { members }, self }: Host, signer = ''): string[] {
-  const owned = members?.nodes?.().filter(({ id }) => id !== self && members.ownersOf?.(id).length) ?? []
-  const rankOf = (id: string): number => {
-    const { state = 'alive', attributes } = nodes.get(id) ?? {}
-    if (state !== 'alive') return 3
-    return members?.ownersOf?.(id).includes(signer) ? 0 : attributes?.['Enrolled'] ? 1 : 2
-  }
+  const owned = members?.nodes?.().filter(({ id }) => id !== self && members.ownersOf?.(id).includes(signer)) ?? []
+  const rankOf = (id: string): number => ((nodes.get(id)?.state ?? 'alive') === 'alive' ? 0 : 1)
   return owned
     .map(({ id }) => id)
     .toSorted((one, other) => rankOf(one) - rankOf(other))

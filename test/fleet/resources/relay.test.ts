@@ -1,24 +1,32 @@
+import { hash } from 'node:crypto'
 import { expect, test } from 'vitest'
-import { encodeContent, hashContent } from '../../../fleet/profile/index.ts'
 import { relaySource } from '../../../fleet/service/resources/volumes.ts'
 
-const settings = [
-  { path: ['packages', 'tool', 'from'], value: 'apps:/tool.tgz', line: 1 },
-  { path: ['values', 'backup', 'from'], value: 'apps:/private', line: 2 },
-]
-const content = encodeContent([{ file: 'grid.yaml', line: 1, where: 'true', layer: 'grid', priority: 0, settings }])
-const version = { by: 'admin', hash: hashContent(content), stored: { content: content.toString('base64') } }
+const sha256 = hash('sha256', 'published').toUpperCase()
+const profiles = [
+  { path: ['packages', 'tool', 'from'], value: 'apps:/tool.tgz' },
+  { path: ['packages', 'tool', 'sha256'], value: sha256 },
+  { path: ['values', 'backup', 'from'], value: 'apps:/private' },
+  { path: ['values', 'backup', 'sha256'], value: sha256 },
+].map((setting) => ({ settings: [setting] }))
 
-test.each([
-  ['admin', false, 'apps:/tool.tgz', true],
-  ['member', true, 'apps:/tool.tgz', true],
-  ['member', false, 'apps:/tool.tgz', false],
-  ['admin', true, 'apps:/private', false],
-])("the %s's node (allows packages: %s) relays %s: %s", async (user, allowsPackages, from, isRelayed) => {
+/** Asks a fully enrolled node of `user`, on which every file holds `text`. */
+async function relay(user: string, from: string, text = 'published'): Promise<string> {
+  const file = { read: () => ReadableStream.from([Buffer.from(text)]) }
   const fleet: any = {
-    host: { trust: { user }, service: () => ({}), user: () => Promise.reject(new Error("opened the owner's keys")) },
-    part: async () => ({ resolve: async () => version, allows: () => allowsPackages }),
+    host: {
+      trust: { user },
+      service: () => ({ borrow: () => ({ open: async () => file }) }),
+      user: async () => ({ sign: async () => ({ statement: {} }), keys: new Map() }),
+    },
+    part: async () => ({ read: async () => ({ by: 'admin', profiles }), allows: () => true }),
   }
-  const relaying = relaySource(fleet, { version: 1, from }, new AbortController().signal)
-  await expect(relaying).rejects.toThrow(isRelayed ? "opened the owner's keys" : 'does not relay')
+  return (await relaySource(fleet, { version: 1, from }, new AbortController().signal)).text()
+}
+
+test('a node relays only a file whose path and hash its own owner has signed', async () => {
+  expect(await relay('admin', 'apps:/tool.tgz')).toBe('published')
+  await expect(relay('member', 'apps:/tool.tgz')).rejects.toThrow('does not relay')
+  await expect(relay('admin', 'apps:/private')).rejects.toThrow('does not relay')
+  await expect(relay('admin', 'apps:/tool.tgz', 'written later')).rejects.toThrow('does not have the SHA-256')
 })
