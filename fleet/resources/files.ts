@@ -1,6 +1,7 @@
 import { hash } from 'node:crypto'
 import { realpath, rm, writeFile } from 'node:fs/promises'
 import { basename, dirname, join } from 'node:path'
+import { isDeepStrictEqual } from 'node:util'
 import { makePrivateDirectory } from '../../common/disk/index.ts'
 import { copyFile, inspectFile, replaceFile, type FoundFile } from './file-system.ts'
 import { homeOf } from './programs.ts'
@@ -12,22 +13,24 @@ import { failure, type Change, type Context, type Drift } from './types.ts'
 /** Files that configure a package manager, and so are written before packages are installed. */
 const EARLY = /^\/(etc\/(apt|dnf|yum\.repos\.d|pki\/rpm-gpg|conda)|usr\/share\/keyrings)\/|\/\.(conda|mamba)rc$/
 
-/** Plans to restore the files that have left the profile. */
+/** Plans to restore the files that have left the profile, newest first: two names can lead to one file. */
 export async function planRestores(context: Context): Promise<Change[]> {
   const { profile, state } = context
   const changes: Change[] = []
-  for (const [name, original] of state.originals) {
+  for (const [name, original] of [...state.originals].reverse()) {
     if (profile.files?.[name]) continue
-    const [path, copy] = [await pathOf(context, name), copyOf(context, name)]
+    const path = await pathOf(context, name)
     changes.push({
       drift: [
         { kind: 'files', name, expected: original.type === 'absent' ? 'absent' : 'the original', actual: 'managed' },
       ],
       async apply() {
-        await replaceFile(context, path, original, copy)
-        state.originals.delete(name)
-        await state.save()
-        await rm(copy, { force: true })
+        const { state: found } = await inspectFile(context, path)
+        if (!isDeepStrictEqual(found, original)) {
+          await preserve(context, name, path, found, original)
+          await replaceFile(context, path, original, copyOf(context, 'originals', name))
+        }
+        await forget(context, name)
       },
     })
   }
@@ -38,21 +41,29 @@ export async function planFiles(context: Context, phase: 'early' | 'late'): Prom
   const changes: Change[] = []
   for (const [name, entry] of Object.entries(context.profile.files ?? {})) {
     if (EARLY.test(name) !== (phase === 'early')) continue
-    const path = await pathOf(context, name)
-    const found = await inspectFile(context, path)
-    const wanted = wantedState(entry, found.state)
-    const difference = compare(wanted, found)
-    if (!difference) continue
-    changes.push({
-      drift: [{ kind: 'files', name, ...difference }],
-      async apply() {
-        const source = wanted.type === 'file' ? await contentOf(context, entry) : ''
-        await keepOriginal(context, name, path, found.state)
-        await replaceFile(context, path, wanted, source)
-      },
-    })
+    const found = await inspectFile(context, await pathOf(context, name))
+    const difference = compare(wantedState(entry, found.state), found)
+    if (difference)
+      changes.push({ drift: [{ kind: 'files', name, ...difference }], apply: () => change(context, name, entry) })
   }
   return changes
+}
+
+async function change(context: Context, name: string, entry: FileEntry): Promise<void> {
+  const source = entry.state === 'absent' || entry.link ? '' : await contentOf(context, entry)
+  // Look again: a download takes time, and an earlier change may have put a link in the path.
+  const path = await pathOf(context, name)
+  const { state: found } = await inspectFile(context, path)
+  const wanted = wantedState(entry, found)
+  await preserve(context, name, path, found, wanted)
+  try {
+    await replaceFile(context, path, wanted, source)
+  } catch (error) {
+    // Restoring a file that cannot be changed would fail too, in every later rollout.
+    const after = await inspectFile(context, path).catch(() => undefined)
+    if (isDeepStrictEqual(after?.state, context.state.originals.get(name))) await forget(context, name)
+    throw error
+  }
 }
 
 /** A file keeps the mode, owner and group that the profile does not set. */
@@ -88,21 +99,42 @@ async function contentOf(context: Context, entry: FileEntry): Promise<string> {
   return path
 }
 
-async function keepOriginal(context: Context, name: string, path: string, found: FileState): Promise<void> {
-  const { state } = context
-  if (state.originals.has(name)) return
-  if (found.type === 'file') {
-    const copy = copyOf(context, name)
+/** Keeps what is about to be replaced, if it is the original or has been edited on this machine. */
+async function preserve(
+  context: Context,
+  name: string,
+  path: string,
+  found: FileState,
+  next: FileState,
+): Promise<void> {
+  const { originals, contents, save } = context.state
+  const isOriginal = !originals.has(name)
+  if (found.type === 'file' && (isOriginal || !contents.get(name)?.includes(found.sha256))) {
+    const copy = copyOf(context, isOriginal ? 'originals' : 'edited', name)
     await makePrivateDirectory(dirname(copy))
     await copyFile(context, path, copy)
+    if (!isOriginal) context.print?.(`${name} was edited on this machine; that version is now ${copy}`)
   }
-  state.originals.set(name, found)
-  await state.save()
+  if (isOriginal) originals.set(name, found)
+  contents.set(
+    name,
+    [found, next].flatMap((one) => (one.type === 'file' ? [one.sha256] : [])),
+  )
+  await save()
 }
 
-/** Originals are not kept next to their files, where a program that reads a whole directory would pick them up. */
-function copyOf({ stateDir }: Context, name: string): string {
-  return join(stateDir, 'originals', name)
+async function forget(context: Context, name: string): Promise<void> {
+  const { originals, contents, save } = context.state
+  const hasCopy = originals.get(name)?.type === 'file'
+  originals.delete(name)
+  contents.delete(name)
+  await save()
+  if (hasCopy) await rm(copyOf(context, 'originals', name), { force: true })
+}
+
+/** Copies are not kept next to their files, where a program that reads a whole directory would pick them up. */
+function copyOf({ stateDir }: Context, kind: 'originals' | 'edited', name: string): string {
+  return join(stateDir, kind, name)
 }
 
 async function pathOf(context: Context, name: string): Promise<string> {

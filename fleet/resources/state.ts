@@ -31,6 +31,8 @@ export interface ServiceRecord {
 export interface ResourceState {
   /** What was at each path before roost first changed it. */
   readonly originals: Map<string, FileState>
+  /** The hashes of each path's contents before and after roost last changed it. Anything else is a local edit. */
+  readonly contents: Map<string, readonly string[]>
   /** The system packages that were installed from a file. */
   readonly packageFiles: Map<string, { readonly sha256: string; readonly version: string }>
   readonly services: Map<string, ServiceRecord>
@@ -46,6 +48,7 @@ export async function loadState(directory: string): Promise<ResourceState> {
     if (stored.format !== FORMAT) throw new Error('unknown format')
     const state: ResourceState = {
       originals: new Map(stored.originals),
+      contents: new Map(stored.contents),
       packageFiles: new Map(stored.packageFiles),
       services: new Map(stored.services),
       changed: new Set(stored.changed),

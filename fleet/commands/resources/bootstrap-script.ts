@@ -88,7 +88,7 @@ export function shellScriptOf({ ticket, roost, allow, hasSudo }: Bootstrap): str
   ].join('\n')
 }
 
-/** Wraps the script in cloud-init's user data. It is written to /run, so that it does not stay on the disk. */
+/** Wraps the script in cloud-init's user data. */
 export function cloudConfigOf(script: string): string {
   return `#cloud-config
 write_files:

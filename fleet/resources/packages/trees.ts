@@ -98,6 +98,8 @@ function identityOf({ sha256, version, bin, conda, channels }: PackageEntry): st
 
 async function install(context: Context, name: string, entry: PackageEntry): Promise<void> {
   const { packagesDir } = context
+  if (existsSync(join(packagesDir, name)) && !(await linkedBuilds(context)).has(name))
+    throw failure(`${join(packagesDir, name)} exists, but roost did not install it; move it away`)
   const build = join(packagesDir, BUILDS, randomBytes(4).toString('hex'))
   for (const directory of [packagesDir, join(packagesDir, BUILDS), build]) await makeDirectory(directory)
   try {

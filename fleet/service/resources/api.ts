@@ -1,4 +1,4 @@
-import { isAbsolute, join } from 'node:path'
+import { basename, dirname, isAbsolute, join } from 'node:path'
 import { asRoostError, Mutex, RoostError, Semaphore, type PeerId } from '../../../overlay/index.ts'
 import { KINDS, type Kind } from '../../agent/index.ts'
 import { applyProfile, checkProfile, restrictConfiguration, resumeServices } from '../../resources/index.ts'
@@ -136,8 +136,7 @@ export class ResourcesApi implements RunningPart {
   #machine(): Machine {
     const { management, config, dataDir, privateDirs = [] } = this.#fleet.host
     if (!management) throw new RoostError('CONVERGE_FAILED', 'a client has no profile')
-    // Jobs cannot see inside the data directory, and backups should not contain packages.
-    const packagesDir = config['packages'] ?? `${management.dataDir}-packages`
+    const packagesDir = config['packages'] ?? defaultPackagesDir(management.dataDir, privateDirs)
     if (typeof packagesDir !== 'string' || !isAbsolute(packagesDir))
       throw new RoostError('CONFIG_MALFORMED', 'plugins.fleet.packages: expected an absolute path')
     return {
@@ -150,4 +149,13 @@ export class ResourcesApi implements RunningPart {
       readVolume: ({ from }, signal) => readVolume(this.#fleet, from, signal),
     }
   }
+}
+
+/**
+ * Jobs cannot see inside the data directory, nor inside the one that holds those of contexts, and backups should not
+ * contain packages.
+ */
+export function defaultPackagesDir(dataDir: string, privateDirs: readonly string[]): string {
+  const parent = dirname(dataDir)
+  return `${privateDirs.includes(parent) ? `${parent}-${basename(dataDir)}` : dataDir}-packages`
 }

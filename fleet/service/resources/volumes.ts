@@ -71,7 +71,9 @@ function hashesOf(profiles: readonly Profile[], from: string): string[] {
     .flatMap(({ settings }) => settings)
     .filter(({ path: [section] }) => section === 'packages' || section === 'files')
     .map(({ path: [section, name, field], value }) => ({ entry: `${section} ${name}`, field, value }))
-  const named = new Set(fields.filter(({ field, value }) => field === 'from' && value === from).map(({ entry }) => entry))
+  const named = new Set(
+    fields.filter(({ field, value }) => field === 'from' && value === from).map(({ entry }) => entry),
+  )
   return fields.flatMap(({ entry, field, value }) =>
     named.has(entry) && field === 'sha256' && typeof value === 'string' ? [value.toLowerCase()] : [],
   )

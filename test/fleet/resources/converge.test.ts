@@ -4,6 +4,7 @@ import { createServer } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import { describe, expect, test } from 'vitest'
 import { resumeServices } from '../../../fleet/resources/index.ts'
+import { defaultPackagesDir } from '../../../fleet/service/resources/api.ts'
 import { describeProcess } from '../../../node/client/index.ts'
 import { archiveOf, Home, prints, sourceAt } from './support.ts'
 
@@ -50,6 +51,42 @@ describe('files', () => {
 
     await home.apply({})
     expect(home.sh(listing)).toBe(before)
+  })
+
+  test('keep a local edit when they are replaced or removed', async () => {
+    const home = new Home()
+    const write = (content: string) => home.apply({ files: { '~/a': { content } } })
+    await write('1')
+    home.sh('echo first >a')
+    await write('2')
+    await write('3')
+    expect(home.sh('cat data/resources/edited/~/a; echo second >a')).toBe('first')
+    expect(await home.apply({})).toContainEqual(expect.stringContaining('was edited on this machine'))
+    expect(home.sh('test ! -e a; cat data/resources/edited/~/a')).toBe('second')
+  })
+
+  test('keep an original that has two names, one of them through a new link', async () => {
+    const home = new Home()
+    home.sh('mkdir v2; echo mine >v2/a')
+    await home.apply({ files: { '~/app': { link: 'v2' }, '~/app/a': { content: '1' }, '~/v2/a': { content: '1' } } })
+    await home.apply({})
+    expect(home.sh('test ! -e app; cat v2/a')).toBe('mine')
+  })
+
+  test('are not restored if they could not be changed', async () => {
+    const home = new Home()
+    home.sh('echo old >a; mkdir bin; ln -s /bin/false bin/mv')
+    home.machine.env['PATH'] = `${home.at('bin')}:${process.env['PATH']}`
+    await expect(home.apply({ files: { '~/a': { content: '1' } } })).rejects.toThrow('exited with 1')
+    home.sh('echo new >a')
+    expect([await home.apply({}), home.sh('cat a')]).toEqual([[], 'new'])
+  })
+
+  test("do not reveal the hash of an owner's file", async () => {
+    const home = new Home()
+    home.sh('echo secret >private')
+    const files = { '~/a': { from: home.at('private'), sha256: '0'.repeat(64) } }
+    await expect(home.apply({ files })).rejects.toThrow('has another SHA-256,')
   })
 
   test("never replace a directory or roost's own data, and hide no other drift", async () => {
@@ -158,6 +195,20 @@ describe('archives', () => {
     expect(home.sh('cat starts; packages/tool/bin/tool; ls packages/.builds | wc -l')).toBe('1\n2\n2\n2\n1')
     await home.apply({})
     expect([home.sh('find packages -mindepth 1'), home.managed]).toEqual(['packages/.builds', {}])
+  })
+
+  test("never replace the owner's own file", async () => {
+    const home = new Home()
+    home.sh('mkdir packages; echo mine >packages/tool')
+    const tool = archiveOf(home.path, { 'bin/tool': '' })
+    await expect(home.apply({ packages: { tool } })).rejects.toThrow('roost did not install it')
+    expect(home.sh('cat packages/tool')).toBe('mine')
+  })
+
+  test('are installed where jobs can see them, also in a context', () => {
+    const hidden = ['/d/roost', '/d/roost-contexts']
+    expect(defaultPackagesDir('/d/roost', hidden)).toBe('/d/roost-packages')
+    expect(defaultPackagesDir('/d/roost-contexts/lab', hidden)).toBe('/d/roost-contexts-lab-packages')
   })
 
   test('replace roost only with a version that runs and can be managed', async () => {

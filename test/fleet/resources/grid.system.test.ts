@@ -51,9 +51,10 @@ describe.skipIf(whyUnavailable(['bwrap']))('a machine without an owner', () => {
     await matches(where)
     const job = await admin.runWith({}, 'run', '--where', where, '--', 'sh', '-c', 'solve; touch $ROOST_PACKAGES/x')
     expect(job).toMatchObject({ stdout: 'solved\n', stderr: expect.stringContaining('Read-only') })
-    expect((await admin.run('--json', 'vo', 'audit', '--action', 'fleet.change')).stdout).toContain(
-      'packages solver: absent -> 2.10',
-    )
+    await until('the change is in the audit log', async () => {
+      const { stdout } = await admin.run('--json', 'vo', 'audit', '--action', 'fleet.change')
+      return stdout.includes('packages solver: absent -> 2.10')
+    })
   })
 
   test("reports drift and the owner's overrides, and changes nothing", async () => {
