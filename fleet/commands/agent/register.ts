@@ -1,5 +1,6 @@
 import type { Command } from 'commander'
 import type { CommandContext } from '../../../overlay/contract/index.ts'
+import { RoostError } from '../../../overlay/index.ts'
 import { KINDS } from '../../agent/index.ts'
 import { declare } from '../declare.ts'
 import { cancelAction, showActions, undrain } from './actions.ts'
@@ -25,7 +26,8 @@ export function registerEnrollment(fleet: Command, context: CommandContext): voi
 export function registerActions(fleet: Command, context: CommandContext): void {
   const summary = 'run a command on many machines and group identical output'
   withRunOptions(declare(fleet, 'exec', summary, '-- uname -r', `--where 'Gpus > 0' -- 'nvidia-smi -L | wc -l'`), '10m')
-    .argument('<command...>', 'a program and its arguments, or one shell command in quotes')
+    .argument('<command...>', 'a program and its arguments after --, or one shell command in quotes')
+    .hook('preAction', requireSeparator)
     .action(execCommand.bind(undefined, context))
   const example = `restart-nfs --where 'Name == "files-1"'`
   withRunOptions(declare(fleet, 'run', 'run a named action on many machines', example), "the action's own")
@@ -42,13 +44,22 @@ export function registerActions(fleet: Command, context: CommandContext): void {
     .action(undrain.bind(undefined, context))
 }
 
+/** Without `--`, roost would take a flag such as `--timeout` for itself, and run a different command everywhere. */
+function requireSeparator({ args, parent }: Command): void {
+  const { rawArgs = [] } = (parent?.parent ?? {}) as { rawArgs?: string[] }
+  if (args.length > 1 && rawArgs.at(-args.length - 1) !== '--')
+    throw new RoostError('USAGE', 'put -- before a command that has arguments', {
+      hint: 'for example, `roost fleet exec -- ls /tmp`',
+    })
+}
+
 function withRunOptions(command: Command, timeout: string): Command {
   return command
     .option('--where <expression>', 'select machines (default: all enrolled machines)')
     .option('--fanout <count>', `how many machines run it at once (default: ${FANOUT_DEFAULT})`)
     .option('--timeout <duration>', `the time limit on each machine (default: ${timeout})`)
     .option('--urgent', "go to the front of each machine's queue")
-    .option('-d, --detach', 'queue it on all machines at once, print its handle and exit')
+    .option('--detach', 'queue it on all machines at once, print its handle and exit')
 }
 
 export function withScope(command: Command): Command {

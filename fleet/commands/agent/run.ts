@@ -63,16 +63,16 @@ async function runEverywhere(context: CommandContext, work: object, options: Run
   )
   const doneCount = nodes.filter(isDone).length
   if (doneCount === nodes.length) return
-  const isWaiting = nodes.some(({ actions }) => actions[0]?.state === 'waiting')
-  throw new RoostError(
-    signal.aborted ? 'CANCELLED' : 'ACTION_FAILED',
-    `${detach ? 'queued' : 'succeeded'} on ${doneCount} of ${nodes.length} machines`,
-    {
-      hint: isWaiting
-        ? `it stays queued until each machine is drained and idle, or until \`roost fleet cancel ${handle} --all\``
-        : `\`roost fleet actions ${handle} --all\` shows the recorded results`,
-    },
-  )
+  const message = `${detach ? 'queued' : 'succeeded'} on ${doneCount} of ${nodes.length} machines`
+  throw new RoostError(signal.aborted ? 'CANCELLED' : 'ACTION_FAILED', message, { hint: hintFor(nodes, handle) })
+}
+
+function hintFor(nodes: readonly NodeResult[], handle: string): string {
+  if (nodes.some(({ actions }) => actions[0]?.state === 'waiting'))
+    return `it stays queued until each machine is drained and idle, or until \`roost fleet cancel ${handle} --all\``
+  if (nodes.every(({ error }) => error && error.code !== 'CONNECTION_LOST'))
+    return 'fix the problems above and try again'
+  return `\`roost fleet actions ${handle} --all\` shows the recorded results`
 }
 
 function fanoutOf({ fanout, detach }: RunOptions): number {

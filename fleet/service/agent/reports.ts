@@ -36,7 +36,7 @@ export function auditEventOf(action: Action, node: PeerId): AuditEvent {
     `handle ${handle}`,
     origin,
     exitCode && `exit ${exitCode}`,
-    'command' in task && `sha256 ${hash('sha256', task.command)}`,
+    'command' in task && `sha256 ${hash('sha256', task.command).slice(0, 16)}`,
   ]
   return {
     action: `fleet.action.${state === 'running' ? 'started' : state}`,

@@ -62,6 +62,7 @@ test('the JSON API signs for every route that needs it', async () => {
 
 test('exec groups output, reports failures and keeps to its fan-out', async () => {
   await n3.json('fleet', 'enroll', '--yes')
+  expect(await exec('echo', '--timeout', '5s', 'x')).toMatchObject({ status: 2, stdout: '' })
   const lock = join(n1.home, 'lock')
   const script = `mkdir ${lock}; sleep 0.1; rmdir ${lock}; [ -e ~/touched ] && echo yes || { echo no >&2; exit 7; }`
   expect(await exec('--fanout', '1', script)).toMatchObject({
@@ -126,11 +127,11 @@ test("a reboot waits for maintenance and for running jobs, and leaving keeps the
 
 test('a killed daemon takes its command with it, is named as unreachable, and resumes its queue', async () => {
   await exec(
-    '-d',
+    '--detach',
     ...on(n2),
     `exec >/dev/null 2>&1; trap 'touch ~/ended; exit' TERM; echo first >>~/runs; while :; do sleep 0.1; done`,
   )
-  await exec('-d', ...on(n2), 'echo second >>~/runs')
+  await exec('--detach', ...on(n2), 'echo second >>~/runs')
   await until('the first runs', () => has(n2, 'runs'))
   await n2.down()
   await until('the first has ended', () => has(n2, 'ended'))
