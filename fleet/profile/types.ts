@@ -76,8 +76,11 @@ export interface NodeProfile {
 export interface Profiles {
   /** Needs no network. Returns undefined before the first rollout, and after `leave`. */
   current(): NodeProfile | undefined
-  /** Fetches, verifies and merges a version, by default the newest. Throws `PROFILE_NOT_FOUND` or `PROFILE_INVALID`. */
-  resolve(version?: number, signal?: AbortSignal): Promise<NodeProfile>
+  /**
+   * Fetches, verifies and merges a version, by default the newest. The cache is used only if it has `hash`, because a
+   * recovered group reuses numbers. Throws `PROFILE_NOT_FOUND` or `PROFILE_INVALID`.
+   */
+  resolve(version?: number, signal?: AbortSignal, hash?: string): Promise<NodeProfile>
   /** Caches a profile durably and notifies its watchers. Throws `CONFLICT` if the cached one is newer. */
   adopt(profile: NodeProfile): Promise<void>
   /** Calls `listener` when `current` changes. Returns a function that unsubscribes. */

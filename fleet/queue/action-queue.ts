@@ -172,11 +172,21 @@ export class ActionQueue {
     return undefined
   }
 
-  #blockerOf({ isIntrusive, drains }: Action): string | undefined {
+  #blockerOf({ isIntrusive, drains, origin }: Action): string | undefined {
     if (!isIntrusive && !drains) return undefined
     if (!this.#ports.isDrained()) return 'waiting for the machine to be drained'
+    // A rollout drains a whole batch, but lets its machines go down only while every replica group keeps a majority.
+    if (origin === 'fleet run' && this.#isInRollout()) return 'waiting for a drain that does not belong to a rollout'
     const count = this.#ports.unitsCount()
     return count > 0 ? `waiting for ${count} running ${count === 1 ? 'job' : 'jobs'}` : undefined
+  }
+
+  /** The drain that a failed step leaves does not count, so that an admin can repair the machine. */
+  #isInRollout(): boolean {
+    return Object.entries(this.#ports.drains.list()).some(([handle, reason]) => {
+      const step = this.#actions.get(handle)
+      return reason.startsWith('rollout ') && !(step && hasEnded(step))
+    })
   }
 
   async #start(ready: StoredAction): Promise<void> {

@@ -10,7 +10,7 @@ export async function converge(
   ...[task, { action, signal, print }]: Parameters<Converger>
 ): ReturnType<Converger> {
   const [agent, profiles] = [await fleet.part('agent'), await fleet.part('profiles')]
-  const resolved = await profiles.resolve(task.version, signal)
+  const resolved = await profiles.resolve(task.version, signal, task.input.hash)
   if (resolved.hash !== task.input.hash)
     throw new RoostError('SIGNATURE_INVALID', `version ${task.version} is not the one that the admin rolled out`)
   signal.throwIfAborted()

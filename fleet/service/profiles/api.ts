@@ -22,9 +22,9 @@ export async function openProfiles(fleet: Fleet): Promise<ProfilesApi> {
     handlers: profileHandlers(fleet, cache),
     current: () => cache.current,
     watch: (listener) => cache.watch(listener),
-    read: async (version) => verifyVersion(host.trust, await load(fleet, version, cache.current), version),
-    async resolve(version, signal) {
-      const resolved = await resolve(fleet, version, cache.current)
+    read: async (version) => verifyVersion(host.trust, await fetchVersion(fleet, version), version),
+    async resolve(version, signal, hash) {
+      const resolved = await resolve(fleet, version, cache.current?.hash === hash ? cache.current : undefined)
       signal?.throwIfAborted()
       return resolved
     },

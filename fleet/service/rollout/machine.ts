@@ -63,7 +63,7 @@ export function readSteps({ host }: Fleet): Steps {
 async function changesNothing(fleet: Fleet, { change, check }: Order): Promise<boolean> {
   if (change.type !== 'profile' || check !== undefined) return false
   const [profiles, resources] = [await fleet.part('profiles'), await fleet.part('resources')]
-  const { profile } = await profiles.resolve(change.version, fleet.signal)
+  const { profile } = await profiles.resolve(change.version, fleet.signal, change.hash)
   if (JSON.stringify(profile) !== JSON.stringify(profiles.current()?.profile)) return false
   // A slow check must not delay the drain, which was granted for the grid as it is now.
   const report = await Promise.race([resources.report(), delay(MEASURE_MS, undefined, { ref: false })])
@@ -73,7 +73,8 @@ async function changesNothing(fleet: Fleet, { change, check }: Order): Promise<b
 async function submissionOf(fleet: Fleet, handle: string, order: Order, by: PeerId): Promise<Submission> {
   const { id, change, check, drains } = order
   const profiles = await fleet.part('profiles')
-  const source = change.type === 'profile' ? await profiles.resolve(change.version, fleet.signal) : profiles.current()
+  const source =
+    change.type === 'profile' ? await profiles.resolve(change.version, fleet.signal, change.hash) : profiles.current()
   const actions = source?.profile.actions
   const work: Work =
     change.type === 'action'

@@ -138,6 +138,15 @@ test('an intrusive action waits until the machine is drained and idle, and lets 
   expect([node.runs, node.drains]).toEqual([['b', 'a'], { owner: 'new disks' }])
 })
 
+test("a queued intrusive action does not use a rollout's drain, unless its step has failed", async () => {
+  const node = await start()
+  node.drains['step'] = 'rollout 1'
+  expect(await node.submit('a', '', { isIntrusive: true, origin: 'fleet run' })).toMatchObject({ state: 'waiting' })
+  await node.run('step', 'false', { drains: true, origin: 'rollout 1' })
+  await node.queue.wait('a')
+  expect(node.runs).toEqual(['step', 'a'])
+})
+
 test('a queued action never runs after a restore, a withdrawal of consent, an undrain or its deadline', async () => {
   const node = await start()
   node.unitsCount = 1
