@@ -5,41 +5,27 @@ import { measureTotalMemory } from '../../common/index.ts'
 import type { PluginCheck } from '../../overlay/contract/index.ts'
 import { RoostError, type Attributes, type PeerId } from '../../overlay/index.ts'
 import { diskError } from '../disk/index.ts'
-import {
-  OUTPUT_STREAMS,
-  shorten,
-  type AttachedProcess,
-  type PeerList,
-  type OutputStream,
-  type RecoveredUnit,
-  type UnitExit,
-  type UnitId,
-  type UnitOrder,
-  type UnitUsage,
-  type UnitWait,
-} from '../protocol/index.ts'
+import { OUTPUT_STREAMS, type AttachedProcess, type PeerList, type OutputStream, type RecoveredUnit, type UnitExit, type UnitId, type UnitOrder, type UnitUsage, type UnitWait } from '../protocol/index.ts'
 import { attachableProcess, type AttachableProcess } from './attaching.ts'
 import type { BackEnd } from './back-end.ts'
 import { reopen, type Cgroup } from './cgroup/index.ts'
 import { legacyConfinement } from './confinement.ts'
-import { DiskQuotas } from './disk-quotas.ts'
 import { unitEnvironment } from './environment.ts'
 import { BuildError } from './environments/index.ts'
 import type { RunningUnit } from './exec/index.ts'
 import { checkCapabilities, capabilityAttributes } from './host-capabilities.ts'
 import { servePortRegistry } from './isolation/index.ts'
-import { usedBy, type Reading } from './metering/index.ts'
-import { limitOutput } from './output-limit.ts'
+import type { Reading } from './metering/index.ts'
 import { UPTIME_FILE, type StartedShim } from './shim/index.ts'
-import { freezerOf, endPacking, endProcesses, resume, suspend, traceOf } from './suspension.ts'
+import { freezerOf, endPacking, resume, suspend, traceOf } from './suspension.ts'
 import { isRunning, Remover, signalGroup, type ProcessMark } from './system/index.ts'
 import { UnitDirectory } from './unit-directory.ts'
 import { findProcesses, send } from './unit-processes.ts'
 import { UnitSetup, type SetupDependencies } from './unit-setup.ts'
 import { hasEnded, newUnit, unitNotFound, requireRunning, unlessEnded, type Unit } from './unit.ts'
 import { UnloadedUnits } from './unloaded-units.ts'
-import { UsageSampler } from './usage-sampler.ts'
-import { touchShortTmp, unlinkShortTmp } from './short-tmp.ts'
+import { keepFailedBuild, UnitTeardown } from './unit-teardown.ts'
+import { UnitWatcher } from './unit-watcher.ts'
 
 export interface LauncherDependencies extends SetupDependencies {
   /**
@@ -53,7 +39,7 @@ export interface LauncherOptions {
   readonly graceMs: number
   /**
    * The size at which stdout and stderr are each rotated. If the disk cannot rotate, the unit gets a message on stderr,
-   * SIGXFSZ, and KILL after the grace period. Checked every `CHECK_INTERVAL_MS` while the daemon runs, so a unit can
+   * SIGXFSZ, and KILL after the grace period. Checked periodically while the daemon runs, so a unit can
    * overshoot.
    */
   readonly outputBytesMax: number
@@ -63,11 +49,6 @@ export interface LauncherOptions {
 
 export const LAUNCHER_OPTIONS: LauncherOptions = { graceMs: 5_000, outputBytesMax: 1024 ** 3 }
 
-/** How often to check output sizes and to poll shims that are not the daemon's children. */
-const CHECK_INTERVAL_MS = 250
-const TOUCH_INTERVAL_MS = 3_600_000
-/** The maximum age of a reading that is shown to a user. */
-const READING_AGE_MS_MAX = 900
 /** How long a signal waits for a starting unit's first process. */
 const GROUP_WAIT_MS = 5_000
 const GROUP_POLL_MS = 10
@@ -80,26 +61,28 @@ const GROUP_POLL_MS = 10
  */
 export class LocalLauncher implements BackEnd {
   readonly #dependencies: LauncherDependencies
-  readonly #options: LauncherOptions
   readonly #setup: UnitSetup
-  readonly #quotas: DiskQuotas
-  readonly #sampler = new UsageSampler()
+  readonly #teardown: UnitTeardown
+  readonly #watcher: UnitWatcher
   readonly #remover = new Remover()
   readonly #unloaded = new UnloadedUnits()
   readonly #units = new Map<UnitId, Unit>()
   readonly #portRegistry: Server | undefined
-  #timer: NodeJS.Timeout | undefined
-  #touchedAtMs = 0
   #isClosed = false
 
   constructor(dependencies: LauncherDependencies, options: LauncherOptions = LAUNCHER_OPTIONS) {
     this.#dependencies = dependencies
-    this.#options = options
     this.#setup = new UnitSetup({ ...dependencies, diskBytesMax: options.diskBytesMax }, options.graceMs, {
       units: () => this.#units.values(),
       unloaded: () => this.#unloaded.assignments,
     })
-    this.#quotas = new DiskQuotas(options.diskBytesMax)
+    this.#teardown = new UnitTeardown(this.#setup, dependencies.log)
+    this.#watcher = new UnitWatcher(this.#units, {
+      ...options,
+      log: dependencies.log,
+      settle: (unit) => this.#settle(unit),
+      kill: (unitId) => this.signal(unitId, 'KILL'),
+    })
     mkdirSync(dependencies.root, { recursive: true, mode: 0o700 })
     if (dependencies.capabilities?.rules && process.platform === 'linux')
       this.#portRegistry = servePortRegistry(dependencies.self, (member) => this.#processesOf(member))
@@ -139,13 +122,7 @@ export class LocalLauncher implements BackEnd {
     } catch (thrown) {
       if (thrown instanceof BuildError) throw await keepFailedBuild(unit, thrown)
       this.#units.delete(order.unitId)
-      unit.state = 'ended'
-      await this.#setup.endSocket(unit)
-      await this.#setup.removeCgroup(unit)
-      if (unit.directory) unlinkShortTmp(unit.directory)
-      if (unit.directory) await this.#setup.mounts.release(unit.directory)
-      await unit.directory?.removeInBackground(this.#remover).catch(() => {})
-      unit.ended.resolve()
+      await this.#teardown.abandon(unit, this.#remover)
       throw diskError(thrown, 'the unit could not be prepared', 'UNIT_FAILED')
     }
   }
@@ -153,7 +130,7 @@ export class LocalLauncher implements BackEnd {
   close(): void {
     this.#isClosed = true
     this.#portRegistry?.close()
-    clearInterval(this.#timer)
+    this.#watcher.close()
     for (const unit of this.#units.values()) unit.preparation.abort()
   }
 
@@ -215,9 +192,7 @@ export class LocalLauncher implements BackEnd {
   }
 
   readings(): ReadonlyMap<UnitId, Reading> {
-    this.#sampler.sample(this.#units.values(), READING_AGE_MS_MAX)
-    const running = [...this.#units.values()].filter(({ state, meter }) => state === 'running' && meter)
-    return new Map(running.map(({ order, meter }) => [order.unitId, meter!.reading]))
+    return this.#watcher.readings()
   }
 
   readonly capacity = { cores: availableParallelism(), memoryBytes: measureTotalMemory() }
@@ -329,7 +304,7 @@ export class LocalLauncher implements BackEnd {
     unit.directory = UnitDirectory.create(root, unit.order)
     unit.directory.attach({ pid, begun })
     unit.state = 'running'
-    this.#watch()
+    this.#watcher.watch()
   }
 
   #processesOf(member: string): number[] {
@@ -348,7 +323,7 @@ export class LocalLauncher implements BackEnd {
       unit.isExitReported = false
       return undefined
     })
-    this.#watch()
+    this.#watcher.watch()
   }
 
   /** Waits for the unit's first process. Returns undefined if the unit has ended. */
@@ -369,13 +344,7 @@ export class LocalLauncher implements BackEnd {
     const record = directory.readOrder()
     if (record === undefined || directory.claim()) {
       // The unit never started: either its order was not fully written, or we have just claimed it before its shim.
-      const cgroup = cgroupOf(directory)
-      if (directory.isClaimed) await this.#killOrphans(unitId, directory, cgroup)
-      await cgroup?.remove().catch(() => {})
-      // A mount may need the daemon's API, which opens only after recovery.
-      void this.#setup.mounts.release(directory)
-      unlinkShortTmp(directory)
-      directory.remove()
+      await this.#teardown.discard(unitId, directory, cgroupOf(directory))
       return record && { order: record.order, state: 'never-started' }
     }
     const unit = newUnit(record.order, 'running')
@@ -389,117 +358,25 @@ export class LocalLauncher implements BackEnd {
     if (known === undefined && record.isFromThisBoot && shim !== undefined && isRunning(shim)) {
       await endPacking(directory, freezerOf(directory, unit.cgroup))
       if (!record.order.attached) await this.#setup.rejoin(unit)
-      this.#watch()
+      this.#watcher.watch()
       return { order: record.order, state: 'running' }
     }
     if (record.order.mounts && record.isFromThisBoot && !this.#setup.mounts.isReleased(directory)) {
       // Saving its writes needs the daemon's API, so the unit is settled after recovery.
-      this.#watch()
+      this.#watcher.watch()
       return { order: record.order, state: 'running' }
     }
-    const exit = await this.#end(unit, record.isFromThisBoot ? undefined : 'the machine was restarted')
+    const exit = await this.#teardown.end(unit, record.isFromThisBoot ? undefined : 'the machine was restarted')
     return { order: record.order, state: 'exited', exit }
   }
 
   /** Determines and reports a unit's exit status after its shim has finished or died. */
   async #settle(unit: Unit): Promise<void> {
     if (unit.state === 'ended' || this.#isClosed) return
-    const exit = await this.#end(unit)
+    const exit = await this.#teardown.end(unit)
     if (!this.#isClosed) this.#dependencies.onExit(unit.order.unitId, exit)
   }
 
-  async #end(unit: Unit, whyVanished = 'its shim was killed'): Promise<UnitExit> {
-    unit.state = 'ended'
-    const directory = unit.directory!
-    const { attached } = unit.order
-    let exit = directory.readExit() ?? directory.readVerdict()
-    if (exit === undefined) {
-      const neverRan = directory.claim()
-      if (!neverRan && !attached) await this.#killOrphans(unit.order.unitId, directory, unit.cgroup)
-      const vanished = attached ? `process ${attached.pid} has ended` : `${whyVanished}; the exit status is unknown`
-      exit = neverRan
-        ? { kind: 'unstartable', reason: 'its shim exited before the unit started' }
-        : { kind: 'vanished', reason: vanished }
-      await directory.writeExit(exit).catch((cause: unknown) => {
-        this.#dependencies.log.warn(
-          { unit: unit.order.unitId, cause },
-          'failed to record the exit status of a vanished unit',
-        )
-      })
-    }
-    unit.usage = usedBy(directory.readUsage(), unit.meter?.usage, unit.cgroup?.usage())
-    unit.cleared = this.#setup.removeCgroup(unit)
-    void this.#setup.endSocket(unit)
-    unlinkShortTmp(directory)
-    if (unit.order.mounts) exit = await this.#setup.mounts.settle(directory, exit)
-    if (unit.order.folder) await this.#setup.folders.release(unit)
-    unit.ended.resolve()
-    return exit
-  }
-
-  /**
-   * Kills a unit whose shim died without an exit record. It must not keep running, because it may be restarted
-   * elsewhere.
-   */
-  async #killOrphans(unitId: UnitId, directory: UnitDirectory, cgroup: Cgroup | undefined): Promise<void> {
-    directory.declareDead()
-    const group = directory.group
-    try {
-      await endProcesses(directory, cgroup)
-    } catch (cause) {
-      this.#dependencies.log.warn({ unit: unitId, cause }, 'failed to kill all processes of a unit')
-    }
-    if (group) signalGroup(group, 'SIGKILL')
-  }
-
-  #watch(): void {
-    if (this.#isClosed) return
-    this.#timer ??= setInterval(() => void this.#check(), CHECK_INTERVAL_MS).unref()
-  }
-
-  async #check(): Promise<void> {
-    const running: Unit[] = []
-    for (const unit of this.#units.values()) {
-      if (unit.state !== 'running') continue
-      running.push(unit)
-      const { shim } = unit.directory!
-      if (!unit.isExitReported && !(shim && isRunning(shim))) await this.#settle(unit)
-      else unit.bounding ??= limitOutput(unit, this.#options).finally(() => (unit.bounding = undefined))
-    }
-    if (Math.abs(Date.now() - this.#touchedAtMs) > TOUCH_INTERVAL_MS) {
-      this.#touchedAtMs = Date.now()
-      for (const { directory } of running) if (directory) touchShortTmp(directory)
-    }
-    this.#sampler.sample(this.#units.values())
-    this.#quotas
-      .sample(running, (unit, quotaBytes) => this.#killOverQuota(unit, quotaBytes))
-      .catch((cause: unknown) =>
-        this.#dependencies.log.warn({ cause }, 'failed to measure the disk usage of sandboxes'),
-      )
-    if (running.length === 0) {
-      clearInterval(this.#timer)
-      this.#timer = undefined
-    }
-  }
-
-  /** Kills a unit without a grace period, in which it would keep writing. */
-  #killOverQuota({ order, state, directory }: Unit, quotaBytes: number): void {
-    if (state !== 'running' || this.#isClosed) return
-    try {
-      directory!.markOverQuota(quotaBytes)
-    } finally {
-      this.signal(order.unitId, 'KILL').catch(() => {})
-    }
-  }
-}
-
-/** Ends a unit whose environment could not be built, and keeps its directory for `roost logs`. Returns the error. */
-async function keepFailedBuild(unit: Unit, error: BuildError): Promise<BuildError> {
-  unit.state = 'ended'
-  unit.directory?.claim()
-  await unit.directory?.writeExit({ kind: 'unstartable', reason: shorten(error.message) }).catch(() => {})
-  unit.ended.resolve()
-  return error
 }
 
 function cgroupOf(directory: UnitDirectory): Cgroup | undefined {

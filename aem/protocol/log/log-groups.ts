@@ -1,35 +1,9 @@
-import {
-  asRoostError,
-  RoostError,
-  splitGroupId,
-  type CallEnv,
-  type GroupHooks,
-  type GroupState,
-  type PeerId,
-  type Plain,
-} from '../../../overlay/index.ts'
-import { jobIdOf, parseElementId, submittedIdOf, type JobId } from '../base/index.ts'
+import { asRoostError, RoostError, type CallEnv, type GroupHooks, type PeerId, type Plain } from '../../../overlay/index.ts'
+import { jobIdOf, type JobId } from '../base/index.ts'
 import type { JobDescription } from '../jobspec/index.ts'
-import {
-  isFinal,
-  viewOf,
-  applyEvent,
-  leasedViewOf,
-  RANGES_FORMAT,
-  type JobEvent,
-  type JobView,
-  type Delegation,
-} from '../model/index.ts'
+import { isFinal, RANGES_FORMAT, type JobEvent, type JobView } from '../model/index.ts'
 import type { JobStore } from '../ports/index.ts'
-import { elementEvents } from './element-log.ts'
-import {
-  logGroupNameOf,
-  LOG_GROUP_KIND,
-  membersOf,
-  type LogHost,
-  type ControllerHost,
-  type LogGroupClient,
-} from './group.ts'
+import { LOG_GROUP_KIND, membersOf, type LogHost, type ControllerHost, type LogGroupClient } from './group.ts'
 import { InputCopier, type InputReplicator } from './input-copier.ts'
 import { InterimJobs } from './interim-jobs.ts'
 import { LeaderWatcher, type LogReplica } from './leader-watcher.ts'
@@ -37,22 +11,19 @@ import type { LocalJobStore } from './local-store.ts'
 import { jobLogInspector } from './log-inspector.ts'
 import type { JobLogStatus } from './log-status.ts'
 import { moveLocalJobs, requireReplicable } from './move-local-jobs.ts'
-import { nextOrphanChange } from './orphaned-log.ts'
 import { oddUpTo, OwnLogGroup } from './own-group.ts'
 import { ReplicaFormats } from './replica-formats.ts'
 import { logReply, ReplicatedJobLog, type LogListeners } from './replicated-log.ts'
 import { stopJobsOfStaleLog } from './restored-jobs.ts'
 import { SubmissionRouter, type SubmissionRoute } from './submission-router.ts'
+import { LocalReplicas } from './local-replicas.ts'
+import { LogMaintenance } from './log-maintenance.ts'
 
 /** How long a starting daemon waits for its jobs to get a controller. It covers one election. */
 const TAKE_UP_MS_MAX = 3_000
 const POLL_MS = 25
-const CHANGE_MS = 10_000
 /** How long submissions wait for the group to be created. After that they are stored locally and replicated later. */
 const CREATE_MS_MAX = 2_000
-/** The interval of group maintenance. `LEADER_CHECK_MS` is the interval of the check for a premature leader change. */
-const MAINTENANCE_MS = 10_000
-const LEADER_CHECK_MS = 1_000
 
 type Sleeper = Pick<CallEnv<never, never>, 'sleep'>
 
@@ -81,15 +52,10 @@ export interface LogGroupsDependencies {
  * the grid has enough nodes. The others belong to nodes that chose this one as a replica. While this node leads a
  * group, it controls that group's jobs (`LeaderWatcher`).
  */
-export class LogGroups {
+export class LogGroups extends LocalReplicas {
   readonly #dependencies: LogGroupsDependencies
   readonly #own: string
-  readonly #logs = new Map<string, ReplicatedJobLog>()
   readonly #clients = new Map<string, LogGroupClient>()
-  /** The logs of other origins whose membership this node is changing. */
-  readonly #changing = new Set<string>()
-  /** The latest known state of arrays, by their first event. */
-  readonly #replayed = new WeakMap<JobEvent, { readonly view: JobView; readonly last: JobEvent }>()
   readonly #ownGroup: OwnLogGroup
   readonly #inputCopier: InputCopier
   readonly #formats: ReplicaFormats
@@ -103,9 +69,10 @@ export class LogGroups {
   #createUntilMs: number | undefined
 
   constructor(dependencies: LogGroupsDependencies) {
+    super(dependencies.host)
     this.#dependencies = dependencies
     const { host, copiesCount } = dependencies
-    this.#own = this.#nameOf(host.self)
+    this.#own = this.nameOf(host.self)
     this.#inputCopier = new InputCopier(dependencies)
     this.#interim = new InterimJobs(dependencies.agent, dependencies.localJobs)
     this.#formats = new ReplicaFormats(host.nodes, () => this.#ownViews().map(({ description }) => description))
@@ -114,12 +81,12 @@ export class LogGroups {
       copiesCount,
       name: this.#own,
       client: () => this.#client(this.#own),
-      head: () => this.#logs.get(this.#own)?.head,
+      head: () => this.logs.get(this.#own)?.head,
       isUnfit: (peer) =>
         this.#formats.isUnfit(peer) || (this.#formats.isOutdated(peer, RANGES_FORMAT) && this.#hasOwnRanges),
       hasInterimJobs: () => dependencies.agent.interim !== undefined,
       sleep: (delayMs) => this.#env!.sleep(delayMs),
-      copyInputs: (others) => this.#inputCopier.copy(this.#logs.get(this.#own), others),
+      copyInputs: (others) => this.#inputCopier.copy(this.logs.get(this.#own), others),
     })
     this.#router = new SubmissionRouter({
       host,
@@ -128,7 +95,7 @@ export class LogGroups {
       ownGroup: this.#ownGroup,
       interim: this.#interim,
       client: () => this.#client(this.#own),
-      loggedLeader: () => this.#logs.get(this.#own)?.head?.holder,
+      loggedLeader: () => this.logs.get(this.#own)?.head?.holder,
       pause: () => this.#env!.sleep(POLL_MS),
     })
   }
@@ -142,12 +109,7 @@ export class LogGroups {
   copiesOf(origin: PeerId): number {
     const { agent, host } = this.#dependencies
     if (origin === host.self && agent.interim !== undefined) return 1
-    return this.replicasOf(origin).length > 1 ? (this.#groupOf(origin)?.configuration.voters.length ?? 1) : 1
-  }
-
-  /** Whether this node has no job log replica at all. */
-  get isEmpty(): boolean {
-    return !this.#dependencies.host.groups.list().some(({ kind }) => kind === LOG_GROUP_KIND)
+    return this.replicasOf(origin).length > 1 ? (this.groupOf(origin)?.configuration.voters.length ?? 1) : 1
   }
 
   /**
@@ -159,7 +121,7 @@ export class LogGroups {
     this.#env = env
     const listeners: LogListeners = {
       self: host.self,
-      onOrigin: (origin, jobLog) => this.#logs.set(this.#nameOf(origin), jobLog),
+      onOrigin: (origin, jobLog) => this.logs.set(this.nameOf(origin), jobLog),
       onRemoved: (jobId, log, origin) => {
         if (!this.#isSubmittedAt(origin, jobId, log)) return
         archive(jobId, log).catch((error: unknown) => host.log.warn({ job: jobId, error }, 'failed to archive job'))
@@ -170,9 +132,9 @@ export class LogGroups {
     }
     const watcher = (this.#watcher = new LeaderWatcher(agent, () => this.#replicas(), {
       onError: (jobLog, error) => this.#logError(jobLog, error),
-      replicasOf: (origin) => this.#remainingReplicasOf(origin),
+      replicasOf: (origin) => this.remainingReplicasOf(origin),
       onTaken: async (origin, store) => {
-        if (host.restored) await stopJobsOfStaleLog(host, this.#nameOf(origin), store)
+        if (host.restored) await stopJobsOfStaleLog(host, this.nameOf(origin), store)
         if (origin === host.self)
           await this.#interim.whilePaused(() => moveLocalJobs(this.#dependencies, this.#ownGroup, store))
       },
@@ -181,7 +143,7 @@ export class LogGroups {
       inspector: jobLogInspector(host.runtime.crypto),
       onSetAside: (name) => {
         watcher.release(name)
-        this.#logs.delete(name)
+        this.logs.delete(name)
       },
       unreplicated: () =>
         this.#hasLocalJobs || this.#dependencies.hasUnsentResults?.()
@@ -216,7 +178,20 @@ export class LogGroups {
   #startPolling(): void {
     if (this.#isPolling) return
     this.#isPolling = true
-    for (const work of [this.#watcher!.run(this.#env!), this.#maintain(this.#env!)])
+    const maintenance = new LogMaintenance({
+      ...this.#dependencies,
+      ownName: this.#own,
+      ownGroup: this.#ownGroup,
+      logs: this.logs,
+      formats: this.#formats,
+      interim: this.#interim,
+      inputCopier: this.#inputCopier,
+      client: (name) => this.#client(name),
+      releaseOwn: () => this.#watcher?.release(this.#own),
+      createIfNeeded: () => this.#createIfNeeded(),
+      logError: (name, thrown) => this.#logError(name, thrown),
+    })
+    for (const work of [this.#watcher!.run(this.#env!), maintenance.run(this.#env!)])
       work.catch((thrown: unknown) => this.#logError(this.#own, thrown))
   }
 
@@ -258,8 +233,8 @@ export class LogGroups {
 
   /** Returns whether every replica of an origin's log can read range leases. Until it has a group, any node may become one. */
   readsRanges(origin: PeerId): boolean {
-    if (this.#logs.get(this.#nameOf(origin))?.hasRanges) return true
-    const group = this.#groupOf(origin)
+    if (this.logs.get(this.nameOf(origin))?.hasRanges) return true
+    const group = this.groupOf(origin)
     if (group) return membersOf(group).every((peer) => this.#formats.reads(peer, RANGES_FORMAT))
     return !this.#dependencies.host.nodes.list().some(({ id }) => this.#formats.isOutdated(id, RANGES_FORMAT))
   }
@@ -267,14 +242,14 @@ export class LogGroups {
   get #hasOwnRanges(): boolean {
     const { agent, host } = this.#dependencies
     return (
-      this.#logs.get(this.#own)?.hasRanges ||
+      this.logs.get(this.#own)?.hasRanges ||
       agent.views().some(({ controller, array }) => controller === host.self && array?.hasLeased)
     )
   }
 
   #ownViews(): readonly JobView[] {
     const { agent, host } = this.#dependencies
-    const replicated = (this.#logs.get(this.#own)?.jobs() ?? []).flatMap((id) => this.view(id) ?? [])
+    const replicated = (this.logs.get(this.#own)?.jobs() ?? []).flatMap((id) => this.view(id) ?? [])
     return [...replicated, ...agent.views().filter(({ controller }) => controller === host.self)]
   }
 
@@ -284,7 +259,7 @@ export class LogGroups {
     return host.groups.list().flatMap(({ kind, name, configuration, leader }) => {
       if (kind !== LOG_GROUP_KIND) return []
       const replicas = configuration.voters.map(({ peer }) => peer)
-      const origin = this.#logs.get(name)?.head?.mandate.home ?? replicas.find((peer) => this.#nameOf(peer) === name)
+      const origin = this.logs.get(name)?.head?.mandate.home ?? replicas.find((peer) => this.nameOf(peer) === name)
       if (origin === undefined) return []
       return {
         home: origin,
@@ -301,6 +276,17 @@ export class LogGroups {
     this.#createUntilMs ??= host.runtime.nowMs + CREATE_MS_MAX
     this.#create()
     while (!localJobs.isClosed && host.runtime.nowMs < this.#createUntilMs) await this.#env!.sleep(POLL_MS)
+  }
+
+  #createIfNeeded(): void {
+    if (
+      !this.#dependencies.localJobs.isClosed &&
+      this.#ownGroup.reachableCount > 1 &&
+      (this.#unfinished().length > 0 ||
+        this.#ownGroup.group !== undefined ||
+        (this.#ownGroup.isRetiring && this.#hasLocalJobs))
+    )
+      this.#create()
   }
 
   #create(): void {
@@ -327,78 +313,12 @@ export class LogGroups {
     while (isAbout() && host.runtime.nowMs < untilMs) await this.#env!.sleep(POLL_MS)
   }
 
-  /** The delegations that name this node, including its own. */
-  get kept(): readonly Delegation[] {
-    const { self } = this.#dependencies.host
-    return [...this.#logs.values()].flatMap(({ head }) => (head?.mandate.holders.includes(self) ? head.mandate : []))
-  }
-
-  /** Returns the nodes that may lead an origin's log. Empty if this node has no replica of it. */
-  replicasOf(origin: PeerId): readonly PeerId[] {
-    return this.#remainingReplicasOf(origin) ?? this.#logs.get(this.#nameOf(origin))?.head?.mandate.holders ?? []
-  }
-
-  /** Returns the members of a group whose delegation may be out of date, because of a rebuild or a retirement. */
-  #remainingReplicasOf(origin: PeerId): readonly PeerId[] | undefined {
-    const group = this.#groupOf(origin)
-    const delegates = group && this.#logs.get(group.name)?.head?.mandate.holders
-    if (!delegates) return undefined
-    const retiring = this.#dependencies.host.groups.recovery?.retiring
-    const isAffected = splitGroupId(group.id).isRebuilt || delegates.some((peer) => retiring?.has(peer))
-    return isAffected ? group.configuration.voters.map(({ peer }) => peer) : undefined
-  }
-
-  /**
-   * Returns whether a peer may store an origin's input files here. Replicas may, and so may the origin while it creates
-   * the group.
-   */
-  mayGive(peer: PeerId, origin: PeerId): boolean {
-    return this.replicasOf(origin).includes(peer) || (peer === origin && this.#groupOf(origin) !== undefined)
-  }
-
-  #groupOf(origin: PeerId): GroupState | undefined {
-    const name = this.#nameOf(origin)
-    return this.#dependencies.host.groups.list().find((one) => one.kind === LOG_GROUP_KIND && one.name === name)
-  }
-
   /** Returns whether a job is in one of this node's replicas, or is being moved into one. */
   async keeps(jobId: JobId): Promise<boolean> {
     const { localJobs, jobLogs } = this.#dependencies
     const isMoving = localJobs.isClosed && !this.#ownGroup.isShared
     if (isMoving && (await jobLogs.read(jobId, 1)).length > 0) return true
-    return [...this.#logs.values()].some((jobLog) => jobLog.log(jobId, 1, 1).length > 0)
-  }
-
-  /** Returns the job ids with this prefix in this node's replicas. */
-  ids(prefix: string): readonly JobId[] {
-    return [...this.#logs.values()].flatMap((jobLog) => jobLog.jobs().filter((id) => id.startsWith(prefix)))
-  }
-
-  /** Returns a job's state from a local replica, which may lag behind the leader. */
-  view(jobId: JobId): JobView | undefined {
-    const element = parseElementId(jobId)?.element
-    for (const jobLog of this.#logs.values()) {
-      const log = jobLog.log(submittedIdOf(jobId), 1)
-      if (log.length === 0) continue
-      if (element === undefined) return this.#replay(log)
-      return leasedViewOf(this.#replay(log), element) ?? viewOf(elementEvents(log, element))
-    }
-    return undefined
-  }
-
-  /** Derives a job's state. For an array, whose log can be long, it continues from the previous call. */
-  #replay(log: readonly JobEvent[]): JobView {
-    const known = this.#replayed.get(log[0]!)
-    // The last append may have been overwritten since.
-    const before = known && log[known.last.number - 1] === known.last ? known.view : undefined
-    const view = log.slice(before?.lastNumber).reduce(applyEvent, before)!
-    if (view.array) this.#replayed.set(log[0]!, { view, last: log.at(-1)! })
-    return view
-  }
-
-  /** Returns a job's events from a local replica, which may lag behind the leader. */
-  events(jobId: JobId, fromNumber: number): readonly JobEvent[] {
-    return [...this.#logs.values()].flatMap((jobLog) => jobLog.log(jobId, fromNumber))
+    return [...this.logs.values()].some((jobLog) => jobLog.log(jobId, 1, 1).length > 0)
   }
 
   #replicas(): LogReplica[] {
@@ -408,7 +328,7 @@ export class LogGroups {
       .filter(({ kind }) => kind === LOG_GROUP_KIND)
       .map((group) => {
         const { name, role } = group
-        const [jobLog, isDelegated] = [this.#logs.get(name), this.#mayLead(name)]
+        const [jobLog, isDelegated] = [this.logs.get(name), this.#mayLead(name)]
         const isOrphan = groups.recovery?.retiring.has(jobLog?.head?.mandate.home ?? '') === true
         const adopts =
           !isDelegated &&
@@ -432,89 +352,8 @@ export class LogGroups {
   /** Returns whether this node may claim a log. An origin delegates only after all of its jobs are in the log. */
   #mayLead(name: string): boolean {
     const { self } = this.#dependencies.host
-    const delegation = this.#logs.get(name)?.head?.mandate
+    const delegation = this.logs.get(name)?.head?.mandate
     return delegation?.home === self || delegation?.holders.includes(self) === true
-  }
-
-  async #maintain(env: Sleeper): Promise<void> {
-    for (let look = 1; ; look++) {
-      await env.sleep(LEADER_CHECK_MS)
-      try {
-        this.#maintainOrphans()
-        if (this.#ownGroup.isShared && !this.#dependencies.localJobs.isClosed) await this.#leaveLocalStore()
-        await this.#takeOwnLog()
-        if (look % (MAINTENANCE_MS / LEADER_CHECK_MS) === 0 || this.#ownGroup.hasRetiringMember)
-          await this.#maintainOnce()
-      } catch (error) {
-        if (asRoostError(error).code === 'CANCELLED') throw error
-        this.#dependencies.host.log.debug({ error }, 'job log maintenance failed')
-      }
-    }
-  }
-
-  /** Hands over to a replicated log that was created after the backup from which this node has been restored. */
-  async #leaveLocalStore(): Promise<void> {
-    const { agent, host, localJobs } = this.#dependencies
-    await localJobs.close()
-    this.#watcher?.release(this.#own)
-    agent.yield(host.self)
-    if ((await localJobs.list()).length > 0) await this.#interim.open()
-  }
-
-  /** Claims this node's log again if local jobs have to move into it. */
-  async #takeOwnLog(): Promise<void> {
-    const { agent, host } = this.#dependencies
-    const { role, leader } = this.#ownGroup.group ?? {}
-    const hasInterim = agent.interim === 'running'
-    if (hasInterim && agent.leaderships.some(({ origin }) => origin === host.self)) this.#watcher?.release(this.#own)
-    if (this.#ownGroup.hasWrongLeader || (hasInterim && role === 'follower' && leader !== undefined))
-      await this.#ownGroup.reclaimLeadership()
-  }
-
-  #maintainOrphans(): void {
-    const { host } = this.#dependencies
-    for (const group of host.groups.list()) {
-      const { kind, name, role } = group
-      const jobLog = kind === LOG_GROUP_KIND && role === 'leader' && name !== this.#own && this.#logs.get(name)
-      const change =
-        jobLog &&
-        !this.#changing.has(name) &&
-        nextOrphanChange(host, group, jobLog, (peer) =>
-          this.#formats.isOutdated(peer, jobLog.hasRanges ? RANGES_FORMAT : 2),
-        )
-      if (!change) continue
-      this.#changing.add(name)
-      void Promise.all(
-        change.peers.map((peer) => this.#client(name).change(change.action, peer, { timeoutMs: CHANGE_MS })),
-      )
-        .catch((thrown: unknown) => this.#logError(name, thrown))
-        .finally(() => this.#changing.delete(name))
-    }
-  }
-
-  async #maintainOnce(): Promise<void> {
-    if (this.#ownGroup.isCreated) {
-      await this.#ownGroup.repair()
-      this.#inputCopier.reset()
-    } else if (
-      !this.#dependencies.localJobs.isClosed &&
-      this.#ownGroup.reachableCount > 1 &&
-      (this.#unfinished().length > 0 ||
-        this.#ownGroup.group !== undefined ||
-        (this.#ownGroup.isRetiring && this.#hasLocalJobs))
-    )
-      this.#create()
-    await this.#forgetOld()
-  }
-
-  /** Removes expired jobs from every replicated log that this node leads. */
-  async #forgetOld(): Promise<void> {
-    const { agent, expired } = this.#dependencies
-    for (const { origin, delegation } of agent.leaderships) {
-      if (!delegation) continue
-      const ended = agent.views().filter((view) => view.controller === origin && isFinal(view.state))
-      await Promise.all(expired(ended).map((jobId) => agent.forget(jobId)))
-    }
   }
 
   #logError(jobLog: string, thrown: unknown): void {
@@ -528,7 +367,4 @@ export class LogGroups {
     return client
   }
 
-  #nameOf(origin: PeerId): string {
-    return logGroupNameOf(origin, this.#dependencies.host.runtime.crypto)
-  }
 }

@@ -1,0 +1,99 @@
+import type { Log } from '../../overlay/contract/index.ts'
+import { shorten, type UnitExit, type UnitId } from '../protocol/index.ts'
+import type { Cgroup } from './cgroup/index.ts'
+import type { BuildError } from './environments/index.ts'
+import { usedBy } from './metering/index.ts'
+import { endProcesses } from './suspension.ts'
+import { type Remover, signalGroup } from './system/index.ts'
+import type { UnitDirectory } from './unit-directory.ts'
+import type { UnitSetup } from './unit-setup.ts'
+import type { Unit } from './unit.ts'
+import { unlinkShortTmp } from './short-tmp.ts'
+
+/** Releases the processes, cgroup, socket and mounts of local units that have ended or could not start. */
+export class UnitTeardown {
+  readonly #setup: UnitSetup
+  readonly #log: Log
+
+  constructor(setup: UnitSetup, log: Log) {
+    this.#setup = setup
+    this.#log = log
+  }
+
+  /** Ends a unit whose shim has finished or died, and returns its exit status. Its files are kept. */
+  async end(unit: Unit, whyVanished = 'its shim was killed'): Promise<UnitExit> {
+    unit.state = 'ended'
+    const directory = unit.directory!
+    const { attached } = unit.order
+    let exit = directory.readExit() ?? directory.readVerdict()
+    if (exit === undefined) {
+      const neverRan = directory.claim()
+      if (!neverRan && !attached) await this.#killOrphans(unit.order.unitId, directory, unit.cgroup)
+      const vanished = attached ? `process ${attached.pid} has ended` : `${whyVanished}; the exit status is unknown`
+      exit = neverRan
+        ? { kind: 'unstartable', reason: 'its shim exited before the unit started' }
+        : { kind: 'vanished', reason: vanished }
+      await directory.writeExit(exit).catch((cause: unknown) => {
+        this.#log.warn(
+          { unit: unit.order.unitId, cause },
+          'failed to record the exit status of a vanished unit',
+        )
+      })
+    }
+    unit.usage = usedBy(directory.readUsage(), unit.meter?.usage, unit.cgroup?.usage())
+    unit.cleared = this.#setup.removeCgroup(unit)
+    void this.#setup.endSocket(unit)
+    unlinkShortTmp(directory)
+    if (unit.order.mounts) exit = await this.#setup.mounts.settle(directory, exit)
+    if (unit.order.folder) await this.#setup.folders.release(unit)
+    unit.ended.resolve()
+    return exit
+  }
+
+  /** Removes a unit whose preparation has failed. */
+  async abandon(unit: Unit, remover: Remover): Promise<void> {
+      unit.state = 'ended'
+      await this.#setup.endSocket(unit)
+      await this.#setup.removeCgroup(unit)
+      if (unit.directory) unlinkShortTmp(unit.directory)
+      if (unit.directory) await this.#setup.mounts.release(unit.directory)
+      await unit.directory?.removeInBackground(remover).catch(() => {})
+      unit.ended.resolve()
+  }
+
+  /** Removes a unit that an earlier daemon did not finish starting. */
+  async discard(unitId: UnitId, directory: UnitDirectory, cgroup: Cgroup | undefined): Promise<void> {
+      if (directory.isClaimed) await this.#killOrphans(unitId, directory, cgroup)
+      await cgroup?.remove().catch(() => {})
+      // A mount may need the daemon's API, which opens only after recovery.
+      void this.#setup.mounts.release(directory)
+      unlinkShortTmp(directory)
+      directory.remove()
+  }
+
+  /**
+   * Kills a unit whose shim died without an exit record. It must not keep running, because it may be restarted
+   * elsewhere.
+   */
+  async #killOrphans(unitId: UnitId, directory: UnitDirectory, cgroup: Cgroup | undefined): Promise<void> {
+    directory.declareDead()
+    const group = directory.group
+    try {
+      await endProcesses(directory, cgroup)
+    } catch (cause) {
+      this.#log.warn({ unit: unitId, cause }, 'failed to kill all processes of a unit')
+    }
+    if (group) signalGroup(group, 'SIGKILL')
+  }
+
+}
+
+/** Ends a unit whose environment could not be built, and keeps its directory for `roost logs`. Returns the error. */
+export async function keepFailedBuild(unit: Unit, error: BuildError): Promise<BuildError> {
+  unit.state = 'ended'
+  unit.directory?.claim()
+  await unit.directory?.writeExit({ kind: 'unstartable', reason: shorten(error.message) }).catch(() => {})
+  unit.ended.resolve()
+  return error
+}
+

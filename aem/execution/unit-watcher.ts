@@ -1,0 +1,95 @@
+import type { Log } from '../../overlay/contract/index.ts'
+import type { UnitId } from '../protocol/index.ts'
+import { DiskQuotas } from './disk-quotas.ts'
+import type { Reading } from './metering/index.ts'
+import { limitOutput } from './output-limit.ts'
+import { isRunning } from './system/index.ts'
+import type { Unit } from './unit.ts'
+import { UsageSampler } from './usage-sampler.ts'
+import { touchShortTmp } from './short-tmp.ts'
+
+/** How often to check output sizes and to poll shims that are not the daemon's children. */
+const CHECK_INTERVAL_MS = 250
+const TOUCH_INTERVAL_MS = 3_600_000
+/** The maximum age of a reading that is shown to a user. */
+const READING_AGE_MS_MAX = 900
+
+interface UnitWatcherDependencies {
+  readonly log: Log
+  readonly graceMs: number
+  readonly outputBytesMax: number
+  readonly diskBytesMax?: number | undefined
+  /** Handles a unit whose shim has gone without a report. */
+  readonly settle: (unit: Unit) => Promise<void>
+  readonly kill: (unitId: UnitId) => Promise<void>
+}
+
+/** Periodically checks the shims, output sizes, resource usage and disk usage of running units. */
+export class UnitWatcher {
+  readonly #units: ReadonlyMap<UnitId, Unit>
+  readonly #dependencies: UnitWatcherDependencies
+  readonly #quotas: DiskQuotas
+  readonly #sampler = new UsageSampler()
+  #timer: NodeJS.Timeout | undefined
+  #touchedAtMs = 0
+  #isClosed = false
+
+  constructor(units: ReadonlyMap<UnitId, Unit>, dependencies: UnitWatcherDependencies) {
+    this.#units = units
+    this.#dependencies = dependencies
+    this.#quotas = new DiskQuotas(dependencies.diskBytesMax)
+  }
+
+  readings(): ReadonlyMap<UnitId, Reading> {
+    this.#sampler.sample(this.#units.values(), READING_AGE_MS_MAX)
+    const running = [...this.#units.values()].filter(({ state, meter }) => state === 'running' && meter)
+    return new Map(running.map(({ order, meter }) => [order.unitId, meter!.reading]))
+  }
+
+  close(): void {
+    this.#isClosed = true
+    clearInterval(this.#timer)
+  }
+
+  /** Starts the checks, which continue until no unit is running. */
+  watch(): void {
+    if (this.#isClosed) return
+    this.#timer ??= setInterval(() => void this.#check(), CHECK_INTERVAL_MS).unref()
+  }
+
+  async #check(): Promise<void> {
+    const running: Unit[] = []
+    for (const unit of this.#units.values()) {
+      if (unit.state !== 'running') continue
+      running.push(unit)
+      const { shim } = unit.directory!
+      if (!unit.isExitReported && !(shim && isRunning(shim))) await this.#dependencies.settle(unit)
+      else unit.bounding ??= limitOutput(unit, this.#dependencies).finally(() => (unit.bounding = undefined))
+    }
+    if (Math.abs(Date.now() - this.#touchedAtMs) > TOUCH_INTERVAL_MS) {
+      this.#touchedAtMs = Date.now()
+      for (const { directory } of running) if (directory) touchShortTmp(directory)
+    }
+    this.#sampler.sample(this.#units.values())
+    this.#quotas
+      .sample(running, (unit, quotaBytes) => this.#killOverQuota(unit, quotaBytes))
+      .catch((cause: unknown) =>
+        this.#dependencies.log.warn({ cause }, 'failed to measure the disk usage of sandboxes'),
+      )
+    if (running.length === 0) {
+      clearInterval(this.#timer)
+      this.#timer = undefined
+    }
+  }
+
+  /** Kills a unit without a grace period, in which it would keep writing. */
+  #killOverQuota({ order, state, directory }: Unit, quotaBytes: number): void {
+    if (state !== 'running' || this.#isClosed) return
+    try {
+      directory!.markOverQuota(quotaBytes)
+    } finally {
+      this.#dependencies.kill(order.unitId).catch(() => {})
+    }
+  }
+
+}

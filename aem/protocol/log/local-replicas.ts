@@ -1,0 +1,95 @@
+import { splitGroupId, type GroupState, type PeerId } from '../../../overlay/index.ts'
+import { parseElementId, submittedIdOf, type JobId } from '../base/index.ts'
+import { viewOf, applyEvent, leasedViewOf, type JobEvent, type JobView, type Delegation } from '../model/index.ts'
+import { elementEvents } from './element-log.ts'
+import { logGroupNameOf, LOG_GROUP_KIND, type LogHost } from './group.ts'
+import type { ReplicatedJobLog } from './replicated-log.ts'
+
+/** Answers queries from the job log replicas on this node, without contacting their leaders. */
+export class LocalReplicas {
+  /** The replicas by group name. */
+  protected readonly logs = new Map<string, ReplicatedJobLog>()
+  readonly #host: LogHost
+  /** The latest known state of arrays, by their first event. */
+  readonly #replayed = new WeakMap<JobEvent, { readonly view: JobView; readonly last: JobEvent }>()
+
+  constructor(host: LogHost) {
+    this.#host = host
+  }
+
+  /** Returns a job's state from a local replica, which may lag behind the leader. */
+  view(jobId: JobId): JobView | undefined {
+    const element = parseElementId(jobId)?.element
+    for (const jobLog of this.logs.values()) {
+      const log = jobLog.log(submittedIdOf(jobId), 1)
+      if (log.length === 0) continue
+      if (element === undefined) return this.#replay(log)
+      return leasedViewOf(this.#replay(log), element) ?? viewOf(elementEvents(log, element))
+    }
+    return undefined
+  }
+
+  /** Derives a job's state. For an array, whose log can be long, it continues from the previous call. */
+  #replay(log: readonly JobEvent[]): JobView {
+    const known = this.#replayed.get(log[0]!)
+    // The last append may have been overwritten since.
+    const before = known && log[known.last.number - 1] === known.last ? known.view : undefined
+    const view = log.slice(before?.lastNumber).reduce(applyEvent, before)!
+    if (view.array) this.#replayed.set(log[0]!, { view, last: log.at(-1)! })
+    return view
+  }
+
+  /** Returns a job's events from a local replica, which may lag behind the leader. */
+  events(jobId: JobId, fromNumber: number): readonly JobEvent[] {
+    return [...this.logs.values()].flatMap((jobLog) => jobLog.log(jobId, fromNumber))
+  }
+
+  /** Returns the job ids with this prefix in this node's replicas. */
+  ids(prefix: string): readonly JobId[] {
+    return [...this.logs.values()].flatMap((jobLog) => jobLog.jobs().filter((id) => id.startsWith(prefix)))
+  }
+
+  /** Whether this node has no job log replica at all. */
+  get isEmpty(): boolean {
+    return !this.#host.groups.list().some(({ kind }) => kind === LOG_GROUP_KIND)
+  }
+
+  /** The delegations that name this node, including its own. */
+  get kept(): readonly Delegation[] {
+    const { self } = this.#host
+    return [...this.logs.values()].flatMap(({ head }) => (head?.mandate.holders.includes(self) ? head.mandate : []))
+  }
+
+  /** Returns the nodes that may lead an origin's log. Empty if this node has no replica of it. */
+  replicasOf(origin: PeerId): readonly PeerId[] {
+    return this.remainingReplicasOf(origin) ?? this.logs.get(this.nameOf(origin))?.head?.mandate.holders ?? []
+  }
+
+  /** Returns the members of a group whose delegation may be out of date, because of a rebuild or a retirement. */
+  protected remainingReplicasOf(origin: PeerId): readonly PeerId[] | undefined {
+    const group = this.groupOf(origin)
+    const delegates = group && this.logs.get(group.name)?.head?.mandate.holders
+    if (!delegates) return undefined
+    const retiring = this.#host.groups.recovery?.retiring
+    const isAffected = splitGroupId(group.id).isRebuilt || delegates.some((peer) => retiring?.has(peer))
+    return isAffected ? group.configuration.voters.map(({ peer }) => peer) : undefined
+  }
+
+  /**
+   * Returns whether a peer may store an origin's input files here. Replicas may, and so may the origin while it creates
+   * the group.
+   */
+  mayGive(peer: PeerId, origin: PeerId): boolean {
+    return this.replicasOf(origin).includes(peer) || (peer === origin && this.groupOf(origin) !== undefined)
+  }
+
+  protected groupOf(origin: PeerId): GroupState | undefined {
+    const name = this.nameOf(origin)
+    return this.#host.groups.list().find((one) => one.kind === LOG_GROUP_KIND && one.name === name)
+  }
+
+  protected nameOf(origin: PeerId): string {
+    return logGroupNameOf(origin, this.#host.runtime.crypto)
+  }
+
+}

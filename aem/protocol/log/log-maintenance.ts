@@ -1,0 +1,122 @@
+import { asRoostError, type CallEnv } from '../../../overlay/index.ts'
+import type { JobId } from '../base/index.ts'
+import { isFinal, RANGES_FORMAT, type JobView } from '../model/index.ts'
+import { LOG_GROUP_KIND, type LogHost, type ControllerHost, type LogGroupClient } from './group.ts'
+import type { InputCopier } from './input-copier.ts'
+import type { InterimJobs } from './interim-jobs.ts'
+import type { LocalJobStore } from './local-store.ts'
+import { nextOrphanChange } from './orphaned-log.ts'
+import type { OwnLogGroup } from './own-group.ts'
+import type { ReplicaFormats } from './replica-formats.ts'
+import type { ReplicatedJobLog } from './replicated-log.ts'
+
+const CHANGE_MS = 10_000
+/** The interval of group maintenance. `LEADER_CHECK_MS` is the interval of the check for a premature leader change. */
+const MAINTENANCE_MS = 10_000
+const LEADER_CHECK_MS = 1_000
+
+interface LogMaintenanceDependencies {
+  readonly host: LogHost
+  readonly agent: ControllerHost
+  readonly localJobs: LocalJobStore
+  readonly ownName: string
+  readonly ownGroup: OwnLogGroup
+  readonly logs: ReadonlyMap<string, ReplicatedJobLog>
+  readonly formats: ReplicaFormats
+  readonly interim: InterimJobs
+  readonly inputCopier: InputCopier
+  readonly expired: (ended: readonly JobView[]) => readonly JobId[]
+  readonly client: (name: string) => LogGroupClient
+  /** Stops controlling this node's own log, so that it is claimed again. */
+  readonly releaseOwn: () => void
+  readonly createIfNeeded: () => void
+  readonly logError: (name: string, thrown: unknown) => void
+}
+
+/** Periodically repairs the membership and leadership of job log groups, and removes expired jobs. */
+export class LogMaintenance {
+  readonly #dependencies: LogMaintenanceDependencies
+  readonly #ownGroup: OwnLogGroup
+  /** The logs of other origins whose membership this node is changing. */
+  readonly #changing = new Set<string>()
+
+  constructor(dependencies: LogMaintenanceDependencies) {
+    this.#dependencies = dependencies
+    this.#ownGroup = dependencies.ownGroup
+  }
+
+  async run(env: Pick<CallEnv<never, never>, 'sleep'>): Promise<void> {
+    for (let look = 1; ; look++) {
+      await env.sleep(LEADER_CHECK_MS)
+      try {
+        this.#maintainOrphans()
+        if (this.#ownGroup.isShared && !this.#dependencies.localJobs.isClosed) await this.#leaveLocalStore()
+        await this.#takeOwnLog()
+        if (look % (MAINTENANCE_MS / LEADER_CHECK_MS) === 0 || this.#ownGroup.hasRetiringMember)
+          await this.#maintainOnce()
+      } catch (error) {
+        if (asRoostError(error).code === 'CANCELLED') throw error
+        this.#dependencies.host.log.debug({ error }, 'job log maintenance failed')
+      }
+    }
+  }
+
+  /** Hands over to a replicated log that was created after the backup from which this node has been restored. */
+  async #leaveLocalStore(): Promise<void> {
+    const { agent, host, localJobs, interim } = this.#dependencies
+    await localJobs.close()
+    this.#dependencies.releaseOwn()
+    agent.yield(host.self)
+    if ((await localJobs.list()).length > 0) await interim.open()
+  }
+
+  /** Claims this node's log again if local jobs have to move into it. */
+  async #takeOwnLog(): Promise<void> {
+    const { agent, host } = this.#dependencies
+    const { role, leader } = this.#ownGroup.group ?? {}
+    const hasInterim = agent.interim === 'running'
+    if (hasInterim && agent.leaderships.some(({ origin }) => origin === host.self)) this.#dependencies.releaseOwn()
+    if (this.#ownGroup.hasWrongLeader || (hasInterim && role === 'follower' && leader !== undefined))
+      await this.#ownGroup.reclaimLeadership()
+  }
+
+  #maintainOrphans(): void {
+    const { host, ownName, logs, formats, client, logError } = this.#dependencies
+    for (const group of host.groups.list()) {
+      const { kind, name, role } = group
+      const jobLog = kind === LOG_GROUP_KIND && role === 'leader' && name !== ownName && logs.get(name)
+      const change =
+        jobLog &&
+        !this.#changing.has(name) &&
+        nextOrphanChange(host, group, jobLog, (peer) =>
+          formats.isOutdated(peer, jobLog.hasRanges ? RANGES_FORMAT : 2),
+        )
+      if (!change) continue
+      this.#changing.add(name)
+      void Promise.all(
+        change.peers.map((peer) => client(name).change(change.action, peer, { timeoutMs: CHANGE_MS })),
+      )
+        .catch((thrown: unknown) => logError(name, thrown))
+        .finally(() => this.#changing.delete(name))
+    }
+  }
+
+  async #maintainOnce(): Promise<void> {
+    if (this.#ownGroup.isCreated) {
+      await this.#ownGroup.repair()
+      this.#dependencies.inputCopier.reset()
+    } else this.#dependencies.createIfNeeded()
+    await this.#forgetOld()
+  }
+
+  /** Removes expired jobs from every replicated log that this node leads. */
+  async #forgetOld(): Promise<void> {
+    const { agent, expired } = this.#dependencies
+    for (const { origin, delegation } of agent.leaderships) {
+      if (!delegation) continue
+      const ended = agent.views().filter((view) => view.controller === origin && isFinal(view.state))
+      await Promise.all(expired(ended).map((jobId) => agent.forget(jobId)))
+    }
+  }
+
+}
