@@ -1,18 +1,8 @@
 import { EXPIRY_GAP_MS, KEEP_MS, JOB_ID_CHARS, submittedIdOf, type UnitId, type JobId } from '../base/index.ts'
 import { LISTED_COUNT_MAX } from '../jobspec/index.ts'
 import { inBackground, type JobPorts, type JobContext } from '../ports/index.ts'
+import { ELEMENTS_SEPARATE_COUNT, UNITS_FORGOTTEN_COUNT, UNITS_KEPT_COUNT_MAX, UNITS_RECENT_COUNT } from './retention-limits.ts'
 
-/**
- * The most finished units whose files are kept; beyond it the oldest are deleted early. Each adds a log to read at
- * start-up.
- */
-export const UNITS_KEPT_COUNT_MAX = 20_000
-/** How many finished units stay in memory, since a controller may still ask to checkpoint one. */
-export const UNITS_RECENT_COUNT = 1_000
-/** How many elements of a large array are kept separately. Older ones are merged, and then count as one unit. */
-export const ELEMENTS_SEPARATE_COUNT = 4_000
-/** How many units are unloaded or deleted in one batch. */
-export const UNITS_FORGOTTEN_COUNT = 50
 /** How long files are kept even if the disk limit is exceeded, so that a waiting client can fetch its results. */
 const KEEP_MS_MIN = 60_000
 

@@ -1,11 +1,11 @@
 import { expect, test } from 'vitest'
 import {
-  UnitRetention,
   UNITS_FORGOTTEN_COUNT,
   UNITS_KEPT_COUNT_MAX,
   UNITS_RECENT_COUNT,
   ELEMENTS_SEPARATE_COUNT,
-} from '../../../../aem/protocol/worker/unit-retention.ts'
+} from '../../../../aem/protocol/worker/retention-limits.ts'
+import { UnitRetention } from '../../../../aem/protocol/worker/unit-retention.ts'
 import { EXPIRY_GAP_MS, KEEP_MS } from '../../../../aem/protocol/base/timing.ts'
 import { JobGrid } from '../job-grid.ts'
 
