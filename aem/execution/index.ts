@@ -42,6 +42,7 @@ export { readSecrets } from './unit-secrets.ts'
 export { Environments } from './environments/index.ts'
 export {
   discardBaseline,
+  hasBaseline,
   holdsMergedElements,
   redirectVariables,
   SandboxResults,

@@ -1,5 +1,6 @@
 import { hash } from 'node:crypto'
-import { lstatSync, lutimesSync, symlinkSync, unlinkSync } from 'node:fs'
+import { lstatSync, lutimesSync, symlinkSync } from 'node:fs'
+import { unlink } from 'node:fs/promises'
 import type { UnitDirectory } from './unit-directory.ts'
 
 /**
@@ -24,9 +25,10 @@ export function touchShortTmp(directory: UnitDirectory): void {
   }
 }
 
-export function unlinkShortTmp(directory: UnitDirectory): void {
+/** Removes the link. That frees a block, which can wait for a disk that is mounted with `discard`. */
+export async function unlinkShortTmp(directory: UnitDirectory): Promise<void> {
   try {
-    unlinkSync(linkOf(directory))
+    await unlink(linkOf(directory))
   } catch {
     // The unit had no link.
   }

@@ -212,10 +212,16 @@ export class UnitDirectory {
     }
   }
 
-  /** Returns the socket path that the unit has in its environment, if any. */
+  /** The default path of the unit's socket, which need not be recorded. */
+  get socket(): string {
+    return this.#file('socket')
+  }
+
+  /** Returns the path recorded by `writeSocketPath`, if any. */
   readSocketPath(): string | undefined {
+    const file = this.#file('socket-path')
     try {
-      return readFileSync(this.#file('socket-path'), 'utf8')
+      return existsSync(file) ? readFileSync(file, 'utf8') : undefined
     } catch {
       return undefined
     }
@@ -330,8 +336,7 @@ export class UnitDirectory {
    * directory are removed.
    */
   removeSocket(): void {
-    const path = this.readSocketPath()
-    if (path === undefined) return
+    const path = this.readSocketPath() ?? this.socket
     if (lstatSync(path, { throwIfNoEntry: false })?.isSocket()) rmSync(path, { force: true })
     if (dirname(path) !== this.path) removeEmpty(dirname(path))
   }

@@ -54,11 +54,8 @@ export class UnitSocket {
 }
 
 function choosePath(directory: UnitDirectory, isSeparate: boolean): string {
-  const inside = join(directory.path, NAME)
-  const path =
-    !isSeparate && Buffer.byteLength(inside) <= PATH_BYTES_MAX
-      ? inside
-      : join(mkdtempSync(join(shortPlace(), FALLBACK_PREFIX)), NAME)
+  if (!isSeparate && Buffer.byteLength(directory.socket) <= PATH_BYTES_MAX) return directory.socket
+  const path = join(mkdtempSync(join(shortPlace(), FALLBACK_PREFIX)), NAME)
   directory.writeSocketPath(path)
   return path
 }

@@ -43,7 +43,7 @@ export class UnitTeardown {
     unit.usage = usedBy(directory.readUsage(), unit.meter?.usage, unit.cgroup?.usage())
     unit.cleared = this.#setup.removeCgroup(unit)
     void this.#setup.endSocket(unit)
-    unlinkShortTmp(directory)
+    void unlinkShortTmp(directory)
     if (unit.order.mounts) exit = await this.#setup.mounts.settle(directory, exit)
     if (unit.order.folder) await this.#setup.folders.release(unit)
     unit.ended.resolve()
@@ -55,7 +55,7 @@ export class UnitTeardown {
       unit.state = 'ended'
       await this.#setup.endSocket(unit)
       await this.#setup.removeCgroup(unit)
-      if (unit.directory) unlinkShortTmp(unit.directory)
+      if (unit.directory) await unlinkShortTmp(unit.directory)
       if (unit.directory) await this.#setup.mounts.release(unit.directory)
       await unit.directory?.removeInBackground(remover).catch(() => {})
       unit.ended.resolve()
@@ -67,7 +67,7 @@ export class UnitTeardown {
       await cgroup?.remove().catch(() => {})
       // A mount may need the daemon's API, which opens only after recovery.
       void this.#setup.mounts.release(directory)
-      unlinkShortTmp(directory)
+      await unlinkShortTmp(directory)
       directory.remove()
   }
 

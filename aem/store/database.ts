@@ -1,3 +1,4 @@
+import { setImmediate } from 'node:timers/promises'
 import { Level } from 'level'
 import { requireSpaceToReopen } from '../../common/disk/index.ts'
 import { RoostError } from '../../overlay/index.ts'
@@ -76,6 +77,8 @@ export class Database {
 
   async close(): Promise<void> {
     this.#isClosed = true
+    // LevelDB waits only for the writes that it has been given.
+    if (this.#isWriting) await setImmediate()
     await this.#reopening?.catch(() => undefined)
     await this.#level.close()
   }
@@ -83,6 +86,8 @@ export class Database {
   async #writeAll(): Promise<void> {
     this.#isWriting = true
     while (this.#waiting.length > 0) {
+      // Lets the other writes of this turn of the event loop share the sync.
+      await setImmediate()
       const group = this.#nextGroup()
       try {
         if (this.#isTorn) await (this.#reopening = this.#reopen())

@@ -2,6 +2,7 @@ import { timingSafeEqual } from 'node:crypto'
 import { chmodSync, lstatSync, rmSync } from 'node:fs'
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from 'node:http'
 import { connect, type AddressInfo } from 'node:net'
+import { setImmediate } from 'node:timers/promises'
 import { getRequestListener } from '@hono/node-server'
 import type { Caller, Log } from '../../overlay/contract/index.ts'
 import { RoostError } from '../../overlay/index.ts'
@@ -71,13 +72,19 @@ export async function listenOnLoopback(port: number, listener: NodeListener): Pr
   return { server, url: `http://127.0.0.1:${(server.address() as AddressInfo).port}` }
 }
 
-/** Stops listening, and closes open connections after a short grace period. */
-export async function closeServer(server: Server): Promise<void> {
+/**
+ * Stops listening, and closes open connections after a short grace period. A Unix socket needs none if `hasHadClients`
+ * returns false.
+ */
+export async function closeServer(server: Server, hasHadClients = (): boolean => true): Promise<void> {
   // Unlink the socket first to stop new clients, then serve those that have already connected.
   const address = server.address()
   if (typeof address === 'string') {
     rmSync(address, { force: true })
-    await new Promise((resolve) => setTimeout(resolve, BACKLOG_MS))
+    // The event loop polls between these two, and so accepts any client that is waiting.
+    await setImmediate()
+    await setImmediate()
+    if (hasHadClients()) await new Promise((resolve) => setTimeout(resolve, BACKLOG_MS))
   }
   const closed = new Promise<void>((resolve) => server.close(() => resolve()))
   server.closeIdleConnections()

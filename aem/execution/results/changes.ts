@@ -71,6 +71,11 @@ export async function sealResults(sandbox: Sandbox): Promise<readonly ResultEntr
   return entries
 }
 
+/** Returns whether a unit started with files that `sealResults` has to tell from its results. */
+export function hasBaseline({ path }: Sandbox): boolean {
+  return existsSync(join(path, 'baseline'))
+}
+
 /** Frees the space that the baseline of a sealed unit takes. */
 export function discardBaseline({ path }: Sandbox): void {
   if (existsSync(join(path, 'results'))) rmSync(join(path, 'baseline'), { force: true })

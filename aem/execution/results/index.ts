@@ -1,4 +1,4 @@
-export { discardBaseline, recordBaseline, restoreBaseline, sealResults, withBaselineInside } from './changes.ts'
+export { discardBaseline, hasBaseline, recordBaseline, restoreBaseline, sealResults, withBaselineInside } from './changes.ts'
 export { SandboxResults, type UnitResults } from './sandbox-results.ts'
 export { Selector } from './selector.ts'
 export { redirectVariables, UnitLog } from './unit-log.ts'

@@ -45,7 +45,13 @@ sub watch_children {
   open $child_exited, '<&=', syscall SYS_signalfd, -1, $chld, 8, 0;
 }
 
-sub read_line { open my $file, '<', $_[0] or return; my $line = <$file>; $line }
+# Handles are unbuffered (PERLIO in ../shim/fork-server.ts), so `readline` would read one byte at a time.
+sub read_file {
+  open my $file, '<', $_[0] or return '';
+  my $text = '';
+  1 while sysread $file, $text, 4096, length $text;
+  $text;
+}
 
 sub make { sysopen my $file, $_[0], O_WRONLY_CREAT | O_EXCL }
 
@@ -57,12 +63,14 @@ sub exit_now { syscall SYS_exit, 0 }
 
 sub mark {
   my ($file) = @_;
-  my $stat = read_line "/proc/$$/stat";
-  my @fields = split / /, substr $stat, 2 + rindex $stat, ')';
-  put $file, "$$ $fields[19]\n";
+  my $stat = read_file "/proc/$$/stat";
+  # The start time is the 20th field after the name. `split` would touch more pages, which a fork has to copy.
+  my $at = rindex $stat, ')';
+  $at = 1 + index $stat, ' ', $at for 1 .. 20;
+  put $file, "$$ " . substr($stat, $at, index($stat, ' ', $at) - $at) . "\n";
 }
 
-sub uptime { (split / /, read_line '/proc/uptime')[0] }
+sub uptime { (split / /, read_file '/proc/uptime')[0] }
 
 sub clock {
   syscall SYS_clock, CLOCK_MONOTONIC, my $time = pack 'qq';
@@ -93,8 +101,7 @@ sub bits_of { my $bits = ''; vec($bits, fileno $_, 1) = 1 for @_; $bits }
 sub find_exec_sessions {
   my $entry = "\0ROOST_SANDBOX=$_[0]/work\0";
   opendir my $proc, '/proc';
-  local $/;
-  grep { /^\d+$/ && index("\0" . read_line("/proc/$_/environ"), $entry) >= 0 } readdir $proc;
+  grep { /^\d+$/ && index("\0" . read_file("/proc/$_/environ"), $entry) >= 0 } readdir $proc;
 }
 
 my $account;
@@ -112,8 +119,9 @@ sub supervise {
   become_subreaper or exit 1;
   put "$dir/usage", $account, ACCOUNT_CHARS or exit 1 if $account;
   mark "$dir/shim" or exit 1;
-  make "$dir/claim" or exit 1;
-  my $is_leased = sub { uptime() < read_line "$dir/lease" };
+  # A link is as exclusive as a new file, and needs no inode.
+  link "$dir/shim", "$dir/claim" or make "$dir/claim" or exit 1;
+  my $is_leased = sub { uptime() < read_file "$dir/lease" };
   my %due;
   if (-e "$dir/lease") {
     $is_leased->() or put("$dir/exit", 'unleased 0 .'), exit;
@@ -123,6 +131,7 @@ sub supervise {
 
   my %streams = map { $_ => open_stream("$dir/$_") || exit 1 } $has_pipes ? qw(stdout stderr) : ();
   my ($from, $began) = (uptime, clock);
+  $ENV{PATH} = $path;
   my $unit = fork;
   if (defined $unit && !$unit) {
     $SIG{$_} = 'DEFAULT' for qw(HUP INT TERM);
@@ -135,7 +144,6 @@ sub supervise {
     mark "$dir/group" or exit 126;
     exit 126 if -e "$dir/dead";
     $SIG{$_} = 'IGNORE' for split / /, $ignored;
-    $ENV{PATH} = $path;
     exec { $command[0] } @command;
     print STDERR "$command[0]: $!\n";
     exit($! == ENOENT ? 127 : 126);
@@ -159,7 +167,7 @@ sub supervise {
     },
     limit => sub {
       return $due{limit} = $now + SUSPENDED_POLL_S if -e "$dir/suspended";
-      my $ends = $limit + (read_line("$dir/paused") || 0) / 1000;
+      my $ends = $limit + (read_file("$dir/paused") || 0) / 1000;
       $now < $ends ? $due{limit} = $ends : $end->('timeout', $grace);
     },
     kill => sub { $signal->('KILL'); delete @due{qw(kill lease)} },
@@ -191,8 +199,7 @@ sub supervise {
   kill 'KILL', -$unit if $unit;
   for (1 .. REAP_ROUNDS_MAX) {
     $reap->();
-    my $left = '';
-    if (open my $members, '<', $cgroup{members} || "/proc/$$/task/$$/children") { $left = join ' ', <$members> }
+    my $left = read_file($cgroup{members} || "/proc/$$/task/$$/children");
     my @left = (split(' ', $left), -e "$dir/entered" ? find_exec_sessions $dir : ()) or last;
     put $cgroup{freezer}, 'FROZEN' if $cgroup{freezer};
     put $cgroup{kill}, '1' if $cgroup{kill} && -e $cgroup{kill};
@@ -209,12 +216,12 @@ sub supervise {
   }
 
   $account = sprintf "0m%.2fs 0m%.2fs\n0m%.2fs 0m%.2fs\nuptime $from $to\n", times;
-  if (open my $io, '<', "/proc/$$/io") { $account .= join '', <$io> }
+  $account .= read_file "/proc/$$/io";
   put "$dir/usage", $account;
   $status ||= SIGPIPE if grep { length $_->{rest} } values %streams;
   my $code = $status & 127 ? 128 + ($status & 127) : $status >> 8;
   my $how = 'exited';
-  if ($cgroup{oom} && open my $events, '<', $cgroup{oom}) { /^oom_kill [1-9]/ and $how = 'oom' while <$events> }
+  $how = 'oom' if $cgroup{oom} && read_file($cgroup{oom}) =~ /^oom_kill [1-9]/m;
   for ('timeout', 'unleased') { $how = $_ if -e "$dir/$_" }
   # $ignored is set if there is a wrapper, which reports death by signal N as status 128 + N.
   my $itself = $status & 127 || $ignored ? '' : ' itself';

@@ -72,8 +72,8 @@ export class ForkServer {
   #start(): ChildProcess {
     const perl = spawnClean('perl', ['-e', PROGRAM], {
       detached: true,
-      // Do not inherit Perl options from the daemon's environment.
-      env: { PATH: process.env['PATH'] },
+      // Do not inherit Perl options from the daemon's environment. Unbuffered handles save 2 system calls per file.
+      env: { PATH: process.env['PATH'], PERLIO: ':unix' },
       stdio: ['pipe', 'pipe', 'ignore'],
     })
     let unread = ''

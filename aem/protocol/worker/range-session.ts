@@ -19,14 +19,17 @@ import type { UnitRecord } from './unit-record.ts'
 
 /** How long results wait for others. A longer time saves commits, but users see progress later. */
 const SYNC_MS = 500
+/** How long results wait once a session has started `STEADY_COUNT_MIN` elements, unless its lease is too short for it. */
+const STEADY_SYNC_MS = 1_000
+const STEADY_COUNT_MIN = 200
 /** An element that runs for longer is reported by itself, so that users can see it. */
 const BATCHED_MS_MAX = 1_500
 /** A session ends if no element of its array starts or ends here for this long, so that other nodes can have its elements. */
 const IDLE_MS_MAX = 3_000
 /** It also ends if a range lasts this long, because its elements have become slow. */
 const RANGE_MS_MAX = 20_000
-/** A session keeps between one and two times as many elements in stock as it has started in this period. */
-const STOCK_MS = 1_000
+/** A session keeps between one and two times as many elements in stock as it has started in this many waits. */
+const STOCK_SYNCS_COUNT = 2
 const STOCK_COUNT_MIN = 8
 /** The part of a lease in which elements may start. They need the rest to get a lease of their own. */
 const START_SHARE = 0.25
@@ -110,7 +113,7 @@ export class RangeSession {
     try {
       while (await this.#sync()) {
         fill()
-        if (this.#finished.length < SYNCED_COUNT_MAX) await this.#waker.wait(SYNC_MS)
+        if (this.#finished.length < SYNCED_COUNT_MAX) await this.#waker.wait(this.#syncMs)
         this.#review()
       }
     } catch (thrown) {
@@ -166,6 +169,11 @@ export class RangeSession {
     range.pending = range.pending.filter((element) => !range.spent.has(element))
   }
 
+  get #syncMs(): number {
+    const hasTime = START_SHARE * (this.#assignment.leaseMs ?? 0) >= 4 * STEADY_SYNC_MS
+    return hasTime && this.startedCount >= STEADY_COUNT_MIN ? STEADY_SYNC_MS : SYNC_MS
+  }
+
   get #pendingCount(): number {
     return [...this.#ranges.values()].reduce((count, { pending }) => count + pending.length, 0)
   }
@@ -184,7 +192,7 @@ export class RangeSession {
   #review(): void {
     const { nowMs } = this.#context.runtime
     for (const [unit, sinceMs] of this.#running) if (nowMs - sinceMs > BATCHED_MS_MAX) this.#handOver(unit)
-    this.#recentStartsMs = this.#recentStartsMs.filter((atMs) => nowMs - atMs < STOCK_MS)
+    this.#recentStartsMs = this.#recentStartsMs.filter((atMs) => nowMs - atMs < STOCK_SYNCS_COUNT * this.#syncMs)
     this.#isOver ||=
       nowMs - Math.max(this.#activeMs, this.#endedMs) > IDLE_MS_MAX ||
       (!this.#hasMore && this.#isDrained) ||

@@ -35,7 +35,7 @@ export class RangeSessions {
     unit.invitation = undefined
     if (session) session.ended(unit)
     else if (invitation && this.#suitsRanges(unit)) inBackground(this.#context, arrayId, this.#run(arrayId, invitation))
-    this.#fill()
+    this.fill()
   }
 
   recall({ home, jobId, session: id, range, indexes }: RequestOf<'range-recall'>): void {
@@ -59,13 +59,13 @@ export class RangeSessions {
   async #run(arrayId: JobId, assignment: Assignment): Promise<void> {
     const session = new RangeSession(assignment, this.#context, this.#ports, this.#host)
     this.#sessions.set(arrayId, session)
-    await session.run(() => this.#fill())
+    await session.run(() => this.fill())
     if (session.startedCount < USEFUL_COUNT_MIN) await this.#context.sleep(REST_MS)
     this.#sessions.delete(arrayId)
   }
 
   /** Starts elements while cores are free: by priority, then by their owners' fair share, and then in turn. */
-  #fill(): void {
+  fill(): void {
     const { shareOf } = this.#host
     const inTurn = ({ standing: one }: RangeSession, { standing: other }: RangeSession): number =>
       other.priority - one.priority || shareOf(other.owner) - shareOf(one.owner) || one.activeMs - other.activeMs

@@ -68,6 +68,7 @@ export class UnitHost {
       registry: this.#registry,
       resources: this.resources,
       onEnded: (unit) => this.#ranges.ended(unit),
+      onFreed: () => this.#ranges.fill(),
     })
     this.#ranges = new RangeSessions(context, ports, {
       controllerOf: (origin) => this.controllerOf(origin),

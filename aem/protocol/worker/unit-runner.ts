@@ -32,6 +32,8 @@ interface UnitRunnerDependencies {
   readonly resources: NodeResources
   /** Called when a unit's resources have been released, possibly more than once. */
   readonly onEnded: (unit: UnitRecord) => void
+  /** Called when a leased element's resources have been released ahead of `onEnded`. */
+  readonly onFreed: () => void
 }
 
 /** Starts and stops the processes of confirmed units, logs each step, and reports it to the controller. */
@@ -43,13 +45,15 @@ export class UnitRunner {
   readonly #registry: ControllerRegistry
   readonly #resources: NodeResources
   readonly #onEnded: (unit: UnitRecord) => void
+  readonly #onFreed: () => void
   readonly reporter: UnitReporter
   readonly leases: UnitLeases
   readonly saver: UnitSaver
   readonly grants: UnitGrants | undefined
 
-  constructor({ context, ports, units, kept, registry, resources, onEnded }: UnitRunnerDependencies) {
+  constructor({ context, ports, units, kept, registry, resources, onEnded, onFreed }: UnitRunnerDependencies) {
     this.#onEnded = onEnded
+    this.#onFreed = onFreed
     this.#context = context
     this.#ports = ports
     this.#units = units
@@ -137,10 +141,22 @@ export class UnitRunner {
     const reason = evictionOf(unit)
     const outcome: UnitExit = reason === undefined ? exit : { kind: 'vanished', reason }
     const end = { exit: outcome, ...(usage && { usage }), ...(empty.length > 0 && { empty }) }
-    await retryForever(this.#context, unit.id, () =>
+    const logged = retryForever(this.#context, unit.id, () =>
       unit.append((status) => (unit.hasEnded || status.phase === 'confirmed' ? undefined : { type: 'exited', ...end })),
     )
+    if (unit.isBatched && outcome.kind === 'exited' && outcome.code === 0) this.#freeEarly(unit)
+    await logged
     this.#cleanUp(unit)
+  }
+
+  /**
+   * Releases the resources of a leased element whose processes are gone, so that the next element's start shares a
+   * disk sync with this exit. The result is still reported only once it is durable.
+   */
+  #freeEarly(unit: UnitRecord): void {
+    this.#resources.countUse(unit)
+    this.#resources.release(unit.id)
+    this.#onFreed()
   }
 
   /** Stops a unit in any phase. The request is durable when the promise resolves, but the unit may end later. */

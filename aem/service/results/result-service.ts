@@ -3,7 +3,7 @@ import { join } from 'node:path'
 import { decode } from 'cborg'
 import type { Caller, Host } from '../../../overlay/contract/index.ts'
 import { RoostError, type PeerId } from '../../../overlay/index.ts'
-import { discardBaseline, sealResults, type UnitDirectory } from '../../execution/index.ts'
+import { discardBaseline, hasBaseline, sealResults, type UnitDirectory } from '../../execution/index.ts'
 import { KEEP_MS, submittedIdOf, type JobId, type UnitId, type UnitOrder } from '../../protocol/index.ts'
 import type { ApiDependencies, ApiRequest } from '../api/index.ts'
 import { backupStatusSchema, boundedJson } from '../http/index.ts'
@@ -94,8 +94,10 @@ export class ResultService {
     const { host, launcher, backupBytes } = this.#dependencies
     try {
       const directory = launcher.directoryOf(order.unitId)
-      await sealResults(directory)
+      if (hasBaseline(directory)) {
+ await sealResults(directory)
       if (!order.checkpoint) discardBaseline(directory)
+}
       if (backupBytes > 0) await this.#sender.send(order)
     } catch (error) {
       host.log.warn({ unit: order.unitId, error }, 'failed to back up the results of a unit')

@@ -27,10 +27,14 @@ export class JobSockets {
     const server = await listenOnSocket(path, withPlainApi(listener, listener))
     server.maxConnections = CONNECTIONS_COUNT_MAX
     this.#applications.adopt(job.unit, connect)
+    let isUsed = false
+    server.once('connection', () => (isUsed = true))
+    let closing: Promise<void> | undefined
+    const close = (): Promise<void> => (closing ??= closeServer(server, () => isUsed))
     return {
-      close: () => closeServer(server),
+      close,
       end: async () => {
-        await Promise.all([closeServer(server), this.#applications.end({ type: 'unit', unit: job.unit, job: job.id })])
+        await Promise.all([close(), this.#applications.end({ type: 'unit', unit: job.unit, job: job.id })])
       },
     }
   }
