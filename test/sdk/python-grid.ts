@@ -24,6 +24,7 @@ export class PythonGrid {
     alice.write('bin/nvidia-smi', nvidiaSmi({ [CARDS]: '0, GPU-0, NVIDIA A10, 24576' }), 0o755)
     alice.env['PATH'] += `:${alice.home}/bin`
     await this.owners.start(alice)
+    await alice.json('fs', 'mk', 'suite', '--copies', '1')
     const carol = await this.owners.add('carol', { ...node, ...this.#internet.publicHost() })
     const laptop = await this.owners.user('bob', this.#internet.hiddenHost({ isSymmetric: true }))
     await laptop.json('join', '--client', (await alice.json('invite')).ticket)
@@ -41,7 +42,7 @@ export class PythonGrid {
   /** Runs a program with the installed SDK, in a directory below the user's home. */
   run(user: Owner, directory: string, command: readonly string[], onOutput = (): void => {}): Promise<Outcome> {
     const [program = '', ...args] = [...user.asUser, ...command]
-    const env = { ...user.env, PYTHONPATH: this.sitePackages, TMPDIR: user.home }
+    const env = { ...user.env, PYTHONPATH: this.sitePackages, TMPDIR: user.home, PYTEST_DISABLE_PLUGIN_AUTOLOAD: '1' }
     return new Promise((resolve) => {
       const child = execFile(
         program,

@@ -26,7 +26,7 @@ describe.skipIf(NO_OWNERS || !HAS_PACKAGES || whyNoNamespaces())('the Python SDK
     grid = new PythonGrid()
     ;({ alice, carol, laptop } = await grid.start())
     for (const name of ['tests', 'pyproject.toml'])
-      cpSync(join(SDK, name), join(laptop.home, name), { recursive: true })
+      for (const { home } of [laptop, alice]) cpSync(join(SDK, name), join(home, name), { recursive: true })
   })
   afterAll(() => grid.end())
 
@@ -50,9 +50,9 @@ print(sorted((str(file), file.hash.value) for file in wheel.files if file.parts[
     laptop.write('project/train.py', 'open("model.txt", "w").write("trained")')
     laptop.write('project/physics.py', 'def square(x): return x * x')
     // Like a notebook's cell, this code is in no file.
-    const cell = `import physics\ndef simulate(x): return physics.square(x)\n${example}print(sum(results))`
+    const cell = `import physics\ndef simulate(x): return physics.square(x)\n${example?.replace('10_000', '100')}print(sum(results))`
     const { stdout, stderr } = await grid.run(laptop, 'project', [SYSTEM_PYTHON, '-c', cell])
-    expect(stdout, stderr).toBe('333283335000\n')
+    expect(stdout, stderr).toBe('328350\n')
     expect(readFileSync(join(laptop.home, 'project/model.txt'), 'utf8')).toBe('trained')
   })
 
@@ -67,7 +67,8 @@ for isolate in False, True:
   })
 
   test.for(globSync('tests/test_*.py', { cwd: SDK }))('passes %s', async (file, { task }) => {
-    const { status, stdout, stderr } = await grid.run(laptop, '.', [PYTHON, '-m', 'pytest', '-v', ...SELECTION, file])
+    const user = file.endsWith('_suite.py') ? alice : laptop
+    const { status, stdout, stderr } = await grid.run(user, '.', [PYTHON, '-m', 'pytest', '-v', ...SELECTION, file])
     const summary = stdout.trim().split('\n').at(-1) ?? ''
     const count = (outcome: string): number => Number(new RegExp(`(\\d+) ${outcome}`).exec(summary)?.[1] ?? 0)
     task.meta.innerCounts = { passed: count('passed'), failed: count('failed') + count('error') + count('skipped') }

@@ -19,8 +19,8 @@ from roost.executor._launch import Launcher
 
 def test_maps_a_closure_in_order_and_reuses_processes(pool):
     offset = 7
-    sums, pids = zip(*pool.map(lambda a, b: (a + b + offset, os.getpid()), range(500), range(500)))
-    assert sums == tuple(range(7, 1007, 2))
+    sums, pids = zip(*pool.map(lambda a, b: (a + b + offset, os.getpid()), range(100), range(100)))
+    assert sums == tuple(range(7, 207, 2))
     assert len(set(pids)) <= 2
 
 

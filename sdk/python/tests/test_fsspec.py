@@ -5,7 +5,6 @@ import uuid
 import fsspec
 import pandas
 import pytest
-from fsspec.tests import abstract
 
 
 @pytest.fixture
@@ -16,23 +15,6 @@ def fs():
 @pytest.fixture
 def root():
     return f"home/{uuid.uuid4().hex}"
-
-
-class TestAbstract(
-    abstract.AbstractFixtures,
-    abstract.AbstractCopyTests,
-    abstract.AbstractGetTests,
-    abstract.AbstractPutTests,
-    abstract.AbstractOpenTests,
-    abstract.AbstractPipeTests,
-):
-    @pytest.fixture
-    def fs(self):
-        return fsspec.filesystem("roost")
-
-    @pytest.fixture
-    def fs_path(self, root):
-        return root
 
 
 def test_pandas_writes_and_reads_urls_here_and_in_a_worker(fs, pool):

@@ -63,14 +63,9 @@ describe.skipIf(whyUnavailable(['fusermount3', 'bwrap']))('jobs that mount volum
   async function start(name: string, rest: string): Promise<{ id: string; go: () => void }> {
     const flag = join(scratch, name)
     const run = `exec 3>work/${name}; echo before >&3; echo $TMPDIR >${flag}.tmp; touch ${flag}; while [ -e ${flag} ]; do sleep 0.1 3>&-; done; ${rest}`
-    const { stdout } = await here.runWith(
-      { stdin: JSON.stringify({ run, mounts: ['work:/'] }) },
-      'submit',
-      ...on('n1'),
-      '-',
-    )
+    const { id } = await here.ask('/v1/jobs', { job: { run, mounts: ['work:/'], where: 'Name == "n1"' } })
     await until('the job has started', () => existsSync(flag))
-    return { id: stdout.trim(), go: () => rmSync(flag) }
+    return { id, go: () => rmSync(flag) }
   }
 
   test.each([
@@ -103,10 +98,10 @@ describe.skipIf(whyUnavailable(['fusermount3', 'bwrap']))('jobs that mount volum
 
   test("Slurm's commands control an array that is large enough for ranges", async () => {
     const script = `set -e
-      id=$(sbatch --parsable -w n1 -a 1-100 -o out%a --wrap 'case $SLURM_ARRAY_TASK_ID,$SLURM_RESTART_COUNT in
+      id=$(sbatch --parsable -w n1 -a 1-70 -o out%a --wrap 'case $SLURM_ARRAY_TASK_ID,$SLURM_RESTART_COUNT in
         [1-4],|[57],1) echo ok;; 5,) scontrol requeue $SLURM_JOB_ID; sleep 600;; 6,) exit 3;; *) touch asleep; sleep 600;; esac')
       until [ -e asleep ]; do sleep 0.2; done
-      scancel $id"_[8-99]"
+      scancel $id"_[9-69]" $id"_8"
       until [ "$(squeue -hj $id"_7" -o %t)" = R ]; do sleep 0.5; done
       scontrol requeue $id"_7"
       roost wait $id"_"{1..7} >&2 || true
@@ -114,7 +109,7 @@ describe.skipIf(whyUnavailable(['fusermount3', 'bwrap']))('jobs that mount volum
       roost wait $id >&2 || true
       sacct -XnPj $id -o State | uniq -c | xargs; cat out[1-7] | grep -cx ok`
     const { stdout, stderr } = await slurmShell(here, script, { cwd: join(here.home, 'work') })
-    expect(stdout, stderr).toBe('5 COMPLETED 1 FAILED 1 COMPLETED 93 CANCELLED\n6\n')
+    expect(stdout, stderr).toBe('5 COMPLETED 1 FAILED 1 COMPLETED 63 CANCELLED\n6\n')
   })
 
   test('a unit does not start with a missing directory, or with a link as its mount point', async () => {

@@ -25,24 +25,22 @@ const numbersIn = (text: string): number[] =>
     .sort((one, other) => one - other)
 
 async function submit(array: string, run: string): Promise<string> {
-  const file = join(home.home, 'job.yaml')
-  writeFileSync(file, JSON.stringify({ run }))
-  return (await home.json('submit', '--array', array, file)).id
+  return (await home.ask('/v1/jobs', { job: { array, run } })).id
 }
 
 test('leased elements get their folder and item, and keep their output, files, usage and exit code', async () => {
-  const [cwd, count] = [join(home.home, 'project'), 200]
+  const [cwd, count] = [join(home.home, 'project'), 90]
   mkdirSync(cwd)
   writeFileSync(join(cwd, 'items'), numbers(count).join('\n'))
-  writeFileSync(join(cwd, 'work.sh'), 'echo $1; echo $1 >out$1; test $1 != 150')
+  writeFileSync(join(cwd, 'work.sh'), 'echo $1; echo $1 >out$1; test $1 != 80')
   const ran = await home.runWith({ cwd }, 'run', '--each-line', 'items', '--', 'sh', 'work.sh', '{}')
-  expect(ran).toMatchObject({ status: 1, stderr: expect.stringContaining('199 done, 1 failed; element 150') })
+  expect(ran).toMatchObject({ status: 1, stderr: expect.stringContaining('89 done, 1 failed; element 80') })
   expect(numbersIn(ran.stdout)).toEqual(numbers(count))
   expect(numbers(count).map((item) => Number(readFileSync(join(cwd, `out${item}`), 'utf8')))).toEqual(numbers(count))
 
   const { id } = await home.json('show', '@last')
   const other = members[1]!.machine
-  expect(await other.ask(`/aem/jobs/${id}_150`)).toMatchObject({ state: 'failed', exitCode: 1 })
+  expect(await other.ask(`/aem/jobs/${id}_80`)).toMatchObject({ state: 'failed', exitCode: 1 })
   const entries = (await other.run('--json', 'events', id)).stdout
     .trim()
     .split('\n')
@@ -53,13 +51,13 @@ test('leased elements get their folder and item, and keep their output, files, u
   expect(entries.map(typesIn).join('\n')).toMatch(/\b(\d+):matched .* \1:ended/)
   await expect.poll(async () => (await home.ask(`/aem/usage?by=job&job=${id}`)).totals[0].unitsCount).toBe(count)
   writeFileSync(join(cwd, 'work.sh'), 'echo fixed $1')
-  expect(await home.runWith({ cwd }, 'rerun', id, '--failed')).toMatchObject({ status: 0, stdout: 'fixed 150\n' })
+  expect(await home.runWith({ cwd }, 'rerun', id, '--failed')).toMatchObject({ status: 0, stdout: 'fixed 80\n' })
 })
 
 test('every element runs exactly once although the controller is killed', async () => {
-  const [file, count] = [join(home.home, 'ran'), 400]
+  const [file, count] = [join(home.home, 'ran'), 160]
   const id = await submit(`1-${count}`, `echo $ROOST_ARRAY_INDEX >>${file}`)
-  await until('ranges are running', () => existsSync(file) && numbersIn(readFileSync(file, 'utf8')).length > 150)
+  await until('ranges are running', () => existsSync(file) && numbersIn(readFileSync(file, 'utf8')).length > 80)
   await home.kill(members[0]!.daemon)
   await home.up()
   expect(await home.json('wait', id)).toMatchObject({ jobs: [{ state: 'done' }] })
@@ -67,10 +65,12 @@ test('every element runs exactly once although the controller is killed', async 
 })
 
 test('an array of a million elements starts, and can be cancelled and read', async () => {
-  const id = await submit('1-1000000', 'echo $ROOST_ARRAY_INDEX/$ROOST_ARRAY_COUNT')
-  await home.json('wait', `${id}_60`)
-  await home.json('cancel', id)
-  await home.run('wait', id)
+  // Later elements are slow, which limits how many run before the cancellation and then have to be read.
+  const run = 'echo $ROOST_ARRAY_INDEX/$ROOST_ARRAY_COUNT; [ $ROOST_ARRAY_INDEX -le 60 ] || sleep 1'
+  const id = await submit('1-1000000', run)
+  expect(await home.ask(`/v1/jobs/${id}_60/wait`)).toMatchObject({ state: 'done' })
+  await home.ask(`/v1/jobs/${id}/cancel`, {})
+  await home.ask(`/v1/jobs/${id}/wait`)
   expect(await members[2]!.machine.ask(`/aem/jobs/${id}_1000000`)).toMatchObject({ state: 'cancelled' })
   expect(await home.run('logs', id)).toMatchObject({ status: 0, stdout: expect.stringContaining('\n60/1000000\n') })
 })

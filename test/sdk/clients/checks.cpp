@@ -1,4 +1,4 @@
-// Checks what the tour does not. After it has printed a line, the test restarts the daemon and releases the job argv[1].
+// Checks what the tour does not. After it has printed a line, the test restarts the daemon and releases the held job.
 
 #undef NDEBUG
 #include <cassert>
@@ -19,7 +19,7 @@ static bool fails(error kind, const std::function<void()>& work) {
   }
 }
 
-int main(int, char** argv) {
+static void check(const char* held_id) {
   const roost::session grid;
   const roost::job::service jobs(grid);
   assert(fails(error::NoSuccess, [] { roost::session({"./no.sock", "", ""}).call("GET", "/status"); }));
@@ -65,9 +65,18 @@ int main(int, char** argv) {
   auto messages = topic.subscribe();
   assert(!messages.next(0));
   topic.publish({"a", 1});
-  const auto held = jobs.get_job(argv[1]);
+  const auto held = jobs.get_job(held_id);
   std::cout << "ready" << std::endl;
   assert(held.wait());
   topic.publish(nullptr);
   assert(messages.next()->at("data").dump() == R"(["a",1])" && messages.next()->at("data").is_null());
+}
+
+extern "C" int __real_main(int argc, char** argv);
+
+/// Runs the checks for `tour --check JOB`, and otherwise the tour.
+extern "C" int __wrap_main(int argc, char** argv) {
+  if (argc != 3 || std::string(argv[1]) != "--check") return __real_main(argc, argv);
+  check(argv[2]);
+  return 0;
 }

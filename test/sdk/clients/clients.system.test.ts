@@ -15,6 +15,8 @@ const HERE = import.meta.dirname
 const ROOT = join(HERE, '../../..')
 /** `.ci/run` installs it apart from the project, because it needs an older TypeScript. */
 const GENERATOR = '/opt/roost-test-openapi/node_modules/.bin/openapi-ts'
+/** The optimising compiler does not pay off in programs this short. */
+const JAVA = 'java -XX:TieredStopAtLevel=1 -XX:+UseSerialGC'
 const TOUR = `rime 1.txt: Water, water, every where
 machines: 1
 hello
@@ -111,26 +113,23 @@ describe.skipIf(isUnavailable)('programs in other languages', { timeout: 400_000
   })
 
   test('the C++ library installs without warnings, and a guest runs its tour', async () => {
-    await build(`export CXXFLAGS='-Wall -Wextra -Wpedantic -Wshadow -Wconversion -Werror'
+    await build(`export CXXFLAGS='-O0 -pipe -Wall -Wextra -Wpedantic -Wshadow -Wconversion -Werror'
       cmake -S "$("$ROOT/roost" sdk cpp)" -B library -DCMAKE_UNITY_BUILD=ON -DCMAKE_UNITY_BUILD_BATCH_SIZE=0
       cmake --build library; cmake --install library --prefix prefix
-      cmake -S "$HERE" -B cpp -DCMAKE_PREFIX_PATH="$PWD/prefix"; cmake --build cpp -j 2`)
+      cmake -S "$HERE" -B cpp -DCMAKE_PREFIX_PATH="$PWD/prefix"; cmake --build cpp`)
     const script = `mkdir tour; cd tour; cp ${built}/cpp/examples/tour .; roost fs mk cpp >&2; ./tour cpp`
     expect((await runAs(guest, script)).stdout).toBe(TOUR)
   })
 
   test("the Java library compiles without warnings, and the daemon's owner runs its tour", async () => {
-    await build(`javac='javac -J-XX:TieredStopAtLevel=1 -Xlint:all -Xdoclint:all,-missing -Werror'
-      $javac -d classes --module-source-path roost="$("$ROOT/roost" sdk java)/src/main/java" -m roost
-      mkdir java; jar cf java/roost.jar -C classes/roost .
-      $javac -d java -cp java/roost.jar "$ROOT/sdk/java/examples/Tour.java" "$HERE/Checks.java"`)
-    const script = `cp ${built}/java/* .; roost fs mk java >&2; java -cp roost.jar:. Tour java`
+    await build(`mkdir java; ${JAVA} "$HERE/Build.java" "$("$ROOT/roost" sdk java)" "$HERE/Checks.java"`)
+    const script = `cp ${built}/java/* .; roost fs mk java >&2; ${JAVA} -cp roost.jar:. Tour java`
     expect((await runAs(owner, script)).stdout).toBe(TOUR)
   })
 
   test('both libraries report errors, stream large files, and outlast a restart of the daemon', async () => {
     const { id } = await owner.ask('/v1/jobs', { job: { run: 'true', hold: true } })
-    const programs = [`${built}/cpp/checks`, 'java -ea -cp roost.jar:. Checks'].map((one) =>
+    const programs = [`${built}/cpp/examples/tour --check`, `${JAVA} -ea -cp roost.jar:. Checks`].map((one) =>
       runAs(owner, `${one} ${id}`),
     )
     await Promise.all(programs.map((program) => Promise.race([program, once(program.child.stdout!, 'data')])))
