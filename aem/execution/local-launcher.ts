@@ -5,7 +5,18 @@ import { measureTotalMemory } from '../../common/index.ts'
 import type { PluginCheck } from '../../overlay/contract/index.ts'
 import { RoostError, type Attributes, type PeerId } from '../../overlay/index.ts'
 import { diskError } from '../disk/index.ts'
-import { OUTPUT_STREAMS, type AttachedProcess, type PeerList, type OutputStream, type RecoveredUnit, type UnitExit, type UnitId, type UnitOrder, type UnitUsage, type UnitWait } from '../protocol/index.ts'
+import {
+  OUTPUT_STREAMS,
+  type AttachedProcess,
+  type PeerList,
+  type OutputStream,
+  type RecoveredUnit,
+  type UnitExit,
+  type UnitId,
+  type UnitOrder,
+  type UnitUsage,
+  type UnitWait,
+} from '../protocol/index.ts'
 import { attachableProcess, type AttachableProcess } from './attaching.ts'
 import type { BackEnd } from './back-end.ts'
 import { reopen, type Cgroup } from './cgroup/index.ts'
@@ -376,7 +387,6 @@ export class LocalLauncher implements BackEnd {
     const exit = await this.#teardown.end(unit)
     if (!this.#isClosed) this.#dependencies.onExit(unit.order.unitId, exit)
   }
-
 }
 
 function cgroupOf(directory: UnitDirectory): Cgroup | undefined {

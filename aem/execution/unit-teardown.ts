@@ -34,10 +34,7 @@ export class UnitTeardown {
         ? { kind: 'unstartable', reason: 'its shim exited before the unit started' }
         : { kind: 'vanished', reason: vanished }
       await directory.writeExit(exit).catch((cause: unknown) => {
-        this.#log.warn(
-          { unit: unit.order.unitId, cause },
-          'failed to record the exit status of a vanished unit',
-        )
+        this.#log.warn({ unit: unit.order.unitId, cause }, 'failed to record the exit status of a vanished unit')
       })
     }
     unit.usage = usedBy(directory.readUsage(), unit.meter?.usage, unit.cgroup?.usage())
@@ -52,23 +49,23 @@ export class UnitTeardown {
 
   /** Removes a unit whose preparation has failed. */
   async abandon(unit: Unit, remover: Remover): Promise<void> {
-      unit.state = 'ended'
-      await this.#setup.endSocket(unit)
-      await this.#setup.removeCgroup(unit)
-      if (unit.directory) await unlinkShortTmp(unit.directory)
-      if (unit.directory) await this.#setup.mounts.release(unit.directory)
-      await unit.directory?.removeInBackground(remover).catch(() => {})
-      unit.ended.resolve()
+    unit.state = 'ended'
+    await this.#setup.endSocket(unit)
+    await this.#setup.removeCgroup(unit)
+    if (unit.directory) await unlinkShortTmp(unit.directory)
+    if (unit.directory) await this.#setup.mounts.release(unit.directory)
+    await unit.directory?.removeInBackground(remover).catch(() => {})
+    unit.ended.resolve()
   }
 
   /** Removes a unit that an earlier daemon did not finish starting. */
   async discard(unitId: UnitId, directory: UnitDirectory, cgroup: Cgroup | undefined): Promise<void> {
-      if (directory.isClaimed) await this.#killOrphans(unitId, directory, cgroup)
-      await cgroup?.remove().catch(() => {})
-      // A mount may need the daemon's API, which opens only after recovery.
-      void this.#setup.mounts.release(directory)
-      await unlinkShortTmp(directory)
-      directory.remove()
+    if (directory.isClaimed) await this.#killOrphans(unitId, directory, cgroup)
+    await cgroup?.remove().catch(() => {})
+    // A mount may need the daemon's API, which opens only after recovery.
+    void this.#setup.mounts.release(directory)
+    await unlinkShortTmp(directory)
+    directory.remove()
   }
 
   /**
@@ -85,7 +82,6 @@ export class UnitTeardown {
     }
     if (group) signalGroup(group, 'SIGKILL')
   }
-
 }
 
 /** Ends a unit whose environment could not be built, and keeps its directory for `roost logs`. Returns the error. */
@@ -96,4 +92,3 @@ export async function keepFailedBuild(unit: Unit, error: BuildError): Promise<Bu
   unit.ended.resolve()
   return error
 }
-

@@ -91,5 +91,4 @@ export class UnitWatcher {
       this.#dependencies.kill(order.unitId).catch(() => {})
     }
   }
-
 }

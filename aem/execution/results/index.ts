@@ -1,4 +1,11 @@
-export { discardBaseline, hasBaseline, recordBaseline, restoreBaseline, sealResults, withBaselineInside } from './changes.ts'
+export {
+  discardBaseline,
+  hasBaseline,
+  recordBaseline,
+  restoreBaseline,
+  sealResults,
+  withBaselineInside,
+} from './changes.ts'
 export { SandboxResults, type UnitResults } from './sandbox-results.ts'
 export { Selector } from './selector.ts'
 export { redirectVariables, UnitLog } from './unit-log.ts'

@@ -91,5 +91,4 @@ export class LocalReplicas {
   protected nameOf(origin: PeerId): string {
     return logGroupNameOf(origin, this.#host.runtime.crypto)
   }
-
 }

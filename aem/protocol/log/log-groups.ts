@@ -1,4 +1,11 @@
-import { asRoostError, RoostError, type CallEnv, type GroupHooks, type PeerId, type Plain } from '../../../overlay/index.ts'
+import {
+  asRoostError,
+  RoostError,
+  type CallEnv,
+  type GroupHooks,
+  type PeerId,
+  type Plain,
+} from '../../../overlay/index.ts'
 import { jobIdOf, type JobId } from '../base/index.ts'
 import type { JobDescription } from '../jobspec/index.ts'
 import { isFinal, RANGES_FORMAT, type JobEvent, type JobView } from '../model/index.ts'
@@ -366,5 +373,4 @@ export class LogGroups extends LocalReplicas {
     this.#clients.set(name, client)
     return client
   }
-
 }

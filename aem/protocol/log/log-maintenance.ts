@@ -88,14 +88,10 @@ export class LogMaintenance {
       const change =
         jobLog &&
         !this.#changing.has(name) &&
-        nextOrphanChange(host, group, jobLog, (peer) =>
-          formats.isOutdated(peer, jobLog.hasRanges ? RANGES_FORMAT : 2),
-        )
+        nextOrphanChange(host, group, jobLog, (peer) => formats.isOutdated(peer, jobLog.hasRanges ? RANGES_FORMAT : 2))
       if (!change) continue
       this.#changing.add(name)
-      void Promise.all(
-        change.peers.map((peer) => client(name).change(change.action, peer, { timeoutMs: CHANGE_MS })),
-      )
+      void Promise.all(change.peers.map((peer) => client(name).change(change.action, peer, { timeoutMs: CHANGE_MS })))
         .catch((thrown: unknown) => logError(name, thrown))
         .finally(() => this.#changing.delete(name))
     }
@@ -118,5 +114,4 @@ export class LogMaintenance {
       await Promise.all(expired(ended).map((jobId) => agent.forget(jobId)))
     }
   }
-
 }

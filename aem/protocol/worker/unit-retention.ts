@@ -1,7 +1,12 @@
 import { EXPIRY_GAP_MS, KEEP_MS, JOB_ID_CHARS, submittedIdOf, type UnitId, type JobId } from '../base/index.ts'
 import { LISTED_COUNT_MAX } from '../jobspec/index.ts'
 import { inBackground, type JobPorts, type JobContext } from '../ports/index.ts'
-import { ELEMENTS_SEPARATE_COUNT, UNITS_FORGOTTEN_COUNT, UNITS_KEPT_COUNT_MAX, UNITS_RECENT_COUNT } from './retention-limits.ts'
+import {
+  ELEMENTS_SEPARATE_COUNT,
+  UNITS_FORGOTTEN_COUNT,
+  UNITS_KEPT_COUNT_MAX,
+  UNITS_RECENT_COUNT,
+} from './retention-limits.ts'
 
 /** How long files are kept even if the disk limit is exceeded, so that a waiting client can fetch its results. */
 const KEEP_MS_MIN = 60_000

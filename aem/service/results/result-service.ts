@@ -95,9 +95,9 @@ export class ResultService {
     try {
       const directory = launcher.directoryOf(order.unitId)
       if (hasBaseline(directory)) {
- await sealResults(directory)
-      if (!order.checkpoint) discardBaseline(directory)
-}
+        await sealResults(directory)
+        if (!order.checkpoint) discardBaseline(directory)
+      }
       if (backupBytes > 0) await this.#sender.send(order)
     } catch (error) {
       host.log.warn({ unit: order.unitId, error }, 'failed to back up the results of a unit')
