@@ -134,10 +134,9 @@ async function leaderAmong(some: readonly FleetMachine[]): Promise<FleetMachine>
 }
 
 test('clients move to the standby server batch by batch, and the first server is upgraded in maintenance', async () => {
-  await apply({})
-  await rollOut('--batch', '100%', '--no-drain')
+  const installing = apply({}).then(() => rollOut('--batch', '100%', '--no-drain'))
+  const [finishBackup] = await Promise.all([startJob(primary, urlOf(primary)), installing])
   const jobs = new Map(await Promise.all(clients.map(async (client) => [client, await startJob(client)] as const)))
-  const finishBackup = await startJob(primary, urlOf(primary))
 
   await apply({ server: standby, primaryVersion: 2 })
   const moving = rollOut('--where', 'role == "client"', '--batch', '1', '--min-available', '2', '--check', 'read')
