@@ -1,9 +1,9 @@
-import { asRoostError, ReplicaPlacement } from '../../overlay/index.ts'
+import { asRoostError, ReplicaPlacement, RoostError } from '../../overlay/index.ts'
 import type { GroupInspector, Groups, GroupState, Log, PeerId, PlacementPorts } from '../../overlay/index.ts'
 import type { FleetClient } from './client.ts'
 import { FleetReplica } from './fleet-replica.ts'
 import { FLEET_GROUP, FLEET_KIND } from './limits.ts'
-import type { RequireAdmin } from './orders.ts'
+import { SIGNED_ACTIONS, type RequireAdmin } from './orders.ts'
 import { Round, type RoundPorts } from './round.ts'
 
 const TICK_MS = 250
@@ -14,6 +14,8 @@ const PAUSE_MS_MAX = 3_000
 const CALL_MS = 5
 /** How long a rollout waits for its last machines, unless the failure detector knows that they are down. */
 const LOST_MS = 30_000
+/** How far an order's date may be ahead of the leader's clock. No other rollout can start before that date. */
+const AHEAD_MS_MAX = 300_000
 
 export interface HostPorts extends PlacementPorts, RoundPorts {
   readonly groups: Groups
@@ -45,7 +47,14 @@ export class FleetHost {
   }
 
   #open(name: string): FleetReplica {
-    const { runtime, requireAdmin, onHosting, canHost } = this.#ports
+    const { runtime, onHosting, canHost } = this.#ports
+    const requireAdmin: RequireAdmin = (signed, action) => {
+      this.#ports.requireAdmin(signed, action)
+      if (action === SIGNED_ACTIONS.start && signed.statement.atMs > runtime.wallMs + AHEAD_MS_MAX)
+        throw new RoostError('CONFLICT', 'the request is dated in the future', {
+          hint: `check the clocks of this machine and of ${this.#ports.nameOf(runtime.self)}`,
+        })
+    }
     const replica = new FleetReplica({ self: runtime.self, requireAdmin, group: () => this.#group() })
     if (name !== FLEET_GROUP) return replica
     onHosting()

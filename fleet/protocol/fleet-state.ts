@@ -41,7 +41,10 @@ export class FleetState {
     const holders = new Map<PeerId, Row<'holders'>['phase']>(this.repairs.drained().map((node) => [node, 'draining']))
     for (const node of this.repairs.down()) holders.set(node, 'updating')
     for (const { node, phase, rollout } of this.slots.values()) {
-      const isSkipped = this.rollout(rollout).targets.get(node)?.state === 'skipped'
+      // A slot outlives a cancelled rollout, and the admin then skips the machine in the next one.
+      const isSkipped = this.rollouts.some(
+        ({ order, targets }) => order.id >= rollout && targets.get(node)?.state === 'skipped',
+      )
       if (phase === 'updating') holders.set(node, isSkipped ? 'abandoned' : phase)
       else if (!holders.has(node)) holders.set(node, phase)
     }
@@ -214,8 +217,9 @@ export class FleetState {
   #repair(node: PeerId, { wanted, epoch, objection }: CommandOf<'repair'>): RepairReply {
     const countDraws = (): number => this.repairs.drained().length + this.repairs.down().length
     const [slot, drawsCount] = [this.slots.get(node), countDraws()]
-    const reply = this.repairs.request(node, wanted, ({ drains }) => {
-      if (slot) return `rollout ${slot.rollout} is changing this machine`
+    const reply = this.repairs.request(node, wanted, ({ drains, mayGoDown }) => {
+      // The jobs for which a drain waits may be hanging on the very failure that needs the repair.
+      if (slot && (slot.phase === 'updating' || mayGoDown)) return `rollout ${slot.rollout} is changing this machine`
       if (!drains) return undefined
       return epoch === this.epoch ? objection : 'another machine has just gone out of service'
     })

@@ -131,6 +131,8 @@ export const snapshotRow = shape.union({
 /** The leader's request to a machine that holds a slot. */
 export interface StepRequest {
   readonly slot: number
+  /** The date of the order. A group that was recovered or created afresh reuses the numbers of slots and rollouts. */
+  readonly signedAtMs: number
   readonly verb: 'poll' | 'drain' | 'update' | 'withdraw'
 }
 export const stepReply = shape.union({

@@ -28,6 +28,7 @@ export const stepsShape = shape.record({ latest: optionalStep, profile: optional
 export type Steps = ShapeOf<typeof stepsShape>
 type Step = ShapeOf<typeof stepShape>
 type Turn = NonNullable<Assignment['turn']>
+type TurnId = Omit<StepRequest, 'verb'>
 
 /** The machine on which a `Participant` acts. Every change is durable when its promise resolves. */
 export interface Machine {
@@ -68,19 +69,21 @@ export class Participant {
     this.#steps = steps
   }
 
-  answer(from: PeerId, { slot, verb }: StepRequest): Promise<StepReply> {
+  answer(from: PeerId, { verb, ...id }: StepRequest): Promise<StepReply> {
     return this.#mutex.run(async () => {
-      const status = await this.#status(slot)
+      const status = await this.#status(id)
       if (verb === 'poll' || status.type === 'updating' || status.type === 'ended') return status
       const { leader, turn } = await this.#client.assignment()
-      if (leader !== from || turn?.slot.number !== slot)
+      if (leader !== from || !turn || !hasId(turn, id))
         throw new RoostError('CONFLICT', "the fleet's group does not confirm the request")
       const step = (status.type !== 'unknown' && this.#steps.latest) || this.#stepFor(turn)
-      if (verb === 'withdraw' || !turn.isWanted) await this.#abandon(step, { state: 'withdrawn' })
+      // If the record of steps was lost, the queue still knows of a change that has begun.
+      if (!this.#steps.latest && this.#machine.status(step.handle)) await this.#save({ latest: step })
+      else if (verb === 'withdraw' || !turn.isWanted) await this.#abandon(step, { state: 'withdrawn' })
       else if (verb === 'drain' && status.type === 'unknown') await this.#attempt(step, () => this.#begin(step, turn))
       else if (status.type === 'idle' && turn.slot.phase === 'updating')
         await this.#attempt(step, () => this.#update(step, turn))
-      return this.#status(slot)
+      return this.#status(id)
     })
   }
 
@@ -104,16 +107,16 @@ export class Participant {
   /** Ends a drain whose slot the group has lost in a recovery. */
   async #dropForgottenStep(): Promise<void> {
     const { latest } = this.#steps
-    if (!latest || !['draining', 'idle'].includes((await this.#status(latest.slot)).type)) return
-    if ((await this.#client.assignment()).turn?.slot.number !== latest.slot)
-      await this.#abandon(latest, { state: 'withdrawn' })
+    if (!latest || !['draining', 'idle'].includes((await this.#status(latest)).type)) return
+    const { turn } = await this.#client.assignment()
+    if (!turn || !hasId(turn, latest)) await this.#abandon(latest, { state: 'withdrawn' })
   }
 
   #stepFor({ slot, signed, resume }: Turn): Step {
     const { id, change, drains } = orderOf(signed)
     return {
       slot: slot.number,
-      handle: `rollout-${change.type}-${id}-${slot.number}`,
+      handle: `rollout-${change.type}-${id}-${slot.number}-${signed.statement.atMs.toString(36)}`,
       kind: change.type,
       signedAtMs: signed.statement.atMs,
       resumed: resume ? controlOf(resume).sequence : 0,
@@ -138,7 +141,6 @@ export class Participant {
 
   async #update(step: Step, turn: Turn): Promise<Outcome | undefined> {
     const { signed } = turn
-    if (signed.statement.atMs !== step.signedAtMs) return { state: 'withdrawn' }
     const refusal = this.#refusal(step, turn)
     if (!refusal) await this.#machine.update(step.handle, { ...orderOf(signed), drains: step.drains }, signed.signer)
     return refusal
@@ -180,10 +182,10 @@ export class Participant {
   }
 
   /** Reports on a slot. First records what has become of the latest step, which also repairs the effects of a crash. */
-  async #status(slot: number): Promise<StepReply> {
+  async #status({ slot, signedAtMs }: TurnId): Promise<StepReply> {
     const { latest } = this.#steps
     const status = latest && (await this.#follow(latest))
-    return status && latest.slot === slot ? status : { type: 'unknown' }
+    return status && latest.slot === slot && latest.signedAtMs === signedAtMs ? status : { type: 'unknown' }
   }
 
   async #follow(step: Step): Promise<StepReply> {
@@ -200,7 +202,7 @@ export class Participant {
     if (status) return status
     if (drains && !isDrained) {
       await this.#abandon(step, { state: 'declined', detail: 'its drain was ended by hand' })
-      return this.#status(step.slot)
+      return this.#status(step)
     }
     const obstacle = machine.obstacle(drains)
     return obstacle === undefined ? { type: 'idle' } : { type: 'draining', detail: detailOf(obstacle) }
@@ -220,6 +222,10 @@ export class Participant {
     await this.#machine.save(steps)
     this.#steps = steps
   }
+}
+
+function hasId({ slot, signed }: Turn, id: TurnId): boolean {
+  return slot.number === id.slot && signed.statement.atMs === id.signedAtMs
 }
 
 /** Calls `checkIn` at intervals, which are short until it first returns true. Ends when `sleep` rejects. */

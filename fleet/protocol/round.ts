@@ -131,11 +131,15 @@ export class Round {
     await this.#release()
   }
 
-  async #tell({ node, number: slot }: Slot, verb: StepRequest['verb']): Promise<StepReply['type'] | undefined> {
+  async #tell(
+    { node, number: slot, rollout }: Slot,
+    verb: StepRequest['verb'],
+  ): Promise<StepReply['type'] | undefined> {
     if (this.#ports.isDown(node)) return void this.waits.set(node, SILENT)
     this.callsCount++
     try {
-      const reply = await this.#ports.step(node, { slot, verb })
+      const signedAtMs = this.#state.rollout(rollout).signed.statement.atMs
+      const reply = await this.#ports.step(node, { slot, signedAtMs, verb })
       if (reply.type === 'ended') this.#ended.push({ node, slot, outcome: reply.outcome })
       if ('detail' in reply) this.#mustWait(node, reply.detail)
       return reply.type

@@ -1,7 +1,6 @@
 import type { CommandContext } from '../../overlay/contract/index.ts'
-import { EXIT } from '../../overlay/index.ts'
+import { EXIT, REPLICAS_COUNT } from '../../overlay/index.ts'
 import { sizeText } from '../../terminal/index.ts'
-import { REPLICAS_COUNT } from '../../overlay/index.ts'
 import type { SpaceList, SpaceView } from '../service/index.ts'
 import { pathIn, queryOf, request } from './requests.ts'
 

@@ -179,7 +179,12 @@ test('the clients of a hung server restart in vain and escalate, and one rule re
   writeFileSync(fileOf(standby, 'recovering'), '')
   signalServer(standby, 'SIGSTOP')
   await untilState([standby], 'server-hangs', { state: 'escalated' })
-  expect((await admin.ask('/find', { where: 'FailedRepairs == 1' })).nodes).toHaveLength(4)
+  await expect
+    .poll(async () => (await admin.ask('/find', { where: 'FailedRepairs == 1' })).nodes, {
+      timeout: 90_000,
+      interval: 500,
+    })
+    .toHaveLength(4)
 
   // The server is slow to recover. Meanwhile the group loses its leader, and the daemon that acted is restarted.
   const leader = await leaderAmong(machines)

@@ -40,6 +40,7 @@ import {
   type TunnelRequest,
 } from '../../overlay/index.ts'
 import { bucketProtocols } from './bucket-examples.ts'
+import { fleetProtocols } from './fleet-examples.ts'
 import { instanceProtocols } from './instance-examples.ts'
 import { historyProtocols } from './history-examples.ts'
 import { alertProtocols } from './alert-examples.ts'
@@ -834,6 +835,7 @@ export const goldenProtocols: readonly GoldenProtocol[] = [
   { name: 'job-events-1', parse: parseJobEvent, examples: jobEvent },
   { name: 'job-events-2', parse: parseJobEvent, examples: { eligible: { ...base, type: 'eligible' } } },
   { name: 'unit-events-1', parse: parseUnitEvent, examples: unitEvent },
+  ...fleetProtocols,
   ...storageProtocols,
   ...bucketProtocols(peer),
   { name: 'catalog-1-command', parse: (value) => catalogCommand(value, 'command'), examples: catalogCommands },

@@ -34,6 +34,9 @@ export function adviceOn({ id, state, nodes, action }: RolloutDetails): string |
   const resume = `roost fleet rollout resume ${id}`
   const skip = (name: string): string => `\`roost fleet rollout skip --id ${id} ${shellWord(oneLine(name))}\``
   const failed = nodes.find((node) => node.state === 'failed')
+  const lost = nodes.find((node) => node.state === 'updating' && node.detail === SILENT)
+  if (state === 'cancelled' && lost)
+    return `${oneLine(lost.name)} can hold up later rollouts until it is back, or you run ${skip(lost.name)}`
   if (state === 'cancelled') return failed && '`roost fleet undrain` returns the machines that failed to service'
   if (failed) {
     const [handle] = /^rollout-[\w-]+/.exec(failed.detail ?? '') ?? []

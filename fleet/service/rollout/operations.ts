@@ -118,7 +118,8 @@ export const OPERATIONS = {
     route: 'POST /group/step',
     summary: "Advance this machine's turn in a rollout, if the fleet's group confirms it",
     access: PEER,
-    input: () => z.object({ slot: z.int().min(0), verb: z.enum(['poll', 'drain', 'update', 'withdraw']) }),
+    input: () =>
+      z.object({ slot: z.int().min(0), signedAtMs: z.int(), verb: z.enum(['poll', 'drain', 'update', 'withdraw']) }),
     reply: () => z.looseObject({ type: z.enum(['unknown', 'draining', 'idle', 'updating', 'ended']) }),
   },
 } as const satisfies Operations

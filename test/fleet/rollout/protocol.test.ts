@@ -2,6 +2,8 @@ import { expect, test, vi } from 'vitest'
 import { limitsOf } from '../../../fleet/commands/rollout/start.ts'
 import { EMPTY_RECORD, FleetClient, FleetReplica, SIGNED_ACTIONS } from '../../../fleet/protocol/index.ts'
 import { VERSION_BYTES_MAX, type Signed } from '../../../fleet/protocol/index.ts'
+import type { DefinedValue } from '../../../overlay/index.ts'
+import { fleetLog, fleetSnapshot, sender } from '../../golden/fleet-examples.ts'
 import { FleetSim } from './fleet-sim.ts'
 import type { SimMachine as M } from './sim-machine.ts'
 
@@ -109,6 +111,57 @@ test('repairs and rollouts share one budget', async () => {
   expect(await refusal(n5)).toBe('only 4 of 6 machines are in service, and rollout 1 keeps at least 4')
 })
 
+test('a machine that waits for its jobs can still repair itself', async () => {
+  const [grid, n0] = await sixMachines()
+  n0.jobsMs = Infinity
+  await grid.start()
+  expect((await grid.after(5)).waitingFor).toBe('n0: 1 job is still running')
+  const permits = [false, true].map((drains) => ({ rule: `r-${drains}`, limit: 1, drains, mayGoDown: false }))
+  const { granted } = await grid.run((client) => client.repair({ ...EMPTY_RECORD, sequence: 1, permits }), n0)
+  expect(granted.permits).toEqual(permits)
+})
+
+test('a machine that died in a cancelled rollout can be skipped in the next', async () => {
+  const [grid, n0, , , n3, n4] = await sixMachines()
+  grid.addGroup('volume.home', [n0, n3, n4])
+  n0.update = async () => grid.crash(n0)
+  await grid.start()
+  expect((await grid.after(30)).counts).toMatchObject({ updating: 1 })
+  await grid.control('cancel')
+  vi.spyOn(grid.referee, 'beforeGoingDown').mockReturnValue()
+  vi.spyOn(grid.referee, 'beforeDrain').mockReturnValue()
+  await grid.start({ id: 2, ...REBOOT, allowsOutage: true })
+  await grid.control('skip', { id: 2, nodes: [n0.id] })
+  expect(await grid.after(120)).toMatchObject({ state: 'completed', counts: { done: 5, skipped: 1 } })
+})
+
+test('a machine that loses its record of steps does not repeat the change', async () => {
+  const [grid, , , , n3] = await sixMachines()
+  await grid.start(REBOOT)
+  await grid.sim.until(() => !grid.sim.isUp(n3.id), 100_000)
+  n3.steps = {}
+  expect([(await grid.after(60)).state, n3.runs]).toEqual(['completed', [1]])
+})
+
+test('an order from the future is refused, because it would block all later ones', async () => {
+  const grid = await FleetSim.create(1, 1)
+  const sign = grid.sign.bind(grid)
+  vi.spyOn(grid, 'sign').mockImplementationOnce((action, body) => {
+    const signed = sign(action, body)
+    return { ...signed, statement: { ...signed.statement, atMs: Date.UTC(2100, 0) } }
+  })
+  await expect(grid.start()).rejects.toThrow('dated in the future')
+  await grid.start()
+})
+
+test('the golden log and the golden snapshot still lead to the same state', () => {
+  const ports = { self: sender, requireAdmin() {}, group: () => undefined }
+  const [replayed, restored] = [new FleetReplica(ports), new FleetReplica(ports)]
+  for (const [at, command] of fleetLog.entries()) replayed.state.apply(command, { peer: sender, index: at + 1 })
+  restored.restore()(fleetSnapshot as unknown as DefinedValue)
+  for (const replica of [replayed, restored]) expect([...replica.snapshot()]).toEqual([fleetSnapshot])
+})
+
 test('a machine runs only an order that an admin signed for it, and only once, whatever the group says', async () => {
   const [grid, n0, , , n3] = await sixMachines()
   const limits = { batchCount: 1, minAvailableCount: 0, drains: true, allowsOutage: false }
@@ -119,9 +172,9 @@ test('a machine runs only an order that an admin signed for it, and only once, w
     'not an admin',
   )
   await expect(grid.run((client) => client.execute({ type: 'release', ended: [] }))).rejects.toThrow('only the leader')
-  await expect(grid.run(() => grid.daemon(n3).participant.answer(n0.id, { slot: 1, verb: 'drain' }))).rejects.toThrow(
-    'does not confirm',
-  )
+  await expect(
+    grid.run(() => grid.daemon(n3).participant.answer(n0.id, { slot: 1, signedAtMs: 1, verb: 'drain' })),
+  ).rejects.toThrow('does not confirm')
 
   grid.referee.limits = limits
   using assignment = vi.spyOn(FleetClient.prototype, 'assignment')
@@ -130,7 +183,9 @@ test('a machine runs only an order that an admin signed for it, and only once, w
     const slot = { node: n3.id, number: ++number, rollout: 1, phase: 'updating' } as const
     assignment.mockResolvedValue({ leader: n0.id, turn: { slot, isWanted: true, signed, ...(resume && { resume }) } })
     for (const verb of ['drain', 'update'] as const)
-      await grid.run(() => grid.daemon(n3).participant.answer(n0.id, { slot: number, verb }))
+      await grid.run(() =>
+        grid.daemon(n3).participant.answer(n0.id, { slot: number, signedAtMs: signed.statement.atMs, verb }),
+      )
     await grid.sim.run(10_000)
     return n3.runs.length
   }
@@ -141,6 +196,11 @@ test('a machine runs only an order that an admin signed for it, and only once, w
   expect([await offer(valid), await offer(valid), await offer(older)]).toEqual([1, 1, 1])
   expect([await offer(valid, control('pause')), await offer(valid, control('resume', n0.id))]).toEqual([1, 1])
   expect([await offer(valid, control('resume')), await offer(valid, control('resume'))]).toEqual([2, 2])
+
+  // A group that was created afresh reuses numbers, which must not make a new order pass for one that has run.
+  expect(await offer(order('n3'))).toBe(3)
+  number--
+  expect(await offer(order('n3'))).toBe(4)
 })
 
 test('versions are stored in order and in parts, are pruned unless deployed, and survive a snapshot', async () => {

@@ -71,7 +71,8 @@ test('a machine with nothing to change does not wait for its jobs', async () => 
 })
 
 test('a failure stops a rollout, which can retry or skip the machine', async () => {
-  const failed = await rollout('--action', 'count')
+  // Without --allow-outage, an election in any group could change the order of the machines.
+  const failed = await rollout('--action', 'count', '--allow-outage')
   expect(failed.status).toBe(1)
   expect(failed.stderr).toContain('rollout 3 failed: 0 of 3 done, 2 pending, 1 failed')
   const [, advice = ''] = /`roost (fleet actions .*?)`/.exec(failed.stderr) ?? []
