@@ -63,7 +63,7 @@ export interface Action extends Submission {
   readonly startedAtMs?: number | undefined
   readonly endedAtMs?: number | undefined
   readonly exitCode?: number | undefined
-  /** Why it waits, or why it did not succeed. */
+  /** Why it waits, why it did not succeed, or what it left out. */
   readonly reason?: string | undefined
 }
 
@@ -81,12 +81,16 @@ export interface TaskContext {
 
 /**
  * Runs a `converge` task, and throws if it fails. It runs again after an interruption. If it returns `restart`, the
- * queue saves the action, calls that function, and runs the task again in the next daemon.
+ * queue saves the action, calls that function, and runs the task again in the next daemon. `skipped` names the parts
+ * of the profile that the owner has overridden or not allowed.
  */
 export type Converger = (
   task: Extract<Task, { type: 'converge' }>,
   context: TaskContext,
-) => Promise<{ readonly restart?: (() => void | Promise<void>) | undefined } | void>
+) => Promise<{
+  readonly restart?: (() => void | Promise<void>) | undefined
+  readonly skipped?: readonly string[]
+} | void>
 
 /** This machine's enrollment, action queue and drains. */
 export interface Agent {

@@ -21,7 +21,7 @@ export class FleetReplica implements ReplicatedService<FleetCommand, unknown, Fl
   readonly query = fleetQuery
   state = new FleetState()
   /** What each machine was waiting for in the leader's latest round. It is not replicated. */
-  waits: ReadonlyMap<PeerId, string> = new Map()
+  waits = new Map<PeerId, string>()
   readonly #ports: ReplicaPorts
 
   constructor(ports: ReplicaPorts) {
@@ -42,6 +42,8 @@ export class FleetReplica implements ReplicatedService<FleetCommand, unknown, Fl
   }
 
   apply(command: FleetCommand, context: ApplyContext): unknown {
+    if (command.type === 'grant' || command.type === 'approve')
+      for (const node of command.nodes) this.waits.delete(node)
     return this.state.apply(command, context)
   }
 

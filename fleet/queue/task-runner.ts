@@ -16,7 +16,7 @@ export interface Run {
   readonly signal: AbortSignal
   write(bytes: Uint8Array): void
   /** Records progress durably. */
-  save(progress: Pick<StoredAction, 'state' | 'bootId'>): Promise<void>
+  save(progress: Pick<StoredAction, 'state' | 'bootId' | 'reason'>): Promise<void>
 }
 
 export interface Machine {
@@ -31,12 +31,14 @@ export interface Machine {
 export function taskRunner(machine: Machine): (run: Run) => Promise<Outcome> {
   return async (run) => {
     const { state, task, timeoutMs, check } = run.action
+    let { reason } = run.action
     if (state !== 'checking') {
       const outcome = await within(timeoutMs, run, (limited) => perform(task, limited, machine))
       if (outcome.state !== 'succeeded' || !check) return outcome
-      await run.save({ state: 'checking' })
+      reason = outcome.reason
+      await run.save({ state: 'checking', reason })
     }
-    return check ? checkHealth(check, run, machine) : { state: 'succeeded' }
+    return { state: 'succeeded', reason, ...(check && (await checkHealth(check, run, machine))) }
   }
 }
 
@@ -74,8 +76,9 @@ async function perform(task: Task, run: Run, machine: Machine): Promise<Outcome>
       return reboot(run, machine)
     case 'converge': {
       const print = (line: string): void => write(Buffer.from(`${line}\n`))
-      const { restart } = (await machine.converge(task, { action, signal, print })) ?? {}
-      if (!restart) return { state: 'succeeded' }
+      const { restart, skipped = [] } = (await machine.converge(task, { action, signal, print })) ?? {}
+      const reason = skipped.length > 0 ? `left to its owner: ${skipped.join(', ')}` : undefined
+      if (!restart) return { state: 'succeeded', reason }
       await run.save({ state: 'restarting' })
       signal.throwIfAborted()
       await restart()

@@ -53,7 +53,7 @@ export async function applyProfile(
   machine: Machine,
   profile: unknown,
   options: RunOptions,
-): Promise<{ restart?: () => void }> {
+): Promise<{ restart?: () => void; skipped?: readonly string[] }> {
   const context = await openContext(machine, profile, options)
   const { management, state } = context
   const clearScratch = (): Promise<void> => rm(scratchOf(context), { recursive: true, force: true })
@@ -76,9 +76,10 @@ export async function applyProfile(
     context.print?.('restarting the daemon')
     return { restart: management.restart }
   }
-  for (const { kind, name, actual } of skippedBy(context)) context.print?.(`skipped ${kind} ${name}: ${actual}`)
+  const skipped = skippedBy(context)
+  for (const { kind, name, actual } of skipped) context.print?.(`skipped ${kind} ${name}: ${actual}`)
   await requireHealthy(context)
-  return {}
+  return { skipped: skipped.map(({ kind, name }) => (name === '*' ? kind : `${kind}.${name}`)) }
 }
 
 /** Starts the services with their own commands after a reboot. A failure is printed, and does not stop the others. */

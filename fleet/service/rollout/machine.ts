@@ -102,6 +102,7 @@ async function submissionOf(fleet: Fleet, handle: string, order: Order, by: Peer
 function statusOf(action: Action): ReturnType<Machine['status']> {
   const { state, reason = state, handle } = action
   if (!hasEnded(action)) return { type: 'updating', ...(state !== 'running' && { detail: detailOf(reason) }) }
-  if (state === 'succeeded') return { type: 'ended', outcome: { state: 'done' } }
+  if (state === 'succeeded')
+    return { type: 'ended', outcome: { state: 'done', ...(action.reason && { detail: detailOf(reason) }) } }
   return { type: 'ended', outcome: { state: 'failed', detail: detailOf(`${handle}: ${reason}`) } }
 }

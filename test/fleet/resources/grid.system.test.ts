@@ -46,7 +46,9 @@ describe.skipIf(whyUnavailable(['bwrap']))('a machine without an owner', () => {
       sensors: { Answer: { run: echo 42 } }
       settings: { plugins: { aem: { cores: 7, keep: 9d } } }`
     await admin.json('fleet', 'apply', admin.directoryOf({ 'grid.yaml': profile }))
-    await admin.json('fleet', 'rollout')
+    expect((await admin.json('fleet', 'rollout')).nodes).toMatchObject([
+      { state: 'done', detail: 'left to its owner: labels.Site, settings.plugins.aem.keep' },
+    ])
     const where = 'member("solver/2.10", Software) && Rack == 4 && Site == "mine" && Answer == 42 && JobCores == 7'
     await matches(where)
     const job = await admin.runWith({}, 'run', '--where', where, '--', 'sh', '-c', 'solve; touch $ROOST_PACKAGES/x')
