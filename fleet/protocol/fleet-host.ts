@@ -1,5 +1,5 @@
 import { asRoostError, ReplicaPlacement, RoostError } from '../../overlay/index.ts'
-import type { GroupInspector, Groups, GroupState, Log, PeerId, PlacementPorts } from '../../overlay/index.ts'
+import type { GroupInspector, Groups, GroupState, Log, PeerId, PlacementPorts, Runtime } from '../../overlay/index.ts'
 import type { FleetClient } from './client.ts'
 import { FleetReplica } from './fleet-replica.ts'
 import { FLEET_GROUP, FLEET_KIND } from './limits.ts'
@@ -18,6 +18,7 @@ const LOST_MS = 30_000
 const AHEAD_MS_MAX = 300_000
 
 export interface HostPorts extends PlacementPorts, RoundPorts {
+  readonly runtime: Pick<Runtime, 'self' | 'nowMs' | 'wallMs' | 'rng'>
   readonly groups: Groups
   readonly log: Log
   readonly requireAdmin: RequireAdmin
