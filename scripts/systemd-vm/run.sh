@@ -2,7 +2,7 @@
 # Tests the Debian package and its services under a real systemd, in a QEMU guest without a network.
 # Run `npm run package` first. Needs root, on Debian, with the packages qemu-system-x86 and mmdebstrap.
 #
-# Usage: scripts/systemd-vm/run.sh [DIRECTORY]
+# Usage: [SCENARIO=services|workstation] scripts/systemd-vm/run.sh [DIRECTORY]
 # The guest's base system is kept in DIRECTORY for later runs (default: .cache/systemd-vm).
 set -euo pipefail
 cd "$(dirname "$0")/../.."
@@ -12,13 +12,14 @@ root=$dir/root
 if [ ! -d "$root" ]; then
   rm -rf "$root.new"
   mkdir -p "$dir"
-  mmdebstrap --variant=apt --include=systemd-sysv,udev,libpam-systemd,dbus-user-session,polkitd,sudo,procps,perl,bubblewrap \
+  mmdebstrap --variant=apt --include=systemd-sysv,udev,libpam-systemd,dbus-user-session,polkitd,sudo,procps,perl,bubblewrap,fuse3 \
     --include=linux-image-cloud-amd64,tiny-initramfs bookworm "$root.new"
   mv "$root.new" "$root"
 fi
 
 mkdir -p "$root/srv/test"
 cp scripts/systemd-vm/guest.sh "$root/srv/test"
+cp "scripts/systemd-vm/${SCENARIO:-services}.sh" "$root/srv/test/scenario.sh"
 dpkg --root "$root" --install dist/packages/*.deb
 echo localhost >"$root/etc/hostname"
 echo '127.0.0.1 localhost' >"$root/etc/hosts"
