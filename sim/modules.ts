@@ -74,7 +74,9 @@ export function describeThrown(thrown: unknown): string {
 /** Returns `, at FILE:LINE` for the innermost stack frame outside roost and Node.js, or nothing if there is none. */
 function locationOf(thrown: unknown): string {
   if (!(thrown instanceof Error)) return ''
-  const places = thrown.stack?.match(/(?<=^|file:\/\/|\(|at )\/[^\n()]+\.[cm]?[jt]s:\d+/gm) ?? []
+  // Test runners and reloaders add a query to a module's URL.
+  const stack = thrown.stack?.replaceAll(/\?[^\s:]*(?=:\d)/g, '')
+  const places = stack?.match(/(?<=^|file:\/\/|\(|at )\/[^\n()]+\.[cm]?[jt]s:\d+/gm) ?? []
   const place = places.find((each) => !OWN_FOLDERS.some((folder) => each.startsWith(folder)))
   return locationOf(thrown.cause) || (place === undefined ? '' : `, at ${place}`)
 }
