@@ -1,4 +1,4 @@
 export { mapDiskError } from './disk-error.ts'
 export { createFileAtomic, makePrivateDirectory, syncDirectory, writeFileAtomic } from './write-file.ts'
 export type { WriteFileOptions } from './write-file.ts'
-export { requireSpaceToReopen } from './leveldb-space.ts'
+export { requireSpaceToReopen } from './database-space.ts'
