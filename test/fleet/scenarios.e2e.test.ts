@@ -212,8 +212,8 @@ test('admins and owners see what the rules did', async () => {
   expect((await c2.run('fleet', 'repairs', 'trail')).stderr).toContain('no rule on c2 is named "trail"')
   const { nodes } = await admin.json('fleet', 'repairs', 'server-hangs', '--where', 'Name == "standby"')
   expect(nodes[0].events.map(({ type }: any) => type)).toEqual(['started', 'ended', 'escalated', 'resolved'])
-  const { records } = await admin.json('vo', 'audit', '--action', 'fleet.repair.escalated')
-  expect(records).toHaveLength(4)
+  const escalations = async () => (await admin.json('vo', 'audit', '--action', 'fleet.repair.escalated')).records
+  await expect.poll(escalations, { interval: 500 }).toHaveLength(4)
 })
 
 test('an alert that fires everywhere drains only as many machines as its rule allows', async () => {
