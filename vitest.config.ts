@@ -1,6 +1,7 @@
 import { globSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { defineConfig, type TestProjectInlineConfiguration } from 'vitest/config'
+import { LONG_FILES } from './test/long-files.ts'
 
 type ProjectOptions = NonNullable<TestProjectInlineConfiguration['test']>
 
@@ -31,7 +32,7 @@ const PURE = globSync(
 const TRANSFORMED = globSync('test/**/*.test.ts', { cwd: import.meta.dirname }).filter(
   (file) => file.startsWith('test/web/') || /vi\.(mock|resetModules)\(/.test(read(file)),
 )
-const WITH_DAEMONS = '**/*.{smoke,e2e,system,soak}.test.ts'
+const WITH_DAEMONS = '**/*.{smoke,e2e,system}.test.ts'
 
 const CPU_BOUND: ProjectOptions = {
   maxWorkers: '100%',
@@ -42,8 +43,11 @@ const CPU_BOUND: ProjectOptions = {
   execArgv: ['--min-semi-space-size=64', '--max-semi-space-size=64', '--no-parallel-scavenge'],
 }
 
-/** Daemon tests mostly wait, so three files fit on two cores. */
-const DAEMON_FILES_COUNT = 3
+const DAEMONS: ProjectOptions = {
+  // Daemon tests often wait, so three files fit on two cores.
+  maxWorkers: 3,
+  exclude: process.env['ROOST_TEST_OMIT_LONG'] ? LONG_FILES : [],
+}
 
 /** Asking every installed program for its version takes a sixth of a daemon's start. Only system tests need them. */
 const NO_SOFTWARE_SCAN = { ROOST_TEST_SOFTWARE: 'sh' }
@@ -54,9 +58,8 @@ const PROJECTS: readonly ProjectOptions[] = [
   { name: 'unit', include: ['test/**/*.test.ts'], exclude: [...PURE, ...TRANSFORMED, WITH_DAEMONS], ...CPU_BOUND },
   { name: 'transformed', include: TRANSFORMED, exclude: [WITH_DAEMONS], maxWorkers: '100%' },
   { name: 'smoke', include: ['test/**/*.smoke.test.ts'] },
-  { name: 'e2e', include: ['test/**/*.e2e.test.ts'], maxWorkers: DAEMON_FILES_COUNT, env: NO_SOFTWARE_SCAN },
-  { name: 'system', include: ['test/**/*.system.test.ts'], maxWorkers: DAEMON_FILES_COUNT },
-  { name: 'soak', include: ['test/**/*.soak.test.ts'], maxWorkers: DAEMON_FILES_COUNT },
+  { name: 'e2e', include: ['test/**/*.e2e.test.ts'], ...DAEMONS, env: NO_SOFTWARE_SCAN },
+  { name: 'system', include: ['test/**/*.system.test.ts'], ...DAEMONS },
 ]
 
 export default defineConfig({

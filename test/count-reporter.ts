@@ -62,5 +62,5 @@ function noteFailure(name: string, errors: readonly unknown[]): void {
 const FAILURE_CHARS_MAX = 700
 
 function scriptOf({ project: { name } }: TestModule): string {
-  return sweep(['e2e', 'system', 'soak'].includes(name) ? `test:${name}` : 'test', 'test:seeds')
+  return sweep(name === 'e2e' || name === 'system' ? `test:${name}` : 'test', 'test:seeds')
 }
