@@ -53,6 +53,9 @@ export function checkCapability(
     throw denied(wanted.name.volume, 'the signature is invalid')
 }
 
+/** The fault that a store also reports for a valid capability, briefly, after the catalog's replicas have changed. */
+export const UNKNOWN_SIGNER = 'the signer is not a catalog replica'
+
 export function denied(volume: VolumeId, fault: string): RoostError {
   return new RoostError('DENIED', `capability rejected for volume ${volume}: ${fault}`)
 }

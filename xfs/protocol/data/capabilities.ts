@@ -1,5 +1,5 @@
 import type { Crypto, PeerId } from '../../../overlay/index.ts'
-import { capabilityShape, checkCapability, denied, type Capability } from '../capability.ts'
+import { capabilityShape, checkCapability, denied, UNKNOWN_SIGNER, type Capability } from '../capability.ts'
 import { volumeNameOf, type VolumeId } from '../objects.ts'
 import type { DataHost } from './data-host.ts'
 import type { CheckCapability } from './objects.ts'
@@ -41,7 +41,7 @@ export class Capabilities {
     const { signer, volume, epoch = 0 } = capability
     let known = await this.#signersOf(volume, SIGNERS_MS)
     if (!known.signers.includes(signer)) known = await this.#signersOf(volume, RETRY_MS)
-    if (!known.signers.includes(signer)) throw denied(volume, 'the signer is not a catalog replica')
+    if (!known.signers.includes(signer)) throw denied(volume, UNKNOWN_SIGNER)
     if (epoch < known.epoch) throw denied(volume, 'it was revoked')
   }
 

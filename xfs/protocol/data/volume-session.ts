@@ -1,9 +1,12 @@
 import { asRoostError, type VolumeGrant, type PeerId } from '../../../overlay/index.ts'
-import type { Capability } from '../capability.ts'
+import { UNKNOWN_SIGNER, type Capability } from '../capability.ts'
 import type { CatalogCommand, CatalogQuery, CatalogReply, SignedAuthorization } from '../catalog/index.ts'
 import type { DataHost } from './data-host.ts'
 import type { ChunkCipher } from './cipher.ts'
 import type { ReplyOf, Volume, VolumeInfo } from './volumes.ts'
+
+/** How often a request is repeated while the catalog moves. All retries but the first wait for about a second. */
+const MOVE_RETRIES_COUNT = 4
 
 type OmitFromEach<Union, Known extends string> = Union extends unknown ? Omit<Union, Known> : never
 
@@ -81,22 +84,26 @@ export class VolumeSession {
 
   /**
    * Runs a store request. If the store rejects the capability, because it was revoked or its signer has left, retries
-   * once with a new one. A member who has lost access then gets the error from the catalog.
+   * with a new one. A member who has lost access then gets the error from the catalog.
    */
   async withCapability<Result>(
     right: Capability['right'],
     send: (capability: Capability) => Promise<Result>,
   ): Promise<Result> {
-    const shown = await this.capability(right)
-    try {
-      return await send(shown)
-    } catch (thrown) {
-      if (asRoostError(thrown).code !== 'DENIED') throw thrown
-      this.#volume.invalidateCapability(right, this.#member.id)
-      const other = await this.capability(right)
-      if (other === shown) throw thrown
-      return send(other)
-    }
+    let shown = await this.capability(right)
+    for (let retriesCount = 0; ; retriesCount++)
+      try {
+        return await send(shown)
+      } catch (thrown) {
+        const { code, message } = asRoostError(thrown)
+        const isMoving = message.includes(UNKNOWN_SIGNER)
+        if (code !== 'DENIED' || retriesCount >= (isMoving ? MOVE_RETRIES_COUNT : 1)) throw thrown
+        if (isMoving && retriesCount > 0) await this.#volume.waitForNewSigners()
+        this.#volume.invalidateCapability(right, this.#member.id)
+        const other = await this.capability(right)
+        if (other === shown && !isMoving) throw thrown
+        shown = other
+      }
   }
 
   /** Runs a catalog request. If this node is not authorised yet, presents the member's credentials and retries. */

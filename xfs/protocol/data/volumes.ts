@@ -430,6 +430,11 @@ export class Volume {
     if (this.#host.runtime.nowMs - atMs > FRESH_MS) this.#capabilities.delete(key)
   }
 
+  /** Waits until a new capability is old enough to be replaced. By then, a store will also fetch the signers again. */
+  waitForNewSigners(): Promise<void> {
+    return this.#host.sleep(1.1 * FRESH_MS)
+  }
+
   /** Drops cached replies after a rebuild, which changes the signers and may lower the write quorum. */
   #forgetIfRebuilt(): void {
     const successor = this.#host.groups.recovery?.rebuildOf(`${VOLUMES_KIND}.${this.name}`)?.successor

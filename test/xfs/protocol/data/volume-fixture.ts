@@ -7,13 +7,18 @@ export const BOUND_MS = 30 * 60_000
 
 /** Six simulated machines with one volume. Operations run as the volume's owner. */
 export class VolumeFixture {
-  readonly simulation = new Simulation({ seed: 1 })
-  readonly grid = new FilesGrid(this.simulation, 6)
+  readonly simulation: Simulation
+  readonly grid: FilesGrid
   #chunksCount = 0
 
+  constructor(simulation = new Simulation({ seed: 1 })) {
+    this.simulation = simulation
+    this.grid = new FilesGrid(simulation, 6)
+  }
+
   /** Creates the volume while the last `awayCount` machines are down. */
-  static async begin(policy: Partial<VolumePolicy> = {}, awayCount = 0): Promise<VolumeFixture> {
-    const fixture = new VolumeFixture()
+  static async begin(policy: Partial<VolumePolicy> = {}, awayCount = 0, simulation?: Simulation): Promise<VolumeFixture> {
+    const fixture = new VolumeFixture(simulation)
     for (const id of fixture.grid.ids.slice(6 - awayCount)) fixture.grid.crash(id)
     await fixture.simulation.run(5_000)
     await fixture.do(({ volumes, member }) =>
