@@ -17,7 +17,11 @@ export class VolumeFixture {
   }
 
   /** Creates the volume while the last `awayCount` machines are down. */
-  static async begin(policy: Partial<VolumePolicy> = {}, awayCount = 0, simulation?: Simulation): Promise<VolumeFixture> {
+  static async begin(
+    policy: Partial<VolumePolicy> = {},
+    awayCount = 0,
+    simulation?: Simulation,
+  ): Promise<VolumeFixture> {
     const fixture = new VolumeFixture(simulation)
     for (const id of fixture.grid.ids.slice(6 - awayCount)) fixture.grid.crash(id)
     await fixture.simulation.run(5_000)
