@@ -5,9 +5,12 @@ import type { Volume } from './rows.ts'
 /**
  * A replica skips the commands and fields that it does not know, and would then diverge. So each node advertises the
  * newest format that it reads, a leader admits only commands that all replicas read, and a volume that has used a
- * format never gets an older replica. Format 1 is the first release, and 2 added handovers and logins.
+ * format never gets an older replica. Format 1 is the first release, 2 added handovers and logins, and 3 is the second
+ * release. A feature raises a volume only to the format that it needs.
  */
-export const CATALOG_FORMAT = 3
+export const CATALOG_FORMAT = 4
+/** The format that mounts and S3 need. It is also the oldest that `upgrade` accepts. */
+export const MOUNT_FORMAT = 3
 
 const S3_COMMANDS: ReadonlySet<CatalogCommand['type']> = new Set([
   'put-key',

@@ -46,7 +46,7 @@ export { FILES_POLICY_SCHEMA, creationRequest, policyRequest } from './vo-policy
 export type { Growth } from './growth.ts'
 export type { Inode } from './rows.ts'
 export { ROOT } from './tree.ts'
-export { CATALOG_FORMAT, catalogOutdated, formatInUse, formatOf, STORAGE_COMMANDS } from './format.ts'
+export { CATALOG_FORMAT, catalogOutdated, formatInUse, formatOf, MOUNT_FORMAT, STORAGE_COMMANDS } from './format.ts'
 export { compareKeys, PARTS_COUNT_MAX, type ListedKey, type Note, type Part } from './bucket/index.ts'
 export {
   FILE_TYPE,

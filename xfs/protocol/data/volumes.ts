@@ -14,11 +14,13 @@ import {
 import { CAPABILITY_MS, type Capability } from '../capability.ts'
 import {
   Catalog,
+  CATALOG_FORMAT,
   catalogOutdated,
   catalogReply,
   DELEGATION_MS,
   formatOf,
   creationRequest,
+  MOUNT_FORMAT,
   SECRET_BYTES,
   STORAGE_COMMANDS,
   type CatalogCommand,
@@ -233,6 +235,7 @@ export class Volumes {
     await (this.#host.createCatalogElsewhere?.(name, statement) ?? this.createCatalog(name))
     const volume = this.of(name)
     await volume.execute('entry', found)
+    await this.#useNewestFormat(volume, found)
     // If a replica is too old for this, the volume keeps its number of copies and `roost doctor` says when to raise it.
     if (goal)
       await volume
@@ -240,6 +243,18 @@ export class Volumes {
         .catch((error: unknown) => log.info({ volume: name, error }, 'this volume will not gain copies by itself'))
     log.info({ volume: name, keepersCount: volume.group?.configuration.voters.length }, 'created volume')
     return volume.info()
+  }
+
+  /** Raises a new volume to the newest format that all its replicas read. */
+  async #useNewestFormat(volume: Volume, { by, atMs }: CatalogCommand): Promise<void> {
+    for (let format = CATALOG_FORMAT; format >= MOUNT_FORMAT; format--)
+      try {
+        await volume.execute('done', { type: 'upgrade', by, atMs, format })
+        return
+      } catch (error) {
+        this.#host.log.info({ volume: volume.name, format, error }, 'this volume cannot use a catalog format yet')
+        if (asRoostError(error).code !== 'CATALOG_OUTDATED') return
+      }
   }
 
   /** Creates the replica group for a catalog. Reuses a group that a crash has left without a volume. */

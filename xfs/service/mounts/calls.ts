@@ -12,7 +12,7 @@ import {
   verifyVolumeGrant,
 } from '../../../overlay/index.ts'
 import {
-  CATALOG_FORMAT,
+  MOUNT_FORMAT,
   mountCall,
   OBJECT_BYTES_MAX,
   UPLOADED_COUNT_MAX,
@@ -123,7 +123,7 @@ async function describe({ host, volumes, stores }: MountDependencies, volume: Vo
     reservations = [],
   } = info
   await volume.cipher()
-  if (info.format === undefined) await volume.execute('done', { type: 'upgrade', format: CATALOG_FORMAT })
+  if (info.format === undefined) await volume.execute('done', { type: 'upgrade', format: MOUNT_FORMAT })
   const reservedBytes = reservations.reduce((sum, { bytes }) => sum + bytes, 0)
   const storableBytes = spaceFor(
     (await stores.offers()).map(({ freeBytes }) => freeBytes),

@@ -118,6 +118,13 @@ describe('the format', () => {
     expect(fixture.catalog.volume).not.toHaveProperty('serial')
   })
 
+  test('stays at 3 for a mount, so that the second release can keep its replica', () => {
+    const fixture = new CatalogFixture({ host: { replicaFormats: () => [4, 3] } })
+    expect(() => fixture.execute({ type: 'upgrade', format: 4 })).toThrow(withCode('CATALOG_OUTDATED'))
+    expect(mountOf(fixture)(create('a')).outcomes).toEqual([2])
+    expect(fixture.catalog.volume).toMatchObject({ format: 3 })
+  })
+
   test('once raised, is used while a replica is down', () => {
     const formats: (number | undefined)[] = [3, 3]
     const fixture = new CatalogFixture({ host: { replicaFormats: () => formats } })
