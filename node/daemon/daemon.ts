@@ -1,5 +1,5 @@
 import type { Logger } from 'pino'
-import type { Discovery } from '../../overlay/index.ts'
+import { availabilityAttributes, UNKNOWN_AVAILABILITY, type Discovery } from '../../overlay/index.ts'
 import { DaemonAudit } from '../audit/index.ts'
 import {
   markGridState,
@@ -142,7 +142,11 @@ async function start(
   await maintenance.load()
   const lending = await MachineLending.open({ path: data.file('offer.json'), runtime, log }, options.offer)
   const self = new SelfDescription(stateStore, options, {
-    attributes: () => ({ ...maintenance.attributes(), ...lending.attributes() }),
+    attributes: () => ({
+      ...maintenance.attributes(),
+      ...lending.attributes(),
+      ...availabilityAttributes(UNKNOWN_AVAILABILITY),
+    }),
   })
   cleanups.push(() => self.gpus.stop())
   await self.load()

@@ -13,6 +13,7 @@ export const DESCRIPTIONS: Readonly<Record<string, string>> = {
   Maintenance: 'why it is draining or paused',
   FailedRepairs: 'repair rules that have given up and escalated',
   Enrolled: 'admins may manage it with `roost fleet`',
+  RoostAvailability: 'whether it stays up',
   Memory: 'physical memory',
   VirtualMemory: 'memory and swap',
   Disk: 'disk size',

@@ -58,6 +58,8 @@ export const KNOWN_ATTRIBUTES: readonly KnownAttribute[] = [
   ...known(false, 'integer', undefined, 'NodePolicy'),
   // Set on a node whose owner lets admins manage it.
   ...known(false, 'boolean', undefined, 'Enrolled'),
+  // Whether the node stays up; see `availabilityOf`.
+  ...known(false, 'text', undefined, 'RoostAvailability'),
   // Set on a node that represents a batch cluster.
   ...known(false, 'text', undefined, 'BatchSystem', 'Partition'),
   ...known(false, 'real', 'bit/s', 'Bandwidth'),
@@ -138,6 +140,7 @@ const LATER_KEYS: ReadonlySet<string> = new Set([
   ),
   ...'alertchannels armbits catalogformat nodepolicy owneronly quotas quotaledger leaderlessvolumes'.split(' '),
   'failedrepairs',
+  'roostavailability',
 ])
 
 /**

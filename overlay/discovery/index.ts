@@ -1,4 +1,12 @@
 export { Absences } from './absences.ts'
+export {
+  AVAILABILITY_ATTRIBUTE,
+  availabilityAttributes,
+  availabilityOf,
+  compareAvailability,
+  UNKNOWN_AVAILABILITY,
+  type Availability,
+} from './availability.ts'
 export { createDiscovery } from './discovery.ts'
 export type { Discovery, DiscoveryEvent, DiscoveryOptions, GossipDiscovery, SelectionState } from './types.ts'
 export type {

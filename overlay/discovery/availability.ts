@@ -1,0 +1,46 @@
+import type { Attributes } from '../attributes/index.ts'
+import type { NodeInfo } from './nodes.ts'
+
+/** Holds a value such as `sometimes 30% learned`. The prefix leaves the name `Availability` to users' labels. */
+export const AVAILABILITY_ATTRIBUTE = 'RoostAvailability'
+
+/** Whether a machine stays up. */
+export interface Availability {
+  /** `unknown` until the machine has been up for days or off for a night. */
+  readonly kind: 'always' | 'sometimes' | 'unknown'
+  /** The approximate share of time for which it is up, from 0 to 1. */
+  readonly share: number
+  /** Whether its owner chose `kind`. */
+  readonly isStated: boolean
+}
+
+export const UNKNOWN_AVAILABILITY: Availability = { kind: 'unknown', share: 0.5, isStated: false }
+
+/** Later versions may append words. */
+const VALUE = /^(always|sometimes|unknown) (100|\d\d?)% (stated|learned)(?: |$)/
+
+/** Returns a node's advertised availability, or `undefined` if the node is unknown or runs a release without it. */
+export function availabilityOf(node: Pick<NodeInfo, 'attributes'> | undefined): Availability | undefined {
+  const value = node?.attributes[AVAILABILITY_ATTRIBUTE]
+  const match = typeof value === 'string' ? VALUE.exec(value) : null
+  if (!match) return undefined
+  return { kind: match[1] as Availability['kind'], share: Number(match[2]) / 100, isStated: match[3] === 'stated' }
+}
+
+/** Returns the attributes that advertise an availability. */
+export function availabilityAttributes({ kind, share, isStated }: Availability): Attributes {
+  return { [AVAILABILITY_ATTRIBUTE]: `${kind} ${Math.round(100 * share)}% ${isStated ? 'stated' : 'learned'}` }
+}
+
+/**
+ * Sorts the most available first: stated `always`, learned `always`, `unknown` or not advertised, and then `sometimes`
+ * in steps of 25%. Similar machines compare as equal, so that small changes move nothing.
+ */
+export function compareAvailability(one: Availability | undefined, other: Availability | undefined): number {
+  return rankOf(other) - rankOf(one)
+}
+
+function rankOf({ kind, share, isStated }: Availability = UNKNOWN_AVAILABILITY): number {
+  if (kind === 'always') return isStated ? 6 : 5
+  return kind === 'unknown' ? 4 : Math.min(3, Math.floor(4 * share))
+}
