@@ -86,6 +86,7 @@ export class FileMachine {
   readonly groupDisks = new Map<string, MemoryDisk>()
   /** Whether the store is being drained. */
   isLeaving = false
+  labels: Readonly<Record<string, number>> = {}
   daemon: FileDaemon | undefined
   readonly #runtime: FileMachineRuntime
 
@@ -164,6 +165,7 @@ export class FileMachine {
       new CatalogInspector(host, stores, store),
     )
     nodes.offer('xfs', () => ({
+      ...this.labels,
       CatalogFormat: CATALOG_FORMAT,
       [FREE_SPACE_ATTRIBUTE]: this.isLeaving ? 0 : Math.min(FREE_BYTES, this.disk.freeBytes),
       ...(this.isLeaving && { [DRAINING_ATTRIBUTE]: true }),

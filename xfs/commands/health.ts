@@ -99,7 +99,10 @@ function repairingText(
   return `${countText(leftCount, 'copy', 'copies')} left to create (${sizeText(leftBytes)}${time})${whose}`
 }
 
-function healthText({ volume: { name, copiesCount }, health: found }: CheckedVolume, nodeName: NodeNamer): string {
+function healthText(
+  { volume: { name, copiesCount, where }, health: found }: CheckedVolume,
+  nodeName: NodeNamer,
+): string {
   const { objectsCount, bytes = 0, byCopies = [], leavingCount = 0, atMs } = found
   if (objectsCount === undefined || atMs === undefined) return `${name}: not checked yet; wait a minute or use --now`
   const fewer = byCopies
@@ -108,7 +111,10 @@ function healthText({ volume: { name, copiesCount }, health: found }: CheckedVol
   const copies = countText(copiesCount, 'copy', 'copies')
   const state = fewer.length === 0 ? `all have ${copies}` : `${fewer.join(', ')} of ${copies}`
   const repairing = found.repairing ? `; ${repairingText(found.repairing, nodeName)}` : ''
-  const leaving = leavingCount === 0 ? '' : `; ${countText(leavingCount, 'copy', 'copies')} still on draining nodes`
+  const leaving =
+    leavingCount === 0
+      ? ''
+      : `; ${countText(leavingCount, 'copy', 'copies')} still on ${where ? 'excluded or ' : ''}draining nodes`
   const ageS = Math.max(0, Math.round((Date.now() - atMs) / 1_000))
   return `${name}: ${countText(objectsCount, 'object')}, ${sizeText(bytes)}; ${state}${leaving} (${ageS} s ago)${repairing}`
 }

@@ -1,4 +1,4 @@
-import { ask, sizeFlagBytes, sizeText } from '../../lib/terminal/index.ts'
+import { ask, printableLine, sizeFlagBytes, sizeText } from '../../lib/terminal/index.ts'
 import type { CommandContext } from '../../overlay/contract/index.ts'
 import { RoostError } from '../../overlay/index.ts'
 import { COPIES_COUNT_MAX, STRIPE_COUNT_MAX } from '../protocol/index.ts'
@@ -14,6 +14,7 @@ export interface PolicyOptions {
   readonly consistency?: string
   readonly stripe?: number
   readonly spare?: number
+  readonly where?: string
 }
 
 const URL_SCHEMES: ReadonlySet<string> = new Set(['file', 'http', 'https', 'lfn', 'pfn', 'sftp'])
@@ -32,6 +33,7 @@ export async function makeVolume(context: CommandContext, name: string, options:
   const make = (keyId?: string): Promise<VolumeReport> =>
     new GridFiles(context).send(name, 'POST', '/volumes', { name, ...policyOf(options), keyId })
   const volume = await (options.encrypted ? withNewKey(context, name, make) : make())
+  requirePlacement(volume, options)
   const { copiesCount } = volume
   context.output.document(volume)
   context.output.line(`created volume ${name}: ${policyText(volume)}`)
@@ -52,6 +54,7 @@ export async function policy(context: CommandContext, name: string, options: Pol
   const volume = await (isChanged
     ? grid.send<VolumeReport>(name, 'PATCH', `/volumes/${name}`, wanted)
     : grid.get<VolumeReport>(`/volumes/${name}`))
+  requirePlacement(volume, options)
   context.output.document(volume)
   context.output.line(`${name}: ${policyText(volume)}`)
   if (isChanged) context.output.progress('check replication progress with `roost fs health`')
@@ -95,7 +98,7 @@ async function prompt(question: string, signal: AbortSignal): Promise<string> {
   return ask(question, signal)
 }
 
-function policyOf({ copies, quorum, quota, consistency, stripe, spare }: PolicyOptions) {
+function policyOf({ copies, quorum, quota, consistency, stripe, spare, where }: PolicyOptions) {
   requireWithin('--copies', copies, [1, COPIES_COUNT_MAX])
   requireWithin('--quorum', quorum, [1, COPIES_COUNT_MAX])
   requireWithin('--stripe', stripe, [0, STRIPE_COUNT_MAX])
@@ -107,7 +110,20 @@ function policyOf({ copies, quorum, quota, consistency, stripe, spare }: PolicyO
     ...(consistency !== undefined && { consistency }),
     ...(stripe !== undefined && { stripeCount: stripe }),
     ...(spare !== undefined && { spareCount: spare }),
+    ...(where !== undefined && { where }),
   }
+}
+
+/** Throws if the daemon has ignored `--where`, as older ones do. */
+function requirePlacement(volume: VolumeReport, { where }: PolicyOptions): void {
+  if (!where || volume.where !== undefined) return
+  throw new RoostError(
+    'CATALOG_OUTDATED',
+    `volume ${volume.name} may use any machine: the daemon is too old for --where`,
+    {
+      hint: `upgrade and restart the daemon, then run \`roost fs policy ${volume.name} --where EXPR\``,
+    },
+  )
 }
 
 function requireWithin(option: string, count: number | undefined, [least, most]: readonly [number, number]): void {
@@ -122,6 +138,7 @@ function policyText({ copiesCount, quorumCount, quotaBytes, keyId, ...tuning }: 
     tuning.spareCount && `up to ${countText(tuning.spareCount, 'spare copy', 'spare copies')} for queued jobs`,
     tuning.stripeCount && `striped across ${countText(tuning.stripeCount, 'store')}`,
     quotaBytes !== undefined && `quota ${sizeText(quotaBytes)}`,
+    tuning.where && `on machines where ${printableLine(tuning.where)}`,
     tuning.consistency,
     keyId && 'encrypted',
   ]

@@ -55,9 +55,11 @@ export class Files {
 
   async make({ name, copiesCount, quorumCount, keyId, ...rest }: NewVolume, member: Member): Promise<VolumeReport> {
     await this.#dependencies.volumes.requireNotLeaderless(name)
+    if (rest.where) await this.#dependencies.stores.requireMatches(rest.where, copiesCount ?? 1)
+    const stores = this.#dependencies.stores.matching(rest.where)
     // The cached list can be arbitrarily old.
-    if (copiesCount === undefined) await this.#dependencies.stores.renew()
-    const storesCount = (await this.#dependencies.stores.offers()).length
+    if (copiesCount === undefined) await stores.renew()
+    const storesCount = (await stores.offers()).length
     const copies = copiesCount ?? Math.max(1, Math.min(COPIES_COUNT, storesCount))
     const quorum = quorumCount ?? Math.floor(copies / 2) + 1
     if (quorum > copies)

@@ -124,7 +124,7 @@ class GrantedVolume implements BorrowedVolume {
 
   async bring(path: string, node: PeerId): Promise<void> {
     const { copiesCount, spareCount = 0 } = await this.#volume.known()
-    if (spareCount === 0) return
+    if (spareCount === 0 || !(await this.#dependencies.copies.isAllowed(this.#volume, node))) return
     for await (const { name, isDirectory } of this.below(path))
       if (!isDirectory)
         await this.#dependencies.copies.add(

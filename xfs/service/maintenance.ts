@@ -1,5 +1,5 @@
 import type { Host } from '../../overlay/contract/index.ts'
-import { VolumeSession, type Copies, type Member, type Volumes } from '../protocol/index.ts'
+import { VolumeSession, type Copies, type Member, type Stores, type Volumes } from '../protocol/index.ts'
 import { toVolumeReport } from './files.ts'
 import type { VolumeReport } from './schemas.ts'
 import type { Policy, Replica } from './maintenance-schemas.ts'
@@ -8,6 +8,7 @@ export interface MaintenanceDependencies {
   readonly host: Pick<Host, 'runtime'>
   readonly volumes: Volumes
   readonly copies: Copies
+  readonly stores: Stores
 }
 
 /** Implements the administrative operations on volumes and their replicas. */
@@ -19,10 +20,16 @@ export class VolumeMaintenance {
   }
 
   async setPolicy(name: string, policy: Policy, member: Member): Promise<VolumeReport> {
+    const { volumes, stores } = this.#dependencies
+    if (policy.where || policy.copiesCount) {
+      const before = await volumes.of(name).info()
+      const { where = before.where, copiesCount = before.copiesCount } = policy
+      if (where) await stores.requireMatches(where, copiesCount)
+    }
     const known = Object.fromEntries(Object.entries(policy).filter(([, value]) => value !== undefined))
     await this.#use(name, member).execute('done', { type: 'set-policy', ...known })
     await this.requestRepair(name)
-    return toVolumeReport(name, await this.#dependencies.volumes.of(name).info())
+    return toVolumeReport(name, await volumes.of(name).info())
   }
 
   async remove(name: string, id: string, member: Member): Promise<void> {

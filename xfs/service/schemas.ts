@@ -4,6 +4,7 @@ import {
   CONSISTENCIES,
   COPIES_COUNT_MAX,
   PATH_CHARS_MAX,
+  PLACEMENT_CHARS_MAX,
   RETENTION_MS_MAX,
   STRIPE_COUNT_MAX,
   WHERE_CHARS_MAX,
@@ -26,6 +27,10 @@ const keyId = text
   .openapi({ description: 'Identifies the key of an encrypted volume without revealing it.' })
 
 export const tuningFields = {
+  where: text
+    .max(PLACEMENT_CHARS_MAX)
+    .exactOptional()
+    .openapi({ description: 'An expression that selects the machines that store the data; empty for all.' }),
   consistency: z.enum(CONSISTENCIES).exactOptional(),
   stripeCount: count
     .max(STRIPE_COUNT_MAX)
@@ -212,7 +217,7 @@ export const healthSchema = z
       .object({ leftCount: count, leftBytes: count, leftMs: count.optional(), replaced: z.array(peer).readonly() })
       .openapi({ description: 'Present during a repair: the remaining work and the stores being replaced.' }),
     leavingCount: count.openapi({
-      description: 'The number of copies on draining nodes that have not been moved yet.',
+      description: 'The number of copies on draining or excluded nodes that have not been moved yet.',
     }),
   })
   .partial()

@@ -127,7 +127,7 @@ export async function startFiles(pluginHost: Host): Promise<RunningPlugin> {
     () => fileAccess.reader.hedging.hedgedCount,
   )
   const stopFollowing = followHandovers(pluginHost, volumes)
-  const maintenance = new VolumeMaintenance({ host, volumes, copies })
+  const maintenance = new VolumeMaintenance({ host, volumes, copies, stores })
   const scrubbing = new Scrubbing({ host: pluginHost, store })
   const transfers = await Transfers.open({ host: pluginHost, files }, join(pluginHost.dataDir, 'transfers'))
   const members = new Members(pluginHost.trust, pluginHost.runtime)
@@ -311,9 +311,11 @@ export async function checkVolumes(volumes: Volumes, repair: Repair, stores: Sto
     .flatMap(({ volume: { name }, catalog: { volume } }) => (volume ? { ...volume, name } : []))
   const mayGrow = local.some(({ copiesCount, goal }) => copiesCount < (goal?.copiesCount ?? COPIES_ADVISED))
   if (mayGrow) await stores.renew()
-  const possibleCount = mayGrow ? Math.min(COPIES_ADVISED, (await stores.offers()).length) : 0
+  const storesCount = mayGrow ? Math.min(COPIES_ADVISED, (await stores.offers()).length) : 0
   const checks: PluginCheck[] = []
-  for (const { id, name, copiesCount, goal } of local) {
+  for (const { id, name, copiesCount, goal, where } of local) {
+    const matchingCount = where ? (await stores.matching(where).offersFor(Infinity)).length : Infinity
+    const possibleCount = Math.min(storesCount, matchingCount)
     const warn = (detail: string, hint: string): number =>
       checks.push({ name: `volume ${name}`, state: 'warning', detail, hint })
     const copies = `${copiesCount} ${copiesCount === 1 ? 'copy' : 'copies'}`
@@ -321,6 +323,11 @@ export async function checkVolumes(volumes: Volumes, repair: Repair, stores: Sto
       warn(
         `keeps ${copies}, but the grid could hold ${possibleCount}`,
         `its owner can run \`roost fs policy ${name} --copies ${possibleCount}\``,
+      )
+    if (matchingCount < copiesCount)
+      warn(
+        `keeps ${copies}, but \`${where}\` matches ${matchingCount} of the running machines with free space`,
+        `start or label more machines, or run \`roost fs policy ${name} --where EXPR\``,
       )
     // Only the leader's survey is current.
     const health = volumes.of(name).group?.role === 'leader' ? repair.health(id) : undefined

@@ -90,6 +90,7 @@ function withTuning(command: Command): Command {
       '--consistency <kind>',
       'close-to-open (default), strict (writes are visible immediately) or sealed (files are immutable)',
     )
+    .option('--where <expr>', 'store the data only on matching machines, as in `roost find`; "" for all')
     .option('--stripe <count>', 'number of stores to stripe each copy of a file across; 0 for all', wholeNumber)
     .option('--spare <count>', 'extra copies allowed on nodes where queued jobs need the file', wholeNumber)
 }

@@ -28,7 +28,7 @@ export {
   type Place,
 } from './messages.ts'
 export { below, namesOf, safeName, SNAPSHOTS_NAME, withoutSlash } from './path.ts'
-export { CONSISTENCIES, COPIES_COUNT_MAX, STRIPE_COUNT_MAX, type Tuning } from './policy.ts'
+export { CONSISTENCIES, COPIES_COUNT_MAX, PLACEMENT_CHARS_MAX, STRIPE_COUNT_MAX, type Tuning } from './policy.ts'
 export { posixError, type PosixCode } from './posix.ts'
 export {
   ATTRIBUTE_BYTES_MAX,

@@ -7,7 +7,7 @@ import { CATALOG_FORMAT } from './format.ts'
 import { healthShape } from './health.ts'
 import { GROUP_MEMBERS_COUNT_MAX, groupName, GROUPS_COUNT_MAX } from './member-groups.ts'
 import { PINS_COUNT_MAX } from './pins.ts'
-import { COPIES_COUNT_MAX, replication, tuning } from './policy.ts'
+import { COPIES_COUNT_MAX, placement, replication, tuning } from './policy.ts'
 import { RESERVATIONS_COUNT_MAX } from './quota.ts'
 import {
   ATTRIBUTE_NAME_CHARS_MAX,
@@ -95,6 +95,7 @@ export const catalogCommand = shape.union({
   'set-policy': shape.record({
     ...by,
     ...tuning,
+    ...placement,
     copiesCount: shape.optional(shape.integer(1, COPIES_COUNT_MAX)),
     quorumCount: shape.optional(shape.integer(1, COPIES_COUNT_MAX)),
     quotaBytes: shape.optional(number),
@@ -348,6 +349,7 @@ export const catalogReply = shape.union({
     copiesCount: number,
     quorumCount: number,
     ...tuning,
+    ...placement,
     quotaBytes: shape.optional(number),
     keyId: shape.optional(shape.bytes(KEY_ID_BYTES)),
     format: shape.optional(number),

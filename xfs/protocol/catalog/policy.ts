@@ -3,6 +3,7 @@ import { shape } from '../../../overlay/index.ts'
 /** The maximum number of replicas of an object. */
 export const COPIES_COUNT_MAX = 8
 export const STRIPE_COUNT_MAX = 64
+export const PLACEMENT_CHARS_MAX = 1_024
 
 /**
  * When writes to an open file become visible: on sync or close (`close-to-open`) or immediately (`strict`). In a
@@ -25,6 +26,9 @@ export const tuning = {
   stripeCount: shape.optional(shape.integer(0, STRIPE_COUNT_MAX)),
   spareCount: shape.optional(shape.integer(0, COPIES_COUNT_MAX)),
 }
+
+/** The expression that selects the machines for a volume's data. It needs format 4, so `found` cannot carry it. */
+export const placement = { where: shape.optional(shape.text(PLACEMENT_CHARS_MAX)) }
 
 export interface Replication {
   readonly copiesCount: number

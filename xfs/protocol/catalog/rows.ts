@@ -7,7 +7,7 @@ import { heldLocksShape, type HeldLocks } from './locks.ts'
 import { GROUP_MEMBERS_COUNT_MAX, groupName } from './member-groups.ts'
 import { MountRows } from './mount-sessions.ts'
 import { SnapshotTrees } from './snapshot-trees.ts'
-import { COPIES_COUNT_MAX, replication, tuning, type Replication, type Tuning } from './policy.ts'
+import { COPIES_COUNT_MAX, placement, replication, tuning, type Replication, type Tuning } from './policy.ts'
 import { authorizationShape, type Authorization } from './node-authorizations.ts'
 
 /**
@@ -18,6 +18,8 @@ import { authorizationShape, type Authorization } from './node-authorizations.ts
 /** A volume's settings and counters. */
 export interface Volume extends Tuning {
   readonly id: string
+  /** Selects the machines that may store the volume's data. Default: all. */
+  readonly where?: string
   /** A secret known only to the catalog replicas. The keys that grant access to file maps are derived from it. */
   readonly secret: Uint8Array
   readonly owner: number
@@ -170,6 +172,7 @@ const volume = shape.record({
   fence: shape.optional(number),
   fencedAtMs: shape.optional(shape.real),
   ...tuning,
+  ...placement,
   quotaBytes: shape.optional(number),
   keyId: shape.optional(shape.bytes(KEY_ID_BYTES)),
   usedBytes: number,

@@ -15,10 +15,10 @@ import type { Stores } from './stores.ts'
 /** Reads catalogs for `roost recover` and `roost node rm`. It needs no quorum. */
 export class CatalogInspector implements GroupInspector<Catalog> {
   readonly #host: DataHost
-  readonly #stores: Pick<Stores, 'offersFor'>
+  readonly #stores: Pick<Stores, 'matching'>
   readonly #store: Pick<ObjectStore, 'get'>
 
-  constructor(host: DataHost, stores: Pick<Stores, 'offersFor'>, store: Pick<ObjectStore, 'get'>) {
+  constructor(host: DataHost, stores: Pick<Stores, 'matching'>, store: Pick<ObjectStore, 'get'>) {
     this.#host = host
     this.#stores = stores
     this.#store = store
@@ -44,7 +44,9 @@ export class CatalogInspector implements GroupInspector<Catalog> {
   async describe(catalog: Catalog, { down, leaving }: Outage): Promise<GroupContents> {
     const isStaying = (store: PeerId): boolean =>
       store !== leaving && !down.has(store) && !(leaving && this.#host.groups.recovery?.retiring.has(store))
-    const targets = (await this.#stores.offersFor(Infinity)).map(({ id }) => id).filter(isStaying)
+    const targets = (await this.#stores.matching(catalog.volume?.where).offersFor(Infinity))
+      .map(({ id }) => id)
+      .filter(isStaying)
     if (!catalog.volume) return { summary: 'nothing: the volume was removed', losses: [], warnings: [] }
     const { copiesCount, quorumCount } = catalog.volume
     const canMove = leaving !== undefined && !down.has(leaving) && targets.length > 0
@@ -87,7 +89,7 @@ export class CatalogInspector implements GroupInspector<Catalog> {
 
   /** Lowers the write quorum to the number of stores that are left. */
   async adapt(catalog: Catalog): Promise<void> {
-    const storesCount = Math.max(1, (await this.#stores.offersFor(Infinity)).length)
+    const storesCount = Math.max(1, (await this.#stores.matching(catalog.volume?.where).offersFor(Infinity)).length)
     const { volume } = catalog
     if (!volume || volume.quorumCount <= storesCount) return
     const lowered = { fromCount: volume.lowered?.fromCount ?? volume.quorumCount, toCount: storesCount }

@@ -53,11 +53,12 @@ export async function maintainCatalogReplicas(
   const { group } = volume
   if (group?.role !== 'leader') return false
   const draining = await filterDraining(host, new Set(group.configuration.voters.map(({ peer }) => peer)))
+  const excluded = await stores.excluded(group.configuration.voters.map(({ peer }) => peer))
   const change = await placement.plan(group, {
     replaceMs: REPLACE_MS,
     // A catalog can be of any size.
     catchUpMs: Infinity,
-    isUnfit: (peer) => draining.includes(peer),
+    isUnfit: (peer) => draining.includes(peer) || excluded.includes(peer),
     search: async () => (await stores.offers()).map(({ id }) => id),
     async confirm(candidates, { isOptional }) {
       // Any node is better than a dead one. A working replica moves only to a store with free space, which is not draining.

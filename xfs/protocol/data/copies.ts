@@ -2,6 +2,7 @@ import { asRoostError, RoostError, type PeerId, type Plain } from '../../../over
 import { BLOCK_BYTES, type Catalog, type ExtentPosition } from '../catalog/index.ts'
 import type { Acknowledgement } from '../objects.ts'
 import { rankStores } from '../placement.ts'
+import { nodeName } from './availability.ts'
 import type { DataHost } from './data-host.ts'
 import { fetchFromAny, type Objects } from './objects.ts'
 import type { Stores } from './stores.ts'
@@ -38,7 +39,11 @@ export class Copies {
    * copied.
    */
   async add(volume: VolumeSession, path: string, store: PeerId, copiesCountMax = Infinity): Promise<number> {
-    const { objects, stores } = this.#dependencies
+    const { host, objects, stores } = this.#dependencies
+    if (!(await this.isAllowed(volume, store)))
+      throw new RoostError('EINVAL', `volume ${volume.name} may not be stored on ${nodeName(host, store)}`, {
+        hint: `\`roost fs policy ${volume.name}\` shows its machines, and \`--where\` changes them`,
+      })
     let addedCount = 0
     for await (const { place, hash, stores: sources } of chunksOf(volume, path)) {
       if (sources.includes(store) || sources.length >= copiesCountMax) continue
@@ -51,6 +56,12 @@ export class Copies {
       addedCount++
     }
     return addedCount
+  }
+
+  /** Reports whether the volume's `where` allows copies on a store. */
+  async isAllowed(volume: VolumeSession, store: PeerId): Promise<boolean> {
+    const { where } = await volume.known()
+    return (await this.#dependencies.stores.matching(where).excluded([store])).length === 0
   }
 
   /** Removes a store's replica of a file. Throws `EINVAL` if too few replicas would remain. */
@@ -79,7 +90,7 @@ export class Copies {
   /** Removes surplus replicas after a volume's replica count was lowered. */
   async trim(volume: Volume, catalog: Catalog): Promise<void> {
     const { host, stores } = this.#dependencies
-    const offers = await stores.offers()
+    const offers = await stores.matching(catalog.volume?.where).offers()
     let [droppedCount, failedCount] = [0, 0]
     for (let from: string | undefined = ''; from !== undefined && catalog.volume?.hasSurplus;) {
       const { chunks, next } = surplusIn(catalog, from)

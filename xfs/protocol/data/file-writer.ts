@@ -154,7 +154,7 @@ export class FileWriter {
     let failure: unknown
     // Fail on a missing encryption key before consuming any input.
     await volume.cipher()
-    const { stores } = this.#dependencies
+    const stores = this.#dependencies.stores.matching((await volume.known()).where)
     // Use the same candidates for a whole block, because a block can only refer to a limited number of stores.
     let offers = await stores.offers()
     let unregistered: ObjectUpload[] = []
@@ -218,9 +218,9 @@ export class FileWriter {
     bytes: Uint8Array,
     { path, offers: cached, resumption, signal }: UploadOptions,
   ): Promise<ObjectUpload> {
-    const { objects, stores, host } = this.#dependencies
+    const { objects, host } = this.#dependencies
     const sinceMs = host.runtime.nowMs
-    const [{ id, copiesCount, quorumCount, stripeCount, fence }, cipher] = await Promise.all([
+    const [{ id, copiesCount, quorumCount, stripeCount, fence, where }, cipher] = await Promise.all([
       volume.known(),
       volume.cipher(),
       volume.capability('write'),
@@ -230,6 +230,7 @@ export class FileWriter {
       const done = Promise.resolve()
       return { hash: '', bytes: bytes.length, sinceMs, stores: new Map(), enough: done, all: done }
     }
+    const stores = this.#dependencies.stores.matching(where)
     // The list may date from before a store joined or came back.
     const offers = cached.length < quorumCount ? await stores.offersFor(quorumCount) : cached
     const object = cipher.encrypt(bytes)

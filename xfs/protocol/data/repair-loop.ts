@@ -84,12 +84,13 @@ export class RepairLoop {
 
   /** Checks and repairs one volume, and returns the delay until its next check. */
   async #checkVolume(volume: Volume, catalog: Catalog): Promise<number> {
-    const { host, repair, copies, stores, volumes } = this.#dependencies
+    const { host, repair, copies, volumes } = this.#dependencies
+    const stores = this.#dependencies.stores.matching(catalog.volume?.where)
     try {
       // Move catalog replicas first, so that a node is safe to remove once the health report shows no objects on it.
       const format = (): number => formatInUse(catalog.volume)
       if (await maintainCatalogReplicas({ host, placement: volumes.placement, stores }, volume, format)) return 0
-      await this.#grow(volume, catalog)
+      await this.#grow(volume, catalog, stores)
       const lowered = catalog.volume?.lowered
       if (lowered && (await stores.offersFor(lowered.fromCount)).length >= lowered.fromCount)
         await volume.execute('done', { type: 'restore-quorum', by: host.self, atMs: Math.floor(host.runtime.wallMs) })
@@ -109,8 +110,8 @@ export class RepairLoop {
   }
 
   /** Gives a volume that was created in a small grid as many of its copies as there are stores now. */
-  async #grow(volume: Volume, catalog: Catalog): Promise<void> {
-    const { host, stores } = this.#dependencies
+  async #grow(volume: Volume, catalog: Catalog, stores: Stores): Promise<void> {
+    const { host } = this.#dependencies
     const before = catalog.volume
     if (!before?.goal || before.copiesCount >= before.goal.copiesCount) return
     await stores.renew()

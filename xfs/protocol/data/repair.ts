@@ -32,6 +32,8 @@ interface Round {
   readonly id: VolumeId
   readonly replicasKey: Uint8Array
   readonly survey: Survey
+  /** The stores that may receive copies. */
+  readonly stores: Stores
   readonly balance: readonly StoreOffer[] | undefined
   /** When the round started, in Unix milliseconds. */
   readonly fromMs: number
@@ -92,19 +94,26 @@ export class Repair {
 
   /** Prepares a round. Returns undefined if the volume has been removed. */
   async #begin(volume: Volume, catalog: Catalog): Promise<Round | undefined> {
-    const { stores, host } = this.#dependencies
+    const { host } = this.#dependencies
+    const stores = this.#dependencies.stores.matching(catalog.volume?.where)
     const fromMs = this.#sender.atMs
     // The cached capability may have been revoked since the last round.
     volume.invalidateCapability('write', host.self)
     await stores.renew()
-    const [draining, offers] = await Promise.all([findDrainingStores(host), stores.offers()])
+    const peers = Array.from(catalog.rows.peers.entriesFrom(''), ([, peer]) => peer)
+    const [drained, excluded, offers] = await Promise.all([
+      findDrainingStores(host),
+      stores.excluded(peers),
+      stores.offers(),
+    ])
+    const draining = new Set([...drained, ...excluded])
     if (!catalog.volume) return undefined
     const { id, isUneven } = catalog.volume
     const balance = isUneven ? offers : undefined
     const isDamaged = (store: PeerId, hash: string): boolean => this.#damagedIn(id).has(`${store} ${hash}`)
     const retiring = host.groups.recovery?.retiring
     const survey = new Survey(host, catalog, { sinceMs: this.#sinceMs, draining, retiring, balance, isDamaged })
-    return { volume, id, replicasKey: catalog.replicasKey, survey, balance, fromMs }
+    return { volume, id, replicasKey: catalog.replicasKey, survey, stores, balance, fromMs }
   }
 
   /** Counts replicas. Calls `make` for each under-replicated object and includes the replicas that it creates. */
@@ -197,8 +206,8 @@ export class Repair {
     return madeCount
   }
 
-  async #targetsFor({ survey, balance }: Round, { hash, available, leaving }: ObjectStatus): Promise<PeerId[]> {
-    const { stores, host } = this.#dependencies
+  async #targetsFor({ survey, stores, balance }: Round, { hash, available, leaving }: ObjectStatus): Promise<PeerId[]> {
+    const { host } = this.#dependencies
     const offers = (balance ?? (await stores.offers())).filter(
       ({ id }) => survey.isAvailable(id) && !available.includes(id) && !host.groups.recovery?.retiring.has(id),
     )

@@ -1,4 +1,13 @@
-import { BoundedMap, type PeerId } from '../../../overlay/index.ts'
+import {
+  BoundedMap,
+  isAttributeName,
+  isDeterministic,
+  matches,
+  parseExpression,
+  RoostError,
+  unknownNames,
+  type PeerId,
+} from '../../../overlay/index.ts'
 import { OBJECT_BYTES_MAX } from '../objects.ts'
 import type { StoreOffer } from '../placement.ts'
 import type { DataHost } from './data-host.ts'
@@ -15,17 +24,73 @@ const FIND_MS = 2_000
 /** How long a store is tried last after a failure. */
 const AVOIDED_MS = 15_000
 const FAILED_COUNT_MAX = 1_000
+const SELECTIONS_COUNT_MAX = 256
 
 /** Tracks the stores that accept objects, and their recent failures. */
 export class Stores {
   readonly #host: Pick<DataHost, 'nodes' | 'runtime'>
-  readonly #failedMs = new BoundedMap<PeerId, number>(FAILED_COUNT_MAX)
+  readonly #selections = new BoundedMap<string, Stores>(SELECTIONS_COUNT_MAX)
+  #failedMs = new BoundedMap<PeerId, number>(FAILED_COUNT_MAX)
+  /** The condition that `matching` appends to every search. */
+  #filter = ''
   #offers: readonly StoreOffer[] = []
   #atMs = Number.NEGATIVE_INFINITY
   #finding: Promise<void> | undefined
 
   constructor(host: Pick<DataHost, 'nodes' | 'runtime'>) {
     this.#host = host
+  }
+
+  /** Returns the stores that a volume's `where` allows. They have their own cache, and share the record of failures. */
+  matching(where: string | undefined): Stores {
+    if (!where) return this
+    const selection = this.#selections.get(where) ?? new Stores(this.#host)
+    selection.#failedMs = this.#failedMs
+    // The line break ends a trailing comment.
+    selection.#filter = ` && (${where}\n)`
+    this.#selections.renew(where, selection)
+    return selection
+  }
+
+  /** Returns those of the given nodes that answer that they do not match. A silent node is not among them. */
+  async excluded(nodes: Iterable<PeerId>): Promise<readonly PeerId[]> {
+    if (this.#filter === '') return []
+    const among = new Set(nodes)
+    const query = { where: `(true${this.#filter}) =!= true`, count: Math.max(1, among.size) }
+    const { candidates } = await this.#host.nodes.find(query, { timeoutMs: FIND_MS, among })
+    return candidates.map(({ id }) => id)
+  }
+
+  /** Throws unless `where` is valid and selects at least `copiesCount` stores. Full and sleeping machines count. */
+  async requireMatches(where: string, copiesCount: number): Promise<void> {
+    const { nodes, runtime } = this.#host
+    const expression = parseExpression(where)
+    if (!isDeterministic(expression))
+      throw new RoostError('USAGE', `the placement \`${where}\` depends on time or chance`, {
+        hint: 'use only attributes and labels of machines, or the data would keep moving',
+      })
+    const known = nodes.list().map(({ attributes }) => attributes)
+    for (const { name, guess } of unknownNames(expression, known)) {
+      const query = { where: `'${name}' =!= undefined`, count: 1 }
+      if (isAttributeName(name) && (await nodes.find(query, { timeoutMs: FIND_MS })).candidates.length > 0) continue
+      throw new RoostError('USAGE', `the placement \`${where}\` names the attribute ${name}, which no machine has`, {
+        hint: guess ? `did you mean ${guess}?` : 'put text in double quotes; `roost attributes` lists the attributes',
+      })
+    }
+    const selection = this.matching(where)
+    const [offers, full] = await Promise.all([selection.offersFor(Infinity), selection.full()])
+    const asleep = nodes
+      .list()
+      .filter(({ state, attributes }) => state !== 'alive' && matches(expression, attributes, runtime))
+    const { size } = new Set([...full, ...[...offers, ...asleep].map(({ id }) => id)])
+    if (size === 0)
+      throw new RoostError('USAGE', `no machine that stores files matches \`${where}\``, {
+        hint: 'try the expression with `roost find`',
+      })
+    if (size < copiesCount)
+      throw new RoostError('USAGE', `${copiesCount} copies need as many machines, but \`${where}\` matches ${size}`, {
+        hint: `choose more machines, or add \`--copies ${size} --quorum ${Math.floor(size / 2) + 1}\``,
+      })
   }
 
   /** Returns the stores with free space, if any. Waits for a search only if the cache is empty. */
@@ -51,7 +116,7 @@ export class Stores {
 
   /** Finds the stores that are full. */
   async full(): Promise<readonly PeerId[]> {
-    const where = `${FREE_SPACE_ATTRIBUTE} < ${OBJECT_BYTES_MAX} && ${DRAINING_ATTRIBUTE} =?= undefined`
+    const where = `${FREE_SPACE_ATTRIBUTE} < ${OBJECT_BYTES_MAX} && ${DRAINING_ATTRIBUTE} =?= undefined${this.#filter}`
     const { candidates } = await this.#host.nodes.find({ where, count: STORES_COUNT_MAX }, { timeoutMs: FIND_MS })
     return candidates.map(({ id }) => id)
   }
@@ -75,7 +140,7 @@ export class Stores {
   }
 
   async #find(): Promise<void> {
-    const where = `${FREE_SPACE_ATTRIBUTE} >= ${OBJECT_BYTES_MAX}`
+    const where = `${FREE_SPACE_ATTRIBUTE} >= ${OBJECT_BYTES_MAX}${this.#filter}`
     const { candidates } = await this.#host.nodes.find({ where, count: STORES_COUNT_MAX }, { timeoutMs: FIND_MS })
     this.#atMs = this.#host.runtime.nowMs
     this.#offers = candidates.map(({ id, attributes }) => {

@@ -27,7 +27,7 @@ export interface ObjectStatus {
 export interface SurveyOptions {
   /** When this node started observing the others. An unknown store counts as down since then. */
   readonly sinceMs: number
-  /** The draining stores. */
+  /** The stores that are draining, or that the volume's `where` excludes. */
   readonly draining: ReadonlySet<PeerId>
   /** The stores that are being retired. They count as draining while they are up, and as lost once they are down. */
   readonly retiring?: ReadonlySet<PeerId> | undefined

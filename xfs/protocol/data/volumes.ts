@@ -71,6 +71,7 @@ export interface VolumePolicy extends Tuning {
   readonly quorumCount: number
   /** The replication to reach once the grid has enough stores. */
   readonly goal?: VolumeInfo['goal']
+  readonly where?: string | undefined
   readonly quotaBytes?: number | undefined
   /** The id of the encryption key, if the volume is to be encrypted. */
   readonly keyId?: Uint8Array | undefined
@@ -217,7 +218,7 @@ export class Volumes {
   async make(name: string, { id: by, word, statement = '' }: Member, policy: VolumePolicy): Promise<VolumeInfo> {
     const { runtime, log } = this.#host
     if (!word) throw new RoostError('SIGNATURE_REQUIRED', `creating volume ${name} requires a signed request`)
-    const { quotaBytes, keyId, goal, ...rest } = policy
+    const { quotaBytes, keyId, goal, where, ...rest } = policy
     const found: CatalogCommand = {
       type: 'found',
       by,
@@ -236,6 +237,14 @@ export class Volumes {
     const volume = this.of(name)
     await volume.execute('entry', found)
     await this.#useNewestFormat(volume, found)
+    if (where)
+      await volume
+        .execute('done', { type: 'set-policy', by, atMs: found.atMs, where })
+        .catch(async (thrown: unknown) => {
+          // Without its placement, the volume would store data on any machine.
+          await volume.execute('done', { type: 'remove-volume', by, atMs: found.atMs, id: found.id })
+          throw thrown
+        })
     // If a replica is too old for this, the volume keeps its number of copies and `roost doctor` says when to raise it.
     if (goal)
       await volume

@@ -388,7 +388,7 @@ export class FileHandle {
     this.#sentMs = Math.min(this.#sentMs, host.runtime.nowMs)
     // Chunks that are registered together use the same candidates, because a command can only list a limited number of
     // stores.
-    this.#offers ??= stores.offers()
+    this.#offers ??= this.#volume.known().then(({ where }) => stores.matching(where).offers())
     const sending = this.#offers.then(async (offers) => {
       const sent = await writer.begin(this.#volume, bytes, { path: this.#path, offers, signal: this.#ending })
       sent.enough.catch(() => {})

@@ -77,7 +77,7 @@ export async function storeChunks(dependencies: MountDependencies, context: Rout
     context,
     parts.reduce((sum, { length }) => sum + length, 0),
   )
-  const [offers, ending] = [await stores.offers(), new AbortController()]
+  const [offers, ending] = [await stores.matching((await volume.known()).where).offers(), new AbortController()]
   let at = 0
   try {
     const begun = parts.map(async ({ inode, length }) => {
@@ -126,7 +126,7 @@ async function describe({ host, volumes, stores }: MountDependencies, volume: Vo
   if (info.format === undefined) await volume.execute('done', { type: 'upgrade', format: MOUNT_FORMAT })
   const reservedBytes = reservations.reduce((sum, { bytes }) => sum + bytes, 0)
   const storableBytes = spaceFor(
-    (await stores.offers()).map(({ freeBytes }) => freeBytes),
+    (await stores.matching(info.where).offers()).map(({ freeBytes }) => freeBytes),
     copiesCount,
     info.quorumCount,
   )

@@ -94,8 +94,11 @@ export function setPolicy(
   by: number,
 ): CatalogReply {
   const { quotaBytes: quotaBefore, lowered, ...before } = state.requireVolumeOwner(by)
-  const volume = { ...before, ...policy }
-  const hasSurplus = volume.copiesCount < before.copiesCount || (volume.spareCount ?? 0) < (before.spareCount ?? 0)
+  const { where, ...volume } = { ...before, ...policy }
+  // Repair moves only the copies that the volume needs. Extra ones would stay on machines that no longer match.
+  const isMoving = Boolean(where) && where !== before.where
+  const hasSurplus =
+    isMoving || volume.copiesCount < before.copiesCount || (volume.spareCount ?? 0) < (before.spareCount ?? 0)
   requireQuorum(volume)
   if (quotaBytes) state.retention.quota.requireKept(quotaBytes, { atMs: state.atMs, path: volumeNameOf(volume.id) })
   const quota = quotaBytes ?? quotaBefore
@@ -106,6 +109,7 @@ export function setPolicy(
       : before.goal && { ...before.goal, quorumCount: policy.quorumCount ?? before.goal.quorumCount }
   state.rows.volume.set('', {
     ...volume,
+    ...(where && { where }),
     ...(quota && { quotaBytes: quota }),
     ...(goal && { goal }),
     ...(hasSurplus && { hasSurplus }),
