@@ -172,9 +172,9 @@ export function warnIfUnderReplicated(
   if (copies >= copiesWanted) return
   const now =
     copies === 1
-      ? `the job log is stored only on ${gateway}; if it goes down, the job waits and units on other machines are stopped`
+      ? `the job log is stored only on ${gateway}; if it goes down, the job waits and units on other machines are frozen`
       : `the job log is stored on ${copies} machines`
-  output.progress(`${now} (${copiesWanted} replicas once the grid has enough machines)`, 'warning')
+  output.progress(`${now} (${copiesWanted} replicas once enough machines are up)`, 'warning')
 }
 
 /** Resolves a description's input files against `directory`. */

@@ -183,6 +183,7 @@ async function start(
   const outdated = (): string[] => listOutdated(link, discovery)
   const database = await GroupDatabase.open(data.file('groups'), log)
   const groups = new DaemonGroups({
+    nodes: discovery,
     connected: () => network.connected(),
     outdated,
     isClient,

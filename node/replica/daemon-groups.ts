@@ -6,12 +6,15 @@ import {
   Mutex,
   replicaCallWire,
   Replicas,
+  replicasOf,
   replicaWire,
   RoostError,
   splitGroupId,
+  voterChoiceOf,
   type GroupConfiguration,
   type GroupEnv,
   type GroupKind,
+  type Nodes,
   type PeerId,
   type ProtocolHost,
   type ReplicaEvent,
@@ -36,6 +39,7 @@ export interface DaemonGroupsParts {
   /** Whether this machine is a client, which uses groups but hosts no replicas. */
   readonly isClient?: boolean
   readonly network: ProtocolHost
+  readonly nodes: Pick<Nodes, 'get'>
   readonly applications: ApplicationDirectory
   readonly database: GroupDatabase
   readonly log: Log
@@ -54,6 +58,8 @@ export class DaemonGroups {
   readonly #replicas: Replicas = new Replicas({
     onStray: (from, message) => this.recovery.onStray(from, message),
     successorOf: (group) => this.recovery.successorOf(group),
+    voterChoiceOf: (group, configuration) =>
+      voterChoiceOf(group, configuration, { nodes: this.#parts.nodes, hooks: this.recovery.hooksOf(group) }),
   })
   readonly #env: GroupEnv
   readonly #kinds = new Map<string, GroupKind>()
@@ -126,6 +132,7 @@ export class DaemonGroups {
           configuration,
           appliedIndex,
           term,
+          syncedStandbys: this.#replicas.replica(id)?.leadership?.syncedStandbys,
           get hasFreshQuorum() {
             return hasFreshQuorum()
           },
@@ -170,6 +177,16 @@ export class DaemonGroups {
   metrics(): Readonly<Record<string, number>> {
     const { batches, writes } = this.#parts.database.counts
     return { groups_count: this.#replicas.groups.length, syncs_total: batches, writes_total: writes }
+  }
+
+  /** Gives up this machine's votes until `takeBack`, and returns the groups that still depend on it. */
+  async handOver(timeoutMs: number): Promise<readonly GroupId[]> {
+    const needed = await this.#replicas.handOver(timeoutMs, (delayMs) => this.#env.sleep(delayMs))
+    return needed.flatMap((id) => parseGroupId(id) ?? [])
+  }
+
+  takeBack(): void {
+    this.#replicas.takeBack()
   }
 
   /** Transfers leadership wherever possible, so that groups need no election when this daemon stops. */
@@ -349,7 +366,7 @@ export class DaemonGroups {
       await this.#parts.applications.publish({
         name: applicationOf(parseGroupId(group)!),
         endpoints: [`roost-group://${self}:1/${group}`],
-        attributes: { [GROUP_ATTRIBUTE]: group, [MEMBERS_ATTRIBUTE]: membersOf(status.configuration) },
+        attributes: { [GROUP_ATTRIBUTE]: group, [MEMBERS_ATTRIBUTE]: replicasOf(status.configuration) },
       })
     })
   }

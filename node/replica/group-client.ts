@@ -1,6 +1,7 @@
 import type { ApplicationDirectory, AskOptions, ChangeOptions, GroupAsker } from '../../overlay/contract/index.ts'
 import {
   GroupClient,
+  replicasOf,
   RoostError,
   type GroupEnv,
   type PeerId,
@@ -76,7 +77,7 @@ export class NamedGroup<Command, Reply, Query> implements GroupAsker<Command, Re
     const { env, local, reply, rebuild } = this.#dependencies
     const resolve = async (): Promise<readonly PeerId[]> => {
       const own = local.status(group)
-      const ofLog = own ? own.configuration.voters.map(({ peer }) => peer) : []
+      const ofLog = replicasOf(own?.configuration)
       if (own?.leader !== undefined) return [own.leader, ...ofLog]
       const published = (await this.#published()).filter(({ id }) => id === group)
       const rebuilder = rebuild()?.node

@@ -1,7 +1,7 @@
 import type { Nodes } from '../discovery/index.ts'
 import type { Log, PeerId, Runtime } from '../env/index.ts'
 import { asRoostError } from '../error/index.ts'
-import type { Groups, GroupState } from '../replica/index.ts'
+import { replicasOf, type Groups, type GroupState } from '../replica/index.ts'
 import type { ActOf } from '../roster/index.ts'
 import { ReplicaPlacement } from '../small-groups/index.ts'
 import { QuotaLedger } from './ledger.ts'
@@ -64,11 +64,12 @@ export class LedgerHost {
   /** Opens the stored replicas. No timer runs until the roster names a ledger. */
   async start(): Promise<void> {
     const { groups, nodes, quotas, runtime } = this.#parts
-    await groups.register(LEDGER_KIND, () => {
-      const ledger = new QuotaLedger({ runtime, replicas: () => votersOf(this.#group) })
+    const make = (): QuotaLedger => {
+      const ledger = new QuotaLedger({ runtime, replicas: () => replicasOf(this.#group?.configuration) })
       this.#ledgers.push(ledger)
       return ledger
-    })
+    }
+    await groups.register(LEDGER_KIND, make, { hasDynamicVotes: true })
     nodes.offer('quota', () =>
       quotas.rules.ledger ? { [QUOTAS_ATTRIBUTE]: true, ...(this.#group && { [LEDGER_REPLICA_ATTRIBUTE]: true }) } : {},
     )
@@ -145,8 +146,4 @@ export class LedgerHost {
     await quotas.client.execute({ type: 'expire', wallMs: Math.floor(runtime.wallMs), removed }, ASK)
     this.#expiredMs = runtime.nowMs
   }
-}
-
-function votersOf(group: GroupState | undefined): PeerId[] {
-  return group?.configuration.voters.map(({ peer }) => peer) ?? []
 }

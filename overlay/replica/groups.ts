@@ -78,4 +78,6 @@ export interface GroupState {
   readonly term?: number
   /** On the leader, whether a majority has answered the latest heartbeat. */
   readonly hasFreshQuorum?: boolean | undefined
+  /** On the leader, the standbys that are keeping up with the log. */
+  readonly syncedStandbys?: readonly PeerId[] | undefined
 }

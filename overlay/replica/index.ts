@@ -3,12 +3,16 @@ export {
   COMMAND_WEIGHT_MAX,
   GROUP_CHARS_MAX,
   GROUP_COUNT_MAX,
+  isVoter,
+  joinersOf,
   LEARNERS_MAX,
+  peersOf,
   readEntry,
   readHardState,
   readSnapshotMeta,
   REPLICA_DEFAULTS,
   replicaCallWire,
+  replicasOf,
   replicaWire,
   VOTERS_MAX,
   weigh,
@@ -30,6 +34,8 @@ export {
   type SnapshotMeta,
   type StorageWrite,
   type StoredReplica,
+  type VoteCandidate,
+  type VoterChoice,
 } from './model/index.ts'
 export type { GroupAsker, Groups, GroupState } from './groups.ts'
 export { MemoryDisk } from './memory-storage.ts'

@@ -6,9 +6,9 @@ import {
   REPLICA_DEFAULTS,
   type Ack,
   type AnyService,
-  type Heartbeat,
   type GroupConfiguration,
   type GroupMessage,
+  type Heartbeat,
   type ReplicaEnv,
   type ReplicaEvent,
   type ReplicaMessage,
@@ -19,6 +19,7 @@ import {
   type ReplicaTimer,
   type StorageWrite,
   type StoredReplica,
+  type VoterChoice,
 } from './model/index.ts'
 import { answerRequest } from './request-handler.ts'
 import { Replica, type ReplicaStatus } from './raft/index.ts'
@@ -27,6 +28,8 @@ import { Replica, type ReplicaStatus } from './raft/index.ts'
 const REPORTED_COUNT_MAX = 64
 /** The minimum interval between two invitation events for one group. */
 const INVITATION_MS = 1_000
+
+const HAND_OVER_POLL_MS = 25
 
 /** The state machine and storage of a replica. */
 export interface ReplicaParts {
@@ -47,6 +50,8 @@ export interface ReplicasDependencies {
   readonly onStray?: (from: PeerId, message: GroupMessage) => void
   /** Returns the group that answers client requests for one that is not open here. */
   readonly successorOf?: (group: string) => string | undefined
+  /** Returns how a group's voters are chosen. Default: every member votes. */
+  readonly voterChoiceOf?: (group: string, configuration: GroupConfiguration) => VoterChoice | undefined
 }
 
 /**
@@ -63,6 +68,7 @@ export class Replicas
   readonly #invitations = new InvitationLimit()
   #env!: ReplicaEnv
   #generation = 0
+  #isDeparting = false
   #isHeartbeatTimerSet = false
 
   constructor(dependencies: ReplicasDependencies = {}, options: Partial<ReplicaOptions> = {}) {
@@ -117,6 +123,31 @@ export class Replicas
 
   get groups(): readonly string[] {
     return [...this.#replicas.keys()]
+  }
+
+  /**
+   * Gives up this node's votes before it stops or sleeps, and takes none until `takeBack`. Resolves when no more can be
+   * handed over, or after the timeout, with the groups that have no majority without this node.
+   */
+  async handOver(timeoutMs: number, sleep: (delayMs: number) => Promise<void>): Promise<string[]> {
+    const untilMs = this.#env.nowMs + timeoutMs
+    this.#setDeparting(true)
+    const isUnderWay = (): boolean => [...this.#replicas.values()].some((replica) => replica?.isHandingOver)
+    while (this.#isDeparting && isUnderWay() && this.#env.nowMs < untilMs) await sleep(HAND_OVER_POLL_MS)
+    return this.groups.filter((group) => {
+      const core = this.#replicas.get(group)?.core
+      return core?.isVoter && core.log.configuration.voters.length < 3
+    })
+  }
+
+  /** Accepts votes again, after `handOver`. */
+  takeBack(): void {
+    this.#setDeparting(false)
+  }
+
+  #setDeparting(isDeparting: boolean): void {
+    this.#isDeparting = isDeparting
+    for (const replica of this.#replicas.values()) if (replica) replica.core.isDeparting = isDeparting
   }
 
   /**
@@ -199,6 +230,7 @@ export class Replicas
         storage,
         service,
         stored,
+        voteRule: (configuration) => this.#dependencies.voterChoiceOf?.(group, configuration),
         generation: ++this.#generation,
         onFailed: (error) => this.#fail(group, error),
         onLeading: () => this.#setHeartbeatTimer(),
@@ -206,6 +238,7 @@ export class Replicas
       this.#options,
     )
     this.#replicas.set(group, replica)
+    replica.core.isDeparting = this.#isDeparting
     replica.begin()
   }
 

@@ -1,9 +1,21 @@
 // The rule that places the replicas of every Raft group: job logs, catalogs, the quota ledger, spaces and the fleet.
 // It plans one membership change at a time. A replacement joins before the replica that it replaces leaves, and a voter
-// leaves only if a majority of the rest is up. No group grows to an even size, which would tolerate no further failure.
-import { Absences, type NodeInfo, type Nodes } from '../discovery/index.ts'
+// leaves only if a majority of the rest is up. Replicas prefer machines that stay up. voter-choice.ts decides which
+// of them vote; a group in which all must vote never grows to an even size, which would tolerate no further failure.
+import { Absences, availabilityOf, compareAvailability, type NodeInfo, type Nodes } from '../discovery/index.ts'
 import { sample, shuffle, type PeerId, type Rng, type Runtime } from '../env/index.ts'
-import { LEARNERS_MAX, VOTERS_MAX, type GroupAsker, type Groups, type GroupState } from '../replica/index.ts'
+import {
+  isVoter,
+  joinersOf,
+  LEARNERS_MAX,
+  replicasOf,
+  VOTERS_MAX,
+  type GroupAsker,
+  type GroupConfiguration,
+  type Groups,
+  type GroupState,
+} from '../replica/index.ts'
+import { allowsStandbys, oddUpTo } from './voter-choice.ts'
 import { zoneByZone, zoneOf } from './zones.ts'
 
 export const REPLICAS_COUNT = 3
@@ -21,20 +33,20 @@ export interface PlacementPorts {
 }
 
 export interface PlacementOptions {
-  /** The desired number of voters. Default: 3. */
+  /** The desired number of replicas. Default: 3. */
   readonly count?: number
   /** How long a replica may be down before it is replaced. Default: 1 minute. */
   readonly replaceMs?: number
   /**
    * How long a voter may be down before it is removed without a replacement. If set, a group of even size also drops
-   * a voter. Default: the group keeps its copies.
+   * a voter. It applies only where all replicas must vote. Default: the group keeps its copies.
    */
   readonly shrinkMs?: number
   /** How long a learner may take to catch up before another node is tried. Default: 10 minutes. */
   readonly catchUpMs?: number
   /** Returns whether a node is never chosen, and gives up its replica as soon as another node can take it. */
   isUnfit?(node: PeerId): boolean
-  /** Returns whether a node is chosen before all others, whatever its zone. */
+  /** Returns whether a node is chosen before others that are as available, whatever its zone. */
   isPreferred?(node: PeerId): boolean
   /** Orders the candidates that are otherwise equal. Default: at random. */
   rank?(candidates: readonly NodeInfo[], rng: Rng): readonly NodeInfo[]
@@ -86,39 +98,54 @@ export class ReplicaPlacement {
   /** Returns the next change to a group, or undefined if none is needed or safe. */
   async plan(group: PlacedGroup, options = this.#defaults): Promise<ReplicaChange | undefined> {
     const { name, configuration } = group
-    const { count = REPLICAS_COUNT, shrinkMs = Infinity } = options
+    const { count = REPLICAS_COUNT } = options
     const failed = this.#findFailedLearner(group, options)
     if (failed !== undefined) return { action: 'remove', peers: [failed] }
-    if (configuration.learners.length > 0) return undefined
+    if (joinersOf(configuration).length > 0) return undefined
 
-    const voters = configuration.voters.map(({ peer }) => peer)
-    if (voters.length > count) return this.#planRemoval(voters, voters, options)
-    const leaving = voters.filter((node) => this.#isLeaving(node, options))
-    const isComplete = voters.length === count && leaving.length === 0
-    const joining = await (isComplete ? this.#chooseNewZone(name, voters, options) : this.choose(name, voters, options))
-    const roomCount = Math.min(LEARNERS_MAX, Math.min(count + 1, VOTERS_MAX) - voters.length)
+    const replicas = replicasOf(configuration)
+    const remove = (removable: readonly PeerId[]): ReplicaChange | undefined =>
+      this.#planRemoval(configuration, removable, options)
+    if (replicas.length > count) return remove(replicas)
+    const leaving = replicas.filter((node) => this.#isLeaving(node, options))
+    const isComplete = replicas.length === count && leaving.length === 0
+    const joining = await (isComplete
+      ? this.#chooseBetter(name, replicas, options)
+      : this.choose(name, replicas, options))
+    const roomCount = Math.min(
+      LEARNERS_MAX - configuration.learners.length,
+      Math.min(count + 1, VOTERS_MAX) - replicas.length,
+    )
     if (joining.length > 0 && roomCount > 0) return { action: 'add', peers: joining.slice(0, roomCount) }
-    if (joining.length > 0) return this.#planRemoval(voters, leaving, options)
+    if (joining.length > 0) return remove(leaving)
 
-    if (voters.length % 2 === 0) return this.#planRemoval(voters, shrinkMs === Infinity ? leaving : voters, options)
-    const overdue = leaving.filter((node) => this.isRetiring(node) || this.#absences.awayMs(node) > shrinkMs)
-    return this.#planRemoval(voters, overdue, options)
+    // A standby costs no availability, so it keeps its copy however long it sleeps.
+    if (allowsStandbys(this.#ports.nodes, configuration)) return remove(leaving.filter((node) => this.isRetiring(node)))
+    const { shrinkMs = Infinity } = options
+    if (replicas.length % 2 === 0) return remove(shrinkMs === Infinity ? leaving : replicas)
+    return remove(leaving.filter((node) => this.isRetiring(node) || this.#absences.awayMs(node) > shrinkMs))
   }
 
   /** Chooses the nodes that complete a new or existing group. */
-  async choose(name: string, voters: readonly PeerId[], options = this.#defaults): Promise<PeerId[]> {
+  async choose(name: string, replicas: readonly PeerId[], options = this.#defaults): Promise<PeerId[]> {
     const { count = REPLICAS_COUNT } = options
-    const staying = voters.filter((node) => !this.#isLeaving(node, options))
-    const countUsable = (sparesCount: number): number => {
-      const size = Math.min(count, staying.length + sparesCount)
-      return Math.max(0, (size < voters.length ? size : oddUpTo(size)) - staying.length)
+    const staying = replicas.filter((node) => !this.#isLeaving(node, options))
+    const takeUsable = (spares: readonly PeerId[]): PeerId[] => {
+      const members = [...staying, ...spares].slice(0, count)
+      const size = members.length < replicas.length ? members.length : this.countUseful(members)
+      return members.slice(staying.length, size)
     }
     const found = this.#ports.nodes.hasSeveralCells?.() ? await options.search?.() : []
-    const candidates = this.listSpares(name, voters, options, found)
-    if (countUsable(candidates.length) === 0) return []
-    const isOptional = staying.length < voters.length && !voters.some((node) => this.#isGone(node, options))
-    const spares = await this.#rankSpares(candidates, staying, { name, isOptional }, options)
-    return spares.slice(0, countUsable(spares.length))
+    const candidates = this.listSpares(name, replicas, options, found)
+    if (takeUsable(candidates.map(({ id }) => id)).length === 0) return []
+    const isOptional = staying.length < replicas.length && !replicas.some((node) => this.#isGone(node, options))
+    return takeUsable(await this.#rankSpares(candidates, staying, { name, isOptional }, options))
+  }
+
+  /** Returns how many of these nodes a group should use: all of them if they can be standbys, or else an odd number. */
+  countUseful(members: readonly PeerId[]): number {
+    const canStandBy = members.every((node) => availabilityOf(this.#ports.nodes.get(node)))
+    return canStandBy ? members.length : oddUpTo(members.length)
   }
 
   /** Lists the live nodes that may join a group, from the home cell and `found`, without asking them. */
@@ -140,17 +167,28 @@ export class ReplicaPlacement {
     return this.#ports.groups.recovery?.retiring.has(node) === true
   }
 
-  /** Chooses a node in a labelled zone that the group lacks, if two voters share a zone. One of them leaves next. */
-  async #chooseNewZone(name: string, voters: readonly PeerId[], options: PlacementOptions): Promise<PeerId[]> {
-    const zones = new Set(voters.map((node) => zoneOf(this.#ports, node)))
-    if (zones.size === voters.length || !voters.every((node) => this.#isUp(node))) return []
-    const mayBeAny = !voters.some((node) => options.isPreferred?.(node))
-    const candidates = this.listSpares(name, voters, options).filter(({ id }) => {
+  /**
+   * Chooses a node that improves a complete group: one that stays up, in place of one that may not, or one in a labelled
+   * zone that the group lacks, if two replicas share a zone. The least useful replica leaves next.
+   */
+  async #chooseBetter(name: string, replicas: readonly PeerId[], options: PlacementOptions): Promise<PeerId[]> {
+    if (!replicas.every((node) => this.#isUp(node))) return []
+    const zones = new Set(replicas.map((node) => zoneOf(this.#ports, node)))
+    const mayBeAny = !replicas.some((node) => options.isPreferred?.(node))
+    const candidates = this.listSpares(name, replicas, options).filter(({ id }) => {
+      if (!this.#staysUp(id) && zones.size === replicas.length) return false
+      const going = this.#findLeastUseful([...replicas, id], [...replicas, id], options)
+      if (going === undefined || going === id) return false
+      if (this.#staysUp(id) && !this.#staysUp(going)) return true
       const zone = zoneOf(this.#ports, id)
-      return zone !== id && !zones.has(zone) && (mayBeAny || options.isPreferred?.(id))
+      const isNewZone = zone !== id && !zones.has(zone)
+      const isCrowded = replicas.some(
+        (node) => node !== going && zoneOf(this.#ports, node) === zoneOf(this.#ports, going),
+      )
+      return isNewZone && isCrowded && (mayBeAny || options.isPreferred?.(id))
     })
     if (candidates.length === 0) return []
-    return (await this.#rankSpares(candidates, voters, { name, isOptional: true }, options)).slice(0, 1)
+    return (await this.#rankSpares(candidates, replicas, { name, isOptional: true }, options)).slice(0, 1)
   }
 
   async #rankSpares(
@@ -160,9 +198,14 @@ export class ReplicaPlacement {
     { rank = (all, rng) => shuffle([...all], rng), isPreferred = () => false, confirm }: PlacementOptions,
   ): Promise<PeerId[]> {
     const takenZones = staying.map((node) => zoneOf(this.#ports, node))
-    const preferredFirst = (one: PeerId, other: PeerId): number => Number(isPreferred(other)) - Number(isPreferred(one))
+    const { nodes } = this.#ports
+    const preferredFirst = (one: PeerId, other: PeerId): number =>
+      Number(this.#staysUp(other)) - Number(this.#staysUp(one)) || Number(isPreferred(other)) - Number(isPreferred(one))
+    const bestFirst = (one: PeerId, other: PeerId): number =>
+      preferredFirst(one, other) ||
+      compareAvailability(availabilityOf(nodes.get(one)), availabilityOf(nodes.get(other)))
     const order = (ids: readonly PeerId[]): PeerId[] => {
-      const zoned = ids.toSorted(preferredFirst).map((id) => ({ id, zone: zoneOf(this.#ports, id) }))
+      const zoned = ids.toSorted(bestFirst).map((id) => ({ id, zone: zoneOf(this.#ports, id) }))
       return zoneByZone(zoned, takenZones).toSorted(preferredFirst)
     }
     const ranked = order(rank(candidates, this.#ports.runtime.rng).map(({ id }) => id))
@@ -172,33 +215,49 @@ export class ReplicaPlacement {
     return order(ranked.filter((id) => confirmed.has(id)))
   }
 
-  /** Plans to remove the least useful of the `removable` voters. Among equals, this node goes last. */
+  /** Plans to remove the least useful of the `removable` replicas, if the group works without it. */
   #planRemoval(
-    voters: readonly PeerId[],
+    configuration: GroupConfiguration,
     removable: readonly PeerId[],
     options: PlacementOptions,
   ): ReplicaChange | undefined {
+    const replicas = replicasOf(configuration)
+    const going = this.#findLeastUseful(replicas, removable, options)
+    const rest = replicas.filter((node) => node !== going)
+    const voters = rest.filter((node) => isVoter(configuration, node))
+    const up = rest.filter((node) => this.#isUp(node))
+    // A sole voter passes its vote to a standby before it leaves.
+    const hasQuorum =
+      voters.length === 0 ? up.length > 0 : 2 * voters.filter((node) => up.includes(node)).length > voters.length
+    return going !== undefined && hasQuorum
+      ? { action: 'remove', peers: [going], votersCountMin: rest.length }
+      : undefined
+  }
+
+  /** Among equals, this node goes last. */
+  #findLeastUseful(
+    replicas: readonly PeerId[],
+    removable: readonly PeerId[],
+    options: PlacementOptions,
+  ): PeerId | undefined {
     const { self } = this.#ports.runtime
-    const zones = voters.map((node) => zoneOf(this.#ports, node))
+    const zones = replicas.map((node) => zoneOf(this.#ports, node))
     const reasons: readonly ((node: PeerId) => number)[] = [
       (node) => Number(this.#isGone(node, options)),
       (node) => Number(this.#isLeaving(node, options)),
       (node) => Number(node !== self),
       (node) => this.#absences.awayMs(node),
+      (node) => Number(!this.#staysUp(node)),
       (node) => zones.filter((zone) => zone === zoneOf(this.#ports, node)).length,
       (node) => Number(!options.isPreferred?.(node)),
     ]
-    const [going] = removable.toSorted((one, other) => reasons.map((of) => of(other) - of(one)).find(Boolean) ?? 0)
-    const rest = voters.filter((node) => node !== going)
-    const upCount = rest.filter((node) => this.#isUp(node)).length
-    if (going === undefined || 2 * upCount <= rest.length) return undefined
-    return { action: 'remove', peers: [going], votersCountMin: rest.length }
+    return removable.toSorted((one, other) => reasons.map((of) => of(other) - of(one)).find(Boolean) ?? 0)[0]
   }
 
   #findFailedLearner({ name, configuration }: PlacedGroup, options: PlacementOptions): PeerId | undefined {
     const { nowMs } = this.#ports.runtime
     const before = this.#learners.get(name)
-    const seen = configuration.learners.map((node) => [node, before?.get(node) ?? nowMs] as const)
+    const seen = joinersOf(configuration).map((node) => [node, before?.get(node) ?? nowMs] as const)
     if (seen.length > 0) this.#learners.set(name, new Map(seen))
     else this.#learners.delete(name)
     const { catchUpMs = CATCH_UP_MS } = options
@@ -211,6 +270,10 @@ export class ReplicaPlacement {
 
   #isGone(node: PeerId, { replaceMs = REPLACE_MS }: PlacementOptions): boolean {
     return this.isRetiring(node) || (node !== this.#ports.runtime.self && this.#absences.awayMs(node) > replaceMs)
+  }
+
+  #staysUp(node: PeerId): boolean {
+    return availabilityOf(this.#ports.nodes.get(node))?.kind === 'always'
   }
 
   #isUp(node: PeerId): boolean {
@@ -244,9 +307,4 @@ export function probeCandidates({ canHost, runtime }: HostProbe & PlacementPorts
       return asked.filter((_, index) => answers[index])
     },
   }
-}
-
-/** Rounds down to an odd number. A group of 4 tolerates no more failures than a group of 3. */
-export function oddUpTo(count: number): number {
-  return count - ((count + 1) % 2)
 }

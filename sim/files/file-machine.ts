@@ -104,6 +104,7 @@ export class FileMachine {
     node.mount(heartbeatWire, nodes, () => undefined)
     const groups = new MachineGroups({
       node,
+      nodes,
       timers,
       disks: this.groupDisks,
       directory,

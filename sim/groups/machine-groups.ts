@@ -1,3 +1,4 @@
+import type { Nodes } from '../../overlay/discovery/index.ts'
 import type { PeerId } from '../../overlay/env/index.ts'
 import { RoostError } from '../../overlay/error/index.ts'
 import {
@@ -6,6 +7,7 @@ import {
   MemoryDisk,
   replicaCallWire,
   Replicas,
+  replicasOf,
   replicaWire,
   splitGroupId,
   type AnyService,
@@ -18,6 +20,7 @@ import {
   type ReplicaEvent,
   type ReplicaParts,
 } from '../../overlay/replica/index.ts'
+import { voterChoiceOf } from '../../overlay/small-groups/index.ts'
 import { DiskTimers, type NodeHost } from '../engine/index.ts'
 import { SILENT } from './silent.ts'
 
@@ -29,6 +32,8 @@ export type GroupDirectory = Map<string, { readonly id: string; members: readonl
 
 export interface MachineGroupsParts {
   readonly node: NodeHost
+  /** Without it, every member of a group votes. */
+  readonly nodes?: Pick<Nodes, 'get'>
   readonly timers: DiskTimers
   /** One disk per group. Synced data survives restarts. */
   readonly disks: Map<string, MemoryDisk>
@@ -45,6 +50,10 @@ export class MachineGroups implements Groups {
   readonly #replicas: Replicas = new Replicas({
     onStray: (from, message) => this.recovery.onStray(from, message),
     successorOf: (group) => this.recovery.successorOf(group),
+    voterChoiceOf: (group, configuration) => {
+      const { nodes } = this.#parts
+      return nodes && voterChoiceOf(group, configuration, { nodes, hooks: this.recovery.hooksOf(group) })
+    },
   })
   readonly #env: GroupEnv
   readonly #services = new Map<string, AnyService>()
@@ -112,7 +121,7 @@ export class MachineGroups implements Groups {
   ): GroupAsker<Command, Reply, Query> {
     const resolve = async (): Promise<readonly PeerId[]> => {
       const own = this.#replicas.status(group)
-      const ofLog = own ? own.configuration.voters.map(({ peer }) => peer) : []
+      const ofLog = replicasOf(own?.configuration)
       if (own?.leader !== undefined) return [own.leader, ...ofLog]
       return [...new Set([...(this.#parts.directory.get(group)?.members ?? []), ...ofLog])]
     }
@@ -141,9 +150,19 @@ export class MachineGroups implements Groups {
         appliedIndex,
         term,
         hasFreshQuorum: this.#replicas.replica(id)?.leadership?.hasFreshQuorum,
+        syncedStandbys: this.#replicas.replica(id)?.leadership?.syncedStandbys,
       })
     }
     return states
+  }
+
+  /** Gives up this machine's votes until `takeBack`, and returns the ids of the groups that still depend on it. */
+  handOver(timeoutMs: number): Promise<string[]> {
+    return this.#replicas.handOver(timeoutMs, (delayMs) => this.#env.sleep(delayMs))
+  }
+
+  takeBack(): void {
+    this.#replicas.takeBack()
   }
 
   /** Returns the local replica's state machine for a group. */
@@ -164,7 +183,7 @@ export class MachineGroups implements Groups {
     }
     const status = this.#replicas.status(group)
     if (status?.role !== 'leader') return
-    const members = [node.self, ...status.configuration.voters.map(({ peer }) => peer)]
+    const members = [node.self, ...replicasOf(status.configuration)]
     directory.set(group, { id: group, members })
   }
 

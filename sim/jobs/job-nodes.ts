@@ -1,3 +1,4 @@
+import type { Nodes } from '../../overlay/discovery/index.ts'
 import {
   LogGroups,
   jobIdOf,
@@ -101,7 +102,7 @@ export class JobNodes implements JobsGrid {
       onJobEvent: (_event, { controller: origin }) =>
         this.#submitNodeAt(origin).noteWritten(self, logGroups.replicasOf(origin)),
     })
-    const groups = this.#mountGroups(host)
+    const groups = this.#mountGroups(host, nodes)
     const logGroups: LogGroups = new LogGroups({
       host: { self, nodes, groups, runtime, log: SILENT },
       agent: service,
@@ -285,12 +286,12 @@ export class JobNodes implements JobsGrid {
     return this.submitNodes.get(id)!
   }
 
-  #mountGroups(node: NodeHost): MachineGroups {
+  #mountGroups(node: NodeHost, nodes: Pick<Nodes, 'get'>): MachineGroups {
     const timers = new DiskTimers()
     node.mount(diskWire, timers, () => undefined)
     const disks = this.#groupDisks.get(node.self) ?? new Map<string, MemoryDisk>()
     this.#groupDisks.set(node.self, disks)
-    return new MachineGroups({ node, timers, disks, directory: this.#directory, onEvent: () => {} })
+    return new MachineGroups({ node, nodes, timers, disks, directory: this.#directory, onEvent: () => {} })
   }
 
   #machineOf(id: PeerId, cores: number): Machine {

@@ -1,7 +1,7 @@
 import { statfs } from 'node:fs/promises'
 import { join } from 'node:path'
 import type { Host, PluginCheck, RunningPlugin, VolumeOwners, VolumeStatus } from '../../overlay/contract/index.ts'
-import { parseBytes, RoostError, type Attributes } from '../../overlay/index.ts'
+import { parseBytes, replicasOf, RoostError, type Attributes } from '../../overlay/index.ts'
 import {
   advertiseLeaderless,
   Capabilities,
@@ -279,7 +279,7 @@ function volumeStatus(volumes: Volumes, repair: Repair): VolumeStatus {
       ),
       ...volumes.led().map(({ volume: { name, group }, catalog }) => ({
         name,
-        replicas: group?.configuration.voters.map(({ peer }) => peer) ?? [],
+        replicas: replicasOf(group?.configuration),
         attributes: attributesOf(catalog, repair),
       })),
     ],

@@ -1,8 +1,9 @@
-import { splitGroupId, type GroupState, type PeerId } from '../../../overlay/index.ts'
+import { replicasOf, splitGroupId, type GroupState, type PeerId } from '../../../overlay/index.ts'
 import { parseElementId, submittedIdOf, type JobId } from '../base/index.ts'
 import { viewOf, applyEvent, leasedViewOf, type JobEvent, type JobView, type Delegation } from '../model/index.ts'
 import { elementEvents } from './element-log.ts'
 import { logGroupNameOf, LOG_GROUP_KIND, type LogHost } from './group.ts'
+import { withoutAbsentStandbys } from './replica-copies.ts'
 import type { ReplicatedJobLog } from './replicated-log.ts'
 
 /** Answers queries from the job log replicas on this node, without contacting their leaders. */
@@ -62,17 +63,22 @@ export class LocalReplicas {
 
   /** Returns the nodes that may lead an origin's log. Empty if this node has no replica of it. */
   replicasOf(origin: PeerId): readonly PeerId[] {
-    return this.remainingReplicasOf(origin) ?? this.logs.get(this.nameOf(origin))?.head?.mandate.holders ?? []
+    return this.#remainingReplicasOf(origin) ?? this.logs.get(this.nameOf(origin))?.head?.mandate.holders ?? []
+  }
+
+  /** Returns the replicas of which a majority must store a job's data. Standbys that are away are left out. */
+  activeReplicasOf(origin: PeerId): readonly PeerId[] {
+    return withoutAbsentStandbys(this.replicasOf(origin), this.groupOf(origin), this.#host)
   }
 
   /** Returns the members of a group whose delegation may be out of date, because of a rebuild or a retirement. */
-  protected remainingReplicasOf(origin: PeerId): readonly PeerId[] | undefined {
+  #remainingReplicasOf(origin: PeerId): readonly PeerId[] | undefined {
     const group = this.groupOf(origin)
     const delegates = group && this.logs.get(group.name)?.head?.mandate.holders
     if (!delegates) return undefined
     const retiring = this.#host.groups.recovery?.retiring
     const isAffected = splitGroupId(group.id).isRebuilt || delegates.some((peer) => retiring?.has(peer))
-    return isAffected ? group.configuration.voters.map(({ peer }) => peer) : undefined
+    return isAffected ? replicasOf(group.configuration) : undefined
   }
 
   /**

@@ -1,6 +1,7 @@
 import {
   asRoostError,
   oddUpTo,
+  replicasOf,
   RoostError,
   type CallEnv,
   type GroupHooks,
@@ -19,6 +20,7 @@ import { jobLogInspector } from './log-inspector.ts'
 import type { JobLogStatus } from './log-status.ts'
 import { moveLocalJobs, requireReplicable } from './move-local-jobs.ts'
 import { OwnLogGroup } from './own-group.ts'
+import { copyToReplicas, withoutAbsentStandbys } from './replica-copies.ts'
 import { ReplicaFormats } from './replica-formats.ts'
 import { logReply, ReplicatedJobLog, type LogListeners } from './replicated-log.ts'
 import { stopJobsOfStaleLog } from './restored-jobs.ts'
@@ -116,7 +118,20 @@ export class LogGroups extends LocalReplicas {
   copiesOf(origin: PeerId): number {
     const { agent, host } = this.#dependencies
     if (origin === host.self && agent.interim !== undefined) return 1
-    return this.replicasOf(origin).length > 1 ? (this.groupOf(origin)?.configuration.voters.length ?? 1) : 1
+    const group = this.groupOf(origin)
+    if (!group || this.replicasOf(origin).length <= 1) return 1
+    return withoutAbsentStandbys(replicasOf(group.configuration), group, host).length
+  }
+
+  /** Runs `copy`, which stores a job's data on a majority of the given replicas, so that no standby can block it. */
+  copyToReplicas(origin: PeerId, copy: (replicas: readonly PeerId[]) => Promise<void>): Promise<void> {
+    const targets = {
+      host: this.#dependencies.host,
+      sleep: (delayMs: number) => this.#env!.sleep(delayMs),
+      group: () => this.groupOf(origin),
+      replicas: () => this.replicasOf(origin),
+    }
+    return copyToReplicas(targets, copy)
   }
 
   /**
@@ -128,7 +143,7 @@ export class LogGroups extends LocalReplicas {
     this.#env = env
     const watcher = (this.#watcher = new LeaderWatcher(agent, () => this.#replicas(), {
       onError: (jobLog, error) => this.#logError(jobLog, error),
-      replicasOf: (origin) => this.remainingReplicasOf(origin),
+      replicasOf: (origin) => this.activeReplicasOf(origin),
       onTaken: async (origin, store) => {
         if (host.restored) await stopJobsOfStaleLog(host, this.nameOf(origin), store)
         if (origin === host.self)
@@ -136,6 +151,8 @@ export class LogGroups extends LocalReplicas {
       },
     }))
     const hooks: GroupHooks = {
+      hasDynamicVotes: true,
+      mayLead: (name, peer) => this.#mayVoteAlone(name, peer),
       inspector: jobLogInspector(host.runtime.crypto),
       onSetAside: (name) => {
         watcher.release(name)
@@ -269,7 +286,8 @@ export class LogGroups extends LocalReplicas {
     return host.groups.list().flatMap(({ kind, name, configuration, leader }) => {
       if (kind !== LOG_GROUP_KIND) return []
       const replicas = configuration.voters.map(({ peer }) => peer)
-      const origin = this.logs.get(name)?.head?.mandate.home ?? replicas.find((peer) => this.nameOf(peer) === name)
+      const origin =
+        this.logs.get(name)?.head?.mandate.home ?? replicasOf(configuration).find((peer) => this.nameOf(peer) === name)
       if (origin === undefined) return []
       return {
         home: origin,
@@ -338,7 +356,7 @@ export class LogGroups extends LocalReplicas {
       .filter(({ kind }) => kind === LOG_GROUP_KIND)
       .map((group) => {
         const { name, role } = group
-        const [jobLog, isDelegated] = [this.logs.get(name), this.#mayLead(name)]
+        const [jobLog, isDelegated] = [this.logs.get(name), this.#mayLead(name, this.#dependencies.host.self)]
         const isOrphan = groups.recovery?.retiring.has(jobLog?.head?.mandate.home ?? '') === true
         const adopts =
           !isDelegated &&
@@ -359,11 +377,19 @@ export class LogGroups extends LocalReplicas {
     return agent.views().filter(({ controller, state }) => controller === host.self && !isFinal(state))
   }
 
-  /** Returns whether this node may claim a log. An origin delegates only after all of its jobs are in the log. */
-  #mayLead(name: string): boolean {
-    const { self } = this.#dependencies.host
+  /** Returns whether a node may claim a log. An origin delegates only after all of its jobs are in the log. */
+  #mayLead(name: string, peer: PeerId): boolean {
     const delegation = this.logs.get(name)?.head?.mandate
-    return delegation?.home === self || delegation?.holders.includes(self) === true
+    return delegation?.home === peer || delegation?.holders.includes(peer) === true
+  }
+
+  /** Keeps the last vote with a node that can control the jobs. Only the origin can move its interim jobs into the log. */
+  #mayVoteAlone(name: string, peer: PeerId): boolean {
+    const { host, agent } = this.#dependencies
+    if (name === this.#own && agent.interim !== undefined) return peer === host.self
+    const origin = this.logs.get(name)?.head?.mandate.home
+    if (origin === undefined) return this.nameOf(peer) === name
+    return this.#mayLead(name, peer) || (name !== this.#own && host.groups.recovery?.retiring.has(origin) === true)
   }
 
   #logError(jobLog: string, thrown: unknown): void {

@@ -20,7 +20,7 @@ export function describeUnavailableLog(
   const subject = `${origin === self ? 'this machine' : nameOf(origin)}'s job log`
   if (replicas.length === 0) return `${subject} is not open yet`
   const quorum = Math.floor(replicas.length / 2) + 1
-  const needs = `${subject} needs ${quorum} of ${replicas.map(nameOf).toSorted().join(', ')}`
+  const needs = `${subject} needs ${replicas.length > 1 ? `${quorum} of ` : ''}${replicas.map(nameOf).toSorted().join(', ')}`
   const down = replicas
     .filter((id) => id !== self && nodes.get(id)?.state !== 'alive')
     .map(nameOf)

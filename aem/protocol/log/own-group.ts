@@ -1,9 +1,11 @@
 import {
   Absences,
   changeReplicas,
+  joinersOf,
   oddUpTo,
   ReplicaPlacement,
   REPLICAS_COUNT,
+  replicasOf,
   RoostError,
   shuffle,
   type GroupState,
@@ -15,6 +17,7 @@ import {
 } from '../../../overlay/index.ts'
 import { REPLICAS_COUNT_MAX, signDelegation } from '../model/index.ts'
 import { LOG_GROUP_KIND, membersOf, type LogHost, type LogGroupClient } from './group.ts'
+import { copyToReplicas } from './replica-copies.ts'
 import type { LogHead } from './replicated-log.ts'
 
 /** How long the first members may take to join before others are tried. Jobs are stored locally in the meantime. */
@@ -54,6 +57,7 @@ export class OwnLogGroup {
   readonly #placement: ReplicaPlacement
   /** Members that may lack input files, with the time of the next copy attempt. */
   readonly #awaitingInputs = new Map<PeerId, number>()
+  #away: readonly PeerId[] = []
 
   constructor(dependencies: OwnLogGroupDependencies) {
     this.#dependencies = dependencies
@@ -66,17 +70,14 @@ export class OwnLogGroup {
     return host.groups.list().find((group) => group.kind === LOG_GROUP_KIND && group.name === name)
   }
 
-  /**
-   * The group size that is possible now. It is odd, because an extra member tolerates no extra failure, and in a group
-   * of 2 either failure stops both. On a grid of 1 or 2 nodes it is 1.
-   */
+  /** The group size that is possible now. */
   get reachableCount(): number {
     const { host, name } = this.#dependencies
     const options = this.#options
-    const sparesCount = this.#placement.listSpares(name, [host.self], options).length
+    const spares = this.#placement.listSpares(name, [host.self], options).map(({ id }) => id)
     return this.isRetiring
-      ? 1 + Math.min(options.count, sparesCount)
-      : oddUpTo(Math.min(options.count, 1 + sparesCount))
+      ? 1 + Math.min(options.count, spares.length)
+      : this.#placement.countUseful([host.self, ...spares].slice(0, options.count))
   }
 
   get #options(): PlacementOptions & { readonly count: number } {
@@ -136,13 +137,13 @@ export class OwnLogGroup {
   /** Copies input files to all members, then delegates to them. */
   async share(): Promise<void> {
     const members = this.members()
-    await this.#copyInputs(members)
+    await this.#copyToMembers()
     await this.#delegate(members)
   }
 
   /** Lets only this node lead, until `share` is called. Input files are copied first, to keep that time short. */
   async unshare(): Promise<void> {
-    await this.#copyInputs(this.members())
+    await this.#copyToMembers()
     await this.#delegate([this.#dependencies.host.self])
   }
 
@@ -161,9 +162,13 @@ export class OwnLogGroup {
 
   async #copyToNewMembers(): Promise<void> {
     const { nowMs } = this.#dependencies.host.runtime
+    // A member misses the inputs of the jobs that are submitted while it is away.
+    const away = this.members().filter((peer) => this.#absences.awayMs(peer) > 0)
+    for (const peer of this.#away) if (!away.includes(peer)) this.#awaitingInputs.set(peer, 0)
+    this.#away = away
     for (const [peer, dueMs] of this.#awaitingInputs)
-      if (!this.members().includes(peer)) this.#awaitingInputs.delete(peer)
-      else if (dueMs <= nowMs && !this.group!.configuration.learners.includes(peer)) {
+      if (!this.members().includes(peer) || away.includes(peer)) this.#awaitingInputs.delete(peer)
+      else if (dueMs <= nowMs && !joinersOf(this.group?.configuration).includes(peer)) {
         this.#awaitingInputs.set(peer, nowMs + COPY_RETRY_MS)
         await this.#copyInputs([peer])
         this.#awaitingInputs.delete(peer)
@@ -202,8 +207,14 @@ export class OwnLogGroup {
     if (!this.group) await host.groups.create(LOG_GROUP_KIND, name, { members })
     else await this.#change({ action: 'add', peers: members })
     await this.#joined()
-    await this.#copyInputs(this.members())
+    await this.#copyToMembers()
     await this.#delegate([host.self])
+  }
+
+  #copyToMembers(): Promise<void> {
+    const { host, sleep } = this.#dependencies
+    const targets = { host, sleep, group: () => this.group, replicas: () => this.members() }
+    return copyToReplicas(targets, (replicas) => this.#copyInputs(replicas))
   }
 
   #copyInputs(members: readonly PeerId[]): Promise<void> {
@@ -216,15 +227,16 @@ export class OwnLogGroup {
   }
 
   /**
-   * Waits until all members are voters. If a learner is too slow or down, removes the learners so that the next attempt
+   * Waits until all members have caught up. If a learner is too slow or down, removes the learners so that the next attempt
    * picks others.
    */
   async #joined(): Promise<void> {
     const { host, sleep, name } = this.#dependencies
     const untilMs = host.runtime.nowMs + JOIN_MS_MAX
     for (;;) {
-      const { voters = [], learners = [] } = this.group?.configuration ?? {}
-      if (voters.length > 1 && (voters.length % 2 === 1 || this.isRetiring) && learners.length === 0) return
+      const [replicas, learners] = [replicasOf(this.group?.configuration), joinersOf(this.group?.configuration)]
+      const isUseful = this.#placement.countUseful(replicas) === replicas.length || this.isRetiring
+      if (replicas.length > 1 && isUseful && learners.length === 0) return
       if (host.runtime.nowMs > untilMs || learners.some((peer) => this.#absences.awayMs(peer) > 0)) {
         await this.#change({ action: 'remove', peers: learners })
         throw new RoostError('GROUP_UNREACHABLE', `${learners.length} nodes did not join job log group ${name}`)

@@ -9,7 +9,7 @@ export interface Leadership {
   readonly epoch: number
   /** The origin's latest delegation, if its job log is replicated. */
   readonly delegation?: Delegation | undefined
-  /** The nodes that share the jobs' data, if a recovery or retirement has left out some that the delegation names. */
+  /** The nodes that share the jobs' data, without standbys that are away and nodes that have been retired or lost. */
   readonly replicas?: readonly PeerId[] | undefined
   /** Set for the controller of the jobs that the origin accepted while its log had no quorum. */
   readonly isInterim?: boolean

@@ -54,12 +54,13 @@ export async function submitJob(
   const submitted = await agent.submitted(verified)
   if (submitted) return submitted
   dependencies.policyOf({ owner: verified.owner, description }).require()
+  const replicate = (copy: (replicas: readonly PeerId[]) => Promise<void>): Promise<void> =>
+    isInterim ? copy([]) : dependencies.logGroups.copyToReplicas(origin, copy)
   // A job that resumes from a checkpoint finds its folder there.
   if (description.stage.snapshot && !description.checkpoint?.from)
-    await dependencies.folders.keep(form.statement, isInterim ? [] : dependencies.logGroups.replicasOf(origin))
+    await replicate((replicas) => dependencies.folders.keep(form.statement, replicas))
   await inputs.write(jobId, files, bytesByName(files, form))
-  if (files.length > 0 && !isInterim)
-    await dependencies.inputReplication.copy(form, dependencies.logGroups.replicasOf(origin))
+  if (files.length > 0 && !isInterim) await replicate((replicas) => dependencies.inputReplication.copy(form, replicas))
   try {
     return await agent.submit(verified, { isInterim })
   } catch (thrown) {

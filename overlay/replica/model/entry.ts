@@ -12,10 +12,14 @@ export interface Voter {
   readonly incarnation: number
 }
 
-/** The voters, and the learners that are catching up to become voters (dissertation 4.2.1). */
+/** The voters, and the learners, which receive the log but do not vote (dissertation 4.2.1). */
 export interface GroupConfiguration {
   readonly voters: readonly Voter[]
   readonly learners: readonly PeerId[]
+  /** The learners that have caught up and are kept as copies. Older releases ignore this field and the next. */
+  readonly standbys?: readonly PeerId[]
+  /** The member that keeps the last vote among equally available ones. It is normally the group's creator. */
+  readonly home?: PeerId
 }
 
 /** An entry's position. `atMs` is group time: the total elapsed on the monotonic clocks of successive leaders. */
@@ -76,6 +80,8 @@ const SNAPSHOT_ID_CHARS_MAX = 128
 const configuration = shape.record({
   voters: shape.list(shape.record({ peer: shape.peerId, incarnation: shape.integer() }), VOTERS_MAX),
   learners: shape.list(shape.peerId, LEARNERS_MAX),
+  standbys: shape.optional(shape.list(shape.peerId, LEARNERS_MAX)),
+  home: shape.optional(shape.peerId),
 })
 const head = { index: shape.integer(1), term: shape.integer(1), atMs: shape.real }
 
@@ -121,4 +127,16 @@ export function isVoter({ voters }: GroupConfiguration, peer: PeerId): boolean {
 /** Returns all voters and learners. */
 export function peersOf({ voters, learners }: GroupConfiguration): PeerId[] {
   return [...voters.map(({ peer }) => peer), ...learners]
+}
+
+/** Returns the members that have a full copy: the voters and standbys. */
+export function replicasOf(configuration: GroupConfiguration | undefined): PeerId[] {
+  const { voters = [], standbys = [] } = configuration ?? {}
+  return [...voters.map(({ peer }) => peer), ...standbys]
+}
+
+/** Returns the learners that have yet to catch up. */
+export function joinersOf(configuration: GroupConfiguration | undefined): PeerId[] {
+  const { learners = [], standbys = [] } = configuration ?? {}
+  return learners.filter((peer) => !standbys.includes(peer))
 }

@@ -2,11 +2,13 @@ export {
   COMMAND_WEIGHT_MAX,
   hasSameIndexAndTerm,
   isVoter,
+  joinersOf,
   LEARNERS_MAX,
   peersOf,
   readEntry,
   readHardState,
   readSnapshotMeta,
+  replicasOf,
   VOTERS_MAX,
   type CommandContent,
   type Entry,
@@ -40,3 +42,4 @@ export {
 } from './service.ts'
 export type { ChunkOutcome, ReplicaStorage, StagedSnapshot, StorageWrite, StoredReplica } from './storage.ts'
 export type { CommandHold } from './service.ts'
+export type { VoteCandidate, VoterChoice, VoteRule } from './voting.ts'

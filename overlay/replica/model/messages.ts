@@ -95,6 +95,8 @@ export interface Ack {
   readonly verified: number
   readonly match: number
   readonly incarnation: number
+  /** Set if the sender is about to stop or sleep, and wants to give up its vote. */
+  readonly isDeparting?: boolean
 }
 
 /** The maximum number of groups per node. */
@@ -122,7 +124,16 @@ const readMessage = shape.union({
   }),
   beats: shape.record({ beats: shape.list(shape.record({ ...each, commit: number }), GROUP_COUNT_MAX) }),
   acks: shape.record({
-    acks: shape.list(shape.record({ ...each, verified: number, match: number, incarnation: number }), GROUP_COUNT_MAX),
+    acks: shape.list(
+      shape.record({
+        ...each,
+        verified: number,
+        match: number,
+        incarnation: number,
+        isDeparting: shape.optional(shape.boolean),
+      }),
+      GROUP_COUNT_MAX,
+    ),
   }),
   mismatch: shape.record({
     ...each,

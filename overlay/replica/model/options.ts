@@ -10,6 +10,10 @@ export interface ReplicaOptions {
   readonly electionBackoffMax: number
   /** The heartbeat interval. Heartbeats also carry the commit index. */
   readonly heartbeatMs: number
+  /** How long a voter may be silent before it becomes a standby. A shorter time also shrinks a group for a mere stall. */
+  readonly silentVoterMs: number
+  /** How far a standby may fall behind before a sole voter commits without it. One that vanishes delays commits this long. */
+  readonly lagMsMax: number
   /** The maximum weight of an append with several entries. Must not exceed 262,144, or peers reject the message. */
   readonly appendWeightMax: number
   /** The limit on appends in flight to one follower. At the limit, entries accumulate for the next append. */
@@ -45,6 +49,8 @@ export const REPLICA_DEFAULTS: ReplicaOptions = {
   electionMsMax: 1_600,
   electionBackoffMax: 8,
   heartbeatMs: 200,
+  silentVoterMs: 30_000,
+  lagMsMax: 3_000,
   appendWeightMax: 131_072,
   windowCount: 8,
   uncommittedWeightMax: 8_388_608,

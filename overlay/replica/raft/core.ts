@@ -13,6 +13,8 @@ import type {
   SnapshotMeta,
   StagedSnapshot,
   StoredReplica,
+  VoterChoice,
+  VoteRule,
 } from '../model/index.ts'
 import { ReplicaLog } from './log.ts'
 import { ElectionTimeout } from './election-timeout.ts'
@@ -23,6 +25,7 @@ export interface CoreDependencies {
   readonly env: ReplicaEnv
   readonly storage: ReplicaStorage
   readonly machine: StateMachine
+  readonly voteRule?: VoteRule
   /** Called when entries are buffered. Send them at the end of this event-loop turn, then call `writer.flush`. */
   readonly onBuffered: () => void
   /** Called when a write has become durable. */
@@ -59,6 +62,8 @@ export class ReplicaCore {
   #isApplying = false
   /** The leader of the current term, if known. */
   leader: PeerId | undefined
+  /** Whether this node is about to stop or sleep, and wants to give up its vote. */
+  isDeparting = false
   /** The incomplete snapshot found on disk at start-up, until it is resumed or replaced. */
   staged: StagedSnapshot | undefined
 
@@ -107,6 +112,15 @@ export class ReplicaCore {
   /** Whether this replica is a voter in its newest configuration. */
   get isVoter(): boolean {
     return this.isVoterIn(this.log.configuration)
+  }
+
+  get isStandby(): boolean {
+    return this.log.configuration.standbys?.includes(this.self) === true
+  }
+
+  /** How the voters are chosen, or undefined if every member votes. */
+  get voterChoice(): VoterChoice | undefined {
+    return this.#dependencies.voteRule?.(this.log.configuration)
   }
 
   /**

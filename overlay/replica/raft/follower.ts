@@ -72,8 +72,9 @@ export class Follower {
   }
 
   get #ack(): Ack {
-    const { group, term, incarnation } = this.#core
-    return { group, term, round: this.#round, verified: this.#verified, match: this.#match, incarnation }
+    const { group, term, incarnation, isDeparting } = this.#core
+    const ack = { group, term, round: this.#round, verified: this.#verified, match: this.#match, incarnation }
+    return isDeparting ? { ...ack, isDeparting } : ack
   }
 
   /** Sends an ack, but only if the term that it reports is durable. */

@@ -10,6 +10,7 @@ import {
   type MessageTo,
   type Voter,
 } from '../model/index.ts'
+import type { MemberStep } from './dynamic-votes.ts'
 import { MemberChanges, type ChangeOutcome, type MemberChange } from './member-changes.ts'
 import type { Progress } from './progress.ts'
 import { Proposals, type Settle } from './proposals.ts'
@@ -82,6 +83,21 @@ export class Leader {
     const { env, options } = this.#core
     return env.nowMs - this.#heardMs < 1.25 * options.heartbeatMs
   }
+  /** Whether another member could take this leader's vote. */
+  get hasSuccessor(): boolean {
+    return this.#changes.hasSuccessor
+  }
+  /** The standbys that keep up with the log. A new leader assumes that all do, until they have had time to answer. */
+  get syncedStandbys(): PeerId[] {
+    const { log, env, options } = this.#core
+    return (log.configuration.standbys ?? []).filter((peer) => {
+      const progress = this.#followers.get(peer)?.progress
+      if (!progress) return false
+      const isDoubtful = progress.isDeparting || progress.incarnation === undefined
+      const lagMs = env.nowMs - Math.max(progress.syncedMs, this.#beganMs)
+      return lagMs < (isDoubtful ? options.electionMsMin : options.lagMsMax)
+    })
+  }
   /** Whether a snapshot is being sent to any follower. */
   get isTransferring(): boolean {
     return [...this.#followers.values()].some((follower) => follower.isTransferring)
@@ -117,11 +133,12 @@ export class Leader {
 
   /**
    * Transfers leadership (dissertation 3.10). Refuses proposals until the transferee has the whole log, then sends it
-   * TimeoutNow. The transfer is aborted after one election timeout.
+   * TimeoutNow. The transfer is aborted after one election timeout. A standby first has to be given a vote.
    */
   handOver(to: PeerId, settle: (isDone: boolean) => void): Acceptance {
     if (this.#leadershipTransfer) return 'busy'
-    const { env, options } = this.#core
+    const { env, options, log } = this.#core
+    if (log.configuration.standbys?.includes(to)) this.#changes.votes.favour(to)
     if (!isVoter(this.#core.log.configuration, to) || to === this.#core.self) settle(to === this.#core.self)
     else this.#leadershipTransfer = { to, untilMs: env.nowMs + options.electionMsMin, settle }
     this.#advanceLeadershipTransfer()
@@ -158,6 +175,9 @@ export class Leader {
       follower.advance()
       add(follower.peer, this.#heartbeat)
     }
+    // A standby that was holding up a commit may have fallen out of sync.
+    this.#advanceCommit()
+    this.#changes.isReviewDue = true
     this.#advanceMembers()
     this.#runReads()
     return true
@@ -166,7 +186,10 @@ export class Leader {
   receiveAck(from: PeerId, ack: Ack): void {
     const follower = this.#recordReply(from, ack.incarnation)
     if (follower === undefined || ack.verified > this.#core.log.lastIndex || ack.round > this.#round) return
-    follower.progress.acknowledge(ack)
+    const { progress } = follower
+    if (ack.round >= progress.round) progress.isDeparting = ack.isDeparting === true
+    progress.acknowledge(ack)
+    progress.measureLag(this.#core.log.lastIndex, this.#core.env.nowMs)
     follower.advance()
     this.#advanceCommit()
     this.#advanceLeadershipTransfer()
@@ -248,13 +271,21 @@ export class Leader {
 
   /** Commits the highest index that is durable on a majority, if its entry is from this term (paper 5.3). */
   #advanceCommit(): void {
-    const index = this.#quorumValue(
+    const quorumIndex = this.#quorumValue(
       ({ match }) => match,
       () => this.#core.writer.durableIndex,
     )
+    const index = Math.min(quorumIndex, this.secondCopyIndex)
     if (index <= this.#core.commitIndex || !this.mayCommit(index)) return
     for (const follower of this.#followers.values()) follower.isSpare = follower.progress.match < index
     this.#core.commit(index)
+  }
+
+  /** The last index that a sole voter may commit. It waits for a standby whenever one is in sync, as Kafka does. */
+  get secondCopyIndex(): number {
+    if (this.#core.log.configuration.voters.length > 1) return Infinity
+    const matches = this.syncedStandbys.map((peer) => this.#followers.get(peer)?.progress.match ?? 0)
+    return matches.length > 0 ? Math.max(...matches) : Infinity
   }
 
   /**
@@ -296,8 +327,15 @@ export class Leader {
 
   #advanceMembers(): void {
     if (this.#leadershipTransfer || this.#isStopped) return
-    const configuration = this.#changes.next()
-    if (configuration) this.#append({ type: 'members', configuration })
+    const step = this.#core.isStandby ? this.#planResignation() : this.#changes.next()
+    if (step?.type === 'configure') this.#append({ type: 'members', configuration: step.configuration })
+    else if (step) this.handOver(step.to, () => {})
+  }
+
+  /** Passes the leadership to a voter. A standby can win an election while its demotion is not known to be committed. */
+  #planResignation(): MemberStep | undefined {
+    const to = this.transferee
+    return to !== undefined && this.#changes.mayChange() ? { type: 'transfer', to } : undefined
   }
 
   #advanceLeadershipTransfer(): void {

@@ -1,6 +1,17 @@
 import type { PeerId } from '../../env/index.ts'
 import type { ReplicaCore } from './core.ts'
-import { isVoter, LEARNERS_MAX, peersOf, VOTERS_MAX, type GroupConfiguration } from '../model/index.ts'
+import {
+  isVoter,
+  joinersOf,
+  LEARNERS_MAX,
+  peersOf,
+  replicasOf,
+  VOTERS_MAX,
+  type GroupConfiguration,
+  type Voter,
+  type VoterChoice,
+} from '../model/index.ts'
+import { addStandbys, DynamicVotes, promote, without, type MemberStep } from './dynamic-votes.ts'
 import type { Progress } from './progress.ts'
 
 export interface MemberChange {
@@ -35,16 +46,20 @@ const CHANGE_COUNT_MAX = 16
  * lose the change in a crash. It therefore sends only durable entries (`sendableIndex`).
  *
  * A new member is a non-voting learner until it has caught up (4.2.1). A voter that lost its disk is demoted to a
- * learner and rejoins with its new incarnation.
+ * learner and rejoins with its new incarnation. If the group has a `VoteRule`, `DynamicVotes` decides who votes.
  */
 export class MemberChanges {
+  readonly votes: DynamicVotes
   readonly #core: ReplicaCore
   readonly #progressOf: (peer: PeerId) => Progress | undefined
   readonly #waiting: Waiting[] = []
+  /** Whether to check the votes. Doing so on every ack would be wasteful. */
+  isReviewDue = true
 
   constructor(core: ReplicaCore, progressOf: (peer: PeerId) => Progress | undefined) {
     this.#core = core
     this.#progressOf = progressOf
+    this.votes = new DynamicVotes(core, progressOf)
   }
 
   request(change: MemberChange, settle: (end: ChangeOutcome) => void): void {
@@ -52,15 +67,24 @@ export class MemberChanges {
     this.#waiting.push({ ...change, settle })
   }
 
-  /** Returns the next configuration to append, or undefined if there is none yet. */
-  next(): GroupConfiguration | undefined {
+  /** Returns the next step, or undefined if there is none yet. */
+  next(): MemberStep | undefined {
     if (!this.mayChange()) return undefined
     const { configuration } = this.#core.log
-    return (
-      this.#demoteResetVoter(configuration) ??
-      this.#applyRequestedChange(configuration) ??
-      this.#promoteLearners(configuration)
-    )
+    const changed = this.#demoteResetVoter(configuration) ?? this.#applyRequestedChange(configuration)
+    const step = toStep(changed) ?? this.#reviewVotes(configuration)
+    this.isReviewDue = step !== undefined
+    return step
+  }
+
+  /** Returns whether another member could take this leader's vote, now or once it has caught up. */
+  get hasSuccessor(): boolean {
+    const { log, env, options, self, voterChoice } = this.#core
+    const isStaying = (peer: PeerId): boolean => {
+      const progress = this.#progressOf(peer)
+      return peer !== self && progress?.isDeparting === false && env.nowMs - progress.heardMs < options.electionMsMax
+    }
+    return voterChoice !== undefined && peersOf(log.configuration).some(isStaying)
   }
 
   /** Returns whether no change is in progress and an entry of this term has been committed. */
@@ -93,13 +117,30 @@ export class MemberChanges {
     for (const { settle } of this.#waiting.splice(0)) settle('abandoned')
   }
 
-  #demoteResetVoter({ voters, learners }: GroupConfiguration): GroupConfiguration | undefined {
+  #reviewVotes(configuration: GroupConfiguration): MemberStep | undefined {
+    if (!this.isReviewDue && joinersOf(configuration).length === 0) return undefined
+    const choice = this.#core.voterChoice
+    return choice ? this.#moveVotes(configuration, choice) : toStep(this.#promoteLearners(configuration))
+  }
+
+  /** Admits the learners that have caught up in the same entry that gives them a vote, if they are to have one. */
+  #moveVotes(configuration: GroupConfiguration, choice: VoterChoice): MemberStep | undefined {
+    const ready = this.#listReady(configuration, joinersOf(configuration)).map(({ peer }) => peer)
+    const admitted = ready.length > 0 ? addStandbys(configuration, ready) : undefined
+    const leaving = this.#waiting.filter(({ action }) => action === 'remove').map(({ peer }) => peer)
+    const current = admitted ?? configuration
+    const step = this.votes.next(current, this.votes.choose(current, choice, leaving))
+    return step ?? toStep(admitted)
+  }
+
+  #demoteResetVoter(configuration: GroupConfiguration): GroupConfiguration | undefined {
+    const { voters, learners } = configuration
     const resetVoter = voters.find(({ peer, incarnation }) => {
       const known = this.#progressOf(peer)?.incarnation
       return known !== undefined && known !== incarnation
     })
     if (resetVoter === undefined || learners.length >= LEARNERS_MAX) return undefined
-    return { voters: voters.filter((voter) => voter !== resetVoter), learners: [...learners, resetVoter.peer] }
+    return { ...without(configuration, resetVoter.peer), learners: [...learners, resetVoter.peer] }
   }
 
   #applyRequestedChange(configuration: GroupConfiguration): GroupConfiguration | undefined {
@@ -109,35 +150,39 @@ export class MemberChanges {
       const isMember = peersOf(configuration).includes(peer)
       if (action === 'add' && !isMember) {
         if (voters.length + learners.length < VOTERS_MAX && learners.length < LEARNERS_MAX)
-          return { voters, learners: [...learners, peer] }
+          return { ...configuration, learners: [...learners, peer] }
         this.#refuse(change)
       } else if (action === 'remove' && isMember) {
-        // Never go below the minimum: removing the last voter would destroy the group.
-        if (voters.length > votersCountMin || !isVoter(configuration, peer)) {
+        const replicas = replicasOf(configuration)
+        const isLastVoter = voters.length === 1 && isVoter(configuration, peer)
+        const isTooSmall = replicas.includes(peer) && replicas.length <= votersCountMin
+        // Removing the last voter would destroy the group, so that request waits until a standby has a vote.
+        if (isTooSmall || (isLastVoter && !this.hasSuccessor)) this.#refuse(change)
+        else if (!isLastVoter) {
           this.#cancelAdditions(peer)
           return without(configuration, peer)
         }
-        this.#refuse(change)
       }
     }
     return undefined
   }
 
-  #promoteLearners({ voters, learners }: GroupConfiguration): GroupConfiguration | undefined {
+  #promoteLearners(configuration: GroupConfiguration): GroupConfiguration | undefined {
+    const { voters, learners } = configuration
+    const countMax = Math.min(voters.length === 1 ? VOTERS_MAX : 1, VOTERS_MAX - voters.length)
+    const fresh = this.#listReady(configuration, learners).slice(0, countMax)
+    return fresh.length > 0 ? promote(configuration, fresh) : undefined
+  }
+
+  /** Lists the learners that have caught up. A sole voter waits for the others, to promote all together. */
+  #listReady({ voters }: GroupConfiguration, learners: readonly PeerId[]): Voter[] {
     const ready = learners.flatMap((peer) => {
       const progress = this.#progressOf(peer)
       const isReady = progress?.incarnation !== undefined && this.#hasCaughtUp(progress)
       return isReady ? [{ peer, incarnation: progress.incarnation! }] : []
     })
-    const isSoleVoter = voters.length === 1
-    if (isSoleVoter && learners.some((peer) => !ready.some((voter) => voter.peer === peer) && this.#isAwaited(peer)))
-      return undefined
-    const fresh = ready.slice(0, Math.min(isSoleVoter ? VOTERS_MAX : 1, VOTERS_MAX - voters.length))
-    if (fresh.length === 0) return undefined
-    return {
-      voters: [...voters, ...fresh],
-      learners: learners.filter((peer) => !fresh.some((voter) => voter.peer === peer)),
-    }
+    const isPending = (peer: PeerId): boolean => !ready.some((voter) => voter.peer === peer) && this.#isAwaited(peer)
+    return voters.length === 1 && learners.some(isPending) ? [] : ready
   }
 
   /** Returns whether a learner is worth waiting for: it responded within the longest possible election timeout. */
@@ -151,6 +196,8 @@ export class MemberChanges {
   #hasCaughtUp(progress: Progress): boolean {
     const { log, env, electionTimeout } = this.#core
     const { catchUp } = progress
+    // A standby that sleeps through an idle log would otherwise seem to keep up.
+    if (env.nowMs - progress.heardMs > electionTimeout.electionMsMax) return false
     if (catchUp && progress.match < catchUp.index) return false
     if (catchUp && env.nowMs - catchUp.beganMs < electionTimeout.electionMsMin) return true
     progress.catchUp = { index: log.lastIndex, beganMs: env.nowMs }
@@ -169,9 +216,9 @@ export class MemberChanges {
 }
 
 function isMade({ action, peer }: MemberChange, configuration: GroupConfiguration): boolean {
-  return action === 'add' ? isVoter(configuration, peer) : !peersOf(configuration).includes(peer)
+  return action === 'add' ? replicasOf(configuration).includes(peer) : !peersOf(configuration).includes(peer)
 }
 
-function without({ voters, learners }: GroupConfiguration, gone: PeerId): GroupConfiguration {
-  return { voters: voters.filter(({ peer }) => peer !== gone), learners: learners.filter((peer) => peer !== gone) }
+function toStep(configuration: GroupConfiguration | undefined): MemberStep | undefined {
+  return configuration && { type: 'configure', configuration }
 }

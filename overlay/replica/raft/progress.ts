@@ -42,6 +42,11 @@ export class Progress {
   transfer: Transfer | undefined
   /** The target index and start time of the current catch-up round (dissertation 4.2.1). */
   catchUp: { readonly index: number; readonly beganMs: number } | undefined
+  /** The follower has every entry that the leader had at this time. */
+  syncedMs = -Infinity
+  isDeparting = false
+  /** The end of the leader's log at some time, which becomes `syncedMs` once the follower reaches it. */
+  #syncTarget: { readonly index: number; readonly atMs: number } | undefined
   #inFlight: InFlightAppend[] = []
 
   constructor(next: number, nowMs: number) {
@@ -76,6 +81,14 @@ export class Progress {
     if (this.verified >= this.next || (this.#inFlight.length === 0 && !this.isProbing)) this.next = this.verified + 1
   }
 
+  /** Measures the follower's lag in time rather than entries, so that a burst does not count against it. */
+  measureLag(lastIndex: number, nowMs: number): void {
+    const target = this.#syncTarget
+    if (target && this.match < target.index) return
+    this.syncedMs = this.match >= lastIndex ? nowMs : (target?.atMs ?? this.syncedMs)
+    this.#syncTarget = { index: lastIndex, atMs: nowMs }
+  }
+
   /** Returns whether the oldest append in flight has timed out. */
   isLost(nowMs: number, timeoutMs: number): boolean {
     const oldest = this.#inFlight[0]
@@ -97,6 +110,7 @@ export class Progress {
     this.round = 0
     this.transfer = undefined
     this.catchUp = undefined
+    this.syncedMs = -Infinity
     this.probe(next)
   }
 }

@@ -6,15 +6,16 @@ import {
   peersOf,
   type Ack,
   type AnyService,
-  type Heartbeat,
   type GroupConfiguration,
   type GroupMessage,
+  type Heartbeat,
   type MessageTo,
   type ReplicaEnv,
   type ReplicaOptions,
   type ReplicaStorage,
   type ReplicaTimer,
   type StoredReplica,
+  type VoteRule,
 } from '../model/index.ts'
 import { Follower } from './follower.ts'
 import { Leader } from './leader.ts'
@@ -28,6 +29,7 @@ export interface ReplicaDependencies {
   readonly storage: ReplicaStorage
   readonly service: AnyService
   readonly stored: StoredReplica
+  readonly voteRule: VoteRule
   /** Distinguishes this replica's timers from those of a closed replica of the same group. */
   readonly generation: number
   /** Called when storage fails. The replica must then be closed. */
@@ -67,6 +69,8 @@ export class Replica {
   #electionDueMs = 0
   #isTimerSet = false
   #heardMs = -Infinity
+  /** When this replica last stopped leading. */
+  #ledMs = -Infinity
   /** The peers heard from since the last election timeout. */
   readonly #heard = new Set<PeerId>()
   #isRemoved = false
@@ -75,7 +79,7 @@ export class Replica {
   #isSpareTimerSet = false
 
   constructor(group: string, dependencies: ReplicaDependencies, options: ReplicaOptions) {
-    const { env, storage, service, stored, generation, onFailed, onLeading } = dependencies
+    const { env, storage, service, stored, voteRule, generation, onFailed, onLeading } = dependencies
     this.generation = generation
     this.#onLeading = onLeading
     this.core = new ReplicaCore(
@@ -84,6 +88,7 @@ export class Replica {
       {
         env,
         storage,
+        voteRule,
         machine: new StateMachine(service, stored.entries.at(-1)?.index),
         onFailed,
         onBuffered: () => env.wakeAfter(0, { type: 'send', group, generation }),
@@ -118,6 +123,14 @@ export class Replica {
       lastIndex: log.lastIndex,
       configuration: log.configuration,
     }
+  }
+
+  /** Whether this departing replica still has a vote that its group is likely to take over. */
+  get isHandingOver(): boolean {
+    const { core } = this
+    if (this.#leadership) return this.#leadership.hasSuccessor
+    const hasLeader = core.env.nowMs - Math.max(this.#heardMs, this.#ledMs) < core.options.electionMsMax
+    return hasLeader && core.mayCampaign && !this.#isRemoved && core.voterChoice !== undefined
   }
 
   /** Returns whether any configuration in the log includes the peer. */
@@ -259,6 +272,7 @@ export class Replica {
     this.#follower = undefined
     this.#election = undefined
     if (leadership === undefined) return
+    this.#ledMs = env.nowMs
     leadership.end()
     env.emit({ type: 'following', group, term, leader: undefined })
   }
@@ -318,7 +332,14 @@ export class Replica {
     if (this.#follower === undefined && this.#isQuorumReachable()) this.core.electionTimeout.recordFailedElection()
     this.#heard.clear()
     if (this.core.mayCampaign && !this.#isRemoved) this.#campaign({ isPre: true, isTransfer: false })
+    else if (this.core.isStandby && !this.#isRemoved) this.#probeVoters()
     else this.#resetElectionTimer()
+  }
+
+  /** Forgets a silent leader. Sends a pre-vote whose result is ignored, to learn of a removal that was missed. */
+  #probeVoters(): void {
+    this.#stepDown()
+    new Election(this.core, { isPre: true, isTransfer: false }).begin()
   }
 
   /** Returns whether a majority is reachable. If not, a longer election timeout would not help. */

@@ -229,7 +229,8 @@ export class GroupRecovery implements RecoveryView {
     await this.#findDiverged()
     for (const id of this.#redundant) {
       const successor = this.#latest.get(splitGroupId(id).group)?.successor
-      if (successor && this.#host.replica(successor)?.core.isVoter) await this.discard(id)
+      const core = successor === undefined ? undefined : this.#host.replica(successor)?.core
+      if (core?.isVoter || core?.isStandby) await this.discard(id)
     }
   }
 

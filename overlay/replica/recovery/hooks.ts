@@ -15,8 +15,12 @@ export interface RecoveryView {
   mayHoldSetAside(kind: string, name: string, peer: PeerId): boolean
 }
 
-/** How a kind of group takes part in `roost recover` and `roost node rm`. A kind without hooks can be rebuilt too. */
+/** How a kind of group votes, and takes part in `roost recover` and `roost node rm`. A kind without hooks can be rebuilt too. */
 export interface GroupHooks {
+  /** Whether votes follow the machines that are up, while the other members are standbys. Default: all members vote. */
+  readonly hasDynamicVotes?: boolean
+  /** Returns whether a member could serve a group as its only voter. Default: any can. */
+  mayLead?(name: string, peer: PeerId): boolean
   /** Whether a rebuilt group answers requests for its first id, which daemons of the first release keep using. */
   readonly servesOriginalId?: boolean
   /** Called when the state machines made for this name so far are no longer valid. */

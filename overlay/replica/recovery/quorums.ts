@@ -16,7 +16,7 @@ const position = shape.integer(0, (GENERATION_MAX - VOTERS_MAX - 1) * GENERATION
 /** A node's account of one of its replicas. */
 export const replicaReportShape = shape.record({
   id: shape.text(GROUP_CHARS_MAX),
-  /** `leader` means that a majority has just answered. A replica that is catching up or was restored is a `learner`. */
+  /** `leader` means that a majority has just answered. A replica that is catching up, a standby or restored is a `learner`. */
   state: shape.oneOf('leader', 'voter', 'learner', 'rebuilding', 'set-aside'),
   leader: shape.optional(shape.peerId),
   lastIndex: position,
@@ -68,10 +68,11 @@ export function assessQuorums(
 
 /** Returns the order that rebuilds a group from a replica. */
 export function orderRebuild(source: SurveyedReplica, { rebuild: previous, missing }: GroupQuorum, rng: Rng): Rebuild {
-  const { id, node, run, lastIndex, lastTerm, voters } = source
+  const { id, node, run, lastIndex, lastTerm, voters, learners } = source
   const { group } = splitGroupId(id)
   // Admins on two sides of a partition have different sources, so that one generation is above the other.
-  const rank = voters.includes(node) ? voters.indexOf(node) : VOTERS_MAX
+  const members = [...voters, ...learners].slice(0, VOTERS_MAX)
+  const rank = members.includes(node) ? members.indexOf(node) : VOTERS_MAX
   const generation = Math.max(previous?.generation ?? 0, generationOf(lastIndex)) + 1 + rank
   const successor = `${group}.${REBUILT_MARK}${rng
     .below(2 ** 24)

@@ -1,4 +1,4 @@
-import { listText, Semaphore, splitGroupId, type GroupState, type PeerId } from '../../../overlay/index.ts'
+import { listText, replicasOf, Semaphore, splitGroupId, type GroupState, type PeerId } from '../../../overlay/index.ts'
 import { FLEET_KIND } from './limits.ts'
 import type { Probe, Row, Slot } from './messages.ts'
 
@@ -31,7 +31,9 @@ export function probeOf(isInService: boolean, groups: readonly GroupState[]): Pr
     isInService,
     groups: groups.map(({ id, configuration, leader }) => ({
       id,
-      voters: configuration.voters.map(({ peer }) => peer),
+      // Standbys count in a full group, so that a rollout does not take down its copies one after another.
+      voters:
+        replicasOf(configuration).length < 3 ? configuration.voters.map(({ peer }) => peer) : replicasOf(configuration),
       hasLeader: leader !== undefined,
     })),
   }

@@ -1,4 +1,4 @@
-import { asRoostError, probeCandidates, ReplicaPlacement, RoostError } from '../../../overlay/index.ts'
+import { asRoostError, joinersOf, probeCandidates, ReplicaPlacement, RoostError } from '../../../overlay/index.ts'
 import type {
   GroupInspector,
   Groups,
@@ -53,7 +53,7 @@ export class FleetHost {
   }
 
   start(): Promise<void> {
-    return this.#ports.groups.register(FLEET_KIND, (name) => this.#open(name), { inspector })
+    return this.#ports.groups.register(FLEET_KIND, (name) => this.#open(name), { inspector, hasDynamicVotes: true })
   }
 
   #open(name: string): FleetReplica {
@@ -72,7 +72,7 @@ export class FleetHost {
     this.#repeat(replica, TICK_MS, (group) => this.#drive(replica, group))
     this.#repeat(replica, PLACEMENT_MS, async (group) => {
       // A daemon ignores invitations until a request has made it load this code.
-      await Promise.all(group.configuration.learners.map((node) => canHost(node, name)))
+      await Promise.all(joinersOf(group.configuration).map((node) => canHost(node, name)))
       await this.placement.step(group, this.#client.asker)
     })
     return replica

@@ -1,4 +1,4 @@
-import { RoostError, shape } from '../../../overlay/index.ts'
+import { joinersOf, replicasOf, RoostError, shape } from '../../../overlay/index.ts'
 import type { ApplyContext, CommandHold, DefinedValue, GroupState, PeerId } from '../../../overlay/index.ts'
 import type { ReplicatedService } from '../../../overlay/index.ts'
 import { FleetState } from './fleet-state.ts'
@@ -38,7 +38,7 @@ export class FleetReplica implements ReplicatedService<FleetCommand, unknown, Fl
   hold(): CommandHold {
     if (this.state.versions.length + this.state.rollouts.length > 0) return undefined
     const configuration = this.#ports.group()?.configuration
-    return configuration && configuration.voters.length < 3 && configuration.learners.length > 0 ? 'busy' : undefined
+    return replicasOf(configuration).length < 3 && joinersOf(configuration).length > 0 ? 'busy' : undefined
   }
 
   apply(command: FleetCommand, context: ApplyContext): unknown {

@@ -73,7 +73,10 @@ export class SpaceHost {
 
   /** Opens the stored replicas. No timer runs while there is none. */
   start(): Promise<void> {
-    return this.#ports.groups.register(SPACE_KIND, (name) => this.#open(name), { inspector: spaceInspector })
+    return this.#ports.groups.register(SPACE_KIND, (name) => this.#open(name), {
+      inspector: spaceInspector,
+      hasDynamicVotes: true,
+    })
   }
 
   /** Resolves when the local replica has passed a revision, or after `WAIT_MS`. */

@@ -1,4 +1,4 @@
-import { RoostError, weigh } from '../../../overlay/index.ts'
+import { joinersOf, replicasOf, RoostError, weigh } from '../../../overlay/index.ts'
 import type {
   ApplyContext,
   CommandHold,
@@ -53,7 +53,7 @@ export class SpaceReplica implements ReplicatedService<SpaceCommand, SpaceReply,
   hold({ type }: SpaceCommand): CommandHold {
     if (type !== 'create' || this.state.settings) return undefined
     const configuration = this.#host.group()?.configuration
-    return configuration?.voters.length === 1 && configuration.learners.length > 0 ? 'busy' : undefined
+    return replicasOf(configuration).length === 1 && joinersOf(configuration).length > 0 ? 'busy' : undefined
   }
 
   apply(command: SpaceCommand, context: ApplyContext): SpaceReply {
@@ -72,7 +72,7 @@ export class SpaceReplica implements ReplicatedService<SpaceCommand, SpaceReply,
     this.#host.authorize(query, peer, this.state)
     switch (query.type) {
       case 'info': {
-        const replicas = this.#host.group()?.configuration.voters.map((voter) => voter.peer) ?? []
+        const replicas = replicasOf(this.#host.group()?.configuration)
         return { type: 'info', settings, revision, objectsCount: objects.size, bytes: objects.bytes, replicas }
       }
       case 'get': {

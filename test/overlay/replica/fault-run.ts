@@ -1,4 +1,4 @@
-import { pick, shuffle } from '../../../overlay/index.ts'
+import { joinersOf, pick, replicasOf, shuffle } from '../../../overlay/index.ts'
 import { uniformLatency } from '../../../sim/engine/index.ts'
 import { injectAfterRoleChange, profileOf, injectRandomFault } from './faults.ts'
 import { GroupRun, type NoteClient, type Hooks } from './group-run.ts'
@@ -11,6 +11,7 @@ import { noteModel, type NoteInput } from './notes.ts'
 
 const FAULTS_MS = 1_800
 const OPERATIONS_EACH = 6
+const KINDS = ['always', 'always', 'sometimes', 'sometimes', 'sometimes', 'unknown', undefined] as const
 const KEYS = ['a', 'b']
 /** Long enough for the slowest sync, a few split votes and a snapshot. */
 const RECOVERY_MS = 30_000
@@ -24,8 +25,12 @@ export interface FaultRunReport {
 }
 
 /** Runs one seed. Rejects with the violated invariant and a command that replays the run. */
-export async function runWithFaults(seed: number, hooks: Hooks = {}): Promise<FaultRunReport> {
-  const profile = profileOf(seed)
+export async function runWithFaults(
+  seed: number,
+  hooks: Hooks = {},
+  profile = profileOf(seed),
+): Promise<FaultRunReport> {
+  const kinds = Array<(typeof KINDS)[number]>(5).fill('unknown')
   const run = new GroupRun({
     seed,
     machineCount: 5,
@@ -33,7 +38,8 @@ export async function runWithFaults(seed: number, hooks: Hooks = {}): Promise<Fa
     clientCount: 3,
     lossShare: seed % 2 === 0 ? 0.05 : 0,
     duplicateShare: seed % 3 === 0 ? 0.2 : 0.02,
-    replay: `node scripts/replica-seeds.ts --from ${seed} --seeds 1`,
+    replay: `node scripts/replica-seeds.ts --from ${seed} --seeds 1${profile.hasDynamicVotes ? ' --dynamic' : ''}`,
+    ...(profile.hasDynamicVotes && { availability: (index: number) => kinds[index] }),
     codecMode: seed % 8 === 0 ? 'strict' : 'plain',
     latencyMsMax: profile.latencyMsMax ?? 10,
     options: profile.options ?? {},
@@ -49,6 +55,8 @@ export async function runWithFaults(seed: number, hooks: Hooks = {}): Promise<Fa
   const operating = Promise.all(run.clients.map((client, index) => operate(run, client, index)))
   for (let left = profile.faultsCount; left > 0; left--)
     sim.act(run.rng.below(FAULTS_MS), () => injectRandomFault(run, profile))
+  for (let left = profile.hasDynamicVotes ? 8 : 0; left > 0; left--)
+    sim.act(run.rng.below(FAULTS_MS), () => (kinds[run.rng.below(5)] = pick(KINDS, run.rng)))
   await sim.run(FAULTS_MS)
   isRecovering = true
   clearFaults(run)
@@ -107,14 +115,13 @@ function clearFaults(run: GroupRun): void {
   }
 }
 
-/** Returns whether every voter has applied the leader's whole log and has the same state. */
+/** Returns whether every replica has applied the leader's whole log and has the same state. */
 function haveConverged(run: GroupRun): boolean {
   const leader = run.leader
   const status = leader && run.status(leader)
   if (!leader || !status || status.appliedIndex !== status.lastIndex) return false
-  const { voters, learners } = status.configuration
-  if (learners.length > 0) return false
-  return voters.every(({ peer }) => {
+  if (joinersOf(status.configuration).length > 0) return false
+  return replicasOf(status.configuration).every((peer) => {
     const machine = run.machines.find(({ id }) => id === peer)!
     return run.status(machine)?.appliedIndex === status.appliedIndex && machine.notes?.state === leader.notes?.state
   })

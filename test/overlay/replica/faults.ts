@@ -81,6 +81,11 @@ const FAULTS = {
   handOver(run) {
     run.handOver(pick(run.machines, run.rng)!.id)
   },
+  depart(run, victim, forMs) {
+    if (victim.isPaused) return
+    void run.depart(victim)
+    run.sim.act(forMs, () => (run.rng.below(2) === 0 ? victim.replicas?.takeBack() : FAULTS.crash(run, victim, forMs)))
+  },
   /** Erases at most one disk per run, and only with three or more voters. More could destroy the quorum permanently. */
   loseDisk(run, victim, forMs) {
     if (voterCountOf(run) < 3 || run.hasLostDisk || run.changesOpen > 0) return
@@ -110,6 +115,8 @@ export interface Profile {
   readonly faultMsMax?: number
   /** Whether all clocks and disks run at the same speed. */
   readonly isInStep?: boolean
+  /** Whether votes move, by availabilities and releases that keep changing. */
+  readonly hasDynamicVotes?: boolean
   readonly options?: Partial<ReplicaOptions>
 }
 
@@ -185,6 +192,33 @@ export const PROFILES = [
 ] as const satisfies readonly Profile[]
 
 export type ProfileName = (typeof PROFILES)[number]['name']
+
+export function dynamicProfileOf(seed: number): Profile {
+  return {
+    name: 'dynamic votes',
+    hasDynamicVotes: true,
+    memberCount: 2 + (seed % 4),
+    faultsCount: 4 + (seed % 11),
+    leaderOneIn: 2,
+    faults: [
+      ...([
+        'depart',
+        'depart',
+        'depart',
+        'crash',
+        'blink',
+        'powerCut',
+        'isolate',
+        'isolate',
+        'split',
+        'pause',
+      ] as const),
+      ...(['cut', 'slowDisk', 'handOver', 'addMember', 'removeSeveral'] as const),
+    ],
+    leaderFaults: ['blink', 'isolate', 'depart'],
+    options: { silentVoterMs: 120, lagMsMax: 110 },
+  }
+}
 
 export function profileOf(seed: number): Profile {
   return PROFILES[seed % PROFILES.length]!

@@ -1,4 +1,16 @@
-import { RoostError, pick, seededRng, type Env, type PeerId, type Protocol, type Rng } from '../../../overlay/index.ts'
+import {
+  availabilityAttributes,
+  pick,
+  RoostError,
+  seededRng,
+  voterChoiceOf,
+  type Availability,
+  type Env,
+  type GroupConfiguration,
+  type PeerId,
+  type Protocol,
+  type Rng,
+} from '../../../overlay/index.ts'
 import {
   GroupClient,
   MemoryDisk,
@@ -53,6 +65,8 @@ export interface GroupRunOptions {
   readonly isInStep?: boolean
   /** Called when a replica becomes leader, requests votes or grants a vote. */
   readonly onRole?: (machine: Machine, role: 'leader' | 'candidate' | 'voter') => void
+  /** Makes the votes dynamic, given each machine's availability. Undefined stands for a released daemon. */
+  readonly availability?: (machineIndex: number) => Availability['kind'] | undefined
   readonly replay?: string
   readonly hooks?: Hooks
 }
@@ -64,6 +78,8 @@ const SHORT: Partial<ReplicaOptions> = {
   electionMsMin: 150,
   electionMsMax: 300,
   heartbeatMs: 50,
+  silentVoterMs: 400,
+  lagMsMax: 250,
   appendWeightMax: 400,
   windowCount: 3,
   compactWeightMin: 1_500,
@@ -225,6 +241,20 @@ export class GroupRun {
     this.restart(machine)
   }
 
+  /** Hands over a machine's votes, and returns the groups that still depend on it. */
+  depart(machine: Machine): Promise<string[]> | undefined {
+    return machine.replicas?.handOver(2_000, (delayMs) => this.pauseClient(0, delayMs))
+  }
+
+  #voterChoiceOf(configuration: GroupConfiguration) {
+    const { availability } = this.#options
+    const get = (peer: PeerId) => {
+      const kind = availability!(this.machines.findIndex(({ id }) => id === peer))
+      return { attributes: kind ? availabilityAttributes({ kind, share: 0.5, isStated: true }) : {} } as never
+    }
+    return availability && voterChoiceOf(GROUP, configuration, { nodes: { get }, hooks: { hasDynamicVotes: true } })
+  }
+
   #checkSafety(): string | undefined {
     for (const machine of this.machines) {
       const replica = machine.replicas?.replica(GROUP)
@@ -270,7 +300,10 @@ export class GroupRun {
   }
 
   #mount(node: NodeHost, machine: Machine): void {
-    const replicas = new Replicas({ mayManage: () => true }, { ...SHORT, ...this.#options.options, ...machine.options })
+    const replicas = new Replicas(
+      { mayManage: () => true, voterChoiceOf: (_, configuration) => this.#voterChoiceOf(configuration) },
+      { ...SHORT, ...this.#options.options, ...machine.options },
+    )
     machine.replicas = replicas
     machine.notes = undefined
     const onSend = (message: ReplicaMessage): ReplicaMessage => {

@@ -1,23 +1,38 @@
 import fc from 'fast-check'
 import { expect, test } from 'vitest'
-import { probeCandidates, ReplicaPlacement, seededRng, type PlacementOptions } from '../../../overlay/index.ts'
+import {
+  availabilityAttributes,
+  probeCandidates,
+  ReplicaPlacement,
+  seededRng,
+  type PlacementOptions,
+} from '../../../overlay/index.ts'
 
 interface Situation extends PlacementOptions {
   /** How many minutes each node has been down. */
   readonly down?: Record<string, number>
   readonly zones?: Record<string, string | undefined>
+  /** The nodes that stay up. If it is set, the others sleep and all can be standbys. */
+  readonly always?: string
   readonly retiring?: string
   /** The nodes in other cells. */
   readonly remote?: string
 }
 
 /** Each letter is a node, and the first one plans. */
-function placementOf(ids: string, { down = {}, zones = {}, retiring = '', remote = '', ...options }: Situation) {
+function placementOf(
+  ids: string,
+  { down = {}, zones = {}, always, retiring = '', remote = '', ...options }: Situation,
+) {
   const all = Array.from(ids, (id) => ({
     id,
     state: down[id] ? 'dead' : 'alive',
     sinceMs: -60_000 * (down[id] ?? 0),
-    attributes: { Zone: zones[id] },
+    attributes: {
+      Zone: zones[id],
+      ...(always !== undefined &&
+        availabilityAttributes({ kind: always.includes(id) ? 'always' : 'sometimes', share: 0.5, isStated: true })),
+    },
   }))
   const ports = {
     runtime: { self: ids[0], nowMs: 0, rng: seededRng(1) },
@@ -49,6 +64,12 @@ test.each<[string, string, string, Situation, string | undefined]>([
   ['shrinks a group of two, which tolerates no failure', 'sb', '', { shrinkMs }, 'remove b'],
   ['keeps both copies of a group that may not shrink', 'sb', '', {}, undefined],
   ['keeps a single voter in a grid of two', 's', 'a', {}, undefined],
+  ['adds a standby in a grid of two', 's', 'a', { always: '' }, 'add a'],
+  ['keeps the copy of a standby that sleeps', 'sab', '', { always: '', down: { a: 600 }, shrinkMs }, undefined],
+  ['prefers machines that stay up', 'sa', 'bcd', { always: 'c' }, 'add c'],
+  ['moves a replica to a machine that stays up', 'sab', 'cd', { always: 'd' }, 'add d'],
+  ['then drops one that sleeps', 'sabd', '', { always: 'ad' }, 'remove b'],
+  ['does not swap machines that stay up', 'sab', 'c', { always: 'abc' }, undefined],
   ['grows from one voter to three', 's', 'abc', {}, 'add a,b'],
   ['grows from two voters to three', 'sa', 'bc', {}, 'add b'],
   ['does not grow from three voters to four', 'sab', 'c', { count: 5 }, undefined],

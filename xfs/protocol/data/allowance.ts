@@ -1,4 +1,4 @@
-import { asRoostError, RoostError, STORAGE_WANTS_MAX, toBase64url } from '../../../overlay/index.ts'
+import { asRoostError, replicasOf, RoostError, STORAGE_WANTS_MAX, toBase64url } from '../../../overlay/index.ts'
 import type { CommandHold, LedgerReplyOf, QuotaAccount, QuotaRules, Quotas } from '../../../overlay/index.ts'
 import type { Catalog, CatalogCommand, Growth } from '../catalog/index.ts'
 import type { DataHost } from './data-host.ts'
@@ -231,7 +231,7 @@ export class Allowance {
       term: this.#term,
       serial: ++this.#serial,
       proof: this.#exists ? toBase64url(crypto.hash([catalog.replicasKey, 'quota'])) : '',
-      replicas: volume.group?.configuration.voters.map(({ peer }) => peer) ?? [],
+      replicas: replicasOf(volume.group?.configuration),
       accounts,
       usedBytes: heldBytes,
       keptBytes: Math.max(heldBytes, this.#grantedBytes),
@@ -271,7 +271,7 @@ export class Allowance {
           quotas.rules.ledger?.name,
           keys,
           heldBytes,
-          volume.group?.configuration.voters,
+          replicasOf(volume.group?.configuration),
           catalog.rows.released.size,
         ])
   }

@@ -1,4 +1,4 @@
-import type { GroupState, NodeInfo, ReplicaPlacement } from '../../../overlay/index.ts'
+import { joinersOf, replicasOf, type GroupState, type NodeInfo, type ReplicaPlacement } from '../../../overlay/index.ts'
 import type { DataHost } from './data-host.ts'
 import { filterDraining } from './draining.ts'
 import type { Stores } from './stores.ts'
@@ -21,8 +21,8 @@ function formatReadBy(node: NodeInfo | undefined): number | undefined {
   return node && (Number(node.attributes['CatalogFormat']) || 1)
 }
 
-/** Waits until all learners of a group have become voters, or until the timeout. */
-export async function waitForVoters(
+/** Waits until all new members of a group have caught up, or until the timeout. */
+export async function waitForReplicas(
   { groups, runtime, sleep }: Pick<DataHost, 'groups' | 'runtime' | 'sleep'>,
   { kind, name }: Pick<GroupState, 'kind' | 'name'>,
   timeoutMs: number,
@@ -30,7 +30,7 @@ export async function waitForVoters(
   const untilMs = runtime.nowMs + timeoutMs
   const isComplete = (): boolean => {
     const group = groups.list().find((one) => one.kind === kind && one.name === name)
-    return group === undefined || group.configuration.learners.length === 0
+    return joinersOf(group?.configuration).length === 0
   }
   while (!isComplete() && runtime.nowMs < untilMs) await sleep(POLL_MS)
 }
@@ -52,8 +52,8 @@ export async function maintainCatalogReplicas(
 ): Promise<boolean> {
   const { group } = volume
   if (group?.role !== 'leader') return false
-  const draining = await filterDraining(host, new Set(group.configuration.voters.map(({ peer }) => peer)))
-  const excluded = await stores.excluded(group.configuration.voters.map(({ peer }) => peer))
+  const draining = await filterDraining(host, new Set(replicasOf(group.configuration)))
+  const excluded = await stores.excluded(replicasOf(group.configuration))
   const change = await placement.plan(group, {
     replaceMs: REPLACE_MS,
     // A catalog can be of any size.

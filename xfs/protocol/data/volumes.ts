@@ -3,6 +3,7 @@ import {
   BoundedMap,
   ReplicaPlacement,
   REPLICAS_COUNT,
+  replicasOf,
   RoostError,
   type GroupAsker,
   type GroupHooks,
@@ -32,7 +33,7 @@ import {
 import { volumeNameOf, type VolumeId } from '../objects.ts'
 import { catalogUnreachable, describeDownNodes, findLeaderless, listDownNodes } from './availability.ts'
 import type { DataHost } from './data-host.ts'
-import { waitForVoters, replicaFormats } from './catalog-replicas.ts'
+import { waitForReplicas, replicaFormats } from './catalog-replicas.ts'
 import { VolumeKeys } from './cipher.ts'
 import type { Member } from './volume-session.ts'
 import type { Objects } from './objects.ts'
@@ -110,11 +111,12 @@ export class Volumes {
   ): Promise<void> {
     const { groups, runtime, trust, policy } = this.#host
     const members = (volume: VolumeId): readonly PeerId[] =>
-      this.of(volumeNameOf(volume)).group?.configuration.voters.map(({ peer }) => peer) ?? []
+      replicasOf(this.of(volumeNameOf(volume)).group?.configuration)
     const formatsOf = (id: VolumeId): (number | undefined)[] =>
       replicaFormats(this.#host, this.of(volumeNameOf(id)).group)
     const allowances = this.#host.quotas && new Allowances(this.#host, this.#host.quotas, this)
     const hooks: GroupHooks = {
+      hasDynamicVotes: true,
       servesOriginalId: true,
       onSetAside: (name) => {
         this.#catalogs = this.#catalogs.filter(({ volumeIds }) => !volumeIds.some((id) => volumeNameOf(id) === name))
@@ -250,7 +252,7 @@ export class Volumes {
       await volume
         .execute('done', { type: 'set-goal', by, atMs: found.atMs, goal })
         .catch((error: unknown) => log.info({ volume: name, error }, 'this volume will not gain copies by itself'))
-    log.info({ volume: name, keepersCount: volume.group?.configuration.voters.length }, 'created volume')
+    log.info({ volume: name, keepersCount: replicasOf(volume.group?.configuration).length }, 'created volume')
     return volume.info()
   }
 
@@ -286,7 +288,7 @@ export class Volumes {
         )
       if (isMade) throw new RoostError('EEXIST', `volume ${name} already exists`, { cause: thrown })
     }
-    await waitForVoters(this.#host, { kind: VOLUMES_KIND, name }, JOIN_MS_MAX)
+    await waitForReplicas(this.#host, { kind: VOLUMES_KIND, name }, JOIN_MS_MAX)
   }
 }
 

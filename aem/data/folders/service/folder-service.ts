@@ -42,7 +42,7 @@ interface Dependencies {
   /** Verifies the submission of such a job. */
   readonly submissionOf: (jobId: JobId) => Promise<VerifiedSubmission>
   readonly controllerOf: (origin: PeerId) => PeerId
-  readonly logGroups: () => Pick<LogGroups, 'admit' | 'mayGive' | 'routeSubmission' | 'replicasOf'>
+  readonly logGroups: () => Pick<LogGroups, 'admit' | 'mayGive' | 'routeSubmission' | 'copyToReplicas'>
 }
 
 /** What a verified request allows. `jobId` is set if the request is the job's submission. */
@@ -170,10 +170,12 @@ export class FolderService implements FolderAccess {
     logGroups().admit(readDescription({ run: 'true', stage: { here: true } }))
     const { leader, isInterim } = await logGroups().routeSubmission({ mayBeInterim: true })
     if (isInterim) return
-    const others = logGroups()
-      .replicasOf(host.self)
-      .filter((node) => node !== host.self)
-    await this.#replication.copy(permit, others)
+    await logGroups().copyToReplicas(host.self, (replicas) =>
+      this.#replication.copy(
+        permit,
+        replicas.filter((node) => node !== host.self),
+      ),
+    )
     if (leader !== host.self) await this.#replication.push(permit, leader)
   }
 

@@ -1,0 +1,150 @@
+import { describe, expect, onTestFinished, test, vi } from 'vitest'
+import { DynamicVotes } from '../../../overlay/replica/raft/dynamic-votes.ts'
+import { Leader } from '../../../overlay/replica/raft/leader.ts'
+import { SLOW } from '../../support/long-test.ts'
+import { searchSeeds } from '../../support/planted-bugs.ts'
+import { sweep } from '../../support/seed.ts'
+import { runWithFaults } from './fault-run.ts'
+import { dynamicProfileOf } from './faults.ts'
+import { GroupRun } from './group-run.ts'
+
+const KINDS = { a: 'always', s: 'sometimes', u: 'unknown', r: undefined }
+
+/** Starts a group with one machine for each letter of `kinds`. Machine 0 creates it, and `r` is a released daemon. */
+async function startGroup(kinds: string) {
+  const run = new GroupRun({
+    seed: 1,
+    machineCount: kinds.length,
+    memberCount: kinds.length,
+    clientCount: 1,
+    isInStep: true,
+    availability: (index) => KINDS[kinds[index]],
+  })
+  const { sim, machines } = run
+  const finish = async (work) => {
+    let outcome
+    void work.then((value) => (outcome = { value }))
+    await sim.until(() => outcome !== undefined, 10_000)
+    return outcome.value
+  }
+  const voters = async () => {
+    await sim.run(3_000)
+    const indexOf = ({ peer }) => machines.findIndex(({ id }) => id === peer)
+    return run.leader && run.status(run.leader).configuration.voters.map(indexOf).sort().join('')
+  }
+  const stop = async (...indexes: number[]) => {
+    const stopOne = (index) => run.depart(machines[index]).finally(() => run.crash(machines[index]))
+    return (await finish(Promise.all(indexes.map(stopOne)))).flat()
+  }
+  const write = (text = 'x') => finish(run.operate(run.clients[0], { type: 'append', key: 'k', text }, 3_000))
+  await voters()
+  return { run, machines, voters, stop, write }
+}
+
+test.each([
+  ['uuu', '012'],
+  ['sss', '012'],
+  ['uu', '0'],
+  ['su', '1'],
+  ['ssa', '2'],
+  ['saa', '012'],
+  ['sau', '012'],
+  ['ssssa', '4'],
+  ['asr', '012'],
+])('machines of the kinds %s give the votes to %s', async (kinds, expected) => {
+  expect(await (await startGroup(kinds)).voters()).toBe(expected)
+})
+
+test.each([
+  [0, 1],
+  [1, 0],
+  [1, 2],
+])('a group of three serves after %i and %i stop, in turn or together, and grows back', async (one, other) => {
+  const { run, machines, voters, stop, write } = await startGroup('uuu')
+  for (const batches of [[[one], [other]], [[one, other]]]) {
+    for (const batch of batches) expect(await stop(...batch)).toEqual([])
+    expect(await write()).toBe(true)
+    for (const machine of machines) run.restart(machine)
+    expect(await voters()).toBe('012')
+  }
+})
+
+test('a group of two returns the vote to its home, and the last machine learns that it is needed', async () => {
+  const { run, machines, voters, stop } = await startGroup('uu')
+  await stop(0)
+  expect(await voters()).toBe('1')
+  run.restart(machines[0])
+  expect(await voters()).toBe('0')
+  await stop(1)
+  expect(await stop(0)).toEqual(['notes'])
+})
+
+test('a silent voter shrinks the group to the most available machine', async () => {
+  const { run, machines, voters, write } = await startGroup('uua')
+  run.crash(machines[1])
+  expect(await voters()).toBe('2')
+  run.crash(machines[0])
+  expect(await write()).toBe(true)
+})
+
+test.each([
+  ['ssa', true],
+  ['uuu', false],
+  ['ass', false],
+])('when the first two of %s vanish at once, writes succeed: %s', async (kinds, isServed) => {
+  const { run, machines, write } = await startGroup(kinds)
+  for (const machine of machines.slice(0, 2)) run.crash(machine)
+  expect(await write()).toBe(isServed)
+  for (const machine of machines) run.restart(machine)
+  expect(await write()).toBe(true)
+})
+
+test.each([false, true])('a sole voter waits for a standby that is in sync (planted bug: %s)', async (hasBug) => {
+  const { machines, write } = await startGroup('as')
+  if (hasBug) onTestFinished(vi.spyOn(Leader.prototype, 'secondCopyIndex', 'get').mockReturnValue(Infinity).mockRestore)
+  machines[1].syncMs = 70
+  await write('precious')
+  expect(JSON.stringify(machines[1].disk.stored.entries).includes('precious')).toBe(!hasBug)
+})
+
+test('the last voter is removed only if a standby can take over', async () => {
+  const { run, machines, voters } = await startGroup('as')
+  run.crash(machines[1])
+  await voters()
+  run.change('remove', machines[0].id)
+  expect(await voters()).toBe('0')
+  run.restart(machines[1])
+  expect(await voters()).toBe('0')
+  run.change('remove', machines[0].id)
+  expect(await voters()).toBe('1')
+  expect(run.status(machines[1]).configuration.learners).toEqual([])
+})
+
+test('a standby learns of a removal that it slept through', async () => {
+  const { run, machines, voters } = await startGroup('ass')
+  run.crash(machines[1])
+  run.change('remove', machines[1].id)
+  await voters()
+  run.restart(machines[1])
+  await voters()
+  expect(run.events.filter(({ type }) => type === 'removed')).toHaveLength(1)
+})
+
+describe('under faults, departures and changing availabilities', SLOW, () => {
+  const runSeed = (seed: number) => runWithFaults(seed, {}, dynamicProfileOf(seed))
+
+  test('a group is linearizable, never has two leaders and recovers', async () => {
+    for (let seed = 0; seed < sweep(150, 1_200); seed++) await runSeed(seed)
+  })
+
+  test('a leader that drops all silent voters in one step is caught', async () => {
+    const { next } = DynamicVotes.prototype
+    const bug = vi.spyOn(DynamicVotes.prototype, 'next').mockImplementation(function (configuration, chosen) {
+      const voters = configuration.voters.filter(({ peer }) => chosen.includes(peer))
+      if (voters.length !== 1 || configuration.voters.length < 3) return next.call(this, configuration, chosen)
+      return { type: 'configure', configuration: { ...configuration, voters } }
+    })
+    onTestFinished(bug.mockRestore)
+    await expect(searchSeeds(runSeed, { first: 0, last: 1_200 })).rejects.toThrow(/safety|linearizability/)
+  })
+})
