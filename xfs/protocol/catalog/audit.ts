@@ -80,7 +80,7 @@ export function auditedFormOf(
       const made = { by, atMs, place, mode, inode }
       if (target) return { ...made, type: 'make-link', target }
       if ((mode & FILE_TYPE.mask) === FILE_TYPE.directory) return { ...made, type: 'make-directory' }
-      return { ...made, type: 'write', sizeBytes: 0, stores: [], extents: [] }
+      return { ...made, type: 'write', sizeBytes: change.contents?.sizeBytes ?? 0, stores: [], extents: [] }
     }
     case 'set':
     case 'amend':

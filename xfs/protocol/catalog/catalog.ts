@@ -64,7 +64,7 @@ import {
   admitMountBatch,
   answerMountQuery,
   applyMountBatch,
-  expireDelegations,
+  expireMountLeases,
   recallDelegations,
   requireMountedVolume,
   requireUndelegated,
@@ -154,7 +154,7 @@ export class Catalog implements ReplicatedService<CatalogCommand, CatalogReply, 
     if (format > formatInUse(before)) this.rows.volume.set('', { ...before, format })
     const index = this.#state.nextSerial(context.index)
     this.#state.atMs = atMs
-    expireDelegations(this.#state)
+    expireMountLeases(this.#state)
     if (command.type === 'tidy') return collectGarbage(this.#state, { atMs: command.atMs, groupMs: atMs })
     this.maps.sweep(atMs)
     if (command.type === 'set-heir') return setHeir(this.#state, command)
@@ -345,9 +345,9 @@ export class Catalog implements ReplicatedService<CatalogCommand, CatalogReply, 
     return this.#state.policyResource().owner
   }
 
-  /** The size that counts against the owner's quota: all files, and the versions that only snapshots keep. */
+  /** The size that counts against the owner's quota: files, versions that only snapshots keep, and allowances. */
   get chargedBytes(): number {
-    return (this.volume?.usedBytes ?? 0) + this.maps.keptBytes
+    return (this.volume?.usedBytes ?? 0) + this.maps.keptBytes + this.rows.mounts.allowancesBytes
   }
 
   /** The ids of the current volume and of the removed ones that had its name. */
@@ -366,7 +366,7 @@ export class Catalog implements ReplicatedService<CatalogCommand, CatalogReply, 
   get hasGarbage(): boolean {
     return (
       this.rows.retired.size + this.rows.released.size + this.rows.multiparts.size > 0 ||
-      this.rows.mounts.orphans.size + this.rows.mounts.delegations.size > 0 ||
+      this.rows.mounts.orphans.size + this.rows.mounts.delegations.size + this.rows.mounts.allowances.size > 0 ||
       this.#state.retention.isWaiting
     )
   }

@@ -1,5 +1,6 @@
 import { RoostError } from '../../../overlay/index.ts'
 import type { CatalogCommand } from './messages.ts'
+import type { MountChange } from './mount-messages.ts'
 import type { Volume } from './rows.ts'
 
 /**
@@ -35,8 +36,13 @@ export function formatOf(command: CatalogCommand): number {
   if (command.type === 'set-policy' && command.where !== undefined) return 4
   if (S3_COMMANDS.has(command.type) || command.type === 'remove-version' || 'ifEmpty' in command) return 3
   if (STORAGE_COMMANDS.has(command.type) || (command.type === 'write' && 'modifiedMs' in command)) return 3
+  if (command.type === 'mount-batch' && command.changes.some(needsFormat4)) return 4
   if (command.type === 'mount-batch' || command.type === 'recall') return 3
   return 1
+}
+
+function needsFormat4(change: MountChange): boolean {
+  return change.type === 'take-space' || change.type === 'return-space' || 'contents' in change || 'isAppend' in change
 }
 
 /** Returns the format that a node must read to hold a replica of this volume's catalog. */

@@ -1,6 +1,7 @@
 import { RoostError, type PeerId } from '../../../overlay/index.ts'
 import { rowKey, type CatalogState } from './handlers/index.ts'
 import type { CatalogCommand, Place } from './messages.ts'
+import { allowanceKeyOf } from './mount-sessions.ts'
 import type { Inode } from './rows.ts'
 import { findReferringSnapshot } from './snapshots.ts'
 
@@ -34,19 +35,26 @@ export function writeGrowthOf(
 }
 
 /** Counts no space as freed by a file that shrinks, because its change can fail while the others succeed. */
-function batchGrowthOf(
-  state: CatalogState,
-  { by, changes }: CatalogCommand & { type: 'mount-batch' },
-): Growth | undefined {
-  const writes = changes.filter((change) => change.type === 'amend')
-  if (writes.length === 0) return undefined
+function batchGrowthOf(state: CatalogState, batch: CatalogCommand & { type: 'mount-batch' }): Growth | undefined {
+  const { by, changes } = batch
   const total = { path: '', sizeBytes: 0, freedBytes: 0 }
-  for (const { place, sizeBytes } of writes) {
-    total.sizeBytes += sizeBytes
-    // An earlier change in the batch could make a path lead to another file.
-    if (place.path === '') total.freedBytes += Math.min(sizeBytes, writeGrowthOf(state, { by, place }).freedBytes)
-  }
-  return total
+  let grownBytes = 0
+  for (const change of changes)
+    if (change.type === 'take-space') total.sizeBytes += change.bytes + change.spareBytes
+    else if (change.type === 'create' && change.contents) {
+      total.sizeBytes += change.contents.sizeBytes
+      grownBytes += change.contents.sizeBytes
+    } else if (change.type === 'amend') {
+      const { place, sizeBytes } = change
+      total.sizeBytes += sizeBytes
+      // An earlier change in the batch could make a path lead to another file.
+      if (place.path !== '') continue
+      total.freedBytes += Math.min(sizeBytes, writeGrowthOf(state, { by, place }).freedBytes)
+      grownBytes += Math.max(0, sizeBytes - (inodeAt(state, place, by)?.sizeBytes ?? 0))
+    }
+  // The mount's allowance is charged already.
+  total.freedBytes += Math.min(grownBytes, state.rows.mounts.allowances.get(allowanceKeyOf(batch))?.bytes ?? 0)
+  return total.sizeBytes > 0 ? total : undefined
 }
 
 function keyGrowthOf(

@@ -50,6 +50,9 @@ export { CATALOG_FORMAT, catalogOutdated, formatInUse, formatOf, MOUNT_FORMAT, S
 export { compareKeys, PARTS_COUNT_MAX, type ListedKey, type Note, type Part } from './bucket/index.ts'
 export {
   FILE_TYPE,
+  change as mountChangeShape,
+  deadlineOf,
+  metadata as metadataShape,
   mountBatch,
   mountQuery,
   STAT_WEIGHT_MAX,
@@ -59,5 +62,5 @@ export {
   type MountPlace,
   type Stat,
 } from './mount-messages.ts'
-export { DELEGATED_COUNT_MAX, DELEGATION_MS, MOUNT_CHANGES_COUNT_MAX } from './mount-sessions.ts'
+export { ALLOWANCE_MS, DELEGATED_COUNT_MAX, DELEGATION_MS, MOUNT_CHANGES_COUNT_MAX } from './mount-sessions.ts'
 export { hash as objectHashShape } from './rows.ts'

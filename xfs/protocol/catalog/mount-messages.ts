@@ -19,7 +19,7 @@ const typedMode = shape.integer(0, 0o177777)
 const place = shape.record({ at: optionalNumber, path: shape.text(PATH_CHARS_MAX), key: optionalNumber })
 export type MountPlace = ShapeOf<typeof place>
 
-const metadata = shape.record({
+export const metadata = shape.record({
   mode: shape.optional(shape.integer(0, 0o7777)),
   uid: id,
   gid: id,
@@ -32,7 +32,7 @@ const range = { handle: number, from: number, until: number }
 const lock = { ...range, isExclusive: shape.boolean }
 
 /** `atMs` is when the program made the change. `keep` is an open file, which must outlive its last name. */
-const change = shape.union({
+export const change = shape.union({
   /** `inode` is one of the numbers that `delegate` has reserved. */
   create: shape.record({
     place,
@@ -43,6 +43,8 @@ const change = shape.union({
     uid: id,
     gid: id,
     device: id,
+    /** The file appears with these contents, or not at all. */
+    contents: shape.optional(shape.record({ sizeBytes: number, ...placed, untilMs: number, metadata })),
   }),
   link: shape.record({ from: place, to: place }),
   rename: shape.record({ from: place, to: place, isExclusive: shape.boolean, keep: optionalNumber }),
@@ -70,7 +72,12 @@ const change = shape.union({
     untilMs: number,
     handle: optionalNumber,
     metadata,
+    /** Makes it fail with `EAGAIN` while another mount has its turn; see handlers/mount-leases.ts. */
+    isAppend: flag,
   }),
+  /** Adds `bytes` of the quotas to the mount's allowance, and up to `spareBytes` more. Its writes use that first. */
+  'take-space': shape.record({ bytes: number, spareBytes: number }),
+  'return-space': shape.record({}),
   lock: shape.record({ place, ...lock, isMore: shape.boolean }),
   unlock: shape.record({ inode: number, ...range }),
   'renew-locks': shape.record({ inode: number, handle: number }),
@@ -83,6 +90,12 @@ const change = shape.union({
   unmount: shape.record({}),
 })
 export type MountChange = ShapeOf<typeof change>
+
+/** Returns the time after which the chunks that a change brings are too old to commit. */
+export function deadlineOf(one: MountChange): number {
+  if (one.type === 'create') return one.contents?.untilMs ?? Infinity
+  return 'untilMs' in one ? one.untilMs : Infinity
+}
 
 /** Identifies a mount. The volume's id keeps it from using inode numbers in a later volume with the same name. */
 const sender = { volume: shape.text(64), mount: number }
@@ -117,6 +130,8 @@ const stat = shape.record({
   changedMs: number,
   accessedMs: optionalNumber,
   version: number,
+  /** Changes when the contents are replaced as a whole. */
+  generation: optionalNumber,
   uid: id,
   gid: id,
   device: id,
@@ -127,7 +142,7 @@ const stat = shape.record({
 })
 export type Stat = ShapeOf<typeof stat>
 /** An upper bound on the weight of a `Stat`, for keeping a reply within its limit. */
-export const STAT_WEIGHT_MAX = 288
+export const STAT_WEIGHT_MAX = 312
 
 /** In both replies, an unchanged `serial` means that nothing in the volume has changed. */
 export const mountReplies = {
@@ -137,6 +152,7 @@ export const mountReplies = {
     outcomes,
     stats: shape.list(stat, 4 * MOUNT_CHANGES_COUNT_MAX),
     isDelegated: shape.boolean,
+    allowanceBytes: optionalNumber,
   }),
   /** `stat` is absent if the name is free. The other fields depend on the aspect. */
   'mount-view': shape.record({

@@ -1,4 +1,4 @@
-import { shape, SortedTable, type ShapeOf } from '../../../overlay/index.ts'
+import { shape, SortedTable, type PeerId, type ShapeOf } from '../../../overlay/index.ts'
 import { Deadlines } from './deadlines.ts'
 
 export const MOUNT_CHANGES_COUNT_MAX = 128
@@ -6,6 +6,8 @@ export const MOUNT_CHANGES_COUNT_MAX = 128
 export const DELEGATED_COUNT_MAX = 65_536
 /** The lease of a delegation, in group time. A crashed mount blocks its newest directories for this long. */
 export const DELEGATION_MS = 10_000
+/** How long a silent mount keeps its allowance, in group time. */
+export const ALLOWANCE_MS = 30_000
 
 const number = shape.integer()
 
@@ -26,6 +28,8 @@ export type MountSession = ShapeOf<typeof session>
 const inodeRange = { from: number, until: number }
 const reservation = shape.record(inodeRange)
 const delegation = shape.record({ ...inodeRange, untilMs: shape.real, isRecalled: shape.boolean })
+const allowance = shape.record({ bytes: number, untilMs: shape.real })
+const turn = shape.record({ mount: shape.text(256), untilMs: shape.real })
 
 /** What a catalog remembers about mounts. The key of a mount is `node/member/number`. */
 export class MountRows {
@@ -36,8 +40,29 @@ export class MountRows {
   /** Files that have no name but are still open, keyed by `mount/inode`. */
   readonly orphans = new SortedTable<number>(number)
   readonly expiries = new Deadlines()
+  /** The quota that is set aside for unsaved writes, keyed by `allowanceKeyOf`. */
+  readonly allowances = new SortedTable<ShapeOf<typeof allowance>>(allowance)
+  /** The mount that appends to a file next, keyed by inode. */
+  readonly turns = new SortedTable<ShapeOf<typeof turn>>(turn)
+
+  get allowancesBytes(): number {
+    return [...this.allowances.entriesFrom('')].reduce((sum, [, { bytes }]) => sum + bytes, 0)
+  }
 
   get tables(): readonly SortedTable<any>[] {
-    return [this.sessions, this.reserved, this.delegations, this.orphans, ...this.expiries.tables]
+    return [
+      this.sessions,
+      this.reserved,
+      this.delegations,
+      this.orphans,
+      ...this.expiries.tables,
+      this.allowances,
+      this.turns,
+    ]
   }
+}
+
+/** Returns the key of a mount's allowance. It omits the node, which the check of the owner's quota does not know. */
+export function allowanceKeyOf({ by, mount }: { readonly by: PeerId; readonly mount: number }): string {
+  return `${by}/${mount}`
 }

@@ -17,6 +17,8 @@ interface Want {
  */
 export class Quota {
   readonly #rows: Rows
+  /** The allowance of the mount whose write is being applied. */
+  #creditBytes = 0
 
   constructor(rows: Rows) {
     this.#rows = rows
@@ -32,10 +34,34 @@ export class Quota {
   /** Throws `EDQUOT` unless `moreBytes` are available to the member. */
   require(moreBytes: number, { by, atMs, path }: Want): void {
     const { usedBytes, quotaBytes } = this.#volume
-    if (moreBytes <= 0 || quotaBytes === undefined) return
+    if (moreBytes <= this.#creditBytes || quotaBytes === undefined) return
     if (usedBytes + moreBytes > quotaBytes) throw posixError('EDQUOT', path)
     if (usedBytes + moreBytes + this.#reservedBytes(atMs, by) > quotaBytes)
       throw posixError('EDQUOT', path, 'the remaining quota is reserved by other members')
+    if (moreBytes > this.availableBytes({ by, atMs }) + this.#creditBytes)
+      throw posixError('EDQUOT', path, 'the remaining quota is reserved for files that mounts are writing')
+  }
+
+  /** Returns the part of the quota that is neither used, nor reserved by other members or by mounts. */
+  availableBytes({ by, atMs }: Omit<Want, 'path'>): number {
+    const { usedBytes, quotaBytes = Infinity } = this.#volume
+    return quotaBytes - usedBytes - this.#reservedBytes(atMs, by) - this.#rows.mounts.allowancesBytes
+  }
+
+  /** Applies a mount's write and charges it to the mount's allowance, which holds even if the quota was lowered. */
+  withAllowance<Result>(key: string, write: () => Result): Result {
+    const { allowances } = this.#rows.mounts
+    const [held, { usedBytes }] = [allowances.get(key), this.#volume]
+    if (!held) return write()
+    this.#creditBytes = held.bytes
+    try {
+      return write()
+    } finally {
+      this.#creditBytes = 0
+      const bytes = held.bytes - Math.max(0, this.#volume.usedBytes - usedBytes)
+      if (bytes > 0) allowances.set(key, { ...held, bytes })
+      else allowances.delete(key)
+    }
   }
 
   /** Throws `EDQUOT` if a new quota would be too small for the existing reservations. */

@@ -74,6 +74,8 @@ export interface Inode {
   readonly changedMs: number
   /** The log index of the last change to the contents. The same version implies the same contents. */
   readonly version: number
+  /** The version with which the contents were last replaced as a whole. Recorded from format 4 on. */
+  readonly generation?: number
   /** A directory's parent. */
   readonly parent?: number
   /** A symbolic link's target. */
@@ -196,6 +198,7 @@ export const inodeShape = shape.record({
   modifiedMs: number,
   changedMs: number,
   version: number,
+  generation: shape.optional(number),
   parent: shape.optional(number),
   target: shape.optional(text),
   map: shape.optional(number),

@@ -81,6 +81,8 @@ const ACTIONS: Readonly<
   upgrade: 'fs.read',
   create: 'fs.write',
   delegate: 'fs.write',
+  'take-space': 'fs.write',
+  'return-space': undefined,
   undelegate: undefined,
   recall: undefined,
   renew: undefined,

@@ -12,6 +12,7 @@ import {
   verifyVolumeGrant,
 } from '../../../overlay/index.ts'
 import {
+  deadlineOf,
   MOUNT_FORMAT,
   mountCall,
   OBJECT_BYTES_MAX,
@@ -106,7 +107,7 @@ export async function storeChunks(dependencies: MountDependencies, context: Rout
  */
 function explainReclaimed(cause: unknown, changes: readonly MountChange[]): never {
   const { code, message, data } = asRoostError(cause)
-  const isLost = data?.['isDeleted'] === true || changes.some((one) => 'untilMs' in one && Date.now() > one.untilMs)
+  const isLost = data?.['isDeleted'] === true || changes.some((one) => Date.now() > deadlineOf(one))
   throw code === 'STORES_UNREACHABLE' && isLost ? new RoostError('ENOSPC', message, { cause }) : cause
 }
 

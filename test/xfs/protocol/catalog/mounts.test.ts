@@ -1,6 +1,7 @@
 import { describe, expect, test } from 'vitest'
 import { weigh } from '../../../../overlay/index.ts'
 import {
+  ALLOWANCE_MS,
   DELEGATION_MS,
   FILE_TYPE,
   STAT_WEIGHT_MAX,
@@ -201,6 +202,7 @@ describe('a batch', () => {
       changedMs: 1,
       accessedMs: 1,
       version: 1,
+      generation: 1,
       uid: 1,
       gid: 1,
       device: 1,
@@ -269,4 +271,64 @@ describe('a delegation', () => {
     send({ type: 'undelegate', unusedFrom: 0 })
     expect(fixture.write('/d/a', 1)).toMatchObject({ entry: { inode: 3 } })
   })
+})
+
+describe('an allowance', () => {
+  function start() {
+    const fixture = new CatalogFixture({ quotaBytes: 1_000 })
+    const send = mountOf(fixture)
+    const [file] = filesIn(send(create('a')))
+    expect(send({ type: 'take-space', bytes: 200, spareBytes: 500 }).allowanceBytes).toBe(300)
+    return { fixture, send, file: file! }
+  }
+
+  test('keeps its space from others, and holds if the quota is lowered', () => {
+    const { fixture, send, file } = start()
+    expect(() => fixture.write('/b', 701)).toThrow(withCode('EDQUOT'))
+    expect(mountOf(fixture, 2)({ type: 'take-space', bytes: 701, spareBytes: 0 }).outcomes).toEqual(['EDQUOT'])
+    fixture.write('/b', 700)
+    fixture.execute({ type: 'set-policy', quotaBytes: 10 })
+    expect(send(write(file, 301)).outcomes).toEqual(['EDQUOT'])
+    expect(send(write(file, 250))).toMatchObject({ stats: [{ sizeBytes: 250 }], allowanceBytes: 50 })
+  })
+
+  test("counts against the owner's quota once", () => {
+    const { fixture, file } = start()
+    const batch = { type: 'mount-batch', by: OWNER, atMs: 1, volume, sequence: 9, changes: [write(file, 400)] } as const
+    expect(fixture.catalog.chargedBytes).toBe(300)
+    expect(fixture.catalog.growthOf({ ...batch, mount: 1 })).toMatchObject({ sizeBytes: 400, freedBytes: 300 })
+    expect(fixture.catalog.growthOf({ ...batch, mount: 2 })).toMatchObject({ sizeBytes: 400, freedBytes: 0 })
+  })
+
+  test('expires once its mount is silent', () => {
+    const { fixture, send } = start()
+    for (const _ of [1, 2]) {
+      fixture.advance(ALLOWANCE_MS - 1)
+      expect(send({ type: 'renew' }).allowanceBytes).toBe(300)
+    }
+    fixture.advance(ALLOWANCE_MS)
+    expect(fixture.catalog.chargedBytes).toBe(0)
+  })
+})
+
+test('a file is created with its contents or not at all', () => {
+  const fixture = new CatalogFixture({ quotaBytes: 10 })
+  const sized = (path: string, sizeBytes: number, untilMs?: number): MountChange =>
+    create(path, { contents: write({} as Stat, sizeBytes, untilMs) })
+  const reply = mountOf(fixture)(sized('large', 11), sized('late', 1, 0), sized('fits', 10))
+  expect(reply.outcomes).toEqual(['EDQUOT', 'TIMEOUT', 2])
+  expect(filesIn(reply)).toMatchObject([{ sizeBytes: 10 }])
+})
+
+test('an append that has lost a race comes next, unless its mount falls silent', () => {
+  const fixture = new CatalogFixture()
+  const [quick, slow] = [mountOf(fixture), mountOf(fixture, 2)]
+  const append = (file: Stat): MountChange => ({ ...write(file, file.sizeBytes + 1), isAppend: true }) as MountChange
+  const [first] = filesIn(quick(create('a')))
+  const [second] = filesIn(quick(append(first!)))
+  expect([slow(append(first!)).outcomes, quick(append(second!)).outcomes]).toEqual([['ESTALE'], ['EAGAIN']])
+  const [third] = filesIn(slow(append(second!)))
+  expect([quick(append(second!)).outcomes, slow(append(third!)).outcomes]).toEqual([['ESTALE'], ['EAGAIN']])
+  fixture.advance(60_000)
+  expect(filesIn(slow(append(third!)))).toMatchObject([{ sizeBytes: 3 }])
 })

@@ -1,5 +1,6 @@
 import { RoostError, type ApplyContext } from '../../../../overlay/index.ts'
 import { requireAttested } from '../attested.ts'
+import { formatInUse } from '../format.ts'
 import type { Attested, CatalogReply, Place } from '../messages.ts'
 import { wantsDirectory } from '../path.ts'
 import { posixError } from '../posix.ts'
@@ -15,6 +16,8 @@ import type { CatalogState, CommandOf, Moment } from './state.ts'
 type Bytes = Pick<Inode, 'sizeBytes' | 'version' | 'note'> & {
   readonly map: number | undefined
   readonly modifiedMs?: number
+  /** Set for a partial write or a truncation, which programs that have the file open should see. */
+  readonly isInPlace?: true
 }
 
 export function writeFile(
@@ -67,7 +70,7 @@ export function amendFile(
   return commitContents(
     state,
     target,
-    { sizeBytes, map: index, version: index },
+    { sizeBytes, map: index, version: index, isInPlace: true },
     { mode: mode ?? 0, by, atMs, groupMs },
   )
 }
@@ -117,7 +120,7 @@ export function truncateFile(
     state.maps.copy(map, index)
     state.maps.cut(index, sizeBytes)
   }
-  setContents(state, number, { sizeBytes, map: map && index, version: index }, { by, atMs, groupMs })
+  setContents(state, number, { sizeBytes, map: map && index, version: index, isInPlace: true }, { by, atMs, groupMs })
 }
 
 /**
@@ -186,17 +189,28 @@ function commitContents(
 export function setContents(
   state: CatalogState,
   number: number,
-  { map, ...bytes }: Bytes,
+  { map, isInPlace, ...bytes }: Bytes,
   { by, atMs, groupMs }: Moment & { readonly by: number },
 ): void {
   const { map: before, note: _note, ...inode } = state.tree.inode(number)
   if (before !== undefined) state.maps.retire(before, groupMs)
   state.retention.quota.use(bytes.sizeBytes - inode.sizeBytes, by)
   const times = { modifiedMs: atMs, changedMs: atMs }
-  state.tree.setInode(number, { ...inode, ...times, ...bytes, ...(map !== undefined && { map }) })
+  const isReplaced = !isInPlace && inode.version > 0 && formatInUse(state.volume) >= 4
+  state.tree.setInode(number, {
+    ...inode,
+    ...times,
+    ...bytes,
+    ...(map !== undefined && { map }),
+    ...(isReplaced && { generation: bytes.version }),
+  })
 }
 
-function verifyIndexedExtents(state: CatalogState, pieces: readonly number[], attested: Attested): readonly Extent[] {
+export function verifyIndexedExtents(
+  state: CatalogState,
+  pieces: readonly number[],
+  attested: Attested,
+): readonly Extent[] {
   const { extents } = attested
   if (pieces.length === extents.length) return verifyExtents(state, attested)
   throw new RoostError('USAGE', `got ${extents.length} chunks but ${pieces.length} chunk indexes`)

@@ -50,12 +50,6 @@ export function renewDelegation({ rows, atMs }: CatalogState, mount: string): bo
   return true
 }
 
-export function expireDelegations({ rows: { mounts }, atMs }: CatalogState): void {
-  if (mounts.delegations.size === 0) return
-  for (const [mount, { untilMs }] of [...mounts.delegations.entriesFrom('')])
-    if (untilMs <= atMs) mounts.delegations.delete(mount)
-}
-
 /** Stops all delegations from being renewed. Their holders learn this from their next reply. */
 export function recallDelegations(state: CatalogState): CatalogReply {
   const { delegations } = state.rows.mounts

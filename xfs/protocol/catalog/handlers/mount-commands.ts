@@ -1,11 +1,12 @@
 import { RoostError, type ApplyContext } from '../../../../overlay/index.ts'
 import { requireAttested } from '../attested.ts'
+import { receiptsIn } from '../fence.ts'
 import type { CatalogReply, Place } from '../messages.ts'
-import { FILE_TYPE, type Metadata, type MountChange } from '../mount-messages.ts'
-import type { MountSession } from '../mount-sessions.ts'
+import { deadlineOf, FILE_TYPE, type Metadata, type MountChange } from '../mount-messages.ts'
+import { allowanceKeyOf, type MountSession } from '../mount-sessions.ts'
 import { posixError } from '../posix.ts'
 import { ROOT } from '../tree.ts'
-import { addToDraft, amendFile } from './content-commands.ts'
+import { addToDraft, amendFile, verifyIndexedExtents } from './content-commands.ts'
 import {
   delegate,
   mountKeyOf,
@@ -18,6 +19,7 @@ import {
 import { requireReachable } from './inode-access.ts'
 import { acquireLock, lockHolderOf } from './lock-commands.ts'
 import { setAttributes } from './metadata-commands.ts'
+import { renewAllowance, requireTurn, takeSpace } from './mount-leases.ts'
 import { requireMountedVolume, statOf } from './mount-queries.ts'
 import type { CatalogState, CommandOf } from './state.ts'
 import { createInode, deleteInode, linkEntry, removeEntry, renameEntry } from './tree-commands.ts'
@@ -36,6 +38,8 @@ type ChangeOf<Type extends MountChange['type']> = Extract<MountChange, { readonl
 
 interface Origin {
   readonly mount: string
+  /** The key of the mount's allowance. */
+  readonly allowance: string
   readonly by: number
   readonly sender: Pick<CommandOf<'mount-batch'>, 'by' | 'atMs'>
   readonly context: ApplyContext
@@ -46,8 +50,8 @@ const VERIFIED = { isVerified: true } as const
 /** Verifies the stores' signatures on the leader alone, because they cost more than the rest of a small file's commit. */
 export function admitMountBatch(state: CatalogState, { volume, changes }: CommandOf<'mount-batch'>): void {
   requireMountedVolume(state, volume)
-  for (const change of changes)
-    if ('extents' in change) requireAttested(change, state.requireVolume(), state.host.runtime.crypto)
+  for (const receipts of receiptsIn(changes))
+    if ('extents' in receipts) requireAttested(receipts, state.requireVolume(), state.host.runtime.crypto)
 }
 
 /** Applies a batch unless it is a repeat. `audited` wraps each change. */
@@ -58,7 +62,7 @@ export function applyMountBatch(
   audited: (change: MountChange, apply: () => number) => number,
 ): CatalogReply {
   const { sessions, expiries } = state.rows.mounts
-  const mount = mountKeyOf(batch, context.peer)
+  const [mount, allowance] = [mountKeyOf(batch, context.peer), allowanceKeyOf(batch)]
   const by = state.peers.numberOf(batch.by)
   expireMounts(state)
   let session = sessions.get(mount)
@@ -66,7 +70,7 @@ export function applyMountBatch(
     throw new RoostError('BUSY', `a volume can have at most ${SESSIONS_COUNT_MAX} mounts`)
   if (session && batch.sequence < session.sequence) throw new RoostError('CONFLICT', 'the mount has sent a later batch')
   if (session?.sequence !== batch.sequence) {
-    const origin: Origin = { mount, by, sender: { by: batch.by, atMs: batch.atMs }, context }
+    const origin: Origin = { mount, allowance, by, sender: { by: batch.by, atMs: batch.atMs }, context }
     const outcomes = state.tree.withOwnerOverride(() =>
       batch.changes.map((change) => outcomeOf(state, () => audited(change, () => applyChange(state, change, origin)))),
     )
@@ -75,6 +79,7 @@ export function applyMountBatch(
   }
   expiries.set(mount, state.atMs + SESSION_MS)
   if (batch.changes.some(({ type }) => type === 'unmount')) endSession(state, mount)
+  const allowanceBytes = renewAllowance(state, allowance)
   return {
     type: 'mount-outcomes',
     serial: state.requireVolume().serial ?? 0,
@@ -83,6 +88,7 @@ export function applyMountBatch(
       .filter((inode) => state.tree.has(inode))
       .map((inode) => statOf({ state, tree: state.tree, by }, inode)),
     isDelegated: renewDelegation(state, mount),
+    ...(allowanceBytes > 0 && { allowanceBytes }),
   }
 }
 
@@ -111,14 +117,14 @@ function touchedBy(state: CatalogState, changes: readonly MountChange[], outcome
 }
 
 function applyChange(state: CatalogState, change: MountChange, origin: Origin): number {
-  const { mount, by, sender, context } = origin
+  const { mount, allowance, by, sender, context } = origin
+  const { quota } = state.retention
   requireUndelegated(state, change, mount)
   for (const place of placesOf(change)) requireReachable({ state, tree: state.tree, by }, place)
-  if ('untilMs' in change && sender.atMs > change.untilMs)
-    throw new RoostError('TIMEOUT', 'the chunks were stored too long ago')
+  if (sender.atMs > deadlineOf(change)) throw new RoostError('TIMEOUT', 'the chunks were stored too long ago')
   switch (change.type) {
     case 'create':
-      return create(state, change, origin)
+      return quota.withAllowance(allowance, () => createWithContents(state, change, origin))
     case 'rename':
     case 'remove':
       return removeName(state, change, origin)
@@ -129,14 +135,15 @@ function applyChange(state: CatalogState, change: MountChange, origin: Origin): 
       addToDraft(state, { ...sender, ...change, ...VERIFIED }, by, { ...context, index })
       return change.map ?? index
     }
-    case 'amend': {
-      const [inode, index] = [requireSettable(state, change, by), state.nextSerial(context.index)]
-      // Everyone has write permission on a symbolic link.
-      if (state.tree.inode(inode).type === 'link') throw posixError('EINVAL', change.place.path)
-      amendFile(state, { ...sender, ...change, ...VERIFIED }, by, { ...context, index })
-      setMetadata(state, inode, change.metadata, change.atMs)
-      return index
-    }
+    case 'amend':
+      return quota.withAllowance(allowance, () => amend(state, change, origin))
+    case 'take-space':
+      takeSpace(state, allowance, change, by)
+      break
+    case 'return-space':
+    case 'unmount':
+      state.rows.mounts.allowances.delete(allowance)
+      break
     case 'set':
       setMetadata(state, requireSettable(state, change, by), change.metadata, change.atMs)
       break
@@ -165,12 +172,38 @@ function applyChange(state: CatalogState, change: MountChange, origin: Origin): 
       undelegate(state, mount, change.unusedFrom)
       break
     case 'renew':
-    case 'unmount':
   }
   return 0
 }
 
-function create(state: CatalogState, change: ChangeOf<'create'>, { mount, by, context }: Origin): number {
+function amend(state: CatalogState, change: ChangeOf<'amend'>, { mount, by, sender, context }: Origin): number {
+  const [inode, index] = [requireSettable(state, change, by), state.nextSerial(context.index)]
+  // Everyone has write permission on a symbolic link.
+  if (state.tree.inode(inode).type === 'link') throw posixError('EINVAL', change.place.path)
+  if (change.isAppend) requireTurn(state, mount, inode, change)
+  amendFile(state, { ...sender, ...change, ...VERIFIED }, by, { ...context, index })
+  setMetadata(state, inode, change.metadata, change.atMs)
+  return index
+}
+
+function createWithContents(state: CatalogState, { contents, ...change }: ChangeOf<'create'>, origin: Origin): number {
+  if (!contents) return create(state, change, origin)
+  const { mode, place, atMs } = change
+  if ((mode & FILE_TYPE.mask) !== FILE_TYPE.file) throw posixError('EINVAL', place.path)
+  // Check in advance all that could fail once the file exists.
+  verifyIndexedExtents(state, contents.pieces, { ...contents, ...VERIFIED })
+  state.retention.quota.require(contents.sizeBytes, { by: origin.by, atMs: state.atMs, path: place.path })
+  const inode = create(state, change, origin)
+  const ifVersion = state.tree.inode(inode).version
+  amend(state, { type: 'amend', place: { at: inode, path: '' }, atMs, keptBytes: 0, ifVersion, ...contents }, origin)
+  return inode
+}
+
+function create(
+  state: CatalogState,
+  change: Omit<ChangeOf<'create'>, 'contents'>,
+  { mount, by, context }: Origin,
+): number {
   const { type: _type, place, atMs, mode, inode, target, ...ids } = change
   const resolved = state.tree.find(place, by, { isLink: true })
   const name = state.tree.requireFree(resolved, by)

@@ -44,7 +44,7 @@ export function requireMountedVolume({ volume }: CatalogState, id: string): void
 export function statOf(viewer: Viewer, inode: number, isReachable = true): Stat {
   const { tree, by } = viewer
   const key = isReachable ? inodeKeyOf(viewer, inode) : undefined
-  const { type, mode, linksCount, sizeBytes, modifiedMs, changedMs, version, target, defaults, unix } =
+  const { type, mode, linksCount, sizeBytes, modifiedMs, changedMs, version, generation, target, defaults, unix } =
     tree.inode(inode)
   const { kind = FILE_TYPE[type], ...others } = unix ?? {}
   return {
@@ -56,6 +56,7 @@ export function statOf(viewer: Viewer, inode: number, isReachable = true): Stat 
     modifiedMs,
     changedMs,
     version,
+    ...(generation !== undefined && { generation }),
     ...others,
     ...(!tree.owns(inode, by) && { isForeign: true }),
     ...(key !== undefined && { key }),

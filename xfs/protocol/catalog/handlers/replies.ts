@@ -24,6 +24,7 @@ export function entryReplyWithDeadlines(state: CatalogState, resolved: ExistingP
 export function describeInode(state: CatalogState, number: number, tree: Tree): Entry {
   const {
     map: _map,
+    generation: _generation,
     parent: _parent,
     note: _note,
     unix: _unix,
