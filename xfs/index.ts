@@ -15,6 +15,7 @@ export const plugin: Plugin = {
   commands: {
     words: { fs: 'store and manage files in volumes' },
     load: async () => (await import('./commands/index.ts')).commands,
+    explainCheck: async (context, check) => (await import('./commands/index.ts')).explainCheck(context, check),
   },
   consoleActions: async () => (await import('./commands/index.ts')).loadConsoleActions(),
   plainRoutes: async () => (await import('./commands/index.ts')).loadPlainRoutes(),

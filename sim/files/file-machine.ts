@@ -161,6 +161,7 @@ export class FileMachine {
       {
         health: (volume) => repair.health(volume),
         damaged: (volume, copy) => repair.damaged(volume, copy),
+        losses: (volume) => repair.losses(volume),
         requestRepair: () => repairLoop.checkSoon(),
       },
       new CatalogInspector(host, stores, store),

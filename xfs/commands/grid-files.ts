@@ -11,7 +11,7 @@ import type {
   NameChange,
   VolumeList,
 } from '../service/index.ts'
-import { BATCH_COUNT_MAX, fileRouteOf } from '../protocol/index.ts'
+import { BATCH_COUNT_MAX, fileRouteOf, OBJECT_BYTES_MAX } from '../protocol/index.ts'
 import { textOfKey } from '../encryption/index.ts'
 import type { GridPath, PhysicalName } from './grid-path.ts'
 
@@ -21,6 +21,8 @@ const SIGNED_MS = 180_000
  * A batch is sent once its JSON reaches this size. It then still fits in one commit if the last paths are very long.
  */
 const BATCH_BYTES = 32_768
+/** How many chunks can be in transit when a download breaks off. */
+const PROBED_COUNT = 8
 /** The default mode of a new file. */
 const NEW_MODE = 0o644
 
@@ -136,6 +138,34 @@ export class GridFiles {
     } catch (thrown) {
       if (asRoostError(thrown).code === 'INTERNAL' && (await this.lookup(location)).sizeBytes <= from)
         return new Response()
+      throw thrown
+    }
+  }
+
+  /**
+   * Yields the body of a read. If it breaks off, throws the reason, which the daemon can only give in reply to a request
+   * that starts at the chunk concerned.
+   */
+  async *bodyOf(location: GridPath, response: Response): AsyncGenerator<Uint8Array, void, void> {
+    let receivedBytes = 0
+    // Iterating over the response itself avoids the cost of a web stream.
+    const body = Symbol.asyncIterator in response ? (response as AsyncIterable<Uint8Array>) : (response.body ?? [])
+    try {
+      for await (const bytes of body) {
+        receivedBytes += bytes.length
+        yield bytes
+      }
+    } catch (thrown) {
+      if (asRoostError(thrown).code !== 'CONNECTION_LOST') throw thrown
+      const start = Number(/\d+/.exec(response.headers.get('content-range') ?? '')?.[0] ?? 0)
+      try {
+        for (let ahead = 0; ahead <= PROBED_COUNT; ahead++) {
+          const at = (Math.floor((start + receivedBytes) / OBJECT_BYTES_MAX) + ahead) * OBJECT_BYTES_MAX
+          await (await this.read(location, { range: `bytes=${at}-${at}` })).arrayBuffer()
+        }
+      } catch (reason) {
+        if (['OBJECT_CORRUPT', 'STORES_UNREACHABLE'].includes(asRoostError(reason).code)) throw reason
+      }
       throw thrown
     }
   }

@@ -2,10 +2,12 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import type { CommandContext } from '../../overlay/contract/index.ts'
 import { RoostError } from '../../overlay/index.ts'
 import type { VolumeHealth, VolumeList, VolumeReport } from '../service/index.ts'
+import { listDamaged, reportDamage, type VolumeDamage } from './damaged-files.ts'
 import { countText, durationText, sizeText } from './format.ts'
 import { GridFiles } from './grid-files.ts'
 import { loadNodeNames, type NodeNamer } from './node-names.ts'
 import { ProgressLine } from '../../lib/terminal/index.ts'
+import { checkStores } from './store-checks.ts'
 import { reachableVolumes, reportUnreachable } from './volume-list.ts'
 
 const POLL_MS = 500
@@ -13,9 +15,8 @@ const POLL_MS = 500
 /** The routes that start a repair round. `tend` starts an ordinary one. */
 type RepairRoute = 'tend' | 'rebalance'
 
-interface CheckedVolume {
+interface CheckedVolume extends VolumeDamage {
   readonly volume: VolumeReport
-  readonly health: VolumeHealth
 }
 
 /** Implements `roost fs health`: shows replica counts. With `--now`, starts a new check and waits for it. */
@@ -26,9 +27,10 @@ export async function health(
 ): Promise<void> {
   const { output } = context
   const { listing, healths } = await checkVolumes(context, volume, now && 'tend')
-  output.document({ ...listing, volumes: healths.map(({ volume: { name }, health: found }) => ({ name, ...found })) })
+  output.document({ ...listing, volumes: healths.map(documentOf) })
   const nodeName = await loadNodeNames(context)
   for (const checked of healths) output.line(healthText(checked, nodeName))
+  reportDamage(output, healths)
   reportUnreachable(output, listing)
 }
 
@@ -39,7 +41,7 @@ export async function health(
 export async function repair(context: CommandContext, volume: string | undefined, route: RepairRoute): Promise<void> {
   const { output } = context
   const { listing, healths } = await checkVolumes(context, volume, route)
-  output.document({ ...listing, volumes: healths.map(({ volume: { name }, health: found }) => ({ name, ...found })) })
+  output.document({ ...listing, volumes: healths.map(documentOf) })
   const nodeName = await loadNodeNames(context)
   for (const checked of healths) {
     const { repairedCount = 0, failedCount = 0 } = checked.health
@@ -47,12 +49,17 @@ export async function repair(context: CommandContext, volume: string | undefined
     output.line(`${checked.volume.name}: created ${countText(repairedCount, 'copy', 'copies')}${failed}`)
     output.line(healthText(checked, nodeName))
   }
+  reportDamage(output, healths)
   reportUnreachable(output, listing)
   const incomplete = healths.filter((one) => (one.health.failedCount ?? 0) > 0).map((one) => one.volume.name)
   if (incomplete.length > 0)
     throw new RoostError('STORES_UNREACHABLE', `some copies could not be created for ${incomplete.join(', ')}`, {
       hint: 'check for nodes that are down or full with `roost fs df`, then try again',
     })
+}
+
+function documentOf({ name, health: found, damagedFiles }: CheckedVolume): object {
+  return { name, ...found, ...(damagedFiles && { damagedFiles }) }
 }
 
 async function checkVolumes(
@@ -63,16 +70,20 @@ async function checkVolumes(
   const grid = new GridFiles(context)
   const listing = volume === undefined ? await grid.volumes() : { volumes: [volume] }
   const healths = await Promise.all(
-    reachableVolumes(listing).map(async (name) => ({
-      volume: await grid.get<VolumeReport>(`/volumes/${name}`),
-      health: await (route ? awaitNewHealth(context, name, route) : grid.get<VolumeHealth>(`/volumes/${name}/health`)),
-    })),
+    reachableVolumes(listing).map(async (name) => {
+      const report = await grid.get<VolumeReport>(`/volumes/${name}`)
+      if (route === 'tend') await checkStores(context, name, { readsData: false })
+      const found = await (route
+        ? awaitNewHealth(context, name, route)
+        : grid.get<VolumeHealth>(`/volumes/${name}/health`))
+      return { name, volume: report, health: found, damagedFiles: await listDamaged(grid, name, found) }
+    }),
   )
   return { listing, healths }
 }
 
 /** Starts a repair round and waits for the result of a round that began after the request. */
-async function awaitNewHealth(context: CommandContext, name: string, route: RepairRoute): Promise<VolumeHealth> {
+export async function awaitNewHealth(context: CommandContext, name: string, route: RepairRoute): Promise<VolumeHealth> {
   const grid = new GridFiles(context)
   const line = new ProgressLine(context.output)
   const { atMs } = await grid.send<{ atMs: number }>(name, 'POST', `/volumes/${name}/${route}`)
@@ -115,6 +126,8 @@ function healthText(
     leavingCount === 0
       ? ''
       : `; ${countText(leavingCount, 'copy', 'copies')} still on ${where ? 'excluded or ' : ''}draining nodes`
+  const unavailableCount = (byCopies[0] ?? 0) - (found.damaged?.objectsCount ?? 0)
+  const unavailable = unavailableCount > 0 ? `; ${unavailableCount} unavailable until a machine is back` : ''
   const ageS = Math.max(0, Math.round((Date.now() - atMs) / 1_000))
-  return `${name}: ${countText(objectsCount, 'object')}, ${sizeText(bytes)}; ${state}${leaving} (${ageS} s ago)${repairing}`
+  return `${name}: ${countText(objectsCount, 'object')}, ${sizeText(bytes)}; ${state}${unavailable}${leaving} (${ageS} s ago)${repairing}`
 }

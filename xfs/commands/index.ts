@@ -1,4 +1,4 @@
-import type { ConsoleAction, PlainRoutes } from '../../overlay/contract/index.ts'
+import type { CommandContext, ConsoleAction, PlainRoutes, PluginCheck } from '../../overlay/contract/index.ts'
 
 export { createFileClient, type FileBytes } from './client-api.ts'
 export { commands } from './definitions/index.ts'
@@ -9,4 +9,8 @@ export async function loadConsoleActions(): Promise<Readonly<Record<string, Cons
 
 export async function loadPlainRoutes(): Promise<PlainRoutes> {
   return (await import('./plain-routes.ts')).plainRoutes()
+}
+
+export async function explainCheck(context: CommandContext, check: PluginCheck): Promise<string | undefined> {
+  return (await import('./damaged-files.ts')).nameDamaged(context, check)
 }

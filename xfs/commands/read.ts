@@ -23,7 +23,7 @@ export async function cat(context: CommandContext, paths: readonly string[]): Pr
   for (const text of paths) {
     const copy = parsePhysicalName(text)
     if (copy) await write(context, (await grid.readCopy(copy)).body)
-    else for (const path of await expand(grid, [text])) await write(context, (await grid.read(path)).body)
+    else for (const path of await expand(grid, [text])) await write(context, grid.bodyOf(path, await grid.read(path)))
   }
 }
 
@@ -32,8 +32,9 @@ export async function head(context: CommandContext, path: string, { lines, bytes
   requireCounts({ lines, bytes })
   const grid = new GridFiles(context)
   const location = await expandOne(grid, path)
-  if (bytes !== undefined) return write(context, (await grid.readPart(location, { from: 0, until: bytes })).body)
-  await write(context, firstLines((await grid.read(location)).body, lines))
+  if (bytes !== undefined)
+    return write(context, grid.bodyOf(location, await grid.readPart(location, { from: 0, until: bytes })))
+  await write(context, firstLines(grid.bodyOf(location, await grid.read(location)), lines))
 }
 
 /** Implements `roost fs tail`. Reads only the end of the file. */
@@ -71,7 +72,7 @@ async function followFile(
       output.progress(`${textOf(location)} was truncated; printing it from the start`, 'warning')
     const from = found.sizeBytes < seen.sizeBytes ? 0 : seen.sizeBytes
     if (found.sizeBytes > from)
-      await write(context, (await grid.readPart(location, { from, until: found.sizeBytes })).body, from)
+      await write(context, grid.bodyOf(location, await grid.readPart(location, { from, until: found.sizeBytes })), from)
     seen = found
   }
 }
@@ -81,7 +82,8 @@ async function writeEnd(
   { grid, location, sizeBytes }: Seen,
   { lines, bytes }: EndOptions,
 ): Promise<void> {
-  if (bytes !== undefined) return write(context, (await grid.readPart(location, lastOf(sizeBytes, bytes))).body)
+  if (bytes !== undefined)
+    return write(context, grid.bodyOf(location, await grid.readPart(location, lastOf(sizeBytes, bytes))))
   await write(context, [await lastLines(grid, location, { lines, sizeBytes })])
 }
 

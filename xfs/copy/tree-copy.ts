@@ -194,6 +194,7 @@ export class TreeCopy {
   #isPlainlyUnchanged({ source, existing }: Item): boolean {
     const { comparison, isMove } = this.#rules
     if (comparison !== 'time' || isMove || source.type !== 'file' || existing?.type !== 'file') return false
+    if (existing.damagedAt !== undefined) return false
     const isSingle = source.linksCount === 1 && existing.linksCount === 1
     return isSingle && source.sizeBytes === existing.sizeBytes && this.#hasMetadata(source, existing)
   }
@@ -259,7 +260,7 @@ export class TreeCopy {
 
   async #hasContents(source: TreeEntry, existing: TreeEntry): Promise<boolean> {
     const { comparison } = this.#rules
-    if (source.type !== existing.type) return false
+    if (source.type !== existing.type || existing.damagedAt !== undefined) return false
     if (source.type === 'link') return source.target === existing.target
     if (comparison === 'nothing' || source.sizeBytes !== existing.sizeBytes) return false
     if (comparison !== 'contents' && !this.#to.hasTime(existing, source.modifiedMs)) return false

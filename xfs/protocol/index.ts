@@ -14,6 +14,7 @@ export * from './handles/index.ts'
 export {
   acknowledge,
   checkObjectName,
+  COMPARE_CURSOR,
   isAcknowledged,
   OBJECT_BYTES_MAX,
   parseAcknowledgement,

@@ -33,7 +33,8 @@ function validatorsOf({ version, modifiedMs }: Pick<FileEntry, 'version' | 'modi
 }
 
 /** Responds with a file, or with the requested range of it. */
-export function sendFile({ entry, read }: OpenFile, path: string, context: RouteContext): Response {
+export async function sendFile(file: OpenFile, path: string, context: RouteContext): Promise<Response> {
+  const { entry } = file
   const { etag, modifiedMs } = validatorsOf(entry)
   const headers = {
     etag,
@@ -49,7 +50,8 @@ export function sendFile({ entry, read }: OpenFile, path: string, context: Route
   if (range === 'unsatisfiable')
     return new Response(null, { status: 416, headers: { 'content-range': `bytes */${entry.sizeBytes}` } })
   const { from, until } = range ?? { from: 0, until: entry.sizeBytes }
-  const chunks = disposable(read(from, until, context.req.raw.signal))
+  const chunks =
+    context.req.method === 'HEAD' ? [] : disposable(await startReading(file, from, until, context.req.raw.signal))
   return new Response(ReadableStream.from(chunks) as ReadableStream<Uint8Array>, {
     status: range ? 206 : 200,
     headers: {
@@ -58,6 +60,29 @@ export function sendFile({ entry, read }: OpenFile, path: string, context: Route
       ...(range && { 'content-range': `bytes ${from}-${until - 1}/${entry.sizeBytes}` }),
     },
   })
+}
+
+/**
+ * Fetches a range's first chunk, and any that is known to be damaged, before the response starts. After that, a failure
+ * can only close the connection.
+ */
+async function startReading(
+  file: OpenFile,
+  from: number,
+  until: number,
+  signal: AbortSignal,
+): Promise<AsyncGenerator<Uint8Array, void, void>> {
+  await file.checkRange(from, until, signal)
+  const chunks = file.read(from, until, signal)
+  const first = await chunks.next()
+  return (async function* () {
+    try {
+      if (!first.done) yield first.value
+      yield* chunks
+    } finally {
+      await chunks.return()
+    }
+  })()
 }
 
 /** Writes a whole file of any size. */

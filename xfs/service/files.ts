@@ -199,7 +199,12 @@ export class Files {
     { store, hash }: { readonly store: string; readonly hash: string },
     { member, signal }: { readonly member: Member; readonly signal: AbortSignal },
   ): Promise<Uint8Array> {
-    return this.#dependencies.reader.get(this.#use(name, member), { hash, stores: [store] }, signal)
+    return this.#dependencies.reader
+      .get(this.#use(name, member), { hash, stores: [store] }, signal)
+      .catch((cause: unknown) => {
+        if (!asRoostError(cause).data?.['isDamaged']) throw cause
+        throw new RoostError('STORES_UNREACHABLE', `store ${store} has no good copy of object ${hash}`, { cause })
+      })
   }
 
   /** Returns why a write would be refused. A refusal is an answer here, so the audit log does not record it. */

@@ -31,12 +31,15 @@ export const replicaResultSchema = z.object({ piecesCount: count })
 
 export const scrubQuerySchema = z.object({
   id: z.string().max(64).openapi({ description: 'The volume id.' }),
-  after: z.string().max(64).optional().openapi({ description: 'The `next` value of the previous reply.' }),
+  after: z.string().max(64).optional().openapi({
+    description:
+      'The `next` value of the previous reply. Start with `missing:` to count the objects that the catalog lists and the store lacks.',
+  }),
 })
 export const scrubbedSchema = z.object({
   objectsCount: count,
   damagedCount: count.openapi({
-    description: 'The number of damaged objects, which will be restored from other nodes.',
+    description: 'The number of damaged objects, which are restored if another node has them.',
   }),
   next: z.string().max(64).optional(),
 })

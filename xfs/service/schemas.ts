@@ -129,6 +129,7 @@ export const entrySchema = z
       .object({ mode, members })
       .optional()
       .openapi({ description: 'The default ACL of a directory, which new entries inherit.' }),
+    damagedAt: count.optional().openapi({ description: 'The offset of the first chunk known to have no good copy.' }),
     lifetimeMs: count.optional().openapi({ description: 'The time until this name is deleted.' }),
     pins: z
       .array(z.object({ member: peer, leftMs: count }))
@@ -213,6 +214,9 @@ export const healthSchema = z
     repairedCount: count.openapi({ description: 'The number of missing copies that the round created.' }),
     failedCount: count,
     fromMs: count,
+    damaged: z.object({ objectsCount: count, filesCount: count, snapshotFilesCount: count }).openapi({
+      description: 'Present if data has no good copy anywhere. Search for `roost_damaged` to list the files.',
+    }),
     repairing: z
       .object({ leftCount: count, leftBytes: count, leftMs: count.optional(), replaced: z.array(peer).readonly() })
       .openapi({ description: 'Present during a repair: the remaining work and the stores being replaced.' }),

@@ -1,6 +1,6 @@
 import type { Host } from '../../overlay/contract/index.ts'
 import { asRoostError, RoostError, errorFromRecord, type PeerId } from '../../overlay/index.ts'
-import type { VolumeId } from '../protocol/index.ts'
+import { COMPARE_CURSOR, type Collector, type ObjectName, type VolumeId } from '../protocol/index.ts'
 import type { ObjectStore } from '../store/index.ts'
 import { scrubbedSchema, type Scrubbed } from './maintenance-schemas.ts'
 
@@ -10,6 +10,7 @@ const PAGE_MS = 2_000
 export interface ScrubbingDependencies {
   readonly host: Pick<Host, 'self' | 'runtime' | 'peerFetch'>
   readonly store: ObjectStore
+  readonly collector: Pick<Collector, 'compare'>
 }
 
 /** Verifies a store's objects of one volume on demand. Damage is reported and repaired in the usual way. */
@@ -23,6 +24,7 @@ export class Scrubbing {
 
   /** Scrubs one page of this node's objects, starting after a hash. Throws `BUSY` if a scrub is already running. */
   async own(volume: VolumeId, after: string | undefined): Promise<Scrubbed> {
+    if (after?.startsWith(COMPARE_CURSOR)) return this.#compare(volume, after.slice(COMPARE_CURSOR.length))
     if (this.#isReading) throw new RoostError('BUSY', 'this store is already being scrubbed')
     this.#isReading = true
     const { store, host } = this.#dependencies
@@ -31,7 +33,7 @@ export class Scrubbing {
     try {
       for await (const name of store.names(volume, after)) {
         objectsCount++
-        damagedCount += await store.get(name).then(() => 0, countDamaged)
+        if (!(await this.#isIntact(name))) damagedCount++
         if (host.runtime.nowMs >= untilMs) return { objectsCount, damagedCount, next: name.hash }
       }
       return { objectsCount, damagedCount }
@@ -50,12 +52,22 @@ export class Scrubbing {
     if (!response.ok) throw errorFromRecord((reply as { readonly error?: unknown } | null)?.error)
     return scrubbedSchema.parse(reply)
   }
-}
 
-function countDamaged(thrown: unknown): number {
-  const { code } = asRoostError(thrown)
-  if (code === 'OBJECT_CORRUPT') return 1
-  // The object was deleted in the meantime.
-  if (code === 'OBJECT_NOT_FOUND') return 0
-  throw thrown
+  async #compare(volume: VolumeId, from: string): Promise<Scrubbed> {
+    const { missingCount, next } = await this.#dependencies.collector.compare(volume, from)
+    return { objectsCount: 0, damagedCount: missingCount, ...(next !== undefined && { next: COMPARE_CURSOR + next }) }
+  }
+
+  async #isIntact(name: ObjectName): Promise<boolean> {
+    try {
+      await this.#dependencies.store.get(name)
+      return true
+    } catch (thrown) {
+      const { code, data } = asRoostError(thrown)
+      if (code === 'OBJECT_CORRUPT' || code === 'STORE_FAILED') return false
+      // Unless its pack is gone, the object was deleted in the meantime.
+      if (code === 'OBJECT_NOT_FOUND') return !data?.['isPackMissing']
+      throw thrown
+    }
+  }
 }

@@ -23,6 +23,7 @@ import {
   Volumes,
   type Catalog,
   type DataHost,
+  type Health,
   type ObjectStore,
 } from '../protocol/index.ts'
 import { volumeCipher } from '../encryption/index.ts'
@@ -103,13 +104,22 @@ export async function startFiles(pluginHost: Host): Promise<RunningPlugin> {
   await volumes.keep(
     {
       health: (volume) => repair.health(volume),
-      damaged: (volume, copy) => repair.damaged(volume, copy),
+      damaged(volume, copy) {
+        const isNew = repair.damaged(volume, copy)
+        if (isNew) repairLoop.checkSoon()
+      },
+      losses: (volume) => repair.losses(volume),
       requestRepair: () => repairLoop.checkSoon(),
     },
     new CatalogInspector(host, stores, store),
   )
   // These loops reject when the node stops.
   for (const loop of [collector, reclaimer]) loop.run().catch(() => {})
+  // A leader forgets the losses when it restarts.
+  host
+    .sleep(CHECK_MS)
+    .then(() => (volumes.localReplicas().length > 0 ? collector.compareAll() : undefined))
+    .catch(() => {})
   const stopOffering = host.nodes.offer('xfs', () => ({
     ...storeAttributesOf(pluginHost, store, capacityBytes),
     CatalogFormat: CATALOG_FORMAT,
@@ -128,7 +138,7 @@ export async function startFiles(pluginHost: Host): Promise<RunningPlugin> {
   )
   const stopFollowing = followHandovers(pluginHost, volumes)
   const maintenance = new VolumeMaintenance({ host, volumes, copies, stores })
-  const scrubbing = new Scrubbing({ host: pluginHost, store })
+  const scrubbing = new Scrubbing({ host: pluginHost, store, collector })
   const transfers = await Transfers.open({ host: pluginHost, files }, join(pluginHost.dataDir, 'transfers'))
   const members = new Members(pluginHost.trust, pluginHost.runtime)
   const s3 = await lazyGateway(pluginHost, {
@@ -296,13 +306,18 @@ function attributesOf({ volume }: Catalog, repair: Repair): Attributes | undefin
     WantedCopies: volume.copiesCount,
     Objects: health.objectsCount,
     DegradedObjects: lacking.reduce((sum, count) => sum + count, 0),
+    DamagedFiles: damagedCountOf(health),
     Size: health.bytes,
     ...(volume.quotaBytes !== undefined && { Quota: volume.quotaBytes }),
   }
 }
 
+function damagedCountOf({ damaged }: Pick<Health, 'damaged'> = {}): number {
+  return damaged ? damaged.filesCount + damaged.snapshotFilesCount : 0
+}
+
 /**
- * Warns about volumes with fewer copies than the grid could hold, among those whose catalog is on this node, unless
+ * Reports damaged files. Warns about volumes with fewer copies than the grid could hold, among those whose catalog is on this node, unless
  * their owner is known to have chosen that number.
  */
 export async function checkVolumes(volumes: Volumes, repair: Repair, stores: Stores): Promise<PluginCheck[]> {
@@ -312,6 +327,7 @@ export async function checkVolumes(volumes: Volumes, repair: Repair, stores: Sto
   const mayGrow = local.some(({ copiesCount, goal }) => copiesCount < (goal?.copiesCount ?? COPIES_ADVISED))
   if (mayGrow) await stores.renew()
   const storesCount = mayGrow ? Math.min(COPIES_ADVISED, (await stores.offers()).length) : 0
+  const remote = new Map(local.map(({ name }) => [name, volumes.of(name).probeHealth()]))
   const checks: PluginCheck[] = []
   for (const { id, name, copiesCount, goal, where } of local) {
     const matchingCount = where ? (await stores.matching(where).offersFor(Infinity)).length : Infinity
@@ -332,7 +348,15 @@ export async function checkVolumes(volumes: Volumes, repair: Repair, stores: Sto
     // Only the leader's survey is current.
     const health = volumes.of(name).group?.role === 'leader' ? repair.health(id) : undefined
     const lackingCount = health?.byCopies.slice(0, copiesCount).reduce((sum, count) => sum + count, 0) ?? 0
-    if (lackingCount > 0)
+    const damagedCount = damagedCountOf(health ?? (await remote.get(name)))
+    if (damagedCount > 0)
+      checks.push({
+        name: `volume ${name}`,
+        state: 'failed',
+        detail: `${damagedCount} ${damagedCount === 1 ? 'file is' : 'files are'} damaged`,
+        hint: `list them with \`roost fs health ${name}\`, and write each again from a good copy or remove it`,
+      })
+    else if (lackingCount > 0)
       warn(
         `${lackingCount} of ${health?.objectsCount} objects have fewer than ${copies}`,
         `see \`roost fs health ${name}\`; start the machines that are down, or add one`,

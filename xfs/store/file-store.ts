@@ -241,7 +241,9 @@ export class FileStore implements ObjectStore {
       this.#onDamaged?.(name)
     }
     throw bytes === undefined
-      ? new RoostError('OBJECT_NOT_FOUND', `object ${name.hash} not found in this store`)
+      ? new RoostError('OBJECT_NOT_FOUND', `object ${name.hash} not found in this store`, {
+          data: { isPackMissing: entry !== undefined },
+        })
       : new RoostError('OBJECT_CORRUPT', `object ${name.hash} is corrupt on disk and has been quarantined`)
   }
 

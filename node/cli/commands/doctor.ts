@@ -27,9 +27,10 @@ export async function doctor(session: Session, _args: readonly string[], flags: 
       })
   // The daemon's check replaces a local check of the same name.
   const reported = new Set(daemon.checks.map((check) => check.name))
-  const checks = [...local.filter((check) => !reported.has(check.name)), ...daemon.checks]
+  let checks = [...local.filter((check) => !reported.has(check.name)), ...daemon.checks]
   checks.push(...(await serviceChecks(location.dataDir, session.host.env)))
   if (flags['grid']) return doctorGrid(session, shared ? [] : checks)
+  checks = await explainFailures(session, checks)
   session.output.document({ checks })
   const rows = checks.map(({ name, state, detail }) => ({ state, check: name, detail }))
   session.output.table(rows, ['state', 'check', 'detail'])
@@ -45,7 +46,10 @@ async function doctorGrid(session: Session, own: Check[]): Promise<void> {
   const self = await get<Status>(session, '/status')
   const reply = await get<GridDoctorReply>(session, '/doctor/grid')
   const others = reply.nodes.filter(({ id }) => id !== self.id)
-  const nodes = own.length > 0 ? [{ id: self.id, name: self.name, checks: own }, ...others] : reply.nodes
+  const reports = own.length > 0 ? [{ id: self.id, name: self.name, checks: own }, ...others] : reply.nodes
+  const nodes = await Promise.all(
+    reports.map(async (node) => ({ ...node, checks: await explainFailures(session, node.checks) })),
+  )
   output.document({ nodes })
   const rows = nodes.flatMap(({ name: node, checks }) => {
     const problems = checks.filter(({ state }) => state !== 'ok')
@@ -56,6 +60,21 @@ async function doctorGrid(session: Session, own: Check[]): Promise<void> {
   const hints = new Set(rows.flatMap(({ check, hint }) => (hint ? `${check}: ${hint}` : [])))
   for (const line of hints.size > 0 ? ['', ...hints] : []) output.line(printableLine(line))
   if (rows.some(({ state }) => state === 'failed')) throw new QuietExit(EXIT.failed)
+}
+
+/** Lets the built-in plugins add what only this user may see to the failed checks. */
+function explainFailures(session: Session, checks: readonly Check[]): Promise<Check[]> {
+  const explain = async (check: Check): Promise<Check> => {
+    if (check.state !== 'failed') return check
+    for (const load of Object.values(session.host.builtInPlugins)) {
+      const detail = await load()
+        .then(({ commands }) => commands?.explainCheck?.(session, check))
+        .catch(() => undefined)
+      if (detail !== undefined) return { ...check, detail }
+    }
+    return check
+  }
+  return Promise.all(checks.map(explain))
 }
 
 async function daemonChecks(

@@ -28,6 +28,7 @@ const VOLUME = {
   WantedCopies: 3,
   Objects: 9,
   DegradedObjects: 1,
+  DamagedFiles: 1,
   Size: 2 ** 40,
   Quota: 2 ** 41,
 }

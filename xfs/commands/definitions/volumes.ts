@@ -49,7 +49,7 @@ export function registerVolumes(fs: Command, context: CommandContext): void {
     .description('show volume usage and the free space on each node')
     .action(async () => (await import('../list.ts')).showSpace(context))
   fs.command('health')
-    .description('show the replication status of volumes')
+    .description('show the replication status of volumes, and list damaged files')
     .argument('[volume]', 'volume to show (default: all)')
     .option('--now', 'check now instead of showing a result that is up to a minute old')
     .action(async (volume: string | undefined, options: { now?: true }) =>
@@ -66,7 +66,7 @@ export function registerVolumes(fs: Command, context: CommandContext): void {
     .argument('<volume>', 'volume name')
     .action(async (volume: string) => (await import('../health.ts')).repair(context, volumeName(volume), 'rebalance'))
   fs.command('scrub')
-    .description("verify a volume's data on every node to detect disk corruption")
+    .description("verify a volume's data on every node, repair bad copies and list damaged files")
     .argument('<volume>', 'volume name')
     .action(async (volume: string) => (await import('../scrub.ts')).scrub(context, volumeName(volume)))
   const replica = fs.command('replica').description('add or remove copies of files on a specific node')

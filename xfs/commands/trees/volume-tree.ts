@@ -76,8 +76,7 @@ export class VolumeTree implements Tree {
     }
     const range = until - from < sizeBytes && { range: `bytes=${from}-${until - 1}` }
     const response = await this.grid.read({ volume: this.volume, path }, { 'if-match': `"${version}"`, ...range })
-    // Iterating over the response itself avoids the cost of a web stream.
-    return Symbol.asyncIterator in response ? (response as AsyncIterable<Uint8Array>) : (response.body ?? [])
+    return this.grid.bodyOf({ volume: this.volume, path }, response)
   }
 
   async write(

@@ -292,7 +292,11 @@ export class Catalog implements ReplicatedService<CatalogCommand, CatalogReply, 
         return { type: 'done' }
       case 'held':
         // Without this list, a store of the first release collects no garbage.
-        if (peer !== this.#state.host.runtime.self && this.#state.host.mayHoldSetAside?.(volume.id, peer))
+        if (
+          !query.isCheck &&
+          peer !== this.#state.host.runtime.self &&
+          this.#state.host.mayHoldSetAside?.(volume.id, peer)
+        )
           throw new RoostError('CONFLICT', 'the volume has been rebuilt; upgrade roost on this node')
         return listStoredObjects(this.#state, query.from, peer)
       case 'uploading':
@@ -304,7 +308,8 @@ export class Catalog implements ReplicatedService<CatalogCommand, CatalogReply, 
       case 'references':
         return this.#scans.page({ peer, store: this.#state.peers.find(peer) ?? -1, blocks: this.rows.blocks }, query)
       case 'damaged':
-        this.#state.host.damaged(volume.id, { store: peer, hash: query.hash })
+        for (const hash of [query.hash, ...(query.more ?? [])])
+          this.#state.host.damaged(volume.id, { store: peer, hash })
         return { type: 'done' }
       case 'snapshots':
         return { type: 'snapshots', ...this.snapshots.list(query.from) }

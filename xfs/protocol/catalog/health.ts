@@ -1,4 +1,4 @@
-import { shape, type ShapeOf } from '../../../overlay/index.ts'
+import { shape, type PeerId, type ShapeOf } from '../../../overlay/index.ts'
 import { COPIES_COUNT_MAX } from './policy.ts'
 
 /** How many of the stores whose replicas are being replaced a report lists. */
@@ -19,6 +19,8 @@ export const healthShape = shape.record({
   /** The replicas that the round created. `failedCount` counts those that it could not create. */
   repairedCount: count,
   failedCount: count,
+  /** Present if some objects have no good copy anywhere: their number, their files, and the files that only snapshots keep. */
+  damaged: shape.optional(shape.record({ objectsCount: count, filesCount: count, snapshotFilesCount: count })),
   /** Replicas on draining nodes that have not been moved yet. */
   leavingCount: shape.optional(count),
   /**
@@ -34,3 +36,6 @@ export const healthShape = shape.record({
   ),
 })
 export type Health = ShapeOf<typeof healthShape>
+
+/** Reports whether a store's copy of an object is known to be gone. A copy on a sleeping machine is not. */
+export type IsCopyLost = (store: PeerId, hash: string) => boolean

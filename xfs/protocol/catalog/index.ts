@@ -5,7 +5,7 @@ export { Catalog } from './catalog.ts'
 export type { CatalogHost } from './handlers/index.ts'
 export { isFieldName } from './inode-scope.ts'
 export type { ExtentPosition } from './file-maps.ts'
-export { REPLACED_COUNT_MAX, type Health } from './health.ts'
+export { REPLACED_COUNT_MAX, type Health, type IsCopyLost } from './health.ts'
 export { LOCK_END, locked, unlocked, type LockedRange } from './lock-ranges.ts'
 export { LOCK_MS } from './locks.ts'
 export {

@@ -15,6 +15,7 @@ export interface NamedInode {
   readonly path: string
   readonly name: string
   readonly owner: PeerId
+  readonly isDamaged: (inode: Inode) => boolean
 }
 
 /** The built-in fields of a search expression. Any other name refers to a user-defined attribute. */
@@ -30,6 +31,8 @@ const FIELDS: Readonly<Record<string, (named: NamedInode) => Value>> = {
   target: ({ inode }) => inode.target,
   modified: ({ inode }) => timeAt(inode.modifiedMs),
   changed: ({ inode }) => timeAt(inode.changedMs),
+  // The prefix keeps it from hiding an attribute that users have already set.
+  roost_damaged: ({ inode, isDamaged }) => isDamaged(inode),
 }
 
 export function isFieldName(name: string): boolean {

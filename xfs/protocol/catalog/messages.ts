@@ -270,16 +270,16 @@ export const catalogQuery = shape.union({
   permit: shape.record({ by: shape.peerId, right: shape.oneOf('read', 'write') }),
   /** Lists the nodes that may sign capabilities. */
   signers: shape.record({}),
-  /** Lists the objects that the sending node should have, starting at a key. */
-  held: shape.record({ from: text }),
+  /** Lists the objects that the sending node should have, starting at a key. With `isCheck`, it will delete none. */
+  held: shape.record({ from: text, isCheck: shape.optional(shape.boolean) }),
   /** Reports the objects that the sending node has stored for unfinished writes. */
   uploading: shape.record({ prefixes }),
   /** Announces a scan, so that it fails if the leader changes while writers report their uploads. */
   'open-references': shape.record({ fence: number }),
   /** Lists the objects in use on the sending node, or on any store, as they were when the first page was read. */
   references: shape.record({ fence: number, from: text, isAnyStore: shape.boolean }),
-  /** Reports that the sending node's replica of an object is missing or corrupt. */
-  damaged: shape.record({ hash }),
+  /** Reports that the sending node's replica of an object is missing or corrupt. Before format 4, `more` is ignored. */
+  damaged: shape.record({ hash, more: shape.optional(shape.list(hash, HELD_COUNT_MAX)) }),
   /** Returns the result of the leader's latest repair round. */
   health: shape.record({}),
   /** Starts a repair round now. */
@@ -331,6 +331,8 @@ const entry = shape.record({
   attributes: shape.optional(attributes),
   members: shape.optional(memberRights),
   defaults: shape.optional(defaultAccess),
+  /** The offset of the first chunk that has no good copy; see handlers/damage.ts. */
+  damagedAt: shape.optional(number),
   /** The time until the requested name expires. */
   lifetimeMs: shape.optional(number),
   pins: shape.optional(shape.list(shape.record({ member: shape.peerId, leftMs: number }), PINS_COUNT_MAX)),

@@ -6,7 +6,7 @@ import {
   type EvaluationContext,
   type PeerId,
 } from '../../../overlay/index.ts'
-import { scopeOfInode } from './inode-scope.ts'
+import { scopeOfInode, type NamedInode } from './inode-scope.ts'
 import { PATH_BYTES_MAX } from './path.ts'
 import type { Tree } from './tree.ts'
 
@@ -33,6 +33,7 @@ export interface FindQuestion {
 export interface FindRuntime {
   readonly wallMs: number
   ownerOf(inode: number): PeerId
+  readonly isDamaged: NamedInode['isDamaged']
   /** Reports whether the caller may list and enter a directory. */
   isOpen(directory: number): boolean
 }
@@ -62,7 +63,13 @@ export function findBelow(tree: Tree, { directory, above, where, after }: FindQu
     const pathWeight = ENTRY_WEIGHT + 3 * path.length
     const isFull = seenCount === SEEN_COUNT_MAX || stepsLeft < EVALUATION_STEPS_MAX
     if (isFull || weight + pathWeight > PAGE_WEIGHT_MAX) return { found, closedCount, next: last }
-    const named = { inode: tree.inode(number), path: `${above}/${path}`, name, owner: around.ownerOf(number) }
+    const named = {
+      inode: tree.inode(number),
+      path: `${above}/${path}`,
+      name,
+      owner: around.ownerOf(number),
+      isDamaged: around.isDamaged,
+    }
     const scope = scopeOfInode(named)
     if (isTrue(evaluate(expression, { my: scope, target: scope }, context))) {
       found.push({ path, inode: number })

@@ -35,6 +35,7 @@ const extras = shape.record({
   attributes: shape.optional(attributes),
   members: shape.optional(memberRights),
   defaults: shape.optional(defaultAccess),
+  damagedAt: shape.optional(shape.integer()),
 })
 export type SubtreeExtras = ShapeOf<typeof extras>
 

@@ -1,4 +1,4 @@
-import { asRoostError } from '../../../overlay/index.ts'
+import { asRoostError, RoostError } from '../../../overlay/index.ts'
 import { CLOCKS_APART_MS } from '../capability.ts'
 import { hashPrefixOf, ORPHAN_MS, volumeNameOf, type VolumeId } from '../objects.ts'
 import type { DataHost } from './data-host.ts'
@@ -19,8 +19,6 @@ const READ_MS_MAX = 30 * 60_000
 const SOON_MS = 60_000
 const RETRY_MS = 5 * 60_000
 const COLLECT_MS = 3_600_000
-/** The maximum number of missing objects reported per pass. The leader does not remember more than this. */
-const MISSING_COUNT_MAX = 10_000
 
 export interface CollectorDependencies {
   readonly host: Pick<DataHost, 'runtime' | 'log' | 'sleep'>
@@ -62,8 +60,7 @@ export class Collector {
     for (const volume of await this.#volumes())
       try {
         if (await this.dropIfRemoved(volume)) continue
-        const { wanted, missing } = await this.#listExpected(volume)
-        await this.#reportMissing(volume, missing)
+        const wanted = await this.#listExpected(volume, (hashes) => this.#reportMissing(volume, hashes))
         await this.#deleteUnreferenced(volume, wanted, orphanMs)
       } catch (thrown) {
         host.log.debug(
@@ -82,11 +79,39 @@ export class Collector {
     return new Set([...(await store.volumes()), ...ids])
   }
 
-  async #reportMissing(volume: VolumeId, missing: readonly string[]): Promise<void> {
-    const { losses, host } = this.#dependencies
-    if (missing.length === 0) return
+  /** Reports the objects that this store lacks, for all volumes that answer. Deletes nothing. */
+  async compareAll(): Promise<void> {
+    for (const volume of await this.#volumes())
+      try {
+        for (let from: string | undefined = ''; from !== undefined;) from = (await this.compare(volume, from)).next
+      } catch (thrown) {
+        this.#dependencies.host.log.debug(
+          { volume, error: asRoostError(thrown) },
+          'could not compare the store with a catalog',
+        )
+      }
+  }
+
+  /** Compares one page of a catalog with this store, and reports the objects that are missing. */
+  async compare(
+    volume: VolumeId,
+    from: string,
+  ): Promise<{ readonly missingCount: number; readonly next: string | undefined }> {
+    const catalog = this.#dependencies.volumes.of(volumeNameOf(volume))
+    if ((await catalog.info()).id !== volume) throw new RoostError('VOLUME_NOT_FOUND', `volume ${volume} was removed`)
+    const { hashes, next } = await catalog.query('held', { type: 'held', from, isCheck: true })
+    return { missingCount: await this.#reportMissing(volume, hashes), next }
+  }
+
+  async #reportMissing(volume: VolumeId, hashes: readonly string[]): Promise<number> {
+    const { store, losses, host } = this.#dependencies
+    const distinct = [...new Set(hashes)]
+    const isStored = await Promise.all(distinct.map((hash) => store.has({ volume, hash })))
+    const missing = distinct.filter((_, at) => !isStored[at])
+    if (missing.length === 0) return 0
     host.log.warn({ volume, missingCount: missing.length }, 'objects are missing from this store; requesting repair')
-    for (const hash of missing) await losses.report({ volume, hash })
+    await losses.reportAll(volume, missing)
+    return missing.length
   }
 
   async #deleteUnreferenced(volume: VolumeId, wanted: ReadonlySet<number>, orphanMs: number): Promise<void> {
@@ -122,7 +147,7 @@ export class Collector {
 
   /** Reports whether this store has an object that the catalog does not list for it. */
   async hasUnreferenced(volume: VolumeId): Promise<boolean> {
-    const { wanted } = await this.#listExpected(volume, 0)
+    const wanted = await this.#listExpected(volume)
     for await (const { hash } of this.#dependencies.store.names(volume))
       if (!wanted.has(hashPrefixOf(hash))) return true
     return false
@@ -140,26 +165,22 @@ export class Collector {
     return isKnown && health.byCopies.slice(0, copiesCount).every((count) => count === 0)
   }
 
-  /** Returns the objects that the catalog expects on this node, and those of them that are missing. */
+  /** Returns the hash prefixes of the objects that the catalog expects on this node. */
   async #listExpected(
     volume: VolumeId,
-    missingCountMax = MISSING_COUNT_MAX,
-  ): Promise<{ readonly wanted: ReadonlySet<number>; readonly missing: readonly string[] }> {
-    const { store } = this.#dependencies
+    onPage?: (hashes: readonly string[]) => Promise<unknown>,
+  ): Promise<ReadonlySet<number>> {
     const catalog = this.#dependencies.volumes.of(volumeNameOf(volume))
     const { runtime } = this.#dependencies.host
     const untilMs = runtime.nowMs + READ_MS_MAX
     const wanted = new Set<number>()
-    const missing: string[] = []
     for (let from: string | undefined = ''; from !== undefined;) {
       const { hashes, next }: ReplyOf<'held'> = await catalog.query('held', { type: 'held', from })
-      for (const hash of hashes) {
-        wanted.add(hashPrefixOf(hash))
-        if (missing.length < missingCountMax && !(await store.has({ volume, hash }))) missing.push(hash)
-      }
+      for (const hash of hashes) wanted.add(hashPrefixOf(hash))
+      await onPage?.(hashes)
       if (runtime.nowMs > untilMs) throw new Error('timed out scanning the catalog')
       from = next
     }
-    return { wanted, missing }
+    return wanted
   }
 }

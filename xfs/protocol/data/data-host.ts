@@ -11,7 +11,9 @@ export interface DataHost {
   readonly log: Log
   readonly audit?: CatalogHost['audit']
   /** `vo` is the fingerprint of the grid's authority. */
-  readonly trust: Pick<CatalogHost, 'vo' | 'handovers' | 'requireSession'>
+  readonly trust: Pick<CatalogHost, 'vo' | 'handovers' | 'requireSession'> & {
+    readonly isNodeRemoved?: ((node: PeerId) => boolean) | undefined
+  }
   readonly policy: Pick<Policy, 'authorize'>
   /** Set on a client, which hosts no catalogs. `statement` is the member's encoded request. */
   readonly createCatalogElsewhere?: ((name: string, statement: string) => Promise<void>) | undefined

@@ -15,7 +15,7 @@ const AHEAD_COUNT = 8
 const GET_MS = 10_000
 
 export interface FileReaderDependencies {
-  readonly host: Pick<DataHost, 'self' | 'runtime' | 'log' | 'sleep'>
+  readonly host: Pick<DataHost, 'self' | 'runtime' | 'log' | 'sleep' | 'trust'>
   readonly objects: Objects
   readonly stores: Stores
 }
@@ -27,6 +27,8 @@ export interface OpenFile {
   read(from: number, until: number, signal: AbortSignalLike): AsyncGenerator<Uint8Array, void, void>
   /** Fetches one chunk by its index. */
   chunk(number: number, signal: AbortSignalLike): Promise<Uint8Array>
+  /** Throws if a range has a chunk that is known to be damaged, so that a response can fail before it starts. */
+  checkRange(from: number, until: number, signal: AbortSignalLike): Promise<void>
   /** Returns a tag that identifies a chunk's contents, and is comparable across versions of the file. */
   tagOf(number: number): Promise<string>
 }
@@ -48,11 +50,11 @@ export class FileReader {
   }
 
   async openAt(volume: VolumeSession, place: Place): Promise<OpenFile> {
-    return this.fromReply(volume, await volume.query('file', { type: 'open', place }))
+    return this.fromReply(volume, await volume.query('file', { type: 'open', place }), place.path)
   }
 
-  /** Opens the file that the catalog has described. */
-  async fromReply(volume: VolumeSession, { entry, map, ...first }: ReplyOf<'file'>): Promise<OpenFile> {
+  /** Opens the file that the catalog has described. Errors name it by `path`. */
+  async fromReply(volume: VolumeSession, { entry, map, ...first }: ReplyOf<'file'>, path = ''): Promise<OpenFile> {
     // Fail on a missing encryption key now, before the caller starts a response.
     if (map !== undefined) await volume.cipher()
     const blocks = new Map<number, Promise<Located>>([[0, Promise.resolve(first)]])
@@ -71,7 +73,22 @@ export class FileReader {
       const extent = extents[number % BLOCK_EXTENTS_COUNT]
       if (!extent || extent.hash === '' || extent.bytes === 0) return new Uint8Array(length)
       const places = extent.stores.map((at) => stores[at]!)
-      const bytes = (await this.get(volume, { hash: extent.hash, stores: places }, signal)).subarray(0, extent.bytes)
+      const address = { hash: extent.hash, stores: places, path }
+      const object = await this.get(volume, address, signal).catch(async (thrown: unknown) => {
+        if (map === undefined || !asRoostError(thrown).data?.['isDamaged']) throw thrown
+        // Stores also lack a chunk that has moved, or whose file was deleted, since the file was opened.
+        const now = await volume.query('block', {
+          type: 'block',
+          ...map,
+          block: Math.floor(number / BLOCK_EXTENTS_COUNT),
+        })
+        const others = now.stores.filter(
+          (store, at) => !places.includes(store) && now.extents[number % BLOCK_EXTENTS_COUNT]?.stores.includes(at),
+        )
+        if (others.length === 0) throw thrown
+        return this.get(volume, { ...address, stores: others }, signal)
+      })
+      const bytes = object.subarray(0, extent.bytes)
       if (bytes.length >= length) return bytes.subarray(0, length)
       const padded = new Uint8Array(length)
       padded.set(bytes)
@@ -81,6 +98,11 @@ export class FileReader {
       entry,
       chunk,
       read: (from, until, signal) => readAhead(chunk, { from, until }, signal),
+      async checkRange(from, until, signal) {
+        const { damagedAt = Infinity } = entry
+        // The chunk may have been repaired since the leader last looked.
+        if (from <= damagedAt && damagedAt < until) await chunk(damagedAt / OBJECT_BYTES_MAX, signal)
+      },
       async tagOf(number) {
         const { extents } = await blockAt(Math.floor(number / BLOCK_EXTENTS_COUNT))
         const { hash, bytes } = extents[number % BLOCK_EXTENTS_COUNT] ?? { hash: '', bytes: 0 }
@@ -89,10 +111,14 @@ export class FileReader {
     }
   }
 
-  /** Fetches and decrypts a chunk from the first store that returns it. */
+  /** Fetches and decrypts a chunk from the first store that returns it. Throws `OBJECT_CORRUPT` if all have lost it. */
   async get(
     volume: VolumeSession,
-    { hash, stores: places }: { readonly hash: string; readonly stores: readonly PeerId[] },
+    {
+      hash,
+      stores: places,
+      path,
+    }: { readonly hash: string; readonly stores: readonly PeerId[]; readonly path?: string },
     signal: AbortSignalLike,
   ): Promise<Uint8Array> {
     const { objects, stores, host } = this.#dependencies
@@ -102,21 +128,31 @@ export class FileReader {
       volume.withCapability('read', (capability) =>
         objects.get(store, name, { capability, timeoutMs: GET_MS, signal: ending }),
       )
+    const lost = new Set<PeerId>()
     const onFailure = (store: PeerId, thrown: unknown): void => {
       const error = asRoostError(thrown)
       // One bad object should not mark the store as failed, which would divert its repair and new writes to another
       // zone.
-      if (error.code !== 'OBJECT_CORRUPT' && error.code !== 'OBJECT_NOT_FOUND') stores.failed(store)
+      if (error.code === 'OBJECT_CORRUPT' || error.code === 'OBJECT_NOT_FOUND') lost.add(store)
+      else stores.failed(store)
       host.log.warn({ volume: volume.name, hash, store, error }, 'failed to fetch an object from a store')
     }
     let stored: Uint8Array
     try {
       stored = await this.hedging.first(this.nearestFirst(places), get, { signal, onFailure })
     } catch (cause) {
-      if (signal.aborted || asRoostError(cause).code === 'DENIED') throw cause
+      const { code, message } = asRoostError(cause)
+      if (signal.aborted || code === 'DENIED') throw cause
+      const file = path ? `${volume.name}:${path}` : `a file in volume ${volume.name}`
+      if (places.every((store) => lost.has(store) || host.trust.isNodeRemoved?.(store)))
+        throw new RoostError('OBJECT_CORRUPT', `${file} is damaged: no good copy of one of its chunks is left`, {
+          cause,
+          data: { isDamaged: true },
+          hint: `write the file again from a good copy; \`roost fs scrub ${volume.name}\` lists all damaged files`,
+        })
       throw new RoostError(
         'STORES_UNREACHABLE',
-        `cannot read a file in volume ${volume.name}: 0 of ${places.length} stores returned one of its chunks`,
+        `cannot read a file in volume ${volume.name}: 0 of ${places.length} stores returned one of its chunks${code === 'STORE_FAILED' ? `; ${message}` : ''}`,
         {
           cause,
           hint: 'list the stores with `roost fs where`, and try again when one of them is back',

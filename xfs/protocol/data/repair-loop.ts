@@ -98,10 +98,13 @@ export class RepairLoop {
       const startMs = host.runtime.nowMs
       const isComplete = await repair.round(volume, catalog)
       const tookMs = host.runtime.nowMs - startMs
-      if (isComplete && catalog.volume?.hasSurplus) await copies.trim(volume, catalog)
+      const { damaged, repairedCount } = (catalog.volume && repair.health(catalog.volume.id)) ?? {}
+      // Damage stays until a user acts, so it must not keep the leader busy or hold up other files.
+      const isStuck = damaged !== undefined && repairedCount === 0
+      if ((isComplete || isStuck) && catalog.volume?.hasSurplus) await copies.trim(volume, catalog)
       const isWell = isComplete && !catalog.volume?.hasSurplus
       // A node's store can be found some time after the node has joined.
-      if (this.#awaitsStores(catalog)) return Math.max(RETRY_MS, REST_FACTOR * tookMs)
+      if (isStuck || this.#awaitsStores(catalog)) return Math.max(RETRY_MS, REST_FACTOR * tookMs)
       return isWell ? Math.max(CHECK_MS, REST_FACTOR * tookMs) : Math.max(RETRY_MS, tookMs)
     } catch (thrown) {
       host.log.warn({ volume: volume.name, error: asRoostError(thrown) }, 'volume maintenance failed')

@@ -1,9 +1,10 @@
 import { asRoostError, zoneOf, type PeerId } from '../../../overlay/index.ts'
-import { COPIES_COUNT_MAX, REPLACED_COUNT_MAX, type Catalog, type Health } from '../catalog/index.ts'
+import { COPIES_COUNT_MAX, REPLACED_COUNT_MAX, type Catalog, type Health, type IsCopyLost } from '../catalog/index.ts'
 import type { VolumeId } from '../objects.ts'
 import { rankStores, type StoreOffer } from '../placement.ts'
 import type { DataHost } from './data-host.ts'
 import { findDrainingStores } from './draining.ts'
+import { LossReports } from './losses.ts'
 import { fetchFromAny, type Objects } from './objects.ts'
 import type { Stores } from './stores.ts'
 import { Survey, type ObjectStatus } from './survey.ts'
@@ -18,11 +19,9 @@ const BYTES_PER_MS_MAX = 62_500
 const COPY_MS = 30_000
 /** The fixed cost of copying an object, expressed as the bytes that could be sent in the same time. */
 const COPY_EFFORT_BYTES = 262_144
-/** The maximum number of damage reports kept per volume. Stores report the rest again on their next pass. */
-const DAMAGED_COUNT_MAX = 10_000
 
 export interface RepairDependencies {
-  readonly host: Pick<DataHost, 'self' | 'nodes' | 'groups' | 'runtime' | 'log' | 'sleep'>
+  readonly host: Pick<DataHost, 'self' | 'nodes' | 'groups' | 'runtime' | 'log' | 'sleep' | 'trust'>
   readonly objects: Objects
   readonly stores: Stores
 }
@@ -30,7 +29,10 @@ export interface RepairDependencies {
 interface Round {
   readonly volume: Volume
   readonly id: VolumeId
+  readonly catalog: Catalog
   readonly replicasKey: Uint8Array
+  /** The stores that have a damaged object as part of another file, by hash. */
+  readonly donors: Map<string, readonly PeerId[]>
   readonly survey: Survey
   /** The stores that may receive copies. */
   readonly stores: Stores
@@ -54,8 +56,7 @@ interface Work {
 export class Repair {
   readonly #dependencies: RepairDependencies
   readonly #healths = new Map<VolumeId, Health>()
-  /** The time of the latest damage report, keyed by volume and then by `store hash`. */
-  readonly #damaged = new Map<VolumeId, Map<string, number>>()
+  readonly #reports = new Map<VolumeId, LossReports>()
   readonly #sinceMs: number
 
   constructor(dependencies: RepairDependencies) {
@@ -63,10 +64,14 @@ export class Repair {
     this.#sinceMs = dependencies.host.runtime.nowMs
   }
 
-  /** Records that a store has lost an object, which the next round will restore. */
-  damaged(volume: VolumeId, { store, hash }: { readonly store: PeerId; readonly hash: string }): void {
-    const damaged = this.#damagedIn(volume)
-    if (damaged.size < DAMAGED_COUNT_MAX) damaged.set(`${store} ${hash}`, this.#dependencies.host.runtime.nowMs)
+  /** Records that a store has lost an object, which the next round will restore. Returns whether that is news. */
+  damaged(volume: VolumeId, { store, hash }: { readonly store: PeerId; readonly hash: string }): boolean {
+    return this.#reportsOf(volume).add(store, hash, this.#dependencies.host.runtime.nowMs)
+  }
+
+  /** Returns the test for a volume's lost copies, or undefined if none of its files can be damaged. */
+  losses(volume: VolumeId): IsCopyLost | undefined {
+    return this.#reportsOf(volume).isEmpty && !this.health(volume)?.damaged ? undefined : this.#isLostIn(volume)
   }
 
   /** Returns the result of the latest round, including its progress if it is still running. */
@@ -80,13 +85,14 @@ export class Repair {
     const startMs = host.runtime.nowMs
     const round = await this.#begin(volume, catalog)
     if (!round) return true
+    if (this.losses(round.id)) await this.#findGoodCopies(round)
     const work: Work = { count: 0, bytes: 0, replaced: new Set() }
     const found = await this.#pass(round, (status) => addToWork(work, status))
     const isComplete = work.count === 0
     const health = isComplete ? found : await this.#repairAll(round, found, work)
     this.#healths.set(round.id, health)
     const { repairedCount, failedCount } = health
-    if (isComplete) this.#forgetDamaged(round.id, startMs)
+    if (isComplete) this.#reportsOf(round.id).deleteOlder(startMs)
     else host.log.info({ volume: volume.name, repairedCount, failedCount }, 'repair round found missing replicas')
     if (round.balance) await volume.execute('done', { type: 'rebalanced', ...this.#sender })
     return isComplete
@@ -110,18 +116,29 @@ export class Repair {
     if (!catalog.volume) return undefined
     const { id, isUneven } = catalog.volume
     const balance = isUneven ? offers : undefined
-    const isDamaged = (store: PeerId, hash: string): boolean => this.#damagedIn(id).has(`${store} ${hash}`)
+    const isDamaged = this.#isLostIn(id)
     const retiring = host.groups.recovery?.retiring
     const survey = new Survey(host, catalog, { sinceMs: this.#sinceMs, draining, retiring, balance, isDamaged })
-    return { volume, id, replicasKey: catalog.replicasKey, survey, stores, balance, fromMs }
+    return { volume, id, catalog, donors: new Map(), replicasKey: catalog.replicasKey, survey, stores, balance, fromMs }
   }
 
   /** Counts replicas. Calls `make` for each under-replicated object and includes the replicas that it creates. */
-  async #pass({ survey, fromMs }: Round, make: (status: ObjectStatus) => number | Promise<number>): Promise<Health> {
+  async #pass(
+    { catalog, survey, donors, fromMs }: Round,
+    make: (status: ObjectStatus) => number | Promise<number>,
+  ): Promise<Health> {
     const byCopies = Array.from({ length: COPIES_COUNT_MAX + 1 }, () => 0)
     const counts = { objectsCount: 0, bytes: 0, repairedCount: 0, failedCount: 0, leavingCount: 0 }
+    const damagedMaps: number[] = []
+    let retired: ReadonlySet<number> | undefined
     const work = async (slice: ObjectStatus[]): Promise<void> => {
       for (let one = slice.pop(); one !== undefined; one = slice.pop()) {
+        if (one.isDamaged && !donors.has(one.hash)) {
+          retired ??= new Set(Array.from(catalog.rows.retired.entriesFrom(''), ([, map]) => map))
+          // Deleting or replacing a damaged file makes the volume healthy again.
+          if (retired.has(one.place.map)) continue
+          damagedMaps.push(one.place.map)
+        }
         const madeCount = one.missingCount > 0 ? await make(one) : 0
         // New replicas replace lost ones first, and then those that have to move.
         const movedCount = Math.min(one.leaving.length, Math.max(0, madeCount - one.lost.length))
@@ -138,7 +155,7 @@ export class Repair {
       await Promise.all(Array.from({ length: CONCURRENCY }, () => work(slice)))
       await this.#dependencies.host.sleep(0)
     }
-    return { fromMs, atMs: this.#sender.atMs, byCopies, ...counts }
+    return { fromMs, atMs: this.#sender.atMs, byCopies, ...counts, ...describeDamage(catalog, damagedMaps) }
   }
 
   /** Repairs all objects, and publishes the remaining work and a time estimate in the health report as it goes. */
@@ -172,6 +189,8 @@ export class Repair {
     const { host, objects, stores } = this.#dependencies
     const { volume, id, replicasKey: key } = round
     const { hash, place, available, missingCount } = status
+    const sources = status.isDamaged ? round.donors.get(hash) : available
+    if (!sources) return 0
     const name = { volume: id, hash }
     const replaced = [...status.lost, ...status.leaving]
     // A replica that was reported as damaged may have been uploaded again since, and may be the only one.
@@ -181,13 +200,13 @@ export class Repair {
       const options = { capability: await volume.capability('write', host.self), timeoutMs: COPY_MS }
       let bytes: Uint8Array | undefined
       for (const target of (await this.#targetsFor(round, status)).slice(0, missingCount)) {
-        bytes ??= await fetchFromAny(objects, [...stores.sortHealthyFirst(available), ...doubted], name, options)
+        bytes ??= await fetchFromAny(objects, [...stores.sortHealthyFirst(sources), ...doubted], name, options)
         const fence = volume.fence !== undefined && { fence: volume.fence }
         const copy = await objects.put(target, name, bytes, options).catch((thrown: unknown) => {
           stores.failed(target)
           throw thrown
         })
-        this.#damagedIn(id).delete(`${target} ${hash}`)
+        this.#reportsOf(id).delete(target, hash)
         // If the target is the store that lost the object, it replaces its own entry.
         const [lost] = replaced.splice(Math.max(0, replaced.indexOf(target)), 1)
         await volume.execute('done', {
@@ -215,21 +234,62 @@ export class Repair {
     return stores.sortHealthyFirst(rankStores(hash, offers, zones))
   }
 
-  /** Discards the damage reports from before a round that found nothing to repair. */
-  #forgetDamaged(volume: VolumeId, beforeMs: number): void {
-    const damaged = this.#damagedIn(volume)
-    for (const [copy, reportedMs] of damaged) if (reportedMs < beforeMs) damaged.delete(copy)
+  /**
+   * Looks for good copies of the damaged objects. Writing a file again, or mounting a disk again, brings them back to the
+   * store that lost them or, as part of another file, to other stores.
+   */
+  async #findGoodCopies({ volume, id, survey, donors }: Round): Promise<void> {
+    const { host, objects } = this.#dependencies
+    const damaged = new Map<string, Set<PeerId>>()
+    for (const slice of survey.slices()) {
+      for (const { hash, lost, isDamaged } of slice)
+        if (isDamaged) damaged.set(hash, new Set([...(damaged.get(hash) ?? []), ...lost]))
+      await host.sleep(0)
+    }
+    if (damaged.size === 0) return
+    const silent = new Set<PeerId>()
+    for (const [hash, stores] of damaged)
+      for (const store of [...stores].filter((one) => survey.isAvailable(one) && !silent.has(one)))
+        try {
+          const capability = await volume.capability('write', host.self)
+          await objects.get(store, { volume: id, hash }, { capability, timeoutMs: COPY_MS })
+          this.#reportsOf(id).delete(store, hash)
+        } catch (thrown) {
+          if (asRoostError(thrown).code === 'CALL_TIMEOUT') silent.add(store)
+        }
+    for (const slice of survey.slices()) {
+      for (const { hash, available } of slice)
+        if (available.length > 0 && damaged.has(hash)) donors.set(hash, available)
+      await host.sleep(0)
+    }
   }
 
-  #damagedIn(volume: VolumeId): Map<string, number> {
-    if (!this.#damaged.has(volume)) this.#damaged.set(volume, new Map())
-    return this.#damaged.get(volume)!
+  #isLostIn(volume: VolumeId): IsCopyLost {
+    const [reports, { trust, nodes }] = [this.#reportsOf(volume), this.#dependencies.host]
+    return (store, hash) =>
+      reports.has(store, hash) || (nodes.get(store)?.state !== 'alive' && trust.isNodeRemoved?.(store) === true)
+  }
+
+  #reportsOf(volume: VolumeId): LossReports {
+    const reports = this.#reports.get(volume) ?? new LossReports()
+    this.#reports.set(volume, reports)
+    return reports
   }
 
   get #sender(): { readonly by: PeerId; readonly atMs: number } {
     const { self, runtime } = this.#dependencies.host
     return { by: self, atMs: Math.floor(runtime.wallMs) }
   }
+}
+
+/** Counts the damaged files, given the map of each damaged object. */
+function describeDamage({ rows }: Catalog, maps: readonly number[]): Pick<Health, 'damaged'> {
+  if (maps.length === 0) return {}
+  const distinct = new Set<number | undefined>(maps)
+  const damaged = { objectsCount: maps.length, filesCount: 0, snapshotFilesCount: 0 }
+  for (const [, { map }] of rows.inodes.entriesFrom('')) if (distinct.has(map)) damaged.filesCount++
+  for (const [, map] of rows.kept.entriesFrom('')) if (distinct.has(map)) damaged.snapshotFilesCount++
+  return damaged.filesCount + damaged.snapshotFilesCount > 0 ? { damaged } : {}
 }
 
 /** Adds an object's missing replicas to the pending work without creating any. */

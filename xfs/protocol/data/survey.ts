@@ -20,6 +20,8 @@ export interface ObjectStatus {
   readonly lost: readonly PeerId[]
   /** The live stores from which the object has to be moved. */
   readonly leaving: readonly PeerId[]
+  /** Whether every copy is gone, as opposed to on a machine that is down. */
+  readonly isDamaged: boolean
   /** The number of replicas to create. */
   readonly missingCount: number
 }
@@ -89,7 +91,16 @@ export class Survey {
     // Do not drop a readable replica on the strength of one that is only expected to come back.
     const movingCount = Math.min(leaving.length, copiesCount - (available.length - leaving.length))
     const missingCount = Math.max(0, shortfall, movingCount)
-    return { hash, bytes, place, available, lost, leaving, missingCount }
+    return {
+      hash,
+      bytes,
+      place,
+      available,
+      lost,
+      leaving,
+      isDamaged: stores.every((store) => isDamaged(store, hash)),
+      missingCount,
+    }
   }
 
   #misplaced(hash: string, { map }: ExtentPosition, stores: readonly PeerId[]): readonly PeerId[] {

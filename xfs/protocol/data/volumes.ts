@@ -28,6 +28,7 @@ import {
   type CatalogHost,
   type CatalogQuery,
   type CatalogReply,
+  type Health,
   type Tuning,
 } from '../catalog/index.ts'
 import { volumeNameOf, type VolumeId } from '../objects.ts'
@@ -106,7 +107,7 @@ export class Volumes {
 
   /** Starts hosting catalog replicas: those on disk, and any that this node is chosen for later. */
   async keep(
-    dependencies: Pick<CatalogHost, 'health' | 'damaged' | 'requestRepair'>,
+    dependencies: Pick<CatalogHost, 'health' | 'damaged' | 'losses' | 'requestRepair'>,
     inspector?: GroupInspector,
   ): Promise<void> {
     const { groups, runtime, trust, policy } = this.#host
@@ -375,6 +376,12 @@ export class Volume {
       if (error.code === 'VOLUME_NOT_FOUND') this.#wasSeen = false
       return error
     }
+  }
+
+  /** Returns the leader's latest health report, or undefined if it does not answer promptly. */
+  async probeHealth(): Promise<Health | undefined> {
+    const reply = await this.#catalog.read({ type: 'health' }, { timeoutMs: RENEW_MS }).catch(() => undefined)
+    return reply?.type === 'health' ? reply.health : undefined
   }
 
   /** The latest fence that this node has seen; see catalog/fence.ts. */

@@ -197,6 +197,7 @@ async function* read(
   { from, until }: ByteRange,
   signal: AbortSignalLike,
 ): AsyncGenerator<Uint8Array, void, void> {
+  await file.checkRange(from, until, signal)
   let at = from
   while (at < until && (prefetchingCount >= PREFETCHING_COUNT_MAX || until - at <= OBJECT_BYTES_MAX)) {
     const start = at - (at % OBJECT_BYTES_MAX)

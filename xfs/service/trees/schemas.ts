@@ -27,6 +27,7 @@ const listedSchema = entrySchema
     modifiedMs: true,
     version: true,
     target: true,
+    damagedAt: true,
   })
   .extend({
     name: z.string(),

@@ -32,6 +32,13 @@ export const BUILT_IN_RULES: ReadonlyMap<string, RuleDefinition> = new Map(
       forMs: 5 * MINUTE_MS,
       summary: 'the volume lacks copies',
     },
+    'volume-damaged': {
+      ...common,
+      on: 'volume',
+      when: 'DamagedFiles > 0',
+      severity: 'critical',
+      summary: 'files are damaged; `roost fs health` lists them',
+    },
   }),
 )
 

@@ -8,6 +8,7 @@ import { ROOT, type Tree } from '../tree.ts'
 import { ifFound, isDirectoryKey, requireKeyWritable } from './key-paths.ts'
 import { partsOf, requireMultipart, rowKey } from './multipart-commands.ts'
 import { locateExtents, summarizeInode } from './replies.ts'
+import { withDamage } from './damage.ts'
 import type { CatalogState } from './state.ts'
 
 /** Queries about S3 keys and multipart uploads. */
@@ -52,7 +53,8 @@ function openKey(state: CatalogState, key: string, by: number): CatalogReply {
   const { type, map, note } = tree.inode(inode)
   if (wantsDirectory(key) ? !isDirectoryKey(tree, inode) : type !== 'file') throw posixError('ENOENT', key)
   tree.require('read', inode, by, key)
-  return { type: 'file', entry: summarizeInode(state, inode, tree), ...(note && { note }), ...openMap(state, map) }
+  const entry = summarizeInode(state, inode, tree)
+  return withDamage(state, tree, { type: 'file', entry, ...(note && { note }), ...openMap(state, map) })
 }
 
 function openPart(

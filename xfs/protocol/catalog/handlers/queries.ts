@@ -1,5 +1,6 @@
 import type { PeerId } from '../../../../overlay/index.ts'
 import { CAPABILITY_MS, signCapability } from '../../capability.ts'
+import { findDamage, withDamage } from './damage.ts'
 import { findBelow } from '../search.ts'
 import { pageOf } from '../listing.ts'
 import { LOCK_END } from '../lock-ranges.ts'
@@ -28,13 +29,18 @@ export function answerPathQuery(
   const { tree, place } = state.selectTree(query.place)
   const resolved = tree.findExisting(place, by, { isLink: query.type === 'look' && query.isLink })
   if (query.type === 'look')
-    return tree === state.tree ? entryReplyWithDeadlines(state, resolved) : entryReply(state, resolved.inode, tree)
+    return withDamage(
+      state,
+      tree,
+      tree === state.tree ? entryReplyWithDeadlines(state, resolved) : entryReply(state, resolved.inode, tree),
+    )
   tree.require('read', resolved.inode, by, resolved.path)
   if (query.type === 'find') return findEntries(state, tree, resolved, query, by)
   if (query.type === 'subtree') return listSubtree(state, tree, resolved, { after: query.after, by })
   if (query.type === 'locks') return listLocks(state, tree, resolved)
   if (query.type === 'names') return listNames(state, tree, resolved, query.after)
-  return query.type === 'list' ? listEntries(state, tree, resolved, query.after) : openFile(state, tree, resolved)
+  if (query.type === 'list') return listEntries(state, tree, resolved, query.after)
+  return withDamage(state, tree, openFile(state, tree, resolved))
 }
 
 function listEntries(state: CatalogState, tree: Tree, resolved: ExistingPath, after: string): CatalogReply {
@@ -64,6 +70,7 @@ function findEntries(
     {
       wallMs: state.host.runtime.wallMs,
       ownerOf: (inode) => state.ownerId(tree.inode(inode).owner),
+      isDamaged: (inode) => findDamage(state, inode) !== undefined,
       isOpen: (inode) => (['read', 'enter'] as const).every((right) => tree.may(right, inode, by)),
     },
   )

@@ -9,7 +9,7 @@ import {
 import { volumeNameOf, type VolumeId } from '../../objects.ts'
 import { ChangedMaps } from '../changed-maps.ts'
 import { FileMaps } from '../file-maps.ts'
-import type { Health } from '../health.ts'
+import type { Health, IsCopyLost } from '../health.ts'
 import { VolumeGrants } from '../volume-grants.ts'
 import { Locks } from '../locks.ts'
 import { MemberGroups } from '../member-groups.ts'
@@ -59,6 +59,8 @@ export interface CatalogHost {
   health(volume: VolumeId): Health | undefined
   /** Records a store's report that it has lost an object. */
   damaged(volume: VolumeId, copy: { readonly store: PeerId; readonly hash: string }): void
+  /** Returns the test for lost copies, or undefined if the volume has none. */
+  losses?(volume: VolumeId): IsCopyLost | undefined
   /** Starts the next repair round early. */
   requestRepair(): void
 }

@@ -1,4 +1,5 @@
 import { weigh } from '../../../../overlay/index.ts'
+import { findDamage } from './damage.ts'
 import type { CatalogReply } from '../messages.ts'
 import { posixError } from '../posix.ts'
 import { PAGE_WEIGHT_MAX } from '../search.ts'
@@ -28,7 +29,9 @@ export function listSubtree(
     const [name, number] = next.value
     const inode = tree.inode(number)
     const hasExtras = inode.target ?? inode.group ?? inode.attributes ?? inode.members ?? inode.defaults
-    const extra = hasExtras ? extrasOf(state, tree, number, count) : undefined
+    let extra = hasExtras ? extrasOf(state, tree, number, count) : undefined
+    const damagedAt = findDamage(state, inode)
+    if (damagedAt !== undefined) extra = { ...extra, at: count, damagedAt }
     if (!owners.includes(inode.owner)) {
       owners.push(inode.owner)
       weight += weigh(state.ownerId(inode.owner))
