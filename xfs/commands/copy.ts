@@ -48,7 +48,8 @@ export async function put(
       continue
     }
     const bytes = tally.counting(source ? await openLocalFile(text) : openStandardInput())
-    const write = (at: string): Promise<unknown> => volume.grid.write({ ...to, path: at }, bytes)
+    const write = async (at: string): Promise<unknown> =>
+      tally.written(await volume.grid.write({ ...to, path: at }, bytes))
     const existing = path === to.path ? undefined : await volume.find(path, { isLink: true })
     await (!existing || (await volume.canOverwrite(existing)) ? write(path) : replaceEntry(volume, existing, write))
     tally.file()

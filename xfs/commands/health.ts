@@ -128,6 +128,10 @@ function healthText(
       : `; ${countText(leavingCount, 'copy', 'copies')} still on ${where ? 'excluded or ' : ''}draining nodes`
   const unavailableCount = (byCopies[0] ?? 0) - (found.damaged?.objectsCount ?? 0)
   const unavailable = unavailableCount > 0 ? `; ${unavailableCount} unavailable until a machine is back` : ''
+  const asleep = found.asleepCount
+    ? `; ${countText(found.asleepCount, 'has its', 'have their')} other copies on sleeping machines`
+    : ''
+  const single = found.singleCount ? `; ${countText(found.singleCount, 'is', 'are')} stored on one machine only` : ''
   const ageS = Math.max(0, Math.round((Date.now() - atMs) / 1_000))
-  return `${name}: ${countText(objectsCount, 'object')}, ${sizeText(bytes)}; ${state}${unavailable}${leaving} (${ageS} s ago)${repairing}`
+  return `${name}: ${countText(objectsCount, 'object')}, ${sizeText(bytes)}; ${state}${unavailable}${asleep}${single}${leaving} (${ageS} s ago)${repairing}`
 }

@@ -13,7 +13,7 @@ export async function append(context: CommandContext, sources: readonly string[]
   const tally = new Tally(context.output)
   for (const source of sources) {
     const bytes = source === STDIN ? openStandardInput() : (await openSource(source)).bytes
-    await grid.write(gridPath(target), tally.counting(bytes), { method: 'POST' })
+    tally.written(await grid.write(gridPath(target), tally.counting(bytes), { method: 'POST' }))
     tally.file()
   }
   tally.end()
@@ -39,7 +39,7 @@ export async function overwrite(
   tally.expect(sizeBytes)
   if (sizeBytes > 0) {
     const headers = { 'content-range': `bytes ${offset}-${offset + sizeBytes - 1}/*` }
-    await grid.write(gridPath(target), tally.counting(bytes), { method: 'PATCH', headers })
+    tally.written(await grid.write(gridPath(target), tally.counting(bytes), { method: 'PATCH', headers }))
   }
   tally.file()
   tally.end()

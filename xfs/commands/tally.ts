@@ -11,6 +11,7 @@ export class Tally {
   #skippedCount = 0
   #bytes = 0
   #expectedBytes = 0
+  #hasSingleCopy = false
 
   constructor(output: Output) {
     this.#output = output
@@ -41,8 +42,17 @@ export class Tally {
     this.#showProgress()
   }
 
+  /** Passes the result of a write through, and warns once if its data reached only one machine. */
+  written<Result extends object>(result: Result): Result {
+    if (this.#hasSingleCopy || !('hasSingleCopy' in result && result.hasSingleCopy)) return result
+    this.#hasSingleCopy = true
+    this.warn('warning: stored on one machine only; the other copies are made when more machines are up')
+    return result
+  }
+
   /** Adds the totals of a finished transfer, whose progress has already been shown. */
-  add({ filesCount, bytes, passed }: TransferReport): void {
+  add(transfer: TransferReport): void {
+    const { filesCount, bytes, passed } = this.written(transfer)
     this.#skippedCount += passed?.count ?? 0
     this.#filesCount += filesCount
     this.#bytes += bytes
@@ -64,11 +74,17 @@ export class Tally {
     this.#line.end()
   }
 
-  get totals(): { readonly filesCount: number; readonly bytes: number; readonly skippedCount?: number } {
+  get totals(): {
+    readonly filesCount: number
+    readonly bytes: number
+    readonly skippedCount?: number
+    readonly hasSingleCopy?: true
+  } {
     return {
       filesCount: this.#filesCount,
       bytes: this.#bytes,
       ...(this.#skippedCount > 0 && { skippedCount: this.#skippedCount }),
+      ...(this.#hasSingleCopy && { hasSingleCopy: true }),
     }
   }
 

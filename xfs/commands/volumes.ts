@@ -9,7 +9,7 @@ import { GridFiles } from './grid-files.ts'
 
 export interface PolicyOptions {
   readonly copies?: number
-  readonly quorum?: number
+  readonly quorum?: number | 'auto'
   readonly quota?: string
   readonly consistency?: string
   readonly stripe?: number
@@ -100,12 +100,12 @@ async function prompt(question: string, signal: AbortSignal): Promise<string> {
 
 function policyOf({ copies, quorum, quota, consistency, stripe, spare, where }: PolicyOptions) {
   requireWithin('--copies', copies, [1, COPIES_COUNT_MAX])
-  requireWithin('--quorum', quorum, [1, COPIES_COUNT_MAX])
+  if (quorum !== 'auto') requireWithin('--quorum', quorum, [1, COPIES_COUNT_MAX])
   requireWithin('--stripe', stripe, [0, STRIPE_COUNT_MAX])
   requireWithin('--spare', spare, [0, COPIES_COUNT_MAX])
   return {
     ...(copies !== undefined && { copiesCount: copies }),
-    ...(quorum !== undefined && { quorumCount: quorum }),
+    ...(quorum !== undefined && (quorum === 'auto' ? { isQuorumAuto: true } : { quorumCount: quorum })),
     ...(quota !== undefined && { quotaBytes: sizeFlagBytes('--quota', quota) }),
     ...(consistency !== undefined && { consistency }),
     ...(stripe !== undefined && { stripeCount: stripe }),
@@ -135,6 +135,7 @@ function policyText({ copiesCount, quorumCount, quotaBytes, keyId, ...tuning }: 
   const parts = [
     `${countText(copiesCount, 'copy', 'copies')}, write quorum ${quorumCount}`,
     tuning.wantedCopiesCount && `growing to ${tuning.wantedCopiesCount} copies as machines join`,
+    tuning.isQuorumAuto && quorumCount > 1 && 'automatic quorum',
     tuning.spareCount && `up to ${countText(tuning.spareCount, 'spare copy', 'spare copies')} for queued jobs`,
     tuning.stripeCount && `striped across ${countText(tuning.stripeCount, 'store')}`,
     quotaBytes !== undefined && `quota ${sizeText(quotaBytes)}`,

@@ -6,12 +6,15 @@ export interface StoreOffer {
   readonly freeBytes: number
   /** The failure domain, such as a room or a site. A store without one counts as its own zone. */
   readonly zone?: string
+  /** Whether the machine's availability is `always`. */
+  readonly isAlwaysUp?: boolean
 }
 
 /**
  * Ranks all stores for an object, so that the next one can take over if a store fails. Each object gets its own order,
  * in which a store comes first with a probability proportional to its free space. The first stores are in different
  * zones from each other and from the existing replicas in `zones`.
+ * The best store that is always up goes first, so that the object can be read while the others sleep.
  *
  * This is rendezvous hashing (Thaler and Ravishankar, "Using Name-Based Mappings to Increase Hit Rates", 1998) with
  * weights (Schindelhauer and Schomaker, "Weighted Distributed Hash Tables", 2005).
@@ -20,6 +23,8 @@ export function rankStores(hash: string, stores: readonly StoreOffer[], zones: r
   const ranked = stores
     .map((store) => ({ store, score: -store.freeBytes / Math.log(drawn(`${hash} ${store.id}`)) }))
     .sort((one, other) => other.score - one.score || (one.store.id < other.store.id ? -1 : 1))
+  const anchor = ranked.findIndex(({ store }) => store.isAlwaysUp)
+  if (anchor > 0) ranked.unshift(...ranked.splice(anchor, 1))
   return zoneByZone(
     ranked.map(({ store }) => store),
     zones,

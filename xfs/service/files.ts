@@ -2,6 +2,7 @@ import type { Host } from '../../overlay/contract/index.ts'
 import { asRoostError, RoostError } from '../../overlay/index.ts'
 import {
   BLOCK_BYTES,
+  majorityOf,
   OBJECT_BYTES_MAX,
   VolumeSession,
   type Entry,
@@ -61,13 +62,20 @@ export class Files {
     if (copiesCount === undefined) await stores.renew()
     const storesCount = (await stores.offers()).length
     const copies = copiesCount ?? Math.max(1, Math.min(COPIES_COUNT, storesCount))
-    const quorum = quorumCount ?? Math.floor(copies / 2) + 1
+    const quorum = quorumCount ?? majorityOf(copies)
     if (quorum > copies)
       throw new RoostError('USAGE', `write quorum ${quorum} exceeds the number of copies (${copies})`)
     const key = keyId === undefined ? {} : { keyId: Buffer.from(keyId, 'hex') }
     const wanted = copiesCount ?? COPIES_COUNT
-    const goal = { copiesCount: wanted, quorumCount: quorumCount ?? Math.floor(wanted / 2) + 1 }
-    const policy = { copiesCount: copies, quorumCount: quorum, goal, ...rest, ...key }
+    const goal = { copiesCount: wanted, quorumCount: quorumCount ?? majorityOf(wanted) }
+    const policy = {
+      copiesCount: copies,
+      quorumCount: quorum,
+      isQuorumAuto: quorumCount === undefined,
+      goal,
+      ...rest,
+      ...key,
+    }
     return toVolumeReport(name, await this.#dependencies.volumes.make(name, member, policy))
   }
 
@@ -225,7 +233,8 @@ export class Files {
     body: AsyncIterable<Uint8Array>,
     { member, ...options }: WriteOptions & { readonly member: Member },
   ): Promise<FileEntry> {
-    return toFileEntry(await this.#dependencies.writer.write(this.#use(name, member), path, body, options))
+    const volume = this.#use(name, member)
+    return toWrittenEntry(await this.#dependencies.writer.write(volume, path, body, options), volume)
   }
 
   /** Returns direct access to a volume's catalog for a member. */
@@ -268,6 +277,11 @@ function commandOf(change: FileChange): Command {
 export function toFileEntry({ attributes = {}, ...entry }: Entry): FileEntry {
   const texts = Object.entries(attributes).map(([name, bytes]) => [name, Buffer.from(bytes).toString()] as const)
   return texts.length === 0 ? entry : { ...entry, attributes: Object.fromEntries(texts) }
+}
+
+/** Converts the entry of a file that a session has just written to its API form. */
+export function toWrittenEntry(entry: Entry, { hasSingleCopy }: VolumeSession): FileEntry {
+  return { ...toFileEntry(entry), ...(hasSingleCopy && { hasSingleCopy }) }
 }
 
 /** Converts a catalog's volume information to its API form. */

@@ -10,6 +10,10 @@ const copies = z.int().min(1).max(COPIES_COUNT_MAX).optional()
 export const policySchema = z.object({
   copiesCount: copies,
   quorumCount: copies,
+  isQuorumAuto: z
+    .boolean()
+    .optional()
+    .openapi({ description: 'Makes the quorum follow the stores that are up. `quorumCount` turns this off.' }),
   ...tuningFields,
   quotaBytes: count.optional().openapi({ description: '0 removes the quota.' }),
 })

@@ -2,7 +2,7 @@ import type { Host } from '../../overlay/contract/index.ts'
 import { RoostError } from '../../overlay/index.ts'
 import { VolumeSession, type FileHandles, type Member, type PartOptions, type Volumes } from '../protocol/index.ts'
 import type { ByteRange } from '../../lib/http/index.ts'
-import { toFileEntry } from './files.ts'
+import { toWrittenEntry } from './files.ts'
 import type { FileEntry } from './schemas.ts'
 
 export interface PartsDependencies {
@@ -35,13 +35,16 @@ export class Parts {
   ): Promise<FileEntry> {
     const { handles } = this.#dependencies
     const { path } = location
-    return toFileEntry(
-      await handles.write(this.#use(location), { path, from: range.from }, exactly(body, range), options),
+    const volume = this.#use(location)
+    return toWrittenEntry(
+      await handles.write(volume, { path, from: range.from }, exactly(body, range), options),
+      volume,
     )
   }
 
   async append(location: FileLocation, body: AsyncIterable<Uint8Array>, options: PartOptions): Promise<FileEntry> {
-    return toFileEntry(await this.#dependencies.handles.append(this.#use(location), location.path, body, options))
+    const volume = this.#use(location)
+    return toWrittenEntry(await this.#dependencies.handles.append(volume, location.path, body, options), volume)
   }
 
   #use({ volume, member }: FileLocation): VolumeSession {

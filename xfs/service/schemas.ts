@@ -50,6 +50,10 @@ export const volumeSchema = z
     creator: peer.optional().openapi({ description: 'The former owner, after a handover.' }),
     copiesCount: count.openapi({ description: 'The number of copies of each object.' }),
     quorumCount: count.openapi({ description: 'The number of copies required before a write succeeds.' }),
+    isQuorumAuto: z
+      .boolean()
+      .optional()
+      .openapi({ description: 'Whether fewer copies suffice while no other store is up.' }),
     wantedCopiesCount: count
       .optional()
       .openapi({ description: 'The number of copies that the volume will reach as stores join, if that is more.' }),
@@ -79,7 +83,7 @@ export const newVolumeSchema = z.object({
     .min(1)
     .max(COPIES_COUNT_MAX)
     .optional()
-    .openapi({ description: 'Default: a majority of the copies.' }),
+    .openapi({ description: 'Default: a majority of the copies, or fewer while no other store is up.' }),
   quotaBytes: count.optional(),
   keyId: keyId.optional(),
   ...tuningFields,
@@ -120,6 +124,10 @@ const attributes = z.record(text.min(1).max(255), text.max(1_024))
 export const entrySchema = z
   .object({
     ...entryFields,
+    hasSingleCopy: z
+      .boolean()
+      .optional()
+      .openapi({ description: 'Set in the reply to a write whose data reached only one machine.' }),
     attributes: attributes.optional().openapi({ description: 'User-defined attributes. Omitted from listings.' }),
     members: members.optional().openapi({
       description:
@@ -213,6 +221,10 @@ export const healthSchema = z
       .openapi({ description: 'Element n is the number of objects with n copies on live nodes.' }),
     repairedCount: count.openapi({ description: 'The number of missing copies that the round created.' }),
     failedCount: count,
+    asleepCount: count.openapi({
+      description: 'The number of objects whose missing copies are all on sleeping machines.',
+    }),
+    singleCount: count.openapi({ description: 'The number of objects that have reached only one machine so far.' }),
     fromMs: count,
     damaged: z.object({ objectsCount: count, filesCount: count, snapshotFilesCount: count }).openapi({
       description: 'Present if data has no good copy anywhere. Search for `roost_damaged` to list the files.',

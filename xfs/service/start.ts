@@ -7,18 +7,19 @@ import {
   Capabilities,
   CATALOG_FORMAT,
   CatalogInspector,
-  DRAINING_ATTRIBUTE,
-  FREE_SPACE_ATTRIBUTE,
-  RepairLoop,
   Collector,
   Copies,
+  countDegraded,
+  DRAINING_ATTRIBUTE,
   FileHandles,
   FileReader,
   FILES_POLICY_SCHEMA,
   FileWriter,
+  FREE_SPACE_ATTRIBUTE,
   Losses,
   Reclaimer,
   Repair,
+  RepairLoop,
   Stores,
   Volumes,
   type Catalog,
@@ -300,12 +301,13 @@ function attributesOf({ volume }: Catalog, repair: Repair): Attributes | undefin
   const health = volume && repair.health(volume.id)
   if (!volume || !health) return undefined
   const lacking = health.byCopies.slice(0, volume.copiesCount)
-  const fewest = lacking.findIndex((count) => count > 0)
+  const degradedCount = countDegraded(health, volume.copiesCount)
+  const fewest = degradedCount === 0 ? -1 : lacking.findIndex((count) => count > 0)
   return {
     Copies: fewest === -1 ? volume.copiesCount : fewest,
     WantedCopies: volume.copiesCount,
     Objects: health.objectsCount,
-    DegradedObjects: lacking.reduce((sum, count) => sum + count, 0),
+    DegradedObjects: degradedCount,
     DamagedFiles: damagedCountOf(health),
     Size: health.bytes,
     ...(volume.quotaBytes !== undefined && { Quota: volume.quotaBytes }),
@@ -347,7 +349,10 @@ export async function checkVolumes(volumes: Volumes, repair: Repair, stores: Sto
       )
     // Only the leader's survey is current.
     const health = volumes.of(name).group?.role === 'leader' ? repair.health(id) : undefined
-    const lackingCount = health?.byCopies.slice(0, copiesCount).reduce((sum, count) => sum + count, 0) ?? 0
+    const lackingCount = health ? countDegraded(health, copiesCount) : 0
+    const single = health?.singleCount
+      ? `, and ${health.singleCount} ${health.singleCount === 1 ? 'is' : 'are'} stored on one machine only`
+      : ''
     const damagedCount = damagedCountOf(health ?? (await remote.get(name)))
     if (damagedCount > 0)
       checks.push({
@@ -358,7 +363,7 @@ export async function checkVolumes(volumes: Volumes, repair: Repair, stores: Sto
       })
     else if (lackingCount > 0)
       warn(
-        `${lackingCount} of ${health?.objectsCount} objects have fewer than ${copies}`,
+        `${lackingCount} of ${health?.objectsCount} objects have fewer than ${copies}${single}`,
         `see \`roost fs health ${name}\`; start the machines that are down, or add one`,
       )
   }

@@ -28,7 +28,7 @@ const warningsOf = (fixture: VolumeFixture): Promise<unknown> =>
 
 test('a volume made on one machine gains copies, catalog replicas and its write quorum as machines arrive', async () => {
   const fixture = await madeAlone()
-  expect(await growTo(fixture, 2)).toMatchObject({ copiesCount: 2, quorumCount: 1 })
+  expect(await growTo(fixture, 2)).toMatchObject({ copiesCount: 2, quorumCount: 2, isQuorumAuto: true })
   expect((await fixture.storesOf('/a'))[0]).toHaveLength(2)
   expect(await growTo(fixture, 4)).toMatchObject({ copiesCount: 3, quorumCount: 2 })
   expect(fixture.grid.underReplicated).toBeUndefined()

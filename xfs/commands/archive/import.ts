@@ -185,7 +185,9 @@ class Import {
       const mode = initialMode(this.#tree, source, true)
       await this.#setMetadata(
         source,
-        await (type === 'link' ? this.#tree.makeLink(at, target) : this.#tree.write(at, bytes, { ...source, mode })),
+        await (type === 'link'
+          ? this.#tree.makeLink(at, target)
+          : this.#tree.write(at, bytes, { ...source, mode }).then((entry) => this.#tally.written(entry))),
       )
     }
     const existing = await this.#tree.find(path, { isLink: true })

@@ -11,7 +11,11 @@ export function registerVolumes(fs: Command, context: CommandContext): void {
     .description('create a volume')
     .argument('<volume>', 'volume name: 1 to 24 characters from a-z, 0-9 and "-"')
     .option('--copies <count>', 'copies of each file (default: 3; a smaller grid adds them as it grows)', wholeNumber)
-    .option('--quorum <count>', 'copies required before a write succeeds (default: a majority)', wholeNumber)
+    .option(
+      '--quorum <count>',
+      'copies required before a write succeeds (default: auto, a majority unless fewer machines are up)',
+      quorumOf,
+    )
     .option('--quota <size>', 'limit on the total size of the files, for example 100GiB')
     .option('--encrypted', 'encrypt file contents, so that only users with the key can read them')
     .action(async (name: string, options: NewVolumeOptions) =>
@@ -21,7 +25,7 @@ export function registerVolumes(fs: Command, context: CommandContext): void {
     .description("show or change a volume's policy; copies are adjusted in the background")
     .argument('<volume>', 'volume name')
     .option('--copies <count>', 'copies of each file', wholeNumber)
-    .option('--quorum <count>', 'copies required before a write succeeds', wholeNumber)
+    .option('--quorum <count>', 'copies required before a write succeeds, or "auto"', quorumOf)
     .option('--quota <size>', 'limit on the total size of the files; 0 for no limit')
     .action(async (name: string, options: PolicyOptions) =>
       (await import('../volumes.ts')).policy(context, volumeName(name), options),
@@ -126,4 +130,8 @@ export function registerSnapshots(fs: Command, context: CommandContext): void {
     .action(async (volume: string, name: string) =>
       (await import('../snapshots.ts')).removeSnapshot(context, volumeName(volume), name),
     )
+}
+
+function quorumOf(value: string): number | 'auto' {
+  return value === 'auto' ? value : wholeNumber(value)
 }

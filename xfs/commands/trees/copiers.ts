@@ -20,13 +20,15 @@ export function upload(from: LocalTree, to: VolumeTree, tally: Tally): FileCopie
     async copy(source, path, mode) {
       if (source.sizeBytes <= READ_BYTES) {
         const bytes = await readLocal(source.path, () => readFileSync(source.path))
-        const entry = await to.write(path, bytes, { ...source, mode })
+        const entry = tally.written(await to.write(path, bytes, { ...source, mode }))
         tally.bytes(bytes.length)
         return entry
       }
       tally.expect(source.sizeBytes)
       const file = await openLocalFile(source.path)
-      return to.write(path, disposable(tally.counting(file)), { ...source, mode }).finally(() => file.destroy())
+      return tally.written(
+        await to.write(path, disposable(tally.counting(file)), { ...source, mode }).finally(() => file.destroy()),
+      )
     },
     hasSameContents: async (source, existing) =>
       (await matchingLocalBytes(to, existing, source.path)) === source.sizeBytes,
@@ -41,7 +43,8 @@ export function volumeCopier(from: VolumeTree, to: VolumeTree, tally: Tally): Fi
     to,
     concurrency: isWithin ? 32 : 8,
     async copy(source, path, mode) {
-      if (!isWithin) return to.write(path, tally.counting(await from.read(source)), { ...source, mode })
+      if (!isWithin)
+        return tally.written(await to.write(path, tally.counting(await from.read(source)), { ...source, mode }))
       // A clone gets its source's mode, so a file that has to start out private is created first.
       if ((source.mode & ~mode & 0o777) !== 0 && !(await to.find(path)))
         await to.write(path, new Uint8Array(0), { ...source, sizeBytes: 0, mode })

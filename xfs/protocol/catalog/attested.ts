@@ -1,4 +1,4 @@
-import { RoostError, type Crypto } from '../../../overlay/index.ts'
+import { RoostError, type Crypto, type PeerId } from '../../../overlay/index.ts'
 import { isAcknowledged, ENCRYPTION_OVERHEAD_BYTES } from '../objects.ts'
 import type { Attested } from './messages.ts'
 import type { Volume } from './rows.ts'
@@ -10,11 +10,14 @@ import type { Volume } from './rows.ts'
  */
 export function requireAttested(
   { stores, extents, signatures = [], isVerified }: Attested & { readonly isVerified?: true },
-  { id: volume, quorumCount: advertisedCount, lowered, keyId, isAttested }: Volume,
+  { id: volume, quorumCount: advertisedCount, lowered, keyId, isAttested, isQuorumAuto }: Volume,
   crypto: Pick<Crypto, 'verify'>,
 ): void {
-  const quorumCount = lowered?.toCount ?? advertisedCount
   for (const [index, { hash, bytes, stores: places }] of extents.entries()) {
+    // The leader has decided that fewer receipts are enough, trusting that those given are checked here.
+    const quorumCount = isQuorumAuto
+      ? Math.max(1, Math.min(advertisedCount, signatures[index]?.length ?? 0))
+      : (lowered?.toCount ?? advertisedCount)
     if (places.some((at) => at >= stores.length) || (hash !== '' && new Set(places).size < quorumCount))
       throw new RoostError('USAGE', `each object must be on ${quorumCount} stores before it can be added to a file`)
     if (hash === '' || !isAttested || isVerified) continue
@@ -26,4 +29,10 @@ export function requireAttested(
     if (new Set(signers).size < quorumCount)
       throw new RoostError('SIGNATURE_INVALID', `fewer than ${quorumCount} stores have signed for object ${hash}`)
   }
+}
+
+/** Returns the stores that an extent has a signature for, without verifying them. */
+export function signersOf({ stores, extents, signatures = [] }: Attested, index: number): PeerId[] {
+  const places = extents[index]?.stores.slice(0, signatures[index]?.length ?? 0) ?? []
+  return [...new Set(places.flatMap((place) => stores[place] ?? []))]
 }

@@ -105,8 +105,15 @@ export class Catalog implements ReplicatedService<CatalogCommand, CatalogReply, 
     this.snapshots = this.#state.snapshots
   }
 
-  /** Renews the receipts of a sender that may be of the first release. All others renew their own. */
   rewrite(command: CatalogCommand, peer: PeerId, id: string): CatalogCommand | 'busy' | undefined {
+    const { volume, host, atMs } = this.#state
+    if (!volume?.isQuorumAuto || expiredReceipts(volume, command, atMs).length > 0)
+      return this.#renewReceipts(command, peer, id)
+    return host.completeQuorum?.(command, id, () => this.#state.requireAllowed('fs.write', command.by, peer))
+  }
+
+  /** Renews the receipts of a sender that may be of the first release. All others renew their own. */
+  #renewReceipts(command: CatalogCommand, peer: PeerId, id: string): CatalogCommand | 'busy' | undefined {
     const { volume, host, atMs } = this.#state
     if (volume?.fence === undefined || peer === host.runtime.self || formatOf(command) > 1) return undefined
     if (!expiredReceipts(volume, command, atMs).some(({ fence }) => fence === undefined)) return undefined

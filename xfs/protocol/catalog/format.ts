@@ -33,6 +33,7 @@ export const STORAGE_COMMANDS: ReadonlySet<CatalogCommand['type']> = new Set([
 /** Returns the format that a command needs. Handovers and logins have checks of their own. */
 export function formatOf(command: CatalogCommand): number {
   if (command.type === 'upgrade') return command.format
+  if ('isQuorumAuto' in command) return 4
   if (command.type === 'set-policy' && command.where !== undefined) return 4
   if (S3_COMMANDS.has(command.type) || command.type === 'remove-version' || 'ifEmpty' in command) return 3
   if (STORAGE_COMMANDS.has(command.type) || (command.type === 'write' && 'modifiedMs' in command)) return 3

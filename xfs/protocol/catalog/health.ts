@@ -16,6 +16,10 @@ export const healthShape = shape.record({
   bytes: count,
   /** Element `n` is the number of objects with `n` replicas on live nodes. */
   byCopies: shape.list(count, COPIES_COUNT_MAX + 1),
+  /** The objects that lack live replicas only because machines that are expected to sleep are off. */
+  asleepCount: shape.optional(count),
+  /** The objects that only one store has, up or down, although the volume keeps more copies. */
+  singleCount: shape.optional(count),
   /** The replicas that the round created. `failedCount` counts those that it could not create. */
   repairedCount: count,
   failedCount: count,
@@ -39,3 +43,8 @@ export type Health = ShapeOf<typeof healthShape>
 
 /** Reports whether a store's copy of an object is known to be gone. A copy on a sleeping machine is not. */
 export type IsCopyLost = (store: PeerId, hash: string) => boolean
+
+/** Counts the objects that have too few replicas, even with those on sleeping machines. */
+export function countDegraded({ byCopies, asleepCount = 0 }: Health, copiesCount: number): number {
+  return Math.max(0, byCopies.slice(0, copiesCount).reduce((sum, objects) => sum + objects, 0) - asleepCount)
+}

@@ -1,11 +1,12 @@
 export { ACCESS_COUNT_MAX, accessChangesFor } from './access.ts'
 export { receiptsIn, type Receipts } from './fence.ts'
 export { SUBTREE_NUMBERS_COUNT, SUBTREE_TYPES, type SubtreePage } from './subtree.ts'
+export { signersOf } from './attested.ts'
 export { Catalog } from './catalog.ts'
 export type { CatalogHost } from './handlers/index.ts'
 export { isFieldName } from './inode-scope.ts'
 export type { ExtentPosition } from './file-maps.ts'
-export { REPLACED_COUNT_MAX, type Health, type IsCopyLost } from './health.ts'
+export { countDegraded, REPLACED_COUNT_MAX, type Health, type IsCopyLost } from './health.ts'
 export { LOCK_END, locked, unlocked, type LockedRange } from './lock-ranges.ts'
 export { LOCK_MS } from './locks.ts'
 export {
@@ -28,7 +29,14 @@ export {
   type Place,
 } from './messages.ts'
 export { below, namesOf, safeName, SNAPSHOTS_NAME, withoutSlash } from './path.ts'
-export { CONSISTENCIES, COPIES_COUNT_MAX, PLACEMENT_CHARS_MAX, STRIPE_COUNT_MAX, type Tuning } from './policy.ts'
+export {
+  CONSISTENCIES,
+  COPIES_COUNT_MAX,
+  majorityOf,
+  PLACEMENT_CHARS_MAX,
+  STRIPE_COUNT_MAX,
+  type Tuning,
+} from './policy.ts'
 export { posixError, type PosixCode } from './posix.ts'
 export {
   ATTRIBUTE_BYTES_MAX,

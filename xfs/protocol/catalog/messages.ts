@@ -98,6 +98,7 @@ export const catalogCommand = shape.union({
     ...placement,
     copiesCount: shape.optional(shape.integer(1, COPIES_COUNT_MAX)),
     quorumCount: shape.optional(shape.integer(1, COPIES_COUNT_MAX)),
+    isQuorumAuto: shape.optional(shape.boolean),
     quotaBytes: shape.optional(number),
   }),
   /** Deletes the volume with this id and all its contents. With `ifEmpty`, fails if it has entries or snapshots. */
@@ -185,7 +186,7 @@ export const catalogCommand = shape.union({
   /** Gives up an upload or a draft. */
   abandon: shape.record({ ...by, map: number }),
   /** Records the replication that the volume should reach once the grid has enough stores. */
-  'set-goal': shape.record({ ...by, goal: replication }),
+  'set-goal': shape.record({ ...by, goal: replication, isQuorumAuto: shape.optional(shape.boolean) }),
   /** Raises the number of copies towards the goal. */
   grow: shape.record({ ...by, copiesCount: shape.integer(1, COPIES_COUNT_MAX) }),
   /** Records a handover from the roster. A member who is their own heir gets everything back. */
@@ -350,6 +351,7 @@ export const catalogReply = shape.union({
     creator: shape.optional(shape.peerId),
     copiesCount: number,
     quorumCount: number,
+    isQuorumAuto: shape.optional(shape.boolean),
     ...tuning,
     ...placement,
     quotaBytes: shape.optional(number),

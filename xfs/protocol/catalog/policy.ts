@@ -39,3 +39,8 @@ export const replication = shape.record({
   copiesCount: shape.integer(1, COPIES_COUNT_MAX),
   quorumCount: shape.integer(1, COPIES_COUNT_MAX),
 })
+
+/** Returns the default write quorum for a number of copies. */
+export function majorityOf(copiesCount: number): number {
+  return Math.floor(copiesCount / 2) + 1
+}

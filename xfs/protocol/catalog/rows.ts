@@ -28,6 +28,8 @@ export interface Volume extends Tuning {
   /** The number of replicas of each object. `quorumCount` of them must exist before a write succeeds. */
   readonly copiesCount: number
   readonly quorumCount: number
+  /** Whether fewer than `quorumCount` copies suffice while no other store is up; see data/auto-quorum.ts. */
+  readonly isQuorumAuto?: boolean
   /** Set while the write quorum is due to rise. Writes with `toCount` replicas are accepted until it is cleared. */
   readonly lowered?: { readonly fromCount: number; readonly toCount: number; readonly raisedAtMs?: number }
   /** The replication that the owner chose, or the default. Unset in volumes created by older versions. */
@@ -169,6 +171,7 @@ const volume = shape.record({
   owner: number,
   copiesCount: number,
   quorumCount: number,
+  isQuorumAuto: shape.optional(shape.boolean),
   lowered: shape.optional(shape.record({ fromCount: number, toCount: number, raisedAtMs: shape.optional(shape.real) })),
   goal: shape.optional(replication),
   fence: shape.optional(number),

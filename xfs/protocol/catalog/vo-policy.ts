@@ -46,6 +46,11 @@ export function policyRequestsOf(
   volume: PolicyResource,
 ): readonly PolicyRequest[] {
   const { by } = command
+  // An automatic quorum can drop to 1, so a rule that demands more must be able to refuse it.
+  if ('isQuorumAuto' in command && command.isQuorumAuto && !('quorumCount' in command)) {
+    const action = command.type === 'set-goal' ? 'fs.make' : 'fs.configure'
+    return [policyRequest(by, action, { ...volume, ...command, quorumCount: 1 })]
+  }
   if (command.type === 'set-policy') return [policyRequest(by, 'fs.configure', { ...volume, ...command })]
   const parts = command.type === 'batch' || command.type === 'mount-batch' ? command.changes : [command]
   const actions = new Set(parts.flatMap(({ type }) => ACTIONS[type] ?? []))

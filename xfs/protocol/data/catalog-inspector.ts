@@ -48,7 +48,8 @@ export class CatalogInspector implements GroupInspector<Catalog> {
       .map(({ id }) => id)
       .filter(isStaying)
     if (!catalog.volume) return { summary: 'nothing: the volume was removed', losses: [], warnings: [] }
-    const { copiesCount, quorumCount } = catalog.volume
+    const { copiesCount, isQuorumAuto } = catalog.volume
+    const quorumCount = isQuorumAuto ? 1 : catalog.volume.quorumCount
     const canMove = leaving !== undefined && !down.has(leaving) && targets.length > 0
     const damagedMaps = new Set<number>()
     let [movingCount, thinCount] = [0, 0]
@@ -91,7 +92,7 @@ export class CatalogInspector implements GroupInspector<Catalog> {
   async adapt(catalog: Catalog): Promise<void> {
     const storesCount = Math.max(1, (await this.#stores.matching(catalog.volume?.where).offersFor(Infinity)).length)
     const { volume } = catalog
-    if (!volume || volume.quorumCount <= storesCount) return
+    if (!volume || volume.isQuorumAuto || volume.quorumCount <= storesCount) return
     const lowered = { fromCount: volume.lowered?.fromCount ?? volume.quorumCount, toCount: storesCount }
     catalog.rows.volume.set('', { ...volume, quorumCount: storesCount, lowered })
   }

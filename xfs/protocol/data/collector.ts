@@ -5,6 +5,7 @@ import type { DataHost } from './data-host.ts'
 import type { Losses } from './losses.ts'
 import type { ObjectStore } from './object-store.ts'
 import type { ReplyOf, Volumes } from './volumes.ts'
+import { countDegraded } from '../catalog/index.ts'
 
 /** The maximum number of unreferenced objects tracked. Further ones are tracked once these have been deleted. */
 const UNREFERENCED_COUNT_MAX = 100_000
@@ -153,7 +154,7 @@ export class Collector {
     return false
   }
 
-  /** Reports whether a recent health report shows the volume as fully replicated. */
+  /** Reports whether a recent health report shows the volume as fully replicated. Sleeping stores count. */
   async isFullyReplicated(volume: VolumeId): Promise<boolean> {
     const catalog = this.#dependencies.volumes.of(volumeNameOf(volume))
     const [{ id, copiesCount }, { health }] = await Promise.all([
@@ -162,7 +163,7 @@ export class Collector {
     ])
     const { wallMs } = this.#dependencies.host.runtime
     const isKnown = id === volume && health !== undefined && wallMs - health.atMs < HEALTH_MS_MAX
-    return isKnown && health.byCopies.slice(0, copiesCount).every((count) => count === 0)
+    return isKnown && countDegraded(health, copiesCount) === 0
   }
 
   /** Returns the hash prefixes of the objects that the catalog expects on this node. */

@@ -31,6 +31,8 @@ export const UNREGISTERED_MS_MAX = ORPHAN_MS / 2
  * How long to wait for the remaining replicas once the quorum is reached. Later ones are not recorded in the catalog.
  */
 const LATE_COPIES_MS = 2_000
+/** How often an upload that can do without a slow store checks whether that store has gone silent. */
+const SILENT_MS = 1_000
 /** How long an object that has no room elsewhere waits for full stores to free space. */
 const RECLAIM_MS_MAX = 120_000
 
@@ -102,6 +104,8 @@ export class FileWriter {
   readonly #smallInFlight = new Semaphore(SMALL_IN_FLIGHT_COUNT_MAX)
   /** The buffers of uploaded chunks, kept for reuse. */
   readonly #free: Uint8Array[] = []
+  readonly #watched = new Set<{ readonly isPointless: () => boolean; readonly ending: LinkedAbort }>()
+  #isWatching = false
 
   constructor(dependencies: FileWriterDependencies) {
     this.#dependencies = dependencies
@@ -220,7 +224,7 @@ export class FileWriter {
   ): Promise<ObjectUpload> {
     const { objects, host } = this.#dependencies
     const sinceMs = host.runtime.nowMs
-    const [{ id, copiesCount, quorumCount, stripeCount, fence, where }, cipher] = await Promise.all([
+    const [{ id, copiesCount, quorumCount, isQuorumAuto, stripeCount, fence, where }, cipher] = await Promise.all([
       volume.known(),
       volume.cipher(),
       volume.capability('write'),
@@ -232,15 +236,24 @@ export class FileWriter {
     }
     const stores = this.#dependencies.stores.matching(where)
     // The list may date from before a store joined or came back.
-    const offers = cached.length < quorumCount ? await stores.offersFor(quorumCount) : cached
+    const mayFindMore = (known: readonly PeerId[]): boolean => !isQuorumAuto || stores.mayHaveOthers(known)
+    const offers =
+      cached.length < quorumCount && mayFindMore(cached.map((offer) => offer.id))
+        ? await stores.offersFor(quorumCount)
+        : cached
     const object = cipher.encrypt(bytes)
     const hash = host.hash(object)
     volume.uploads.begin(hash, signal)
-    const places = stores.sortHealthyFirst(
-      stripeCount
-        ? rankStripedStores(hash, offers, { path, count: stripeCount * copiesCount })
-        : rankStores(hash, offers),
-    )
+    const places = stores
+      .sortHealthyFirst(
+        stripeCount
+          ? rankStripedStores(hash, offers, { path, count: stripeCount * copiesCount })
+          : rankStores(hash, offers),
+      )
+      .filter((store) => !isQuorumAuto || stores.mayAnswer(store))
+    // A store that is always up is waited for even if the others have made a quorum.
+    let awaited = offers.find((offer) => offer.isAlwaysUp && offer.id === places[0])?.id
+    const requiredCount = isQuorumAuto ? 1 : quorumCount
     const kept = new Map<PeerId, Uint8Array>()
     const { promise: enough, resolve, reject } = Promise.withResolvers<void>()
     let failure: unknown
@@ -249,22 +262,34 @@ export class FileWriter {
     // A full store is waited for only once the others have proved too few.
     let patientUntilMs = -Infinity
     const patience = { sleep: host.sleep, isOver: () => signal.aborted || host.runtime.nowMs > patientUntilMs }
+    const onSettled = (store: PeerId): void => {
+      if (store === awaited) awaited = undefined
+      if (kept.size >= quorumCount && awaited === undefined) resolve()
+    }
     const copy = async (): Promise<void> => {
       for (let place = places.shift(); place !== undefined && !signal.aborted; place = places.shift())
         try {
           const { signature } = await volume.withCapability('write', (capability) => {
-            const put = (isThere: boolean) =>
+            const send = (isThere: boolean, ending: AbortSignalLike) =>
               objects.put(place, { volume: id, hash }, object, {
                 capability,
                 isThere,
                 isHashed: true,
                 timeoutMs: PUT_MS,
-                signal,
+                signal: ending,
               })
+            const put = (isThere: boolean) =>
+              isQuorumAuto || place === awaited
+                ? this.#until(
+                    () => kept.size >= requiredCount && stores.isSilent(place),
+                    signal,
+                    (ending) => send(isThere, ending),
+                  )
+                : send(isThere, signal)
             return putWhenFreed(() => (resumption ? resumption.put(put) : put(false)), patience)
           })
           kept.set(place, signature)
-          if (kept.size >= quorumCount) resolve()
+          onSettled(place)
           return
         } catch (thrown) {
           failure = thrown
@@ -276,6 +301,7 @@ export class FileWriter {
           }
           if (isFullError(asRoostError(thrown))) full.add(place)
           stores.failed(place)
+          onSettled(place)
           host.log.debug({ store: place, error: asRoostError(thrown) }, 'failed to upload an object to a store')
         }
     }
@@ -295,10 +321,40 @@ export class FileWriter {
       for (const store of kept.keys()) full.delete(store)
     }
     const all = Promise.all(Array.from({ length: copiesCount }, copy)).then(async () => {
-      if (kept.size < quorumCount && !signal.aborted) await copyToFull().catch(reject)
-      if (kept.size < quorumCount) reject(explain())
+      if (kept.size < quorumCount && !signal.aborted && mayFindMore([...kept.keys()])) await copyToFull().catch(reject)
+      // A full store is up, so it does not lower an automatic quorum.
+      if (kept.size < (full.size > 0 || signal.aborted ? quorumCount : requiredCount)) reject(explain())
+      else resolve()
     })
     return { hash, bytes: bytes.length, sinceMs, stores: kept, fence, enough, all }
+  }
+
+  /** Runs a request, and aborts it once `isPointless` holds. */
+  async #until<Result>(
+    isPointless: () => boolean,
+    signal: AbortSignalLike,
+    send: (ending: AbortSignalLike) => Promise<Result>,
+  ): Promise<Result> {
+    const request = { isPointless, ending: new LinkedAbort(signal) }
+    this.#watched.add(request)
+    // The loop rejects when the node stops.
+    if (!this.#isWatching) this.#watch().catch(() => {})
+    try {
+      return await send(request.ending)
+    } finally {
+      this.#watched.delete(request)
+      request.ending.abort()
+    }
+  }
+
+  async #watch(): Promise<void> {
+    this.#isWatching = true
+    while (this.#watched.size > 0) {
+      const endings = new WeakSet(Array.from(this.#watched, ({ ending }) => ending))
+      await this.#dependencies.host.sleep(SILENT_MS)
+      for (const { isPointless, ending } of this.#watched) if (endings.has(ending) && isPointless()) ending.abort()
+    }
+    this.#isWatching = false
   }
 
   /** Waits until each object has reached its write quorum. */

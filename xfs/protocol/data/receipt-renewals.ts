@@ -14,8 +14,8 @@ interface Renewal {
 }
 
 /**
- * Renews receipts on a catalog's leader for daemons of the first release, which know no fence. The sender is told to
- * retry while the leader asks the stores, and the renewed command then enters the log in place of a retry.
+ * Gets receipts on a catalog's leader: for daemons of the first release, which know no fence, and for `AutoQuorum`. The
+ * sender is told to retry while the leader asks the stores, and the new command then enters the log in place of a retry.
  */
 export class ReceiptRenewals {
   readonly #host: Pick<DataHost, 'runtime'>
@@ -29,7 +29,7 @@ export class ReceiptRenewals {
   }
 
   /** Returns the command with receipts for `fence`, `busy` until there are some, or undefined if there will be none. */
-  take(command: CatalogCommand, id: string, fence: number): CatalogCommand | 'busy' | undefined {
+  take(command: CatalogCommand, id: string, fence?: number): CatalogCommand | 'busy' | undefined {
     const { nowMs } = this.#host.runtime
     for (const [key, { sinceMs }] of this.#renewals) if (nowMs - sinceMs > KEPT_MS) this.#renewals.delete(key)
     const renewal = this.#renewals.get(id)
@@ -38,7 +38,8 @@ export class ReceiptRenewals {
       return 'busy'
     }
     const { outcome, sinceMs } = renewal
-    const isCurrent = typeof outcome === 'object' && receiptsIn(outcome).every((one) => one.fence === fence)
+    const isCurrent =
+      typeof outcome === 'object' && receiptsIn(outcome).every((one) => fence === undefined || one.fence === fence)
     if (isCurrent || outcome === 'failed' || nowMs - sinceMs > RENEWAL_MS_MAX) {
       this.#renewals.delete(id)
       return isCurrent ? outcome : undefined

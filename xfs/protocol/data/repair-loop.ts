@@ -105,7 +105,10 @@ export class RepairLoop {
       const isWell = isComplete && !catalog.volume?.hasSurplus
       // A node's store can be found some time after the node has joined.
       if (isStuck || this.#awaitsStores(catalog)) return Math.max(RETRY_MS, REST_FACTOR * tookMs)
-      return isWell ? Math.max(CHECK_MS, REST_FACTOR * tookMs) : Math.max(RETRY_MS, tookMs)
+      // Nothing can be repaired on one machine, and a node that returns makes the volume due.
+      return isWell || !stores.mayHaveOthers([host.self])
+        ? Math.max(CHECK_MS, REST_FACTOR * tookMs)
+        : Math.max(RETRY_MS, tookMs)
     } catch (thrown) {
       host.log.warn({ volume: volume.name, error: asRoostError(thrown) }, 'volume maintenance failed')
       return RETRY_MS

@@ -118,7 +118,15 @@ export class Repair {
     const balance = isUneven ? offers : undefined
     const isDamaged = this.#isLostIn(id)
     const retiring = host.groups.recovery?.retiring
-    const survey = new Survey(host, catalog, { sinceMs: this.#sinceMs, draining, retiring, balance, isDamaged })
+    const hasAnchor = offers.some((one) => one.isAlwaysUp && !stores.isAvoided(one.id) && !retiring?.has(one.id))
+    const survey = new Survey(host, catalog, {
+      sinceMs: this.#sinceMs,
+      draining,
+      retiring,
+      balance,
+      hasAnchor,
+      isDamaged,
+    })
     return { volume, id, catalog, donors: new Map(), replicasKey: catalog.replicasKey, survey, stores, balance, fromMs }
   }
 
@@ -131,6 +139,7 @@ export class Repair {
     const counts = { objectsCount: 0, bytes: 0, repairedCount: 0, failedCount: 0, leavingCount: 0 }
     const damagedMaps: number[] = []
     let retired: ReadonlySet<number> | undefined
+    let [asleepCount, singleCount] = [0, 0]
     const work = async (slice: ObjectStatus[]): Promise<void> => {
       for (let one = slice.pop(); one !== undefined; one = slice.pop()) {
         if (one.isDamaged && !donors.has(one.hash)) {
@@ -144,6 +153,8 @@ export class Repair {
         const movedCount = Math.min(one.leaving.length, Math.max(0, madeCount - one.lost.length))
         byCopies[Math.min(one.available.length + madeCount - movedCount, COPIES_COUNT_MAX)]!++
         counts.objectsCount++
+        if (one.isAsleep && madeCount === movedCount) asleepCount++
+        if (one.isSingle && madeCount === movedCount) singleCount++
         counts.bytes += one.bytes
         counts.repairedCount += madeCount
         counts.failedCount += one.missingCount - madeCount
@@ -155,7 +166,15 @@ export class Repair {
       await Promise.all(Array.from({ length: CONCURRENCY }, () => work(slice)))
       await this.#dependencies.host.sleep(0)
     }
-    return { fromMs, atMs: this.#sender.atMs, byCopies, ...counts, ...describeDamage(catalog, damagedMaps) }
+    return {
+      fromMs,
+      atMs: this.#sender.atMs,
+      byCopies,
+      ...counts,
+      ...describeDamage(catalog, damagedMaps),
+      ...(asleepCount > 0 && { asleepCount }),
+      ...(singleCount > 0 && { singleCount }),
+    }
   }
 
   /** Repairs all objects, and publishes the remaining work and a time estimate in the health report as it goes. */
@@ -225,13 +244,17 @@ export class Repair {
     return madeCount
   }
 
-  async #targetsFor({ survey, stores, balance }: Round, { hash, available, leaving }: ObjectStatus): Promise<PeerId[]> {
+  async #targetsFor(
+    { survey, stores, balance }: Round,
+    { hash, available, leaving, needsAnchor }: ObjectStatus,
+  ): Promise<PeerId[]> {
     const { host } = this.#dependencies
     const offers = (balance ?? (await stores.offers())).filter(
       ({ id }) => survey.isAvailable(id) && !available.includes(id) && !host.groups.recovery?.retiring.has(id),
     )
     const zones = available.filter((store) => !leaving.includes(store)).map((store) => zoneOf(host, store))
-    return stores.sortHealthyFirst(rankStores(hash, offers, zones))
+    const wanted = needsAnchor ? offers.filter(({ id, isAlwaysUp }) => isAlwaysUp && !stores.isAvoided(id)) : offers
+    return stores.sortHealthyFirst(rankStores(hash, wanted, zones))
   }
 
   /**

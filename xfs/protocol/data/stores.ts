@@ -1,4 +1,5 @@
 import {
+  availabilityOf,
   BoundedMap,
   isAttributeName,
   isDeterministic,
@@ -125,13 +126,30 @@ export class Stores {
     this.#failedMs.renew(store, this.#host.runtime.nowMs)
   }
 
+  /** Reports whether a store is worth waiting for: it is up, or only suspected and has not failed since. */
+  mayAnswer(store: PeerId): boolean {
+    return this.#host.nodes.get(store)?.state === 'alive' || !this.isAvoided(store)
+  }
+
+  /** Reports whether a node is suspected or down. */
+  isSilent(store: PeerId): boolean {
+    return (this.#host.nodes.get(store)?.state ?? 'alive') !== 'alive'
+  }
+
+  /** Reports, without a search, whether a store other than these may be up. */
+  mayHaveOthers(stores: readonly PeerId[]): boolean {
+    const { nodes } = this.#host
+    if (nodes.hasSeveralCells?.()) return true
+    return nodes.list().some(({ id, state }) => state === 'alive' && !stores.includes(id))
+  }
+
   /** Sorts stores so that those that are down or failed recently come last. */
   sortHealthyFirst(stores: readonly PeerId[]): PeerId[] {
-    return [...stores].sort((one, other) => Number(this.#isAvoided(one)) - Number(this.#isAvoided(other)))
+    return [...stores].sort((one, other) => Number(this.isAvoided(one)) - Number(this.isAvoided(other)))
   }
 
   /** Reports whether a store is down, or failed recently and has not rejoined since. */
-  #isAvoided(store: PeerId): boolean {
+  isAvoided(store: PeerId): boolean {
     const { nodes, runtime } = this.#host
     const { state, sinceMs = 0 } = nodes.get(store) ?? {}
     const failedMs = this.#failedMs.get(store) ?? Number.NEGATIVE_INFINITY
@@ -145,7 +163,13 @@ export class Stores {
     this.#atMs = this.#host.runtime.nowMs
     this.#offers = candidates.map(({ id, attributes }) => {
       const { [FREE_SPACE_ATTRIBUTE]: freeBytes, Zone: zone } = attributes
-      return { id, freeBytes: Number(freeBytes), ...(typeof zone === 'string' && { zone }) }
+      const isAlwaysUp = availabilityOf(this.#host.nodes.get(id) ?? { attributes })?.kind === 'always'
+      return {
+        id,
+        freeBytes: Number(freeBytes),
+        ...(isAlwaysUp && { isAlwaysUp }),
+        ...(typeof zone === 'string' && { zone }),
+      }
     })
   }
 }

@@ -1,4 +1,4 @@
-import type { PeerId } from '../../../overlay/index.ts'
+import { availabilityOf, type PeerId } from '../../../overlay/index.ts'
 import type { Catalog, Extent, ExtentPosition } from '../catalog/index.ts'
 import { rankStores, type StoreOffer } from '../placement.ts'
 import type { DataHost } from './data-host.ts'
@@ -6,6 +6,8 @@ import { STORES_COUNT_MAX } from './stores.ts'
 
 /** How long a store may be down before its objects are re-replicated. This allows for a restart. */
 const LOST_MS = 15 * 60_000
+/** How long a machine that is expected to sleep may be down instead. This allows for a long weekend. */
+const ASLEEP_MS = 4 * 24 * 3_600_000
 /** The number of extents scanned before yielding to other work. */
 const SLICE_COUNT = 1_000
 
@@ -22,6 +24,12 @@ export interface ObjectStatus {
   readonly leaving: readonly PeerId[]
   /** Whether every copy is gone, as opposed to on a machine that is down. */
   readonly isDamaged: boolean
+  /** Whether the object lacks live copies only because some of its stores are asleep. */
+  readonly isAsleep: boolean
+  /** Whether a copy should move to a store that is always up, and nothing else is wrong. */
+  readonly needsAnchor: boolean
+  /** Whether the object has only ever reached one store, and should have more. */
+  readonly isSingle: boolean
   /** The number of replicas to create. */
   readonly missingCount: number
 }
@@ -35,6 +43,8 @@ export interface SurveyOptions {
   readonly retiring?: ReadonlySet<PeerId> | undefined
   /** Set during rebalancing: objects should be placed as if they were written to these stores now. */
   readonly balance: readonly StoreOffer[] | undefined
+  /** Whether a store that is always up has room. */
+  readonly hasAnchor?: boolean
   isDamaged(store: PeerId, hash: string): boolean
 }
 
@@ -78,8 +88,10 @@ export class Survey {
     const stores = numbers.map((store) => this.#catalog.peerOf(store))
     const available = stores.filter((store) => this.isAvailable(store) && !isDamaged(store, hash))
     const graceMs = available.length < quorumCount ? 0 : LOST_MS
+    const asleep = stores.filter((store) => this.#isAsleep(store) && !retiring?.has(store) && !isDamaged(store, hash))
     const lost = stores.filter(
-      (store) => isDamaged(store, hash) || this.#isAway(store, retiring?.has(store) ? 0 : graceMs),
+      (store) =>
+        isDamaged(store, hash) || (!asleep.includes(store) && this.#isAway(store, retiring?.has(store) ? 0 : graceMs)),
     )
     // Extra replicas were placed deliberately, so such objects are not moved.
     const mayMove = available.length === stores.length && stores.length === copiesCount
@@ -91,16 +103,38 @@ export class Survey {
     // Do not drop a readable replica on the strength of one that is only expected to come back.
     const movingCount = Math.min(leaving.length, copiesCount - (available.length - leaving.length))
     const missingCount = Math.max(0, shortfall, movingCount)
-    return {
+    const isAsleep = available.length < copiesCount && available.length + asleep.length >= copiesCount
+    const needsAnchor = missingCount === 0 && available.length > 0 && this.#lacksAnchor(place, stores)
+    const isSingle = stores.length === 1 && copiesCount > 1
+    const status = {
       hash,
       bytes,
       place,
       available,
       lost,
       leaving,
-      isDamaged: stores.every((store) => isDamaged(store, hash)),
       missingCount,
+      isAsleep,
+      isSingle,
+      needsAnchor,
+      isDamaged: stores.every((store) => isDamaged(store, hash)),
     }
+    return needsAnchor ? { ...status, leaving: available.slice(-1), missingCount: 1 } : status
+  }
+
+  #lacksAnchor({ map }: ExtentPosition, stores: readonly PeerId[]): boolean {
+    if (!this.#options.hasAnchor || this.#catalog.isPinned(map)) return false
+    // An unknown store may be one that is always up.
+    return stores.every((store) => {
+      const node = this.#host.nodes.get(store)
+      return node !== undefined && availabilityOf(node)?.kind !== 'always'
+    })
+  }
+
+  #isAsleep(store: PeerId): boolean {
+    const { nodes, runtime } = this.#host
+    const node = this.isAvailable(store) ? undefined : nodes.get(store)
+    return node !== undefined && availabilityOf(node)?.kind === 'sometimes' && runtime.nowMs - node.sinceMs < ASLEEP_MS
   }
 
   #misplaced(hash: string, { map }: ExtentPosition, stores: readonly PeerId[]): readonly PeerId[] {

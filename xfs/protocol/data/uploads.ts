@@ -18,7 +18,7 @@ const PROBE = { concurrency: 16, timeoutMs: 10_000 } as const
 /** The parts of a volume's client that `Uploads` uses. */
 interface Client {
   readonly name: string
-  info(): Promise<{ id: string; quorumCount: number; keyId?: Uint8Array; fence?: number }>
+  info(): Promise<{ id: string; quorumCount: number; isQuorumAuto?: boolean; keyId?: Uint8Array; fence?: number }>
   capability(right: 'write', by: PeerId): Promise<Capability>
   query(type: 'done', query: { type: 'uploading'; prefixes: number[] }): Promise<unknown>
 }
@@ -87,7 +87,7 @@ export class Uploads {
         return await send(command)
       } catch (thrown) {
         if (asRoostError(thrown).code !== 'RECEIPTS_EXPIRED' || triesCount === TRIES_COUNT_MAX) throw thrown
-        command = await this.renew(first, first.by)
+        command = await this.renew(first, first.by, { isWriter: true })
       }
   }
 
@@ -95,11 +95,11 @@ export class Uploads {
    * Returns the command with the current fence, and with only those stores that still have each object. If they are too
    * few, the error's `isDeleted` says whether waiting for the other stores would be pointless.
    */
-  async renew(command: CatalogCommand, by: PeerId): Promise<CatalogCommand> {
+  async renew(command: CatalogCommand, by: PeerId, { isWriter = false } = {}): Promise<CatalogCommand> {
     const objects = this.#objects?.()
     if (!objects) throw new RoostError('STORES_UNREACHABLE', 'this client has no access to stores')
     // The fence must be read before the stores are asked.
-    const { id: volume, keyId, quorumCount, fence = 0 } = await this.#volume.info()
+    const { id: volume, keyId, quorumCount, isQuorumAuto, fence = 0 } = await this.#volume.info()
     const options = {
       capability: await this.#volume.capability('write', by),
       isThere: true,
@@ -114,7 +114,7 @@ export class Uploads {
         ),
       )
       const confirmed = outcomes.map(({ status }) => status === 'fulfilled')
-      const neededCount = Math.min(quorumCount, stores.length)
+      const neededCount = Math.min(isQuorumAuto && isWriter ? 1 : quorumCount, stores.length)
       if (confirmed.filter(Boolean).length >= neededCount) return confirmed
       throw new RoostError(
         'STORES_UNREACHABLE',
@@ -185,7 +185,7 @@ function isActive({ untilMs, signals }: Upload, nowMs: number): boolean {
 }
 
 /** Copies a message with some of its parts replaced. */
-function substitute(value: unknown, parts: ReadonlyMap<unknown, unknown>): unknown {
+export function substitute(value: unknown, parts: ReadonlyMap<unknown, unknown>): unknown {
   if (parts.has(value)) return parts.get(value)
   if (typeof value !== 'object' || value === null || value instanceof Uint8Array) return value
   if (Array.isArray(value)) return value.map((item) => substitute(item, parts))

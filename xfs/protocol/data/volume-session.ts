@@ -1,6 +1,12 @@
 import { asRoostError, type VolumeGrant, type PeerId } from '../../../overlay/index.ts'
 import { UNKNOWN_SIGNER, type Capability } from '../capability.ts'
-import type { CatalogCommand, CatalogQuery, CatalogReply, SignedAuthorization } from '../catalog/index.ts'
+import {
+  receiptsIn,
+  type CatalogCommand,
+  type CatalogQuery,
+  type CatalogReply,
+  type SignedAuthorization,
+} from '../catalog/index.ts'
 import type { DataHost } from './data-host.ts'
 import type { ChunkCipher } from './cipher.ts'
 import type { ReplyOf, Volume, VolumeInfo } from './volumes.ts'
@@ -27,6 +33,8 @@ export class VolumeSession {
   readonly #volume: Volume
   readonly #member: Member
   readonly #host: Pick<DataHost, 'runtime'>
+  /** Whether this session has written data to only one store of a volume that keeps more copies. */
+  hasSingleCopy = false
 
   constructor(volume: Volume, member: Member, host: Pick<DataHost, 'runtime'>) {
     this.#volume = volume
@@ -72,6 +80,8 @@ export class VolumeSession {
     command: OmitFromEach<CatalogCommand, 'by' | 'atMs'>,
   ): Promise<ReplyOf<Type>> {
     const request = { ...command, by: this.#member.id, atMs: this.#atMs } as CatalogCommand
+    if (receiptsIn(request).some((one) => 'extents' in one && one.extents.some(({ stores }) => stores.length === 1)))
+      this.hasSingleCopy ||= this.#volume.keepsSeveralCopies
     return this.#withAuthorization(() =>
       this.#volume.withRecall(this.#member.id, () => this.#volume.execute(type, request)),
     )

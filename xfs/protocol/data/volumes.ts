@@ -41,6 +41,8 @@ import type { Objects } from './objects.ts'
 import { ReceiptRenewals } from './receipt-renewals.ts'
 import { Uploads } from './uploads.ts'
 import { Allowances } from './allowances.ts'
+import { AutoQuorum } from './auto-quorum.ts'
+import { Stores } from './stores.ts'
 
 /** The kind of the replica groups that hold catalogs. */
 const VOLUMES_KIND = 'volume'
@@ -71,6 +73,8 @@ export type VolumeInfo = ReplyOf<'volume'>
 export interface VolumePolicy extends Tuning {
   readonly copiesCount: number
   readonly quorumCount: number
+  /** Whether the quorum should follow the stores that are up. It needs `goal`, and replicas that read format 4. */
+  readonly isQuorumAuto?: boolean
   /** The replication to reach once the grid has enough stores. */
   readonly goal?: VolumeInfo['goal']
   readonly where?: string | undefined
@@ -116,6 +120,7 @@ export class Volumes {
     const formatsOf = (id: VolumeId): (number | undefined)[] =>
       replicaFormats(this.#host, this.of(volumeNameOf(id)).group)
     const allowances = this.#host.quotas && new Allowances(this.#host, this.#host.quotas, this)
+    const stores = new Stores(this.#host)
     const hooks: GroupHooks = {
       hasDynamicVotes: true,
       servesOriginalId: true,
@@ -126,7 +131,7 @@ export class Volumes {
     }
     const make = (name: string): Catalog => {
       const renewals = new ReceiptRenewals(this.#host, (command) => this.of(name).uploads.renew(command, runtime.self))
-      const catalog = new Catalog({
+      const catalog: Catalog = new Catalog({
         runtime,
         vo: trust.vo,
         audit: this.#host.audit,
@@ -135,12 +140,26 @@ export class Volumes {
         replicaFormats: formatsOf,
         mayHoldSetAside: (id, store) => this.of(volumeNameOf(id)).mayHoldSetAside(store),
         renewReceipts: (command, id, fence) => renewals.take(command, id, fence),
+        completeQuorum: (command, id, authorize) => autoQuorum?.complete(command, id, authorize),
         requireSession: trust.requireSession,
         policy,
         members,
         allowances,
         ...dependencies,
       })
+      const autoQuorum =
+        this.#objects &&
+        new AutoQuorum({
+          host: this.#host,
+          stores,
+          catalog,
+          objects: this.#objects,
+          capability: () => this.of(name).capability('write', runtime.self),
+          onShortWrite() {
+            // A round costs a scan, so start one only if the health report would otherwise show no single copy.
+            if (!dependencies.health(catalog.volume?.id ?? '')?.singleCount) dependencies.requestRepair()
+          },
+        })
       this.#catalogs.push(catalog)
       return catalog
     }
@@ -221,7 +240,7 @@ export class Volumes {
   async make(name: string, { id: by, word, statement = '' }: Member, policy: VolumePolicy): Promise<VolumeInfo> {
     const { runtime, log } = this.#host
     if (!word) throw new RoostError('SIGNATURE_REQUIRED', `creating volume ${name} requires a signed request`)
-    const { quotaBytes, keyId, goal, where, ...rest } = policy
+    const { quotaBytes, keyId, goal, isQuorumAuto, where, ...rest } = policy
     const found: CatalogCommand = {
       type: 'found',
       by,
@@ -250,9 +269,9 @@ export class Volumes {
         })
     // If a replica is too old for this, the volume keeps its number of copies and `roost doctor` says when to raise it.
     if (goal)
-      await volume
-        .execute('done', { type: 'set-goal', by, atMs: found.atMs, goal })
-        .catch((error: unknown) => log.info({ volume: name, error }, 'this volume will not gain copies by itself'))
+      await setGoal(volume, { type: 'set-goal', by, atMs: found.atMs, goal }, isQuorumAuto).catch((error: unknown) =>
+        log.info({ volume: name, error }, 'this volume will not gain copies by itself'),
+      )
     log.info({ volume: name, keepersCount: replicasOf(volume.group?.configuration).length }, 'created volume')
     return volume.info()
   }
@@ -389,6 +408,11 @@ export class Volume {
     return this.#info?.fence
   }
 
+  /** Whether the policy that this node has last seen asks for more than one copy. */
+  get keepsSeveralCopies(): boolean {
+    return (this.#info?.copiesCount ?? 1) > 1
+  }
+
   /** Whether this daemon has seen the volume exist, and no listing has found it removed since. */
   get wasSeen(): boolean {
     return this.#wasSeen
@@ -505,6 +529,20 @@ export class Volume {
     const down = listDownNodes(this.#host)
     const caveat = down.length > 0 ? ` on the reachable nodes; ${describeDownNodes(down)}` : ''
     return new RoostError('VOLUME_NOT_FOUND', `volume ${this.name} not found${caveat}`, { cause })
+  }
+}
+
+/** Sets a new volume's goal. Its quorum stays fixed if an older replica or the grid's policy rules out an automatic one. */
+async function setGoal(
+  volume: Volume,
+  command: CatalogCommand & { type: 'set-goal' },
+  isQuorumAuto = false,
+): Promise<void> {
+  try {
+    await volume.execute('done', { ...command, ...(isQuorumAuto && { isQuorumAuto }) })
+  } catch (thrown) {
+    if (!isQuorumAuto) throw thrown
+    await volume.execute('done', command)
   }
 }
 

@@ -129,7 +129,7 @@ async function describe({ host, volumes, stores }: MountDependencies, volume: Vo
   const storableBytes = spaceFor(
     (await stores.matching(info.where).offers()).map(({ freeBytes }) => freeBytes),
     copiesCount,
-    info.quorumCount,
+    info.isQuorumAuto ? 1 : info.quorumCount,
   )
   const freeBytes = Math.max(0, Math.floor(Math.min(storableBytes, quotaBytes - usedBytes - reservedBytes)))
   const hasOwnerQuota = (host.quotas?.rules.storageAccounts(owner).length ?? 0) > 0

@@ -19,6 +19,8 @@ export interface Progress {
   file(): void
   /** Reports a special file that was skipped. */
   skip(path: string): void
+  /** Reports that a file reached only one store of its volume. */
+  readonly singleCopy?: () => void
 }
 
 export interface CopyOptions {
@@ -105,7 +107,13 @@ function siteCopier(
       const { sizeBytes, bytes } = await from.site.open(source.path, signal)
       if (options.isSingleFile) progress.size(sizeBytes)
       hasLeftover = true
-      await to.site.write(path, counted(bytes, options), { mode, sizeBytes, temporaryPath, signal })
+      await to.site.write(path, counted(bytes, options), {
+        mode,
+        sizeBytes,
+        temporaryPath,
+        signal,
+        onSingleCopy: progress.singleCopy,
+      })
       hasLeftover = false
       return createdEntry(path, 'file')
     },

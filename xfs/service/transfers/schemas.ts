@@ -46,6 +46,7 @@ export const transferSchema = z
     bytes: count.openapi({ description: 'The bytes copied so far.' }),
     filesCount: count.openapi({ description: 'The files completed so far.' }),
     sizeBytes: count.optional().openapi({ description: 'The total size of a single-file transfer, if known.' }),
+    hasSingleCopy: z.boolean().optional().openapi({ description: 'Set if some data reached only one machine.' }),
     passed: z
       .object({ count, firstPath: text })
       .optional()

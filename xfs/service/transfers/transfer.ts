@@ -109,6 +109,7 @@ export class Transfer {
       size: (bytes) => (record.sizeBytes = bytes),
       bytes: (count) => (record.bytes += count),
       file: () => record.filesCount++,
+      singleCopy: () => (record.hasSingleCopy = true),
       skip: (path) => (record.passed ??= { count: 0, firstPath: path }).count++,
     }
     const place = async (to: TransferLocation): Promise<void> => {

@@ -58,7 +58,11 @@ export function Copies({ volume, health }: CopiesProps): JSX.Element {
               repairedCount > 0 && ['Restored', copiesText(repairedCount)],
               leavingCount > 0 && ['On draining machines', copiesText(leavingCount)],
               ['Target', copiesText(copiesCount)],
-              ['Write quorum', copiesText(quorumCount)],
+              [
+                'Write quorum',
+                copiesText(quorumCount) +
+                  (volume.isQuorumAuto && quorumCount > 1 ? ', or fewer while no other machine is up' : ''),
+              ],
               ['Catalog replicas', catalog?.replicas.map(nameOf).sort().join(', ') ?? '–'],
             ]}
           />

@@ -53,6 +53,8 @@ export interface CatalogHost {
   mayHoldSetAside?(volume: VolumeId, store: PeerId): boolean
   /** Has the stores confirm the objects of a command; see data/receipt-renewals.ts. */
   renewReceipts?(command: CatalogCommand, id: string, fence: number): CatalogCommand | 'busy' | undefined
+  /** Brings the objects of a command to an automatic write quorum if it can; see data/auto-quorum.ts. */
+  completeQuorum?(command: CatalogCommand, id: string, authorize: () => void): CatalogCommand | 'busy' | undefined
   /** Returns the nodes that replicate the volume's catalog. */
   members(volume: VolumeId): readonly PeerId[]
   /** Returns the result of this node's latest repair round. */

@@ -8,6 +8,7 @@ import { unlink } from './tree-commands.ts'
 import { sweepMultiparts } from './multipart-commands.ts'
 import { entryReply } from './replies.ts'
 import type { CatalogState, CommandOf, Moment } from './state.ts'
+import { majorityOf } from '../policy.ts'
 
 /** Commands that apply to a volume as a whole. */
 
@@ -63,26 +64,27 @@ export function reclaimSpace(state: CatalogState, command: CommandOf<'purge' | '
   return { type: 'tidied', isAll: state.maps.sweep(state.atMs, COLLECTED_COUNT_MAX, command.keptMs) }
 }
 
-export function setGoal(state: CatalogState, { goal }: CommandOf<'set-goal'>, by: number): CatalogReply {
+export function setGoal(state: CatalogState, { goal, isQuorumAuto }: CommandOf<'set-goal'>, by: number): CatalogReply {
   const volume = state.requireVolumeOwner(by)
   requireQuorum(goal)
   if (volume.goal) throw new RoostError('CONFLICT', 'the replication of this volume has already been chosen')
-  state.rows.volume.set('', { ...volume, goal })
+  state.rows.volume.set('', { ...volume, goal, ...(isQuorumAuto && { isQuorumAuto }) })
   return { type: 'done' }
 }
 
 /**
- * Raises the number of copies. The write quorum follows only with the last copy, because two stores with a quorum of 2
+ * Raises the number of copies. A fixed quorum follows only with the last copy, because two stores with a quorum of 2
  * would stop taking writes when either is off. It rises through `restoreQuorum`, which spares writes in progress.
  */
 export function growVolume(state: CatalogState, { copiesCount }: CommandOf<'grow'>): CatalogReply {
   const volume = state.requireVolume()
   const { goal, quorumCount, lowered } = volume
   if (!goal || copiesCount > goal.copiesCount || copiesCount <= volume.copiesCount) return { type: 'done' }
-  const raisesQuorum = copiesCount === goal.copiesCount && quorumCount < goal.quorumCount
+  const raisesQuorum = !volume.isQuorumAuto && copiesCount === goal.copiesCount && quorumCount < goal.quorumCount
   state.rows.volume.set('', {
     ...volume,
     copiesCount,
+    ...(volume.isQuorumAuto && { quorumCount: majorityOf(copiesCount) }),
     ...(raisesQuorum && { lowered: { fromCount: goal.quorumCount, toCount: lowered?.toCount ?? quorumCount } }),
   })
   return { type: 'done' }
@@ -90,11 +92,13 @@ export function growVolume(state: CatalogState, { copiesCount }: CommandOf<'grow
 
 export function setPolicy(
   state: CatalogState,
-  { type: _type, by: _by, atMs: _atMs, quotaBytes, ...policy }: CommandOf<'set-policy'>,
+  { type: _type, by: _by, atMs: _atMs, quotaBytes, isQuorumAuto: wantsAuto, ...policy }: CommandOf<'set-policy'>,
   by: number,
 ): CatalogReply {
-  const { quotaBytes: quotaBefore, lowered, ...before } = state.requireVolumeOwner(by)
-  const { where, ...volume } = { ...before, ...policy }
+  const { quotaBytes: quotaBefore, lowered, isQuorumAuto: wasAuto, ...before } = state.requireVolumeOwner(by)
+  const isQuorumAuto = policy.quorumCount === undefined && (wantsAuto ?? wasAuto)
+  const majority = majorityOf(policy.copiesCount ?? before.copiesCount)
+  const { where, ...volume } = { ...before, ...policy, ...(isQuorumAuto && { isQuorumAuto, quorumCount: majority }) }
   // Repair moves only the copies that the volume needs. Extra ones would stay on machines that no longer match.
   const isMoving = Boolean(where) && where !== before.where
   const hasSurplus =
@@ -113,7 +117,7 @@ export function setPolicy(
     ...(quota && { quotaBytes: quota }),
     ...(goal && { goal }),
     ...(hasSurplus && { hasSurplus }),
-    ...(lowered && policy.quorumCount === undefined && { lowered }),
+    ...(lowered && !isQuorumAuto && policy.quorumCount === undefined && { lowered }),
   })
   return { type: 'done' }
 }

@@ -28,6 +28,7 @@ export interface WriteOptions {
   /** A hidden path on the same file system, which holds the file until it is complete. */
   readonly temporaryPath: string
   readonly signal: AbortSignal
+  readonly onSingleCopy?: (() => void) | undefined
 }
 
 /**

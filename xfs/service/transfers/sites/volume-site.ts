@@ -45,9 +45,15 @@ export class VolumeSite implements Site {
   async write(
     path: string,
     bytes: AsyncIterable<Uint8Array>,
-    { mode, sizeBytes, signal }: WriteOptions,
+    { mode, sizeBytes, signal, onSingleCopy }: WriteOptions,
   ): Promise<void> {
-    await this.#files.write(this.#volume, path, bytes, { member: this.#member, mode, expectedBytes: sizeBytes, signal })
+    const entry = await this.#files.write(this.#volume, path, bytes, {
+      member: this.#member,
+      mode,
+      expectedBytes: sizeBytes,
+      signal,
+    })
+    if (entry.hasSingleCopy) onSingleCopy?.()
   }
 
   async makeDirectory(path: string, mode: number): Promise<void> {
