@@ -19,3 +19,4 @@ export { printable, printableJson, printableLine, writeExport } from './printabl
 export { readTextFile } from './text-file.ts'
 export { widthOf } from './width.ts'
 export { attributeText } from './attribute-text.ts'
+export { acceptingStale } from './stale.ts'

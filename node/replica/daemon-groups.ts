@@ -11,6 +11,7 @@ import {
   RoostError,
   splitGroupId,
   voterChoiceOf,
+  StaleReads,
   type GroupConfiguration,
   type GroupEnv,
   type GroupKind,
@@ -57,10 +58,12 @@ export class DaemonGroups {
   readonly #parts: DaemonGroupsParts
   readonly #replicas: Replicas = new Replicas({
     onStray: (from, message) => this.recovery.onStray(from, message),
+    answerStale: (from, request) => this.stale.answer(from, request),
     successorOf: (group) => this.recovery.successorOf(group),
     voterChoiceOf: (group, configuration) =>
       voterChoiceOf(group, configuration, { nodes: this.#parts.nodes, hooks: this.recovery.hooksOf(group) }),
   })
+  readonly stale: StaleReads = new StaleReads(this.#replicas, () => this.#env)
   readonly #env: GroupEnv
   readonly #kinds = new Map<string, GroupKind>()
   /** Groups that are being loaded or created. */
@@ -114,6 +117,7 @@ export class DaemonGroups {
       find: (kind, { timeoutMs, onIncomplete }) => this.#find(checkName(kind), timeoutMs, onIncomplete),
       list: () => this.list(),
       recovery: this.recovery,
+      stale: this.stale,
     }
   }
 

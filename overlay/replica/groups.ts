@@ -2,6 +2,7 @@ import type { PeerId } from '../env/index.ts'
 import type { AskOptions, ChangeOptions } from './client/index.ts'
 import type { AnyService, GroupConfiguration } from './model/index.ts'
 import type { GroupHooks, RecoveryView } from './recovery/index.ts'
+import type { StaleReads } from './stale-reads.ts'
 
 /**
  * Raft groups: state that is replicated on a few nodes and available while a majority of them is up. A plugin registers
@@ -47,6 +48,8 @@ export interface Groups {
   list(): readonly GroupState[]
   /** Absent on hosts that neither rebuild groups nor retire nodes. */
   readonly recovery?: RecoveryView
+  /** Reads that need no quorum, and may be out of date. */
+  readonly stale?: Pick<StaleReads, 'read' | 'serviceOf'>
 }
 
 /**

@@ -45,3 +45,4 @@ export { SESSION_COUNT_MAX, SESSION_MS, SESSION_WINDOW, SnapshotTable, SortedTab
 export type { CommandHold } from './model/index.ts'
 export * from './recovery/index.ts'
 export type { RestoreProgress } from './restore-progress.ts'
+export { StaleReads } from './stale-reads.ts'

@@ -48,6 +48,8 @@ export interface ReplicasDependencies {
   readonly mayManage?: (group: string, peer: PeerId, configuration: GroupConfiguration) => boolean
   /** Receives the messages for groups that are not open here. */
   readonly onStray?: (from: PeerId, message: GroupMessage) => void
+  /** Answers reads that need no leader. */
+  readonly answerStale?: (from: PeerId, request: ReplicaRequest & { readonly type: 'read' }) => Promise<ReplicaReply>
   /** Returns the group that answers client requests for one that is not open here. */
   readonly successorOf?: (group: string) => string | undefined
   /** Returns how a group's voters are chosen. Default: every member votes. */
@@ -188,6 +190,8 @@ export class Replicas
 
   /** Handles a client request. */
   answer(from: PeerId, request: ReplicaRequest): Promise<ReplicaReply> {
+    const { answerStale } = this.#dependencies
+    if (request.type === 'read' && request.isStale && answerStale) return answerStale(from, request)
     return new Promise((resolve) => {
       const group = this.#replicas.has(request.group)
         ? request.group

@@ -120,6 +120,7 @@ export class FileMachine {
       groups: {
         register: (kind, make, hooks) => groups.register(kind, (name) => observeService(self, make(name)), hooks),
         recovery: groups.recovery,
+        stale: groups.stale,
         create: (kind, name, options) => groups.create(kind, name, options),
         client: (kind, name, reply) => groups.client(kind, name, reply),
         find: (kind) => groups.find(kind),

@@ -194,6 +194,8 @@ export class FilesGrid {
         }
       },
       read: (query, peer) => service.read(query, peer),
+      readStale: (request, peer) => seen.catalog.readStale(request, peer),
+      blank: () => seen.catalog.blank(),
       snapshot: () => service.snapshot(),
       restore: () => {
         before = undefined

@@ -10,6 +10,7 @@ import {
   replicasOf,
   replicaWire,
   splitGroupId,
+  StaleReads,
   type AnyService,
   type GroupAsker,
   type GroupEnv,
@@ -49,12 +50,14 @@ export class MachineGroups implements Groups {
   readonly #parts: MachineGroupsParts
   readonly #replicas: Replicas = new Replicas({
     onStray: (from, message) => this.recovery.onStray(from, message),
+    answerStale: (from, request) => this.stale.answer(from, request),
     successorOf: (group) => this.recovery.successorOf(group),
     voterChoiceOf: (group, configuration) => {
       const { nodes } = this.#parts
       return nodes && voterChoiceOf(group, configuration, { nodes, hooks: this.recovery.hooksOf(group) })
     },
   })
+  readonly stale: StaleReads = new StaleReads(this.#replicas, () => this.#env)
   readonly #env: GroupEnv
   readonly #services = new Map<string, AnyService>()
   readonly #kinds = new Map<string, GroupKind>()

@@ -24,6 +24,7 @@ const LOG_LINES_PER_HOUR_MAX = 1_000
 
 export interface MountOptions {
   readonly readOnly?: true
+  readonly stale?: true
   readonly allowOther?: true
   readonly syncClose?: true
   readonly foreground?: true
@@ -154,7 +155,7 @@ async function serve(
     headers: async (isStale) =>
       order.headers ?? (files = isStale ? new GridFiles(context) : files).headers(target.volume),
     timeoutMs: timeoutOf(options),
-    isReadOnly: options.readOnly === true,
+    isReadOnly: options.readOnly === true || options.stale === true,
     isSyncClose: options.syncClose === true,
     ownership: { ...account, isShared: options.allowOther === true },
     signal: context.signal,

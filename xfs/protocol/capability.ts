@@ -18,6 +18,8 @@ export const capabilityShape = shape.record({
   /** The catalog replica that issued the capability. */
   signer: shape.peerId,
   signature: shape.bytes(64),
+  /** Lets a store check the signer without the catalog's leader. It is not signed, and counts only for reads. */
+  isStale: shape.optional(shape.boolean),
 })
 export type Capability = ShapeOf<typeof capabilityShape>
 
@@ -43,7 +45,7 @@ export function signCapability(
 
 /** Throws `DENIED` unless a capability allows the request now. Does not check that the signer is a catalog replica. */
 export function checkCapability(
-  { signature, ...granted }: Capability,
+  { signature, isStale: _isStale, ...granted }: Capability,
   wanted: { readonly caller: PeerId; readonly name: ObjectName; readonly right: Capability['right'] },
   { wallMs, crypto }: { readonly wallMs: number; readonly crypto: Pick<Crypto, 'verify'> },
 ): void {

@@ -16,6 +16,7 @@ import {
   type Validators,
 } from '../../lib/http/index.ts'
 import type { FileEntry } from './schemas.ts'
+import { acceptsStale, STALE_HEADER } from './members.ts'
 
 type RouteContext = Context<RouteBindings>
 
@@ -39,6 +40,7 @@ export async function sendFile(file: OpenFile, path: string, context: RouteConte
   const headers = {
     etag,
     'accept-ranges': 'bytes',
+    ...(acceptsStale(context) && { [STALE_HEADER]: 'true' }),
     'last-modified': new Date(modifiedMs).toUTCString(),
     'content-type': 'application/octet-stream',
   }

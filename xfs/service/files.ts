@@ -79,8 +79,8 @@ export class Files {
     return toVolumeReport(name, await this.#dependencies.volumes.make(name, member, policy))
   }
 
-  async volumes(): Promise<VolumeList> {
-    const { volumes, unreachable, downNodes, isIncomplete } = await this.#dependencies.volumes.probeAll()
+  async volumes(options?: { readonly isStale: boolean }): Promise<VolumeList> {
+    const { volumes, unreachable, downNodes, isIncomplete } = await this.#dependencies.volumes.probeAll(options)
     return {
       volumes,
       ...(unreachable.length > 0 && { unreachable }),

@@ -1,10 +1,11 @@
 import { z } from '@hono/zod-openapi'
+import type { Context } from 'hono'
 import { createRouter, jsonBody, route } from '../../lib/http/routes/index.ts'
-import type { Host } from '../../overlay/contract/index.ts'
+import type { Host, RouteBindings } from '../../overlay/contract/index.ts'
 import { LOCAL_OR_PEER } from '../../overlay/index.ts'
-import { GROUP_MEMBERS_COUNT_MAX, VolumeSession, type Volumes } from '../protocol/index.ts'
+import { GROUP_MEMBERS_COUNT_MAX, VolumeSession, type Volume, type Volumes } from '../protocol/index.ts'
 import { asMember, json } from './openapi.ts'
-import type { Members } from './members.ts'
+import { acceptsStale, type Members } from './members.ts'
 import { volumeParamsSchema } from './schemas.ts'
 
 const params = volumeParamsSchema.extend({ name: z.string().max(32) })
@@ -39,14 +40,16 @@ export interface GroupRouteDependencies {
 
 /** Creates the group routes, relative to `/xfs`. */
 export function groupRoutes({ host, volumes, members }: GroupRouteDependencies) {
+  const catalogOf = (name: string, context: Context<RouteBindings>): Volume =>
+    acceptsStale(context) ? volumes.of(name).stale : volumes.of(name)
   return createRouter()
     .openapi(routes.list, async (context) => {
-      const { names } = await volumes.of(context.req.valid('param').volume).query('groups', { type: 'groups' })
+      const { names } = await catalogOf(context.req.valid('param').volume, context).query('groups', { type: 'groups' })
       return context.json({ groups: [...names] }, 200)
     })
     .openapi(routes.show, async (context) => {
       const { volume, name } = context.req.valid('param')
-      const group = await volumes.of(volume).query('group', { type: 'group', name })
+      const group = await catalogOf(volume, context).query('group', { type: 'group', name })
       return context.json({ members: [...group.members] }, 200)
     })
     .openapi(routes.change, async (context) => {

@@ -18,6 +18,8 @@ import { keyOfText } from '../encryption/index.ts'
 export const STATEMENT_HEADER = 'roost-statement'
 /** The header that carries the key of an encrypted volume, in base64url. */
 export const KEY_HEADER = 'roost-volume-key'
+/** The response header that marks an answer that may be out of date. */
+export const STALE_HEADER = 'roost-stale'
 const STATEMENT_HEADER_CHARS_MAX = 8_192
 
 /** The size of the cache of parsed requests. The oldest entry is evicted first. */
@@ -38,7 +40,12 @@ export class Members {
   }
 
   /** Returns the member who signed the request, or the local caller's member for an unsigned one. */
-  memberOf(volume: string, { env, req }: Context<RouteBindings>): Member {
+  memberOf(volume: string, context: Context<RouteBindings>): Member {
+    const member = this.#authenticate(volume, context)
+    return acceptsStale(context) ? { ...member, isStale: true } : member
+  }
+
+  #authenticate(volume: string, { env, req }: Context<RouteBindings>): Member {
     if (env.caller.job) return grantorOf(volume, env.caller.job)
     const statement = req.header(STATEMENT_HEADER)
     const key = req.header(KEY_HEADER)
@@ -73,6 +80,14 @@ export class Members {
     this.#read.set(text, signed)
     return { id, statement: text, word: { ...use, atMs, nonce, signature: signed.signature, ...(login && { login }) } }
   }
+}
+
+/** Reports whether a request has `stale=true` in its query, and if so marks the response. */
+export function acceptsStale(context: Context<RouteBindings>): boolean {
+  const stale = context.req.query('stale') ?? 'false'
+  if (stale !== 'true' && stale !== 'false') throw new RoostError('USAGE', 'query.stale: expected true or false')
+  if (stale === 'true') context.header(STALE_HEADER, 'true')
+  return stale === 'true'
 }
 
 /** Returns a job's owner with their grant for a volume. Throws `DENIED` if they have not opened it to the job. */

@@ -14,7 +14,7 @@ export const json = <Schema extends z.ZodType>(schema: Schema, description: stri
 export const bytes = { 'application/octet-stream': { schema: z.string().openapi({ format: 'binary' }) } }
 
 /** The description of every route that acts on behalf of a member. */
-export const SIGNED = `Acts for the member who signed \`${USE_ACTION}\` with the body \`{ volume, node }\`. Send the signed request as base64-encoded CBOR in the \`${STATEMENT_HEADER}\` header. Without the header, a local request acts for this node's user.`
+export const SIGNED = `Acts for the member who signed \`${USE_ACTION}\` with the body \`{ volume, node }\`. Send the signed request as base64-encoded CBOR in the \`${STATEMENT_HEADER}\` header. Without the header, a local request acts for this node's user. A read with \`stale=true\` in its query needs no quorum, and may be out of date.`
 
 export const READ_AUDIT: RouteAudit = { action: 'fs.read', when: 'refused' }
 

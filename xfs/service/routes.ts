@@ -8,7 +8,7 @@ import { deliver } from './delivery.ts'
 import { AS_MEMBER, AS_MEMBER_OR_JOB, asMember, bytes, json, READ_AUDIT, SIGNED } from './openapi.ts'
 import { appendPart, deleteFile, putFile, putPart, sendFile } from './file-bytes.ts'
 import type { Files } from './files.ts'
-import type { Members } from './members.ts'
+import { acceptsStale, type Members } from './members.ts'
 import {
   batchSchema,
   changeSchema,
@@ -219,7 +219,9 @@ export function fileRoutes({ files, parts, members }: FileRouteDependencies) {
     return { volume, path: `/${names.join('/').replace(/^\/+/, '')}`, member: members.memberOf(volume, context) }
   }
   return app
-    .openapi(routes.volumes, async (context) => context.json(await files.volumes(), 200))
+    .openapi(routes.volumes, async (context) =>
+      context.json(await files.volumes({ isStale: acceptsStale(context) }), 200),
+    )
     .openapi(routes.make, async (context) => {
       const volume = context.req.valid('json')
       return context.json(await files.make(volume, members.memberOf(volume.name, context)), 200)

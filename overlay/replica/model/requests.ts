@@ -18,7 +18,8 @@ export type ReplicaRequest =
       readonly settled: number
       readonly command: DefinedValue
     }
-  | { readonly type: 'read'; readonly group: string; readonly query: DefinedValue }
+  /** With `isStale`, any replica answers, and `group` is `KIND.NAME`. Released daemons reply `no-member` to that. */
+  | { readonly type: 'read'; readonly group: string; readonly query: DefinedValue; readonly isStale?: boolean }
   /** Changes the membership and replies after the commit. A new member is a learner until it has caught up. */
   | {
       readonly type: 'change'
@@ -62,7 +63,7 @@ const readRequest = shape.union({
     settled: shape.integer(1),
     command: given,
   }),
-  read: shape.record({ group, query: given }),
+  read: shape.record({ group, query: given, isStale: shape.optional(shape.boolean) }),
   change: shape.record({
     group,
     action: shape.oneOf('add', 'remove'),

@@ -52,6 +52,10 @@ export interface ReplicatedService<Command = DefinedValue, Reply = DefinedValue,
   apply(command: Command, context: ApplyContext): Reply
   /** Answers a query without changing the state. A thrown `RoostError` is returned to the client. */
   read(query: Query, peer: PeerId): Reply
+  /** Validates and answers a request on any replica, even without a leader; see `StaleReads`. Needs `blank`. */
+  readStale?(request: unknown, peer: PeerId): Reply
+  /** Returns an empty service whose commands have no effect outside it. */
+  blank?(): ReplicatedService<Command, Reply, Query>
   /**
    * Returns the current state in chunks of at most `SERVICE_CHUNK_WEIGHT_MAX`. Commands are applied while the chunks
    * are consumed, but every chunk must reflect the state at the time of this call. `SnapshotTable` implements this.

@@ -133,6 +133,12 @@ export class Replica {
     return hasLeader && core.mayCampaign && !this.#isRemoved && core.voterChoice !== undefined
   }
 
+  /** Whether this replica leads, or has heard from a leader within the election timeout. */
+  get isLed(): boolean {
+    const { env, electionTimeout } = this.core
+    return this.#leadership !== undefined || env.nowMs - this.#heardMs < electionTimeout.electionMsMin
+  }
+
   /** Returns whether any configuration in the log includes the peer. */
   knows(peer: PeerId): boolean {
     return this.core.log.knows(peer)

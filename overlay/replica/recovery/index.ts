@@ -2,3 +2,4 @@ export { GENERATION_STRIDE, rebuildShape, splitGroupId, type Rebuild, type Recov
 export { GroupRecovery, type GroupKind } from './group-recovery.ts'
 export type { ExportedFile, GroupContents, GroupHooks, GroupInspector, Outage, RecoveryView } from './hooks.ts'
 export { assessQuorums, orderRebuild, replicaReportShape, type GroupQuorum, type SurveyedReplica } from './quorums.ts'
+export { ReplicaCopy } from './replica-copy.ts'

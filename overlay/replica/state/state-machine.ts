@@ -89,6 +89,11 @@ export class StateMachine {
     return resultOf(() => this.#service.read(this.#service.query(query, 'query'), peer))
   }
 
+  /** Answers a stale read, together with the index that the answer reflects. */
+  readStale(request: unknown, peer: PeerId): Result {
+    return resultOf(() => ({ index: this.#appliedIndex, reply: this.#service.readStale?.(request, peer) }))
+  }
+
   /** Returns the current state in chunks, unaffected by later entries. Exhaust the iterator or call its `return`. */
   snapshot(): Iterator<SnapshotChunk, void> {
     const { rows, results } = this.#sessions.copy()

@@ -10,24 +10,27 @@ import { registerReading } from './reading.ts'
 import { registerLocking, registerRetention } from './retention.ts'
 import { registerS3 } from './s3.ts'
 import { registerVolumes, registerSnapshots } from './volumes.ts'
+import { withStaleOption } from './stale.ts'
 
 /** Declares the `roost fs` commands. Each implementation is loaded on first use. */
 export const commands: CommandModule = {
-  register(program, context) {
+  register(program, session) {
     const fs = program
       .command('fs')
       .description('store and manage files in volumes')
       .hook('preAction', requireUtf8Arguments)
-    registerCopying(fs.commandsGroup('Copy files:'), context)
-    registerMirroring(fs, context)
-    registerReading(fs.commandsGroup('Read files:'), context)
-    registerChanging(fs.commandsGroup('Change files and permissions:'), context)
-    registerMounting(fs.commandsGroup('Mount volumes:'), context)
-    registerVolumes(fs.commandsGroup('Manage volumes:'), context)
-    registerSnapshots(fs, context)
-    registerLocking(fs.commandsGroup('Locks and retention:'), context)
-    registerRetention(fs, context)
-    registerS3(fs.commandsGroup('Use volumes from other programs:'), context)
+    withStaleOption(fs, session, (context) => {
+      registerCopying(fs.commandsGroup('Copy files:'), context)
+      registerMirroring(fs, context)
+      registerReading(fs.commandsGroup('Read files:'), context)
+      registerChanging(fs.commandsGroup('Change files and permissions:'), context)
+      registerMounting(fs.commandsGroup('Mount volumes:'), context)
+      registerVolumes(fs.commandsGroup('Manage volumes:'), context)
+      registerSnapshots(fs, context)
+      registerLocking(fs.commandsGroup('Locks and retention:'), context)
+      registerRetention(fs, context)
+      registerS3(fs.commandsGroup('Use volumes from other programs:'), context)
+    })
     addExamples(fs)
   },
 }

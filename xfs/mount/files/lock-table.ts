@@ -39,7 +39,7 @@ export class LockTable {
   }
 
   async findConflict({ inode }: OpenFile, { owner, from, until, kind }: LockRequest): Promise<LockedRange | undefined> {
-    if (isInSnapshot(inode.id)) return undefined
+    if (isInSnapshot(inode.id) || this.#session.isStale) return undefined
     const aspect = {
       type: 'conflict',
       handle: this.#handleOf(owner),
@@ -55,8 +55,8 @@ export class LockTable {
 
   /** Locks or unlocks a range. With `waiting`, retries a contended lock until that signal aborts. */
   async set(file: OpenFile, request: LockRequest, waiting?: AbortSignal): Promise<void> {
-    // Nothing can change a snapshot, so its locks have nothing to exclude.
-    if (isInSnapshot(file.inode.id)) return
+    // Nothing can change a snapshot, so its locks have nothing to exclude. A stale mount cannot record any.
+    if (isInSnapshot(file.inode.id) || this.#session.isStale) return
     const held = this.#holders.get(keyOf(file, this.#handleOf(request.owner)))
     if (request.kind === 'unlock') return held && this.#unlock(held, request)
     // As on a local disk, converting a `flock` releases it first. Two upgrading readers would otherwise deadlock.

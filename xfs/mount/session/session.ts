@@ -63,6 +63,10 @@ export class Session {
     return this.#volume.consistency
   }
 
+  get isStale(): boolean {
+    return this.#volume.isStale === true
+  }
+
   /** Returns the volume's policy and space. In an outage it returns the last known values, so that `df` works. */
   async describe(): Promise<MountedVolume> {
     if (performance.now() - this.#describedMs > SPACE_MS) {

@@ -6,7 +6,14 @@ import { catalogOutdated, formatInUse, formatOf } from './format.ts'
 import { expiredReceipts, requireCurrentReceipts } from './fence.ts'
 import { ReferenceScans } from './reference-scans.ts'
 import type { FileMaps } from './file-maps.ts'
-import { catalogCommand, catalogQuery, type CatalogCommand, type CatalogQuery, type CatalogReply } from './messages.ts'
+import {
+  catalogCommand,
+  catalogQuery,
+  staleQuery,
+  type CatalogCommand,
+  type CatalogQuery,
+  type CatalogReply,
+} from './messages.ts'
 import type { Rows, Volume } from './rows.ts'
 import type { Snapshots } from './snapshots.ts'
 import { creationRequest, policyRequestsOf } from './vo-policy.ts'
@@ -70,6 +77,25 @@ import {
   requireUndelegated,
 } from './handlers/index.ts'
 import { growthOf, writeGrowthOf, type Growth } from './growth.ts'
+import { AUTHORIZATION_MS, requireSigned, type SignedAuthorization } from './node-authorizations.ts'
+import { staleIsReadOnly } from './posix.ts'
+
+/** The queries that a stale read may make. Garbage collection, above all, must never act on an old state. */
+const STALE_QUERIES: ReadonlySet<CatalogQuery['type']> = new Set([
+  'volume',
+  'signers',
+  'permit',
+  'groups',
+  'group',
+  'look',
+  'list',
+  'subtree',
+  'names',
+  'find',
+  'open',
+  'block',
+  'mount-view',
+])
 
 /** Enforces the storage quota of a volume's owner on the catalog's leader. */
 export interface CatalogAllowances {
@@ -345,6 +371,33 @@ export class Catalog implements ReplicatedService<CatalogCommand, CatalogReply, 
       default:
         return answerPathQuery(this.#state, query, peer)
     }
+  }
+
+  readStale(request: unknown, peer: PeerId): CatalogReply {
+    const { query, word } = staleQuery(request, 'request')
+    if (!STALE_QUERIES.has(query.type) || (query.type === 'permit' && query.right !== 'read')) throw staleIsReadOnly()
+    this.#state.staleRead = { isAuthorized: 'by' in query && this.#isAuthorized(peer, query.by, word) }
+    try {
+      const reply = this.read(query, peer)
+      if (reply.type === 'permit') return { ...reply, capability: { ...reply.capability, isStale: true } }
+      return reply
+    } finally {
+      this.#state.staleRead = undefined
+    }
+  }
+
+  /** Makes the checks of `vouch` without recording anything. The authorisation expires by the wall clock. */
+  #isAuthorized(peer: PeerId, by: PeerId, word: SignedAuthorization | undefined): boolean {
+    const { host, authorizations, atMs } = this.#state
+    if (authorizations.has(peer, by, atMs)) return true
+    if (!word || Math.abs(host.runtime.wallMs - word.atMs) > AUTHORIZATION_MS) return false
+    this.#requireSession({ by }, word.login)
+    requireSigned(word, by, { name: volumeNameOf(this.#state.requireVolume().id), peer }, host)
+    return true
+  }
+
+  blank(): Catalog {
+    return new Catalog({ ...this.#state.host, audit: undefined, allowances: undefined })
   }
 
   /** The volume's record, or undefined if the volume has not been created or was removed. */

@@ -37,7 +37,7 @@ export {
   STRIPE_COUNT_MAX,
   type Tuning,
 } from './policy.ts'
-export { posixError, type PosixCode } from './posix.ts'
+export { posixError, staleIsReadOnly, type PosixCode } from './posix.ts'
 export {
   ATTRIBUTE_BYTES_MAX,
   ATTRIBUTE_NAME_CHARS_MAX,

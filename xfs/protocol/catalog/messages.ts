@@ -1,4 +1,4 @@
-import { volumeGrantShape, shape, VOTERS_MAX, type ShapeOf } from '../../../overlay/index.ts'
+import { shape, volumeGrantShape, VOTERS_MAX, type ShapeOf } from '../../../overlay/index.ts'
 import { capabilityShape } from '../capability.ts'
 import { parseAcknowledgement } from '../objects.ts'
 import { ACCESS_COUNT_MAX, accessChange, defaultAccess, memberRights } from './access.ts'
@@ -316,6 +316,9 @@ export const catalogQuery = shape.union({
   locks: shape.record({ by: shape.peerId, place }),
 })
 export type CatalogQuery = ShapeOf<typeof catalogQuery>
+
+/** A query that any replica answers. `word` authorises the sender for this query alone. */
+export const staleQuery = shape.record({ query: catalogQuery, word: shape.optional(signedAuthorizationShape) })
 
 const entry = shape.record({
   inode: number,

@@ -67,24 +67,36 @@ export class NodeAuthorizations {
   }
 
   take(
-    { volume, node, atMs: saidMs, nonce: drawn, signature, login }: SignedAuthorization,
+    word: SignedAuthorization,
     member: PeerId,
     { name, peer, atMs }: { readonly name: string; readonly peer: PeerId; readonly atMs: number },
-    { vo, runtime }: { readonly vo: string; readonly runtime: { readonly crypto: Pick<Crypto, 'verify'> } },
+    host: Verifier,
   ): void {
-    const signed = statementToSign(vo, { action: USE_ACTION, body: { volume, node }, atMs: saidMs, nonce: drawn })
-    if (
-      volume !== name ||
-      node !== peer ||
-      !runtime.crypto.verify(login ?? member, STATEMENT_CONTEXT, signed, signature)
-    )
-      throw new RoostError(
-        'SIGNATURE_INVALID',
-        `invalid authorisation from member ${member} for node ${peer} and volume ${name}`,
-      )
+    requireSigned(word, member, { name, peer }, host)
+    const { node, atMs: saidMs } = word
     const key = `${node}/${member}`
     if (saidMs <= (this.#rows.get(key)?.saidMs ?? 0))
       throw new RoostError('STATEMENT_STALE', 'the catalog already has a newer authorisation from this member')
     this.#rows.set(key, { untilMs: atMs + AUTHORIZATION_MS, saidMs })
   }
+}
+
+interface Verifier {
+  readonly vo: string
+  readonly runtime: { readonly crypto: Pick<Crypto, 'verify'> }
+}
+
+/** Throws unless a member has signed an authorisation for this volume and node. */
+export function requireSigned(
+  { volume, node, atMs: saidMs, nonce: drawn, signature, login }: SignedAuthorization,
+  member: PeerId,
+  { name, peer }: { readonly name: string; readonly peer: PeerId },
+  { vo, runtime }: Verifier,
+): void {
+  const signed = statementToSign(vo, { action: USE_ACTION, body: { volume, node }, atMs: saidMs, nonce: drawn })
+  if (volume !== name || node !== peer || !runtime.crypto.verify(login ?? member, STATEMENT_CONTEXT, signed, signature))
+    throw new RoostError(
+      'SIGNATURE_INVALID',
+      `invalid authorisation from member ${member} for node ${peer} and volume ${name}`,
+    )
 }

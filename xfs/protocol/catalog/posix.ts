@@ -26,3 +26,7 @@ export type PosixCode = keyof typeof MEANINGS
 export function posixError(code: PosixCode, path: string, meaning: string = MEANINGS[code]): RoostError {
   return new RoostError(code, `${path === '' ? '/' : path}: ${meaning}`)
 }
+
+export function staleIsReadOnly(): RoostError {
+  return new RoostError('EROFS', 'a stale request can only read files', { hint: 'send it again without `stale`' })
+}

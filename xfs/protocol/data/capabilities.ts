@@ -3,12 +3,14 @@ import { capabilityShape, checkCapability, denied, UNKNOWN_SIGNER, type Capabili
 import { volumeNameOf, type VolumeId } from '../objects.ts'
 import type { DataHost } from './data-host.ts'
 import type { CheckCapability } from './objects.ts'
-import type { Volumes } from './volumes.ts'
+import type { ReplyOf, Volume, Volumes } from './volumes.ts'
 
 /** How long a catalog's signers and epoch are cached. A revoked capability is accepted for at most this long. */
 const SIGNERS_MS = 60_000
 /** The minimum interval between refreshes caused by an unknown signer. It limits the work that forgeries can cause. */
 const RETRY_MS = 1_000
+/** How long a store without a catalog replica waits for the leader before it asks other replicas about a stale read. */
+const LEADER_MS = 1_000
 /** The size of the signer cache, in volumes. The oldest entry is evicted first. */
 const VOLUMES_COUNT_MAX = 1_000
 /** The size of the cache of verified signatures. The oldest entry is evicted first. */
@@ -24,14 +26,14 @@ interface Signers {
  * catalog.
  */
 export class Capabilities {
-  readonly #host: Pick<DataHost, 'runtime'>
+  readonly #host: Pick<DataHost, 'runtime' | 'sleep'>
   readonly #volumes: Volumes
   readonly #signers = new BoundedMap<VolumeId, { readonly signers: Promise<Signers>; readonly atMs: number }>(
     VOLUMES_COUNT_MAX,
   )
   readonly #verified = new BoundedSet<string>(VERIFIED_COUNT_MAX)
 
-  constructor(host: Pick<DataHost, 'runtime'>, volumes: Volumes) {
+  constructor(host: Pick<DataHost, 'runtime' | 'sleep'>, volumes: Volumes) {
     this.#host = host
     this.#volumes = volumes
   }
@@ -41,8 +43,9 @@ export class Capabilities {
     const { wallMs } = this.#host.runtime
     checkCapability(capability, { caller, name, right }, { wallMs, crypto: { verify: this.#verify } })
     const { signer, volume, epoch = 0 } = capability
-    let known = await this.#signersOf(volume, SIGNERS_MS)
-    if (!known.signers.includes(signer)) known = await this.#signersOf(volume, RETRY_MS)
+    const isStale = capability.isStale === true && right === 'read'
+    let known = await this.#signersOf(volume, SIGNERS_MS, isStale)
+    if (!known.signers.includes(signer)) known = await this.#signersOf(volume, RETRY_MS, isStale)
     if (!known.signers.includes(signer)) throw denied(volume, UNKNOWN_SIGNER)
     if (epoch < known.epoch) throw denied(volume, 'it was revoked')
   }
@@ -59,28 +62,37 @@ export class Capabilities {
     return true
   }
 
-  #signersOf(volume: VolumeId, ageMsMax: number): Promise<Signers> {
+  #signersOf(volume: VolumeId, ageMsMax: number, isStale: boolean): Promise<Signers> {
     const { nowMs } = this.#host.runtime
-    const before = this.#signers.get(volume)
+    const key = isStale ? `stale ${volume}` : volume
+    const before = this.#signers.get(key)
     if (before && nowMs - before.atMs < ageMsMax) return before.signers
-    const signers = this.#ask(volume)
-    this.#signers.set(volume, { signers, atMs: nowMs })
-    signers.catch(() => this.#signers.delete(volume))
+    const signers = this.#ask(volume, isStale)
+    this.#signers.set(key, { signers, atMs: nowMs })
+    signers.catch(() => this.#signers.delete(key))
     return signers
   }
 
   /**
    * Fetches a volume's signers. A new volume with the same name has a different id and cannot answer for the old one.
    */
-  async #ask(volume: VolumeId): Promise<Signers> {
-    const {
-      id,
-      signers,
-      epoch = 0,
-    } = await this.#volumes.of(volumeNameOf(volume)).query('signers', { type: 'signers' })
+  async #ask(volume: VolumeId, isStale: boolean): Promise<Signers> {
+    const catalog = this.#volumes.of(volumeNameOf(volume))
+    const { id, signers, epoch = 0 } = await (isStale ? this.#askAnyReplica(catalog) : signersOf(catalog))
     if (id !== volume) throw denied(volume, 'the volume no longer exists')
     return { signers, epoch }
   }
+
+  async #askAnyReplica(catalog: Volume): Promise<ReplyOf<'signers'>> {
+    const current = catalog.group
+      ? undefined
+      : await Promise.race([signersOf(catalog).catch(() => {}), this.#host.sleep(LEADER_MS)])
+    return current ?? signersOf(catalog.stale)
+  }
+}
+
+function signersOf(catalog: Volume): Promise<ReplyOf<'signers'>> {
+  return catalog.query('signers', { type: 'signers' })
 }
 
 function read(shown: unknown, volume: VolumeId): Capability {

@@ -26,6 +26,8 @@ export interface Member {
   readonly loan?: VolumeGrant
   /** The key of an encrypted volume. It is never sent to the catalog. */
   readonly key?: Uint8Array
+  /** Whether the member accepts answers from a replica that may be out of date. Such a request cannot write. */
+  readonly isStale?: boolean
 }
 
 /** Accesses a volume on behalf of one member. */
@@ -37,10 +39,10 @@ export class VolumeSession {
   hasSingleCopy = false
 
   constructor(volume: Volume, member: Member, host: Pick<DataHost, 'runtime'>) {
-    this.#volume = volume
+    this.#volume = volume.clientFor(member)
     this.#member = member
     this.#host = host
-    if (member.key) volume.keys.bring(member.id, member.key)
+    if (member.key) this.#volume.keys.bring(member.id, member.key)
   }
 
   get name(): string {
@@ -51,8 +53,17 @@ export class VolumeSession {
     return this.#member.id
   }
 
+  get isStale(): boolean {
+    return this.#member.isStale === true
+  }
+
   get uploads(): Volume['uploads'] {
     return this.#volume.uploads
+  }
+
+  /** Fetches the volume's id, policy and usage. */
+  info(): Promise<VolumeInfo> {
+    return this.#volume.info()
   }
 
   /** Returns the volume's cached id and policy. */
@@ -122,7 +133,7 @@ export class VolumeSession {
       return await send()
     } catch (thrown) {
       const { id: by, word, loan } = this.#member
-      if (asRoostError(thrown).code !== 'SIGNATURE_REQUIRED' || !(word ?? loan)) throw thrown
+      if (asRoostError(thrown).code !== 'SIGNATURE_REQUIRED' || !(word ?? loan) || this.isStale) throw thrown
       const request = word ? ({ type: 'vouch', word } as const) : ({ type: 'borrow', loan: loan! } as const)
       await this.#volume.execute('done', { ...request, by, atMs: this.#atMs }).catch((refused: unknown) => {
         // A concurrent request has already presented the authorisation.

@@ -43,6 +43,7 @@ import { Uploads } from './uploads.ts'
 import { Allowances } from './allowances.ts'
 import { AutoQuorum } from './auto-quorum.ts'
 import { Stores } from './stores.ts'
+import { StaleCatalog } from './stale-catalog.ts'
 
 /** The kind of the replica groups that hold catalogs. */
 const VOLUMES_KIND = 'volume'
@@ -201,7 +202,7 @@ export class Volumes {
   }
 
   /** Lists every volume that there is a trace of, with or without a leader, and checks whether its catalog answers. */
-  async probeAll(): Promise<VolumeListing> {
+  async probeAll({ isStale = false } = {}): Promise<VolumeListing> {
     let isIncomplete = false
     const found = await Promise.all([
       this.#host.groups.find(VOLUMES_KIND, { timeoutMs: FIND_MS, onIncomplete: () => (isIncomplete = true) }),
@@ -209,7 +210,9 @@ export class Volumes {
     ])
     const local = [...this.localReplicas(), ...[...this.#known.values()].filter(({ wasSeen }) => wasSeen)]
     const names = [...new Set([...found.flat(), ...local.map(({ name }) => name)])].sort()
-    const probes = await Promise.all(names.map(async (name) => ({ name, error: await this.of(name).probe() })))
+    const probes = await Promise.all(
+      names.map(async (name) => ({ name, error: await (isStale ? this.of(name).stale : this.of(name)).probe() })),
+    )
     const existing = probes.filter(({ error }) => error?.code !== 'VOLUME_NOT_FOUND')
     return {
       volumes: existing.map(({ name }) => name),
@@ -318,7 +321,7 @@ export class Volume {
   readonly keys: VolumeKeys
   readonly uploads: Uploads
   readonly #host: DataHost
-  readonly #catalog: GroupAsker<CatalogCommand, CatalogReply, CatalogQuery>
+  readonly #catalog: GroupAsker<CatalogCommand, CatalogReply, CatalogQuery> | StaleCatalog
   /** Cached capabilities, keyed by right and member, so that one member's permissions never apply to another. */
   readonly #capabilities = new BoundedMap<
     string,
@@ -328,15 +331,35 @@ export class Volume {
   #infoMs = 0
   #successor: string | undefined
   #renewing: Promise<VolumeInfo> | undefined
+  #stale: Volume | undefined
   #isFound = false
   #wasSeen = false
 
-  constructor(name: string, host: DataHost, objects?: () => Objects) {
+  constructor(name: string, host: DataHost, objects?: () => Objects, stale?: StaleCatalog) {
     this.name = name
     this.uploads = new Uploads(host, this, objects)
     this.keys = new VolumeKeys(name, host.cipher)
     this.#host = host
-    this.#catalog = host.groups.client(VOLUMES_KIND, name, catalogReply)
+    this.#catalog = stale ?? host.groups.client(VOLUMES_KIND, name, catalogReply)
+    this.#isFound = stale !== undefined
+  }
+
+  /** A read-only client that needs no quorum. It shares no cache with this one, so ordinary reads stay current. */
+  get stale(): Volume {
+    return (this.#stale ??= new Volume(
+      this.name,
+      this.#host,
+      undefined,
+      new StaleCatalog(this.#host, VOLUMES_KIND, this.name),
+    ))
+  }
+
+  /** Returns the client that serves a member's request. */
+  clientFor({ id, word, isStale }: Member): Volume {
+    if (!isStale) return this
+    const catalog = this.stale.#catalog
+    if (word && catalog instanceof StaleCatalog) catalog.authorizations.renew(id, word)
+    return this.stale
   }
 
   /** Runs a read-only query. Throws `VOLUME_NOT_FOUND`, `GROUP_UNREACHABLE` or the catalog's own error. */

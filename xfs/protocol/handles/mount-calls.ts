@@ -22,6 +22,8 @@ export interface MountedVolume extends Required<Pick<Tuning, 'consistency'>> {
   readonly id: string
   readonly usedBytes: number
   readonly freeBytes: number
+  /** Whether it is read without a quorum. */
+  readonly isStale?: boolean
   readonly inodesCount: number
   /** Whether the volume counts against a quota of its owner, which `freeBytes` does not reflect. */
   readonly hasOwnerQuota: boolean

@@ -111,8 +111,8 @@ function explainReclaimed(cause: unknown, changes: readonly MountChange[]): neve
   throw code === 'STORES_UNREACHABLE' && isLost ? new RoostError('ENOSPC', message, { cause }) : cause
 }
 
-async function describe({ host, volumes, stores }: MountDependencies, volume: VolumeSession): Promise<MountedVolume> {
-  const info = await volumes.of(volume.name).info()
+async function describe({ host, stores }: MountDependencies, volume: VolumeSession): Promise<MountedVolume> {
+  const info = await volume.info()
   const {
     id,
     owner,
@@ -124,6 +124,8 @@ async function describe({ host, volumes, stores }: MountDependencies, volume: Vo
     reservations = [],
   } = info
   await volume.cipher()
+  if (volume.isStale)
+    return { id, consistency, usedBytes, inodesCount, freeBytes: 0, hasOwnerQuota: false, isStale: true }
   if (info.format === undefined) await volume.execute('done', { type: 'upgrade', format: MOUNT_FORMAT })
   const reservedBytes = reservations.reduce((sum, { bytes }) => sum + bytes, 0)
   const storableBytes = spaceFor(

@@ -65,7 +65,7 @@ export function requireUndelegated(
   own?: string,
 ): void {
   const { delegations } = state.rows.mounts
-  if (delegations.size === 0) return
+  if (delegations.size === 0 || state.staleRead) return
   const others = [...delegations.entriesFrom('')].filter(([mount]) => mount !== own)
   if (others.length === 0) return
   let isBusy = VOLUME_WIDE.has(request.type)

@@ -91,6 +91,8 @@ export class CatalogState {
   readonly host: CatalogHost
   /** The group time of the command being applied. During a query, the time of the last command. */
   atMs = 0
+  /** Set during a stale read, which can neither record an authorisation nor recall a delegation. */
+  staleRead: { readonly isAuthorized: boolean } | undefined
 
   constructor(host: CatalogHost) {
     this.host = host
@@ -129,7 +131,7 @@ export class CatalogState {
 
   /** Throws unless the node may act for the member and the grid's policy allows the action. */
   requireAllowed(action: 'fs.read' | 'fs.write', by: PeerId, peer: PeerId): void {
-    this.authorizations.require(peer, by, this.atMs)
+    if (!this.staleRead?.isAuthorized) this.authorizations.require(peer, by, this.atMs)
     this.host.policy.authorize(policyRequest(by, action, this.policyResource()))
   }
 
