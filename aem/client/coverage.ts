@@ -1,6 +1,6 @@
 import type { CommandContext } from '../../overlay/contract/index.ts'
 import { RoostError } from '../../overlay/index.ts'
-import type { Coverage } from '../service/index.ts'
+import type { Coverage, JobList } from '../service/index.ts'
 import { shortId } from './format.ts'
 
 /** The maximum number of nodes that a warning or an error names. `--json` lists all of them. */
@@ -13,16 +13,21 @@ export function reportEmpty({ output }: CommandContext, { unreached, isDegraded 
 
 /** Warns on stderr about the nodes that are missing from a result. */
 export function warnUnreached({ output }: CommandContext, { unreached }: Coverage): void {
-  for (const { node, name = shortId(node), reason } of unreached.slice(0, NAMED_COUNT_MAX))
-    output.progress(`no data from ${name}: ${reason}`, 'warning')
+  for (const { node, name = shortId(node), reason, hasLocalCopy } of unreached.slice(0, NAMED_COUNT_MAX))
+    output.progress(`no ${hasLocalCopy ? 'current ' : ''}data from ${name}: ${reason}`, 'warning')
   if (unreached.length > NAMED_COUNT_MAX)
     output.progress(`no data from ${unreached.length - NAMED_COUNT_MAX} more`, 'warning')
 }
 
 /** Throws if a result is degraded, and otherwise warns about missing nodes. `subject` names it: "the job list". */
-export function requireCoverage(context: CommandContext, coverage: Coverage, subject: string): void {
+export function requireCoverage(
+  context: CommandContext,
+  coverage: Coverage & Pick<JobList, 'isStale'>,
+  subject: string,
+): void {
   const { unreached, isDegraded } = coverage
-  if (!isDegraded) return warnUnreached(context, coverage)
+  const isCovered = coverage.isStale && unreached.every((one) => one.hasLocalCopy || one.code !== 'GROUP_UNREACHABLE')
+  if (!isDegraded || isCovered) return warnUnreached(context, coverage)
   const options = { certain: true, hint: 'start the machines that are down (see `roost nodes`), then try again' }
   const logs = unreached.filter(({ code }) => code === 'GROUP_UNREACHABLE').map(({ reason }) => reason)
   if (logs.length > 0)

@@ -1,3 +1,5 @@
+import type { CommandContext } from '../../overlay/contract/index.ts'
+
 export const JOB = 'job id, id prefix or @last (append _7 for array element 7)'
 
 export function collect(value: string, before: string[] = []): string[] {
@@ -15,4 +17,11 @@ export function anyWholeNumber(value: string): number {
 
 export function examples(...commands: readonly string[]): string {
   return ['\nExamples:', ...commands].join('\n  roost ')
+}
+
+/** Returns the context for a command that only shows jobs, and so can do without their controllers. */
+export async function forViewing(context: CommandContext): Promise<CommandContext> {
+  const { acceptingStale } = await import('../../lib/terminal/index.ts')
+  const warning = "a job's controller cannot be reached; showing what this machine has, which may be out of date"
+  return acceptingStale(context, { plugin: 'aem', warning })
 }

@@ -74,6 +74,7 @@ export {
   type LogReplica,
   type LogReply,
   type ReplicationMarker,
+  type StoredLog,
 } from './log/index.ts'
 export {
   attemptsOf,
@@ -127,6 +128,7 @@ export {
   type StateNames,
   type UnitEvent,
   type UnitOrder,
+  type UnitStatus,
   type UnitView,
   type UsageRecord,
   fractionOf,

@@ -48,13 +48,14 @@ import {
   ExecSessions,
   InJobApi,
   JobApi,
+  JobExplainer,
   JobResolver,
   LocalUnitApi,
+  StaleJobs,
   SubmitApi,
+  TopSampler,
   UnitApi,
   UsageAccounts,
-  TopSampler,
-  JobExplainer,
   type ApiDependencies,
 } from './api/index.ts'
 import { offerAttributes, offerOf } from './attribute-offer.ts'
@@ -317,6 +318,14 @@ export async function startJobs(host: Host): Promise<RunningPlugin> {
   })
   const sandboxFiles = new SandboxFiles({ self, launcher, controllers, remoteJobs, check })
   const readers = new ReadAccess(check, host.runtime)
+  const stale = new StaleJobs({
+    self,
+    nodes: host.nodes,
+    agent,
+    logGroups,
+    remoteJobs,
+    backedUpIds: () => results.backedUpIds(),
+  })
   const results: ResultService = new ResultService({
     host,
     self,
@@ -331,6 +340,7 @@ export async function startJobs(host: Host): Promise<RunningPlugin> {
     ...keep,
     jobs: { show: (prefix, call) => jobs.show(prefix, call) },
     client,
+    stale,
     localUnitIds: () => ports.units.list(),
   })
   await agent.start(env)
@@ -384,7 +394,7 @@ export async function startJobs(host: Host): Promise<RunningPlugin> {
     sessions: new ExecSessions(launcher, check, host.runtime.self),
   }
   const resolver = new JobResolver(api)
-  const jobs = new JobApi({ ...api, heirOf }, resolver)
+  const jobs = new JobApi({ ...api, heirOf, stale }, resolver)
   const localUnits = new LocalUnitApi({ ...api, files })
   const { nodes, runtime } = host
   const watch = new TopSampler({ self, isClient: host.isClient, gpus, nodes, agent, launcher, controllers })
@@ -412,9 +422,9 @@ export async function startJobs(host: Host): Promise<RunningPlugin> {
         submissions: new SubmitApi({ ...api, audit: host.audit, folders }),
         folders,
         jobs,
-        events: new EventApi(api, resolver),
+        events: new EventApi({ ...api, stale }, resolver),
         inJob: new InJobApi({ agent, meters }),
-        units: new UnitApi({ ...api, backups: results.router }, jobs, localUnits),
+        units: new UnitApi({ ...api, stale, backups: results.router }, jobs, localUnits),
         localUnits,
         results,
         explainer,

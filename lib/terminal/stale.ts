@@ -2,7 +2,7 @@ import type { CommandContext } from '../../overlay/contract/index.ts'
 
 /**
  * Returns a context whose requests to a plugin accept answers that may be out of date. The first such answer prints the
- * warning, and JSON documents then get `isStale`. With `isCertain`, that happens at once.
+ * warning, and JSON output then gets `isStale`. With `isCertain`, that happens at once.
  */
 export function acceptingStale(
   context: CommandContext,
@@ -20,11 +20,15 @@ export function acceptingStale(
   if (isCertain) markStale()
   return {
     ...context,
-    output: { ...output, document: (value) => output.document(marked(value)) },
+    output: {
+      ...output,
+      document: (value) => output.document(marked(value)),
+      record: (value) => output.record(marked(value)),
+    },
     async fetch(url, init) {
       if (typeof url !== 'string' || !url.startsWith(`http://roost/${plugin}/`)) return context.fetch(url, init)
       const response = await context.fetch(`${url}${url.includes('?') ? '&' : '?'}stale=true`, init)
-      if (!isStale && response.headers.has('roost-stale')) markStale()
+      if (response.headers.has('roost-stale')) markStale()
       return response
     },
   }

@@ -1,6 +1,6 @@
 import { asRoostError, RoostError } from '../../../overlay/index.ts'
 import type { CommandContext } from '../../../overlay/contract/index.ts'
-import { OUTPUT_STREAMS, parseUnitId, LISTED_COUNT_MAX } from '../../protocol/index.ts'
+import { isFinal, LISTED_COUNT_MAX, OUTPUT_STREAMS, parseUnitId } from '../../protocol/index.ts'
 import { findJob, placedOf, unitName, unitOutput, type UnitName } from '../../client/index.ts'
 import { OutputWriter } from './output-writer.ts'
 import { watchJob } from './watch.ts'
@@ -33,7 +33,7 @@ export async function logs(context: CommandContext, name: string, options: LogsO
   const isSeveral = (job.array !== undefined || job.units.length > 1) && unit === undefined
   const label = isLabelled(options, isSeveral)
   const failures: RoostError[] = []
-  if (options.follow) {
+  if (options.follow && !(job.isStale && isFinal(job.state))) {
     await watchJob(context, job.id, {
       label,
       record: true,

@@ -1,6 +1,6 @@
 import type { Command } from 'commander'
 import type { CommandContext, ConsoleAction } from '../../../overlay/contract/index.ts'
-import { examples, JOB, wholeNumber } from '../arguments.ts'
+import { examples, forViewing, JOB, wholeNumber } from '../arguments.ts'
 import type { GetOptions } from './get.ts'
 import type { LogsOptions } from './logs.ts'
 
@@ -15,7 +15,9 @@ export function registerResults(program: Command, context: CommandContext): void
     .option('--unit <index>', 'show only this unit', wholeNumber)
     .option('--attempt <number>', 'show an earlier attempt', wholeNumber)
     .option('--label', 'prefix each line with its unit')
-    .action(async (job: string, options: LogsOptions) => (await import('./logs.ts')).logs(context, job, options))
+    .action(async (job: string, options: LogsOptions) =>
+      (await import('./logs.ts')).logs(await forViewing(context), job, options),
+    )
   program
     .command('wait')
     .description('wait for jobs to finish; exits with the status of the first unsuccessful one')
@@ -40,7 +42,7 @@ export function registerResults(program: Command, context: CommandContext): void
     .option('--force', 'overwrite existing files')
     .action(async (job: string, names: string[], options: GetOptions, command: Command) => {
       const to = command.getOptionValueSource('to') === 'default' ? undefined : options.to
-      await (await import('./get.ts')).get(context, job, names, { ...options, to })
+      await (await import('./get.ts')).get(await forViewing(context), job, names, { ...options, to })
     })
 }
 

@@ -4,6 +4,7 @@ import { cachesIn, listResults, unitLabel, type ResultSource, type ResultUnit } 
 import { readActionRequest } from '../../client/index.ts'
 import { findPlan, missingUnitsError } from './plan.ts'
 import { resultSource } from './source.ts'
+import { forViewing } from '../arguments.ts'
 
 /** The most entries that a page gets. The rest are only counted. */
 const ENTRIES_SHOWN_MAX = 10_000
@@ -32,7 +33,7 @@ type UnitFile = Omit<ListedFile, 'node' | 'unitId' | 'unit'> & { readonly unit: 
 
 export async function listForPage(context: CommandContext, request: Request): Promise<ResultsReply> {
   const { id, attempt } = await readActionRequest(request, requestSchema)
-  const { files, omissions } = await listFiles(context, id, attempt)
+  const { files, omissions } = await listFiles(await forViewing(context), id, attempt)
   return {
     files: files.map(({ unit, ...file }) => ({ ...file, node: unit.node, unitId: unit.unitId, unit: unitLabel(unit) })),
     omissions,

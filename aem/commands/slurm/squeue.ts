@@ -5,6 +5,7 @@ import { fieldOf, formatOf, printFormatted, type Fields, type Read } from './per
 import { ACTIVE_STATES, parseStates, STATE_CODES } from './states.ts'
 import { memoryText, shortDuration, timestamp } from './text.ts'
 import { listOf, type Tool } from './tool.ts'
+import { forViewing } from '../arguments.ts'
 
 const DEFAULT_FORMAT = '%.18i %.9P %.8j %.8u %.2t %.10M %.6D %R'
 const LONG_FORMAT = '%.18i %.9P %.8j %.8u %.8T %.10M %.9l %.6D %R'
@@ -14,7 +15,8 @@ export const squeue: Tool = {
   options:
     optionsIn(`account/A= all/a array/r format/o= Format/O= jobs/j= local long/l me name/n= nodelist/w= noheader/h
     partition/p= qos/q= sort/S= states/t= users/u=`),
-  async run(context, args) {
+  async run(session, args) {
+    const context = await forViewing(session)
     const { options } = args
     const format = formatOf(
       args,

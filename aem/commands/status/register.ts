@@ -1,6 +1,6 @@
 import type { Command } from 'commander'
 import type { CommandContext } from '../../../overlay/contract/index.ts'
-import { collect, examples, JOB, wholeNumber } from '../arguments.ts'
+import { collect, examples, forViewing, JOB, wholeNumber } from '../arguments.ts'
 import type { EventsOptions } from './events.ts'
 import type { ListOptions } from './list.ts'
 import type { TopOptions } from './top.ts'
@@ -18,14 +18,16 @@ export function registerStatus(program: Command, context: CommandContext): void 
     .option('--label <name=value>', 'filter by label (repeatable)', collect)
     .option('--since <time>', 'show jobs submitted since this time, for example 2h or 2026-11-22T08:00')
     .option('--watch', 'refresh every 2 s until interrupted')
-    .action(async (options: ListOptions) => (await import('./list.ts')).list(context, options))
+    .action(async (options: ListOptions) => (await import('./list.ts')).list(await forViewing(context), options))
   program
     .command('show')
     .description("show a job's units, attempts and events")
     .addHelpText('after', examples('show @last'))
     .argument('<job>', JOB)
     .option('--watch', 'refresh until the job ends')
-    .action(async (job: string, options: { watch?: true }) => (await import('./show.ts')).show(context, job, options))
+    .action(async (job: string, options: { watch?: true }) =>
+      (await import('./show.ts')).show(await forViewing(context), job, options),
+    )
   program
     .command('why')
     .description('explain why a job is not running')
@@ -33,7 +35,7 @@ export function registerStatus(program: Command, context: CommandContext): void 
     .argument('<job|file>', `${JOB}; or a job file (a path containing \`.\` or \`/\`, or \`-\`)`)
     .option('-a, --all', 'list every node instead of grouping by reason')
     .action(async (subject: string, options: { all?: true }) =>
-      (await import('./why.ts')).why(context, subject, options),
+      (await import('./why.ts')).why(await forViewing(context), subject, options),
     )
   program
     .command('top')
@@ -63,5 +65,7 @@ export function registerStatus(program: Command, context: CommandContext): void 
     .option('--from <number>', 'the first event to print', wholeNumber, 1)
     .option('--name <names>', 'show only custom events with these names, for example half,done')
     .option('--exec <command>', 'run a shell command for each event, with ROOST_EVENT, ROOST_DATA and ROOST_UNIT set')
-    .action(async (job: string, options: EventsOptions) => (await import('./events.ts')).events(context, job, options))
+    .action(async (job: string, options: EventsOptions) =>
+      (await import('./events.ts')).events(await forViewing(context), job, options),
+    )
 }

@@ -348,6 +348,14 @@ export class JobAgent implements Service<JobRequest, JobReply> {
     return unit && { order: unit.order, status: unit.status }
   }
 
+  /** Returns all units that this node remembers, with the Unix times of their first and last events. */
+  knownUnits(): { readonly status: UnitStatus; readonly firstMs: number; readonly lastMs: number }[] {
+    return (this.#host?.all() ?? []).flatMap(({ status, unitEvents }) => {
+      const [first, last] = [unitEvents[0], unitEvents.at(-1)]
+      return first && last ? { status, firstMs: first.atMs, lastMs: last.atMs } : []
+    })
+  }
+
   /** Returns the units running on this node, with their Unix start times. */
   running(): readonly {
     readonly order: UnitOrder

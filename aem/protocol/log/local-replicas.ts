@@ -4,7 +4,14 @@ import { viewOf, applyEvent, leasedViewOf, type JobEvent, type JobView, type Del
 import { elementEvents } from './element-log.ts'
 import { logGroupNameOf, LOG_GROUP_KIND, type LogHost } from './group.ts'
 import { withoutAbsentStandbys } from './replica-copies.ts'
-import type { ReplicatedJobLog } from './replicated-log.ts'
+import { ReplicatedJobLog } from './replicated-log.ts'
+
+/** Everything that this node has of a job log, including what a replica without a leader cannot apply. */
+export interface StoredLog {
+  readonly origin: PeerId
+  readonly voters: readonly PeerId[]
+  readonly log: Pick<ReplicatedJobLog, 'jobs' | 'log'>
+}
 
 /** Answers queries from the job log replicas on this node, without contacting their leaders. */
 export class LocalReplicas {
@@ -28,6 +35,18 @@ export class LocalReplicas {
       return leasedViewOf(this.#replay(log), element) ?? viewOf(elementEvents(log, element))
     }
     return undefined
+  }
+
+  /** Returns this node's job logs for display. Their last events may not be committed, so never act on them. */
+  async stored(): Promise<StoredLog[]> {
+    const { groups } = this.#host
+    const stored: StoredLog[] = []
+    for (const { kind, name, configuration } of groups.list()) {
+      const log = kind === LOG_GROUP_KIND && (await groups.stale?.serviceOf(kind, name))
+      if (log instanceof ReplicatedJobLog && log.head && this.nameOf(log.head.mandate.home) === name)
+        stored.push({ origin: log.head.mandate.home, voters: configuration.voters.map(({ peer }) => peer), log })
+    }
+    return stored
   }
 
   /** Derives a job's state. For an array, whose log can be long, it continues from the previous call. */

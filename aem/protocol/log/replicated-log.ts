@@ -79,6 +79,11 @@ export class ReplicatedJobLog implements ReplicatedService<LogCommand, LogReply,
     return head ? { epoch: head.epoch, ...(head.holder !== undefined && { holder: head.holder }) } : { epoch: 0 }
   }
 
+  blank(): ReplicatedJobLog {
+    const { isGenuine } = this.#listeners
+    return new ReplicatedJobLog(isGenuine && { isGenuine })
+  }
+
   snapshot(): Iterable<DefinedValue> {
     return this.#rows.snapshot()
   }

@@ -90,6 +90,10 @@ export class UnitHost {
     return this.#units.get(unitId)
   }
 
+  all(): UnitRecord[] {
+    return [...this.#units.values()]
+  }
+
   /** Recovers the units of the previous daemon run. Call it before serving requests. */
   async recover(): Promise<void> {
     const { runtime, sleep } = this.#context

@@ -35,4 +35,6 @@ export interface ApiDependencies {
 /** The context of an API request, which may have to be forwarded to another node. */
 export interface ApiRequest extends Reading {
   readonly signal: AbortSignal
+  /** Set if the caller accepts an answer that may be out of date. Call it when giving one. */
+  readonly markStale?: (() => void) | undefined
 }

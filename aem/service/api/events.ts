@@ -1,11 +1,19 @@
 import { asRoostError } from '../../../overlay/index.ts'
-import { elementReader, parseElementId, publicEvent, submittedIdOf, type JobEvent } from '../../protocol/index.ts'
+import {
+  elementReader,
+  parseElementId,
+  publicEvent,
+  submittedIdOf,
+  type JobEvent,
+  type JobId,
+} from '../../protocol/index.ts'
 import { bodyOf, eventStream, jsonLines, type EventsQuery, type SentQuery } from '../http/index.ts'
 import type { ApiDependencies, ApiRequest } from './context.ts'
 import { jobOf } from './in-job.ts'
 import type { JobLocation, JobResolver } from './job-resolver.ts'
+import type { StaleJobs } from './stale-jobs.ts'
 
-type Dependencies = Pick<ApiDependencies, 'self' | 'agent' | 'growth' | 'remoteJobs'>
+type Dependencies = Pick<ApiDependencies, 'self' | 'agent' | 'growth' | 'remoteJobs'> & { readonly stale: StaleJobs }
 
 /** Streams a job's events from its controller, and keeps following them across a failover. */
 export class EventApi {
@@ -19,6 +27,9 @@ export class EventApi {
 
   /** Streams a job's events as NDJSON. An array element's events are extracted from the array's log and renumbered. */
   async events(prefix: string, query: EventsQuery, call: ApiRequest): Promise<ReadableStream<Uint8Array>> {
+    const stored = query.follow ? undefined : await this.#dependencies.stale.find(prefix, call)
+    if (stored)
+      return jsonLines(() => this.#stored(('view' in stored ? stored.view : stored.job).id, query.from), call.signal)
     const location = await this.#resolver.resolve(prefix, call)
     const element = parseElementId(location.id)?.element
     if (element === undefined) return jsonLines(await this.#events(location, query, call), call.signal)
@@ -29,6 +40,14 @@ export class EventApi {
     await this.#dependencies.agent.find(location.id)
     const events = await this.#events({ id: submittedIdOf(location.id) }, { ...query, from: 1 }, call)
     return jsonLines((signal) => eventsOfElement(events(signal), element, query.from), call.signal)
+  }
+
+  async *#stored(id: JobId, from: number): AsyncGenerator<JobEvent, void, void> {
+    const events = (await this.#dependencies.stale.events(submittedIdOf(id))).map(publicEvent)
+    const element = parseElementId(id)?.element
+    yield* element === undefined
+      ? events.filter(({ number }) => number >= from)
+      : eventsOfElement(events, element, from)
   }
 
   async #events(
@@ -72,7 +91,7 @@ export class EventApi {
 }
 
 async function* eventsOfElement(
-  events: AsyncIterable<JobEvent>,
+  events: AsyncIterable<JobEvent> | Iterable<JobEvent>,
   element: number,
   from: number,
 ): AsyncGenerator<JobEvent, void, void> {

@@ -19,12 +19,13 @@ import {
   boundedJson,
   decodeStatement,
   filterJobs,
+  forwardedInit,
   hasEndedOnes,
   JOB_BYTES_MAX,
+  jobListSchema,
   JOBS_LISTED_DEFAULT,
   jobSchema,
   ownJob,
-  forwardedInit,
   publicJob,
   signerOf,
   type Job,
@@ -35,6 +36,7 @@ import {
 import type { ApiDependencies, ApiRequest } from './context.ts'
 import { storedWithNumber } from './job-numbers.ts'
 import type { JobResolver } from './job-resolver.ts'
+import type { StaleJobs } from './stale-jobs.ts'
 
 /** How many of a job's nodes a detailed list names. */
 const NODES_LISTED_MAX = 4
@@ -52,7 +54,7 @@ type Dependencies = Pick<
   | 'readers'
   | 'remoteJobs'
 > &
-  Pick<JobPorts, 'heirOf'>
+  Pick<JobPorts, 'heirOf'> & { readonly stale: StaleJobs }
 
 /** Lists, shows and acts on jobs. A request about a job that another node controls is forwarded there. */
 export class JobApi {
@@ -64,7 +66,7 @@ export class JobApi {
     this.#resolver = resolver
   }
 
-  async list(query: JobListQuery, { caller }: ApiRequest): Promise<JobList> {
+  async list(query: JobListQuery, { caller, markStale }: ApiRequest): Promise<JobList> {
     const { agent, controllers, archive, logGroups } = this.#dependencies
     await logGroups.waitForTakeover()
     const logs = logGroups.statuses()
@@ -77,26 +79,60 @@ export class JobApi {
     const isAsked = caller.via === 'peer'
     const nodes = isAsked ? [] : await controllers.of(query.user)
     const { answers, unreached } = await controllers.list(query, nodes)
-    const jobs = [...own, ...answers.flatMap(({ list }) => list.jobs)].toSorted(
-      (one, other) => other.submittedAtMs - one.submittedAtMs,
-    )
+    const current = [...own, ...answers.flatMap(({ list }) => list.jobs)]
+    const coverage = isAsked ? { unreached, logs } : controllers.jobCoverage({ answers, unreached }, logs)
+    const stale = markStale && (await this.#listStale(query, current, coverage.unreached))
+    if (stale) markStale()
+    const jobs = [...current, ...(stale?.jobs ?? [])].toSorted((one, other) => other.submittedAtMs - one.submittedAtMs)
     const mayBeArchived = !query.prefix && hasEndedOnes(query) && archive.lastEndMs >= (query.sinceMs ?? 0)
     return {
       jobs: jobs.slice(0, limit),
-      ...(isAsked ? { unreached, logs } : controllers.jobCoverage({ answers, unreached }, logs)),
+      ...coverage,
+      ...(stale && { isStale: true, unreached: stale.unreached }),
       isWhole: jobs.length <= limit && !mayBeArchived && answers.every(({ list }) => list.isWhole),
       ...(isAsked && query.prefix && { kept: await this.#resolver.storedIds(query.prefix) }),
       ...(isAsked && query.number && { numbered: await storedWithNumber(query.number, this.#dependencies) }),
     }
   }
 
+  /** Lists what this node has of the jobs of unreached nodes. Returns undefined if that adds nothing. */
+  async #listStale(
+    query: JobListQuery,
+    current: readonly JobSummary[],
+    unreached: JobList['unreached'],
+  ): Promise<Pick<JobList, 'jobs' | 'unreached'> | undefined> {
+    if (unreached.length === 0) return undefined
+    const { stale, nodes, heirOf } = this.#dependencies
+    const { jobs: stored, replicated } = await stale.list(new Set(unreached.map(({ node }) => node)))
+    const [matches, listed] = [filterJobs(query, heirOf), new Set(current.map(({ id }) => id))]
+    const summaries = stored.flatMap((one): JobSummary[] => {
+      if ('view' in one)
+        return matches(one.view) ? [{ ...summaryOf(one.view, nodes), ...(query.details && detailsOf(one.view)) }] : []
+      const { job } = one
+      const details = query.details && { nodes: job.units.slice(0, NODES_LISTED_MAX).flatMap(({ node }) => node ?? []) }
+      return matches({ ...job, description: job })
+        ? [jobListSchema.shape.jobs.element.parse({ ...job, ...details, unitsCount: job.units.length })]
+        : []
+    })
+    const jobs = summaries
+      .filter(({ id }) => !listed.has(submittedIdOf(id)))
+      .map((job) => this.#withHeir({ ...job, isStale: true }))
+    if (jobs.length === 0 && replicated.size === 0) return undefined
+    return {
+      jobs,
+      unreached: unreached.map((one) => (replicated.has(one.node) ? { ...one, hasLocalCopy: true } : one)),
+    }
+  }
+
   async show(prefix: string, call: ApiRequest): Promise<Job> {
-    const { agent, readers, logGroups } = this.#dependencies
+    const { agent, readers, logGroups, stale } = this.#dependencies
+    const visible = (view: JobView): Job => (readers.mayRead(view, call) ? ownJob(view) : publicJob(view))
+    const stored = call.markStale && (await stale.find(prefix, call))
+    if (stored) return { ...this.#withHeir('view' in stored ? visible(stored.view) : stored.job), isStale: true }
     const location = await this.#resolver.resolve(prefix, call)
     if (location.controller === undefined) {
       const view = await agent.find(location.id)
-      const job = readers.mayRead(view, call) ? ownJob(view) : publicJob(view)
-      return { ...this.#withHeir(job), copies: logGroups.copiesOf(view.controller) }
+      return { ...this.#withHeir(visible(view)), copies: logGroups.copiesOf(view.controller) }
     }
     const response = await this.#dependencies.remoteJobs.ask(location.id, `/jobs/${location.id}`, forwardedInit(call))
     const job = jobSchema.parse(await boundedJson(response, JOB_BYTES_MAX))

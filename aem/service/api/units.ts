@@ -24,6 +24,7 @@ import type { ApiDependencies, ApiRequest } from './context.ts'
 import type { ExecInput } from './exec-sessions.ts'
 import type { JobApi } from './jobs.ts'
 import type { LocalUnitApi } from './local-units.ts'
+import type { StaleJobs } from './stale-jobs.ts'
 
 /** Identifies a unit within a job. `attempt` defaults to the latest attempt. */
 export interface UnitAt {
@@ -41,7 +42,10 @@ interface OutputBackups {
   ): Promise<ReadableStream<Uint8Array>>
 }
 
-type Dependencies = Pick<ApiDependencies, 'self' | 'controllers' | 'remoteJobs'> & { readonly backups: OutputBackups }
+type Dependencies = Pick<ApiDependencies, 'self' | 'controllers' | 'remoteJobs'> & {
+  readonly backups: OutputBackups
+  readonly stale: StaleJobs
+}
 
 /** Routes a request for a unit's output, files or exec sessions to the node that ran the unit. */
 export class UnitApi {
@@ -169,12 +173,13 @@ export class UnitApi {
   }
 
   /** Looks up in the job's log which node ran a unit in an earlier attempt. */
-  async #nodeIn({ id }: Job, { index, attempt }: Required<UnitAt>, signal: AbortSignal): Promise<PeerId> {
+  async #nodeIn({ id, isStale }: Job, { index, attempt }: Required<UnitAt>, signal: AbortSignal): Promise<PeerId> {
     const element = parseElementId(id)?.element
     const read = element === undefined ? (event: JobEvent) => [event] : elementReader(element)
     const nodes: PeerId[] = []
     for (let from = 1; ;) {
-      const events = await this.#dependencies.remoteJobs.events(submittedIdOf(id), from, signal)
+      const { stale, remoteJobs } = this.#dependencies
+      const events = await (isStale ? stale : remoteJobs).events(submittedIdOf(id), from, signal)
       for (const event of events.flatMap(read))
         if ((event.type === 'matched' || event.type === 'joining') && event.attempt === attempt)
           nodes.push(...event.nodes)

@@ -1,27 +1,28 @@
 import type { Host, NodeInfo } from '../../../overlay/contract/index.ts'
 import { RoostError, type PeerId } from '../../../overlay/index.ts'
 import {
+  describePause,
+  describeStatus,
   explain,
+  isFinal,
   isGrowing,
-  type JobPolicy,
-  shortfallOf,
   longestOf,
   parseCapacityReport,
   readDescription,
   requirementOf,
-  describePause,
-  describeStatus,
+  shortfallOf,
   submittedIdOf,
   waitText,
-  type LogGroups,
   type CapacityReport,
   type Explained,
+  type JobAgent,
   type JobDescription,
   type JobId,
-  type JobAgent,
+  type JobPolicy,
   type JobView,
-  type Shortfall,
+  type LogGroups,
   type NodeFacts,
+  type Shortfall,
   type UnitWait,
 } from '../../protocol/index.ts'
 import {
@@ -62,6 +63,7 @@ const WHY_BYTES_MAX = 4_194_304
 
 export interface WhyDependencies {
   readonly self: PeerId
+  readonly readers: ApiDependencies['readers']
   readonly policyOf: ApiDependencies['policyOf']
   readonly nodes: Host['nodes']
   readonly runtime: Host['runtime']
@@ -99,7 +101,13 @@ export class JobExplainer {
    */
   async ofJob(prefix: string, call: ApiRequest): Promise<Why> {
     const { agent, controllers, jobs, nodes } = this.#dependencies
-    const { id, state, reason, description } = await jobs.show(prefix, call)
+    const { id, state, reason, description, isStale, owner, submittedBy = owner, units } = await jobs.show(prefix, call)
+    if (isStale && this.#dependencies.readers.mayRead({ id, owner: submittedBy }, call)) {
+      const headline = isFinal(state)
+        ? 'it has ended'
+        : 'its controller cannot be reached, so nothing is started or recorded for it; `roost ps` names the machines that are down'
+      return { job: { id, state, reason }, ...settled(headline, description ?? { nodes: units.length }) }
+    }
     if (description === undefined)
       throw new RoostError(
         'DENIED',
@@ -317,7 +325,7 @@ function silentOne({ id, name, state, attributes }: NodeInfo): NodeFacts {
   return { id, name, state: state === 'left' ? 'dead' : state, attributes, hasAnswered: false }
 }
 
-function settled(headline: string, { nodes }: JobDescription): Omit<Why, 'job'> {
+function settled(headline: string, { nodes }: Pick<JobDescription, 'nodes'>): Omit<Why, 'job'> {
   return { headline, wantedCount: nodes, matchingCount: 0, groups: [], conditions: [], nodes: [], isWhole: true }
 }
 

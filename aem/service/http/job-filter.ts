@@ -13,11 +13,16 @@ export interface JobFilter {
   readonly all: boolean
 }
 
+type Filtered = Pick<JobView, 'id' | 'owner' | 'state' | 'submittedAtMs'> & {
+  readonly reserved?: unknown
+  readonly description: Pick<JobView['description'], 'labels'>
+}
+
 /** Returns a predicate for the filter. Finished jobs are excluded unless `all` is set or `state` selects them. */
 export function filterJobs(
   filter: JobFilter,
   heirOf?: (member: string) => string | undefined,
-): (view: JobView) => boolean {
+): (view: Filtered) => boolean {
   const { prefix = '', user, state, label, sinceMs = 0, reserved, all } = filter
   const states = state === undefined ? undefined : new Set(state.split(','))
   const labels = label === undefined ? [] : (readLabelFilter(label) ?? [])

@@ -51,6 +51,10 @@ export const requestOf = (context: RouteContext): ApiRequest => ({
   caller: context.env.caller,
   signal: context.req.raw.signal,
   statement: context.req.header(STATEMENT_HEADER),
+  markStale:
+    context.req.method === 'GET' && context.env.caller.via !== 'peer' && context.req.query('stale') === 'true'
+      ? () => context.header('roost-stale', 'true')
+      : undefined,
 })
 
 export const stream = (context: RouteContext, type: string, body: ReadableStream<Uint8Array>) =>

@@ -24,7 +24,9 @@ export interface RequestOptions {
 export async function send(path: string, options: RequestOptions = {}): Promise<Response> {
   const { json, signal } = options
   const body = json === undefined ? (options.body ?? null) : JSON.stringify(json)
-  const request = new Request(withQuery(path, options.query), {
+  // Pages show what this machine has of a job whose controller is unreachable.
+  const stale = body === null && path.includes('/aem/jobs') && { stale: true }
+  const request = new Request(withQuery(path, { ...options.query, ...stale }), {
     method: options.method ?? (body === null ? 'GET' : 'POST'),
     headers: headersFor(options),
     body,

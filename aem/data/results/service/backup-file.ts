@@ -70,14 +70,7 @@ export async function packBackup(order: UnitOrder, directory: UnitDirectory, byt
     log.from = Math.max(log.from, log.to - left)
     left -= log.to - log.from
   }
-  const job = {
-    hasFolder: Boolean(order.folder?.here),
-    outputs: order.outputs,
-    unitsCount: order.tasks ? 1 : order.count,
-    elementsCount: order.array?.count ?? 1,
-    endedAtMs: Date.now(),
-  }
-  const index: BackupIndex = { owner: order.owner, job, ...logs, entries }
+  const index: BackupIndex = { ...describeJob(order), ...logs, entries }
   const head = Buffer.from(' '.repeat(LENGTH_BYTES) + JSON.stringify(index))
   head.writeUInt32BE(head.length - LENGTH_BYTES)
   return {
@@ -203,4 +196,16 @@ async function* readExactly(path: string, offset: number, bytes: number): AsyncG
     closeSync(fd)
   }
   if (left > 0) throw new RoostError('RESULTS_UNAVAILABLE', 'the backup of the unit is truncated')
+}
+
+/** Returns what a reader of a unit's results needs to know about its job. */
+export function describeJob(order: UnitOrder): Pick<BackupIndex, 'owner' | 'job'> {
+  const job = {
+    hasFolder: Boolean(order.folder?.here),
+    outputs: order.outputs,
+    unitsCount: order.tasks ? 1 : order.count,
+    elementsCount: order.array?.count ?? 1,
+    endedAtMs: Date.now(),
+  }
+  return { owner: order.owner, job }
 }

@@ -9,13 +9,14 @@ import {
   splitElement,
   submittedIdOf,
   unitIdOf,
+  type JobEvent,
   type JobId,
   type UnitId,
 } from '../../../protocol/index.ts'
 import type { ResultUnit } from '../../results/index.ts'
-import type { ApiDependencies, ApiRequest, JobApi } from '../../../service/api/index.ts'
+import type { ApiDependencies, ApiRequest, JobApi, StaleJobs } from '../../../service/api/index.ts'
 import type { Job, ResultPlan } from '../../../service/http/index.ts'
-import { BackupFile } from './backup-file.ts'
+import { BackupFile, describeJob } from './backup-file.ts'
 import type { BackupStore } from './backup-store.ts'
 import { TimeSlice } from '../../folders/index.ts'
 
@@ -35,6 +36,7 @@ export interface ResultPlansDependencies extends Pick<
   /** Set on a client, which has no job log. */
   readonly client?: { wasSentFrom(jobId: JobId, directory: string | undefined): boolean } | undefined
   readonly store: BackupStore
+  readonly stale: Pick<StaleJobs, 'events'>
   /** Lists the units that this node has run. */
   localUnitIds(): Promise<readonly UnitId[]>
 }
@@ -61,8 +63,11 @@ export class ResultPlans {
       throw thrown
     }
     const { id, description, submittedAtMs } = job
+    const events = job.isStale ? await this.#dependencies.stale.events(submittedIdOf(id)) : undefined
+    const local = events?.length === 0 && (await this.#fromBackups(id, attempt, call))
+    if (local) return local
     const runsOnce = description?.tasks !== undefined
-    const units = await this.unitsOf(id, call.signal, attempt)
+    const units = await this.unitsOf(id, call.signal, attempt, events)
     const { here, shared, mounted, directory, out = [], results = [] } = description?.stage ?? {}
     return {
       id,
@@ -80,9 +85,11 @@ export class ResultPlans {
   }
 
   /** Returns the started units of a job, array or element in one attempt. Default: the latest that started. */
-  async unitsOf(id: JobId, signal: AbortSignal, attempt?: number): Promise<ResultUnit[]> {
+  async unitsOf(id: JobId, signal: AbortSignal, attempt?: number, stored?: readonly JobEvent[]): Promise<ResultUnit[]> {
     const started = new Map<UnitId, StartedUnit>()
-    for await (const unit of this.#startsAndExits(id, signal)) started.set(unit.unitId, unit)
+    for await (const unit of this.#startsAndExits(id, signal, stored)) started.set(unit.unitId, unit)
+    // A log without a quorum lacks what has happened here since.
+    if (stored) for (const unit of this.#localUnits()) started.set(unit.unitId, unit)
     return chooseUnits(id, [...started.values()], attempt)
   }
 
@@ -93,9 +100,24 @@ export class ResultPlans {
     return nodes
   }
 
-  async *#startsAndExits(id: JobId, signal: AbortSignal): AsyncGenerator<StartedUnit, void, void> {
+  #localUnits(): StartedUnit[] {
+    const { agent, self } = this.#dependencies
+    return agent
+      .knownUnits()
+      .flatMap(({ status: { order, phase, exit } }) =>
+        phase === 'running' || (exit && exit.kind !== 'unstartable')
+          ? { unitId: order.unitId, node: self, hasExited: exit !== undefined }
+          : [],
+      )
+  }
+
+  async *#startsAndExits(
+    id: JobId,
+    signal: AbortSignal,
+    stored?: readonly JobEvent[],
+  ): AsyncGenerator<StartedUnit, void, void> {
     const [submittedId, slice] = [submittedIdOf(id), new TimeSlice()]
-    for await (const entry of this.#dependencies.remoteJobs.log(submittedId, 1, signal)) {
+    for await (const entry of stored ?? this.#dependencies.remoteJobs.log(submittedId, 1, signal)) {
       for (const { element, event } of entry.type === 'elements' ? entry.events : [{ element: -1, event: entry }]) {
         const hasExited = event.type === 'unit-exited' && event.exit.kind !== 'unstartable'
         if (event.type !== 'unit-started' && !hasExited) continue
@@ -116,28 +138,34 @@ export class ResultPlans {
     return view?.controller === self && view.description.stage.directory === directory
   }
 
-  /** Rebuilds a plan from what this node has. In a grid of two, a job's log exists only on its submit node. */
+  /** Rebuilds a plan from this node's units and backups, for a job whose log is unavailable. */
   async #fromBackups(prefix: string, attempt: number | undefined, call: ApiRequest): Promise<ResultPlan | undefined> {
-    const { self, store, readers, localUnitIds } = this.#dependencies
+    const { self, agent, store, readers, localUnitIds } = this.#dependencies
     const { submitted, element } = splitElement(prefix)
     const isNumber = isJobNumber(submitted)
     const isWanted = (unitId: UnitId): boolean =>
       isNumber ? jobNumberOf(submittedIdOf(unitId)) === Number(submitted) : unitId.startsWith(submitted)
     const backups = await store.find(isWanted)
-    const [first] = backups
+    const ran = call.markStale ? this.#localUnits().filter(({ unitId }) => isWanted(unitId)) : []
+    const [first] = [...ran, ...backups]
     if (!first) return undefined
-    if (backups.some(({ unitId }) => submittedIdOf(unitId) !== submittedIdOf(first.unitId)))
+    if ([...ran, ...backups].some(({ unitId }) => submittedIdOf(unitId) !== submittedIdOf(first.unitId)))
       throw new RoostError('ID_AMBIGUOUS', `several jobs match the id prefix ${prefix}`)
     const id = submittedIdOf(first.unitId) + element
-    const { owner, job } = await BackupFile.open(store.pathOf(first))
+    const order = agent.unit(first.unitId)?.order
+    const index = 'receipt' in first ? await BackupFile.open(store.pathOf(first)) : order && describeJob(order)
+    if (!index) return undefined
+    const { owner, job } = index
+    const running = new Set(ran.flatMap(({ unitId, hasExited }) => (hasExited ? [] : unitId)))
+    call.markStale?.()
     const own = (await localUnitIds()).map((unitId): { unitId: UnitId; node: PeerId } => ({ unitId, node: self }))
-    const known = [...backups, ...own].map(({ unitId, node }) => ({ unitId, node, hasExited: true }))
+    const known = [...backups, ...own].map(({ unitId, node }) => ({ unitId, node, hasExited: !running.has(unitId) }))
     const units = chooseUnits(id, known, attempt).filter(({ index }) => index < job.unitsCount)
     const folder = job.hasFolder && { folder: { isShared: false, isLocal: false } }
     return {
       id,
       submittedAtMs: job.endedAtMs,
-      hasEnded: true,
+      hasEnded: running.size === 0,
       isArray: units.some((unit) => unit.element !== undefined),
       reason: "the job's log is unavailable",
       units,

@@ -80,6 +80,11 @@ export class ResultService {
     return this.#sender.isBackedUp(unitId)
   }
 
+  /** Lists the jobs of which this node holds backups. */
+  async backedUpIds(): Promise<JobId[]> {
+    return (await this.#store.find(() => true)).map(({ unitId }) => submittedIdOf(unitId))
+  }
+
   get hasUnsentBackups(): boolean {
     return this.#sender.hasUnsent
   }

@@ -17,6 +17,11 @@ export const answeredJobId = jobId.regex(/^\w+$/)
 
 export const amount = z.int().optional()
 
+export const isStale = z.boolean().optional().openapi({
+  description:
+    "Set if this comes from the node's own copy and may be out of date. Allow that with `stale=true` in the query.",
+})
+
 export const unreachedNode = z.object({
   node: peer,
   name: z.string().optional(),
@@ -25,6 +30,10 @@ export const unreachedNode = z.object({
     .optional()
     .openapi({ description: 'The error code. Absent if the node was skipped or has shut down.' }),
   reason: z.string(),
+  hasLocalCopy: z
+    .boolean()
+    .optional()
+    .openapi({ description: 'Set if its jobs are listed from a replica of its log.' }),
 })
 
 export const isDegraded = z.boolean().optional().openapi({

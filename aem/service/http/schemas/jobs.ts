@@ -3,7 +3,7 @@ import { FINAL_STATES, isJobNumber, JOB_STATES, NODES_MAX, RETRY_CAUSES } from '
 import { isState, readLabelFilter } from '../job-filter.ts'
 import { checkpointsSchema } from './checkpoints.ts'
 import { descriptionSchema, reservedSchema } from './description.ts'
-import { answeredJobId, count, isDegraded, jobId, peer, unreachedNode } from './common.ts'
+import { answeredJobId, count, isDegraded, isStale, jobId, peer, unreachedNode } from './common.ts'
 import { unitSchema } from './units.ts'
 
 /** Size limit for a job in a response. Allows 1,000 units, each with a reason. */
@@ -83,6 +83,7 @@ export const jobSchema = z
     endedAtMs: z.number().optional(),
     exitCode: z.int().optional(),
     lastNumber: z.int(),
+    isStale,
   })
   .openapi('Job')
 
@@ -100,6 +101,7 @@ const jobSummarySchema = z
     state: z.enum(JOB_STATES),
     reason: z.string(),
     controller: peer,
+    isStale,
     unitsCount: z.int().openapi({ description: 'For an array: the total over all elements.' }),
     reserved: reservedSchema.optional(),
     submittedAtMs: z.number(),
@@ -126,6 +128,7 @@ const jobSummarySchema = z
 export const jobListSchema = z
   .object({
     jobs: z.array(jobSummarySchema),
+    isStale,
     isDegraded,
     unreached: z.array(unreachedNode).openapi({
       description: 'Unreachable nodes that may control more matching jobs.',

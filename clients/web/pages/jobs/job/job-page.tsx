@@ -3,7 +3,7 @@ import { useRef, useState } from 'preact/hooks'
 import { isFinal, parseElementId, submittedIdOf } from '../../../../../aem/protocol/index.ts'
 import type { Job } from '../../../../../aem/service/index.ts'
 import { api, href, sentence, useParam, useQuery, useSession, type Query } from '../../../lib/index.ts'
-import { Button, Card, Empty, Loaded, Page, Tabs } from '../../../ui/index.ts'
+import { Button, Card, Empty, Loaded, Notice, Page, Tabs } from '../../../ui/index.ts'
 import { shortJobId, StateBadge, SubmitWarnings, useNames } from '../common/index.ts'
 import { Logs } from '../logs/index.ts'
 import { Actions } from './actions.tsx'
@@ -30,7 +30,7 @@ const TABS = [
 export function JobPage({ name }: { readonly name: string }): JSX.Element {
   const last = useRef<Job | undefined>(undefined)
   const load = async (signal: AbortSignal): Promise<Job> => {
-    if (last.current && isFinal(last.current.state)) return last.current
+    if (last.current && !last.current.isStale && isFinal(last.current.state)) return last.current
     const asked = last.current?.id ?? name
     const job = await api.get<Job>(`/aem/jobs/${encodeURIComponent(asked)}`, { signal })
     // Only a request with the full id is signed, and so gets the owner's view.
@@ -108,6 +108,11 @@ function JobView({ job, query }: { readonly job: Job; readonly query: Query<Job>
       actions={<Actions job={job} onTerminal={() => setHasTerminal(true)} />}
     >
       {hasTerminal && <JobTerminal job={job} names={names} onClose={() => setHasTerminal(false)} />}
+      {job.isStale && (
+        <Notice tone="warning" title="This may be out of date">
+          The job's controller cannot be reached, so this page shows what this machine has.
+        </Notice>
+      )}
       <Tabs label="Job" value={tab} onChange={setTab} tabs={TABS}>
         <Loaded query={query}>{panel}</Loaded>
       </Tabs>

@@ -146,7 +146,7 @@ function withNamedDependencies(jobs: ReadonlyMap<string, JobSummary>): JobSummar
 }
 
 function Gaps({
-  list: { jobs, isWhole, unreached },
+  list: { jobs, isWhole, isStale, unreached },
   names,
 }: {
   readonly list: JobList
@@ -158,8 +158,17 @@ function Gaps({
       <Unanswered
         nodes={unreached.filter((one) => !logs.includes(one)).map(({ node, name }) => name ?? names.node(node))}
       />
-      {logs.map(({ node, reason }) => (
-        <Notice key={node} tone="warning" title="Some jobs are missing">
+      {isStale && logs.length === 0 && (
+        <Notice tone="warning" title="Some jobs may be out of date">
+          Their controller cannot be reached, so the list shows what this machine has.
+        </Notice>
+      )}
+      {logs.map(({ node, reason, hasLocalCopy }) => (
+        <Notice
+          key={node}
+          tone="warning"
+          title={hasLocalCopy ? 'Some jobs may be out of date' : 'Some jobs are missing'}
+        >
           {sentence(names.inText(reason))}
         </Notice>
       ))}

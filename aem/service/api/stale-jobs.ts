@@ -1,0 +1,214 @@
+import { setTimeout as sleep } from 'node:timers/promises'
+import { asRoostError, BoundedMap, RoostError, type PeerId } from '../../../overlay/index.ts'
+import {
+  describeExit,
+  elementEvents,
+  exitCodeOf,
+  hasElement,
+  isJobId,
+  isJobNumber,
+  jobNumberOf,
+  parseElementId,
+  splitElement,
+  submittedIdOf,
+  unitIdOf,
+  viewOf,
+  type JobAgent,
+  type JobEvent,
+  type JobId,
+  type JobView,
+  type StoredLog,
+  type UnitStatus,
+  type UnitView,
+} from '../../protocol/index.ts'
+import type { Job } from '../http/index.ts'
+import type { ApiDependencies, ApiRequest } from './context.ts'
+
+/** How long a controller that seems to be up may take to answer. It covers a normal failover. */
+const PATIENCE_MS = 4_000
+/** How long the result of asking a controller is reused, because one command makes several requests. */
+const PROBED_MS = 2_000
+const PROBES_COUNT_MAX = 1_000
+
+type KnownUnit = ReturnType<JobAgent['knownUnits']>[number]
+
+/** A job from a replica of its log, or what its units on this node tell about it. */
+export type StoredJob = { readonly view: JobView } | { readonly job: Job }
+
+interface Dependencies extends Pick<ApiDependencies, 'self' | 'nodes' | 'agent' | 'logGroups' | 'remoteJobs'> {
+  /** Lists the jobs of which this node holds result backups. */
+  backedUpIds(): Promise<readonly JobId[]>
+}
+
+/** Finds what this node has of jobs whose controller cannot be reached, for requests that accept stale answers. */
+export class StaleJobs {
+  readonly #dependencies: Dependencies
+  readonly #probes = new BoundedMap<JobId, Promise<RoostError | undefined>>(PROBES_COUNT_MAX)
+
+  constructor(dependencies: Dependencies) {
+    this.#dependencies = dependencies
+  }
+
+  /**
+   * Returns undefined if the request should go to the controller as usual. Throws if the controller is unreachable and
+   * this node has only results of the job, so that the caller falls back to them without a long search.
+   */
+  async find(text: string, { markStale }: ApiRequest): Promise<StoredJob | undefined> {
+    if (!markStale) return undefined
+    const { agent, logGroups, backedUpIds } = this.#dependencies
+    const { submitted, element } = splitElement(text)
+    if (agent.view(submitted)) return undefined
+    const logs = await logGroups.stored()
+    const id = await this.#resolve(submitted, logs)
+    if (id === undefined || (await agent.answersFor(id))) return undefined
+    const stored = logs.find(({ log }) => log.log(id, 1, 1).length > 0)
+    const units = stored ? [] : agent.knownUnits().filter(({ status }) => submittedIdOf(status.order.jobId) === id)
+    if (!stored && units.length === 0 && !(await backedUpIds()).includes(id)) return undefined
+    const failure = this.#mayHaveController(stored) ? await this.#probe(id) : noController(id)
+    // A job that its origin has forgotten does not come back because a unit is left.
+    const isForgotten =
+      failure?.code === 'JOB_NOT_FOUND' && units.some(({ status }) => this.#isUp(status.order.controller))
+    if (!failure || isForgotten) return undefined
+    const job = jobOfUnits(units.filter(({ status }) => status.order.jobId === id + element))
+    const found = stored ? { view: this.#viewOf(stored, id + element) } : job && { job }
+    if (!found) throw failure
+    markStale()
+    return found
+  }
+
+  /** Returns the events that this node has of a job or array. */
+  async events(id: JobId, from = 1): Promise<readonly JobEvent[]> {
+    return (await this.#dependencies.logGroups.stored()).flatMap(({ log }) => log.log(id, from))
+  }
+
+  /** Returns the jobs that were submitted at the given nodes, and those of the nodes whose logs this node has. */
+  async list(origins: ReadonlySet<PeerId>): Promise<{ jobs: StoredJob[]; replicated: ReadonlySet<PeerId> }> {
+    const { agent, logGroups } = this.#dependencies
+    const logs = (await logGroups.stored()).filter(({ origin }) => origins.has(origin))
+    const views = logs.flatMap((stored) => stored.log.jobs().map((id) => this.#viewOf(stored, id)))
+    const logged = new Set(views.map(({ id }) => id))
+    const units = agent
+      .knownUnits()
+      .filter(({ status: { order } }) => origins.has(order.controller) && !logged.has(submittedIdOf(order.jobId)))
+    const others = [...Map.groupBy(units, ({ status }) => status.order.jobId).values()].flatMap((some) => {
+      const job = jobOfUnits(some)
+      // Nothing here says whether a job went on elsewhere after its local units were accounted for.
+      return job && (job.state !== 'running' || some.some(({ status }) => !status.isSettled)) ? { job } : []
+    })
+    return {
+      jobs: [...views.map((view) => ({ view })), ...others],
+      replicated: new Set(logs.map(({ origin }) => origin)),
+    }
+  }
+
+  /** Returns the job that a prefix or number names, if this node knows exactly one. */
+  async #resolve(text: string, logs: readonly StoredLog[]): Promise<JobId | undefined> {
+    if (isJobId(text)) return text
+    const { agent, backedUpIds } = this.#dependencies
+    const ids = new Set([
+      ...agent.views().map(({ id }) => id),
+      ...logs.flatMap(({ log }) => log.jobs()),
+      ...agent.knownUnits().map(({ status }) => submittedIdOf(status.order.jobId)),
+      ...(await backedUpIds()),
+    ])
+    const matching = [...ids].filter(
+      (id) => id.startsWith(text) || (isJobNumber(text) && jobNumberOf(id) === Number(text)),
+    )
+    return matching.length === 1 ? matching[0] : undefined
+  }
+
+  #mayHaveController(stored: StoredLog | undefined): boolean {
+    const { nodes, self } = this.#dependencies
+    if (nodes.hasSeveralCells?.()) return true
+    if (!stored) return nodes.list().some(({ id }) => id !== self && this.#isUp(id))
+    return 2 * stored.voters.filter((peer) => this.#isUp(peer)).length > stored.voters.length
+  }
+
+  #isUp(peer: PeerId): boolean {
+    const { nodes, self } = this.#dependencies
+    return peer === self || nodes.get(peer)?.state === 'alive'
+  }
+
+  /** Asks a job's controller, and returns why it did not answer in time. The search goes on in the background. */
+  #probe(id: JobId): Promise<RoostError | undefined> {
+    const known = this.#probes.get(id)
+    if (known) return known
+    const asking = this.#dependencies.remoteJobs.look(id).then(() => undefined, asRoostError)
+    const probe = Promise.race([asking, sleep(PATIENCE_MS, id, { ref: false }).then(noController)])
+    this.#probes.set(id, probe)
+    void asking.then(() => {
+      this.#probes.set(id, asking)
+      setTimeout(() => this.#probes.delete(id), PROBED_MS).unref()
+    })
+    return probe
+  }
+
+  /** Returns a job as its log has it, with the exits of local units that could not be reported. */
+  #viewOf({ log }: StoredLog, id: JobId): JobView {
+    const [events, element] = [log.log(submittedIdOf(id), 1), parseElementId(id)?.element]
+    const array = viewOf(events.slice(0, 1))?.description.array
+    const view =
+      element === undefined
+        ? viewOf(events)
+        : array && hasElement(array, element) && viewOf(elementEvents(events, element))
+    if (!view) throw new RoostError('JOB_NOT_FOUND', `job ${id} does not exist`)
+    const units = view.units.map((unit) => {
+      const status = unit.unitId === undefined ? undefined : this.#dependencies.agent.unit(unit.unitId)?.status
+      return status && (unit.state === 'starting' || unit.state === 'running') ? { ...unit, ...stateOf(status) } : unit
+    })
+    const exited = units.find((unit, index) => unit.exit && !view.units[index]?.exit)
+    return { ...view, units, ...(exited && view.endedAtMs === undefined && { reason: unrecordedText(exited) }) }
+  }
+}
+
+/** Describes a job by the latest attempt on this node. It has ended only if its controller has accepted every exit. */
+function jobOfUnits(known: readonly KnownUnit[]): Job | undefined {
+  const attempt = Math.max(...known.map(({ status }) => status.order.attempt))
+  const latest = known.filter(({ status }) => status.order.attempt === attempt)
+  const [first] = latest
+  if (!first) return undefined
+  const { jobId: id, name, owner, controller, peers } = first.status.order
+  const units = peers.map((node, index): UnitView => {
+    const status = latest.find((one) => one.status.order.index === index)?.status
+    const unknown = { state: 'running', reason: 'its state is known only to another machine' } as const
+    return { index, node, attempt, unitId: unitIdOf(id, attempt, index), ...(status ? stateOf(status) : unknown) }
+  })
+  const hasEnded = units.every(({ exit }) => exit) && latest.every(({ status }) => status.isSettled)
+  const exitCode = units.map(exitCodeOf).find((code) => code !== 0) ?? 0
+  const exited = units.find(({ exit }) => exit)
+  return {
+    ...{
+      id,
+      number: jobNumberOf(id),
+      name,
+      labels: {},
+      owner,
+      controller,
+      attempt,
+      placement: 'placed',
+      lastNumber: 0,
+    },
+    units: units as Job['units'],
+    state: 'running',
+    reason: exited && !hasEnded ? unrecordedText(exited) : 'known only from its units on this machine',
+    submittedAtMs: first.firstMs,
+    startedAtMs: first.firstMs,
+    ...(hasEnded && { state: exitCode === 0 ? 'done' : 'failed', exitCode, endedAtMs: first.lastMs }),
+  }
+}
+
+function stateOf({ exit, phase }: UnitStatus): Pick<UnitView, 'state' | 'reason' | 'exit'> {
+  if (exit) return { state: 'exited', reason: describeExit(exit), exit }
+  return { state: phase === 'running' ? phase : phase === 'released' ? 'lost' : 'starting', reason: phase }
+}
+
+function unrecordedText({ index, reason }: UnitView): string {
+  return `unit ${index}: ${reason}; waiting for the job's controller`
+}
+
+function noController(id: JobId): RoostError {
+  return new RoostError('GROUP_UNREACHABLE', `the controller of job ${id} cannot be reached`, {
+    certain: true,
+    hint: '`roost logs` and `roost get` show the results that this machine has; `roost ps` names the machines that are down',
+  })
+}
