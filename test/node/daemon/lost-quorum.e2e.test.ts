@@ -51,8 +51,6 @@ describe('with two of three machines down', () => {
   })
 
   test.each([
-    ['ps', NO_QUORUM],
-    ['ps --all', NO_QUORUM],
     ['reserve ls', NO_QUORUM],
     ['reserve show nightly', NO_QUORUM],
     ['top', UNREACHABLE],
@@ -65,12 +63,17 @@ describe('with two of three machines down', () => {
     expect(status).toBeGreaterThan(0)
   })
 
-  test('ps still fails after the surviving machine restarts', async () => {
+  test('ps, why and logs use the local replica after the surviving machine restarts', async () => {
     await first.kill(members[0]!.daemon, 'SIGKILL')
     await first.up()
-    const { status, stderr } = await first.run('ps', '--all')
+    const { status, stdout, stderr } = await first.run('ps', '--all')
     expect(stderr).toMatch(/this machine's job log needs 2 of .* are down/)
-    expect(status).toBeGreaterThan(0)
+    expect({ status, stdout }).toEqual({ status: 0, stdout: expect.stringContaining('done') })
+    for (const command of ['why', 'logs'])
+      expect(await first.run(command, '@last')).toMatchObject({
+        status: 0,
+        stderr: expect.stringContaining('may be out of date'),
+      })
   })
 
   test('a new job runs with a warning, and is replicated when the others return', { timeout: 300_000 }, async () => {
