@@ -1,4 +1,5 @@
 import type { FindResult, Host, NodeInfo } from '../../overlay/contract/index.ts'
+import { isAway } from '../../overlay/index.ts'
 import {
   asksForLive,
   asksSensors,
@@ -30,7 +31,7 @@ export class FitCheck {
   /** Explains why a job can never start. Resolves to undefined if it can, or if that is uncertain. */
   async misfitOf(description: JobDescription): Promise<string | undefined> {
     const { nodes, runtime } = this.#host
-    const known = nodes.list().filter(({ state }) => state !== 'left')
+    const known = nodes.list().filter((node) => node.state !== 'left' || isAway(node))
     if (findMisfit(description, known, runtime) === undefined) return this.#missingSoftware(description, known)
     // In a large grid, this daemon knows only some of the nodes.
     const except = new Set(known.map(({ id }) => id))
@@ -43,7 +44,8 @@ export class FitCheck {
     const needs = needsOf(description).filter(({ expression }) =>
       asksSensors({ ...description, where: expression }, known),
     )
-    if (needs.length === 0) return undefined
+    // A node that is away cannot be asked, and may have the software.
+    if (needs.length === 0 || known.some(isAway)) return undefined
     const { nowMs } = this.#host.runtime
     const where = lastingQuery(description, known)
     const key = `${description.nodes} ${where}`

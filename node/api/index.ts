@@ -18,6 +18,7 @@ export {
   type Core,
   type CredentialRequest,
   doctorReplySchema,
+  type AvailabilityReport,
   type DoctorReply,
   type GridDoctorReply,
   type FindApplicationsReply,

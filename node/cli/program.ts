@@ -1,4 +1,5 @@
 import { Command, Option } from 'commander'
+import { AVAILABILITY_SETTINGS } from '../../overlay/index.ts'
 import { SETTING_KEYS, type SettingKey } from '../config/index.ts'
 import type { Action, Flags } from './action.ts'
 import {
@@ -68,6 +69,7 @@ export function createProgram(session: Session): Command {
     .addOption(setting('port', '<number>'))
     .addOption(setting('announce', '<addresses>'))
     .option('--mdns', SETTING_KEYS.mdns.about)
+    .addOption(availabilityOption())
     .addOption(setting('api-port', '<number>'))
     .addOption(setting('log-level', '<level>'))
     .option('--forget <flags>', 'drop flags that earlier starts left, such as `announce,mdns`, or `all`')
@@ -131,6 +133,7 @@ export function createProgram(session: Session): Command {
     .addOption(setting('port', '<number>'))
     .addOption(setting('announce', '<addresses>'))
     .option('--mdns', SETTING_KEYS.mdns.about)
+    .addOption(availabilityOption())
     .addOption(setting('api-port', '<number>'))
     .action(lazily(actions.join))
   program
@@ -323,4 +326,10 @@ function setting(key: SettingKey, value: string): Option {
 
 function examples(...commands: readonly string[]): string {
   return ['\nExamples:', ...commands].join('\n  roost ')
+}
+
+function availabilityOption(): Option {
+  return new Option('--availability <kind>', SETTING_KEYS.availability.about)
+    .choices(AVAILABILITY_SETTINGS)
+    .conflicts('client')
 }

@@ -1,5 +1,5 @@
 import type { ManagedConfiguration } from '../../overlay/contract/index.ts'
-import type { AttributeValue, CellSettings } from '../../overlay/index.ts'
+import type { AttributeValue, AvailabilitySetting, CellSettings } from '../../overlay/index.ts'
 
 /** The daemon's settings, after flags, environment and configuration files have been merged. */
 export type DaemonSettings = {
@@ -18,6 +18,8 @@ export type DaemonSettings = {
   readonly announce?: readonly string[]
   /** Whether to find the grid's nodes on the local network by multicast DNS. */
   readonly mdns?: boolean
+  /** Whether this machine stays up. Default: `auto`. */
+  readonly availability?: AvailabilitySetting | undefined
   /** The loopback port of the HTTP API. 0 picks a free one. */
   readonly apiPort: number
   /** The plugins to run, by built-in or package name, with their settings. */

@@ -15,6 +15,7 @@ export const SETTING_KEYS = {
     about: 'HOST:PORT addresses or wss:// URLs at which other nodes reach this one, for example behind NAT',
   },
   mdns: { env: 'ROOST_MDNS', flag: '--mdns', about: "find the grid's nodes on the local network by multicast DNS" },
+  availability: { env: 'ROOST_AVAILABILITY', flag: undefined, about: 'whether this machine stays up' },
   'api-port': {
     env: 'ROOST_API_PORT',
     flag: '--api-port',

@@ -1,6 +1,6 @@
 import { isIP } from 'node:net'
 import { z } from 'zod'
-import { isAttributeName, parseBytes } from '../../overlay/index.ts'
+import { AVAILABILITY_SETTINGS, isAttributeName, parseBytes } from '../../overlay/index.ts'
 import { parseUnitDurationMs } from '../../lib/terminal/index.ts'
 import { parseAnnounceAddress } from './announce.ts'
 
@@ -68,6 +68,7 @@ export const layerSchema = z.strictObject({
     .preprocess(asList, z.array(announceAddress).max(ANNOUNCE_COUNT_MAX, `at most ${ANNOUNCE_COUNT_MAX} addresses`))
     .optional(),
   mdns: z.boolean('expected true or false').optional(),
+  availability: z.enum(AVAILABILITY_SETTINGS, 'expected always, sometimes or auto').optional(),
   'api-port': port.optional(),
   ui: z
     .strictObject({ listen: ipAddress, port, url: z.string(), 'tls-cert': path, 'tls-key': path })

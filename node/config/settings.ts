@@ -69,6 +69,7 @@ export async function loadSettings(sources: SettingsSources): Promise<Settings> 
     port: first('port') ?? DEFAULT_PORT,
     announce: first('announce') ?? [],
     ...(first('mdns') && { mdns: true }),
+    ...(first('availability') && { availability: first('availability') }),
     apiPort: first('api-port') ?? 0,
     ...(first('ui') && { ui: first('ui') }),
     plugins: pluginsOf(layers, sources.pluginNames),

@@ -1,10 +1,20 @@
-import { checkAttributes, parseSignedStatement, RoostError, shape, ticketLabelsShape } from '../../overlay/index.ts'
+import {
+  checkAttributes,
+  isAway,
+  lastSeenAtMs,
+  parseSignedStatement,
+  presenceOf,
+  RoostError,
+  shape,
+  ticketLabelsShape,
+} from '../../overlay/index.ts'
 import type { Caller, Candidate, Member, NodeInfo, Lending } from '../../overlay/contract/index.ts'
 import { steadyClock } from '../clock/index.ts'
 import { decode } from '../codec/index.ts'
 import { parseLabel } from '../config/index.ts'
 import type { GridPolicy } from '../policy/index.ts'
 import type {
+  AvailabilityReport,
   Core,
   DoctorReply,
   FindReply,
@@ -22,6 +32,7 @@ import type {
 } from '../api/index.ts'
 import { checkHealth, checkNetwork, describeReach, type HealthDependencies } from './health/index.ts'
 import type { MaintenancePlan } from './maintenance.ts'
+import type { OwnAvailability } from './presence/index.ts'
 import type { SelfDescription } from './self-description.ts'
 import { forwardInvite, issuesFor, issueWithDeputies } from './membership/index.ts'
 
@@ -41,6 +52,7 @@ const inviteBody = shape.record({
 export interface CoreDependencies extends HealthDependencies {
   readonly self: SelfDescription
   readonly maintenance: MaintenancePlan
+  readonly availability: OwnAvailability
   readonly lending: Lending
   readonly policy: GridPolicy
   /** Stops the daemon. `leave` also removes it from the grid. */
@@ -65,6 +77,15 @@ export class DaemonCore implements Core {
     const { discovery, network, vo, plugins, maintenance, lending, about } = this.#parts
     const nodes = { alive: 0, suspect: 0, dead: 0, left: 0 }
     for (const { state } of discovery.list()) nodes[state]++
+    const away = discovery
+      .list()
+      .filter(isAway)
+      .map((node) => ({
+        id: node.id,
+        name: node.name,
+        state: node.state,
+        lastSeenAtMs: lastSeenAtMs(node, network.runtime),
+      }))
     const unreachedPeers = this.#parts.reconnection.unreached()
     return {
       id: network.self,
@@ -87,6 +108,7 @@ export class DaemonCore implements Core {
         ...(vo.roster.view.standingOf('node', network.self) === 'revoked' && { isRevoked: true }),
       },
       nodes,
+      ...(away.length > 0 && { away }),
       maintenance: [...maintenance.windows()],
       ...(lending.refusal !== undefined && { pause: lending.pause ?? { reason: lending.refusal } }),
       plugins: plugins.states().map(({ error, ...state }) => ({ ...state, ...(error && { error: error.message }) })),
@@ -161,6 +183,21 @@ export class DaemonCore implements Core {
     await self.change(changes)
     discovery.update({ attributes: self.attributes() })
     return report(discovery.get(this.#parts.network.self)!)
+  }
+
+  availability(): AvailabilityReport {
+    return this.#parts.availability.report()
+  }
+
+  async setAvailability(setting: AvailabilityReport['setting']): Promise<AvailabilityReport> {
+    const { availability, client, discovery, self } = this.#parts
+    if (client)
+      throw new RoostError('CONFLICT', 'this machine is a client, so no other depends on its availability', {
+        hint: 'run the command on a node',
+      })
+    await availability.choose(setting)
+    discovery.update({ attributes: self.attributes() })
+    return availability.report()
   }
 
   async drain(request: MaintenanceRequest): Promise<MaintenanceWindows> {
@@ -240,11 +277,14 @@ export class DaemonCore implements Core {
 
 function report(node: NodeInfo, live?: NodeInfo['attributes']): NodeReport {
   const { id, name, state, sinceMs, sequence, addresses, attributes } = node
+  const clock = { nowMs: steadyClock.nowMs, wallMs: Date.now() }
+  const elapsedMs = node.lastSeenAtMs === undefined ? clock.nowMs - sinceMs : clock.wallMs - node.lastSeenAtMs
   return {
     id,
     name,
     state,
-    sinceMs: Math.max(0, Math.round(steadyClock.nowMs - sinceMs)),
+    sinceMs: Math.max(0, Math.round(elapsedMs)),
+    ...presenceOf(node, clock),
     sequence,
     addresses: [...addresses],
     attributes: mutable(live ?? attributes),

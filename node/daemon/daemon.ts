@@ -1,5 +1,5 @@
 import type { Logger } from 'pino'
-import { availabilityAttributes, UNKNOWN_AVAILABILITY, type Discovery } from '../../overlay/index.ts'
+import type { Discovery } from '../../overlay/index.ts'
 import { DaemonAudit } from '../audit/index.ts'
 import {
   markGridState,
@@ -46,6 +46,7 @@ import { startPeriodicTasks } from './periodic-tasks.ts'
 import { openApiListeners, type ApiListeners } from './api-listeners.ts'
 import { clientSurface, readClientMode, saveClientMode } from '../gateway/index.ts'
 import { drain, runCleanups, type DrainedParts } from './shutdown.ts'
+import { KnownNodes, OwnAvailability } from './presence/index.ts'
 import { Reconnection } from './reconnect/index.ts'
 
 /** The owner of replica groups' publications. It is not a valid plugin name, so it cannot collide with one. */
@@ -141,17 +142,33 @@ async function start(
   const maintenance = new MaintenancePlan(stateStore, runtime)
   await maintenance.load()
   const lending = await MachineLending.open({ path: data.file('offer.json'), runtime, log }, options.offer)
+  const availability = new OwnAvailability({ path: data.file('availability.json'), runtime, log }, options.availability)
+  if (options.chosenAvailability) await availability.choose(options.chosenAvailability)
+  cleanups.push(() => availability.save())
+  const isInGrid = (id: string): boolean =>
+    vo.roster.view.standingOf('node', id) === 'active' && !vo.roster.view.nodes.get(id)?.isClient
+  const remembered = new KnownNodes({ path: data.file('known-nodes.json'), runtime, log, isInGrid })
+  cleanups.push(() => remembered.save())
   const self = new SelfDescription(stateStore, options, {
     attributes: () => ({
       ...maintenance.attributes(),
       ...lending.attributes(),
-      ...availabilityAttributes(UNKNOWN_AVAILABILITY),
+      ...availability.attributes(),
     }),
   })
   cleanups.push(() => self.gpus.stop())
   await self.load()
   if (Object.keys(labels).length > 0) await self.change({ set: labels, removed: [] })
-  const { discovery, client, stop } = await startDiscovery({ options, contacts, self, stateStore, network, vo, log })
+  const { discovery, client, stop } = await startDiscovery({
+    options,
+    contacts,
+    self,
+    stateStore,
+    remembered,
+    network,
+    vo,
+    log,
+  })
   cleanups.push(stop)
   knownNodes = discovery
   identity.onClone = () => discovery.update({ sequenceAbove: Date.now() })
@@ -174,8 +191,15 @@ async function start(
   )
   const sensors = new Sensors(options.sensors, { discovery, log })
   cleanups.push(() => sensors.stop())
-  const reloader = new Reloader(options.configuration, { ...dependencies, isClient, self, sensors, discovery })
-  cleanups.push(startPeriodicTasks({ discovery, network, link, self, log }))
+  const reloader = new Reloader(options.configuration, {
+    ...dependencies,
+    isClient,
+    self,
+    availability,
+    sensors,
+    discovery,
+  })
+  cleanups.push(startPeriodicTasks({ discovery, network, link, self, availability, remembered, log }))
 
   const policies = await startPolicies(policy, { vo, network, nodes: discovery, data, log })
   const applications = await DaemonApplications.start({ isClient, data, network, discovery, trust: vo.trust, log })
@@ -282,6 +306,7 @@ async function start(
   })
   const recovery = lazyRecovery({ vo, network, nodes: discovery, groups, quotas: quota.admin, membership, outdated })
   const core = new DaemonCore({
+    availability,
     recovery,
     reconnection,
     quotas: quota.admin,

@@ -12,12 +12,14 @@ import type { NodeStateStore } from './state-store.ts'
 import type { SelfDescription } from './self-description.ts'
 import { startClientDiscovery, type ClientDiscovery } from '../gateway/index.ts'
 import type { DaemonOptions } from './options.ts'
+import type { KnownNodes } from './presence/index.ts'
 
 interface DiscoveryParts {
   readonly options: Pick<DaemonOptions, 'name' | 'isClient' | 'plugins' | 'ticket' | 'discovery'>
   readonly contacts: JoinedGrid['contacts']
   readonly self: SelfDescription
   readonly stateStore: NodeStateStore
+  readonly remembered: KnownNodes
   readonly network: Network
   readonly vo: JoinedGrid['vo']
   readonly log: Log
@@ -52,6 +54,7 @@ async function startGossip({
   contacts,
   self,
   stateStore,
+  remembered,
   network,
   vo,
   log,
@@ -59,6 +62,7 @@ async function startGossip({
   const discovery = createDiscovery(
     {
       host: network,
+      remembered,
       onAddress: (peer, addresses) => network.know(peer, addresses),
       store: (kept) => void stateStore.saveDiscovery(kept),
       isRemoved: (peer) => vo.roster.view.isRetired(peer),
@@ -79,6 +83,7 @@ async function startGossip({
       followsRemoteNodes: true,
     },
   )
+  discovery.watch((node) => remembered.note(node))
   network.useAddresses((peer) => discovery.addressesOf(peer))
   // A lost connection is the first sign of a killed daemon. Conversely, a silent peer may have a dead connection.
   network.onLost((peer) => discovery.requestProbe(peer))

@@ -1,3 +1,4 @@
+import type { AvailabilitySetting } from '../../overlay/index.ts'
 import type { DaemonSettings, Settings } from '../config/index.ts'
 import type { OfferChange } from '../lending/index.ts'
 
@@ -11,6 +12,8 @@ export interface DaemonOptions extends DaemonSettings {
   readonly gridName?: string
   /** Changes to what the machine lends, which are stored before any job can start. */
   readonly offer?: OfferChange
+  /** The value of `--availability`, which is stored like that of `roost node availability`. */
+  readonly chosenAvailability?: AvailabilitySetting | undefined
   /** JSON lines, or human-readable lines for a terminal. */
   readonly logFormat: 'json' | 'pretty'
   /** Whether to log to `daemon.log` even if stderr goes elsewhere. */

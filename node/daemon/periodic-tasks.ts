@@ -1,7 +1,8 @@
-import type { Discovery } from '../../overlay/index.ts'
+import { AVAILABILITY_ATTRIBUTE, type Discovery } from '../../overlay/index.ts'
 import type { Log } from '../../overlay/contract/index.ts'
 import type { Network } from '../net/index.ts'
 import type { RosterLink } from './membership/index.ts'
+import type { KnownNodes, OwnAvailability } from './presence/index.ts'
 import type { SelfDescription } from './self-description.ts'
 
 /** How often to check whether the certificate needs renewal. Certificates last for weeks. */
@@ -16,6 +17,8 @@ export interface PeriodicTaskParts {
   readonly network: Network
   readonly link: RosterLink
   readonly self: SelfDescription
+  readonly availability: OwnAvailability
+  readonly remembered: KnownNodes
   readonly log: Log
 }
 
@@ -40,9 +43,12 @@ export function startPeriodicTasks(parts: PeriodicTaskParts): () => void {
       await self.measure()
       discovery.update({ attributes: self.attributes() })
     }),
+    every(MAINTENANCE_MS, 'uptime', () => parts.availability.tick()),
+    every(MAINTENANCE_MS, 'known nodes', () => parts.remembered.tick()),
     every(MAINTENANCE_MS, 'maintenance', () => {
       const attributes = self.attributes()
-      if (attributes['Maintenance'] !== discovery.own().attributes['Maintenance']) discovery.update({ attributes })
+      const hasChanged = (name: string): boolean => attributes[name] !== discovery.own().attributes[name]
+      if (['Maintenance', AVAILABILITY_ATTRIBUTE].some(hasChanged)) discovery.update({ attributes })
     }),
   ]
   // Advertise address changes immediately, for example when a laptop moves or a relay disappears.

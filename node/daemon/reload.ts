@@ -5,18 +5,20 @@ import type { Sensors } from '../sensors/index.ts'
 import type { DoctorReply } from '../api/index.ts'
 import type { LogFile } from './log-file.ts'
 import type { Configuration } from './options.ts'
+import type { OwnAvailability } from './presence/index.ts'
 import type { SelfDescription } from './self-description.ts'
 
 type Check = DoctorReply['checks'][number]
 
 /** The settings that take effect without a restart. `ui` is read by each command. */
-const LIVE = /^(labels|sensors|software|ui|log-(level|size|files))(\.|$)/
+const LIVE = /^(availability|labels|sensors|software|ui|log-(level|size|files))(\.|$)/
 
 interface ReloadedParts {
   readonly log: Logger
   readonly logFile?: LogFile | undefined
   readonly isClient: boolean
   readonly self: Pick<SelfDescription, 'configure' | 'attributes'>
+  readonly availability: Pick<OwnAvailability, 'configure'>
   readonly sensors: Pick<Sensors, 'configure'>
   readonly discovery: Pick<Discovery, 'update'>
 }
@@ -60,6 +62,7 @@ export class Reloader {
     const settings = await this.#configuration.read(managed)
     if (!isClient) {
       await self.configure(settings, () => discovery.update({ attributes: self.attributes() }))
+      this.#parts.availability.configure(settings.availability)
       sensors.configure(settings.sensors)
     }
     configureLog(this.#parts, settings)

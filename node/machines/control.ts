@@ -20,7 +20,7 @@ export interface ControlDependencies extends Pick<SurveyDependencies, 'roster'> 
   readonly nodes: Pick<Nodes, 'get'>
   readonly trust: Pick<Trust, 'check' | 'user'>
   readonly audit: Pick<Audit, 'describe'>
-  readonly core: Pick<Core, 'label' | 'drain' | 'undrain'>
+  readonly core: Pick<Core, 'label' | 'setAvailability' | 'drain' | 'undrain'>
   readonly lending: LendingSurface
   readonly maintenance: Pick<Maintenance, 'windows'>
   readonly self: { labels(): Attributes }
@@ -101,6 +101,8 @@ export class MachineControl {
     switch (change.operation) {
       case 'label':
         return core.label(change.request)
+      case 'availability':
+        return core.setAvailability(change.request.setting)
       case 'drain':
         return core.drain(change.request)
       case 'undrain':

@@ -1,5 +1,6 @@
 import { boundedJson } from '../../lib/http/index.ts'
-import { Semaphore } from '../../overlay/index.ts'
+import { timeText } from '../../lib/terminal/index.ts'
+import { isAway, lastSeenAtMs, Semaphore } from '../../overlay/index.ts'
 import type { Network } from '../net/index.ts'
 import { doctorReplySchema, type Core, type DoctorReply, type GridDoctorReply } from '../api/index.ts'
 import { Survey, type SurveyDependencies, type SurveyedMachine } from './survey.ts'
@@ -67,7 +68,12 @@ export class GridHealth {
       const hint = `start roost on ${name}; if the machine is gone for good, retire it with \`roost node rm\``
       return [{ name: 'daemon', state: 'failed', detail, hint }]
     }
-    const { state } = nodes.list().find((node) => node.id === id) ?? {}
+    const node = nodes.list().find((one) => one.id === id)
+    if (node && isAway(node))
+      return [
+        { name: 'daemon', state: 'ok', detail: `away, last seen ${timeText(lastSeenAtMs(node, this.#parts.runtime))}` },
+      ]
+    const state = node?.state
     if (state === 'dead' || state === 'left') return down(state === 'left' ? 'stopped' : 'down')
     try {
       const signal = AbortSignal.any([cancelled, AbortSignal.timeout(ANSWER_MS_MAX)])

@@ -1,5 +1,5 @@
 import type { Caller } from '../../overlay/contract/index.ts'
-import { attributeOf, isOwner, knownAttribute, RoostError } from '../../overlay/index.ts'
+import { attributeOf, availabilityOf, isOwner, knownAttribute, RoostError } from '../../overlay/index.ts'
 import type { MachineDetail, MachineListing, MachineRow, QueryVocabulary } from '../api/index.ts'
 import { selectMachines } from './query.ts'
 import { Survey, type SurveyDependencies, type SurveyedMachine } from './survey.ts'
@@ -76,6 +76,7 @@ export class MachineList {
     )
     return {
       ...machine,
+      availability: availabilityOf({ attributes }),
       owner: owner && view.members.get(owner)?.name,
       site: attributeOf(attributes, 'Site')?.toString(),
       maintenance: attributeOf(attributes, 'Maintenance')?.toString(),

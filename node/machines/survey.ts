@@ -1,5 +1,12 @@
 import type { Candidate, Nodes, NodeState } from '../../overlay/contract/index.ts'
-import type { Attributes, PeerId, RosterView, Runtime } from '../../overlay/index.ts'
+import {
+  presenceOf,
+  type Attributes,
+  type PeerId,
+  type Presence,
+  type RosterView,
+  type Runtime,
+} from '../../overlay/index.ts'
 
 const MACHINES_COUNT_MAX = 20_000
 /** How long a survey is reused. A large grid is asked less often, at about 100 machines per second on average. */
@@ -17,7 +24,7 @@ export interface SurveyDependencies {
   readonly roster: { readonly view: Pick<RosterView, 'nodes' | 'members' | 'standingOf' | 'isOwnMachine'> }
 }
 
-export interface SurveyedMachine {
+export interface SurveyedMachine extends Presence {
   readonly id: PeerId
   readonly name: string
   readonly state: NodeState
@@ -51,9 +58,17 @@ export class Survey {
     const { view } = roster
     const all = new Map<PeerId, SurveyedMachine>()
     for (const { id, name, attributes } of this.#answers.values()) all.set(id, { id, name, state: 'alive', attributes })
-    for (const { id, name, state, sinceMs, attributes } of nodes.list()) {
+    for (const node of nodes.list()) {
+      const { id, name, state, sinceMs, attributes } = node
       const current = (state === 'alive' && this.#answers.get(id)?.attributes) || attributes
-      all.set(id, { id, name, state, sinceMs: Math.round(runtime.nowMs - sinceMs), attributes: current })
+      all.set(id, {
+        id,
+        name,
+        state,
+        sinceMs: Math.round(runtime.nowMs - sinceMs),
+        attributes: current,
+        ...presenceOf(node, runtime),
+      })
     }
     const isListed = (id: PeerId): boolean =>
       !view.nodes.has(id) || (view.standingOf('node', id) === 'active' && !view.nodes.get(id)?.isClient)

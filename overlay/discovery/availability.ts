@@ -1,4 +1,5 @@
 import type { Attributes } from '../attributes/index.ts'
+import type { Runtime } from '../env/index.ts'
 import type { NodeInfo } from './nodes.ts'
 
 /** Holds a value such as `sometimes 30% learned`. The prefix leaves the name `Availability` to users' labels. */
@@ -14,6 +15,12 @@ export interface Availability {
   readonly isStated: boolean
 }
 
+export interface Presence {
+  readonly availability?: Availability
+  readonly isAway?: boolean
+  readonly lastSeenAtMs?: number
+}
+
 export const UNKNOWN_AVAILABILITY: Availability = { kind: 'unknown', share: 0.5, isStated: false }
 
 /** Later versions may append words. */
@@ -27,9 +34,34 @@ export function availabilityOf(node: Pick<NodeInfo, 'attributes'> | undefined): 
   return { kind: match[1] as Availability['kind'], share: Number(match[2]) / 100, isStated: match[3] === 'stated' }
 }
 
-/** Returns the attributes that advertise an availability. */
-export function availabilityAttributes({ kind, share, isStated }: Availability): Attributes {
-  return { [AVAILABILITY_ATTRIBUTE]: `${kind} ${Math.round(100 * share)}% ${isStated ? 'stated' : 'learned'}` }
+/** Returns the attributes that advertise an availability, and whether a suspend or shutdown is imminent. */
+export function availabilityAttributes({ kind, share, isStated }: Availability, isGoingAway = false): Attributes {
+  const value = `${kind} ${Math.round(100 * share)}% ${isStated ? 'stated' : 'learned'}`
+  return { [AVAILABILITY_ATTRIBUTE]: isGoingAway ? `${value} away` : value }
+}
+
+/** Returns whether a node is down and expected back: it is up only sometimes, or it announced that it would sleep. */
+export function isAway(node: Pick<NodeInfo, 'state' | 'attributes'> | undefined): boolean {
+  if (node?.state !== 'dead' && node?.state !== 'left') return false
+  const kind = availabilityOf(node)?.kind
+  return (
+    kind === 'sometimes' || (kind !== undefined && String(node.attributes[AVAILABILITY_ATTRIBUTE]).includes(' away'))
+  )
+}
+
+/** Returns the Unix time at which this node last knew another to be up. */
+export function lastSeenAtMs(node: NodeInfo, { nowMs, wallMs }: Pick<Runtime, 'nowMs' | 'wallMs'>): number {
+  return node.lastSeenAtMs ?? Math.round(node.state === 'alive' ? wallMs : wallMs - (nowMs - node.sinceMs))
+}
+
+/** Describes for users whether a node stays up and, if it is down, since when and whether that is expected. */
+export function presenceOf(node: NodeInfo, clock: Pick<Runtime, 'nowMs' | 'wallMs'>): Presence {
+  const availability = availabilityOf(node)
+  return {
+    ...(availability && { availability }),
+    ...(isAway(node) && { isAway: true }),
+    ...(node.state !== 'alive' && { lastSeenAtMs: lastSeenAtMs(node, clock) }),
+  }
 }
 
 /**

@@ -73,6 +73,7 @@ class MountedDiscovery implements GossipDiscovery {
   readonly #runtime: Runtime
   readonly #store: (kept: Plain) => void
   readonly #isRemoved: DiscoveryDependencies['isRemoved']
+  readonly #remembered: DiscoveryDependencies['remembered']
   readonly #onEvent: (event: DiscoveryEvent) => void
   readonly #owner: DescriptorOwner
   readonly #offers: Offers
@@ -108,6 +109,7 @@ class MountedDiscovery implements GossipDiscovery {
     this.#store = dependencies.store ?? (() => {})
     this.#onEvent = dependencies.onEvent ?? (() => {})
     this.#isRemoved = dependencies.isRemoved
+    this.#remembered = dependencies.remembered
     this.#startedAtMs = host.runtime.nowMs
     this.#seeds = options.seeds ?? []
     const kept = this.#readStoredState(options.kept)
@@ -314,6 +316,8 @@ class MountedDiscovery implements GossipDiscovery {
 
   list(): readonly NodeInfo[] {
     const others = [...this.#membership.members()].map(infoOf)
+    for (const node of this.#remembered?.list() ?? [])
+      if (!this.#membership.get(node.id) && this.#selection.cells.isHomePeer(node.id)) others.push(node)
     const isRemoved = this.#isRemoved
     return [this.#ownInfo(), ...(isRemoved ? others.filter(({ id }) => !isRemoved(id)) : others)]
   }
@@ -325,7 +329,9 @@ class MountedDiscovery implements GossipDiscovery {
   get(id: PeerId): NodeInfo | undefined {
     if (id === this.#runtime.self) return this.#ownInfo()
     const member = this.#membership.get(id)
-    return member ? infoOf(member) : this.#remoteNodes?.get(id)
+    if (member) return infoOf(member)
+    const remembered = this.#remembered?.get(id)
+    return remembered && this.#selection.cells.isHomePeer(id) ? remembered : this.#remoteNodes?.get(id)
   }
 
   watch(listener: (node: NodeInfo) => void): () => void {

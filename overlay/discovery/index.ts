@@ -5,7 +5,11 @@ export {
   availabilityOf,
   compareAvailability,
   UNKNOWN_AVAILABILITY,
+  isAway,
+  lastSeenAtMs,
+  presenceOf,
   type Availability,
+  type Presence,
 } from './availability.ts'
 export { createDiscovery } from './discovery.ts'
 export type { Discovery, DiscoveryEvent, DiscoveryOptions, GossipDiscovery, SelectionState } from './types.ts'
@@ -25,3 +29,13 @@ export { SEARCH_DEFAULTS, type SearchOptions } from './search.ts'
 export type { CandidateSource, CandidateStream, SeekOptions, SourceStats } from './source.ts'
 export { explainSearch } from './explanation-text.ts'
 export type { MatchEvent } from './standing-query.ts'
+export {
+  AVAILABILITY_SETTINGS,
+  estimateAvailability,
+  NO_UPTIME,
+  recordDowntime,
+  recordUptime,
+  RESTART_MS_MAX,
+  type AvailabilitySetting,
+  type Uptime,
+} from './uptime.ts'

@@ -12,6 +12,8 @@ export interface NodeInfo {
   readonly state: NodeState
   /** When the node was first seen in this state, in `runtime.nowMs` time. */
   readonly sinceMs: number
+  /** The Unix time at which it was last up, if that was before this daemon started. */
+  readonly lastSeenAtMs?: number | undefined
   /** The static attributes from the node's newest descriptor. */
   readonly attributes: Attributes
   readonly addresses: readonly string[]

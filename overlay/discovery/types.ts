@@ -21,6 +21,8 @@ export interface DiscoveryDependencies {
   readonly host: ProtocolHost
   /** Passes a peer's addresses to the driver before anything is sent to it. Often repeats known addresses. */
   readonly onAddress: (peer: PeerId, addresses: readonly string[]) => void
+  /** Supplies nodes of the home cell that are down, after the failure detector has forgotten them. */
+  readonly remembered?: Pick<Nodes, 'get' | 'list'>
   /** Persists state, to be passed as `kept` at the next start. Called at most every few seconds. */
   readonly store?: (kept: Plain) => void
   /** Returns whether a node has been removed for good. `list` leaves it out, so that it is not reported as down. */

@@ -1,4 +1,4 @@
-import { attributeOf, type Rng } from '../../../overlay/index.ts'
+import { attributeOf, isAway, type Rng } from '../../../overlay/index.ts'
 import type { JobView } from '../model/index.ts'
 import type { FindAnswer, NodesPort } from '../ports/index.ts'
 import { UNLIMITED_MS } from '../scheduling/index.ts'
@@ -73,8 +73,9 @@ export function shortageOf(
   count: number,
   { candidates, rejections }: FindAnswer,
   { takenCount, unwillingCount, badCount }: { takenCount: number; unwillingCount: number; badCount: number },
-  nodes: Pick<NodesPort, 'get'>,
+  nodes: Pick<NodesPort, 'get' | 'list'>,
 ): string {
+  const awayCount = nodes.list?.().filter(isAway).length ?? 0
   const because = (reason: FindAnswer['rejections'][number]['reason']): number =>
     rejections.filter((rejection) => rejection.reason === reason).length
   // A node that is paused or draining reports no free cores, so only its descriptor tells it from a full one.
@@ -86,6 +87,7 @@ export function shortageOf(
     `${count} ${count === 1 ? 'node' : 'nodes'} requested, ${candidates.length} available`,
     because('static') > 0 ? `${because('static')} do not match \`where\`` : '',
     ...[...unavailable].map(([text, { length }]) => `${length} ${text}`).toSorted(),
+    awayCount > 0 ? `${awayCount} away` : '',
     because('silent') > 0 ? `${because('silent')} did not answer` : '',
     takenCount > 0 ? `${takenCount} already in use by this job` : '',
     unwillingCount > 0 ? `${unwillingCount} refused the job` : '',

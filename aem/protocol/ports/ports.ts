@@ -1,4 +1,13 @@
-import type { Attributes, PeerId, PlacementPolicy, Plain, Runtime, GpuDevice, Quotas } from '../../../overlay/index.ts'
+import type {
+  Attributes,
+  NodeInfo,
+  PeerId,
+  PlacementPolicy,
+  Plain,
+  Runtime,
+  GpuDevice,
+  Quotas,
+} from '../../../overlay/index.ts'
 import type { JobId } from '../base/index.ts'
 import type { JobDescription } from '../jobspec/index.ts'
 import type {
@@ -123,6 +132,7 @@ export interface NodesPort {
   get(
     id: PeerId,
   ): { readonly state: 'alive' | 'suspect' | 'dead' | 'left'; readonly attributes?: Attributes } | undefined
+  list?(): readonly Pick<NodeInfo, 'state' | 'attributes'>[]
   watch(listener: (node: { readonly id: PeerId; readonly state: string }) => void): () => void
 }
 

@@ -43,6 +43,7 @@ export function groupVerdicts(verdicts: readonly Verdict[], conditions: readonly
 function keyOf({ kind, failed, text, node, gpuShortfall }: Verdict): string {
   if (gpuShortfall !== undefined) return gpuShortfall
   if (kind === 'condition') return `condition ${failed[0]}`
+  if (kind === 'unreachable' && node.awayMs !== undefined) return 'away'
   if (kind === 'refused') return `refused ${node.denial ?? node.refusal?.reason}`
   return kind === 'unreachable' || kind === 'draining' || kind === 'reserved' ? `${kind} ${text}` : kind
 }
@@ -51,6 +52,7 @@ function textOf(members: readonly Verdict[], conditions: readonly Condition[]): 
   const [first] = members as readonly [Verdict, ...Verdict[]]
   if (members.length === 1) return first.text
   if (first.kind === 'condition') return conditionText(members, conditions[first.failed[0]!]!)
+  if (keyOf(first) === 'away') return 'away'
   if (first.kind === 'busy') return `busy: ${first.gpuShortfall ?? 'not enough free resources'}`
   if (first.kind === 'avoided') return 'blocklisted: several jobs in a row failed within seconds'
   if (first.kind === 'too-small') return 'too small for a unit, even when idle'

@@ -87,7 +87,8 @@ export function headlineOf(
 
 /** Returns whether a node meets the job's requirements, even if it is unavailable now. */
 export function isMatching({ kind, node }: Verdict): boolean {
-  return MATCHING_KINDS.has(kind) && node.denial === undefined
+  const isAway = kind === 'unreachable' && node.awayMs !== undefined
+  return (isAway || MATCHING_KINDS.has(kind)) && node.denial === undefined
 }
 
 const MATCHING_KINDS: ReadonlySet<VerdictKind> = new Set(['free', 'reserved', 'busy', 'refused', 'draining', 'avoided'])
@@ -125,7 +126,8 @@ export function shortfallOf(
     `${countText(wanted.nodes, 'node')} requested, ${countText(matchingCount, 'node matches', 'nodes match')}`,
   ]
   const count = (kind: VerdictKind): number => verdicts.filter((verdict) => verdict.kind === kind).length
-  if (count('unreachable') > 0) parts.push(`${count('unreachable')} that may match cannot be reached`)
+  const silentCount = verdicts.filter((verdict) => verdict.kind === 'unreachable' && !isMatching(verdict)).length
+  if (silentCount > 0) parts.push(`${silentCount} that may match cannot be reached`)
   if (count('too-small') > 0)
     parts.push(`${countText(count('too-small'), 'node is', 'nodes are')} too small for a unit`)
   parts.push(...denialTexts(verdicts))
@@ -157,6 +159,7 @@ function waitText(matching: readonly Verdict[], missingCount: number, wallMs: nu
   const pausedCount = of('draining').filter(({ node }) => pauseOf(node.attributes)).length
   const drainingCount = of('draining').length - pausedCount
   if (pausedCount > 0) parts.push(countText(pausedCount, 'is paused', 'are paused'))
+  if (of('unreachable').length > 0) parts.push(countText(of('unreachable').length, 'is away', 'are away'))
   if (drainingCount > 0) parts.push(countText(drainingCount, 'is in maintenance', 'are in maintenance'))
   if (of('avoided').length > 0)
     parts.push(

@@ -24,6 +24,8 @@ export interface NodeFacts {
   /** Includes dynamic attributes if the node replied, and otherwise only those in its descriptor. */
   readonly attributes: Attributes
   readonly hasAnswered: boolean
+  /** How long ago the node was last seen, if it is away. */
+  readonly awayMs?: number
   /** The node's capacity report, if it was fetched. */
   readonly report?: CapacityReport
   /** The job's position and estimated start, if it is in this node's queue. */
@@ -88,6 +90,8 @@ export function verdictOf(
   const [first] = failed
   if (first !== undefined) return { ...about, kind: 'condition', text: conditionText(conditions[first]!, node) }
   if (node.denial !== undefined) return { ...about, kind: 'refused', text: node.denial }
+  if (node.awayMs !== undefined)
+    return { ...about, kind: 'unreachable', text: `away, last seen ${spanText(node.awayMs)} ago` }
   if (!node.hasAnswered) return { ...about, kind: 'unreachable', text: UNREACHABLE[node.state] }
   const maintenance = maintenanceText(node.attributes, wanted)
   if (maintenance !== undefined) return { ...about, kind: 'draining', text: maintenance }

@@ -1,5 +1,5 @@
 import type { Host, NodeInfo } from '../../../overlay/contract/index.ts'
-import { RoostError, type PeerId } from '../../../overlay/index.ts'
+import { isAway, lastSeenAtMs, RoostError, type PeerId, type Runtime } from '../../../overlay/index.ts'
 import {
   describePause,
   describeStatus,
@@ -277,7 +277,7 @@ export class JobExplainer {
     }
     const silent = new Set(everyone.rejections.filter(({ reason }) => reason === 'silent').map(({ id }) => id))
     for (const node of nodes.list())
-      if (!facts.has(node.id) && (silent.has(node.id) || isAway(node))) facts.set(node.id, silentOne(node))
+      if (!facts.has(node.id) && (silent.has(node.id) || isMissing(node))) facts.set(node.id, silentOne(node, runtime))
     if (description.attached) {
       const origin = (jobId && agent.view(jobId)?.controller) ?? self
       return { facts: [...facts.values()].filter(({ id }) => id === origin), isWhole: true }
@@ -317,12 +317,14 @@ export class JobExplainer {
   }
 }
 
-function isAway({ state }: NodeInfo): boolean {
-  return state === 'suspect' || state === 'dead'
+function isMissing(node: NodeInfo): boolean {
+  return node.state === 'suspect' || node.state === 'dead' || isAway(node)
 }
 
-function silentOne({ id, name, state, attributes }: NodeInfo): NodeFacts {
-  return { id, name, state: state === 'left' ? 'dead' : state, attributes, hasAnswered: false }
+function silentOne(node: NodeInfo, clock: Pick<Runtime, 'nowMs' | 'wallMs'>): NodeFacts {
+  const { id, name, state, attributes } = node
+  const away = isAway(node) && { awayMs: Math.max(0, clock.wallMs - lastSeenAtMs(node, clock)) }
+  return { id, name, state: state === 'left' ? 'dead' : state, attributes, hasAnswered: false, ...away }
 }
 
 function settled(headline: string, { nodes }: Pick<JobDescription, 'nodes'>): Omit<Why, 'job'> {

@@ -1,5 +1,5 @@
 import type { Groups, Nodes } from '../../../overlay/contract/index.ts'
-import { asRoostError, type PeerId } from '../../../overlay/index.ts'
+import { asRoostError, isAway, type PeerId } from '../../../overlay/index.ts'
 import { describeUnavailableLog, type JobLogStatus } from '../../protocol/index.ts'
 import type { JobList } from '../http/index.ts'
 
@@ -24,21 +24,23 @@ export function unreachedNode(node: PeerId, thrown: unknown): UnreachedNode {
 
 /**
  * Adds the nodes that were not asked because they are down to those that `failed`, and names them. A few missing nodes
- * are normal in a grid, so the answer is degraded only if at least half are missing. Nodes that shut down cleanly are
- * listed, but do not count towards that half.
+ * are normal in a grid, so the answer is degraded only if at least half are missing. Nodes that shut down cleanly or
+ * are away are listed, but do not count towards that half.
  */
 export function nodeCoverage(failed: readonly UnreachedNode[], { nodes, groups }: GridView): Coverage {
   const members = nodes.list()
   const missing = new Map(failed.map((entry) => [entry.node, entry]))
-  for (const { id, state } of members)
-    if (state === 'left') missing.set(id, { node: id, reason: 'it has shut down' })
+  for (const { id, state, attributes } of members)
+    if (isAway({ state, attributes })) missing.set(id, { node: id, reason: 'it is away' })
+    else if (state === 'left') missing.set(id, { node: id, reason: 'it has shut down' })
     else if (state !== 'alive') missing.set(id, { node: id, code: 'PEER_UNREACHABLE', reason: 'it is down' })
   for (const [node, { code }] of missing)
     if (OUTAGE_CODES.has(code) && groups?.recovery?.isGivenUp(node))
       missing.set(node, { node, reason: 'it was lost or removed' })
   const unreached = [...missing.values()].map((entry) => withName(entry, nodes))
   const outageCount = unreached.filter(({ code }) => OUTAGE_CODES.has(code)).length
-  const isDegraded = outageCount > 0 && 2 * outageCount >= members.filter(({ state }) => state !== 'left').length
+  const isDegraded =
+    outageCount > 0 && 2 * outageCount >= members.filter((node) => node.state !== 'left' && !isAway(node)).length
   return { unreached, ...(isDegraded && { isDegraded }) }
 }
 

@@ -3,6 +3,8 @@ import { body, createRouter, json, route } from '../../../lib/http/routes/index.
 import type { Caller, Nodes } from '../../../overlay/contract/index.ts'
 import { LOCAL_OR_PEER } from '../../../overlay/index.ts'
 import {
+  availabilityReportSchema,
+  availabilityRequestSchema,
   doctorReplySchema,
   findLineSchema,
   findReplySchema,
@@ -17,6 +19,7 @@ import {
   policyRequestSchema,
   policySchema,
   statusSchema,
+  type AvailabilityReport,
   type DoctorReply,
   type FindReply,
   type FindRequest,
@@ -48,6 +51,8 @@ export interface Core {
   /** Issues a ticket for a member's encoded `vo.invite` request, forwarding it to another node if necessary. */
   invite(signed: Uint8Array, caller?: Caller): Promise<Invite>
   label(request: LabelsRequest): Promise<NodeReport>
+  availability(): AvailabilityReport
+  setAvailability(setting: AvailabilityReport['setting']): Promise<AvailabilityReport>
   /** Schedules a maintenance window, during which this node accepts no work. */
   drain(request: MaintenanceRequest): Promise<MaintenanceWindows>
   /** Ends the active maintenance window or, if there is none, cancels the scheduled ones. */
@@ -131,6 +136,18 @@ export const routes = {
     audit: { action: 'node.label', fields: ['set', 'remove'] },
     request: body(labelsRequestSchema),
     responses: json(nodeSchema, 'The updated node'),
+  }),
+  availability: route('GET /node/availability', {
+    summary: 'Get whether this machine stays up',
+    access: { callers: ['owner'] },
+    responses: json(availabilityReportSchema, 'Its availability'),
+  }),
+  setAvailability: route('PUT /node/availability', {
+    summary: 'State whether this machine stays up, or let it learn that',
+    access: { callers: ['owner'] },
+    audit: { action: 'node.availability', fields: ['setting'] },
+    request: body(availabilityRequestSchema),
+    responses: json(availabilityReportSchema, 'Its availability'),
   }),
   drain: route('POST /maintenance', {
     summary: 'Schedule a period in which this node accepts no new work; running jobs continue',
@@ -220,6 +237,10 @@ export function coreRoutes(core: Core) {
     .openapi(routes.label, async (context) => {
       return context.json(await core.label(context.req.valid('json')), 200)
     })
+    .openapi(routes.availability, (context) => context.json(core.availability(), 200))
+    .openapi(routes.setAvailability, async (context) =>
+      context.json(await core.setAvailability(context.req.valid('json').setting), 200),
+    )
     .openapi(routes.drain, async (context) => {
       return context.json(await core.drain(context.req.valid('json')), 200)
     })

@@ -1,6 +1,6 @@
 import { z } from '@hono/zod-openapi'
 import { errorSchema } from '../../../lib/http/routes/index.ts'
-import { POLICY_CHARS_MAX } from '../../../overlay/index.ts'
+import { AVAILABILITY_SETTINGS, POLICY_CHARS_MAX } from '../../../overlay/index.ts'
 
 /**
  * Request and response schemas of the core routes. Attribute names and units follow `KNOWN_ATTRIBUTES`, and times end
@@ -86,6 +86,14 @@ export const pauseSchema = z
   })
   .openapi('Pause', { description: "Why the machine's offer allows no jobs at present." })
 
+const availabilitySchema = z.object({
+  kind: z.enum(['always', 'sometimes', 'unknown']),
+  share: z.number().openapi({ description: 'The approximate share of time for which the machine is up, from 0 to 1.' }),
+  isStated: z.boolean().openapi({ description: 'Whether its owner chose `kind`.' }),
+})
+export const availabilityRequestSchema = z.object({ setting: z.enum(AVAILABILITY_SETTINGS) })
+export const availabilityReportSchema = availabilitySchema.extend(availabilityRequestSchema.shape)
+
 export const statusSchema = z
   .object({
     id: z.string(),
@@ -115,6 +123,10 @@ export const statusSchema = z
         .openapi({ description: 'True if this node was revoked or the grid dissolved.' }),
     }),
     nodes: z.object({ alive: z.number(), suspect: z.number(), dead: z.number(), left: z.number() }),
+    away: z
+      .array(z.object({ id: z.string(), name: z.string(), state: z.string(), lastSeenAtMs: z.number() }))
+      .optional()
+      .openapi({ description: 'The nodes that are expected back. `nodes` counts them as dead or left.' }),
     pause: pauseSchema.optional(),
     maintenance: z
       .array(maintenanceWindowSchema)
@@ -137,6 +149,9 @@ export const nodeSchema = z
     name: z.string(),
     state: z.enum(['alive', 'suspect', 'dead', 'left']),
     sinceMs: z.number().openapi({ description: 'Milliseconds since the node was first seen in this state.' }),
+    availability: availabilitySchema.optional(),
+    isAway: z.boolean().optional().openapi({ description: 'True if the node is down and expected back.' }),
+    lastSeenAtMs: z.number().optional().openapi({ description: 'When a node that is down was last up, as Unix time.' }),
     sequence: z.number(),
     addresses: z.array(z.string()),
     attributes: attributesSchema,
@@ -250,6 +265,7 @@ export const netConnectionSchema = z
   .object({ id: z.string(), name: z.string(), address: z.string() })
   .openapi('NetConnection')
 
+export type AvailabilityReport = z.infer<typeof availabilityReportSchema>
 export type NetConnection = z.infer<typeof netConnectionSchema>
 export type NetCheck = z.infer<typeof netCheckSchema>
 export type Status = z.infer<typeof statusSchema>

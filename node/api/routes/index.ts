@@ -25,6 +25,7 @@ export {
 export { coreRoutes, type Core } from './core-routes.ts'
 export { CORE_ROUTES, surfaceRoutes } from './table.ts'
 export type {
+  AvailabilityReport,
   DoctorReply,
   FindLine,
   FindReply,

@@ -1,6 +1,7 @@
 import { z } from '@hono/zod-openapi'
 import {
   attributesSchema,
+  availabilityRequestSchema,
   labelsRequestSchema,
   maintenanceRequestSchema,
   maintenanceSchema,
@@ -11,7 +12,7 @@ import { lendingReportSchema, offerChangeSchema, pauseRequestSchema } from './le
 const amount = z.number().optional()
 
 const machineSchema = nodeSchema
-  .pick({ id: true, name: true, state: true })
+  .pick({ id: true, name: true, state: true, availability: true, isAway: true, lastSeenAtMs: true })
   .extend({
     sinceMs: amount.openapi({ description: 'Milliseconds in this state, if this node saw it begin.' }),
     owner: z.string().optional().openapi({ description: "The owner's name." }),
@@ -81,6 +82,7 @@ export const machineSettingsSchema = maintenanceSchema
 /** A change to a machine. Each `request` is the body of the route that makes the same change locally. */
 export const machineChangeSchema = z.discriminatedUnion('operation', [
   z.object({ operation: z.literal('label'), request: labelsRequestSchema }),
+  z.object({ operation: z.literal('availability'), request: availabilityRequestSchema }),
   z.object({ operation: z.literal('drain'), request: maintenanceRequestSchema }),
   z.object({ operation: z.literal('undrain') }),
   z.object({ operation: z.literal('offer'), request: offerChangeSchema }),

@@ -49,6 +49,7 @@ export async function reuseDaemon(session: Session, status: Status, flags: Flags
   const fetch = socketFetch(join(dataDir, SOCKET_NAME), { signal: session.signal, unreachableHint: 'try again' })
   const offer = await readOfferFlags(flags, () => get({ fetch }, '/node/offer'))
   if (offer) await send({ fetch }, 'PUT', '/node/offer', offer)
+  if (flags['availability']) await send({ fetch }, 'PUT', '/node/availability', { setting: flags['availability'] })
 }
 
 export function requireNotRemoved({ grid }: Status): void {

@@ -52,7 +52,7 @@ async function doctorGrid(session: Session, own: Check[]): Promise<void> {
   )
   output.document({ nodes })
   const rows = nodes.flatMap(({ name: node, checks }) => {
-    const problems = checks.filter(({ state }) => state !== 'ok')
+    const problems = checks.filter(({ state, detail }) => state !== 'ok' || detail.startsWith('away'))
     const shown: Check[] = problems.length > 0 ? problems : [{ name: 'all', state: 'ok', detail: 'no problems' }]
     return shown.map(({ name, hint = '', ...rest }) => ({ node, check: name, hint, ...rest }))
   })

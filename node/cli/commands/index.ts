@@ -25,6 +25,7 @@ export const actions = {
   showNode: async () => (await import('./node.ts')).showNode,
   removeNode: async () => (await import('./remove-node.ts')).removeNode,
   recover: async () => (await import('./recover.ts')).recover,
+  setAvailability: async () => (await import('./node.ts')).setAvailability,
   labelNode: async () => (await import('./node.ts')).labelNode,
   offerNode: async () => (await import('./offer.ts')).offerNode,
   pauseNode: async () => (await import('./offer.ts')).pauseNode,

@@ -1,7 +1,13 @@
-import { isAttributeName, RoostError, type Attributes, type AttributeValue } from '../../../overlay/index.ts'
-import { durationText, printableLine, sizeText } from '../../../lib/terminal/index.ts'
+import {
+  isAttributeName,
+  RoostError,
+  type Availability,
+  type Attributes,
+  type AttributeValue,
+} from '../../../overlay/index.ts'
+import { durationText, printableLine, sizeText, timeText } from '../../../lib/terminal/index.ts'
 import { parseLabel } from '../../config/index.ts'
-import type { NodeReport } from '../../api/index.ts'
+import type { AvailabilityReport, NodeReport } from '../../api/index.ts'
 import { printAddresses } from '../addresses.ts'
 import { get, send } from '../request.ts'
 import type { Session } from '../session.ts'
@@ -30,6 +36,21 @@ export async function labelNode(session: Session, labels: readonly string[]): Pr
   printNode(session, node)
 }
 
+/** Implements `roost node availability [KIND]`. */
+export async function setAvailability(session: Session, [setting]: readonly string[]): Promise<void> {
+  const report = await (setting
+    ? send<AvailabilityReport>(session, 'PUT', '/node/availability', { setting })
+    : get<AvailabilityReport>(session, '/node/availability'))
+  session.output.document(report)
+  session.output.line(describeAvailability(report))
+}
+
+function describeAvailability({ kind, share, isStated }: Availability): string {
+  if (isStated) return `${kind} (stated by its owner)`
+  if (kind === 'unknown') return 'unknown (auto: not yet up for 3 days or off for a night)'
+  return `${kind} (auto: up about ${Math.round(100 * share)}% of the time)`
+}
+
 function removedName(label: string): string {
   const name = label.replace(/^-+/, '')
   if (isAttributeName(name)) return name
@@ -39,7 +60,9 @@ function removedName(label: string): string {
 function printNode({ output }: Session, node: NodeReport): void {
   output.line(`id         ${node.id}`)
   output.line(`name       ${printableLine(node.name)}`)
-  output.line(`state      ${node.state}, for ${durationText(node.sinceMs)}`)
+  if (node.isAway && node.lastSeenAtMs) output.line(`state      away, last seen ${timeText(node.lastSeenAtMs)}`)
+  else output.line(`state      ${node.state}, for ${durationText(node.sinceMs)}`)
+  if (node.availability) output.line(`available  ${describeAvailability(node.availability)}`)
   output.line(`sequence   ${node.sequence}`)
   printAddresses(output, node.addresses, 11)
   output.line('')

@@ -1,5 +1,5 @@
 import { RoostError, type Attributes } from '../../../overlay/index.ts'
-import { durationText, sizeText } from '../../../lib/terminal/index.ts'
+import { durationText, sizeText, timeText } from '../../../lib/terminal/index.ts'
 import { formatLdif, type LdapEntry } from '../../glue/index.ts'
 import type { Flags } from '../action.ts'
 import type { NodeReport } from '../../api/index.ts'
@@ -20,13 +20,17 @@ export async function nodes(session: Session, _args: readonly string[], { format
   const rows = reply.nodes.map((node) => ({
     id: short.get(node.id)!,
     name: node.name,
-    state: node.state,
+    state: node.isAway ? 'away' : node.state,
     for: durationText(node.sinceMs),
     ...machineCells(node.attributes),
+    availability: node.availability?.kind ?? 'unknown',
+    'last seen': node.isAway && node.lastSeenAtMs ? timeText(node.lastSeenAtMs) : '',
     lends: lendsText(node.attributes),
     maintenance: String(node.attributes['Maintenance'] ?? ''),
   }))
   const columns = ['id', 'name', 'state', 'for', 'cores', 'memory', 'disk', 'os', 'arch']
+  if (rows.some(({ availability }) => availability !== 'unknown')) columns.push('availability')
+  if (rows.some(({ state }) => state === 'away')) columns.push('last seen')
   if (rows.some(({ lends }) => lends !== '')) columns.push('lends')
   if (rows.some(({ maintenance }) => maintenance !== '')) columns.push('maintenance')
   session.output.table(rows, columns)

@@ -1,22 +1,30 @@
-import { durationText, timeText } from '../../../lib/terminal/index.ts'
+import { durationText, printableLine, timeText } from '../../../lib/terminal/index.ts'
 import type { Status } from '../../api/index.ts'
 import { printAddresses } from '../addresses.ts'
 import { get } from '../request.ts'
 import type { Session } from '../session.ts'
 import { printMaintenance } from './maintenance.ts'
 
+/** `roost nodes` lists them all. */
+const AWAY_SHOWN_MAX = 5
+
 /** Implements `roost status`. */
 export async function status(session: Session): Promise<void> {
   const { output } = session
   const report = await get<Status>(session, '/status')
   output.document(report)
-  const { grid, nodes } = report
+  const { grid, nodes, away = [] } = report
   const role = grid.isAuthority ? '; this node holds its authority' : ''
   output.line(`node     ${report.name} (${report.id})`)
   output.line(`grid     ${grid.name} (${grid.fingerprint.slice(0, 16)})${role}`)
   if (grid.isRevoked) output.line('member   no longer; see `roost doctor`')
   else output.line(`member   until ${timeText(grid.certificateNotAfterMs)}`)
-  output.line(`nodes    ${nodes.alive} alive, ${nodes.suspect} suspect, ${nodes.dead} dead, ${nodes.left} left`)
+  const counts = (['alive', 'suspect', 'dead', 'left'] as const).map(
+    (state) => `${nodes[state] - away.filter((node) => node.state === state).length} ${state}`,
+  )
+  output.line(`nodes    ${counts.join(', ')}${away.length > 0 ? `, ${away.length} away` : ''}`)
+  for (const { name, lastSeenAtMs } of away.slice(0, AWAY_SHOWN_MAX))
+    output.line(`away     ${printableLine(name)}, last seen ${timeText(lastSeenAtMs)}`)
   output.line(`reach    ${report.reach}${report.reach === 'cut-off' ? '; run `roost net check` for advice' : ''}`)
   if (report.unreachedPeers)
     output.line(

@@ -1,6 +1,6 @@
 import { existsSync } from 'node:fs'
 import { resolve } from 'node:path'
-import { asRoostError, EXIT, parseTicket, RoostError } from '../../../overlay/index.ts'
+import { asRoostError, EXIT, parseTicket, RoostError, type AvailabilitySetting } from '../../../overlay/index.ts'
 import { unitDurationFlagMs } from '../../../lib/terminal/index.ts'
 import { describeProcess, makeDataDir, startDaemon, type StartedDaemon } from '../../client/index.ts'
 import type { SettingKey, Settings, SettingTexts } from '../../config/index.ts'
@@ -128,6 +128,7 @@ async function run(
       watchdogMs,
       configuration: { initial: settings, read: (managed) => session.settings(texts, managed) },
       ...(offer && { offer }),
+      chosenAvailability: flags['availability'] as AvailabilitySetting | undefined,
       ...(typeof flags['join'] === 'string' && { ticket: flags['join'] }),
       ...(typeof flags['grid'] === 'string' && { gridName: flags['grid'] }),
       isClient: flags['client'] === true,
@@ -157,7 +158,13 @@ export async function findOrStart(session: Session, settings: Settings, flags: F
   const running = await runningDaemon(dataDir)
   if (running) return { pid: running.pid, status: running, wasRunning: true }
   const service = await startableService(session, dataDir)
-  const isPlain = hasGrid(dataDir) && !offer && !flags['join'] && !flags['grid'] && !hasSettings(session, flags)
+  const isPlain =
+    hasGrid(dataDir) &&
+    !offer &&
+    !flags['availability'] &&
+    !flags['join'] &&
+    !flags['grid'] &&
+    !hasSettings(session, flags)
   if (service && isPlain) return startService(session, service)
   // This daemon joins and records the flags, even if the service then takes over.
   const started = await startDetached(session, settings, flags).catch(
@@ -183,7 +190,7 @@ async function startDetached(session: Session, settings: Settings, flags: Flags)
     entry: host.entry,
     args: [
       ...(typeof flags['join'] === 'string' ? ['--join', FROM_ENVIRONMENT] : []),
-      ...given(flags, ['grid', 'forget', ...SETTING_FLAGS, ...OFFER_FLAGS]).flatMap(([name, text]) => [
+      ...given(flags, ['grid', 'forget', 'availability', ...SETTING_FLAGS, ...OFFER_FLAGS]).flatMap(([name, text]) => [
         `--${name}`,
         text,
       ]),

@@ -1,4 +1,5 @@
-import { Option, type Command } from 'commander'
+import { Argument, Option, type Command } from 'commander'
+import { AVAILABILITY_SETTINGS } from '../../../overlay/index.ts'
 import type { Action } from '../action.ts'
 import { addGuestCommands } from './account.ts'
 import { addBackupCommands } from './backup.ts'
@@ -30,6 +31,12 @@ export function addNodeCommands(
     .argument('<labels...>', 'such as site=lyon gpu.driver=550 -old')
     .allowUnknownOption()
     .action(lazily(actions.labelNode))
+  node
+    .command('availability')
+    .description('show or state whether this machine stays up')
+    .addHelpText('after', examples('node availability', 'node availability always'))
+    .addArgument(new Argument('[kind]', '`auto` learns it from the uptime').choices(AVAILABILITY_SETTINGS))
+    .action(lazily(actions.setAvailability))
   node
     .command('isolation')
     .description("show or change how other members' jobs are isolated on this machine")

@@ -1,6 +1,7 @@
 import { readFileSync } from 'node:fs'
 import { statfs } from 'node:fs/promises'
-import type { Discovery } from '../../../overlay/index.ts'
+import { timeText } from '../../../lib/terminal/index.ts'
+import { isAway, lastSeenAtMs, type Discovery } from '../../../overlay/index.ts'
 import type { DoctorReply } from '../../api/index.ts'
 import type { IdentityGuard } from '../../identity/index.ts'
 import type { RestoredState } from '../../replica/index.ts'
@@ -189,13 +190,20 @@ function watchInstallation(entry: string = process.argv[1] ?? ''): () => DoctorR
   return () => (read() === started ? [] : [{ name: 'installation', state: 'warning', detail, hint }])
 }
 
+const AWAY_SHOWN_COUNT_MAX = 3
+
 /** Reports whether this node is in touch with any other. After a restart, discovery lists none until it reaches one. */
 function checkPeers({ discovery, network, reconnection }: NetCheckDependencies): DoctorReply['checks'][number] {
   const name = 'peers'
   const others = discovery.list().filter(({ id }) => id !== network.self)
   const aliveCount = others.filter(({ state }) => state === 'alive').length
-  const detail = `${aliveCount} of ${others.length} other nodes alive, ${network.connected().length} connected`
-  if (aliveCount > 0) return { name, state: 'ok', detail }
+  const away = others.filter(isAway)
+  const lastSeen = away
+    .slice(0, AWAY_SHOWN_COUNT_MAX)
+    .map((node) => `${node.name} was last seen ${timeText(lastSeenAtMs(node, network.runtime))}`)
+  const awayText = away.length > 0 ? `, ${away.length} away (${lastSeen.join(', ')})` : ''
+  const detail = `${aliveCount} of ${others.length} other nodes alive, ${network.connected().length} connected${awayText}`
+  if (aliveCount > 0 || (away.length > 0 && reconnection.expected().length === 0)) return { name, state: 'ok', detail }
   const unreached = reconnection.unreached()
   if (unreached.length > 0)
     return {

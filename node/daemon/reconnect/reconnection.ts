@@ -1,6 +1,6 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import { staggered } from '../../../lib/common/index.ts'
-import { RoostError, type Discovery, type Log, type PeerId } from '../../../overlay/index.ts'
+import { isAway, RoostError, type Discovery, type Log, type PeerId } from '../../../overlay/index.ts'
 import { DEFAULT_PORT, parsePeerAddress } from '../../config/index.ts'
 import { describeAddress, type Network } from '../../net/index.ts'
 import type { NetConnection } from '../../api/index.ts'
@@ -62,9 +62,20 @@ export class Reconnection {
     }
   }
 
-  /** Returns up to 16 names of the grid's other nodes if this one reaches none of them, and otherwise no names. */
+  /** Returns up to 16 names of the expected nodes if this one reaches none of them, and otherwise no names. */
   unreached(): string[] {
-    return this.#isAlone() ? this.#namesOf(this.others()) : []
+    return this.#isAlone() ? this.#namesOf(this.expected()) : []
+  }
+
+  /** Returns the other nodes that should be up, which excludes those that are away. */
+  expected(): PeerId[] {
+    const away = new Set(
+      this.#parts.discovery
+        .list()
+        .filter(isAway)
+        .map(({ id }) => id),
+    )
+    return this.others().filter((id) => !away.has(id))
   }
 
   /** Connects to the node at an address as the user typed it. Throws `USAGE` or the errors of `Network.connectAt`. */

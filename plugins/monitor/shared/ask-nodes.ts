@@ -1,6 +1,6 @@
 import { boundedJson } from '../../../lib/http/index.ts'
 import type { Host, NodeInfo } from '../../../overlay/contract/index.ts'
-import { asRoostError, errorFromRecord, RoostError, Semaphore } from '../../../overlay/index.ts'
+import { asRoostError, isAway, errorFromRecord, RoostError, Semaphore } from '../../../overlay/index.ts'
 import type { UnreachedNode } from './openapi.ts'
 
 const TIMEOUT_MS = 3_000
@@ -73,8 +73,9 @@ export async function askNode(
 }
 
 /** Describes a node whose request failed with `thrown`. */
-export function unreachedNode({ id, name, state }: NodeInfo, thrown: unknown): UnreachedNode {
+export function unreachedNode({ id, name, state, attributes }: NodeInfo, thrown: unknown): UnreachedNode {
   const named = { node: id, name: name || id }
+  if (isAway({ state, attributes })) return { ...named, reason: 'it is away' }
   if (state === 'left') return { ...named, reason: 'it has shut down' }
   if (thrown instanceof Error && thrown.name === 'ZodError')
     return { ...named, code: 'MESSAGE_MALFORMED', reason: 'its answer is malformed' }

@@ -4,6 +4,7 @@ import { api, useQuery, useSession } from '../../lib/index.ts'
 /** The routes that change the machine that serves the page. They work even if its user is not a member. */
 const LOCAL_ROUTES = {
   label: ['put', '/labels'],
+  availability: ['put', '/node/availability'],
   drain: ['post', '/maintenance'],
   undrain: ['delete', '/maintenance'],
   offer: ['put', '/node/offer'],

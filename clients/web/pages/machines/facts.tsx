@@ -3,7 +3,7 @@ import type { MachineDetail, MachineSettings } from '../../../../node/api/index.
 import { attributeOf } from '../../../../overlay/attributes/lookup.ts'
 import { knownAttribute } from '../../../../overlay/attributes/table.ts'
 import { formatBytes, formatTime } from '../../lib/index.ts'
-import { Button, Card, confirm, Facts, Notice } from '../../ui/index.ts'
+import { Button, Card, confirm, Facts, Notice, Select, toastError } from '../../ui/index.ts'
 import type { Control } from './control.ts'
 import { LIMITS } from './forms.ts'
 
@@ -23,7 +23,20 @@ export function Labels({ machine: { labels, site } }: { machine: MachineDetail }
   )
 }
 
-export function About({ machine: { id, owner, attributes } }: { machine: MachineDetail }): JSX.Element {
+const AVAILABILITIES = [
+  { value: 'auto', label: 'Learn from its uptime' },
+  { value: 'always', label: 'Always' },
+  { value: 'sometimes', label: 'Sometimes' },
+] as const
+
+export function About({
+  machine,
+  change,
+}: {
+  machine: MachineDetail
+  change: Control['change'] | undefined
+}): JSX.Element {
+  const { id, owner, attributes, availability } = machine
   const all = Object.entries(attributes).map(([name, value]): Fact => {
     const isSize = typeof value === 'number' && knownAttribute(name)?.unit === 'bytes'
     return [name, isSize ? formatBytes(value) : [value].flat().join(', ')]
@@ -31,6 +44,7 @@ export function About({ machine: { id, owner, attributes } }: { machine: Machine
   const joined = (...names: string[]): string => names.flatMap((name) => attributeOf(attributes, name) ?? []).join(', ')
   const summary: Fact[] = [
     ['Owner', owner ?? 'None'],
+    ['Availability', availability?.kind ?? ''],
     ['Location', joined('Site', 'Zone', 'Country')],
     ['System', joined('Os', 'OsVersion', 'Arch')],
     ['Processor', joined('CpuModel')],
@@ -40,7 +54,14 @@ export function About({ machine: { id, owner, attributes } }: { machine: Machine
     <Card title="About">
       <div class="stack">
         <Facts items={summary.filter(([, text]) => text)} />
-
+        {change && availability && (
+          <Select
+            label="Stays up"
+            options={AVAILABILITIES}
+            value={availability.isStated && availability.kind !== 'unknown' ? availability.kind : 'auto'}
+            onChange={(setting) => void change({ operation: 'availability', request: { setting } }).catch(toastError)}
+          />
+        )}
         <details class="machines-details">
           <summary>All attributes</summary>
           <Facts items={[['Node ID', id], ...all.toSorted(([one], [other]) => one.localeCompare(other))]} />

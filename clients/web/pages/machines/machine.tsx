@@ -1,7 +1,7 @@
 import type { FunctionComponent, JSX } from 'preact'
 import { useState } from 'preact/hooks'
 import type { MachineDetail, MachineSettings } from '../../../../node/api/index.ts'
-import { formatDuration, href, useQuery } from '../../lib/index.ts'
+import { formatDuration, formatTime, href, useQuery } from '../../lib/index.ts'
 import { Button, Loaded, Message, Notice, Page } from '../../ui/index.ts'
 import { Activity } from './activity.tsx'
 import { useControl, type ChangeDialogProps } from './control.ts'
@@ -71,7 +71,7 @@ function Machine({ machine }: { machine: MachineDetail }): JSX.Element {
         isDown={state !== 'alive'}
       />
       <div class="grid">
-        <About machine={machine} />
+        <About machine={machine} change={settings && change} />
         {settings && <Lending settings={settings} change={change} />}
       </div>
       {dialog && (
@@ -81,7 +81,14 @@ function Machine({ machine }: { machine: MachineDetail }): JSX.Element {
   )
 }
 
-function StateNotice({ machine: { state, sinceMs, maintenance } }: { machine: MachineDetail }): JSX.Element | null {
+function StateNotice({ machine }: { machine: MachineDetail }): JSX.Element | null {
+  const { state, sinceMs, maintenance, isAway, lastSeenAtMs } = machine
+  if (isAway && lastSeenAtMs)
+    return (
+      <Notice tone="info" title="This machine is away">
+        Last seen {formatTime(lastSeenAtMs)}. Jobs that need it wait until it returns.
+      </Notice>
+    )
   const noticed = sinceMs === undefined ? '' : `Detected ${formatDuration(sinceMs)} ago. `
   if (state === 'alive')
     return maintenance === undefined ? null : (

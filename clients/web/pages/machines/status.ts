@@ -4,12 +4,14 @@ export const STATUSES = {
   up: { label: 'Up', tone: 'success' },
   draining: { label: 'Draining', tone: 'warning' },
   paused: { label: 'Paused', tone: 'info' },
+  away: { label: 'Away', tone: 'neutral' },
   suspect: { label: 'Not answering', tone: 'warning' },
   dead: { label: 'Down', tone: 'danger' },
   left: { label: 'Stopped', tone: 'neutral' },
 } as const
 
-export function statusOf({ state, maintenance }: MachineRow): keyof typeof STATUSES {
+export function statusOf({ state, maintenance, isAway }: MachineRow): keyof typeof STATUSES {
+  if (isAway) return 'away'
   if (state !== 'alive') return state
   if (maintenance === undefined) return 'up'
   return maintenance.startsWith('paused') ? 'paused' : 'draining'

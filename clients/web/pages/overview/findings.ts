@@ -82,7 +82,7 @@ function deliveryFindings(deliveries: AlertReport['deliveries']): Finding[] {
 function machineFindings(machines: readonly MachineRow[], nowMs: number): Finding[] {
   return Object.entries({ dead: 'down', suspect: 'not answering' }).flatMap(([state, text]) => {
     const findings = machines
-      .filter((machine) => machine.state === state)
+      .filter((machine) => machine.state === state && !machine.isAway)
       .map(({ id, name, owner, sinceMs }): Finding => ({
         key: id,
         kind: 'Machine',

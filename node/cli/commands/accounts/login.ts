@@ -34,6 +34,7 @@ const DAEMON_FLAGS = [
   'port',
   'announce',
   'mdns',
+  'availability',
   'apiPort',
   'client',
   'cores',

@@ -1,4 +1,4 @@
-import { readAttributes, shape, type NodeInfo, type PeerId, type ShapeOf } from '../../../../overlay/index.ts'
+import { isAway, readAttributes, shape, type NodeInfo, type PeerId, type ShapeOf } from '../../../../overlay/index.ts'
 import { TEXT_CHARS_MAX } from './entries.ts'
 import type { Ledger } from './ledger.ts'
 import { CHANNELS_ATTRIBUTE, type AlertPorts } from './ports.ts'
@@ -72,7 +72,9 @@ export class Machines {
   #update({ id, name, sequence, attributes, state: seen }: Machine | NodeInfo): void {
     const known = this.#known.get(id)
     const hasLeft = (known?.state === 'left' && known.sequence >= sequence) || this.#hasDeparted(id, sequence)
-    const state = seen === 'alive' || seen === 'suspect' ? 'alive' : hasLeft ? 'left' : seen
+    // A machine that is away counts as stopped, so no rule about dead machines fires, even on an older node.
+    const isStopped = hasLeft || isAway({ state: seen, attributes })
+    const state = seen === 'alive' || seen === 'suspect' ? 'alive' : isStopped ? 'left' : seen
     if (known?.state === state && known.sequence === sequence) return
     this.#known.delete(id)
     this.#known.set(id, { id, name, state, sequence, attributes })

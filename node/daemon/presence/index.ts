@@ -1,0 +1,2 @@
+export { KnownNodes } from './known-nodes.ts'
+export { OwnAvailability } from './own-availability.ts'
