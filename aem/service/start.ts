@@ -61,6 +61,7 @@ import {
 import { offerAttributes, offerOf } from './attribute-offer.ts'
 import { auditedCheck, auditedWorker } from './auditing.ts'
 import { openBackEnd } from './back-end.ts'
+import { evacuationOf } from './evacuation.ts'
 import { FitCheck } from './fit-check.ts'
 import { FolderService } from '../data/folders/service/index.ts'
 import { expiredJobs, forgetOldJobs } from './forget-old-jobs.ts'
@@ -407,7 +408,10 @@ export async function startJobs(host: Host): Promise<RunningPlugin> {
       'roost.mail': { command: mailCommand },
       'roost.job-tables': jobTables({ host, agent, launcher, logGroups, archive, ledger }),
       'roost.unit-meters': meters,
-      'roost.workload': { unitsCount: () => agent.allocatedCount() } satisfies Workload,
+      'roost.workload': {
+        unitsCount: () => agent.allocatedCount(),
+        evacuation: evacuationOf(agent, launcher, results),
+      } satisfies Workload,
       'roost.member-jobs': {
         list: (user, { all }) =>
           jobs.list(jobListQuerySchema.parse({ user, ...(all && { all: 'true' }) }), {

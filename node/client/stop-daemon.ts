@@ -10,12 +10,15 @@ const STOP_MS_MAX = 30_000
 const POLL_MS = 20
 
 /** Stops a daemon through `/shutdown` or `/leave`. Resolves with its last status once the process has exited. */
-export async function stopDaemon(fetch: Fetch, route: '/shutdown' | '/leave'): Promise<Status> {
+export async function stopDaemon(
+  fetch: Fetch,
+  route: '/shutdown' | '/leave',
+): Promise<Status & { readonly unavailable: readonly string[] }> {
   const status = (await (await fetch('/status')).json()) as Status
   const identity = describeProcess(status.pid)
-  await (await fetch(route, { method: 'POST' })).text()
+  const { unavailable = [] } = (await (await fetch(route, { method: 'POST' })).json()) as { unavailable?: string[] }
   if (identity) await waitUntilGone(identity)
-  return status
+  return { ...status, unavailable }
 }
 
 /** Waits for a process to exit. Rejects with `TIMEOUT` after 30 s. */

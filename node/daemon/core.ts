@@ -12,6 +12,7 @@ import type { Caller, Candidate, Member, NodeInfo, Lending } from '../../overlay
 import { steadyClock } from '../clock/index.ts'
 import { decode } from '../codec/index.ts'
 import { parseLabel } from '../config/index.ts'
+import type { DaemonRecovery } from '../recovery/index.ts'
 import type { GridPolicy } from '../policy/index.ts'
 import type {
   AvailabilityReport,
@@ -32,7 +33,7 @@ import type {
 } from '../api/index.ts'
 import { checkHealth, checkNetwork, describeReach, type HealthDependencies } from './health/index.ts'
 import type { MaintenancePlan } from './maintenance.ts'
-import type { OwnAvailability } from './presence/index.ts'
+import type { Departure, OwnAvailability } from './presence/index.ts'
 import type { SelfDescription } from './self-description.ts'
 import { forwardInvite, issuesFor, issueWithDeputies } from './membership/index.ts'
 
@@ -53,6 +54,8 @@ export interface CoreDependencies extends HealthDependencies {
   readonly self: SelfDescription
   readonly maintenance: MaintenancePlan
   readonly availability: OwnAvailability
+  readonly departure: Departure
+  readonly recovery: () => Promise<DaemonRecovery>
   readonly lending: Lending
   readonly policy: GridPolicy
   /** Stops the daemon. `leave` also removes it from the grid. */
@@ -242,8 +245,14 @@ export class DaemonCore implements Core {
     this.#parts.network.block(peers)
   }
 
-  shutdown(): void {
-    this.#parts.stop('shutdown')
+  async shutdown(): Promise<string[]> {
+    const { departure, reconnection, recovery, stop } = this.#parts
+    const needed = await departure.handOver()
+    const reported = reconnection.others().length > 0 ? needed : []
+    // An upgrade may have replaced the code that has not been loaded yet.
+    const loaded = reported.length > 0 ? await recovery().catch(() => undefined) : undefined
+    stop('shutdown')
+    return loaded?.titlesOf(reported) ?? reported.map(({ kind, name }) => `${kind}.${name}`)
   }
 
   leave(): void {

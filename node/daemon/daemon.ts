@@ -1,4 +1,5 @@
 import type { Logger } from 'pino'
+import type { Workload } from '../../overlay/contract/index.ts'
 import type { Discovery } from '../../overlay/index.ts'
 import { DaemonAudit } from '../audit/index.ts'
 import {
@@ -46,7 +47,7 @@ import { startPeriodicTasks } from './periodic-tasks.ts'
 import { openApiListeners, type ApiListeners } from './api-listeners.ts'
 import { clientSurface, readClientMode, saveClientMode } from '../gateway/index.ts'
 import { drain, runCleanups, type DrainedParts } from './shutdown.ts'
-import { KnownNodes, OwnAvailability } from './presence/index.ts'
+import { Departure, KnownNodes, OwnAvailability } from './presence/index.ts'
 import { Reconnection } from './reconnect/index.ts'
 
 /** The owner of replica groups' publications. It is not a valid plugin name, so it cannot collide with one. */
@@ -218,7 +219,7 @@ async function start(
   })
   cleanups.push(() => groups.stop())
   cleanups.push(
-    followRecoveryOrders({ vo, groups, network }, maintenance, () =>
+    followRecoveryOrders({ vo, groups, network }, { maintenance, lending }, () =>
       discovery.update({ attributes: self.attributes() }),
     ),
   )
@@ -289,6 +290,11 @@ async function start(
   void applications.withdrawOrphans()
   observe(metrics, { network, discovery, applications, groups })
 
+  const workload = (): Workload | undefined => plugins.service('roost.workload')
+  const announce = (): void => discovery.update({ attributes: self.attributes() })
+  const departure = new Departure({ groups, availability, maintenance, lending, workload, announce, log })
+  if (!isClient) cleanups.push(await departure.followLogind())
+
   const intake = new Intake()
   let listeners: ApiListeners | undefined
   const enrolment = new Enrolment({ vo, nodeKey, network, discovery })
@@ -304,8 +310,18 @@ async function start(
     discovery,
     userName: options.userName,
   })
-  const recovery = lazyRecovery({ vo, network, nodes: discovery, groups, quotas: quota.admin, membership, outdated })
+  const recovery = lazyRecovery({
+    vo,
+    network,
+    nodes: discovery,
+    groups,
+    quotas: quota.admin,
+    membership,
+    outdated,
+    workload,
+  })
   const core = new DaemonCore({
+    departure,
     availability,
     recovery,
     reconnection,
@@ -374,6 +390,7 @@ async function start(
   cleanups.push(async () => void (await webConsole.stop()))
   cleanups.push(startIdleGc(log))
   return runningDaemon({
+    departure,
     options,
     discovery,
     network,
@@ -392,6 +409,7 @@ async function start(
 interface RunningParts extends DrainedParts {
   options: DaemonOptions
   vo: Vo
+  departure: Departure
   reloader: Reloader
   ends: (() => void | Promise<void>)[]
   api: string
@@ -410,6 +428,9 @@ function runningDaemon(parts: RunningParts): Daemon {
     reload: () => stopping ?? parts.reloader.reload(),
     stop(how) {
       stopping ??= (async () => {
+        await parts.departure
+          .beforeStop({ isLeaving: how === 'leave' })
+          .catch((error: unknown) => log.error({ error }, 'failed to prepare for the stop'))
         await drain(parts)
         if (how === 'leave') {
           await declareDeparture(parts)

@@ -65,7 +65,7 @@ async function startGossip({
       remembered,
       onAddress: (peer, addresses) => network.know(peer, addresses),
       store: (kept) => void stateStore.saveDiscovery(kept),
-      isRemoved: (peer) => vo.roster.view.isRetired(peer),
+      isRemoved: (peer) => vo.roster.view.isGone(peer),
       onEvent: (event) => {
         if (event.type === 'refused') network.penalize(event.peer, event)
         logEvent(log, event)

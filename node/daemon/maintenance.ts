@@ -5,14 +5,21 @@ import type { NodeStateStore } from './state-store.ts'
 
 /** The maximum number of maintenance windows. All are scanned whenever the node checks whether it accepts work. */
 const WINDOWS_COUNT_MAX = 100
-const RETIREMENT: MaintenanceWindow = { fromMs: 0, reason: 'being removed with `roost node rm`', movesOut: true }
+const RETIREMENT: MaintenanceWindow = {
+  fromMs: 0,
+  reason: 'being removed with `roost node rm` or `roost leave`',
+  movesOut: true,
+}
+const SUSPEND: MaintenanceWindow = { fromMs: 0, reason: 'going to sleep' }
 
 type Store = Pick<NodeStateStore, 'maintenance' | 'saveMaintenance' | 'drains' | 'saveDrains'>
 
 /** The periods in which this node accepts no work, as set by its owner and plugins. They persist across restarts. */
 export class MaintenancePlan implements Maintenance {
-  /** Whether an admin is removing this machine from the grid, which drains it. */
+  /** Whether this machine is being removed from the grid, which drains it. */
   isRetiring = false
+  /** Whether the machine is about to sleep. */
+  isSuspending = false
   readonly #stateStore: Store
   readonly #runtime: Pick<Runtime, 'wallMs'>
   #windows: readonly MaintenanceWindow[] = []
@@ -31,7 +38,12 @@ export class MaintenancePlan implements Maintenance {
 
   windows(): readonly MaintenanceWindow[] {
     const drains = Object.values(this.#drains).map((reason) => ({ fromMs: 0, reason }))
-    return [...(this.isRetiring ? [RETIREMENT] : []), ...this.#planned(), ...drains]
+    return [
+      ...(this.isRetiring ? [RETIREMENT] : []),
+      ...(this.isSuspending ? [SUSPEND] : []),
+      ...this.#planned(),
+      ...drains,
+    ]
   }
 
   /** Returns the plugins' view of the plan. `onChange` is called after they have changed it. */

@@ -1,4 +1,5 @@
 import type { Nodes, PeerId, RosterView } from '../../overlay/index.ts'
+import type { MachineLending } from '../lending/index.ts'
 import type { DaemonRecovery, RecoveryDependencies } from '../recovery/index.ts'
 import type { MaintenancePlan } from './maintenance.ts'
 import type { RosterLink } from './membership/index.ts'
@@ -12,11 +13,12 @@ export function lazyRecovery(parts: RecoveryDependencies): () => Promise<DaemonR
 /** Applies the roster's rebuilds and retirements, now and whenever it changes. Returns a function that stops that. */
 export function followRecoveryOrders(
   { vo: { roster }, groups, network }: Pick<RecoveryDependencies, 'vo' | 'groups' | 'network'>,
-  maintenance: MaintenancePlan,
+  { maintenance, lending }: { readonly maintenance: MaintenancePlan; readonly lending: MachineLending },
   onDrainChanged: () => void,
 ): () => void {
-  const follow = ({ rebuilds, retiring }: RosterView): void => {
+  const follow = ({ rebuilds, retiring, nodes }: RosterView): void => {
     groups.recovery.follow({ rebuilds, retiring })
+    void lending.setDeparture('retirement', nodes.get(network.self)?.isLeaving === true)
     if (maintenance.isRetiring === retiring.has(network.self)) return
     maintenance.isRetiring = !maintenance.isRetiring
     onDrainChanged()

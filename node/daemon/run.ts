@@ -13,7 +13,7 @@ import type { DaemonOptions } from './options.ts'
 import { handleUncaughtErrors } from './uncaught-errors.ts'
 
 /** The process is forced to exit if a graceful shutdown takes longer than this. */
-const STOP_MS_MAX = 25_000
+const STOP_MS_MAX = 28_000
 /** The errors with which redeeming a ticket can fail, although the stored credentials may still work. */
 const NOT_REDEEMED = /^TICKET_|_UNREACHABLE$|^ALREADY_JOINED$/
 

@@ -31,6 +31,13 @@ const SAMPLE_MS = 5_000
 /** The file store's largest share of the disk limit. The rest keeps a full store from locking jobs out. */
 const STORE_SHARE = 0.8
 
+const DEPARTURE_REASONS = {
+  shutdown: 'paused because its system is shutting down',
+  retirement: 'paused because its owner is taking it out of the grid',
+  leave: 'paused because its daemon is leaving the grid',
+} as const
+type DepartureCause = keyof typeof DEPARTURE_REASONS
+
 interface LendingDependencies {
   /** The file that stores the offer. */
   readonly path: string
@@ -44,6 +51,7 @@ export class MachineLending implements Lending {
   readonly #mutex = new Mutex()
   #stored: StoredOffer = { offer: {} }
   #isDamaged = false
+  readonly #departures = new Set<DepartureCause>()
   /** When the owner's pause began, or the daemon started if that was later. */
   #pausedAtMs: number
   #watch: ConditionWatch | undefined
@@ -93,6 +101,8 @@ export class MachineLending implements Lending {
   }
 
   get pause(): Pause | undefined {
+    const [departure] = this.#departures
+    if (departure) return { reason: DEPARTURE_REASONS[departure], moveAtMs: 0 }
     if (this.#isDamaged) return { reason: 'paused because its offer cannot be read' }
     const { offer, pause } = this.#stored
     const unmet = this.#watch?.pause(offer.moveAfterMs ?? MOVE_AFTER_MS)
@@ -154,6 +164,14 @@ export class MachineLending implements Lending {
       this.#requireIntact()
       return { offer }
     })
+  }
+
+  /** Starts or ends a pause in which all jobs must save and move at once. It is not stored. Never rejects. */
+  async setDeparture(cause: DepartureCause, isOn: boolean): Promise<void> {
+    if (isOn === this.#departures.has(cause)) return
+    if (isOn) this.#departures.add(cause)
+    else this.#departures.delete(cause)
+    await this.check()
   }
 
   /** Samples the condition, and applies the start or end of a pause. */

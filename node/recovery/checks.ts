@@ -61,7 +61,7 @@ export async function checkRecovery(parts: RecoveryDependencies): Promise<Plugin
     'warning',
     survey.namesOf([...view.retiring].filter((id) => view.standingOf('node', id) === 'active')),
     'the removal is not finished',
-    'repeat `roost node rm NAME`, or add --cancel to keep the machine',
+    'repeat `roost node rm NAME` or `roost leave`, or add --cancel to keep the machine',
   )
   return checks
 }

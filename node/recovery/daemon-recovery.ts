@@ -2,16 +2,18 @@ import type { PluginCheck } from '../../overlay/contract/index.ts'
 import { Mutex, RoostError, type PeerId } from '../../overlay/index.ts'
 import type { ExportReport, RecoveryReport, RecoverySurface, ReplicasQuery } from '../api/index.ts'
 import { checkRecovery } from './checks.ts'
+import { Leaving } from './leaving.ts'
 import { recoverGroups } from './rebuild.ts'
 import { Retirement } from './retirement.ts'
 import { discardSetAside, exportReplicas } from './set-aside.ts'
-import { reportReplicas, type RecoveryDependencies } from './survey.ts'
+import { GridSurvey, reportReplicas, type RecoveryDependencies } from './survey.ts'
 
 /** How many peers' requests may read replicas at once. Each can hold a whole catalog in memory. */
 const DESCRIBING_COUNT_MAX = 4
 
-/** Implements the routes behind `roost recover` and `roost node rm`. */
+/** Implements the routes behind `roost recover`, `roost leave` and `roost node rm`. */
 export class DaemonRecovery implements RecoverySurface {
+  readonly leaving: Leaving
   readonly #parts: RecoveryDependencies
   readonly #mutex = new Mutex()
   readonly #seenUp = new Set<PeerId>()
@@ -19,6 +21,7 @@ export class DaemonRecovery implements RecoverySurface {
 
   constructor(parts: RecoveryDependencies) {
     this.#parts = parts
+    this.leaving = new Leaving(parts)
   }
 
   preview(): Promise<RecoveryReport> {
@@ -39,6 +42,15 @@ export class DaemonRecovery implements RecoverySurface {
 
   retirementOf(node: string): Retirement {
     return new Retirement(this.#parts, node, this.#seenUp)
+  }
+
+  /** Names groups for people. */
+  titlesOf(groups: readonly { readonly kind: string; readonly name: string }[]): string[] {
+    const survey = new GridSurvey(this.#parts)
+    return this.#parts.groups
+      .list()
+      .filter((own) => groups.some(({ kind, name }) => kind === own.kind && name === own.name))
+      .map(({ id }) => survey.titleOf(id))
   }
 
   async replicas(query: ReplicasQuery): Promise<object> {

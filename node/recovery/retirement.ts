@@ -1,4 +1,11 @@
-import { nearest, RoostError, type GroupQuorum, type PeerId } from '../../overlay/index.ts'
+import {
+  availabilityOf,
+  nearest,
+  RoostError,
+  type GroupQuorum,
+  type NodeInfo,
+  type PeerId,
+} from '../../overlay/index.ts'
 import type { RetirementReport } from '../api/index.ts'
 import { findVanished } from './rebuild.ts'
 import { GridSurvey, type RecoveryDependencies } from './survey.ts'
@@ -11,18 +18,28 @@ export class Retirement {
   readonly #parts: RecoveryDependencies
   readonly #node: RetirementReport['node']
   readonly #seenUp: Set<PeerId>
+  /** Whether this is the local machine, which is leaving without an admin's statement. */
+  readonly #isOwn: boolean
 
   /** `seenUp` outlives this object, and holds the machines that have answered since their retirement began. */
-  constructor(parts: RecoveryDependencies, nameOrId: string, seenUp: Set<PeerId>) {
+  constructor(
+    parts: RecoveryDependencies,
+    nameOrId: string,
+    seenUp: Set<PeerId>,
+    { isOwn = false }: { readonly isOwn?: boolean } = {},
+  ) {
+    this.#isOwn = isOwn
     this.#seenUp = seenUp
     this.#parts = parts
-    this.#node = resolveMachine(parts, nameOrId)
+    this.#node = isOwn
+      ? { id: nameOrId, name: parts.nodes.get(nameOrId)?.name ?? nameOrId }
+      : resolveMachine(parts, nameOrId)
   }
 
   /** Reports what has yet to move, and what stands in the way. It changes nothing. */
   async status(): Promise<RetirementReport> {
     const { id, name } = this.#node
-    const report = this.#emptyReport()
+    const report = this.emptyReport()
     if (report.state === 'removed') return report
     const survey = await GridSurvey.take(this.#parts)
     const { quorums } = survey
@@ -34,7 +51,12 @@ export class Retirement {
       const { group, best, voters } = quorum
       const { losses = [], warnings = [], moving } = contents.get(best?.id ?? '') ?? {}
       const isMember = [...voters, ...(best?.learners ?? [])].includes(id)
-      const obstacle = isMember || moving ? this.#obstacleIn(quorum, survey) : undefined
+      const isUnaware = isMember && this.#isUnaware(quorum, survey)
+      const obstacle = isUnaware
+        ? this.#obstacleInUnaware(quorum, survey)
+        : isMember || moving
+          ? this.#obstacleIn(quorum, survey)
+          : undefined
       const titled = (text: string): string => `${survey.titleOf(group)}: ${text}`
       report.obstacles.push(...(obstacle ? [obstacle] : losses).map(titled))
       report.warnings.push(...warnings.map(titled))
@@ -45,7 +67,8 @@ export class Retirement {
         best &&
         best.state !== 'leader' &&
         !survey.silent.has(best.leader ?? '')
-      if (isMember || isSettling) report.moving.push(titled(isMember ? 'its replica' : 'an election'))
+      if (isUnaware) report.warnings.push(titled('an older roost will replace its replica only after it has left'))
+      else if (isMember || isSettling) report.moving.push(titled(isMember ? 'its replica' : 'an election'))
       if (moving) report.moving.push(titled(moving))
     }
     if (survey.isUp(id)) await this.#inspectLiveMachine(survey, report)
@@ -81,20 +104,37 @@ export class Retirement {
   }
 
   async cancel(): Promise<RetirementReport> {
-    const { state } = this.#emptyReport()
+    const { state } = this.emptyReport()
     if (state === 'removed')
       throw new RoostError('CONFLICT', `${this.#node.name} has already been removed`, {
         hint: 'join it again with an empty data directory',
       })
+    if (this.#parts.vo.roster.view.nodes.get(this.#node.id)?.isLeaving)
+      throw new RoostError('CONFLICT', `the owner of ${this.#node.name} has run \`roost leave\``, {
+        hint: 'run `roost leave --cancel` on that machine',
+      })
     if (state === 'retiring') await this.#parts.vo.admin.setRetiring(this.#node.id, false)
-    return this.#emptyReport()
+    return this.emptyReport()
   }
 
-  #emptyReport(): RetirementReport {
+  emptyReport(): RetirementReport {
     const { view } = this.#parts.vo.roster
     const node = this.#node
     const state = view.isRetired(node.id) ? 'removed' : view.retiring.has(node.id) ? 'retiring' : 'active'
     return { node, state, moving: [], runningCount: 0, obstacles: [], warnings: [] }
+  }
+
+  /** Returns whether a group has a voter of a release that ignores a machine's statement that it is leaving. */
+  #isUnaware({ voters }: GroupQuorum, survey: GridSurvey): boolean {
+    const isReleased = (node: NodeInfo | undefined): boolean => node !== undefined && !availabilityOf(node)
+    return this.#isOwn && voters.some((id) => survey.isUp(id) && isReleased(this.#parts.nodes.get(id)))
+  }
+
+  #obstacleInUnaware({ voters }: GroupQuorum, survey: GridSurvey): string | undefined {
+    const upCount = voters.filter((id) => id !== this.#node.id && survey.isUp(id)).length
+    return 2 * upCount > voters.length
+      ? undefined
+      : 'it would lose its quorum; upgrade roost on its other machines, or ask an admin to run `roost node rm`'
   }
 
   #obstacleIn({ hasQuorum, voters, missing, best }: GroupQuorum, survey: GridSurvey): string | undefined {
@@ -122,10 +162,14 @@ export class Retirement {
       report.obstacles.push(`${name} runs an older roost, which cannot hand over its data; upgrade it or stop it`)
     const runningCount = own && (await survey.runningCountOn(id))
     report.runningCount = runningCount ?? 0
-    report.warnings.push(
-      `job output is not moved; what ${name} stores stays available only if another machine has a copy`,
-    )
-    report.moving.push(...(own?.unreplicated ?? []))
+    if (!this.#isOwn)
+      report.warnings.push(
+        `job output is not moved; what ${name} stores stays available only if another machine has a copy`,
+      )
+    const unreplicated = own?.unreplicated ?? []
+    if (this.#isOwn && survey.reports.size + survey.silent.size < 2)
+      report.obstacles.push(...unreplicated.map((text) => `no other machine is up to take ${text}`))
+    else report.moving.push(...unreplicated)
     if (report.state === 'retiring' && (!own?.isRetiring || runningCount === undefined))
       report.moving.push(`a confirmation from ${name}`)
     if (own?.hasSetAside)
@@ -142,11 +186,14 @@ export class Retirement {
   }
 
   /** The first machine holds the grid's recovery key, and signs the certificates of the first release's daemons. */
-  #checkFirstMachine(survey: GridSurvey, { obstacles }: RetirementReport): void {
+  #checkFirstMachine(survey: GridSurvey, { obstacles, warnings }: RetirementReport): void {
     const { id, name } = this.#node
     const { founding, appointments } = this.#parts.vo.roster.view
     if (founding?.node !== id) return
-    if (survey.isUp(id) && !appointments[0]?.isBackup)
+    const hasOnlyKey = survey.isUp(id) && !appointments[0]?.isBackup
+    if (hasOnlyKey && this.#isOwn)
+      warnings.push("the only copy of the grid's recovery key stays in left/ in the data directory")
+    else if (hasOnlyKey)
       obstacles.push(`${name} has the only copy of the grid's recovery key; run \`roost vo backup FILE\` there`)
     const outdated = survey.namesOf(this.#parts.outdated()).join(', ')
     if (outdated) obstacles.push(`older daemons depend on the certificates of ${name}; upgrade roost on ${outdated}`)

@@ -11,6 +11,7 @@ import {
   splitGroupId,
 } from '../../overlay/index.ts'
 import type { GroupContents, GroupQuorum, Nodes, PeerId, ShapeOf, SurveyedReplica } from '../../overlay/index.ts'
+import type { Workload } from '../../overlay/contract/index.ts'
 import type { Network } from '../net/index.ts'
 import type { QuotaAdmin } from '../quota/index.ts'
 import { parseGroupId, type DaemonGroups } from '../replica/index.ts'
@@ -31,6 +32,7 @@ export interface RecoveryDependencies {
   readonly network: Pick<Network, 'self' | 'runtime' | 'peerFetch'>
   readonly nodes: Nodes
   readonly groups: DaemonGroups
+  readonly workload: () => Workload | undefined
   readonly quotas: QuotaAdmin
   readonly membership: Pick<VoSurface, 'revoke'>
   /** Lists the live daemons of the first release. */
@@ -136,8 +138,7 @@ export class GridSurvey {
     return assessQuorums(replicas, this.silent, rebuilds).filter(({ group, best, voters }) => {
       const { kind, name } = splitGroupId(group)
       return (
-        (kind !== LEDGER_KIND || name === ledger?.name) &&
-        (best !== undefined || voters.some((id) => !view.isRetired(id)))
+        (kind !== LEDGER_KIND || name === ledger?.name) && (best !== undefined || voters.some((id) => !view.isGone(id)))
       )
     })
   }

@@ -26,7 +26,7 @@ export function daemonUnit(service: ServiceDefinition): string {
     'Description=roost daemon',
     `ConditionFileIsExecutable=${program.replaceAll('%', '%%')}`,
     `Wants=${jobs}${isSystem ? ' network-online.target' : ''}`,
-    `After=${jobs}${isSystem ? ' network-online.target remote-fs.target nss-user-lookup.target' : ''}`,
+    `After=${jobs}${isSystem ? ' network.target network-online.target remote-fs.target nss-user-lookup.target' : ''}`,
     isSystem && `RequiresMountsFor=${quote(dataDir)}`,
     'StartLimitIntervalSec=0',
     ...serviceSection(service),

@@ -37,7 +37,7 @@ export type { DiskShares, Lending, LendingJobs, LendingStore, LentResource, Offe
 export type { IsolationChange, IsolationReport } from './isolation.ts'
 export type { Counters, MachineReading, MeteredJob, UnitMeters, UnitObserver, UnitReading } from './measurements.ts'
 export type { ManagedConfiguration, ManagedPackages, Management } from './management.ts'
-export type { Drains, Maintenance, MaintenanceWindow, Workload } from './maintenance.ts'
+export type { Drains, Evacuation, Maintenance, MaintenanceWindow, MovedResults, Workload } from './maintenance.ts'
 export type {
   Candidate,
   Explanation,

@@ -30,4 +30,21 @@ export interface Drains {
 export interface Workload {
   /** Returns how many units have resources on this node, including those that are about to start. */
   unitsCount(): number
+  readonly evacuation?: Evacuation
+}
+
+/** What the daemon needs from the job plugin when the machine shuts down or leaves the grid. */
+export interface Evacuation {
+  /** Returns how many units have yet to leave this node. */
+  unitsCount(): number
+  /** Kills those units. Their jobs start again elsewhere. */
+  killUnits(): Promise<void>
+  /** Starts or continues copying the results of finished units to other nodes, and returns without waiting. */
+  moveResults(options: { readonly isDryRun: boolean }): Promise<MovedResults>
+}
+
+export interface MovedResults {
+  readonly pendingCount: number
+  /** Describes the results that cannot be copied. */
+  readonly losses: readonly string[]
 }

@@ -176,6 +176,8 @@ const actShape = shape.union({
     replaces: ids,
   }),
   mode: shape.record({ isClient: shape.boolean }),
+  /** Starts moving everything off the signing node, before it gives up these admissions. An empty list cancels that. */
+  leaving: shape.record({ admissions: ids }),
   /** Gives up these admissions of the signing node. */
   leave: shape.record({ admissions: ids }),
 })

@@ -22,6 +22,7 @@ export interface RosterNode {
   /** The members that the node joined as. Includes undefined if it joined without one. */
   readonly owners: Set<PeerId | undefined>
   isClient?: boolean
+  isLeaving?: boolean
   hasLeft?: boolean
   readonly invitedBy: Set<PeerId>
 }
@@ -140,18 +141,27 @@ export class RosterView {
     return this.setting({ type: 'ledger' }).find((act) => act.type === 'ledger')
   }
 
-  /** The nodes that are being retired, or have been. */
+  /** The nodes that are being retired, or have been, by an admin or by leaving. */
   get retiring(): Set<PeerId> {
-    return new Set(
-      [...this.#settings.values()].flatMap(([act]) => (act?.type === 'retire' && act.isRetiring ? act.machine : [])),
-    )
+    return new Set([
+      ...[...this.nodes.values()].flatMap(({ id, isClient, isLeaving, hasLeft }) =>
+        !isClient && (isLeaving || hasLeft) ? id : [],
+      ),
+      ...[...this.#settings.values()].flatMap(([act]) => (act?.type === 'retire' && act.isRetiring ? act.machine : [])),
+    ])
   }
 
   /** Returns whether a node's retirement is complete. */
   isRetired(node: PeerId): boolean {
     if (this.standingOf('node', node) !== 'revoked') return false
     const [act] = this.setting({ type: 'retire', machine: node })
-    return act?.type === 'retire' && act.isRetiring
+    const { isLeaving = false, hasLeft = false } = this.nodes.get(node) ?? {}
+    return isLeaving || hasLeft || (act?.type === 'retire' && act.isRetiring)
+  }
+
+  /** Returns whether a node has left or was retired, so that the grid no longer waits for it. */
+  isGone(node: PeerId): boolean {
+    return this.nodes.get(node)?.hasLeft === true || this.isRetired(node)
   }
 
   /** The groups that have active members. */

@@ -95,6 +95,7 @@ const acts: { [Type in Act['type']]: ActOf<Type> } = {
   },
   mode: { type: 'mode', isClient: true },
   leave: { type: 'leave', admissions: [id] },
+  leaving: { type: 'leaving', admissions: [id] },
 }
 
 const parseAct = (act: unknown): Act | undefined => readAct({ kind: (act as Act).type, body: JSON.stringify(act) })

@@ -47,6 +47,7 @@ export class Machine {
       ROOST_DATA: join(this.home, 'data'),
       ROOST_LISTEN: '127.0.0.1',
       ROOST_PORT: '0',
+      DBUS_SYSTEM_BUS_ADDRESS: '',
       ROOST_API_PORT: '0',
       ...(process.env['ROOST_TEST_DELAY_MS'] && { NODE_OPTIONS: process.env['NODE_OPTIONS'] }),
       ...(process.env['ROOST_TEST_SOFTWARE'] && { ROOST_SOFTWARE: process.env['ROOST_TEST_SOFTWARE'] }),

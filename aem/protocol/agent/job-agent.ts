@@ -45,7 +45,7 @@ import {
 } from '../ports/index.ts'
 import { findController, type SearchPorts } from '../watch/index.ts'
 import { Refusals, type CapacityReport, type Refusal } from '../why/index.ts'
-import { startOf, UnitHost } from '../worker/index.ts'
+import { EVICTED, startOf, UnitHost } from '../worker/index.ts'
 import { ControllerSet, type HostedController } from './controller-set.ts'
 import { RequestDispatcher } from './dispatcher.ts'
 import { SubmissionIntake } from './submission-intake.ts'
@@ -177,6 +177,11 @@ export class JobAgent implements Service<JobRequest, JobReply> {
   /** Ends the local units of removed members, whose controller may be gone or may be their own machine. */
   async endUnitsOf(removed: RemovalDeadline): Promise<void> {
     await this.#openHost().endUnitsOf(removed, OWNER_REMOVED)
+  }
+
+  /** Ends these jobs' local units at once, so that they start again elsewhere. */
+  async evictUnitsOf(jobs: ReadonlySet<JobId>, reason: string): Promise<void> {
+    await this.#openHost().endUnitsOf((_owner, jobId) => (jobId && jobs.has(jobId) ? 0 : undefined), EVICTED + reason)
   }
 
   /** Suspends, resumes or moves local units after a change in `JobPorts.lending`. */

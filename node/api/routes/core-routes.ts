@@ -67,8 +67,8 @@ export interface Core {
   /** Treats exactly these peers as unreachable until the daemon restarts. */
   block(peers: readonly string[]): void
   netConnect(address: string): Promise<NetConnection>
-  /** Stops the daemon after the response has been sent. */
-  shutdown(): void
+  /** Stops the daemon after the response has been sent. Returns what other machines cannot use until it is back. */
+  shutdown(): Promise<string[]>
   /** Stops the daemon and removes its grid membership, after the response has been sent. */
   leave(): void
 }
@@ -207,10 +207,20 @@ export const routes = {
     summary: 'Stop this daemon',
     access: { callers: ['owner'], console: false },
     audit: { action: 'node.down' },
-    responses: json(z.object({ stopping: z.literal(true) }), 'The daemon is stopping'),
+    responses: json(
+      z.object({
+        stopping: z.literal(true),
+        unavailable: z
+          .array(z.string())
+          .optional()
+          .openapi({ description: 'The volumes and job logs that need this machine.' }),
+      }),
+      'The daemon is stopping',
+    ),
   }),
   leave: route('POST /leave', {
     summary: 'Leave the grid and stop this daemon',
+    description: 'Hands over votes and ends jobs. To move data too, use `PUT /node/departure` first.',
     access: { callers: ['owner'], console: false },
     audit: { action: 'vo.leave' },
     responses: json(z.object({ leaving: z.literal(true) }), 'The daemon is leaving'),
@@ -266,9 +276,9 @@ export function coreRoutes(core: Core) {
     .openapi(routes.netConnect, async (context) =>
       context.json(await core.netConnect(context.req.valid('json').address), 200),
     )
-    .openapi(routes.shutdown, (context) => {
-      core.shutdown()
-      return context.json({ stopping: true as const }, 200)
+    .openapi(routes.shutdown, async (context) => {
+      const unavailable = await core.shutdown()
+      return context.json({ stopping: true as const, unavailable }, 200)
     })
     .openapi(routes.leave, (context) => {
       core.leave()

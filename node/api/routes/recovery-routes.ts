@@ -61,6 +61,7 @@ export interface RecoverySurface {
   export(directory: string): Promise<ExportReport>
   discard(): Promise<RecoveryReport['setAside']>
   replicas(query: ReplicasQuery): Promise<object>
+  readonly leaving: Record<'status' | 'start' | 'cancel', () => Promise<RetirementReport>>
   retirementOf(node: string): {
     status(): Promise<RetirementReport>
     advance(options: { readonly force: boolean }): Promise<RetirementReport>
@@ -103,6 +104,19 @@ export const routes = {
     ...retirement,
     summary: 'Cancel an unfinished removal',
   }),
+  departure: route('GET /node/departure', {
+    summary: 'Show what this machine has to move before it leaves the grid',
+    access: { callers: ['owner'], console: false },
+    responses: retirement.responses,
+  }),
+  setDeparture: route('PUT /node/departure', {
+    summary: 'Start or cancel moving everything off this machine',
+    description: 'Poll `GET /node/departure` until nothing is moving or running, and then call `POST /leave`.',
+    access: { callers: ['owner'], console: false },
+    audit: { action: 'node.departure', fields: ['isLeaving'] },
+    request: body(z.object({ isLeaving: z.boolean() })),
+    responses: retirement.responses,
+  }),
   export: route('POST /node/set-aside/export', {
     summary: "Write this machine's set-aside changes, and its replicas without a quorum, to a directory",
     access: { callers: ['owner'], console: false },
@@ -136,6 +150,11 @@ export function recoveryRoutes(load: () => Promise<RecoverySurface>): OpenAPIHon
   app.openapi(routes.advance, async (context) => {
     const { force = false } = context.req.valid('json')
     return context.json(await (await load()).retirementOf(context.req.valid('param').node).advance({ force }), 200)
+  })
+  app.openapi(routes.departure, async (context) => context.json(await (await load()).leaving.status(), 200))
+  app.openapi(routes.setDeparture, async (context) => {
+    const { leaving } = await load()
+    return context.json(await (context.req.valid('json').isLeaving ? leaving.start() : leaving.cancel()), 200)
   })
   app.openapi(routes.export, async (context) =>
     context.json(await (await load()).export(context.req.valid('json').directory), 200),

@@ -6,6 +6,11 @@ import { refuseUnnamedDev } from './own-daemon.ts'
 export async function down(session: Session): Promise<void> {
   await refuseUnnamedDev(session)
   const status = await stopDaemon(session.fetch, '/shutdown')
-  session.output.document({ id: status.id, name: status.name, pid: status.pid })
+  session.output.document({ id: status.id, name: status.name, pid: status.pid, unavailable: status.unavailable })
   session.output.line(`${status.name} is down`)
+  if (status.unavailable.length > 0)
+    session.output.progress(
+      `unavailable to other machines until it is back: ${status.unavailable.join(', ')}`,
+      'warning',
+    )
 }

@@ -1,19 +1,87 @@
+import { unitDurationFlagMs } from '../../../lib/terminal/index.ts'
+import { asRoostError, RoostError } from '../../../overlay/index.ts'
 import { stopDaemon } from '../../client/index.ts'
-import type { QuotaReport } from '../../api/index.ts'
-import { get } from '../request.ts'
+import { chosenDaemonIn, hasGrid } from '../../data/index.ts'
+import type { QuotaReport, RetirementReport } from '../../api/index.ts'
+import type { Flags } from '../action.ts'
+import { get, send } from '../request.ts'
 import type { Session } from '../session.ts'
 import { leaveAccount } from './accounts/index.ts'
 import { refuseUnnamedDev } from './own-daemon.ts'
+import { pendingOf, preview, waitUntilMoved } from './remove-node.ts'
+import { findOrStart } from './up.ts'
 
-/** `roost leave`: notifies the grid, deletes the node's credentials and stops the daemon. */
-export async function leave(session: Session): Promise<void> {
+const PATH = '/node/departure'
+
+/** `roost leave`: moves everything off this machine, deletes its credentials and stops the daemon. */
+export async function leave(session: Session, _args: readonly string[], flags: Flags): Promise<void> {
+  const stallMs = unitDurationFlagMs('--timeout', String(flags['timeout']))
   await refuseUnnamedDev(session)
-  if (await leaveAccount(session)) return
+  const { dataDir, dev } = await session.location()
+  if (chosenDaemonIn(dataDir)) {
+    if (flags['dryRun'] || flags['cancel'])
+      throw new RoostError('USAGE', "you use another user's daemon, so there is nothing to move", {
+        hint: 'run `roost leave` without flags',
+      })
+    return void (await leaveAccount(session))
+  }
+  // Only the daemon can move data and tell the grid.
+  const daemon =
+    dev === undefined && hasGrid(dataDir) ? await findOrStart(session, await session.settings(), {}) : undefined
+  try {
+    if (flags['dryRun']) return preview(session, await get(session, PATH))
+    if (flags['cancel']) return await cancel(session)
+    const warnings = await (flags['force'] ? listLosses(session) : moveEverything(session, stallMs))
+    await leaveAccount(session)
+    await depart(session, warnings)
+  } finally {
+    if (daemon && !daemon.wasRunning && hasGrid(dataDir)) await stopDaemon(session.fetch, '/shutdown').catch(() => {})
+  }
+}
+
+async function cancel(session: Session): Promise<void> {
+  const report = await send<RetirementReport>(session, 'PUT', PATH, { isLeaving: false })
+  if (report.state !== 'active')
+    throw new RoostError('CONFLICT', `an admin has run \`roost node rm ${report.node.name}\``, {
+      hint: 'ask an admin to repeat that command with --cancel',
+    })
+  session.output.document(report)
+  session.output.line(`${report.node.name} stays in the grid`)
+}
+
+/** Waits until nothing is left to move, and returns the warnings. Throws `CONFLICT` if something would be lost. */
+async function moveEverything(session: Session, stallMs: number): Promise<readonly string[]> {
+  const start = (): Promise<RetirementReport> => send(session, 'PUT', PATH, { isLeaving: true })
+  let report = await start().catch((thrown: unknown) => {
+    if (asRoostError(thrown).code !== 'ROUTE_NOT_FOUND') throw thrown
+  })
+  if (!report) return ['the running daemon is an older roost, which moves no data']
+  const warnings = report.warnings
+  if (pendingOf(report).length > 0)
+    session.output.progress(
+      'moving data and jobs; if you interrupt this, repeat the command to finish, or add --cancel',
+    )
+  while (pendingOf(report).length > 0) {
+    await waitUntilMoved(session, PATH, stallMs)
+    report = await start()
+  }
+  return [...new Set([...warnings, ...report.warnings])]
+}
+
+async function listLosses(session: Session): Promise<readonly string[]> {
+  const report = await get<RetirementReport>(session, PATH).catch(() => undefined)
+  if (!report) return ['could not check what is lost']
+  return [...report.obstacles, ...report.moving.map((text) => `not moved: ${text}`), ...report.warnings]
+}
+
+async function depart(session: Session, warnings: readonly string[]): Promise<void> {
   const quotas = await get<QuotaReport>(session, '/vo/quotas').catch(() => undefined)
   const status = await stopDaemon(session.fetch, '/leave')
-  session.output.document({ id: status.id, name: status.name, grid: status.grid.name })
+  session.output.document({ id: status.id, name: status.name, grid: status.grid.name, warnings })
   session.output.line(`${status.name} has left the grid ${status.grid.name}`)
-  if (status.reach === 'cut-off' && !status.grid.isRevoked)
+  for (const warning of warnings) session.output.progress(`warning: ${warning}`, 'warning')
+  const isAlone = status.reach === 'cut-off' || (status.away !== undefined && status.nodes.alive === 1)
+  if (isAlone && !status.grid.isRevoked)
     session.output.progress(
       `no node was connected, so the roster may still list this machine; an admin can run \`roost vo revoke ${status.name}\``,
       'warning',

@@ -24,7 +24,7 @@ export async function removeNode(session: Session, [name = '']: readonly string[
       `retiring ${report.node.name}; if you interrupt this, repeat the command to finish, or add --cancel`,
     )
   while (report.state === 'retiring') {
-    await waitUntilMoved(session, report.node, stallMs)
+    await waitUntilMoved(session, pathOf(report.node.id), stallMs)
     report = await send<RetirementReport>(session, 'POST', pathOf(report.node.id), {})
   }
   output.document(report)
@@ -37,16 +37,13 @@ export async function removeNode(session: Session, [name = '']: readonly string[
 }
 
 /** Returns once nothing is left to move, or an obstacle has appeared in two polls in a row. */
-async function waitUntilMoved(
-  session: Session,
-  { id, name }: RetirementReport['node'],
-  stallMs: number,
-): Promise<void> {
+export async function waitUntilMoved(session: Session, path: string, stallMs: number): Promise<void> {
   let [shown, changedMs, wasBlocked] = ['', performance.now(), false]
   for (;;) {
     const askedMs = performance.now()
-    const report = await get<RetirementReport>(session, pathOf(id))
-    if (report.state === 'active') throw new RoostError('CANCELLED', `an admin has cancelled the removal of ${name}`)
+    const report = await get<RetirementReport>(session, path)
+    const { name } = report.node
+    if (report.state === 'active') throw new RoostError('CANCELLED', `the removal of ${name} was cancelled`)
     const [pending, isBlocked] = [pendingOf(report).join('; '), report.obstacles.length > 0]
     if (isBlocked ? wasBlocked : pending === '') return
     if (pending !== shown && pending !== '') session.output.progress(`waiting for ${pending}`)
@@ -61,7 +58,7 @@ async function waitUntilMoved(
   }
 }
 
-function preview(session: Session, report: RetirementReport): void {
+export function preview(session: Session, report: RetirementReport): void {
   const { output } = session
   const { node, state, obstacles, warnings } = report
   output.document(report)
@@ -74,7 +71,7 @@ function preview(session: Session, report: RetirementReport): void {
   if (obstacles.length > 0) session.exit(EXIT.conflict)
 }
 
-function pendingOf({ moving, runningCount }: RetirementReport): string[] {
+export function pendingOf({ moving, runningCount }: RetirementReport): string[] {
   return [...moving, ...(runningCount > 0 ? [`running units: ${runningCount}`] : [])]
 }
 

@@ -1,2 +1,3 @@
+export { Departure } from './departure.ts'
 export { KnownNodes } from './known-nodes.ts'
 export { OwnAvailability } from './own-availability.ts'

@@ -48,6 +48,11 @@ export class BackupFinder {
     return (await search).get(unitId)
   }
 
+  /** Drops the cached searches. */
+  forget(): void {
+    this.#searches.clear()
+  }
+
   async #search(jobId: JobId, node: PeerId): Promise<ReadonlyMap<UnitId, PeerId>> {
     const { host, controllers, likelyHolders } = this.#dependencies
     const living = host.nodes.list().flatMap(({ id, state }) => (state === 'alive' ? [id] : []))

@@ -29,7 +29,7 @@ const UPLOADS_COUNT_MAX = 4
 const REPLICAS_TRIED_MAX = 3
 
 export interface BackupSenderDependencies {
-  readonly host: Pick<Host, 'self' | 'nodes' | 'runtime' | 'log'>
+  readonly host: Pick<Host, 'self' | 'nodes' | 'runtime' | 'log'> & Partial<Pick<Host, 'groups'>>
   readonly controllers: Pick<ControllerClient, 'ask'>
   readonly keepMs: number
   pack(order: UnitOrder): Promise<PackedBackup>
@@ -75,6 +75,23 @@ export class BackupSender {
     this.#timer ??= setInterval(() => this.#sendDue(), SMALL_DELAY_MS).unref()
     if (backup.isEmpty || (order.array && backup.bytes < SMALL_BYTES_MAX)) return
     await waitAtMost(this.#start([pending]), HOLD_MS + backup.bytes / HOLD_BYTES_PER_MS)
+  }
+
+  /** Sends a backup in place of any earlier one of its unit, without retries. Throws if no node stores it. */
+  async sendNow(order: UnitOrder, backup: PackedBackup): Promise<void> {
+    for (const earlier of this.#pending) {
+      if (earlier.order.unitId !== order.unitId) continue
+      await earlier.sending
+      this.#pending.delete(earlier)
+    }
+    const pending: Pending = { order, backup, triesCount: 0, dueMs: Infinity }
+    this.#pending.add(pending)
+    const delivery = this.#deliver([pending])
+    pending.sending = delivery.catch(() => {})
+    await pending.sending
+    const wasRead = this.#pending.delete(pending)
+    await delivery
+    if (!wasRead) throw new RoostError('RESULTS_UNAVAILABLE', 'a file could not be read')
   }
 
   /** Sends a job's waiting backups now. Returns how many of them are still not stored after `limitMs`. */
@@ -141,10 +158,11 @@ export class BackupSender {
   }
 
   async #deliver(group: readonly Pending[]): Promise<void> {
-    const { self, nodes } = this.#dependencies.host
+    const { self, nodes, groups } = this.#dependencies.host
     const preferred = group.flatMap(({ order }) => [order.controller, ...(order.holders ?? [])])
     const replicas = [...new Set([...preferred, ...nodes.list().map(({ id }) => id)])].filter(
-      (node) => node !== self && (nodes.get(node)?.state ?? 'alive') === 'alive',
+      (node) =>
+        node !== self && !groups?.recovery?.retiring.has(node) && (nodes.get(node)?.state ?? 'alive') === 'alive',
     )
     let failure: unknown = new RoostError('PEER_UNREACHABLE', 'no other node is up')
     for (const replica of replicas.slice(0, REPLICAS_TRIED_MAX))

@@ -120,7 +120,8 @@ export class BackupStore {
     const nowMs = Math.floor(this.#options.wallMs())
     let backup = this.#senders.get(node)?.backups.get(unitId)
     if (offset === 0) {
-      if (backup) this.#remove(backup)
+      // A backup that can never fit must not cost the smaller one that it would replace.
+      if (backup && bytes <= this.#options.bytesMax) this.#remove(backup)
       const receipt = Buffer.from(part.receipt).toString('hex')
       backup = { node, unitId, receipt, bytes, untilMs: nowMs + PARTIAL_MS_MAX, isPartial: true }
       this.#makeRoom(backup)

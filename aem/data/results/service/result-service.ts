@@ -13,6 +13,7 @@ import { BackupSender } from './backup-sender.ts'
 import { backupBatch, BackupStore } from './backup-store.ts'
 import { HeldResults } from './held-results.ts'
 import { inheritResults } from './inherited-results.ts'
+import { ResultMover } from './result-mover.ts'
 import { ResultPlans, type ResultPlansDependencies } from './result-plans.ts'
 import { ResultRouter } from './result-router.ts'
 import type { ResultSettings } from './settings.ts'
@@ -40,6 +41,7 @@ export class ResultService {
   readonly router: ResultRouter
   readonly held: HeldResults
   readonly finder: BackupFinder
+  readonly mover: ResultMover
   readonly #dependencies: ResultServiceDependencies
   readonly #store: BackupStore
   readonly #sender: BackupSender
@@ -71,6 +73,8 @@ export class ResultService {
     this.held = new HeldResults({ ...dependencies, store })
     this.finder = new BackupFinder({ host, controllers, store, likelyHolders })
     this.router = new ResultRouter({ host, controllers, held: this.held, finder: this.finder })
+    const running = (): UnitId[] => dependencies.agent.running().map(({ order }) => order.unitId)
+    this.mover = new ResultMover({ host, launcher, store, running, sender: this.#sender, finder: this.finder })
     this.#sweeper = setInterval(() => {
       store.sweep().catch((error: unknown) => host.log.warn({ error }, 'failed to remove expired backups'))
     }, SWEEP_MS).unref()
