@@ -24,7 +24,7 @@ export class Leaving {
     const retirement = new Retirement(this.#parts, self, new Set(), { isOwn: true })
     const { view } = vo.roster
     if (!this.#isNode(self)) return retirement.emptyReport()
-    const isLast = !view.nodes.keys().some((id) => id !== self && this.#isNode(id))
+    const isLast = ![...view.nodes.keys()].some((id) => id !== self && this.#isNode(id))
     if (isLast) return { ...retirement.emptyReport(), obstacles: await this.#lossesOfLastMachine() }
     const evacuation = workload()?.evacuation
     // Counted first, so that the results of a unit that ends meanwhile are not missed.
