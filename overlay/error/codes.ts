@@ -573,6 +573,11 @@ export const ERROR_CODES = {
     meaning: 'a mount could not save everything that programs wrote to it',
     hint: 'check the files that were written last, and write them again',
   },
+  CURSOR_EXPIRED: {
+    exit: EXIT.conflict,
+    meaning: 'the changes since this cursor are no longer known',
+    hint: 'start a new watch without a cursor, and then list the files to catch up',
+  },
   CATALOG_OUTDATED: {
     exit: EXIT.conflict,
     meaning: "a replica of the volume's catalog is too old for this operation",

@@ -553,8 +553,10 @@ type LaterCommand =
   | 'set-goal'
   | 'set-heir'
   | 'start-multipart'
+  | 'undelete'
   | 'upgrade'
 type LaterQuery =
+  | 'changes'
   | 'key-writable'
   | 'keys'
   | 'mount-view'
@@ -564,8 +566,10 @@ type LaterQuery =
   | 'parts'
   | 'references'
   | 'subtree'
+  | 'trash'
   | 'uploading'
 type LaterReply =
+  | 'changes'
   | 'fenced'
   | 'keys'
   | 'mount-outcomes'
@@ -575,6 +579,8 @@ type LaterReply =
   | 'parts'
   | 'references'
   | 'subtree'
+  | 'trash'
+  | 'undeleted'
 /** Format 1. Later formats have their own examples. */
 const catalogCommands: Examples<Exclude<CatalogCommand, { type: LaterCommand }>> = {
   found: {

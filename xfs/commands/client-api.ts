@@ -1,5 +1,5 @@
 import type { Fetch } from '../../overlay/contract/index.ts'
-import type { FileEntry } from '../service/index.ts'
+import type { FileEntry, FileEvents } from '../service/index.ts'
 import { GridFiles, type FilesContext, type Part } from './grid-files.ts'
 import { gridPath } from './grid-path.ts'
 
@@ -18,6 +18,11 @@ export interface FileBytes {
   ): Promise<FileEntry>
   /** Appends to a file atomically, even if there are concurrent writers. */
   append(path: string, bytes: Bytes): Promise<FileEntry>
+  /** Yields pages of the changes at and below a path, from now or from a cursor. The first comes at once. */
+  watchFiles(
+    path: string,
+    options?: { readonly cursor?: string; readonly signal?: AbortSignal },
+  ): AsyncGenerator<FileEvents, void, void>
 }
 
 type Bytes = AsyncIterable<Uint8Array> | Uint8Array<ArrayBuffer>
@@ -42,6 +47,7 @@ export function createFileClient(
         headers: ifVersion === undefined ? {} : { 'if-match': `"${ifVersion}"` },
       }),
     append: (path, bytes) => grid.write(gridPath(path), bytes, { method: 'POST' }),
+    watchFiles: (path, options = {}) => grid.watch(gridPath(path), options),
     async fetch(input, init) {
       const volume = volumeOf(new URL(String(input)).pathname, init?.body)
       const headers = new Headers(init?.headers)

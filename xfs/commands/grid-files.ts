@@ -1,9 +1,11 @@
+import { setTimeout as sleep } from 'node:timers/promises'
 import { encode, rfc8949EncodeOptions } from 'cborg'
-import { asRoostError } from '../../overlay/index.ts'
+import { asRoostError, type ErrorCode } from '../../overlay/index.ts'
 import type { CommandContext } from '../../overlay/contract/index.ts'
 import type {
   FileChange,
   FileEntries,
+  FileEvents,
   FoundFiles,
   FileEntry,
   FileNames,
@@ -25,6 +27,16 @@ const BATCH_BYTES = 32_768
 const PROBED_COUNT = 8
 /** The default mode of a new file. */
 const NEW_MODE = 0o644
+/** How long one request of a watch waits for a change, and the pause after one that found the grid unreachable. */
+const WATCH = { waitMs: 10_000, retryMs: 1_000 } as const
+const OUTAGES: ReadonlySet<ErrorCode> = new Set([
+  'DAEMON_UNREACHABLE',
+  'CONNECTION_LOST',
+  'PEER_UNREACHABLE',
+  'GROUP_UNREACHABLE',
+  'TIMEOUT',
+  'BUSY',
+])
 
 type Headers = Readonly<Record<string, string>>
 
@@ -96,6 +108,30 @@ export class GridFiles {
       const page: FoundFiles = await this.#json(volume, `/volumes/${volume}/found?${query}`)
       yield page
       after = page.next
+    }
+  }
+
+  /**
+   * Yields pages of the changes at and below a path. The first page comes at once, even if it is empty. From then on the
+   * watch outlasts restarts of the daemon and outages of the volume.
+   */
+  async *watch(
+    { volume, path }: GridPath,
+    { cursor, signal }: { readonly cursor?: string | undefined; readonly signal?: AbortSignal | undefined },
+  ): AsyncGenerator<FileEvents, void, void> {
+    const read = (query: Record<string, string>): Promise<FileEvents> =>
+      this.send(volume, 'GET', `/volumes/${volume}/events?${new URLSearchParams(query)}`, undefined, signal)
+    let page = await read({ path, ...(cursor !== undefined && { cursor }) })
+    yield page
+    for (;;) {
+      try {
+        page = await read({ path: page.path, cursor: page.cursor, waitMs: String(page.hasMore ? 0 : WATCH.waitMs) })
+      } catch (thrown) {
+        if (!OUTAGES.has(asRoostError(thrown).code)) throw thrown
+        await sleep(WATCH.retryMs, undefined, { signal })
+        continue
+      }
+      yield page
     }
   }
 

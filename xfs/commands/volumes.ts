@@ -1,4 +1,4 @@
-import { ask, printableLine, sizeFlagBytes, sizeText } from '../../lib/terminal/index.ts'
+import { ask, durationText, printableLine, sizeFlagBytes, sizeText } from '../../lib/terminal/index.ts'
 import type { CommandContext } from '../../overlay/contract/index.ts'
 import { RoostError } from '../../overlay/index.ts'
 import { COPIES_COUNT_MAX, STRIPE_COUNT_MAX } from '../protocol/index.ts'
@@ -6,6 +6,7 @@ import type { VolumeReport } from '../service/index.ts'
 import { requireNoKey, withNewKey } from './volume-keys.ts'
 import { countText } from './format.ts'
 import { GridFiles } from './grid-files.ts'
+import { parseRetentionMs } from './quantities.ts'
 
 export interface PolicyOptions {
   readonly copies?: number
@@ -14,6 +15,7 @@ export interface PolicyOptions {
   readonly consistency?: string
   readonly stripe?: number
   readonly spare?: number
+  readonly trash?: string
   readonly where?: string
 }
 
@@ -34,6 +36,7 @@ export async function makeVolume(context: CommandContext, name: string, options:
     new GridFiles(context).send(name, 'POST', '/volumes', { name, ...policyOf(options), keyId })
   const volume = await (options.encrypted ? withNewKey(context, name, make) : make())
   requirePlacement(volume, options)
+  requireTrash(volume, options)
   const { copiesCount } = volume
   context.output.document(volume)
   context.output.line(`created volume ${name}: ${policyText(volume)}`)
@@ -55,8 +58,10 @@ export async function policy(context: CommandContext, name: string, options: Pol
     ? grid.send<VolumeReport>(name, 'PATCH', `/volumes/${name}`, wanted)
     : grid.get<VolumeReport>(`/volumes/${name}`))
   requirePlacement(volume, options)
+  requireTrash(volume, options)
   context.output.document(volume)
   context.output.line(`${name}: ${policyText(volume)}`)
+  if (volume.trashMs) context.output.line(`removed and overwritten files are kept for ${durationText(volume.trashMs)}`)
   if (isChanged) context.output.progress('check replication progress with `roost fs health`')
 }
 
@@ -98,7 +103,7 @@ async function prompt(question: string, signal: AbortSignal): Promise<string> {
   return ask(question, signal)
 }
 
-function policyOf({ copies, quorum, quota, consistency, stripe, spare, where }: PolicyOptions) {
+function policyOf({ copies, quorum, quota, consistency, stripe, spare, trash, where }: PolicyOptions) {
   requireWithin('--copies', copies, [1, COPIES_COUNT_MAX])
   if (quorum !== 'auto') requireWithin('--quorum', quorum, [1, COPIES_COUNT_MAX])
   requireWithin('--stripe', stripe, [0, STRIPE_COUNT_MAX])
@@ -109,6 +114,7 @@ function policyOf({ copies, quorum, quota, consistency, stripe, spare, where }: 
     ...(quota !== undefined && { quotaBytes: sizeFlagBytes('--quota', quota) }),
     ...(consistency !== undefined && { consistency }),
     ...(stripe !== undefined && { stripeCount: stripe }),
+    ...(trash !== undefined && { trashMs: trash === 'off' ? 0 : parseRetentionMs(trash, '--trash') }),
     ...(spare !== undefined && { spareCount: spare }),
     ...(where !== undefined && { where }),
   }
@@ -124,6 +130,17 @@ function requirePlacement(volume: VolumeReport, { where }: PolicyOptions): void 
       hint: `upgrade and restart the daemon, then run \`roost fs policy ${volume.name} --where EXPR\``,
     },
   )
+}
+
+function requireTrash({ name, trashMs }: VolumeReport, { trash = 'off' }: PolicyOptions): void {
+  if (trash !== 'off' && trashMs === undefined)
+    throw new RoostError(
+      'CATALOG_OUTDATED',
+      `volume ${name} has no trash, because a node runs an older roost version`,
+      {
+        hint: `upgrade the nodes that \`roost doctor\` lists, and run \`roost fs policy ${name} --trash ${trash}\``,
+      },
+    )
 }
 
 function requireWithin(option: string, count: number | undefined, [least, most]: readonly [number, number]): void {

@@ -6,6 +6,7 @@ import type { RouteAudit } from '../../overlay/index.ts'
 import { OBJECT_ROUTES } from '../transport/index.ts'
 import { routes as catalog } from './catalog-routes.ts'
 import { routes as group, type groupRoutes } from './group-routes.ts'
+import { routes as history, type historyRoutes } from './history-routes.ts'
 import { routes as lock, type lockRoutes } from './lock-routes.ts'
 import { routes as mount } from './mount-routes.ts'
 import { routes as name, type nameRoutes } from './name-routes.ts'
@@ -21,6 +22,7 @@ import { routes as maintenance, type maintenanceRoutes } from './maintenance-rou
 export type FileApp = ReturnType<
   | typeof fileRoutes
   | typeof groupRoutes
+  | typeof historyRoutes
   | typeof lockRoutes
   | typeof nameRoutes
   | typeof s3Routes
@@ -33,7 +35,21 @@ export type FileApp = ReturnType<
 /** Catalog replicas record each change, so the member's daemon only adds the command that made them. */
 const CHANGE_AUDIT: RouteAudit = { action: 'fs.request', when: 'command' }
 
-const groups = [contentRoutes, catalog, group, lock, maintenance, name, volume, s3, snapshot, transfers, trees, mount]
+const groups = [
+  contentRoutes,
+  catalog,
+  group,
+  history,
+  lock,
+  maintenance,
+  name,
+  volume,
+  s3,
+  snapshot,
+  transfers,
+  trees,
+  mount,
+]
 
 /** The rules of the file routes. Without an audit rule of its own, a route counts as a read or a change by its method. */
 export const FILE_ROUTES: RouteTable = Object.fromEntries(

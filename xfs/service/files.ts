@@ -2,6 +2,7 @@ import type { Host } from '../../overlay/contract/index.ts'
 import { asRoostError, RoostError } from '../../overlay/index.ts'
 import {
   BLOCK_BYTES,
+  HISTORY_FORMAT,
   majorityOf,
   OBJECT_BYTES_MAX,
   VolumeSession,
@@ -179,7 +180,13 @@ export class Files {
   async change(name: string, change: FileChange, member: Member): Promise<FileEntry | undefined> {
     const volume = this.#use(name, member)
     if (change.type === 'remove') return void (await volume.execute('done', commandOf(change)))
-    return toFileEntry((await volume.execute('entry', commandOf(change))).entry)
+    const { entry } = await volume.execute('entry', commandOf(change))
+    // In older formats, a pin postpones the expiry even if it is removed early. Old replicas leave no other choice.
+    if (entry.pins && entry.lifetimeMs !== undefined && ((await volume.known()).format ?? 1) < HISTORY_FORMAT)
+      await volume.execute('done', { type: 'upgrade', format: HISTORY_FORMAT }).catch((thrown: unknown) => {
+        if (asRoostError(thrown).code !== 'CATALOG_OUTDATED') throw thrown
+      })
+    return toFileEntry(entry)
   }
 
   /** Removes a name. With `ifVersion`, the file that it leads to must have that version. */

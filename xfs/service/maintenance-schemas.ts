@@ -1,6 +1,6 @@
 import { z } from '@hono/zod-openapi'
 import { COPIES_COUNT_MAX } from '../protocol/index.ts'
-import { tuningFields } from './schemas.ts'
+import { scheduleSchema, tuningFields } from './schemas.ts'
 
 /** Request and response schemas of the volume maintenance routes. */
 
@@ -15,6 +15,7 @@ export const policySchema = z.object({
     .optional()
     .openapi({ description: 'Makes the quorum follow the stores that are up. `quorumCount` turns this off.' }),
   ...tuningFields,
+  schedule: scheduleSchema.nullable().optional().openapi({ description: 'The snapshot schedule; null ends it.' }),
   quotaBytes: count.optional().openapi({ description: '0 removes the quota.' }),
 })
 

@@ -27,7 +27,8 @@ export class VolumeMaintenance {
       if (where) await stores.requireMatches(where, copiesCount)
     }
     const known = Object.fromEntries(Object.entries(policy).filter(([, value]) => value !== undefined))
-    await this.#use(name, member).execute('done', { type: 'set-policy', ...known })
+    const ended = policy.schedule === null && { schedule: { everyMs: 0, keptCount: 1 } }
+    await this.#use(name, member).execute('done', { type: 'set-policy', ...known, ...ended })
     await this.requestRepair(name)
     return toVolumeReport(name, await volumes.of(name).info())
   }

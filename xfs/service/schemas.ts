@@ -6,6 +6,8 @@ import {
   PATH_CHARS_MAX,
   PLACEMENT_CHARS_MAX,
   RETENTION_MS_MAX,
+  SCHEDULE_MS_MIN,
+  SCHEDULED_COUNT_MAX,
   STRIPE_COUNT_MAX,
   WHERE_CHARS_MAX,
 } from '../protocol/index.ts'
@@ -26,7 +28,17 @@ const keyId = text
   .regex(/^[0-9a-f]{32}$/)
   .openapi({ description: 'Identifies the key of an encrypted volume without revealing it.' })
 
+export const scheduleSchema = z
+  .object({
+    everyMs: forMs.min(SCHEDULE_MS_MIN).openapi({ description: 'The period.' }),
+    keptCount: z.int().min(1).max(SCHEDULED_COUNT_MAX),
+  })
+  .openapi({ description: 'Takes a snapshot in each period with changes, and keeps the newest `keptCount`.' })
+
 export const tuningFields = {
+  trashMs: count.max(RETENTION_MS_MAX).exactOptional().openapi({
+    description: 'How long removed and overwritten files are kept; 0 for not at all. New volumes keep a day.',
+  }),
   where: text
     .max(PLACEMENT_CHARS_MAX)
     .exactOptional()
@@ -60,6 +72,7 @@ export const volumeSchema = z
     quotaBytes: count.optional(),
     keyId: keyId.optional(),
     ...tuningFields,
+    schedule: scheduleSchema.optional(),
     usedBytes: count,
     inodesCount: count,
     reservations: z

@@ -16,6 +16,7 @@ const snapshotsSchema = z.object({
       atMs: z.int().openapi({ description: 'The creation time.' }),
       usedBytes: z.int().openapi({ description: 'The total size of the files in the snapshot.' }),
       inodesCount: z.int(),
+      isAutomatic: z.boolean().optional().openapi({ description: "Whether the volume's schedule made it." }),
     }),
   ),
 })

@@ -43,6 +43,7 @@ import { Parts } from './parts.ts'
 import { fileRoutes } from './routes.ts'
 import { lazyGateway, s3Routes } from './s3-routes.ts'
 import { Scrubbing } from './scrubbing.ts'
+import { historyRoutes } from './history-routes.ts'
 import { snapshotRoutes } from './snapshot-routes.ts'
 import { transferRoutes, Transfers } from './transfers/index.ts'
 import { treeRoutes } from './trees/index.ts'
@@ -162,6 +163,7 @@ export async function startFiles(pluginHost: Host): Promise<RunningPlugin> {
         fileRoutes({ files, parts: new Parts({ host, volumes, handles }), members }),
         lockRoutes({ locking: new Locking({ host, volumes }), members }),
         maintenanceRoutes({ maintenance, scrubbing, members }),
+        historyRoutes({ files, members }),
         snapshotRoutes({ host, volumes, members }),
         transferRoutes({ transfers, members }),
         treeRoutes({ files, members }),

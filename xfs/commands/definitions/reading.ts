@@ -1,6 +1,7 @@
 import type { Command } from 'commander'
 import type { CommandContext } from '../../../overlay/contract/index.ts'
 import type { EndOptions } from '../read.ts'
+import type { WatchOptions } from '../watch.ts'
 import { PATH, wholeNumber } from './arguments.ts'
 
 export function registerReading(fs: Command, context: CommandContext): void {
@@ -23,6 +24,12 @@ export function registerReading(fs: Command, context: CommandContext): void {
     .description('find files by size, name, time or attributes')
     .argument('<words...>', `directories to search (${PATH}; default: all volumes), followed by an expression`)
     .action(async (words: string[]) => (await import('../find.ts')).find(context, words.slice(0, -1), words.at(-1)!))
+  fs.command('watch')
+    .description('print the changes to a file or below a directory as they happen')
+    .argument('<path>', PATH)
+    .option('--cursor <cursor>', 'resume after the line that began with this cursor')
+    .option('--once', 'print the changes so far and exit')
+    .action(async (path: string, options: WatchOptions) => (await import('../watch.ts')).watch(context, path, options))
   fs.command('where')
     .description('show which nodes store a file')
     .argument('<path>', PATH)

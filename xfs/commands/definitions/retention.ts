@@ -1,7 +1,8 @@
-import type { Command } from 'commander'
+import { Option, type Command } from 'commander'
 import type { CommandContext } from '../../../overlay/contract/index.ts'
 import { volumeName } from '../grid-path.ts'
 import type { LockCommandOptions } from '../lock.ts'
+import type { UndeleteOptions } from '../undelete.ts'
 import { PATH, wholeNumber } from './arguments.ts'
 
 export function registerLocking(fs: Command, context: CommandContext): void {
@@ -25,6 +26,19 @@ export function registerLocking(fs: Command, context: CommandContext): void {
 }
 
 export function registerRetention(fs: Command, context: CommandContext): void {
+  fs.command('undelete')
+    .description("bring back a removed or overwritten file, or a directory's latest deletion")
+    .argument('<path>', PATH)
+    .addOption(
+      new Option('-l, --list', 'list the trash at and below the path instead').conflicts(['id', 'to', 'overwritten']),
+    )
+    .addOption(new Option('--id <id>', 'restore this entry of the list').argParser(wholeNumber).conflicts('since'))
+    .option('--since <duration>', 'restore all that was deleted within this time, for example 2h')
+    .option('--overwritten', 'in a directory, also restore the files that were overwritten')
+    .option('--to <path>', 'restore a copy at this free path in the same volume')
+    .action(async (path: string, options: UndeleteOptions) =>
+      (await import('../undelete.ts')).undelete(context, path, options),
+    )
   fs.command('pin')
     .description('temporarily protect files and all their copies from changes and deletion')
     .argument('<paths...>', PATH)

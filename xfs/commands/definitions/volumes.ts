@@ -1,6 +1,7 @@
 import type { Command } from 'commander'
 import type { CommandContext } from '../../../overlay/contract/index.ts'
 import { volumeName } from '../grid-path.ts'
+import type { ScheduleOptions } from '../snapshots.ts'
 import type { MirrorOptions } from '../sync.ts'
 import type { KeyOptions } from '../volume-keys.ts'
 import type { NewVolumeOptions, PolicyOptions } from '../volumes.ts'
@@ -95,6 +96,7 @@ function withTuning(command: Command): Command {
       'close-to-open (default), strict (writes are visible immediately) or sealed (files are immutable)',
     )
     .option('--where <expr>', 'store the data only on matching machines, as in `roost find`; "" for all')
+    .option('--trash <duration>', 'how long `undelete` can bring files back, or off (default for a new volume: 1d)')
     .option('--stripe <count>', 'number of stores to stripe each copy of a file across; 0 for all', wholeNumber)
     .option('--spare <count>', 'extra copies allowed on nodes where queued jobs need the file', wholeNumber)
 }
@@ -108,6 +110,15 @@ export function registerSnapshots(fs: Command, context: CommandContext): void {
     .argument('<name>', 'snapshot name, for example monday or 2026-12-21')
     .action(async (volume: string, name: string) =>
       (await import('../snapshots.ts')).makeSnapshot(context, volumeName(volume), name),
+    )
+  snap
+    .command('schedule')
+    .description('show or change the schedule of automatic snapshots')
+    .argument('<volume>', 'volume name')
+    .option('--every <duration>', 'take a snapshot this often if files have changed, for example 1h; off to stop')
+    .option('--keep <count>', 'keep this many automatic snapshots, and delete older ones', wholeNumber)
+    .action(async (volume: string, options: ScheduleOptions) =>
+      (await import('../snapshots.ts')).scheduleSnapshots(context, volumeName(volume), options),
     )
   snap
     .command('ls')

@@ -39,11 +39,13 @@ export type AccessChange = ShapeOf<typeof accessChange>
  * that a member of the file's group, gets the rights of that entry limited by the mask. Everyone else gets the bits for
  * others. The mode's group bits are the mask if there is an ACL, and the group's rights otherwise.
  */
-export function mayUse({ owner, mode, members = {} }: Inode, { by, isInGroup }: Asker, right: Right): boolean {
+export function mayUse({ owner, mode, members = {} }: Permissions, { by, isInGroup }: Asker, right: Right): boolean {
   const named = members[by] ?? (isInGroup ? groupRights({ mode, members }) : undefined)
   const bits = by === owner ? mode >> 6 : named === undefined ? mode : named & (mode >> 3)
   return (bits & RIGHTS[right]) !== 0
 }
+
+export type Permissions = Pick<Inode, 'owner' | 'mode' | 'group' | 'members'>
 
 interface Asker {
   readonly by: number

@@ -45,7 +45,7 @@ const ACTIONS: Readonly<Partial<Record<CatalogCommand['type'], string | null>>> 
   'set-heir': null,
 }
 
-const DETAILS = ['inode', 'name', 'owner', 'group', 'sizeBytes', 'copiesCount', 'quotaBytes', 'forMs']
+const DETAILS = ['inode', 'name', 'owner', 'group', 'sizeBytes', 'copiesCount', 'quotaBytes', 'forMs', 'trashMs']
 
 /** Applies a command and records it. Every replica does so, because the leader may be the member's own machine. */
 export function applyAudited<Reply>(

@@ -26,6 +26,7 @@ import {
   addCopy,
   addToDraft,
   amendFile,
+  answerHistoryQuery,
   answerKeyQuery,
   answerPathQuery,
   authorizeNode,
@@ -42,6 +43,7 @@ import {
   linkEntry,
   listStoredObjects,
   lockHolderOf,
+  makeScheduledSnapshot,
   putKey,
   putPart,
   rangeOf,
@@ -62,6 +64,7 @@ import {
   setPolicy,
   stageExtents,
   startMultipart,
+  undelete,
   writeFile,
   type CatalogHost,
   admitHeir,
@@ -153,6 +156,8 @@ export class Catalog implements ReplicatedService<CatalogCommand, CatalogReply, 
     this.#requireFormat(formatOf(command))
     if ((command.type === 'restore-quorum' || command.type === 'grow') && peer !== this.#state.host.runtime.self)
       throw new RoostError('DENIED', "only the catalog's leader may raise the copies or the write quorum")
+    if ('isAutomatic' in command && peer !== this.#state.host.runtime.self)
+      throw new RoostError('DENIED', "only the catalog's leader may make an automatic snapshot")
     if (command.type === 'set-heir') return admitHeir(this.#state, command)
     if ('word' in command) this.#requireSession(command, command.word.login)
     if ('loan' in command)
@@ -191,7 +196,9 @@ export class Catalog implements ReplicatedService<CatalogCommand, CatalogReply, 
     if (command.type === 'tidy') return collectGarbage(this.#state, { atMs: command.atMs, groupMs: atMs })
     this.maps.sweep(atMs)
     if (command.type === 'set-heir') return setHeir(this.#state, command)
-    if (command.type === 'purge' || command.type === 'fence') return reclaimSpace(this.#state, command, index)
+    if (command.type === 'purge' || command.type === 'fence') return reclaimSpace(this.#state, command, index, peer)
+    if (command.type === 'make-snapshot' && command.isAutomatic)
+      return makeScheduledSnapshot(this.#state, command, index)
     if (command.type === 'grow') return growVolume(this.#state, command)
     if (command.type === 'add-copy') return addCopy(this.#state, command)
     if (command.type === 'drop-copy') return dropCopy(this.#state, command)
@@ -259,6 +266,8 @@ export class Catalog implements ReplicatedService<CatalogCommand, CatalogReply, 
         return copyFile(this.#state, command, by, { index, atMs })
       case 'remove':
         return removeEntry(this.#state, command, by, atMs)
+      case 'undelete':
+        return undelete(this.#state, command, by)
       case 'remove-version':
         requireVersion(this.tree, command.place, command.ifVersion, by)
         return removeEntry(this.#state, { ...command, type: 'remove' }, by, atMs)
@@ -366,6 +375,9 @@ export class Catalog implements ReplicatedService<CatalogCommand, CatalogReply, 
       case 'multiparts':
       case 'parts':
         return answerKeyQuery(this.#state, query, peer)
+      case 'trash':
+      case 'changes':
+        return answerHistoryQuery(this.#state, query, peer)
       case 'block':
         return readBlock(this.#state, query)
       default:
@@ -432,8 +444,14 @@ export class Catalog implements ReplicatedService<CatalogCommand, CatalogReply, 
     return (
       this.rows.retired.size + this.rows.released.size + this.rows.multiparts.size > 0 ||
       this.rows.mounts.orphans.size + this.rows.mounts.delegations.size + this.rows.mounts.allowances.size > 0 ||
+      this.rows.history.trash.size > 0 ||
       this.#state.retention.isWaiting
     )
+  }
+
+  /** Reports whether the volume's schedule asks for a snapshot at this Unix time. */
+  isSnapshotDue(atMs: number): boolean {
+    return this.snapshots.isDue(atMs, this.#state.changes.lastId)
   }
 
   /** Reports whether the file with this map is pinned, and so must keep all its replicas. */
@@ -463,6 +481,7 @@ export class Catalog implements ReplicatedService<CatalogCommand, CatalogReply, 
     const load = this.rows.restore()
     return (chunk) => {
       this.maps.forget()
+      this.tree.forget()
       load(chunk)
     }
   }

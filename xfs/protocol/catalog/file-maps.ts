@@ -57,6 +57,10 @@ export class FileMaps {
     return this.#rows.blocks.get(blockKey(map, 0)) !== undefined
   }
 
+  usesStore(map: number, store: number): boolean {
+    return this.#blocksOf(map).some(([, extents]) => extents.some(({ stores }) => stores.includes(store)))
+  }
+
   /** Appends extents to an upload's map, creating the map if necessary. */
   stage(map: number, extents: readonly Extent[], upload: Omit<Upload, 'blocksCount'>): void {
     const stagedCount = this.#stagedCount(map)

@@ -12,6 +12,8 @@ import type { Volume } from './rows.ts'
 export const CATALOG_FORMAT = 4
 /** The format that mounts and S3 need. It is also the oldest that `upgrade` accepts. */
 export const MOUNT_FORMAT = 3
+/** The format that the trash, the change log, snapshot schedules and the expiry of pinned files need. */
+export const HISTORY_FORMAT = 4
 
 const S3_COMMANDS: ReadonlySet<CatalogCommand['type']> = new Set([
   'put-key',
@@ -33,6 +35,8 @@ export const STORAGE_COMMANDS: ReadonlySet<CatalogCommand['type']> = new Set([
 /** Returns the format that a command needs. Handovers and logins have checks of their own. */
 export function formatOf(command: CatalogCommand): number {
   if (command.type === 'upgrade') return command.format
+  if (command.type === 'undelete' || 'trashMs' in command || 'schedule' in command || 'isAutomatic' in command)
+    return HISTORY_FORMAT
   if ('isQuorumAuto' in command) return 4
   if (command.type === 'set-policy' && command.where !== undefined) return 4
   if (S3_COMMANDS.has(command.type) || command.type === 'remove-version' || 'ifEmpty' in command) return 3

@@ -22,6 +22,10 @@ export function growthOf(state: CatalogState, command: CatalogCommand): Growth |
   if (command.type === 'mount-batch') return batchGrowthOf(state, command)
   if (command.type === 'put-part') return { path: command.key, sizeBytes: command.sizeBytes, freedBytes: 0 }
   if (command.type === 'put-key') return keyGrowthOf(state, command)
+  if (command.type === 'undelete') {
+    const sizeBytes = command.ids.reduce((sum, id) => sum + (state.trash.get(id)?.inode.sizeBytes ?? 0), 0)
+    return { path: command.place.path, sizeBytes, freedBytes: 0 }
+  }
   return 'sizeBytes' in command ? writeGrowthOf(state, command) : undefined
 }
 

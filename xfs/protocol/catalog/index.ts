@@ -7,6 +7,8 @@ export type { CatalogHost } from './handlers/index.ts'
 export { isFieldName } from './inode-scope.ts'
 export type { ExtentPosition } from './file-maps.ts'
 export { countDegraded, REPLACED_COUNT_MAX, type Health, type IsCopyLost } from './health.ts'
+export { CHANGE_KINDS } from './history-rows.ts'
+export { UNDELETED_COUNT_MAX, type ChangeEvent, type TrashEntry } from './history/index.ts'
 export { LOCK_END, locked, unlocked, type LockedRange } from './lock-ranges.ts'
 export { LOCK_MS } from './locks.ts'
 export {
@@ -34,6 +36,8 @@ export {
   COPIES_COUNT_MAX,
   majorityOf,
   PLACEMENT_CHARS_MAX,
+  SCHEDULE_MS_MIN,
+  SCHEDULED_COUNT_MAX,
   STRIPE_COUNT_MAX,
   type Tuning,
 } from './policy.ts'
@@ -54,7 +58,15 @@ export { FILES_POLICY_SCHEMA, creationRequest, policyRequest } from './vo-policy
 export type { Growth } from './growth.ts'
 export type { Inode } from './rows.ts'
 export { ROOT } from './tree.ts'
-export { CATALOG_FORMAT, catalogOutdated, formatInUse, formatOf, MOUNT_FORMAT, STORAGE_COMMANDS } from './format.ts'
+export {
+  CATALOG_FORMAT,
+  catalogOutdated,
+  formatInUse,
+  formatOf,
+  HISTORY_FORMAT,
+  MOUNT_FORMAT,
+  STORAGE_COMMANDS,
+} from './format.ts'
 export { compareKeys, PARTS_COUNT_MAX, type ListedKey, type Note, type Part } from './bucket/index.ts'
 export {
   FILE_TYPE,

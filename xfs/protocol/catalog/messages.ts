@@ -5,9 +5,10 @@ import { ACCESS_COUNT_MAX, accessChange, defaultAccess, memberRights } from './a
 import { bucketCommands, bucketQueries, bucketReplies, noteShape } from './bucket/index.ts'
 import { CATALOG_FORMAT } from './format.ts'
 import { healthShape } from './health.ts'
+import { historyCommands, historyQueries, historyReplies } from './history/index.ts'
 import { GROUP_MEMBERS_COUNT_MAX, groupName, GROUPS_COUNT_MAX } from './member-groups.ts'
 import { PINS_COUNT_MAX } from './pins.ts'
-import { COPIES_COUNT_MAX, placement, replication, tuning } from './policy.ts'
+import { COPIES_COUNT_MAX, placement, replication, schedule, tuning } from './policy.ts'
 import { RESERVATIONS_COUNT_MAX } from './quota.ts'
 import {
   ATTRIBUTE_NAME_CHARS_MAX,
@@ -56,6 +57,7 @@ const range = { from: number, until: shape.optional(number) }
 /** The longest pin, lifetime or reservation: ten years. */
 export const RETENTION_MS_MAX = 3_650 * 86_400_000
 const forMs = shape.integer(1, RETENTION_MS_MAX)
+const trashMs = shape.optional(shape.integer(0, RETENTION_MS_MAX))
 
 /** The requesting member and the sender's wall-clock time. */
 const by = { by: shape.peerId, atMs: number }
@@ -94,6 +96,9 @@ export const catalogCommand = shape.union({
   /** Changes the policy. Replicas are added or removed in the background. A quota of 0 means no quota. */
   'set-policy': shape.record({
     ...by,
+    trashMs,
+    /** A period of 0 ends the schedule. */
+    schedule: shape.optional(schedule),
     ...tuning,
     ...placement,
     copiesCount: shape.optional(shape.integer(1, COPIES_COUNT_MAX)),
@@ -115,6 +120,7 @@ export const catalogCommand = shape.union({
   /** Authorises the sending node to act for `by`, based on a volume grant. */
   borrow: shape.record({ ...by, loan: volumeGrantShape }),
   ...treeCommands(by),
+  ...historyCommands,
   /** Like `remove`, but the path must lead to a file with this version, or for 0 to no file. */
   'remove-version': shape.record({ ...by, place, isDirectory: shape.boolean, ifVersion: number }),
   ...bucketCommands(shape.record({ map: shape.optional(number), ...attested })),
@@ -174,19 +180,22 @@ export const catalogCommand = shape.union({
   rebalanced: shape.record(by),
   /** Raises a write quorum that a recovery has lowered. Rebuilt catalogs have no replicas of the first release. */
   'restore-quorum': shape.record(by),
-  /** Creates a named, read-only snapshot of the whole tree. */
-  'make-snapshot': shape.record({ ...by, name: text }),
+  /** Creates a named, read-only snapshot of the whole tree. An automatic one is skipped unless it is due. */
+  'make-snapshot': shape.record({ ...by, name: text, isAutomatic: shape.optional(shape.boolean) }),
   'remove-snapshot': shape.record({ ...by, name: text }),
   /** Garbage-collects expired rows, in a larger batch than other commands do on the side. */
   tidy: shape.record(by),
-  /** Like `tidy`, for a full store: keeps the maps of deleted files for only `keptMs`. */
-  purge: shape.record({ ...by, id: text, keptMs: number }),
+  /**
+   * Like `tidy`, for a full store: keeps the maps of deleted files for only `keptMs`, and the trash on that store for
+   * `trashKeptMs` (default: `keptMs`). Older replicas may ignore that field, because their volumes have no trash.
+   */
+  purge: shape.record({ ...by, id: text, keptMs: number, trashKeptMs: shape.optional(number) }),
   /** Voids the receipts that stores have issued so far; see fence.ts. */
   fence: shape.record({ ...by, id: text }),
   /** Gives up an upload or a draft. */
   abandon: shape.record({ ...by, map: number }),
-  /** Records the replication that the volume should reach once the grid has enough stores. */
-  'set-goal': shape.record({ ...by, goal: replication, isQuorumAuto: shape.optional(shape.boolean) }),
+  /** Records the replication that a new volume should reach once the grid has enough stores, and starts its trash. */
+  'set-goal': shape.record({ ...by, goal: replication, isQuorumAuto: shape.optional(shape.boolean), trashMs }),
   /** Raises the number of copies towards the goal. */
   grow: shape.record({ ...by, copiesCount: shape.integer(1, COPIES_COUNT_MAX) }),
   /** Records a handover from the roster. A member who is their own heir gets everything back. */
@@ -266,6 +275,7 @@ export const LOCKS_COUNT_MAX = 256
 export const catalogQuery = shape.union({
   volume: shape.record({}),
   ...bucketQueries,
+  ...historyQueries,
   'mount-view': shape.record({ by: shape.peerId, ...mountQuery }),
   /** Issues a capability to the sending node, on behalf of a member. */
   permit: shape.record({ by: shape.peerId, right: shape.oneOf('read', 'write') }),
@@ -348,6 +358,7 @@ export const catalogReply = shape.union({
   done: shape.record({}),
   ...bucketReplies,
   ...mountReplies,
+  ...historyReplies,
   volume: shape.record({
     id: text,
     owner: shape.peerId,
@@ -363,6 +374,8 @@ export const catalogReply = shape.union({
     epoch: shape.optional(number),
     fence: shape.optional(number),
     goal: shape.optional(replication),
+    trashMs,
+    schedule: shape.optional(schedule),
     usedBytes: number,
     inodesCount: number,
     reservations: shape.optional(
@@ -395,11 +408,24 @@ export const catalogReply = shape.union({
     next: shape.optional(shape.text(PATH_CHARS_MAX)),
   }),
   snapshots: shape.record({
-    snapshots: shape.list(shape.record({ name: text, atMs: number, usedBytes: number, inodesCount: number }), 1_024),
+    snapshots: shape.list(
+      shape.record({
+        name: text,
+        atMs: number,
+        usedBytes: number,
+        inodesCount: number,
+        isAutomatic: shape.optional(shape.boolean),
+      }),
+      1_024,
+    ),
     next: shape.optional(text),
   }),
-  /** `isAll` is true if no expired rows remain. */
-  tidied: shape.record({ isAll: shape.boolean }),
+  /** `isAll` is true if no expired rows remain. `trashAgeMs` is the age of the oldest trash on a purging store. */
+  tidied: shape.record({
+    isAll: shape.boolean,
+    trashAgeMs: shape.optional(number),
+    evictedBytes: shape.optional(number),
+  }),
   staged: shape.record({ map: number }),
   file: shape.record({
     entry,

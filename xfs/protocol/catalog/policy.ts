@@ -44,3 +44,14 @@ export const replication = shape.record({
 export function majorityOf(copiesCount: number): number {
   return Math.floor(copiesCount / 2) + 1
 }
+
+export const SCHEDULE_MS_MIN = 10_000
+export const SCHEDULED_COUNT_MAX = 1_000
+
+/** Takes a snapshot in each period of `everyMs`, and keeps the newest `keptCount`. */
+export interface Schedule {
+  readonly everyMs: number
+  readonly keptCount: number
+}
+
+export const schedule = shape.record({ everyMs: shape.integer(), keptCount: shape.integer(1, SCHEDULED_COUNT_MAX) })

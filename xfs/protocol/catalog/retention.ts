@@ -1,3 +1,4 @@
+import { formatInUse, HISTORY_FORMAT } from './format.ts'
 import type { CatalogCommand } from './messages.ts'
 import { Pins } from './pins.ts'
 import { posixError } from './posix.ts'
@@ -9,6 +10,8 @@ export type RetentionCommand = Extract<
   CatalogCommand,
   { readonly type: 'pin' | 'unpin' | 'set-lifetime' | 'reserve' | 'unreserve' }
 >
+
+type Named = Pick<ResolvedPath, 'directory' | 'name'>
 
 /**
  * Manages pins, file expiry and space reservations. Deadlines use group time, which does not jump with any node's clock
@@ -49,6 +52,8 @@ export class Retention {
         if (command.isAll) tree.requireOwner(inode, by, path)
         for (const { member } of this.pins.of(inode, atMs))
           if (command.isAll || member === by) this.pins.unpin(inode, member)
+        // The next sweep deletes an overdue name, or postpones it again for the remaining pins.
+        if (this.#rows.overdue.size > 0) for (const entry of tree.namesOf(inode)) this.setEnd(entry, this.endOf(entry))
         break
       case 'set-lifetime':
         tree.requireRemovable(resolved, by)
@@ -67,11 +72,13 @@ export class Retention {
   }
 
   /** Returns when a name expires, if it does. */
-  endOf({ directory, name }: ResolvedPath): number | undefined {
-    return name === undefined ? undefined : this.#rows.lifetimes.get(`${directory}/${name}`)
+  endOf({ directory, name }: Named): number | undefined {
+    const key = `${directory}/${name}`
+    return name === undefined ? undefined : (this.#rows.overdue.get(key) ?? this.#rows.lifetimes.get(key))
   }
 
-  setEnd({ directory, name }: ResolvedPath, untilMs: number | undefined): void {
+  setEnd({ directory, name }: Named, untilMs: number | undefined): void {
+    this.#rows.overdue.delete(`${directory}/${name}`)
     this.#rows.lifetimes.set(`${directory}/${name}`, untilMs)
   }
 
@@ -92,8 +99,12 @@ export class Retention {
         path: name,
       }
       const pins = this.pins.of(resolved.inode, atMs)
-      if (pins.length === 0) remove(resolved)
-      else this.setEnd(resolved, Math.max(...pins.map(({ untilMs }) => untilMs)))
+      if (pins.length === 0) {
+        remove(resolved)
+        continue
+      }
+      this.setEnd(resolved, Math.max(...pins.map(({ untilMs }) => untilMs)))
+      if (formatInUse(this.#rows.volume.get('')) >= HISTORY_FORMAT) this.#rows.overdue.set(key, Math.floor(atMs))
     }
     return Math.max(pinsCount, keys.length) < countMax
   }

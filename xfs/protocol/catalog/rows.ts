@@ -3,11 +3,21 @@ import { OBJECT_BYTES_MAX } from '../objects.ts'
 import { defaultAccess, memberRights, type DefaultAccess, type MemberRights } from './access.ts'
 import { multipartShape, noteShape, partShape, type Multipart, type Note, type Part } from './bucket/index.ts'
 import { Deadlines } from './deadlines.ts'
+import { HistoryRows } from './history-rows.ts'
 import { heldLocksShape, type HeldLocks } from './locks.ts'
 import { GROUP_MEMBERS_COUNT_MAX, groupName } from './member-groups.ts'
 import { MountRows } from './mount-sessions.ts'
 import { SnapshotTrees } from './snapshot-trees.ts'
-import { COPIES_COUNT_MAX, placement, replication, tuning, type Replication, type Tuning } from './policy.ts'
+import {
+  COPIES_COUNT_MAX,
+  placement,
+  replication,
+  schedule,
+  tuning,
+  type Replication,
+  type Schedule,
+  type Tuning,
+} from './policy.ts'
 import { authorizationShape, type Authorization } from './node-authorizations.ts'
 
 /**
@@ -34,6 +44,9 @@ export interface Volume extends Tuning {
   readonly lowered?: { readonly fromCount: number; readonly toCount: number; readonly raisedAtMs?: number }
   /** The replication that the owner chose, or the default. Unset in volumes created by older versions. */
   readonly goal?: Replication
+  /** How long removed and overwritten entries are kept; see history/trash.ts. */
+  readonly trashMs?: number
+  readonly schedule?: Schedule
   /** The latest fence and its group time; see fence.ts. */
   readonly fence?: number
   readonly fencedAtMs?: number
@@ -129,6 +142,8 @@ export interface Snapshot {
   readonly atMs: number
   /** The total size of all files in the snapshot. */
   readonly usedBytes: number
+  /** Marks an automatic snapshot. It is the id of the last change that the snapshot includes. */
+  readonly changeId?: number
 }
 
 /** A part of the quota that is reserved for one member. */
@@ -174,6 +189,8 @@ const volume = shape.record({
   isQuorumAuto: shape.optional(shape.boolean),
   lowered: shape.optional(shape.record({ fromCount: number, toCount: number, raisedAtMs: shape.optional(shape.real) })),
   goal: shape.optional(replication),
+  trashMs: shape.optional(number),
+  schedule: shape.optional(schedule),
   fence: shape.optional(number),
   fencedAtMs: shape.optional(shape.real),
   ...tuning,
@@ -221,7 +238,7 @@ export const inodeShape = shape.record({
   isImplicit: shape.optional(shape.boolean),
 })
 const upload = shape.record({ by: number, atMs: shape.real, blocksCount: number })
-const snapshot = shape.record({ name: text, atMs: number, usedBytes: number })
+const snapshot = shape.record({ name: text, atMs: number, usedBytes: number, changeId: shape.optional(number) })
 
 /** All tables of a catalog. Numbers in keys are written in decimal. */
 export class Rows {
@@ -263,6 +280,9 @@ export class Rows {
   readonly multiparts = new SortedTable<Multipart>(multipartShape)
   readonly parts = new SortedTable<Part>(partShape)
   readonly mounts = new MountRows()
+  readonly history = new HistoryRows(inodeShape)
+  /** The names in `lifetimes` whose deletion waits for a pin, with the time at which they were found expired. */
+  readonly overdue = new SortedTable<number>(number)
 
   /** The tables in the order used by Raft snapshots. New tables must be added at the end. */
   get #all(): readonly SortedTable<any>[] {
@@ -280,6 +300,8 @@ export class Rows {
       this.multiparts,
       this.parts,
       ...this.mounts.tables,
+      ...this.history.tables,
+      this.overdue,
     ]
   }
 

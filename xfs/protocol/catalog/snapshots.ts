@@ -6,8 +6,8 @@ import { inodeShape, type Inode, type Rows, type Snapshot } from './rows.ts'
 import { ROOT, Tree } from './tree.ts'
 
 /**
- * The maximum number of snapshots per volume. It allows hourly snapshots for a month plus weekly ones for several
- * years.
+ * The maximum number of snapshots per volume, besides automatic ones. It allows hourly snapshots for a month plus weekly
+ * ones for several years.
  */
 export const SNAPSHOTS_COUNT_MAX = 1_000
 /** Snapshots per reply. A page stays within the reply size limit even with the longest names. */
@@ -28,16 +28,31 @@ export class Snapshots {
     this.#rows = rows
   }
 
-  make(name: string, { index, atMs, usedBytes }: Omit<Snapshot, 'name'> & { readonly index: number }): void {
+  make(name: string, { index, ...snapshot }: Omit<Snapshot, 'name'> & { readonly index: number }): void {
     const [only, ...others] = namesOf(name)
     if (only !== name || others.length > 0 || name === '.' || name === '..')
       throw posixError('EINVAL', name, 'a snapshot name must be a valid file name')
     if (this.#find(name) !== undefined) throw posixError('EEXIST', name)
-    if (this.#rows.snapshots.size >= SNAPSHOTS_COUNT_MAX)
+    if (snapshot.changeId === undefined && this.#rows.snapshots.size - this.automatic.length >= SNAPSHOTS_COUNT_MAX)
       throw posixError('EDQUOT', name, `a volume can have at most ${SNAPSHOTS_COUNT_MAX} snapshots`)
     const key = snapshotKey(index)
-    this.#rows.snapshots.set(key, { name, atMs, usedBytes })
+    this.#rows.snapshots.set(key, { name, ...snapshot })
     this.#rows.past.keep(key, this.#rows)
+  }
+
+  /** The snapshots that a schedule has made, newest first. */
+  get automatic(): Snapshot[] {
+    const all = Array.from(this.#rows.snapshots.entriesFrom(''), ([, snapshot]) => snapshot)
+    return all.filter(({ changeId }) => changeId !== undefined)
+  }
+
+  /** Reports whether the schedule's period at this Unix time lacks a snapshot, and the tree has changed since the last. */
+  isDue(atMs: number, changeId: number): boolean {
+    const everyMs = this.#rows.volume.get('')?.schedule?.everyMs
+    if (!everyMs) return false
+    const { automatic } = this
+    const period = Math.floor(atMs / everyMs)
+    return automatic[0]?.changeId !== changeId && automatic.every((one) => Math.floor(one.atMs / everyMs) !== period)
   }
 
   remove(name: string): void {
@@ -50,9 +65,13 @@ export class Snapshots {
   /** Returns one page of snapshots, newest first, starting at a key. */
   list(from: string): Listed {
     const snapshots: Listed['snapshots'][number][] = []
-    for (const [key, snapshot] of this.#rows.snapshots.entriesFrom(from)) {
+    for (const [key, { changeId, ...snapshot }] of this.#rows.snapshots.entriesFrom(from)) {
       if (snapshots.length === LISTED_COUNT_MAX) return { snapshots, next: key }
-      snapshots.push({ ...snapshot, inodesCount: this.#rows.past.get(key)!.inodes.size })
+      snapshots.push({
+        ...snapshot,
+        inodesCount: this.#rows.past.get(key)!.inodes.size,
+        ...(changeId !== undefined && { isAutomatic: true }),
+      })
     }
     return { snapshots }
   }

@@ -1,4 +1,5 @@
-import { mayUse, STICKY, type Right } from './access.ts'
+import { mayUse, STICKY, type Permissions, type Right } from './access.ts'
+import { EntryNames, type EntryName } from './entry-names.ts'
 import { LINKS_COUNT_MAX, namesOf, SNAPSHOTS_NAME, wantsDirectory, withoutSlash } from './path.ts'
 import { posixError } from './posix.ts'
 import type { Place } from './messages.ts'
@@ -28,6 +29,8 @@ export class Tree {
   readonly #rows: TreeTables & Pick<Rows, 'volume' | 'groups'>
   readonly #above: string
   #overridesOwner = false
+  /** Built on first use, and kept up to date from then on. */
+  #names: EntryNames | undefined
 
   /** For a snapshot's tree, `above` is the prefix of its paths. */
   constructor(rows: TreeTables & Pick<Rows, 'volume' | 'groups'>, above = '') {
@@ -42,6 +45,16 @@ export class Tree {
 
   inode(number: number): Inode {
     return this.#rows.inodes.get(String(number))!
+  }
+
+  /** Returns the directory entries of an inode. The root has none. */
+  namesOf(number: number): EntryName[] {
+    return (this.#names ??= new EntryNames(this.#rows.entries)).of(number)
+  }
+
+  /** Discards what was derived from the rows, because they have been replaced. */
+  forget(): void {
+    this.#names = undefined
   }
 
   has(number: number): boolean {
@@ -133,7 +146,12 @@ export class Tree {
   /** Reports whether a member has a right on an inode. The volume's owner has all rights. */
   may(right: Right, number: number, by: number): boolean {
     if (this.#overridesOwner ? this.owns(number, by) : this.ownsVolume(by)) return true
-    const inode = this.inode(number)
+    return this.grants(right, this.inode(number), by)
+  }
+
+  /** Reports whether permissions, which may be those of a deleted inode, give a member a right. */
+  grants(right: Right, inode: Permissions, by: number): boolean {
+    if (this.ownsVolume(by)) return true
     const isInGroup = inode.group !== undefined && this.#rows.groups.get(inode.group)?.includes(by) === true
     return mayUse(
       actsAsOwner(this.#volume, by, inode.owner) ? { ...inode, owner: by } : inode,
@@ -191,7 +209,9 @@ export class Tree {
 
   /** Adds a directory entry for an inode. If the inode is a directory, it must not have another entry. */
   attach(directory: number, name: string, number: number, atMs: number): void {
-    this.#rows.entries.set(`${directory}/${name}`, number)
+    const key = `${directory}/${name}`
+    this.#rows.entries.set(key, number)
+    this.#names?.add(number, key)
     const isDirectory = this.inode(number).type === 'directory'
     if (isDirectory) this.setInode(number, { ...this.inode(number), parent: directory })
     this.#touch(directory, isDirectory ? 1 : 0, atMs)
@@ -200,7 +220,9 @@ export class Tree {
   /** Removes a directory entry but keeps the inode. */
   detach(directory: number, name: string, atMs: number): void {
     const key = `${directory}/${name}`
-    const isDirectory = this.inode(this.#rows.entries.get(key)!).type === 'directory'
+    const number = this.#rows.entries.get(key)!
+    const isDirectory = this.inode(number).type === 'directory'
+    this.#names?.delete(number, key)
     this.#rows.entries.delete(key)
     this.#touch(directory, isDirectory ? -1 : 0, atMs)
   }

@@ -52,6 +52,8 @@ export function policyRequestsOf(
     return [policyRequest(by, action, { ...volume, ...command, quorumCount: 1 })]
   }
   if (command.type === 'set-policy') return [policyRequest(by, 'fs.configure', { ...volume, ...command })]
+  // The policy was checked when the owner set the schedule.
+  if (command.type === 'make-snapshot' && command.isAutomatic) return []
   const parts = command.type === 'batch' || command.type === 'mount-batch' ? command.changes : [command]
   const actions = new Set(parts.flatMap(({ type }) => ACTIONS[type] ?? []))
   return [...actions].map((action) => policyRequest(by, action, volume))
@@ -69,6 +71,7 @@ const ACTIONS: Readonly<
   link: 'fs.write',
   rename: 'fs.write',
   copy: 'fs.write',
+  undelete: 'fs.write',
   set: 'fs.write',
   'set-attributes': 'fs.write',
   'set-access': 'fs.write',

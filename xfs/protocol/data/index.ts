@@ -28,3 +28,4 @@ export { Volumes, type Volume, type VolumeInfo, type VolumePolicy, type ReplyOf 
 export { advertiseLeaderless, describeDownNodes, nodeName } from './availability.ts'
 export { CatalogInspector } from './catalog-inspector.ts'
 export { UNREGISTERED_MS_MAX } from './file-writer.ts'
+export { listTrash, undelete, type Undeleted, type UndeleteRequest } from './undelete.ts'

@@ -1,4 +1,5 @@
 import { asRoostError, RoostError, Semaphore } from '../../../overlay/index.ts'
+import { RETENTION_MS_MAX } from '../catalog/index.ts'
 import { hashPrefixOf, OBJECT_BYTES_MAX, volumeNameOf, type ObjectName, type VolumeId } from '../objects.ts'
 import type { Collector } from './collector.ts'
 import type { DataHost } from './data-host.ts'
@@ -26,6 +27,14 @@ export interface ReclaimerDependencies {
   readonly collector: Collector
 }
 
+/** How far a pass has evicted the trash that has data on this store. */
+interface Eviction {
+  keptMs: number
+  /** The age of the oldest entry that remains, or -1 if there is none. */
+  oldestMs: number
+  evictedBytes: number
+}
+
 /** Reports whether an error means that a store has no room. */
 export function isFullError({ code }: RoostError): boolean {
   return code === 'STORE_FULL' || code === 'DISK_FULL'
@@ -40,6 +49,8 @@ export function isFullError({ code }: RoostError): boolean {
  * 3. After `NOTICE_MS`, the store reads which objects files, snapshots and unfinished writes use, and deletes the rest.
  *
  * The fence alone keeps files intact, whatever the timing. The writers' reports in step 3 keep their writes from failing.
+ *
+ * If that makes no room, the pass repeats with the older half of the trash evicted, by age and across all volumes.
  */
 export class Reclaimer {
   readonly #dependencies: ReclaimerDependencies
@@ -94,35 +105,72 @@ export class Reclaimer {
       const keptMs = this.#isRequested ? 0 : IDLE.keptMs
       this.#isRequested = false
       this.#spared = new Set()
-      await this.#pass(keptMs, this.#spared).catch((thrown: unknown) => this.#logFailure(thrown))
+      const hasTrash = await this.#pass(keptMs, this.#spared).catch((thrown: unknown) => this.#logFailure(thrown))
       this.#spared = undefined
-      this.#passesCount++
+      // While trash remains, a write must not give up. It asks again if the room that was made is not enough.
+      if (hasTrash) this.#isRequested = false
+      else this.#passesCount++
       await host.sleep(REST_MS).catch(() => (this.#isRequested = false))
     } while (this.#isRequested)
     this.#running = undefined
   }
 
-  async #pass(keptMs: number, spared: ReadonlySet<number>): Promise<void> {
-    const { host, store, collector } = this.#dependencies
+  /** Frees garbage, and then trash until there is room. Returns whether the store still holds trash. */
+  async #pass(keptMs: number, spared: ReadonlySet<number>): Promise<boolean> {
+    const { host, store, volumes, collector } = this.#dependencies
     const { candidates: outdated } = await host.nodes.find({ where: OUTDATED, count: 1 }, { timeoutMs: FIND_MS })
     if (outdated[0]) host.log.warn({ node: outdated[0].name }, 'cannot free space early until this node is upgraded')
-    const slots = new Semaphore(VOLUMES_CONCURRENCY)
-    const reclaim = async (id: VolumeId): Promise<void> => {
-      if (!(await collector.dropIfRemoved(id)) && outdated.length === 0) await this.#reclaimVolume(id, keptMs, spared)
-    }
-    const ids = await store.volumes()
-    await Promise.all(
-      ids.map((id) => slots.run(() => reclaim(id)).catch((thrown: unknown) => this.#logFailure(thrown, id))),
-    )
+    const wantedBytes = store.usage.freeBytes + OBJECT_BYTES_MAX
+    const ids = new Set(await store.volumes())
+    const trash: Eviction = { keptMs: RETENTION_MS_MAX, oldestMs: -1, evictedBytes: 0 }
+    await this.#forEach(ids, async (id) => {
+      const isRemoved = await collector.dropIfRemoved(id)
+      if (isRemoved || outdated.length > 0 || volumes.of(volumeNameOf(id)).mayHoldSetAside()) return void ids.delete(id)
+      await this.#purge(id, keptMs, trash)
+      await this.#deleteUnreferenced(id, spared)
+    })
     await store.compact?.()
+    const canEvict = (): boolean => trash.oldestMs >= keptMs && trash.keptMs > keptMs
+    while (store.usage.freeBytes < wantedBytes && canEvict()) {
+      // Deleting objects takes `NOTICE_MS`, so first evict enough to be worth it.
+      for (trash.evictedBytes = 0; trash.evictedBytes < OBJECT_BYTES_MAX && canEvict();) {
+        trash.keptMs = Math.max(keptMs, Math.floor(Math.min(trash.oldestMs, trash.keptMs) / 2))
+        trash.oldestMs = -1
+        await this.#forEach(ids, (id) => this.#purge(id, keptMs, trash))
+      }
+      await this.#forEach(ids, (id) => this.#deleteUnreferenced(id, spared))
+      await store.compact?.()
+    }
+    return trash.oldestMs >= 0
   }
 
-  async #reclaimVolume(id: VolumeId, keptMs: number, spared: ReadonlySet<number>): Promise<void> {
+  /** Runs a step for each volume, and takes those for which it fails out of the set. */
+  async #forEach(ids: Set<VolumeId>, step: (id: VolumeId) => Promise<void>): Promise<void> {
+    const slots = new Semaphore(VOLUMES_CONCURRENCY)
+    const run = (id: VolumeId): Promise<void> =>
+      step(id).catch((thrown: unknown) => {
+        ids.delete(id)
+        this.#logFailure(thrown, id)
+      })
+    await Promise.all([...ids].map((id) => slots.run(() => run(id))))
+  }
+
+  async #purge(id: VolumeId, keptMs: number, trash: Eviction): Promise<void> {
+    const { host, volumes } = this.#dependencies
+    const sender = { id, by: host.self, atMs: Math.floor(host.runtime.wallMs) }
+    const command = { type: 'purge', ...sender, keptMs, trashKeptMs: trash.keptMs } as const
+    let reply: ReplyOf<'tidied'>
+    do {
+      reply = await volumes.of(volumeNameOf(id)).execute('tidied', command)
+      trash.evictedBytes += reply.evictedBytes ?? 0
+    } while (!reply.isAll)
+    trash.oldestMs = Math.max(trash.oldestMs, reply.trashAgeMs ?? -1)
+  }
+
+  async #deleteUnreferenced(id: VolumeId, spared: ReadonlySet<number>): Promise<void> {
     const { host, store, volumes, collector } = this.#dependencies
     const volume = volumes.of(volumeNameOf(id))
     const sender = { id, by: host.self, atMs: Math.floor(host.runtime.wallMs) }
-    if (volume.mayHoldSetAside()) return
-    for (let isAll = false; !isAll;) ({ isAll } = await volume.execute('tidied', { type: 'purge', ...sender, keptMs }))
     // A fence costs every writer a round of probes.
     if (!(await collector.hasUnreferenced(id))) return
     const { fence } = await volume.execute('fenced', { type: 'fence', ...sender })

@@ -1,5 +1,5 @@
 import { asRoostError } from '../../../overlay/index.ts'
-import { formatInUse, policyRequest, type Catalog } from '../catalog/index.ts'
+import { DELEGATION_MS, formatInUse, policyRequest, type Catalog } from '../catalog/index.ts'
 import type { Copies } from './copies.ts'
 import type { DataHost } from './data-host.ts'
 import { maintainCatalogReplicas } from './catalog-replicas.ts'
@@ -19,6 +19,10 @@ const REST_FACTOR = 20
  * cheap.
  */
 const RETRY_MS = 5_000
+/** How late a scheduled snapshot can be. */
+const SCHEDULE_MS = 5_000
+/** The interval between attempts at a snapshot while mounts return their delegations. */
+const RECALL_MS = 250
 
 export interface RepairLoopDependencies {
   readonly host: DataHost
@@ -45,6 +49,7 @@ export class RepairLoop {
       states.set(id, state)
     })
     void this.#run()
+    void this.#runSchedules()
   }
 
   /** Makes all volumes due for a check. */
@@ -62,6 +67,28 @@ export class RepairLoop {
     while (!this.#isStopped) {
       await sleep(SOON_MS).catch(() => this.stop())
       await this.#checkDueVolumes()
+    }
+  }
+
+  /** Makes scheduled snapshots. It is a loop of its own, because a repair round can take hours. */
+  async #runSchedules(): Promise<void> {
+    const { host, volumes } = this.#dependencies
+    while (!this.#isStopped) {
+      await host.sleep(SCHEDULE_MS).catch(() => this.stop())
+      for (const { volume, catalog } of volumes.led())
+        await this.#makeDueSnapshot(volume, catalog).catch((thrown: unknown) =>
+          host.log.warn({ volume: volume.name, error: asRoostError(thrown) }, 'could not make a scheduled snapshot'),
+        )
+    }
+  }
+
+  async #makeDueSnapshot(volume: Volume, catalog: Catalog): Promise<void> {
+    const { self, runtime, sleep } = this.#dependencies.host
+    const [atMs, untilMs] = [Math.floor(runtime.wallMs), runtime.nowMs + 2 * DELEGATION_MS]
+    while (!this.#isStopped && catalog.isSnapshotDue(atMs) && runtime.nowMs < untilMs) {
+      const name = `auto-${new Date(atMs).toISOString().replaceAll(/:|\.\d+/g, '')}`
+      await volume.execute('done', { type: 'make-snapshot', by: self, atMs, name, isAutomatic: true })
+      if (catalog.isSnapshotDue(atMs)) await sleep(RECALL_MS)
     }
   }
 

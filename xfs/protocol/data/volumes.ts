@@ -21,6 +21,7 @@ import {
   DELEGATION_MS,
   formatOf,
   creationRequest,
+  HISTORY_FORMAT,
   MOUNT_FORMAT,
   SECRET_BYTES,
   STORAGE_COMMANDS,
@@ -47,6 +48,9 @@ import { StaleCatalog } from './stale-catalog.ts'
 
 /** The kind of the replica groups that hold catalogs. */
 const VOLUMES_KIND = 'volume'
+
+/** How long a new volume keeps removed and overwritten files. */
+const TRASH_MS = 24 * 3_600_000
 
 /** The timeout for a catalog request. It allows for a leader election. */
 const ASK_MS = 20_000
@@ -79,6 +83,7 @@ export interface VolumePolicy extends Tuning {
   /** The replication to reach once the grid has enough stores. */
   readonly goal?: VolumeInfo['goal']
   readonly where?: string | undefined
+  readonly trashMs?: number | undefined
   readonly quotaBytes?: number | undefined
   /** The id of the encryption key, if the volume is to be encrypted. */
   readonly keyId?: Uint8Array | undefined
@@ -243,7 +248,7 @@ export class Volumes {
   async make(name: string, { id: by, word, statement = '' }: Member, policy: VolumePolicy): Promise<VolumeInfo> {
     const { runtime, log } = this.#host
     if (!word) throw new RoostError('SIGNATURE_REQUIRED', `creating volume ${name} requires a signed request`)
-    const { quotaBytes, keyId, goal, isQuorumAuto, where, ...rest } = policy
+    const { quotaBytes, keyId, goal, isQuorumAuto, trashMs = TRASH_MS, where, ...rest } = policy
     const found: CatalogCommand = {
       type: 'found',
       by,
@@ -261,7 +266,7 @@ export class Volumes {
     await (this.#host.createCatalogElsewhere?.(name, statement) ?? this.createCatalog(name))
     const volume = this.of(name)
     await volume.execute('entry', found)
-    await this.#useNewestFormat(volume, found)
+    const trash = (await this.#useNewestFormat(volume, found)) >= HISTORY_FORMAT && { trashMs }
     if (where)
       await volume
         .execute('done', { type: 'set-policy', by, atMs: found.atMs, where })
@@ -272,23 +277,24 @@ export class Volumes {
         })
     // If a replica is too old for this, the volume keeps its number of copies and `roost doctor` says when to raise it.
     if (goal)
-      await setGoal(volume, { type: 'set-goal', by, atMs: found.atMs, goal }, isQuorumAuto).catch((error: unknown) =>
-        log.info({ volume: name, error }, 'this volume will not gain copies by itself'),
+      await setGoal(volume, { type: 'set-goal', by, atMs: found.atMs, goal, ...trash }, isQuorumAuto).catch(
+        (error: unknown) => log.info({ volume: name, error }, 'this volume will not gain copies by itself'),
       )
     log.info({ volume: name, keepersCount: replicasOf(volume.group?.configuration).length }, 'created volume')
     return volume.info()
   }
 
-  /** Raises a new volume to the newest format that all its replicas read. */
-  async #useNewestFormat(volume: Volume, { by, atMs }: CatalogCommand): Promise<void> {
+  /** Raises a new volume to the newest format that all its replicas read, and returns it. */
+  async #useNewestFormat(volume: Volume, { by, atMs }: CatalogCommand): Promise<number> {
     for (let format = CATALOG_FORMAT; format >= MOUNT_FORMAT; format--)
       try {
         await volume.execute('done', { type: 'upgrade', by, atMs, format })
-        return
+        return format
       } catch (error) {
         this.#host.log.info({ volume: volume.name, format, error }, 'this volume cannot use a catalog format yet')
-        if (asRoostError(error).code !== 'CATALOG_OUTDATED') return
+        if (asRoostError(error).code !== 'CATALOG_OUTDATED') break
       }
+    return 1
   }
 
   /** Creates the replica group for a catalog. Reuses a group that a crash has left without a volume. */

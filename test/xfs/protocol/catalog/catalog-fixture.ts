@@ -99,7 +99,7 @@ export class CatalogFixture {
 
   execute(request: Request<CatalogCommand>, peer = STORE): CatalogReply {
     const command = this.catalog.command({ by: OWNER, ...request, atMs: 1_000 + this.#index }, 'command')
-    this.catalog.admit(command)
+    this.catalog.admit(command, peer)
     return this.catalog.apply(command, { index: ++this.#index, atMs: this.#atMs, peer })
   }
 

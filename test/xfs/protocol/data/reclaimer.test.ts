@@ -2,7 +2,7 @@ import { expect, test } from 'vitest'
 import { Abort } from '../../../../overlay/index.ts'
 import { VOLUME } from '../../../../sim/files/index.ts'
 import { catalogReply } from '../../../../xfs/protocol/catalog/index.ts'
-import { OBJECT_BYTES_MAX } from '../../../../xfs/protocol/index.ts'
+import { OBJECT_BYTES_MAX, undelete } from '../../../../xfs/protocol/index.ts'
 import { VolumeFixture } from './volume-fixture.ts'
 import { SLOW } from '../../../support/long-test.ts'
 
@@ -35,6 +35,26 @@ test('a write gets the space of a deleted file, but not while a snapshot has it'
   await fixture.do(({ volume }) => volume.execute('done', { type: 'remove-snapshot', name: 's' }))
   await fixture.write('/b', 2)
   expect(await firstBytes(fixture, '/b')).toEqual([4, 5])
+})
+
+test('a full store gives back the oldest trash first, and only as much as writes need', async () => {
+  const fixture = await smallStores(3, 1)
+  await fixture.do(({ volume }) => volume.execute('done', { type: 'set-policy', trashMs: 86_400_000 }))
+  for (const [path, pauseMs] of [
+    ['/a', 200_000],
+    ['/b', 50_000],
+    ['/c', 0],
+  ] as const) {
+    await fixture.write(path)
+    await remove(fixture, path)
+    await fixture.simulation.run(pauseMs)
+  }
+  await fixture.write('/new', 2)
+  await fixture.simulation.run(20_000)
+  await expect(fixture.do(({ volume }) => undelete(volume, { path: '/a' }))).rejects.toMatchObject({ code: 'ENOENT' })
+  await fixture.do(({ volume }) => undelete(volume, { path: '/c' }))
+  expect(await firstBytes(fixture, '/c')).toEqual([3])
+  await expect(fixture.write('/more')).rejects.toMatchObject({ code: 'ENOSPC' })
 })
 
 test('a write gets the space of an upload that did not fit', SLOW, async () => {

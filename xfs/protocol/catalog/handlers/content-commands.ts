@@ -1,5 +1,6 @@
 import { RoostError, type ApplyContext } from '../../../../overlay/index.ts'
 import { requireAttested } from '../attested.ts'
+import type { EntryName } from '../entry-names.ts'
 import { formatInUse } from '../format.ts'
 import type { Attested, CatalogReply, Place } from '../messages.ts'
 import { wantsDirectory } from '../path.ts'
@@ -18,6 +19,8 @@ type Bytes = Pick<Inode, 'sizeBytes' | 'version' | 'note'> & {
   readonly modifiedMs?: number
   /** Set for a partial write or a truncation, which programs that have the file open should see. */
   readonly isInPlace?: true
+  /** Whether some of the old contents remain, in which case they do not go to the trash. */
+  readonly isPartial?: boolean
 }
 
 export function writeFile(
@@ -70,7 +73,7 @@ export function amendFile(
   return commitContents(
     state,
     target,
-    { sizeBytes, map: index, version: index, isInPlace: true },
+    { sizeBytes, map: index, version: index, isInPlace: true, isPartial: keptBytes > 0 },
     { mode: mode ?? 0, by, atMs, groupMs },
   )
 }
@@ -120,7 +123,12 @@ export function truncateFile(
     state.maps.copy(map, index)
     state.maps.cut(index, sizeBytes)
   }
-  setContents(state, number, { sizeBytes, map: map && index, version: index, isInPlace: true }, { by, atMs, groupMs })
+  setContents(
+    state,
+    number,
+    { sizeBytes, map: map && index, version: index, isInPlace: true, isPartial: sizeBytes > 0 },
+    { by, atMs, groupMs },
+  )
 }
 
 /**
@@ -182,18 +190,21 @@ function commitContents(
   { mode, by, atMs, groupMs }: Moment & { readonly mode: number; readonly by: number },
 ): CatalogReply {
   const number = inode ?? createInode(state, directory, name!, { type: 'file', mode, owner: by }, atMs)
-  setContents(state, number, bytes, { by, atMs, groupMs })
+  setContents(state, number, bytes, { by, atMs, groupMs }, name === undefined ? undefined : { directory, name })
   return entryReply(state, number)
 }
 
 export function setContents(
   state: CatalogState,
   number: number,
-  { map, isInPlace, ...bytes }: Bytes,
+  { map, isInPlace, isPartial, ...bytes }: Bytes,
   { by, atMs, groupMs }: Moment & { readonly by: number },
+  name?: EntryName,
 ): void {
   const { map: before, note: _note, ...inode } = state.tree.inode(number)
-  if (before !== undefined) state.maps.retire(before, groupMs)
+  const isMapKept = !isPartial && inode.sizeBytes > 0 && state.trash.keep(number, 'overwritten', atMs, name)
+  if (before !== undefined && !isMapKept) state.maps.retire(before, groupMs)
+  state.changes.recordInode('write', number, atMs)
   state.retention.quota.use(bytes.sizeBytes - inode.sizeBytes, by)
   const times = { modifiedMs: atMs, changedMs: atMs }
   const isReplaced = !isInPlace && inode.version > 0 && formatInUse(state.volume) >= 4

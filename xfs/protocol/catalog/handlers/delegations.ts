@@ -17,7 +17,15 @@ const DELEGATIONS_COUNT_MAX = 64
 const RECALL_PAUSE_MS = 1_000
 
 /** The requests that depend on inodes that they do not name. */
-const VOLUME_WIDE: ReadonlySet<string> = new Set(['find', 'subtree', 'keys', 'make-snapshot', 'set-policy'])
+const VOLUME_WIDE: ReadonlySet<string> = new Set([
+  'find',
+  'subtree',
+  'keys',
+  'make-snapshot',
+  'set-policy',
+  'trash',
+  'undelete',
+])
 
 /** Starts a delegation and returns its first inode number. */
 export function delegate(state: CatalogState, mount: string): number {

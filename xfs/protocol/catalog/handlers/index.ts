@@ -3,6 +3,7 @@ export {
   authorizeNode,
   collectGarbage,
   createVolume,
+  makeScheduledSnapshot,
   removeVolume,
   restoreQuorum,
   setGroup,
@@ -28,3 +29,5 @@ export { recallDelegations, requireUndelegated } from './delegations.ts'
 export { admitMountBatch, applyMountBatch } from './mount-commands.ts'
 export { expireMountLeases } from './mount-leases.ts'
 export { answerMountQuery, requireMountedVolume } from './mount-queries.ts'
+export { answerHistoryQuery } from './history-queries.ts'
+export { undelete } from './undelete-command.ts'

@@ -34,6 +34,7 @@ export function putKey(
     const { inode, path } = state.tree.findExisting({ path: `/${key}` }, by)
     for (const version of [source.version, command.ifVersion]) requireVersion(state.tree, { path }, version, by)
     state.tree.require('write', inode, by, path)
+    state.changes.recordInode('metadata', inode, atMs)
     return annotate(state, inode, command)
   }
   // The parts already count against the quota.
@@ -46,11 +47,12 @@ export function putKey(
   let { directory, inode } = target
   const replaced = inode !== undefined && target.isShared ? state.tree.inode(inode) : undefined
   if (inode !== undefined && target.isShared) {
-    unlink(state, { ...target, inode }, { atMs, groupMs })
+    unlink(state, { ...target, inode }, { atMs, groupMs }, 'overwritten')
     inode = undefined
   }
   for (const name of target.missing)
     directory = createInode(state, directory, name, { ...DIRECTORY, owner: by, isImplicit: true }, atMs)
+  if (isDirectory && inode !== undefined) state.changes.recordInode('metadata', inode, atMs)
   inode ??= createInode(state, directory, target.name, { ...(isDirectory ? DIRECTORY : FILE), owner: by }, atMs)
   if (replaced?.type === 'file') keepAccess(state.tree, inode, replaced)
   if (!isDirectory)

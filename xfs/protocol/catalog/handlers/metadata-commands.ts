@@ -34,6 +34,7 @@ export function setMetadata(
     ...(modifiedMs !== undefined && { modifiedMs }),
     ...(attributes && { attributes }),
   })
+  state.changes.recordInode('metadata', number, atMs)
   return entryReply(state, number)
 }
 
@@ -50,6 +51,7 @@ export function setAttributes(
   if (Object.keys(attributes).length > ATTRIBUTES_COUNT_MAX)
     throw posixError('EDQUOT', path, `an entry can have at most ${ATTRIBUTES_COUNT_MAX} attributes`)
   state.tree.setInode(number, { ...inode, changedMs: atMs, attributes })
+  state.changes.recordInode('metadata', number, atMs)
   return entryReply(state, number)
 }
 
@@ -74,5 +76,6 @@ export function setAccess(
     if (Object.keys(members).length > ACCESS_COUNT_MAX)
       throw posixError('EDQUOT', path, `an ACL can name at most ${ACCESS_COUNT_MAX} members`)
   state.tree.setInode(number, { ...inode, ...access, changedMs: atMs })
+  state.changes.recordInode('metadata', number, atMs)
   return entryReply(state, number)
 }

@@ -144,9 +144,12 @@ function applyChange(state: CatalogState, change: MountChange, origin: Origin): 
     case 'unmount':
       state.rows.mounts.allowances.delete(allowance)
       break
-    case 'set':
-      setMetadata(state, requireSettable(state, change, by), change.metadata, change.atMs)
+    case 'set': {
+      const inode = requireSettable(state, change, by)
+      setMetadata(state, inode, change.metadata, change.atMs)
+      state.changes.recordInode('metadata', inode, change.atMs)
       break
+    }
     case 'abandon':
       if (state.maps.isStaged(change.map, by)) state.maps.abandon(change.map, state.atMs)
       break

@@ -10,6 +10,7 @@ import { volumeNameOf, type VolumeId } from '../../objects.ts'
 import { ChangedMaps } from '../changed-maps.ts'
 import { FileMaps } from '../file-maps.ts'
 import type { Health, IsCopyLost } from '../health.ts'
+import { ChangeLog, Trash } from '../history/index.ts'
 import { VolumeGrants } from '../volume-grants.ts'
 import { Locks } from '../locks.ts'
 import { MemberGroups } from '../member-groups.ts'
@@ -83,6 +84,8 @@ export class CatalogState {
   readonly snapshots = new Snapshots(this.rows)
   readonly retention = new Retention(this.rows, this.tree)
   readonly changedMaps = new ChangedMaps(this.rows, this.maps)
+  readonly changes = new ChangeLog(this.rows, this.tree)
+  readonly trash: Trash = new Trash(this)
   readonly locks = new Locks(this.rows.locks)
   readonly groups = new MemberGroups(this.rows.groups)
   readonly peers = new Peers(this.rows.peers)

@@ -1,4 +1,5 @@
 import { inherited } from '../access.ts'
+import type { EntryName } from '../entry-names.ts'
 import type { CatalogReply } from '../messages.ts'
 import { posixError } from '../posix.ts'
 import type { Inode } from '../rows.ts'
@@ -26,9 +27,15 @@ export function linkEntry(state: CatalogState, { from, to, atMs }: CommandOf<'li
   if (inode.type === 'directory') throw posixError('EPERM', path, 'cannot create a hard link to a directory')
   const resolved = state.tree.find(to, by, { isLink: true })
   const name = state.tree.requireFree(resolved, by)
-  state.tree.setInode(number, { ...inode, linksCount: inode.linksCount + 1, changedMs: atMs })
-  state.tree.attach(resolved.directory, name, number, atMs)
+  addLink(state, { directory: resolved.directory, name }, number, atMs)
   return entryReply(state, number)
+}
+
+export function addLink({ tree, changes }: CatalogState, entry: EntryName, number: number, atMs: number): void {
+  const inode = tree.inode(number)
+  tree.setInode(number, { ...inode, linksCount: inode.linksCount + 1, changedMs: atMs })
+  tree.attach(entry.directory, entry.name, number, atMs)
+  changes.record('create', entry, number, atMs)
 }
 
 /** Renames an entry atomically: a reader always sees exactly one of the two names. */
@@ -53,10 +60,11 @@ export function renameEntry(
   if (target.inode !== undefined) {
     const replaced = { ...target, inode: target.inode }
     requireRemovable(state, replaced, by, isDirectory)
-    unlink(state, replaced, { atMs, groupMs })
+    unlink(state, replaced, { atMs, groupMs }, 'overwritten')
   }
   state.retention.setEnd(target, state.retention.endOf(source))
   state.retention.setEnd(source, undefined)
+  state.changes.recordRename({ ...source, name: source.name }, { ...target, name: target.name }, source.inode, atMs)
   state.tree.detach(source.directory, source.name, atMs)
   state.tree.attach(target.directory, target.name, source.inode, atMs)
   state.tree.setInode(source.inode, { ...state.tree.inode(source.inode), changedMs: atMs })
@@ -92,6 +100,7 @@ export function createInode(
   const access = inherited(state.tree.inode(directory), made)
   state.tree.setInode(number, { linksCount: 1, sizeBytes: 0, version: 0, ...times, ...made, ...access })
   state.tree.attach(directory, name, number, atMs)
+  state.changes.record('create', { directory, name }, number, atMs)
   return number
 }
 
@@ -104,22 +113,29 @@ function requireRemovable(state: CatalogState, resolved: ExistingPath, by: numbe
   state.retention.pins.requireNone(resolved.inode, state.atMs, resolved.path)
 }
 
-/** Removes a directory entry, and also the inode if this was its last link. */
-export function unlink(state: CatalogState, resolved: ExistingPath, { atMs, groupMs }: Moment): void {
-  const { directory, name, inode: number } = resolved
+/** Removes a directory entry, and also the inode if this was its last link. An expired file skips the trash. */
+export function unlink(
+  state: CatalogState,
+  resolved: ExistingPath,
+  { atMs, groupMs }: Moment,
+  reason: 'removed' | 'overwritten' | 'expired' = 'removed',
+): void {
+  const { directory, name = '', inode: number } = resolved
+  const isMapKept = reason !== 'expired' && state.trash.keep(number, reason, atMs, { directory, name })
+  if (reason !== 'overwritten') state.changes.record('remove', { directory, name }, number, atMs)
   state.retention.setEnd(resolved, undefined)
-  state.tree.detach(directory, name!, atMs)
+  state.tree.detach(directory, name, atMs)
   const inode = state.tree.inode(number)
   if (inode.type !== 'directory' && inode.linksCount > 1) {
     state.tree.setInode(number, { ...inode, linksCount: inode.linksCount - 1, changedMs: atMs })
     return
   }
-  deleteInode(state, number, groupMs)
+  deleteInode(state, number, groupMs, isMapKept)
 }
 
-export function deleteInode(state: CatalogState, number: number, groupMs: number): void {
+export function deleteInode(state: CatalogState, number: number, groupMs: number, isMapKept = false): void {
   const inode = state.tree.inode(number)
-  if (inode.map !== undefined) state.maps.retire(inode.map, groupMs)
+  if (inode.map !== undefined && !isMapKept) state.maps.retire(inode.map, groupMs)
   state.retention.quota.use(-inode.sizeBytes)
   state.rows.inodes.delete(String(number))
 }

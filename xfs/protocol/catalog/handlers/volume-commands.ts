@@ -1,8 +1,9 @@
-import { RoostError, type ApplyContext } from '../../../../overlay/index.ts'
+import { RoostError, type ApplyContext, type PeerId } from '../../../../overlay/index.ts'
 import { volumeNameOf } from '../../objects.ts'
 import type { CatalogReply } from '../messages.ts'
 import type { Volume } from '../rows.ts'
 import { ROOT } from '../tree.ts'
+import { recallDelegations } from './delegations.ts'
 import { expireMounts } from './mount-commands.ts'
 import { unlink } from './tree-commands.ts'
 import { sweepMultiparts } from './multipart-commands.ts'
@@ -44,16 +45,27 @@ export function createVolume(
 export function collectGarbage(state: CatalogState, moment: Moment): CatalogReply {
   expireMounts(state)
   const hasEnded = state.retention.sweep(moment.groupMs, COLLECTED_COUNT_MAX, (resolved) =>
-    unlink(state, resolved, moment),
+    unlink(state, resolved, moment, 'expired'),
   )
+  const keptMs = state.requireVolume().trashMs ?? 0
+  const { trashAgeMs = -1 } = state.trash.evict({ keptMs, countMax: COLLECTED_COUNT_MAX })
   return {
     type: 'tidied',
-    isAll: hasEnded && sweepMultiparts(state) && state.maps.sweep(moment.groupMs, COLLECTED_COUNT_MAX),
+    isAll:
+      hasEnded &&
+      trashAgeMs < keptMs &&
+      sweepMultiparts(state) &&
+      state.maps.sweep(moment.groupMs, COLLECTED_COUNT_MAX),
   }
 }
 
 /** Applies a step of a store's attempt to free space; see data/reclaimer.ts. */
-export function reclaimSpace(state: CatalogState, command: CommandOf<'purge' | 'fence'>, serial: number): CatalogReply {
+export function reclaimSpace(
+  state: CatalogState,
+  command: CommandOf<'purge' | 'fence'>,
+  serial: number,
+  peer: PeerId,
+): CatalogReply {
   const volume = state.requireVolume()
   if (volume.id !== command.id) throw new RoostError('CONFLICT', `volume ${command.id} is not in this catalog`)
   if (command.type === 'fence') {
@@ -61,14 +73,43 @@ export function reclaimSpace(state: CatalogState, command: CommandOf<'purge' | '
     return { type: 'fenced', fence: serial }
   }
   state.maps.expireUploads(state.atMs)
-  return { type: 'tidied', isAll: state.maps.sweep(state.atMs, COLLECTED_COUNT_MAX, command.keptMs) }
+  const { keptMs, trashKeptMs = keptMs } = command
+  const store = state.peers.find(peer) ?? -1
+  const trash = state.trash.evict({ keptMs: trashKeptMs, countMax: COLLECTED_COUNT_MAX, store })
+  const isAll = state.maps.sweep(state.atMs, COLLECTED_COUNT_MAX, keptMs) && (trash.trashAgeMs ?? -1) < trashKeptMs
+  return { type: 'tidied', isAll, ...trash }
 }
 
-export function setGoal(state: CatalogState, { goal, isQuorumAuto }: CommandOf<'set-goal'>, by: number): CatalogReply {
+/** Makes the schedule's snapshot if it is due, and deletes the automatic ones that are no longer kept. */
+export function makeScheduledSnapshot(
+  state: CatalogState,
+  { name, atMs }: CommandOf<'make-snapshot'>,
+  index: number,
+): CatalogReply {
+  const { snapshots, changes } = state
+  const { schedule, usedBytes } = state.requireVolume()
+  if (!schedule || !snapshots.isDue(atMs, changes.lastId)) return { type: 'done' }
+  // Mounts must first save what they have acknowledged. The snapshot stays due, so the leader tries again.
+  if (state.rows.mounts.delegations.size > 0) return recallDelegations(state)
+  snapshots.make(name, { index, atMs, usedBytes, changeId: changes.lastId })
+  for (const old of snapshots.automatic.slice(schedule.keptCount)) snapshots.remove(old.name)
+  return { type: 'done' }
+}
+
+export function setGoal(
+  state: CatalogState,
+  { goal, isQuorumAuto, trashMs }: CommandOf<'set-goal'>,
+  by: number,
+): CatalogReply {
   const volume = state.requireVolumeOwner(by)
   requireQuorum(goal)
   if (volume.goal) throw new RoostError('CONFLICT', 'the replication of this volume has already been chosen')
-  state.rows.volume.set('', { ...volume, goal, ...(isQuorumAuto && { isQuorumAuto }) })
+  state.rows.volume.set('', {
+    ...volume,
+    goal,
+    ...(isQuorumAuto && { isQuorumAuto }),
+    ...(trashMs !== undefined && { trashMs }),
+  })
   return { type: 'done' }
 }
 
@@ -98,7 +139,11 @@ export function setPolicy(
   const { quotaBytes: quotaBefore, lowered, isQuorumAuto: wasAuto, ...before } = state.requireVolumeOwner(by)
   const isQuorumAuto = policy.quorumCount === undefined && (wantsAuto ?? wasAuto)
   const majority = majorityOf(policy.copiesCount ?? before.copiesCount)
-  const { where, ...volume } = { ...before, ...policy, ...(isQuorumAuto && { isQuorumAuto, quorumCount: majority }) }
+  const { where, schedule, ...volume } = {
+    ...before,
+    ...policy,
+    ...(isQuorumAuto && { isQuorumAuto, quorumCount: majority }),
+  }
   // Repair moves only the copies that the volume needs. Extra ones would stay on machines that no longer match.
   const isMoving = Boolean(where) && where !== before.where
   const hasSurplus =
@@ -116,6 +161,7 @@ export function setPolicy(
     ...(where && { where }),
     ...(quota && { quotaBytes: quota }),
     ...(goal && { goal }),
+    ...(schedule?.everyMs && { schedule }),
     ...(hasSurplus && { hasSurplus }),
     ...(lowered && !isQuorumAuto && policy.quorumCount === undefined && { lowered }),
   })
@@ -147,6 +193,7 @@ export function removeVolume(
   state.rows.clear()
   state.peers.forget()
   state.maps.forget()
+  state.tree.forget()
   state.rows.removed.set(id, atMs)
   return { type: 'done' }
 }

@@ -1,0 +1,80 @@
+import { sizeText, timeText } from '../../lib/terminal/index.ts'
+import type { CommandContext } from '../../overlay/contract/index.ts'
+import { RoostError } from '../../overlay/index.ts'
+import { posixError, type PosixCode, type Undeleted } from '../protocol/index.ts'
+import type { TrashPage } from '../service/index.ts'
+import { countText, nameText } from './format.ts'
+import { GridFiles } from './grid-files.ts'
+import { gridPath, textOf, volumeOrPath, type GridPath } from './grid-path.ts'
+import { parseRetentionMs } from './quantities.ts'
+
+export interface UndeleteOptions {
+  readonly list?: true
+  readonly id?: number
+  readonly since?: string
+  readonly overwritten?: true
+  readonly to?: string
+}
+
+/** Implements `roost fs undelete`. */
+export async function undelete(context: CommandContext, text: string, options: UndeleteOptions): Promise<void> {
+  const location = volumeOrPath(text)
+  const sinceMs =
+    options.since === undefined ? undefined : Math.floor(Date.now() - parseRetentionMs(options.since, '--since'))
+  if (options.list) return listTrash(context, location, sinceMs)
+  if (Number.isNaN(options.id)) throw new RoostError('USAGE', '--id must be a number that --list shows')
+  const { volume, path } = location
+  const to = options.to === undefined ? undefined : gridPath(options.to)
+  if (to && to.volume !== volume)
+    throw new RoostError('EXDEV', `--to must be a path in volume ${volume}`, {
+      hint: 'restore it there, and then move it',
+    })
+  const request = { path, id: options.id, sinceMs, includesOverwritten: options.overwritten, to: to?.path }
+  report(
+    context,
+    to ?? location,
+    await new GridFiles(context).send(volume, 'POST', `/volumes/${volume}/undelete`, request),
+  )
+}
+
+function report({ output }: CommandContext, location: GridPath, result: Undeleted): void {
+  const { restoredCount, movedAside, failures, otherCount, mayBeIncomplete } = result
+  const shown = (path: string): string => nameText(textOf({ ...location, path }))
+  for (const { path, to } of movedAside) output.line(`kept the current ${shown(path)} as ${shown(to)}`)
+  output.line(`restored ${countText(restoredCount, 'entry', 'entries')} at ${shown(location.path)}`)
+  if (otherCount > 0)
+    output.progress(`the trash has ${countText(otherCount, 'other path')} there; see --list, --since and --overwritten`)
+  if (mayBeIncomplete)
+    output.progress('files may be missing: some that were deleted at about that time have left the trash', 'warning')
+  const [first, ...others] = failures.map(({ path, code }) => posixError(code as PosixCode, shown(path)))
+  if (!first) return output.document(result)
+  for (const { message, code } of others) output.progress(`cannot restore ${message} (${code})`, 'warning')
+  throw new RoostError(first.code, `cannot restore ${first.message}`, {
+    hint: 'remove the cause and try again, or choose a free path with --to',
+    data: { restoredCount, failedCount: failures.length },
+  })
+}
+
+async function listTrash(context: CommandContext, { volume, path }: GridPath, sinceMs = 0): Promise<void> {
+  const grid = new GridFiles(context)
+  const entries: TrashPage['entries'] = []
+  for (let from: string | undefined = ''; from !== undefined;) {
+    const page: TrashPage = await grid.send(
+      volume,
+      'GET',
+      `/volumes/${volume}/trash?${new URLSearchParams({ path, from })}`,
+    )
+    entries.push(...page.entries.filter(({ atMs }) => atMs >= sinceMs))
+    from = page.next
+  }
+  context.output.document({ entries })
+  if (entries.length === 0) return context.output.progress(`the trash has nothing at ${volume}:${path}`)
+  const rows = entries.map((entry) => ({
+    id: String(entry.id),
+    reason: entry.reason,
+    time: timeText(entry.atMs),
+    size: entry.type === 'file' ? sizeText(entry.sizeBytes) : entry.type,
+    path: nameText(`${volume}:${entry.path}`),
+  }))
+  context.output.table(rows, ['id', 'reason', 'time', 'size', 'path'])
+}

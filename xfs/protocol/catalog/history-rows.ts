@@ -1,0 +1,72 @@
+import { shape, SortedTable, type ShapeOf } from '../../../overlay/index.ts'
+import { memberRights } from './access.ts'
+import { groupName } from './member-groups.ts'
+import { PATH_BYTES_MAX } from './path.ts'
+import type { Inode } from './rows.ts'
+
+/** `rescan` stands for any change that is too deep below its path to be recorded. */
+export const CHANGE_KINDS = ['create', 'write', 'metadata', 'rename', 'remove', 'rescan'] as const
+/** Bounds the size of a row. Nested directories with the same permissions count once. */
+export const GUARDS_COUNT_MAX = 32
+
+const number = shape.integer()
+
+/** The permissions of a directory that is closed to some members. The root has depth 0. */
+const guard = shape.record({
+  depth: number,
+  owner: number,
+  mode: number,
+  group: shape.optional(groupName),
+  members: shape.optional(memberRights),
+})
+export type Guard = ShapeOf<typeof guard>
+
+const locationFields = { path: shape.text(PATH_BYTES_MAX), guards: shape.optional(shape.list(guard, GUARDS_COUNT_MAX)) }
+const location = shape.record(locationFields)
+/** A path, with the permissions that protected it at the time. Its directories may be gone when it is read. */
+export type Location = ShapeOf<typeof location>
+
+const change = shape.record({
+  ...locationFields,
+  kind: shape.oneOf(...CHANGE_KINDS),
+  from: shape.optional(location),
+  type: shape.oneOf('file', 'directory', 'link'),
+  atMs: number,
+})
+export type Change = ShapeOf<typeof change>
+
+/** An entry of the trash. It owns the map of its inode. */
+export interface Trashed extends Location {
+  readonly number: number
+  readonly inode: Inode
+  readonly reason: 'removed' | 'overwritten'
+  readonly atMs: number
+  readonly groupMs: number
+}
+
+/** The tables of the trash and the change log; see history/. They are empty before format 4. */
+export class HistoryRows {
+  /** Keyed by `idKey`, so the oldest comes first. */
+  readonly trash: SortedTable<Trashed>
+  /** The ids of the trash, by path and then newest first. */
+  readonly trashByPath = new SortedTable<number>(number)
+  /** Keyed by `idKey`. */
+  readonly changes = new SortedTable<Change>(change)
+  /** Single numbers, by name. */
+  readonly marks = new SortedTable<number>(number)
+
+  constructor(inode: shape.Shape<Inode>) {
+    const reason = shape.oneOf('removed', 'overwritten')
+    this.trash = new SortedTable<Trashed>(
+      shape.record({ ...locationFields, number, inode, reason, atMs: number, groupMs: number }),
+    )
+  }
+
+  get tables(): readonly SortedTable<any>[] {
+    return [this.trash, this.trashByPath, this.changes, this.marks]
+  }
+}
+
+export function idKey(id: number): string {
+  return String(id).padStart(16, '0')
+}

@@ -1,0 +1,94 @@
+import { RoostError } from '../../../../overlay/index.ts'
+import { volumeNameOf } from '../../objects.ts'
+import type { EntryName } from '../entry-names.ts'
+import { formatInUse, HISTORY_FORMAT } from '../format.ts'
+import { idKey, type Change } from '../history-rows.ts'
+import type { Rows } from '../rows.ts'
+import { ROOT, type Tree } from '../tree.ts'
+import { locate } from './locations.ts'
+
+/** How far a watcher may fall behind. Every replica holds this many changes in memory. */
+export const CHANGES_COUNT_MAX = 20_000
+
+/**
+ * The latest changes to a volume's tree. They are replicated state, so a cursor is valid on any leader. Their ids follow
+ * the volume's serial number, which jumps after a recovery, so the id of a lost change is never used again.
+ */
+export class ChangeLog {
+  readonly #rows: Rows
+  readonly #tree: Tree
+
+  constructor(rows: Rows, tree: Tree) {
+    this.#rows = rows
+    this.#tree = tree
+  }
+
+  get lastId(): number {
+    return this.#rows.history.marks.get('last-change') ?? 0
+  }
+
+  /** Records a change to an inode under each of its names. */
+  recordInode(kind: 'write' | 'metadata', inode: number, atMs: number): void {
+    if (!this.#isOn) return
+    for (const entry of inode === ROOT ? [undefined] : this.#tree.namesOf(inode)) this.record(kind, entry, inode, atMs)
+  }
+
+  /** Records a change to one name, or to the root. The inode must still exist. */
+  record(kind: Change['kind'], entry: EntryName | undefined, inode: number, atMs: number): void {
+    if (!this.#isOn) return
+    const { location, isCut } = locate(this.#tree, entry)
+    if (isCut) this.#append({ kind: 'rescan', type: 'directory', atMs, ...location })
+    else this.#append({ kind, type: this.#tree.inode(inode).type, atMs, ...location })
+  }
+
+  recordRename(source: EntryName, target: EntryName, inode: number, atMs: number): void {
+    if (!this.#isOn) return
+    const [from, to] = [locate(this.#tree, source), locate(this.#tree, target)]
+    if (from.isCut || to.isCut) {
+      this.record('remove', source, inode, atMs)
+      this.record('create', target, inode, atMs)
+    } else
+      this.#append({ kind: 'rename', type: this.#tree.inode(inode).type, atMs, from: from.location, ...to.location })
+  }
+
+  /** Returns the cursor after a change. It names the volume's id, because a later volume can have the same name. */
+  cursorOf(id: number): string {
+    return `${this.#volumeId.slice(-12)}-${id}`
+  }
+
+  /** Yields the changes after a cursor with their ids. Throws `CURSOR_EXPIRED` unless all of them are known. */
+  *after(cursor: string): Generator<[number, Change], void> {
+    if (!/^[0-9a-f]{12}-\d{1,16}$/.test(cursor))
+      throw new RoostError('USAGE', `invalid cursor ${JSON.stringify(cursor)}`, {
+        hint: 'use a cursor from an earlier watch of this volume',
+      })
+    const { changes, marks } = this.#rows.history
+    const id = Number(cursor.split('-')[1])
+    const isKnown = changes.get(idKey(id)) !== undefined || id === (marks.get('dropped-change') ?? 0)
+    if (!isKnown || cursor !== this.cursorOf(id))
+      throw new RoostError(
+        'CURSOR_EXPIRED',
+        `volume ${volumeNameOf(this.#volumeId)} does not have all changes since ${cursor}`,
+      )
+    for (const [key, change] of changes.entriesFrom(idKey(id + 1))) yield [Number(key), change]
+  }
+
+  #append(change: Change): void {
+    const { changes, marks } = this.#rows.history
+    const id = Math.max(this.lastId + 1, this.#rows.volume.get('')?.serial ?? 0)
+    changes.set(idKey(id), change)
+    marks.set('last-change', id)
+    if (changes.size <= CHANGES_COUNT_MAX) return
+    const [oldest = ''] = changes.entriesFrom('').next().value ?? []
+    changes.delete(oldest)
+    marks.set('dropped-change', Number(oldest))
+  }
+
+  get #isOn(): boolean {
+    return formatInUse(this.#rows.volume.get('')) >= HISTORY_FORMAT
+  }
+
+  get #volumeId(): string {
+    return this.#rows.volume.get('')?.id ?? ''
+  }
+}

@@ -1,0 +1,124 @@
+import type { EntryName } from '../entry-names.ts'
+import type { CatalogState } from '../handlers/index.ts'
+import { idKey, type Trashed } from '../history-rows.ts'
+import { below } from '../path.ts'
+import { findReferringSnapshot } from '../snapshots.ts'
+import { locate } from './locations.ts'
+
+/** Bounds the memory that the trash takes on each replica. Beyond it, the oldest entry is evicted. */
+export const TRASH_COUNT_MAX = 100_000
+
+type TrashState = Pick<CatalogState, 'rows' | 'tree' | 'maps' | 'volume' | 'atMs' | 'nextSerial'>
+
+/**
+ * Keeps removed and overwritten entries for the volume's `trashMs`. An entry delays the retirement of its map, so its
+ * objects stay on the stores and are repaired like any others. It counts against no quota.
+ */
+export class Trash {
+  readonly #state: TrashState
+
+  constructor(state: TrashState) {
+    this.#state = state
+  }
+
+  /** The group time at which the newest entry that has since been evicted was deleted. */
+  get evictedMs(): number | undefined {
+    return this.#state.rows.history.marks.get('evicted-trash')
+  }
+
+  get(id: number): Trashed | undefined {
+    return this.#state.rows.history.trash.get(idKey(id))
+  }
+
+  /**
+   * Keeps an inode that is about to lose a name or its contents. Returns true if the trash has taken over its map, which
+   * the caller must then not retire. The trash copies a map that a snapshot or another name may still use.
+   */
+  keep(number: number, reason: Trashed['reason'], atMs: number, name?: EntryName): boolean {
+    const { rows, tree, maps, volume } = this.#state
+    const entry = volume?.trashMs ? (name ?? tree.namesOf(number)[0]) : undefined
+    if (!entry) return false
+    const { location, isCut } = locate(tree, entry)
+    if (isCut) return false
+    const id = this.#state.nextSerial(0)
+    const inode = tree.inode(number)
+    const { map, linksCount } = inode
+    const isShared =
+      map !== undefined && (linksCount > 1 || findReferringSnapshot(rows.snapshots, map, '') !== undefined)
+    if (isShared) maps.copy(map, id)
+    const groupMs = Math.floor(this.#state.atMs)
+    const kept = isShared ? { ...inode, map: id } : inode
+    rows.history.trash.set(idKey(id), { number, inode: kept, reason, atMs, groupMs, ...location })
+    rows.history.trashByPath.set(pathKey(location.path, id), id)
+    if (rows.history.trash.size > TRASH_COUNT_MAX) this.evict({ keptMs: 0, countMax: 1 })
+    return !isShared
+  }
+
+  /** Yields the entries that had exactly this path, newest first. */
+  at(path: string, from = ''): Generator<Listed, void> {
+    return this.#withPrefix(`${path}\0`, from)
+  }
+
+  /** Yields the entries at and below a path, starting at a key. */
+  *within(path: string, from: string): Generator<Listed, void> {
+    yield* this.at(path, from)
+    yield* this.#withPrefix(below(path, ''), from)
+  }
+
+  delete(id: number, { path, inode, groupMs }: Trashed): void {
+    const { rows, maps } = this.#state
+    rows.history.trash.delete(idKey(id))
+    rows.history.trashByPath.delete(pathKey(path, id))
+    if (inode.map !== undefined) maps.discard(inode.map, groupMs)
+  }
+
+  /**
+   * Deletes up to `countMax` entries that are at least `keptMs` old, oldest first. With `store`, considers only those
+   * that have data on it. Returns their size, and the age of the oldest one that remains.
+   */
+  evict({ keptMs, countMax, store }: { keptMs: number; countMax: number; store?: number }): {
+    evictedBytes?: number
+    trashAgeMs?: number
+  } {
+    const { rows, maps, atMs } = this.#state
+    const evicted: [number, Trashed][] = []
+    let oldestMs: number | undefined
+    for (const [key, trashed] of rows.history.trash.entriesFrom('')) {
+      const { map } = trashed.inode
+      if (store !== undefined && (map === undefined || !maps.usesStore(map, store))) continue
+      const ageMs = Math.max(0, Math.floor(atMs) - trashed.groupMs)
+      if (ageMs < keptMs || evicted.length === countMax) {
+        oldestMs = ageMs
+        break
+      }
+      evicted.push([Number(key), trashed])
+    }
+    for (const [id, trashed] of evicted) {
+      this.delete(id, trashed)
+      rows.history.marks.set('evicted-trash', Math.max(trashed.groupMs, this.evictedMs ?? 0))
+    }
+    const evictedBytes = Math.min(
+      Number.MAX_SAFE_INTEGER,
+      evicted.reduce((sum, [, { inode }]) => sum + inode.sizeBytes, 0),
+    )
+    return { ...(evictedBytes > 0 && { evictedBytes }), ...(oldestMs !== undefined && { trashAgeMs: oldestMs }) }
+  }
+
+  *#withPrefix(prefix: string, from: string): Generator<Listed, void> {
+    for (const [key, id] of this.#state.rows.history.trashByPath.entriesFrom(from > prefix ? from : prefix)) {
+      const trashed = key.startsWith(prefix) && this.get(id)
+      if (!trashed) return
+      yield { key, id, trashed }
+    }
+  }
+}
+
+interface Listed {
+  readonly key: string
+  readonly id: number
+  readonly trashed: Trashed
+}
+
+function pathKey(path: string, id: number): string {
+  return `${path}\0${idKey(Number.MAX_SAFE_INTEGER - id)}`
+}
