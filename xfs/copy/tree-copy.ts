@@ -2,6 +2,7 @@ import { RoostError } from '../../overlay/index.ts'
 import { below, HardLinks, runConcurrently } from '../protocol/index.ts'
 import type { CopyRules } from './copy-rules.ts'
 import { Deletion } from './deletion.ts'
+import { MountOverlap } from './mount-overlap.ts'
 import { requireUtf8 } from './raw-names.ts'
 import { initialMode, isRefusedMetadata, metadataChanges, overwriteFile, replaceEntry, unlock } from './replace.ts'
 import type { Create } from './replace.ts'
@@ -50,6 +51,7 @@ export class TreeCopy {
   readonly #to: Tree
   readonly #rules: CopyRules
   readonly #deletion: Deletion
+  readonly #overlap: MountOverlap
   readonly #topPaths = new Set<string>()
   readonly #hardLinks: HardLinks<Promise<FirstCopy | undefined>>
   /** The source inode that each destination file with several names stands for. */
@@ -62,11 +64,13 @@ export class TreeCopy {
     this.#to = copier.to
     this.#rules = rules
     this.#deletion = new Deletion(copier, rules)
+    this.#overlap = new MountOverlap(copier, rules)
     this.#hardLinks = new HardLinks((error) => rules.failures.add('', error))
   }
 
   /** Copies one entry and everything below it. Throws if that entry itself fails. */
   async run(top: Placement): Promise<void> {
+    await this.#overlap.requireNone(top)
     // Sources with the same name overwrite each other, so an earlier copy may no longer be fit to link to.
     if (this.#topPaths.has(top.path) || top.path.endsWith('/.') || this.#topPaths.has(top.path.replace(/[^/]*$/, '.')))
       this.#hardLinks.clear()

@@ -15,6 +15,10 @@ export interface TreeEntry extends Omit<SubtreeEntry, 'type' | 'inode' | 'owner'
 
 /** One side of a copy. Every failure is a `RoostError` that names the path. */
 export interface Tree {
+  /** The name of the volume, if the tree is one. */
+  readonly volume?: string | undefined
+  /** Whether its paths are those of this process, and so may lead into a mount. */
+  readonly isLocal?: boolean
   /** Set if `list` keeps no order. Each entry then costs a lookup, and the rule `deletes` cannot be used. */
   readonly isUnsorted?: boolean
   /** Formats a path for a message. */

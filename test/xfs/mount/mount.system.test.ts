@@ -63,6 +63,31 @@ def code(call, *args):
     expect(output.split('\n').join()).toBe('one,much longer,new,new,x,y,z,2,deferred,other,cli')
   })
 
+  test('refuses to copy files onto themselves through the mount', async () => {
+    const output = await sh(`
+      mkdir -p a/self/sub; echo only >a/self/sub/f; ln -s a/self outer; ln -s self a/inner
+      refused() { fs "$@" 2>&1 | grep -q overlap || echo "accepted: $*"; }
+      refused mv "file://$PWD/a/self" v:/
+      refused mv v:/inner/sub/f "file://$PWD/outer/sub/f"
+      refused sync --delete outer/sub/ v:/inner
+      refused sync --delete v:/self/sub/ b/self
+      refused put -r a/self v:/self/sub
+      refused sync --dry-run ./ v:/self
+      fs mv "file://$PWD/a/self/sub/f" v:/self/g; cat b/self/g`)
+    expect(output).toBe('only')
+  })
+
+  test('lets undelete undo, and watch report, what programs do', async () => {
+    const output = await sh(`
+      mkdir a/undo; echo first >a/undo/f; echo second >a/undo/g; chmod 640 a/undo/g; sync -f a; cat b/undo/* >/dev/null
+      cursor=$(fs watch v:/undo --once | cut -d' ' -f1)
+      echo wrong >a/undo/f; mv a/undo/f a/undo/g
+      N=2 fs watch v:/undo --once --cursor $cursor | awk '$2 != "metadata" { print $2, $NF }' | uniq
+      fs undelete v:/undo --overwritten >/dev/null; rm -r b/undo; fs undelete v:/undo >/dev/null
+      cat b/undo/{f,g,g.replaced}; stat -c %a b/undo/g`)
+    expect(output.split('\n').join()).toBe('write v:/undo/f,rename v:/undo/g,ready v:/undo,first,second,wrong,640')
+  })
+
   test('carries tar, git and a C build', async () => {
     const output = await sh(`
       tar cf tree.tar -C "$SOURCE" xfs/protocol; tar xf tree.tar --no-same-owner -C a; diff -r "$SOURCE/xfs/protocol" b/xfs/protocol

@@ -15,6 +15,7 @@ const ROUNDING_MS = 0.002
 
 /** The local file system. Calls are synchronous, because waking a worker thread takes longer than most of them. */
 export class LocalTree implements Tree {
+  readonly isLocal = true
   readonly parts = new PartFiles()
 
   describe(path: string): string {

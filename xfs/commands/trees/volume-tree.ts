@@ -3,7 +3,7 @@ import { posix } from 'node:path'
 import { asRoostError, Batches, RoostError } from '../../../overlay/index.ts'
 import { copiedMode, temporaryBeside, type Tree, type TreeEntry } from '../../copy/index.ts'
 import { volumeCipher } from '../../encryption/index.ts'
-import { below, OBJECT_BYTES_MAX, safeName, SMALL_OBJECT_BYTES_MAX, SNAPSHOTS_NAME } from '../../protocol/index.ts'
+import { below, isInSnapshot, OBJECT_BYTES_MAX, safeName, SMALL_OBJECT_BYTES_MAX } from '../../protocol/index.ts'
 import type { FileChange, FileEntry, FileMetadata, Subtree, SubtreeEntry, VolumeReport } from '../../service/index.ts'
 import { GridFiles, type FilesContext } from '../grid-files.ts'
 
@@ -233,8 +233,4 @@ function toTreeEntry(path: string, entry: SubtreeEntry): TreeEntry {
 function ifUnsupported(thrown: unknown): undefined {
   if (!UNSUPPORTED.has(asRoostError(thrown).code)) throw thrown
   return undefined
-}
-
-function isInSnapshot(path: string): boolean {
-  return path.split('/').find((name) => name !== '' && name !== '.') === SNAPSHOTS_NAME
 }

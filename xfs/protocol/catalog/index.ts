@@ -30,7 +30,7 @@ export {
   type Located,
   type Place,
 } from './messages.ts'
-export { below, namesOf, safeName, SNAPSHOTS_NAME, withoutSlash } from './path.ts'
+export { below, isInSnapshot, namesOf, safeName, SNAPSHOTS_NAME, withoutSlash } from './path.ts'
 export {
   CONSISTENCIES,
   COPIES_COUNT_MAX,

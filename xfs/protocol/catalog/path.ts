@@ -28,6 +28,10 @@ export function safeName(name: string): string {
   throw new RoostError('MESSAGE_MALFORMED', `invalid file name ${JSON.stringify(name)}`)
 }
 
+export function isInSnapshot(path: string): boolean {
+  return path.split('/').find((name) => name !== '' && name !== '.') === SNAPSHOTS_NAME
+}
+
 /** Reports whether a path can only refer to a directory. */
 export function wantsDirectory(path: string): boolean {
   return path.endsWith('/')

@@ -15,10 +15,14 @@ export class SiteTree implements Tree {
   readonly describe = displayName
   readonly temporaryFor = temporaryBeside
   readonly site: Site
+  readonly volume: string | undefined
+  readonly isLocal: boolean
   readonly #signal: AbortSignal
 
   constructor(site: Site, signal: AbortSignal) {
     this.site = site
+    this.volume = site.volume
+    this.isLocal = site.isLocal === true
     this.#signal = signal
   }
 

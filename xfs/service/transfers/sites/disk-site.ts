@@ -28,6 +28,7 @@ const READ_BYTES = 131_072
 export class DiskSite implements Site {
   /** Files are written one at a time because they share a temporary path. */
   readonly concurrency = 1
+  readonly isLocal = true
 
   async lookup(path: string, { isLink = false } = {}): Promise<SiteEntry | undefined> {
     const found = await (isLink ? lstat : stat)(path).catch(unless('ENOENT', path))

@@ -36,6 +36,9 @@ export interface WriteOptions {
  * the site. Every failure is a `RoostError` that names the location.
  */
 export interface Site {
+  /** The name of the volume, if the site is one. */
+  readonly volume?: string
+  readonly isLocal?: boolean
   /** The number of files that can be written concurrently. */
   readonly concurrency: number
   /** Returns undefined if the path does not exist. With `isLink`, does not follow a final symbolic link. */

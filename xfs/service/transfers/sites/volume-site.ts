@@ -10,19 +10,19 @@ export class VolumeSite implements Site {
   /** The number of files written concurrently. Each uses a few MiB of memory and makes its own catalog requests. */
   readonly concurrency = 8
   readonly #files: Files
-  readonly #volume: string
+  readonly volume: string
   readonly #member: Member
   readonly #groups = new Map<string, Promise<void>>()
 
   constructor(files: Files, volume: string, member: Member) {
     this.#files = files
-    this.#volume = volume
+    this.volume = volume
     this.#member = member
   }
 
   async lookup(path: string, { isLink = false } = {}): Promise<SiteEntry | undefined> {
     try {
-      return await this.#files.lookup(this.#volume, path, { member: this.#member, isLink })
+      return await this.#files.lookup(this.volume, path, { member: this.#member, isLink })
     } catch (thrown) {
       if (asRoostError(thrown).code === 'ENOENT') return undefined
       throw thrown
@@ -31,14 +31,14 @@ export class VolumeSite implements Site {
 
   async *list(path: string): AsyncGenerator<SiteEntry & { readonly name: string }, void, void> {
     for (let after: string | undefined = ''; after !== undefined;) {
-      const { entries, isWhole } = await this.#files.list(this.#volume, path, { member: this.#member, after })
+      const { entries, isWhole } = await this.#files.list(this.volume, path, { member: this.#member, after })
       yield* entries
       after = isWhole ? undefined : entries.at(-1)!.name
     }
   }
 
   async open(path: string, signal: AbortSignal): Promise<OpenedFile> {
-    const { entry, read } = await this.#files.open(this.#volume, path, this.#member)
+    const { entry, read } = await this.#files.open(this.volume, path, this.#member)
     return { sizeBytes: entry.sizeBytes, bytes: read(0, entry.sizeBytes, signal) }
   }
 
@@ -47,7 +47,7 @@ export class VolumeSite implements Site {
     bytes: AsyncIterable<Uint8Array>,
     { mode, sizeBytes, signal, onSingleCopy }: WriteOptions,
   ): Promise<void> {
-    const entry = await this.#files.write(this.#volume, path, bytes, {
+    const entry = await this.#files.write(this.volume, path, bytes, {
       member: this.#member,
       mode,
       expectedBytes: sizeBytes,
@@ -57,30 +57,30 @@ export class VolumeSite implements Site {
   }
 
   async makeDirectory(path: string, mode: number): Promise<void> {
-    await this.#files.change(this.#volume, { type: 'make-directory', path, mode }, this.#member)
+    await this.#files.change(this.volume, { type: 'make-directory', path, mode }, this.#member)
   }
 
   async readLink(path: string): Promise<string> {
-    return (await this.#files.lookup(this.#volume, path, { member: this.#member, isLink: true })).target!
+    return (await this.#files.lookup(this.volume, path, { member: this.#member, isLink: true })).target!
   }
 
   async makeLink(path: string, target: string): Promise<void> {
     try {
-      await this.#files.change(this.#volume, { type: 'make-link', path, target }, this.#member)
+      await this.#files.change(this.volume, { type: 'make-link', path, target }, this.#member)
     } catch (thrown) {
       if (asRoostError(thrown).code !== 'EEXIST') throw thrown
-      const there = await this.#files.lookup(this.#volume, path, { member: this.#member, isLink: true })
+      const there = await this.#files.lookup(this.volume, path, { member: this.#member, isLink: true })
       if (there.target !== target)
-        throw new RoostError('EEXIST', `${this.#volume}:${path} already exists and is not a link to ${target}`)
+        throw new RoostError('EEXIST', `${this.volume}:${path} already exists and is not a link to ${target}`)
     }
   }
 
   async rename(from: string, to: string): Promise<void> {
-    await this.#files.change(this.#volume, { type: 'rename', from, to }, this.#member)
+    await this.#files.change(this.volume, { type: 'rename', from, to }, this.#member)
   }
 
   async makeHardLink(from: string, to: string): Promise<void> {
-    await this.#files.change(this.#volume, { type: 'link', from, to }, this.#member)
+    await this.#files.change(this.volume, { type: 'link', from, to }, this.#member)
   }
 
   async setMetadata(path: string, { type, mode, modifiedMs, extended }: SiteMetadata): Promise<void> {
@@ -108,26 +108,22 @@ export class VolumeSite implements Site {
       .execute('done', { type: 'set-group', name, given: members, gone: [] })
       .catch((cause: unknown) => {
         if (asRoostError(cause).code !== 'EPERM') throw cause
-        throw new RoostError(
-          'EPERM',
-          `volume ${this.#volume} has no group ${name}, and only its owner can create one`,
-          {
-            hint: 'ask the owner to run `roost fs group`, or copy without groups and ACLs with `roost fs cp -r`',
-          },
-        )
+        throw new RoostError('EPERM', `volume ${this.volume} has no group ${name}, and only its owner can create one`, {
+          hint: 'ask the owner to run `roost fs group`, or copy without groups and ACLs with `roost fs cp -r`',
+        })
       })
   }
 
   get #session(): VolumeSession {
-    return this.#files.session(this.#volume, this.#member)
+    return this.#files.session(this.volume, this.#member)
   }
 
   async isSealed(): Promise<boolean> {
-    return (await this.#files.volume(this.#volume)).consistency === 'sealed'
+    return (await this.#files.volume(this.volume)).consistency === 'sealed'
   }
 
   async remove(path: string, type: SiteEntry['type']): Promise<void> {
-    await this.#files.change(this.#volume, { type: 'remove', path, isDirectory: type === 'directory' }, this.#member)
+    await this.#files.change(this.volume, { type: 'remove', path, isDirectory: type === 'directory' }, this.#member)
   }
 
   /** Does nothing: the chunks of an unfinished write are garbage-collected. */
