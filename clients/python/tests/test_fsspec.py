@@ -43,6 +43,32 @@ def test_writes_atomically_and_reads_ranges_of_one_version(fs, root):
     assert fs.cat_file(path) == data + b"more"
 
 
+@pytest.mark.parametrize(("mode", "compression"), [("wb", None), ("ab", None), ("w", None), ("w", "gzip")])
+def test_a_failed_block_leaves_the_file_unchanged(fs, root, mode, compression):
+    fs.write_text(f"{root}/a", "kept")
+    for opener in fs.open, fsspec.open:
+        with pytest.raises(KeyError), opener(f"roost://{root}/a", mode, compression=compression) as file:
+            file.write(b"partial" if "b" in mode else "partial")
+            raise KeyError
+    with fs.transaction, pytest.raises(KeyError), fs.open(f"{root}/a", mode):
+        raise KeyError
+    assert fs.read_text(f"{root}/a") == "kept"
+
+
+def test_a_handler_and_a_clean_exit_still_save_files(fs, root):
+    log = fs.open(f"{root}/log", "w")
+    try:
+        raise KeyError
+    except KeyError:
+        log.write("saved")
+        log.close()
+        fs.write_text(f"{root}/report", "saved")
+    with pytest.raises(SystemExit), fs.open(f"{root}/result", "w") as file:
+        file.write("saved")
+        raise SystemExit(0)
+    assert [fs.read_text(f"{root}/{name}") for name in ("log", "report", "result")] == ["saved"] * 3
+
+
 def test_a_failed_transaction_writes_nothing(fs, root):
     with fs.transaction:
         fs.write_text(f"{root}/a", "kept")

@@ -2,10 +2,13 @@
 
 from __future__ import annotations
 
+import dis
 import errno
 import os
 import posixpath
+import sys
 import tempfile
+import traceback
 from collections import Counter
 from collections.abc import Iterable, Iterator, Mapping
 from contextlib import contextmanager, suppress
@@ -242,6 +245,19 @@ class RoostFileSystem(AbstractFileSystem):  # type: ignore[misc]
 class RoostFile(AbstractBufferedFile):  # type: ignore[misc]
     """Reads one version of a file, or collects writes in a temporary file and uploads them when it is closed."""
 
+    _earlier_error: BaseException | None = None
+    _is_discarded = False
+
+    def __init__(self, *args: Any, **options: Any) -> None:
+        super().__init__(*args, **options)
+        if self.writable():
+            self._earlier_error = sys.exc_info()[1]
+
+    def close(self) -> None:
+        if not self.closed and _is_leaving_failed_block(self._earlier_error):
+            self._is_discarded = True
+        super().close()
+
     def _fetch_range(self, start: int, end: int) -> bytes:
         if start >= min(end, self.size):
             return b""
@@ -267,7 +283,23 @@ class RoostFile(AbstractBufferedFile):  # type: ignore[misc]
 
     def _send(self) -> None:
         with self._spool:
-            self.fs._upload(self.path, _chunks(self._spool, NoOpCallback()), self.mode)
+            if not self._is_discarded:
+                self.fs._upload(self.path, _chunks(self._spool, NoOpCallback()), self.mode)
+
+
+def _is_leaving_failed_block(earlier_error: BaseException | None) -> bool:
+    """Reports whether an exception other than `earlier_error` is ending a `with` block right now.
+
+    Text and compression wrappers, and `fsspec.open`, do not pass the exception on: they only call `close`. The
+    instruction that the block's frame is running tells that from a deliberate `close` in an `except` clause.
+    """
+    error = sys.exc_info()[1]
+    if error is None or error is earlier_error or isinstance(error, GeneratorExit):
+        return False
+    if isinstance(error, SystemExit) and error.code in (None, 0):
+        return False
+    frames = traceback.walk_stack(sys._getframe())
+    return any(dis.opname[frame.f_code.co_code[frame.f_lasti]] == "WITH_EXCEPT_START" for frame, _ in frames)
 
 
 def _chunks(file: IO[bytes], callback: Callback) -> Iterator[bytes]:
