@@ -19,6 +19,7 @@ export function faultOf({ rows, tree }: Catalog): string | undefined {
   let usedBytes = 0
   const maps = new Set<string>([...rows.uploads.entriesFrom('')].map(([map]) => map))
   for (const table of [rows.retired, rows.kept]) for (const [, map] of table.entriesFrom('')) maps.add(String(map))
+  for (const [, { inode }] of rows.history.trash.entriesFrom('')) maps.add(String(inode.map))
   for (const [key, inode] of rows.inodes.entriesFrom('')) {
     const number = Number(key)
     const namesCount = names.get(number) ?? 0

@@ -3,5 +3,13 @@ export { Failures } from './failures.ts'
 export { compileFilter, type FilterRule } from './filter.ts'
 export { decodeName, displayName, encodeName, requireUtf8 } from './raw-names.ts'
 export { initialMode, metadataChanges, overwriteFile, replaceEntry, unlock, type Described } from './replace.ts'
-export { copiedMode, relativeBelow, temporaryBeside, type FileCopier, type Tree, type TreeEntry } from './tree.ts'
-export { TreeCopy, type Placement } from './tree-copy.ts'
+export {
+  copiedMode,
+  relativeBelow,
+  temporaryBeside,
+  type FileCopier,
+  type Placement,
+  type Tree,
+  type TreeEntry,
+} from './tree.ts'
+export { TreeCopy } from './tree-copy.ts'

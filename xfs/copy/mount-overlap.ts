@@ -4,8 +4,7 @@ import { listVolumeMounts, volumeLocationOf, type VolumeMount } from '../../lib/
 import { RoostError } from '../../overlay/index.ts'
 import { below, isInSnapshot, ROOT } from '../protocol/index.ts'
 import type { CopyRules } from './copy-rules.ts'
-import type { Placement } from './tree-copy.ts'
-import { relativeBelow, type FileCopier, type Tree, type TreeEntry } from './tree.ts'
+import { relativeBelow, type FileCopier, type Placement, type Tree, type TreeEntry } from './tree.ts'
 
 /** A place in a volume: its inode, if it exists, and those of the directories above it. */
 interface Lineage {

@@ -6,18 +6,7 @@ import { MountOverlap } from './mount-overlap.ts'
 import { requireUtf8 } from './raw-names.ts'
 import { initialMode, isRefusedMetadata, metadataChanges, overwriteFile, replaceEntry, unlock } from './replace.ts'
 import type { Create } from './replace.ts'
-import { pairByName, relativeBelow, type FileCopier, type Tree, type TreeEntry } from './tree.ts'
-
-/** An entry to copy, and its place in the destination. */
-export interface Placement {
-  readonly source: TreeEntry
-  readonly path: string
-  readonly existing: TreeEntry | undefined
-  /** The path that patterns match and that reports show. */
-  readonly relative: string
-  /** Whether the user gave `path` itself. It is then written to, and never replaced. */
-  readonly isNamed?: boolean
-}
+import { pairByName, relativeBelow, type FileCopier, type Placement, type Tree, type TreeEntry } from './tree.ts'
 
 interface Item extends Placement {
   readonly parent?: OpenDirectory

@@ -13,6 +13,17 @@ export interface TreeEntry extends Omit<SubtreeEntry, 'type' | 'inode' | 'owner'
   readonly version?: number
 }
 
+/** An entry to copy, and its place in the destination. */
+export interface Placement {
+  readonly source: TreeEntry
+  readonly path: string
+  readonly existing: TreeEntry | undefined
+  /** The path that patterns match and that reports show. */
+  readonly relative: string
+  /** Whether the user gave `path` itself. It is then written to, and never replaced. */
+  readonly isNamed?: boolean
+}
+
 /** One side of a copy. Every failure is a `RoostError` that names the path. */
 export interface Tree {
   /** The name of the volume, if the tree is one. */

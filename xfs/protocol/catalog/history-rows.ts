@@ -2,7 +2,6 @@ import { shape, SortedTable, type ShapeOf } from '../../../overlay/index.ts'
 import { memberRights } from './access.ts'
 import { groupName } from './member-groups.ts'
 import { PATH_BYTES_MAX } from './path.ts'
-import type { Inode } from './rows.ts'
 
 /** `rescan` stands for any change that is too deep below its path to be recorded. */
 export const CHANGE_KINDS = ['create', 'write', 'metadata', 'rename', 'remove', 'rescan'] as const
@@ -36,7 +35,7 @@ const change = shape.record({
 export type Change = ShapeOf<typeof change>
 
 /** An entry of the trash. It owns the map of its inode. */
-export interface Trashed extends Location {
+export interface TrashRow<Inode> extends Location {
   readonly number: number
   readonly inode: Inode
   readonly reason: 'removed' | 'overwritten'
@@ -45,9 +44,9 @@ export interface Trashed extends Location {
 }
 
 /** The tables of the trash and the change log; see history/. They are empty before format 4. */
-export class HistoryRows {
+export class HistoryRows<Inode> {
   /** Keyed by `idKey`, so the oldest comes first. */
-  readonly trash: SortedTable<Trashed>
+  readonly trash: SortedTable<TrashRow<Inode>>
   /** The ids of the trash, by path and then newest first. */
   readonly trashByPath = new SortedTable<number>(number)
   /** Keyed by `idKey`. */
@@ -57,8 +56,10 @@ export class HistoryRows {
 
   constructor(inode: shape.Shape<Inode>) {
     const reason = shape.oneOf('removed', 'overwritten')
-    this.trash = new SortedTable<Trashed>(
-      shape.record({ ...locationFields, number, inode, reason, atMs: number, groupMs: number }),
+    this.trash = new SortedTable<TrashRow<Inode>>(
+      shape.record({ ...locationFields, number, inode, reason, atMs: number, groupMs: number }) as shape.Shape<
+        TrashRow<Inode>
+      >,
     )
   }
 

@@ -8,7 +8,7 @@ export { isFieldName } from './inode-scope.ts'
 export type { ExtentPosition } from './file-maps.ts'
 export { countDegraded, REPLACED_COUNT_MAX, type Health, type IsCopyLost } from './health.ts'
 export { CHANGE_KINDS } from './history-rows.ts'
-export { UNDELETED_COUNT_MAX, type ChangeEvent, type TrashEntry } from './history/index.ts'
+export { UNDELETED_COUNT_MAX, type ChangeEvent, type TrashEntry } from './history-messages.ts'
 export { LOCK_END, locked, unlocked, type LockedRange } from './lock-ranges.ts'
 export { LOCK_MS } from './locks.ts'
 export {

@@ -5,7 +5,7 @@ import { ACCESS_COUNT_MAX, accessChange, defaultAccess, memberRights } from './a
 import { bucketCommands, bucketQueries, bucketReplies, noteShape } from './bucket/index.ts'
 import { CATALOG_FORMAT } from './format.ts'
 import { healthShape } from './health.ts'
-import { historyCommands, historyQueries, historyReplies } from './history/index.ts'
+import { historyCommands, historyQueries, historyReplies } from './history-messages.ts'
 import { GROUP_MEMBERS_COUNT_MAX, groupName, GROUPS_COUNT_MAX } from './member-groups.ts'
 import { PINS_COUNT_MAX } from './pins.ts'
 import { COPIES_COUNT_MAX, placement, replication, schedule, tuning } from './policy.ts'

@@ -3,7 +3,7 @@ import { OBJECT_BYTES_MAX } from '../objects.ts'
 import { defaultAccess, memberRights, type DefaultAccess, type MemberRights } from './access.ts'
 import { multipartShape, noteShape, partShape, type Multipart, type Note, type Part } from './bucket/index.ts'
 import { Deadlines } from './deadlines.ts'
-import { HistoryRows } from './history-rows.ts'
+import { HistoryRows, type TrashRow } from './history-rows.ts'
 import { heldLocksShape, type HeldLocks } from './locks.ts'
 import { GROUP_MEMBERS_COUNT_MAX, groupName } from './member-groups.ts'
 import { MountRows } from './mount-sessions.ts'
@@ -109,6 +109,8 @@ export interface Inode {
   /** Marks a directory that exists only to hold S3 keys. */
   readonly isImplicit?: boolean
 }
+
+export type Trashed = TrashRow<Inode>
 
 export type InodeType = 'file' | 'directory' | 'link'
 
@@ -280,7 +282,7 @@ export class Rows {
   readonly multiparts = new SortedTable<Multipart>(multipartShape)
   readonly parts = new SortedTable<Part>(partShape)
   readonly mounts = new MountRows()
-  readonly history = new HistoryRows(inodeShape)
+  readonly history = new HistoryRows<Inode>(inodeShape)
   /** The names in `lifetimes` whose deletion waits for a pin, with the time at which they were found expired. */
   readonly overdue = new SortedTable<number>(number)
 

@@ -1,4 +1,4 @@
-import { asRoostError } from '../../../overlay/index.ts'
+import { asRoostError, utcMinuteText } from '../../../overlay/index.ts'
 import { DELEGATION_MS, formatInUse, policyRequest, type Catalog } from '../catalog/index.ts'
 import type { Copies } from './copies.ts'
 import type { DataHost } from './data-host.ts'
@@ -86,7 +86,7 @@ export class RepairLoop {
     const { self, runtime, sleep } = this.#dependencies.host
     const [atMs, untilMs] = [Math.floor(runtime.wallMs), runtime.nowMs + 2 * DELEGATION_MS]
     while (!this.#isStopped && catalog.isSnapshotDue(atMs) && runtime.nowMs < untilMs) {
-      const name = `auto-${new Date(atMs).toISOString().replaceAll(/:|\.\d+/g, '')}`
+      const name = snapshotNameAt(atMs)
       await volume.execute('done', { type: 'make-snapshot', by: self, atMs, name, isAutomatic: true })
       if (catalog.isSnapshotDue(atMs)) await sleep(RECALL_MS)
     }
@@ -178,4 +178,11 @@ export class RepairLoop {
       isAll = (await volume.execute('tidied', { type: 'tidy', ...sender })).isAll
     }
   }
+}
+
+/** Returns a name such as `auto-2027-01-02T080003Z`. */
+function snapshotNameAt(wallMs: number): string {
+  const minute = utcMinuteText(wallMs)
+  const seconds = String(Math.floor(wallMs / 1_000) % 60).padStart(2, '0')
+  return `auto-${minute.slice(0, 10)}T${minute.slice(11, 16).replace(':', '')}${seconds}Z`
 }

@@ -243,7 +243,7 @@ test("only the leader makes automatic snapshots, once in a period and outside th
 })
 
 test.each([
-  [3, ['/b']],
+  [3, ['b']],
   [4, []],
 ])('in format %i, removing the pin of an expired file leaves %j', (format, paths) => {
   const volume = new CatalogFixture()

@@ -1,14 +1,24 @@
 import type { EntryName } from '../entry-names.ts'
-import type { CatalogState } from '../handlers/index.ts'
-import { idKey, type Trashed } from '../history-rows.ts'
+import type { FileMaps } from '../file-maps.ts'
+import { idKey } from '../history-rows.ts'
 import { below } from '../path.ts'
+import type { Rows, Trashed, Volume } from '../rows.ts'
 import { findReferringSnapshot } from '../snapshots.ts'
+import type { Tree } from '../tree.ts'
 import { locate } from './locations.ts'
 
 /** Bounds the memory that the trash takes on each replica. Beyond it, the oldest entry is evicted. */
 export const TRASH_COUNT_MAX = 100_000
 
-type TrashState = Pick<CatalogState, 'rows' | 'tree' | 'maps' | 'volume' | 'atMs' | 'nextSerial'>
+interface TrashState {
+  readonly rows: Rows
+  readonly tree: Tree
+  readonly maps: FileMaps
+  readonly volume: Volume | undefined
+  /** The group time. */
+  readonly atMs: number
+  nextSerial(index: number): number
+}
 
 /**
  * Keeps removed and overwritten entries for the volume's `trashMs`. An entry delays the retirement of its map, so its

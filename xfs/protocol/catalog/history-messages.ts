@@ -1,6 +1,6 @@
-import { shape, type ShapeOf } from '../../../../overlay/index.ts'
-import { PATH_CHARS_MAX, place } from '../message-parts.ts'
-import { CHANGE_KINDS } from '../history-rows.ts'
+import { shape, type ShapeOf } from '../../../overlay/index.ts'
+import { PATH_CHARS_MAX, place } from './message-parts.ts'
+import { CHANGE_KINDS } from './history-rows.ts'
 
 /** The messages of the trash and the change log. They need catalog format 4. */
 
