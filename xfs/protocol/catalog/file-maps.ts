@@ -57,6 +57,13 @@ export class FileMaps {
     return this.#rows.blocks.get(blockKey(map, 0)) !== undefined
   }
 
+  /** Returns the maps that no file or snapshot uses: the retired ones and those in the trash. */
+  listDeleted(): Set<number> {
+    const maps = new Set(Array.from(this.#rows.retired.entriesFrom(''), ([, map]) => map))
+    for (const [, { inode }] of this.#rows.history.trash.entriesFrom('')) if (inode.map) maps.add(inode.map)
+    return maps
+  }
+
   usesStore(map: number, store: number): boolean {
     return this.#blocksOf(map).some(([, extents]) => extents.some(({ stores }) => stores.includes(store)))
   }

@@ -143,7 +143,7 @@ export class Repair {
     const work = async (slice: ObjectStatus[]): Promise<void> => {
       for (let one = slice.pop(); one !== undefined; one = slice.pop()) {
         if (one.isDamaged && !donors.has(one.hash)) {
-          retired ??= new Set(Array.from(catalog.rows.retired.entriesFrom(''), ([, map]) => map))
+          retired ??= catalog.maps.listDeleted()
           // Deleting or replacing a damaged file makes the volume healthy again.
           if (retired.has(one.place.map)) continue
           damagedMaps.push(one.place.map)
