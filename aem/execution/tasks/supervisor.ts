@@ -65,7 +65,7 @@ export function supervise(unit: Unit, launch: Launch, options: SupervisorOptions
     warningSettings(order),
     SCRIPTS[isHolder ? 'tasks/hold.sh' : 'tasks/supervise.sh'],
   ])
-  if (isHolder) return { run: [supervisor], timeMs: launch.timeMs && launch.timeMs + graceMs + START_SKEW_MS }
+  if (isHolder) return { run: [supervisor], graceMs, timeMs: launch.timeMs && launch.timeMs + graceMs + START_SKEW_MS }
   const prefix = tasks || modules ? '. "$ROOST_TOOLS/module.sh"; ' : ''
   return {
     run: [supervisor, ...(typeof launch.run === 'string' ? ['sh', '-c', prefix + launch.run] : launch.run)],
