@@ -192,7 +192,11 @@ export async function connect(options: ConnectOptions = {}): Promise<RoostClient
       let chosen: Promise<string> | undefined
       const submitNode = (): Promise<string> =>
         (chosen ??= fetchStatus(fetch).then((status) => fetchSubmitNode(fetch, status)))
-      const reply = await submitJob({ ...context, submitNode }, { raw: description, directory, yes, volumes, secrets })
+      const resumesJobs = async (): Promise<boolean> => settings.resume === true
+      const reply = await submitJob(
+        { ...context, submitNode, resumesJobs },
+        { raw: description, directory, yes, volumes, secrets },
+      )
       // The first release returned the reply, so the handle has its fields.
       return Object.assign(new JobHandle(api, reply.id, { warnings: reply.lacks?.split('\n') ?? [] }), reply)
     },

@@ -1,6 +1,6 @@
 import { asRoostError, RoostError } from '../../overlay/index.ts'
 import type { CommandContext } from '../../overlay/contract/index.ts'
-import { splitElement, type JobEvent, type OutputStream } from '../protocol/index.ts'
+import { splitElement, warningsIn, type JobEvent, type OutputStream } from '../protocol/index.ts'
 import type { Job } from '../service/index.ts'
 import { nowMs } from './clock.ts'
 import { readingHeaders } from './read-authorization.ts'
@@ -254,9 +254,13 @@ export async function* linesOf(chunks: AsyncIterable<Uint8Array> | null): AsyncG
 /** Waits for a job to end and returns its final event. */
 export async function jobEnd(
   context: CommandContext,
-  { id, lastNumber }: Pick<Job, 'id' | 'lastNumber'>,
+  { id, lastNumber, warning }: Pick<Job, 'id' | 'lastNumber' | 'warning'>,
+  warn?: (text: string) => void,
 ): Promise<Extract<JobEvent, { type: 'ended' }>> {
-  for await (const event of jobEvents(context, id, { from: lastNumber, follow: true }))
+  if (warning) warn?.(warning.text)
+  for await (const event of jobEvents(context, id, { from: lastNumber, follow: true })) {
     if (event.type === 'ended') return event
+    if (event.number > lastNumber) for (const text of warningsIn(event)) warn?.(text)
+  }
   throw new RoostError('CANCELLED', `stopped waiting before job ${id} ended`)
 }

@@ -18,6 +18,8 @@ import {
   mergeFields,
   isInPlace,
   isRegistryImage,
+  canResume,
+  resumeOf,
   type InputFile,
   type JobDescription,
   type JobFields,
@@ -28,7 +30,7 @@ import { INPUT_BYTES_MAX, withFolder, type InputSource, type JobWithInputs } fro
 import { encodeStatement } from './statement.ts'
 import { encodeSecrets, type JobSecrets, type RegistryLogin } from '../secrets/index.ts'
 
-type SubmitContext = Pick<CommandContext, 'fetch' | 'node' | 'submitNode' | 'sign' | 'keys'> &
+type SubmitContext = Pick<CommandContext, 'fetch' | 'node' | 'submitNode' | 'resumesJobs' | 'sign' | 'keys'> &
   Partial<Pick<CommandContext, 'output' | 'signal'>>
 
 export interface Submittable extends JobWithInputs {
@@ -115,7 +117,8 @@ export async function signJob(
   context: SubmitContext,
   { raw: given, inputs, key, fingerprint, volumes, secrets, registryLogin, onSigned }: Submittable,
 ): Promise<{ readonly statement: SignedStatement; readonly files: readonly ReadInput[] }> {
-  const raw = secrets ? mergeFields(given as JobFields, { secrets: Object.keys(secrets).toSorted() }) : given
+  const job = (await context.resumesJobs?.()) ? withResume(given) : given
+  const raw = secrets ? mergeFields(job as JobFields, { secrets: Object.keys(secrets).toSorted() }) : job
   const variables = secretValues(readDescription(raw), secrets)
   const files = [...(await readInputs(inputs)), ...secretsInputs({ variables, registry: registryLogin })]
   const grants = await grantVolumes(context, volumes ?? volumesOf(readDescription(raw)))
@@ -130,6 +133,13 @@ export async function signJob(
   }
   onSigned?.(raw, body.inputs)
   return { statement: await context.sign(SUBMIT_ACTION, body), files }
+}
+
+/** Adds `resume` to a job that does not set it and would gain from it. */
+function withResume(raw: Plain): Plain {
+  const job = readDescription(raw)
+  const gains = job.resume === undefined && canResume(job) && !resumeOf(job) && !job.interactive
+  return gains ? { ...(raw as JobFields), resume: true } : raw
 }
 
 /**

@@ -42,6 +42,8 @@ export interface JobOptions {
   readonly onNodeLoss?: string
   readonly priority?: number
   readonly queueTimeout?: string
+  readonly resume?: boolean
+  readonly resumeEvery?: string
   readonly checkpoint?: true
   readonly checkpointEvery?: string
   readonly reservation?: string
@@ -248,6 +250,17 @@ const JOB_OPTIONS: Readonly<Record<string, readonly JobOption[]>> = {
       field: 'on-node-loss',
     },
     {
+      flags: '--resume',
+      help: 'if the job is moved or retried, give it the files that it has written so far',
+      field: 'resume',
+    },
+    { flags: '--no-resume', help: 'start every attempt from the submitted files, even for a batch script' },
+    {
+      flags: '--resume-every <duration>',
+      help: 'like --resume, and copy the changed files at this interval (default: 1m, growing to 5m)',
+      field: 'resume.every',
+    },
+    {
       flags: '--checkpoint',
       help: 'enable checkpoints; the program must be able to resume from the files in its sandbox',
       field: 'checkpoint',
@@ -284,6 +297,8 @@ export function jobFieldsOf(options: JobOptions): JobFields {
     throw malformedJob(['pack'], '`spread` and `pack` cannot be combined')
   if (options.each && options.eachLine !== undefined)
     throw new RoostError('USAGE', '--each and --each-line cannot be combined')
+  if (options.resume === false && options.resumeEvery !== undefined)
+    throw new RoostError('USAGE', '--no-resume and --resume-every cannot be combined')
   let job: JobFields = {}
   for (const row of Object.values(JOB_OPTIONS).flat()) {
     const value = valueOf(row, options)

@@ -14,7 +14,7 @@ const COUNTS = [
   ...['spread.min', 'pack.max', 'reserve.spread.min', 'reserve.pack.max', 'gpus', 'gpus.count'],
   ...['tasks', 'tasks.count', 'tasks.per-node', 'tasks.cores', 'tasks.gpus'],
 ]
-const BOOLEANS = ['hold', 'singleton', 'stage.here', 'isolate', 'isolate.network', 'exclusive', 'checkpoint']
+const BOOLEANS = ['hold', 'singleton', 'stage.here', 'isolate', 'isolate.network', 'exclusive', 'checkpoint', 'resume']
 const DURATIONS = [
   'grace',
   'signal.before',
@@ -24,6 +24,7 @@ const DURATIONS = [
   'sample',
   'checkpoint.every',
   'checkpoint.within',
+  'resume.every',
   'reserve.for',
 ]
 

@@ -4,7 +4,13 @@ import { basename, dirname, join } from 'node:path'
 import { RoostError, type PeerId } from '../../overlay/index.ts'
 import type { GridFiles, Host, JobSocket, Log } from '../../overlay/contract/index.ts'
 import { diskError, isSafeName, resolveWithin } from '../data/disk/index.ts'
-import { isRegistryImage, environmentToolOf, type PeerList, type UnitOrder } from '../protocol/index.ts'
+import {
+  isRegistryImage,
+  environmentToolOf,
+  type PeerList,
+  type UnitOrder,
+  type EarlierFiles,
+} from '../protocol/index.ts'
 import { confinedPrefix, Confinements, hasHostNetwork, type ResidentUnits } from './confinement.ts'
 import { UnitFolders, type FolderAccess } from '../data/folders/worker/index.ts'
 import { savedNumberOf, unitEnvironment, folderOf } from './environment.ts'
@@ -56,6 +62,12 @@ export interface SetupDependencies {
   readonly diskBytesMax?: number | undefined
   /** Required to start units from checkpoints. */
   readonly fetchSaved?: FetchSaved
+  /** Required to give a resumable job the files of its earlier attempts. */
+  readonly restoreFiles?: (
+    unit: { readonly order: UnitOrder; readonly directory: UnitDirectory },
+    earlier: EarlierFiles,
+    signal: AbortSignal,
+  ) => Promise<void>
   /** Required to stage files from other jobs. */
   readonly sandboxSource?: SandboxSource
   /** Required to stage the results of earlier jobs. */
@@ -150,9 +162,16 @@ export class UnitSetup {
     const isRestored = savedNumberOf(order) !== undefined
     if (order.earlierJobs && !isRestored)
       await this.#dependencies.inheritResults?.(order, directory, preparation.signal)
+    if (order.earlierFiles) {
+      // The files of earlier attempts come after the baseline, so that they count as results.
+      await recordBaseline(directory)
+      unit.activity = 'restoring the files of its previous attempt'
+      await this.#dependencies.restoreFiles?.({ order, directory }, order.earlierFiles, preparation.signal)
+      unit.activity = undefined
+    }
     // Mount points are checked once no more files arrive, and are not results.
     if (order.mounts) await this.mounts.mount(unit, directory)
-    await (isRestored ? restoreBaseline(directory) : recordBaseline(directory))
+    if (!order.earlierFiles) await (isRestored ? restoreBaseline(directory) : recordBaseline(directory))
   }
 
   async #restore({ order, directory, confinement, preparation }: Unit): Promise<void> {

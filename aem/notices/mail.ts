@@ -9,6 +9,7 @@ export function messageFor(to: string, notification: Notification): string {
     Event: event,
     State: state && `${state}, exit status ${exitCode}`,
     Reason: reason,
+    Warning: notification.warning,
     Data: data,
     By: by.filter((part) => part !== '').join(', ') || undefined,
     Time: new Date(atMs).toISOString(),

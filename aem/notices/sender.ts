@@ -20,6 +20,8 @@ export interface SenderDependencies {
   readonly logs: Pick<LogGroups, 'view' | 'events' | 'replicasOf'>
   /** Verifies the submission of a job that this node controls or replicates. */
   readonly submissionOf: (jobId: JobId) => Promise<VerifiedSubmission>
+  /** Returns the latest warning of such a job. */
+  readonly warningOf?: (jobId: JobId) => string | undefined
   readonly store: NoticeCursorStore
   /** The shell command that reads a message and mails it. If undefined, this node sends no mail. */
   readonly mailCommand: string | undefined
@@ -77,7 +79,7 @@ export class NoticeSender {
 
   /** Makes one attempt to send an event's notifications, unless this node's cursor has passed the event. */
   send(id: JobId, channel: Channel, event: JobEvent): Promise<Outcome> {
-    const { store, host, submissionOf } = this.#dependencies
+    const { store, host, submissionOf, warningOf } = this.#dependencies
     return this.#mutex.run(`${id} ${channel}`, async () => {
       const verified = await submissionOf(id).catch((error: unknown) =>
         host.log.warn({ job: id, error }, 'cannot verify the submission of a job that asks for a notification'),
@@ -92,7 +94,7 @@ export class NoticeSender {
       const { notices, cursor } = noticesIn(event, notify, stored)
       const key = `${id} ${channel} ${event.number}`
       for (const [index, notice] of [...notices.entries()].slice(this.#partial.get(key) ?? 0)) {
-        const notification = toNotification({ id, description }, notice)
+        const notification = toNotification({ id, description }, notice, notice.state && warningOf?.(id))
         const outcome = await this.#semaphore.run(() =>
           this.#attempt(notification, { channel, target, owner: verified.owner }),
         )

@@ -20,6 +20,7 @@ export type Dependencies = Pick<
   | 'cipher'
   | 'folders'
   | 'fetchSaved'
+  | 'restoreFiles'
   | 'sandboxSource'
   | 'inheritResults'
   | 'files'

@@ -41,7 +41,7 @@ import {
   withArchive,
   withInputs,
 } from '../store/index.ts'
-import { CheckpointFiles, InputFiles } from '../data/store/index.ts'
+import { CheckpointFiles, InputFiles, CHECKPOINTS_BYTES_MAX } from '../data/store/index.ts'
 import { announceEvent } from './announce-event.ts'
 import {
   EventApi,
@@ -98,6 +98,7 @@ import { jobTables } from './tables.ts'
 import { LocalUnitMeters } from './unit-meters.ts'
 import { UsageSync } from './usage-sync.ts'
 import { ClientJobs } from './client-jobs.ts'
+import { LazySavedFiles } from '../data/resume/service/index.ts'
 
 /** Starts the job plugin by connecting `aem/protocol` to this machine's disks, processes and network. */
 export async function startJobs(host: Host): Promise<RunningPlugin> {
@@ -170,6 +171,7 @@ export async function startJobs(host: Host): Promise<RunningPlugin> {
     fetchInput: inputReplication.fetch,
     cipher,
     fetchSaved: (order, path, signal) => checkpoints.fetch(order, path, signal),
+    restoreFiles: async (unit, earlier, signal) => (await savedFiles.load()).restore(unit, earlier, signal),
     inheritResults: (order, directory, signal) => results.inherit(order, directory, signal),
     sandboxSource: (order, file) => (FILE_URL.test(file.url) ? submitterFiles : sandboxFiles).source(order, file),
     files,
@@ -208,10 +210,19 @@ export async function startJobs(host: Host): Promise<RunningPlugin> {
     check,
     remoteJobs: { look: (jobId) => remoteJobs.look(jobId) },
   })
+  const savedFiles: LazySavedFiles = new LazySavedFiles({
+    root: join(dataDir, 'saved'),
+    host,
+    launcher,
+    controllers,
+    view: (jobId) => agent.view(jobId) ?? logGroups.view(jobId),
+    bytesMax: checkpointBytesOf(host) ?? CHECKPOINTS_BYTES_MAX,
+  })
   const sandboxCopies = new SandboxCopies({
     self,
     launcher,
     controllers,
+    saveChanges: async (unitId, saving) => (await savedFiles.load()).save(unitId, saving),
     keep: (jobId, saved, write) => checkpoints.keep(jobId, saved, write),
   })
   const gpus = monitorGpus(host, () => agent.running(), { isUpgraded })
@@ -224,7 +235,8 @@ export async function startJobs(host: Host): Promise<RunningPlugin> {
       backUpAgain: (unitId) => results.backUpAgain(unitId),
       isBackedUp: (unitId) => results.isBackedUp(unitId),
       discard: (unitId) => agent.discard(unitId),
-      clearCaches: async () => void (await Promise.all([launcher.clearCaches?.(), folders.clear(), results.trim()])),
+      clearCaches: async () =>
+        void (await Promise.all([launcher.clearCaches?.(), folders.clear(), savedFiles.sweep(), results.trim()])),
     })
   const fitCheck = new FitCheck(host)
   const misfitOf: JobPorts['misfitOf'] = (description) => fitCheck.misfitOf(description)
@@ -309,7 +321,14 @@ export async function startJobs(host: Host): Promise<RunningPlugin> {
     archive: (jobId, events) => archive.put(jobId, events),
     expired: (ended) => expiredJobs(ended, host.runtime.wallMs),
   })
-  const notices = new NoticeSender({ host, logs: logGroups, store: cursorStore, mailCommand, submissionOf })
+  const notices = new NoticeSender({
+    host,
+    logs: logGroups,
+    store: cursorStore,
+    mailCommand,
+    submissionOf,
+    warningOf: (jobId) => (agent.view(jobId) ?? logGroups.view(jobId))?.warning?.text,
+  })
   const notifier = new Notifier({
     host,
     service: agent,
@@ -438,6 +457,7 @@ export async function startJobs(host: Host): Promise<RunningPlugin> {
         submitterFiles,
         checkpoints,
         sandboxCopies,
+        savedFiles,
         steps,
         notices,
         sandboxFiles,
@@ -450,6 +470,7 @@ export async function startJobs(host: Host): Promise<RunningPlugin> {
       stopWatching()
       stopOffering()
       folders.stop()
+      savedFiles.stop()
       records.stop()
       notifier.stop()
       notices.stop()

@@ -121,6 +121,7 @@ export function createSession(
     submitNode: once(async () =>
       (await import('../client/index.ts')).fetchSubmitNode(await daemonFetch(), await status()),
     ),
+    resumesJobs: async () => (await settings()).resume === true,
     sign: async (action, body) => (await signer())({ action, body }),
     keys: {
       get: async (name) => (await keyring()).get(name),

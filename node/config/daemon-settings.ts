@@ -20,6 +20,8 @@ export type DaemonSettings = {
   readonly mdns?: boolean
   /** Whether this machine stays up. Default: `auto`. */
   readonly availability?: AvailabilitySetting | undefined
+  /** Whether the user's jobs resume by default. */
+  readonly resume?: boolean
   /** The loopback port of the HTTP API. 0 picks a free one. */
   readonly apiPort: number
   /** The plugins to run, by built-in or package name, with their settings. */

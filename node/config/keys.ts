@@ -21,6 +21,7 @@ export const SETTING_KEYS = {
     flag: '--api-port',
     about: 'loopback port for the HTTP API; 0 picks a free port',
   },
+  resume: { env: 'ROOST_RESUME', flag: undefined, about: 'submit your jobs as if with `--resume`' },
   ui: { env: undefined, flag: undefined, about: 'defaults for the flags of `roost ui`' },
   plugins: {
     env: undefined,

@@ -69,6 +69,7 @@ export const layerSchema = z.strictObject({
     .optional(),
   mdns: z.boolean('expected true or false').optional(),
   availability: z.enum(AVAILABILITY_SETTINGS, 'expected always, sometimes or auto').optional(),
+  resume: z.boolean('expected true or false').optional(),
   'api-port': port.optional(),
   ui: z
     .strictObject({ listen: ipAddress, port, url: z.string(), 'tls-cert': path, 'tls-key': path })

@@ -70,6 +70,7 @@ export async function loadSettings(sources: SettingsSources): Promise<Settings> 
     announce: first('announce') ?? [],
     ...(first('mdns') && { mdns: true }),
     ...(first('availability') && { availability: first('availability') }),
+    ...(first('resume') && { resume: true }),
     apiPort: first('api-port') ?? 0,
     ...(first('ui') && { ui: first('ui') }),
     plugins: pluginsOf(layers, sources.pluginNames),
@@ -146,6 +147,7 @@ function convert(key: SettingKey, text: string, warn?: Warn): unknown {
     case 'log-files':
       return /^\d+$/.test(text) ? Number(text) : text
     case 'mdns':
+    case 'resume':
       return /^(true|1|yes|on)$/i.test(text) || (/^(false|0|no|off)$/i.test(text) ? false : text)
     case 'announce':
     case 'listen':

@@ -35,7 +35,14 @@ async function load(
   })
   return (request, caller, chunks) =>
     api.handle(request, {
-      connection: { fetch, node, fingerprint, userDir: options.userDir, hasMember: caller.member !== undefined },
+      connection: {
+        fetch,
+        node,
+        fingerprint,
+        userDir: options.userDir,
+        resume: options.resume,
+        hasMember: caller.member !== undefined,
+      },
       scopes: caller.scopes,
       forward: (signed) => surface(signed, caller, signed === request ? chunks : undefined),
       offload: (body) => files.post(new URL(request.url).pathname, body, request.signal),

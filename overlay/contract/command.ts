@@ -29,6 +29,8 @@ export interface CommandContext {
   node(): Promise<PeerId>
   /** Returns the node for which to sign a submission: `node()`, or a client's gateway. It is the same throughout a command. */
   readonly submitNode?: () => Promise<PeerId>
+  /** Returns whether the user's settings make jobs resume by default. */
+  readonly resumesJobs?: () => Promise<boolean>
   /** Signs a request as the user. Throws `NOT_MEMBER` if the user has no key or certificate for this grid. */
   sign(action: string, body: Plain): Promise<SignedStatement>
   readonly keys: Keyring

@@ -1,5 +1,5 @@
-import { RoostError, type CallEnv, type PeerId } from '../../overlay/index.ts'
-import type { JobId, Saver, SavedState, UnitId } from '../../aem/protocol/index.ts'
+import { RoostError, asRoostError, type CallEnv, type PeerId } from '../../overlay/index.ts'
+import type { JobId, Saver, SavedState, UnitId, EarlierFiles, UnitOrder } from '../../aem/protocol/index.ts'
 
 /** A machine's checkpoint store. A simulated checkpoint is just the amount of work done. */
 export class SavedWork {
@@ -30,7 +30,12 @@ export interface SavingMachine {
 
 export function saverOf(env: Time, { work, reach, doneMs, jobOf, isForgetful }: SavingMachine): Saver {
   const packed = new Map<UnitId, number>()
-  return {
+  const saver: Saver = {
+    saveChanges: async (unitId, saving) => {
+      const bytes = await saver.pack(unitId, saving.checkpoint)
+      await saver.give(unitId, saving)
+      return { snapshot: [saving.checkpoint, bytes].map((part) => String(part).padStart(32, '0')).join(''), bytes }
+    },
     pack: async (unitId) => {
       await env.sleep(env.rng.below(100))
       const done = Math.round(doneMs(unitId))
@@ -55,6 +60,7 @@ export function saverOf(env: Time, { work, reach, doneMs, jobOf, isForgetful }: 
       work.saved.set(key, Math.min(done, work.saved.get(key) ?? Infinity))
     },
   }
+  return saver
 }
 
 /** How long a unit tries to fetch its checkpoint before its start fails. */
@@ -76,4 +82,18 @@ export async function fetchWork(
     await env.sleep(RETRY_MS)
   }
   throw new RoostError('UNIT_FAILED', `no replica provides checkpoint ${checkpoint}`)
+}
+
+/** Fetches the work of a resumable job's earlier attempts. A simulated snapshot's hash is its checkpoint and its work. */
+export async function fetchEarlierWork(
+  { jobId, index, tasks }: UnitOrder,
+  { snapshots: [snapshot], keepers }: EarlierFiles,
+  from: { readonly env: Time; readonly reach: Reach },
+): Promise<number> {
+  if (snapshot === undefined) return 0
+  const saved = { checkpoint: Number(snapshot.slice(0, 32)), keepers }
+  return fetchWork({ jobId, index: tasks ? 0 : index }, saved, from).then(
+    () => Number(snapshot.slice(32)),
+    (thrown: unknown) => (asRoostError(thrown).code === 'UNIT_FAILED' ? 0 : Promise.reject(thrown)),
+  )
 }

@@ -269,9 +269,9 @@ export const FINALLY: Readonly<Record<string, Check>> = {
   },
   'checkpointed work is not repeated': (grid) => {
     for (const { order, doneMs } of startedOn(grid)) {
-      const before = order.checkpoint ? lastCheckpoint(grid, order) : undefined
+      const before = order.checkpoint || order.isResumable ? lastCheckpoint(grid, order) : undefined
       if (before === undefined || order.index >= before.unitsCount) continue
-      const key = workKey(order.jobId, before.checkpoint, order.index)
+      const key = workKey(order.jobId, before.checkpoint, order.tasks ? 0 : order.index)
       const saved = [...grid.machines.values()].map(({ work }) => work.saved.get(key) ?? Infinity)
       const savedMs = Math.min(...saved)
       if (!(doneMs >= savedMs))

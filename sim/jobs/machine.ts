@@ -25,7 +25,7 @@ import {
   type JobRequest,
 } from '../../aem/protocol/index.ts'
 import type { Simulation } from '../engine/index.ts'
-import { fetchWork, saverOf, SavedWork, type Reach } from './checkpoints.ts'
+import { fetchWork, saverOf, SavedWork, fetchEarlierWork, type Reach } from './checkpoints.ts'
 
 export interface MachineBugs {
   /** Unit logs lose their start events, and a repeated start launches a second process. */
@@ -274,7 +274,12 @@ export class Machine {
         await env.sleep(env.rng.below(30))
         // With the `forgetfulSavers` bug, the restored sandbox is empty.
         const isSaved = order.saved && !this.#bugs.forgetfulSavers
-        const doneMs = isSaved ? await fetchWork(order, order.saved!, { env, reach }) : 0
+        let doneMs = isSaved ? await fetchWork(order, order.saved!, { env, reach }) : 0
+        const { earlierFiles } = order
+        if (earlierFiles?.unitId && this.processes.has(earlierFiles.unitId))
+          doneMs = Math.round(this.#doneMs(earlierFiles.unitId))
+        else if (earlierFiles && !this.#bugs.forgetfulSavers)
+          doneMs = await fetchEarlierWork(order, earlierFiles, { env, reach })
         if (this.processes.has(order.unitId) && !this.#bugs.amnesia) return
         this.#begin(order, doneMs)
         await env.sleep(env.rng.below(10))

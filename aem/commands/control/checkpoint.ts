@@ -68,7 +68,7 @@ export async function restart(
 /** Submits a copy of a finished job that starts from one of its checkpoints. */
 async function resubmitFromCheckpoint(context: CommandContext, job: Job, from: number | undefined): Promise<void> {
   const { id, state, checkpoints } = job
-  const chosen = checkpoints?.kept.findLast(({ number }) => from === undefined || number === from)
+  const chosen = checkpoints?.kept.findLast(({ number, snapshots }) => !snapshots && number === (from ?? number))
   if (chosen === undefined || job.array || id.includes('_'))
     throw new RoostError('CONFLICT', `cannot restart job ${shortId(id)} (${state}): no such checkpoint`, {
       hint: 'list its checkpoints with `roost show JOB`; if it has none, submit it again',

@@ -28,6 +28,7 @@ export async function logs(context: CommandContext, name: string, options: LogsO
     await printPlan(context, plan, options)
   })
   if (!job) return
+  if (job.warning && !options.follow) context.output.progress(job.warning.text, 'warning')
   if (unit !== undefined && !job.array && unit >= job.units.length)
     throw new RoostError('UNIT_NOT_FOUND', `job ${job.id} has no unit ${unit} (it has ${job.units.length})`)
   const isSeveral = (job.array !== undefined || job.units.length > 1) && unit === undefined

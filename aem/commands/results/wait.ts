@@ -10,7 +10,8 @@ export async function wait(context: CommandContext, names: readonly string[]): P
   const jobs = await Promise.all(
     found.map(async (job) => {
       const { id } = job
-      const { state, exitCode, reason } = await jobEnd(context, job)
+      const warn = (text: string): void => context.output.progress(`${shortId(id)}: ${text}`, 'warning')
+      const { state, exitCode, reason } = await jobEnd(context, job, warn)
       await awaitBackups(context, id)
       context.output.line(`${shortId(id)} ${state}: ${printableLine(reason)}`)
       return { id, state, exitCode, reason }

@@ -1,7 +1,7 @@
 import { setImmediate as turn } from 'node:timers/promises'
 import { asRoostError, RoostError, Semaphore } from '../../../overlay/index.ts'
 import type { CommandContext } from '../../../overlay/contract/index.ts'
-import { elementIdOf, OUTPUT_STREAMS, type JobEvent, type OutputStream } from '../../protocol/index.ts'
+import { elementIdOf, OUTPUT_STREAMS, warningsIn, type JobEvent, type OutputStream } from '../../protocol/index.ts'
 import { jobEvents, readingHeaders, unitName, unitOutput, type UnitName } from '../../client/index.ts'
 import { OutputWriter } from './output-writer.ts'
 import { SetupProgress } from './setup-progress.ts'
@@ -37,6 +37,7 @@ export async function watchJob(context: CommandContext, id: string, options: Wat
     options.onEvent?.(event)
     if (event.type === 'queued' && event.reason !== lastReason) context.output.progress(`queued: ${event.reason}`)
     if (event.type === 'queued') lastReason = event.reason
+    for (const warning of warningsIn(event)) context.output.progress(warning, 'warning')
     if (event.type === 'elements') for (const one of event.events) followers.handleEvent(id, one.event, one.element)
     else followers.handleEvent(id, event)
     if (event.type !== 'ended') continue

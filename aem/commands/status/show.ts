@@ -205,6 +205,7 @@ function summaryLines(job: Job & Pick<JobDetails, 'why'>, names: Names): string[
     ['state', job.state],
     ['reason', job.reason],
     ['why', job.why],
+    ['warning', job.warning?.text],
     ['growth', job.growth && `${job.growth.count} more requested: ${job.growth.reason}`],
     ['exit', job.exitCode === undefined ? undefined : String(job.exitCode)],
     ['array', description?.array && arrayText(description.array)],

@@ -12,7 +12,8 @@ const NAMED_COUNT_MAX = 3
  * `--all` lists every node.
  */
 export async function why(context: CommandContext, subject: string, options: { readonly all?: true }): Promise<void> {
-  const answer = isFile(subject) ? await whyFile(context, subject) : await whyJob(context, subject)
+  const warn = (text: string): void => context.output.progress(text, 'warning')
+  const answer = isFile(subject) ? await whyFile(context, subject) : await whyJob(context, subject, warn)
   const { output } = context
   output.document(answer)
   const members = await loadMemberNames(context)
@@ -44,9 +45,10 @@ export function whyNot(context: CommandContext, description: Plain): Promise<Why
 }
 
 /** Asks the daemon why a submitted job is not running. */
-export async function whyJob(context: CommandContext, name: string): Promise<Why> {
+export async function whyJob(context: CommandContext, name: string, warn?: (text: string) => void): Promise<Why> {
   try {
-    const { id } = await findJob(context, name)
+    const { id, warning } = await findJob(context, name)
+    if (warning) warn?.(warning.text)
     return await requestJson<Why>(context, `/jobs/${id}/why`, { headers: await readingHeaders(context, id) })
   } catch (thrown) {
     if (!(thrown instanceof RoostError) || thrown.code !== 'JOB_NOT_FOUND') throw thrown

@@ -6,7 +6,7 @@ import { diskError } from '../disk/index.ts'
 import { isJobId, parseElementId, submittedIdOf, type JobId } from '../../protocol/index.ts'
 
 /** Default limit on the total size of a node's checkpoints. `plugins.aem.checkpoints` overrides it. */
-const CHECKPOINTS_BYTES_MAX = 256 * 1024 ** 3
+export const CHECKPOINTS_BYTES_MAX = 256 * 1024 ** 3
 
 /** Identifies one unit's sandbox in a checkpoint. `place` is the index of the unit that will resume from it. */
 export interface SavedUnit {

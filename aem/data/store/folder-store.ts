@@ -31,6 +31,8 @@ export interface FolderStoreOptions {
   readonly bytesMax: number
   readonly isUnfinished: (jobId: JobId) => boolean
   readonly wallMs: () => number
+  /** How long a snapshot is safe after each use. Default: `GRACE_MS`. */
+  readonly graceMs?: number
 }
 
 /** A snapshot is safe for this long after each use, which covers the time between its upload and its job. */
@@ -60,6 +62,7 @@ interface Loaded {
 export class FolderStore {
   readonly #root: string
   readonly #options: FolderStoreOptions
+  readonly #graceMs: number
   readonly #chunks = new Map<string, ChunkFiles>()
   readonly #loaded = new Map<string, Loaded>()
   /** Keeps garbage collection from removing chunks while a snapshot is being written or checked. */
@@ -68,6 +71,7 @@ export class FolderStore {
   constructor(root: string, options: FolderStoreOptions) {
     this.#root = root
     this.#options = options
+    this.#graceMs = options.graceMs ?? GRACE_MS
   }
 
   sink(name: SnapshotName): ChunkSink {
@@ -149,8 +153,8 @@ export class FolderStore {
     }
   }
 
-  /** Removes the snapshots that exceed the limits, and then the chunks that no snapshot refers to. */
-  collectGarbage(bytesMax = this.#options.bytesMax): Promise<void> {
+  /** Removes the snapshots that exceed the limits, and then the chunks that no snapshot refers to. Returns the size of the rest. */
+  collectGarbage(bytesMax = this.#options.bytesMax): Promise<number> {
     return this.#mutex.run(async () => {
       const owners = (await readdir(this.#root).catch(unlessMissing)) ?? []
       const wanted = new Map(owners.map((owner) => [owner, new Set<string>()]))
@@ -163,7 +167,7 @@ export class FolderStore {
         const fits = bytes + sizeOfChunks(added) <= bytesMax && at < SNAPSHOTS_COUNT_MAX && idleMs < UNUSED_MS_MAX
         const marker = join(this.#root, name.owner, 'uses', name.sha256)
         // Read the time again, because the snapshot may have been used since the collection began.
-        if (isPinned || fits || this.#idleMs(marker) < GRACE_MS) {
+        if (isPinned || fits || this.#idleMs(marker) < this.#graceMs) {
           bytes += sizeOfChunks(added)
           for (const { sha256 } of added) kept.add(sha256)
         } else {
@@ -172,6 +176,7 @@ export class FolderStore {
         }
       }
       for (const [owner, kept] of wanted) await this.#chunksOf(owner).retain(kept)
+      return bytes
     })
   }
 
@@ -184,7 +189,7 @@ export class FolderStore {
       all.add(sha256)
       if (jobId === undefined) continue
       if (this.#options.isUnfinished(jobId)) pinned.add(sha256)
-      else if (this.#idleMs(join(directory, sha256)) > GRACE_MS) rmSync(join(directory, file))
+      else if (this.#idleMs(join(directory, sha256)) > this.#graceMs) rmSync(join(directory, file))
       if (slice.isOver) await slice.next()
     }
     // A job's snapshot counts as used until the job ends, so that a long job can still be rerun.

@@ -36,6 +36,7 @@ export {
   unitId,
   unitIndex,
   wallMs,
+  sha256,
 } from './shapes.ts'
 export { SIGNAL_NUMBERS } from './signals.ts'
 export { expandHostList } from './host-list.ts'

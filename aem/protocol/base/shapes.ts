@@ -122,3 +122,8 @@ export const eventData = shape.text(EVENT_DATA_CHARS_MAX)
 export function shorten(text: string): string {
   return text.length <= REASON_CHARS_MAX ? text : `${text.slice(0, REASON_CHARS_MAX - 1)}…`
 }
+
+export const sha256: Shape<string> = (value, at) => {
+  if (typeof value !== 'string' || !/^[0-9a-f]{64}$/.test(value)) throw shape.malformed(at, '64 hexadecimal digits')
+  return value
+}

@@ -8,6 +8,7 @@ import {
   isUnitOver,
   outcomeOf,
   ownUnits,
+  startOverWarning,
   type JobEventPayload,
   type JobView,
   type UnitView,
@@ -33,7 +34,8 @@ export function afterUnits(view: JobView): JobEventPayload | undefined {
   if (view.retrying && !view.cancelling && view.units.every(isKnownStopped)) {
     const { cause, reason } = view.retrying
     const how = cause === 'node-loss' || cause === 'exit' ? 'failed' : 'ended'
-    return { type: 'queued', reason: shorten(`attempt ${view.attempt} ${how}: ${reason}`) }
+    const warning = startOverWarning(view)
+    return { type: 'queued', reason: shorten(`attempt ${view.attempt} ${how}: ${reason}`), ...(warning && { warning }) }
   }
   if (awaitsFinalCheckpoint(view)) return lastCheckpoint(view)
   return { type: 'ended', ...outcomeOf(view) }

@@ -12,6 +12,8 @@ import {
   type JobEventPayload,
   type JobView,
   type UnitView,
+  type JobReply,
+  type JobRequest,
 } from '../model/index.ts'
 import { isStopping, reasonOf, retryForever, type JobContext, type Leadership } from '../ports/index.ts'
 
@@ -56,10 +58,9 @@ export class Checkpointer {
   }
 
   async #make(job: ControlledJob, checkpoint: number): Promise<void> {
-    const { origin, delegation, replicas } = this.#leadership
     const round: Round = {
       checkpoint,
-      keepers: [...new Set(replicas ?? [origin, ...(delegation?.holders ?? [])])],
+      keepers: checkpointReplicasOf(this.#leadership),
       failure: undefined,
     }
     const units = savedUnits(job.view)
@@ -82,35 +83,46 @@ export class Checkpointer {
     { index, unitId, node }: UnitView,
     { place, round }: { readonly place: number; readonly round: Round },
   ): Promise<number> {
-    const { runtime } = this.#context
-    const { checkpoint, keepers: replicas } = round
-    const backoff = new Backoff(runtime.rng, SAVE_BACKOFF)
-    const fail = (reason: string): number => {
-      round.failure ??= `unit ${index}: ${reason}`
-      return 0
-    }
-    let heardMs = runtime.nowMs
-    while (round.failure === undefined && isPendingCheckpoint(job.view, checkpoint)) {
-      try {
-        const reply = await this.#context.ask(node!, {
-          type: 'save',
-          unitId: unitId!,
-          checkpoint,
-          place,
-          keepers: replicas,
-        })
-        if (reply.type === 'saved') return reply.bytes
-        if (reply.type === 'refused') return fail(reply.reason)
-        heardMs = runtime.nowMs
-      } catch (thrown) {
-        if (isStopping(thrown)) throw thrown
-        const isGone = asRoostError(thrown).code === 'UNIT_NOT_FOUND'
-        if (isGone || runtime.nowMs - heardMs > SAVE_SILENCE_MS) return fail(reasonOf(thrown))
-      }
-      await this.#context.sleep(backoff.next())
-    }
-    return 0
+    const { checkpoint, keepers } = round
+    const request = { type: 'save', unitId: unitId!, checkpoint, place, keepers } as const
+    const isWanted = (): boolean => round.failure === undefined && isPendingCheckpoint(job.view, checkpoint)
+    const reply = await askToSave(this.#context, node!, request, { isWanted })
+    if (reply?.type === 'refused') round.failure ??= `unit ${index}: ${reply.reason}`
+    return reply?.type === 'saved' ? reply.bytes : 0
   }
+}
+
+/**
+ * Polls a worker until it has saved a unit. Silence counts as a refusal, at once if the node `isDoubtful` and has not
+ * replied yet. Returns undefined if the save is no longer wanted.
+ */
+export async function askToSave(
+  context: JobContext,
+  node: PeerId,
+  request: JobRequest & { readonly type: 'save' },
+  { isWanted, isDoubtful = false }: { readonly isWanted: () => boolean; readonly isDoubtful?: boolean },
+): Promise<(JobReply & { readonly type: 'saved' | 'refused' }) | undefined> {
+  const { runtime } = context
+  const backoff = new Backoff(runtime.rng, SAVE_BACKOFF)
+  let heardMs = isDoubtful ? -Infinity : runtime.nowMs
+  while (isWanted()) {
+    try {
+      const reply = await context.ask(node, request)
+      if (reply.type === 'saved' || reply.type === 'refused') return reply
+      heardMs = runtime.nowMs
+    } catch (thrown) {
+      if (isStopping(thrown)) throw thrown
+      const isGone = asRoostError(thrown).code === 'UNIT_NOT_FOUND'
+      if (isGone || runtime.nowMs - heardMs > SAVE_SILENCE_MS) return { type: 'refused', reason: reasonOf(thrown) }
+    }
+    await context.sleep(backoff.next())
+  }
+  return undefined
+}
+
+/** Returns the nodes that store the checkpoints of an origin's jobs. */
+export function checkpointReplicasOf({ origin, delegation, replicas }: Leadership): PeerId[] {
+  return [...new Set(replicas ?? [origin, ...(delegation?.holders ?? [])])]
 }
 
 interface Round {

@@ -23,6 +23,8 @@ import type { JobTable } from './job-table.ts'
 import { UnitMonitor } from './unit-monitor.ts'
 import type { UnitReports } from './unit-reports.ts'
 import type { WaitQueue } from './wait-queue.ts'
+import { FileSaver } from './file-saver.ts'
+import { resumeOf } from '../jobspec/index.ts'
 
 interface JobLifecycleDependencies {
   readonly context: JobContext
@@ -50,6 +52,7 @@ export class JobLifecycle {
   readonly #dependencyWaiter: DependencyWaiter
   readonly #monitor: UnitMonitor
   readonly #checkpointer: Checkpointer
+  readonly #fileSaver: FileSaver
 
   constructor({ context, ports, leadership, table, placer, queue, reports, graceMs }: JobLifecycleDependencies) {
     this.#context = context
@@ -60,6 +63,7 @@ export class JobLifecycle {
     this.#reports = reports
     this.#dependencyWaiter = new DependencyWaiter(context, ports)
     this.#checkpointer = new Checkpointer(context, leadership)
+    this.#fileSaver = new FileSaver(context, leadership, ports.nodes)
     this.#monitor = new UnitMonitor(
       {
         context,
@@ -109,9 +113,11 @@ export class JobLifecycle {
       await Promise.all([
         this.#run(job),
         job.view.description.checkpoint && this.#checkpointer.keep(job, () => this.#reports.advance(job)),
+        resumeOf(job.view.description) && this.#fileSaver.keep(job),
       ])
       await this.#reports.advance(job)
       if (isFinal(job.view.state)) return
+      if (job.view.unsaved) await this.#fileSaver.collect(job)
       // An attempt that left a checkpoint has made progress, so its run time counts towards the backoff.
       const restMs = madeProgress(job.view)
         ? Math.max(backoff.next(), checkpointGapMs(job.view, runtime.wallMs)) - (runtime.nowMs - beganMs)
@@ -139,6 +145,7 @@ export class JobLifecycle {
         job.append(queuedFor('the controller restarted or failed over during placement')),
       )
     while (isUnplaced(job.view)) {
+      if (job.view.unsaved) await this.#fileSaver.collect(job)
       if (!needsNodes(job.view)) this.#placer.leaveQueues(job)
       await this.#dependencyWaiter.pass(job)
       await this.#whileArrayIsHeld(job)

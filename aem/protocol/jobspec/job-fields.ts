@@ -53,6 +53,7 @@ import {
 } from './runtime/index.ts'
 import { readMounts, readOpenVolumes } from './staging/index.ts'
 import { readAfterMode, readDeadline, readInstant } from './start-conditions.ts'
+import { readResume } from './resume.ts'
 
 /** One field of a parsed job description. */
 export interface JobField {
@@ -72,6 +73,7 @@ interface EarlierFields {
   readonly reserve?: unknown
   readonly run: string | readonly string[]
   readonly after?: readonly Dependency[]
+  readonly nodes: number
   readonly stage: Stage
   readonly container?: string
 }
@@ -308,7 +310,7 @@ export const JOB_FIELDS = {
       notify: table({
         mail: doc(verbatim, 'Email address to notify.'),
         web: doc(text, 'Webhook URL that receives a JSON POST.'),
-        on: doc(list(verbatim), 'When to notify: begin, end (default), fail, or custom event names.'),
+        on: doc(list(verbatim), 'When to notify: begin, end (default), fail, warning, or custom event names.'),
       }),
     },
     read: readNotify,
@@ -436,6 +438,18 @@ export const JOB_FIELDS = {
       withinMs: number,
       from: table({ job: jobId, checkpoint: integer }, 'job', 'checkpoint'),
     }),
+  },
+  /** Whether each attempt starts with the files that the previous one wrote. Read it with `resumeOf`. */
+  resume: {
+    format: 4,
+    file: {
+      resume: doc(
+        either(boolean, table({ every: duration('Interval between copies of the changed files') })),
+        'Start each attempt with the files that the previous one wrote. Default: true for batch scripts.',
+      ),
+    },
+    read: readResume,
+    parsed: either(boolean, table({ everyMs: number })),
   },
   env: {
     format: 1,

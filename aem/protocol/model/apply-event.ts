@@ -20,6 +20,7 @@ import { ownUnits, sizeAfter, sizeForRetry } from './size.ts'
 import { readSubmission } from './submission.ts'
 import { placedInRange } from './public-event.ts'
 import { rangeWith } from './ranges.ts'
+import { afterCopy, unsavedAttemptOf, warningsIn } from './saved-files.ts'
 
 /** Derives a job's state from its whole log. Returns undefined for an empty log. */
 export function viewOf(events: readonly JobEvent[]): JobView | undefined {
@@ -35,7 +36,7 @@ export function applyEvent(view: JobView | undefined, event: JobEvent): JobView 
   const next = { ...view, lastNumber: event.number }
   switch (event.type) {
     case 'queued': {
-      const queued = requeued(next, event.atMs)
+      const queued = requeued(withWarning(next, event), event.atMs)
       return view.held ? { ...queued, state: 'held' } : { ...queued, reason: event.reason }
     }
     case 'awaited':
@@ -78,9 +79,10 @@ export function applyEvent(view: JobView | undefined, event: JobEvent): JobView 
         ...(view.checkpoints && { checkpoints: arrived(view.checkpoints) }),
       }
     }
-    case 'unit-started':
+    case 'unit-started': {
+      const { unsaved: _unsaved, ...started } = next
       return withUnit(
-        { ...next, startedAtMs: view.startedAtMs ?? event.atMs },
+        { ...started, startedAtMs: view.startedAtMs ?? event.atMs },
         {
           ...view.units[event.unit]!,
           state: 'running',
@@ -88,6 +90,7 @@ export function applyEvent(view: JobView | undefined, event: JobEvent): JobView 
           startedAtMs: event.atMs,
         },
       )
+    }
     case 'unit-exited':
       return withUnit(next, {
         ...view.units[event.unit]!,
@@ -135,9 +138,10 @@ export function applyEvent(view: JobView | undefined, event: JobEvent): JobView 
         }),
       }
     case 'checkpointing':
+      return checkpointed(next, event)
     case 'checkpointed':
     case 'checkpoint-failed':
-      return checkpointed(next, event)
+      return view.description.checkpoint ? checkpointed(next, event) : afterCopy(next, event)
     case 'suspended':
       return {
         ...next,
@@ -175,7 +179,7 @@ export function applyEvent(view: JobView | undefined, event: JobEvent): JobView 
       const array = progressAfter(view.array!, event, { hasInputs: hasInputs(view) })
       const state = stateOfArray(array, { isHeld: view.held !== undefined })
       return {
-        ...next,
+        ...withWarning(next, event),
         array,
         state,
         reason: view.cancelling ? view.reason : reasonOfArray(array, view.held),
@@ -229,6 +233,8 @@ function requeued(view: JobView, atMs: number): JobView {
   const { retrying, startedAtMs: _startedAtMs, suspension: _suspension, ...resized } = view
   const { growth: _growth, peerListNumber: _peerListNumber, ...kept } = resized
   const { count, growth } = sizeForRetry(view, atMs)
+  // An owner who restarts a job from its last copy does not want the newer files.
+  const unsaved = retrying && retrying.cause !== 'checkpoint' && unsavedAttemptOf(view)
   const faulty = view.units.flatMap(({ exit, node }) => (node && isSetupFailure(exit) ? [node] : []))
   return {
     ...kept,
@@ -236,10 +242,16 @@ function requeued(view: JobView, atMs: number): JobView {
     placement: 'none',
     units: Array.from({ length: count }, (_, index) => unplaced(index)),
     ...(growth && { growth }),
+    ...(unsaved && { unsaved }),
     ...(faulty.length > 0 && { faultyNodes: [...new Set([...(view.faultyNodes ?? []), ...faulty])] }),
     ...(retrying && { retried: retriedOnce(view.retried, retrying.cause), waitingSinceMs: atMs }),
     ...(view.checkpoints && { checkpoints: withoutPending(view.checkpoints) }),
   }
+}
+
+function withWarning(view: JobView, event: JobEvent): JobView {
+  const text = warningsIn(event).at(-1)
+  return text === undefined ? view : { ...view, warning: { attempt: view.attempt, text } }
 }
 
 function retriedOnce({ nodeLoss, exit }: RetryCounts, cause: RetryCause): RetryCounts {

@@ -51,7 +51,7 @@ export function hasSavedItself({ description }: JobView, { exit }: UnitView): bo
 export function savedStateOf({ checkpoints }: JobView, index: number): SavedState | undefined {
   const { kept = [], chosen } = checkpoints ?? {}
   const checkpoint = kept.find(({ number }) => number === chosen) ?? kept.at(-1)
-  if (checkpoint === undefined || index >= checkpoint.unitsCount) return undefined
+  if (checkpoint === undefined || checkpoint.snapshots || index >= checkpoint.unitsCount) return undefined
   return { checkpoint: checkpoint.number, keepers: checkpoint.keepers }
 }
 

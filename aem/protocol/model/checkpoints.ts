@@ -1,5 +1,6 @@
 import { shape, type PeerId, type Shape } from '../../../overlay/index.ts'
 import { REPLICAS_COUNT_MAX } from './delegation.ts'
+import { NODES_MAX, sha256, unitId, type UnitId } from '../base/index.ts'
 
 /** The saved sandboxes of all units of a job, from which it can resume on any nodes. */
 export interface Checkpoint {
@@ -13,6 +14,8 @@ export interface Checkpoint {
   readonly bytes: number
   /** The checkpoint replicas: the nodes that were asked to store it. A majority of them has it. */
   readonly keepers: readonly PeerId[]
+  /** For a resumable job: the hash of each unit's changed files, in place of an archive of its sandbox. */
+  readonly snapshots?: readonly string[]
 }
 
 /**
@@ -46,7 +49,34 @@ export interface SavedState {
   readonly keepers: readonly PeerId[]
 }
 
+/** Where a unit of a resumable job finds the files of earlier attempts. */
+export interface EarlierFiles {
+  /** The snapshots to apply, in order. In a job with tasks, each unit gets those of all units. */
+  readonly snapshots: readonly string[]
+  readonly keepers: readonly PeerId[]
+  /** An earlier unit on the same node, whose sandbox is newer than the snapshots. */
+  readonly unitId?: UnitId
+}
+
+/** An attempt of a resumable job whose newest files are only on its nodes. */
+export interface UnsavedAttempt {
+  readonly attempt: number
+  readonly units: readonly { readonly unitId: UnitId; readonly node: PeerId }[]
+  /** The run time since the last copy. */
+  readonly workMs: number
+  /** Whether one of the nodes had stopped responding. */
+  readonly isLost: boolean
+  /** Whether a failure to copy the final files has been logged. */
+  readonly hasFailed?: true
+}
+
 export const checkpointNumber = shape.integer(1, 9_999_999)
 /** A list of checkpoint replicas: the origin and the members of its job log group. */
 export const replicas = shape.list(shape.peerId, REPLICAS_COUNT_MAX + 1)
 export const savedState: Shape<SavedState> = shape.record({ checkpoint: checkpointNumber, keepers: replicas })
+export const snapshots = shape.list(sha256, NODES_MAX)
+export const earlierFiles: Shape<EarlierFiles> = shape.record({
+  snapshots,
+  keepers: replicas,
+  unitId: shape.optional(unitId),
+})

@@ -16,7 +16,7 @@ export function eventText(event: JobEvent, format: EventFormat): string {
     case 'submitted':
       return `by ${format.member(event.owner)} at ${format.node(event.controller)}`
     case 'queued':
-      return event.reason
+      return event.warning === undefined ? event.reason : `${event.reason}; ${event.warning}`
     case 'matched':
       return `attempt ${event.attempt}: ${event.nodes.map(format.node).join(' ')}`
     case 'placed':
@@ -57,9 +57,9 @@ export function eventText(event: JobEvent, format: EventFormat): string {
     case 'checkpointing':
       return `checkpoint ${event.checkpoint}: ${event.reason}`
     case 'checkpointed':
-      return `checkpoint ${event.checkpoint}: ${bytesText(event.bytes)} from ${unitsText(event.unitsCount)}`
+      return `checkpoint ${event.checkpoint}: ${bytesText(event.bytes)} from ${unitsText(event.unitsCount)}${event.note ? `; ${event.note}` : ''}`
     case 'checkpoint-failed':
-      return `checkpoint ${event.checkpoint} failed, the job continues: ${event.reason}`
+      return event.warning ?? `checkpoint ${event.checkpoint} failed, the job continues: ${event.reason}`
     case 'delayed':
     case 'held':
     case 'suspended':

@@ -21,7 +21,7 @@ import {
   type UnitUsage,
 } from '../base/index.ts'
 import { spanShape, type Span } from '../jobspec/index.ts'
-import { CHECKPOINT_SEQUELS, checkpointNumber, replicas, type AfterCheckpoint } from './checkpoints.ts'
+import { CHECKPOINT_SEQUELS, checkpointNumber, replicas, snapshots, type AfterCheckpoint } from './checkpoints.ts'
 import { rangeEventFields, isRangeEvent, type RangeEventPayload } from './ranges.ts'
 
 /**
@@ -55,8 +55,8 @@ export type JobEventPayload =
       readonly body: Plain
       readonly statement?: NonNullable<Plain>
     }
-  /** The job is waiting for nodes. This ends the current attempt, if any. */
-  | { readonly type: 'queued'; readonly reason: string }
+  /** The job is waiting for nodes. This ends the current attempt, if any. `warning` says that its work is lost. */
+  | { readonly type: 'queued'; readonly reason: string; readonly warning?: string }
   /** Nodes were chosen and are asked to confirm. `nodes` is ordered by unit index. */
   | { readonly type: 'matched'; readonly attempt: number; readonly nodes: readonly PeerId[] }
   /** All nodes confirmed. With `leaseMs`, every unit except those in `unleased` runs under a lease. */
@@ -112,16 +112,28 @@ export type JobEventPayload =
       readonly to?: PeerId
       readonly by?: string
     }
-  /** Every sandbox is stored on a majority of `keepers`. With a sequel, this ends the attempt like `retrying`. */
+  /**
+   * Every sandbox is stored on a majority of `keepers`. With a sequel, this ends the attempt like `retrying`. A copy of a
+   * resumable job's files has `snapshots` and follows no `checkpointing`, so daemons before job format 4 ignore it.
+   */
   | {
       readonly type: 'checkpointed'
       readonly checkpoint: number
       readonly unitsCount: number
       readonly bytes: number
       readonly keepers: readonly PeerId[]
+      readonly snapshots?: readonly string[]
+      /** Counts the files that the copy lacks or has an older version of. */
+      readonly note?: string
+      readonly warning?: string
     }
   /** A sandbox could not be saved. The checkpoint is discarded, and the job keeps running. */
-  | { readonly type: 'checkpoint-failed'; readonly checkpoint: number; readonly reason: string }
+  | {
+      readonly type: 'checkpoint-failed'
+      readonly checkpoint: number
+      readonly reason: string
+      readonly warning?: string
+    }
   /**
    * The job was resized by its owner (`by`) or one of its units (`fromUnit`). `units` are removed, and `missing` units
    * are to be added. `wish` is the request id that deduplicates retries.
@@ -229,6 +241,7 @@ export function isFinal(state: JobState): state is FinalState {
 }
 
 const reason = shape.text(REASON_CHARS_MAX)
+const warning = shape.optional(reason)
 const base = { number: eventNumber, atMs: wallMs }
 const ofUnit = { ...base, unit: unitIndex, node: shape.peerId, attempt: attemptNumber }
 
@@ -251,7 +264,7 @@ const jobEvent = shape.union({
     body: statement,
     statement: shape.optional(statement),
   }),
-  queued: shape.record({ ...base, reason }),
+  queued: shape.record({ ...base, reason, warning }),
   matched: shape.record({ ...base, attempt: attemptNumber, nodes: shape.list(shape.peerId, NODES_MAX) }),
   placed: shape.record({
     ...base,
@@ -285,8 +298,11 @@ const jobEvent = shape.union({
     unitsCount: shape.integer(1, NODES_MAX),
     bytes: shape.integer(),
     keepers: replicas,
+    snapshots: shape.optional(snapshots),
+    note: shape.optional(reason),
+    warning,
   }),
-  'checkpoint-failed': shape.record({ ...base, checkpoint: checkpointNumber, reason }),
+  'checkpoint-failed': shape.record({ ...base, checkpoint: checkpointNumber, reason, warning }),
   resized: shape.record({
     ...base,
     missing: shape.integer(0, NODES_MAX),

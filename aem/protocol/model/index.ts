@@ -12,7 +12,13 @@ export {
 } from './array-progress.ts'
 export { attemptsOf, type Attempt } from './attempts.ts'
 export { hasSavedItself, savedStateOf } from './checkpoint-events.ts'
-export { checkpointNumber, type AfterCheckpoint, type SavedState } from './checkpoints.ts'
+export {
+  checkpointNumber,
+  type AfterCheckpoint,
+  type SavedState,
+  type EarlierFiles,
+  type UnsavedAttempt,
+} from './checkpoints.ts'
 export { allows, delegationShape, REPLICAS_COUNT_MAX, signDelegation, type Delegation } from './delegation.ts'
 export { allocatedTo, demandOn } from './demand.ts'
 export {
@@ -105,3 +111,4 @@ export {
   type ElementResult,
   type LeasedRange,
 } from './ranges.ts'
+export { earlierFilesOf, startOverWarning, unsavedAttemptOf, warningsIn } from './saved-files.ts'

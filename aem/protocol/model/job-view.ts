@@ -2,7 +2,7 @@ import { RoostError, type PeerId, type Plain } from '../../../overlay/index.ts'
 import { REASON_CHARS_MAX, type JobId, type UnitExit, type UnitId, type UnitUsage } from '../base/index.ts'
 import type { JobDescription, RetryCounts, Span } from '../jobspec/index.ts'
 import type { ArrayProgress } from './array-progress.ts'
-import type { Checkpoints } from './checkpoints.ts'
+import type { Checkpoints, UnsavedAttempt } from './checkpoints.ts'
 import { isFinal, type AwaitedState, type JobState, type RetryCause } from './events.ts'
 import type { InputFile } from './unit-order.ts'
 
@@ -42,6 +42,10 @@ export interface JobView extends Resizing {
   readonly faultyNodes?: readonly PeerId[]
   /** Absent if no checkpoint was ever started. */
   readonly checkpoints?: Checkpoints
+  /** Set from the end of a resumable job's attempt until its final files are copied or the next attempt runs. */
+  readonly unsaved?: UnsavedAttempt
+  /** Tells the owner that the work of an attempt was lost or is at risk. */
+  readonly warning?: { readonly attempt: number; readonly text: string }
   /** When the job last became eligible for placement. */
   readonly waitingSinceMs: number
   /** Whether the job is suspended. Absent if this attempt never was. */

@@ -15,6 +15,7 @@ import {
   ELEMENT_INDEX_MAX,
   leaseMs,
   unitEndFields,
+  sha256,
 } from '../base/index.ts'
 import { CORES_MAX, PRIORITY_MAX, spanShape, TIME_LIMIT_MS_MAX, gpuRequest } from '../jobspec/index.ts'
 import { checkpointNumber, replicas } from './checkpoints.ts'
@@ -167,9 +168,16 @@ const request = shape.union({
   signal: shape.record({ unitId, signal: signalName, wish: jobId }),
   /**
    * Saves a running or exited unit's sandbox to `keepers`, for the future unit with index `place`. Replies `saving`
-   * until a majority has it, then `saved`, or `refused` on failure.
+   * until a majority has it, then `saved`, or `refused` on failure. With `changes`, which needs job format 4, only the
+   * files that the unit wrote are saved, during its attempt (`periodic`) or after it (`final`).
    */
-  save: shape.record({ unitId, checkpoint: checkpointNumber, place: unitIndex, keepers: replicas }),
+  save: shape.record({
+    unitId,
+    checkpoint: checkpointNumber,
+    place: unitIndex,
+    keepers: replicas,
+    changes: shape.optional(shape.oneOf('periodic', 'final')),
+  }),
   /** Reads a unit's log. Replies `events`, or fails with `UNIT_NOT_FOUND`. */
   'unit-events': shape.record({ unitId, from: eventNumber }),
   /**
@@ -238,7 +246,7 @@ const reply = shape.union({
   confirmed: shape.record({ isLeased: shape.optional(shape.boolean), enforcesQuotas: shape.optional(shape.boolean) }),
   noted: shape.record({}),
   saving: shape.record({}),
-  saved: shape.record({ bytes: shape.integer() }),
+  saved: shape.record({ bytes: shape.integer(), snapshot: shape.optional(sha256), note: shape.optional(reason) }),
   /** `quota` is the size of a unit that got no quota grant, with GPUs in thousandths. */
   refused: shape.record({
     reason,

@@ -7,7 +7,7 @@ import {
   type PeerId,
   type Plain,
 } from '../../../overlay/index.ts'
-import { isJobId, parseElementId, unitIdOf, type JobId } from '../base/index.ts'
+import { isJobId, parseElementId, unitIdOf, sha256, type JobId } from '../base/index.ts'
 import {
   FILE_URL,
   consoleOf,
@@ -29,10 +29,11 @@ import {
   SECRETS_INPUT,
   withoutSecrets,
   isRegistryImage,
+  resumeOf,
   type JobDescription,
 } from '../jobspec/index.ts'
 import type { Assignment } from './unit-log.ts'
-import { inputFiles, sha256, type InputFile, type UnitOrder } from './unit-order.ts'
+import { inputFiles, type InputFile, type UnitOrder } from './unit-order.ts'
 
 /**
  * The signed action that submits a job. Its body is `{ controller, description, inputs, key?, loans? }`, with the
@@ -131,7 +132,18 @@ export function readSubmission(value: unknown): Submission {
 /** Builds a unit's order from the signed submission and the controller's assignment. */
 export function orderOf(submission: Submission, owner: string, assignment: Assignment): UnitOrder {
   const { description, inputs, loans } = submission
-  const { jobId, attempt, index, peers, absent, controller, holders: replicas, leaseMs, saved } = assignment
+  const {
+    jobId,
+    attempt,
+    index,
+    peers,
+    absent,
+    controller,
+    holders: replicas,
+    leaseMs,
+    saved,
+    earlierFiles,
+  } = assignment
   const memoryBytes = allocatedBytes(description)
   const array = elementOf(description, jobId)
   const consoleMode = index === 0 ? consoleOf(description.interactive) : undefined
@@ -185,6 +197,7 @@ export function orderOf(submission: Submission, owner: string, assignment: Assig
     ...(leaseMs !== undefined && { leaseMs }),
     ...(description.checkpoint !== undefined && { checkpoint: description.checkpoint }),
     ...(saved !== undefined && { saved }),
+    ...(resumeOf(description) && { isResumable: true, ...(earlierFiles && { earlierFiles }) }),
     ...(description.sampleMs !== undefined && { sampleMs: description.sampleMs }),
     ...(description.alerts && { alerts: description.alerts }),
     ...supervisionOrderOf(description),

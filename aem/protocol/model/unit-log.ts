@@ -14,7 +14,7 @@ import {
   type UnitEnd,
   type UnitExit,
 } from '../base/index.ts'
-import { savedState, type SavedState } from './checkpoints.ts'
+import { savedState, earlierFiles, type SavedState, type EarlierFiles } from './checkpoints.ts'
 import { REPLICAS_COUNT_MAX } from './delegation.ts'
 import { unitOrder, type UnitOrder } from './unit-order.ts'
 
@@ -68,6 +68,8 @@ export interface Assignment {
   readonly leaseMs?: number
   /** The checkpoint to resume from. */
   readonly saved?: SavedState
+  /** The files that a resumable job's earlier attempts wrote. Workers before job format 4 ignore them. */
+  readonly earlierFiles?: EarlierFiles
   /** Invites the worker to lease ranges of the element's array, if the element turns out to be short. */
   readonly offersRanges?: boolean
 }
@@ -89,6 +91,7 @@ export const assignmentFields = {
   modified: shape.optional(statement),
   leaseMs: shape.optional(leaseMs),
   saved: shape.optional(savedState),
+  earlierFiles: shape.optional(earlierFiles),
   offersRanges: shape.optional(shape.boolean),
 } as const
 

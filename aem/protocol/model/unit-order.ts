@@ -17,6 +17,7 @@ import {
   statement,
   unitId,
   unitIndex,
+  sha256,
   type JobId,
   type UnitId,
 } from '../base/index.ts'
@@ -62,7 +63,7 @@ import {
   type GpuRequest,
   type EnvFrom,
 } from '../jobspec/index.ts'
-import { savedState, type SavedState } from './checkpoints.ts'
+import { savedState, earlierFiles, type SavedState, type EarlierFiles } from './checkpoints.ts'
 import { REPLICAS_COUNT_MAX } from './delegation.ts'
 import { unitGpus, type UnitGpu } from './unit-gpu.ts'
 
@@ -161,6 +162,10 @@ export interface UnitOrder extends SupervisionOrder {
   readonly checkpoint?: CheckpointPlan
   /** The checkpoint to restore, which already contains the inputs. Without one, the sandbox starts empty. */
   readonly saved?: SavedState
+  /** Whether the controller may ask for copies of the files that the unit has written. */
+  readonly isResumable?: boolean
+  /** The files of earlier attempts, which are applied on top of the inputs. */
+  readonly earlierFiles?: EarlierFiles
   /** The interval between usage samples. Without it, usage is reported only at the end. */
   readonly sampleMs?: number
   /** The alerts to evaluate while the unit runs. */
@@ -184,11 +189,6 @@ const path = shape.text(PATH_CHARS_MAX)
 const shellText = shape.text(RUN_CHARS_MAX)
 
 const words = shape.list(shape.text(RUN_CHARS_MAX), ARGUMENTS_COUNT_MAX)
-
-export const sha256: Shape<string> = (value, at) => {
-  if (typeof value !== 'string' || !/^[0-9a-f]{64}$/.test(value)) throw shape.malformed(at, '64 hexadecimal digits')
-  return value
-}
 
 const inputFile = shape.record({ name: path, bytes: shape.integer(), sha256 })
 
@@ -259,6 +259,8 @@ export const unitOrder: Shape<UnitOrder> = shape.record({
   hasQuotaLease: shape.optional(shape.boolean),
   checkpoint: shape.optional(checkpointPlan),
   saved: shape.optional(savedState),
+  isResumable: shape.optional(shape.boolean),
+  earlierFiles: shape.optional(earlierFiles),
   sampleMs: shape.optional(shape.integer(1)),
   alerts: shape.optional(alertsShape),
   ...supervisionShapes,

@@ -1,7 +1,14 @@
 import { asRoostError, isPolicyDenial, Semaphore, shuffle, type PeerId, RoostError } from '../../../overlay/index.ts'
 import { HOLD_MS, shorten, unitIdOf } from '../base/index.ts'
 import type { ControlledJob } from '../log/index.ts'
-import { absentUnits, shortfallOf, savedStateOf, type JobReply, type JobRequest } from '../model/index.ts'
+import {
+  absentUnits,
+  shortfallOf,
+  savedStateOf,
+  earlierFilesOf,
+  type JobReply,
+  type JobRequest,
+} from '../model/index.ts'
 import { inBackground, isStopping, reasonOf, type JobContext, type Leadership } from '../ports/index.ts'
 import { unitSizeOf } from '../jobspec/index.ts'
 import type { QuotaGate } from '../quota/index.ts'
@@ -128,6 +135,7 @@ export class WorkerClient {
     const { statement: modified } = modification ?? job.view.modification ?? {}
     const leaseMs = this.#needsNoLease(node) ? undefined : this.leaseMsOf(job)
     const saved = savedStateOf(job.view, unit.index)
+    const earlierFiles = earlierFilesOf(job.view, unit.index, node)
     const request: JobRequest = {
       type: 'confirm',
       jobId: job.id,
@@ -141,6 +149,7 @@ export class WorkerClient {
       ...(modified !== undefined && { modified }),
       ...(leaseMs !== undefined && { leaseMs }),
       ...(saved !== undefined && { saved }),
+      ...(earlierFiles && { earlierFiles }),
       ...(job.offersRanges && { offersRanges: true }),
     }
     let isLeased = false

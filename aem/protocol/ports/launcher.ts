@@ -82,6 +82,16 @@ export interface Saver {
    * deleted either way.
    */
   give(unitId: UnitId, saving: Saving): Promise<void>
+  /** Copies the files that a running or ended unit has written, and resolves when a majority of the replicas has them. */
+  saveChanges(unitId: UnitId, saving: Saving): Promise<SavedChanges>
+}
+
+export interface SavedChanges {
+  /** The hash that identifies the copy. */
+  readonly snapshot: string
+  readonly bytes: number
+  /** Counts the files that the copy lacks or has an older version of. */
+  readonly note?: string
 }
 
 export interface Saving extends SavedState {

@@ -1,9 +1,9 @@
-import type { FinalState, JobEvent } from '../model/index.ts'
+import { warningsIn, type FinalState, type JobEvent } from '../model/index.ts'
 import type { Notify } from '../jobspec/index.ts'
 
 /** A notification about a job. */
 export interface Notice {
-  /** The matching entry of `notify.on`: `begin`, `end`, `fail` or an event name. */
+  /** The matching entry of `notify.on`: `begin`, `end`, `fail`, `warning` or an event name. */
   readonly event: string
   /** The event's number in the job log. */
   readonly number: number
@@ -48,6 +48,8 @@ export function noticesIn(
       hasBegun = true
       if (on.includes('begin')) notices.push({ event: 'begin', number, atMs })
     }
+    for (const reason of on.includes('warning') ? warningsIn(one) : [])
+      notices.push({ event: 'warning', number, atMs, reason, ...(element !== undefined && { element }) })
     if (one.type === 'sent' && on.includes(one.name)) {
       const { name, data, fromUnit: unit } = one
       const from = { ...(unit !== undefined && { unit }), ...(element !== undefined && { element }) }

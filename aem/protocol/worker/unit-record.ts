@@ -59,7 +59,7 @@ export class UnitRecord {
   /** Deduplicates signal requests. */
   readonly signalled = new RecentRequests()
   /** The last requested checkpoint and its outcome. */
-  saving: { readonly checkpoint: number; outcome: JobReply | undefined } | undefined
+  saving: { readonly checkpoint: number; readonly isFinal?: boolean; outcome: JobReply | undefined } | undefined
   /** Whether the unit is suspended for a checkpoint. Other suspend and resume requests are refused meanwhile. */
   isBeingPacked = false
   /** Whether the program has been signalled to write its state for a checkpoint, and still has time to do so. */

@@ -23,10 +23,13 @@ export class UnitSaver {
   save(unit: UnitRecord, asked: JobRequest & { readonly type: 'save' }): JobReply {
     const { phase } = unit.status
     if (phase !== 'running' && phase !== 'exited') return { type: 'refused', reason: 'the unit has not started yet' }
+    if (asked.changes && !unit.order.isResumable) return { type: 'refused', reason: 'the unit does not resume' }
     const { checkpoint, outcome } = unit.saving ?? {}
-    if (unit.saving && checkpoint === asked.checkpoint) return outcome ?? { type: 'saving' }
+    // A final copy takes the number of a periodic one that was abandoned.
+    const isFinal = asked.changes === 'final'
+    if (checkpoint === asked.checkpoint && unit.saving?.isFinal === isFinal) return outcome ?? { type: 'saving' }
     if (unit.saving && !outcome) return { type: 'saving' }
-    const saving: UnitRecord['saving'] = (unit.saving = { checkpoint: asked.checkpoint, outcome: undefined })
+    const saving: UnitRecord['saving'] = (unit.saving = { checkpoint: asked.checkpoint, isFinal, outcome: undefined })
     const work = this.#save(unit, asked).then((reply) => (saving.outcome = reply))
     inBackground(this.#context, unit.id, work)
     return { type: 'saving' }
@@ -34,9 +37,14 @@ export class UnitSaver {
 
   async #save(
     unit: UnitRecord,
-    { checkpoint, place, keepers: replicas }: JobRequest & { type: 'save' },
+    { checkpoint, place, keepers: replicas, changes }: JobRequest & { type: 'save' },
   ): Promise<JobReply> {
     try {
+      if (changes)
+        return {
+          type: 'saved',
+          ...(await this.#ports.saver.saveChanges(unit.id, { checkpoint, place, keepers: replicas })),
+        }
       await this.#waitForStateWrite(unit).finally(() => (unit.isWritingState = false))
       requireNotEvicted(unit)
       const bytes = await this.#pack(unit, checkpoint)

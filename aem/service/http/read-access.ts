@@ -89,6 +89,7 @@ export function ownJob(view: JobView): Job {
     resizes: _resizes,
     peerListNumber: _peerListNumber,
     size: _size,
+    unsaved: _unsaved,
     modification: _signed,
     ...visible
   } = view

@@ -53,10 +53,15 @@ export const routes = {
 }
 
 /** Returns the routes that move checkpoints and sandbox files between nodes. */
-export function checkpointRoutes({ checkpoints, sandboxCopies, sandboxFiles }: RouteHandlers) {
+export function checkpointRoutes({ checkpoints, sandboxCopies, sandboxFiles, savedFiles }: RouteHandlers) {
   return createRouter()
     .openapi(routes.keepCheckpoint, async (context) => {
-      await checkpoints.take(context.req.valid('param').id, context.req.valid('json'), context.env.caller.peer)
+      const saved = context.req.valid('json')
+      await (saved.isSnapshot ? await savedFiles.load() : checkpoints).take(
+        context.req.valid('param').id,
+        saved,
+        context.env.caller.peer,
+      )
       return context.json({}, 200)
     })
     .openapi(routes.keptCheckpoint, async (context) => {

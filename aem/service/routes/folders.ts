@@ -9,6 +9,15 @@ import { bytes } from './openapi.ts'
 const BODY =
   'The body is CBOR: `{ statement, chunks }`. `statement` holds the bytes of a CBOR-encoded SignedStatement `job.send-folder` with the body `{ controller, sha256 }`. `chunks` is a list of byte strings, which is empty except in an upload.'
 
+const wantedChunks = z.object({
+  chunks: z.array(z.string()).max(BATCH_COUNT_MAX),
+  saved: z
+    .string()
+    .regex(/^[0-9a-f]{64}$/)
+    .optional()
+    .openapi({ description: 'A snapshot of files that the job wrote, to read instead of its folder.' }),
+})
+
 export const routes = {
   missing: route('POST /folders/missing', {
     summary: "List the chunks of a folder's snapshot that this node needs next",
@@ -58,7 +67,7 @@ export const routes = {
       params: jobParamsSchema,
       body: {
         required: true,
-        content: { 'application/json': { schema: z.object({ chunks: z.array(z.string()).max(BATCH_COUNT_MAX) }) } },
+        content: { 'application/json': { schema: wantedChunks } },
       },
     },
     responses: bytes('application/cbor', '`{ chunks }`, in the order of the request'),
@@ -66,7 +75,7 @@ export const routes = {
 }
 
 /** Returns the routes that move folders between clients and nodes. */
-export function folderRoutes({ folders }: RouteHandlers) {
+export function folderRoutes({ folders, savedFiles }: RouteHandlers) {
   return createRouter()
     .openapi(routes.missing, async (context) => {
       const missing = await folders.missing(context.req.raw, context.env.caller)
@@ -84,7 +93,10 @@ export function folderRoutes({ folders }: RouteHandlers) {
     )
     .openapi(routes.download, async (context) => {
       const { req, env } = context
-      const body = await folders.serve(req.valid('param').id, req.valid('json').chunks, env.caller)
+      const [{ id }, { chunks, saved }] = [req.valid('param'), req.valid('json')]
+      const body = await (saved
+        ? (await savedFiles.load()).serve(id, saved, chunks, env.caller.peer)
+        : folders.serve(id, chunks, env.caller))
       return context.body(body, 200, { 'content-type': 'application/cbor' }) as never
     })
 }

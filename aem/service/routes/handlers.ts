@@ -21,6 +21,7 @@ import { pushed, STATEMENT_HEADER } from '../http/index.ts'
 import type { Checkpoints, SandboxCopies, SandboxFiles, SubmitterFiles } from '../../data/staging/service/index.ts'
 import type { NodeIsolation } from '../isolation/index.ts'
 import type { ResultService } from '../../data/results/service/index.ts'
+import type { LazySavedFiles } from '../../data/resume/service/index.ts'
 
 /** The services that handle the job routes. */
 export interface RouteHandlers {
@@ -41,6 +42,7 @@ export interface RouteHandlers {
   readonly checkpoints: Checkpoints
   readonly notices: NoticeSender
   readonly steps: StepService
+  readonly savedFiles: LazySavedFiles
   readonly sandboxCopies: SandboxCopies
   readonly sandboxFiles: SandboxFiles
 }

@@ -13,6 +13,8 @@ export interface MemberConnection {
   readonly stateDir?: string | undefined
   /** False if nobody is logged in on the machine. */
   readonly hasMember: boolean
+  /** The user's `resume` setting. */
+  readonly resume?: boolean | undefined
 }
 
 /** Returns a CLI command's context for one HTTP request. `headers` are added to everything that it sends. */
@@ -39,6 +41,7 @@ export function memberContext(
     node: async () => node,
     submitNode: () =>
       (gateway ??= fetch('/gateway').then(async (reply) => ((await reply.json()) as { id: string }).id)),
+    resumesJobs: async () => connection.resume === true,
     async sign(action, body) {
       if (!connection.hasMember)
         throw new RoostError('NOT_MEMBER', 'no member is logged in on this machine', { hint: 'run `roost vo login`' })

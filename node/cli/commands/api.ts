@@ -50,7 +50,8 @@ export async function apiServe(session: Session, _args: readonly string[], { for
       const relay = await fetchFor(dataDir, { ...options, returnsErrors: true })
       const daemon = chosenDaemonIn(dataDir) ?? (await fetchStatus(fetch))
       const node = 'id' in daemon ? daemon.id : daemon.node
-      return { fetch, relay, node, fingerprint: daemon.grid.fingerprint, userDir, stateDir, hasMember: true }
+      const { resume } = await session.settings()
+      return { fetch, relay, node, fingerprint: daemon.grid.fingerprint, userDir, stateDir, resume, hasMember: true }
     },
     isNeeded: () => existsSync(socketPath) && (isGuest ? chosenDaemonIn(dataDir) !== undefined : process.connected),
     onReady: () => void (process.connected && process.send?.('ready')),

@@ -18,6 +18,8 @@ interface FetchOptions {
   readonly jobId: JobId
   /** The other nodes that may have the snapshot, in order of preference. */
   readonly sources: readonly PeerId[]
+  /** Whether the snapshot holds files that the job wrote, and not its folder. */
+  readonly isSaved?: boolean
   readonly signal: AbortSignal
   readonly onProgress: (progress: TransferProgress) => void
 }
@@ -49,7 +51,7 @@ export class FolderFetcher {
     const sources = new Set(options.sources)
     const fetching = this.#mutex.run(key, async () => {
       while (this.#arriving.has(key)) await pause(ARRIVING_POLL_MS, undefined, { signal })
-      await transfer((chunks) => this.#download(chunks, sources, options), this.#store.sink(name), onProgress)
+      await transfer((chunks) => this.#download(name, chunks, sources, options), this.#store.sink(name), onProgress)
     })
     const aborted = Promise.withResolvers<never>()
     using _listener = addAbortListener(signal, () => aborted.reject(signal.reason))
@@ -58,11 +60,12 @@ export class FolderFetcher {
 
   /** Downloads one batch. A source that fails moves to the end of `sources`. */
   async #download(
+    name: SnapshotName,
     wanted: readonly Chunk[],
     sources: Set<PeerId>,
-    { jobId, signal }: FetchOptions,
+    { jobId, isSaved, signal }: FetchOptions,
   ): Promise<readonly Uint8Array[]> {
-    const body = JSON.stringify({ chunks: wanted.map(({ sha256 }) => sha256) })
+    const body = JSON.stringify({ chunks: wanted.map(({ sha256 }) => sha256), ...(isSaved && { saved: name.sha256 }) })
     let failure = 'it is damaged on this node, and no other node has it; submit the job again'
     for (const delayMs of sources.size > 0 ? RETRY_DELAYS_MS : []) {
       await pause(delayMs, undefined, { signal })
@@ -84,6 +87,9 @@ export class FolderFetcher {
         sources.add(node)
       }
     }
-    throw new RoostError('UNIT_FAILED', `the job's folder could not be fetched: ${failure}`)
+    throw new RoostError(
+      'UNIT_FAILED',
+      `the job's ${isSaved ? 'saved files' : 'folder'} could not be fetched: ${failure}`,
+    )
   }
 }

@@ -209,8 +209,8 @@ export class FolderService implements FolderAccess {
   }
 
   /** Removes the folders that no job needs. */
-  clear(): Promise<void> {
-    return this.#store.collectGarbage(0)
+  async clear(): Promise<void> {
+    await this.#store.collectGarbage(0)
   }
 
   #collectGarbage(): void {

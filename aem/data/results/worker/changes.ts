@@ -36,7 +36,7 @@ const CARRIED_NAME = '.roost-baseline'
 const CARRIED_BYTES_MAX = 128 * 1024 ** 2
 
 /** The resolution of file times on Linux, at worst. */
-const CLOCK_TICK_MS = 10
+export const CLOCK_TICK_MS = 10
 
 type Stamp = readonly [bytes: number, mtimeMs: number, mode: number, inode: number, target?: string]
 /** The position of the inode in a stamp. It is 0 if the file has moved to another node. */
@@ -67,8 +67,10 @@ export async function recordBaseline({ path, work }: Sandbox): Promise<void> {
 /** Stores and returns the changes of a unit that has ended. Afterwards, its unchanged inputs may be removed. */
 export async function sealResults(sandbox: Sandbox): Promise<readonly ResultEntry[]> {
   const [baseline, results] = [join(sandbox.path, 'baseline'), join(sandbox.path, 'results')]
-  const entries = await changesIn(sandbox)
-  if (existsSync(baseline) && !existsSync(results)) store(results, entries)
+  const { entries, removedDirectories } = await differenceOf(sandbox)
+  if (!existsSync(baseline) || existsSync(results)) return entries
+  if (removedDirectories.length > 0) store(join(sandbox.path, 'removed-directories'), removedDirectories)
+  store(results, entries)
   return entries
 }
 
@@ -116,13 +118,29 @@ export async function restoreBaseline({ path, work }: Sandbox): Promise<void> {
 }
 
 /** Returns what a running or ended unit has created, changed and deleted. Directories precede their contents. */
-export async function changesIn({ path, work }: Sandbox): Promise<readonly ResultEntry[]> {
-  const sealed = (): Promise<ResultEntry[] | undefined> => load(join(path, 'results'))
+export async function changesIn(sandbox: Sandbox): Promise<readonly ResultEntry[]> {
+  return (await differenceOf(sandbox)).entries
+}
+
+interface Difference {
+  readonly entries: readonly ResultEntry[]
+  /** The input directories that are gone. They are not results, because the owner's may hold files that were not sent. */
+  readonly removedDirectories: readonly string[]
+}
+
+/** Returns everything in which a sandbox differs from its baseline. */
+export async function differenceOf({ path, work }: Sandbox): Promise<Difference> {
+  const sealed = async (): Promise<Difference | undefined> => {
+    const entries = await load<ResultEntry[]>(join(path, 'results'))
+    return entries && { entries, removedDirectories: (await load<string[]>(join(path, 'removed-directories'))) ?? [] }
+  }
   const known = await sealed()
   if (known) return known
-  const entries = await compare(work, '', new Map(await load<[string, Stamp][]>(join(path, 'baseline'))))
+  const unseen = new Map(await load<[string, Stamp][]>(join(path, 'baseline')))
+  const entries = await compare(work, '', unseen)
+  const removedDirectories = [...unseen].filter(([, stamp]) => isDirectory(stamp)).map(([name]) => name)
   // If the unit was sealed during the walk, its inputs may have been taken away.
-  return (await sealed()) ?? entries
+  return (await sealed()) ?? { entries, removedDirectories }
 }
 
 /** Lists everything in a cache directory. */
@@ -130,6 +148,7 @@ export function cacheContents({ work }: Sandbox, name: string): Promise<readonly
   return compare(work, name, new Map())
 }
 
+/** Lists the changes below `start`, and leaves only the entries that are gone in `baseline`. */
 async function compare(work: string, start: string, baseline: Map<string, Stamp>): Promise<ResultEntry[]> {
   const entries: ResultEntry[] = []
   const slice = new TimeSlice()

@@ -11,6 +11,7 @@ export interface SandboxCopiesDependencies {
   readonly self: PeerId
   readonly launcher: BackEnd
   readonly controllers: Pick<ControllerClient, 'ask'>
+  readonly saveChanges: Saver['saveChanges']
   /** Stores an archive on this node. `write` must create it at the given path. */
   keep(jobId: JobId, saved: SavedSandbox, write: (path: string) => Promise<void>): Promise<void>
 }
@@ -31,6 +32,8 @@ export class SandboxCopies implements Saver {
   constructor(dependencies: SandboxCopiesDependencies) {
     this.#dependencies = dependencies
   }
+
+  readonly saveChanges: Saver['saveChanges'] = (unitId, saving) => this.#dependencies.saveChanges(unitId, saving)
 
   async hasToolFailed(unitId: UnitId): Promise<boolean> {
     const { work } = this.#dependencies.launcher.directoryOf(unitId)

@@ -26,16 +26,27 @@ const UPLOAD = '.roost-upload-'
 export class SandboxReplica {
   readonly #root: string
   readonly #initialPath: string
+  /** Lists the versions of files that have been sent or received, one per line. */
+  readonly #exchangedPath: string
   readonly #commits = new Map<string, Promise<string>>()
 
   constructor({ path, work }: { readonly path: string; readonly work: string }) {
     this.#root = work
     this.#initialPath = join(path, 'initial-files')
+    this.#exchangedPath = join(path, 'exchanged-files')
   }
 
   /** Records the files that the unit starts with, which are the same on every node. */
   async recordInitial(): Promise<void> {
     if (!fs.existsSync(this.#initialPath)) unitStateFile(this.#initialPath).writeSync([...(await this.#list())])
+  }
+
+  /** Lists the files that tasks have written here and that the first node has not fetched. */
+  async listUncollected(): Promise<Set<string>> {
+    const known = new Set(unlessGone(() => fs.readFileSync(this.#exchangedPath, 'utf8'))?.split('\n'))
+    for (const [, { version }] of unitStateFile<[string, Entry][]>(this.#initialPath).read() ?? []) known.add(version)
+    const files = [...(await this.#list())].filter(([, { kind, version }]) => kind === 'file' && !known.has(version))
+    return new Set(files.map(([path]) => Buffer.from(path, 'latin1').toString()))
   }
 
   async answer(message: FileMessage): Promise<object> {
@@ -45,6 +56,7 @@ export class SandboxReplica {
       case 'hash':
         return { sha256: await this.#hash(message.path, message.bytes) }
       case 'read':
+        this.#noteSent(message)
         return { data: this.#read(message.path, message.offset, message.bytes).toString('base64') }
       case 'upload':
         this.#upload(UPLOAD + message.upload, message.offset, Buffer.from(message.data, 'base64'))
@@ -56,6 +68,16 @@ export class SandboxReplica {
         return { version: await version }
       }
     }
+  }
+
+  #noteSent({ path, offset, bytes }: FileMessage & { type: 'read' }): void {
+    using parent = unlessGone(() => this.#parentOf(path))
+    const entry = parent && this.#entryOf(parent, path)
+    if (entry && offset + bytes >= entry.bytes) this.#noteExchanged(entry.version)
+  }
+
+  #noteExchanged(version: string): void {
+    fs.appendFileSync(this.#exchangedPath, `${version}\n`, { mode: 0o600 })
   }
 
   async #changes(): Promise<Change[]> {
@@ -165,7 +187,9 @@ export class SandboxReplica {
         fs.futimesSync(file.descriptor, entry.mtimeMs / 1_000, entry.mtimeMs / 1_000)
         if (!appends) fs.renameSync(root.pathOf(uploaded), parent.pathOf(name))
       }
-      return this.#entryOf(parent, path).version
+      const { version } = this.#entryOf(parent, path)
+      if (entry.kind === 'file') this.#noteExchanged(version)
+      return version
     } finally {
       unlessGone(() => fs.unlinkSync(root.pathOf(uploaded)))
     }

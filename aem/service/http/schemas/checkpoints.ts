@@ -10,6 +10,10 @@ export const savedSandboxSchema = z.object({
   place: z.int().min(0),
   bytes: z.int().min(0),
   sha256: z.string().regex(/^[0-9a-f]{64}$/),
+  isSnapshot: z
+    .boolean()
+    .optional()
+    .openapi({ description: 'Set for a snapshot of changed files instead of an archive.' }),
 })
 
 export const checkpointParameter = {
@@ -46,6 +50,7 @@ export const checkpointsSchema = z
           unitsCount: z.int(),
           bytes: z.number(),
           keepers: z.array(peer),
+          snapshots: z.array(z.string()).readonly().optional(),
         }),
       )
       .openapi({ description: 'The most recent checkpoints, oldest first.' }),

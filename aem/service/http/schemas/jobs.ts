@@ -73,6 +73,10 @@ export const jobSchema = z
       .optional()
       .openapi({ description: 'The units that a resize has yet to add, and why they are pending.' }),
     checkpoints: checkpointsSchema.optional().openapi({ description: 'Omitted if no checkpoint was ever started.' }),
+    warning: z
+      .object({ attempt: z.int(), text: z.string() })
+      .optional()
+      .openapi({ description: 'Set if the work of an attempt was lost or is at risk.' }),
     retrying: z.object({ cause: z.enum(RETRY_CAUSES), reason: z.string() }).optional(),
     retried: z.object({ nodeLoss: z.int(), exit: z.int() }).optional(),
     faultyNodes: z.array(z.string()).readonly().optional(),

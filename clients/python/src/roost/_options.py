@@ -41,6 +41,7 @@ class JobOptions(TypedDict, total=False):
     env_from: str | os.PathLike[str]
     limits: Mapping[str, Any]
     retry: Mapping[str, Any]
+    resume: bool | Mapping[str, Any]
     stage: Mapping[str, Any]
 
     # Short forms of the fields in `_NESTED`.

@@ -99,6 +99,38 @@ test('the warning signal reaches the script alone, or its tasks alone', async ()
   expect([script.stdout, tasks.stdout]).toEqual(['warned\n', 'warned\nwarned\nfinished\n'])
 })
 
+test('a requeued script finds the files of all its tasks on every node, even if they were killed', async () => {
+  const script = `[ "$SLURM_RESTART_COUNT" ] && exec srun sh -c 'echo $(cat rank-*) $(ls lock 2>/dev/null)'
+    echo held >lock
+    srun sh -c 'trap "echo saved$SLURM_PROCID >rank-$SLURM_PROCID" TERM; touch "$FLAGS/up-$SLURM_PROCID"
+      while :; do sleep 0.1; done' &
+    until [ -e "$FLAGS/up-0" ] && [ -e "$FLAGS/up-1" ]; do sleep 0.1; done
+    rm lock; scontrol requeue $SLURM_JOB_ID; wait`
+  expect((await run('--grace=4s', script)).stdout).toBe('saved0 saved1\nsaved0 saved1\n')
+})
+
+test('a remote task gets TERM and time to finish if only its own unit is stopped', async () => {
+  const task = `[ $SLURM_PROCID = 1 ] || exit 0
+    trap 'sleep 1; touch "$FLAGS/finished"; exit' TERM
+    read -r group _ <"$ROOST_SANDBOX/../group"; kill -TERM -$group; sleep 300 & wait`
+  const { stdout } = await run('--grace=1s', `--env=TASK=${task}`, 'srun sh -c "$TASK" && echo carried on')
+  expect([existsSync(join(flags, 'finished')), stdout]).toEqual([true, ''])
+})
+
+test('a setting makes jobs resume unless they opt out, and a job that starts over says so', async () => {
+  const script =
+    'echo $ROOST_ATTEMPT >>runs; [ $ROOST_ATTEMPT = 1 ] || exec cat runs; scontrol requeue $SLURM_JOB_ID; sleep 300'
+  writeFileSync(join(first.home, 'resume.yaml'), 'resume: true')
+  const runWith = (...options: string[]): Promise<Outcome> =>
+    first.run('--config=resume.yaml', 'run', '--tasks=1', ...options, script)
+  expect((await runWith()).stdout).toBe('1\n2\n')
+  const { stdout, stderr } = await runWith('--no-resume')
+  const warning = /starts over after attempt 1, losing \d+ s of work; submit it with --resume/
+  expect([stdout, stderr]).toEqual(['2\n', expect.stringMatching(warning)])
+  for (const command of ['wait', 'logs', 'why']) expect((await first.run(command, '@last')).stderr).toMatch(warning)
+  expect((await first.run('show', '@last')).stdout).toMatch(warning)
+})
+
 test('a step survives the restart of a daemon, and its tasks save their files when the job is cancelled', async () => {
   const task = `trap 'sleep 6; echo saved >state-$SLURM_PROCID; exit' TERM
     echo before; touch "$FLAGS/started-$SLURM_PROCID"

@@ -1,0 +1,1 @@
+export { LazySavedFiles } from './lazy-saved-files.ts'

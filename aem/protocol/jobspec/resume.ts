@@ -1,0 +1,64 @@
+import { parseDurationMs } from '../../../overlay/index.ts'
+import { malformedJob, type FieldReader } from './fields/index.ts'
+import { isInPlace } from './staging/index.ts'
+
+/** The job format of the nodes that save, store and restore the files of resumable jobs. */
+export const RESUME_FORMAT = 4
+/** The most units of a resumable job. One log event lists a hash for each. */
+export const RESUMED_UNITS_MAX = 256
+
+const EVERY_MS_MIN = 1_000
+const EVERY_MS_MAX = 366 * 86_400_000
+
+/** Makes each attempt of a job start with the files that the previous one wrote. */
+export interface Resume {
+  /** The interval between copies of a running job's files. */
+  readonly everyMs?: number
+}
+
+/** Parses `resume`. `false` is kept, because it overrides a default. */
+export function readResume(job: FieldReader, { nodes }: { readonly nodes: number }): Resume | false | undefined {
+  const value = job.take('resume')
+  if (value === undefined || value === false) return value
+  if (value !== true && typeof value !== 'object')
+    throw malformedJob(['resume'], 'expected true, false or `{ every: 10m }`')
+  const conflict = ['checkpoint', 'reserve', 'attach'].find((name) => job.take(name))
+  if (conflict) throw malformedJob(['resume'], `\`resume\` and \`${conflict}\` cannot be combined`)
+  if (nodes > RESUMED_UNITS_MAX)
+    throw malformedJob(['resume'], `a job on more than ${RESUMED_UNITS_MAX} nodes cannot resume; use \`checkpoint\``)
+  const table = value === true ? undefined : job.table('resume')
+  const everyMs = table?.quantity('every', parseInterval, 'a duration from 1s to 366 days, such as `10m`')
+  table?.refuseOthers({})
+  return everyMs === undefined ? {} : { everyMs }
+}
+
+function parseInterval(text: unknown): number | undefined {
+  const ms = parseDurationMs(text)
+  return ms !== undefined && ms >= EVERY_MS_MIN && ms <= EVERY_MS_MAX ? ms : undefined
+}
+
+/** The fields of a description that decide whether it resumes. */
+interface ResumeFields extends Partial<
+  Record<'checkpoint' | 'reserve' | 'attached' | 'interactive' | 'tasks', object>
+> {
+  readonly resume?: Resume | false
+  readonly nodes: number
+  readonly graceMs?: number
+  readonly stage: Parameters<typeof isInPlace>[0]
+  readonly retries: { readonly nodeLoss: number; readonly exit: number }
+}
+
+/**
+ * Returns how a job's files are carried between its attempts, or undefined if they are not. A batch script, which is
+ * recognised by its tasks and grace period, needs no `resume` field, so that older daemons can still run it.
+ */
+export function resumeOf(job: ResumeFields): Resume | undefined {
+  if (job.resume === false || !canResume(job)) return undefined
+  return job.resume ?? (job.tasks && job.graceMs !== undefined && !job.interactive ? {} : undefined)
+}
+
+/** Returns whether a job can have a second attempt that would otherwise lack the files of the first. */
+export function canResume({ checkpoint, reserve, attached, nodes, stage, retries }: ResumeFields): boolean {
+  if (checkpoint || reserve || attached || isInPlace(stage)) return false
+  return nodes <= RESUMED_UNITS_MAX && retries.nodeLoss + retries.exit > 0
+}

@@ -1,0 +1,88 @@
+import type { PeerId } from '../../../overlay/index.ts'
+import { spanText } from '../base/index.ts'
+import { canResume, isInPlace, RESUMED_UNITS_MAX, resumeOf } from '../jobspec/index.ts'
+import type { EarlierFiles, UnsavedAttempt } from './checkpoints.ts'
+import type { JobEvent } from './events.ts'
+import type { JobView, UnitView } from './job-view.ts'
+import { savedUnits } from './size.ts'
+
+/** The log's record of the files that a resumable job has written (`controller/file-saver.ts`). */
+
+type CopyEvent = Extract<JobEvent, { readonly type: 'checkpointed' | 'checkpoint-failed' }>
+
+/** Applies the outcome of a copy. Only the newest copy is kept. */
+export function afterCopy(view: JobView, event: CopyEvent): JobView {
+  const { unsaved, warning, ...job } = view
+  const { attempt } = unsaved ?? view
+  const { checkpoint: number, atMs } = event
+  const checkpoints = { lastNumber: number, lastAtMs: atMs, kept: view.checkpoints?.kept ?? [] }
+  const warned = event.warning !== undefined && { warning: { attempt, text: event.warning } }
+  // A replica of an older version may have dropped the snapshots.
+  if (event.type === 'checkpoint-failed' || !event.snapshots)
+    return { ...view, checkpoints, ...warned, ...(unsaved && { unsaved: { ...unsaved, hasFailed: true } }) }
+  const { unitsCount, bytes, keepers, snapshots } = event
+  const [previous] = checkpoints.kept
+  // A copy without changes protects no more work than the previous one.
+  const changedAtMs = previous?.snapshots?.join() === snapshots.join() ? previous.atMs : atMs
+  const copy = { number, atMs: changedAtMs, attempt, unitsCount, bytes, keepers, snapshots }
+  return {
+    ...job,
+    checkpoints: { ...checkpoints, kept: [copy] },
+    ...(warning && warning.attempt !== attempt && { warning }),
+    ...warned,
+  }
+}
+
+/** Describes the current attempt for a copy. Returns undefined unless the job resumes and all its units have started. */
+export function unsavedAttemptOf(view: JobView): UnsavedAttempt | undefined {
+  if (!resumeOf(view.description)) return undefined
+  // The units that only run tasks are released when the command ends, but may still have files.
+  const all = view.description.tasks ? view.units : savedUnits(view)
+  const units = all.flatMap((unit) =>
+    unit.unitId && unit.node && hasRun(unit) ? [{ unitId: unit.unitId, node: unit.node }] : [],
+  )
+  if (units.length === 0 || units.length < all.length || units.length > RESUMED_UNITS_MAX) return undefined
+  return {
+    attempt: view.attempt,
+    units,
+    workMs: unsavedWorkMs(view),
+    isLost: all.some(({ state }) => state === 'lost'),
+  }
+}
+
+/** Returns the files that a unit of a resumable job starts with on a node, if there are any. */
+export function earlierFilesOf(view: JobView, index: number, node: PeerId): EarlierFiles | undefined {
+  const { snapshots: all = [], keepers = [] } = view.checkpoints?.kept.at(-1) ?? {}
+  const snapshots = view.description.tasks ? all : all.slice(index, index + 1)
+  // The units of a gang must all start from the same copy.
+  const [only, ...others] = view.unsaved?.units ?? []
+  if (only?.node === node && others.length === 0 && index === 0) return { snapshots, keepers, unitId: only.unitId }
+  return snapshots.length > 0 ? { snapshots, keepers } : undefined
+}
+
+/** Returns the warning for a job that has to repeat an interrupted attempt from its beginning. */
+export function startOverWarning(view: JobView): string | undefined {
+  const { description, retrying, checkpoints, attempt, units } = view
+  const keepsFiles = resumeOf(description) || isInPlace(description.stage) || checkpoints?.kept.length
+  if (!units.some(hasRun) || keepsFiles || retrying?.cause === 'exit') return undefined
+  const flag = canResume(description) ? '--resume' : '--checkpoint-every'
+  const loss = `the job starts over after attempt ${attempt}, losing ${spanText(unsavedWorkMs(view))} of work`
+  return `${loss}; submit it with ${flag} to keep the files that it writes`
+}
+
+/** Returns the warnings in an event of a job or an array. */
+export function warningsIn(event: JobEvent): string[] {
+  if (event.type === 'elements')
+    return event.events.flatMap((one) => warningsIn(one.event).map((text) => `element ${one.element}: ${text}`))
+  return 'warning' in event && event.warning !== undefined ? [event.warning] : []
+}
+
+/** Returns how long an attempt that has ended ran after its last copy. */
+function unsavedWorkMs({ units, startedAtMs = Infinity, checkpoints }: JobView): number {
+  const endedAtMs = Math.max(...units.map((unit) => unit.endedAtMs ?? 0))
+  return Math.max(0, endedAtMs - Math.max(startedAtMs, checkpoints?.kept.at(-1)?.atMs ?? 0))
+}
+
+function hasRun({ startedAtMs, exit }: UnitView): boolean {
+  return startedAtMs !== undefined && exit?.kind !== 'unstartable'
+}
