@@ -7,6 +7,7 @@ import {
   COMMAND_HEADER,
   CONSOLE_HEADER,
   isRefusal,
+  SINGLE_COPY_HEADER,
 } from '../../overlay/index.ts'
 import type { AuditEvent, RequestEvent, RouteAccess, RouteAudit } from '../../overlay/index.ts'
 
@@ -45,6 +46,7 @@ export function audited<Rest extends unknown[]>(
     const store: { request: AuditedRequest | undefined } = { request: current }
     const response = await context.run(store, () => handle(request, caller, ...rest))
     store.request = undefined
+    if (current.hasSingleCopy && response.ok) response.headers.set(SINGLE_COPY_HEADER, 'true')
     const result = response.status < 400 ? 'ok' : (current.errorCode ?? `HTTP_${response.status}`)
     const when = isRefusal(result) ? 'always' : current.when
     if (when === 'refused') return response
@@ -62,6 +64,7 @@ export function audited<Rest extends unknown[]>(
 /** Collects what the router, the handler and the roster learn about one request. */
 export class AuditedRequest {
   errorCode: string | undefined
+  hasSingleCopy = false
   when: NonNullable<RouteAudit['when']> = 'refused'
   readonly #request: Request
   readonly #caller: Caller
@@ -85,6 +88,11 @@ export class AuditedRequest {
     const isShort = Number(headers.get('content-length') ?? Infinity) <= BODY_BYTES_MAX
     // A peer could withhold its body, and so delay the record of its refusal.
     if ((audit?.fields || audit?.object) && isShort && this.#caller.via !== 'peer') this.#copy = this.#request.clone()
+  }
+
+  /** Notes that a change was stored on one machine only. That does not concern a reader. */
+  noteSingleCopy(): void {
+    this.hasSingleCopy = this.#request.method !== 'GET'
   }
 
   /** Implements `Audit.describe`. The first value of each field counts, since later checks may be for other jobs. */

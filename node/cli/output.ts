@@ -24,6 +24,7 @@ export function createOutput(
   const printed = async (): Promise<void> => {
     if (stdout.writableNeedDrain) await new Promise((resolve) => stdout.once('drain', resolve))
   }
+  let lastWarning: string | undefined
   return {
     json,
     printed,
@@ -58,6 +59,8 @@ export function createOutput(
       if (!json) (stream === 'stdout' ? stdout : stderr).write(bytes)
     },
     progress(text, level) {
+      if (text === lastWarning) return
+      if (level === 'warning') lastWarning = text
       if (!json) stderr.write(`${printable(text)}\n`)
       else if (level === 'warning') warnings?.add(text)
     },

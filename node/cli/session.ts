@@ -2,7 +2,7 @@ import { existsSync } from 'node:fs'
 import { homedir } from 'node:os'
 import { dirname, isAbsolute, join } from 'node:path'
 import type { CommandContext, Fetch, Keyring, Output } from '../../overlay/contract/index.ts'
-import { COMMAND_HEADER } from '../../overlay/index.ts'
+import { COMMAND_HEADER, SINGLE_COPY_HEADER } from '../../overlay/index.ts'
 import type { DaemonOptions } from '../daemon/index.ts'
 import {
   loadSettings,
@@ -101,6 +101,12 @@ export function createSession(
     const { signerFor } = await import('../client/index.ts')
     return signerFor((await location()).userDir, await status())
   })
+  const warnOfSingleCopy = once(async () =>
+    output.progress(
+      'warning: stored on one machine only; the other copies are made when more machines are up',
+      'warning',
+    ),
+  )
   let last: Last | undefined
   const session: Session & { readonly stateDir: string } = {
     host,
@@ -114,7 +120,12 @@ export function createSession(
       const { data: _data, ...others } = globals
       return createSession(host, { ...others, context: name }, warnings)
     },
-    fetch: async (input, init) => (await daemonFetch())(input, init),
+    async fetch(input, init) {
+      const response = await (await daemonFetch())(input, init)
+      const { SocketResponse } = await import('../client/index.ts')
+      if (SocketResponse.hasHeader(response, SINGLE_COPY_HEADER)) await warnOfSingleCopy()
+      return response
+    },
     jobFetch: async (input, init) =>
       (await import('../client/index.ts')).jobFetch(host.env, interruptSignal(), session.fetch)(input, init),
     node: async () => (await status()).id,

@@ -35,6 +35,11 @@ export class SocketResponse implements Response {
     return this.status >= 200 && this.status < 300
   }
 
+  /** Returns whether a response has a lower-case header, without the cost of loading `Headers` if it can. */
+  static hasHeader(response: Response, name: string): boolean {
+    return #incoming in response ? name in response.#incoming.headers : response.headers.has(name)
+  }
+
   get headers(): Headers {
     return (this.#headers ??= new Headers(
       Object.entries(this.#incoming.headers).flatMap(([name, value = []]) =>

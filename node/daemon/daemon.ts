@@ -20,7 +20,7 @@ import { Sensors } from '../sensors/index.ts'
 import { GridPolicy, startPolicies } from '../policy/index.ts'
 import { startQuotas } from '../quota/index.ts'
 import { DaemonGroups, GroupDatabase } from '../replica/index.ts'
-import { ApiTokens, audited, createSurface, MetricsRegistry, type Surface } from '../api/index.ts'
+import { ApiTokens, audited, createSurface, currentRequest, MetricsRegistry, type Surface } from '../api/index.ts'
 import { requireRole, type Vo } from '../vo/index.ts'
 import { admitsGuests, DaemonSessions, Enrolment, SharedListener } from './accounts/index.ts'
 import { DaemonApplications, JobSockets, Tunnels } from './applications/index.ts'
@@ -208,6 +208,7 @@ async function start(
   const outdated = (): string[] => listOutdated(link, discovery)
   const database = await GroupDatabase.open(data.file('groups'), log)
   const groups = new DaemonGroups({
+    onSingleCopy: () => currentRequest()?.noteSingleCopy(),
     nodes: discovery,
     connected: () => network.connected(),
     outdated,

@@ -45,6 +45,8 @@ export interface DaemonGroupsParts {
   readonly database: GroupDatabase
   readonly log: Log
   readonly connected: () => readonly PeerId[]
+  /** Called in the caller's context when its command has been stored on one machine only. */
+  readonly onSingleCopy?: () => void
   /** Lists the live daemons of the first release. */
   readonly outdated: () => readonly PeerId[]
 }
@@ -225,6 +227,7 @@ export class DaemonGroups {
       applications: this.#parts.applications,
       local: this.#replicas,
       reply,
+      onSingleCopy: this.#parts.onSingleCopy,
       rebuild: () => this.recovery.rebuildOf(fullName),
       ownId: () => this.#replicas.groups.find((id) => applicationOf(parseGroupId(id)!) === fullName),
     })

@@ -21,6 +21,7 @@ export interface GroupAskerDependencies<Reply> {
   readonly applications: Pick<ApplicationDirectory, 'resolve'>
   readonly local: Replicas
   readonly reply: Shape<Reply>
+  readonly onSingleCopy?: (() => void) | undefined
   /** Returns the group's id if this node has a replica of it. */
   readonly ownId: () => string | undefined
   /** Returns the order in force if the group has been rebuilt. No other generation may be asked then. */
@@ -74,7 +75,7 @@ export class NamedGroup<Command, Reply, Query> implements GroupAsker<Command, Re
   }
 
   #clientOf(group: string): GroupClient<Command, Reply, Query> {
-    const { env, local, reply, rebuild } = this.#dependencies
+    const { env, local, reply, rebuild, onSingleCopy } = this.#dependencies
     const resolve = async (): Promise<readonly PeerId[]> => {
       const own = local.status(group)
       const ofLog = replicasOf(own?.configuration)
@@ -83,7 +84,7 @@ export class NamedGroup<Command, Reply, Query> implements GroupAsker<Command, Re
       const rebuilder = rebuild()?.node
       return [...new Set([...published.flatMap(({ members }) => members), ...ofLog, ...(rebuilder ? [rebuilder] : [])])]
     }
-    return new GroupClient<Command, Reply, Query>({ group, env, resolve, reply, local })
+    return new GroupClient<Command, Reply, Query>({ group, env, resolve, reply, local, onSingleCopy })
   }
 
   async #find(untilMs: number, signal: AskOptions['signal']): Promise<string> {

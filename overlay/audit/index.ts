@@ -11,6 +11,7 @@ export {
   AUDIT_ARGS_CHARS_MAX,
   COMMAND_HEADER,
   CONSOLE_HEADER,
+  SINGLE_COPY_HEADER,
   redactTickets,
   type AuditTable,
   type RouteAudit,

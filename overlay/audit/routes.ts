@@ -38,3 +38,6 @@ export function redactTickets(text: string): string {
 
 /** The header that marks the web console's requests. It only ever takes rights away. */
 export const CONSOLE_HEADER = 'roost-console'
+
+/** Marks the response to a change that is stored on one machine only, until the other replicas return. */
+export const SINGLE_COPY_HEADER = 'roost-single-copy'

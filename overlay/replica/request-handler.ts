@@ -57,7 +57,7 @@ function command(
     if (release === 'busy') return release
     const taken = propose(replica, content, (outcome) => {
       release?.()
-      reply(outcome)
+      reply(outcome.type === 'done' && replica.leadership?.isAlone ? { ...outcome, isSingleCopy: true } : outcome)
     })
     if (taken !== 'taken') release?.()
     return taken

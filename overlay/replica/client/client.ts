@@ -67,6 +67,7 @@ export class GroupClient<Command, Reply, Query = Command> {
         untilMs,
         signal,
       )
+      if (reply.type === 'done' && reply.isSingleCopy) this.#dependencies.onSingleCopy?.()
       if (reply.type !== 'expired') return this.#read(reply)
       if (this.#session === opening) this.#session = undefined
       const message = `the session with group ${this.#group} expired; the command may have been applied`

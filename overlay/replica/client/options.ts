@@ -25,6 +25,8 @@ export interface GroupClientDependencies<Reply> {
   readonly resolve: () => Promise<readonly PeerId[]>
   /** Validates the service's replies. Callers must not modify them. */
   readonly reply: Shape<Reply>
+  /** Called when a command has been stored on one machine only, because the other replicas are away. */
+  readonly onSingleCopy?: (() => void) | undefined
   /** This node's `Replicas`, used if this node is itself a member. */
   readonly local?: { answer(from: PeerId, request: ReplicaRequest): Promise<ReplicaReply> }
 }

@@ -32,7 +32,8 @@ export type ReplicaRequest =
 
 export type ReplicaReply =
   | { readonly type: 'opened'; readonly session: number }
-  | { readonly type: 'done'; readonly result: DefinedValue }
+  /** `isSingleCopy`: the command was committed by a sole voter whose standbys are all away. */
+  | { readonly type: 'done'; readonly result: DefinedValue; readonly isSingleCopy?: boolean }
   /** The service rejected the request. A retry gets the same error. */
   | { readonly type: 'failed'; readonly error: ErrorRecord }
   /** Retry at `leader` or another member. The request may already be in the log and may still commit. */
@@ -74,7 +75,7 @@ const readRequest = shape.union({
 })
 const readReply = shape.union({
   opened: shape.record({ session: number }),
-  done: shape.record({ result: given }),
+  done: shape.record({ result: given, isSingleCopy: shape.optional(shape.boolean) }),
   failed: shape.record({
     error: shape.record({ code: text, message: text, hint: text, certain: shape.boolean }),
   }),

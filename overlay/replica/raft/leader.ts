@@ -98,6 +98,11 @@ export class Leader {
       return lagMs < (isDoubtful ? options.electionMsMin : options.lagMsMax)
     })
   }
+  /** Whether this leader commits without a second copy, although the group has other replicas. */
+  get isAlone(): boolean {
+    const { voters, standbys = [] } = this.#core.log.configuration
+    return voters.length === 1 && standbys.length > 0 && this.syncedStandbys.length === 0
+  }
   /** Whether a snapshot is being sent to any follower. */
   get isTransferring(): boolean {
     return [...this.#followers.values()].some((follower) => follower.isTransferring)

@@ -1,0 +1,91 @@
+// Real daemons of different members play a night: machines stop or freeze under a running job, and return.
+import { existsSync, readFileSync, writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { afterEach, expect, test } from 'vitest'
+import { until, type Machine } from '../../support/machine.ts'
+import { gridOf, stablePort, type Member } from '../../support/machines.ts'
+import { shareDirectory } from '../../support/shared-directory.ts'
+
+const LEASE_S = 20
+const machines: Machine[] = []
+
+afterEach(async () => {
+  const ended = machines.splice(0)
+  await Promise.all(ended.map((machine) => machine.end()))
+  expect(ended.flatMap(({ uncaught }) => uncaught)).toEqual([])
+})
+
+/** Starts a grid with a quota. The last machine makes a volume and a space, and submits a job that runs on the first. */
+async function startEvening(availabilities: readonly string[]) {
+  const all = `plugins: { aem: { lease: ${LEASE_S}s } }\n`
+  const members = await gridOf(availabilities.length, machines, stablePort, { all })
+  for (const [index, { machine }] of members.entries()) {
+    await machine.json('node', 'availability', availabilities[index])
+    writeFileSync(join(machine.home, 'data.txt'), `from n${index + 1}\n`)
+  }
+  const [server, desktop] = [members[0].machine, members.at(-1).machine]
+  const dir = await shareDirectory(...members)
+  await server.json('vo', 'quota', 'set', '--default', '--cores', '64')
+  await desktop.json('fs', 'mk', 'lab')
+  await desktop.json('fs', 'chmod', '777', 'lab:/')
+  await desktop.json('fs', 'put', 'data.txt', 'lab:/evening')
+  await desktop.json('space', 'create', 'notes', '--others', 'write')
+  // Other machines match too, so the unit needs its lease.
+  const run = `cd ${dir}; echo start >>starts; until [ -e morning ]; do echo >>ticks; sleep 1; done`
+  writeFileSync(join(desktop.home, 'job.json'), JSON.stringify({ run, rank: 'Name == "n1" ? 1 : 0' }))
+  const { id } = await desktop.json('submit', 'job.json')
+  await until('the job runs', () => existsSync(join(dir, 'ticks')))
+  await until('its log is everywhere', async () => (await desktop.ask(`/aem/jobs/${id}`)).copies === members.length)
+  return { members, server, desktop, dir, id }
+}
+
+const DEPARTURES = {
+  stop: {
+    leave: ({ machine }: Member) => machine.json('down'),
+    comeBack: async (member: Member) => (member.daemon = await member.machine.up()),
+  },
+  freeze: {
+    leave: ({ daemon }: Member) => daemon.kill('SIGSTOP'),
+    comeBack: ({ daemon }: Member) => daemon.kill('SIGCONT'),
+  },
+}
+
+test.each([
+  ['stop', ['auto', 'auto']],
+  ['stop', ['auto', 'auto', 'auto']],
+  ['freeze', ['always', 'sometimes']],
+  ['freeze', ['always', 'sometimes', 'sometimes']],
+])('the first machine works on while the others %s, with the availabilities %j', async (how, availabilities) => {
+  const { members, server, desktop, dir, id } = await startEvening(availabilities)
+  const read = (name: string) => readFileSync(join(dir, name), 'utf8')
+  if (how === 'freeze')
+    await until('doctor says that the server alone votes', async () => {
+      const { checks } = JSON.parse((await server.run('--json', 'doctor')).stdout)
+      const votes = checks.filter(({ name }) => name === 'votes')
+      return votes.length === 1 && /job log.*only n1 votes/.test(votes[0].detail)
+    })
+  await Promise.all(members.slice(1).map(DEPARTURES[how].leave))
+  const ticksCount = read('ticks').length
+
+  expect(await server.run('fs', 'cat', 'lab:/evening')).toMatchObject({ stdout: `from n${members.length}\n` })
+  const alone = { status: 0, stderr: expect.stringContaining('stored on one machine only') }
+  expect(await server.run('fs', 'put', 'data.txt', 'lab:/night')).toMatchObject(alone)
+  expect(await server.run('object', 'put', 'k', 'v', '--space', 'notes')).toMatchObject(alone)
+  const job = await server.run('run', '--in', 'data.txt', '--', 'cat', 'data.txt')
+  expect(job).toMatchObject({ status: 0, stdout: 'from n1\n' })
+  await until('the job outlives its lease', () => read('ticks').length > ticksCount + LEASE_S + 5, 120_000)
+
+  await Promise.all(members.slice(1).map(DEPARTURES[how].comeBack))
+  await Promise.all([server, desktop].map((machine) => machine.untilAlive(members.length)))
+  writeFileSync(join(dir, 'morning'), '')
+  expect(await desktop.run('wait', id)).toMatchObject({ status: 0 })
+  expect(read('starts')).toBe('start\n')
+  await until(
+    'the file gains its copies',
+    async () => !(await server.run('fs', 'health', 'lab')).stdout.includes('one machine'),
+    120_000,
+  )
+  await server.json('down')
+  expect(await desktop.run('fs', 'cat', 'lab:/night')).toMatchObject({ stdout: 'from n1\n' })
+  expect((await desktop.run('object', 'get', 'k', '--space', 'notes')).stdout.trim()).toBe('v')
+})
