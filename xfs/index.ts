@@ -6,11 +6,12 @@ export const plugin: Plugin = {
   version: '1',
   needs: [],
   provides: ['files', 'roost.volume-status', 'roost.file-tables', 'roost.volume-owners'],
-  settings: ['http', 'port', 'store'],
+  settings: ['disks', 'http', 'port', 'store'],
   data: {
-    // An unfinished transfer would be repeated over newer files.
-    isSkipped: (name) => ['transfers', 'store/incoming', 'store/damaged'].includes(name),
+    // An unfinished transfer would be repeated over newer files. A restored node starts with the disks that it finds.
+    isSkipped: (name) => ['transfers', 'disks', 'store/incoming', 'store/damaged'].includes(name),
     store: { path: 'store', index: 'store/index', packs: 'store/packs' },
+    listExternal: async (dataDir) => (await import('./store/index.ts')).listExternalDisks(dataDir),
   },
   commands: {
     words: { fs: 'store and manage files in volumes' },

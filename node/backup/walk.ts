@@ -76,6 +76,9 @@ export class Walk {
     try {
       if (existsSync(userDir)) yield* this.#children(userDir, 'user')
       if (!hasNode) return
+      for (const { name, data } of hasFiles ? plugins : [])
+        for (const path of (await data?.listExternal?.(join(dataDir, 'plugins', name))) ?? [])
+          this.#options.onSkipped(path, 'this file data is outside the data directory; copy it separately')
       // These databases refer to other files. Pinning them first lets the walk find everything that they mention.
       const first = [
         ...declaredPaths(plugins, ({ databases }) => databases),

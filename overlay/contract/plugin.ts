@@ -58,6 +58,8 @@ export interface DataLayout {
   readonly databases?: readonly string[]
   /** File data, which `backup --skip-files` leaves out. Its LevelDB `index` refers to the files in `packs`. */
   readonly store?: { readonly path: string; readonly index: string; readonly packs: string }
+  /** Lists the directories with file data outside the plugin's own. A backup leaves them out, and says so. */
+  listExternal?(dataDir: string): Promise<readonly string[]>
   /** Top-level files with the owner's limits, which outlast the node's identity. */
   readonly ownerSettings?: readonly string[]
   /** Where the daemon stores the `ManagedConfiguration`, which it needs before any plugin starts. */

@@ -1,12 +1,15 @@
 import { z } from '@hono/zod-openapi'
 import { createRouter, jsonBody, route } from '../../lib/http/routes/index.ts'
 import { LOCAL_OR_PEER } from '../../overlay/index.ts'
+import type { Disks } from '../store/index.ts'
+import { describeDisks } from './disks.ts'
 import { asMember, json } from './openapi.ts'
 import type { Members } from './members.ts'
 import { volumeParamsSchema, volumeSchema } from './schemas.ts'
 import type { Scrubbing } from './scrubbing.ts'
 import type { VolumeMaintenance } from './maintenance.ts'
 import {
+  disksSchema,
   policySchema,
   removeVolumeQuerySchema,
   replicaResultSchema,
@@ -53,6 +56,18 @@ export const routes = {
     request: { params: volumeParamsSchema, body: jsonBody(replicaSchema) },
     responses: json(replicaResultSchema, 'The number of chunks copied or released'),
   }),
+  disks: route('GET /disks', {
+    summary: "Check and list the disks of this node's store",
+    access: { callers: ['owner'], console: false },
+    responses: json(disksSchema, 'The disks'),
+  }),
+  replaceDisk: route('POST /disks/replacements', {
+    summary: 'Give up a missing disk, and use the one that is in its place',
+    access: { callers: ['owner'], console: false },
+    audit: { action: 'fs.disk.replace' },
+    request: { body: jsonBody(z.object({ path: z.string().min(1).max(4_096) })) },
+    responses: json(disksSchema, 'The disks'),
+  }),
   scrub: route('POST /scrub', {
     summary: "Verify this node's objects of a volume, for a few seconds per request",
     access: { callers: LOCAL_OR_PEER },
@@ -70,11 +85,12 @@ export const routes = {
 export interface MaintenanceRouteDependencies {
   readonly maintenance: VolumeMaintenance
   readonly scrubbing: Scrubbing
+  readonly disks: Disks
   readonly members: Members
 }
 
 /** Creates the volume maintenance routes, relative to `/xfs`. */
-export function maintenanceRoutes({ maintenance, scrubbing, members }: MaintenanceRouteDependencies) {
+export function maintenanceRoutes({ maintenance, scrubbing, disks, members }: MaintenanceRouteDependencies) {
   return createRouter()
     .openapi(routes.policy, async (context) => {
       const { volume } = context.req.valid('param')
@@ -106,6 +122,14 @@ export function maintenanceRoutes({ maintenance, scrubbing, members }: Maintenan
         await maintenance.replica(volume, context.req.valid('json'), members.memberOf(volume, context)),
         200,
       )
+    })
+    .openapi(routes.disks, async (context) => {
+      await disks.check()
+      return context.json(describeDisks(disks), 200)
+    })
+    .openapi(routes.replaceDisk, async (context) => {
+      await disks.replace(context.req.valid('json').path)
+      return context.json(describeDisks(disks), 200)
     })
     .openapi(routes.scrub, async (context) => {
       const { id, after } = context.req.valid('query')

@@ -49,6 +49,20 @@ export const scrubbedSchema = z.object({
   next: z.string().max(64).optional(),
 })
 
+export const disksSchema = z.object({
+  disks: z.array(
+    z.object({
+      path: z.string(),
+      state: z.enum(['ok', 'emptying', 'failed']),
+      usedBytes: count,
+      freeBytes: count,
+      objectsCount: count,
+      problem: z.object({ message: z.string(), hint: z.string() }).optional(),
+    }),
+  ),
+})
+
+export type DiskList = z.infer<typeof disksSchema>
 export type Policy = z.infer<typeof policySchema>
 export type Replica = z.infer<typeof replicaSchema>
 export type Scrubbed = z.infer<typeof scrubbedSchema>

@@ -1,7 +1,6 @@
-import { statfs } from 'node:fs/promises'
 import { join } from 'node:path'
 import type { Host, PluginCheck, RunningPlugin, VolumeOwners, VolumeStatus } from '../../overlay/contract/index.ts'
-import { parseBytes, replicasOf, RoostError, type Attributes } from '../../overlay/index.ts'
+import { replicasOf, RoostError, type Attributes } from '../../overlay/index.ts'
 import {
   advertiseLeaderless,
   Capabilities,
@@ -28,9 +27,10 @@ import {
   type ObjectStore,
 } from '../protocol/index.ts'
 import { volumeCipher } from '../encryption/index.ts'
-import { objectHash, openStore } from '../store/index.ts'
+import { objectHash } from '../store/index.ts'
 import { startTransport } from '../transport/index.ts'
 import { asRoutes } from './app.ts'
+import { checkDisks, openDisks } from './disks.ts'
 import { gridFiles } from './granted-volume.ts'
 import { Files } from './files.ts'
 import { groupRoutes } from './group-routes.ts'
@@ -53,8 +53,6 @@ import { VolumeMaintenance } from './maintenance.ts'
 import { maintenanceRoutes } from './maintenance-routes.ts'
 import { catalogCreatorOf, catalogRoutes } from './catalog-routes.ts'
 
-/** The default store capacity, as a fraction of the total size of its disk. */
-const SHARE = 0.5
 /** How often to compare catalogs with the roster. Polling also covers elections and catalogs that were down. */
 const CHECK_MS = 2_000
 /** The number of copies that a volume gets by default in a grid with enough stores. */
@@ -65,26 +63,11 @@ export async function startFiles(pluginHost: Host): Promise<RunningPlugin> {
   const stopping = new AbortController()
   const host = { ...dataHost(pluginHost, stopping.signal), createCatalogElsewhere: catalogCreatorOf(pluginHost) }
   pluginHost.policy.declare(FILES_POLICY_SCHEMA)
-  const directory = join(pluginHost.dataDir, 'store')
   const volumes: Volumes = new Volumes(host, () => transport.objects)
   const losses = new Losses(volumes)
-  const capacityBytes = pluginHost.isClient ? 0 : await capacityOf(pluginHost)
-  const store = await openStore({
-    directory,
-    capacityBytes,
-    lentBytes: () => pluginHost.lending?.storeBytesMax ?? Infinity,
-    onDamaged: ({ volume, hash }) => {
-      host.log.warn({ volume, hash }, 'an object on this disk is missing or corrupt; requesting repair')
-      losses.report({ volume, hash }).catch(() => {})
-    },
-  })
-  if (pluginHost.lending)
-    pluginHost.lending.store = {
-      capacityBytes,
-      get usedBytes() {
-        return store.usage.usedBytes
-      },
-    }
+  const compare = (): void => void collector.compareAll().catch(() => {})
+  const { disks, capacityBytes } = await openDisks(pluginHost, losses, compare)
+  const { store } = disks
   const { check } = new Capabilities(host, volumes)
   const collector = new Collector({ host, store, volumes, losses })
   const reclaimer = new Reclaimer({ host, store, volumes, collector })
@@ -117,11 +100,10 @@ export async function startFiles(pluginHost: Host): Promise<RunningPlugin> {
   )
   // These loops reject when the node stops.
   for (const loop of [collector, reclaimer]) loop.run().catch(() => {})
-  // A leader forgets the losses when it restarts.
-  host
-    .sleep(CHECK_MS)
-    .then(() => (volumes.localReplicas().length > 0 ? collector.compareAll() : undefined))
-    .catch(() => {})
+  const firstComparison = setTimeout(() => {
+    // A leader forgets the losses when it restarts.
+    if (volumes.localReplicas().length > 0 || disks.all.some(({ problem }) => problem)) compare()
+  }, CHECK_MS).unref()
   const stopOffering = host.nodes.offer('xfs', () => ({
     ...storeAttributesOf(pluginHost, store, capacityBytes),
     CatalogFormat: CATALOG_FORMAT,
@@ -162,8 +144,8 @@ export async function startFiles(pluginHost: Host): Promise<RunningPlugin> {
       [
         fileRoutes({ files, parts: new Parts({ host, volumes, handles }), members }),
         lockRoutes({ locking: new Locking({ host, volumes }), members }),
-        maintenanceRoutes({ maintenance, scrubbing, members }),
         historyRoutes({ files, members }),
+        maintenanceRoutes({ maintenance, scrubbing, disks, members }),
         snapshotRoutes({ host, volumes, members }),
         transferRoutes({ transfers, members }),
         treeRoutes({ files, members }),
@@ -175,10 +157,11 @@ export async function startFiles(pluginHost: Host): Promise<RunningPlugin> {
       ],
       transport.routes,
     ),
-    checks: () => s3.checks(),
+    checks: () => [...checkDisks(disks), ...s3.checks()],
     gridChecks: () => checkVolumes(volumes, repair, stores),
     checkNetwork: () => transport.checkPaths(),
     async stop() {
+      clearTimeout(firstComparison)
       await s3.stop()
       await transfers.stop()
       await temporaryUrls.close()
@@ -187,7 +170,7 @@ export async function startFiles(pluginHost: Host): Promise<RunningPlugin> {
       stopOffering()
       stopFollowing()
       await transport.close()
-      await store.close()
+      await disks.close()
     },
   }
 }
@@ -226,17 +209,6 @@ function sleeperOf(signal: AbortSignal): DataHost['sleep'] {
 function portOf({ config: { port = 0 } }: Host): number {
   if (Number.isInteger(port) && (port as number) >= 0 && (port as number) < 65_536) return port as number
   throw new RoostError('CONFIG_MALFORMED', 'plugins.xfs.port must be a port number, or 0 for the peer port')
-}
-
-/** Returns the configured store capacity. With 0, this node stores no objects. */
-async function capacityOf({ config, dataDir }: Host): Promise<number> {
-  if (config['store'] === undefined) {
-    const { blocks, bsize } = await statfs(dataDir)
-    return Math.floor(SHARE * blocks * bsize)
-  }
-  const bytes = parseBytes(config['store'])
-  if (bytes !== undefined) return bytes
-  throw new RoostError('CONFIG_MALFORMED', 'plugins.xfs.store must be a size such as 500GiB, or 0')
 }
 
 /**

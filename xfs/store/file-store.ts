@@ -60,6 +60,10 @@ export class FileStore implements ObjectStore {
     this.#packer = new Packer(dependencies.packs)
   }
 
+  get usedBytes(): number {
+    return this.#dependencies.space.usedBytes
+  }
+
   get usage(): StoreUsage {
     const { space, index } = this.#dependencies
     // Refresh for the next caller. A store that reports itself as full gets no writes, so nothing else would refresh
@@ -205,9 +209,9 @@ export class FileStore implements ObjectStore {
     if (!(await this.has(name))) return false
     try {
       await this.#readVerified(name)
-    } catch (thrown) {
-      if (isGone(thrown)) return false
-      throw thrown
+    } catch {
+      // This includes an unreadable sector, which a new pack avoids.
+      return false
     }
     await this.#renew(name, { putMs: this.#dependencies.nowMs() })
     return true

@@ -1,6 +1,6 @@
 import { rm } from 'node:fs/promises'
 import { setTimeout as sleep } from 'node:timers/promises'
-import type { ObjectName, ObjectStore, StoreOptions } from '../protocol/index.ts'
+import type { ObjectName, StoreOptions } from '../protocol/index.ts'
 import { nodeDisk, type Disk } from './disk.ts'
 import { FileStore } from './file-store.ts'
 import { Layout, type PackId } from './layout.ts'
@@ -28,8 +28,8 @@ export interface StoreRuntime {
 }
 
 /** Opens a store, recovering from a crash if necessary. Throws `STORE_FAILED` if another process has it open. */
-export async function openStore(options: StoreOptions): Promise<ObjectStore> {
-  const store = await openFileStore(options, { disk: nodeDisk, nowMs: Date.now, random: Math.random })
+export async function openStore(options: StoreOptions, disk: Disk = nodeDisk): Promise<FileStore> {
+  const store = await openFileStore(options, { disk, nowMs: Date.now, random: Math.random })
   void maintainStore(store)
   return store
 }
@@ -49,6 +49,7 @@ export async function openFileStore(options: StoreOptions, runtime: StoreRuntime
     const packs = new Packs({ disk, layout, index, space, entryOf })
     try {
       await recover({ disk, layout, index, packs, space, nowMs, entryOf })
+      space.updateDisk(await disk.statfs(layout.root))
       return new FileStore({ disk, layout, index, packs, space, nowMs, dueMs }, options)
     } catch (thrown) {
       await index.close()

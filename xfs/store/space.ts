@@ -39,7 +39,7 @@ export class Space {
 
   /** Updates the disk's free space, which other programs also use. */
   updateDisk({ totalBytes, freeBytes }: { readonly totalBytes: number; readonly freeBytes: number }): void {
-    this.#diskBytes = freeBytes - Math.min(RESERVE.bytesMax, totalBytes * RESERVE.share)
+    this.#diskBytes = freeBytes - Math.min(RESERVE.bytesMax, Math.ceil(totalBytes * RESERVE.share))
   }
 
   /**

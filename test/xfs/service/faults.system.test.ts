@@ -1,5 +1,5 @@
 import { randomBytes } from 'node:crypto'
-import { globSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
+import { cpSync, globSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { afterAll, beforeAll, expect, test } from 'vitest'
 import { health } from '../../../xfs/commands/health.ts'
@@ -29,6 +29,7 @@ beforeAll(async () => {
   ids = (await grid.daemons()).map(({ id }) => id)
   if (disk) {
     await grid.kill(1)
+    cpSync(join(storeOf(1), 'disk.json'), join(disk.path, 'disk.json'))
     rmSync(storeOf(1), { recursive: true })
     symlinkSync(disk.path, storeOf(1))
     await grid.restart(1)

@@ -300,6 +300,8 @@ export class FileWriter {
             continue
           }
           if (isFullError(asRoostError(thrown))) full.add(place)
+          // A store without a working disk also advertises no free space.
+          else if (asRoostError(thrown).code === 'STORE_FAILED') full.delete(place)
           stores.failed(place)
           onSettled(place)
           host.log.debug({ store: place, error: asRoostError(thrown) }, 'failed to upload an object to a store')
