@@ -231,6 +231,7 @@ const objectWire: CallWire<Asked, Uint8Array> = {
         name: nameShape(request['name'], 'name'),
         capability: request['capability'] as Plain,
         ...(request['isUnchecked'] === true && { isUnchecked: true }),
+        ...(typeof request['base'] === 'string' && { base: request['base'] }),
       },
       body: bytes(body, 'body'),
     }

@@ -44,6 +44,17 @@ export function rankStripedStores(
   return [...rankStores(hash, stripe), ...ofFile.slice(count)]
 }
 
+/** Moves the stores that hold the base of an append to the front. A store that is always up still comes first. */
+export function preferHolders(
+  ranked: readonly PeerId[],
+  offers: readonly StoreOffer[],
+  isHolder: (store: PeerId) => boolean,
+): PeerId[] {
+  const order = [...ranked.filter(isHolder), ...ranked]
+  const first = order.find((store) => offers.some(({ id, isAlwaysUp }) => id === store && isAlwaysUp))
+  return [...new Set(first === undefined ? order : [first, ...order])]
+}
+
 /**
  * Hashes a string to a number between 0 and 1, using FNV-1a with MurmurHash3's finaliser. Not for security purposes.
  */

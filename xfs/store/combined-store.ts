@@ -4,6 +4,7 @@ import {
   type GetOptions,
   type ObjectName,
   type ObjectStore,
+  type StorePutOptions,
   type StoreUsage,
   type VolumeId,
 } from '../protocol/index.ts'
@@ -34,9 +35,9 @@ export class CombinedStore implements ObjectStore {
     return { usedBytes, freeBytes, objectsCount: sum(usages.map((usage) => usage.objectsCount)) }
   }
 
-  async put(...[name, bytes, options]: Parameters<ObjectStore['put']>): Promise<void> {
+  async put(name: ObjectName, bytes: Uint8Array, options: StorePutOptions = {}): Promise<void> {
     let failure: unknown
-    for (const disk of await this.#rank(name))
+    for (const disk of await this.#rank(name, options))
       try {
         if (disk.store) return await disk.store.put(name, bytes, options)
       } catch (thrown) {
@@ -116,11 +117,12 @@ export class CombinedStore implements ObjectStore {
     return this.#disks().filter(({ store, problem, options }) => store && !problem && !options.isLeaving)
   }
 
-  /** Orders the disks for a put. One that has the object already comes first. */
-  async #rank(name: ObjectName): Promise<readonly StoreDisk[]> {
+  /** Orders the disks for a put. One that has the object already, or its base, comes first. */
+  async #rank(name: ObjectName, { base }: StorePutOptions): Promise<readonly StoreDisk[]> {
     const disks = this.#writable
     if (disks.length < 2) return disks
-    const holder = await findHolder(disks, name)
+    const holder =
+      (await findHolder(disks, name)) ?? (base ? await findHolder(disks, { ...name, hash: base }) : undefined)
     const offers = disks.map(({ path, store }) => ({ id: path, freeBytes: store?.usage.freeBytes ?? 0 }))
     const order = [holder?.path, ...rankStores(name.hash, offers)]
     return disks.sort((one, other) => order.indexOf(one.path) - order.indexOf(other.path))

@@ -1,5 +1,5 @@
 import { closeSync, openSync, readSync } from 'node:fs'
-import { mkdir, open, readdir, rename, rm, stat, statfs } from 'node:fs/promises'
+import { appendFile, mkdir, open, readdir, rename, rm, stat, statfs } from 'node:fs/promises'
 import { SMALL_OBJECT_BYTES_MAX } from '../protocol/index.ts'
 
 /**
@@ -17,6 +17,8 @@ let directFromMs = 0
 export interface Disk {
   /** Creates a file from the buffers and syncs its contents. The directory entry is not synced. */
   write(path: string, parts: readonly Uint8Array[]): Promise<void>
+  /** Appends to a file, creating it if necessary, and syncs its contents. A failure may leave some of the bytes. */
+  append(path: string, bytes: Uint8Array): Promise<void>
   /** Renames a file. The change is durable once the directory has been synced. */
   rename(from: string, to: string): Promise<void>
   /** Syncs a directory's entries. */
@@ -47,6 +49,7 @@ export const nodeDisk: Disk = {
       await file.close()
     }
   },
+  append: (path, bytes) => appendFile(path, bytes, { mode: 0o600, flush: true }),
   rename,
   async sync(path) {
     const directory = await open(path, 'r')

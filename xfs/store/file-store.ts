@@ -7,6 +7,7 @@ import {
   type ObjectName,
   type ObjectStore,
   type StoreOptions,
+  type StorePutOptions,
   type StoreUsage,
   type VolumeId,
 } from '../protocol/index.ts'
@@ -14,6 +15,7 @@ import type { Disk } from './disk.ts'
 import type { Layout, PackId } from './layout.ts'
 import { CRC_BYTES_MIN, objectCrc, objectHash } from './object-hash.ts'
 import type { ObjectIndex } from './object-index.ts'
+import type { NewObject } from './pack.ts'
 import { Packer } from './packer.ts'
 import type { Packs } from './packs.ts'
 import type { Space } from './space.ts'
@@ -72,7 +74,7 @@ export class FileStore implements ObjectStore {
     return { usedBytes: space.usedBytes, freeBytes: space.freeBytes, objectsCount: index.objectsCount }
   }
 
-  async put(name: ObjectName, bytes: Uint8Array, { isHashed = false } = {}): Promise<void> {
+  async put(name: ObjectName, bytes: Uint8Array, { isHashed, base }: StorePutOptions = {}): Promise<void> {
     checkObjectName(name)
     if (bytes.length > STORED_BYTES_MAX)
       throw new RoostError(
@@ -85,7 +87,7 @@ export class FileStore implements ObjectStore {
       throw new RoostError('BUSY', 'the write queue of this store is full')
     this.#waitingBytes += bytes.length
     try {
-      await this.#withLock(name, () => this.#store(name, bytes))
+      await this.#withLock(name, () => this.#store({ name, bytes }, base))
     } catch (thrown) {
       throw storeError(thrown, `cannot store object ${name.hash}`)
     } finally {
@@ -187,15 +189,36 @@ export class FileStore implements ObjectStore {
     return this.#mutex.run(`${name.volume}/${name.hash}`, action)
   }
 
-  async #store(name: ObjectName, bytes: Uint8Array): Promise<void> {
-    const { space } = this.#dependencies
+  async #store(object: NewObject, base: string | undefined): Promise<void> {
+    const { name, bytes } = object
     if (await this.#refreshIfStored(name)) return
     await this.#refreshFreeSpace()
+    if (base === undefined) return this.#withSpace(bytes.length, () => this.#packer.add(object))
+    const isShared = await this.#append({ ...name, hash: base }, object)
+    // In a pack of its own, it can be the base of the next append.
+    if (!isShared) await this.#withSpace(bytes.length, () => this.#dependencies.packs.add([object]))
+  }
+
+  /** Stores only the bytes that an object adds to its base, and returns whether that was possible. */
+  async #append(base: ObjectName, object: NewObject): Promise<boolean> {
+    const { index, packs } = this.#dependencies
+    // Locking the longer object first rules out a deadlock.
+    if (((await index.get(base))?.bytesCount ?? Infinity) >= object.bytes.length) return false
+    return this.#withLock(base, async () => {
+      const entry = await index.get(base)
+      if (!entry || !(await packs.canAppend(entry, object.bytes))) return false
+      await this.#withSpace(object.bytes.length - entry.bytesCount, () => packs.append(entry, object))
+      return true
+    })
+  }
+
+  async #withSpace(bytesCount: number, write: () => Promise<void>): Promise<void> {
+    const { space } = this.#dependencies
     // Include the header entry. The object counts twice while its pack is written, so usage is never underestimated.
-    const neededBytes = bytes.length + LISTED_BYTES
+    const neededBytes = bytesCount + LISTED_BYTES
     space.take(neededBytes)
     try {
-      await this.#packer.add({ name, bytes })
+      await write()
     } finally {
       space.release(neededBytes)
     }
@@ -239,7 +262,9 @@ export class FileStore implements ObjectStore {
     const bytes = entry && (await packs.read(entry))
     const intact = ifIntact(name, bytes)
     if (intact !== undefined) return intact
-    if (bytes !== undefined) await this.#quarantine(name, bytes)
+    // Objects that share bytes fail together, and one copy of those is enough.
+    const isShared = entry && packs.appends.has(entry.pack) && (await index.pack(entry.pack))?.liveCount !== 1
+    if (bytes !== undefined && !isShared) await this.#quarantine(name, bytes)
     if (entry !== undefined) {
       await packs.change([[name, undefined]])
       this.#onDamaged?.(name)

@@ -7,6 +7,8 @@ export class Layout {
   readonly packs: string
   /** Holds packs while they are being written. */
   readonly incoming: string
+  /** Holds the logs of the packs that have been appended to; see append-logs.ts. */
+  readonly appends: string
   /** Holds quarantined data. */
   readonly damaged: string
   readonly index: string
@@ -15,6 +17,7 @@ export class Layout {
     this.root = root
     this.packs = join(root, 'packs')
     this.incoming = join(root, 'incoming')
+    this.appends = join(root, 'appends')
     this.damaged = join(root, 'damaged')
     this.index = join(root, 'index')
   }

@@ -20,7 +20,7 @@ export interface ObjectEntry {
 
 export interface PackEntry {
   readonly fileBytes: number
-  /** The total size of the objects in the pack that have not been deleted. */
+  /** The total size of the objects in the pack that have not been deleted. Shared bytes count for each. */
   readonly liveBytes: number
   readonly liveCount: number
 }
@@ -74,6 +74,10 @@ export class ObjectIndex {
     return parseObject(await this.#lookups.add(keyOf(name)))
   }
 
+  async pack(id: PackId): Promise<PackEntry | undefined> {
+    return parsePack(await this.#lookups.add(PACKS + id))
+  }
+
   /** Returns the CRC-32 of an object, if one was recorded. */
   async crcOf(name: ObjectName): Promise<number | undefined> {
     const text = await this.#lookups.add(CRCS + keyOf(name))
@@ -81,21 +85,27 @@ export class ObjectIndex {
   }
 
   /**
-   * Applies changes atomically and returns the packs that have become empty. `added` describes a new pack. Most changes
-   * can be recovered from the packs after a crash; use `sync` for those that cannot.
+   * Applies changes atomically and returns the packs that have become empty. `added` describes a new or grown pack. Most
+   * changes can be recovered from the packs after a crash; use `sync` for those that cannot.
    */
   async change(
     changes: readonly Change[],
     {
       added,
       sync = false,
-    }: { readonly added?: { readonly pack: PackId; readonly fileBytes: number }; readonly sync?: boolean } = {},
+    }: {
+      readonly added?: { readonly pack: PackId; readonly fileBytes: number; readonly hasGrown?: boolean }
+      readonly sync?: boolean
+    } = {},
   ): Promise<ReadonlyMap<PackId, PackEntry>> {
     return this.#mutex.run('', async () => {
       await this.#reopenIfTorn()
       const before = (await this.#level.getMany(changes.map(([name]) => keyOf(name)))).map(parseObject)
       const packs = new Map<PackId, PackEntry>()
-      if (added !== undefined) packs.set(added.pack, { fileBytes: added.fileBytes, liveBytes: 0, liveCount: 0 })
+      if (added !== undefined) {
+        const known = added.hasGrown ? parsePack(await this.#level.get(PACKS + added.pack)) : undefined
+        packs.set(added.pack, { liveBytes: 0, liveCount: 0, ...known, fileBytes: added.fileBytes })
+      }
       const count = async ({ pack, bytesCount }: ObjectEntry, by: 1 | -1): Promise<void> => {
         const entry = packs.get(pack) ?? parsePack(await this.#level.get(PACKS + pack))
         if (entry === undefined) return

@@ -57,7 +57,8 @@ export async function openFileStore(options: StoreOptions, runtime: StoreRuntime
     }
   }
   try {
-    for (const directory of [layout.packs, layout.incoming, layout.damaged]) await disk.makeDirectory(directory)
+    for (const directory of [layout.packs, layout.incoming, layout.appends, layout.damaged])
+      await disk.makeDirectory(directory)
     await disk.sync(layout.root)
     try {
       return await open()

@@ -1,6 +1,7 @@
 import { randomBytes } from 'node:crypto'
 import { join } from 'node:path'
 import type { Allocate } from '../protocol/index.ts'
+import { AppendLogs } from './append-logs.ts'
 import type { Disk } from './disk.ts'
 import type { Layout, PackId } from './layout.ts'
 import { CRC_BYTES_MIN, objectCrc } from './object-hash.ts'
@@ -22,12 +23,14 @@ export interface PacksDependencies {
 
 /** Manages a store's pack files, and keeps the index and the space accounting in step with them. */
 export class Packs {
+  readonly appends: AppendLogs
   readonly #dependencies: PacksDependencies
   /** The directory for new packs, and the number of packs in it. */
   #directory: { readonly name: string; readonly made: Promise<void>; count: number } | undefined
 
   constructor(dependencies: PacksDependencies) {
     this.#dependencies = dependencies
+    this.appends = new AppendLogs(dependencies)
   }
 
   /**
@@ -59,15 +62,36 @@ export class Packs {
     }
   }
 
+  /** Reports whether `bytes` extend an object that makes up all the data of its pack. */
+  async canAppend(base: ObjectEntry, bytes: Uint8Array): Promise<boolean> {
+    const { disk, layout } = this.#dependencies
+    if (!this.appends.has(base.pack) && (await this.list(base.pack))?.length !== 1) return false
+    // The extra byte reveals an earlier append, even one that failed.
+    const data = await disk.read(layout.pack(base.pack), base.from, Buffer.allocUnsafe(base.bytesCount + 1))
+    return data !== undefined && Buffer.compare(data, bytes.subarray(0, base.bytesCount)) === 0
+  }
+
+  /** Stores an object by appending to the pack of its base, which must stay locked. Changes no existing byte. */
+  async append({ pack, from, bytesCount }: ObjectEntry, { name, bytes }: NewObject): Promise<void> {
+    const { disk, layout, space, entryOf } = this.#dependencies
+    const fileBytes = from + bytes.length
+    await this.appends.add(pack, bytes.length)
+    space.resize(from + bytesCount, fileBytes)
+    await disk.append(layout.pack(pack), bytes.subarray(bytesCount))
+    const entry = { ...entryOf(pack, { name, from, bytesCount: bytes.length }), crc: objectCrc(bytes) }
+    await this.change([[name, entry]], { added: { pack, fileBytes, hasGrown: true } })
+  }
+
   /** Updates the index and deletes packs that have become empty. Recovery finds any that could not be deleted. */
   async change(changes: readonly Change[], options: Parameters<ObjectIndex['change']>[1] = {}): Promise<void> {
     const { disk, layout, index, space } = this.#dependencies
     const empty = await index.change(changes, options)
     for (const [pack, { fileBytes }] of empty)
-      await disk.remove(layout.pack(pack)).then(
-        () => space.release(fileBytes),
-        () => undefined,
-      )
+      await disk
+        .remove(layout.pack(pack))
+        .then(() => space.release(fileBytes))
+        .then(() => this.appends.remove(pack))
+        .catch(() => {})
   }
 
   /** Reads an object without verifying it. Returns undefined if its pack is missing. */
@@ -83,11 +107,13 @@ export class Packs {
   async list(pack: PackId): Promise<readonly ObjectLocation[] | undefined> {
     const { disk, layout } = this.#dependencies
     const beginning = await disk.read(layout.pack(pack), 0, Buffer.alloc(LIST_BYTES_MAX))
+    let listed: ObjectLocation[]
     try {
-      return readList(beginning!)
+      listed = readList(beginning!)
     } catch {
       return undefined
     }
+    return listed[0] && this.appends.has(pack) ? [...listed, ...(await this.appends.list(pack, listed[0]))] : listed
   }
 
   async #nextId(): Promise<PackId> {

@@ -28,21 +28,27 @@ export interface RecoverDependencies {
  * synced here.
  */
 export async function recover(dependencies: RecoverDependencies): Promise<void> {
-  const { disk, layout, index, space } = dependencies
+  const { disk, layout, index, packs, space } = dependencies
   for (const name of await disk.list(layout.incoming)) await disk.remove(join(layout.incoming, name))
   await expireQuarantined(dependencies)
-  const unknown: PackId[] = []
+  const unusedLogs = await packs.appends.load()
+  /** The packs that are new or have grown, with the size that the index knows. */
+  const unknown = new Map<PackId, number>()
   const gone = new Set<PackId>()
   for (const directory of new Set([...(await disk.list(layout.packs)), ...(await index.directories())])) {
     const files = new Set((await disk.list(join(layout.packs, directory))).map((file) => `${directory}/${file}`))
+    for (const pack of files) unusedLogs.delete(pack)
     for await (const [pack, { fileBytes }] of index.packs(directory))
-      if (files.delete(pack)) space.add(fileBytes)
-      else gone.add(pack)
+      if (!files.delete(pack)) gone.add(pack)
+      else if (packs.appends.has(pack) && (await disk.sizeOf(layout.pack(pack))) > fileBytes)
+        unknown.set(pack, fileBytes)
+      else space.add(fileBytes)
     if (files.size > 0) await disk.sync(join(layout.packs, directory))
-    unknown.push(...files)
+    for (const pack of files) unknown.set(pack, 0)
   }
   if (gone.size > 0) await forget(gone, dependencies)
-  for (const pack of unknown) await adopt(pack, dependencies)
+  for (const [pack, knownBytes] of unknown) await adopt(pack, knownBytes, dependencies)
+  for (const pack of unusedLogs) await packs.appends.remove(pack)
 }
 
 /** Deletes expired quarantined files, and counts the rest as used space. */
@@ -61,20 +67,22 @@ async function forget(gone: ReadonlySet<PackId>, { index }: RecoverDependencies)
   await index.change(changes)
 }
 
-async function adopt(pack: PackId, dependencies: RecoverDependencies): Promise<void> {
+async function adopt(pack: PackId, knownBytes: number, dependencies: RecoverDependencies): Promise<void> {
   const { disk, layout, packs, space, nowMs, entryOf } = dependencies
   const fileBytes = await disk.sizeOf(layout.pack(pack))
   space.add(fileBytes)
+  // An interrupted append may not have been synced.
+  if (packs.appends.has(pack)) await disk.append(layout.pack(pack), new Uint8Array())
   const locations = await packs.list(pack)
-  if (locations === undefined) {
+  if (locations === undefined && knownBytes === 0) {
     await disk.rename(layout.pack(pack), join(layout.damaged, `${nowMs()}.${pack.replace('/', '-')}`))
     return
   }
   const changes: Change[] = []
-  for (const location of locations)
-    if (!(await hasIntactCopy(location, dependencies)))
+  for (const location of locations ?? [])
+    if (location.from + location.bytesCount > knownBytes && !(await hasIntactCopy(location, dependencies)))
       changes.push([location.name, { ...entryOf(pack, location), verifiedMs: 0 }])
-  await packs.change(changes, { added: { pack, fileBytes } })
+  await packs.change(changes, { added: { pack, fileBytes, hasGrown: knownBytes > 0 } })
 }
 
 /**

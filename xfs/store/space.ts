@@ -60,6 +60,10 @@ export class Space {
     this.#usedBytes += blocksOf(bytesCount)
   }
 
+  resize(fromBytes: number, toBytes: number): void {
+    this.#usedBytes += blocksOf(toBytes) - blocksOf(fromBytes)
+  }
+
   release(bytesCount: number): void {
     this.#usedBytes -= blocksOf(bytesCount)
     this.#diskBytes += blocksOf(bytesCount)

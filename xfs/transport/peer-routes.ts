@@ -18,8 +18,8 @@ export class PeerRoutes {
   }
 
   async ask(peer: PeerId, request: ObjectRequest, given: Uint8Array, signal: AbortSignal): Promise<Uint8Array> {
-    const { method, volume, hash, capability } = writeRequest(request)
-    const response = await this.#fetch(peer, `/objects/${volume}/${hash}`, {
+    const { method, volume, hash, capability, base } = writeRequest(request)
+    const response = await this.#fetch(peer, `/objects/${volume}/${hash}${base ? `?base=${base}` : ''}`, {
       method: method.toUpperCase(),
       headers: { [CAPABILITY_HEADER]: capability },
       signal,

@@ -32,7 +32,13 @@ export function objectRoutes({ self, own, listener }: RoutesDependencies): Hono<
   app.on(['GET', 'PUT'], '/objects/:volume/:hash', async (context) => {
     const { method, raw } = context.req
     const capability = raw.headers.get(CAPABILITY_HEADER) ?? ''
-    const asked = parseRequest({ ...context.req.param(), method: method.toLowerCase(), capability })
+    const base = context.req.query('base')
+    const asked = parseRequest({
+      ...context.req.param(),
+      method: method.toLowerCase(),
+      capability,
+      ...(base && { base }),
+    })
     const bytes = await own.answer(context.env.caller.peer ?? self, asked, { body: await readBody(raw.body) })
     return context.body(bytes as Uint8Array<ArrayBuffer>)
   })

@@ -1,3 +1,4 @@
+// @module-tag slow
 import { cpSync, existsSync, mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -11,7 +12,16 @@ import { FaultyDisk, type Fault } from './faulty-disk.ts'
 
 /** Runs every store operation with each disk step failing once, and with a crash after each step. */
 
-const TEXTS = ['first', 'second', 'third', 'in another volume', 'damaged, and put again']
+const TEXTS = [
+  'first',
+  'second',
+  'third',
+  'in another volume',
+  'damaged, and put again',
+  'first+1',
+  'first+1+2',
+  'first+3',
+]
 const NAMES: readonly ObjectName[] = TEXTS.map((text, index) => ({
   volume: index === 3 ? 'other' : 'home',
   hash: objectHash(Buffer.from(text)),
@@ -47,9 +57,9 @@ class Trial {
     const attempt = async (action: () => Promise<unknown>): Promise<void> => {
       await action().catch((thrown: unknown) => errors.push(thrown))
     }
-    const put = (index: number): Promise<void> =>
+    const put = (index: number, base?: ObjectName): Promise<void> =>
       attempt(async () => {
-        await this.#store!.put(NAMES[index]!, Buffer.from(TEXTS[index]!))
+        await this.#store!.put(NAMES[index]!, Buffer.from(TEXTS[index]!), { base: base?.hash })
         this.acknowledged.add(NAMES[index]!)
       })
     await this.close()
@@ -58,7 +68,12 @@ class Trial {
     await put(0)
     await Promise.all([put(1), put(2), put(3), put(4)])
     await put(0)
+    await put(5, NAMES[0])
     cpSync(join(this.#root, 'index'), this.#oldIndex, { recursive: true, force: true })
+    await put(6, NAMES[5])
+    await put(7, NAMES[0])
+    this.acknowledged.delete(NAMES[5]!)
+    await attempt(() => this.#store!.delete(NAMES[5]!))
     this.acknowledged.delete(NAMES[1]!)
     await attempt(() => this.#store!.delete(NAMES[1]!))
     this.acknowledged.delete(NAMES[4]!)

@@ -12,6 +12,8 @@ export interface Fault {
 interface File {
   bytes: Uint8Array
   isSynced: boolean
+  /** The length that was synced before an append. */
+  safeBytes?: number
 }
 
 type Names = Map<string, File | 'directory'>
@@ -55,7 +57,7 @@ export class FaultyDisk implements Disk {
     for (const path of new Set([...this.#names.keys(), ...this.#synced.keys()])) {
       const now = this.#rng.below(2) === 0 ? this.#names.get(path) : this.#synced.get(path)
       if (now === 'directory') names.set(path, now)
-      else if (now !== undefined) names.set(path, now.isSynced ? now : { bytes: this.#tear(now.bytes), isSynced: true })
+      else if (now !== undefined) names.set(path, now.isSynced ? now : { bytes: this.#tear(now), isSynced: true })
     }
     // An entry is lost if its directory is.
     for (const path of [...names.keys()].sort())
@@ -85,6 +87,15 @@ export class FaultyDisk implements Disk {
     const file: File = { bytes: new Uint8Array(), isSynced: false }
     await this.#step(() => this.#names.set(path, file))
     await this.#step(() => (file.bytes = Buffer.concat(parts)))
+    await this.#step(() => (file.isSynced = true))
+  }
+
+  async append(path: string, bytes: Uint8Array): Promise<void> {
+    const file: File = this.#names.has(path) ? this.#file(path) : { bytes: new Uint8Array(), isSynced: true }
+    await this.#step(() => {
+      if (file.isSynced) file.safeBytes = file.bytes.length
+      this.#names.set(path, Object.assign(file, { bytes: Buffer.concat([file.bytes, bytes]), isSynced: false }))
+    })
     await this.#step(() => (file.isSynced = true))
   }
 
@@ -152,8 +163,8 @@ export class FaultyDisk implements Disk {
     throw Object.assign(new Error('EIO: i/o error'), { code: 'EIO' })
   }
 
-  #tear(bytes: Uint8Array): Uint8Array {
-    const fixture = this.#rng.below(bytes.length + 1)
+  #tear({ bytes, safeBytes = 0 }: File): Uint8Array {
+    const fixture = safeBytes + this.#rng.below(bytes.length - safeBytes + 1)
     return this.#rng.below(2) === 0 ? bytes.slice(0, fixture) : Uint8Array.from(bytes).fill(0, fixture)
   }
 }

@@ -159,6 +159,7 @@ export class FileReader {
         },
       )
     }
+    volume.recentChunks.add(stored, { hash, stores: places })
     return (await volume.cipher()).decrypt(stored)
   }
 

@@ -1,7 +1,7 @@
 import { asRoostError, RoostError, Semaphore, type AbortSignalLike, type PeerId } from '../../../overlay/index.ts'
 import { ATTESTED_COUNT_MAX, BLOCK_BYTES, type Attested, type Entry } from '../catalog/index.ts'
 import { OBJECT_BYTES_MAX, ORPHAN_MS, SMALL_OBJECT_BYTES_MAX, volumeNameOf, type VolumeId } from '../objects.ts'
-import { rankStores, rankStripedStores, type StoreOffer } from '../placement.ts'
+import { preferHolders, rankStores, rankStripedStores, type StoreOffer } from '../placement.ts'
 import { splitIntoChunks } from './chunking.ts'
 import type { DataHost } from './data-host.ts'
 import { LinkedAbort } from './linked-abort.ts'
@@ -244,12 +244,13 @@ export class FileWriter {
     const object = cipher.encrypt(bytes)
     const hash = host.hash(object)
     volume.uploads.begin(hash, signal)
+    const ranked = stripeCount
+      ? rankStripedStores(hash, offers, { path, count: stripeCount * copiesCount })
+      : rankStores(hash, offers)
+    const base = volume.recentChunks.findBase(object)
+    const hasBase = (store: PeerId): boolean => base?.stores.includes(store) === true && stores.canAppend(store)
     const places = stores
-      .sortHealthyFirst(
-        stripeCount
-          ? rankStripedStores(hash, offers, { path, count: stripeCount * copiesCount })
-          : rankStores(hash, offers),
-      )
+      .sortHealthyFirst(base ? preferHolders(ranked, offers, hasBase) : ranked)
       .filter((store) => !isQuorumAuto || stores.mayAnswer(store))
     // A store that is always up is waited for even if the others have made a quorum.
     let awaited = offers.find((offer) => offer.isAlwaysUp && offer.id === places[0])?.id
@@ -275,6 +276,7 @@ export class FileWriter {
                 capability,
                 isThere,
                 isHashed: true,
+                base: hasBase(place) ? base : undefined,
                 timeoutMs: PUT_MS,
                 signal: ending,
               })
@@ -327,6 +329,7 @@ export class FileWriter {
       // A full store is up, so it does not lower an automatic quorum.
       if (kept.size < (full.size > 0 || signal.aborted ? quorumCount : requiredCount)) reject(explain())
       else resolve()
+      if (kept.size > 0) volume.recentChunks.add(object, { hash, stores: [...kept.keys()] }, base)
     })
     return { hash, bytes: bytes.length, sinceMs, stores: kept, fence, enough, all }
   }

@@ -1,4 +1,4 @@
-import { RoostError, type PeerId } from '../../../overlay/index.ts'
+import { asRoostError, RoostError, type PeerId } from '../../../overlay/index.ts'
 import { isAcknowledged, type Acknowledgement, type ObjectName } from '../objects.ts'
 import type { DataHost } from './data-host.ts'
 import type { AskObjects, Objects, PutOptions, TransferOptions } from './objects.ts'
@@ -11,6 +11,8 @@ export interface GridObjectsDependencies {
 }
 
 const NOTHING = new Uint8Array()
+/** The errors of a store that has lost the base of an append, or ignores it. */
+const BASE_UNUSABLE: ReadonlySet<string> = new Set(['OBJECT_NOT_FOUND', 'OBJECT_CORRUPT', 'STORE_FAILED'])
 
 /**
  * Accesses objects on any node without trusting it: verifies the signature of each upload and the hash of each
@@ -27,12 +29,29 @@ export class GridObjects implements Objects {
     store: PeerId,
     name: ObjectName,
     bytes: Uint8Array,
-    { capability, isThere, isHashed, ...options }: PutOptions,
+    { base, ...options }: PutOptions,
+  ): Promise<Acknowledgement> {
+    if (base && !options.isThere)
+      try {
+        return await this.#put(store, name, bytes, { ...options, base })
+      } catch (thrown) {
+        if (!BASE_UNUSABLE.has(asRoostError(thrown).code)) throw thrown
+      }
+    return this.#put(store, name, bytes, options)
+  }
+
+  async #put(
+    store: PeerId,
+    name: ObjectName,
+    bytes: Uint8Array,
+    { capability, isThere, isHashed, base, ...options }: PutOptions,
   ): Promise<Acknowledgement> {
     const { host, own, ask } = this.#dependencies
-    const body = isThere ? NOTHING : bytes
-    if (store === host.self) return own.put(store, capability, name, body, { isHashed: isHashed === true && !isThere })
-    const signature = await ask(store, { method: 'put', name, capability }, body, options)
+    const body = isThere ? NOTHING : bytes.subarray(base?.bytesCount)
+    const appended = base && { base: base.hash }
+    if (store === host.self)
+      return own.put(store, capability, name, body, { isHashed: isHashed === true && !isThere, ...appended })
+    const signature = await ask(store, { method: 'put', name, capability, ...appended }, body, options)
     const { volume, hash } = name
     const acknowledgement = { volume, hash, store, bytesCount: bytes.length, signature }
     if (isAcknowledged(acknowledgement, host.runtime.crypto)) return acknowledgement

@@ -16,7 +16,7 @@ export {
 export { GridObjects } from './grid-objects.ts'
 export { DRAINING_ATTRIBUTE } from './draining.ts'
 export { Losses } from './losses.ts'
-export type { GetOptions, Allocate, ObjectStore, StoreOptions, StoreUsage } from './object-store.ts'
+export type { GetOptions, Allocate, ObjectStore, StoreOptions, StorePutOptions, StoreUsage } from './object-store.ts'
 export type { AskObjects, CheckCapability, ObjectRequest, Objects, TransferOptions } from './objects.ts'
 export { LocalObjects } from './local-objects.ts'
 export { Reclaimer } from './reclaimer.ts'

@@ -14,14 +14,20 @@ export interface GetOptions {
   readonly isQuick?: boolean
 }
 
+export interface StorePutOptions {
+  /** Skips hash verification, for a caller in this process that has derived or verified the name itself. */
+  readonly isHashed?: boolean
+  /** The hash of a stored object with which this one begins. The two may then share those bytes on disk. */
+  readonly base?: string | undefined
+}
+
 /** A node's local storage for volumes: immutable objects in a dedicated directory. */
 export interface ObjectStore {
   /**
    * Stores an object durably. Idempotent. Rejects with `OBJECT_CORRUPT` if the data does not match the hash, or with
    * `STORE_FULL`, `DISK_FULL`, `BUSY` or `STORE_FAILED`. The object may have been stored despite an error.
-   * `isHashed` skips the check, for a caller in this process that has derived or verified the name itself.
    */
-  put(name: ObjectName, bytes: Uint8Array, options?: { readonly isHashed: boolean }): Promise<void>
+  put(name: ObjectName, bytes: Uint8Array, options?: StorePutOptions): Promise<void>
   /**
    * Reads an object and verifies its hash. Rejects with `OBJECT_NOT_FOUND`, `STORE_FAILED` if it is currently
    * unreadable, or `OBJECT_CORRUPT`. A corrupt object is quarantined and reported to `onDamaged`.

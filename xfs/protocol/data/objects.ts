@@ -30,6 +30,8 @@ export interface PutOptions extends TransferOptions {
   readonly isThere?: boolean
   /** Says that the caller has just hashed the data, so that this node's own store need not. */
   readonly isHashed?: boolean
+  /** An object with which this one begins. If the store has it, only the rest is sent and stored. */
+  readonly base?: { readonly hash: string; readonly bytesCount: number } | undefined
 }
 
 /** Fetches an object from the first store that returns it. Throws `STORES_UNREACHABLE` if none does. */
@@ -67,6 +69,8 @@ export interface ObjectRequest {
   readonly capability: Plain
   /** Skips hash verification on the store; see `GetOptions`. */
   readonly isUnchecked?: boolean
+  /** For a put, the hash of a stored object. The new object consists of that one followed by the body. */
+  readonly base?: string
 }
 
 /** Sends a request to another node. `body` is the object to put, or empty if the store already has it. */

@@ -25,6 +25,8 @@ const FIND_MS = 2_000
 /** How long a store is tried last after a failure. */
 const AVOIDED_MS = 15_000
 const FAILED_COUNT_MAX = 1_000
+/** The advertised format from which stores accept appends. */
+const APPEND_FORMAT = 4
 const SELECTIONS_COUNT_MAX = 256
 
 /** Tracks the stores that accept objects, and their recent failures. */
@@ -120,6 +122,11 @@ export class Stores {
     const where = `${FREE_SPACE_ATTRIBUTE} < ${OBJECT_BYTES_MAX} && ${DRAINING_ATTRIBUTE} =?= undefined${this.#filter}`
     const { candidates } = await this.#host.nodes.find({ where, count: STORES_COUNT_MAX }, { timeoutMs: FIND_MS })
     return candidates.map(({ id }) => id)
+  }
+
+  /** Reports whether a store accepts an object as another one plus some bytes. */
+  canAppend(store: PeerId): boolean {
+    return Number(this.#host.nodes.get(store)?.attributes['CatalogFormat']) >= APPEND_FORMAT
   }
 
   failed(store: PeerId): void {

@@ -57,6 +57,10 @@ export class VolumeSession {
     return this.#member.isStale === true
   }
 
+  get recentChunks(): Volume['recentChunks'] {
+    return this.#volume.recentChunks
+  }
+
   get uploads(): Volume['uploads'] {
     return this.#volume.uploads
   }

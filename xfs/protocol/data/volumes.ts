@@ -40,6 +40,7 @@ import { VolumeKeys } from './cipher.ts'
 import type { Member } from './volume-session.ts'
 import type { Objects } from './objects.ts'
 import { ReceiptRenewals } from './receipt-renewals.ts'
+import { RecentChunks } from './recent-chunks.ts'
 import { Uploads } from './uploads.ts'
 import { Allowances } from './allowances.ts'
 import { AutoQuorum } from './auto-quorum.ts'
@@ -326,6 +327,7 @@ export class Volume {
   readonly name: string
   readonly keys: VolumeKeys
   readonly uploads: Uploads
+  readonly recentChunks: RecentChunks
   readonly #host: DataHost
   readonly #catalog: GroupAsker<CatalogCommand, CatalogReply, CatalogQuery> | StaleCatalog
   /** Cached capabilities, keyed by right and member, so that one member's permissions never apply to another. */
@@ -344,6 +346,7 @@ export class Volume {
   constructor(name: string, host: DataHost, objects?: () => Objects, stale?: StaleCatalog) {
     this.name = name
     this.uploads = new Uploads(host, this, objects)
+    this.recentChunks = new RecentChunks(host)
     this.keys = new VolumeKeys(name, host.cipher)
     this.#host = host
     this.#catalog = stale ?? host.groups.client(VOLUMES_KIND, name, catalogReply)

@@ -74,3 +74,23 @@ test('good data repairs a snapshot too, even if it is written to other stores', 
   expect(await damageOf(fixture)).toBeUndefined()
   expect(Buffer.compare(await read(fixture, '/.snap/old/a'), bytes)).toBe(0)
 })
+
+test('an append stays on the stores of its base, and is sent whole to one that has lost it', async () => {
+  const fixture = await VolumeFixture.begin()
+  const data = Buffer.alloc(30_000, 'a line of a log\n')
+  const write = (length: number): Promise<unknown> =>
+    fixture.do(({ writer, volume }) =>
+      writer.write(volume, '/log', ReadableStream.from([data.subarray(0, length)]), {
+        mode: 0o644,
+        signal: new Abort(),
+      }),
+    )
+  await write(10_000)
+  const stores = await fixture.storesOf('/log')
+  for (const length of [15_000, 20_000, 30_000]) {
+    fixture.grid.machines.get(stores[0]![0]!)!.disk.rot(fixture.simulation.rng, 1)
+    await write(length)
+    expect(await fixture.storesOf('/log')).toEqual(stores)
+  }
+  expect(data.equals(await read(fixture, '/log'))).toBe(true)
+})
