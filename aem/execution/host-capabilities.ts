@@ -16,13 +16,15 @@ import { findIsolation, type Isolator, type Relay, type SharedMount, type UnitUs
 import { findProcessCheckpointers } from './process-checkpointers.ts'
 import { ForkServer } from './shim/index.ts'
 import type { UserIds } from './user-ids.ts'
-import type { CpuAffinity } from './lending/index.ts'
+import type { CpuAffinity, GuestPriority } from './lending/index.ts'
 
 /** The host's optional support for limiting, suspending, isolating and cleaning up units. */
 export interface HostCapabilities {
   readonly cgroups?: CgroupDriver | undefined
   /** Keeps units on the processors that the machine lends. */
   readonly affinity?: CpuAffinity | undefined
+  /** Makes other members' units yield to the machine's owner. */
+  readonly priority?: GuestPriority | undefined
   /** Describes missing cgroup support. */
   readonly cgroupsProblem?: string | undefined
   /** Starts units under the Perl shim, which catches orphaned processes even without a cgroup. */

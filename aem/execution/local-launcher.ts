@@ -289,7 +289,8 @@ export class LocalLauncher implements BackEnd {
       environment,
       packages: this.#dependencies.capabilities?.rules?.packages?.(),
     }
-    return { order, directory: directory!, cgroup, confinement, env: unitEnvironment(order, location) }
+    const priority = this.#dependencies.capabilities?.priority?.prefixFor(order)
+    return { order, directory: directory!, cgroup, confinement, priority, env: unitEnvironment(order, location) }
   }
 
   orderOf(unitId: UnitId): UnitOrder | undefined {

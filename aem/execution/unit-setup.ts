@@ -268,6 +268,7 @@ export class UnitSetup {
       run: order.checkpoint?.tool === undefined ? order.run : savableCommand(order.run, order.checkpoint.tool),
       console: consolePrefix(order, directory, isolator !== undefined),
       affinity: capabilities.affinity?.prefix() ?? [],
+      priority: capabilities.priority?.prefixFor(order),
       needsFiles: order.checkpoint?.tool !== undefined,
       ...(unit.cgroup && { cgroup: unit.cgroup.shimLines }),
       ...(order.mounts &&
@@ -390,11 +391,12 @@ export class UnitSetup {
   /** Creates the unit's cgroup if it needs one. On failure the unit runs with a per-process memory limit instead. */
   async #makeCgroup(unit: Unit): Promise<void> {
     const { capabilities, log } = this.#dependencies
-    if (!needsCgroup(unit.order) && !capabilities?.cgroups?.isLimited) return
+    const isGuest = capabilities?.priority?.appliesTo(unit.order)
+    if (!needsCgroup(unit.order) && !isGuest && !capabilities?.cgroups?.isLimited) return
     const { cores, limits, unitId } = unit.order
     const directory = unit.directory!
     try {
-      unit.cgroup = await capabilities?.cgroups?.make(basename(directory.path), { cores, ...limits })
+      unit.cgroup = await capabilities?.cgroups?.make(basename(directory.path), { cores, isGuest, ...limits })
       if (unit.cgroup) await directory.writeCgroup(unit.cgroup.record)
     } catch (cause) {
       log.warn({ unit: unitId, cause }, 'failed to create the cgroup of a unit')

@@ -45,6 +45,17 @@ export function graceLimitOf({ config: { grace = '2m' } }: Pick<Host, 'config'>)
   throw new RoostError('CONFIG_MALFORMED', 'plugins.aem.grace must be a duration of at least 5s, such as 2m')
 }
 
+/** Reads `plugins.aem.dedicated` or `ROOST_DEDICATED`, with which other members' units have the normal priority. */
+export function isDedicated({ config: { dedicated = false } }: Pick<Host, 'config'>): boolean {
+  const variable = process.env['ROOST_DEDICATED']
+  const value = variable || String(dedicated)
+  if (value === 'true' || value === 'false') return value === 'true'
+  throw new RoostError(
+    'CONFIG_MALFORMED',
+    `${variable ? 'ROOST_DEDICATED' : 'plugins.aem.dedicated'} must be true or false`,
+  )
+}
+
 /** Reads `plugins.aem.preempt`, which lets higher-priority units preempt others on this node. */
 export function preemptsOf({ config: { preempt = false } }: Host): boolean {
   if (typeof preempt === 'boolean') return preempt

@@ -31,6 +31,7 @@ export interface LendingReport {
   /** The most that the file store may hold. */
   readonly storeBytes: number
   readonly pause?: Pause
+  readonly guestPriority?: string | undefined
   readonly suspendedCount: number
   /** The latest values of the names in the condition. */
   readonly readings: Readonly<Record<string, number | boolean>>

@@ -55,7 +55,7 @@ export function daemonUnit(service: ServiceDefinition): string {
 export function jobsUnit(service: ServiceDefinition): string {
   const { name, scope, account } = service
   const [daemon] = unitNames(service)
-  const slice = `/sys/fs/cgroup/${name}.slice/cgroup.procs`
+  const slice = `/sys/fs/cgroup/${name}.slice`
   return unit(service, [
     'Description=roost jobs',
     ...serviceSection(service),
@@ -63,7 +63,9 @@ export function jobsUnit(service: ServiceDefinition): string {
     ...(scope === 'system' && account !== 'root'
       ? [
           '# Moving a process between two cgroups needs write access in their common ancestor.',
-          `ExecStartPre=-+chown --quiet ${argument(account)} ${slice}`,
+          `ExecStartPre=-+chown --quiet ${argument(account)} ${slice}/cgroup.procs`,
+          "# The daemon lowers the slice's weight while other members' jobs run.",
+          `ExecStartPre=-+chown --quiet ${argument(account)} ${slice}/cpu.weight`,
         ]
       : []),
     `ExecStart=/bin/sh -c 'while :; do sleep infinity; done'`,

@@ -39,6 +39,8 @@ export interface LendingJobs {
   ownerCpuLoad(): Promise<number>
   /** Measures how many GPUs programs outside roost keep busy. */
   ownerGpuLoad(): Promise<number>
+  /** Describes the priority of other members' jobs. */
+  readonly guestPriority?: string
   readonly suspendedCount: number
   /** The size of sandboxes, caches, checkpoints and backups. It is measured only under a disk limit. */
   readonly diskBytes: number

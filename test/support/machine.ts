@@ -49,6 +49,8 @@ export class Machine {
       ROOST_PORT: '0',
       DBUS_SYSTEM_BUS_ADDRESS: '',
       ROOST_API_PORT: '0',
+      // Tests keep all cores busy, which would starve jobs of low priority.
+      ROOST_DEDICATED: 'true',
       ...(process.env['ROOST_TEST_DELAY_MS'] && { NODE_OPTIONS: process.env['NODE_OPTIONS'] }),
       ...(process.env['ROOST_TEST_SOFTWARE'] && { ROOST_SOFTWARE: process.env['ROOST_TEST_SOFTWARE'] }),
       ...settings,

@@ -6,6 +6,8 @@
 export interface CgroupLimits {
   /** The unit's CPU share under contention. It may use more on an idle machine. */
   readonly cores: number
+  /** Whether the unit gets only the CPU time that the machine's owner leaves. */
+  readonly isGuest?: boolean | undefined
   readonly memoryBytes?: number | undefined
   readonly processesCount?: number | undefined
 }

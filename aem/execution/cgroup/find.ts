@@ -23,7 +23,7 @@ interface FoundCgroups {
 }
 
 /** The parent group of all units, below the daemon's group. */
-const UNITS_NAME = 'roost-units'
+export const UNITS_NAME = 'roost-units'
 /** The leaf that the daemon moves into, because v2 allows processes only in leaves. */
 const DAEMON_NAME = 'roost-daemon'
 /** The leaf for the process that keeps a separately delegated group in existence. */
@@ -76,7 +76,7 @@ function describe(driver: CgroupDriver | undefined, problem?: string): FoundCgro
   return { driver, missing }
 }
 
-function readCgroupFiles(): CgroupFiles | undefined {
+export function readCgroupFiles(): CgroupFiles | undefined {
   const mounts = readGroupFile('/proc/self/mountinfo')
   const memberships = readGroupFile('/proc/self/cgroup')
   return mounts === undefined || memberships === undefined ? undefined : { mounts, memberships }

@@ -1,4 +1,5 @@
-import { join } from 'node:path'
+import { mkdir } from 'node:fs/promises'
+import { dirname, join } from 'node:path'
 import {
   FREEZE_WAIT_MS,
   KILL_WAIT_MS,
@@ -37,6 +38,19 @@ const FEATURES: Readonly<Partial<Record<V1Controller, CgroupFeature>>> = {
 }
 
 /**
+ * The parent of other members' units in the cpu tree, and its weight of 2%. It is next to the parent of the other units,
+ * where it competes with the owner's programs. With less weight, a unit on a busy machine would take seconds to freeze.
+ */
+const GUESTS = { name: 'roost-guests', shares: 20 } as const
+
+interface GuestGroups {
+  /** The group with the low weight. */
+  readonly top: string
+  /** The group that units are created in: `top`, or its child with a quota. */
+  readonly base: string
+}
+
+/**
  * The driver for cgroup v1 (Linux documentation, admin-guide/cgroup-v1). A group has a directory in each controller's
  * tree. A unit always joins freezer, cpu and cpuacct, and joins memory and pids only if it has those limits.
  */
@@ -45,9 +59,11 @@ export class CgroupV1Driver implements CgroupDriver {
   readonly features: ReadonlySet<CgroupFeature>
   readonly #bases: V1Bases
   readonly #sharesMemoryLimit: boolean
+  readonly #guests: GuestGroups | undefined
 
   /** `bases` must contain at least one controller. */
-  constructor(bases: V1Bases, { sharesMemoryLimit = false } = {}) {
+  constructor(bases: V1Bases, { sharesMemoryLimit = false, guests = guestsBeside(bases) } = {}) {
+    this.#guests = guests
     this.#sharesMemoryLimit = sharesMemoryLimit
     this.#bases = bases
     this.features = new Set(V1_CONTROLLERS.flatMap((name) => (bases[name] && FEATURES[name] ? [FEATURES[name]] : [])))
@@ -56,10 +72,12 @@ export class CgroupV1Driver implements CgroupDriver {
   parent(name: string): ParentGroup {
     const bases: V1Bases = Object.fromEntries(Object.entries(this.#bases).map(([key, base]) => [key, join(base, name)]))
     const { cpu, memory } = bases
+    const guests = this.#guests && { ...this.#guests, base: join(this.#guests.base, name) }
     return {
-      directories: [...new Set(Object.values(bases))],
+      directories: [...new Set(Object.values(bases)), ...(guests ? [guests.base] : [])],
       async limit({ cores, memoryBytes }) {
-        if (cpu) await writeGroupFile(join(cpu, 'cpu.cfs_quota_us'), cores ? cores * CPU_PERIOD_US : -1)
+        for (const group of [cpu, guests?.base])
+          if (group) await writeGroupFile(join(group, 'cpu.cfs_quota_us'), cores ? cores * CPU_PERIOD_US : -1)
         if (memory) {
           await tryToWrite(join(memory, 'memory.use_hierarchy'), 1)
           // The limit that includes swap may never be below the other one.
@@ -67,15 +85,20 @@ export class CgroupV1Driver implements CgroupDriver {
           await writeGroupFile(join(memory, 'memory.limit_in_bytes'), memoryBytes ?? -1)
           await tryToWrite(join(memory, 'memory.memsw.limit_in_bytes'), memoryBytes ?? -1)
         }
-        return new CgroupV1Driver(bases, { sharesMemoryLimit: true })
+        return new CgroupV1Driver(bases, { sharesMemoryLimit: true, guests })
       },
     }
   }
 
   async make(name: string, limits: CgroupLimits): Promise<Cgroup> {
     const directories: Partial<Record<V1Controller, string>> = {}
+    const guests = limits.isGuest ? this.#guests : undefined
+    if (guests) {
+      await mkdir(guests.base, { recursive: true })
+      await writeGroupFile(join(guests.top, 'cpu.shares'), GUESTS.shares)
+    }
     for (const controller of V1_CONTROLLERS) {
-      const base = this.#bases[controller]
+      const base = guests && this.#bases[controller] === this.#bases.cpu ? guests.base : this.#bases[controller]
       const isNeeded = isOfUse(controller, limits) || (controller === 'memory' && this.#sharesMemoryLimit)
       if (base !== undefined && isNeeded) directories[controller] = join(base, name)
     }
@@ -92,6 +115,13 @@ export class CgroupV1Driver implements CgroupDriver {
     }
     return new CgroupV1({ version: 1, directories: directories as Record<string, string> })
   }
+}
+
+/** Returns undefined if the cpu tree also limits memory, which needs one parent for all units. */
+function guestsBeside({ cpu, memory }: V1Bases): GuestGroups | undefined {
+  if (cpu === undefined || cpu === memory) return undefined
+  const top = join(dirname(cpu), GUESTS.name)
+  return { top, base: top }
 }
 
 function isOfUse(controller: V1Controller, { memoryBytes, processesCount }: CgroupLimits): boolean {

@@ -64,12 +64,12 @@ export class CgroupV2Driver implements CgroupDriver {
     }
   }
 
-  async make(name: string, { cores, memoryBytes, processesCount }: CgroupLimits): Promise<Cgroup> {
+  async make(name: string, { cores, isGuest, memoryBytes, processesCount }: CgroupLimits): Promise<Cgroup> {
     const directory = join(this.#base, name)
     await makeGroup(directory)
     const file = (leaf: string): string => join(directory, leaf)
     try {
-      if (this.features.has('cpu')) await writeGroupFile(file('cpu.weight'), weightOf(cores))
+      if (this.features.has('cpu')) await writeGroupFile(file('cpu.weight'), isGuest ? 1 : weightOf(cores))
       if (this.features.has('processes') && processesCount !== undefined)
         await writeGroupFile(file('pids.max'), processesCount)
       if (this.features.has('memory') && memoryBytes !== undefined) {

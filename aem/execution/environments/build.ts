@@ -138,6 +138,7 @@ async function startTool(directory: UnitDirectory, build: Build): Promise<Starte
     timeMs: BUILD_HOURS_MAX * 3_600_000,
     memoryBytes: cgroup && capabilities.cgroups?.features.has('memory') ? undefined : order.limits.memoryBytes,
     graceMs: GRACE_MS,
+    priority: capabilities.priority?.prefixFor(order),
     run: [...(confinement?.image ? [] : unpack), ...script, environmentKindOf(envFrom.file), tool],
     ...(cgroup && { cgroup: cgroup.shimLines }),
     ...(confinement && { wrapper }),
@@ -149,7 +150,10 @@ async function startTool(directory: UnitDirectory, build: Build): Promise<Starte
 /** Creates a cgroup with the unit's limits. Like a unit, a build runs without one if that fails. */
 async function makeCgroup(directory: UnitDirectory, { unit, capabilities }: Build): Promise<Cgroup | undefined> {
   const { cores, limits } = unit.order
-  const cgroup = await capabilities.cgroups?.make(basename(directory.path), { cores, ...limits }).catch(() => undefined)
+  const isGuest = capabilities.priority?.appliesTo(unit.order)
+  const cgroup = await capabilities.cgroups
+    ?.make(basename(directory.path), { cores, isGuest, ...limits })
+    .catch(() => undefined)
   if (cgroup) await directory.writeCgroup(cgroup.record)
   return cgroup
 }

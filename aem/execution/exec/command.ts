@@ -16,6 +16,8 @@ export interface RunningUnit {
   readonly directory: UnitDirectory
   readonly cgroup: Cgroup | undefined
   readonly confinement: Confinement | undefined
+  /** A prefix that gives a command the unit's priority. */
+  readonly priority?: readonly string[] | undefined
   /** The unit's initial environment. */
   readonly env: Readonly<Record<string, string>>
   /** How to reach the unit if it runs on another host. */
@@ -62,6 +64,7 @@ export function wrapForUnit(
     SCRIPTS['enter-cgroup.sh'],
     'roost-exec',
     groupFiles.join('\n'),
+    ...(unit.priority ?? []),
     ...(confinement?.guard ? guardPrefix('session', confinement.guard.relay) : []),
     ...enter,
     ...command,

@@ -62,6 +62,11 @@ export class ProcessTree {
     return units.flatMap(({ shim }) => this.#rows.filter(({ pid, begun }) => pid === shim?.pid && begun === shim.begun))
   }
 
+  /** Returns the daemon and the units' shims, from which all of roost's processes descend. */
+  rootsOf(units: readonly RunningDirectory[]): ProcessRow[] {
+    return [...this.#rows.filter(({ pid }) => pid === process.pid), ...this.shimsOf(units)]
+  }
+
   withDescendants(roots: readonly ProcessRow[]): ProcessRow[] {
     const found = new Set(roots)
     for (const { pid } of found) for (const child of this.childrenOf(pid)) found.add(child)

@@ -32,9 +32,8 @@ export class OwnerCpuMeter {
   }
 
   #sample(): CpuSample {
-    const rows = readProcesses()
-    const tree = new ProcessTree(rows)
-    const roots = [...rows.filter(({ pid }) => pid === process.pid), ...tree.shimsOf(this.#units())]
+    const tree = new ProcessTree(readProcesses())
+    const roots = tree.rootsOf(this.#units())
     return {
       atMs: performance.now(),
       busyMs: cpus().reduce((sum, { times }) => sum + times.user + times.nice + times.sys, 0),

@@ -9,6 +9,9 @@ export interface ProcessRow {
   readonly parentId: number
   readonly groupId: number
   readonly sessionId: number
+  /** The device number of the controlling terminal, or 0. */
+  readonly terminal: number
+  readonly nice: number
   readonly begun: string
   /** The process's own CPU time. `ofChildren` is that of its reaped children. */
   readonly own: CpuTime
@@ -61,6 +64,8 @@ function rowOf(pid: number, stat: string): ProcessRow {
     parentId,
     groupId,
     sessionId,
+    terminal: Number(fields[4]),
+    nice: Number(fields[16]),
     begun: fields[19]!,
     own: { userMs, systemMs },
     ofChildren: { userMs: childrenUserMs, systemMs: childrenSystemMs },

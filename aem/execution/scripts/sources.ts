@@ -13,6 +13,7 @@ const NAMES = [
   'finish-image.sh',
   'fork-server.pl',
   'isolate.sh',
+  'lower-priority.sh',
   'mark.sh',
   'network/guard.pl',
   'network/namespace.pl',

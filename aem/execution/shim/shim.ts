@@ -59,6 +59,8 @@ export interface ShimOptions {
   readonly console?: readonly string[]
   /** A prefix that restricts everything after it to some processors. */
   readonly affinity?: readonly string[]
+  /** A prefix that lowers the priority of everything after it. The shim keeps its own. */
+  readonly priority?: readonly string[] | undefined
 }
 
 /** Returns the `sh` arguments that start a unit under the shell shim. */
@@ -86,12 +88,15 @@ export function cgroupLines(cgroup: readonly ShimLine[] = []): string {
 }
 
 /** Returns the command that a shim runs and the signals to ignore when starting it. */
-export function commandOf({ run, wrapper, console = [], affinity = [] }: ShimOptions): {
+export function commandOf({ run, wrapper, console = [], affinity = [], priority = [] }: ShimOptions): {
   readonly ignored: string
   readonly command: string[]
 } {
   const command = typeof run === 'string' ? ['sh', '-c', run] : run
-  return { ignored: wrapper ? IGNORED_SIGNALS : '', command: [...affinity, ...console, ...(wrapper ?? []), ...command] }
+  return {
+    ignored: wrapper ? IGNORED_SIGNALS : '',
+    command: [...affinity, ...priority, ...console, ...(wrapper ?? []), ...command],
+  }
 }
 
 /** The ignorable signals that would kill a wrapper. */

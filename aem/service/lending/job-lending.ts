@@ -88,6 +88,7 @@ export class JobLending implements LendingJobs, LendingPort, Capacity {
   start(): void {
     const { lending, log } = this.#dependencies
     lending.jobs = this
+    this.#dependencies.processLimits.priority?.follow(() => this.#units())
     if (this.limits) this.apply().catch((error: unknown) => log.warn({ error }, 'failed to apply the offer'))
   }
 
@@ -123,6 +124,10 @@ export class JobLending implements LendingJobs, LendingPort, Capacity {
 
   get refusal(): string | undefined {
     return this.#dependencies.lending.refusal
+  }
+
+  get guestPriority(): string {
+    return this.#dependencies.processLimits.describePriority()
   }
 
   get suspendedCount(): number {

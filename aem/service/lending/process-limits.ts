@@ -1,8 +1,9 @@
 import { availableParallelism } from 'node:os'
 import type { Host, OfferLimits } from '../../../overlay/contract/index.ts'
-import { CgroupPool, CpuAffinity, type HostCapabilities } from '../../execution/index.ts'
+import { CgroupPool, CpuAffinity, GuestPriority, OuterGroup, type HostCapabilities } from '../../execution/index.ts'
+import { isDedicated } from '../settings.ts'
 
-type LimitsHost = Pick<Host, 'self' | 'log' | 'lending'>
+type LimitsHost = Pick<Host, 'self' | 'log' | 'lending' | 'config' | 'trust'>
 
 /** Has the kernel hold all local jobs together to the lent cores and memory, as far as it allows. */
 export class ProcessLimits {
@@ -12,6 +13,8 @@ export class ProcessLimits {
   /** The limits that the cgroup has. */
   #applied: OfferLimits = {}
   #hasFailed = false
+  #outer: OuterGroup | undefined
+  priority: GuestPriority | undefined
 
   constructor(host: LimitsHost) {
     this.#host = host
@@ -19,11 +22,14 @@ export class ProcessLimits {
 
   /** Returns the capabilities with which units start within the limits. A batch back end does not call this. */
   async confine(capabilities: HostCapabilities): Promise<HostCapabilities> {
-    const { self, lending } = this.#host
+    const { self, lending, trust } = this.#host
+    const isShared = !isDedicated(this.#host)
+    this.#outer = OuterGroup.find()
+    this.priority = new GuestPriority((member) => isShared && member !== trust.user, this.#outer)
     this.#affinity = new CpuAffinity(() => lending?.limits.cores)
     this.#pool = capabilities.cgroups && new CgroupPool(capabilities.cgroups, `lent-${self}`)
     await this.#limitPool(0)
-    return { ...capabilities, cgroups: this.#pool, affinity: this.#affinity }
+    return { ...capabilities, cgroups: this.#pool, affinity: this.#affinity, priority: this.priority }
   }
 
   /** Applies the current limits to running processes, which use `usedBytes` of memory. */
@@ -42,7 +48,15 @@ export class ProcessLimits {
     return mechanisms.filter(Boolean).join(', ') || 'scheduling only'
   }
 
+  /** Describes the priority of other members' jobs. */
+  describePriority(): string {
+    if (!this.priority || isDedicated(this.#host)) return 'normal priority'
+    const problem = this.#outer?.problem
+    return `lowest priority${problem ? `, but ${problem}; install roost as a system service` : ''}`
+  }
+
   async close(): Promise<void> {
+    this.priority?.stop()
     await this.#pool?.close()
   }
 

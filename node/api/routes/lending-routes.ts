@@ -39,6 +39,7 @@ export const lendingReportSchema = z
     resources: z.object({ cores: resource, memory: resource, gpus: resource, disk: resource }).partial(),
     storeBytes: z.number().openapi({ description: 'The most that the file store may hold.' }),
     pause: pauseSchema.optional(),
+    guestPriority: z.string().optional().openapi({ description: "The priority of other members' jobs." }),
     suspendedCount: z.int(),
     readings: z.record(z.string(), z.union([z.number(), z.boolean()])),
     warnings: z.array(z.string()),

@@ -21,6 +21,7 @@ export async function offerNode(session: Session, _args: readonly string[], flag
   output.table(rows, ['resource', 'lends', 'of', 'used', 'enforcement'])
   output.line('')
   output.line(`files    up to ${sizeText(report.storeBytes)} of the disk`)
+  if (report.guestPriority) output.line(`others   run at ${report.guestPriority}`)
   const condition = report.isFlexible ? ', if that costs less than waiting' : ''
   output.line(`move     jobs that have been suspended for ${durationText(report.offer.moveAfterMs)}${condition}`)
   if (report.offer.when === undefined) output.line('when     always')
