@@ -1,7 +1,7 @@
 import { shuffle, type PeerId } from '../../../overlay/index.ts'
 import { AVOID_MS, FIND_MS } from '../base/index.ts'
 import type { ControlledJob } from '../log/index.ts'
-import { shortfallOf } from '../model/index.ts'
+import { isFinal, shortfallOf } from '../model/index.ts'
 import {
   isStopping,
   reasonOf,
@@ -45,6 +45,15 @@ const CHOSEN_COUNT = 50
 const SAME_NAME_COUNT_MAX = 16
 /** How long to avoid a node that denied a job against the forecast. Its copy of the policy may be a moment behind. */
 const POLICY_AVOID_MS = 3_000
+/** How long a job that leaves a paused node counts against the free node that it expects. It covers a checkpoint. */
+const EXPECTED_MS = 600_000
+
+/** The node that a job expects to move to, once this attempt has stopped. */
+interface ExpectedMove {
+  readonly node: PeerId
+  readonly attempt: number
+  readonly untilMs: number
+}
 
 export interface PlacerPorts extends ReservedNodesPorts, Pick<JobPorts, 'misfitOf' | 'quotas'> {
   readonly blocklist: Pick<NodeBlocklist, 'avoided'>
@@ -62,6 +71,7 @@ export class NodeFinder {
   readonly candidates: CandidateCache
   /** For each job, the nodes that refused it with a permanent error, and until when to avoid them. */
   readonly #avoided = new WeakMap<ControlledJob, Map<PeerId, number>>()
+  readonly #moves = new Map<ControlledJob, ExpectedMove>()
 
   constructor(context: JobContext, ports: PlacerPorts, leadership: Leadership, queues: RemoteQueues) {
     this.#context = context
@@ -188,7 +198,10 @@ export class NodeFinder {
     return nodes
   }
 
-  /** Returns whether a node that a job does not use could take one of its units: now, or once it is free. */
+  /**
+   * Returns whether a node that a job does not use could take one of its units: now, or once it is free. Free resources
+   * that one job has been told about do not count for the next.
+   */
   async hasOtherNode(job: ControlledJob, { mayBeBusy }: { readonly mayBeBusy: boolean }): Promise<boolean> {
     const { description, units } = job.view
     const lends = `(JobCores >= ${description.cores} && JobMemory >= ${allocatedBytes(description)}) =!= false`
@@ -196,7 +209,40 @@ export class NodeFinder {
     const where = `${mayBeBusy ? eligible : whereOf(description)} && (FreeTime > 0) =!= false`
     const except = new Set([...units.flatMap(({ node }) => node ?? []), ...this.#avoidedBy(job)])
     const nodes = new AllowedNodes(this.#context, this.#ports, job.view)
-    return (await nodes.find({ where, count: 1 }, { timeoutMs: FIND_MS, except })).candidates.length > 0
+    const { nowMs } = this.#context.runtime
+    for (const [other, { attempt, untilMs }] of this.#moves) {
+      const hasMoved = other.view.attempt > attempt && other.view.state === 'running'
+      if (other === job || hasMoved || isFinal(other.view.state) || untilMs <= nowMs) this.#moves.delete(other)
+    }
+    const query = { where, count: mayBeBusy ? 1 : this.#moves.size + SPARE_COUNT }
+    const { candidates } = await nodes.find(query, { timeoutMs: FIND_MS, except })
+    if (mayBeBusy) return candidates.length > 0
+    const node = candidates.find((candidate) => this.#fitsBesideMoves(job, candidate))?.id
+    if (node !== undefined) this.#moves.set(job, { node, attempt: job.view.attempt, untilMs: nowMs + EXPECTED_MS })
+    return node !== undefined
+  }
+
+  #fitsBesideMoves(job: ControlledJob, { id, attributes }: FindAnswer['candidates'][number]): boolean {
+    const others = [...this.#moves].flatMap(([other, { node }]) => (node === id && other !== job ? other : []))
+    if (others.length === 0) return true
+    const all = [job, ...others].map(({ view }) => view.description)
+    const fits = (name: string, amounts: readonly number[]): boolean =>
+      amounts.reduce((sum, amount) => sum + amount) <= Number(attributes[name] ?? Infinity)
+    return (
+      !all.some(({ exclusive }) => exclusive) &&
+      fits(
+        'FreeCores',
+        all.map(({ cores }) => cores),
+      ) &&
+      fits(
+        'FreeMemory',
+        all.map((one) => allocatedBytes(one)),
+      ) &&
+      fits(
+        'FreeGpus',
+        all.map(({ gpus }) => gpus?.count ?? 0),
+      )
+    )
   }
 
   /** Returns whether `count` nodes could run the job, now or once they are free. */

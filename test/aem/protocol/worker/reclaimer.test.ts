@@ -213,6 +213,17 @@ describe('a pause without a deadline', () => {
     expect(machine.suspended.size).toBe(0)
   })
 
+  test.each([1, 2])('moves only as many jobs as fit into %i free cores', async (freeCores) => {
+    const { grid, origin, machine, start, pauseFlexibly, run } = await lendingGrid({ hasExactSearch: true })
+    await start()
+    await start()
+    grid.undrain(origin)
+    if (freeCores === 1) await start()
+    await pauseFlexibly(300_000)
+    await run(60_000)
+    expect(machine.running).toHaveLength(2 - freeCores)
+  })
+
   test('moves a job once it has waited as long as it ran, if the end is unknown', async () => {
     const { grid, origin, machine, start, pauseFlexibly, run } = await lendingGrid({ hasExactSearch: true })
     const id = await start()
