@@ -55,7 +55,14 @@ export {
 export { ModuleCatalog, stepMessageSchema, StepService, SandboxReplica, type SendToUnit } from './tasks/index.ts'
 export { CgroupPool, OuterGroup } from './cgroup/index.ts'
 export { sizesBelow } from './disk-quotas.ts'
-export { CpuAffinity, findLentProcesses, GuestPriority, memoryOf, OwnerCpuMeter } from './lending/index.ts'
+export {
+  CpuAffinity,
+  findLentProcesses,
+  GuestPriority,
+  memoryOf,
+  OwnerCpuMeter,
+  OwnerIdleMeter,
+} from './lending/index.ts'
 export { hasHostNetwork } from './confinement.ts'
 export { guardProblem, isBelow, SYSTEM_PATHS, type Relay, type SharedMount, type UnitUser } from './isolation/index.ts'
 export { traceOf } from './suspension.ts'

@@ -113,7 +113,8 @@ export class DaemonCore implements Core {
       nodes,
       ...(away.length > 0 && { away }),
       maintenance: [...maintenance.windows()],
-      ...(lending.refusal !== undefined && { pause: lending.pause ?? { reason: lending.refusal } }),
+      ...(lending.refusal !== undefined && { pause: { reason: lending.refusal } }),
+      ...(lending.pause && { pause: lending.pause }),
       plugins: plugins.states().map(({ error, ...state }) => ({ ...state, ...(error && { error: error.message }) })),
     }
   }

@@ -142,7 +142,10 @@ async function start(
   )
   const maintenance = new MaintenancePlan(stateStore, runtime)
   await maintenance.load()
-  const lending = await MachineLending.open({ path: data.file('offer.json'), runtime, log }, options.offer)
+  const lending = await MachineLending.open(
+    { path: data.file('offer.json'), runtime, log, owner: () => vo.trust.user },
+    options.offer,
+  )
   const availability = new OwnAvailability({ path: data.file('availability.json'), runtime, log }, options.availability)
   if (options.chosenAvailability) await availability.choose(options.chosenAvailability)
   cleanups.push(() => availability.save())

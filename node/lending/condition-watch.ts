@@ -7,7 +7,7 @@ import { readClock, type Condition, type Readings } from './condition.ts'
 const SUSPEND_AFTER_MS = 3_000
 
 type Clocks = Pick<Runtime, 'nowMs' | 'wallMs'>
-type Loads = Pick<LendingJobs, 'ownerCpuLoad' | 'ownerGpuLoad'>
+type Loads = Pick<LendingJobs, 'ownerCpuLoad' | 'ownerGpuLoad' | 'ownerIdleMs'>
 
 /** Follows a condition over time. One that depends on the load changes its state only after a delay. */
 export class ConditionWatch {
@@ -32,7 +32,7 @@ export class ConditionWatch {
   }
 
   async sample(loads: Loads | undefined, resumeAfterMs: number): Promise<void> {
-    if (this.condition.usesLoad && !loads) return
+    if (!loads && (this.condition.usesLoad || this.condition.names.includes('IdleMinutes'))) return
     this.readings = await this.#read(loads).catch(() => ({}))
     const isMet = this.condition.holds(this.readings)
     const { nowMs, wallMs } = this.#clocks
@@ -52,6 +52,8 @@ export class ConditionWatch {
       ...(names.some((name) => name.endsWith('Battery')) && (await measureBattery())),
       ...(loads && names.includes('OwnerCpuLoad') && { OwnerCpuLoad: await loads.ownerCpuLoad() }),
       ...(loads && names.includes('OwnerGpuLoad') && { OwnerGpuLoad: await loads.ownerGpuLoad() }),
+      ...(loads?.ownerIdleMs &&
+        names.includes('IdleMinutes') && { IdleMinutes: Math.floor((await loads.ownerIdleMs()) / 60_000) }),
     }
     return Object.fromEntries(names.map((name) => [name, all[name]]))
   }

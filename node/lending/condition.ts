@@ -26,6 +26,7 @@ const EXAMPLE = {
   Battery: 80,
   OwnerCpuLoad: 0.5,
   OwnerGpuLoad: 0.5,
+  IdleMinutes: 15,
 }
 
 export type Readings = Partial<typeof EXAMPLE>

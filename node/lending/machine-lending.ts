@@ -2,6 +2,7 @@ import { statfsSync } from 'node:fs'
 import { dirname } from 'node:path'
 import type {
   DiskShares,
+  Eviction,
   Lending,
   LendingJobs,
   LendingStore,
@@ -13,8 +14,10 @@ import { Mutex, RoostError, type Attributes, type Runtime } from '../../overlay/
 import { ConditionWatch } from './condition-watch.ts'
 import { parseCondition } from './condition.ts'
 import {
+  changeEvictions,
   changeOffer,
   offerFile,
+  type EvictionRequest,
   type LendingReport,
   type OfferChange,
   type PauseRequest,
@@ -42,6 +45,8 @@ interface LendingDependencies {
   /** The file that stores the offer. */
   readonly path: string
   readonly runtime: Pick<Runtime, 'nowMs' | 'wallMs'>
+  /** Returns the member whom the daemon runs as. */
+  readonly owner?: () => string | undefined
   readonly log: Pick<Log, 'info' | 'warn'>
 }
 
@@ -104,9 +109,8 @@ export class MachineLending implements Lending {
     const [departure] = this.#departures
     if (departure) return { reason: DEPARTURE_REASONS[departure], moveAtMs: 0 }
     if (this.#isDamaged) return { reason: 'paused because its offer cannot be read' }
-    const { offer, pause } = this.#stored
-    const unmet = this.#watch?.pause(offer.moveAfterMs ?? MOVE_AFTER_MS)
-    if (!pause || this.#pauseLeftMs <= 0) return unmet && { ...unmet, isFlexible: offer.moveAfterMs === undefined }
+    const { pause } = this.#stored
+    if (!pause || this.#pauseLeftMs <= 0) return this.#conditionPause
     const { untilMs } = pause
     const isFlexible = pause.moveAtMs === NO_DEADLINE_MS
     const moveAtMs = isFlexible ? moveTimeOf(this.#pausedAtMs, untilMs, MOVE_AFTER_MS) : pause.moveAtMs
@@ -115,9 +119,24 @@ export class MachineLending implements Lending {
     return { reason, untilMs, ...(moveAtMs < untilMs && { moveAtMs, isFlexible }) }
   }
 
+  get #conditionPause(): Pause | undefined {
+    const { moveAfterMs, exemptsOwner } = this.#stored.offer
+    const unmet = this.#watch?.pause(moveAfterMs ?? MOVE_AFTER_MS)
+    if (!unmet) return undefined
+    const exempts = exemptsOwner && this.#dependencies.owner?.()
+    const scope = exempts && { exempts, reason: `${unmet.reason} for other members` }
+    return { ...unmet, ...scope, isFlexible: moveAfterMs === undefined }
+  }
+
+  get evictions(): Eviction[] {
+    return this.#stored.evictions?.filter(({ untilMs }) => untilMs > this.#dependencies.runtime.wallMs) ?? []
+  }
+
   get refusal(): string | undefined {
     const isFull = this.limits.diskBytes !== undefined && (this.jobs?.diskBytes ?? 0) >= this.disk.jobsBytes
-    return this.pause?.reason ?? (isFull ? 'the disk space that it lends is used up' : undefined)
+    const { pause } = this
+    if (pause && !pause.exempts) return pause.reason
+    return isFull ? 'the disk space that it lends is used up' : undefined
   }
 
   get storeBytesMax(): number {
@@ -137,8 +156,9 @@ export class MachineLending implements Lending {
 
   /** Returns the attributes to advertise. A pause appears as maintenance, which daemons of every release understand. */
   attributes(): Attributes {
-    const { refusal } = this
-    return refusal === undefined ? {} : { Maintenance: refusal }
+    const { refusal, pause } = this
+    if (refusal !== undefined) return { Maintenance: refusal }
+    return pause?.exempts ? { OwnerOnly: pause.exempts, PausedForOthers: pause.reason } : {}
   }
 
   /** Stores and applies a change. If it is invalid or cannot be stored, nothing changes. */
@@ -148,21 +168,34 @@ export class MachineLending implements Lending {
 
   /** Suspends all jobs. They have a deadline to leave only if the request or the offer has `moveAfterMs`. */
   startPause({ forMs, moveAfterMs }: PauseRequest): Promise<LendingReport> {
-    return this.#change(({ offer }) => {
+    return this.#change(({ offer, evictions }) => {
       this.#requireIntact()
       const nowMs = Math.floor(this.#dependencies.runtime.wallMs)
       const untilMs = forMs === undefined ? undefined : nowMs + forMs
       const usualMs = offer.moveAfterMs === undefined ? NO_DEADLINE_MS : moveTimeOf(nowMs, untilMs, offer.moveAfterMs)
       this.#pausedAtMs = nowMs
-      return { offer, pause: { untilMs, moveAtMs: moveAfterMs === undefined ? usualMs : nowMs + moveAfterMs } }
+      return {
+        offer,
+        evictions,
+        pause: { untilMs, moveAtMs: moveAfterMs === undefined ? usualMs : nowMs + moveAfterMs },
+      }
     })
   }
 
   /** Ends the owner's pause. The condition still applies. */
   endPause(): Promise<LendingReport> {
-    return this.#change(({ offer }) => {
+    return this.#change(({ offer, evictions }) => {
       this.#requireIntact()
-      return { offer }
+      return { offer, evictions }
+    })
+  }
+
+  /** Preempts a job, and keeps it off this machine for a while. Resolves once it is suspended. */
+  evict(request: EvictionRequest): Promise<LendingReport> {
+    return this.#change((stored) => {
+      this.#requireIntact()
+      const now = { running: this.jobs?.jobIds?.() ?? [], nowMs: Math.floor(this.#dependencies.runtime.wallMs) }
+      return { ...stored, evictions: changeEvictions(this.evictions, request, now) }
     })
   }
 
@@ -186,8 +219,8 @@ export class MachineLending implements Lending {
   }
 
   report(): LendingReport {
-    const { offer } = this.#stored
-    const { pause, jobs, store } = this
+    const { exemptsOwner, ...offer } = this.#stored.offer
+    const { pause, evictions, jobs, store } = this
     const { moveAfterMs = MOVE_AFTER_MS, resumeAfterMs = RESUME_AFTER_MS, diskBytes = Infinity } = offer
     const { blocks, bsize } = statfsSync(dirname(this.#dependencies.path))
     const measured = { used: (jobs?.diskBytes ?? 0) + (store?.usedBytes ?? 0), enforcedBy: 'metering' }
@@ -196,6 +229,8 @@ export class MachineLending implements Lending {
     return {
       offer: { ...offer, moveAfterMs, resumeAfterMs },
       isFlexible: offer.moveAfterMs === undefined,
+      ...(exemptsOwner && { exemptsOwner }),
+      ...(evictions.length > 0 && { evictions }),
       resources,
       storeBytes: Math.min(store?.capacityBytes ?? 0, Math.floor(diskBytes * STORE_SHARE)),
       ...(pause && { pause }),

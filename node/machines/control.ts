@@ -113,6 +113,8 @@ export class MachineControl {
         return lending.startPause(change.request)
       case 'resume':
         return lending.endPause()
+      case 'evict':
+        return lending.evict(change.request)
     }
   }
 

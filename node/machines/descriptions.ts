@@ -32,6 +32,7 @@ export const DESCRIPTIONS: Readonly<Record<string, string>> = {
   Mounts: 'jobs can mount volumes',
   Images: 'container images it has',
   Checkpointers: 'process checkpointing tools',
+  PausedForOthers: "why it runs only its owner's jobs for now",
   OwnerOnly: 'the only member whose jobs it runs',
   ModuleNames: 'environment modules',
   JobFormat: 'newest job format it reads',

@@ -46,8 +46,8 @@ export const KNOWN_ATTRIBUTES: readonly KnownAttribute[] = [
   // The features available to jobs, and the container images on the node.
   ...known(false, 'boolean', undefined, 'Isolation', 'Containers', 'UserIds', 'Volumes', 'Mounts'),
   ...known(false, 'set', undefined, 'Images', 'Checkpointers'),
-  // Set on a node that cannot isolate: the id of the only member whose jobs it runs.
-  ...known(false, 'text', undefined, 'OwnerOnly'),
+  // The id of the only member whose jobs the node runs, because it cannot isolate or for the reason in `PausedForOthers`.
+  ...known(false, 'text', undefined, 'OwnerOnly', 'PausedForOthers'),
   // The node's environment modules: their names or, if there are many, a Bloom filter of them.
   ...known(false, 'set', undefined, 'ModuleNames', 'ModuleFilter'),
   // The newest job and catalog formats that the node reads. Absent for format 1.

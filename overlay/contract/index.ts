@@ -33,7 +33,16 @@ export type {
 } from '../replica/index.ts'
 export type { Log } from '../env/index.ts'
 export type { GpuLoad, GpuProcess, Gpus } from './gpus.ts'
-export type { DiskShares, Lending, LendingJobs, LendingStore, LentResource, OfferLimits, Pause } from './lending.ts'
+export type {
+  DiskShares,
+  Eviction,
+  Lending,
+  LendingJobs,
+  LendingStore,
+  LentResource,
+  OfferLimits,
+  Pause,
+} from './lending.ts'
 export type { IsolationChange, IsolationReport } from './isolation.ts'
 export type { Counters, MachineReading, MeteredJob, UnitMeters, UnitObserver, UnitReading } from './measurements.ts'
 export type { ManagedConfiguration, ManagedPackages, Management } from './management.ts'

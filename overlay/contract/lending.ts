@@ -16,6 +16,14 @@ export interface Pause {
   readonly isFlexible?: boolean | undefined
   /** When the pause ends, if that is known. */
   readonly untilMs?: number | undefined
+  /** The member whose jobs the pause does not apply to: the machine's owner. */
+  readonly exempts?: string | undefined
+}
+
+/** A job that the owner has sent away. It may return from the Unix time `untilMs` on. */
+export interface Eviction {
+  readonly job: string
+  readonly untilMs: number
 }
 
 /** One resource that the machine lends. Amounts are cores, devices or bytes. */
@@ -39,6 +47,10 @@ export interface LendingJobs {
   ownerCpuLoad(): Promise<number>
   /** Measures how many GPUs programs outside roost keep busy. */
   ownerGpuLoad(): Promise<number>
+  /** Measures how long nobody has used the machine's desktops and terminals. */
+  ownerIdleMs?(): Promise<number>
+  /** Returns the job of each unit that can be evicted. For an element, that is its array. */
+  jobIds?(): readonly string[]
   /** Describes the priority of other members' jobs. */
   readonly guestPriority?: string
   readonly suspendedCount: number
@@ -66,6 +78,7 @@ export interface Lending {
   readonly pause: Pause | undefined
   /** Why the machine accepts no new jobs: a pause, or a used-up disk limit. */
   readonly refusal: string | undefined
+  readonly evictions?: readonly Eviction[]
   readonly disk: DiskShares
   /** The size up to which the file store accepts data. Unlike `disk`, it does not read `store`. */
   readonly storeBytesMax: number

@@ -1,7 +1,7 @@
 export { inBackground, isStopping, reasonOf, retryForever, unlessStopping } from './background.ts'
 export type { Launcher, Publisher, RecoveredUnit, Saver, Saving, Suspender, SavedChanges } from './launcher.ts'
 export { LeaderContext, type Leadership } from './leadership.ts'
-export type { AfterPause, LendingPort } from './lending.ts'
+export { pauseFor, type AfterPause, type LendingPort } from './lending.ts'
 export type {
   Capacity,
   FindAnswer,

@@ -1,4 +1,4 @@
-import type { UnitId } from '../base/index.ts'
+import type { JobId, UnitId } from '../base/index.ts'
 
 /** What a unit does once the machine's owner no longer needs its resources. */
 export type AfterPause = 'run' | 'suspend'
@@ -14,6 +14,8 @@ export interface LendingPort {
         readonly moveAtMs?: number | undefined
         readonly isFlexible?: boolean | undefined
         readonly untilMs?: number | undefined
+        /** The member whose units still start and run. */
+        readonly exempts?: string | undefined
       }
     | undefined
   /** The longest grace period of a unit that must leave. Default: no limit. */
@@ -22,6 +24,8 @@ export interface LendingPort {
   readonly refusal: string | undefined
   /** Returns why a unit must leave because of what it was measured to use, if it must. */
   overuseOf(unitId: UnitId): string | undefined
+  /** Returns whether the owner has sent a job away. Its units must leave, and no more may start. */
+  isEvicted?(jobId: JobId): boolean
   isSuspended(unitId: UnitId): boolean
   /** Marks the units that are suspended for the machine's owner. Marks survive a restart of the daemon. */
   readonly marks: {
@@ -29,4 +33,10 @@ export interface LendingPort {
     set(unitId: UnitId, after: AfterPause): void
     delete(unitId: UnitId): void
   }
+}
+
+/** Returns the pause that applies to a member's units, if any. */
+export function pauseFor(lending: LendingPort | undefined, member: string): LendingPort['pause'] {
+  const pause = lending?.pause
+  return pause?.exempts === member ? undefined : pause
 }

@@ -13,6 +13,7 @@ export function closureOf(attributes: Attributes): string | undefined {
 }
 
 interface PlacedJob {
+  readonly owner?: string
   readonly units: readonly { readonly state: string; readonly node?: string | undefined }[]
   readonly reserved?: unknown
   readonly description?: { readonly attached?: unknown } | undefined
@@ -20,14 +21,21 @@ interface PlacedJob {
 
 /** Explains that a job is suspended, if one of its units is on a paused node. */
 export function describePause(
-  { units, reserved, description }: PlacedJob,
+  { owner, units, reserved, description }: PlacedJob,
   nodeOf: (id: string) => { readonly name: string; readonly attributes: Attributes } | undefined,
 ): string | undefined {
   if (reserved || description?.attached) return undefined
   for (const { state, node: id } of units) {
     const node = state === 'running' && id !== undefined ? nodeOf(id) : undefined
-    const pause = node && pauseOf(node.attributes)
+    const pause = node && (pauseOf(node.attributes) ?? pauseOfGuest(node.attributes, owner))
     if (pause) return `it is suspended because ${node.name} is ${pause}; it will resume there or be moved`
   }
   return undefined
+}
+
+function pauseOfGuest(
+  { PausedForOthers: reason, OwnerOnly }: Attributes,
+  member: string | undefined,
+): string | undefined {
+  return typeof reason === 'string' && OwnerOnly !== member ? reason : undefined
 }

@@ -103,7 +103,8 @@ export class NodeQueue {
     const { nowMs } = this.#context.runtime
     const request = this.#requestOf(from, { ...demand, jobId: asked.jobId }, asked.claim)
     const { unitId: id } = request
-    const refusal = this.#node.queueBlocker(request) ?? this.#seniorityBlocker(request) ?? this.#add(request)
+    const refusal =
+      this.#node.queueBlocker(request, asked.jobId) ?? this.#seniorityBlocker(request) ?? this.#add(request)
     if (refusal !== undefined) return { type: 'refused', reason: shorten(refusal) }
     this.#queue.expect(id, asked.notBeforeInMs === undefined ? undefined : nowMs + asked.notBeforeInMs)
     this.#queue.setStandby(id, asked.isStandby === true)
@@ -371,7 +372,7 @@ export class NodeQueue {
   #evictUnstartable(): void {
     const semaphore = new Semaphore(SENT_AWAY_AT_ONCE)
     for (const { id, request, jobId, controller } of this.#entries.values()) {
-      if (this.#node.queueBlocker(request) === undefined) continue
+      if (this.#node.queueBlocker(request, jobId) === undefined) continue
       this.#forget(id)
       const offering = semaphore.run(() => this.#context.ask(controller, { type: 'offer', jobId }))
       inBackground(this.#context, jobId, offering.catch(unlessStopping))
@@ -422,7 +423,7 @@ interface Wanted extends Demand {
 export interface QueuedNode extends QueueNode {
   state(): NodeState
   /** Returns why this unit should not queue here, if it should not. */
-  queueBlocker(request: UnitRequest): string | undefined
+  queueBlocker(request: UnitRequest, jobId: JobId): string | undefined
   /** Called when the waiting or running units may have changed. */
   onWaiting(): void
 }

@@ -1,7 +1,7 @@
 import { RoostError, type PeerId } from '../../../overlay/index.ts'
 import { parseUnitId, shorten, type JobId, type UnitId } from '../base/index.ts'
 import { HOLD_MS_MAX, allocatedTo, type Claim, type JobReply, type UnitOrder } from '../model/index.ts'
-import type { JobPorts, JobContext } from '../ports/index.ts'
+import { pauseFor, type JobPorts, type JobContext } from '../ports/index.ts'
 import { RESERVED_COUNT_MAX, type Present } from '../reservations/index.ts'
 import {
   fits,
@@ -79,7 +79,10 @@ export class NodeResources {
         capacity: this.inventory.total,
         state: () => this.#nodeState(),
         factorOf: (owner, nowMs) => this.#usage.factorOf(owner, nowMs),
-        queueBlocker: (request) => this.#lendingBlocker(request) ?? this.maintenance.queueBlocker(request),
+        queueBlocker: (request, jobId) =>
+          this.#jobBlocker(jobId, request.owner) ??
+          this.#lendingBlocker(request) ??
+          this.maintenance.queueBlocker(request),
         demotions: () => this.claims.demotions(),
         onWaiting: () => this.#preemptor?.look(),
       },
@@ -151,6 +154,8 @@ export class NodeResources {
     const { nowMs } = this.#context.runtime
     const untilMs = nowMs + Math.min(holdMs, HOLD_MS_MAX)
     const { jobId } = parseUnitId(unitId)!
+    const unwelcome = this.#jobBlocker(jobId, claim?.owner)
+    if (unwelcome !== undefined) return refused(unwelcome)
     const reply = (reason: string | undefined): JobReply => {
       if (reason !== undefined) return refused(reason)
       this.claims.held(unitId, this.claims.sponsorOf(from), untilMs)
@@ -192,6 +197,7 @@ export class NodeResources {
     const reason = span
       ? this.reserved.calendar.confirm(unitId, { ...need, jobId, owner, span })
       : (this.#ports.launcher.refusalFor?.(order) ??
+        this.#jobBlocker(jobId, owner) ??
         this.#lendingBlocker(need) ??
         this.#confirmBlocker(order) ??
         this.#allocations.confirm(unitId, need, nowMs, order.reservation))
@@ -282,6 +288,13 @@ export class NodeResources {
     return (
       refusal ?? (limits && !fits(need, this.inventory.total) ? 'the unit needs more than the node lends' : undefined)
     )
+  }
+
+  /** Returns why the machine's owner keeps this job, or its member, off the machine. */
+  #jobBlocker(jobId: JobId, member: string | undefined): string | undefined {
+    const { lending } = this.#ports
+    if (lending?.isEvicted?.(jobId)) return "the machine's owner has evicted this job"
+    return member === undefined ? undefined : pauseFor(lending, member)?.reason
   }
 
   /** Repeats the start checks at confirmation, when the unit's owner has been verified. */

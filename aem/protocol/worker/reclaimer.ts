@@ -1,6 +1,13 @@
 import { Mutex, type PeerId } from '../../../overlay/index.ts'
 import { shorten } from '../base/index.ts'
-import { inBackground, unlessStopping, type JobContext, type JobPorts, type LendingPort } from '../ports/index.ts'
+import {
+  inBackground,
+  pauseFor,
+  unlessStopping,
+  type JobContext,
+  type JobPorts,
+  type LendingPort,
+} from '../ports/index.ts'
 import { askToPreempt, EVICTED } from './eviction.ts'
 import type { NodeResources } from './node-resources.ts'
 import { startOf, steadyMs, type UnitRecord } from './unit-record.ts'
@@ -103,8 +110,10 @@ export class Reclaimer {
   async #review(unit: UnitRecord, isExcess: boolean): Promise<void> {
     const { lending, launcher } = this.#ports
     const { nowMs, wallMs, self } = this.#context.runtime
-    const overuse = isExcess ? 'now lends less than its jobs request' : lending.overuseOf(unit.id)
-    const cause = overuse ?? (lending.pause && `is ${lending.pause.reason}`)
+    const pause = pauseFor(lending, unit.order.owner)
+    const eviction = lending.isEvicted?.(unit.order.jobId) ? 'was told by its owner to evict the job' : undefined
+    const overuse = eviction ?? (isExcess ? 'now lends less than its jobs request' : lending.overuseOf(unit.id))
+    const cause = overuse ?? (pause && `is ${pause.reason}`)
     if (cause === undefined) return this.#release(unit)
     // A unit that is over a measured limit could keep growing during a grace period.
     const graceMsMax = lending.overuseOf(unit.id) === undefined ? (lending.graceMsMax ?? Infinity) : 0
@@ -115,8 +124,8 @@ export class Reclaimer {
     const progress = this.#progressOf(unit)
     const reason = shorten(`${this.#context.nameOf(self)} ${cause}`)
     const isRunning = unit.status.phase === 'running'
-    const isDue = wallMs >= (lending.pause?.moveAtMs ?? Infinity)
-    const mayStay = isRunning && lending.pause?.isFlexible === true
+    const isDue = wallMs >= (pause?.moveAtMs ?? Infinity)
+    const mayStay = isRunning && pause?.isFlexible === true
     if (overuse !== undefined || (isDue && !mayStay) || (!isRunning && nowMs - progress.sinceMs >= PREPARE_MS_MAX))
       progress.leavingSinceMs ??= nowMs
     const tasksGraceMs = progress.isAgreed ? Math.min(remoteGraceMs(unit), graceMsMax) : 0
@@ -223,8 +232,9 @@ export class Reclaimer {
   }
 
   get #hasWork(): boolean {
-    const { limits, pause } = this.#ports.lending
-    return this.#units.some((unit) => limits !== undefined || pause !== undefined || this.has(unit))
+    const { lending } = this.#ports
+    const hasTerms = lending.limits !== undefined || lending.pause !== undefined
+    return this.#units.some((unit) => hasTerms || lending.isEvicted?.(unit.order.jobId) || this.has(unit))
   }
 
   /** The units that the terms apply to. An attached process is the owner's own program. */

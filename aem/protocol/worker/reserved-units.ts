@@ -1,6 +1,6 @@
 import { EVICT_MS, RESERVED_LOOK_MS, Waker, type UnitExit } from '../base/index.ts'
 import { allocatedTo, type UnitOrder } from '../model/index.ts'
-import { inBackground, type JobContext, type LendingPort } from '../ports/index.ts'
+import { inBackground, pauseFor, type JobContext, type LendingPort } from '../ports/index.ts'
 import { ReservationCalendar, type Reserved, type ReservingNode } from '../reservations/index.ts'
 import type { Span } from '../jobspec/index.ts'
 import { plus, shareIn, fits, minus, type Resources } from '../scheduling/index.ts'
@@ -86,7 +86,8 @@ export class ReservedUnits {
 
   /** Returns why the machine's owner has taken a reservation's resources back, if so. Earlier reservations stay. */
   #withdrawal(order: UnitOrder): string | undefined {
-    const { pause, limits } = this.#node.lending ?? {}
+    const limits = this.#node.lending?.limits
+    const pause = pauseFor(this.#node.lending, order.owner)
     const own = reservedBy(order)
     if (this.#context.runtime.wallMs >= Math.max(own.span.fromMs, pause?.moveAtMs ?? Infinity)) return pause?.reason
     if (!limits) return undefined

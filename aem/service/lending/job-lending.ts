@@ -5,6 +5,7 @@ import {
   findLentProcesses,
   memoryOf,
   OwnerCpuMeter,
+  OwnerIdleMeter,
   type BackEnd,
   type GpuMonitor,
   type UnitDirectory,
@@ -12,6 +13,7 @@ import {
 import {
   bytesText,
   parseUnitId,
+  submittedIdOf,
   type Capacity,
   type JobAgent,
   type JobId,
@@ -58,6 +60,7 @@ interface LentUnit {
 export class JobLending implements LendingJobs, LendingPort, Capacity {
   readonly #dependencies: JobLendingDependencies
   readonly #ownerCpu = new OwnerCpuMeter(() => this.#units().map(({ directory }) => directory))
+  readonly #ownerIdle = new OwnerIdleMeter(() => this.#units().map(({ directory }) => directory))
   readonly #meters = [() => this.#meterProcesses(), () => this.#meterDisk()].map((measure) => ({
     measure,
     mutex: new Mutex(),
@@ -134,6 +137,15 @@ export class JobLending implements LendingJobs, LendingPort, Capacity {
     return this.#units().filter(({ order }) => this.marks.get(order.unitId)).length
   }
 
+  jobIds(): JobId[] {
+    const running = this.#dependencies.agent().running()
+    return running.flatMap(({ order }) => (order.attached ? [] : submittedIdOf(order.jobId)))
+  }
+
+  isEvicted(jobId: JobId): boolean {
+    return this.#dependencies.lending.evictions?.some(({ job }) => job === submittedIdOf(jobId)) === true
+  }
+
   overuseOf(unitId: UnitId): string | undefined {
     const directory = this.#directoryOf(unitId)
     return directory && this.#overuse.get(directory)
@@ -186,6 +198,10 @@ export class JobLending implements LendingJobs, LendingPort, Capacity {
 
   ownerCpuLoad(): Promise<number> {
     return this.#ownerCpu.measure()
+  }
+
+  ownerIdleMs(): Promise<number> {
+    return this.#ownerIdle.measure()
   }
 
   async ownerGpuLoad(): Promise<number> {

@@ -83,6 +83,7 @@ export const pauseSchema = z
     moveAtMs: z.number().optional().openapi({ description: 'When suspended jobs are moved to other nodes.' }),
     isFlexible: z.boolean().optional().openapi({ description: 'Whether jobs that are better off waiting may stay.' }),
     untilMs: z.number().optional().openapi({ description: 'When the pause ends, if that is known.' }),
+    exempts: z.string().optional().openapi({ description: 'The member whose jobs still run.' }),
   })
   .openapi('Pause', { description: "Why the machine's offer allows no jobs at present." })
 

@@ -4,7 +4,7 @@ import { RoostError } from '../../../overlay/index.ts'
 import type { MachineLending } from '../../lending/index.ts'
 import { pauseSchema, TIME_MS_MAX } from './core-schemas.ts'
 
-export type LendingSurface = Pick<MachineLending, 'report' | 'setOffer' | 'startPause' | 'endPause'>
+export type LendingSurface = Pick<MachineLending, 'report' | 'setOffer' | 'startPause' | 'endPause' | 'evict'>
 
 const amount = z.int().min(0)
 const duration = amount.max(TIME_MS_MAX)
@@ -18,6 +18,7 @@ export const offerChangeSchema = z
     when: z.string().nullish().openapi({
       description: 'A ClassAd condition, or hours such as `18:00-08:00`. The machine is paused while it is false.',
     }),
+    exemptsOwner: z.boolean().nullish().openapi({ description: 'Whether `when` applies only to other members.' }),
     moveAfterMs: duration.nullish().openapi({ description: 'How long jobs stay suspended before they are moved.' }),
     resumeAfterMs: duration.nullish().openapi({ description: 'How long a condition on the load must hold again.' }),
     reset: z.boolean().optional().openapi({ description: 'Whether to remove all values that are not given.' }),
@@ -28,13 +29,25 @@ export const pauseRequestSchema = z
   .strictObject({ forMs: duration.min(1).optional(), moveAfterMs: duration.optional() })
   .openapi('PauseRequest')
 
+export const evictionRequestSchema = z
+  .strictObject({
+    job: z.string().min(1).max(64).openapi({ description: "A job's id, or a prefix of it." }),
+    forMs: duration
+      .refine((ms) => ms === 0 || ms >= 60_000, 'expected at least 1 minute, or 0 to let the job return')
+      .optional()
+      .openapi({ description: 'How long the job must stay away. 0 lets it return. Default: 1 hour.' }),
+  })
+  .openapi('EvictionRequest')
+
 const resource = z
   .object({ lent: z.number(), total: z.number(), used: z.number().optional(), enforcedBy: z.string().optional() })
   .openapi('LentResource')
 
 export const lendingReportSchema = z
   .object({
-    offer: offerChangeSchema.omit({ reset: true }),
+    offer: offerChangeSchema.omit({ reset: true, exemptsOwner: true }),
+    exemptsOwner: z.boolean().optional(),
+    evictions: z.array(z.object({ job: z.string(), untilMs: z.number() })).optional(),
     isFlexible: z.boolean().optional().openapi({ description: 'Whether paused jobs may stay after moveAfterMs.' }),
     resources: z.object({ cores: resource, memory: resource, gpus: resource, disk: resource }).partial(),
     storeBytes: z.number().openapi({ description: 'The most that the file store may hold.' }),
@@ -68,6 +81,13 @@ export const routes = {
     request: body(pauseRequestSchema),
     responses,
   }),
+  evict: route('POST /node/evictions', {
+    summary: 'Preempt a job on this machine, and keep it away for a while',
+    access: { callers: ['owner'] },
+    audit: { action: 'node.evict', fields: ['job', 'forMs'] },
+    request: body(evictionRequestSchema),
+    responses,
+  }),
   resume: route('DELETE /node/pause', {
     summary: 'End the pause',
     access: { callers: ['owner'] },
@@ -88,5 +108,6 @@ export function lendingRoutes(surface: LendingSurface | undefined) {
     .openapi(routes.report, (context) => context.json(lending().report(), 200))
     .openapi(routes.setOffer, async (context) => context.json(await lending().setOffer(context.req.valid('json')), 200))
     .openapi(routes.pause, async (context) => context.json(await lending().startPause(context.req.valid('json')), 200))
+    .openapi(routes.evict, async (context) => context.json(await lending().evict(context.req.valid('json')), 200))
     .openapi(routes.resume, async (context) => context.json(await lending().endPause(), 200))
 }

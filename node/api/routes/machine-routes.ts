@@ -74,7 +74,7 @@ export const routes = {
         z.union(machineChangeSchema.options.map(({ shape }) => z.object({ ...shape, incarnation: z.string() }))),
     },
     description:
-      "The body is a SignedStatement with the action `node.control` and the body `{ node, incarnation, operation, request }`, as CBOR. Take `incarnation` from the machine's settings. `operation` is `label`, `availability`, `drain`, `undrain`, `offer`, `pause` or `resume`, and `request` is the body of the corresponding local route.",
+      "The body is a SignedStatement with the action `node.control` and the body `{ node, incarnation, operation, request }`, as CBOR. Take `incarnation` from the machine's settings. `operation` is `label`, `availability`, `drain`, `undrain`, `offer`, `pause`, `resume` or `evict`, and `request` is the body of the corresponding local route.",
     request,
     responses: settings,
   }),

@@ -7,7 +7,7 @@ import {
   maintenanceSchema,
   nodeSchema,
 } from './core-schemas.ts'
-import { lendingReportSchema, offerChangeSchema, pauseRequestSchema } from './lending-routes.ts'
+import { evictionRequestSchema, lendingReportSchema, offerChangeSchema, pauseRequestSchema } from './lending-routes.ts'
 
 const amount = z.number().optional()
 
@@ -88,6 +88,7 @@ export const machineChangeSchema = z.discriminatedUnion('operation', [
   z.object({ operation: z.literal('offer'), request: offerChangeSchema }),
   z.object({ operation: z.literal('pause'), request: pauseRequestSchema }),
   z.object({ operation: z.literal('resume') }),
+  z.object({ operation: z.literal('evict'), request: evictionRequestSchema }),
 ])
 
 export type MachineRow = z.infer<typeof machineSchema>

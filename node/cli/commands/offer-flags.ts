@@ -26,7 +26,7 @@ type FetchReport = () => Promise<Pick<LendingReport, 'resources'>>
  * refers to the total that a running daemon reports, or else to the hardware.
  */
 export async function readOfferFlags(flags: Flags, fetchReport?: FetchReport): Promise<OfferChange | undefined> {
-  const { cores, memory, gpus, disk, when, moveAfter, resumeAfter, reset } = flags
+  const { cores, memory, gpus, disk, when, whenFor, moveAfter, resumeAfter, reset } = flags
   const change: OfferChange = {
     ...(typeof cores === 'string' && {
       cores: cores.includes('%') ? await readShare(cores, 'cores', fetchReport) : readCount(cores, '--cores'),
@@ -37,6 +37,7 @@ export async function readOfferFlags(flags: Flags, fetchReport?: FetchReport): P
     ...(typeof gpus === 'string' && { gpus: readCount(gpus, '--gpus') }),
     ...(typeof disk === 'string' && { diskBytes: readSize(disk, '--disk') }),
     ...(typeof when === 'string' && { when: await readCondition(when) }),
+    ...(typeof whenFor === 'string' && { exemptsOwner: whenFor === 'others' || null }),
     ...(typeof moveAfter === 'string' && { moveAfterMs: readDelayMs(moveAfter, '--move-after') }),
     ...(typeof resumeAfter === 'string' && { resumeAfterMs: readDelayMs(resumeAfter, '--resume-after') }),
     ...(reset === true && { reset }),

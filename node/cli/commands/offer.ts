@@ -67,7 +67,8 @@ function printState({ output }: Session, report: LendingReport): void {
   const { offer, pause, suspendedCount } = report
   output.document(report)
   const readings = Object.entries(report.readings).map(([name, value]) => `${name} = ${value}`)
-  if (offer.when !== undefined) output.line(`when     ${offer.when}`)
+  if (offer.when !== undefined)
+    output.line(`when     ${offer.when}${report.exemptsOwner ? ' (for other members only)' : ''}`)
   if (readings.length > 0) output.line(`now      ${readings.join(', ')}`)
   output.line(`state    ${pause?.reason ?? 'lending'}`)
   if (suspendedCount === 0) return

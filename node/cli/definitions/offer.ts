@@ -1,4 +1,4 @@
-import type { Command } from 'commander'
+import { Option, type Command } from 'commander'
 import type { Action } from '../action.ts'
 import { actions } from '../commands/index.ts'
 
@@ -12,10 +12,11 @@ Names in --when:
   Weekend        true on Saturday and Sunday
   OnBattery      true while the machine is unplugged
   Battery        charge from 0 to 100; 100 without a battery
+  IdleMinutes    whole minutes since anyone used a desktop or terminal here
   OwnerCpuLoad   cores kept busy by programs outside roost, such as 0.5
   OwnerGpuLoad   GPUs kept busy by programs outside roost`
 
-/** Declares `offer`, `pause` and `resume` under `roost node`, and adds the offer's flags to `up` and `join`. */
+/** Declares `offer`, `pause`, `resume`, `jobs` and `evict` under `roost node`, and adds the offer's flags to `up` and `join`. */
 export function addOfferCommands(
   node: Command,
   lazily: (load: () => Promise<Action>) => (...given: unknown[]) => Promise<void>,
@@ -24,6 +25,9 @@ export function addOfferCommands(
   node.parent?.commands.filter((command) => ['up', 'join'].includes(command.name())).forEach(withOfferFlags)
   withOfferFlags(node.command('offer'))
     .description('show or set what this machine lends, and when')
+    .addOption(
+      new Option('--when-for <whom>', 'whose jobs --when applies to (default: all)').choices(['all', 'others']),
+    )
     .option(
       '--move-after <duration>',
       'move all jobs that have been suspended for this long (default: 2m, but only those that gain by it)',
@@ -37,6 +41,7 @@ export function addOfferCommands(
         'node offer --cores 2 --memory 4GiB --gpus 1 --disk 50GiB',
         "node offer --cores 50% --when '18:00-08:00 || Weekend'",
         "node offer --when '!OnBattery && OwnerCpuLoad < 0.5'",
+        "node offer --when 'IdleMinutes >= 15' --when-for others",
       ),
     )
     .action(lazily(actions.offerNode))
@@ -53,6 +58,18 @@ export function addOfferCommands(
     .description('end a pause and lend this machine again')
     .addHelpText('after', examples('node resume'))
     .action(lazily(actions.resumeNode))
+  node
+    .command('jobs')
+    .description('list what runs on this machine, whose it is and what it uses')
+    .addHelpText('after', examples('node jobs'))
+    .action(lazily(actions.listNodeJobs))
+  node
+    .command('evict')
+    .description('make a job leave this machine; it restarts elsewhere without using a retry')
+    .addHelpText('after', examples('node evict 7k2m9x', 'node evict 7k2m9x --for 1d'))
+    .argument('<job>', 'job id or id prefix, from `roost node jobs`')
+    .option('--for <duration>', 'how long to keep it away; 0 lets it return (default: 1h)')
+    .action(lazily(actions.evictJob))
 }
 
 function withOfferFlags(command: Command): Command {

@@ -12,18 +12,23 @@ function machine() {
   const runtime = { nowMs: 0, wallMs: new Date(2026, 10, 23, 7, 59).getTime() }
   const resource = { lent: 4, total: 4 }
   const jobs = {
-    ...{ load: 0, diskBytes: 0, suspendedCount: 0 },
+    ...{ load: 0, idleMs: 0, diskBytes: 0, suspendedCount: 0 },
     apply: async () => {},
     resources: () => ({ cores: resource, memory: resource, gpus: resource }),
     ownerCpuLoad: async (): Promise<number> => jobs.load,
+    ownerIdleMs: async (): Promise<number> => jobs.idleMs,
+    jobIds: () => ['abc', 'abc', 'abd'],
     ownerGpuLoad: () => Promise.reject(new Error('the driver has failed')),
   }
   return {
     ...{ directory, path, jobs, runtime },
     async open(change?: OfferChange): Promise<MachineLending> {
-      return Object.assign(await MachineLending.open({ path, runtime, log: { info() {}, warn() {} } }, change), {
-        jobs,
-      })
+      return Object.assign(
+        await MachineLending.open({ path, runtime, owner: () => 'ada', log: { info() {}, warn() {} } }, change),
+        {
+          jobs,
+        },
+      )
     },
     /** Advances the clocks, takes a sample, and returns the reason for the pause, if any. */
     async after(ms: number, lending: MachineLending): Promise<string | undefined> {
@@ -44,6 +49,35 @@ test('merges changes, keeps them across restarts, and ignores an invalid one', a
   const { warnings } = await lending.setOffer({ reset: true, gpus: 5 })
   expect(warnings).toEqual(['--gpus is more than this machine has to lend'])
   expect((await open()).limits).toEqual({ gpus: 5 })
+})
+
+test("follows the owner's idle time, for other members only", async () => {
+  const { open, jobs, after } = machine()
+  await open({ when: 'IdleMinutes >= 15', exemptsOwner: true })
+  const lending = await open()
+  jobs.idleMs = 900_000
+  expect(await after(5_000, lending)).toBeUndefined()
+  jobs.idleMs = 0
+  const reason = await after(5_000, lending)
+  expect(lending.attributes()).toEqual({ OwnerOnly: 'ada', PausedForOthers: reason })
+  expect(lending.report().offer).not.toHaveProperty('exemptsOwner')
+  await lending.startPause({})
+  expect(lending.attributes()).toEqual({ Maintenance: 'paused by its owner' })
+})
+
+test('keeps an eviction across pauses and restarts, until it expires or is ended', async () => {
+  const { open, runtime } = machine()
+  const lending = await open()
+  await expect(lending.evict({ job: 'ab' })).rejects.toThrow('several jobs')
+  await expect(lending.evict({ job: '_1' })).rejects.toThrow('no job')
+  await lending.evict({ job: 'abc_7' })
+  await lending.evict({ job: 'abd', forMs: 7_200_000 })
+  await lending.startPause({})
+  await lending.endPause()
+  expect((await open()).evictions).toMatchObject([{ job: 'abc' }, { job: 'abd' }])
+  runtime.wallMs += 3_600_000
+  expect(lending.evictions).toMatchObject([{ job: 'abd' }])
+  expect(await lending.evict({ job: 'abd', forMs: 0 })).not.toHaveProperty('evictions')
 })
 
 test('stores a range of hours as an expression', async () => {

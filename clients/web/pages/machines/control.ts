@@ -10,6 +10,7 @@ const LOCAL_ROUTES = {
   offer: ['put', '/node/offer'],
   pause: ['post', '/node/pause'],
   resume: ['delete', '/node/pause'],
+  evict: ['post', '/node/evictions'],
 } as const
 
 export interface Control {

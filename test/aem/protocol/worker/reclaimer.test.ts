@@ -248,6 +248,29 @@ describe('a pause without a deadline', () => {
   })
 })
 
+test('an evicted job leaves without using a retry, stays away, and blocks no other job', async () => {
+  const { grid, machine, start, change, active, run } = await lendingGrid()
+  const [evicted, other] = [await start(), await start()]
+  await change({ isEvicted: (id) => id === evicted })
+  expect(active()).toEqual([other])
+  await run(120_000)
+  expect(machine.running).toHaveLength(1)
+  const next = await start({ run: 'exit 0 in 100' })
+  expect(grid.view(next)!.state).toBe('done')
+  await change({ isEvicted: () => false })
+  await run(120_000)
+  expect(grid.view(evicted)).toMatchObject({ state: 'running', retried: NO_RETRIES })
+})
+
+test.each([true, false])('a pause spares only the member whom it exempts: %s', async (isExempt) => {
+  const { grid, start, change, active } = await lendingGrid()
+  const first = await start()
+  await change({ pause: { reason: 'paused outside its hours', exempts: isExempt ? grid.view(first)!.owner : 'bob' } })
+  const second = await start()
+  expect(active()).toEqual(isExempt ? [first, second] : [])
+  expect(grid.view(second)!.state).toBe(isExempt ? 'running' : 'queued')
+})
+
 describe('the grace period', () => {
   const pause = { reason: 'paused by its owner', moveAtMs: 0 }
 
