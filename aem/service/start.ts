@@ -240,9 +240,14 @@ export async function startJobs(host: Host): Promise<RunningPlugin> {
     })
   const fitCheck = new FitCheck(host)
   const misfitOf: JobPorts['misfitOf'] = (description) => fitCheck.misfitOf(description)
+  const placement = host.policy.placement && withOwnerOnlyNodes(host.policy.placement)
   const ports: JobPorts = {
     nodes: host.nodes,
-    policy: host.policy.placement && withOwnerOnlyNodes(host.policy.placement),
+    policy: placement && {
+      ...placement,
+      // A cordoned node drains itself, but not if it runs an older release or has only just woken up.
+      denialOn: (request, node) => host.maintenance.cordonOf?.(node.id) ?? placement.denialOn(request, node),
+    },
     launcher,
     saver: sandboxCopies,
     keepResults: (order) => results.keep(order),

@@ -33,6 +33,7 @@ const DETAILS = [
   'drainUntilMs',
   'generation',
   'isRetiring',
+  'reason',
 ]
 
 /** Presents a roster statement as an audit record. The roster is itself signed, hash-chained and on every node. */
@@ -49,10 +50,11 @@ export function rosterRecordOf(entry: RosterEntry, view: RosterView): AuditEntry
   const member = actorOf(entry, view)
   const isArrival = act?.type === 'admit' || act?.type === 'found' || act?.type === 'login'
   const from = isArrival ? act.node : view.nodes.get(statement.signer)?.id
+  const kind = act?.type === 'cordon' && !act.reason ? 'uncordon' : statement.kind
   return {
     id,
     atMs: statement.atMs,
-    action: ACTIONS.get(statement.kind) ?? `vo.${statement.kind}`,
+    action: ACTIONS.get(kind) ?? `vo.${kind}`,
     result: view.valid.has(entry) ? 'ok' : 'VOID',
     ...(member && { member }),
     ...(object && { object }),

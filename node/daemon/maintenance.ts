@@ -20,6 +20,9 @@ export class MaintenancePlan implements Maintenance {
   isRetiring = false
   /** Whether the machine is about to sleep. */
   isSuspending = false
+  /** Why admins have stopped placements, by node. `ownCordon` is this node's entry, which drains it. */
+  cordons: ReadonlyMap<string, string> = new Map()
+  ownCordon: string | undefined
   readonly #stateStore: Store
   readonly #runtime: Pick<Runtime, 'wallMs'>
   #windows: readonly MaintenanceWindow[] = []
@@ -37,7 +40,8 @@ export class MaintenancePlan implements Maintenance {
   }
 
   windows(): readonly MaintenanceWindow[] {
-    const drains = Object.values(this.#drains).map((reason) => ({ fromMs: 0, reason }))
+    const reasons = [...Object.values(this.#drains), ...(this.ownCordon ? [this.ownCordon] : [])]
+    const drains = reasons.map((reason) => ({ fromMs: 0, reason }))
     return [
       ...(this.isRetiring ? [RETIREMENT] : []),
       ...(this.isSuspending ? [SUSPEND] : []),
@@ -57,7 +61,11 @@ export class MaintenancePlan implements Maintenance {
         await this.#saveDrains(reason === undefined ? others : { ...others, [key]: reason })
         onChange()
       })
-    return { windows: () => this.windows(), drains: { list: () => this.#drains, set } }
+    return {
+      windows: () => this.windows(),
+      cordonOf: (node) => this.cordons.get(node),
+      drains: { list: () => this.#drains, set },
+    }
   }
 
   async #saveDrains(drains: ReturnType<Drains['list']>): Promise<void> {
@@ -103,7 +111,14 @@ export class MaintenancePlan implements Maintenance {
   end(): Promise<void> {
     if (Object.keys(this.#drains).length > 0 && !this.#planned().some((window) => this.#isOn(window)))
       return this.#mutex.run(() => this.#saveDrains({}))
-    return this.#change((windows) => (this.isOn ? windows.filter((window) => !this.#isOn(window)) : []))
+    return this.#change((windows) => {
+      if (this.ownCordon && windows.length === 0)
+        throw new RoostError('DENIED', `this machine is ${this.ownCordon}`, {
+          hint: 'ask an admin to run `roost node uncordon NODE`',
+        })
+      const planned = windows.filter((window) => !this.#isOn(window))
+      return this.isRetiring || planned.length < windows.length ? planned : []
+    })
   }
 
   /** Persists a change and then applies it. If the write fails, nothing changes. */

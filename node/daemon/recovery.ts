@@ -10,17 +10,20 @@ export function lazyRecovery(parts: RecoveryDependencies): () => Promise<DaemonR
   return () => (loading ??= import('../recovery/index.ts').then((module) => new module.DaemonRecovery(parts)))
 }
 
-/** Applies the roster's rebuilds and retirements, now and whenever it changes. Returns a function that stops that. */
+/** Applies the roster's rebuilds, retirements and cordons, now and whenever it changes. Returns a function that stops that. */
 export function followRecoveryOrders(
   { vo: { roster }, groups, network }: Pick<RecoveryDependencies, 'vo' | 'groups' | 'network'>,
   { maintenance, lending }: { readonly maintenance: MaintenancePlan; readonly lending: MachineLending },
   onDrainChanged: () => void,
 ): () => void {
-  const follow = ({ rebuilds, retiring, nodes }: RosterView): void => {
+  const follow = ({ rebuilds, retiring, nodes, cordons }: RosterView): void => {
     groups.recovery.follow({ rebuilds, retiring })
     void lending.setDeparture('retirement', nodes.get(network.self)?.isLeaving === true)
-    if (maintenance.isRetiring === retiring.has(network.self)) return
-    maintenance.isRetiring = !maintenance.isRetiring
+    maintenance.cordons = cordons
+    const [isRetiring, cordon] = [retiring.has(network.self), cordons.get(network.self)]
+    if (maintenance.isRetiring === isRetiring && maintenance.ownCordon === cordon) return
+    maintenance.isRetiring = isRetiring
+    maintenance.ownCordon = cordon
     onDrainChanged()
   }
   follow(roster.view)

@@ -42,6 +42,7 @@ export class MachineList {
     return {
       ...row,
       attributes: machine.attributes as MachineDetail['attributes'],
+      cordon: this.#parts.roster.view.cordons.get(row.id),
       refusal: this.#refusal(row, caller),
     }
   }

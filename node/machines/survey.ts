@@ -21,7 +21,7 @@ const JOIN_MS = 30_000
 export interface SurveyDependencies {
   readonly nodes: Pick<Nodes, 'list' | 'find'>
   readonly runtime: Pick<Runtime, 'self' | 'nowMs' | 'wallMs' | 'rng'>
-  readonly roster: { readonly view: Pick<RosterView, 'nodes' | 'members' | 'standingOf' | 'isOwnMachine'> }
+  readonly roster: { readonly view: Pick<RosterView, 'nodes' | 'members' | 'standingOf' | 'isOwnMachine' | 'cordons'> }
 }
 
 export interface SurveyedMachine extends Presence {

@@ -4,7 +4,7 @@ import type { ExportReport, RecoveryReport, RecoverySurface, ReplicasQuery } fro
 import { checkRecovery } from './checks.ts'
 import { Leaving } from './leaving.ts'
 import { recoverGroups } from './rebuild.ts'
-import { Retirement } from './retirement.ts'
+import { resolveMachine, Retirement } from './retirement.ts'
 import { discardSetAside, exportReplicas } from './set-aside.ts'
 import { GridSurvey, reportReplicas, type RecoveryDependencies } from './survey.ts'
 
@@ -51,6 +51,14 @@ export class DaemonRecovery implements RecoverySurface {
       .list()
       .filter((own) => groups.some(({ kind, name }) => kind === own.kind && name === own.name))
       .map(({ id }) => survey.titleOf(id))
+  }
+
+  async cordon(nameOrId: string, reason?: string): ReturnType<RecoverySurface['cordon']> {
+    const { admin, roster } = this.#parts.vo
+    const node = resolveMachine(this.#parts, nameOrId)
+    if (reason !== undefined || roster.view.cordons.has(node.id))
+      await admin.set({ type: 'cordon', machine: node.id, ...(reason !== undefined && { reason }) })
+    return { node, isCordoned: roster.view.cordons.has(node.id) }
   }
 
   async replicas(query: ReplicasQuery): Promise<object> {

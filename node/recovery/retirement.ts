@@ -201,7 +201,7 @@ export class Retirement {
 }
 
 /** Finds a machine by name, id or id prefix. Removed machines match only if no other does. */
-function resolveMachine(parts: RecoveryDependencies, text: string): RetirementReport['node'] {
+export function resolveMachine(parts: RecoveryDependencies, text: string): RetirementReport['node'] {
   const { view } = parts.vo.roster
   const all = Array.from(new GridSurvey(parts).names, ([id, name]) => ({ id, name }))
   const named = all.filter(({ name }) => name === text)

@@ -159,8 +159,10 @@ export class VoAdmin {
     await this.#commit([{ type: 'policy', ...policy, replaces: currentIds(this.#view, { type: 'policy' }) }])
   }
 
-  /** Replaces a quota, or the quota ledger. */
-  async set(setting: Omit<ActOf<'quota'>, 'replaces'> | Omit<ActOf<'ledger'>, 'replaces'>): Promise<void> {
+  /** Replaces a quota, the quota ledger or a cordon. */
+  async set(
+    setting: Omit<ActOf<'quota'>, 'replaces'> | Omit<ActOf<'ledger'>, 'replaces'> | Omit<ActOf<'cordon'>, 'replaces'>,
+  ): Promise<void> {
     await this.#commit([{ ...setting, replaces: currentIds(this.#view, setting) }])
   }
 

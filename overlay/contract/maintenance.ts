@@ -11,6 +11,8 @@ export interface MaintenanceWindow {
 export interface Maintenance {
   /** Returns the current and future windows, in no particular order. */
   windows(): readonly MaintenanceWindow[]
+  /** Returns why an admin has stopped placements on a node of the grid, if one has. */
+  cordonOf?(node: string): string | undefined
   /** Absent on hosts that plugins cannot drain. */
   readonly drains?: Drains
 }

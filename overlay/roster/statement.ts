@@ -163,6 +163,8 @@ const actShape = shape.union({
   rebuild: rebuildShape,
   /** Starts or cancels moving everything off a node, before it is revoked. */
   retire: shape.record({ machine: shape.peerId, isRetiring: shape.boolean, replaces: ids }),
+  /** Stops placements on a node or, without a reason, allows them again. */
+  cordon: shape.record({ machine: shape.peerId, reason: shape.optional(shape.text(120)), replaces: ids }),
   dissolve: shape.record({}),
   /** See `Handover`. */
   handover: shape.record({

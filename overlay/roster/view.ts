@@ -42,7 +42,7 @@ export interface RosterTicket extends ActOf<'ticket'> {
 export type KeyStanding = 'active' | 'revoked' | 'void' | 'unknown'
 
 type Stated<Type extends Act['type']> = ActOf<Type> & { readonly id: string }
-type Setting = Stated<'handover' | 'rename' | 'role' | 'group' | 'policy' | 'quota' | 'ledger' | 'retire'>
+type Setting = Stated<'handover' | 'rename' | 'role' | 'group' | 'policy' | 'quota' | 'ledger' | 'retire' | 'cordon'>
 
 /** The membership that follows from a set of statements. It does not depend on any clock. */
 export class RosterView {
@@ -149,6 +149,12 @@ export class RosterView {
       ),
       ...[...this.#settings.values()].flatMap(([act]) => (act?.type === 'retire' && act.isRetiring ? act.machine : [])),
     ])
+  }
+
+  /** The nodes on which an admin has stopped placements, with a description that includes the admin's reason. */
+  get cordons(): Map<PeerId, string> {
+    const acts = [...this.#settings.values()].flatMap(([act]) => (act?.type === 'cordon' && act.reason ? act : []))
+    return new Map(acts.map(({ machine, reason }) => [machine, `cordoned by an admin: ${reason}`]))
   }
 
   /** Returns whether a node's retirement is complete. */

@@ -17,7 +17,7 @@ const statements = [
   { kind: 'dissolve', signer: key, appointment: 'founder', after: [id], atMs, body: '{}', signature: bytes },
 ]
 
-const acts: { [Type in Act['type']]: ActOf<Type> } = {
+const acts: { [Type in Exclude<Act['type'], 'cordon'>]: ActOf<Type> } = {
   found: { type: 'found', member: key, name: 'user', node: key, nodeName: 'n1', recovery: key },
   ticket: {
     type: 'ticket',
@@ -120,6 +120,11 @@ export const rosterProtocols = [
     name: 'roster-acts-1',
     parse: parseAct,
     examples: acts,
+  },
+  {
+    name: 'roster-acts-1-cordon',
+    parse: parseAct,
+    examples: { cordon: { type: 'cordon', machine: key, reason: 'faulty GPU', replaces: [id] } },
   },
   {
     name: 'roster-acts-1-optional',

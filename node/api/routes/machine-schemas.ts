@@ -52,6 +52,7 @@ export const machineListSchema = z.object({
 
 export const machineDetailSchema = machineSchema.extend({
   attributes: attributesSchema,
+  cordon: z.string().optional().openapi({ description: 'Why an admin has stopped placements on it.' }),
   refusal: z.string().optional().openapi({ description: 'Why the caller cannot change the machine.' }),
 })
 

@@ -38,6 +38,10 @@ const retirementSchema = z
     warnings: texts,
   })
   .openapi('Retirement')
+const cordonSchema = retirementSchema.pick({ node: true }).extend({ isCordoned: z.boolean() }).openapi('Cordon')
+const cordonRequestSchema = z.strictObject({
+  reason: text.regex(/^[^\n\r]{1,120}$/, 'expected one line of at most 120 characters').default('maintenance'),
+})
 const exportSchema = z.object({
   directory: text,
   filesCount: count,
@@ -62,6 +66,8 @@ export interface RecoverySurface {
   discard(): Promise<RecoveryReport['setAside']>
   replicas(query: ReplicasQuery): Promise<object>
   readonly leaving: Record<'status' | 'start' | 'cancel', () => Promise<RetirementReport>>
+  /** Stops placements on a machine or, without a reason, allows them again. */
+  cordon(node: string, reason?: string): Promise<z.infer<typeof cordonSchema>>
   retirementOf(node: string): {
     status(): Promise<RetirementReport>
     advance(options: { readonly force: boolean }): Promise<RetirementReport>
@@ -117,6 +123,20 @@ export const routes = {
     request: body(z.object({ isLeaving: z.boolean() })),
     responses: retirement.responses,
   }),
+  cordon: route('PUT /vo/cordons/{node}', {
+    summary: 'Stop placing jobs on a machine, even one that is down',
+    access: { callers: ['owner'], role: 'admin' },
+    audit: { action: 'vo.cordon', when: 'refused' },
+    request: { ...retirement.request, ...body(cordonRequestSchema) },
+    responses: json(cordonSchema, 'The machine'),
+  }),
+  uncordon: route('DELETE /vo/cordons/{node}', {
+    summary: "Place jobs on a machine again; its owner's pause and drains still apply",
+    access: { callers: ['owner'], role: 'admin' },
+    audit: { action: 'vo.uncordon', when: 'refused' },
+    request: retirement.request,
+    responses: json(cordonSchema, 'The machine'),
+  }),
   export: route('POST /node/set-aside/export', {
     summary: "Write this machine's set-aside changes, and its replicas without a quorum, to a directory",
     access: { callers: ['owner'], console: false },
@@ -156,6 +176,12 @@ export function recoveryRoutes(load: () => Promise<RecoverySurface>): OpenAPIHon
     const { leaving } = await load()
     return context.json(await (context.req.valid('json').isLeaving ? leaving.start() : leaving.cancel()), 200)
   })
+  app.openapi(routes.cordon, async (context) =>
+    context.json(await (await load()).cordon(context.req.valid('param').node, context.req.valid('json').reason), 200),
+  )
+  app.openapi(routes.uncordon, async (context) =>
+    context.json(await (await load()).cordon(context.req.valid('param').node), 200),
+  )
   app.openapi(routes.export, async (context) =>
     context.json(await (await load()).export(context.req.valid('json').directory), 200),
   )

@@ -1,9 +1,11 @@
 import { RoostError } from '../../../overlay/index.ts'
 import { futureMs, printableLine, timeText, unitDurationFlagMs } from '../../../lib/terminal/index.ts'
-import type { MaintenanceWindows, NodeReport, Status } from '../../api/index.ts'
+import type { MaintenanceWindows, NodeReport, RecoverySurface, Status } from '../../api/index.ts'
 import type { Flags } from '../action.ts'
 import { get, send } from '../request.ts'
 import type { Session } from '../session.ts'
+
+type CordonReply = Awaited<ReturnType<RecoverySurface['cordon']>>
 
 interface DrainFlags {
   readonly at?: string
@@ -38,6 +40,25 @@ export async function undrainNode(session: Session, [name]: readonly string[]): 
   printMaintenance(session, reply.windows, pause)
 }
 
+/** Implements `roost node cordon NODE`. */
+export async function cordonNode(session: Session, [name]: readonly string[], { reason }: Flags): Promise<void> {
+  const reply = await send<CordonReply>(session, 'PUT', cordonPath(name), { reason })
+  session.output.document(reply)
+  session.output.line(`${reply.node.name} gets no new jobs until \`roost node uncordon\`; running jobs continue`)
+}
+
+/** Implements `roost node uncordon NODE`. */
+export async function uncordonNode(session: Session, [name]: readonly string[]): Promise<void> {
+  const reply = await send<CordonReply>(session, 'DELETE', cordonPath(name))
+  session.output.document(reply)
+  session.output.line(`${reply.node.name} is not cordoned; any pause or drain by its owner still applies`)
+}
+
+function cordonPath(name = ''): string {
+  if (/^\.*$/.test(name)) throw new RoostError('USAGE', 'no machine was named', { hint: 'give its name or id' })
+  return `/vo/cordons/${encodeURIComponent(name)}`
+}
+
 /** Prints whether this machine accepts work, and its maintenance windows. */
 export function printMaintenance(
   { output }: Session,
@@ -64,6 +85,6 @@ async function requireLocalNode(session: Session, name: string | undefined): Pro
   const node = await get<NodeReport>(session, `/nodes/${encodeURIComponent(name)}`)
   if (node.id === own.id) return own
   throw new RoostError('DENIED', `${node.name} is another machine; only its owner can drain or undrain it`, {
-    hint: 'run the command on that machine',
+    hint: 'run the command on that machine; an admin can use `roost node cordon` and `uncordon`',
   })
 }
