@@ -165,13 +165,22 @@ describe.skipIf(!hasChromium)('the Overview and Machines pages', { timeout: 240_
     await button('Change what it lends').click()
     await submit('Save', { Memory: HOSTILE }, 'not a size')
     await submit('Save', { Cores: '3', Memory: '1 GiB', When: 'Huor >= 0' }, 'did you mean Hour')
+    await page.getByLabel('Run my own jobs at any time').check()
     await submit('Save', { When: 'Hour >= 0' })
+    await shows('for other members only')
     expect((await settings()).lending.offer).toMatchObject({ cores: 3, memoryBytes: 2 ** 30, when: 'Hour >= 0' })
 
     await button('Pause').click()
     await submit('Pause', {})
     await button('Resume').click()
     await until('the pause has ended', async () => (await settings()).lending.pause === undefined)
+  })
+
+  test('evict a job from another machine of the same owner', async () => {
+    await button('Evict', table('Running units')).click()
+    await submit('Evict', {})
+    await shows('Evicted until')
+    await table('Running units').waitFor({ state: 'detached' })
   })
 
   test('have the changed machine record who changed it', () =>
@@ -197,6 +206,11 @@ describe.skipIf(!hasChromium)('the Overview and Machines pages', { timeout: 240_
     await shows('This machine is down')
     await shows('This is the copy kept by')
     await page.getByRole('img', { name: 'Memory over time' }).waitFor()
+    await button('Cordon').click()
+    await submit('Cordon', { Reason: HOSTILE })
+    await shows(`cordoned by an admin: ${HOSTILE}`)
+    await button('Uncordon').click()
+    await button('Cordon').waitFor()
     await ui.goto('/machines?state=dead')
     await lists(HOSTILE)
   })

@@ -3,7 +3,8 @@ import { useMemo } from 'preact/hooks'
 import type { Top, TopNode } from '../../../../aem/service/http/index.ts'
 import type { MachineDetail } from '../../../../node/api/index.ts'
 import { formatBytes, formatCount, href, shortId, useQuery, useRoster } from '../../lib/index.ts'
-import { Card, Loaded, Meter, Stat, Table, Time, Unanswered, type Column } from '../../ui/index.ts'
+import { Button, Card, confirm, Loaded, Meter, Stat, Table, Time, Unanswered, type Column } from '../../ui/index.ts'
+import type { Control } from './control.ts'
 import { UsageStats } from './usage-stats.tsx'
 import { formatAmount, unitsOnGpu, type RunningUnit } from './usage.ts'
 
@@ -61,7 +62,13 @@ const GPU_COLUMNS: Column<Gpu>[] = [
 ]
 
 /** Shows what runs on a machine now, with what each unit has reserved next to what it uses. */
-export function Activity({ machine }: { machine: MachineDetail }): JSX.Element {
+export function Activity({
+  machine,
+  change,
+}: {
+  machine: MachineDetail
+  change: Control['change'] | undefined
+}): JSX.Element {
   const top = useQuery<Top>(`/aem/top/nodes/${machine.id}`)
   const { member } = useRoster()
   const [sample] = top.data?.nodes ?? []
@@ -86,7 +93,7 @@ export function Activity({ machine }: { machine: MachineDetail }): JSX.Element {
           <Table
             label="Running units"
             rows={units}
-            columns={UNIT_COLUMNS}
+            columns={change ? [...UNIT_COLUMNS, evictColumn(change)] : UNIT_COLUMNS}
             rowKey={(unit) => unit.unitId}
             rowHref={(unit) => href(['jobs', unit.jobId])}
           />
@@ -99,6 +106,21 @@ export function Activity({ machine }: { machine: MachineDetail }): JSX.Element {
       )}
     </>
   )
+}
+
+function evictColumn(change: Control['change']): Column<RunningUnit> {
+  const evict = async ({ jobId, name }: RunningUnit): Promise<void> => {
+    const message =
+      'It stays off this machine for an hour, and restarts without using a retry. A job that may not run twice is cancelled.'
+    if (await confirm({ title: `Evict ${name || shortId(jobId)}?`, message, confirmLabel: 'Evict' }))
+      await change({ operation: 'evict', request: { job: jobId } })
+  }
+  const cell = (unit: RunningUnit): JSX.Element => (
+    <Button small onClick={() => evict(unit)}>
+      Evict
+    </Button>
+  )
+  return { id: 'evict', header: 'Action', cell, width: 90, align: 'right' }
 }
 
 function share(label: string, used: number | undefined, max: number | undefined, format = formatAmount): JSX.Element {

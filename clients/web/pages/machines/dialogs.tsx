@@ -1,6 +1,6 @@
 import type { JSX } from 'preact'
 import { useState } from 'preact/hooks'
-import { formatBytes } from '../../lib/index.ts'
+import { api, formatBytes } from '../../lib/index.ts'
 import { Button, Checkbox, FormDialog, IconButton, Select, TextField, toast } from '../../ui/index.ts'
 import type { ChangeDialogProps } from './control.ts'
 import { labelChange, labelRows, labelValue, LIMITS, offerChange, type LabelRow, type OfferEdits } from './forms.ts'
@@ -97,6 +97,26 @@ export function DrainDialog({ name, change, onClose }: ChangeDialogProps): JSX.E
   )
 }
 
+export function CordonDialog({ id, name, onClose }: { id: string; name: string; onClose: () => void }): JSX.Element {
+  const [reason, setReason] = useState('')
+  const cordon = async (): Promise<void> => {
+    await api.put(`/vo/cordons/${id}`, { reason: reason.trim() || undefined })
+    toast(`Cordoned ${name}`)
+  }
+  return (
+    <FormDialog title={`Cordon ${name}`} submitLabel="Cordon" onSubmit={cordon} onClose={onClose}>
+      <p class="muted">No jobs are placed on the machine until an admin uncordons it. Running jobs continue.</p>
+      <TextField
+        label="Reason"
+        placeholder="maintenance"
+        hint="Every member can see it."
+        value={reason}
+        onChange={setReason}
+      />
+    </FormDialog>
+  )
+}
+
 export function OfferDialog({ name, settings, change, onClose }: ChangeDialogProps): JSX.Element {
   const { offer, resources } = settings.lending
   const [edits, setEdits] = useState<OfferEdits>({})
@@ -130,9 +150,14 @@ export function OfferDialog({ name, settings, change, onClose }: ChangeDialogPro
         label="When"
         mono
         placeholder="always"
-        hint="For example: 18:00-08:00 || Weekend, or !OnBattery && OwnerCpuLoad < 0.5"
+        hint="For example: 18:00-08:00 || Weekend, or !OnBattery && IdleMinutes >= 15"
         value={edits.when ?? offer.when ?? ''}
         onChange={(when) => setEdits({ ...edits, when })}
+      />
+      <Checkbox
+        label="Run my own jobs at any time"
+        value={edits.exemptsOwner ?? settings.lending.exemptsOwner ?? false}
+        onChange={(exemptsOwner) => setEdits({ ...edits, exemptsOwner })}
       />
     </FormDialog>
   )

@@ -2,7 +2,7 @@ import type { JSX } from 'preact'
 import type { MachineDetail, MachineSettings } from '../../../../node/api/index.ts'
 import { attributeOf } from '../../../../overlay/attributes/lookup.ts'
 import { knownAttribute } from '../../../../overlay/attributes/table.ts'
-import { formatBytes, formatTime } from '../../lib/index.ts'
+import { formatBytes, formatTime, shortId } from '../../lib/index.ts'
 import { Button, Card, confirm, Facts, Notice, Select, toastError } from '../../ui/index.ts'
 import type { Control } from './control.ts'
 import { LIMITS } from './forms.ts'
@@ -71,37 +71,73 @@ export function About({
   )
 }
 
-export function Lending({ settings, change }: { settings: MachineSettings; change: Control['change'] }): JSX.Element {
-  const { offer, resources, pause, warnings } = settings.lending
-  const limits = LIMITS.flatMap(({ resource, label, isSize }): Fact[] => {
-    const { lent = 0, total = 0 } = resources[resource] ?? {}
-    const format = isSize ? formatBytes : String
-    return total > 0 ? [[label, `${format(lent)} of ${format(total)}`]] : []
-  })
-  const windows = settings.windows.map(
-    ({ fromMs, untilMs }) => `from ${formatTime(fromMs)}${untilMs ? ` until ${formatTime(untilMs)}` : ''}`,
-  )
+interface OwnerControlsProps extends Pick<Control, 'change'> {
+  readonly settings: MachineSettings
+  readonly onEdit: () => void
+}
+
+/** Shows the owner when the machine is lent, with the buttons that take it back. */
+export function OwnerControls({ settings, change, onEdit }: OwnerControlsProps): JSX.Element {
+  const { offer, pause, exemptsOwner, evictions = [] } = settings.lending
   const startPause = async (): Promise<void> => {
     const message = 'Its jobs are suspended now, and moved to other machines if the pause lasts.'
     if (await confirm({ title: 'Pause this machine?', message, confirmLabel: 'Pause' }))
       await change({ operation: 'pause', request: {} })
   }
-  const action = pause?.reason.startsWith('paused by its owner') ? (
-    <Button small icon="play" onClick={() => change({ operation: 'resume' })}>
+  // Resuming does not end a pause that the condition causes.
+  const action = /^paused by its owner( |$)/.test(pause?.reason ?? '') ? (
+    <Button icon="play" onClick={() => change({ operation: 'resume' })}>
       Resume
     </Button>
   ) : (
-    <Button small icon="pause" onClick={startPause}>
+    <Button icon="pause" onClick={startPause}>
       Pause
     </Button>
   )
+  const hours = (
+    <>
+      <code>{offer.when}</code>
+      {exemptsOwner && ' (for other members only)'}
+    </>
+  )
   return (
-    <Card title="What it lends" actions={action}>
+    <Card
+      title="Lending"
+      actions={
+        <>
+          <Button onClick={onEdit}>Change hours</Button>
+          {action}
+        </>
+      }
+    >
+      <Facts
+        items={[
+          ['Now', pause?.reason.replace('paused', 'Paused') ?? 'Not paused'],
+          ['Hours', offer.when ? hours : 'Always'],
+          ...evictions.map(({ job, untilMs }): Fact => [`Job ${shortId(job)}`, `Evicted until ${formatTime(untilMs)}`]),
+        ]}
+      />
+    </Card>
+  )
+}
+
+export function Lending({ settings }: { settings: MachineSettings }): JSX.Element {
+  const { resources, guestPriority, warnings } = settings.lending
+  const limits = LIMITS.flatMap(({ resource, label, isSize }): Fact[] => {
+    const { lent = 0, total = 0 } = resources[resource] ?? {}
+    const format = isSize ? formatBytes : String
+    return total > 0 ? [[label, `${format(lent)} of ${format(total)}`]] : []
+  })
+  const windows = settings.windows.map(({ fromMs, untilMs, reason }) =>
+    fromMs === 0 ? reason : `from ${formatTime(fromMs)}${untilMs ? ` until ${formatTime(untilMs)}` : ''}`,
+  )
+  return (
+    <Card title="What it lends">
       <div class="stack">
         <Facts
           items={[
             ...limits,
-            ['When', offer.when ? <code>{offer.when}</code> : 'Always'],
+            guestPriority !== undefined && ["Others' jobs", `Run at ${guestPriority}`],
             windows.length > 0 && ['Drained', windows.join('; ')],
           ]}
         />

@@ -54,7 +54,7 @@ export const LIMITS = [
 ] as const
 
 /** The text of the fields that have been edited. An empty field removes its limit. */
-export type OfferEdits = Partial<Record<(typeof LIMITS)[number]['key'] | 'when', string>>
+export type OfferEdits = Partial<Record<(typeof LIMITS)[number]['key'] | 'when', string>> & { exemptsOwner?: boolean }
 
 /** A smaller size is almost certainly a number whose unit was forgotten. */
 const SIZE_BYTES_MIN = 1_000_000
@@ -65,6 +65,7 @@ export function offerChange(edits: OfferEdits): RequestOf<'offer'> {
     const text = edits[key]?.trim()
     if (text !== undefined) change[key] = /^(all)?$/i.test(text) ? null : (isSize ? readSize : readCount)(text, label)
   }
+  if (edits.exemptsOwner !== undefined) change.exemptsOwner = edits.exemptsOwner || null
   if (edits.when !== undefined) change.when = /^(always)?$/i.test(edits.when.trim()) ? null : edits.when
   return change
 }

@@ -1,12 +1,12 @@
 import type { FunctionComponent, JSX } from 'preact'
 import { useState } from 'preact/hooks'
 import type { MachineDetail, MachineSettings } from '../../../../node/api/index.ts'
-import { formatDuration, formatTime, href, useQuery } from '../../lib/index.ts'
+import { api, formatDuration, formatTime, href, useQuery, useSession } from '../../lib/index.ts'
 import { Button, Loaded, Message, Notice, Page } from '../../ui/index.ts'
 import { Activity } from './activity.tsx'
 import { useControl, type ChangeDialogProps } from './control.ts'
-import { DrainDialog, LabelsDialog, OfferDialog } from './dialogs.tsx'
-import { About, Labels, Lending } from './facts.tsx'
+import { CordonDialog, DrainDialog, LabelsDialog, OfferDialog } from './dialogs.tsx'
+import { About, Labels, Lending, OwnerControls } from './facts.tsx'
 import { History } from './history.tsx'
 import { StatusBadge } from './status-badge.tsx'
 
@@ -33,7 +33,9 @@ function Machine({ machine }: { machine: MachineDetail }): JSX.Element {
   const open = (Form: FunctionComponent<ChangeDialogProps>) => (): void => setDialog(settings && { Form, settings })
   const isDraining =
     machine.maintenance !== undefined &&
-    settings?.windows.some(({ fromMs, reason }) => reason === machine.maintenance || fromMs <= Date.now())
+    settings?.windows.some(
+      ({ fromMs, reason }) => reason !== machine.cordon && (reason === machine.maintenance || fromMs <= Date.now()),
+    )
   const actions = (
     <>
       <Button icon="tag" disabled={!settings} onClick={open(LabelsDialog)}>
@@ -51,6 +53,7 @@ function Machine({ machine }: { machine: MachineDetail }): JSX.Element {
           Drain
         </Button>
       )}
+      <CordonButton machine={machine} />
     </>
   )
   return (
@@ -62,8 +65,14 @@ function Machine({ machine }: { machine: MachineDetail }): JSX.Element {
       actions={actions}
     >
       <Labels machine={machine} />
+      {settings && <OwnerControls settings={settings} change={change} onEdit={open(OfferDialog)} />}
       <StateNotice machine={machine} />
-      {state === 'alive' && <Activity machine={machine} />}
+      {machine.cordon && (state !== 'alive' || machine.cordon !== machine.maintenance) && (
+        <Notice tone="warning" title="No jobs are placed on this machine">
+          {machine.cordon}
+        </Notice>
+      )}
+      {state === 'alive' && <Activity machine={machine} change={settings && change} />}
       <History
         key={state}
         title={state === 'alive' ? 'History' : 'Its last hour'}
@@ -72,12 +81,28 @@ function Machine({ machine }: { machine: MachineDetail }): JSX.Element {
       />
       <div class="grid">
         <About machine={machine} change={settings && change} />
-        {settings && <Lending settings={settings} change={change} />}
+        {settings && <Lending settings={settings} />}
       </div>
       {dialog && (
         <dialog.Form name={name} settings={dialog.settings} change={change} onClose={() => setDialog(undefined)} />
       )}
     </Page>
+  )
+}
+
+function CordonButton({ machine }: { machine: MachineDetail }): JSX.Element | null {
+  const { member, isOwner } = useSession()
+  const [isOpen, setOpen] = useState(false)
+  if (!isOwner || member?.role !== 'admin') return null
+  return (
+    <>
+      {machine.cordon ? (
+        <Button onClick={() => api.delete(`/vo/cordons/${machine.id}`)}>Uncordon</Button>
+      ) : (
+        <Button onClick={() => setOpen(true)}>Cordon</Button>
+      )}
+      {isOpen && <CordonDialog id={machine.id} name={machine.name} onClose={() => setOpen(false)} />}
+    </>
   )
 }
 
