@@ -73,11 +73,12 @@ export async function signalUntil(
       send(pid, signal)
       signalled.add(pid)
     }
-    await new Promise((resolve) => setTimeout(resolve, ROUND_MS))
+    await new Promise((resolve) => setTimeout(resolve, ROUND_MS + 3 * round))
   }
   return false
 }
 
+/** The rounds take 17 s in all. On a busy machine, a process of the lowest priority needs seconds to act on a signal. */
 const ROUNDS_MAX = 100
 const ROUND_MS = 20
 

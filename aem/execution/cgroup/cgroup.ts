@@ -75,6 +75,6 @@ export interface CgroupRecord {
   readonly directories: Readonly<Record<string, string>>
 }
 
-/** How long to wait for the kernel to freeze a group. */
-export const FREEZE_WAIT_MS = 5_000
-export const KILL_WAIT_MS = 5_000
+/** How long to wait for the kernel to freeze or kill a group. Each member must be scheduled, even at the lowest priority. */
+export const FREEZE_WAIT_MS = 15_000
+export const KILL_WAIT_MS = 15_000
