@@ -18,6 +18,8 @@ export class ConditionWatch {
   /** Since when all samples have contradicted the state. */
   #differsSinceMs: number | undefined
   readings: Readings = {}
+  /** Why the last sample has no readings. */
+  failure: string | undefined
 
   constructor(condition: Condition, clocks: Clocks) {
     this.condition = condition
@@ -33,7 +35,11 @@ export class ConditionWatch {
 
   async sample(loads: Loads | undefined, resumeAfterMs: number): Promise<void> {
     if (!loads && (this.condition.usesLoad || this.condition.names.includes('IdleMinutes'))) return
-    this.readings = await this.#read(loads).catch(() => ({}))
+    this.failure = undefined
+    this.readings = await this.#read(loads).catch((error: Error) => {
+      this.failure = error.message
+      return {}
+    })
     const isMet = this.condition.holds(this.readings)
     const { nowMs, wallMs } = this.#clocks
     if (isMet !== this.#state?.isMet) {

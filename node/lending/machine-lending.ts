@@ -254,6 +254,7 @@ export class MachineLending implements Lending {
         `--disk deleted results that may have no backup (units: ${this.jobs.lostResultsCount}); the daemon's log lists them`,
       )
     if (!this.pause && this.refusal !== undefined) warnings.push(`this machine accepts no jobs: ${this.refusal}`)
+    if (this.#watch?.failure) warnings.push(`--when cannot be evaluated: ${this.#watch.failure}`)
     return [...warnings, ...(this.#watch?.condition.warnings ?? [])]
   }
 

@@ -27,7 +27,7 @@ export interface PauseRequest {
 
 export interface EvictionRequest {
   /** A job's id, or a prefix of it. */
-  readonly job: string
+  readonly jobId: string
   /** How long the job must stay away. 0 lets it return. */
   readonly forMs?: number | undefined
 }
@@ -87,7 +87,7 @@ export function changeOffer(offer: Offer, { reset, ...change }: OfferChange): Of
 /** Adds, extends or ends an eviction. Throws unless the request names one job that is running or already evicted. */
 export function changeEvictions(
   evictions: readonly Eviction[],
-  { job: text, forMs = EVICTION_MS }: EvictionRequest,
+  { jobId: text, forMs = EVICTION_MS }: EvictionRequest,
   { running, nowMs }: { readonly running: readonly string[]; readonly nowMs: number },
 ): Eviction[] {
   // The next element would take an evicted one's place, so the whole array goes.

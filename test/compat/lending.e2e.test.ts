@@ -33,6 +33,22 @@ test("a released controller refuses an admin's action, and the job stays its own
   await member.waitForJob(id, 'done')
 })
 
+test('a released daemon accepts a roster with a cordon, and current controllers avoid its machine', async () => {
+  const [admin, member] = [new GridNode('ada'), new GridNode('bob')]
+  for (const node of [admin, member]) onTestFinished(() => node.end())
+  await admin.start(CURRENT)
+  await member.start(buildRelease(RELEASES[1]), '--join', (await admin.json('invite')).ticket)
+  await admin.json('node', 'cordon', 'bob')
+  const id = await admin.submit({ run: 'true', where: 'Name == "bob"' })
+  await admin.waitForJob(id, ({ reason = '' }) => reason.includes('cordoned'))
+  await admin.json('node', 'uncordon', 'bob')
+  await admin.waitForJob(id, 'done')
+  await until('the released daemon has both statements', async () => {
+    const { records } = await member.json('vo', 'audit', '--action', 'vo.cordon')
+    return records.filter(({ result }: { result: string }) => result === 'ok').length === 2
+  })
+})
+
 test.each(RELEASES.slice(1))('resumes a job that %s suspended for the owner of its machine', async (release) => {
   const desk = new GridNode('desk')
   onTestFinished(() => desk.end())

@@ -31,7 +31,7 @@ const IDLE_NAME = 'roost-idle'
 const MOVE_ROUNDS = 10
 const AS_SERVICE = 'as a service (`roost service install`)'
 
-interface CgroupFiles {
+export interface CgroupFiles {
   /** The contents of `/proc/self/mountinfo`. */
   readonly mounts: string
   /** The contents of `/proc/self/cgroup`. */

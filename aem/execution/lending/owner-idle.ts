@@ -1,7 +1,6 @@
-import { execFile } from 'node:child_process'
 import { existsSync, statSync } from 'node:fs'
 import { uptime } from 'node:os'
-import { promisify } from 'node:util'
+import { runProgram } from '../../../lib/common/index.ts'
 import { readProcesses, type ProcessRow } from '../metering/index.ts'
 import { ProcessTree, type RunningDirectory } from './lent-processes.ts'
 
@@ -59,8 +58,11 @@ export function desktopInputMs(sessions: string, nowMs: number): number {
 
 async function showSessions(): Promise<string> {
   if (!existsSync('/run/systemd/seats/seat0')) return ''
-  const loginctl = async (...words: string[]): Promise<string> =>
-    (await promisify(execFile)('loginctl', words, { timeout: LOGINCTL_MS_MAX })).stdout
+  const loginctl = async (...words: string[]): Promise<string> => {
+    const { failure, stdout } = await runProgram('loginctl', words, { timeoutMs: LOGINCTL_MS_MAX })
+    if (failure !== undefined) throw new Error(`loginctl ${failure}`)
+    return stdout
+  }
   const show = async (): Promise<string> => {
     const ids = (await loginctl('list-sessions', '--no-legend')).match(/(?<=^ *)\w+/gm)
     return ids ? loginctl('show-session', ...ids) : ''

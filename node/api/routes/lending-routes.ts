@@ -31,7 +31,7 @@ export const pauseRequestSchema = z
 
 export const evictionRequestSchema = z
   .strictObject({
-    job: z.string().min(1).max(64).openapi({ description: "A job's id, or a prefix of it." }),
+    jobId: z.string().min(1).max(64).openapi({ description: "A job's id, or a prefix of it." }),
     forMs: duration
       .refine((ms) => ms === 0 || ms >= 60_000, 'expected at least 1 minute, or 0 to let the job return')
       .optional()
@@ -84,7 +84,7 @@ export const routes = {
   evict: route('POST /node/evictions', {
     summary: 'Preempt a job on this machine, and keep it away for a while',
     access: { callers: ['owner'] },
-    audit: { action: 'node.evict', fields: ['job', 'forMs'] },
+    audit: { action: 'node.evict', object: 'jobId', fields: ['forMs'] },
     request: body(evictionRequestSchema),
     responses,
   }),

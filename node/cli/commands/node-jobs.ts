@@ -45,7 +45,7 @@ export async function listNodeJobs(session: Session): Promise<void> {
 /** Implements `roost node evict JOB`. */
 export async function evictJob(session: Session, [job]: readonly string[], flags: Flags): Promise<void> {
   const forMs = typeof flags['for'] === 'string' ? readDelayMs(flags['for'], '--for') : undefined
-  const report = await send<LendingReport>(session, 'POST', '/node/evictions', { job, forMs })
+  const report = await send<LendingReport>(session, 'POST', '/node/evictions', { jobId: job, forMs })
   session.output.document(report)
   if (forMs === 0) session.output.line(`${job} may run on this machine again`)
   else printEvictions(session, report.evictions?.slice(-1))

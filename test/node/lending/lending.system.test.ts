@@ -1,5 +1,5 @@
 import { randomBytes } from 'node:crypto'
-import { availableParallelism } from 'node:os'
+import { availableParallelism, getPriority } from 'node:os'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import { readProcesses, readProcessFile } from '../../../aem/execution/metering/index.ts'
 import { until } from '../../support/machine.ts'
@@ -82,6 +82,61 @@ describe.skipIf(NO_OWNERS)("bob lends his machine to alice's jobs", () => {
     await until('it has found its state', async () => (await text(alice, 'logs', job)).includes('saved'))
     await alice.json('cancel', job)
     await bob.json('node', 'resume')
+  })
+
+  test('an admin cordons a machine that is down, and cannot end its pause', async () => {
+    expect((await bob.run('node', 'cordon', 'alice-pc')).stderr).toContain('DENIED')
+    await bob.json('down')
+    await alice.json('node', 'cordon', 'bob-pc', '--reason', 'faulty fan')
+    bob.env['ROOST_DEDICATED'] = 'false'
+    await grid.start(bob)
+    await untilAliceSees(({ Maintenance }) => Maintenance === 'cordoned by an admin: faulty fan')
+    expect((await bob.run('node', 'undrain')).stderr).toContain('ask an admin')
+    await bob.json('node', 'pause')
+    await alice.json('node', 'uncordon', 'bob-pc')
+    await until('the cordon has ended', async () => (await bob.ask('/status')).maintenance.length === 0)
+    expect((await bob.ask('/status')).pause.reason).toBe('paused by its owner')
+    await bob.json('node', 'resume')
+    expect(await text(alice, 'vo', 'audit', '--action', 'vo.uncordon')).toMatch(/alice.*bob-pc/)
+  })
+
+  test("alice's job and her exec session yield to bob, but the shim and bob's job do not", async () => {
+    const probe = 'echo $(nice) $(cut -d" " -f41 /proc/self/stat) $(cat /proc/self/oom_score_adj) $(ionice)'
+    const where = 'Name == "bob-pc"'
+    const file = alice.write('guest.yaml', JSON.stringify({ run: `${probe}; setsid -w sleep 9876`, where }))
+    await offer('--cores', 'all')
+    job = (await alice.json('submit', file)).id
+    await until('the job runs', () => programOn(bob) !== '')
+    await expect.poll(() => text(alice, 'logs', job)).toBe('19 5 1000 idle\n')
+    expect(await text(alice, 'exec', job, '--', 'sh', '-c', probe)).toBe('19 5 1000 idle\n')
+    const program = /^Pid:\t(\d+)/m.exec(programOn(bob))![1]!
+    await until('its new session is lowered', () => !readProcessFile(program, 'autogroup')?.includes('nice 0'))
+    const shims = readProcesses().filter(({ pid }) =>
+      readProcessFile(pid, 'cmdline')?.startsWith(`roost-shim ${bob.home}`),
+    )
+    expect(new Set(shims.map(({ nice }) => nice))).toEqual(new Set([getPriority()]))
+    for (const { pid } of shims) expect(readProcessFile(pid, 'autogroup') ?? '').not.toContain('nice 19')
+
+    const { readings } = await offer('--when', 'IdleMinutes > 1e9', '--when-for', 'others')
+    expect(readings.IdleMinutes).toBeGreaterThanOrEqual(0)
+    expect(await text(bob, 'run', '--where', where, probe)).toMatch(new RegExp(`^${getPriority()} 0 `))
+    expect(programOn(bob)).toContain('(stopped)')
+    await expect.poll(() => text(alice, 'why', job)).toMatch(/suspended because .* for other members/)
+    await offer('--when', 'always')
+  })
+
+  test("bob sees alice's job and evicts it", async () => {
+    expect(await text(bob, 'node', 'jobs')).toMatch(new RegExp(`${job.slice(0, 10)} +alice`))
+    expect(await text(bob, 'node', 'evict', job.slice(0, 10))).toContain('is evicted until')
+    await until('the job waits', async () => (await text(alice, 'why', job)).includes('has evicted this job'))
+    expect(programOn(bob)).toBe('')
+    const { events } = await alice.json('show', job)
+    expect(events.filter(({ type }: any) => type === 'retrying')).toMatchObject([{ cause: 'preemption' }])
+    expect(await text(bob, 'vo', 'audit', '--action', 'node.evict')).toContain(job.slice(0, 10))
+    await alice.json('cancel', job)
+    await bob.json('down')
+    bob.env['ROOST_DEDICATED'] = 'true'
+    await grid.start(bob)
   })
 
   test('the file store stays within the disk limit', async () => {

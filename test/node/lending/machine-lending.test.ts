@@ -68,16 +68,16 @@ test("follows the owner's idle time, for other members only", async () => {
 test('keeps an eviction across pauses and restarts, until it expires or is ended', async () => {
   const { open, runtime } = machine()
   const lending = await open()
-  await expect(lending.evict({ job: 'ab' })).rejects.toThrow('several jobs')
-  await expect(lending.evict({ job: '_1' })).rejects.toThrow('no job')
-  await lending.evict({ job: 'abc_7' })
-  await lending.evict({ job: 'abd', forMs: 7_200_000 })
+  await expect(lending.evict({ jobId: 'ab' })).rejects.toThrow('several jobs')
+  await expect(lending.evict({ jobId: '_1' })).rejects.toThrow('no job')
+  await lending.evict({ jobId: 'abc_7' })
+  await lending.evict({ jobId: 'abd', forMs: 7_200_000 })
   await lending.startPause({})
   await lending.endPause()
   expect((await open()).evictions).toMatchObject([{ job: 'abc' }, { job: 'abd' }])
   runtime.wallMs += 3_600_000
   expect(lending.evictions).toMatchObject([{ job: 'abd' }])
-  expect(await lending.evict({ job: 'abd', forMs: 0 })).not.toHaveProperty('evictions')
+  expect(await lending.evict({ jobId: 'abd', forMs: 0 })).not.toHaveProperty('evictions')
 })
 
 test('stores a range of hours as an expression', async () => {

@@ -33,6 +33,7 @@ function setUp() {
     nodes: new Map(entries.map((entry) => [entry.id, entry])),
     members: new Map([['ada', { name: 'Ada' }]]) as RosterView['members'],
     standingOf: (_, id) => (id === 'id-revoked' ? 'revoked' : 'active'),
+    cordons: new Map(),
     isOwnMachine: (member, id) => view.nodes.get(id)!.owners.has(member),
   }
   const find = async (_: unknown, { among, onCandidate }: FindOptions): Promise<unknown> => {

@@ -113,7 +113,7 @@ function evictColumn(change: Control['change']): Column<RunningUnit> {
     const message =
       'It stays off this machine for an hour, and restarts without using a retry. A job that may not run twice is cancelled.'
     if (await confirm({ title: `Evict ${name || shortId(jobId)}?`, message, confirmLabel: 'Evict' }))
-      await change({ operation: 'evict', request: { job: jobId } })
+      await change({ operation: 'evict', request: { jobId } })
   }
   const cell = (unit: RunningUnit): JSX.Element => (
     <Button small onClick={() => evict(unit)}>
