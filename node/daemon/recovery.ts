@@ -10,7 +10,7 @@ export function lazyRecovery(parts: RecoveryDependencies): () => Promise<DaemonR
   return () => (loading ??= import('../recovery/index.ts').then((module) => new module.DaemonRecovery(parts)))
 }
 
-/** Applies the roster's rebuilds, retirements and cordons, now and whenever it changes. Returns a function that stops that. */
+/** Applies the roster's rebuilds, retirements and cordons, now and on each change. Returns a function that stops that. */
 export function followRecoveryOrders(
   { vo: { roster }, groups, network }: Pick<RecoveryDependencies, 'vo' | 'groups' | 'network'>,
   { maintenance, lending }: { readonly maintenance: MaintenancePlan; readonly lending: MachineLending },

@@ -229,7 +229,9 @@ async function waitUntilFound(daemon: DevDaemon, count: number, tools: DevTools)
 
 /** Builds a dev daemon's environment, without the `ROOST_` settings meant for the user's own daemon. */
 function daemonEnvironment(env: Environment): NodeJS.ProcessEnv {
-  const kept = Object.entries(env).filter(([name]) => !name.startsWith('ROOST_') || name === 'ROOST_BUILT')
+  const kept = Object.entries(env).filter(
+    ([name]) => !name.startsWith('ROOST_') || ['ROOST_BUILT', 'ROOST_DEDICATED'].includes(name),
+  )
   // These daemons all sleep together, so they need no logind.
   return { ...Object.fromEntries(kept), DBUS_SYSTEM_BUS_ADDRESS: '', ...compileCacheVariable() }
 }

@@ -43,6 +43,8 @@ test('a released daemon accepts a roster with a cordon, and current controllers 
   await admin.waitForJob(id, ({ reason = '' }) => reason.includes('cordoned'))
   await admin.json('node', 'uncordon', 'bob')
   await admin.waitForJob(id, 'done')
+  // This statement follows the cordons in the admin's log, and lets the member see their records.
+  await admin.json('vo', 'role', 'user-bob', 'admin')
   await until('the released daemon has both statements', async () => {
     const { records } = await member.json('vo', 'audit', '--action', 'vo.cordon')
     return records.filter(({ result }: { result: string }) => result === 'ok').length === 2

@@ -61,7 +61,12 @@ export class LiveGrid {
   private constructor(home: string, tools: Pick<DevTools, 'settings' | 'progress'>) {
     this.#home = home
     this.dir = join(home, 'grid')
-    this.#tools = { entry: ENTRY, env: process.env, signal: new AbortController().signal, ...tools }
+    this.#tools = {
+      entry: ENTRY,
+      env: { ...process.env, ROOST_DEDICATED: 'true' },
+      signal: new AbortController().signal,
+      ...tools,
+    }
   }
 
   /** Waits until the running daemons (default: all) find each other's stores. An earlier write may get too few replicas. */
