@@ -5,6 +5,8 @@ import { readClock, type Condition, type Readings } from './condition.ts'
 
 /** How long a condition on the load must fail before jobs are suspended. One sample is not enough. */
 const SUSPEND_AFTER_MS = 3_000
+/** How far ahead the end of the lending hours is sought, and how long the answer is reused. */
+const FORECAST = { aheadMs: 7 * 86_400_000, validMs: 600_000 } as const
 
 type Clocks = Pick<Runtime, 'nowMs' | 'wallMs'>
 type Loads = Pick<LendingJobs, 'ownerCpuLoad' | 'ownerGpuLoad' | 'ownerIdleMs'>
@@ -17,6 +19,7 @@ export class ConditionWatch {
   #state: { readonly isMet: boolean; readonly sinceWallMs: number } | undefined
   /** Since when all samples have contradicted the state. */
   #differsSinceMs: number | undefined
+  #forecast: { readonly atMs: number; readonly endMs: number } | undefined
   readings: Readings = {}
   /** Why the last sample has no readings. */
   failure: string | undefined
@@ -31,6 +34,26 @@ export class ConditionWatch {
     if (this.#state.isMet) return undefined
     const reason = this.condition.usesOnlyClock ? 'paused outside its hours' : "paused by its owner's --when condition"
     return { reason, moveAtMs: this.#state.sinceWallMs + moveAfterMs }
+  }
+
+  /** The time until the clock makes the condition false if all other readings stay as they are. It may be infinite. */
+  get lentMs(): number {
+    if (!this.#state?.isMet || !this.condition.holds(this.readings)) return Infinity
+    const { wallMs } = this.#clocks
+    const { atMs = -Infinity, endMs = 0 } = this.#forecast ?? {}
+    if (!this.#forecast || Math.abs(wallMs - atMs) > FORECAST.validMs || wallMs > endMs)
+      this.#forecast = { atMs: wallMs, endMs: this.#findEnd(wallMs) }
+    return Math.max(0, this.#forecast.endMs - wallMs)
+  }
+
+  #findEnd(wallMs: number): number {
+    const { names, holds } = this.condition
+    if (!names.some((name) => name in readClock(wallMs))) return Infinity
+    // In every time zone, an hour starts at a multiple of 15 minutes.
+    const stepMs = names.includes('Minute') ? 60_000 : 900_000
+    for (let atMs = wallMs - (wallMs % stepMs); atMs <= wallMs + FORECAST.aheadMs; atMs += stepMs)
+      if (!holds({ ...this.readings, ...readClock(atMs) })) return atMs
+    return Infinity
   }
 
   async sample(loads: Loads | undefined, resumeAfterMs: number): Promise<void> {

@@ -139,6 +139,10 @@ export class MachineLending implements Lending {
     return isFull ? 'the disk space that it lends is used up' : undefined
   }
 
+  get lentMs(): number {
+    return this.#watch?.lentMs ?? Infinity
+  }
+
   get storeBytesMax(): number {
     const { diskBytes = Infinity } = this.limits
     return Math.max(0, Math.min(Math.floor(diskBytes * STORE_SHARE), diskBytes - (this.jobs?.diskBytes ?? 0)))

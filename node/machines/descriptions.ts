@@ -54,6 +54,7 @@ export const DESCRIPTIONS: Readonly<Record<string, string>> = {
   FreeGpus: 'unused GPUs',
   FreeGpuMemory: 'most free memory on one GPU',
   FreeTime: 'seconds until planned maintenance',
+  LentTime: 'seconds until its lending hours end',
   WaitTime: 'expected seconds to get a core',
   FreeStore: 'bytes free for volumes',
   EnvironmentTools: 'tools that build environments',

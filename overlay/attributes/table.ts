@@ -75,7 +75,7 @@ export const KNOWN_ATTRIBUTES: readonly KnownAttribute[] = [
   ...known(true, 'integer', undefined, 'FreeGpus'),
   ...known(true, 'integer', 'bytes', 'FreeGpuMemory'),
   // How long a job that starts now may run. Absent if there is no limit.
-  ...known(true, 'integer', 's', 'FreeTime'),
+  ...known(true, 'integer', 's', 'FreeTime', 'LentTime'),
   // The expected wait for a one-core unit. Absent if unknown.
   ...known(true, 'integer', 's', 'WaitTime'),
   // The number of repair rules that have escalated. Absent on a node without rules.
@@ -140,6 +140,7 @@ const LATER_KEYS: ReadonlySet<string> = new Set([
   ),
   ...'alertchannels armbits catalogformat nodepolicy owneronly quotas quotaledger leaderlessvolumes'.split(' '),
   'failedrepairs',
+  'lenttime',
   'roostavailability',
 ])
 

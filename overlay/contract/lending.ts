@@ -79,6 +79,8 @@ export interface Lending {
   /** Why the machine accepts no new jobs: a pause, or a used-up disk limit. */
   readonly refusal: string | undefined
   readonly evictions?: readonly Eviction[]
+  /** The time until the machine's lending hours end. Infinite or absent if no end is known. */
+  readonly lentMs?: number
   readonly disk: DiskShares
   /** The size up to which the file store accepts data. Unlike `disk`, it does not read `store`. */
   readonly storeBytesMax: number

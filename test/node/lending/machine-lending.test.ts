@@ -80,6 +80,18 @@ test('keeps an eviction across pauses and restarts, until it expires or is ended
   expect(await lending.evict({ jobId: 'abd', forMs: 0 })).not.toHaveProperty('evictions')
 })
 
+test.each([
+  ['18:00-08:00', 1],
+  ['18:00-09:10 && OwnerCpuLoad < 1', 71],
+  ['!Weekend', 5 * 1_440 - 479],
+  ['OwnerCpuLoad < 1', Infinity],
+])('with %s, the lending hours end in %d minutes', async (when, minutes) => {
+  const { open, after } = machine()
+  const lending = await open({ when })
+  await after(0, lending)
+  expect(lending.lentMs).toBe(minutes * 60_000)
+})
+
 test('stores a range of hours as an expression', async () => {
   const { open } = machine()
   await open({ when: '18:00-08:00' })
