@@ -28,12 +28,12 @@ import { checkCapabilities, capabilityAttributes } from './host-capabilities.ts'
 import { servePortRegistry } from './isolation/index.ts'
 import type { Reading } from './metering/index.ts'
 import { UPTIME_FILE, type StartedShim } from './shim/index.ts'
-import { freezerOf, endPacking, resume, suspend, traceOf } from './suspension.ts'
+import { freezerOf, endPacking, endProcesses, resume, suspend, traceOf } from './suspension.ts'
 import { isRunning, Remover, signalGroup, type ProcessMark } from './system/index.ts'
 import { UnitDirectory } from './unit-directory.ts'
 import { findProcesses, send } from './unit-processes.ts'
 import { UnitSetup, type SetupDependencies } from './unit-setup.ts'
-import { hasEnded, newUnit, unitNotFound, requireRunning, unlessEnded, type Unit } from './unit.ts'
+import { hasEnded, newUnit, requireNotCancelled, unitNotFound, requireRunning, unlessEnded, type Unit } from './unit.ts'
 import { UnloadedUnits } from './unloaded-units.ts'
 import { keepFailedBuild, UnitTeardown } from './unit-teardown.ts'
 import { UnitWatcher } from './unit-watcher.ts'
@@ -63,6 +63,7 @@ export const LAUNCHER_OPTIONS: LauncherOptions = { graceMs: 5_000, outputBytesMa
 /** How long a signal waits for a starting unit's first process. */
 const GROUP_WAIT_MS = 5_000
 const GROUP_POLL_MS = 10
+const LEASE_POLL_MS = 250
 
 /**
  * The `local` back end. Runs each unit in its own sandbox, session and process group, under a shim that outlives the
@@ -114,7 +115,12 @@ export class LocalLauncher implements BackEnd {
     const unit = this.#units.get(unitId)
     if (unit === undefined || unit.state === 'ended') return
     unit.leasedUntilMs = untilMs
-    if (unit.state === 'running') unit.directory!.lease(untilMs)
+    if (unit.state === 'running') unit.directory!.lease(untilMs, unit.order.frozenMsMax)
+  }
+
+  isFrozen(unitId: UnitId): boolean {
+    const unit = this.#units.get(unitId)
+    return unit?.state === 'running' && unit.directory?.isFrozen === true
   }
 
   refusalFor(order: UnitOrder): string | undefined {
@@ -129,6 +135,7 @@ export class LocalLauncher implements BackEnd {
     try {
       if (order.attached) return await this.#attach(unit, order.attached)
       const cwd = await this.#setup.prepare(unit)
+      await this.#awaitLease(unit)
       this.#follow(unit, await this.#setup.begin(unit, cwd))
     } catch (thrown) {
       if (thrown instanceof BuildError) throw await keepFailedBuild(unit, thrown)
@@ -151,6 +158,12 @@ export class LocalLauncher implements BackEnd {
     if (unit.state === 'preparing') unit.preparation.abort()
     const group = await this.#groupOf(unit)
     if (group === undefined) return
+    if (signal === 'CONT' && this.isFrozen(unitId)) return
+    if (signal === 'KILL' && this.isFrozen(unitId)) {
+      // On a full disk, the exit is reported as a signal instead.
+      await unit.directory!.markUnleased().catch(() => {})
+      return unlessEnded(unit, endProcesses(unit.directory!, unit.cgroup))
+    }
     const name = `SIG${signal}` as NodeJS.Signals
     // An attached process may share its process group with unrelated processes.
     if (unit.order.attached) for (const { pid } of findProcesses(traceOf(unit.directory!))) send(pid, name)
@@ -280,6 +293,10 @@ export class LocalLauncher implements BackEnd {
 
   runningUnit(unitId: UnitId): RunningUnit {
     const { order, directory, cgroup, confinement, socket, secrets, environment } = requireRunning(this.#units, unitId)
+    if (this.isFrozen(unitId))
+      throw new RoostError('CONFLICT', `unit ${unitId} is frozen because its lease has expired`, {
+        hint: "it continues when its node reaches the job's controller again",
+      })
     const location = {
       node: this.#dependencies.self,
       directory: directory!,
@@ -305,6 +322,17 @@ export class LocalLauncher implements BackEnd {
 
   async whenEnded(unitId: UnitId): Promise<void> {
     await this.#units.get(unitId)?.ended.promise
+  }
+
+  /** Holds back a unit whose lease expired during its preparation, for as long as it could stay frozen. */
+  async #awaitLease(unit: Unit): Promise<void> {
+    for (;;) {
+      const expiredMs = this.uptimeMs - (unit.leasedUntilMs ?? Infinity)
+      if (expiredMs < 0 || expiredMs >= (unit.order.frozenMsMax ?? 0)) return
+      unit.activity = 'waiting for its lease to be renewed'
+      await new Promise((resolve) => setTimeout(resolve, LEASE_POLL_MS))
+      requireNotCancelled(unit)
+    }
   }
 
   /** Attaches a running process. Repeats the checks made at submission, because the order may come from anywhere. */

@@ -47,11 +47,13 @@ export async function suspend(directory: UnitDirectory, freezer: Freezer): Promi
   }
 }
 
+/** Ends a suspension. A unit whose lease has expired stays frozen. */
 export async function resume(directory: UnitDirectory, freezer: Freezer): Promise<void> {
   const sinceS = directory.suspendedAtS
   if (sinceS === undefined) return
   // Remove the marker last: the shim waits for it to disappear and then reads the paused time.
   await directory.addPaused(Math.max(0, uptime() - sinceS) * 1_000)
+  if (directory.isFrozen) return directory.leaveFrozen()
   await freezer.thaw()
   directory.unmarkSuspended()
 }

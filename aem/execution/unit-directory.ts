@@ -6,13 +6,14 @@ import {
   mkdirSync,
   openSync,
   readFileSync,
+  renameSync,
   rmdirSync,
   rmSync,
   writeFileSync,
   writeSync,
 } from 'node:fs'
 import { chown, lchown, mkdir, readdir, writeFile } from 'node:fs/promises'
-import { constants } from 'node:os'
+import { constants, uptime } from 'node:os'
 import { basename, dirname, join } from 'node:path'
 import { writeFileAtomic } from '../../lib/common/disk/index.ts'
 import type { CgroupRecord } from './cgroup/index.ts'
@@ -158,14 +159,35 @@ export class UnitDirectory {
   }
 
   /** Sets the lease's expiry, as time since boot. The record has a fixed length, so renewals need no disk space. */
-  lease(untilMs: number): void {
+  lease(untilMs: number, frozenMsMax?: number): void {
+    const bound = frozenMsMax ? ` ${Math.ceil(frozenMsMax / 1_000)}` : ''
     const path = this.#file('lease')
     const file = openSync(path, existsSync(path) ? 'r+' : 'w', PRIVATE.mode)
     try {
-      writeSync(file, `${String(Math.floor(untilMs / 1_000)).padEnd(LEASE_CHARS)}\n`, 0)
+      writeSync(file, `${String(Math.floor(untilMs / 1_000)).padEnd(LEASE_CHARS)}${bound}\n`, 0)
     } finally {
       closeSync(file)
     }
+  }
+
+  /** Whether the lease has expired, so that the shim has frozen the unit or is about to. */
+  get isFrozen(): boolean {
+    try {
+      const [, untilS] = /^(\d+) +\d/.exec(readFileSync(this.#file('lease'), 'utf8')) ?? []
+      return uptime() >= Number(untilS)
+    } catch {
+      return false
+    }
+  }
+
+  /** Ends a suspension, but leaves it to the shim to thaw the unit. */
+  leaveFrozen(): void {
+    if (this.suspendedAtS !== undefined) renameSync(this.#file('suspended'), this.#file('frozen'))
+  }
+
+  /** Records that the unit is about to be killed without a lease. */
+  async markUnleased(): Promise<void> {
+    await writeFile(this.#file('unleased'), '', PRIVATE)
   }
 
   /** Reads the shim's exit record. Returns undefined until it is written. */

@@ -286,7 +286,7 @@ export class UnitSetup {
     }
     const supervised = { ...shim, ...supervise(unit, shim, this.#dependencies) }
     if (order.tasks) await this.#dependencies.steps?.serve(unit)
-    if (unit.leasedUntilMs !== undefined) directory.lease(unit.leasedUntilMs)
+    if (unit.leasedUntilMs !== undefined) directory.lease(unit.leasedUntilMs, order.frozenMsMax)
     const outerEnv = isolator ? { ...packed, ROOST_SANDBOX: directory.work } : env
     // Only the wrapper can enter a mount.
     const beginning = {

@@ -11,6 +11,7 @@ export {
   type JobAction,
   type TerminalSize,
 } from './actions/index.ts'
+export type { JobOptions } from './controller/index.ts'
 export { JobAgent } from './agent/index.ts'
 export {
   setupFailure,

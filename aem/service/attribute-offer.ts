@@ -36,6 +36,12 @@ export function offerAttributes(
   }
 }
 
+/** Returns the attribute that tells placement when this machine's lending hours end, if they do. */
+export function lendingHoursOf({ lending }: Pick<Host, 'lending'>): Attributes {
+  const lentMs = lending?.lentMs ?? Infinity
+  return lentMs === Infinity ? {} : { LentTime: Math.floor(lentMs / 1_000) }
+}
+
 /**
  * Returns the job plugin's dynamic attributes. A resource is free if it is neither allocated to a unit nor in use. Use is
  * reported by the batch system if there is one, and otherwise `measured` on this machine.

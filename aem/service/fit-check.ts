@@ -75,6 +75,14 @@ export class FitCheck {
   }
 }
 
+/** Lists all nodes of the grid, up or not. Returns undefined if this daemon lacks the descriptors of some. */
+export function allNodesOf({ nodes, trust }: Pick<Host, 'nodes' | 'trust'>): readonly NodeInfo[] | undefined {
+  if (nodes.hasSeveralCells?.()) return undefined
+  const known = nodes.list().filter(({ id }) => !trust.isNodeRemoved?.(id))
+  const ids = new Set(known.map(({ id }) => id))
+  return trust.members?.nodes?.().some(({ id }) => !ids.has(id)) ? undefined : known
+}
+
 /** Builds the query for nodes that could run a unit at some time. It omits a `where` that reads changing values. */
 function lastingQuery(description: JobDescription, known: readonly NodeInfo[]): string {
   const { cores, memoryBytes } = unitSizeOf(description)

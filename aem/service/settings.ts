@@ -9,6 +9,7 @@ import { KILL_AFTER_MS, REPLICAS_COUNT_MAX, type Capacity } from '../protocol/in
  */
 const CONFIGURED_LEASE_MS_MIN = 5_000
 const CONFIGURED_LEASE_MS_MAX = 7 * 24 * 3_600_000
+const CONFIGURED_FROZEN_MS_MAX = 365 * 24 * 3_600_000
 /** Minimum retention time. With less, output could be deleted before a waiting client has read it. */
 const CONFIGURED_KEEP_MS_MIN = 60_000
 /** Default number of job log replicas. Tolerates the loss of any one. */
@@ -28,6 +29,18 @@ export function leaseOf({ config: { lease } }: Host): { readonly leaseMs?: numbe
   if (leaseMs !== undefined && leaseMs >= CONFIGURED_LEASE_MS_MIN && leaseMs <= CONFIGURED_LEASE_MS_MAX)
     return { leaseMs }
   throw new RoostError('CONFIG_MALFORMED', 'plugins.aem.lease must be a duration from 5s to 7d')
+}
+
+/** Reads `plugins.aem.freeze`, the time for which a unit stays frozen on this node after its lease has expired. */
+export function freezeOf({ config: { freeze } }: Pick<Host, 'config'>): { readonly frozenMsMax?: number } {
+  if (freeze === undefined) return {}
+  const frozenMsMax = /^(0[smhd]?|false)$/.test(String(freeze)) ? 0 : parseDurationMs(freeze)
+  if (frozenMsMax === 0 || (frozenMsMax && frozenMsMax >= 1_000 && frozenMsMax <= CONFIGURED_FROZEN_MS_MAX))
+    return { frozenMsMax }
+  throw new RoostError(
+    'CONFIG_MALFORMED',
+    'plugins.aem.freeze must be a duration from 1s to 365d, or 0 to kill units instead',
+  )
 }
 
 /** Reads `plugins.aem.keep`, the retention time for the sandboxes and output of finished units. */

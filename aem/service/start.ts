@@ -58,11 +58,11 @@ import {
   UsageAccounts,
   type ApiDependencies,
 } from './api/index.ts'
-import { offerAttributes, offerOf } from './attribute-offer.ts'
+import { lendingHoursOf, offerAttributes, offerOf } from './attribute-offer.ts'
 import { auditedCheck, auditedWorker } from './auditing.ts'
 import { openBackEnd } from './back-end.ts'
 import { evacuationOf } from './evacuation.ts'
-import { FitCheck } from './fit-check.ts'
+import { allNodesOf, FitCheck } from './fit-check.ts'
 import { FolderService } from '../data/folders/service/index.ts'
 import { expiredJobs, forgetOldJobs } from './forget-old-jobs.ts'
 import { monitorGpus } from './gpus.ts'
@@ -78,6 +78,7 @@ import {
   capacityOf,
   checkpointBytesOf,
   copiesOf,
+  freezeOf,
   graceLimitOf,
   keepOf,
   leaseOf,
@@ -274,6 +275,9 @@ export async function startJobs(host: Host): Promise<RunningPlugin> {
     keeps: (jobId) => logGroups.keeps(jobId),
     replicasOf: (origin) => logGroups.replicasOf(origin),
     readsRanges: (origin) => logGroups.readsRanges(origin),
+    readsLeaseTerms: (origin) => logGroups.readsLeaseTerms(origin),
+    allNodes: () => allNodesOf(host),
+    isNodeRemoved: (node) => trust.isNodeRemoved?.(node) === true,
     remoteEnd: (jobId) => remoteJobs.end(jobId),
     remoteProgress: (jobId) => remoteJobs.progress(jobId),
     remoteJobsOf: (owner) => remoteJobs.unfinishedOf(owner),
@@ -299,7 +303,7 @@ export async function startJobs(host: Host): Promise<RunningPlugin> {
   }
   // Apply the replicated size limit even while this node is alone, because its jobs move to a replicated log later.
   const statementBytesMax = copiesCount > 1 ? REPLICATED_STATEMENT_BYTES_MAX : STATEMENT_BYTES_MAX
-  const agent: JobAgent = new JobAgent(ports, { ...leaseOf(host), statementBytesMax })
+  const agent: JobAgent = new JobAgent(ports, { ...leaseOf(host), ...freezeOf(host), statementBytesMax })
   const meters: LocalUnitMeters = new LocalUnitMeters({
     runtime: host.runtime,
     capacity: ports.capacity,
@@ -388,6 +392,7 @@ export async function startJobs(host: Host): Promise<RunningPlugin> {
   const changing = { attributes: (): Attributes => ({ ...launcher.attributes(), ...access() }) }
   const stopOffering = offerAttributes(host, changing, (measured = {}) => ({
     ...offerOf(agent, launcher, measured),
+    ...lendingHoursOf(host),
     ...((host.config['cores'] ?? lending?.limits?.cores) !== undefined && { JobCores: ports.capacity.cores }),
     ...((host.config['memoryBytes'] ?? lending?.limits?.memoryBytes) !== undefined && {
       JobMemory: ports.capacity.memoryBytes,

@@ -30,6 +30,7 @@ const GROUPS: Readonly<Record<string, readonly string[]>> = {
     'release',
     'suspend',
     'resume',
+    'requeue',
     'signal',
     'resize',
     'checkpoint',

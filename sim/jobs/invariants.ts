@@ -22,7 +22,7 @@ import {
   type UnitOrder,
   type UsageRecord,
 } from '../../aem/protocol/index.ts'
-import { usedMs, type Machine, type Process } from './machine.ts'
+import { runsOf, usedMs, type Machine, type Process } from './machine.ts'
 import { workKey } from './checkpoints.ts'
 
 /** The observable state of a grid that runs jobs, which the invariants are checked against. */
@@ -55,15 +55,16 @@ export const ALWAYS: Readonly<Record<string, Check>> = {
     return (process) => {
       const { jobId, unitId, attempt } = process.order
       const before = byJob.get(jobId) ?? []
-      const other = before.find(
-        ({ order, beganMs, endedMs }) =>
-          order.attempt !== attempt && beganMs < process.endedMs && process.beganMs < endedMs,
+      const other = before.find((one) =>
+        one.order.attempt < attempt
+          ? ranAfterStartOf(one, process)
+          : one.order.attempt > attempt && ranAfterStartOf(process, one),
       )
       before.push(process)
       byJob.set(jobId, before)
       return other && `${unitId} and ${other.order.unitId} ran at the same time`
     }
-  }),
+  }, 'continued'),
   'an idempotency key runs only one job': checkEachStart((grid) => {
     const ran = new Map<string, JobId>()
     return ({ order }) => {
@@ -309,20 +310,28 @@ function incremental(begin: (grid: JobsGrid) => () => string | undefined): Check
   }
 }
 
-/** Returns a check that examines each process once, soon after it starts. */
-function checkEachStart(make: (grid: JobsGrid) => (process: Process) => string | undefined): Check {
+/** Returns a check that examines each process once, soon after it starts, or also after each thaw. */
+function checkEachStart(
+  make: (grid: JobsGrid) => (process: Process) => string | undefined,
+  list: 'started' | 'continued' = 'started',
+): Check {
   return incremental((grid) => {
     const check = make(grid)
     const seenCounts: number[] = []
     return () => {
       let [at, broken] = [0, undefined as string | undefined]
-      for (const { started } of grid.machines.values()) {
+      for (const { [list]: started } of grid.machines.values()) {
         for (let next = seenCounts[at] ?? 0; next < started.length; next++) broken ??= check(started[next]!)
         seenCounts[at++] = started.length
       }
       return broken
     }
   })
+}
+
+/** Returns whether an earlier attempt ran at any time after a later one had started, even if that one was frozen or over. */
+function ranAfterStartOf(earlier: Process, later: Process): boolean {
+  return runsOf(earlier).some(({ untilMs }) => later.beganMs < untilMs)
 }
 
 /** Returns a check that examines only the machines whose logs have changed. */

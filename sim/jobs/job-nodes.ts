@@ -9,6 +9,8 @@ import {
   type CheckStatement,
   type JobEvent,
   type JobId,
+  type JobOptions,
+  type JobPorts,
   type UnitExit,
   type UnitId,
 } from '../../aem/protocol/index.ts'
@@ -26,6 +28,9 @@ import type { JobsGrid } from './invariants.ts'
 export interface JobNodeParts {
   readonly nodes: KnownNodes
   readonly cores: number
+  readonly options?: JobOptions
+  /** Lists all nodes, if the grid is one cell. A job that only one of them matches then needs no lease. */
+  readonly allNodes?: JobPorts['allNodes']
 }
 
 /** The start and end of a job's last attempt. */
@@ -73,7 +78,7 @@ export class JobNodes implements JobsGrid {
   }
 
   /** Builds a node's job components. Called at every start. */
-  mount(host: NodeHost, { nodes, cores }: JobNodeParts): void {
+  mount(host: NodeHost, { nodes, cores, options, allNodes }: JobNodeParts): void {
     const { self, runtime } = host
     this.#crypto ??= runtime.crypto
     const machine = this.#machineOf(self, cores)
@@ -89,19 +94,23 @@ export class JobNodes implements JobsGrid {
       isSet: host.disk.read(REPLICATED_KEY) !== undefined,
       set: async () => host.disk.write(REPLICATED_KEY, true),
     })
-    const service: JobAgent = new JobAgent({
-      ...parts,
-      ...(!localJobs.isClosed && { jobs: localJobs }),
-      interimJobs: () => localJobs.resumeInterim(),
-      nodes,
-      check: trustRequest,
-      observe: machine.observe,
-      capacity: { cores, memoryBytes: MEMORY_BYTES },
-      replicasOf: (origin) => logGroups.replicasOf(origin),
-      onError: ({ about, error }) => this.#noteFailure(about, error),
-      onJobEvent: (_event, { controller: origin }) =>
-        this.#submitNodeAt(origin).noteWritten(self, logGroups.replicasOf(origin)),
-    })
+    const service: JobAgent = new JobAgent(
+      {
+        ...parts,
+        ...(!localJobs.isClosed && { jobs: localJobs }),
+        interimJobs: () => localJobs.resumeInterim(),
+        nodes,
+        ...(allNodes && { allNodes }),
+        check: trustRequest,
+        observe: machine.observe,
+        capacity: { cores, memoryBytes: MEMORY_BYTES },
+        replicasOf: (origin) => logGroups.replicasOf(origin),
+        onError: ({ about, error }) => this.#noteFailure(about, error),
+        onJobEvent: (_event, { controller: origin }) =>
+          this.#submitNodeAt(origin).noteWritten(self, logGroups.replicasOf(origin)),
+      },
+      options,
+    )
     const groups = this.#mountGroups(host, nodes)
     const logGroups: LogGroups = new LogGroups({
       host: { self, nodes, groups, runtime, log: SILENT },
@@ -231,10 +240,11 @@ export class JobNodes implements JobsGrid {
     return logs.filter((log) => log.at(-1)?.type === 'confirmed').length
   }
 
-  /** The number of units stopped because their lease expired. */
+  /** The number of units frozen or killed because their lease expired. */
   get fencedCount(): number {
-    return [...this.machines.values()].flatMap(({ started }) => started).filter(({ exit }) => exit?.kind === 'unleased')
-      .length
+    return [...this.machines.values()]
+      .flatMap(({ started }) => started)
+      .filter(({ exit, frozen }) => frozen.length > 0 || exit?.kind === 'unleased').length
   }
 
   /** Returns the start and end of each job's last attempt, by idempotency key. */

@@ -38,6 +38,8 @@ export interface MachineBugs {
   readonly lyingLedger?: boolean
   /** Units keep running after their lease expires. */
   readonly ignoresLeases?: boolean
+  /** Frozen units continue after a while, without a renewal. */
+  readonly thawsUnrenewed?: boolean
   /** A process's exit is reported halfway through its run. */
   readonly earlyExits?: boolean
   /** Monotonic clocks run at half speed. */
@@ -51,6 +53,11 @@ export interface MachineBugs {
 /** The timers and random source of one incarnation of the daemon. Its sleeps never finish after a crash. */
 type MachineTime = Pick<CallEnv<never, never>, 'sleep' | 'rng'>
 
+interface Period {
+  readonly fromMs: number
+  untilMs: number
+}
+
 export interface Process {
   readonly order: UnitOrder
   /** The start, in virtual time. */
@@ -61,6 +68,8 @@ export interface Process {
   readonly dueMs: number
   /** The work restored from a checkpoint at the start. */
   readonly doneMs: number
+  /** The periods in which the process was frozen for lack of a lease. The last one may be open. */
+  readonly frozen: Period[]
   /** The last peer list delivered to the unit, if it has changed since the start. */
   peerList?: PeerList
 }
@@ -80,6 +89,10 @@ export class Machine {
   readonly processes = new Map<UnitId, Process>()
   /** Every process ever started, in order. */
   readonly started: Process[] = []
+  /** Every start and thaw of a process, in order. */
+  readonly continued: Process[] = []
+  /** What each frozen process does when it is thawed. */
+  readonly #onThaw = new Map<Process, () => void>()
   /** The maintenance windows set by the owner, including past ones. */
   maintenance: readonly MaintenanceWindow[] = []
   /** Each unit's lease expiry, by the machine's own clock. */
@@ -262,6 +275,7 @@ export class Machine {
       [...this.processes.values()].map(({ order, exit }) =>
         exit ? { order, state: 'exited', exit } : { order, state: 'running' },
       )
+    const stopped = new Set<UnitId>()
     const uptimeMs = (): number => this.uptimeMs
     return {
       holdsLeases: true,
@@ -269,6 +283,7 @@ export class Machine {
         return uptimeMs()
       },
       refusalFor: () => this.objection,
+      isFrozen: (unitId) => this.#isUnleased(unitId),
       start: async (order, leasedUntilMs) => {
         if (leasedUntilMs !== undefined) this.#lease(order.unitId, leasedUntilMs)
         await env.sleep(env.rng.below(30))
@@ -280,6 +295,9 @@ export class Machine {
           doneMs = Math.round(this.#doneMs(earlierFiles.unitId))
         else if (earlierFiles && !this.#bugs.forgetfulSavers)
           doneMs = await fetchEarlierWork(order, earlierFiles, { env, reach })
+        const expiredMs = (): number => this.uptimeMs - (this.#leases.get(order.unitId) ?? Infinity)
+        while (expiredMs() > 0 && expiredMs() < (order.frozenMsMax ?? 0) && !stopped.has(order.unitId))
+          await env.sleep(1_000)
         if (this.processes.has(order.unitId) && !this.#bugs.amnesia) return
         this.#begin(order, doneMs)
         await env.sleep(env.rng.below(10))
@@ -298,7 +316,9 @@ export class Machine {
         // A command with a grace period uses all of it.
         const { order } = this.processes.get(unitId) ?? {}
         const isFatal = signal === 'KILL' || (signal === 'TERM' && !(order?.graceMs && order.index === 0))
+        if (!order) stopped.add(unitId)
         if (!isFatal) this.signals.push({ unitId, signal })
+        else if (signal === 'KILL' && this.#isUnleased(unitId)) this.#end(unitId, { kind: 'unleased' })
         // A suspended process handles the signal when it resumes.
         else if (this.suspended.has(unitId)) this.suspended.set(unitId, { kind: 'signalled', signal })
         else this.#end(unitId, { kind: 'signalled', signal })
@@ -332,10 +352,45 @@ export class Machine {
   #lease(unitId: UnitId, untilMs: number): void {
     this.#leases.set(unitId, untilMs)
     const stopMs = this.#rng.below(LEASE_STOP_MS)
-    if (!this.#bugs.ignoresLeases)
-      this.#sim.act((untilMs - this.uptimeMs) / this.#clockRate + stopMs, () => {
-        if (this.#leases.get(unitId) === untilMs) this.#end(unitId, { kind: 'unleased' })
+    if (untilMs > this.uptimeMs) this.#thaw(this.processes.get(unitId))
+    if (this.#bugs.ignoresLeases) return
+    const unlessRenewed = (afterMs: number, act: () => void): void =>
+      void this.#sim.act(Math.max(0, (untilMs - this.uptimeMs) / this.#clockRate + afterMs), () => {
+        if (this.#leases.get(unitId) === untilMs) act()
       })
+    const kill = (): void => this.#end(unitId, { kind: 'unleased' })
+    unlessRenewed(stopMs, () => {
+      const process = this.processes.get(unitId)
+      if (!process?.order.frozenMsMax || process.exit) return kill()
+      if (!isFrozen(process)) process.frozen.push({ fromMs: this.#sim.nowMs, untilMs: Infinity })
+      if (this.#bugs.thawsUnrenewed) unlessRenewed(2 * LEASE_STOP_MS, () => this.#thaw(process))
+      unlessRenewed(process.order.frozenMsMax, kill)
+    })
+  }
+
+  /** Returns whether a process is frozen, or is about to be. */
+  #isUnleased(unitId: UnitId): boolean {
+    const { order, exit } = this.processes.get(unitId) ?? {}
+    return order?.frozenMsMax !== undefined && !exit && (this.#leases.get(unitId) ?? Infinity) <= this.uptimeMs
+  }
+
+  #thaw(process: Process | undefined): void {
+    if (!process || process.exit || !isFrozen(process)) return
+    process.frozen.at(-1)!.untilMs = this.#sim.nowMs
+    this.continued.push(process)
+    this.#onThaw.get(process)?.()
+    this.#onThaw.delete(process)
+  }
+
+  /** Calls `act` when a process has run for this long in all. */
+  #afterRunning(process: Process, runMs: number, act: () => void): void {
+    const again = (): void => this.#afterRunning(process, runMs, act)
+    const { length } = process.frozen
+    this.#sim.act(Math.max(0, runMs - ranMs(process, this.#sim.nowMs)), () => {
+      if (process.exit || process.frozen.length === length) act()
+      else if (isFrozen(process)) this.#onThaw.set(process, again)
+      else again()
+    })
   }
 
   /**
@@ -347,12 +402,13 @@ export class Machine {
     const [, code, how, ms, by = Infinity] = /^exit (\d+) (after|in) (\d+)(?: by (\d+))?$/.exec(commandOf(order))!
     const beganMs = this.#sim.nowMs
     const dueMs = beganMs + Number(ms) - doneMs
-    const process: Process = { order, beganMs, dueMs, endedMs: Infinity, exit: undefined, doneMs }
+    const process: Process = { order, beganMs, dueMs, endedMs: Infinity, exit: undefined, doneMs, frozen: [] }
     this.processes.set(order.unitId, process)
     if ((this.#leases.get(order.unitId) ?? Infinity) < this.uptimeMs)
       return this.#end(order.unitId, { kind: 'unleased' })
     if (this.setupFailure) return this.#end(order.unitId, this.setupFailure)
     this.started.push(process)
+    this.continued.push(process)
     // In a job with tasks, the other units run until they are stopped.
     if (order.tasks && order.index > 0) return
     const leftMs = Number(ms) * (how === 'in' ? 1 : 0.5 + this.#rng.real()) - doneMs
@@ -363,15 +419,15 @@ export class Machine {
     const exit: UnitExit =
       afterMs < timeMs ? { kind: 'exited', code: this.isBroken ? 127 : endCode } : { kind: 'timeout' }
     if (this.#bugs.earlyExits) this.#sim.act(afterMs / 2, () => this.#onExit(order.unitId, exit))
-    this.#sim.act(Math.min(afterMs, timeMs), () => {
+    this.#afterRunning(process, Math.min(afterMs, timeMs), () => {
       if (this.suspended.has(order.unitId)) this.suspended.set(order.unitId, exit)
       else this.#end(order.unitId, exit)
     })
   }
 
   #doneMs(unitId: UnitId): number {
-    const { beganMs, endedMs, doneMs } = this.processes.get(unitId)!
-    return doneMs + Math.min(endedMs, this.#sim.nowMs) - beganMs
+    const process = this.processes.get(unitId)!
+    return process.doneMs + ranMs(process, this.#sim.nowMs)
   }
 
   #end(unitId: UnitId, exit: UnitExit): void {
@@ -397,7 +453,21 @@ function commandOf({ run, array }: UnitOrder): string {
   return usual
 }
 
-/** Returns a process's CPU time. Every process keeps one core busy throughout. */
-export function usedMs({ beganMs, endedMs }: Process, nowMs = Infinity): number {
-  return Math.round(Math.min(endedMs, nowMs) - beganMs)
+/** Returns a process's CPU time. Every process keeps one core busy unless it is frozen. */
+export function usedMs(process: Process, nowMs = Infinity): number {
+  return Math.round(ranMs(process, nowMs))
+}
+
+function ranMs(process: Process, nowMs: number): number {
+  return runsOf(process).reduce((sum, { fromMs, untilMs }) => sum + Math.max(0, Math.min(untilMs, nowMs) - fromMs), 0)
+}
+
+/** Returns the periods in which a process was not frozen. */
+export function runsOf({ beganMs, endedMs, frozen }: Process): Period[] {
+  const starts = [beganMs, ...frozen.map(({ untilMs }) => untilMs)].filter(Number.isFinite)
+  return starts.map((fromMs, at) => ({ fromMs, untilMs: frozen[at]?.fromMs ?? endedMs }))
+}
+
+export function isFrozen({ frozen }: Process): boolean {
+  return frozen.at(-1)?.untilMs === Infinity
 }

@@ -156,8 +156,11 @@ class KilledGrid {
     const exitCode = this.#rng.below(100)
     const lasts = (index % LONG_JOB_EVERY === 0 ? LONG_JOB_MS : this.#rng.below(3_000)) / 1_000
     const marks = join(this.#marks, token)
-    // The kernel releases the lock when the unit's last process exits, for whatever reason.
-    const script = `exec 9>>${marks}.lock; flock -n 9 || { echo x >> ${marks}.twice; exit 111; }; echo x >> ${marks}.begun; sleep ${lasts}; exit ${exitCode}`
+    // An attempt that runs, or is thawed, after a later one has begun finds that one's line.
+    const script = `echo x >> ${marks}.begun; own=$(wc -l < ${marks}.begun)
+      for step in ${(lasts % 1).toFixed(3)} ${'1 '.repeat(Math.floor(lasts))}; do
+        sleep $step; [ $(wc -l < ${marks}.begun) = $own ] || echo x >> ${marks}.twice
+      done; exit ${exitCode}`
     const description = { name: token, run: ['sh', '-c', script], retry: { 'node-loss': RETRIES_COUNT_MAX } }
     const body = { controller, description, inputs: [] }
     const form = await submissionForm(await signStatement(user, fingerprint, { action: 'job.submit', body }))

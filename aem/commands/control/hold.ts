@@ -17,3 +17,8 @@ export async function release(context: CommandContext, names: readonly string[])
     describe: ({ id, state }) => `${shortId(id)} is released: ${state}`,
   })
 }
+
+/** Implements `roost requeue JOB...`. */
+export async function requeue(context: CommandContext, names: readonly string[]): Promise<void> {
+  await sendJobActionToAll(context, 'requeue', { names, describe: ({ id, reason }) => `${shortId(id)}: ${reason}` })
+}

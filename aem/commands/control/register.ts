@@ -45,6 +45,12 @@ export function registerControl(program: Command, context: CommandContext): void
     .argument('<jobs...>', JOB)
     .action(async (jobs: string[]) => (await import('./suspend.ts')).resume(context, jobs))
   program
+    .command('requeue')
+    .description('stop running jobs and queue them again, without using a retry or waiting for a silent machine')
+    .addHelpText('after', examples('requeue @last'))
+    .argument('<jobs...>', JOB)
+    .action(async (jobs: string[]) => (await import('./hold.ts')).requeue(context, jobs))
+  program
     .command('signal')
     .description('send a signal to a running job')
     .addHelpText('after', examples('signal @last USR1 --unit 0'))

@@ -74,6 +74,7 @@ class UnitFollowers {
       const whose = element === undefined ? '' : ` of element ${element}`
       output.progress(`retrying after attempt ${event.attempt}${whose}: ${event.reason}`)
     }
+    if (event.type === 'delayed' && event.silent) output.progress(event.reason)
     if (!('unit' in event)) return
     const about = { id, index: event.unit, attempt: event.attempt, element }
     const unit = this.#unitOf(about)

@@ -65,9 +65,9 @@ export interface Cgroup {
 
 /**
  * A cgroup file and its role. `enter`: write 0 to join. `members`: lists the processes. `kill`: write 1 to kill them.
- * `freezer`: the v1 freezer state. `oom`: has an `oom_kill` counter.
+ * `freezer`: the v1 freezer state. `freeze`: its v2 equivalent. `oom`: has an `oom_kill` counter.
  */
-export type ShimLine = readonly [what: 'enter' | 'members' | 'kill' | 'freezer' | 'oom', file: string]
+export type ShimLine = readonly [what: 'enter' | 'members' | 'kill' | 'freezer' | 'freeze' | 'oom', file: string]
 
 /** A group's directories: `unified` for v2, or one per controller for v1. */
 export interface CgroupRecord {

@@ -102,6 +102,7 @@ export class CgroupV2 implements Cgroup {
       ['enter', this.#file('cgroup.procs')],
       ['members', this.#file('cgroup.procs')],
       ['kill', this.#file('cgroup.kill')],
+      ['freeze', this.#file('cgroup.freeze')],
       ['oom', this.#file('memory.events')],
     ]
   }

@@ -5,6 +5,7 @@
 sub PR_SET_CHILD_SUBREAPER() { 36 }
 sub RLIMIT_DATA() { 2 }
 sub CLOCK_MONOTONIC() { 1 }
+sub CLOCK_BOOTTIME() { 7 }
 sub O_WRONLY_CREAT() { 0101 }
 sub O_EXCL() { 0200 }
 sub O_NONBLOCK() { 04000 }
@@ -19,6 +20,8 @@ sub WNOHANG() { 1 }
 
 # How long an expired lease can go unnoticed.
 sub LEASE_POLL_S() { 3 }
+# How often a frozen unit is frozen again, in case it was sent SIGCONT, and how long a renewal can go unnoticed.
+sub FROZEN_POLL_S() { 1 }
 # The longest grace period after a lease has expired. The controller counts on it before it starts the job elsewhere.
 sub LEASE_GRACE_S() { 5 }
 # How often to check a unit that is suspended past its time limit.
@@ -112,6 +115,61 @@ sub find_exec_sessions {
   grep { /^\d+$/ && index("\0" . read_file("/proc/$_/environ"), $entry) >= 0 } readdir $proc;
 }
 
+# Lists the unit's processes, parents first. Orphans are included, because the shim is their subreaper.
+sub find_processes {
+  my ($dir, $cgroup) = @_;
+  return split ' ', read_file $cgroup->{members} if $cgroup->{members};
+  my (%children, %seen, @found);
+  opendir my $proc, '/proc';
+  for my $pid (grep { /^\d+$/ } readdir $proc) {
+    push @{ $children{$1} }, $pid if read_file("/proc/$pid/status") =~ /^PPid:\s*(\d+)/m;
+  }
+  my @next = (@{ $children{$$} || [] }, -e "$dir/entered" ? find_exec_sessions $dir : ());
+  while (my $pid = shift @next) {
+    next if $pid == $$ || $seen{$pid}++;
+    push @found, $pid;
+    push @next, @{ $children{$pid} || [] };
+  }
+  @found;
+}
+
+# Freezes or thaws a cgroup. Returns false if it has no freezer.
+sub set_freezer {
+  my ($cgroup, $is_on) = @_;
+  return put $cgroup->{freezer}, $is_on ? 'FROZEN' : 'THAWED' if $cgroup->{freezer};
+  $cgroup->{freeze} && put $cgroup->{freeze}, $is_on;
+}
+
+# Stops all processes of a unit. Returns those that it had to signal.
+sub freeze {
+  my ($dir, $cgroup, $unit) = @_;
+  return if set_freezer $cgroup, 1;
+  kill 'STOP', -$unit;
+  my %stopped;
+  for (1 .. REAP_ROUNDS_MAX) {
+    my @running = grep { !$stopped{$_}++ } find_processes $dir, $cgroup or last;
+    kill 'STOP', @running;
+  }
+  keys %stopped;
+}
+
+sub are_stopped { @_ && !grep { read_file("/proc/$_/status") !~ /^State:\s*[TtZ]/m } @_ }
+
+# Children continue first, so that a shell with job control does not see them stopped.
+sub thaw {
+  my ($dir, $cgroup) = @_;
+  set_freezer $cgroup, 0 or kill 'CONT', reverse find_processes $dir, $cgroup;
+}
+
+# Returns a handle that becomes readable after a delay that includes sleep, and so as soon as the machine wakes.
+sub start_timer {
+  my ($seconds) = @_;
+  my $descriptor = syscall SYS_timerfd_create, CLOCK_BOOTTIME, 0;
+  $descriptor >= 0 and open my $timer, '<&=', $descriptor or return undef;
+  syscall SYS_timerfd_settime, $descriptor, 0, pack('q4', 0, 0, int $seconds, ($seconds - int $seconds) * 1e9), 0;
+  $timer;
+}
+
 my $account;
 
 # Runs a unit's command until it exits. Returns only if no process of the unit is left; it can then be called again.
@@ -129,7 +187,11 @@ sub supervise {
   mark "$dir/shim" or fail_setup $dir, "write $dir/shim";
   # A link is as exclusive as a new file, and needs no inode.
   link "$dir/shim", "$dir/claim" or make "$dir/claim" or exit 1;
-  my $is_leased = sub { uptime() < read_file "$dir/lease" };
+  my ($lease_left, $frozen_max);
+  my $is_leased = sub {
+    (my $until, $frozen_max) = split ' ', read_file "$dir/lease";
+    ($lease_left = $until - uptime) > 0;
+  };
   my %due;
   if (-e "$dir/lease") {
     $is_leased->() or put("$dir/exit", 'unleased 0 .'), exit;
@@ -167,18 +229,50 @@ sub supervise {
     if (!exists $due{kill}) { make "$dir/$why"; $signal->('TERM') }
     $due{kill} = $now + $wait if !exists $due{kill} || $now + $wait < $due{kill};
   };
+  my ($timer, $frozen_at, $frozen_for, @stopped);
+  my $keep_frozen = sub {
+    @stopped = freeze $dir, \%cgroup, $unit unless are_stopped @stopped;
+    make "$dir/frozen";
+    ($frozen_at, $due{lease}) = ($now, $now + FROZEN_POLL_S);
+  };
+  my $try_thawing = sub {
+    return ($frozen_at, $due{lease}) = ($now, $now + FROZEN_POLL_S) if -e "$dir/suspended";
+    unlink "$dir/frozen";
+    thaw $dir, \%cgroup;
+    ($frozen_at, @stopped) = ();
+    # The daemon may have suspended the unit in the meantime.
+    $keep_frozen->() if -e "$dir/suspended";
+  };
   my %handlers = (
     lease => sub {
-      return $due{lease} = $now + LEASE_POLL_S if $is_leased->();
+      undef $timer;
+      # The daemon counts the time for which the unit is also suspended.
+      $frozen_for += $now - $frozen_at if defined $frozen_at && !-e "$dir/suspended";
+      if ($is_leased->()) {
+        ($timer, $due{lease}) = (start_timer($lease_left), $now + LEASE_POLL_S);
+        $try_thawing->() if defined $frozen_at || -e "$dir/frozen";
+        return;
+      }
+      return $keep_frozen->() if -$lease_left < $frozen_max;
       delete $due{lease};
-      $end->('unleased', $grace < LEASE_GRACE_S ? $grace : LEASE_GRACE_S);
+      return $end->('unleased', $grace < LEASE_GRACE_S ? $grace : LEASE_GRACE_S) if !$frozen_max;
+      make "$dir/unleased";
+      $due{kill} = $now;
     },
     limit => sub {
-      return $due{limit} = $now + SUSPENDED_POLL_S if -e "$dir/suspended";
-      my $ends = $limit + (read_file("$dir/paused") || 0) / 1000;
+      return $due{limit} = $now + SUSPENDED_POLL_S if defined $frozen_at || -e "$dir/suspended";
+      my $ends = $limit + $frozen_for + (read_file("$dir/paused") || 0) / 1000;
       $now < $ends ? $due{limit} = $ends : $end->('timeout', $grace);
     },
-    kill => sub { $signal->('KILL'); delete @due{qw(kill lease)} },
+    kill => sub {
+      $signal->('KILL');
+      delete @due{qw(kill lease)};
+      undef $timer;
+      return if !$cgroup{freezer};
+      # With cgroup v1, a frozen process dies only when it is thawed.
+      kill 'KILL', find_processes $dir, \%cgroup;
+      set_freezer \%cgroup, 0;
+    },
   );
   for my $name (keys %streams) {
     my $stream = $streams{$name};
@@ -198,7 +292,9 @@ sub supervise {
     if (defined $next && $due{$next} <= $now) { $handlers{$next}->(); next }
     my $wait = defined $next ? $due{$next} - $now : undef;
     my @readable = grep { $streams{$_}{from} && !exists $due{$_} } keys %streams;
-    select(my $ready = bits_of($child_exited, map { $streams{$_}{from} } @readable), undef, undef, $wait) > 0 or next;
+    my $ready = bits_of $child_exited, $timer // (), map { $streams{$_}{from} } @readable;
+    select($ready, undef, undef, $wait) > 0 or next;
+    $due{lease} = 0 if $timer && vec $ready, fileno $timer, 1;
     sysread $child_exited, my $signals, 4096 if vec $ready, fileno $child_exited, 1;
     $handlers{$_}->() for grep { vec $ready, fileno $streams{$_}{from}, 1 } @readable;
   }

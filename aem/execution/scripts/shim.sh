@@ -6,7 +6,7 @@
 # The variable `forwards` is not empty if TERM must be passed on to the unit.
 
 # Stops the unit at its time limit with TERM, then KILL. Suspended time does not count: whenever the limit seems to be
-# reached, the wait is extended by what was added to `paused`.
+# reached, the wait is extended by what was added to `paused` and `frozen-ms`.
 enforce_time_limit() {
   trap '[ "$!" ] && kill -s KILL "$!"; exit' TERM
   left=$limit counted=0
@@ -14,13 +14,15 @@ enforce_time_limit() {
     thousandths=$((1000 + left % 1000))
     sleep "$((left / 1000)).${thousandths#1}" &
     wait "$!"
-    while [ -e "$dir/suspended" ]; do
+    while [ -e "$dir/suspended" ] || [ -e "$dir/frozen" ]; do
       sleep 0.2 &
       wait "$!"
       counted=$((counted + 200))
     done
-    paused=0
+    paused=0 frozen_ms=0
     read -r paused <"$dir/paused"
+    read -r frozen_ms <"$dir/frozen-ms"
+    paused=$((paused + frozen_ms))
     left=$((paused - counted)) counted=$paused
   done
   true >"$dir/timeout"
@@ -32,24 +34,93 @@ enforce_time_limit() {
 }
 
 is_leased() {
-  read -r until <"$dir/lease" && read -r now rest </proc/uptime && [ "${now%.*}" -lt "$until" ]
+  read -r until frozen_max <"$dir/lease" && read -r now rest </proc/uptime && [ "${now%.*}" -lt "$until" ]
 }
 
-# Stops the unit when its lease expires, with TERM and then KILL. Polls every 3 s, because the lease is usually renewed
-# and `sleep` does not count time in which the machine is asleep.
+# `set_freezer V1_STATE V2_STATE` fails if the unit has no cgroup with a freezer.
+set_freezer() {
+  if [ "$freezer" ]; then echo "$1" >"$freezer"; else [ "$freeze" ] && echo "$2" >"$freeze"; fi
+}
+
+# Sets `pids` like `find_processes`, and adds their descendants, which may have another session and environment.
+find_descendants() {
+  find_processes
+  set -- $pids
+  while [ $# -gt 0 ]; do
+    for file in "/proc/$1/task/"*/children; do
+      children=
+      read -r children <"$file"
+      for pid in $children; do
+        case "$pids " in *" $pid "*) ;; *) pids="$pids $pid" && set -- "$@" "$pid" ;; esac
+      done
+    done
+    shift
+  done
+}
+
+are_stopped() {
+  for pid in $stopped; do
+    read -r stat <"/proc/$pid/stat" || return 1
+    case ${stat##*) } in [TtZ]*) ;; *) return 1 ;; esac
+  done
+  [ "$stopped" ]
+}
+
+freeze_unit() {
+  if ! set_freezer FROZEN 1 && ! are_stopped; then
+    kill -s STOP -- "-$group"
+    stopped=
+    while find_descendants && [ "$pids" != "$stopped" ]; do
+      kill -s STOP $pids
+      stopped=$pids
+    done
+  fi
+  is_frozen=1
+  true >"$dir/frozen"
+}
+
+thaw_unit() {
+  [ -e "$dir/suspended" ] && return
+  echo "$frozen_ms" 1<>"$dir/frozen-ms"
+  rm -f "$dir/frozen"
+  set_freezer THAWED 0 || { find_descendants && kill -s CONT $pids; }
+  is_frozen= stopped=
+  # The daemon may have suspended the unit in the meantime.
+  [ ! -e "$dir/suspended" ] || freeze_unit
+}
+
+# Keeps the unit frozen while its lease has expired, and kills it after `frozen_max` seconds of that. If it may not be
+# frozen, it gets TERM and then KILL. Polls every second, because `sleep` does not count time in which the machine is
+# asleep.
 enforce_lease() {
   trap '[ "$!" ] && kill -s KILL "$!"; exit' TERM
-  while is_leased; do
-    left=$((until - ${now%.*}))
-    [ "$left" -gt 3 ] && left=3
-    sleep "$left" &
+  is_frozen= frozen_ms=0 stopped=
+  while :; do
+    sleep 1 &
     wait "$!"
+    [ -e "$dir" ] || exit
+    read -r group begun <"$dir/group" || continue
+    [ "$is_frozen" ] && [ ! -e "$dir/suspended" ] && frozen_ms=$((frozen_ms + 1000))
+    if is_leased; then
+      if [ "$is_frozen" ] || [ -e "$dir/frozen" ]; then thaw_unit; fi
+    # The file `dead` means that the shim was killed, and that the daemon has ended the unit.
+    elif [ -e "$dir/dead" ]; then
+      exit
+    elif [ "${now%.*}" -lt $((until + frozen_max)) ]; then
+      freeze_unit
+    else
+      break
+    fi
   done
   true >"$dir/unleased"
+  if [ "$frozen_max" ]; then
+    find_descendants
+    kill -s KILL $pids
+    set_freezer THAWED 0
+    exit
+  fi
   # The controller counts on this limit before it starts the job elsewhere.
   [ "${grace%.*}" -lt 5 ] || grace=5
-  until [ -e "$dir/group" ] || [ ! -e "$dir" ]; do sleep 0.1; done
-  read -r group begun <"$dir/group" || exit
   kill -s TERM -- "-$group"
   sleep "$grace" &
   wait "$!"
@@ -94,12 +165,13 @@ set -C
 true >"$dir/claim" || exit 1
 set +C
 find_own_group $$
-members= kill= freezer= oom=
+members= kill= freezer= freeze= oom=
 while read -r what file; do
   case $what in
     members) members=$file ;;
     kill) [ -e "$file" ] && kill=$file ;;
     freezer) freezer=$file ;;
+    freeze) freeze=$file ;;
     oom) oom=$file ;;
   esac
 done <<END

@@ -35,6 +35,8 @@ const CALLS = {
   SYS_prlimit: systemCall('prlimit64'),
   SYS_sigprocmask: systemCall('rt_sigprocmask'),
   SYS_signalfd: systemCall('signalfd4'),
+  SYS_timerfd_create: systemCall('timerfd_create'),
+  SYS_timerfd_settime: systemCall('timerfd_settime'),
 } as const
 export const HAS_SYSTEM_CALLS = Object.values(CALLS).every((call) => call !== undefined)
 

@@ -12,7 +12,9 @@ import { SCRIPTS } from '../scripts/index.ts'
  *   then checks for `dead`. If the shim dies, the daemon creates `dead` and then reads `group`, so one sees the other.
  * - `timeout`: the time limit ended the unit.
  * - `suspended`: the time limit is paused. `paused` holds the total of earlier suspensions in milliseconds.
- * - `lease`: when the lease expires, in seconds since boot. `unleased` means that its expiry ended the unit.
+ * - `lease`: when the lease expires, in seconds since boot, and for how many seconds the unit may then stay frozen.
+ *   `unleased` means that its expiry ended the unit.
+ * - `frozen`: the shim must thaw the unit once its lease is valid and it is not `suspended`. The time limit is paused.
  * - `interrupted`: a batch system sent TERM to the shim.
  * - `entered`: `roost exec` has started a process in the unit.
  * - `usage`: the resource usage (metering/account.ts), written before `exit`.

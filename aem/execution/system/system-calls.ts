@@ -8,6 +8,8 @@ const NUMBERS = {
   prlimit64: { x64: 302, arm64: 261, riscv64: 261 },
   rt_sigprocmask: { x64: 14, arm64: 135, riscv64: 135 },
   signalfd4: { x64: 289, arm64: 74, riscv64: 74 },
+  timerfd_create: { x64: 283, arm64: 85, riscv64: 85 },
+  timerfd_settime: { x64: 286, arm64: 86, riscv64: 86 },
   setsid: { x64: 112, arm64: 157, riscv64: 157 },
   setns: { x64: 308, arm64: 268, riscv64: 268 },
   add_key: { x64: 248, arm64: 217, riscv64: 217 },

@@ -10,6 +10,7 @@ import {
 import type { JobAction } from '../actions/index.ts'
 import {
   CALL_MS,
+  FROZEN_MS_MAX,
   isJobId,
   jobIdOf,
   submittedIdOf,
@@ -102,7 +103,8 @@ export class JobAgent implements Service<JobRequest, JobReply> {
       ...this.#options,
       quotas: this.#ports.quotas,
     })
-    const host = (this.#host = new UnitHost(context, this.#ports))
+    const { frozenMsMax = FROZEN_MS_MAX } = this.#options
+    const host = (this.#host = new UnitHost(context, { ...this.#ports, frozenMsMax }))
     const jobs = this.#ports.jobs ?? (await this.#ports.interimJobs?.())
     const own = jobs && this.#hold({ origin: env.self, epoch: 1, ...(!this.#ports.jobs && { isInterim: true }) }, jobs)
     await own?.controller.jobs.recover()

@@ -33,6 +33,19 @@ const ATTEMPTS_MAX = 9_999_999
 const LEASE_MS_MIN = 1_000
 export const leaseMs = shape.integer(LEASE_MS_MIN, 366 * 86_400_000)
 
+/** How a worker treats a unit while its controller is unreachable. Without either field, it kills a leased unit. */
+export type LeaseTerms = {
+  /** How long the unit stays frozen after its lease has expired. */
+  readonly frozenMsMax?: number
+  /** Set if the unit needs no lease because no other node could run it. Silence never makes it count as lost. */
+  readonly isAwaited?: boolean
+}
+
+export const leaseTermsFields = {
+  frozenMsMax: shape.optional(leaseMs),
+  isAwaited: shape.optional(shape.boolean),
+} as const
+
 export const eventNumber = shape.integer(1)
 export const wallMs = shape.integer()
 export const unitIndex = shape.integer(0, NODES_MAX - 1)

@@ -110,6 +110,9 @@ export const GRACE_MS = 10_000
  */
 export const LEASE_MS = 45_000
 
+/** How long a unit stays frozen after its lease has expired. It covers a weekend, but ties up the unit's resources. */
+export const FROZEN_MS_MAX = 72 * 3_600_000
+
 /** The number of renewals per lease period. Two of them may be lost. */
 export const LEASE_RENEWALS = 3
 

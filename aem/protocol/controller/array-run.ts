@@ -78,6 +78,7 @@ export class ArrayRun {
       leaseMs,
       jobs: controller.jobs,
       blocklist: controller.blocklist,
+      readsLeaseTerms: (origin) => controller.readsLeaseTerms?.(origin) ?? true,
       mayLease: (node) => !isFull(array.view) && this.#rules.mayLease(array.view, node),
       take: (count) => this.#take(count),
       rewind: (element) => this.#rewind(element),

@@ -31,7 +31,7 @@ export function afterUnits(view: JobView): JobEventPayload | undefined {
   const retry = retryOf(view)
   if (retry) return { type: 'retrying', attempt: view.attempt, ...retry }
   if (!view.units.every(isUnitOver)) return undefined
-  if (view.retrying && !view.cancelling && view.units.every(isKnownStopped)) {
+  if (view.retrying && !view.cancelling && view.units.every((unit) => isKnownStopped(view, unit))) {
     const { cause, reason } = view.retrying
     const how = cause === 'node-loss' || cause === 'exit' ? 'failed' : 'ended'
     const warning = startOverWarning(view)
@@ -48,7 +48,7 @@ function retryOf(view: JobView): JobView['retrying'] {
   const gone = units.filter(isLost)
   const [lost] = gone
   if (lost) {
-    const isLeft = view.retried.nodeLoss < retries.nodeLoss && gone.every(isKnownStopped)
+    const isLeft = view.retried.nodeLoss < retries.nodeLoss && gone.every((unit) => isKnownStopped(view, unit))
     return isLeft ? { cause: 'node-loss', reason: reasonOf(lost) } : undefined
   }
   const misplaced = units.find((unit) => isSetupFailure(unit.exit) && mayTryElsewhere(view, unit))
@@ -69,9 +69,12 @@ function mayTryElsewhere({ description, units, faultyNodes = [] }: JobView, { no
   return mayRestart && !faultyNodes.includes(node!) && faultyNodes.length < FAULTY_NODES_MAX
 }
 
-/** Returns whether a finished unit has certainly stopped: its exit was reported, or its lease has expired. */
-function isKnownStopped({ state, leaseMs }: UnitView): boolean {
-  return state === 'exited' || leaseMs !== undefined
+/**
+ * Returns whether a finished unit has certainly stopped: its exit was reported, or its lease has expired. An awaited unit
+ * that its job still needs is lost only if its node has denied having it or was removed from the grid.
+ */
+function isKnownStopped({ terms }: JobView, { state, leaseMs, isGivenBack }: UnitView): boolean {
+  return state === 'exited' || leaseMs !== undefined || (terms?.isAwaited === true && !isGivenBack)
 }
 
 function reasonOf({ index, reason }: UnitView): string {

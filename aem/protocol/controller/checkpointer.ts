@@ -51,7 +51,7 @@ export class Checkpointer {
   #dueInMs(view: JobView): number {
     const { wallMs } = this.#context.runtime
     const everyMs = Math.max(view.description.checkpoint!.everyMs ?? Infinity, checkpointGapMs(view, wallMs))
-    if (!isRunning(view) || everyMs === Infinity) return Infinity
+    if (!isRunning(view) || everyMs === Infinity || view.silences?.length) return Infinity
     const lastAtMs = Math.max(view.startedAtMs!, view.checkpoints?.lastAtMs ?? 0)
     // Cap the wait, so that a timestamp from a wrong clock cannot postpone the checkpoint.
     return Math.min(everyMs, lastAtMs + everyMs - wallMs)

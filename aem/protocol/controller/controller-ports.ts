@@ -8,6 +8,13 @@ export interface JobOptions {
   readonly graceMs?: number
   /** The length of unit leases. Default: `LEASE_MS`. */
   readonly leaseMs?: number
+  /**
+   * How long this node keeps a unit frozen after its lease has expired. Default: `FROZEN_MS_MAX`. With 0 it behaves like
+   * a worker of job format 3: it kills the unit, waives no lease, and controllers do not wait for it.
+   */
+  readonly frozenMsMax?: number
+  /** Whether placement considers lending hours and availability. Default: true. */
+  readonly looksAhead?: boolean
   /** The maximum encoded size of a submission. Default: `STATEMENT_BYTES_MAX`. */
   readonly statementBytesMax?: number
 }
@@ -15,7 +22,18 @@ export interface JobOptions {
 export interface ControllerPorts
   extends
     ReservedNodesPorts,
-    Pick<JobPorts, 'check' | 'isAdmin' | 'onJobEvent' | 'misfitOf' | 'quotas' | 'readsRanges'> {
+    Pick<
+      JobPorts,
+      | 'check'
+      | 'isAdmin'
+      | 'onJobEvent'
+      | 'misfitOf'
+      | 'quotas'
+      | 'readsRanges'
+      | 'readsLeaseTerms'
+      | 'allNodes'
+      | 'isNodeRemoved'
+    > {
   readonly jobs: JobStore
   readonly blocklist: NodeBlocklist
   readonly ends: EndWatcher

@@ -23,8 +23,8 @@ export class JobController {
   readonly requests: UnitRequests
 
   constructor(context: JobContext, ports: ControllerPorts, leadership: Leadership, options: JobOptions = {}) {
-    const { graceMs = GRACE_MS, leaseMs = LEASE_MS } = options
-    const placer = new Placer(context, ports, leadership, { leaseMs })
+    const { graceMs = GRACE_MS, leaseMs = LEASE_MS, looksAhead = true } = options
+    const placer = new Placer(context, ports, leadership, { leaseMs, looksAhead })
     const table = (this.jobs = new JobTable(context, ports, leadership, (job) => this.lifecycle.drive(job), leaseMs))
     const queue = (this.queue = new WaitQueue(context, leadership, table, placer))
     const reports = (this.reports = new UnitReports({ context, ports, table, placer, queue }))

@@ -68,6 +68,8 @@ export class JobLifecycle {
       {
         context,
         nodes: ports.nodes,
+        placer,
+        isNodeRemoved: (node) => ports.isNodeRemoved?.(node) === true,
         onUnitEvents: (job, unit, unitEvents) => this.#reports.applyUnitEvents(job, unit, unitEvents),
         onLost: (job) => inBackground(context, job.id, this.#reports.advance(job)),
       },

@@ -8,6 +8,7 @@ import {
   parseUnitId,
   shorten,
   Waker,
+  type LeaseTerms,
   type UnitId,
 } from '../base/index.ts'
 import { indexesText } from '../jobspec/index.ts'
@@ -50,9 +51,11 @@ interface Holder extends Session {
   /** About how many of its elements have not started. */
   pendingCount: number
   isLeaving: boolean
+  /** What its worker has promised, which adopted elements inherit. */
+  terms?: LeaseTerms
 }
 
-export interface RangeLeasesPorts extends Pick<ControllerPorts, 'jobs' | 'blocklist'> {
+export interface RangeLeasesPorts extends Pick<ControllerPorts, 'jobs' | 'blocklist' | 'readsLeaseTerms'> {
   readonly context: JobContext
   readonly leaseMs: number
   mayLease(node: PeerId): boolean
@@ -113,7 +116,7 @@ export class RangeLeases {
   /** Commits a worker's results and its next range in one write, and renews its leases. */
   async sync(node: PeerId, request: Sync): Promise<JobReply> {
     const { context, jobs, blocklist, leaseMs, mayLease } = this.#ports
-    const { session, pendingCount, wantedCount, isLast } = request
+    const { session, pendingCount, wantedCount, isLast, frozenMsMax } = request
     const own = { node, session }
     if (pendingCount === 0 && wantedCount > 0 && this.#unleasedCount < RANGE_COUNT_MIN && mayLease(node))
       await this.#stealFor(node)
@@ -139,6 +142,7 @@ export class RangeLeases {
       if (holder) {
         holder.renewedMs = context.runtime.nowMs
         holder.pendingCount = pendingCount + granted.length
+        if (frozenMsMax && this.#ports.readsLeaseTerms?.(request.home) !== false) holder.terms = { frozenMsMax }
         holder.isLeaving ||= isLast
         if (isLast) holder.waker.wake()
       }
@@ -252,9 +256,10 @@ export class RangeLeases {
   ): Promise<void> {
     const { context, activate } = this.#ports
     const atMs = Math.floor(context.runtime.wallMs)
+    const placement = { ...range, terms: this.#holders.get(keyOf(range))?.terms }
     // A write that seems to fail may count after a restart, so no lease may be renewed until it has succeeded.
     const write = (element: number): Promise<void> =>
-      retryForever(context, this.#array.id, () => activate(element, placedInRange(range, atMs, nextOf?.(element))))
+      retryForever(context, this.#array.id, () => activate(element, placedInRange(placement, atMs, nextOf?.(element))))
     return this.#move(elements, async () => void (await Promise.all(elements.map(write))))
   }
 

@@ -1,6 +1,6 @@
 import { asRoostError, Backoff, type PeerId } from '../../../overlay/index.ts'
 import { FOLLOW_MS, REPEAT_BACKOFF, shorten, utcText } from '../base/index.ts'
-import type { ControlledJob } from '../log/index.ts'
+import type { ControlledJob, Decision } from '../log/index.ts'
 import {
   allocationEndOf,
   isFinal,
@@ -13,15 +13,19 @@ import {
   type ReportedEvent,
   type UnitView,
 } from '../model/index.ts'
-import { isStopping, retryForever, type JobContext, type NodesPort } from '../ports/index.ts'
+import type { Placer } from '../placement/index.ts'
+import { isStopping, retryForever, unlessStopping, type JobContext, type NodesPort } from '../ports/index.ts'
+import { canMove, describeWait, patienceFor, type Patience } from './patience.ts'
 
 /**
  * Monitors the units of placed jobs. Workers push their own reports. The monitor retries commands such as start and
  * stop, polls a unit's log after a silence or restart, and declares units lost.
  *
- * A leased unit is lost when its node is silent and the lease has certainly expired, so it is safe to run it elsewhere.
+ * Once a silent unit's lease has certainly expired, it is safe to run it elsewhere. If its worker freezes it, the unit is
+ * declared lost only when waiting no longer pays (`patience.ts`). The wait is logged, so a new controller continues it.
  * An unleased unit is lost when its node denies having it, or is down for longer than the grace period. With
- * `on-node-loss: wait`, only a denial counts. `attempt-end.ts` decides what happens next.
+ * `on-node-loss: wait`, only a denial counts, and for an awaited unit also the node's removal from the grid.
+ * `attempt-end.ts` decides what happens next.
  *
  * If the node returns during the same attempt, the unit is restored in its current state. If it returns later, it is
  * told to stop the unit.
@@ -29,13 +33,20 @@ import { isStopping, retryForever, type JobContext, type NodesPort } from '../po
 export class UnitMonitor {
   readonly #context: JobContext
   readonly #nodes: NodesPort
+  readonly #placer: UnitMonitorPorts['placer']
+  readonly #isNodeRemoved: UnitMonitorPorts['isNodeRemoved']
   readonly #graceMs: number
   readonly #onUnitEvents: (job: ControlledJob, unit: UnitView, unitEvents: readonly ReportedEvent[]) => Promise<unknown>
   readonly #onLost: (job: ControlledJob) => void
 
-  constructor({ context, nodes, onUnitEvents, onLost }: UnitMonitorPorts, { graceMs }: { graceMs: number }) {
+  constructor(
+    { context, nodes, placer, isNodeRemoved, onUnitEvents, onLost }: UnitMonitorPorts,
+    { graceMs }: { graceMs: number },
+  ) {
     this.#context = context
     this.#nodes = nodes
+    this.#placer = placer
+    this.#isNodeRemoved = isNodeRemoved
     this.#graceMs = graceMs
     this.#onUnitEvents = onUnitEvents
     this.#onLost = onLost
@@ -59,25 +70,96 @@ export class UnitMonitor {
       if (failure === undefined) {
         downSinceMs = undefined
         backoff.reset()
+        if (silentSinceMs(job.view, index) !== undefined) await this.#logReturn(job, unit)
         if (isFullyReported(job.view, index, acknowledged)) await waker.wait(FOLLOW_MS)
         continue
       }
       const { nowMs } = this.#context.runtime
       downSinceMs = this.#isDown(unit, job.view) ? (downSinceMs ?? nowMs) : undefined
       const lostAtMs = this.#lostAtMs(job, index, downSinceMs)
-      if (nowMs >= lostAtMs) await this.#lose(job, unit, failure.lost ?? this.#silenceOf(unit.node!, downSinceMs))
+      const isAwaitedNow =
+        downSinceMs !== undefined && nowMs - downSinceMs >= this.#graceMs && this.#isAwaited(job.view, index)
+      if (isAwaitedNow) await this.#logSilence(job, unit, this.#wallMsAt(downSinceMs!))
+      if (nowMs >= lostAtMs && failure.lost === undefined && (await this.#keepsWaiting(job, unit)))
+        await waker.wait(backoff.next())
+      else if (nowMs >= lostAtMs) await this.#lose(job, unit, failure.lost ?? this.#silenceOf(unit.node!, downSinceMs))
       else if (failure.lost !== undefined && !isLeased(job.view, index)) await this.#lose(job, unit, failure.lost)
       else await waker.wait(Math.min(backoff.next(), Math.max(1, lostAtMs - nowMs)))
     }
   }
 
-  /** Returns the time at which a unit on a silent node counts as lost. */
+  /** Returns the time from which a unit on a silent node may count as lost. */
   #lostAtMs(job: ControlledJob, index: number, downSinceMs = Infinity): number {
     if (isLeased(job.view, index)) return job.leaseEndsMs(index)
     // A reservation runs nothing that could finish in the meantime, so report the loss at once.
     if (job.view.reserved) return downSinceMs
-    const isAwaited = job.view.description.onNodeLoss === 'wait' && !isUnwanted(job.view, job.view.units[index])
-    return isAwaited ? Infinity : downSinceMs + this.#graceMs
+    const isPatient = job.view.description.onNodeLoss === 'wait' && !isUnwanted(job.view, job.view.units[index])
+    return isPatient || this.#isAwaited(job.view, index) ? Infinity : downSinceMs + this.#graceMs
+  }
+
+  #isAwaited(view: JobView, index: number): boolean {
+    const unit = view.units[index]
+    if (!view.terms?.isAwaited || unit?.node === undefined || unit.leaseMs !== undefined) return false
+    return !isUnwanted(view, unit) && !this.#isNodeRemoved(unit.node)
+  }
+
+  /** Decides whether to keep waiting for a unit whose lease has expired, and logs the start of the wait. */
+  async #keepsWaiting(job: ControlledJob, unit: UnitView): Promise<boolean> {
+    const { view } = job
+    const { index } = unit
+    if (!isLeased(view, index) || view.retrying || endingOf(view, unit) || this.#isNodeRemoved(unit.node!)) return false
+    const { nowMs, wallMs } = this.#context.runtime
+    const renewedMs = job.renewedMs(index)
+    const sinceMs = silentSinceMs(view, index) ?? this.#wallMsAt(renewedMs)
+    const patience = patienceFor(view, sinceMs, job.leaseEndsMs(index) - renewedMs)
+    const silentMs = Math.max(nowMs - renewedMs, wallMs - sinceMs)
+    if (!patience || silentMs >= patience.loseAfterMs) return false
+    if (silentMs >= patience.moveAfterMs) {
+      const isSilent = (other: UnitView): boolean =>
+        other.index === index || (!isUnitOver(other) && this.#isDown(other, view))
+      if (await canMove(this.#placer, job, silentMs, view.units.filter(isSilent).length).catch(unlessStopping))
+        return false
+    }
+    await this.#logSilence(job, unit, sinceMs, patience)
+    return true
+  }
+
+  /** Logs that the job waits for a silent unit, unless the log says so already. A failed write is repeated next time. */
+  async #logSilence(
+    job: ControlledJob,
+    { index, unitId, node }: UnitView,
+    sinceMs: number,
+    patience?: Patience,
+  ): Promise<void> {
+    const decide: Decision = (view) => {
+      const unit = view.units[index]
+      if (!unit || unit.unitId !== unitId || isUnitOver(unit) || silentSinceMs(view, index) !== undefined)
+        return undefined
+      // Released versions would read the event as dropping the units that are joining.
+      if (view.units.some(({ state }) => state === 'waiting')) return undefined
+      const reason = describeWait(view, this.#context.nameOf(node!), sinceMs, patience)
+      return { type: 'delayed', reason, silent: { unit: index, sinceMs } }
+    }
+    await job.append(decide).catch(unlessStopping)
+  }
+
+  async #logReturn(job: ControlledJob, { index, unitId, node, attempt }: UnitView): Promise<void> {
+    const found = {
+      type: 'unit-found',
+      unit: index,
+      node: node!,
+      attempt: attempt!,
+      reason: 'its node is reachable again',
+    } as const
+    const isSilent = (view: JobView): boolean =>
+      view.units[index]?.unitId === unitId && silentSinceMs(view, index) !== undefined
+    await retryForever(this.#context, job.id, () => job.append((view) => (isSilent(view) ? found : undefined)))
+  }
+
+  /** Converts a monotonic time to Unix time. */
+  #wallMsAt(atMs: number): number {
+    const { nowMs, wallMs } = this.#context.runtime
+    return Math.max(0, Math.floor(wallMs - (nowMs - atMs)))
   }
 
   /**
@@ -152,15 +234,16 @@ export class UnitMonitor {
   }
 
   #silenceOf(node: PeerId, downSinceMs: number | undefined): string {
-    const { nowMs, wallMs } = this.#context.runtime
     if (downSinceMs === undefined) return `${this.#context.nameOf(node)} is not responding`
-    return `${this.#context.nameOf(node)} has been unreachable since ${utcText(wallMs - (nowMs - downSinceMs))}`
+    return `${this.#context.nameOf(node)} has been unreachable since ${utcText(this.#wallMsAt(downSinceMs))}`
   }
 }
 
 export interface UnitMonitorPorts {
   readonly context: JobContext
   readonly nodes: NodesPort
+  readonly placer: Pick<Placer, 'hasOtherNode'>
+  readonly isNodeRemoved: (node: PeerId) => boolean
   /** Applies events read from a unit's log. */
   readonly onUnitEvents: (job: ControlledJob, unit: UnitView, unitEvents: readonly ReportedEvent[]) => Promise<unknown>
   /** Called when a unit is lost, which may end its job. */
@@ -176,6 +259,11 @@ interface Acknowledged {
   stop: boolean
   isSuspended: boolean | undefined
   asOf: number | undefined
+}
+
+/** Returns the Unix time since which the log shows a unit as silent, if it does. */
+function silentSinceMs({ silences }: JobView, index: number): number | undefined {
+  return silences?.find(({ unit }) => unit === index)?.sinceMs
 }
 
 function isFullyReported(view: JobView, index: number, acknowledged: Acknowledged): boolean {

@@ -17,11 +17,10 @@ import type { Placer } from '../placement/index.ts'
 import type { ControllerPorts } from './controller-ports.ts'
 import { appendSentEvent, resizeJob } from './job-changes.ts'
 import type { JobTable } from './job-table.ts'
+import { canMove, LONG_WAIT_MS } from './patience.ts'
 
 /** The maximum number of usage samples in one job log. */
 const SAMPLES_COUNT_MAX = 10_000
-/** The wait from which a paused job would rather queue at a busy node, which may never be seen free. */
-const LONG_PAUSE_MS = 30 * 60_000
 /** Less work than this is not worth an owner's memory for a long pause, even if the job has nowhere to go. */
 const KEPT_WORK_MS_MIN = 60_000
 
@@ -102,8 +101,7 @@ export class UnitRequests {
     const { view } = job
     if (view.checkpoints?.making?.sequel !== undefined) return true
     if (preempted(view, { by: node, reason: '' })?.type === 'cancelling') return false
-    const isLong = waitMs >= LONG_PAUSE_MS
-    return (isLong && workMs < KEPT_WORK_MS_MIN) || this.#placer.hasOtherNode(job, { mayBeBusy: isLong })
+    return (waitMs >= LONG_WAIT_MS && workMs < KEPT_WORK_MS_MIN) || canMove(this.#placer, job, waitMs)
   }
 
   /** Logs an event sent by one of the job's programs. */

@@ -40,6 +40,8 @@ export class ControlledJob {
    * controller.
    */
   readonly #leasedMs: number[]
+  /** The units whose loss may be in the log although its write has failed. Their leases must not be renewed. */
+  #losing: Set<UnitId | undefined> | undefined
 
   /** `view` is the state after `events`, if the caller has derived it already. */
   constructor(events: readonly JobEvent[], { store, runtime, sleep, onEvent }: ControlledJobPorts, view?: JobView) {
@@ -79,6 +81,7 @@ export class ControlledJob {
         const event: JobEvent = { ...payload, number: view.lastNumber + 1, atMs }
         view = applyEvent(view, event)
         steps.push({ event, view })
+        if (event.type === 'unit-lost') (this.#losing ??= new Set()).add(view.units[event.unit]?.unitId)
       }
       if (steps.length === 0) return false
       await this.#store.append(
@@ -93,6 +96,7 @@ export class ControlledJob {
   #take({ event, view }: { readonly event: JobEvent; readonly view: JobView }): void {
     this.#view = view
     this.#trackNewUnits()
+    if (event.type === 'unit-lost') this.#losing?.delete(view.units[event.unit]?.unitId)
     // Every worker has confirmed by now, so its lease started no later than this.
     if (event.type === 'placed') this.#leasedMs.fill(this.#runtime.nowMs)
     if (event.type === 'joined') for (const index of event.units) this.#leasedMs[index] = this.#runtime.nowMs
@@ -105,11 +109,17 @@ export class ControlledJob {
    */
   renew({ index, unitId, node }: { index: number; unitId: UnitId; node: PeerId }): Promise<boolean> {
     return this.#mutex.run(async () => {
+      if (this.#losing?.has(unitId)) return false
       const unit = this.#view.units[index]
       const isWanted = unit?.unitId === unitId && unit.node === node && mayHoldLease(this.#view, unit)
       if (isWanted) this.#leasedMs[index] = this.#runtime.nowMs
       return isWanted
     })
+  }
+
+  /** Returns when a unit's lease was last renewed, or when this controller loaded the job if that was later. */
+  renewedMs(index: number): number {
+    return this.#leasedMs[index]!
   }
 
   /** Returns when a unit will certainly have stopped without another renewal, or `Infinity` if it has no lease. */

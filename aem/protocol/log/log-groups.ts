@@ -266,6 +266,12 @@ export class LogGroups extends LocalReplicas {
     return !this.#dependencies.host.nodes.list().some(({ id }) => this.#formats.isOutdated(id, RANGES_FORMAT))
   }
 
+  /** Returns whether no replica of a log is known to drop lease terms. One that does only gives up on units sooner. */
+  readsLeaseTerms(origin: PeerId): boolean {
+    const group = this.groupOf(origin)
+    return !group || !membersOf(group).some((peer) => this.#formats.isOutdated(peer, 4))
+  }
+
   get #hasOwnRanges(): boolean {
     const { agent, host } = this.#dependencies
     return (

@@ -75,6 +75,7 @@ export function applyEvent(view: JobView | undefined, event: JobEvent): JobView 
         state: hasInputs(view) ? 'staging-in' : 'matched',
         reason: view.reserved ? progressOf(view, units) : `starting on ${nodeCount(view.units.length)}`,
         placement: 'placed',
+        ...(event.terms && { terms: event.terms }),
         units,
         ...(view.checkpoints && { checkpoints: arrived(view.checkpoints) }),
       }
@@ -122,8 +123,10 @@ export function applyEvent(view: JobView | undefined, event: JobEvent): JobView 
     case 'resized':
     case 'joining':
     case 'joined':
-    case 'delayed':
       return progressed(sizeAfter(next, event))
+    case 'delayed':
+      if (!event.silent) return progressed(sizeAfter(next, event))
+      return progressed({ ...next, silences: [...(view.silences ?? []), { ...event.silent, reason: event.reason }] })
     case 'moved': {
       const { reserved, statement } = event
       return progressed(sizeAfter({ ...next, reserved, modification: { ...(statement && { statement }) } }, event))
@@ -231,7 +234,7 @@ function reasonOfArray(array: ArrayProgress, held?: JobView['held']): string {
 /** Resets the state for a new attempt, which also clears any suspension. */
 function requeued(view: JobView, atMs: number): JobView {
   const { retrying, startedAtMs: _startedAtMs, suspension: _suspension, ...resized } = view
-  const { growth: _growth, peerListNumber: _peerListNumber, ...kept } = resized
+  const { growth: _growth, peerListNumber: _peerListNumber, terms: _terms, silences: _silences, ...kept } = resized
   const { count, growth } = sizeForRetry(view, atMs)
   // An owner who restarts a job from its last copy does not want the newer files.
   const unsaved = retrying && retrying.cause !== 'checkpoint' && unsavedAttemptOf(view)
@@ -273,7 +276,10 @@ function placedUnit(unit: UnitView, { leaseMs, unleased = [] }: JobEvent & { typ
 }
 
 function withUnit(view: JobView, unit: UnitView): JobView {
-  return progressed(releaseHeldUnits({ ...view, units: view.units.with(unit.index, unit) }))
+  const silences = view.silences?.filter((silence) => silence.unit !== unit.index)
+  return progressed(
+    releaseHeldUnits({ ...view, ...(silences && { silences }), units: view.units.with(unit.index, unit) }),
+  )
 }
 
 /** Derives a placed job's state and reason from its units. */
@@ -286,7 +292,8 @@ function progressed(view: JobView): JobView {
   return { ...view, state, reason }
 }
 
-function progressOf({ reserved, growth }: JobView, units: readonly UnitView[]): string {
+function progressOf({ reserved, growth, silences }: JobView, units: readonly UnitView[]): string {
+  if (silences?.[0]) return silences[0].reason
   const count = (state: UnitState): number => units.filter((unit) => unit.state === state).length
   if (reserved) {
     const keptCount = count('starting') + count('running')

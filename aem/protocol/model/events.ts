@@ -8,6 +8,8 @@ import {
   jobId,
   placedJobId,
   leaseMs,
+  leaseTermsFields,
+  type LeaseTerms,
   NODES_MAX,
   REASON_CHARS_MAX,
   signalName,
@@ -65,6 +67,8 @@ export type JobEventPayload =
       readonly attempt: number
       readonly leaseMs?: number
       readonly unleased?: readonly number[]
+      /** Format 4: what the workers have promised. */
+      readonly terms?: LeaseTerms
     }
   | { readonly type: 'unit-started'; readonly unit: number; readonly node: PeerId; readonly attempt: number }
   | ({ readonly type: 'unit-exited'; readonly unit: number; readonly node: PeerId; readonly attempt: number } & UnitEnd)
@@ -84,7 +88,7 @@ export type JobEventPayload =
       readonly attempt: number
       readonly reason: string
     }
-  /** A lost unit's node returned with it before the job ended. */
+  /** A lost or silent unit's node returned with it before the job ended. */
   | {
       readonly type: 'unit-found'
       readonly unit: number
@@ -166,8 +170,15 @@ export type JobEventPayload =
       readonly reserved: Span
       readonly statement?: NonNullable<Plain>
     }
-  /** Additional units cannot be placed yet. All joining units are dropped. */
-  | { readonly type: 'delayed'; readonly reason: string }
+  /**
+   * Additional units cannot be placed yet. All joining units are dropped. With `silent` (format 4), the job instead waits
+   * for a unit whose node has not answered since that Unix time.
+   */
+  | {
+      readonly type: 'delayed'
+      readonly reason: string
+      readonly silent?: { readonly unit: number; readonly sinceMs: number }
+    }
   /** A dependency has ended, or has started if that is all it had to do. */
   | { readonly type: 'awaited'; readonly job: JobId; readonly state: AwaitedState }
   /** A singleton or a job with a begin time has met all its conditions. */
@@ -271,6 +282,7 @@ const jobEvent = shape.union({
     attempt: attemptNumber,
     leaseMs: shape.optional(leaseMs),
     unleased: shape.optional(shape.list(unitIndex, NODES_MAX)),
+    terms: shape.optional(shape.record(leaseTermsFields)),
   }),
   'unit-started': shape.record(ofUnit),
   'unit-exited': shape.record({ ...ofUnit, ...unitEndFields }),
@@ -325,7 +337,11 @@ const jobEvent = shape.union({
     reserved: spanShape,
     statement: shape.optional(statement),
   }),
-  delayed: shape.record({ ...base, reason }),
+  delayed: shape.record({
+    ...base,
+    reason,
+    silent: shape.optional(shape.record({ unit: unitIndex, sinceMs: wallMs })),
+  }),
   awaited: shape.record({ ...base, job: placedJobId, state: shape.oneOf(...FINAL_STATES, 'running') }),
   eligible: shape.record(base),
   held: shape.record({ ...base, by: shape.peerId, reason }),

@@ -1,5 +1,12 @@
 import { RoostError, type PeerId, type Plain } from '../../../overlay/index.ts'
-import { REASON_CHARS_MAX, type JobId, type UnitExit, type UnitId, type UnitUsage } from '../base/index.ts'
+import {
+  REASON_CHARS_MAX,
+  type JobId,
+  type LeaseTerms,
+  type UnitExit,
+  type UnitId,
+  type UnitUsage,
+} from '../base/index.ts'
 import type { JobDescription, RetryCounts, Span } from '../jobspec/index.ts'
 import type { ArrayProgress } from './array-progress.ts'
 import type { Checkpoints, UnsavedAttempt } from './checkpoints.ts'
@@ -29,6 +36,10 @@ export interface JobView extends Resizing {
   readonly attempt: number
   /** The phase of the latest attempt: `matched` awaits confirmations, and `placed` is committed. */
   readonly placement: 'none' | 'matched' | 'placed'
+  /** How the workers of this attempt treat its units while the controller is unreachable. */
+  readonly terms?: LeaseTerms
+  /** The units of this attempt that the controller is waiting for although their nodes do not answer. */
+  readonly silences?: readonly { readonly unit: number; readonly sinceMs: number; readonly reason: string }[]
   /** The outcomes of the dependencies that are no longer awaited. */
   readonly awaited?: Readonly<Record<JobId, AwaitedState>>
   /** Set once a singleton or a job with a begin time may start. */

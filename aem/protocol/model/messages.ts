@@ -14,6 +14,7 @@ import {
   wallMs,
   ELEMENT_INDEX_MAX,
   leaseMs,
+  leaseTermsFields,
   unitEndFields,
   sha256,
 } from '../base/index.ts'
@@ -223,6 +224,7 @@ const request = shape.union({
     pendingCount: shape.integer(),
     wantedCount: shape.integer(0, RANGE_COUNT_MAX),
     isLast: shape.boolean,
+    frozenMsMax: leaseTermsFields.frozenMsMax,
   }),
   /** Forbids a worker to start these elements of a range from now on. Replies `recalled`. */
   'range-recall': shape.record({ ...ofSession, range: eventNumber, indexes: rangeIndexes }),
@@ -243,7 +245,11 @@ const reply = shape.union({
   /** `isNew` means that the job was not queued before. `place` is absent until it has been estimated. */
   waiting: shape.record({ isNew: shape.boolean, place: shape.optional(queuePlace) }),
   /** `isLeased` means that the worker will enforce the requested lease. The first release omits `enforcesQuotas`. */
-  confirmed: shape.record({ isLeased: shape.optional(shape.boolean), enforcesQuotas: shape.optional(shape.boolean) }),
+  confirmed: shape.record({
+    isLeased: shape.optional(shape.boolean),
+    enforcesQuotas: shape.optional(shape.boolean),
+    ...leaseTermsFields,
+  }),
   noted: shape.record({}),
   saving: shape.record({}),
   saved: shape.record({ bytes: shape.integer(), snapshot: shape.optional(sha256), note: shape.optional(reason) }),

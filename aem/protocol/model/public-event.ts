@@ -1,3 +1,4 @@
+import type { LeaseTerms } from '../base/index.ts'
 import type { ElementEvent, JobEvent, JobEventPayload } from './events.ts'
 import { describeExit } from './exit-text.ts'
 import { unpackResults, isRangeEvent, type LeasedRange } from './ranges.ts'
@@ -36,13 +37,13 @@ export function elementEventsIn(entry: JobEvent, only?: number): readonly Elemen
 
 /** Returns the events that place a leased element on its range's node, followed by `next` if it is given. */
 export function placedInRange(
-  { node, leaseMs }: Pick<LeasedRange, 'node' | 'leaseMs'>,
+  { node, leaseMs, terms }: Pick<LeasedRange, 'node' | 'leaseMs'> & { readonly terms?: LeaseTerms | undefined },
   atMs: number,
   next?: JobEventPayload,
 ): JobEvent[] {
   return [
     { type: 'matched', attempt: 1, nodes: [node], number: 2, atMs },
-    { type: 'placed', attempt: 1, leaseMs, number: 3, atMs },
+    { type: 'placed', attempt: 1, leaseMs, ...(terms && { terms }), number: 3, atMs },
     ...(next ? [{ ...next, number: 4, atMs }] : []),
   ]
 }

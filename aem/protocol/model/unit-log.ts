@@ -66,6 +66,8 @@ export interface Assignment {
   readonly modified?: NonNullable<Plain>
   /** The length of the requested lease. */
   readonly leaseMs?: number
+  /** Offers to waive the lease, because no other node could run the unit. */
+  readonly isAwaited?: boolean
   /** The checkpoint to resume from. */
   readonly saved?: SavedState
   /** The files that a resumable job's earlier attempts wrote. Workers before job format 4 ignore them. */
@@ -90,6 +92,7 @@ export const assignmentFields = {
   statement,
   modified: shape.optional(statement),
   leaseMs: shape.optional(leaseMs),
+  isAwaited: shape.optional(shape.boolean),
   saved: shape.optional(savedState),
   earlierFiles: shape.optional(earlierFiles),
   offersRanges: shape.optional(shape.boolean),

@@ -11,6 +11,8 @@ import {
   ELEMENT_INDEX_MAX,
   jobId,
   leaseMs,
+  leaseTermsFields,
+  type LeaseTerms,
   NODES_MAX,
   placedJobId,
   publishedTo,
@@ -71,7 +73,7 @@ import { unitGpus, type UnitGpu } from './unit-gpu.ts'
  * Everything needed to run one unit. The worker derives it from the signed submission, so a controller cannot alter
  * what runs.
  */
-export interface UnitOrder extends SupervisionOrder {
+export interface UnitOrder extends SupervisionOrder, LeaseTerms {
   readonly unitId: UnitId
   readonly jobId: JobId
   readonly name: string
@@ -256,6 +258,7 @@ export const unitOrder: Shape<UnitOrder> = shape.record({
   reserved: shape.optional(spanShape),
   reservation: shape.optional(jobId),
   leaseMs: shape.optional(leaseMs),
+  ...leaseTermsFields,
   hasQuotaLease: shape.optional(shape.boolean),
   checkpoint: shape.optional(checkpointPlan),
   saved: shape.optional(savedState),

@@ -13,9 +13,11 @@ import {
 } from '../ports/index.ts'
 import { allocatedBytes, arranged, unarrangedText, volumeInputsOf, environmentRank } from '../jobspec/index.ts'
 import { AllowedNodes, JobPolicy, subjectOf } from '../policy/index.ts'
+import { findMisfit } from '../why/index.ts'
 import { CandidateCache } from './candidate-cache.ts'
 import { hasLargeFolder } from './folder-locality.ts'
 import { InputLocality, nearestFirst, ranksByInput } from './input-locality.ts'
+import { LookAhead } from './look-ahead.ts'
 import type { NodeBlocklist } from './node-blocklist.ts'
 import {
   asksForLive,
@@ -48,14 +50,15 @@ const POLICY_AVOID_MS = 3_000
 /** How long a job that leaves a paused node counts against the free node that it expects. It covers a checkpoint. */
 const EXPECTED_MS = 600_000
 
-/** The node that a job expects to move to, once this attempt has stopped. */
+/** The nodes that a job expects to move to, once this attempt has stopped. */
 interface ExpectedMove {
-  readonly node: PeerId
+  readonly nodes: readonly PeerId[]
   readonly attempt: number
   readonly untilMs: number
 }
 
-export interface PlacerPorts extends ReservedNodesPorts, Pick<JobPorts, 'misfitOf' | 'quotas'> {
+export interface PlacerPorts
+  extends ReservedNodesPorts, Pick<JobPorts, 'misfitOf' | 'quotas' | 'allNodes' | 'readsLeaseTerms'> {
   readonly blocklist: Pick<NodeBlocklist, 'avoided'>
   readonly inputs?: JobInputs | undefined
 }
@@ -66,6 +69,7 @@ export class NodeFinder {
   readonly #ports: PlacerPorts
   readonly #leadership: Leadership
   readonly #queues: RemoteQueues
+  readonly #looksAhead: boolean
   readonly reserved: ReservedNodes
   readonly inputs: InputLocality
   readonly candidates: CandidateCache
@@ -73,7 +77,14 @@ export class NodeFinder {
   readonly #avoided = new WeakMap<ControlledJob, Map<PeerId, number>>()
   readonly #moves = new Map<ControlledJob, ExpectedMove>()
 
-  constructor(context: JobContext, ports: PlacerPorts, leadership: Leadership, queues: RemoteQueues) {
+  constructor(
+    context: JobContext,
+    ports: PlacerPorts,
+    leadership: Leadership,
+    queues: RemoteQueues,
+    { looksAhead = true } = {},
+  ) {
+    this.#looksAhead = looksAhead
     this.#context = context
     this.#ports = ports
     this.#leadership = leadership
@@ -129,6 +140,13 @@ export class NodeFinder {
     try {
       const except = new Set([...unfit, ...bad])
       let answer = await nodes.find(query, { timeoutMs: FIND_MS, except })
+      const ahead = new LookAhead(this.#looksAhead ? description : undefined)
+      if (
+        spareCount < CHOSEN_COUNT &&
+        answer.candidates.length >= query.count &&
+        !ahead.suffices(answer.candidates, count)
+      )
+        answer = await nodes.find({ ...query, count: count + CHOSEN_COUNT }, { timeoutMs: FIND_MS, except })
       // Fall back to blocklisted nodes and migration sources, but not if better nodes exist and are merely busy.
       if (bad.size > 0 && answer.candidates.length < countMin && !(await this.#hasEnoughNodes(job, countMin, except)))
         answer = await nodes.find(query, { timeoutMs: FIND_MS, except: unfit })
@@ -142,12 +160,13 @@ export class NodeFinder {
       if (takesAnyNode(job.view) && !asksForLive(description) && unwilling.size === 0)
         this.candidates.note(
           this.cacheKey(job, query.where),
-          answer.candidates.map(({ id }) => id),
+          ahead.best(answer.candidates).map(({ id }) => id),
           shortage,
         )
       if (shortage !== undefined) return shortage
       const ranked = countMin > 1 && rank === undefined ? emptiestFirst(answer.candidates) : answer.candidates
-      const candidates = nearestFirst(ranked, await input, { rank, runtime: this.#context.runtime })
+      const nearest = nearestFirst(ahead.breakTies(ranked), await input, { rank, runtime: this.#context.runtime })
+      const candidates = description.rank === undefined ? ahead.closingLast(nearest) : nearest
       const found = this.#arranged(job, candidates, count).map(({ id }) => id)
       if (found.length < countMin) {
         const free = `${count} nodes requested, ${answer.candidates.length} available`
@@ -198,11 +217,28 @@ export class NodeFinder {
     return nodes
   }
 
+  /** Returns whether a job may wait for a silent node. The user of an interactive job has lost the session by then. */
+  mayWait({ view: { description } }: ControlledJob): boolean {
+    if (description.onNodeLoss !== 'rerun' || description.interactive || description.reserve) return false
+    return this.#ports.readsLeaseTerms?.(this.#leadership.origin) ?? true
+  }
+
+  /** Returns whether a job must wait for these nodes anyway, because no other one, up or not, could run a unit. */
+  hasNoOtherNode(job: ControlledJob, chosen: readonly PeerId[]): boolean {
+    const others = this.#ports.allNodes?.()?.filter(({ id }) => !chosen.includes(id))
+    if (!others || !this.mayWait(job)) return false
+    const { arrangement: _arrangement, ...description } = job.view.description
+    return others.length === 0 || findMisfit({ ...description, nodes: 1 }, others, this.#context.runtime) !== undefined
+  }
+
   /**
-   * Returns whether a node that a job does not use could take one of its units: now, or once it is free. Free resources
-   * that one job has been told about do not count for the next.
+   * Returns whether `count` nodes that a job does not use could each take one of its units: now, or once they are free.
+   * Free resources that one job has been told about do not count for the next.
    */
-  async hasOtherNode(job: ControlledJob, { mayBeBusy }: { readonly mayBeBusy: boolean }): Promise<boolean> {
+  async hasOtherNode(
+    job: ControlledJob,
+    { mayBeBusy, count }: { readonly mayBeBusy: boolean; readonly count: number },
+  ): Promise<boolean> {
     const { description, units } = job.view
     const lends = `(JobCores >= ${description.cores} && JobMemory >= ${allocatedBytes(description)}) =!= false`
     const eligible = `${largeEnough(eligibleWhere(description), description)} && FreeCores >= 0 && ${lends}`
@@ -214,16 +250,17 @@ export class NodeFinder {
       const hasMoved = other.view.attempt > attempt && other.view.state === 'running'
       if (other === job || hasMoved || isFinal(other.view.state) || untilMs <= nowMs) this.#moves.delete(other)
     }
-    const query = { where, count: mayBeBusy ? 1 : this.#moves.size + SPARE_COUNT }
+    const query = { where, count: mayBeBusy ? count : count + this.#moves.size + SPARE_COUNT }
     const { candidates } = await nodes.find(query, { timeoutMs: FIND_MS, except })
-    if (mayBeBusy) return candidates.length > 0
-    const node = candidates.find((candidate) => this.#fitsBesideMoves(job, candidate))?.id
-    if (node !== undefined) this.#moves.set(job, { node, attempt: job.view.attempt, untilMs: nowMs + EXPECTED_MS })
-    return node !== undefined
+    if (mayBeBusy) return candidates.length >= count
+    const fitting = candidates.filter((candidate) => this.#fitsBesideMoves(job, candidate)).map(({ id }) => id)
+    if (fitting.length < count) return false
+    this.#moves.set(job, { nodes: fitting.slice(0, count), attempt: job.view.attempt, untilMs: nowMs + EXPECTED_MS })
+    return true
   }
 
   #fitsBesideMoves(job: ControlledJob, { id, attributes }: FindAnswer['candidates'][number]): boolean {
-    const others = [...this.#moves].flatMap(([other, { node }]) => (node === id && other !== job ? other : []))
+    const others = [...this.#moves].flatMap(([other, { nodes }]) => (nodes.includes(id) && other !== job ? other : []))
     if (others.length === 0) return true
     const all = [job, ...others].map(({ view }) => view.description)
     const fits = (name: string, amounts: readonly number[]): boolean =>

@@ -1,5 +1,5 @@
 import type { Modification } from '../actions/index.ts'
-import { shorten } from '../base/index.ts'
+import { shorten, type LeaseTerms } from '../base/index.ts'
 import {
   EXIT_CODES,
   isFinal,
@@ -25,6 +25,8 @@ export interface Confirmed {
   readonly units: readonly number[]
   readonly leased: ReadonlySet<number>
   readonly leaseMs: number | undefined
+  /** What each confirming worker has promised. */
+  readonly terms: readonly LeaseTerms[]
 }
 
 /** Returns the event that commits or aborts an attempt after the confirmation round. */
@@ -32,7 +34,7 @@ export function decided(view: JobView, confirmed: Confirmed): JobEventPayload | 
   if (view.placement !== 'matched') return undefined
   if (view.cancelling) return { type: 'ended', ...outcomeOf(view) }
   if (confirmed.reason !== undefined) return { type: 'queued', reason: shorten(confirmed.reason) }
-  return { type: 'placed', attempt: view.attempt, ...leasesOf(confirmed) }
+  return { type: 'placed', attempt: view.attempt, ...leasesOf(confirmed), ...termsOf(confirmed) }
 }
 
 /**
@@ -60,6 +62,13 @@ export function moved(
   if (!isActive(view) || units.length === 0) return undefined
   if (reason !== undefined) return { type: 'delayed', reason: shorten(reason) }
   return { type: 'moved', units: units.map(({ index }) => index), ...modification! }
+}
+
+/** Combines the workers' terms. A gang can be waited for only as long as each of its workers keeps its unit. */
+function termsOf({ terms }: Confirmed): { terms?: LeaseTerms } {
+  if (terms.some(({ isAwaited }) => isAwaited)) return { terms: { isAwaited: true } }
+  const frozenMsMax = Math.min(...terms.map((one) => one.frozenMsMax ?? 0))
+  return terms.length > 0 && frozenMsMax > 0 ? { terms: { frozenMsMax } } : {}
 }
 
 function leasesOf({ units, leased, leaseMs }: Confirmed): { leaseMs?: number; unleased?: readonly number[] } {

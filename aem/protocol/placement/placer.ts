@@ -39,12 +39,17 @@ export class Placer {
    */
   readonly #singles = new WeakMap<ControlledJob, { next: number; readonly attempt: number; node: PeerId | undefined }>()
 
-  constructor(context: JobContext, ports: PlacerPorts, leadership: Leadership, { leaseMs = LEASE_MS } = {}) {
+  constructor(
+    context: JobContext,
+    ports: PlacerPorts,
+    leadership: Leadership,
+    { leaseMs = LEASE_MS, looksAhead = true } = {},
+  ) {
     this.#context = context
     this.#ports = ports
     this.#leadership = leadership
     this.#queues = new RemoteQueues(context)
-    this.#finder = new NodeFinder(context, ports, leadership, this.#queues)
+    this.#finder = new NodeFinder(context, ports, leadership, this.#queues, { looksAhead })
     this.quota = ports.quotas && new QuotaGate(context, ports.quotas)
     this.#workers = new WorkerClient(context, leadership, this.#finder, { leaseMs, quota: this.quota })
   }
@@ -109,11 +114,12 @@ export class Placer {
     for (const node of found) {
       single.node = node
       const hold = this.#workers.holdRequestOf(job, group)
-      const { refusal, isLeased } = await this.#workers.confirm(job, group, {
+      const { refusal, isLeased, promised } = await this.#workers.confirm(job, group, {
         index: 0,
         node,
         peers: [node],
         room: hold,
+        isAwaited: this.#finder.hasNoOtherNode(job, [node]),
       })
       if (refusal === undefined) {
         const confirmed = { units: [0], leased: new Set(isLeased ? [0] : []), leaseMs: this.#workers.leaseMsOf(job) }
@@ -122,7 +128,7 @@ export class Placer {
         const isPlaced = await retryForever(this.#context, job.id, () =>
           job.append(
             (view) => (view.cancelling || view.held ? undefined : { type: 'matched', attempt, nodes: [node] }),
-            (view) => decided(view, { ...confirmed, reason: undefined }),
+            (view) => decided(view, { ...confirmed, terms: [promised], reason: undefined }),
           ),
         )
         single.node = undefined
@@ -236,8 +242,8 @@ export class Placer {
     return isWritten
   }
 
-  /** Returns whether a node that a job does not use could take one of its units. */
-  hasOtherNode(job: ControlledJob, options: { readonly mayBeBusy: boolean }): Promise<boolean> {
+  /** Returns whether `count` nodes that a job does not use could each take one of its units. */
+  hasOtherNode(job: ControlledJob, options: { readonly mayBeBusy: boolean; readonly count: number }): Promise<boolean> {
     return this.#finder.hasOtherNode(job, options)
   }
 

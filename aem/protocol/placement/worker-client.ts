@@ -1,5 +1,5 @@
 import { asRoostError, isPolicyDenial, Semaphore, shuffle, type PeerId, RoostError } from '../../../overlay/index.ts'
-import { HOLD_MS, shorten, unitIdOf } from '../base/index.ts'
+import { HOLD_MS, shorten, unitIdOf, type LeaseTerms } from '../base/index.ts'
 import type { ControlledJob } from '../log/index.ts'
 import {
   absentUnits,
@@ -27,14 +27,14 @@ export const ONLY_HELD = Symbol('only held')
 export class WorkerClient {
   readonly #context: JobContext
   readonly #leadership: Leadership
-  readonly #finder: Pick<NodeFinder, 'avoid'>
+  readonly #finder: Pick<NodeFinder, 'avoid' | 'mayWait' | 'hasNoOtherNode'>
   readonly #leaseMs: number
   readonly #quota: QuotaGate | undefined
 
   constructor(
     context: JobContext,
     leadership: Leadership,
-    finder: Pick<NodeFinder, 'avoid'>,
+    finder: Pick<NodeFinder, 'avoid' | 'mayWait' | 'hasNoOtherNode'>,
     { leaseMs, quota }: { readonly leaseMs: number; readonly quota: QuotaGate | undefined },
   ) {
     this.#quota = quota
@@ -105,11 +105,14 @@ export class WorkerClient {
     let reason: string | undefined
     const units: number[] = []
     const leased = new Set<number>()
+    const terms: LeaseTerms[] = []
+    const isAwaited = isGang && this.#finder.hasNoOtherNode(job, nodes)
     await this.#each([...nodes.keys()], async (place) => {
       const index = group.first + place
       const node = nodes[place]!
       for (let tries = 1; tries <= CONFIRM_TRIES && !(isGang && reason !== undefined); tries++) {
-        const { refusal, isLeased } = await this.confirm(job, group, { index, node, peers })
+        const { refusal, isLeased, promised } = await this.confirm(job, group, { index, node, peers, isAwaited })
+        if (refusal === undefined) terms.push(promised)
         if (isLeased) leased.add(index)
         if (refusal === undefined) return void units.push(index)
         if (refusal.isPermanent) this.#finder.avoid(job, node, refusal)
@@ -118,7 +121,7 @@ export class WorkerClient {
           reason ??= `${this.#context.nameOf(node)} did not confirm: ${refusal.reason}`
       }
     })
-    return { reason, units: units.toSorted((one, other) => one - other), leased, leaseMs: this.leaseMsOf(job) }
+    return { reason, units: units.toSorted((one, other) => one - other), leased, terms, leaseMs: this.leaseMsOf(job) }
   }
 
   async confirm(
@@ -128,10 +131,11 @@ export class WorkerClient {
       readonly index: number
       readonly node: PeerId
       readonly peers: readonly PeerId[]
+      readonly isAwaited: boolean
       readonly room?: HoldRequest
     },
-  ): Promise<{ readonly refusal: Refusal | undefined; readonly isLeased: boolean }> {
-    const { node, ...asked } = unit
+  ): Promise<{ readonly refusal: Refusal | undefined; readonly isLeased: boolean; readonly promised: LeaseTerms }> {
+    const { node, isAwaited, ...asked } = unit
     const { statement: modified } = modification ?? job.view.modification ?? {}
     const leaseMs = this.#needsNoLease(node) ? undefined : this.leaseMsOf(job)
     const saved = savedStateOf(job.view, unit.index)
@@ -148,18 +152,21 @@ export class WorkerClient {
       statement: job.statement,
       ...(modified !== undefined && { modified }),
       ...(leaseMs !== undefined && { leaseMs }),
+      ...(isAwaited && { isAwaited }),
       ...(saved !== undefined && { saved }),
       ...(earlierFiles && { earlierFiles }),
       ...(job.offersRanges && { offersRanges: true }),
     }
     let isLeased = false
+    let promised: LeaseTerms = {}
     const refusal = await this.#ask(node, request, (reply) => {
       isLeased = reply.type === 'confirmed' && reply.isLeased === true
+      if (reply.type === 'confirmed' && (reply.isAwaited || this.#finder.mayWait(job))) promised = reply
       if (reply.type === 'confirmed' && !reply.enforcesQuotas && this.#quota?.applies(job))
         throw new RoostError('DENIED', 'its version of roost cannot enforce quotas; upgrade it')
     })
     if (refusal?.quota) this.#quota?.noteRefusal(job, refusal.quota)
-    return { refusal, isLeased }
+    return { refusal, isLeased, promised }
   }
 
   leaseMsOf({ view }: ControlledJob): number | undefined {

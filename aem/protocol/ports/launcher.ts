@@ -31,11 +31,14 @@ export interface Launcher {
   /**
    * Prepares the sandbox and starts the process. Resolves once it runs; a rejection guarantees that this call starts
    * nothing. Starting a unit that has ever run does nothing, even across restarts. With `leasedUntilMs`, the unit stops
-   * within `LEASE_STOP_MS` of that time unless `lease` extends it, even if the daemon dies.
+   * within `LEASE_STOP_MS` of that time unless `lease` extends it, even if the daemon dies. With
+   * `order.frozenMsMax` it is frozen, continues if `lease` extends the time, and is killed only after that long.
    */
   start(order: UnitOrder, leasedUntilMs?: number): Promise<void>
   /** Extends a unit's lease. Ignores ended and unknown units. */
   lease(unitId: UnitId, untilMs: number): Promise<void>
+  /** Returns whether a unit is frozen for lack of a lease. Only `lease` thaws it, and KILL ends it as `unleased`. */
+  isFrozen?(unitId: UnitId): boolean
   /** Updates a running unit's peer list. Ignores older lists and ended units. */
   regroup(unitId: UnitId, peerList: PeerList): Promise<void>
   /** Sends a signal such as `TERM` to the unit's process group. Ignores ended and unknown units. */

@@ -57,6 +57,14 @@ export interface JobPorts {
   readonly replicasOf?: (origin: PeerId) => readonly PeerId[]
   /** Returns whether all replicas of an origin's job log can store range leases. Default: they can. */
   readonly readsRanges?: (origin: PeerId) => boolean
+  /** Returns whether all replicas of an origin's job log can store lease terms. Default: they can. */
+  readonly readsLeaseTerms?: (origin: PeerId) => boolean
+  /** Lists all nodes of the grid, up or not. Returns undefined if there may be others, which is the default. */
+  readonly allNodes?: () => readonly Pick<NodeInfo, 'id' | 'name' | 'attributes'>[] | undefined
+  /** Returns whether a node has been removed from the grid for good. */
+  readonly isNodeRemoved?: (node: PeerId) => boolean
+  /** How long this worker keeps a unit frozen; see `JobOptions`, from which the agent sets it. */
+  readonly frozenMsMax?: number
   /** Waits for the final state of a remote job. It may reject if the controller is unreachable, and is then retried. */
   readonly remoteEnd?: (jobId: JobId) => Promise<FinalState>
   /** Looks up a remote or archived job. Rejects if its controller is unreachable. */

@@ -16,15 +16,16 @@ interface PlacedJob {
   readonly owner?: string
   readonly units: readonly { readonly state: string; readonly node?: string | undefined }[]
   readonly reserved?: unknown
+  readonly silences?: readonly unknown[]
   readonly description?: { readonly attached?: unknown } | undefined
 }
 
 /** Explains that a job is suspended, if one of its units is on a paused node. */
 export function describePause(
-  { owner, units, reserved, description }: PlacedJob,
+  { owner, units, reserved, silences, description }: PlacedJob,
   nodeOf: (id: string) => { readonly name: string; readonly attributes: Attributes } | undefined,
 ): string | undefined {
-  if (reserved || description?.attached) return undefined
+  if (reserved || silences?.length || description?.attached) return undefined
   for (const { state, node: id } of units) {
     const node = state === 'running' && id !== undefined ? nodeOf(id) : undefined
     const pause = node && (pauseOf(node.attributes) ?? pauseOfGuest(node.attributes, owner))

@@ -12,7 +12,8 @@ import type { UnitRecord } from './unit-record.ts'
  * The worker renews all units of one origin in one request. It counts the lease from before it sent the request. The
  * controller counts from when it granted it (`ControlledJob.leaseEndsMs`), which is never earlier. A replicated
  * controller first confirms its leadership, so every lease starts before a successor begins to count. The unit's shim
- * enforces the lease, even if the daemon is dead or stalled.
+ * enforces the lease, even if the daemon is dead or stalled. It freezes the unit, and renewals continue: the first
+ * reply either thaws the unit or has it killed.
  *
  * This assumes that monotonic clocks drift by less than `LEASE_DRIFT_SHARE`, and that the worker's clock advances
  * during sleep. Pausing a virtual machine together with its clock breaks this: after it resumes, its units run until

@@ -16,6 +16,7 @@ import { authorizeOrder } from '../policy/index.ts'
 import { unlessStopping, inBackground, type JobContext, type JobPorts } from '../ports/index.ts'
 import type { RequestOf } from './replies.ts'
 import type { UnitRecord } from './unit-record.ts'
+import { freezingOf } from './verify-order.ts'
 
 /** How long results wait for others. A longer time saves commits, but users see progress later. */
 const SYNC_MS = 500
@@ -237,6 +238,7 @@ export class RangeSession {
       results,
       pendingCount,
       wantedCount: isLow ? Math.min(RANGE_COUNT_MAX, 2 * stockCount - pendingCount) : 0,
+      ...freezingOf(this.#ports),
       isLast: this.#isOver && results.length === this.#finished.length,
     }
   }
@@ -265,7 +267,7 @@ export class RangeSession {
   }
 
   #orderOf(assignment: Assignment): UnitOrder {
-    return orderOf(this.#verified.submission, this.#verified.owner, assignment)
+    return { ...orderOf(this.#verified.submission, this.#verified.owner, assignment), ...freezingOf(this.#ports) }
   }
 
   #handOver(unit: UnitRecord): void {

@@ -129,10 +129,13 @@ export class Reclaimer {
     if (overuse !== undefined || (isDue && !mayStay) || (!isRunning && nowMs - progress.sinceMs >= PREPARE_MS_MAX))
       progress.leavingSinceMs ??= nowMs
     const tasksGraceMs = progress.isAgreed ? Math.min(remoteGraceMs(unit), graceMsMax) : 0
-    const vacateMs = isRunning && unit.order.checkpoint ? VACATE_MS.checkpoint : Math.max(VACATE_MS.plain, tasksGraceMs)
-    // An expired lease would end the unit too, but at the cost of a retry.
+    const maySave = isRunning && unit.order.checkpoint && !launcher.isFrozen?.(unit.id)
+    const vacateMs = maySave ? VACATE_MS.checkpoint : Math.max(VACATE_MS.plain, tasksGraceMs)
+    // If the unit cannot be frozen, an expired lease would end it too, but at the cost of a retry.
     const isLeaseOver =
-      unit.order.leaseMs !== undefined && launcher.uptimeMs + REVIEW_MS >= (unit.leasedUntilMs ?? Infinity)
+      unit.order.leaseMs !== undefined &&
+      !unit.order.frozenMsMax &&
+      launcher.uptimeMs + REVIEW_MS >= (unit.leasedUntilMs ?? Infinity)
     if (isLeaseOver || nowMs - (progress.leavingSinceMs ?? nowMs) >= vacateMs) {
       unit.isEvicted ||= isLeaseOver
       return this.#ports.end(unit, EVICTED + reason)

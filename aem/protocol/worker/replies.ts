@@ -4,10 +4,15 @@ import type { JobPorts } from '../ports/index.ts'
 
 export type RequestOf<Type extends JobRequest['type']> = Extract<JobRequest, { type: Type }>
 
-export function confirmed({ leaseMs }: UnitOrder, { quotas }: Pick<JobPorts, 'quotas'>): JobReply {
+export function confirmed(
+  { leaseMs, frozenMsMax, isAwaited }: UnitOrder,
+  { quotas }: Pick<JobPorts, 'quotas'>,
+): JobReply {
   return {
     type: 'confirmed',
     ...(leaseMs !== undefined && { isLeased: true }),
+    ...(frozenMsMax !== undefined && { frozenMsMax }),
+    ...(isAwaited && { isAwaited }),
     ...(quotas && { enforcesQuotas: true }),
   }
 }

@@ -18,6 +18,8 @@ const NOTICE_MS = 1_000
 const CLAIM_GAP_MS = 500
 /** How long a confirmation waits for a grant. It is below `CALL_MS`, so that the controller gets the reason. */
 const ACQUIRE_MS_MAX = 4_500
+/** How often a frozen unit asks for the share that other units have taken in the meantime. */
+const FROZEN_CLAIM_GAP_MS = 5_000
 const NO_ANSWER = 'the quota ledger did not answer'
 
 interface UnitGrantsDependencies {
@@ -43,6 +45,7 @@ interface Grant extends GrantHolder {
 /**
  * Enforces quotas on a worker. A unit is confirmed only with a grant from the ledger, and is stopped if its grant runs
  * out. The ledger reuses a silent worker's grant only if the unit is *leased*, so that its shim enforces the deadline.
+ * A unit that its shim freezes at that deadline competes for its share again, and continues when it gets it.
  */
 export class UnitGrants {
   readonly #parts: UnitGrantsDependencies
@@ -187,6 +190,11 @@ export class UnitGrants {
       isLaunched: unit.status.phase === 'running',
       claim: () => {
         const startedMs = startOf(unit)
+        if (startedMs !== undefined && this.#hasLapsed(unit)) {
+          // It need not afford its whole time limit a second time.
+          const limit = order.limits.timeMs !== undefined && { limitMs: LAST_SLICE_MS }
+          return { ...this.#claimOf(order, false), ...limit, startedMs }
+        }
         // If a unit has not started and its lease has run out, the ledger may have given its share to another.
         const isHeld = !isLeased || startedMs !== undefined || (unit.grantedUntilMs ?? 0) > this.#uptimeMs
         return { ...this.#claimOf(order, isHeld), ...(startedMs !== undefined && { startedMs }) }
@@ -195,6 +203,11 @@ export class UnitGrants {
         if (!isLast) grant.obstacle = reason
       },
       onGrant: (given, askedMs) => {
+        if (given.type === 'refused' && given.shortage.resource !== 'coreHours' && this.#hasLapsed(unit)) {
+          grant.dueMs = askedMs + FROZEN_CLAIM_GAP_MS
+          grant.obstacle = 'other jobs took its share of the quota while it was frozen'
+          return
+        }
         const runMs = given.type === 'granted' ? (given.runMs ?? Infinity) : 0
         grant.dueMs = askedMs + Math.max(CLAIM_GAP_MS, Math.min(runMs, GRANT_MS) / LEASE_RENEWALS)
         grant.untilMs = askedMs + runMs
@@ -220,6 +233,10 @@ export class UnitGrants {
       const leftMs = grant.untilMs - NOTICE_MS - this.#uptimeMs
       if (leftMs > 0 || !(grant.isLaunched || unit.status.phase === 'running')) {
         await grant.waker.wait(leftMs > 0 ? Math.min(leftMs, GRANT_MS) : CLAIM_GAP_MS)
+        continue
+      }
+      if (this.#freezes(unit.order) && typeof grant.obstacle !== 'object') {
+        await grant.waker.wait(GRANT_MS)
         continue
       }
       const exit = (grant.exit = this.#exitFor(grant))
@@ -262,6 +279,17 @@ export class UnitGrants {
   #claimOf(order: UnitOrder, isHeld: boolean): ComputeClaim {
     const accounts = this.#parts.quotas.rules.computeAccounts(order.owner)
     return { ...claimOfUnit(order), accounts, isLeased: this.#isLeased(order), isHeld }
+  }
+
+  /** Returns whether a unit is frozen and the ledger may have freed its grant. */
+  #hasLapsed({ id, order, grantedUntilMs = 0 }: UnitRecord): boolean {
+    return (
+      this.#freezes(order) && grantedUntilMs <= this.#uptimeMs && this.#parts.ports.launcher.isFrozen?.(id) === true
+    )
+  }
+
+  #freezes(order: UnitOrder): boolean {
+    return order.frozenMsMax !== undefined && this.#isLeased(order)
   }
 
   #isMetered({ owner }: UnitOrder): boolean {

@@ -314,7 +314,9 @@ export class UnitHost {
   }
 
   async save(from: PeerId, request: RequestOf<'save'>): Promise<JobReply> {
-    return this.#runner.saver.save(await this.#find(request.unitId, from), request)
+    const unit = await this.#find(request.unitId, from)
+    // A frozen program cannot write its state, and its attempt may have been abandoned.
+    return this.#ports.launcher.isFrozen?.(unit.id) ? { type: 'saving' } : this.#runner.saver.save(unit, request)
   }
 
   async events(from: PeerId, request: RequestOf<'unit-events'>): Promise<JobReply> {

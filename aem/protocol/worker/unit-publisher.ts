@@ -3,6 +3,8 @@ import { PUBLISH_MS_MAX, REPEAT_BACKOFF, shorten, type UnitExit } from '../base/
 import { isStopping, reasonOf, type JobPorts, type JobContext } from '../ports/index.ts'
 import type { UnitRecord } from './unit-record.ts'
 
+const LEASE_POLL_MS = 1_000
+
 /** Errors that mean that a volume is temporarily unavailable or overloaded. */
 const TRANSIENT_CODES: ReadonlySet<ErrorCode> = new Set([
   'BUSY',
@@ -30,14 +32,20 @@ export async function publishOutputs(
   exit: UnitExit,
   { publisher, launcher }: Pick<JobPorts, 'publisher' | 'launcher'>,
 ): Promise<UnitExit> {
-  const { publishTo, uploads } = unit.order
+  const { publishTo, uploads, leaseMs, frozenMsMax } = unit.order
   const target = uploads ? 'their destinations' : publishTo
   if (target === undefined || exit.kind !== 'exited' || exit.code !== 0) return exit
   const backoff = new Backoff(runtime.rng, REPEAT_BACKOFF)
-  for (const untilMs = runtime.nowMs + PUBLISH_MS_MAX; unit.status.stopping === undefined;) {
-    // After the lease has expired, the job may be running elsewhere.
-    if (unit.order.leaseMs !== undefined && launcher.uptimeMs > (unit.leasedUntilMs ?? Infinity))
-      return { kind: 'unleased' }
+  for (let untilMs = runtime.nowMs + PUBLISH_MS_MAX; unit.status.stopping === undefined;) {
+    // Without a valid lease, the job may be running elsewhere.
+    const sinceMs = unit.leasedUntilMs ?? launcher.uptimeMs
+    while (leaseMs !== undefined && launcher.uptimeMs > (unit.leasedUntilMs ?? -Infinity)) {
+      const waitMsMax = frozenMsMax ?? (unit.leasedUntilMs === undefined ? leaseMs : 0)
+      if (launcher.uptimeMs - sinceMs >= waitMsMax) return { kind: 'unleased' }
+      await sleep(LEASE_POLL_MS)
+      if (unit.status.stopping !== undefined) return { kind: 'unleased' }
+      untilMs = runtime.nowMs + PUBLISH_MS_MAX
+    }
     try {
       if (!publisher) return { kind: 'unpublished', reason: `${target}: this node no longer has the file plugin` }
       await publisher.publish(unit.order)

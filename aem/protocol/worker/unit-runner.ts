@@ -1,5 +1,5 @@
 import { RoostError, type PeerId } from '../../../overlay/index.ts'
-import { KILL_AFTER_MS, shorten, type UnitExit, type UnitId } from '../base/index.ts'
+import { FOLLOW_MS, KILL_AFTER_MS, shorten, type UnitExit, type UnitId } from '../base/index.ts'
 import {
   inBackground,
   isStopping,
@@ -47,6 +47,7 @@ export class UnitRunner {
   readonly #resources: NodeResources
   readonly #onEnded: (unit: UnitRecord) => void
   readonly #onFreed: () => void
+  #isPolling = false
   readonly reporter: UnitReporter
   readonly leases: UnitLeases
   readonly saver: UnitSaver
@@ -113,6 +114,7 @@ export class UnitRunner {
       unit.append(({ phase }) => (phase === 'starting' ? { type: 'started' } : undefined)),
     )
     this.report(unit)
+    if (unit.order.isAwaited) inBackground(this.#context, unit.id, this.#pollAwaited())
     if (unit.order.checkpoint) this.saver.watch()
     const controllerOf = (origin: PeerId): PeerId => this.#registry.of(origin)
     const watching = { launcher: this.#ports.launcher, controllerOf }
@@ -121,6 +123,19 @@ export class UnitRunner {
     if (unit.order.reservation !== undefined) this.#resources.reserved.stopOrphanedUnits()
     // A stop that arrived during the launch had no process to signal.
     if (unit.status.stopping !== undefined && !unit.hasEnded) await this.#ports.launcher.signal(unit.id, 'TERM')
+  }
+
+  /** Keeps asking whether awaited units are wanted. No renewal would reveal a cancellation that this node has missed. */
+  async #pollAwaited(): Promise<void> {
+    if (this.#isPolling) return
+    this.#isPolling = true
+    const awaited = (): UnitRecord[] =>
+      this.#resources.running.filter(({ order, status }) => order.isAwaited && status.phase === 'running')
+    do {
+      await this.#context.sleep(FOLLOW_MS)
+      await Promise.all(awaited().map((unit) => this.reporter.ask(unit)))
+    } while (awaited().length > 0)
+    this.#isPolling = false
   }
 
   /** Handles a process exit, ignoring duplicates. */
@@ -185,10 +200,10 @@ export class UnitRunner {
     }
   }
 
-  /** Signals a unit and resumes it, because a suspended process cannot handle signals. */
+  /** Signals a unit and resumes it, because a suspended process cannot handle signals. Kills a frozen unit. */
   async #signalAndResume(unitId: UnitId, signal: string): Promise<void> {
     const { launcher } = this.#ports
-    await launcher.signal(unitId, signal)
+    await launcher.signal(unitId, launcher.isFrozen?.(unitId) ? 'KILL' : signal)
     await launcher.resume(unitId)
   }
 

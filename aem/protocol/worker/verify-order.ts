@@ -1,6 +1,6 @@
 import { RoostError, type Runtime } from '../../../overlay/index.ts'
 import { modifiedSpan, signedNameOf } from '../actions/index.ts'
-import { jobIdOf, submittedIdOf } from '../base/index.ts'
+import { jobIdOf, submittedIdOf, type LeaseTerms } from '../base/index.ts'
 import { orderOf, VerifiedSubmission, type Assignment, type Claim, type UnitOrder } from '../model/index.ts'
 import type { JobPorts } from '../ports/index.ts'
 
@@ -11,7 +11,7 @@ import type { JobPorts } from '../ports/index.ts'
 export function verifyOrder(
   assignment: Assignment,
   { self, crypto }: Pick<Runtime, 'self' | 'crypto'>,
-  ports: Pick<JobPorts, 'check' | 'launcher'>,
+  ports: Pick<JobPorts, 'check' | 'launcher' | 'frozenMsMax' | 'isCluster'>,
 ): UnitOrder {
   const { index, peers, absent, controller, jobId, statement } = assignment
   if (peers[index] !== self) throw new RoostError('DENIED', `unit ${index} is not assigned to this node`)
@@ -26,11 +26,21 @@ export function verifyOrder(
   if (assignment.saved && !submission.description.checkpoint)
     throw new RoostError('DENIED', 'the signed job does not use checkpoints')
   const { leaseMs, modified, ...unleased } = assignment
-  const isLeased = leaseMs !== undefined && ports.launcher.holdsLeases
-  const order = orderOf(submission, owner, isLeased ? assignment : unleased)
+  const isAwaited = assignment.isAwaited === true && Boolean(ports.frozenMsMax) && !ports.isCluster
+  const isLeased = leaseMs !== undefined && ports.launcher.holdsLeases && !isAwaited
+  const order = {
+    ...orderOf(submission, owner, isLeased ? assignment : unleased),
+    ...((isLeased || isAwaited) && freezingOf(ports)),
+    ...(isAwaited && { isAwaited }),
+  }
   if (modified === undefined || !order.reserved) return order
   const reserved = modifiedSpan(ports.check(modified, signedNameOf('modify'), { fresh: false }), order)
   return { ...order, reserved }
+}
+
+/** Returns the terms on which this worker freezes units, which are empty if it does not. */
+export function freezingOf({ frozenMsMax, launcher }: Pick<JobPorts, 'frozenMsMax' | 'launcher'>): LeaseTerms {
+  return frozenMsMax && launcher.holdsLeases ? { frozenMsMax } : {}
 }
 
 /** Returns whether a queue claim has the owner, time limit and priority of the signed job. */

@@ -25,6 +25,7 @@ import {
   type JobAction,
   type JobEvent,
   type JobId,
+  type JobOptions,
   type JobPorts,
   type JobReply,
   type JobRequest,
@@ -71,6 +72,8 @@ export interface Bugs extends MachineBugs, LogBugs {
   readonly stealsUnasked?: boolean
   /** Workers take their ranges' leases to be 100 times as long. */
   readonly stretchesRanges?: boolean
+  /** Controllers renew the leases of units that they have abandoned. */
+  readonly renewsAbandoned?: boolean
   /** Controllers see every node as alive. */
   readonly deafControllers?: boolean
 }
@@ -89,6 +92,7 @@ export interface GridOptions {
   /** Whether job logs have three replicas instead of a single local copy. */
   readonly isReplicated?: boolean
   readonly leaseMs?: number
+  readonly agent?: JobOptions
   readonly keepMs?: number
   /** Number of machines, counted from the last, that have preemption enabled. */
   readonly preemptingCount?: number
@@ -405,7 +409,10 @@ export class JobGrid {
       onError: ({ about, error }) => this.errors.push(`${about}: ${String(error)}`),
     }
     Object.assign(ports, this.#options.wrapPorts?.(node, ports))
-    const service = (late.service = new JobAgent(ports, { leaseMs: this.#options.leaseMs ?? LEASE_MS }))
+    const service = (late.service = new JobAgent(ports, {
+      leaseMs: this.#options.leaseMs ?? LEASE_MS,
+      ...this.#options.agent,
+    }))
     this.services.set(self, service)
     service
       .start(this.#buggy(env))
@@ -572,6 +579,7 @@ export class JobGrid {
         await env.call(to, { type: 'start', unitId: unitIdOf(sent.jobId, sent.attempt, sent.index) }, options)
       if (this.#bugs.stretchesRanges && reply.type === 'ranges')
         return { ...reply, ranges: reply.ranges.map((range) => ({ ...range, leaseMs: 100 * range.leaseMs })) }
+      if (this.#bugs.renewsAbandoned && reply.type === 'renewed') return { ...reply, unwanted: [] }
       if (omitsLeases && reply.type === 'confirmed') return { type: 'confirmed' }
       return leaksUnits && reply.type === 'given-up' ? { type: 'noted' } : reply
     }

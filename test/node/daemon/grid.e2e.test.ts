@@ -85,6 +85,8 @@ describe('a grid', () => {
   test('detects a dead machine and restarts its job on another', async () => {
     const [first, second, third] = await grid(3, 'plugins:\n  aem: { lease: 5s }\n')
     await paintRed(third!, first!)
+    await paintRed(second!, first!)
+    await second!.machine.json('node', 'pause')
     const file = join(first!.machine.home, 'job.yaml')
     writeFileSync(file, 'name: sleeper\nrun: sleep 600\nwhere: colour == "red"\n')
     const { id } = await first!.machine.json('submit', file)
@@ -94,10 +96,14 @@ describe('a grid', () => {
     await until('the others mark it dead', async () => (await aliveNames(first!.machine)).join() === 'n1,n2')
     expect(await foundNames(first!.machine, 'true')).toEqual(['n1', 'n2'])
     const job = async (): Promise<any> => first!.machine.ask(`/aem/jobs/${id}`)
-    await until('the job waits for another', async () => (await job()).state === 'queued', 60_000)
+    await until('the job waits for it', async () => (await job()).reason.startsWith('waiting for n3'), 60_000)
+    await second!.machine.json('node', 'resume')
+    await until(
+      'it runs on the other',
+      () => job().then(({ state, attempt }) => state === 'running' && attempt === 2),
+      60_000,
+    )
     expect(JSON.stringify((await first!.machine.json('show', id)).attempts)).toContain('n3 has been unreachable since')
-    await paintRed(second!, first!)
-    await until('it runs there', async () => (await job()).state === 'running')
     expect((await job()).units[0]).toMatchObject({ node: second!.id, attempt: 2 })
   })
 

@@ -16,9 +16,9 @@ test('a daemon paused for longer than a lease loses no job, runs none twice and 
   const [still, other] = (await gridOf(3, machines, {}, { all: CONFIG })) as [Member, Member]
   const path = (name: string): string => join(still.machine.home, name)
   const submit = async ({ machine }: Member, name: string, fields: object): Promise<string> => {
-    // The kernel releases the lock when the unit's last process exits, however it exits.
-    const run = `exec 9>>${path(name)}.lock; flock -n 9 || exit 111; echo >>${path(name)}.begun
-      until [ -e ${path('gate')} ]; do sleep 0.2; done; exit 7`
+    // An earlier attempt that was ever thawed would find the line of a later one.
+    const run = `echo >>${path(name)}.begun; own=$(wc -l <${path(name)}.begun)
+      until [ $(wc -l <${path(name)}.begun) = $own ] || touch ${path('overlap')}; [ -e ${path('gate')} ]; do sleep 0.2; done; exit 7`
     writeFileSync(path('job.json'), JSON.stringify({ run, ...fields }))
     const { id } = await machine.json('submit', path('job.json'))
     await until(`${name} runs`, () => existsSync(path(`${name}.begun`)))
@@ -46,6 +46,7 @@ test('a daemon paused for longer than a lease loses no job, runs none twice and 
   for (const id of Object.values(ids))
     for (const { machine } of [still, other]) expect(await machine.run('wait', id)).toMatchObject({ status: 7 })
   expect(Object.keys(ids).map(begunCount)).toEqual([1, 2, 1])
+  expect(existsSync(path('overlap'))).toBe(false)
   expect(await still.machine.run('run', '--where', 'Name == "n1"', '--', 'true')).toMatchObject({ status: 0 })
   expect(machines.flatMap(({ uncaught }) => uncaught)).toEqual([])
 })

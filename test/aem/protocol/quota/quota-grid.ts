@@ -3,6 +3,7 @@ import type { MemoryDisk, PeerId, Plain, QuotaLimits } from '../../../../overlay
 import { DiskTimers, diskWire } from '../../../../sim/engine/index.ts'
 import { heartbeatWire, Neighbours } from '../../../../sim/files/neighbours.ts'
 import { MachineGroups, type GroupDirectory } from '../../../../sim/groups/index.ts'
+import { isFrozen, usedMs } from '../../../../sim/jobs/index.ts'
 import { SimulatedQuotas } from '../../../overlay/quota/simulated-quotas.ts'
 import { JobGrid, USER, type GridOptions } from '../job-grid.ts'
 
@@ -67,10 +68,11 @@ export class QuotaGrid {
     return this.grid.services.get(this.grid.acknowledged.get(id)!)!.quotaWait(id)
   }
 
-  /** Returns the units whose processes exist, whatever the daemons and the ledger believe. */
+  /** Returns the units whose processes run, whatever the daemons and the ledger believe. */
   running(...owners: string[]): UnitOrder[] {
     return [...this.grid.machines.values()]
-      .flatMap(({ running }) => running)
+      .flatMap(({ started }) => started.filter((process) => !process.exit && !isFrozen(process)))
+.map(({ order }) => order)
       .filter(({ owner }) => owners.includes(owner))
   }
 
@@ -81,7 +83,7 @@ export class QuotaGrid {
       .filter(({ order }) => order.owner === owner)
     return (
       processes.reduce(
-        (sum, { order, beganMs, endedMs }) => sum + order.cores * (Math.min(endedMs, this.grid.sim.nowMs) - beganMs),
+        (sum, process) => sum + process.order.cores * usedMs(process, this.grid.sim.nowMs),
         0,
       ) / 1_000
     )

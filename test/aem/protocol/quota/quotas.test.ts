@@ -238,6 +238,22 @@ describe('failures', () => {
     expect(new Set(await lab.quotas.replicas())).toEqual(new Set(lab.grid.ids.slice(1)))
   })
 
+  test('a frozen unit gives up its share, and continues once that is free again', async () => {
+    const lab = await QuotaGrid.start({ cores: 2 })
+    const [first, second, third] = lab.grid.ids
+    for (const node of [first!, second!]) lab.grid.drain(node)
+    const frozen = await lab.submit(100, { cores: 2, retry: { 'node-loss': 0 } })
+    lab.grid.undrain(first!)
+    lab.grid.partition([[third!]])
+    await lab.wait(240)
+    const other = await lab.submit(60, { cores: 2 })
+    lab.grid.heal()
+    await lab.wait(40)
+    expect(lab.running(BOB).map(({ jobId }) => jobId)).toEqual([other])
+    await lab.wait(120)
+    expect(lab.states(frozen, other)).toEqual(['done', 'done'])
+  })
+
   test('a batch node keeps its share until it is revoked, because its jobs go on without it', async () => {
     const lab = await QuotaGrid.start({ cores: 2 }, { machineCount: 2, clusters: true })
     await lab.submit(999, { nodes: 2 })

@@ -68,16 +68,16 @@ test('array elements renew their leases, and only those on a partitioned node re
   expect(new Set(losses).size).toBe(2)
   await grid.sim.run(2 * LEASE_MS)
   grid.partition([[victim!]])
-  await grid.sim.run(CUT_MS)
+  await grid.sim.run(2 * CUT_MS)
   grid.heal()
   await grid.sim.until(() => grid.view(id)?.endedAtMs !== undefined, 1_000_000)
   expect(grid.view(id)?.reason).toBe('all 12 elements are done')
   expect(elements().map(({ retried }) => retried)).toEqual(losses.map((nodeLoss) => ({ nodeLoss, exit: 0 })))
 })
 
-test('a job without retries is lost if its node is partitioned', async () => {
+test('a job without retries waits for a partitioned node', async () => {
   for (const view of await cutOff({ job: { retry: { 'node-loss': 0 } } }))
-    expect(view).toMatchObject({ state: 'lost', exitCode: 5, retried: { nodeLoss: 0 } })
+    expect(view).toMatchObject({ state: 'done', attempt: 1 })
 })
 
 test('with on-node-loss: wait, units keep running without their controller', async () => {
@@ -105,6 +105,8 @@ test('units on their only controller survive a daemon outage longer than the lea
 
 test.each([
   [{ bugs: { ignoresLeases: true } }],
+  [{ bugs: { thawsUnrenewed: true } }],
+  [{ bugs: { renewsAbandoned: true } }],
   [{ bugs: { slowClocks: true } }],
   [{ bugs: { skipsLeaderCheck: true }, isReplicated: true }],
 ])('the invariant against overlapping attempts detects %o', async (scene) => {

@@ -93,3 +93,20 @@ test('cancelling a job stops the retries', async () => {
   await grid.sim.run(60_000)
   expect(grid.published).toHaveLength(length)
 })
+
+test.each([
+  ['published if the job has waited', 0, 1],
+  ['not published over those of a newer attempt', 1, 2],
+])('outputs from a long stop of the daemon are %s', async (_, retries, attempt) => {
+  const attempts: number[] = []
+  const grid = await gridWith((_count, order) => attempts.push(order.attempt))
+  grid.drain(grid.ids[0]!)
+  const jobId = grid.submit(grid.ids[0]!, { run: 'exit 0 in 5000', stage, retry: { 'node-loss': retries } })
+  const node = (await ended(grid, jobId, 2_000)).units[0]!.node!
+  grid.pause(node, 130_000)
+  await grid.sim.run(120_000)
+  grid.crash(node)
+  grid.restart(node)
+  expect(await ended(grid, jobId)).toMatchObject({ state: 'done' })
+  expect(attempts).toEqual([attempt])
+})

@@ -173,6 +173,15 @@ describe('a long pause', () => {
     expect([...machine.unitLogs.values()].map((log) => log.at(-1)!.type)).toEqual(['settled'])
   })
 
+  test('keeps a job that may stay while its controller is down for longer than the lease', async () => {
+    const { grid, origin, machine, start, pause, run } = await lendingGrid()
+    await start()
+    grid.crash(origin)
+    await pause(600_000)
+    await run(120_000)
+    expect(machine.running).toHaveLength(1)
+  })
+
   test('keeps a reservation until its period begins', async () => {
     const { grid, origin, lender, pause, run } = await lendingGrid()
     grid.reserve(origin, { inMs: 300_000, forMs: 600_000 })
