@@ -26,7 +26,7 @@ test('FreeMemory excludes memory in use, and a job can still request all of a ma
   // The three daemons alone use more than this.
   expect(Memory - FreeMemory).toBeGreaterThan(64 * 2 ** 20)
   const memory = `${Math.floor(Memory / 2 ** 20)}MiB`
-  expect(await first.run('run', '--memory', memory, '--', 'true')).toMatchObject({ status: 0 })
+  expect(await first.run('run', '--memory', memory, '--', 'echo', 'hello')).toMatchObject({ status: 0 })
 })
 
 test('ps succeeds with one of three machines down, and names it', async () => {
