@@ -37,7 +37,7 @@ export async function put(
     tally,
     failures,
   } as const
-  const copying = new TreeCopy(upload(local, volume, tally), rules)
+  const copying = new TreeCopy(upload(local, volume, tally, { readsBack: !options.recursive }), rules)
   const location = destinationResolver(volume.grid, to, sources.length)
   for (const text of sources) {
     const { path } = await location(text === STDIN ? undefined : basename(join(text, '.')).replace(/^\.\.$/, '.'))

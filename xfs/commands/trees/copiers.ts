@@ -1,6 +1,6 @@
 import { readFileSync } from 'node:fs'
 import { isDeepStrictEqual } from 'node:util'
-import { disposable } from '../../../overlay/index.ts'
+import { disposable, free } from '../../../overlay/index.ts'
 import type { FileCopier } from '../../copy/index.ts'
 import { openLocalFile, READ_BYTES, readLocal } from '../local-file.ts'
 import type { Tally } from '../tally.ts'
@@ -11,8 +11,8 @@ import type { VolumeTree } from './volume-tree.ts'
 /** Concurrent uploads. It is high so that the daemon can send small files in batches. */
 export const UPLOAD_CONCURRENCY = 64
 
-/** Copies local files to a volume. */
-export function upload(from: LocalTree, to: VolumeTree, tally: Tally): FileCopier {
+/** Copies local files to a volume. With `readsBack`, a file counts as unchanged only if it can still be read. */
+export function upload(from: LocalTree, to: VolumeTree, tally: Tally, { readsBack = false } = {}): FileCopier {
   return {
     from,
     to,
@@ -30,8 +30,11 @@ export function upload(from: LocalTree, to: VolumeTree, tally: Tally): FileCopie
         await to.write(path, disposable(tally.counting(file)), { ...source, mode }).finally(() => file.destroy()),
       )
     },
-    hasSameContents: async (source, existing) =>
-      (await matchingLocalBytes(to, existing, source.path)) === source.sizeBytes,
+    async hasSameContents(source, existing) {
+      if ((await matchingLocalBytes(to, existing, source.path)) !== source.sizeBytes) return false
+      if (readsBack) for await (const bytes of await to.read(existing)) free(bytes)
+      return true
+    },
   }
 }
 

@@ -55,9 +55,9 @@ export function formatInUse(volume: Volume | undefined): number {
   return volume?.format ?? (volume?.heirs ? 2 : 1)
 }
 
-export function catalogOutdated(name: string): RoostError {
+export function catalogOutdated(name: string, machines: readonly string[] = []): RoostError {
   return new RoostError(
     'CATALOG_OUTDATED',
-    `a catalog replica of volume ${name} runs an older or unknown roost version`,
+    `a catalog replica of volume ${name} runs an older or unknown roost version${machines.length > 0 ? `: ${machines.join(', ')}` : ''}`,
   )
 }

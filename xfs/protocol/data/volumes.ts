@@ -33,7 +33,7 @@ import {
   type Tuning,
 } from '../catalog/index.ts'
 import { volumeNameOf, type VolumeId } from '../objects.ts'
-import { catalogUnreachable, describeDownNodes, findLeaderless, listDownNodes } from './availability.ts'
+import { catalogUnreachable, describeDownNodes, findLeaderless, listDownNodes, nodeName } from './availability.ts'
 import type { DataHost } from './data-host.ts'
 import { waitForReplicas, replicaFormats } from './catalog-replicas.ts'
 import { VolumeKeys } from './cipher.ts'
@@ -398,7 +398,19 @@ export class Volume {
   async #upgradeFor(command: CatalogCommand): Promise<void> {
     const format = formatOf(command)
     if (((await this.known()).format ?? 1) >= format) return
-    await this.execute('done', { type: 'upgrade', by: command.by, atMs: command.atMs, format })
+    try {
+      await this.execute('done', { type: 'upgrade', by: command.by, atMs: command.atMs, format })
+    } catch (thrown) {
+      if (asRoostError(thrown).code !== 'CATALOG_OUTDATED') throw thrown
+      const { signers } = await this.query('signers', { type: 'signers' })
+      const older = signers.filter(
+        (peer) => Number(this.#host.nodes.get(peer)?.attributes['CatalogFormat'] ?? 1) < format,
+      )
+      throw catalogOutdated(
+        this.name,
+        older.map((peer) => nodeName(this.#host, peer)),
+      )
+    }
     await this.info()
   }
 
