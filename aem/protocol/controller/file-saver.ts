@@ -148,6 +148,11 @@ function periodicEvent({ warning, attempt }: JobView, outcome: Outcome): Outcome
 
 /** Adds a warning unless the next attempt gets all files. */
 function finalEvent({ checkpoints }: JobView, { attempt, workMs }: UnsavedAttempt, outcome: Outcome): Outcome {
+  if (outcome.type === 'checkpointed' && outcome.bytes === 0 && !outcome.note)
+    return {
+      ...outcome,
+      warning: `attempt ${attempt} saved no data, so the job starts over, losing ${spanText(workMs)} of work`,
+    }
   if (outcome.type === 'checkpointed')
     return outcome.note ? { ...outcome, warning: shorten(`after attempt ${attempt}, ${outcome.note}`) } : outcome
   const next = checkpoints?.kept.length ? 'resumes from its previous copy' : 'starts over'

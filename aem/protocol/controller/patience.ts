@@ -1,6 +1,6 @@
 import { shorten, utcText } from '../base/index.ts'
 import type { ControlledJob } from '../log/index.ts'
-import { exitCodeOf, hasSavedItself, isUnitOver, ownUnits, type JobView } from '../model/index.ts'
+import { exitCodeOf, hasSavedItself, isUnitOver, ownUnits, lastSavedAtMs, type JobView } from '../model/index.ts'
 import type { Placer } from '../placement/index.ts'
 
 /**
@@ -40,7 +40,9 @@ export function patienceFor(view: JobView, sinceMs: number, expiryMs: number): P
     (unit) => isUnitOver(unit) && exitCodeOf(unit) !== 0 && !hasSavedItself(view, unit),
   )
   if (terms?.frozenMsMax === undefined || hasFailed) return undefined
-  const workMs = Math.max(0, sinceMs - Math.max(startedAtMs, checkpoints?.kept.at(-1)?.atMs ?? 0))
+  // A batch script's files are copied by default, but it may not continue from them.
+  const savedAtMs = description.checkpoint || description.resume ? lastSavedAtMs(checkpoints) : 0
+  const workMs = Math.max(0, sinceMs - Math.max(startedAtMs, savedAtMs))
   const mayRetry = retried.nodeLoss < description.retries.nodeLoss
   return { moveAfterMs: mayRetry ? expiryMs + workMs : Infinity, loseAfterMs: expiryMs + terms.frozenMsMax }
 }

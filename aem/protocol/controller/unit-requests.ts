@@ -71,7 +71,9 @@ export class UnitRequests {
     const job = this.#table.withUnit(unitId, from)
     if (!job) return NO_SUCH_UNIT
     return this.#replyTo(async () => {
-      if (await job.append((view) => nextCheckpoint(view, { reason, sequel: 'elsewhere' }))) job.wakeAll()
+      const move: Decision = (view) =>
+        view.description.resume ? requeued(view, reason) : nextCheckpoint(view, { reason, sequel: 'elsewhere' })
+      if (await job.append(move)) job.wakeAll()
     })
   }
 

@@ -111,4 +111,4 @@ export {
   type ElementResult,
   type LeasedRange,
 } from './ranges.ts'
-export { earlierFilesOf, startOverWarning, unsavedAttemptOf, warningsIn } from './saved-files.ts'
+export { earlierFilesOf, startOverWarning, unsavedAttemptOf, warningsIn, lastSavedAtMs } from './saved-files.ts'

@@ -77,10 +77,16 @@ export function warningsIn(event: JobEvent): string[] {
   return 'warning' in event && event.warning !== undefined ? [event.warning] : []
 }
 
+/** Returns when a job's data was last saved, or 0 if it never was. */
+export function lastSavedAtMs(checkpoints: JobView['checkpoints']): number {
+  const { bytes = 0, atMs = 0 } = checkpoints?.kept.at(-1) ?? {}
+  return bytes > 0 ? atMs : 0
+}
+
 /** Returns how long an attempt that has ended ran after its last copy. */
 function unsavedWorkMs({ units, startedAtMs = Infinity, checkpoints }: JobView): number {
   const endedAtMs = Math.max(...units.map((unit) => unit.endedAtMs ?? 0))
-  return Math.max(0, endedAtMs - Math.max(startedAtMs, checkpoints?.kept.at(-1)?.atMs ?? 0))
+  return Math.max(0, endedAtMs - Math.max(startedAtMs, lastSavedAtMs(checkpoints)))
 }
 
 function hasRun({ startedAtMs, exit }: UnitView): boolean {

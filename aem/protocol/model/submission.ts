@@ -198,6 +198,7 @@ export function orderOf(submission: Submission, owner: string, assignment: Assig
     ...(description.checkpoint !== undefined && { checkpoint: description.checkpoint }),
     ...(saved !== undefined && { saved }),
     ...(resumeOf(description) && { isResumable: true, ...(earlierFiles && { earlierFiles }) }),
+    ...(description.resume && resumeOf(description) && { savesProgress: true }),
     ...(description.sampleMs !== undefined && { sampleMs: description.sampleMs }),
     ...(description.alerts && { alerts: description.alerts }),
     ...supervisionOrderOf(description),

@@ -166,6 +166,8 @@ export interface UnitOrder extends SupervisionOrder, LeaseTerms {
   readonly saved?: SavedState
   /** Whether the controller may ask for copies of the files that the unit has written. */
   readonly isResumable?: boolean
+  /** Whether the job's owner has said, with `resume`, that the program continues from those files. */
+  readonly savesProgress?: boolean
   /** The files of earlier attempts, which are applied on top of the inputs. */
   readonly earlierFiles?: EarlierFiles
   /** The interval between usage samples. Without it, usage is reported only at the end. */
@@ -263,6 +265,7 @@ export const unitOrder: Shape<UnitOrder> = shape.record({
   checkpoint: shape.optional(checkpointPlan),
   saved: shape.optional(savedState),
   isResumable: shape.optional(shape.boolean),
+  savesProgress: shape.optional(shape.boolean),
   earlierFiles: shape.optional(earlierFiles),
   sampleMs: shape.optional(shape.integer(1)),
   alerts: shape.optional(alertsShape),

@@ -186,7 +186,10 @@ export class Reclaimer {
     const waitMs = Math.floor(
       pause.untilMs === undefined ? runtime.nowMs - progress.sinceMs : pause.untilMs - runtime.wallMs,
     )
-    const workMs = Math.max(0, Math.floor(progress.sinceMs - steadyMs(runtime, startOf(unit))))
+    const workMs = Math.max(
+      0,
+      Math.floor(progress.sinceMs - (unit.lastChange?.atMs ?? steadyMs(runtime, startOf(unit)))),
+    )
     if (waitMs <= (unit.order.checkpoint ? 0 : workMs)) return
     progress.offeredMs = runtime.nowMs
     const controller = this.#ports.controllerOf(unit.order.controller)

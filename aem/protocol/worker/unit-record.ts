@@ -60,6 +60,8 @@ export class UnitRecord {
   readonly signalled = new RecentRequests()
   /** The last requested checkpoint and its outcome. */
   saving: { readonly checkpoint: number; readonly isFinal?: boolean; outcome: JobReply | undefined } | undefined
+  /** The last copy in which a program that saves its progress had changed its files, in monotonic time. */
+  lastChange: { readonly snapshot: string; readonly atMs: number } | undefined
   /** Whether the unit is suspended for a checkpoint. Other suspend and resume requests are refused meanwhile. */
   isBeingPacked = false
   /** Whether the program has been signalled to write its state for a checkpoint, and still has time to do so. */

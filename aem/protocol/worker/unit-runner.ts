@@ -115,7 +115,7 @@ export class UnitRunner {
     )
     this.report(unit)
     if (unit.order.isAwaited) inBackground(this.#context, unit.id, this.#pollAwaited())
-    if (unit.order.checkpoint) this.saver.watch()
+    if (unit.order.checkpoint || unit.order.savesProgress) this.saver.watch()
     const controllerOf = (origin: PeerId): PeerId => this.#registry.of(origin)
     const watching = { launcher: this.#ports.launcher, controllerOf }
     inBackground(this.#context, unit.id, sampleUnit(this.#context, unit, watching))

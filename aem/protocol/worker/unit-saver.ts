@@ -1,7 +1,15 @@
 import { RoostError, type PeerId } from '../../../overlay/index.ts'
 import { MOVE_AGAIN_MS, MOVE_LOOK_MS, shorten, WRITTEN_LOOK_MS } from '../base/index.ts'
 import type { JobReply, JobRequest } from '../model/index.ts'
-import { inBackground, isStopping, reasonOf, type JobContext, type Launcher, type Saver } from '../ports/index.ts'
+import {
+  inBackground,
+  isStopping,
+  reasonOf,
+  type JobContext,
+  type Launcher,
+  type Saver,
+  type Saving,
+} from '../ports/index.ts'
 import type { UnitRecord } from './unit-record.ts'
 import { evictionOf } from './eviction.ts'
 
@@ -40,11 +48,7 @@ export class UnitSaver {
     { checkpoint, place, keepers: replicas, changes }: JobRequest & { type: 'save' },
   ): Promise<JobReply> {
     try {
-      if (changes)
-        return {
-          type: 'saved',
-          ...(await this.#ports.saver.saveChanges(unit.id, { checkpoint, place, keepers: replicas })),
-        }
+      if (changes) return await this.#saveChanges(unit, { checkpoint, place, keepers: replicas })
       await this.#waitForStateWrite(unit).finally(() => (unit.isWritingState = false))
       requireNotEvicted(unit)
       const bytes = await this.#pack(unit, checkpoint)
@@ -55,6 +59,15 @@ export class UnitSaver {
       if (isStopping(thrown)) throw thrown
       return { type: 'refused', reason: shorten(reasonOf(thrown)) }
     }
+  }
+
+  async #saveChanges(unit: UnitRecord, saving: Saving): Promise<JobReply> {
+    const atMs = this.#context.runtime.nowMs
+    const saved = await this.#ports.saver.saveChanges(unit.id, saving)
+    const { snapshot, bytes } = saved
+    if (unit.order.savesProgress && bytes > 0 && snapshot !== unit.lastChange?.snapshot)
+      unit.lastChange = { snapshot, atMs }
+    return { type: 'saved', ...saved }
   }
 
   async #pack(unit: UnitRecord, checkpoint: number): Promise<number> {
@@ -136,5 +149,5 @@ function requireNotEvicted(unit: UnitRecord): void {
 }
 
 function isMovable({ order, status }: UnitRecord): boolean {
-  return order.checkpoint !== undefined && status.phase === 'running' && status.stopping === undefined
+  return Boolean(order.checkpoint ?? order.savesProgress) && status.phase === 'running' && status.stopping === undefined
 }

@@ -64,6 +64,14 @@ test('a job whose node is lost resumes from its last periodic copy, and says wha
   expect(view().warning?.text).toMatch(/resumes from its previous copy, losing up to \d+ \w+ of work/)
 })
 
+test('draining a node moves a job that asked to resume', async () => {
+  const { grid, node, first, started } = await start({ resume: true })
+  await grid.sim.run(20_000)
+  grid.drain(node, { movesOut: true })
+  const { order, doneMs } = await started(2)
+  expect([order.peers.includes(node), doneMs]).toEqual([false, Math.round(first.endedMs - first.beganMs)])
+})
+
 test('a job gets the files that a rebooted node still has', async () => {
   const { grid, node, first, started, view } = await start({ resume: true })
   await grid.sim.run(30_000)
