@@ -152,7 +152,9 @@ export class Retirement {
       return `it would lose its quorum; first start or remove ${list(down)}`
     if (best?.leader && this.#parts.outdated().includes(best.leader))
       return `its leader cannot move it; upgrade roost on ${list([best.leader])}`
-    return staying.length === 0 && survey.reports.size < 2 ? 'no other machine can take it; add one first' : undefined
+    return staying.length === 0 && survey.reports.size < 2
+      ? 'no other machine can take it; start or add one first'
+      : undefined
   }
 
   async #inspectLiveMachine(survey: GridSurvey, report: RetirementReport): Promise<void> {

@@ -30,8 +30,8 @@ export function unreachedNode(node: PeerId, thrown: unknown): UnreachedNode {
 export function nodeCoverage(failed: readonly UnreachedNode[], { nodes, groups }: GridView): Coverage {
   const members = nodes.list()
   const missing = new Map(failed.map((entry) => [entry.node, entry]))
-  for (const { id, state, attributes } of members)
-    if (isAway({ state, attributes })) missing.set(id, { node: id, reason: 'it is away' })
+  for (const { id, name, state, attributes } of members)
+    if (isAway({ state, attributes })) missing.set(id, { node: id, name, reason: 'it is away' })
     else if (state === 'left') missing.set(id, { node: id, reason: 'it has shut down' })
     else if (state !== 'alive') missing.set(id, { node: id, code: 'PEER_UNREACHABLE', reason: 'it is down' })
   for (const [node, { code }] of missing)
