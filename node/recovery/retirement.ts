@@ -148,7 +148,10 @@ export class Retirement {
       voters.filter((one) => one !== id),
       voters.filter((one) => one !== id && !survey.isUp(one)),
     ]
-    if (down.length > 0 && 2 * down.length >= staying.length)
+    // Silent voters lose their votes within a minute, which a machine that is leaving can wait for.
+    const willShrink =
+      this.#isOwn && down.length < staying.length && down.every((one) => availabilityOf(this.#parts.nodes.get(one)))
+    if (!willShrink && down.length > 0 && 2 * down.length >= staying.length)
       return `it would lose its quorum; first start or remove ${list(down)}`
     if (best?.leader && this.#parts.outdated().includes(best.leader))
       return `its leader cannot move it; upgrade roost on ${list([best.leader])}`

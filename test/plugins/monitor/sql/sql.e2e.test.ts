@@ -183,7 +183,7 @@ test('results are complete again once the dead node is revoked', async () => {
 
 test("a machine that enters another grid leaves the old grid's data behind", async () => {
   const { machine } = second
-  expect(await machine.run('leave')).toMatchObject({ status: 0 })
+  await machine.json('leave', '--force')
   const leftAt = Date.now() / 1_000
   await machine.up()
   await expectRows('SELECT count(*) FROM published_columns', [[0]])
