@@ -106,6 +106,19 @@ describe('undelete', () => {
     expect([volume.stat('/a').sizeBytes, volume.stat('/a.replaced-2').version]).toEqual([1, version])
   })
 
+  test('undoes an S3 overwrite and delete, whose maps repair treats as deleted', async () => {
+    const volume = new History()
+    volume.write('/a', 5)
+    const source = { type: 'data', stores: [], extents: [] } as const
+    volume.execute({ type: 'put-key', key: 'a', sizeBytes: 0, source, note: { tag: 'tag' } })
+    volume.execute({ type: 'delete-key', key: 'a' })
+    expect(volume.catalog.maps.listDeleted().size).toBe(1)
+    for (const sizeBytes of [0, 5]) {
+      await volume.undelete('/a')
+      expect(volume.stat('/a').sizeBytes).toBe(sizeBytes)
+    }
+  })
+
   test('has nothing after an append, or in a volume without a trash', async () => {
     const volume = new History()
     volume.write('/a', 1)
