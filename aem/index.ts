@@ -18,6 +18,7 @@ export const plugin: Plugin = {
     'checkpoints',
     'copies',
     'cores',
+    'dedicated',
     'disk',
     'environments',
     'folders',

@@ -141,6 +141,7 @@ const LATER_KEYS: ReadonlySet<string> = new Set([
   ...'alertchannels armbits catalogformat nodepolicy owneronly quotas quotaledger leaderlessvolumes'.split(' '),
   'failedrepairs',
   'lenttime',
+  'pausedforothers',
   'roostavailability',
 ])
 
