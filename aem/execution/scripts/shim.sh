@@ -84,7 +84,7 @@ thaw_unit() {
   echo "$frozen_ms" 1<>"$dir/frozen-ms"
   rm -f "$dir/frozen"
   set_freezer THAWED 0 || { find_descendants && kill -s CONT $pids; }
-  is_frozen= stopped=
+  is_frozen='' stopped=''
   # The daemon may have suspended the unit in the meantime.
   [ ! -e "$dir/suspended" ] || freeze_unit
 }
@@ -94,7 +94,7 @@ thaw_unit() {
 # asleep.
 enforce_lease() {
   trap '[ "$!" ] && kill -s KILL "$!"; exit' TERM
-  is_frozen= frozen_ms=0 stopped=
+  is_frozen='' frozen_ms=0 stopped=''
   while :; do
     sleep 1 &
     wait "$!"

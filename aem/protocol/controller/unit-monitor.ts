@@ -17,6 +17,8 @@ import type { Placer } from '../placement/index.ts'
 import { isStopping, retryForever, unlessStopping, type JobContext, type NodesPort } from '../ports/index.ts'
 import { canMove, describeWait, patienceFor, type Patience } from './patience.ts'
 
+const DEPARTED_POLL_MS = 2_000
+
 /**
  * Monitors the units of placed jobs. Workers push their own reports. The monitor retries commands such as start and
  * stop, polls a unit's log after a silence or restart, and declares units lost.
@@ -71,7 +73,9 @@ export class UnitMonitor {
         downSinceMs = undefined
         backoff.reset()
         if (silentSinceMs(job.view, index) !== undefined) await this.#logReturn(job, unit)
-        if (isFullyReported(job.view, index, acknowledged)) await waker.wait(FOLLOW_MS)
+        // A stopping daemon still answers after it has announced its departure.
+        const restMs = this.#nodes.get(unit.node!)?.state === 'left' ? DEPARTED_POLL_MS : FOLLOW_MS
+        if (isFullyReported(job.view, index, acknowledged)) await waker.wait(restMs)
         continue
       }
       const { nowMs } = this.#context.runtime
