@@ -2,7 +2,7 @@ import { lstat, realpath } from 'node:fs/promises'
 import { posix } from 'node:path'
 import { listVolumeMounts, volumeLocationOf, type VolumeMount } from '../../lib/common/index.ts'
 import { RoostError } from '../../overlay/index.ts'
-import { below, isInSnapshot, ROOT } from '../protocol/index.ts'
+import { below, isInSnapshot, ROOT, TREE_IDS_COUNT } from '../protocol/index.ts'
 import type { CopyRules } from './copy-rules.ts'
 import { relativeBelow, type FileCopier, type Placement, type Tree, type TreeEntry } from './tree.ts'
 
@@ -112,5 +112,6 @@ async function resolve({ path, isLink }: End): Promise<string> {
 }
 
 async function inodeAt(path: string): Promise<number | undefined> {
-  return (await lstat(path).catch(() => undefined))?.ino
+  const found = await lstat(path).catch(() => undefined)
+  return found && found.ino % TREE_IDS_COUNT
 }

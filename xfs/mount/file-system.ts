@@ -3,7 +3,7 @@ import { asRoostError } from '../../overlay/index.ts'
 import { FILE_TYPE, type Metadata } from '../protocol/index.ts'
 import { STATUS_NAME, type MountStatus } from './control/index.ts'
 import { extendedAttributes } from './extended-attributes.ts'
-import { Descriptions, FileTable, LockTable } from './files/index.ts'
+import { Descriptions, FileTable, LockTable, type OpenFile } from './files/index.ts'
 import {
   attributesReply,
   entryReply,
@@ -74,6 +74,7 @@ export class FileSystem {
   tick(): void {
     this.#files.tick()
     this.#locks.tick()
+    this.#session.space.tick()
   }
 
   /** Saves everything that can be saved, and reports the rest. */
@@ -94,6 +95,7 @@ export class FileSystem {
     // After a lazy unmount, programs can still write.
     delegation.stop()
     const status = await this.sync()
+    if (writeBehind.isEmpty) await writeBehind.close()
     const cause = new FuseError('EIO', status.unsaved ?? 'it was still being written')
     for (const inode of this.#files.unsaved)
       if (inode.stat.linksCount > 0) writeBehind.lose(cache.pathOf(inode), cause, true)
@@ -105,6 +107,7 @@ export class FileSystem {
     const status = (): Attributes => ({
       ...this.#attributesOf(this.#root),
       node: STATUS_NODE,
+      number: STATUS_NODE,
       mode: FILE_TYPE.link | 0o777,
     })
     return {
@@ -123,17 +126,18 @@ export class FileSystem {
         // An outage must not prevent unmounting, or listing the directory that contains the mount.
         const inode = await (node === ROOT_NODE
           ? session.inode(this.#root.id, 'brief').catch(() => this.#root)
-          : session.inode(node))
-        return attributesReply(this.#attributesOf(inode))
+          : (this.#files.replacedAt(node)?.inode ?? session.inode(this.#idOf(node))))
+        return attributesReply(this.#attributesOf(inode, this.#files.replacedAt(node)))
       },
       setattr: async ({ sizeBytes, isThroughHandle, dropsPrivileges, metadata }, { node }) => {
         const inode = await session.inode(this.#idOf(node))
+        this.#files.requireCurrent(node)
         if (sizeBytes !== undefined) await this.#namespace.truncate(inode, sizeBytes, isThroughHandle)
         if (dropsPrivileges) await this.#dropPrivileges(inode)
         const { uid: _uid, gid: _gid, ...unowned } = metadata
         const wanted: Metadata = this.#ownership.isShared ? metadata : unowned
         if (Object.keys(wanted).length > 0) await this.#namespace.setMetadata(inode, wanted)
-        return attributesReply(this.#attributesOf(inode))
+        return attributesReply(this.#attributesOf(inode, this.#files.replacedAt(node)))
       },
       readlink: async (_, { node }) => {
         if (node === STATUS_NODE) return Buffer.from(JSON.stringify(await this.sync()))
@@ -159,7 +163,7 @@ export class FileSystem {
       mknod: ({ name, mode, device }, header) => make(header, name, { mode, ...(device > 0 && { device }) }),
       symlink: ({ name, target }, header) => make(header, name, { mode: FILE_TYPE.link | 0o777, target }),
       link: async ({ fromNode, name }, { node }) =>
-        entryReply(this.#attributesOf(await namespace.link(fromNode, this.#nameIn(node, name)))),
+        entryReply(this.#attributesOf(await namespace.link(this.#idOf(fromNode), this.#nameIn(node, name)))),
       unlink: ({ name }, { node }) => namespace.remove(this.#nameIn(node, name), false),
       rmdir: ({ name }, { node }) => namespace.remove(this.#nameIn(node, name), true),
       rename,
@@ -179,15 +183,17 @@ export class FileSystem {
     const descriptions = this.#descriptions
     return {
       create: async ({ name, mode, flags }, header) => {
-        const inode = await this.#create(header, name, { mode: FILE_TYPE.file | mode }).catch((thrown: unknown) => {
-          // Another client has just created it. `ESTALE` makes the kernel look again, check permissions and open it.
-          throw errnoOf(thrown) === 'EEXIST' && !(flags & constants.O_EXCL) ? new FuseError('ESTALE') : thrown
-        })
+        const inode = await this.#create(header, name, { mode: FILE_TYPE.file | mode }, true).catch(
+          (thrown: unknown) => {
+            // Another client has just created it. `ESTALE` makes the kernel look again, check permissions and open it.
+            throw errnoOf(thrown) === 'EEXIST' && !(flags & constants.O_EXCL) ? new FuseError('ESTALE') : thrown
+          },
+        )
         return [entryReply(this.#attributesOf(inode)), descriptions.add(inode, flags)]
       },
       open: async ({ flags, dropsPrivileges }, { node }) => {
-        if (dropsPrivileges)
-          await this.#dropPrivileges(this.#session.cache.get(node) ?? (await this.#session.inode(node)))
+        const id = this.#idOf(node)
+        if (dropsPrivileges) await this.#dropPrivileges(this.#session.cache.get(id) ?? (await this.#session.inode(id)))
         return descriptions.open(node, flags)
       },
       read: (body) => descriptions.read(body),
@@ -226,17 +232,18 @@ export class FileSystem {
     }
   }
 
-  async #create({ node, uid, gid: callerGid }: Header, name: string, made: NewInode): Promise<Inode> {
+  async #create({ node, uid, gid: callerGid }: Header, name: string, made: NewInode, isOpened = false): Promise<Inode> {
     const place = this.#nameIn(node, name)
     const own = this.#ownership
     const { stat: parent } = await this.#session.inode(place.at)
     const gid = parent.mode & SET_GID ? (parent.gid ?? own.gid) : callerGid
-    return this.#namespace.create(place, {
+    const owned = {
       ...made,
       ...(isDirectory(made) && { mode: made.mode | (parent.mode & SET_GID) }),
       ...(own.isShared && uid !== own.uid && { uid }),
       ...(own.isShared && gid !== own.gid && { gid }),
-    })
+    }
+    return this.#namespace.create(place, owned, isOpened)
   }
 
   /** Clears the set-user-id and set-group-id bits, as a write or a change of owner must. */
@@ -245,20 +252,21 @@ export class FileSystem {
     const bits = mode & (mode & GROUP_EXECUTE ? SET_UID | SET_GID : SET_UID)
     if (bits === 0 || isForeign) return
     await this.#namespace.setMetadata(inode, { mode: mode & 0o7777 & ~bits })
-    this.#kernel.forgetAttributes(inode.id)
+    this.#kernel.forgetAttributes(this.#files.nodeOf(inode.id))
   }
 
-  #attributesOf(inode: Inode): Attributes {
-    const stat = this.#files.statOf(inode)
+  #attributesOf(inode: Inode, replaced?: OpenFile): Attributes {
+    const { node, number } = replaced ?? this.#files.identityOf(inode.id)
+    const stat = replaced?.stat ?? this.#files.statOf(inode)
     const { mode, linksCount, sizeBytes, modifiedMs, changedMs, accessedMs = modifiedMs, device = 0 } = stat
     const own = this.#ownership
     const { uid = own.uid, gid = own.gid } = own.isShared ? stat : own
     const validMs = this.#session.validMs(inode)
-    return { node: inode.id, mode, linksCount, sizeBytes, accessedMs, modifiedMs, changedMs, uid, gid, device, validMs }
+    return { node, number, mode, linksCount, sizeBytes, accessedMs, modifiedMs, changedMs, uid, gid, device, validMs }
   }
 
   #idOf(node: number): number {
-    return node === ROOT_NODE ? this.#root.id : node
+    return node === ROOT_NODE ? this.#root.id : this.#files.idOf(node)
   }
 
   #nameIn(node: number, name: string): Name {

@@ -50,7 +50,7 @@ export class Listings {
       const node = stat ? session.idOf(place, stat) : at === 0 ? id : idBeside(id, page.parent)
       const attributes = stat && isFresh ? this.#attributesOf(session.found(place, stat, page.seen)) : undefined
       const part = directoryEntry(
-        { name, node, mode: stat?.mode ?? FILE_TYPE.directory, nextOffset: at + 1 },
+        { name, node: attributes?.number ?? node, mode: stat?.mode ?? FILE_TYPE.directory, nextOffset: at + 1 },
         isPlus,
         attributes,
       )

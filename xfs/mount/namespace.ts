@@ -15,10 +15,11 @@ export class Namespace {
     this.#files = files
   }
 
-  async create(name: Name, made: NewInode): Promise<Inode> {
+  /** `isOpened` means that the kernel opens the new file, so a `close` will follow. */
+  async create(name: Name, made: NewInode, isOpened: boolean): Promise<Inode> {
     const { cache, delegation, writeBehind } = this.#session
     await writeBehind.makeRoom()
-    const inode = this.#createLocally(name, made) ?? (await this.#createInCatalog(name, made))
+    const inode = this.#createLocally(name, made, isOpened) ?? (await this.#createInCatalog(name, made))
     inode.target = made.target
     cache.setName(name, inode)
     delegation.namesIn(name.at)?.set(name.path, inode.id)
@@ -45,7 +46,7 @@ export class Namespace {
     const id = await this.#idOf(from)
     // Save first, so that a crash cannot leave the new name with missing contents.
     await this.#saveIfOpen(id)
-    // A file whose deferred save has failed is empty, and must not replace a good one.
+    // A file whose deferred save has failed is missing. Report the reason, and not `ENOENT`.
     await writeBehind.drain()
     writeBehind.report()
     await this.#removeName(to, { type: 'rename', from, to, isExclusive })
@@ -62,10 +63,9 @@ export class Namespace {
     // Programs set the mode and times of a file before they close it, and one commit can carry it all.
     if (file?.dirtySinceMs !== undefined && !inode.stat.isForeign) {
       file.setMetadata(metadata)
-      if (file.writersCount === 0 && !session.delegation.covers(inode.id)) await this.#files.save(file)
-    } else if (session.delegation.covers(inode.id)) {
+      if (file.writersCount === 0) await this.#files.save(file)
+    } else if (session.delegation.covers(inode.id) && session.writeBehind.defer(change, [inode])) {
       inode.stat = withMetadata(inode.stat, metadata, change.atMs)
-      session.defer(change, inode)
     } else {
       await this.#saveIfOpen(inode.id)
       await session.commit(change)
@@ -87,7 +87,7 @@ export class Namespace {
     }
   }
 
-  #createLocally(name: Name, made: NewInode): Inode | undefined {
+  #createLocally(name: Name, made: NewInode, isOpened: boolean): Inode | undefined {
     const { cache, delegation } = this.#session
     const [names, parent] = [delegation.namesIn(name.at), cache.get(name.at)]
     if (!names || !parent || names.has(name.path)) return undefined
@@ -105,8 +105,10 @@ export class Namespace {
       version: 0,
     }
     const inode = cache.update(id, stat, { serial: 0, askedMs: performance.now() })
+    inode.name = name
+    const change = { type: 'create', place: name, atMs, inode: id, ...made } as const
+    if (!this.#session.writeBehind.defer(change, [inode, parent], isOpened)) return undefined
     parent.stat = { ...parent.stat, ...times, linksCount: parent.stat.linksCount + subdirectories }
-    this.#session.defer({ type: 'create', place: name, atMs, inode: id, ...made }, inode, parent)
     return inode
   }
 
@@ -114,7 +116,8 @@ export class Namespace {
     const { delegation, writeBehind, queue } = this.#session
     await writeBehind.drain()
     if (isDirectory(made)) await delegation.acquire()
-    const inode = isDirectory(made) ? delegation.takeNumber() : undefined
+    // This change would overtake deferred ones, whose numbers are lower.
+    const inode = isDirectory(made) && writeBehind.isEmpty ? delegation.takeNumber() : undefined
     return this.#session.inode(
       await queue.run({ type: 'create', place, atMs: Date.now(), ...made, ...(inode && { inode }) }),
     )

@@ -17,8 +17,6 @@ import {
 const TICK_MS = 1_000
 
 export interface ServeOptions extends LinkOptions, SessionOptions {
-  /** The directory of the volume to mount. */
-  readonly path: string
   readonly directory: string
   readonly isReadOnly: boolean
   readonly ownership: Ownership
@@ -55,10 +53,14 @@ export async function serveMount(options: ServeOptions): Promise<MountStatus> {
 
 /** Connects to a volume and finds the directory to mount. */
 export async function openSession(
-  options: LinkOptions & SessionOptions & Pick<ServeOptions, 'path'>,
+  options: LinkOptions & SessionOptions,
 ): Promise<{ readonly session: Session; readonly root: Inode }> {
   const link = new DaemonLink(options)
-  const session = new Session(link, await link.call<MountedVolume>({ type: 'describe' }, 'once'), options)
+  const session = new Session(
+    link,
+    await link.call<MountedVolume>({ type: 'describe', isFirst: true }, 'once'),
+    options,
+  )
   let root = await session.inode(ROOT, 'once')
   for (const name of options.path.split('/').filter(Boolean)) {
     const place = { at: root.id, path: name }

@@ -1,9 +1,11 @@
+import { readdir } from 'node:fs/promises'
+import { resolve } from 'node:path'
 import { type OpenAPIHono, z } from '@hono/zod-openapi'
 import { createRouter, failure, route } from '../../lib/http/routes/index.ts'
-import type { GrantedMounts, RouteBindings } from '../../overlay/contract/index.ts'
+import type { GrantedMounts, PluginCheck, RouteBindings } from '../../overlay/contract/index.ts'
 import { LOCAL } from '../../overlay/index.ts'
 import { mountProblem } from '../mount/control/index.ts'
-import type { MountDependencies } from './mounts/index.ts'
+import type { JournalKeeper, MountDependencies } from './mounts/index.ts'
 import { asMember, bytes, SIGNED } from './openapi.ts'
 import { volumeParamsSchema } from './schemas.ts'
 
@@ -34,13 +36,23 @@ export const routes = {
   }),
 }
 
-/** Creates the routes that mount processes use. */
-export function mountRoutes(dependencies: MountDependencies): OpenAPIHono<RouteBindings> {
+/** Creates the routes that mount processes use, and starts replaying any journals that they have left. */
+export async function serveMounts(
+  dependencies: MountDependencies,
+  dataDir: string,
+): Promise<{ readonly app: OpenAPIHono<RouteBindings>; checks(): PluginCheck[] }> {
+  const directory = resolve(dataDir, 'journals')
+  let keeper: JournalKeeper | undefined
+  const startKeeper = (): Promise<JournalKeeper> =>
+    load().then((mounts) => (keeper ??= new mounts.JournalKeeper(dependencies, directory)))
+  if ((await readdir(directory).catch(() => [])).length > 0) await startKeeper()
   const app = createRouter()
-  app.post('/volumes/:volume/mount/calls', async (context) => (await load()).answerCall(dependencies, context))
+  app.post('/volumes/:volume/mount/calls', async (context) =>
+    (await load()).answerCall(dependencies, await startKeeper(), context),
+  )
   app.post('/volumes/:volume/mount/chunks', async (context) => (await load()).storeChunks(dependencies, context))
   for (const one of Object.values(routes)) app.openAPIRegistry.registerPath(one)
-  return app
+  return { app, checks: () => keeper?.checks() ?? [] }
 }
 
 export function grantedMounts(dataDir: string): GrantedMounts {

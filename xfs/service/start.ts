@@ -37,7 +37,7 @@ import { groupRoutes } from './group-routes.ts'
 import { lockRoutes } from './lock-routes.ts'
 import { Locking } from './locking.ts'
 import { Members } from './members.ts'
-import { grantedMounts, mountRoutes } from './mount-routes.ts'
+import { grantedMounts, serveMounts } from './mount-routes.ts'
 import { nameRoutes } from './name-routes.ts'
 import { Parts } from './parts.ts'
 import { fileRoutes } from './routes.ts'
@@ -125,6 +125,7 @@ export async function startFiles(pluginHost: Host): Promise<RunningPlugin> {
   const scrubbing = new Scrubbing({ host: pluginHost, store, collector })
   const transfers = await Transfers.open({ host: pluginHost, files }, join(pluginHost.dataDir, 'transfers'))
   const members = new Members(pluginHost.trust, pluginHost.runtime)
+  const mounts = await serveMounts({ ...fileAccess, stores, members }, pluginHost.dataDir)
   const s3 = await lazyGateway(pluginHost, {
     ...fileAccess,
     makeVolume: (name, member) => files.make({ name }, member),
@@ -151,13 +152,13 @@ export async function startFiles(pluginHost: Host): Promise<RunningPlugin> {
         treeRoutes({ files, members }),
         nameRoutes({ files, temporaryUrls, members }),
         s3Routes(s3),
-        mountRoutes({ ...fileAccess, stores, members }),
+        mounts.app,
         catalogRoutes(volumes, members),
         groupRoutes({ host, volumes, members }),
       ],
       transport.routes,
     ),
-    checks: () => [...checkDisks(disks), ...s3.checks()],
+    checks: () => [...checkDisks(disks), ...s3.checks(), ...mounts.checks()],
     gridChecks: () => checkVolumes(volumes, repair, stores),
     checkNetwork: () => transport.checkPaths(),
     async stop() {

@@ -1,5 +1,4 @@
 import { constants } from 'node:fs'
-import { setImmediate as yieldTurn } from 'node:timers/promises'
 import fc from 'fast-check'
 import { expect, onTestFinished, test, vi } from 'vitest'
 import { volumeLocationOf } from '../../../lib/common/index.ts'
@@ -48,8 +47,8 @@ test('a mount gives up the chunks that were overwritten or could not be committe
   const file = await (await volume.mount()).open('a')
   for (const byte of [1, 2]) await file.write(0, Buffer.alloc(MIB, byte))
   await file.call('fsync')
-  volume.fixture.execute({ type: 'set-policy', quotaBytes: MIB })
   await file.write(MIB, Buffer.alloc(MIB, 3))
+  volume.fixture.execute({ type: 'set-policy', quotaBytes: MIB })
   await expect(file.call('fsync')).rejects.toMatchObject({ code: 'EDQUOT' })
   await expect.poll(() => volume.released, { timeout: 10_000 }).toEqual([1, 3])
 })
@@ -138,7 +137,6 @@ test('a mount that is stopping reports files that are still being written, and d
   const [early, late] = [await mount.open('early'), await mount.open('late')]
   await early.write(0, 'data')
   const stopping = mount.fileSystem.stop()
-  await yieldTurn()
   await late.write(0, 'data')
   expect(await stopping).toMatchObject({ lostCount: 1, lastLoss: 'late: it was still being written' })
   const file = await mount.open('a', await mount.mkdir('tree'))

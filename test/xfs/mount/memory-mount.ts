@@ -1,15 +1,27 @@
 import { hash as digest } from 'node:crypto'
+import { mkdtempSync, rmSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
 import { setImmediate as yieldTurn } from 'node:timers/promises'
 import { decode, encode } from 'cborg'
+import { onTestFinished } from 'vitest'
 import { RoostError } from '../../../overlay/index.ts'
 import { FileSystem } from '../../../xfs/mount/file-system.ts'
 import type { Operations } from '../../../xfs/mount/fuse/index.ts'
+import { replayJournal } from '../../../xfs/mount/journal/index.ts'
 import { openSession } from '../../../xfs/mount/serve.ts'
-import { mountCall } from '../../../xfs/protocol/index.ts'
+import {
+  attestedOf,
+  mountCall,
+  OBJECT_BYTES_MAX,
+  type MountCall,
+  type MountedVolume,
+  type StoredObject,
+} from '../../../xfs/protocol/index.ts'
 import { CatalogFixture, OWNER, STORE } from '../protocol/catalog/catalog-fixture.ts'
 
-/** Carries a request to the volume, which `deliver` stands for, and its reply back. */
-export type Network = (deliver: () => unknown) => Promise<unknown>
+/** Carries a request to the volume, which `deliver` stands for, and its reply back. An upload has no `call`. */
+export type Network = (deliver: () => unknown, call?: MountCall) => Promise<unknown>
 
 /** A real catalog with its chunks in memory, for driving mounts without a kernel or daemons. */
 export class MemoryVolume {
@@ -24,19 +36,61 @@ export class MemoryVolume {
   /** If set, batches of several changes are refused: at once, or when they are repeated after a lost reply. */
   refusal: 'at once' | 'on retry' | undefined
   refusedCount = 0
+  readError: RoostError | undefined
+  format = 4
+  storableBytes = 2 ** 40
+  timeoutMs = 30_000
+  readonly journals = mkdtempSync(join(tmpdir(), 'roost-journals-'))
+
+  constructor() {
+    onTestFinished(() => rmSync(this.journals, { recursive: true, force: true }))
+  }
+
+  /** Replaces a file, as `roost fs put` does. */
+  put(path: string, data: Uint8Array | string): void {
+    const bytes = Buffer.from(data)
+    const objects = Array.from({ length: Math.ceil(bytes.length / OBJECT_BYTES_MAX) }, (_, at) =>
+      this.#storeOne(bytes.subarray(at * OBJECT_BYTES_MAX, (at + 1) * OBJECT_BYTES_MAX)),
+    )
+    this.fixture.execute({
+      type: 'write',
+      place: { path },
+      mode: 0o644,
+      sizeBytes: bytes.length,
+      ...attestedOf(objects),
+    })
+  }
+
+  /** Returns the text of each file by path, as the catalog has it now. Only first chunks are read. */
+  texts(directory = 1, prefix = ''): Record<string, string> {
+    const { tree, maps } = this.fixture.catalog
+    const parts = Array.from(tree.entriesAfter(directory, ''), ([name, inode]) => {
+      const { type, map = 0 } = tree.inode(inode)
+      if (type === 'directory') return this.texts(inode, `${prefix}${name}/`)
+      return { [prefix + name]: new TextDecoder().decode(this.#chunks.get(maps.block(map, 0)[0]?.hash ?? '')) }
+    })
+    return Object.assign({}, ...parts)
+  }
+
+  /** Replays a journal, as the daemon does. */
+  replay(path: string, network: Network = async (deliver) => deliver()): Promise<void> {
+    const send = (call: MountCall): Promise<any> => network(() => this.#answer(call, OWNER), call)
+    return replayJournal(path, () => ({ execute: send, query: send, store: async (bytes) => this.#storeOne(bytes) }))
+  }
 
   async mount(by = OWNER, network: Network = (deliver) => yieldTurn().then(deliver)): Promise<MemoryMount> {
-    this.fixture.execute({ type: 'upgrade', format: 3 })
+    this.fixture.execute({ type: 'upgrade', format: this.format })
     const { session, root } = await openSession({
       volume: 'home',
       path: '/',
-      timeoutMs: 30_000,
+      timeoutMs: this.timeoutMs,
       isSyncClose: false,
       log() {},
       headers: async () => ({}),
       fetch: async (url, init) => {
         const [parts, body] = [new URL(String(url)).searchParams.get('parts'), init!.body as Uint8Array]
-        const reply = await network(() => (parts ? this.#store(parts, body) : this.#answer(body, by)))
+        const call = parts ? undefined : mountCall(decode(body), 'call')
+        const reply = await network(() => (call ? this.#answer(call, by) : this.#store(parts!, body)), call)
         return new Response(new Uint8Array(reply instanceof Uint8Array ? reply : encode(reply)))
       },
     })
@@ -45,22 +99,40 @@ export class MemoryVolume {
   }
 
   #store(parts: string, body: Uint8Array): unknown {
-    if (this.uploadError) throw this.uploadError
     let at = 0
     return parts.split('.').map((part) => {
-      const bytes = new Uint8Array(body.subarray(at, (at += Number(part.split('-')[1]))))
-      const hash = digest('sha256', bytes)
-      this.#chunks.set(hash, bytes)
-      return { hash, bytes: bytes.length, stores: [[STORE, new Uint8Array(64)]] }
+      const object = this.#storeOne(body.subarray(at, (at += Number(part.split('-')[1]))))
+      return { ...object, stores: [...object.stores] }
     })
   }
 
-  #answer(body: Uint8Array, by: string): unknown {
-    const call = { ...mountCall(decode(body), 'call'), by }
+  #storeOne(bytes: Uint8Array): StoredObject {
+    if (this.uploadError) throw this.uploadError
+    const hash = digest('sha256', bytes)
+    this.#chunks.set(hash, new Uint8Array(bytes))
+    return { hash, bytes: bytes.length, stores: new Map([[STORE, new Uint8Array(64)]]) }
+  }
+
+  #describe(member: string): MountedVolume {
+    const { id, usedBytes, quotaBytes = Infinity } = this.fixture.catalog.volume!
+    const { format, storableBytes } = this
+    return {
+      ...{ id, usedBytes, format, storableBytes },
+      consistency: 'close-to-open',
+      inodesCount: 1,
+      freeBytes: Math.max(0, Math.min(storableBytes, quotaBytes - usedBytes)),
+      hasQuota: quotaBytes < Infinity,
+      hasOwnerQuota: false,
+      ...(format >= 4 && { journals: { directory: this.journals, member } }),
+    }
+  }
+
+  #answer(unsigned: MountCall, by: string): unknown {
+    const call = { ...unsigned, by }
+    if (call.type === 'chunk' && this.readError) throw this.readError
     if (call.type === 'chunk') return this.#chunks.get(call.hash)
     if (call.type === 'release') return this.released.push(...call.hashes.map((hash) => this.#chunks.get(hash)?.[0]))
-    if (call.type === 'describe')
-      return { ...this.fixture.query({ type: 'volume' }), consistency: 'close-to-open', freeBytes: 2 ** 40 }
+    if (call.type === 'describe') return this.#describe(by)
     if (call.type !== 'mount-batch') return this.fixture.query(call)
     if (this.refusal && call.changes.length > 1) {
       if (this.refusal === 'on retry') this.fixture.execute(call)
@@ -97,15 +169,22 @@ export class MemoryMount {
     return (await this.call('mkdir', 1, { name, mode: 0o755 })).readUInt32LE()
   }
 
-  /** Opens a file for reading and writing, and creates it if necessary. */
-  async open(name: string, directory = 1) {
-    const found = (await this.call('lookup', directory, { name })).readUInt32LE()
-    const reply = await (found
-      ? this.call('open', found, { flags: 2 })
-      : this.call('create', directory, { name, flags: 2, mode: 0o644 }))
-    const [node, handle] = [found || reply.readUInt32LE(), reply.readUInt32LE(reply.length - 16)]
+  /** Opens a file, by default for reading and writing, and creates it if necessary. */
+  async open(name: string, directory = 1, flags = 2) {
+    const attempt = async (): Promise<[node: number, handle: number]> => {
+      const found = Number((await this.call('lookup', directory, { name })).readBigUInt64LE())
+      const reply = await (found
+        ? this.call('open', found, { flags })
+        : this.call('create', directory, { name, flags, mode: 0o644 }))
+      return [found || reply.readUInt32LE(), reply.readUInt32LE(reply.length - 16)]
+    }
+    // The kernel tries once more.
+    const [node, handle] = await attempt().catch((error) =>
+      error.code === 'ESTALE' ? attempt() : Promise.reject(error),
+    )
     const call = (operation: keyof Operations, body: object = {}) => this.call(operation, node, { handle, ...body })
     return {
+      node,
       call,
       read: (offset = 0, size = 2 ** 30) => call('read', { offset, size }),
       write: (offset: number, data: Uint8Array | string, flags = 0) =>

@@ -33,7 +33,7 @@ def code(call, *args):
   try: call(*args)
   except OSError as error: return errno.errorcode[error.errno]`
     writeFileSync(join(home, 'script.py'), prelude + script.replaceAll(/^ {6}/gm, ''))
-    return sh('python3 script.py')
+    return sh('export -f fs; python3 script.py')
   }
 
   beforeAll(async () => {
@@ -113,6 +113,20 @@ def code(call, *args):
     expect(output.split('\n')).toEqual([String.raw`b'\x00map'`, "['user.k'] b'v' ENODATA", "b'kept' 0 False", 'True'])
   })
 
+  test('keeps the pages of a replaced file apart from those of the new one, and shows writes in place', async () => {
+    await sh(`head -c 3M /dev/zero | tr '\\0' A >a/r`)
+    const output = await python(`
+      import subprocess
+      old = open('a/r', 'rb', 0); pages = mmap.mmap(old.fileno(), 0, prot=mmap.PROT_READ); pages[0]
+      subprocess.run(['bash', '-c', 'echo -n new | fs put - v:/r >&2'], check=True)
+      new = open('a/r', 'rb', 0)
+      print(new.read(), pages[:].count(b'A'), old.read().count(b'A'))
+      with open('b/r', 'a') as other: other.write('er')
+      open('a/r').close(); print(new.read())`)
+    expect(output.split('\n')).toEqual(["b'new' 3145728 3145728", "b'er'"])
+    await expect(sh('fs mv a/r v:/r')).rejects.toThrow('overlap')
+  })
+
   test('enforces flock and fcntl locks across nodes, and lets a signal end the wait', async () => {
     const output = await python(`
       a = open('a/lock', 'w'); b = open('b/lock', 'r+'); now = fcntl.LOCK_EX | fcntl.LOCK_NB
@@ -144,15 +158,22 @@ def code(call, *args):
     expect(JSON.parse(await sh('fs unmount past --json'))).toMatchObject({ path: '/.snap/s/x, y', isReadOnly: true })
   })
 
-  test('encrypts, and reports a full quota from close and again from unmount', async () => {
+  test('encrypts, and reports a full quota from write', async () => {
     expect(
       await sh(
         'fs mk e --encrypted --quota 1MiB >&2; fs mount e e >&2; echo plain-marker >e/f; fs cat e:/f; stat -fc %b e',
       ),
     ).toBe('plain-marker\n256')
     expect(await sh(`grep -rl plain-marker ${grid.dir}/*/plugins/xfs || true`)).toBe('')
-    await expect(sh('mkdir e/d; dd if=/dev/urandom of=e/d/big bs=1M count=1')).rejects.toThrow('quota exceeded')
-    await expect(sh('fs unmount e')).rejects.toThrow(/d\/big.*WRITES_LOST/)
+    await expect(sh('dd if=/dev/urandom of=e/big bs=1M count=1')).rejects.toThrow(/error writing.*quota exceeded/)
+    expect(
+      await sh(
+        `fs policy e --quota 9GiB >&2; sleep 1; mkdir e/d; echo plain-marker >e/d/f; ls ${grid.dir}/1/plugins/xfs/journals`,
+      ),
+    ).not.toMatch(/^e-/m)
+    await expect(sh('exec 3>e/gone; fs rm e:/gone; echo lost >&3; exec 3>&-; fs unmount e')).rejects.toThrow(
+      /gone.*WRITES_LOST/,
+    )
     await expect(sh('fs key e --forget; N=3 fs mount e e')).rejects.toThrow('KEY_REQUIRED')
   })
 

@@ -2,6 +2,7 @@ import { constants } from 'node:fs'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { afterEach, expect, test, vi } from 'vitest'
 import { asRoostError, RoostError, seededRng, type Rng } from '../../../overlay/index.ts'
+import { Journal } from '../../../xfs/mount/journal/index.ts'
 import { DELEGATION_MS } from '../../../xfs/protocol/index.ts'
 import { seedsFrom } from '../../support/seed.ts'
 import { OWNER } from '../protocol/catalog/catalog-fixture.ts'
@@ -121,6 +122,10 @@ async function simulate(seed: number, plant?: (volume: MemoryVolume) => unknown)
   const [volume, rng] = [new MemoryVolume(), seededRng(seed)]
   vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout', 'setInterval', 'clearInterval', 'Date', 'performance'] })
   vi.spyOn(Math, 'random').mockImplementation(() => rng.real())
+  // Waiting for a real disk would make the order of events differ between runs.
+  const ignore = async (): Promise<void> => {}
+  const journal = { sizeBytes: 0, append() {}, trim() {}, sync: ignore, noteSending: ignore, noteOutcomes: ignore }
+  vi.spyOn(Journal, 'create').mockResolvedValue({ ...journal, close: ignore, remove: ignore } as unknown as Journal)
   plant?.(volume)
   setInterval(() => volume.fixture.advance(CLOCK_MS), CLOCK_MS)
   const running = run(volume, rng)
@@ -147,7 +152,7 @@ test.each<[string, RegExp, (volume: MemoryVolume) => unknown]>([
   ],
   [
     'a repeated batch is applied again',
-    /differs from the model|EEXIST|ENOENT|ESTALE/,
+    /differs from the model|EEXIST|ENOENT|ESTALE|no longer exists/,
     ({ fixture }) => vi.spyOn(fixture.catalog.rows.mounts.sessions, 'get').mockReturnValue(undefined),
   ],
 ])('detects the planted bug: %s', async (_name, violation, plant) => {

@@ -10,13 +10,12 @@ const { O_APPEND, O_DSYNC, O_RDONLY, O_TRUNC, O_WRONLY } = constants
 const ACCESS_MODE = 3
 /** The most chunks that are fetched ahead of a sequential reader. */
 const AHEAD_COUNT_MAX = 8
-/** The largest file whose `close` does not wait in a delegated directory. */
-const DEFERRED_BYTES_MAX = OBJECT_BYTES_MAX
 const THREADS_COUNT_MAX = 1_024
 
 interface Description {
   readonly file: OpenFile
   readonly isWritable: boolean
+  readonly isPositioned: boolean
   /** The file's failure when it was opened. Any later one is reported. */
   readonly oldFailure: OpenFile['failure']
   /** The threads that have written through it since it was last flushed. */
@@ -47,7 +46,8 @@ export class Descriptions {
     return this.#get(handle).file
   }
 
-  async open(id: number, flags: number): Promise<Uint8Array> {
+  async open(node: number, flags: number): Promise<Uint8Array> {
+    const id = this.#files.idOf(node)
     const { delegation } = this.#session
     const isRead = (flags & ACCESS_MODE) !== O_WRONLY
     const isWrite = (flags & (ACCESS_MODE | O_TRUNC)) !== O_RDONLY
@@ -56,10 +56,12 @@ export class Descriptions {
     const file = this.#files.acquire(this.#session.cache.get(id) ?? (await this.#session.inode(id)))
     try {
       const view = delegation.covers(id) ? undefined : await this.#revalidate(file.inode, { isRead, isWrite })
+      this.#files.requireCurrent(node)
       if (view && isRead) file.opened(view)
       if (flags & O_TRUNC) await file.truncate(0)
       if (this.#session.consistency === 'strict') await this.#files.save(file)
-      if (file.inode.pagesVersion !== file.inode.stat.version) this.#kernel.forgetAttributes(id)
+      if (file.inode.pagesVersion !== file.inode.stat.version) this.#kernel.forgetAttributes(node)
+      this.#files.requireCurrent(node)
       return this.add(file.inode, flags)
     } finally {
       void this.#files.release(file)
@@ -72,11 +74,22 @@ export class Descriptions {
     const isWritable = (flags & ACCESS_MODE) !== O_RDONLY
     const keepsCache = inode.pagesVersion === inode.stat.version
     inode.pagesVersion = inode.stat.version
+    const [isWriteOnly, isAppend] = [(flags & ACCESS_MODE) === O_WRONLY, isWritable && (flags & O_APPEND) !== 0]
+    const isPositioned = !(isWriteOnly && isAppend)
     if (isWritable) file.writersCount++
+    if (isPositioned) file.positionedCount++
     const run = { from: 0, until: 0, prefetched: 0 }
-    this.#open.set(++this.#lastHandle, { file, isWritable, oldFailure: file.failure, writers: new Set(), run })
+    this.#open.set(++this.#lastHandle, {
+      file,
+      isWritable,
+      isPositioned,
+      oldFailure: file.failure,
+      writers: new Set(),
+      run,
+    })
+    // The page cache would show an append at the offset that the kernel has guessed.
     const isDirect =
-      this.#session.consistency === 'strict' || (this.hasCoherentDirectWrites && (flags & ACCESS_MODE) === O_WRONLY)
+      this.#session.consistency === 'strict' || (this.hasCoherentDirectWrites && (isWriteOnly || isAppend))
     return openReply(this.#lastHandle, { isDirect, keepsCache })
   }
 
@@ -99,7 +112,6 @@ export class Descriptions {
     const description = this.#get(handle)
     const { file, writers, isWritable } = description
     if (!isWritable) throw new FuseError('EBADF')
-    await this.#files.makeRoom(file)
     requireIntact(description)
     // The kernel's idea of the end of the file may be out of date.
     const isAppend = (flags & O_APPEND) !== 0 && !isFromMapping
@@ -107,7 +119,15 @@ export class Descriptions {
     await file.write(isAppend ? 'end' : offset, bytes)
     if (isMisplaced) file.inode.pagesVersion = undefined
     writers.add(writers.size < THREADS_COUNT_MAX ? thread : 0)
-    if (flags & O_DSYNC || this.#session.consistency === 'strict') await this.sync(handle)
+    // An older kernel caches the bytes at its own offset, where other programs would see them until the next save.
+    const isExposed =
+      isAppend && !this.hasCoherentDirectWrites && file.positionedCount > Number(description.isPositioned)
+    if (
+      flags & O_DSYNC ||
+      (isExposed && this.#session.consistency !== 'sealed') ||
+      this.#session.consistency === 'strict'
+    )
+      await this.sync(handle)
   }
 
   async sync(handle: number): Promise<void> {
@@ -120,26 +140,25 @@ export class Descriptions {
 
   /** Handles the `close` of one of a description's descriptors. */
   async flush({ handle, owner }: BodyOf<'flush'>, thread: number): Promise<void> {
-    const { delegation, writeBehind } = this.#session
+    const { writeBehind } = this.#session
     const description = this.#get(handle)
     const { file, isWritable, writers } = description
     if (file.lockHandles.size > 0) await this.#locks.release(file, { owner })
+    if (file.dirtySinceMs === undefined) await writeBehind.keepEmpty(file.inode)
     if (!isWritable || isBystander(thread, writers)) return
     writers.clear()
-    await writeBehind.makeRoom()
-    const { sizeBytes, linksCount } = file.stat
-    if (linksCount === 0) return
-    if (delegation.covers(file.inode.id) && sizeBytes <= DEFERRED_BYTES_MAX) this.#files.saveLater(file)
-    else await this.#files.save(file)
+    if (file.stat.linksCount === 0) return
+    if (!file.saveLater()) await this.#files.save(file)
     requireIntact(description)
     writeBehind.report()
   }
 
   /** Handles the end of a description, which the kernel does not wait for. */
   release(handle: number): void {
-    const { file, isWritable } = this.#get(handle)
+    const { file, isWritable, isPositioned } = this.#get(handle)
     this.#open.delete(handle)
     if (isWritable) file.writersCount--
+    if (isPositioned) file.positionedCount--
     // A description outlives its last `close`, in a mapping for any length of time, and a save can fail meanwhile.
     if (file.writersCount === 0 && file.failure?.isOwed && file.inode.stat.linksCount > 0) {
       file.failure.isOwed = false

@@ -1,4 +1,4 @@
 export { Descriptions } from './descriptions.ts'
 export { FileTable } from './file-table.ts'
 export { LockTable } from './lock-table.ts'
-export { withMetadata } from './open-file.ts'
+export { withMetadata, type OpenFile } from './open-file.ts'

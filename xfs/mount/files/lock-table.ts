@@ -13,7 +13,7 @@ const RETRY_MS_MAX = 500
 type LockRequest = BodyOf<'setlk'>
 
 interface Holder {
-  readonly file: OpenFile
+  file: OpenFile
   /** The catalog's name for the owner. */
   readonly handle: number
   /** The kernel's name for it: a process for `fcntl` locks, and otherwise an open file description. */
@@ -30,8 +30,8 @@ export class LockTable {
   readonly #kernel: KernelCache
   readonly #holders = new Map<string, Holder>()
   readonly #salt = BigInt(randomInt(2 ** 47))
-  /** The kernel does not wait for a closed file's `flock` to be released, so the next lock has to. */
-  #unlocking: Promise<unknown> = Promise.resolve()
+  /** The kernel does not wait for a closed file's `flock` to be released, so the inode's next lock has to. */
+  readonly #unlocking = new Map<number, Promise<unknown>>()
 
   constructor(session: Session, kernel: KernelCache) {
     this.#session = session
@@ -99,7 +99,7 @@ export class LockTable {
     const key = keyOf(file, handle)
     const range = { from, until, isExclusive: kind === 'exclusive' }
     // A shared lock may replace an exclusive one, and so admit readers.
-    await this.#session.link.wait(Promise.all([this.#unlocking, file.save()]))
+    await this.#session.link.wait(Promise.all([this.#unlocking.get(inode.id), file.save()]))
     await this.#session.commit({
       type: 'lock',
       place: writable(inode.id),
@@ -115,10 +115,12 @@ export class LockTable {
       ranges: [],
       renewedMs: performance.now(),
     }
-    this.#holders.set(key, Object.assign(holder, { description, ranges: locked(holder.ranges, range) }))
+    // The owner may have locked contents that have been replaced since.
+    holder.file.lockHandles.delete(handle)
+    this.#holders.set(key, Object.assign(holder, { file, description, ranges: locked(holder.ranges, range) }))
     file.lockHandles.add(handle)
     const { version } = inode.stat
-    if (inode.pagesVersion !== version) await this.#kernel.forgetContents(inode.id)
+    if (inode.pagesVersion !== version) await this.#kernel.forgetContents(file.node)
     inode.pagesVersion = version
   }
 
@@ -129,7 +131,11 @@ export class LockTable {
       if (holder.ranges.length === 0 && this.#holders.delete(keyOf(file, handle))) file.lockHandles.delete(handle)
       await this.#session.queue.add({ type: 'unlock', inode: file.inode.id, handle, from, until })
     })
-    this.#unlocking = Promise.allSettled([this.#unlocking, unlocking]).then(() => {})
+    const { id } = file.inode
+    const all: Promise<void> = Promise.allSettled([this.#unlocking.get(id), unlocking]).then(() => {
+      if (this.#unlocking.get(id) === all) this.#unlocking.delete(id)
+    })
+    this.#unlocking.set(id, all)
     return this.#session.link.wait(unlocking)
   }
 

@@ -1,25 +1,11 @@
 import { setTimeout as sleep } from 'node:timers/promises'
-import { backoffMs, free, type Semaphore } from '../../../overlay/index.ts'
-import {
-  ATTESTED_COUNT_MAX,
-  attestedOf,
-  BLOCK_STORES_COUNT_MAX,
-  chunkRanges,
-  COPIES_COUNT_MAX,
-  DirtyData,
-  OBJECT_BYTES_MAX,
-  overlay,
-  UNREGISTERED_MS_MAX,
-  type Attested,
-  type ChunkEdits,
-  type Metadata,
-  type Stat,
-  type StoredObject,
-} from '../../protocol/index.ts'
-import { errnoOf, FuseError, type KernelCache } from '../fuse/index.ts'
-import { writable, type Inode, type Patience, type Session, type View } from '../session/index.ts'
-import type { ChunkStore } from './chunk-store.ts'
-import { addressOf, SavedContents, type Piece } from './saved-contents.ts'
+import { asRoostError, backoffMs } from '../../../overlay/index.ts'
+import { OBJECT_BYTES_MAX, UNREGISTERED_MS_MAX, type Metadata, type Stat } from '../../protocol/index.ts'
+import { errnoOf, FuseError, TRANSFER_BYTES_MAX, type Attributes, type KernelCache } from '../fuse/index.ts'
+import { isUnreadable, writable, type Inode, type Patience, type Session, type View } from '../session/index.ts'
+import { amend } from './amend.ts'
+import { SavedContents, type Piece } from './saved-contents.ts'
+import { UnsavedData, type UploadContext } from './unsaved-data.ts'
 
 const FILE_BYTES_MAX = 2 ** 50
 /** How long a file's map is used. Repair moves chunks to other stores without changing the version. */
@@ -27,112 +13,146 @@ const MAP_MS = 30_000
 /** The limit on attempts to save a file that other writers keep changing, and on the random delay between them. */
 const TRIES_COUNT_MAX = 1_000
 const CONTENDED_MS_MAX = 200
-const NOTHING = new Uint8Array()
+/** The delays between attempts to read a chunk. Time beyond `attemptMsMax` is due to an outage, and does not count. */
+const UNREADABLE = { delayMs: 50, delayMsMax: 1_000, attemptMsMax: 10_000 } as const
+/** The kernel splits a long `write` into parts of at least `bytesMin`. The next part is expected for `waitMs`. */
+const SPLIT = { bytesMin: TRANSFER_BYTES_MAX - 65_536, waitMs: 10_000 } as const
+/** How long a saved write shows that there is space for the following ones. */
+const PROBE_MS = 5_000
 
 /** What the open files of a mount share. */
-export interface FileContext {
+export interface FileContext extends UploadContext {
   readonly session: Session
   readonly kernel: KernelCache
-  readonly chunks: ChunkStore
-  /** Limits how many chunks are in memory to be merged with partial writes. */
-  readonly merging: Semaphore
-  /** The uploads of complete chunks that are running ahead of a save. */
-  readonly uploads: Set<Promise<void>>
-  /** The memory that unsaved writes take. */
-  heldBytes: number
+  /** Waits until there is memory for another write to a file. */
+  makeRoom(file: OpenFile): Promise<void>
+}
+
+export type Identity = Pick<Attributes, 'node' | 'number'>
+
+interface Change {
+  readonly isAppend: boolean
+  readonly writtenBytes: number
+  sizeAfter(sizeBytes: number): number
+  apply(unsaved: UnsavedData): void
 }
 
 /** A file that is open or has unsaved changes. All its descriptors on this mount share one instance. */
-export class OpenFile {
-  readonly inode: Inode
+export class OpenFile implements Identity {
+  readonly node: number
+  readonly number: number
+  /** The cache's inode, or a copy of it once the file has been replaced. */
+  inode: Inode
+  isReplaced = false
   /** The handles under which this mount has locked the file. A save fails if the first has expired. */
   readonly lockHandles = new Set<number>()
   /** Why changes were last discarded. `isOwed` means that a writer has yet to get the error. */
   failure: { readonly thrown: unknown; isOwed: boolean } | undefined
   usersCount = 0
   writersCount = 0
+  /** The descriptions whose offsets refer to the contents: all except those that can only append. */
+  positionedCount = 0
   /** When the oldest unsaved change was made. */
   dirtySinceMs: number | undefined
+  /** Until when a save could split one `write`, and so let another writer's append into the middle of it. */
+  appendingUntilMs = 0
   readonly #context: FileContext
-  #dirty = new DirtyData()
+  #unsaved: UnsavedData
   #metadata: Metadata = {}
   #changedMs = 0
+  #growthBytes = 0
+  #probedMs = -Infinity
   #saved: SavedContents | undefined
   #saving: Promise<void> | undefined
-  #uploads: Promise<unknown> | undefined
-  /** When the oldest chunk that the catalog does not know of was stored. */
-  #storedMs = Infinity
-  /** The chunks stored since the last save, including those that later writes have replaced. */
-  readonly #uncommitted = new Set<StoredObject>()
+  /** The changes that have arrived from the kernel and are not answered yet. */
+  readonly #changing = new Set<Promise<void>>()
 
-  constructor(context: FileContext, inode: Inode) {
+  constructor(context: FileContext, inode: Inode, { node, number }: Identity) {
     this.#context = context
     this.inode = inode
+    this.node = node
+    this.number = number
+    this.#unsaved = this.#newUnsaved()
   }
 
   /** The file's attributes, including unsaved changes. */
   get stat(): Stat {
     const { stat } = this.inode
     if (this.dirtySinceMs === undefined) return stat
-    return { ...withMetadata(stat, this.#metadata, this.#changedMs), sizeBytes: this.#dirty.sizeOver(stat.sizeBytes) }
+    return { ...withMetadata(stat, this.#metadata, this.#changedMs), sizeBytes: this.#sizeBytes }
   }
 
   get heldBytes(): number {
-    return this.#dirty.heldBytes
+    return this.#unsaved.dirty.heldBytes
   }
 
   get dirtyChunksCount(): number {
-    return this.#dirty.chunks.size
+    return this.#unsaved.dirty.chunks.size
   }
 
   /** Keeps the map from the reply to an `open`. */
   opened(view: View): void {
-    this.#saved = new SavedContents(this.#context.session.link, view)
+    if (view.stat?.generation === this.inode.stat.generation)
+      this.#saved = new SavedContents(this.#context.session.link, view)
   }
 
-  async read(offset: number, length: number): Promise<Uint8Array[]> {
-    let saved: SavedContents
-    do {
-      await this.#idle()
-      saved = await this.#savedContents()
-    } while (this.#saving || saved.version !== this.inode.stat.version)
-    this.#edit((dirty) => dirty.followEnd(saved.sizeBytes))
-    const ranges = chunkRanges(offset, Math.min(length, this.#dirty.sizeOver(saved.sizeBytes) - offset))
-    return Promise.all(
-      Array.from(ranges, async ({ index, from, until }) => {
-        // Copy the unsaved data, because an upload may free it meanwhile.
-        const segments = (this.#dirty.chunks.get(index)?.between(from, until) ?? []).map(({ at, bytes }) => ({
-          at,
-          bytes: bytes.slice(),
-        }))
-        return overlay(await this.#under(saved, index), segments, from, until)
-      }),
-    )
+  /** Stays with the contents that are about to be replaced. Returns false if no program depends on them. */
+  keepContents(): boolean {
+    if (this.positionedCount === 0 || this.#unsaved.dirty.keptBytes === 0) {
+      this.#saved = undefined
+      return false
+    }
+    this.isReplaced = true
+    this.inode = { ...this.inode }
+    if (this.#saved && this.inode.stat.sizeBytes > 0) this.#showVersion(this.#saved)
+    return true
+  }
+
+  read(offset: number, length: number): Promise<Uint8Array[]> {
+    return this.#retryUnreadable(async () => {
+      for (;;) {
+        while (this.#saving) await this.#waitForSave()
+        const saved = await this.#savedContents()
+        if (this.#saving || saved.version !== this.inode.stat.version) continue
+        // The kernel pads the last page with zeros, and would show them in place of a write that it has already sent.
+        if (this.#changing.size > 0 && offset + length > this.#sizeBytes) await Promise.allSettled(this.#changing)
+        // Only a save decides where appended data goes.
+        else if (this.#unsaved.isAppend && offset + length > saved.sizeBytes) await this.#waitForSave()
+        else return this.#unsaved.read(saved, offset, length)
+      }
+    })
   }
 
   /** Starts fetching a chunk that is likely to be read soon. */
   prefetch(index: number): void {
-    if (this.#saved) this.#under(this.#saved, index).catch(() => {})
+    if (this.#saved) this.#unsaved.read(this.#saved, index * OBJECT_BYTES_MAX, 1).catch(() => {})
   }
 
   /** Takes ownership of `bytes`. */
   write(offset: number | 'end', bytes: Uint8Array): Promise<void> {
-    return this.#change((dirty) => {
-      const at = offset === 'end' ? dirty.sizeOver(this.inode.stat.sizeBytes) : offset
-      requireSize(at + bytes.length)
-      for (const chunk of dirty.write(at, bytes, offset === 'end')) if (!chunk.uploading) this.#uploadAhead(chunk)
+    const { length } = bytes
+    // In a sealed volume only one writer can succeed, and an early save would seal the file.
+    const isAppend = offset === 'end' && this.#context.session.consistency !== 'sealed'
+    return this.#change({
+      isAppend,
+      writtenBytes: length,
+      sizeAfter: (sizeBytes) => (offset === 'end' ? sizeBytes + length : Math.max(sizeBytes, offset + length)),
+      apply: (unsaved) => {
+        const end = unsaved.dirty.sizeOver(unsaved.dirty.appendedAt ?? this.inode.stat.sizeBytes)
+        unsaved.write(offset === 'end' ? end : offset, bytes, isAppend)
+        this.appendingUntilMs = isAppend && length >= SPLIT.bytesMin ? performance.now() + SPLIT.waitMs : 0
+      },
     })
   }
 
   truncate(sizeBytes: number): Promise<void> {
-    return this.#change((dirty) => dirty.truncate(requireSize(sizeBytes)))
+    const apply = (unsaved: UnsavedData): void => unsaved.truncate(sizeBytes)
+    return this.#change({ isAppend: false, writtenBytes: 0, sizeAfter: () => sizeBytes, apply })
   }
 
   extend(sizeBytes: number): Promise<void> {
-    return this.#change((dirty) => {
-      dirty.extend(requireSize(sizeBytes))
-      dirty.appendedAt = undefined
-    })
+    const apply = ({ dirty }: UnsavedData): void => dirty.extend(sizeBytes)
+    return this.#change({ isAppend: false, writtenBytes: 0, sizeAfter: (old) => Math.max(old, sizeBytes), apply })
   }
 
   /** Changes attributes with the next save. */
@@ -144,8 +164,25 @@ export class OpenFile {
 
   /** Commits all changes, however long that takes. It never rejects: if they are refused, it sets `failure`. */
   save(): Promise<void> {
-    if (this.dirtySinceMs !== undefined) this.#saving ??= this.#saveAll()
+    if (this.dirtySinceMs !== undefined) this.#saving ??= this.#saveAll((thrown) => this.#lose(thrown))
     return this.#saving ?? Promise.resolve()
+  }
+
+  /** Journals a small new file, to be saved in the background. Returns false if it needs a `save` instead. */
+  saveLater(): boolean {
+    const { session, chunks } = this.#context
+    const { inode } = this
+    const isPossible = !this.#saving && inode.stat.sizeBytes === 0 && session.delegation.covers(inode.id)
+    const bytes = isPossible ? this.#unsaved.asSmallFile() : undefined
+    const saving =
+      bytes && session.writeBehind.fill(inode, { bytes, metadata: this.#metadata }, () => chunks.put(inode.id, bytes))
+    if (!saving) return false
+    const growthBytes = this.#growthBytes
+    this.#growthBytes = 0
+    void saving.then(() => (session.space.growthBytes -= growthBytes))
+    inode.stat = this.stat
+    this.#reset(this.#metadata)
+    return true
   }
 
   /** Throws if changes have been discarded since `failure` had this value. */
@@ -161,193 +198,219 @@ export class OpenFile {
     this.#reset(this.#metadata)
   }
 
-  async #idle(): Promise<void> {
-    while (this.#saving) await this.#context.session.link.wait(this.#saving)
+  get #sizeBytes(): number {
+    return this.#unsaved.dirty.sizeOver(this.inode.stat.sizeBytes)
   }
 
-  async #change(apply: (dirty: DirtyData) => void): Promise<void> {
-    while (this.#saving) await this.#idle()
-    this.#edit((dirty) => dirty.followEnd(this.inode.stat.sizeBytes))
-    this.#edit(apply)
-    this.setMetadata({ modifiedMs: Date.now() })
+  #waitForSave(): Promise<void> {
+    return this.#context.session.link.wait(this.save())
   }
 
-  /** Runs a change to the unsaved data, and accounts for its memory. */
-  #edit(apply: (dirty: DirtyData) => void): void {
-    const before = this.#dirty.heldBytes
-    apply(this.#dirty)
-    this.#context.heldBytes += this.#dirty.heldBytes - before
+  #change(change: Change): Promise<void> {
+    const changing: Promise<void> = this.#admit(change).finally(() => this.#changing.delete(changing))
+    this.#changing.add(changing)
+    return changing
+  }
+
+  /** Applies a change once nothing foreseeable can keep it from being saved, or else saves it at once. */
+  async #admit(change: Change): Promise<void> {
+    const { space, link } = this.#context.session
+    const { failure } = this
+    await this.#prepare(change)
+    for (;;) {
+      this.requireIntact(failure)
+      this.#requireCurrent()
+      const growthBytes = Math.max(0, requireSize(change.sizeAfter(this.#sizeBytes)) - this.inode.stat.sizeBytes)
+      const moreBytes = growthBytes - this.#growthBytes
+      const isThrough = this.#needsWriteThrough(change, moreBytes)
+      const isSeparate = isThrough || change.isAppend !== this.#unsaved.isAppend
+      if (this.#saving || (isSeparate && !this.#unsaved.dirty.isEmpty)) await this.#waitForSave()
+      else if (!space.isReserved(moreBytes)) await link.wait(space.reserve(moreBytes))
+      else {
+        change.apply(this.#unsaved)
+        space.noteWrite(change.writtenBytes)
+        this.#setGrowth(growthBytes)
+        this.setMetadata({ modifiedMs: Date.now() })
+        return isThrough ? this.#writeThrough() : undefined
+      }
+    }
+  }
+
+  async #prepare({ isAppend, writtenBytes }: Change): Promise<void> {
+    const { session } = this.#context
+    if (writtenBytes === 0) return
+    await this.#context.makeRoom(this)
+    const isFirst = this.dirtyChunksCount === 0
+    if (isFirst && !session.delegation.covers(this.inode.id)) await session.refresh()
+    else void session.describe()
+    if (!isFirst || !isAppend || this.inode.stat.sizeBytes % OBJECT_BYTES_MAX === 0) return
+    // The save will need the last chunk. If that is damaged, `write` must fail, and not only `close`.
+    await this.#retryUnreadable(async () => {
+      const saved = await this.#savedContents()
+      await this.#unsaved.read(saved, Math.max(0, saved.sizeBytes - 1), 1)
+    })
+  }
+
+  #needsWriteThrough({ isAppend, writtenBytes }: Change, moreBytes: number): boolean {
+    const { space, consistency } = this.#context.session
+    if (writtenBytes === 0 && moreBytes <= 0) return false
+    if (consistency === 'sealed') {
+      space.requireFree(this.heldBytes + writtenBytes)
+      return false
+    }
+    const rewrittenBytes = Math.min(this.inode.stat.sizeBytes, this.dirtyChunksCount * OBJECT_BYTES_MAX)
+    if (space.isScarce(Math.max(writtenBytes, moreBytes) + rewrittenBytes)) return true
+    const isFirst = this.dirtyChunksCount === 0 && performance.now() - this.#probedMs > PROBE_MS
+    return isFirst && !(isAppend && writtenBytes >= SPLIT.bytesMin) && space.isDoubtful(this.inode.stat.sizeBytes)
+  }
+
+  /** Saves a single change. If it is refused, nothing is lost that a program was told had been written. */
+  async #writeThrough(): Promise<void> {
+    let refusal: unknown
+    this.#saving = this.#saveAll((thrown) => (refusal = thrown))
+    await this.#context.session.link.wait(this.#saving)
+    if (refusal) throw refusal
+    this.#probedMs = performance.now()
+  }
+
+  #setGrowth(growthBytes: number): void {
+    this.#context.session.space.growthBytes += growthBytes - this.#growthBytes
+    this.#growthBytes = growthBytes
+  }
+
+  #newUnsaved(): UnsavedData {
+    // After a failed upload, the save tries once more and then reports the error.
+    return new UnsavedData(this.#context, this.inode.id, () => void this.save())
   }
 
   /** Forgets the unsaved data, and the metadata unless it has changed since `handled`. */
-  #reset(handled: Metadata): void {
-    this.#edit(() => (this.#dirty = new DirtyData()))
-    this.#storedMs = Infinity
-    this.#context.chunks.release(this.#uncommitted)
-    this.#uncommitted.clear()
+  #reset(handled: Metadata, committed: readonly Piece[] = []): void {
+    this.#unsaved.end(committed)
+    this.#unsaved = this.#newUnsaved()
+    this.#setGrowth(0)
     if (this.#metadata !== handled) return
     this.#metadata = {}
     this.dirtySinceMs = undefined
   }
 
+  #requireCurrent(): void {
+    if (this.isReplaced) throw new FuseError('ESTALE', 'the file was replaced while it was open')
+  }
+
+  #showVersion({ version, sizeBytes }: Pick<Stat, 'version' | 'sizeBytes'>): void {
+    this.inode.stat = { ...this.inode.stat, version, sizeBytes }
+  }
+
   async #savedContents(patience?: Patience): Promise<SavedContents> {
     const { session } = this.#context
-    const { id, stat } = this.inode
-    const known = this.#saved?.version === stat.version ? this.#saved : undefined
-    if (known && performance.now() - known.fetchedMs < MAP_MS) return known
-    if (stat.sizeBytes === 0 || this.#dirty.keptBytes === 0) return new SavedContents(session.link, { stat })
-    try {
-      const view = await session.view(id, { type: 'open', isRead: true, isWrite: false }, patience)
-      return (this.#saved = new SavedContents(session.link, view))
-    } catch (thrown) {
-      // Deleting a file or changing its mode does not affect those who have it open.
-      if (known && errnoOf(thrown) !== 'EIO') return known
-      throw thrown
+    for (;;) {
+      const { id, stat } = this.inode
+      if (stat.sizeBytes === 0 || this.#unsaved.dirty.keptBytes === 0) return new SavedContents(session.link, { stat })
+      const known = this.#saved?.version === stat.version ? this.#saved : undefined
+      if (known && (this.isReplaced || performance.now() - known.fetchedMs < MAP_MS)) return known
+      this.#requireCurrent()
+      try {
+        this.opened(await session.view(id, { type: 'open', isRead: true, isWrite: false }, patience))
+      } catch (thrown) {
+        // Deleting a file or changing its mode does not affect those who have it open.
+        if (known && errnoOf(thrown) !== 'EIO') return known
+        throw thrown
+      }
     }
   }
 
-  /** Returns what lies under a chunk's unsaved segments now. Anything past its end is zeros. */
-  async #under(saved: SavedContents, index: number, patience?: Patience): Promise<Uint8Array> {
-    const { chunks } = this.#context
-    const { object, keptBytes = Math.min(saved.sizeBytes, this.#dirty.keptBytes) - index * OBJECT_BYTES_MAX } =
-      this.#dirty.chunks.get(index)?.stored ?? {}
-    if (keptBytes <= 0) return NOTHING
-    const address = object ? addressOf(object) : await saved.locate(index, patience)
-    return address ? (await chunks.get(address, patience)).subarray(0, keptBytes) : NOTHING
+  /** Repeats work with a fresh map while it cannot read a chunk: once if the chunk is lost, or else until the timeout. */
+  async #retryUnreadable<Result>(work: () => Promise<Result>): Promise<Result> {
+    for (let [retry, leftMs] = [0, this.#context.session.link.timeoutMs]; ; retry++) {
+      const startMs = performance.now()
+      try {
+        return await work()
+      } catch (thrown) {
+        const delayMs = backoffMs(retry, UNREADABLE.delayMs, UNREADABLE.delayMsMax)
+        leftMs -= delayMs + Math.min(UNREADABLE.attemptMsMax, performance.now() - startMs)
+        const isHopeless = leftMs < 0 || asRoostError(thrown).code === 'OBJECT_CORRUPT'
+        if (!isUnreadable(thrown) || (retry > 0 && isHopeless)) throw thrown
+        if (this.#saved) this.#saved.fetchedMs = -Infinity
+        await sleep(delayMs)
+      }
+    }
   }
 
-  /** Stores a chunk of `dirty`, which may be discarded meanwhile. */
-  async #put(bytes: Uint8Array, dirty: DirtyData): Promise<StoredObject> {
-    const { chunks } = this.#context
-    const object = await chunks.put(this.inode.id, bytes)
-    if (dirty === this.#dirty) this.#uncommitted.add(object)
-    else chunks.release([object])
-    return object
-  }
-
-  #uploadAhead(chunk: ChunkEdits): void {
-    const { uploads } = this.#context
-    const dirty = this.#dirty
-    const bytes = overlay(NOTHING, chunk.segments, 0, OBJECT_BYTES_MAX)
-    for (const segment of chunk.segments) if (segment.bytes !== bytes) free(segment.bytes)
-    chunk.replace([{ at: 0, bytes }])
-    chunk.uploading = bytes
-    dirty.appendedAt = undefined
-    const upload: Promise<void> = this.#put(bytes, dirty)
-      .then((object) => {
-        if (chunk.uploading !== bytes || dirty !== this.#dirty) return
-        this.#storedMs = Math.min(this.#storedMs, Date.now())
-        this.#edit(() => dirty.uploaded(chunk, object))
-        free(bytes)
-      })
-      // The save tries once more, and then reports the error.
-      .catch(() => void this.save())
-      .finally(() => uploads.delete(upload))
-    uploads.add(upload)
-    this.#uploads = Promise.all([this.#uploads, upload]).then(() => {})
-  }
-
-  async #saveAll(): Promise<void> {
+  async #saveAll(onFailure: (thrown: unknown) => void): Promise<void> {
     const { session, kernel } = this.#context
-    const { inode } = this
-    const draft: { map?: number } = {}
+    const { id } = this.inode
     try {
-      await this.#uploads
-      if (!this.#dirty.isEmpty) await this.#saveData(draft)
+      await session.confirm(id, 'forever')
+      if (!this.#unsaved.dirty.isEmpty) await this.#retryUnreadable(() => this.#saveData())
       while (this.dirtySinceMs !== undefined) {
         const metadata = this.#metadata
-        await session.queue.add({ type: 'set', place: writable(inode.id), atMs: this.stat.changedMs, metadata })
+        this.#requireCurrent()
+        await session.queue.add({ type: 'set', place: writable(id), atMs: this.stat.changedMs, metadata })
         this.#reset(metadata)
       }
     } catch (thrown) {
       this.#reset(this.#metadata)
-      this.failure = { thrown, isOwed: this.writersCount > 0 }
-      if (draft.map !== undefined) session.queue.add({ type: 'abandon', map: draft.map }).catch(() => {})
-      inode.pagesVersion = undefined
+      this.inode.pagesVersion = undefined
+      session.space.noteFailure(thrown)
       session.delegation.end()
-      session.writeBehind.lose(session.cache.pathOf(inode), thrown, this.failure.isOwed)
-      void kernel.forgetContents(inode.id)
+      void kernel.forgetContents(this.node)
+      onFailure(thrown)
     }
     this.#saving = undefined
   }
 
+  #lose(thrown: unknown): void {
+    const { writeBehind, cache } = this.#context.session
+    this.failure = { thrown, isOwed: this.writersCount > 0 }
+    writeBehind.lose(cache.pathOf(this.inode), thrown, this.failure.isOwed)
+  }
+
   /** Applies the unsaved data to the file's latest version, and starts again if another writer comes first. */
-  async #saveData(draft: { map?: number }): Promise<void> {
+  async #saveData(): Promise<void> {
     const { session } = this.#context
-    const { inode } = this
-    await session.confirm(inode.id, 'forever')
     for (let triesCount = 1; ; triesCount++) {
       const saved = await this.#savedContents('forever')
-      this.#edit((dirty) => dirty.followEnd(saved.sizeBytes))
-      const sizeBytes = this.#dirty.sizeOver(saved.sizeBytes)
-      const pieces = await Promise.all(
-        Array.from(this.#dirty.chunks, ([index, chunk]) => this.#store(saved, index, chunk, sizeBytes)),
-      )
-      const untilMs = Math.min(this.#storedMs, Date.now()) + UNREGISTERED_MS_MAX
-      const unsent = [...pieces]
-      let placed = takePlaced(unsent)
-      for (; unsent.length > 0; placed = takePlaced(unsent))
-        draft.map = await session.queue.add({ type: 'draft', ...draft, ...placed, untilMs })
-      const [metadata, [handle]] = [this.#metadata, this.lockHandles]
-      const change = {
-        type: 'amend',
-        place: writable(inode.id),
-        atMs: this.stat.changedMs,
-        ifVersion: saved.version,
-        keptBytes: Math.min(saved.sizeBytes, this.#dirty.keptBytes),
-        sizeBytes,
-        metadata,
-        untilMs,
-        ...draft,
-        ...placed,
-        ...(handle !== undefined && { handle }),
-      } as const
+      this.#requireCurrent()
       try {
-        const version = await session.queue.add(change, [inode])
-        for (const [, object] of pieces) this.#uncommitted.delete(object)
-        this.#saved = saved.amended({ version, sizeBytes }, change.keptBytes, pieces)
-        if (inode.pagesVersion === saved.version) inode.pagesVersion = version
-        else this.#context.kernel.forgetAttributes(inode.id)
-        return this.#reset(metadata)
+        return await this.#commit(saved, await this.#unsaved.store(saved))
       } catch (thrown) {
         if (errnoOf(thrown) !== 'ESTALE' || triesCount === TRIES_COUNT_MAX) throw thrown
         await sleep(Math.random() * backoffMs(triesCount, 1, CONTENDED_MS_MAX))
-        if ((await session.view(inode.id, { type: 'stat' }, 'forever')).stat?.version === saved.version) throw thrown
+        const { stat } = await session.view(this.inode.id, { type: 'stat' }, 'forever')
+        if (stat?.version === saved.version) throw thrown
       }
     }
   }
 
-  async #store(saved: SavedContents, index: number, chunk: ChunkEdits, sizeBytes: number): Promise<Piece> {
-    const { chunks, merging } = this.#context
-    const { segments, stored, writtenBytes } = chunk
-    const dirty = this.#dirty
-    if (stored?.keptBytes === OBJECT_BYTES_MAX && segments.length === 0) return [index, stored.object]
-    const length = Math.min(OBJECT_BYTES_MAX, sizeBytes - index * OBJECT_BYTES_MAX)
-    const put = async (under: Uint8Array): Promise<Piece> => {
-      const bytes = overlay(under, segments, 0, length)
-      const object = await this.#put(bytes, dirty)
-      this.#storedMs = Math.min(this.#storedMs, Date.now())
-      chunks.remember(object.hash, bytes)
-      return [index, object]
+  async #commit(saved: SavedContents, pieces: readonly Piece[]): Promise<void> {
+    const { session, kernel } = this.#context
+    this.#requireCurrent()
+    const { dirty, storedMs, isAppend } = this.#unsaved
+    const [metadata, [handle]] = [this.#metadata, this.lockHandles]
+    const [keptBytes, sizeBytes] = [Math.min(saved.sizeBytes, dirty.keptBytes), dirty.sizeOver(saved.sizeBytes)]
+    const version = await amend(session, this.inode, pieces, {
+      atMs: this.stat.changedMs,
+      ifVersion: saved.version,
+      keptBytes,
+      sizeBytes,
+      metadata,
+      untilMs: Math.min(storedMs, Date.now()) + UNREGISTERED_MS_MAX,
+      ...(handle !== undefined && { handle }),
+      ...(isAppend && (session.volume.format ?? 0) >= 4 && { isAppend }),
+    })
+    this.#saved = saved.amended({ version, sizeBytes }, keptBytes, pieces)
+    if (this.isReplaced) this.#showVersion({ version, sizeBytes })
+    if (this.inode.pagesVersion === saved.version) this.inode.pagesVersion = version
+    else {
+      kernel.forgetAttributes(this.node)
+      if (isAppend) void kernel.forgetContents(this.node)
     }
-    return writtenBytes === length
-      ? put(NOTHING)
-      : merging.run(async () => put(await this.#under(saved, index, 'forever')))
+    this.#reset(metadata, pieces)
   }
 }
 
 export function withMetadata(stat: Stat, { mode = stat.mode, ...others }: Metadata, changedMs: number): Stat {
   return { ...stat, ...others, mode: (stat.mode & ~0o7777) | mode, changedMs: Math.max(stat.changedMs, changedMs) }
-}
-
-/** Removes as many pieces as fit in one change. */
-function takePlaced(pieces: Piece[]): Attested & { readonly pieces: readonly number[] } {
-  const stores = new Set(pieces.slice(0, ATTESTED_COUNT_MAX).flatMap(([, object]) => [...object.stores.keys()]))
-  const taken = pieces.splice(
-    0,
-    stores.size <= BLOCK_STORES_COUNT_MAX ? ATTESTED_COUNT_MAX : BLOCK_STORES_COUNT_MAX / COPIES_COUNT_MAX,
-  )
-  return { pieces: taken.map(([index]) => index), ...attestedOf(taken.map(([, object]) => object)) }
 }
 
 function requireSize(sizeBytes: number): number {

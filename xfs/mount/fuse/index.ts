@@ -12,5 +12,5 @@ export {
   xattrReply,
   type Attributes,
 } from './replies.ts'
-export type { BodyOf, Header } from './requests.ts'
+export { TRANSFER_BYTES_MAX, type BodyOf, type Header } from './requests.ts'
 export { answer, type Operations } from './server.ts'

@@ -4,7 +4,9 @@ import { TRANSFER_BYTES_MAX, type BodyOf } from './requests.ts'
 /** Encodes the bodies of replies, as in <linux/fuse.h>. */
 
 export interface Attributes {
+  /** The kernel's id for the file, and the inode number that programs see. */
   readonly node: number
+  readonly number: number
   readonly mode: number
   readonly linksCount: number
   readonly sizeBytes: number
@@ -61,7 +63,7 @@ class Struct {
   }
 
   attributes({
-    node,
+    number,
     sizeBytes,
     accessedMs,
     modifiedMs,
@@ -72,7 +74,7 @@ class Struct {
     gid,
     device,
   }: Attributes): this {
-    this.u64(node, sizeBytes, Math.ceil(sizeBytes / 512), accessedMs / 1_000, modifiedMs / 1_000, changedMs / 1_000)
+    this.u64(number, sizeBytes, Math.ceil(sizeBytes / 512), accessedMs / 1_000, modifiedMs / 1_000, changedMs / 1_000)
     return this.u32(
       nsOf(accessedMs),
       nsOf(modifiedMs),

@@ -1,8 +1,8 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import { Batches, errorFromRecord, weigh } from '../../../overlay/index.ts'
 import { MOUNT_CHANGES_COUNT_MAX, STAT_WEIGHT_MAX, type MountChange, type ReplyOf } from '../../protocol/index.ts'
+import type { Journal } from '../journal/index.ts'
 import type { DaemonLink } from './daemon-link.ts'
-import { Gathering } from './gathering.ts'
 import type { Inode, InodeCache } from './inode-cache.ts'
 
 /** Leaves room for the envelope within the limit on a command and on its reply. */
@@ -11,6 +11,8 @@ const TOUCHED_COUNTS: Partial<Record<MountChange['type'], number>> = { create: 2
 const LEASE_CHANGES: ReadonlySet<MountChange['type']> = new Set([
   'renew',
   'undelegate',
+  'take-space',
+  'return-space',
   'lock',
   'unlock',
   'renew-locks',
@@ -20,6 +22,7 @@ const BUSY_MS = 100
 interface Queued {
   readonly change: MountChange
   readonly inodes: readonly Inode[]
+  readonly entry?: { readonly journal: Journal; readonly id: number } | undefined
   isWithdrawn: boolean
 }
 
@@ -27,7 +30,8 @@ interface Queued {
 export class ChangeQueue {
   /** When the latest batch was sent, if its reply confirmed a delegation. */
   delegatedMs = -Infinity
-  readonly gathering = new Gathering()
+  /** The quota that the catalog holds for this mount, as of the latest reply. */
+  allowanceBytes = 0
   readonly #link: DaemonLink
   readonly #cache: InodeCache
   readonly #sender: { readonly volume: string; readonly mount: number }
@@ -54,25 +58,18 @@ export class ChangeQueue {
   }
 
   /** Commits a change, however long that takes. Until then, `inodes` keep their local attributes. */
-  add(change: MountChange, inodes: readonly Inode[] = []): Promise<number> {
-    return this.#enqueue({ change: this.#keyed(change), inodes, isWithdrawn: false })
-  }
-
-  /** Like `add`, but lets more changes gather first. A later `add` can overtake it, and a later `run` cannot. */
-  defer(change: MountChange, inodes: readonly Inode[]): Promise<number> {
-    return this.#enqueue({ change, inodes, isWithdrawn: false }, true)
+  add(change: MountChange, inodes: readonly Inode[] = [], entry?: Queued['entry']): Promise<number> {
+    return this.#enqueue({ change: this.#keyed(change), inodes, entry, isWithdrawn: false })
   }
 
   /** Resolves when everything that is queued now has been answered. */
   settled(): Promise<unknown> {
-    this.gathering.release()
     return this.#last
   }
 
   /** Commits a change for a waiting program. After a timeout it is withdrawn, unless it has been sent. */
   run(change: MountChange): Promise<number> {
     const queued: Queued = { change: this.#keyed(change), inodes: [], isWithdrawn: false }
-    this.gathering.release()
     return this.#link.wait(this.#enqueue(queued)).finally(() => (queued.isWithdrawn = true))
   }
 
@@ -81,15 +78,10 @@ export class ChangeQueue {
     return 'place' in change ? { ...change, place: this.#cache.keyed(change.place) } : change
   }
 
-  async #enqueue(queued: Queued, isDeferred = false): Promise<number> {
-    const send = (): Promise<number | Error> => (this.#last = this.#batches.add(queued))
+  async #enqueue(queued: Queued): Promise<number> {
     for (; ; await sleep(BUSY_MS)) {
-      for (const inode of queued.inodes) {
-        inode.unconfirmedCount++
-        this.#cache.pin(inode)
-      }
-      const outcome = await (isDeferred ? this.gathering.hold(send) : send())
-      for (const inode of queued.inodes) this.#cache.unpin(inode)
+      this.#cache.hold(queued.inodes)
+      const outcome = await (this.#last = this.#batches.add(queued))
       if (typeof outcome === 'number') return outcome
       if (!('code' in outcome && outcome.code === 'DIRECTORY_BUSY')) throw outcome
     }
@@ -99,13 +91,20 @@ export class ChangeQueue {
     const changes = queued.map(({ change, isWithdrawn }): MountChange => (isWithdrawn ? { type: 'renew' } : change))
     const [askedMs, wallMs] = [performance.now(), Date.now()]
     const sequence = ++this.#sequence
+    const [journal, ids] = [
+      queued.find(({ entry }) => entry)?.entry?.journal,
+      queued.map(({ entry }) => entry?.id ?? 0),
+    ]
+    // Saving must go on if the local disk is full. At worst, a replay then saves a file twice.
+    if (journal) await journal.noteSending(sequence, ids).catch(() => {})
     let reply = await this.#send(sequence, changes)
     if (reply instanceof Error && queued.length > 1) {
       // The refusal may have hit the retry of an applied batch. A no-op with its number then returns all its outcomes.
       reply = await this.#send(sequence, [{ type: 'renew' }])
       if (!(reply instanceof Error) && reply.outcomes.length === 1) return this.#commitEach(queued)
     }
-    for (const { inodes } of queued) for (const inode of inodes) inode.unconfirmedCount--
+    if (journal) await journal.noteOutcomes(ids, reply instanceof Error ? [] : reply.outcomes).catch(() => {})
+    for (const { inodes } of queued) this.#cache.release(inodes)
     if (reply instanceof Error) return Array<Error>(queued.length).fill(reply)
     const seen = { serial: reply.serial, askedMs }
     this.#cache.saw(
@@ -113,6 +112,7 @@ export class ChangeQueue {
       changes.every(({ type }) => LEASE_CHANGES.has(type)),
     )
     for (const stat of reply.stats) this.#cache.update(stat.inode, stat, seen)
+    this.allowanceBytes = reply.allowanceBytes ?? 0
     this.delegatedMs = reply.isDelegated ? wallMs : -Infinity
     return reply.outcomes.map((code) => (typeof code === 'number' ? code : errorFromRecord({ code, message: code })))
   }

@@ -43,8 +43,17 @@ export class DaemonLink {
     this.#options = options
   }
 
+  get timeoutMs(): number {
+    return this.#options.timeoutMs
+  }
+
   async call<Reply>(call: MountCall, patience: Patience = 'timeout'): Promise<Reply> {
-    const reply = await this.#post('calls', encode(call, { ignoreUndefinedProperties: true }), patience)
+    const reply = await this.#post(
+      'calls',
+      encode(call, { ignoreUndefinedProperties: true }),
+      patience,
+      call.type === 'chunk',
+    )
     return (call.type === 'chunk' ? reply : decode(reply)) as Reply
   }
 
@@ -65,7 +74,7 @@ export class DaemonLink {
     })
   }
 
-  async #post(route: string, body: Uint8Array, patience: Patience): Promise<Uint8Array> {
+  async #post(route: string, body: Uint8Array, patience: Patience, isChunk = false): Promise<Uint8Array> {
     const request = { sinceMs: performance.now() }
     const timeoutMs = this.#isDown ? BRIEF_MS : this.#options.timeoutMs
     const untilMs =
@@ -79,6 +88,8 @@ export class DaemonLink {
         } catch (thrown) {
           error = asRoostError(thrown)
           if (patience === 'once' || errnoOf(error) || PERMANENT.test(error.code)) throw error
+          // One file's trouble must not count as an outage. The file retries by itself.
+          if (isChunk && isUnreadable(error)) throw error
           const problem = error.code === 'CANCELLED' ? 'the grid does not answer' : error.message
           if (problem !== this.#lastProblem) this.#options.log((this.#lastProblem = problem))
           await sleep(Math.max(0, Math.min(backoffMs(retry, RETRY_MS, RETRY_MS_MAX), untilMs - performance.now())))
@@ -114,6 +125,11 @@ export class DaemonLink {
     this.#isDown = true
     return new FuseError('EIO', this.#lastProblem || 'the grid does not answer')
   }
+}
+
+/** Reports whether an error means that a chunk is lost, or that its stores are down. */
+export function isUnreadable(thrown: unknown): boolean {
+  return ['OBJECT_CORRUPT', 'STORES_UNREACHABLE'].includes(asRoostError(thrown).code)
 }
 
 /** Reads a body with one copy, and frees its parts at once. */

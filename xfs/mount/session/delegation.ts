@@ -24,25 +24,34 @@ export class Delegation {
   readonly #queue: ChangeQueue
   readonly #writeBehind: WriteBehind
   readonly #isAllowed: () => Promise<boolean>
+  readonly #openJournal: () => Promise<void>
   #held: Held | undefined
   /** Whether a delegation is being acquired, held or returned. */
   #isBusy = false
   #isStopped = false
   #usedMs = 0
 
-  constructor(queue: ChangeQueue, writeBehind: WriteBehind, isAllowed: () => Promise<boolean>) {
+  constructor(
+    queue: ChangeQueue,
+    writeBehind: WriteBehind,
+    isAllowed: () => Promise<boolean>,
+    openJournal: () => Promise<void>,
+  ) {
     this.#queue = queue
     this.#writeBehind = writeBehind
     this.#isAllowed = isAllowed
+    this.#openJournal = openJournal
   }
 
   /** Tries to obtain a delegation, unless there is one. */
   async acquire(): Promise<void> {
     if (this.#isBusy || this.#isStopped) return
     this.#isBusy = true
-    const from = (await this.#isAllowed()) ? await this.#queue.run({ type: 'delegate' }).catch(() => 0) : 0
-    if (from === 0) this.#isBusy = false
-    else void this.#hold({ from, next: from, directories: new Map() })
+    if (await this.#isAllowed()) await this.#openJournal()
+    const from = this.#writeBehind.isOpen ? await this.#queue.run({ type: 'delegate' }).catch(() => 0) : 0
+    if (from > 0) return void this.#hold({ from, next: from, directories: new Map() })
+    await this.#writeBehind.close()
+    this.#isBusy = false
   }
 
   covers(id: number): boolean {
@@ -77,6 +86,7 @@ export class Delegation {
   }
 
   #valid(): Held | undefined {
+    if (!this.#writeBehind.isOpen) this.end()
     const held = this.#held
     // Unlike the monotonic clock, the wall clock also counts the time for which this machine was suspended.
     if (
@@ -97,7 +107,7 @@ export class Delegation {
         await this.#queue.add({ type: 'renew' }).catch(() => this.end())
     }
     this.end()
-    await this.#writeBehind.settled()
+    await this.#writeBehind.close()
     // Otherwise it expires.
     this.#queue.add({ type: 'undelegate', unusedFrom: held.next }).catch(() => {})
     this.#isBusy = false

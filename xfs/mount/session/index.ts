@@ -1,4 +1,4 @@
-export { DaemonLink, type LinkOptions, type Patience } from './daemon-link.ts'
+export { DaemonLink, isUnreadable, type LinkOptions, type Patience } from './daemon-link.ts'
 export type { Inode, Name } from './inode-cache.ts'
 export { RecentMap } from './recent-map.ts'
-export { idBeside, isInSnapshot, Session, writable, type SessionOptions, type View } from './session.ts'
+export { FIRST_ALIAS, idBeside, isInSnapshot, Session, writable, type SessionOptions, type View } from './session.ts'

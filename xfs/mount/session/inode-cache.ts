@@ -24,7 +24,7 @@ export interface Sighting {
 }
 
 export interface Inode {
-  /** The number that the kernel and programs see. Outside snapshots it is the catalog's. */
+  /** The number that the kernel sees, unless the file has an alias. Outside snapshots it is the catalog's. */
   readonly id: number
   stat: Stat
   seen: Sighting
@@ -41,6 +41,8 @@ export interface Inode {
 
 /** What a mount knows about inodes and names. Everything that is not pinned can be fetched again. */
 export class InodeCache {
+  /** Called before an inode gets the attributes of contents that have replaced its own. */
+  onReplacing: ((inode: Inode) => void) | undefined
   readonly #inodes = new RecentMap<number, Inode>(CACHED_COUNT_MAX)
   readonly #pinned = new Map<number, Inode>()
   readonly #names = new RecentMap<string, { readonly id: number; readonly seen: Sighting; usedMs: number }>(
@@ -76,7 +78,9 @@ export class InodeCache {
     }
     // A rebuilt catalog can go back to a lower serial number.
     const isNewer = seen.serial >= known.seen.serial || seen.askedMs > known.updatedMs
-    return isNewer && known.unconfirmedCount === 0 ? Object.assign(known, { stat, seen, updatedMs }) : known
+    if (!isNewer || known.unconfirmedCount > 0) return known
+    if (stat.generation !== known.stat.generation) this.onReplacing?.(known)
+    return Object.assign(known, { stat, seen, updatedMs })
   }
 
   /** Adds the key that the catalog requires for another member's file. */
@@ -93,6 +97,21 @@ export class InodeCache {
     if (--inode.pinsCount > 0) return
     this.#pinned.delete(inode.id)
     this.#inodes.set(inode.id, inode)
+  }
+
+  /** Keeps the local attributes of inodes until `release`, because the catalog has yet to get a change to them. */
+  hold(inodes: readonly Inode[]): void {
+    for (const inode of inodes) {
+      inode.unconfirmedCount++
+      this.pin(inode)
+    }
+  }
+
+  release(inodes: readonly Inode[]): void {
+    for (const inode of inodes) {
+      inode.unconfirmedCount--
+      this.unpin(inode)
+    }
   }
 
   /** Notes a reply. Without one, stops trusting the cache until the next. `isInert` marks a batch that changed no inode. */

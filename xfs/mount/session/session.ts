@@ -1,7 +1,9 @@
 import { randomInt } from 'node:crypto'
 import {
+  AMPLE_BYTES,
   ROOT,
   SNAPSHOTS_NAME,
+  TREE_IDS_COUNT,
   type Aspect,
   type MountChange,
   type MountedVolume,
@@ -13,21 +15,23 @@ import { ChangeQueue } from './change-queue.ts'
 import type { DaemonLink, Patience } from './daemon-link.ts'
 import { Delegation } from './delegation.ts'
 import { InodeCache, type Inode, type Name, type Sighting } from './inode-cache.ts'
+import { Space } from './space.ts'
 import { WriteBehind } from './write-behind.ts'
 
 /** How old the attributes and names that programs see may be. */
 const ATTRIBUTES_MS = 1_000
 const SPACE_MS = 1_000
-/** With less free space than this, `close` always waits, so that it can report a full volume. */
-const DEFERRING_FREE_BYTES_MIN = 2 ** 30
 /** Snapshots reuse the volume's inode numbers, so each gets its own range of ids. */
-const TREE_IDS_COUNT = 2 ** 40
 const TREES_COUNT_MAX = 8_000
+/** The first id beyond those of all trees. */
+export const FIRST_ALIAS = TREES_COUNT_MAX * TREE_IDS_COUNT
 const SNAPSHOTS = `/${SNAPSHOTS_NAME}`
 
 export type View = ReplyOf<'mount-view'> & { readonly seen: Sighting }
 
 export interface SessionOptions {
+  /** The directory of the volume to mount. */
+  readonly path: string
   /** Commit every change before its system call returns, also in new directories. */
   readonly isSyncClose: boolean
   log(message: string): void
@@ -39,24 +43,36 @@ export class Session {
   readonly cache = new InodeCache()
   readonly queue: ChangeQueue
   readonly writeBehind: WriteBehind
+  readonly space: Space
   readonly delegation: Delegation
   readonly #sender: { readonly volume: string; readonly mount: number }
   /** The path of the tree for each range of ids. */
   readonly #trees = ['/', SNAPSHOTS]
   #volume: MountedVolume
   #describedMs = performance.now()
+  #describing: Promise<void> | undefined
 
-  constructor(link: DaemonLink, volume: MountedVolume, { isSyncClose, log }: SessionOptions) {
+  constructor(link: DaemonLink, volume: MountedVolume, { path, isSyncClose, log }: SessionOptions) {
     this.link = link
     this.#volume = volume
     this.#sender = { volume: volume.id, mount: randomInt(2 ** 47) }
     this.queue = new ChangeQueue(link, this.cache, this.#sender)
-    this.writeBehind = new WriteBehind(link, this.queue.gathering, log)
-    this.delegation = new Delegation(this.queue, this.writeBehind, async () => {
+    this.space = new Space(this.queue, () => this.#volume)
+    this.writeBehind = new WriteBehind({ link, queue: this.queue, cache: this.cache, log })
+    const mayDefer = async (): Promise<boolean> => {
       if (isSyncClose) return false
       const { consistency, freeBytes, hasOwnerQuota } = await this.describe()
-      return consistency === 'close-to-open' && freeBytes >= DEFERRING_FREE_BYTES_MIN && !hasOwnerQuota
+      return consistency === 'close-to-open' && freeBytes >= AMPLE_BYTES && !hasOwnerQuota
+    }
+    this.delegation = new Delegation(this.queue, this.writeBehind, mayDefer, async () => {
+      const { journals } = this.#volume
+      if (journals)
+        await this.writeBehind.open(journals.directory, { ...this.#sender, member: journals.member, root: path })
     })
+  }
+
+  get volume(): MountedVolume {
+    return this.#volume
   }
 
   get consistency(): MountedVolume['consistency'] {
@@ -69,11 +85,18 @@ export class Session {
 
   /** Returns the volume's policy and space. In an outage it returns the last known values, so that `df` works. */
   async describe(): Promise<MountedVolume> {
-    if (performance.now() - this.#describedMs > SPACE_MS) {
+    if (performance.now() - this.#describedMs > SPACE_MS) await this.refresh()
+    return this.#volume
+  }
+
+  /** Fetches the volume's policy and space, unless the daemon takes too long. */
+  refresh(): Promise<void> {
+    const fetch = async (): Promise<void> => {
       this.#volume = await this.link.call<MountedVolume>({ type: 'describe' }, 'brief').catch(() => this.#volume)
       this.#describedMs = performance.now()
+      this.#describing = undefined
     }
-    return this.#volume
+    return (this.#describing ??= fetch())
   }
 
   /** Returns for how much longer an inode's cached attributes may be used. */
@@ -133,20 +156,11 @@ export class Session {
     return this.queue.run(change)
   }
 
-  /** Commits in the background a change to delegated inodes, which the caller has applied to their attributes. */
-  defer(change: MountChange, inode: Inode, ...others: Inode[]): void {
-    this.writeBehind.add(
-      this.queue.defer(change, [inode, ...others]).catch((thrown: unknown) => {
-        this.delegation.end()
-        this.writeBehind.lose(this.cache.pathOf(inode), thrown)
-      }),
-    )
-  }
-
   /** Waits until the catalog has the queued changes to an inode. */
   async confirm(id: number, patience?: Patience): Promise<void> {
     if (!this.cache.get(id)?.unconfirmedCount) return
-    await (patience === 'forever' ? this.queue.settled() : this.link.wait(this.queue.settled()))
+    const settled = Promise.all([this.writeBehind.settled(), this.queue.settled()])
+    await (patience === 'forever' ? settled : this.link.wait(settled))
   }
 
   async #query({ at, path }: Name, aspect: Aspect, patience?: Patience): Promise<View> {

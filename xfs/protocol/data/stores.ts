@@ -44,6 +44,16 @@ export class Stores {
     this.#host = host
   }
 
+  /** The stores that the latest search found. */
+  get cached(): readonly StoreOffer[] {
+    return this.#offers
+  }
+
+  /** The time since the latest search. */
+  get ageMs(): number {
+    return this.#host.runtime.nowMs - this.#atMs
+  }
+
   /** Returns the stores that a volume's `where` allows. They have their own cache, and share the record of failures. */
   matching(where: string | undefined): Stores {
     if (!where) return this
@@ -98,7 +108,7 @@ export class Stores {
 
   /** Returns the stores with free space, if any. Waits for a search only if the cache is empty. */
   async offers(): Promise<readonly StoreOffer[]> {
-    if (this.#host.runtime.nowMs - this.#atMs > FRESH_MS || this.#offers.length === 0) {
+    if (this.ageMs > FRESH_MS || this.#offers.length === 0) {
       const finding = this.renew()
       if (this.#offers.length === 0) await finding
       else finding.catch(() => {})

@@ -103,7 +103,7 @@ export class DirtyData {
   readonly chunks = new Map<number, ChunkEdits>()
   /** How much of the saved contents survives truncation. */
   keptBytes = Infinity
-  /** Where the writes start, as long as all are appends. They then follow the end of the file if that moves. */
+  /** Where the writes start, as long as all are appends. Saving moves them to the actual end of the file. */
   appendedAt: number | undefined
   heldBytes = 0
   /** The memory that flushed chunks have taken to list their written ranges. */
@@ -172,15 +172,6 @@ export class DirtyData {
     chunk.replace([])
     this.heldBytes -= chunk.heldBytes
     chunk.heldBytes = 0
-  }
-
-  /** Moves appended data to the end of a file of this size. */
-  followEnd(savedBytes: number): void {
-    if (this.appendedAt === undefined || this.appendedAt === savedBytes) return
-    const segments = [...this.chunks.values()].flatMap((chunk) => chunk.segments)
-    this.chunks.clear()
-    this.heldBytes = this.#reachBytes = 0
-    for (const { bytes } of segments) this.write(this.#reachBytes || savedBytes, bytes, true)
   }
 }
 

@@ -3,11 +3,15 @@ import { COPIES_COUNT_MAX, mountBatch, mountQuery, objectHashShape, type Tuning 
 import type { StoredObject } from '../data/index.ts'
 
 export const UPLOADED_COUNT_MAX = 64
+/** A mount adds a multiple of this to an inode number, to tell snapshots and replaced files apart. */
+export const TREE_IDS_COUNT = 2 ** 40
+/** The free space that other writers are unlikely to use up before a mount learns of it. */
+export const AMPLE_BYTES = 2 ** 30
 
 /** The requests that a mount process sends to its daemon. All but `release` are idempotent, and none needs a session. */
 export const mountCall = shape.union({
-  /** Returns a `MountedVolume`. */
-  describe: shape.record({}),
+  /** Returns a `MountedVolume`. For a new mount, the daemon first replays the volume's abandoned journals. */
+  describe: shape.record({ isFirst: shape.optional(shape.boolean) }),
   'mount-batch': shape.record(mountBatch),
   'mount-view': shape.record(mountQuery),
   block: shape.record({ map: shape.integer(), key: shape.bytes(32), block: shape.integer() }),
@@ -27,6 +31,13 @@ export interface MountedVolume extends Required<Pick<Tuning, 'consistency'>> {
   readonly inodesCount: number
   /** Whether the volume counts against a quota of its owner, which `freeBytes` does not reflect. */
   readonly hasOwnerQuota: boolean
+  /** The catalog's format. Older daemons omit it and the following fields. */
+  readonly format?: number | undefined
+  readonly hasQuota?: boolean
+  /** The free space of the stores alone. */
+  readonly storableBytes?: number
+  /** Where this mount may keep journals for the daemon to replay. Without it, every `close` commits. */
+  readonly journals?: { readonly directory: string; readonly member: PeerId }
 }
 
 /** A `StoredObject` as the daemon reports it to a mount. */

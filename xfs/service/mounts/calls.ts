@@ -1,5 +1,6 @@
 import { decode, encode } from 'cborg'
 import type { Context } from 'hono'
+import { makePrivateDirectory } from '../../../lib/common/disk/index.ts'
 import type { RouteBindings } from '../../../overlay/contract/index.ts'
 import {
   asRoostError,
@@ -12,6 +13,7 @@ import {
   verifyVolumeGrant,
 } from '../../../overlay/index.ts'
 import {
+  AMPLE_BYTES,
   deadlineOf,
   MOUNT_FORMAT,
   mountCall,
@@ -23,17 +25,21 @@ import {
   type MountChange,
   type MountedVolume,
   type UploadedChunk,
+  type VolumeInfo,
 } from '../../protocol/index.ts'
 import type { FilesDependencies } from '../files.ts'
 import type { Members } from '../members.ts'
+import type { JournalKeeper } from './journal-keeper.ts'
 
 /** The header in which a job's mount presents its member and grant, as base64-encoded CBOR. */
 export const GRANT_HEADER = 'roost-grant'
 const CALL_BYTES_MAX = 131_072
 const GRANTS_COUNT_MAX = 256
+/** How old the stores' free space may be, and how long a mount waits for newer figures. */
+const FREE_SPACE = { ampleMs: 15_000, scarceMs: 500, waitMs: 1_000 } as const
 
 export interface MountDependencies extends Omit<FilesDependencies, 'host'> {
-  readonly host: Pick<DataHost, 'runtime' | 'trust' | 'quotas'>
+  readonly host: Pick<DataHost, 'runtime' | 'trust' | 'quotas' | 'sleep' | 'log'>
   readonly members: Members
 }
 
@@ -43,12 +49,23 @@ const grantShape = shape.record({ member: shape.peerId, grant: keyedVolumeGrantS
 /** The members of the grants whose signatures have been verified, by grid, volume and header. */
 const verified = new Map<string, Member>()
 
-export async function answerCall(dependencies: MountDependencies, context: RouteContext): Promise<Response> {
+export async function answerCall(
+  dependencies: MountDependencies,
+  keeper: JournalKeeper,
+  context: RouteContext,
+): Promise<Response> {
   const volume = sessionOf(dependencies, context)
   const call = mountCall(decoded(await readCall(context)), 'call')
   switch (call.type) {
-    case 'describe':
-      return encoded(await describe(dependencies, volume))
+    case 'describe': {
+      if (call.isFirst && !volume.isStale) await prepareMount(volume, keeper)
+      const described = await describe(dependencies, volume)
+      // The daemon cannot read a guest's files. A job's next attempt may start elsewhere before a replay.
+      const isOwn = isOwner(context.env.caller) && context.req.header(GRANT_HEADER) === undefined
+      const mayJournal = isOwn && (described.format ?? 0) >= 4 && (await volume.cipher()).isPlain
+      const journals = { directory: keeper.directory, member: volume.memberId }
+      return encoded({ ...described, ...(mayJournal && { journals }) })
+    }
     case 'mount-view':
       return encoded(await volume.query('mount-view', call))
     case 'block':
@@ -111,12 +128,20 @@ function explainReclaimed(cause: unknown, changes: readonly MountChange[]): neve
   throw code === 'STORES_UNREACHABLE' && isLost ? new RoostError('ENOSPC', message, { cause }) : cause
 }
 
+/** Does what a new mount benefits from, but can work without. */
+async function prepareMount(volume: VolumeSession, keeper: JournalKeeper): Promise<void> {
+  const { format = 0 } = await volume.known()
+  if (format < 4) await volume.execute('done', { type: 'upgrade', format: 4 }).catch(() => {})
+  await makePrivateDirectory(keeper.directory).catch(() => {})
+  await keeper.replayFor(volume)
+}
+
 async function describe({ host, stores }: MountDependencies, volume: VolumeSession): Promise<MountedVolume> {
   const info = await volume.info()
   const {
     id,
     owner,
-    copiesCount,
+    format,
     usedBytes,
     inodesCount,
     consistency = 'close-to-open',
@@ -126,16 +151,42 @@ async function describe({ host, stores }: MountDependencies, volume: VolumeSessi
   await volume.cipher()
   if (volume.isStale)
     return { id, consistency, usedBytes, inodesCount, freeBytes: 0, hasOwnerQuota: false, isStale: true }
-  if (info.format === undefined) await volume.execute('done', { type: 'upgrade', format: MOUNT_FORMAT })
+  if (format === undefined) await volume.execute('done', { type: 'upgrade', format: MOUNT_FORMAT })
   const reservedBytes = reservations.reduce((sum, { bytes }) => sum + bytes, 0)
-  const storableBytes = spaceFor(
-    (await stores.matching(info.where).offers()).map(({ freeBytes }) => freeBytes),
-    copiesCount,
-    info.isQuorumAuto ? 1 : info.quorumCount,
-  )
+  const storableBytes = await measureStores({ host, stores }, info)
   const freeBytes = Math.max(0, Math.floor(Math.min(storableBytes, quotaBytes - usedBytes - reservedBytes)))
   const hasOwnerQuota = (host.quotas?.rules.storageAccounts(owner).length ?? 0) > 0
-  return { id, consistency, usedBytes, inodesCount, freeBytes, hasOwnerQuota }
+  return {
+    id,
+    consistency,
+    usedBytes,
+    inodesCount,
+    freeBytes,
+    storableBytes,
+    hasQuota: quotaBytes < Infinity,
+    hasOwnerQuota,
+    format,
+  }
+}
+
+/** Returns how much more of a volume its stores can hold. */
+async function measureStores(
+  { host, stores }: Pick<MountDependencies, 'host' | 'stores'>,
+  info: VolumeInfo,
+): Promise<number> {
+  const selected = stores.matching(info.where)
+  const measure = (): number =>
+    Math.floor(
+      spaceFor(
+        selected.cached.map(({ freeBytes }) => freeBytes),
+        info.copiesCount,
+        info.isQuorumAuto ? 1 : info.quorumCount,
+      ),
+    )
+  if (selected.ageMs === Infinity) await selected.renew()
+  else if (selected.ageMs > (measure() < AMPLE_BYTES ? FREE_SPACE.scarceMs : FREE_SPACE.ampleMs))
+    await Promise.race([selected.renew(), host.sleep(FREE_SPACE.waitMs)])
+  return measure()
 }
 
 /** Returns how much data fits in stores with this free space, given that no store holds two copies of a chunk. */
