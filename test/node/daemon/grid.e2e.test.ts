@@ -84,17 +84,14 @@ describe('a grid', () => {
 
   test('detects a dead machine and restarts its job on another', async () => {
     const [first, second, third] = await grid(3, 'plugins:\n  aem: { lease: 5s }\n')
-    await paintRed(third!, first!)
-    await paintRed(second!, first!)
     await second!.machine.json('node', 'pause')
     const file = join(first!.machine.home, 'job.yaml')
-    writeFileSync(file, 'name: sleeper\nrun: sleep 600\nwhere: colour == "red"\n')
+    writeFileSync(file, 'name: sleeper\nrun: sleep 600\nwhere: Name != "n1"\n')
     const { id } = await first!.machine.json('submit', file)
     await until('it runs', async () => (await first!.machine.ask(`/aem/jobs/${id}`)).state === 'running')
 
     await third!.machine.kill(third!.daemon)
     await until('the others mark it dead', async () => (await aliveNames(first!.machine)).join() === 'n1,n2')
-    expect(await foundNames(first!.machine, 'true')).toEqual(['n1', 'n2'])
     const job = async (): Promise<any> => first!.machine.ask(`/aem/jobs/${id}`)
     await until('the job waits for it', async () => (await job()).reason.startsWith('waiting for n3'), 60_000)
     await second!.machine.json('node', 'resume')
@@ -103,6 +100,7 @@ describe('a grid', () => {
       () => job().then(({ state, attempt }) => state === 'running' && attempt === 2),
       60_000,
     )
+    expect(await foundNames(first!.machine, 'true')).toEqual(['n1', 'n2'])
     expect(JSON.stringify((await first!.machine.json('show', id)).attempts)).toContain('n3 has been unreachable since')
     expect((await job()).units[0]).toMatchObject({ node: second!.id, attempt: 2 })
   })
