@@ -13,6 +13,8 @@ export class VolumeFixture {
 
   constructor(simulation = new Simulation({ seed: 1 })) {
     this.simulation = simulation
+    // A Raft ack resolves a leader's own commands, which would otherwise wait for the next timer.
+    simulation.drainAfterEveryEvent()
     this.grid = new FilesGrid(simulation, 6)
   }
 
