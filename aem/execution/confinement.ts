@@ -1,24 +1,50 @@
 import { RoostError } from '../../overlay/index.ts'
 import type { UnitOrder } from '../protocol/index.ts'
-import { guardPrefix, isBelow, NOBODY, type IsolatedView, type Isolator, type UnitUser } from './isolation/index.ts'
+import {
+  guardPrefix,
+  isBelow,
+  NOBODY,
+  type HostMount,
+  type IsolatedView,
+  type Isolator,
+  type UnitUser,
+} from './isolation/index.ts'
 import type { HostCapabilities } from './host-capabilities.ts'
 import { PROCESS_CHECKPOINTERS } from './process-checkpointers.ts'
 import type { Confinement } from './unit-directory.ts'
 import { noteInOutput, type Unit } from './unit.ts'
 import { userFor, type UserAssignment } from './user-ids.ts'
 
+/** The mounts that a unit gets unless it has something else at their paths. */
+interface DefaultMounts {
+  readonly accountFiles?: readonly HostMount[]
+}
+
 /** Returns the prefix that runs a command with the given directories and a unit's confinement. */
 export function confinedPrefix(
   isolator: Isolator,
   { hasNetwork, user, image, guard, shares: offered }: Confinement,
   own: Omit<IsolatedView, 'hasNetwork' | 'user' | 'imageRoot'>,
+  { accountFiles = [] }: DefaultMounts = {},
 ): string[] {
   // The job's own paths take precedence. Nothing may be mounted inside them unchecked.
-  const shares = offered?.filter(
-    ({ path }) => !own.binds?.some((bind) => isBelow(path, bind.path) || isBelow(bind.path, path)),
-  )
-  const view = { ...own, hasNetwork, user, shares, imageRoot: image?.root, isRelayed: guard?.relay !== undefined }
+  const shares = withoutOverlaps(offered ?? [], own.binds ?? [])
+  const taken = [...shares, ...(own.binds ?? []), ...(own.volumes ?? [])]
+  const hostMounts = [...(own.hostMounts ?? []), ...withoutOverlaps(accountFiles, taken)]
+  const view = {
+    ...own,
+    hasNetwork,
+    user,
+    shares,
+    hostMounts,
+    imageRoot: image?.root,
+    isRelayed: guard?.relay !== undefined,
+  }
   return [...(guard ? guardPrefix('unit', guard.relay) : []), ...isolator.wrap(view)]
+}
+
+function withoutOverlaps<Mount extends HostMount>(mounts: readonly Mount[], others: readonly HostMount[]): Mount[] {
+  return mounts.filter(({ path }) => !others.some((other) => isBelow(path, other.path) || isBelow(other.path, path)))
 }
 
 /** Returns whether a unit has the host's network. If not, transfers on its behalf must not reach this machine either. */
@@ -82,9 +108,11 @@ export class Confinements {
     const user = this.#userFor(order)
     const { rules } = this.#capabilities
     const shares = rules?.mounts() ?? []
+    const memberName = user && rules?.nameOf?.(order.owner)
     const confinement = {
       hasNetwork: order.isolate?.network ?? true,
       ...(user && { user }),
+      ...(memberName && { memberName }),
       ...(shares.length > 0 && { shares }),
     }
     if (!rules?.isolates(order.owner)) return confinement

@@ -1,6 +1,6 @@
 import type { ManagedPackages } from '../../overlay/contract/index.ts'
 import type { PeerId } from '../../overlay/index.ts'
-import { isInPlace, jobNumberOf, submittedIdOf, type UnitOrder } from '../protocol/index.ts'
+import { isInPlace, jobNumberOf, submittedIdOf, tasksPerNode, type UnitOrder } from '../protocol/index.ts'
 import { withGpuVariables } from './gpus/index.ts'
 import type { Confinement, UnitDirectory } from './unit-directory.ts'
 import type { JobSecrets } from '../secrets/index.ts'
@@ -8,9 +8,18 @@ import { activate } from './environments/index.ts'
 import { redirectVariables } from '../data/results/worker/index.ts'
 import { shortTmpOf } from './short-tmp.ts'
 import type { BuiltEnvironment } from './unit.ts'
+import { userNameOf } from './user-account.ts'
 
 /** The conventional PATH for images that do not set one. */
 const CONTAINER_PATH = '/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin'
+
+/**
+ * The variables that size thread pools. MKL, OpenBLAS and PyTorch follow OpenMP's. Their own variables stay unset,
+ * because they would override a script that exports `OMP_NUM_THREADS`.
+ */
+const THREAD_VARIABLES = ['OMP_NUM_THREADS', 'GOMAXPROCS', 'RAYON_NUM_THREADS', 'POLARS_MAX_THREADS']
+/** Marks a worker of the Python executor, which divides the cores among its processes if `OMP_NUM_THREADS` is unset. */
+const EXECUTOR_VARIABLE = 'PYTHON_WORKER_KEY'
 
 export interface UnitLocation {
   readonly node: PeerId
@@ -30,7 +39,9 @@ export function unitEnvironment(
   order: UnitOrder,
   { node, directory, socketPath, confinement, secrets, environment, packages }: UnitLocation,
 ): Record<string, string> {
-  const { image, user } = confinement ?? {}
+  const image = confinement?.image
+  const own: Record<string, string> = { ...image?.env, ...secrets?.variables, ...order.env }
+  const userName = own['USER'] ?? userNameOf(confinement)
   const saved = savedNumberOf(order)
   const env = {
     PATH: image
@@ -42,10 +53,11 @@ export function unitEnvironment(
     TMPDIR: confinement ? '/tmp' : shortTmpOf(directory),
     LANG: 'C.UTF-8',
     SHELL: '/bin/sh',
-    USER: user ? (user.name ?? '') : (process.env['USER'] ?? ''),
-    ...image?.env,
-    ...secrets?.variables,
-    ...order.env,
+    USER: userName,
+    LOGNAME: userName,
+    PYTHONUNBUFFERED: '1',
+    ...(!(EXECUTOR_VARIABLE in own) && threadVariables(order)),
+    ...own,
     ROOST_JOB: order.jobId,
     ROOST_JOB_NAME: order.name,
     ROOST_UNIT: order.unitId,
@@ -70,6 +82,14 @@ export function unitEnvironment(
     ...(socketPath !== undefined && { ROOST_SOCKET: socketPath }),
   }
   return withGpuVariables(activate(env, environment, order.env), order, confinement)
+}
+
+/** Sizes thread pools to the cores of a unit, or of each of its tasks. Returns nothing if the job requested no cores. */
+function threadVariables({ cores, requestsOneCore, tasks, count }: UnitOrder): Record<string, string> {
+  if (cores === 1 && !requestsOneCore && (tasks?.cores ?? tasks?.count ?? tasks?.perNode) === undefined) return {}
+  const [tasksCount = 1] = tasks ? tasksPerNode(tasks, count) : []
+  const threadsCount = tasks?.cores ?? Math.max(1, Math.floor(cores / tasksCount))
+  return Object.fromEntries(THREAD_VARIABLES.map((name) => [name, String(threadsCount)]))
 }
 
 /** Returns the directory that holds a unit's files: its sandbox, or the submit directory if it runs in place. */

@@ -146,6 +146,8 @@ export interface OwnerRules {
   isolates(member: string): boolean
   /** Returns the network of a unit whose member is isolated. */
   networkOf(order: UnitOrder): Relay | 'host' | 'none'
+  /** Returns a member's name in the grid, if it is known. */
+  nameOf?(member: string): string | undefined
   /** Returns a member's fixed local account, if there is one. */
   accountOf(member: string): UnitUser | undefined
   /** Returns the GPUs for a unit that selects GPU nodes with `where` but requests no GPU. */

@@ -39,7 +39,7 @@ import { EXIT_RECORD_BLANK, readWrapperFailure } from './shim/index.ts'
  *
  * - `work` (the sandbox), `tmp`, `stdout`, `stderr` and `order`
  * - the shim's files (shim/shim.ts) and the peer files in `grid`
- * - `cgroup`, `confinement`, and `view`, the mount point for isolation
+ * - `cgroup`, `confinement`, `etc-passwd`, `etc-group`, and `view`, the mount point for isolation
  * - `mounts`, the record of its mounted volumes (mounts/mount-record.ts)
  * - `over-quota`, if the unit was killed for exceeding its disk limit
  * - `checkpoint-N` archives, and `packing` while one is being written
@@ -448,6 +448,8 @@ export interface Confinement {
   readonly hasNetwork: boolean
   /** The user that the unit runs as. Default: the daemon's user. */
   readonly user?: UnitUser
+  /** The name of the job's owner, for a `user` that has none. */
+  readonly memberName?: string
   /** The container image, if any. */
   readonly image?: Image
   /** Set for another member's unit, which runs under the guard. With a `relay`, its network is private. */

@@ -43,6 +43,7 @@ import { readBuiltEnvironment, type Environments } from './environments/index.ts
 import { recordBaseline, restoreBaseline } from '../data/results/worker/index.ts'
 import { hostViewOf, readMountRecord, UnitMounts } from './mounts/index.ts'
 import { linkShortTmp } from './short-tmp.ts'
+import { writeAccountFiles } from './user-account.ts'
 
 export interface SetupDependencies {
   readonly self: PeerId
@@ -275,11 +276,16 @@ export class UnitSetup {
         !isolator && { wrapper: watchWrapper(directory.path, [...hostViewOf(directory, cwd), ...unpack]) }),
       ...(isolator && {
         wrapper: watchWrapper(directory.path, [
-          ...confinedPrefix(isolator, confinement, {
-            ...viewOf(unit, cwd),
-            ...overlay,
-            prefix: claimTerminalPrefix(order),
-          }),
+          ...confinedPrefix(
+            isolator,
+            confinement,
+            {
+              ...viewOf(unit, cwd),
+              ...overlay,
+              prefix: claimTerminalPrefix(order),
+            },
+            { accountFiles: writeAccountFiles(directory, confinement, { isolator, home: env['HOME'] ?? '' }) },
+          ),
           ...(confinement.image ? [] : unpack),
         ]),
       }),

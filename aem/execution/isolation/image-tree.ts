@@ -39,7 +39,8 @@ export function imageTreeOf(root: string, view: IsolatedView): ImageTree {
   ]
   const directories = ['']
   for (const { path } of [
-    ...(view.hostMounts ?? []),
+    // Mounting over a file of /etc saves mounting its hundreds of other entries one by one.
+    ...(view.hostMounts ?? []).filter(({ path }) => dirname(path) !== '/etc' || !isPlainFile(root, path)),
     ...(view.shares ?? []),
     ...(view.volumes ?? []),
     ...(view.binds ?? []),

@@ -37,7 +37,7 @@ export interface IsolatedView {
   readonly binds?: readonly HostMount[]
   /** The files in a container for standard input, output and error. An empty path leaves the stream as it is. */
   readonly stdio?: readonly string[]
-  /** The device files and drivers of the unit's GPUs. */
+  /** The device files and drivers of the unit's GPUs, and its own files in /etc. */
   readonly hostMounts?: readonly HostMount[]
 }
 

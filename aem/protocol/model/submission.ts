@@ -70,6 +70,8 @@ export interface Submission {
   /** The origin. It is signed, so that another node that sees the request cannot run the job a second time. */
   readonly controller: PeerId
   readonly description: JobDescription
+  /** Set if the description's `cores` is 1 because the user wrote that, and not by default. */
+  readonly requestsOneCore?: boolean
   readonly inputs: readonly InputFile[]
   /** The idempotency key. Submitting again with the same key returns this job. */
   readonly key?: string
@@ -126,7 +128,15 @@ export function readSubmission(value: unknown): Submission {
   const ungranted = volumesOf(description).find((name) => !loans?.some(({ volume }) => volume === name))
   if (ungranted !== undefined)
     throw malformedJob(['stage'], `the job has no access grant for volume ${ungranted} (\`${VOLUME_GRANT_ACTION}\`)`)
-  return { controller, description, inputs, ...(key !== undefined && { key }), ...(loans && { loans }) }
+  const requestsOneCore = Number((raw as { readonly cores?: unknown }).cores) === 1
+  return {
+    controller,
+    description,
+    ...(requestsOneCore && { requestsOneCore }),
+    inputs,
+    ...(key !== undefined && { key }),
+    ...(loans && { loans }),
+  }
 }
 
 /** Builds a unit's order from the signed submission and the controller's assignment. */
@@ -163,6 +173,7 @@ export function orderOf(submission: Submission, owner: string, assignment: Assig
     ...(description.attached && { attached: description.attached }),
     env: description.env,
     cores: description.cores,
+    ...(submission.requestsOneCore && { requestsOneCore: true }),
     ...(memoryBytes > 0 && { memoryBytes }),
     ...(description.gpus && { gpus: description.gpus }),
     ...(description.exclusive && { exclusive: true }),

@@ -94,6 +94,8 @@ export interface UnitOrder extends SupervisionOrder, LeaseTerms {
   readonly attached?: AttachedProcess
   readonly env: Readonly<Record<string, string>>
   readonly cores: number
+  /** Set if `cores` is 1 because the job says so, and not by default. */
+  readonly requestsOneCore?: boolean
   readonly memoryBytes?: number
   readonly gpus?: GpuRequest
   /** Whether the unit has the whole node. The worker then sets `cores` to all that the node offers. */
@@ -225,6 +227,7 @@ export const unitOrder: Shape<UnitOrder> = shape.record({
   gpus: shape.optional(gpuRequest),
   exclusive: shape.optional(shape.boolean),
   devices: shape.optional(unitGpus),
+  requestsOneCore: shape.optional(shape.boolean),
   seesGpus: shape.optional(shape.boolean),
   priority: shape.optional(shape.integer(-PRIORITY_MAX, PRIORITY_MAX)),
   limits: shape.record({

@@ -125,6 +125,10 @@ export class NodeIsolation implements OwnerRules {
     return network === 'private' ? { member: owner, node: this.#host.self, peers, ports: this.#ports() } : network
   }
 
+  nameOf(member: string): string | undefined {
+    return this.#host.trust.members?.get(member)?.name
+  }
+
   accountOf(member: string): UnitUser | undefined {
     const user = this.#mappedUser(member)
     return typeof user === 'string' ? undefined : user

@@ -109,6 +109,13 @@ describe.skipIf(NO_OWNERS || whyNoNamespaces())("another member's job", { timeou
     if (name !== 'root') expect(readFileSync(at(`src/${name}/user.key`), 'utf8')).toContain('KEY')
   })
 
+  test.each(WORKERS)('has a user name and a passwd entry on the machine of %s', async (name) => {
+    const script = `id -gn >/dev/null && echo $USER $(id -un) $OMP_NUM_THREADS && perl -e 'exit((getpwuid $<)[7] ne $ENV{HOME})'`
+    const user = name === 'root' ? 'alice' : name
+    expect(await outputOf(run(name, script))).toBe(`${user} ${user}\n`)
+    expect(await outputOf(run(name, '--container', 'little', '--cores', '1', script))).toBe(`${user} ${user} 1\n`)
+  })
+
   test.each(WORKERS)('reaches other machines, but not the one of %s', async (name) => {
     const client = readFileSync(join(import.meta.dirname, 'client.py'), 'utf8')
     const addresses = [addressOf(there), addressOf(here), `2001:db8::${here.number}`]
