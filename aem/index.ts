@@ -2,7 +2,7 @@ import { existsSync, lstatSync, readFileSync } from 'node:fs'
 import type { Plugin } from '../overlay/contract/index.ts'
 import type { submitFromDirectory } from './commands/index.ts'
 
-const CACHES = /^(?:images|images-blobs|environments|units\/spare|(?:units|batch)\/[^/]+\/(?:tmp|view)\/.*)$/s
+const CACHES = /^(?:images|images-blobs|environments|caches|units\/spare|(?:units|batch)\/[^/]+\/(?:tmp|view)\/.*)$/s
 const UNIT = /^(?:units|batch)\/\w+\.\d+\.\d+[^/]*$/
 
 /** The job plugin. Its service and its commands are loaded on demand. */
@@ -15,6 +15,7 @@ export const plugin: Plugin = {
   settings: [
     'accounts',
     'batch',
+    'caches',
     'checkpoints',
     'copies',
     'cores',
@@ -41,7 +42,7 @@ export const plugin: Plugin = {
   ],
   data: {
     isSkipped: (name, path) => CACHES.test(name) || (UNIT.test(name) && isRunning(path)),
-    foreign: ['units', 'batch', 'images', 'environments'],
+    foreign: ['units', 'batch', 'images', 'environments', 'caches'],
     databases: ['database'],
     ownerSettings: ['isolation.json'],
   },

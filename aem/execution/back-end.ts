@@ -39,6 +39,8 @@ export interface BackEnd extends Launcher, Suspender {
   nodeChanged(node: PeerId): void
   /** Removes the cached images, environments and folder copies that no unit is using. */
   clearCaches?(): Promise<void>
+  /** Frees `wantedBytes` of members' unused cache directories, and `neededBytes` even if they are in use. */
+  shrinkMemberCaches?(wantedBytes: number, neededBytes: number): Promise<void>
   /** Stops monitoring. Units keep running, and `recover` finds them after a restart. */
   close(): void
 }

@@ -7,6 +7,7 @@ import {
   type HostMount,
   type IsolatedView,
   type Isolator,
+  type SharedMount,
   type UnitUser,
 } from './isolation/index.ts'
 import type { HostCapabilities } from './host-capabilities.ts'
@@ -17,6 +18,7 @@ import { userFor, type UserAssignment } from './user-ids.ts'
 
 /** The mounts that a unit gets unless it has something else at their paths. */
 interface DefaultMounts {
+  readonly cache?: SharedMount | undefined
   readonly accountFiles?: readonly HostMount[]
 }
 
@@ -25,11 +27,12 @@ export function confinedPrefix(
   isolator: Isolator,
   { hasNetwork, user, image, guard, shares: offered }: Confinement,
   own: Omit<IsolatedView, 'hasNetwork' | 'user' | 'imageRoot'>,
-  { accountFiles = [] }: DefaultMounts = {},
+  { accountFiles = [], cache }: DefaultMounts = {},
 ): string[] {
   // The job's own paths take precedence. Nothing may be mounted inside them unchecked.
   const shares = withoutOverlaps(offered ?? [], own.binds ?? [])
   const taken = [...shares, ...(own.binds ?? []), ...(own.volumes ?? [])]
+  if (cache) shares.push(...withoutOverlaps([cache], taken))
   const hostMounts = [...(own.hostMounts ?? []), ...withoutOverlaps(accountFiles, taken)]
   const view = {
     ...own,

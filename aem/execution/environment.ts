@@ -27,6 +27,8 @@ export interface UnitLocation {
   readonly socketPath: string | undefined
   readonly confinement: Confinement | undefined
   readonly environment?: BuiltEnvironment | undefined
+  /** The path of the member's cache directory, as the unit sees it. */
+  readonly cachePath?: string | undefined
   readonly packages?: ManagedPackages | undefined
   readonly secrets?: JobSecrets | undefined
 }
@@ -37,19 +39,23 @@ export interface UnitLocation {
  */
 export function unitEnvironment(
   order: UnitOrder,
-  { node, directory, socketPath, confinement, secrets, environment, packages }: UnitLocation,
+  { node, directory, socketPath, confinement, secrets, environment, cachePath, packages }: UnitLocation,
 ): Record<string, string> {
   const image = confinement?.image
   const own: Record<string, string> = { ...image?.env, ...secrets?.variables, ...order.env }
   const userName = own['USER'] ?? userNameOf(confinement)
   const saved = savedNumberOf(order)
+  const home = homeOf(order, directory, confinement)
+  // Any other home directory may already have a cache.
+  const isHomeTemporary = !('HOME' in own) && home !== process.env['HOME']
   const env = {
     PATH: image
       ? CONTAINER_PATH
       : [...(packages?.path ?? []), process.env['PATH'] ?? '/usr/local/bin:/usr/bin:/bin'].join(':'),
     ...(packages && { ROOST_PACKAGES: packages.directory }),
     ...(process.env['TZ'] !== undefined && { TZ: process.env['TZ'] }),
-    HOME: homeOf(order, directory, confinement),
+    HOME: home,
+    ...(cachePath !== undefined && isHomeTemporary && { XDG_CACHE_HOME: cachePath }),
     TMPDIR: confinement ? '/tmp' : shortTmpOf(directory),
     LANG: 'C.UTF-8',
     SHELL: '/bin/sh',
@@ -75,6 +81,7 @@ export function unitEnvironment(
     ROOST_PEERS: directory.peers.peers,
     ROOST_HOSTFILE: directory.peers.hosts,
     ROOST_SANDBOX: directory.work,
+    ...(cachePath !== undefined && { ROOST_CACHE: cachePath }),
     ...redirectVariables(order),
     ...(order.folder && { ROOST_FOLDER: folderOf(order, directory) }),
     ...((order.folder ?? order.tasks) && { ROOST_JOB_NUMBER: String(jobNumberOf(submittedIdOf(order.jobId))) }),

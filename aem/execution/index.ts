@@ -54,15 +54,9 @@ export {
 } from '../data/results/worker/index.ts'
 export { ModuleCatalog, stepMessageSchema, StepService, SandboxReplica, type SendToUnit } from './tasks/index.ts'
 export { CgroupPool, OuterGroup } from './cgroup/index.ts'
+export { MemoryGauge } from './metering/index.ts'
 export { sizesBelow } from './disk-quotas.ts'
-export {
-  CpuAffinity,
-  findLentProcesses,
-  GuestPriority,
-  memoryOf,
-  OwnerCpuMeter,
-  OwnerIdleMeter,
-} from './lending/index.ts'
+export { CpuAffinity, findLentProcesses, GuestPriority, OwnerCpuMeter, OwnerIdleMeter } from './lending/index.ts'
 export { hasHostNetwork } from './confinement.ts'
 export { guardProblem, isBelow, SYSTEM_PATHS, type Relay, type SharedMount, type UnitUser } from './isolation/index.ts'
 export { traceOf } from './suspension.ts'

@@ -19,7 +19,7 @@ import {
 } from '../protocol/index.ts'
 import { attachableProcess, type AttachableProcess } from './attaching.ts'
 import type { BackEnd } from './back-end.ts'
-import { reopen, type Cgroup } from './cgroup/index.ts'
+import { OomKills, reopen, type Cgroup } from './cgroup/index.ts'
 import { legacyConfinement } from './confinement.ts'
 import { unitEnvironment } from './environment.ts'
 import { BuildError } from './environments/index.ts'
@@ -68,7 +68,7 @@ const LEASE_POLL_MS = 250
 /**
  * The `local` back end. Runs each unit in its own sandbox, session and process group, under a shim that outlives the
  * daemon, and in a cgroup if needed and available. The shim enforces the time limit, the cgroup the memory and process
- * limits, and disk-quotas.ts the disk limit. Without a cgroup, RLIMIT_DATA limits each process's memory and the process
+ * limits, and disk-quotas.ts the disk limit. Without a cgroup, memory-limit.ts limits the memory and the process
  * count is unlimited.
  */
 export class LocalLauncher implements BackEnd {
@@ -88,9 +88,12 @@ export class LocalLauncher implements BackEnd {
       units: () => this.#units.values(),
       unloaded: () => this.#unloaded.assignments,
     })
-    this.#teardown = new UnitTeardown(this.#setup, dependencies.log)
+    const oomKills = new OomKills()
+    this.#teardown = new UnitTeardown(this.#setup, dependencies.log, oomKills)
     this.#watcher = new UnitWatcher(this.#units, {
       ...options,
+      oomKills,
+      cgroups: dependencies.capabilities?.cgroups,
       log: dependencies.log,
       settle: (unit) => this.#settle(unit),
       kill: (unitId) => this.signal(unitId, 'KILL'),
@@ -149,6 +152,7 @@ export class LocalLauncher implements BackEnd {
     this.#isClosed = true
     this.#portRegistry?.close()
     this.#watcher.close()
+    this.#setup.caches?.close()
     for (const unit of this.#units.values()) unit.preparation.abort()
   }
 
@@ -276,6 +280,10 @@ export class LocalLauncher implements BackEnd {
     await environments?.clear(active())
   }
 
+  async shrinkMemberCaches(wantedBytes: number, neededBytes: number): Promise<void> {
+    await this.#setup.caches?.shrink(wantedBytes, neededBytes)
+  }
+
   directoryOf(unitId: UnitId): UnitDirectory {
     const directory = this.#units.get(unitId)?.directory ?? this.#unloaded.directoryOf(unitId)
     if (directory === undefined) throw unitNotFound(unitId)
@@ -292,7 +300,10 @@ export class LocalLauncher implements BackEnd {
   }
 
   runningUnit(unitId: UnitId): RunningUnit {
-    const { order, directory, cgroup, confinement, socket, secrets, environment } = requireRunning(this.#units, unitId)
+    const { order, directory, cgroup, confinement, socket, secrets, environment, cache } = requireRunning(
+      this.#units,
+      unitId,
+    )
     if (this.isFrozen(unitId))
       throw new RoostError('CONFLICT', `unit ${unitId} is frozen because its lease has expired`, {
         hint: "it continues when its node reaches the job's controller again",
@@ -304,6 +315,7 @@ export class LocalLauncher implements BackEnd {
       confinement,
       secrets,
       environment,
+      cachePath: cache?.path,
       packages: this.#dependencies.capabilities?.rules?.packages?.(),
     }
     const priority = this.#dependencies.capabilities?.priority?.prefixFor(order)

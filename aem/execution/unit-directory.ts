@@ -1,5 +1,6 @@
 import { randomUUID } from 'node:crypto'
 import {
+  appendFileSync,
   closeSync,
   existsSync,
   lstatSync,
@@ -198,10 +199,24 @@ export class UnitDirectory {
       const hasFailed = exit?.kind === 'exited' && exit.code !== 0
       const failure = /^failed (.+)\n/m.exec(text)?.[1] ?? (hasFailed && readWrapperFailure(this.path, exit.code))
       if (failure) return setupFailure(failure)
-      const quotaBytes = exit?.kind === 'signalled' ? readNumber(this.#file('over-quota')) : undefined
-      return quotaBytes === undefined ? exit : { kind: 'over-quota', quotaBytes }
+      if (exit?.kind !== 'signalled') return exit
+      const quotaBytes = readNumber(this.#file('over-quota'))
+      if (quotaBytes !== undefined) return { kind: 'over-quota', quotaBytes }
+      const [, kind, reason] = /^killed (oom|signalled) (.+)\n/m.exec(text) ?? []
+      if (reason === undefined) return exit
+      return kind === 'oom' ? { kind, reason } : { ...exit, reason }
     } catch {
       return undefined
+    }
+  }
+
+  /** Records why the unit is about to be killed, in its exit record and its stderr. Never throws. */
+  markKilled({ kind, reason }: { readonly kind: 'oom' | 'signalled'; readonly reason: string }): void {
+    try {
+      appendFileSync(this.#file('exit'), `killed ${kind} ${reason}\n`)
+      appendFileSync(this.stream('stderr'), `roost: ${reason}; stopping the unit\n`)
+    } catch {
+      // The unit must be killed even if the disk is full.
     }
   }
 

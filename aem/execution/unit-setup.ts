@@ -42,6 +42,7 @@ import { fetchSecrets, readSecrets } from './unit-secrets.ts'
 import { readBuiltEnvironment, type Environments } from './environments/index.ts'
 import { recordBaseline, restoreBaseline } from '../data/results/worker/index.ts'
 import { hostViewOf, readMountRecord, UnitMounts } from './mounts/index.ts'
+import { MemberCaches, type CacheSettings } from './member-caches.ts'
 import { linkShortTmp } from './short-tmp.ts'
 import { writeAccountFiles } from './user-account.ts'
 
@@ -59,6 +60,8 @@ export interface SetupDependencies {
   readonly isOwner?: (member: string) => boolean
   /** Required to run jobs that have a folder. */
   readonly folders?: FolderAccess
+  /** If absent, members have no cache directories. */
+  readonly caches?: CacheSettings
   /** The node's size limit for a sandbox. */
   readonly diskBytesMax?: number | undefined
   /** Required to start units from checkpoints. */
@@ -93,6 +96,7 @@ export interface SetupDependencies {
 export class UnitSetup {
   readonly folders: UnitFolders
   readonly mounts: UnitMounts
+  readonly caches: MemberCaches | undefined
   readonly #dependencies: SetupDependencies
   readonly #items: ItemLists
   readonly #graceMs: number
@@ -110,6 +114,8 @@ export class UnitSetup {
     this.#graceMs = graceMs
     this.folders = new UnitFolders(dependencies)
     this.mounts = new UnitMounts(dependencies)
+    this.caches =
+      dependencies.caches && new MemberCaches(dependencies.caches, () => residents.units(), dependencies.log)
     this.#residents = residents
     this.#confinements = new Confinements(dependencies.capabilities ?? {}, residents)
   }
@@ -150,6 +156,7 @@ export class UnitSetup {
         units: () => this.#residents.units(),
       })
     await this.#prepareResults(unit, directory)
+    await this.caches?.provide(unit)
     if (order.console) await createConsole(directory)
     requireNotCancelled(unit)
     if (order.folder?.mounted) return join(folderOf(order, directory), order.workdir ?? '')
@@ -255,16 +262,15 @@ export class UnitSetup {
       confinement,
       secrets: unit.secrets,
       environment: unit.environment,
+      cachePath: unit.cache?.path,
       packages: capabilities.rules?.packages?.(),
     })
     const outerPath = helperPath()
     const { packed, unpack } = packEnvironment(isolator ? env : {})
-    const isMemoryLimited = unit.cgroup !== undefined && capabilities.cgroups?.features.has('memory')
     const shim: ShimOptions = {
       dir: directory.path,
       path: isolator ? outerPath : env['PATH']!,
       timeMs: order.limits.timeMs,
-      memoryBytes: isMemoryLimited ? undefined : order.limits.memoryBytes,
       graceMs: this.#graceMs,
       run: order.checkpoint?.tool === undefined ? order.run : savableCommand(order.run, order.checkpoint.tool),
       console: consolePrefix(order, directory, isolator !== undefined),
@@ -284,7 +290,10 @@ export class UnitSetup {
               ...overlay,
               prefix: claimTerminalPrefix(order),
             },
-            { accountFiles: writeAccountFiles(directory, confinement, { isolator, home: env['HOME'] ?? '' }) },
+            {
+              cache: unit.cache,
+              accountFiles: writeAccountFiles(directory, confinement, { isolator, home: env['HOME'] ?? '' }),
+            },
           ),
           ...(confinement.image ? [] : unpack),
         ]),
@@ -316,6 +325,7 @@ export class UnitSetup {
 
   /** Restores the socket and peer files of a unit that survived a daemon restart. */
   async rejoin(unit: Unit): Promise<void> {
+    this.caches?.rejoin(unit)
     await this.#openSocket(unit, unit.directory!.readSocketPath())
     this.writePeerFiles(unit)
     await this.#dependencies.steps?.serve(unit)
@@ -394,7 +404,7 @@ export class UnitSetup {
     return unit.socket
   }
 
-  /** Creates the unit's cgroup if it needs one. On failure the unit runs with a per-process memory limit instead. */
+  /** Creates the unit's cgroup if it needs one. On failure the daemon enforces its memory limit instead. */
   async #makeCgroup(unit: Unit): Promise<void> {
     const { capabilities, log } = this.#dependencies
     const isGuest = capabilities?.priority?.appliesTo(unit.order)

@@ -1,7 +1,9 @@
 import type { Log } from '../../overlay/contract/index.ts'
 import { setupFailure, shorten, type UnitExit, type UnitId } from '../protocol/index.ts'
-import type { Cgroup } from './cgroup/index.ts'
+import type { Cgroup, OomKills } from './cgroup/index.ts'
 import type { BuildError } from './environments/index.ts'
+import { warnOfHomeFiles } from './home-files.ts'
+import { explainKernelKill } from './kernel-kills.ts'
 import { usedBy } from './metering/index.ts'
 import { endProcesses } from './suspension.ts'
 import { type Remover, signalGroup } from './system/index.ts'
@@ -14,8 +16,10 @@ import { unlinkShortTmp } from './short-tmp.ts'
 export class UnitTeardown {
   readonly #setup: UnitSetup
   readonly #log: Log
+  readonly #oomKills: OomKills
 
-  constructor(setup: UnitSetup, log: Log) {
+  constructor(setup: UnitSetup, log: Log, oomKills: OomKills) {
+    this.#oomKills = oomKills
     this.#setup = setup
     this.#log = log
   }
@@ -37,6 +41,8 @@ export class UnitTeardown {
         this.#log.warn({ unit: unit.order.unitId, cause }, 'failed to record the exit status of a vanished unit')
       })
     }
+    exit = explainKernelKill(exit, unit, this.#oomKills)
+    warnOfHomeFiles(unit)
     unit.usage = usedBy(directory.readUsage(), unit.meter?.usage, unit.cgroup?.usage())
     unit.cleared = this.#setup.removeCgroup(unit)
     void this.#setup.endSocket(unit)

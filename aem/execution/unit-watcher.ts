@@ -1,8 +1,9 @@
-import { appendFile } from 'node:fs/promises'
 import type { Log } from '../../overlay/contract/index.ts'
 import { OUTPUT_STREAMS, type UnitId } from '../protocol/index.ts'
+import type { CgroupDriver, OomKills } from './cgroup/index.ts'
 import { DiskQuotas } from './disk-quotas.ts'
-import type { Reading } from './metering/index.ts'
+import { MemoryLimit } from './memory-limit.ts'
+import { readProcesses, type Reading } from './metering/index.ts'
 import { rotate } from './output-rotation.ts'
 import { isRunning, signalGroup } from './system/index.ts'
 import type { Unit } from './unit.ts'
@@ -11,12 +12,16 @@ import { touchShortTmp } from './short-tmp.ts'
 
 /** How often to check output sizes and to poll shims that are not the daemon's children. */
 const CHECK_INTERVAL_MS = 250
+/** The share of one CPU that listing processes for memory limits may use. */
+const LISTING_SHARE_MAX = 0.05
 const TOUCH_INTERVAL_MS = 3_600_000
 /** The maximum age of a reading that is shown to a user. */
 const READING_AGE_MS_MAX = 900
 
 interface UnitWatcherDependencies {
   readonly log: Log
+  readonly cgroups: CgroupDriver | undefined
+  readonly oomKills: OomKills
   readonly graceMs: number
   readonly outputBytesMax: number
   readonly diskBytesMax?: number | undefined
@@ -31,6 +36,8 @@ export class UnitWatcher {
   readonly #dependencies: UnitWatcherDependencies
   readonly #quotas: DiskQuotas
   readonly #sampler = new UsageSampler()
+  readonly #memoryLimits = new WeakMap<Unit, MemoryLimit | undefined>()
+  #memoryDueMs = 0
   #timer: NodeJS.Timeout | undefined
   #touchedAtMs = 0
   #isClosed = false
@@ -55,6 +62,7 @@ export class UnitWatcher {
   /** Starts the checks, which continue until no unit is running. */
   watch(): void {
     if (this.#isClosed) return
+    if (this.#timer === undefined) this.#dependencies.oomKills.reset()
     this.#timer ??= setInterval(() => void this.#check(), CHECK_INTERVAL_MS).unref()
   }
 
@@ -72,6 +80,8 @@ export class UnitWatcher {
       for (const { directory } of running) if (directory) touchShortTmp(directory)
     }
     this.#sampler.sample(this.#units.values())
+    this.#dependencies.oomKills.poll()
+    this.#limitMemory(running)
     this.#quotas
       .sample(running, (unit, quotaBytes) => this.#killOverQuota(unit, quotaBytes))
       .catch((cause: unknown) =>
@@ -81,6 +91,20 @@ export class UnitWatcher {
       clearInterval(this.#timer)
       this.#timer = undefined
     }
+  }
+
+  #limitMemory(running: readonly Unit[]): void {
+    const { cgroups, log } = this.#dependencies
+    for (const unit of running)
+      if (!this.#memoryLimits.has(unit)) this.#memoryLimits.set(unit, MemoryLimit.of(unit, cgroups))
+    const due = running.flatMap((unit) => this.#memoryLimits.get(unit) ?? []).filter(({ isDue }) => isDue)
+    if (due.length === 0 || performance.now() < this.#memoryDueMs) return
+    const before = process.threadCpuUsage()
+    const table = readProcesses()
+    const { user, system } = process.threadCpuUsage(before)
+    this.#memoryDueMs = performance.now() + (user + system) / 1_000 / LISTING_SHARE_MAX
+    for (const limit of due)
+      limit.enforce(table).catch((cause: unknown) => log.warn({ cause }, 'failed to enforce a memory limit'))
   }
 
   /** Kills a unit without a grace period, in which it would keep writing. */
@@ -110,8 +134,8 @@ async function limitOutput(unit: Unit, { outputBytesMax, graceMs }: OutputLimit)
   for (const name of OUTPUT_STREAMS) {
     if (unit.outputStoppedAtMs !== undefined || (await rotate(directory.stream(name), outputBytesMax))) continue
     unit.outputStoppedAtMs = nowMs
-    const line = `roost: ${name} exceeds ${outputBytesMax} bytes and cannot be rotated on this node; stopping the unit\n`
-    await appendFile(directory.stream('stderr'), line).catch(() => {})
+    const reason = `${name} exceeds ${outputBytesMax} bytes and cannot be rotated on this node`
+    directory.markKilled({ kind: 'signalled', reason })
     if (directory.group) signalGroup(directory.group, 'SIGXFSZ')
   }
 }

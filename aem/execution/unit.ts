@@ -3,6 +3,7 @@ import { RoostError } from '../../overlay/index.ts'
 import type { UnitId, UnitOrder, UnitUsage } from '../protocol/index.ts'
 import type { Cgroup } from './cgroup/index.ts'
 import type { Staging } from '../data/staging/worker/index.ts'
+import type { SharedMount } from './isolation/index.ts'
 import type { Meter } from './metering/index.ts'
 import { isRunning } from './system/index.ts'
 import type { Confinement, UnitDirectory } from './unit-directory.ts'
@@ -31,6 +32,8 @@ export interface Unit {
   /** The decrypted secrets, which must never be written to a file or passed as arguments. */
   secrets?: JobSecrets
   environment?: BuiltEnvironment | undefined
+  /** The member's cache directory, and the path at which the unit sees it. */
+  cache?: SharedMount | undefined
   /** Describes a slow step of the preparation, such as `pulling IMAGE`. */
   activity?: string | undefined
   /** Samples resource use while the unit runs. */
@@ -64,7 +67,7 @@ export function requireNotCancelled({ preparation }: Unit): void {
   if (preparation.signal.aborted) throw new RoostError('CANCELLED', 'the unit was stopped before it started')
 }
 
-/** Writes a line from roost to the stderr of a unit that has not started. */
+/** Writes a line from roost to a unit's stderr. */
 export function noteInOutput({ directory }: Unit, text: string): void {
   if (directory) appendFileSync(directory.stream('stderr'), `roost: ${text}\n`)
 }

@@ -36,7 +36,7 @@ export async function openBackEnd(
   // The daemon's user can log in and out while it runs.
   const isOwner = (member: string): boolean => member === host.trust.user
   const held = isolation.applyTo(capabilities)
-  const bytesMax = environmentBytesOf(host)
+  const bytesMax = cacheBytesOf(host, 'environments')
   const cache = { root: join(dataDir, 'environments'), bytesMax }
   const environments =
     bytesMax === 0 ? undefined : await Environments.open({ ...cache, isOwner, capabilities, log, env: process.env })
@@ -48,6 +48,7 @@ export async function openBackEnd(
       root,
       capabilities: held,
       environments,
+      caches: { root: join(dataDir, 'caches'), bytesMax: cacheBytesOf(host, 'caches') ?? diskOf(host) },
       serveJob,
       allowsMounts: allowsMounts(host),
       ...dependencies,
@@ -63,11 +64,11 @@ function diskOf({ config: { disk } }: Host): number | undefined {
   throw new RoostError('CONFIG_MALFORMED', 'plugins.aem.disk must be a size such as 20GiB')
 }
 
-/** Reads `plugins.aem.environments`, the size of the cache of built environments. 0 turns builds off. */
-function environmentBytesOf({ config: { environments } }: Host): number | undefined {
-  const bytes = environments === false ? 0 : parseBytes(environments)
-  if (environments === undefined || bytes !== undefined) return bytes
-  throw new RoostError('CONFIG_MALFORMED', 'plugins.aem.environments must be a size such as 50GiB, or false')
+/** Reads the size of the cache of built environments, or of members' cache directories. 0 turns them off. */
+function cacheBytesOf({ config }: Host, name: 'environments' | 'caches'): number | undefined {
+  const bytes = config[name] === false ? 0 : parseBytes(config[name])
+  if (config[name] === undefined || bytes !== undefined) return bytes
+  throw new RoostError('CONFIG_MALFORMED', `plugins.aem.${name} must be a size such as 50GiB, or false`)
 }
 
 /** Reads `plugins.aem.mounts`. */

@@ -236,6 +236,7 @@ export async function startJobs(host: Host): Promise<RunningPlugin> {
       backUpAgain: (unitId) => results.backUpAgain(unitId),
       isBackedUp: (unitId) => results.isBackedUp(unitId),
       discard: (unitId) => agent.discard(unitId),
+      shrinkMemberCaches: async (wantedBytes, neededBytes) => launcher.shrinkMemberCaches?.(wantedBytes, neededBytes),
       clearCaches: async () =>
         void (await Promise.all([launcher.clearCaches?.(), folders.clear(), savedFiles.sweep(), results.trim()])),
     })

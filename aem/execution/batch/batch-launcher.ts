@@ -16,6 +16,7 @@ import type {
 } from '../../protocol/index.ts'
 import type { BackEnd } from '../back-end.ts'
 import { unitEnvironment } from '../environment.ts'
+import { warnOfHomeFiles } from '../home-files.ts'
 import { consolePrefix, type RunningUnit } from '../exec/index.ts'
 import { endPacking, resume, suspend, type Freezer } from '../suspension.ts'
 import { Remover } from '../system/index.ts'
@@ -300,7 +301,6 @@ export class BatchLauncher implements BackEnd {
       dir: directory!.path,
       path: env['PATH']!,
       // The batch system enforces the memory limit across all hosts.
-      memoryBytes: undefined,
       ...launch,
       ...supervise(unit, launch, { batch }),
     })
@@ -420,6 +420,7 @@ export class BatchLauncher implements BackEnd {
     await unit.directory!.writeExit(exit).catch((cause: unknown) => {
       this.#dependencies.log.warn({ unit: unit.order.unitId, cause }, 'failed to record the exit status of a unit')
     })
+    warnOfHomeFiles(unit)
     unit.ended.resolve()
     this.#dependencies.onExit(unit.order.unitId, exit)
   }

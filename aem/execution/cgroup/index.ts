@@ -4,6 +4,7 @@ import { CgroupV2 } from './version-2.ts'
 
 export type { Cgroup, CgroupDriver, CgroupRecord, CgroupUsage, ShimLine } from './cgroup.ts'
 export { findCgroups } from './find.ts'
+export { OomKills } from './oom-kills.ts'
 export { OuterGroup } from './outer-group.ts'
 export { CgroupPool } from './pool.ts'
 

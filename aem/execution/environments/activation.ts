@@ -27,7 +27,7 @@ export function activate(
 export function parseActivation(output: string, root: string): Record<string, string> {
   const variables: Record<string, string> = {}
   for (const entry of output.split('\0')) {
-    const [, name, value = ''] = /^(?!ROOST_|(?:_|PWD|OLDPWD|SHLVL|PS1)=)([A-Za-z_]\w*)=(.*)$/s.exec(entry) ?? []
+    const [, name, value = ''] = /^(?!ROOST_|(?:_|PWD|OLDPWD|SHLVL|PS1|USER)=)([A-Za-z_]\w*)=(.*)$/s.exec(entry) ?? []
     if (name !== undefined) variables[name] = value
   }
   const added = (variables['PATH'] ?? '').split(':').filter((path) => path.startsWith(`${root}/env/`))

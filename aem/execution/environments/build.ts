@@ -19,6 +19,8 @@ import { confinedPrefix } from '../confinement.ts'
 import { bytesIn } from '../disk-quotas.ts'
 import type { HostCapabilities } from '../host-capabilities.ts'
 import { packEnvironment } from '../isolation/index.ts'
+import { MemoryLimit } from '../memory-limit.ts'
+import { userNameOf } from '../user-account.ts'
 import { SCRIPTS } from '../scripts/index.ts'
 import { startShellShim, watchWrapper, type StartedShim } from '../shim/index.ts'
 import { openFile } from '../../data/staging/worker/index.ts'
@@ -72,10 +74,13 @@ export async function runBuild(directory: UnitDirectory, build: Build): Promise<
   const activity = (unit.activity = `building the environment from ${envFrom.file}`)
   let log = ''
   const copiedToolBytes = unit.confinement ? (await stat(build.tool)).size : 0
-  const ended = (await startTool(directory, build)).ended.then(() => true)
+  const cgroup = await makeCgroup(directory, build)
+  const memoryLimit = MemoryLimit.of({ order: unit.order, directory, cgroup }, build.capabilities.cgroups)
+  const ended = (await startTool(directory, build, cgroup)).ended.then(() => true)
   for (let hasEnded = false, measuredMs = performance.now(); !hasEnded;) {
     hasEnded = await Promise.race([ended, sleep(LOG_INTERVAL_MS, false)])
     requireNotCancelled(unit)
+    if (memoryLimit?.isDue) await memoryLimit.enforce()
     log = await readBuildLog(directory.stream('stderr'), secrets)
     if (lastLineOf(log) !== '') unit.activity = `${activity}: ${lastLineOf(log)}`
     if (!hasEnded && performance.now() - measuredMs < DISK_INTERVAL_MS) continue
@@ -104,7 +109,7 @@ async function copyArchive({ work }: UnitDirectory, { unitDirectory, envFrom }: 
   if (hash.digest('hex') !== envFrom.sha256) throw new BuildError(envFrom, 'its files differ from what was submitted')
 }
 
-async function startTool(directory: UnitDirectory, build: Build): Promise<StartedShim> {
+async function startTool(directory: UnitDirectory, build: Build, cgroup: Cgroup | undefined): Promise<StartedShim> {
   const { unit, envFrom, variables, capabilities } = build
   const { confinement, order } = unit
   const { work, tmp, view } = directory
@@ -113,6 +118,7 @@ async function startTool(directory: UnitDirectory, build: Build): Promise<Starte
   const { packed, unpack } = packEnvironment({
     PATH: path,
     LANG: 'C.UTF-8',
+    USER: userNameOf(confinement),
     ...confinement?.image?.env,
     ...variables,
     HOME: home,
@@ -130,13 +136,11 @@ async function startTool(directory: UnitDirectory, build: Build): Promise<Starte
     const own = { work, tmp, cwd: work, root: view, socketDirectory: undefined, peersDirectory: undefined }
     wrapper = watchWrapper(directory.path, confinedPrefix(capabilities.isolator!, confinement, own))
   }
-  const cgroup = await makeCgroup(directory, build)
   const script = ['/bin/sh', '-c', SCRIPTS['build-environment.sh'], 'roost-build']
   const shim = {
     dir: directory.path,
     path,
     timeMs: BUILD_HOURS_MAX * 3_600_000,
-    memoryBytes: cgroup && capabilities.cgroups?.features.has('memory') ? undefined : order.limits.memoryBytes,
     graceMs: GRACE_MS,
     priority: capabilities.priority?.prefixFor(order),
     run: [...(confinement?.image ? [] : unpack), ...script, environmentKindOf(envFrom.file), tool],

@@ -28,22 +28,6 @@ export function findLentProcesses(units: readonly RunningDirectory[]): ReadonlyM
   return found
 }
 
-/**
- * Sums the memory of processes, without the file pages that the kernel can drop. The fast figure counts a shared page
- * once for each process. The exact one divides it among them, for which the kernel has to walk their page tables.
- */
-export function memoryOf(pids: readonly number[], precision: 'fast' | 'exact'): number {
-  const sum = (pid: number, file: string): number =>
-    [...(readProcessFile(pid, file) ?? '').matchAll(/^(?:Rss|Pss_)(?:Anon|Shmem):\s+(\d+)/gm)].reduce(
-      (bytes, [, kibibytes]) => bytes + 1_024 * Number(kibibytes),
-      0,
-    )
-  return pids.reduce(
-    (bytes, pid) => bytes + ((precision === 'exact' && sum(pid, 'smaps_rollup')) || sum(pid, 'status')),
-    0,
-  )
-}
-
 /** A snapshot of the process table, indexed by parent. */
 export class ProcessTree {
   readonly #rows: readonly ProcessRow[]

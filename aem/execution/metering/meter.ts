@@ -1,5 +1,6 @@
 import { cpuMsOf, mostOf, type UnitUsage } from '../../protocol/index.ts'
 import type { ProcessMark } from '../system/index.ts'
+import { MemoryGauge, sumFields } from './memory-gauge.ts'
 import { readProcessFile, type ProcessRow } from './process-table.ts'
 
 /** A unit's current resource use. */
@@ -19,6 +20,9 @@ export class Meter {
   readonly #root: ProcessMark
   readonly #isShim: boolean
   readonly #earlier: UnitUsage
+  readonly #gauge = new MemoryGauge()
+  /** The memory of all processes together, and when it may next be measured. */
+  #total = { bytes: 0, dueMs: 0 }
   #usage: UnitUsage = {}
   #reading: Reading = { cores: 0, memoryBytes: 0, processesCount: 0 }
   #beganMs: number | undefined
@@ -39,7 +43,7 @@ export class Meter {
   }
 
   get reading(): Reading {
-    return this.#reading
+    return { ...this.#reading, memoryBytes: Math.max(this.#reading.memoryBytes, this.#total.bytes) }
   }
 
   /** Returns the age of the last sample, if there is one. */
@@ -61,7 +65,7 @@ export class Meter {
     const passedMs = nowMs - this.#sampledMs
     const usedMs = (cpuMsOf(seen) ?? 0) - (cpuMsOf(this.#usage) ?? 0)
     const memory = processes.map(({ pid }) => memoryOf(pid))
-    const memoryBytes = memory.reduce((sum, { nowBytes }) => sum + nowBytes, 0)
+    const memoryBytes = Math.max(...memory.map(({ nowBytes }) => nowBytes), 0)
     this.#reading = {
       cores: Math.max(0, usedMs) / passedMs,
       memoryBytes,
@@ -72,15 +76,27 @@ export class Meter {
     this.#usage = mostOf(this.#usage, seen, processes.length > 0 ? most : undefined)
     this.#sampledMs = nowMs
     this.#beganMs ??= nowMs
+    if (processes.length > 0 && performance.now() >= this.#total.dueMs) void this.#measureTotal(processes)
+  }
+
+  /** Measures in the background, because counting shared pages once is slow. Until then, the largest process counts. */
+  async #measureTotal(processes: readonly ProcessRow[]): Promise<void> {
+    const beganMs = performance.now()
+    this.#total.dueMs = Infinity
+    const bytes = await this.#gauge.measure(processes.map(({ pid }) => pid))
+    this.#total = { bytes, dueMs: beganMs + (performance.now() - beganMs) / TOTAL_SHARE_MAX }
+    this.#usage = mostOf(this.#usage, { memoryBytes: bytes })
   }
 }
 
 /** The shortest interval between samples. */
 const SAMPLE_MS_MIN = 200
 const SAMPLE_MS_MAX = 5_000
+/** The share of time spent measuring a unit's total memory. */
+const TOTAL_SHARE_MAX = 0.05
 
 /** Returns the unit's live processes, excluding helpers in the shim's own process group. */
-function belowShim(shim: ProcessRow, table: readonly ProcessRow[]): ProcessRow[] {
+export function belowShim(shim: ProcessRow, table: readonly ProcessRow[]): ProcessRow[] {
   return below(
     shim,
     table.filter(({ groupId }) => groupId !== shim.groupId),
@@ -129,7 +145,5 @@ export function readTraffic(text: string): { readonly readBytes: number; readonl
 
 function memoryOf(pid: number): { readonly nowBytes: number; readonly peakBytes: number } {
   const status = readProcessFile(pid, 'status') ?? ''
-  const field = (name: string): number =>
-    1_024 * Number(new RegExp(`^${name}:\\s+(\\d+) kB$`, 'm').exec(status)?.[1] ?? 0)
-  return { nowBytes: field('VmRSS'), peakBytes: field('VmHWM') }
+  return { nowBytes: sumFields(status, 'VmRSS'), peakBytes: sumFields(status, 'VmHWM') }
 }

@@ -3,7 +3,6 @@
 
 # The same on all 64-bit Linux systems. Loading the POSIX module for them would double Perl's memory.
 sub PR_SET_CHILD_SUBREAPER() { 36 }
-sub RLIMIT_DATA() { 2 }
 sub CLOCK_MONOTONIC() { 1 }
 sub CLOCK_BOOTTIME() { 7 }
 sub O_WRONLY_CREAT() { 0101 }
@@ -174,7 +173,7 @@ my $account;
 
 # Runs a unit's command until it exits. Returns only if no process of the unit is left; it can then be called again.
 sub supervise {
-  my ($dir, $path, $limit, $memory, $grace, $cgroup, $has_pipes, $ignored, @command) = @_;
+  my ($dir, $path, $limit, $grace, $cgroup, $has_pipes, $ignored, @command) = @_;
   my (%cgroup, @enter);
   for (split /\n/, $cgroup) {
     my ($what, $file) = split / /, $_, 2;
@@ -209,7 +208,6 @@ sub supervise {
     $has_pipes ? open STDOUT, '>&', $streams{stdout}{to} : open STDOUT, '>>', "$dir/stdout";
     $has_pipes ? open STDERR, '>&', $streams{stderr}{to} : open STDERR, '>>', "$dir/stderr";
     put $_, '0' or fail_setup $dir, "enter the cgroup $_" for @enter;
-    syscall SYS_prlimit, 0, RLIMIT_DATA, pack('QQ', $memory, $memory), 0 if $memory;
     start_session;
     mark "$dir/group" or fail_setup $dir, "write $dir/group";
     exit 126 if -e "$dir/dead";
@@ -322,7 +320,10 @@ sub supervise {
   $account = sprintf "0m%.2fs 0m%.2fs\n0m%.2fs 0m%.2fs\nuptime $from $to\n", times;
   $account .= read_file "/proc/$$/io";
   put "$dir/usage", $account;
-  $status ||= SIGPIPE if grep { length $_->{rest} } values %streams;
+  if (grep { length $_->{rest} } values %streams) {
+    $status ||= SIGPIPE;
+    put "$dir/exit", "killed signalled its node had no disk space for its output\n", -s "$dir/exit";
+  }
   my $code = $status & 127 ? 128 + ($status & 127) : $status >> 8;
   my $how = 'exited';
   $how = 'oom' if $cgroup{oom} && read_file($cgroup{oom}) =~ /^oom_kill [1-9]/m;

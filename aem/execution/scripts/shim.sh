@@ -1,7 +1,7 @@
 # The shell shim; ../shim/shim.ts describes the files that it reads and writes. Needs mark.sh and reap.sh, and starts in
 # the unit's working directory. Without setsid(1), job control creates the process group.
 #
-# Arguments: unit directory, PATH, time limit in ms, memory limit in KiB, grace period in seconds, cgroup files (lines
+# Arguments: unit directory, PATH, time limit in ms, grace period in seconds, cgroup files (lines
 # of `role file`), signals to ignore, the text of start-unit.sh, command. An empty limit or cgroup means none.
 # The variable `forwards` is not empty if TERM must be passed on to the unit.
 
@@ -133,7 +133,6 @@ exec_unit() {
   done <<END
 $cgroup
 END
-  [ "$memory" ] && ulimit -d "$memory"
   exec $restore $session sh -c "$unit" roost "$dir" "$unit_path" "$ignored" "$@"
 }
 
@@ -158,8 +157,8 @@ run_forwarding() {
   trap : HUP INT TERM
 }
 
-dir=$1 unit_path=$2 limit=$3 memory=$4 grace=$5 cgroup=$6 ignored=$7 unit=$8
-shift 8
+dir=$1 unit_path=$2 limit=$3 grace=$4 cgroup=$5 ignored=$6 unit=$7
+shift 7
 mark "$dir/shim" $$ || fail_setup "write $dir/shim"
 set -C
 true >"$dir/claim" || exit 1

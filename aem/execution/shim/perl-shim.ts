@@ -12,9 +12,9 @@ import { SCRIPTS } from '../scripts/index.ts'
 
 /** Returns the arguments for `supervise` in shim.pl. */
 export function perlShimArguments(options: ShimOptions): string[] {
-  const { dir, path, timeMs = 0, memoryBytes = 0, graceMs, cgroup } = options
+  const { dir, path, timeMs = 0, graceMs, cgroup } = options
   const { ignored, command } = commandOf(options)
-  const numbers = [Math.ceil(timeMs) / 1_000, Math.floor(memoryBytes), graceMs / 1_000]
+  const numbers = [Math.ceil(timeMs) / 1_000, graceMs / 1_000]
   return [
     dir,
     path,
@@ -32,7 +32,6 @@ const CALLS = {
   SYS_exit: systemCall('exit_group'),
   SYS_prctl: systemCall('prctl'),
   SYS_setsid: systemCall('setsid'),
-  SYS_prlimit: systemCall('prlimit64'),
   SYS_sigprocmask: systemCall('rt_sigprocmask'),
   SYS_signalfd: systemCall('signalfd4'),
   SYS_timerfd_create: systemCall('timerfd_create'),

@@ -18,7 +18,8 @@ import { SCRIPTS } from '../scripts/index.ts'
  * - `interrupted`: a batch system sent TERM to the shim.
  * - `entered`: `roost exec` has started a process in the unit.
  * - `usage`: the resource usage (metering/account.ts), written before `exit`.
- * - `exit`: the exit record, written in one call. An appended line `failed REASON` says why the command never ran.
+ * - `exit`: the exit record, written in one call. An appended line `failed REASON` says why the command never ran,
+ *   and `killed KIND REASON` why roost ended it.
  *
  * `lease`, `usage` and `exit` are overwritten in place, so they can be written on a full disk.
  *
@@ -45,8 +46,6 @@ export interface ShimOptions {
   /** The unit's PATH. The shim uses its own, so that a job cannot hide the tools that it needs. */
   readonly path: string
   readonly timeMs: number | undefined
-  /** A per-process memory limit, used if no cgroup enforces one. */
-  readonly memoryBytes: number | undefined
   readonly graceMs: number
   readonly cgroup?: readonly ShimLine[]
   /** Connect output to files instead of pipes, as process checkpoint tools require. */
@@ -67,7 +66,7 @@ export interface ShimOptions {
 
 /** Returns the `sh` arguments that start a unit under the shell shim. */
 export function shimArguments(options: ShimOptions): string[] {
-  const { dir, path, timeMs, memoryBytes, graceMs, cgroup } = options
+  const { dir, path, timeMs, graceMs, cgroup } = options
   const { ignored, command } = commandOf(options)
   return [
     '-c',
@@ -76,7 +75,6 @@ export function shimArguments(options: ShimOptions): string[] {
     dir,
     path,
     timeMs === undefined ? '' : String(Math.max(1, Math.round(timeMs))),
-    memoryBytes === undefined ? '' : String(Math.max(1, Math.floor(memoryBytes / 1024))),
     (graceMs / 1000).toFixed(3),
     cgroupLines(cgroup),
     ignored,

@@ -5,7 +5,7 @@ import { unitUsage, type UnitUsage } from './unit-usage.ts'
 /**
  * How a unit ended. Besides `exited` and `signalled`:
  * - `timeout`: it reached its time limit or, with `reason`, the end of its owner's quota.
- * - `oom`: the kernel killed it for lack of memory.
+ * - `oom`: it was killed for lack of memory. `reason` names the limit.
  * - `over-quota`: its sandbox exceeded the disk quota.
  * - `unstartable`: no process ever ran.
  * - `vanished`: the process left no exit record, for example after a power loss.
@@ -15,9 +15,9 @@ import { unitUsage, type UnitUsage } from './unit-usage.ts'
 export type UnitExit =
   /** `publishedTo` is the volume directory that received the outputs. */
   | { readonly kind: 'exited'; readonly code: number; readonly publishedTo?: string }
-  | { readonly kind: 'signalled'; readonly signal: string }
+  | { readonly kind: 'signalled'; readonly signal: string; readonly reason?: string }
   | { readonly kind: 'timeout'; readonly reason?: string }
-  | { readonly kind: 'oom' }
+  | { readonly kind: 'oom'; readonly reason?: string }
   | { readonly kind: 'over-quota'; readonly quotaBytes: number }
   | { readonly kind: 'unstartable'; readonly reason: string }
   | { readonly kind: 'vanished'; readonly reason: string }
@@ -44,10 +44,11 @@ const reason = shape.text(REASON_CHARS_MAX)
 
 const exitShape = (kind: string): Shape<object> => {
   if (kind === 'exited') return shape.record({ code: shape.integer(0, 255), publishedTo: shape.optional(publishedTo) })
-  if (kind === 'signalled') return shape.record({ signal: signalName })
+  if (kind === 'signalled') return shape.record({ signal: signalName, reason: shape.optional(reason) })
   if (kind === 'over-quota') return shape.record({ quotaBytes: shape.integer() })
   if (kind === 'unstartable' || kind === 'vanished' || kind === 'unpublished') return shape.record({ reason })
-  if (kind === 'timeout' || kind === 'unleased') return shape.record({ reason: shape.optional(reason) })
+  if (kind === 'timeout' || kind === 'oom' || kind === 'unleased')
+    return shape.record({ reason: shape.optional(reason) })
   return shape.record({})
 }
 

@@ -93,6 +93,6 @@ function resizeText({ missing, units, fromUnit }: Extract<JobEvent, { type: 'res
 
 function exitText(exit: Extract<JobEvent, { type: 'unit-exited' }>['exit']): string {
   if (exit.kind === 'exited') return `exit status ${exit.code}`
-  if (exit.kind === 'signalled') return `signal ${exit.signal}`
+  if (exit.kind === 'signalled') return `signal ${exit.signal}${exit.reason === undefined ? '' : `: ${exit.reason}`}`
   return 'reason' in exit ? `${exit.kind}: ${exit.reason}` : exit.kind
 }

@@ -6,11 +6,11 @@ export function describeExit(exit: UnitExit): string {
     case 'exited':
       return `exited with ${codeText(exit.code)}${exit.publishedTo === undefined ? '' : `; its files are in ${exit.publishedTo}`}`
     case 'signalled':
-      return `ended by signal ${exit.signal}`
+      return `ended by signal ${exit.signal}${exit.reason === undefined ? '' : `: ${exit.reason}`}`
     case 'timeout':
       return exit.reason === undefined ? 'stopped at its time limit' : `stopped: ${exit.reason}`
     case 'oom':
-      return 'killed by the kernel: out of memory'
+      return exit.reason === undefined ? 'killed by the kernel: out of memory' : `out of memory: ${exit.reason}`
     case 'over-quota':
       return `killed: its sandbox exceeded the disk quota of ${bytesText(exit.quotaBytes)}`
     case 'unstartable':

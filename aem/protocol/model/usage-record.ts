@@ -1,5 +1,5 @@
 import { shape, type Crypto, type PeerId, type Plain } from '../../../overlay/index.ts'
-import { unitExit, unitId, unitUsage, wallMs } from '../base/index.ts'
+import { unitExit, unitId, unitUsage, wallMs, type UnitExit } from '../base/index.ts'
 import { CORES_MAX, NAME_CHARS_MAX, GPUS_MAX } from '../jobspec/index.ts'
 import { fractionOf } from './unit-gpu.ts'
 import type { UnitEvent } from './unit-log.ts'
@@ -62,14 +62,18 @@ export function recordOf(
       milliGpus: Math.ceil(1_000 * gpuCountOf(order)) || undefined,
       startedAtMs: find('started')?.atMs ?? exited.atMs,
       endedAtMs: exited.atMs,
-      // The first release would drop the reason of these exits, and then reject the signature.
-      exit:
-        exited.exit.kind === 'timeout' || exited.exit.kind === 'unleased' ? { kind: exited.exit.kind } : exited.exit,
+      exit: withoutOptionalReason(exited.exit),
       usage: exited.usage ?? {},
     },
     'record',
   )
   return { ...signed, signature: crypto.sign(CONTEXT, signed as Plain) }
+}
+
+/** Removes the reasons that older releases would drop, after which they would reject the signature. */
+function withoutOptionalReason(exit: UnitExit): UnitExit {
+  if (exit.kind === 'signalled') return { kind: exit.kind, signal: exit.signal }
+  return exit.kind === 'timeout' || exit.kind === 'unleased' || exit.kind === 'oom' ? { kind: exit.kind } : exit
 }
 
 /** Counts a unit's GPUs. If a batch system chooses the devices, only the request is known. */

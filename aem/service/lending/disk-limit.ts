@@ -7,7 +7,7 @@ import type { UnitId } from '../../protocol/index.ts'
 const CACHES_SHARE = 0.9
 /** How long a result that could not be backed up waits for the next attempt. */
 const REPEAT_MS = 3_600_000
-const SOFTWARE_CACHES = ['images', 'images-blobs', 'environments']
+const SOFTWARE_CACHES = ['images', 'images-blobs', 'environments', 'caches']
 
 export interface DiskLimitDependencies {
   /** The job plugin's data directory. */
@@ -17,6 +17,8 @@ export interface DiskLimitDependencies {
   /** Tries to copy a finished unit's logs and results to another node. Never rejects. */
   backUpAgain(unitId: UnitId): Promise<void>
   clearCaches(): Promise<void>
+  /** Frees `wantedBytes` of members' unused cache directories, and `neededBytes` even if they are in use. */
+  shrinkMemberCaches?(wantedBytes: number, neededBytes: number): Promise<void>
   /** Deletes a finished unit's files. Returns false if they may not be deleted yet. */
   discard(unitId: UnitId): Promise<boolean>
 }
@@ -29,7 +31,7 @@ export interface DiskUse {
   readonly holders?: ReadonlySet<UnitId>
   /** What the limit leaves for all those directories. */
   readonly unitsBytesMax: number
-  /** The size of the images and environments, which can be removed once their units have left. */
+  /** The size of the images, environments and members' caches, which can be removed once their units have left. */
   readonly softwareBytes: number
 }
 
@@ -38,6 +40,15 @@ export async function measureDisk(dependencies: DiskLimitDependencies, limitByte
   const use = await measure(dependencies.dataDir, limitBytes)
   if (use.totalBytes <= CACHES_SHARE * limitBytes) return use
   await dependencies.clearCaches()
+  const cleared = await measure(dependencies.dataDir, limitBytes)
+  const wantedBytes = cleared.totalBytes - CACHES_SHARE * limitBytes
+  if (wantedBytes <= 0) return cleared
+  // A cache that is in use is worth more than a sandbox with a backup, which is deleted next.
+  const backedUp = [...cleared.units].filter(
+    ([unitId]) => dependencies.isBackedUp(unitId) && !cleared.holders?.has(unitId),
+  )
+  const neededBytes = backedUp.reduce((sum, [, bytes]) => sum - bytes, cleared.totalBytes - limitBytes)
+  await dependencies.shrinkMemberCaches?.(wantedBytes, neededBytes)
   return measure(dependencies.dataDir, limitBytes)
 }
 

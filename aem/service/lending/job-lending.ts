@@ -1,9 +1,8 @@
-import { appendFileSync } from 'node:fs'
 import type { Lending, LendingJobs, LentResource, Log, OfferLimits, Pause } from '../../../overlay/contract/index.ts'
 import { BoundedMap, Mutex } from '../../../overlay/index.ts'
 import {
   findLentProcesses,
-  memoryOf,
+  MemoryGauge,
   OwnerCpuMeter,
   OwnerIdleMeter,
   type BackEnd,
@@ -233,12 +232,15 @@ export class JobLending implements LendingJobs, LendingPort, Capacity {
     const directories = this.#units().map(({ directory }) => directory)
     const processes = directories.length > 0 ? findLentProcesses(directories) : new Map<string, number[]>()
     const pids = [...processes.values()].flat()
-    this.#usedMemoryBytes = memoryBytes === Infinity ? 0 : memoryOf(pids, 'fast')
-    if (this.#usedMemoryBytes > memoryBytes) {
-      const sizes = new Map([...processes].map(([sandbox, own]) => [sandbox, memoryOf(own, 'exact')]))
-      this.#usedMemoryBytes = [...sizes.values()].reduce((sum, bytes) => sum + bytes, 0)
-      await this.#shed('memory', memoryBytes, ({ directory }) => sizes.get(directory.work))
+    const sizes = new Map<string, number>()
+    // Upper bounds are cheap, and enough while their sum fits.
+    for (const exactAboveBytes of memoryBytes === Infinity ? [] : [Infinity, 0]) {
+      for (const [sandbox, own] of processes) sizes.set(sandbox, await new MemoryGauge().measure(own, exactAboveBytes))
+      if (sumOf(sizes) <= memoryBytes) break
     }
+    this.#usedMemoryBytes = sumOf(sizes)
+    if (this.#usedMemoryBytes > memoryBytes && memoryBytes === lending.limits.memoryBytes)
+      await this.#shed('memory', memoryBytes, ({ directory }) => sizes.get(directory.work))
     await processLimits.apply(pids, this.#usedMemoryBytes)
   }
 
@@ -258,7 +260,7 @@ export class JobLending implements LendingJobs, LendingPort, Capacity {
     const roomBytes = isIdle && running.length === 0 ? use.unitsBytesMax + use.softwareBytes : limitBytes
     const hasResults = (unitId: UnitId): boolean => !unfinished.has(unitId)
     const results = findProtectedResults(use, roomBytes, { ...this.#dependencies, hasResults })
-    const resultsBytes = [...results.values()].reduce((sum, bytes) => sum + bytes, 0)
+    const resultsBytes = sumOf(results)
     await this.#shed('disk', use.unitsBytesMax - resultsBytes, ({ order }) => use.units.get(order.unitId), resultsBytes)
     // Results may take half of the limit, until a job has had to leave for them.
     const allowedBytes = this.#shedForDisk.size > 0 ? 0 : limitBytes / 2
@@ -294,8 +296,8 @@ export class JobLending implements LendingJobs, LendingPort, Capacity {
         continue
       }
       try {
-        const note = `roost: killed: this machine has only ${bytesText(limitBytes)} of ${resource} to lend\n`
-        appendFileSync(directory.stream('stderr'), note)
+        const reason = `its machine has only ${bytesText(limitBytes)} of ${resource} to lend`
+        directory.markKilled({ kind: resource === 'memory' ? 'oom' : 'signalled', reason })
         if (resource === 'disk') directory.markOverQuota(limitBytes)
       } finally {
         this.#killed.add(directory)
@@ -326,6 +328,10 @@ export class JobLending implements LendingJobs, LendingPort, Capacity {
       return undefined
     }
   }
+}
+
+function sumOf(sizes: ReadonlyMap<string, number>): number {
+  return [...sizes.values()].reduce((sum, bytes) => sum + bytes, 0)
 }
 
 interface UnitUse {

@@ -32,6 +32,12 @@ test("the job's variables override the defaults", () => {
   expect(environmentOf({ cores: 2, env })).toMatchObject({ ...env, LOGNAME: 'me' })
 })
 
+test('a job with a home directory of its own keeps the cache there', () => {
+  const location = { cachePath: '/cache' }
+  expect(environmentOf({}, location)).toMatchObject({ ROOST_CACHE: '/cache', XDG_CACHE_HOME: '/cache' })
+  expect(environmentOf({ env: { HOME: '/shared/ana' } }, location)).not.toHaveProperty('XDG_CACHE_HOME')
+})
+
 test.each(['root', 'Ana María', 'a:b', ''])('the member name %j is not used as a user name', (memberName) => {
   expect(userNameOf({ ...confinement, memberName })).toBe('roost')
 })

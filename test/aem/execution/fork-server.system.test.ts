@@ -16,7 +16,7 @@ async function beginIn(
   const dir = temporaryDirectory()
   const work = join(dir, 'work')
   mkdirSync(work)
-  const shim = { dir, path: '/usr/bin:/bin', timeMs: undefined, memoryBytes: undefined, graceMs: 100, run }
+  const shim = { dir, path: '/usr/bin:/bin', timeMs: undefined, graceMs: 100, run }
   return { work, ...(await one.begin({ shim, cwd: work, env })) }
 }
 

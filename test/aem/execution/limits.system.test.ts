@@ -175,8 +175,14 @@ describe.each(allCapabilities.filter(({ capabilities }) => capabilities.cgroups?
       const started = startLauncher({ capabilities })
       const greedy = `exec perl -e '$a = "x" x (200 * 1024 * 1024); sleep 1'`
       const limits = { memoryBytes: 32 * MIB }
-      expect(await run(started, twoCoreOrder(greedy, { limits }))).toEqual({ kind: 'oom' })
-      expect(await run(started, twoCoreOrder(`(${greedy}); true`, { limits }))).toEqual({ kind: 'oom' })
+      expect(await run(started, twoCoreOrder(greedy, { limits }))).toEqual({
+        kind: 'oom',
+        reason: 'it reached its memory limit of 32MiB',
+      })
+      expect(await run(started, twoCoreOrder(`(${greedy}); true`, { limits }))).toEqual({
+        kind: 'oom',
+        reason: 'it reached its memory limit of 32MiB',
+      })
       expect(await run(started, twoCoreOrder(greedy))).toEqual({ kind: 'exited', code: 0 })
       expect(await run(started, twoCoreOrder('kill -9 $$', { limits }))).toEqual({ kind: 'signalled', signal: 'KILL' })
     })
@@ -187,7 +193,7 @@ describe.each(allCapabilities.filter(({ capabilities }) => capabilities.cgroups?
       const order = twoCoreOrder(['bash', '-c', `${one} & ${one} & ${one} & wait -n; exit 3`], {
         limits: { memoryBytes: 48 * MIB, timeMs: 10_000 },
       })
-      expect(await run(started, order)).toEqual({ kind: 'oom' })
+      expect(await run(started, order)).toEqual({ kind: 'oom', reason: 'it reached its memory limit of 48MiB' })
     })
   },
 )

@@ -116,14 +116,6 @@ describe('limits', () => {
     await until(() => !execFileSync('ps', ['-eo', 'stat,args'], { encoding: 'utf8' }).includes('sleep 3600.123'))
   })
 
-  test('allocations beyond the memory limit fail', async () => {
-    const order = orderFor('head -c 200000000 /dev/zero | tail -c 150000000 >/dev/null', {
-      limits: { memoryBytes: 50_000_000 },
-    })
-    expect(await run(startLauncher(), order)).not.toEqual({ kind: 'exited', code: 0 })
-    expect(await run(startLauncher(), { ...orderFor(order.run) })).toEqual({ kind: 'exited', code: 0 })
-  })
-
   test('oversized output is rotated while the unit keeps writing', async () => {
     const started = startLauncher()
     const order = orderFor(
@@ -141,7 +133,11 @@ describe('limits', () => {
       onTestFinished(() => void execFileSync('umount', ['-l', disk]))
       const started = startLauncher({ root: join(disk, 'units') })
       const order = orderFor('yes | head -c 3000000; exec sleep 60')
-      expect(await run(started, order)).toEqual({ kind: 'signalled', signal: 'XFSZ' })
+      expect(await run(started, order)).toEqual({
+        kind: 'signalled',
+        signal: 'XFSZ',
+        reason: expect.stringContaining('stdout exceeds'),
+      })
       expect(text(started, order.unitId, 'stderr')).toContain('roost: stdout exceeds 1048576 bytes')
     },
   )

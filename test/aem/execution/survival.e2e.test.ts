@@ -198,7 +198,6 @@ test('a late shim does not start a cancelled unit', async () => {
       dir: directory.path,
       path: '/bin',
       timeMs: undefined,
-      memoryBytes: undefined,
       graceMs: 100,
       run: 'touch ran',
     }),

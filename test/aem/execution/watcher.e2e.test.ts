@@ -22,7 +22,7 @@ describe.each([
     writeFileSync(join(dir, 'lease'), `${Math.ceil(uptime()) + 3_600}\n`)
     const path = process.env['PATH']!
     return begin({
-      shim: { dir, path, run, timeMs, memoryBytes: undefined, graceMs: 100 },
+      shim: { dir, path, run, timeMs, graceMs: 100 },
       cwd: dir,
       env: { PATH: path },
     })

@@ -116,6 +116,14 @@ describe.skipIf(NO_OWNERS || whyNoNamespaces())("another member's job", { timeou
     expect(await outputOf(run(name, '--container', 'little', '--cores', '1', script))).toBe(`${user} ${user} 1\n`)
   })
 
+  test.each(WORKERS)('keeps its cache on the machine of %s, where /dev/shm counts as memory', async (name) => {
+    await outputOf(run(name, 'echo weights >"$XDG_CACHE_HOME/model"'))
+    const script = `cat "$ROOST_CACHE/model"; perl -e 'print "x" x 1e6 for 1..100' >/dev/shm/big && sleep 100`
+    const { status, stdout, stderr } = await run(name, '--container', 'little', '--memory-limit', '64MiB', script)
+    expect([status, stdout]).toEqual([137, 'weights\n'])
+    expect(stderr).toMatch(/out of memory: .*memory limit .. 64MiB/)
+  })
+
   test.each(WORKERS)('reaches other machines, but not the one of %s', async (name) => {
     const client = readFileSync(join(import.meta.dirname, 'client.py'), 'utf8')
     const addresses = [addressOf(there), addressOf(here), `2001:db8::${here.number}`]

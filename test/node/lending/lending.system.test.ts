@@ -153,6 +153,13 @@ describe.skipIf(NO_OWNERS)("bob lends his machine to alice's jobs", () => {
     await offer('--disk', '20MiB')
   })
 
+  test("a member's cache that outgrows the lent disk is emptied, and the job continues", async () => {
+    const script = 'cd "$ROOST_CACHE"; head -c 30000000 /dev/urandom >big; while [ -e big ]; do sleep 1; done; sleep 2'
+    const { status, stderr } = await alice.run('run', '--where', 'Name == "bob-pc"', '--', 'sh', '-c', script)
+    expect(stderr).toContain('$ROOST_CACHE was emptied')
+    expect(status).toBe(0)
+  })
+
   test.each([
     ['memory', `perl -e '$x = "x"; $x x= 3e8; sleep 600'`],
     ['disk', 'head -c 30000000 /dev/urandom >big; sleep 600'],

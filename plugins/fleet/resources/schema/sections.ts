@@ -76,6 +76,7 @@ const sensor = z.strictObject({
 
 const sizeOrOff = z.union([z.literal(false), size], 'expected a size such as 10GiB, or false')
 const jobSettings = z.strictObject({
+  caches: sizeOrOff,
   checkpoints: size,
   copies: z.int().min(1).max(7),
   cores: z.number().min(0),
