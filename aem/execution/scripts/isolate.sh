@@ -45,6 +45,7 @@ protect() {
       *\\*)
         format=$(printf '%s/' "$point" | sed 's/%/%%/g')
         point=$(printf "$format")
+        point=${point%/}
         ;;
     esac
     case ${point%/}/ in

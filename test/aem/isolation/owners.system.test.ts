@@ -64,6 +64,7 @@ describe.skipIf(NO_OWNERS || whyNoNamespaces())("another member's job", { timeou
       chmodSync(at(name), 0o777)
     }
     makeMinimalRoot(at('images/little'))
+    writeFileSync(at('images/little/etc/passwd'), 'root:x:0:0::/root:/bin/sh\n')
     const config = `plugins: { aem: { cores: 2, lease: 5m, images: ${at('images')} } }`
     const settings = { ROOST_LISTEN: addressOf(there), OWNERS_TOKEN: 'private' }
     // These two keep their user keys inside a system directory.
