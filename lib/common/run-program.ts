@@ -14,7 +14,7 @@ export interface ProgramOptions {
   readonly killsLeftovers?: boolean
   /** Whether to wait until a killed program has gone, so that programs that are stuck in a driver do not pile up. */
   readonly awaitsKill?: boolean
-  readonly input?: string
+  readonly input?: string | Uint8Array
   readonly niceness?: number
   readonly cwd?: string | undefined
   readonly env?: NodeJS.ProcessEnv

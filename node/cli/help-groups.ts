@@ -18,6 +18,7 @@ const GROUPS: Readonly<Record<string, readonly string[]>> = {
     'recover',
     'invite',
     'join',
+    'deploy',
     'leave',
     'backup',
     'restore',

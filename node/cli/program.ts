@@ -152,6 +152,22 @@ export function createProgram(session: Session): Command {
     .option('--label <name=value>', 'a label for the machines that join (repeatable)', collect)
     .action(lazily(actions.invite))
   program
+    .command('deploy')
+    .description('install or upgrade roost on machines over ssh, and join them')
+    .addHelpText('after', examples('deploy lab-2 lab-3 --label Site=lyon', 'deploy --hosts hosts.txt --cores 50%'))
+    .argument('[hosts...]', 'machines that ssh reaches without a prompt')
+    .option('--hosts <file>', 'a file with one host per line, followed by its labels and flags')
+    .option('-F, --ssh-config <file>', "ssh's configuration file (default: your own)")
+    .option('--package <file>', 'a roost tarball, one per architecture (default: this installation)', collect)
+    .addOption(
+      new Option('--role <role>', '`member` also lets the accounts there submit jobs')
+        .choices(['node', 'member'])
+        .default('node'),
+    )
+    .option('--label <name=value>', 'a label for all the machines (repeatable)', collect)
+    .addOption(availabilityOption())
+    .action(lazily(actions.deploy))
+  program
     .command('leave')
     .description("move this machine's data and jobs to others, and leave the grid")
     .addHelpText('after', examples('leave --dry-run', 'leave'))

@@ -12,6 +12,8 @@ export {
   contextDataRoots,
   dataDirectoryPath,
   hasGrid,
+  homeDataRoots,
+  shortHostName,
   standardDirectories,
 } from './paths.ts'
 export { createFileAtomic, makePrivateDirectory, syncDirectory, writeFileAtomic } from '../../lib/common/disk/index.ts'

@@ -1,4 +1,5 @@
 import { existsSync } from 'node:fs'
+import { hostname } from 'node:os'
 import { join } from 'node:path'
 
 /** The inputs that determine the default paths. */
@@ -16,10 +17,28 @@ export const SYSTEM_CONFIG_DIRECTORY = '/etc/roost'
 /**
  * Returns the data directory. In order of precedence: the argument, `ROOST_DATA`, `$XDG_DATA_HOME/roost`,
  * `~/.local/share/roost`, and `/var/lib/roost` for a service without a home directory. Relative XDG paths are ignored,
- * as the XDG Base Directory Specification requires.
+ * as the XDG Base Directory Specification requires. In a shared home, a machine may have a directory of its own instead.
  */
 export function dataDirectoryPath(explicit?: string, from: PathEnvironment = ofProcess()): string {
-  return explicit || from.env['ROOST_DATA'] || inHome(from, 'XDG_DATA_HOME', '.local/share') || SYSTEM_DATA_DIRECTORY
+  const chosen = explicit || from.env['ROOST_DATA']
+  if (chosen) return chosen
+  const { usual, hosts } = homeDataRoots(from.env, from.uid)
+  const own = join(hosts, shortHostName())
+  return existsSync(own) ? own : usual
+}
+
+/** Returns the usual data directory, and the directory that holds those of further machines with the same home. */
+export function homeDataRoots(
+  env: PathEnvironment['env'],
+  uid: number | undefined = process.getuid?.(),
+): { readonly usual: string; readonly hosts: string } {
+  const usual = inHome({ env, uid }, 'XDG_DATA_HOME', '.local/share') || SYSTEM_DATA_DIRECTORY
+  return { usual, hosts: `${usual}-hosts` }
+}
+
+/** Returns the host name without its domain, which can change with the network. */
+export function shortHostName(): string {
+  return hostname().split('.')[0] || 'localhost'
 }
 
 /**
@@ -34,7 +53,8 @@ export function configDirectoryPath(explicit?: string, from: PathEnvironment = o
 
 /** Returns the usual directories for this user's keys, tickets and data, in all grids. They need not exist. */
 export function standardDirectories(): string[] {
-  return [SYSTEM_CONFIG_DIRECTORY, configDirectoryPath(), ...contextDataRoots(process.env)]
+  const { usual, hosts } = homeDataRoots(process.env)
+  return [SYSTEM_CONFIG_DIRECTORY, configDirectoryPath(), usual, `${usual}-contexts`, hosts]
 }
 
 /** Returns the default context's data directory, and the directory that holds those of the other contexts. */

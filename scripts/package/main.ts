@@ -1,6 +1,6 @@
-// Builds a self-contained tarball and a Debian package for this machine's architecture.
-// Usage: npm run package -- [--out DIRECTORY] [--fast]
-// --fast compresses less.
+// Builds a self-contained tarball and a Debian package, by default for this machine's architecture.
+// Usage: npm run package -- [--out DIRECTORY] [--arch amd64|arm64] [--fast] [--tarball]
+// --fast compresses less, and --tarball leaves out the Debian package.
 import { execFileSync, spawnSync } from 'node:child_process'
 import { mkdirSync, mkdtempSync, readFileSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
@@ -9,12 +9,21 @@ import { parseArgs } from 'node:util'
 import { buildDebianPackage } from './debian.ts'
 import { buildTree } from './tree.ts'
 
-const ARCHITECTURES: Readonly<Record<string, string>> = { 'linux x64': 'amd64', 'linux arm64': 'arm64' }
+/** Node.js's names for Debian's architectures. */
+const ARCHITECTURES: Readonly<Record<string, string>> = { amd64: 'x64', arm64: 'arm64' }
 
-const { values } = parseArgs({ options: { out: { type: 'string' }, fast: { type: 'boolean' } } })
-const architecture = ARCHITECTURES[`${process.platform} ${process.arch}`]
-if (!architecture) {
-  console.error('packages can be built only on Linux, on x86-64 or arm64')
+const { values } = parseArgs({
+  options: {
+    out: { type: 'string' },
+    arch: { type: 'string' },
+    fast: { type: 'boolean' },
+    tarball: { type: 'boolean' },
+  },
+})
+const architecture = values.arch ?? (process.arch === 'x64' ? 'amd64' : process.arch)
+const arch = ARCHITECTURES[architecture]
+if (!arch || process.platform !== 'linux') {
+  console.error('packages can be built only on Linux, for amd64 or arm64')
   process.exit(1)
 }
 
@@ -28,15 +37,15 @@ const name = `roost-${version}-linux-${architecture}`
 const work = mkdtempSync(join(tmpdir(), 'roost-package-'))
 try {
   mkdirSync(out, { recursive: true })
-  await buildTree(join(work, name), version, date)
+  await buildTree(join(work, name), version, date, arch)
   const tarball = join(out, `${name}.tar.gz`)
   const metadata = ['--sort=name', '--owner=root:0', '--group=root:0', `--mtime=${date.toISOString()}`]
   execFileSync('tar', [...metadata, '-I', `gzip -${level}`, '-cf', tarball, '-C', work, name])
   console.log(tarball)
-  if (spawnSync('dpkg-deb', ['--version']).error) {
+  if (!values.tarball && spawnSync('dpkg-deb', ['--version']).error) {
     console.error('cannot build the Debian package, because dpkg-deb is missing; install dpkg')
     process.exitCode = 1
-  } else {
+  } else if (!values.tarball) {
     const file = join(out, `roost_${version}_${architecture}.deb`)
     buildDebianPackage(join(work, name), { file, version, architecture, date, level })
     console.log(file)

@@ -1,7 +1,17 @@
 import { execFileSync } from 'node:child_process'
-import { cpSync, mkdirSync, readdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs'
+import { createHash } from 'node:crypto'
+import {
+  cpSync,
+  existsSync,
+  mkdirSync,
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  symlinkSync,
+  writeFileSync,
+} from 'node:fs'
 import { devNull } from 'node:os'
-import { dirname, join, relative } from 'node:path'
+import { basename, dirname, join, relative } from 'node:path'
 import { gzipSync } from 'node:zlib'
 import { packageDirectories } from '../build/vendor.ts'
 import { manPages } from './man-pages.ts'
@@ -18,24 +28,29 @@ const UNUSED = new RegExp(
     String.raw`/(test|\.[^/]+)$|\.(d\.ts|map|musl\.node)$`,
     String.raw`/(CHANGELOG|UPGRADING)\.md$`,
     'cedar-wasm/(esm|web)$',
-    `/prebuilds/(?!linux-${process.arch})`,
     'classic-level/deps$',
-    String.raw`/koffi/(doc|lib|vendor|cnoke\.cjs|src/koffi/src/abi)$|/koffi/.*\.(cc|hh|inc)$|/koffi-[^/]+/musl_`,
+    String.raw`/koffi/(doc|lib|vendor|cnoke\.cjs|src/koffi/src/abi)$|/koffi/.*\.(cc|hh|inc)$`,
     'node-gyp-build/(bin|build-test|optional).js$',
   ].join('|'),
 )
 
 /** Installs the bundle in dist/ into a prefix, which can be moved anywhere: bin/, lib/roost/ and share/. */
-export async function buildTree(prefix: string, version: string, date: Date): Promise<void> {
+export async function buildTree(prefix: string, version: string, date: Date, arch: string): Promise<void> {
   const home = join(prefix, 'lib/roost')
   const docs = join(prefix, 'share/doc/roost')
-  const node = `node_modules/node-linux-${process.arch}`
+  const node = findBinaries(`node-linux-${arch}`, dirname(prefix))
+  const koffi = `@koromix/koffi-linux-${arch}`
   // dist/ also holds the chunks of earlier builds. The stamps list the current files.
   const built = ['bundle', 'web', 'wheel'].flatMap((name) =>
     readFileSync(`dist/.stamps/${name}`, 'utf8').split('\n').slice(2),
   )
-  for (const path of ['roost', 'package.json', 'LICENSE', 'examples', ...built, ...packageDirectories()])
-    cpSync(path, join(home, path), { recursive: true, filter: (source) => !isUnused(source) })
+  const libraries = packageDirectories().filter((path) => !path.includes('/koffi-linux-'))
+  for (const path of ['roost', 'package.json', 'LICENSE', 'examples', ...built, ...libraries])
+    cpSync(path, join(home, path), { recursive: true, filter: (source) => !isUnused(source, arch) })
+  cpSync(findBinaries(koffi, dirname(prefix)), join(home, 'node_modules', koffi), {
+    recursive: true,
+    filter: (source) => !basename(source).startsWith('musl_'),
+  })
   for (const language of ['cpp', 'java'])
     cpSync(`clients/${language}`, join(home, 'sdk', language), { recursive: true })
   cpSync(`${node}/bin/node`, join(home, 'node_modules/.bin/node'))
@@ -54,6 +69,24 @@ export async function buildTree(prefix: string, version: string, date: Date): Pr
   execFileSync('chmod', ['-R', 'u+w,go-w,a+rX', prefix])
 }
 
+/** Returns the directory of a package of binaries. npm installs only this machine's, so others are downloaded. */
+function findBinaries(name: string, scratch: string): string {
+  const installed = `node_modules/${name}`
+  if (existsSync(installed)) return installed
+  const lock = JSON.parse(readFileSync('package-lock.json', 'utf8')) as {
+    packages: Record<string, { version: string; integrity: string }>
+  }
+  const { version, integrity } = lock.packages[installed] ?? {}
+  const cwd = mkdtempSync(join(scratch, 'binaries-'))
+  const file = execFileSync('npm', ['pack', '--silent', `${name}@${version}`], { cwd, encoding: 'utf8' }).trim()
+  const hash = createHash('sha512')
+    .update(readFileSync(join(cwd, file)))
+    .digest('base64')
+  if (integrity !== `sha512-${hash}`) throw new Error(`${file} does not match package-lock.json`)
+  execFileSync('tar', ['-xf', file], { cwd })
+  return join(cwd, 'package')
+}
+
 export function write(path: string, content: string | Uint8Array, mode = 0o644): void {
   mkdirSync(dirname(path), { recursive: true })
   writeFileSync(path, content, { mode })
@@ -64,9 +97,11 @@ function link(path: string, target: string): void {
   symlinkSync(relative(dirname(path), target), path)
 }
 
-function isUnused(source: string): boolean {
+function isUnused(source: string, arch: string): boolean {
   const path = relative('.', source)
-  return path.startsWith('node_modules/') && UNUSED.test(path)
+  return (
+    path.startsWith('node_modules/') && (UNUSED.test(path) || new RegExp(`/prebuilds/(?!linux-${arch})`).test(path))
+  )
 }
 
 /** Collects the licences of Node.js, LevelDB and Snappy, which are shipped only as binaries. */
@@ -76,6 +111,6 @@ function nativeLicences(node: string): string {
     /(LICENSE|COPYING)$/.test(path),
   )
   return [`${node}/LICENSE`, ...files.toSorted().map((path) => join(sources, path))]
-    .map((path) => `${path}\n\n${readFileSync(path, 'utf8')}`)
+    .map((path) => `${path.replace(node, 'node')}\n\n${readFileSync(path, 'utf8')}`)
     .join('\n\n')
 }

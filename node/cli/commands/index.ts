@@ -18,6 +18,7 @@ export const actions = {
   backup: async () => (await import('./backup.ts')).backup,
   restore: async () => (await import('./backup.ts')).restore,
   resetNodeIdentity: async () => (await import('./backup.ts')).resetNodeIdentity,
+  deploy: async () => (await import('./deploy/index.ts')).deploy,
   invite: async () => (await import('./invite.ts')).invite,
   handover: async () => (await import('./handover.ts')).handover,
   leave: async () => (await import('./leave.ts')).leave,

@@ -7,11 +7,13 @@ import { readSecretFile } from '../secret-file.ts'
 import type { Session } from '../session.ts'
 import { enterGrid } from './accounts/index.ts'
 import { markPendingJoin } from './pending-join.ts'
+import { claimDataDirectory } from './shared-home.ts'
 import { ensureRunning, findOrStart, ownSettings } from './up.ts'
 import { inContextFor } from './enter-context.ts'
 
 /** `roost join TICKET`: redeems the ticket and leaves the daemon running in the background. */
 export async function join(session: Session, [argument]: readonly string[], flags: Flags): Promise<void> {
+  await claimDataDirectory(session, { mayAdd: true })
   if ((argument ?? flags['ticketFile'] ?? session.host.env['ROOST_TICKET']) !== undefined)
     await markPendingJoin(session)
   await enter(session, await readTicket(session, argument, flags['ticketFile']), flags, true)
@@ -19,8 +21,10 @@ export async function join(session: Session, [argument]: readonly string[], flag
 
 /** `roost vo login`: like `join`, but an SSH key can take the ticket's place on a machine that is in the grid. */
 export async function login(session: Session, [argument]: readonly string[], flags: Flags): Promise<void> {
-  if (argument !== undefined || flags['ticketFile'] !== undefined || session.host.env['ROOST_TICKET'])
+  if (argument !== undefined || flags['ticketFile'] !== undefined || session.host.env['ROOST_TICKET']) {
+    await claimDataDirectory(session, { mayAdd: true })
     return enter(session, await readTicket(session, argument, flags['ticketFile']), flags, false)
+  }
   const notJoined = new RoostError('USAGE', 'this machine is not in a grid', {
     hint: "add a ticket from `roost invite --self`, or the grid's address from `roost vo ssh-key`; run those where you are logged in",
   })

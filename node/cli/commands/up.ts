@@ -25,6 +25,7 @@ import { isAlreadyJoined, requireNotRemoved, reuseDaemon } from './already-runni
 import { runningDaemon, waitForDaemon } from './own-daemon.ts'
 import { clearPendingJoin, markPendingJoin, requireNoPendingJoin } from './pending-join.ts'
 import { startableService, startService } from './service-start.ts'
+import { claimDataDirectory, requireOwnDataDirectory } from './shared-home.ts'
 
 /** The value of `--join` that stands for `$ROOST_TICKET`. Any local user can read a daemon's arguments. */
 const FROM_ENVIRONMENT = 'env'
@@ -38,6 +39,7 @@ export async function up(session: Session, _args: readonly string[], typed: Flag
   delete process.env['ROOST_TICKET']
   if (flags['service']) return runAsService(session, flags)
   const { join: ticket, grid: name } = flags
+  await claimDataDirectory(session, { mayAdd: ticket !== undefined || name !== undefined })
   if (ticket !== undefined) await markPendingJoin(session)
   const grid = typeof ticket === 'string' ? parseTicket(ticket) : typeof name === 'string' ? { name } : undefined
   // Unlike `join`, this command adds a context only for `--context`, not for `ROOST_CONTEXT`.
@@ -101,6 +103,7 @@ function reportRemembered({ output }: Session, remembered: RememberedFlags): voi
 async function runAsService({ host, globals, settings }: Session, flags: Flags): Promise<void> {
   const dataDir = resolve(globals.data ?? (await settings()).dataDir)
   if (!hasGrid(dataDir)) throw new RoostError('NOT_JOINED', `the node in ${dataDir} is not in a grid`)
+  await requireOwnDataDirectory(dataDir, host.env)
   const launch = readLaunch(dataDir)
   if (launch) applyLaunch(launch, process.env)
   const session = createSession(host, { ...(launch?.config && { config: launch.config }), ...globals, data: dataDir })

@@ -22,7 +22,7 @@ export function addOfferCommands(
   lazily: (load: () => Promise<Action>) => (...given: unknown[]) => Promise<void>,
   examples: (...commands: readonly string[]) => string,
 ): void {
-  node.parent?.commands.filter((command) => ['up', 'join'].includes(command.name())).forEach(withOfferFlags)
+  node.parent?.commands.filter((command) => ['up', 'join', 'deploy'].includes(command.name())).forEach(withOfferFlags)
   withOfferFlags(node.command('offer'))
     .description('show or set what this machine lends, and when')
     .addOption(
