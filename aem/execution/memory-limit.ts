@@ -21,6 +21,8 @@ export class MemoryLimit {
   readonly #limitBytes: number
   #gauge: MemoryGauge | undefined
   #dueMs = 0
+  /** The use for which the unit was killed, which its samples may have missed. */
+  killedAtBytes: number | undefined
 
   /** Returns undefined if there is no limit, or if the kernel enforces it. */
   static of(
@@ -73,6 +75,7 @@ export class MemoryLimit {
     if (group === undefined || this.#directory.readExit()) return
     const reason = `it used ${bytesText(Math.ceil(usedBytes / MIB) * MIB)}, and its memory limit is ${bytesText(this.#limitBytes)}`
     this.#directory.markKilled({ kind: 'oom', reason })
+    this.killedAtBytes = usedBytes
     signalGroup(group, 'SIGKILL')
   }
 }

@@ -1,5 +1,5 @@
 import type { Log } from '../../overlay/contract/index.ts'
-import { setupFailure, shorten, type UnitExit, type UnitId } from '../protocol/index.ts'
+import { mostOf, setupFailure, shorten, type UnitExit, type UnitId } from '../protocol/index.ts'
 import type { Cgroup, OomKills } from './cgroup/index.ts'
 import type { BuildError } from './environments/index.ts'
 import { warnOfHomeFiles } from './home-files.ts'
@@ -44,6 +44,8 @@ export class UnitTeardown {
     exit = explainKernelKill(exit, unit, this.#oomKills)
     warnOfHomeFiles(unit)
     unit.usage = usedBy(directory.readUsage(), unit.meter?.usage, unit.cgroup?.usage())
+    const memoryBytes = unit.memoryLimit?.killedAtBytes
+    if (memoryBytes !== undefined) unit.usage = mostOf(unit.usage, { memoryBytes })
     unit.cleared = this.#setup.removeCgroup(unit)
     void this.#setup.endSocket(unit)
     void unlinkShortTmp(directory)

@@ -36,7 +36,6 @@ export class UnitWatcher {
   readonly #dependencies: UnitWatcherDependencies
   readonly #quotas: DiskQuotas
   readonly #sampler = new UsageSampler()
-  readonly #memoryLimits = new WeakMap<Unit, MemoryLimit | undefined>()
   #memoryDueMs = 0
   #timer: NodeJS.Timeout | undefined
   #touchedAtMs = 0
@@ -95,9 +94,8 @@ export class UnitWatcher {
 
   #limitMemory(running: readonly Unit[]): void {
     const { cgroups, log } = this.#dependencies
-    for (const unit of running)
-      if (!this.#memoryLimits.has(unit)) this.#memoryLimits.set(unit, MemoryLimit.of(unit, cgroups))
-    const due = running.flatMap((unit) => this.#memoryLimits.get(unit) ?? []).filter(({ isDue }) => isDue)
+    for (const unit of running) unit.memoryLimit ??= MemoryLimit.of(unit, cgroups)
+    const due = running.flatMap((unit) => unit.memoryLimit ?? []).filter(({ isDue }) => isDue)
     if (due.length === 0 || performance.now() < this.#memoryDueMs) return
     const before = process.threadCpuUsage()
     const table = readProcesses()

@@ -4,6 +4,7 @@ import type { UnitId, UnitOrder, UnitUsage } from '../protocol/index.ts'
 import type { Cgroup } from './cgroup/index.ts'
 import type { Staging } from '../data/staging/worker/index.ts'
 import type { SharedMount } from './isolation/index.ts'
+import type { MemoryLimit } from './memory-limit.ts'
 import type { Meter } from './metering/index.ts'
 import { isRunning } from './system/index.ts'
 import type { Confinement, UnitDirectory } from './unit-directory.ts'
@@ -38,6 +39,8 @@ export interface Unit {
   activity?: string | undefined
   /** Samples resource use while the unit runs. */
   meter: Meter | undefined
+  /** Set if the daemon enforces the memory limit, for lack of a cgroup. */
+  memoryLimit?: MemoryLimit | undefined
   /** The final usage, once the unit has ended. */
   usage: UnitUsage | undefined
   /** Resolves when the unit's cgroup has been removed. */

@@ -42,7 +42,9 @@ describe.each([{ name: 'no isolation', isolator: undefined }, ...isolators])(
       ['all processes together', 'os.fork(); os.fork(); data = b"x" * (30 * M)'],
       ['files in /dev/shm', 'for _ in range(110): shm.write(b"x" * M)'],
     ])('covers %s', async (_, line) => {
-      expect((await runPython(line, 'time.sleep(100)')).exit).toEqual(OUT_OF_MEMORY)
+      const { exit, peakBytes } = await runPython(line, 'time.sleep(100)')
+      expect(exit).toEqual(OUT_OF_MEMORY)
+      expect(peakBytes).toBeGreaterThan(100 * MIB)
     })
   },
 )
