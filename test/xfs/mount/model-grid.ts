@@ -81,11 +81,12 @@ export class ModelGrid {
     const store = join(this.live.dir, String(number), 'plugins/xfs/store')
     for (const entry of readdirSync(store, { recursive: true, withFileTypes: true })) {
       if (!entry.isFile()) continue
-      const fd = openSync(join(entry.parentPath, entry.name), 'r+')
-      const bytes = readFileSync(fd)
-      for (let at = bytes.indexOf(marker); at >= 0; at = bytes.indexOf(marker, at + 65_536))
-        count += writeSync(fd, '!', at)
-      closeSync(fd)
+      try {
+        count += corruptFile(join(entry.parentPath, entry.name), marker)
+      } catch (error) {
+        // The store has just moved or deleted it.
+        if ((error as NodeJS.ErrnoException).code !== 'ENOENT') throw error
+      }
     }
     return count
   }
@@ -141,4 +142,13 @@ export class ModelGrid {
         send('PATCH', path, bytes, { 'content-range': `bytes ${offset}-${offset + bytes.length - 1}/*` }),
     }
   }
+}
+
+function corruptFile(path: string, marker: string): number {
+  const fd = openSync(path, 'r+')
+  const bytes = readFileSync(fd)
+  let count = 0
+  for (let at = bytes.indexOf(marker); at >= 0; at = bytes.indexOf(marker, at + 65_536)) count += writeSync(fd, '!', at)
+  closeSync(fd)
+  return count
 }

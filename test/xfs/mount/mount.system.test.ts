@@ -6,6 +6,7 @@ import { promisify } from 'node:util'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import { listVolumeMounts } from '../../../lib/common/index.ts'
 import { mountProblem } from '../../../xfs/mount/control/index.ts'
+import { frameOf } from '../../../xfs/mount/journal/records.ts'
 import { ENTRY } from '../../support/entry.ts'
 import { LiveGrid } from '../../support/live-grid.ts'
 import { until } from '../../support/machine.ts'
@@ -175,6 +176,12 @@ def code(call, *args):
       /gone.*WRITES_LOST/,
     )
     await expect(sh('fs key e --forget; N=3 fs mount e e')).rejects.toThrow('KEY_REQUIRED')
+  })
+
+  test('has doctor report a journal that cannot be replayed', async () => {
+    writeFileSync(join(grid.dir, '1/plugins/xfs/journals/v-000000000000.0.journal'), frameOf({ version: 2 } as never))
+    const doctor = () => sh(`"${process.execPath}" "${ENTRY}" --data "${grid.dir}/1" doctor 2>&1 || true`)
+    await until('doctor reports it', async () => /mount of v .*a newer roost wrote it/.test(await doctor()))
   })
 
   test('refuses bad mounts and a busy unmount, and replaces a mount whose process was killed', async () => {
