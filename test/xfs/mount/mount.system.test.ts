@@ -125,7 +125,7 @@ def code(call, *args):
       with open('b/r', 'a') as other: other.write('er')
       open('a/r').close(); print(new.read())`)
     expect(output.split('\n')).toEqual(["b'new' 3145728 3145728", "b'er'"])
-    await expect(sh('fs mv a/r v:/r')).rejects.toThrow('overlap')
+    await expect(sh('fs mv file://$PWD/a/r v:/r')).rejects.toThrow('overlap')
   })
 
   test('enforces flock and fcntl locks across nodes, and lets a signal end the wait', async () => {
