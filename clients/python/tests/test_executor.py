@@ -1,4 +1,6 @@
 import importlib
+import importlib.resources
+import multiprocessing
 import os
 import signal
 import socket
@@ -35,6 +37,35 @@ def test_sends_a_package_that_only_the_call_imports(pool, tmp_path, monkeypatch)
     monkeypatch.syspath_prepend(tmp_path)
     assert pool.submit(lambda: importlib.import_module("late").WORD).result() == "é"
     assert "late" not in sys.modules
+
+
+@pytest.mark.parametrize("method", ["spawn", "forkserver", "fork"])
+def test_child_processes_get_local_modules_and_the_functions_of_the_script(pool, tmp_path, monkeypatch, method):
+    (tmp_path / f"only_{method}.py").write_text("WORD = 'child'")
+    monkeypatch.syspath_prepend(tmp_path)
+
+    def in_script():
+        return importlib.import_module(f"only_{method}").WORD
+
+    def work():
+        with multiprocessing.get_context(method).Pool(1) as children:
+            return children.apply_async(double, [Point(2)]).get(60), children.apply_async(in_script).get(60)
+
+    in_script.__module__ = "__main__"
+    assert pool.submit(work).result() == (Point(4), "child")
+
+
+def test_sends_the_data_files_of_a_package_except_hidden_ones(pool, tmp_path, monkeypatch):
+    (tmp_path / "tables/data").mkdir(parents=True)
+    for name in ("__init__.py", ".env", "data/a.csv"):
+        (tmp_path / "tables" / name).write_text("1")
+    monkeypatch.syspath_prepend(tmp_path)
+
+    def read():
+        root = importlib.resources.files("tables")
+        return (root / "data/a.csv").read_text(), (root / ".env").is_file()
+
+    assert pool.submit(read).result() == ("1", False)
 
 
 def test_carries_large_values(pool):

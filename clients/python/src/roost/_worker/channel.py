@@ -18,6 +18,8 @@ from typing import Literal, NamedTuple
 SERVICE = "python-worker"
 #: The job secret that holds a worker's key.
 KEY_VARIABLE = "PYTHON_WORKER_KEY"
+#: Tells runners and their children how to import from the client, as JSON.
+IMPORTS_VARIABLE = "ROOST_PYTHON_IMPORTS"
 
 _HEADER = struct.Struct("!BQfQ")
 _NONCE_BYTES = 32
@@ -30,18 +32,19 @@ class Kind(IntEnum):
     SETUP = 1  # The first frame, with the worker's settings as JSON.
     FUNCTION = 2  # The pickled function of the calls that follow.
     CALL = 3  # Pickled arguments.
-    MODULE = 4  # The reply to IMPORT.
+    MODULE = 4  # The reply to IMPORT or PACKAGE.
     # To the client
     VALUE = 5  # A call's pickled result.
     RAISED = 6  # A call's traceback and pickled exception.
     CRASHED = 7  # The call's process ended; the payload says how.
     RETURNED = 8  # The call has not started, and should go to another worker.
     IMPORT = 9  # A request for the source of a module.
+    PACKAGE = 10  # A request for a package's files, as a zip archive.
 
 
 class Frame(NamedTuple):
     kind: int
-    #: Identifies the call or, for imports, the runner.
+    #: Identifies the call.
     id: int = 0
     payload: bytes = b""
     #: How long the call took.

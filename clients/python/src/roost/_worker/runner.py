@@ -4,12 +4,12 @@ from __future__ import annotations
 
 import faulthandler
 import functools
-import json
 import os
 import pickle
 import socket
 import sys
 import traceback
+from importlib.machinery import ModuleSpec
 
 import cloudpickle
 
@@ -19,12 +19,12 @@ from .importer import import_from_client
 
 def main() -> None:
     faulthandler.enable()
-    calls, imports = (_inherit(int(word)) for word in sys.argv[2:])
+    calls = _inherit(int(sys.argv[2]))
     del sys.argv[1:]
-    if not (setup := calls.receive()):
-        return
     sys.path.insert(1, os.getcwd())
-    import_from_client(imports, json.loads(setup.payload)["local_packages"])
+    import_from_client()
+    # multiprocessing runs the module of this name in a new process before it unpickles anything there.
+    sys.modules["__main__"].__spec__ = ModuleSpec("roost._worker.spawned", None)
     function = b""
     while frame := calls.receive():
         if frame.kind == Kind.FUNCTION:

@@ -12,6 +12,7 @@ import signal
 import socket
 import subprocess
 import sys
+import tempfile
 import threading
 import time
 import traceback
@@ -22,7 +23,17 @@ from typing import NamedTuple
 
 from .._errors import retry
 from .._http import Api
-from .channel import KEY_VARIABLE, SERVICE, Channel, Frame, Kind, QueuedChannel, authenticate, start_thread
+from .channel import (
+    IMPORTS_VARIABLE,
+    KEY_VARIABLE,
+    SERVICE,
+    Channel,
+    Frame,
+    Kind,
+    QueuedChannel,
+    authenticate,
+    start_thread,
+)
 
 #: How long to wait for the client, which may have died while the job was queued.
 CONNECT_S = 60
@@ -40,10 +51,13 @@ def main() -> None:
     client = QueuedChannel(_accept_client(os.environ.pop(KEY_VARIABLE)))
     if not (setup := client.receive()):
         return
-    processes = json.loads(setup.payload)["processes"]
+    settings = json.loads(setup.payload)
+    processes = settings["processes"]
     os.environ.setdefault("OMP_NUM_THREADS", str(max(1, int(os.environ["ROOST_CORES"]) // processes)))
     backlog = _Backlog(client)
-    slots = [_Slot(index, client, backlog, setup) for index in range(processes)]
+    importers = _relay_imports(client, settings["local_packages"])
+    for _ in range(processes):
+        start_thread(_serve_calls, client, backlog)
     function = b""
     while frame := client.receive():
         if frame.kind == Kind.FUNCTION:
@@ -51,7 +65,7 @@ def main() -> None:
         elif frame.kind == Kind.CALL:
             backlog.put(_Call(frame.id, function, frame.payload, time.monotonic()))
         else:
-            slots[frame.id].modules.put(frame)
+            start_thread(_reply, importers.get(), frame)
 
 
 def _exit_on_error(failure: threading.ExceptHookArgs) -> None:
@@ -125,48 +139,55 @@ class _Backlog:
                         client.send(Frame(Kind.RETURNED, self._calls.pop().id))
 
 
-class _Slot:
+def _serve_calls(client: Channel, backlog: _Backlog) -> None:
     """Passes one call at a time to a runner, and replaces the runner if it dies."""
-
-    def __init__(self, index: int, client: Channel, backlog: _Backlog, setup: Frame) -> None:
-        self.modules: SimpleQueue[Frame] = SimpleQueue()
-        self._index = index
-        self._client = client
-        self._importing = threading.Lock()
-        start_thread(self._serve, backlog, setup)
-
-    def _serve(self, backlog: _Backlog, setup: Frame) -> None:
-        call = backlog.take()
+    call = backlog.take()
+    while True:
+        process, runner = _start_runner()
         while True:
-            process, runner = self._start_runner()
-            runner.send(setup)
-            while True:
-                started_at = time.monotonic()
-                runner.send_call(call.id, call.function, call.arguments)
-                reply = runner.receive() or Frame(Kind.CRASHED, call.id, _describe_end(process).encode())
-                self._client.send(Frame(reply.kind, call.id, reply.payload, time.monotonic() - started_at))
-                call = backlog.take()
-                if process.poll() is not None:
-                    break
-            runner.close()
-
-    def _start_runner(self) -> tuple[subprocess.Popen[bytes], Channel]:
-        calls, their_calls = socket.socketpair()
-        imports, their_imports = socket.socketpair()
-        with their_calls, their_imports:
-            descriptors = their_calls.fileno(), their_imports.fileno()
-            command = [sys.executable, "-u", sys.argv[0], "runner", *map(str, descriptors)]
-            process = subprocess.Popen(command, pass_fds=descriptors)
-        start_thread(self._relay_imports, Channel(imports))
-        return process, Channel(calls)
-
-    def _relay_imports(self, runner: Channel) -> None:
-        while request := runner.receive():
-            # The reply to a runner that has just died must not reach its successor.
-            with self._importing:
-                self._client.send(Frame(Kind.IMPORT, self._index, request.payload))
-                runner.send(self.modules.get())
+            started_at = time.monotonic()
+            runner.send_call(call.id, call.function, call.arguments)
+            reply = runner.receive() or Frame(Kind.CRASHED, call.id, _describe_end(process).encode())
+            client.send(Frame(reply.kind, call.id, reply.payload, time.monotonic() - started_at))
+            call = backlog.take()
+            if process.poll() is not None:
+                break
         runner.close()
+
+
+def _start_runner() -> tuple[subprocess.Popen[bytes], Channel]:
+    ours, theirs = socket.socketpair()
+    with theirs:
+        command = [sys.executable, "-u", sys.argv[0], "runner", str(theirs.fileno())]
+        return subprocess.Popen(command, pass_fds=[theirs.fileno()]), Channel(ours)
+
+
+def _relay_imports(client: Channel, local_packages: list[str]) -> SimpleQueue[Channel]:
+    """Forwards the imports of runners and their children. Returns their connections, in the order of the replies."""
+    waiting: SimpleQueue[Channel] = SimpleQueue()
+    private = tempfile.mkdtemp()
+    paths = {"socket": f"{private}/socket", "copies": f"{private}/copies", "directory": os.getcwd()}
+    os.environ[IMPORTS_VARIABLE] = json.dumps({**paths, "local_packages": local_packages})
+    listener = socket.socket(socket.AF_UNIX)
+    listener.bind(paths["socket"])
+    listener.listen()
+
+    def relay() -> None:
+        while True:
+            importer = Channel(listener.accept()[0])
+            if request := importer.receive():
+                waiting.put(importer)
+                client.send(request)
+            else:
+                importer.close()
+
+    start_thread(relay)
+    return waiting
+
+
+def _reply(importer: Channel, frame: Frame) -> None:
+    importer.send(frame)
+    importer.close()
 
 
 def _describe_end(process: subprocess.Popen[bytes]) -> str:

@@ -10,9 +10,15 @@ import json
 import os
 import sys
 import zipfile
+from collections.abc import Iterator
 from importlib.machinery import ModuleSpec, PathFinder
 from pathlib import Path
 from typing import Any
+
+from .._errors import log
+
+#: How much of one package a worker gets. It is held in memory, and sent again for each worker.
+PACKAGE_BYTES_MAX = 32 << 20
 
 _SHIPPED = ("roost", "cloudpickle")
 _EXTRA_FILES = {
@@ -69,6 +75,38 @@ def local_module(name: str, directory: str) -> bytes:
         return b""
     shown = path.relative_to(directory) if path.is_relative_to(directory) else path
     return json.dumps(str(shown)).encode() + b"\n" + source
+
+
+def package_archive(name: str) -> bytes:
+    """Returns a zip archive of one of the user's packages. Any directory is a namespace package, so those are refused."""
+    buffer = io.BytesIO()
+    try:
+        spec = _find_spec(name)
+        if not spec or not spec.origin or not (init := _local_path(spec)) or init.name != "__init__.py":
+            return b""
+        files = sorted(_package_files(init.parent), key=lambda file: (file.suffix != ".py", file.stat().st_size))
+        total = 0
+        with zipfile.ZipFile(buffer, "w", strict_timestamps=False) as archive:
+            for file in files:
+                total += file.stat().st_size
+                if total > PACKAGE_BYTES_MAX:
+                    log.warning("roost: package %s is too large to send %s and larger files; use here=True", name, file)
+                    break
+                archive.write(file, file.relative_to(init.parent))
+    except (ImportError, OSError, ValueError) as error:
+        log.warning("roost: cannot send the data files of package %s: %s", name, error)
+        return b""
+    return buffer.getvalue()
+
+
+def _package_files(directory: Path) -> Iterator[Path]:
+    for path in directory.iterdir():
+        if path.name.startswith(".") or path.name == "__pycache__":
+            continue
+        if path.is_file():
+            yield path
+        elif path.is_dir() and not path.is_symlink() and not (path / "pyvenv.cfg").exists():
+            yield from _package_files(path)
 
 
 def _find_spec(name: str) -> ModuleSpec | None:

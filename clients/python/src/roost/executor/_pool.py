@@ -25,7 +25,7 @@ from .._errors import RoostError, WorkerLostError, log
 from .._job import Job
 from .._worker.channel import Frame, Kind, start_thread
 from ._calls import Call, Worker
-from ._code import local_module
+from ._code import local_module, package_archive
 from ._launch import Launcher, UnfitNodeError
 
 if TYPE_CHECKING:
@@ -252,6 +252,9 @@ class Executor(concurrent.futures.Executor):
             call.future.set_exception(obstacle)
 
     def _handle(self, worker: Worker, frame: Frame) -> None:
+        if frame.kind == Kind.PACKAGE:
+            worker.link.channel.send(Frame(Kind.MODULE, frame.id, package_archive(frame.payload.decode())))
+            return
         if frame.kind == Kind.IMPORT:
             module = local_module(frame.payload.decode(), self._launcher.directory)
             worker.link.channel.send(Frame(Kind.MODULE, frame.id, module))
