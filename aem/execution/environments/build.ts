@@ -13,10 +13,12 @@ import {
   environmentKindOf,
   type EnvFrom,
   type UnitExit,
+  type UnitGpu,
 } from '../../protocol/index.ts'
 import type { Cgroup } from '../cgroup/index.ts'
 import { confinedPrefix } from '../confinement.ts'
 import { bytesIn } from '../disk-quotas.ts'
+import { gpuMountsOf, withGpuVariables } from '../gpus/index.ts'
 import type { HostCapabilities } from '../host-capabilities.ts'
 import { packEnvironment } from '../isolation/index.ts'
 import { MemoryLimit } from '../memory-limit.ts'
@@ -115,7 +117,7 @@ async function startTool(directory: UnitDirectory, build: Build, cgroup: Cgroup 
   const { work, tmp, view } = directory
   const path = helperPath()
   const home = confinement ? '/tmp' : tmp
-  const { packed, unpack } = packEnvironment({
+  const env = {
     PATH: path,
     LANG: 'C.UTF-8',
     USER: userNameOf(confinement),
@@ -124,7 +126,10 @@ async function startTool(directory: UnitDirectory, build: Build, cgroup: Cgroup 
     HOME: home,
     TMPDIR: home,
     PWD: work,
-  })
+  }
+  // Installers look for the driver to choose between GPU and CPU builds.
+  const gpus = { devices: isolatedGpusOf(unit) }
+  const { packed, unpack } = packEnvironment(gpus.devices.length > 0 ? withGpuVariables(env, gpus, confinement) : env)
   let [tool, wrapper] = [build.tool, [] as readonly string[]]
   if (confinement) {
     const { user } = confinement
@@ -134,7 +139,8 @@ async function startTool(directory: UnitDirectory, build: Build, cgroup: Cgroup 
     await mkdir(view)
     if (user) await directory.changeOwner(user)
     const own = { work, tmp, cwd: work, root: view, socketDirectory: undefined, peersDirectory: undefined }
-    wrapper = watchWrapper(directory.path, confinedPrefix(capabilities.isolator!, confinement, own))
+    const hostMounts = gpuMountsOf(gpus, confinement)
+    wrapper = watchWrapper(directory.path, confinedPrefix(capabilities.isolator!, confinement, { ...own, hostMounts }))
   }
   const script = ['/bin/sh', '-c', SCRIPTS['build-environment.sh'], 'roost-build']
   const shim = {
@@ -149,6 +155,11 @@ async function startTool(directory: UnitDirectory, build: Build, cgroup: Cgroup 
   }
   // The fork server is not used: it reuses its shims, whose later units the cleanup of this build would kill.
   return startShellShim({ shim, cwd: work, env: { ...packed, PATH: path, ROOST_SANDBOX: work } })
+}
+
+/** Returns the GPUs that an isolated unit and its build can see. */
+export function isolatedGpusOf({ order, confinement }: Unit): readonly UnitGpu[] {
+  return (confinement && (order.devices ?? confinement.unallocatedGpus)) ?? []
 }
 
 /** Creates a cgroup with the unit's limits. Like a unit, a build runs without one if that fails. */

@@ -21,7 +21,7 @@ import { isExecutable } from '../system/index.ts'
 import type { UnitDirectory } from '../unit-directory.ts'
 import { hasEnded, noteInOutput, requireNotCancelled, type BuiltEnvironment, type Unit } from '../unit.ts'
 import { withProjectCode, writeBuiltEnvironment } from './activation.ts'
-import { BuildError, runBuild } from './build.ts'
+import { BuildError, isolatedGpusOf, runBuild } from './build.ts'
 import { EnvironmentCache } from './cache.ts'
 
 /** Variables that configure the installers, their network access, and the compilers that they run. */
@@ -182,10 +182,13 @@ export class Environments {
  * Returns the cache key. A build can produce anything, so it serves only its own member, and one that ran isolated never
  * serves a unit that does not. The values of secrets are left out, because the key is stored.
  */
-function keyOf({ order, confinement }: Unit, { file, sha256, variables }: EnvFrom): string {
+function keyOf(unit: Unit, { file, sha256, variables }: EnvFrom): string {
+  const { order, confinement } = unit
+  // A build that saw no GPU may have chosen packages that cannot use one.
+  const vendors = new Set(isolatedGpusOf(unit).map(({ vendor }) => vendor))
   const system = confinement ? (confinement.image?.root ?? 'isolated') : 'host'
   const settings = jobSettings(order.env, variables)
-  return hash('sha256', JSON.stringify([order.owner, system, environmentKindOf(file), sha256, settings]))
+  return hash('sha256', JSON.stringify([order.owner, system, environmentKindOf(file), sha256, settings, ...vendors]))
 }
 
 /** Finds the tools on the PATH, or in ~/.local/bin, where their installers put them and services do not look. */
