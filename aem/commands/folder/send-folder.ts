@@ -11,6 +11,7 @@ import {
   HashCache,
   LocalSnapshot,
   selectFiles,
+  withEmptyDirectories,
   type LocalInput,
   type Selection,
 } from '../../data/folders/scan/index.ts'
@@ -122,7 +123,7 @@ class Upload {
 
     const reading = this.#bar('reading')
     const local = new LocalSnapshot(this.#cache, { signal, onProgress: (bytes) => reading(bytes, unhashedBytes) })
-    const snapshot = await local.take(selection)
+    const snapshot = await local.take(this.#withEmptyDirectories(selection))
     const statement = encode(await sign(SEND_FOLDER_ACTION, { controller, sha256: snapshot.sha256 }))
     const sink = remoteSink(statement, (path, init) => callDaemon(this.#context, path, init))
 
@@ -144,6 +145,13 @@ class Upload {
     output?.progress(`sent ${subjectOf(this.#job)}: ${contentsText(selection)} (${newContent} new)`)
     reportOmissions(output, selection, local.growing)
     return snapshot
+  }
+
+  #withEmptyDirectories(selection: Selection): Selection {
+    const { stage, mounts = [] } = this.#job.description
+    const folder = this.#inputs.find(({ name }) => name === '.')?.file
+    const reserved = [...(stage.from ?? []).map(({ name }) => name), ...mounts.map(({ directory }) => directory)]
+    return folder === undefined ? selection : withEmptyDirectories(selection, folder, reserved)
   }
 
   async #confirmSize(bytes: number, selection: Selection): Promise<void> {

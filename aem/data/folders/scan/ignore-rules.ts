@@ -65,6 +65,18 @@ export class IgnoreRules {
   }
 }
 
+/** Returns whether a project folder's rules exclude an existing path below it. */
+export function isIgnoredIn(folder: string, path: string): boolean {
+  let [rules, current] = [IgnoreRules.forProject(folder), folder]
+  for (const name of relative(folder, path).split('/').filter(Boolean)) {
+    rules = rules.withFilesIn(current)
+    current = join(current, name)
+    if (rules.ignores(name, statSync(current).isDirectory())) return true
+    rules = rules.below(name)
+  }
+  return false
+}
+
 /** Compiles the patterns. Unlike Git, `!data/a.csv` in `.roostignore` works even if `data/` is ignored. */
 function matcherOf(git: readonly string[], roost: readonly string[]): Ignore {
   const matcher = ignore({ ignorecase: false, allowRelativePaths: true }).add(git)
