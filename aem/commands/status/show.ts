@@ -235,6 +235,7 @@ function summaryLines(job: Job & Pick<JobDetails, 'why'>, names: Names): string[
       'mounts',
       description?.mounts?.map(({ volume, path, directory }) => `${volume}:${path} at ${directory}`).join(', '),
     ],
+    ['commit', job.commit?.replace('-dirty', ' (with uncommitted changes)')],
     ['folder', description && folderText(description.stage)],
     [
       'inputs',

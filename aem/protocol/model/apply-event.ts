@@ -17,7 +17,7 @@ import { releaseHeldUnits } from './held-units.ts'
 import { describeExit } from './exit-text.ts'
 import type { JobView, UnitState, UnitView } from './job-view.ts'
 import { ownUnits, sizeAfter, sizeForRetry } from './size.ts'
-import { readSubmission } from './submission.ts'
+import { commitOf, readSubmission } from './submission.ts'
 import { placedInRange } from './public-event.ts'
 import { rangeWith } from './ranges.ts'
 import { afterCopy, unsavedAttemptOf, warningsIn } from './saved-files.ts'
@@ -201,6 +201,7 @@ export function leasedViewOf({ array, ...job }: JobView, element: number): JobVi
 
 function firstView(event: JobEvent & { type: 'submitted' }): JobView {
   const { description, inputs } = readSubmission(event.body)
+  const commit = commitOf(event.body)
   const array = parseElementId(event.jobId) ? undefined : description.array
   const held = description.hold && !parseElementId(event.jobId) && { by: event.owner, reason: 'submitted on hold' }
   return {
@@ -209,6 +210,7 @@ function firstView(event: JobEvent & { type: 'submitted' }): JobView {
     controller: event.controller,
     description,
     inputs,
+    ...(commit && { commit }),
     state: 'submitted',
     reason: 'accepted; looking for nodes',
     ...(held && { held, state: 'held', reason: held.reason }),

@@ -21,6 +21,8 @@ export interface JobView extends Resizing {
   readonly controller: PeerId
   readonly description: JobDescription
   readonly inputs: readonly InputFile[]
+  /** The Git commit of the job's folder, with `-dirty` if tracked files differed. */
+  readonly commit?: string
   readonly state: JobState
   /** A human-readable explanation of the state. */
   readonly reason: string

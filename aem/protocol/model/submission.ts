@@ -79,6 +79,15 @@ export interface Submission {
   readonly loans?: readonly KeyedVolumeGrant[]
 }
 
+/**
+ * Returns the Git commit in a submission's body. It is outside the description, so older daemons and idempotency keys
+ * ignore it. Older daemons accept any value, so an invalid one must not be an error.
+ */
+export function commitOf(body: unknown): string | undefined {
+  const { commit } = body as { readonly commit?: unknown }
+  return typeof commit === 'string' && /^[0-9a-f]{40,64}(-dirty)?$/.test(commit) ? commit : undefined
+}
+
 const KEY_CHARS_MAX = 200
 
 const submissionBody = shape.record({

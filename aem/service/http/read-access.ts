@@ -103,8 +103,8 @@ export function ownJob(view: JobView): Job {
   }
 }
 
-/** Returns a job as any member may see it, without its description and inputs. */
+/** Returns a job as any member may see it, without its description, inputs and commit. */
 export function publicJob(view: JobView): Job {
-  const { description: _description, inputs: _inputs, ...visible } = ownJob(view)
+  const { description: _description, inputs: _inputs, commit: _commit, ...visible } = ownJob(view)
   return visible
 }

@@ -43,6 +43,9 @@ export const jobSchema = z
     submittedBy,
     controller: peer,
     description: descriptionSchema.optional().openapi({ description: 'Visible only to the owner, like `inputs`.' }),
+    commit: z.string().optional().openapi({
+      description: "The folder's Git commit, with `-dirty` if tracked files differed. Visible only to the owner.",
+    }),
     inputs: z.array(z.object({ name: z.string(), bytes: z.number(), sha256: z.string() })).optional(),
     state: z.enum(JOB_STATES),
     reason: z.string(),

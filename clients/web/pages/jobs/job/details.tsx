@@ -33,6 +33,10 @@ export function Details({ job, names }: Props): JSX.Element {
             job.startedAtMs !== undefined && ['Run time', <Elapsed period={job} />],
             job.attempt > 1 && ['Attempts', job.attempt],
             job.exitCode !== undefined && ['Exit status', String(job.exitCode)],
+            job.commit !== undefined && [
+              'Git commit',
+              <span class="mono">{job.commit.replace(/(?<=^.{12})\w+/, '')}</span>,
+            ],
             labels.length > 0 && [
               'Labels',
               <span class="row">
