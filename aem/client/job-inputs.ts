@@ -1,8 +1,16 @@
 import { existsSync, statSync } from 'node:fs'
 import { resolve } from 'node:path'
 import type { Plain } from '../../overlay/index.ts'
-import { isInPlace, mergeFields, readDescription, type JobDescription, type JobFields } from '../protocol/index.ts'
+import {
+  activePrefix,
+  isInPlace,
+  mergeFields,
+  readDescription,
+  type JobDescription,
+  type JobFields,
+} from '../protocol/index.ts'
 import type { FolderContext } from '../commands/folder/index.ts'
+import type { TypedCommand } from './unsent.ts'
 
 /** The limit on the files that travel in the submission's own request. Larger inputs are sent as a snapshot. */
 export const INPUT_BYTES_MAX = 7 * 1024 * 1024
@@ -30,6 +38,10 @@ export interface JobWithInputs {
   readonly directory?: string | undefined
   /** Sends a home directory or a large folder without asking. */
   readonly yes?: boolean | undefined
+  /** The Git commit of the job's folder. `withFolder` looks it up. */
+  readonly commit?: string | undefined
+  /** The command to check for local files and programs that are not sent. */
+  readonly typed?: TypedCommand
 }
 
 /**
@@ -41,6 +53,24 @@ export async function withFolder<Job extends JobWithInputs>(
   job: Job,
   { isDryRun = false } = {},
 ): Promise<Job> {
+  const sent = await sendFiles(context, job, isDryRun)
+  // A file that cannot be inspected must not stop the submission.
+  for (const note of await notesFor(sent).catch(() => [])) context.output?.progress(note, 'warning')
+  return sent
+}
+
+async function notesFor({ raw, typed }: JobWithInputs): Promise<string[]> {
+  if (!typed) return []
+  const description = readDescription(raw)
+  const words = [...(typed.code?.split(/\s+/) ?? []), ...(typed.words ?? [])]
+  const mayLackSomething =
+    description.stage.here ||
+    activePrefix(process.env) ||
+    words.some((word) => !word.startsWith('/') && existsSync(word))
+  return mayLackSomething ? (await import('./unsent.ts')).unsentNotes(typed, description, process.env) : []
+}
+
+async function sendFiles<Job extends JobWithInputs>(context: FolderContext, job: Job, isDryRun: boolean): Promise<Job> {
   const raw = job.raw as JobFields
   if (!raw?.['stage']) return job
   const description = readDescription(raw)
@@ -48,16 +78,18 @@ export async function withFolder<Job extends JobWithInputs>(
   const inline = job.inputs.filter(isInline)
   if (stage.snapshot || isInPlace(stage)) return { ...job, inputs: inline }
   if (!stage.here && (inline.length === job.inputs.length || fitInSubmission(job.inputs))) return job
-  const { previewFolder, sendFolder } = await import('../commands/folder/index.ts')
+  const { gitCommitOf, previewFolder, sendFolder } = await import('../commands/folder/index.ts')
+  const directory = resolve(stage.directory ?? job.directory ?? '.')
+  const commit = stage.here ? gitCommitOf(directory) : undefined
   const added = await (isDryRun ? previewFolder : sendFolder)(context, {
     raw,
     description,
-    directory: resolve(stage.directory ?? job.directory ?? '.'),
+    directory,
     inputs: job.inputs.filter((input) => !isInline(input)),
     yes: job.yes === true,
   })
   const fields = { ...(raw['stage'] as JobFields), ...shortenedNames(description, inline) }
-  return { ...job, raw: mergeFields({ ...raw, stage: fields }, added ?? {}), inputs: inline }
+  return { ...job, raw: mergeFields({ ...raw, stage: fields }, added ?? {}), inputs: inline, commit: await commit }
 }
 
 /** Throws `FILE_UNREADABLE` unless every input exists or is a pattern with a match. */

@@ -40,6 +40,8 @@ export interface Submittable extends JobWithInputs {
   readonly registryLogin?: RegistryLogin | undefined
   /** The directory to which `env-from` is relative. Default: `directory`. */
   readonly envFromDirectory?: string
+  /** The variables that locate the submitter's environments and indexes. Default: those of this process. */
+  readonly submitterEnv?: NodeJS.ProcessEnv
   /** An idempotency key: the same job with the same key is only created once. */
   readonly key?: string
   /** A SHA-256 that decides whether two submissions with one key are the same job. Default: all that is sent. */
@@ -79,7 +81,7 @@ async function submitJob(context: SubmitContext, job: Omit<Submittable, 'kind'>)
   // A job that is run again brings its original files.
   if (envFrom === undefined || envFrom.sha256 !== undefined) return sendJob(context, pinned)
   const { withEnvironmentFiles } = await import('./job-environment.ts')
-  return withEnvironmentFiles(pinned, envFrom, (complete) => sendJob(context, complete))
+  return withEnvironmentFiles(pinned, envFrom, context.output, (complete) => sendJob(context, complete))
 }
 
 /** Throws `JOB_MALFORMED` if submitting the job would read a local file or variable. */
@@ -115,7 +117,7 @@ export async function submitFromDirectory(
 /** Reads a job's input files and signs its submission, without sending it. */
 export async function signJob(
   context: SubmitContext,
-  { raw: given, inputs, key, fingerprint, volumes, secrets, registryLogin, onSigned }: Submittable,
+  { raw: given, inputs, key, fingerprint, commit, volumes, secrets, registryLogin, onSigned }: Submittable,
 ): Promise<{ readonly statement: SignedStatement; readonly files: readonly ReadInput[] }> {
   const job = (await context.resumesJobs?.()) ? withResume(given) : given
   const raw = secrets ? mergeFields(job as JobFields, { secrets: Object.keys(secrets).toSorted() }) : job
@@ -129,6 +131,7 @@ export async function signJob(
     inputs: files.map(({ name, bytes, sha256 }) => ({ name, bytes: bytes.length, sha256 })),
     ...(key !== undefined && { key }),
     ...(fingerprint !== undefined && { fingerprint }),
+    ...(commit !== undefined && { commit }),
     ...(grants.length > 0 && { loans: grants }),
   }
   onSigned?.(raw, body.inputs)

@@ -159,7 +159,7 @@ const JOB_OPTIONS: Readonly<Record<string, readonly JobOption[]>> = {
     },
     {
       flags: '--env-from <file>',
-      help: 'run in an environment built from a requirements.txt, pyproject.toml or environment.yml',
+      help: 'run in a copy of your environment (active, venv:PATH, conda:NAME), or build one from a requirements.txt, pyproject.toml or environment.yml',
       field: 'env-from',
     },
     {

@@ -18,6 +18,8 @@ export interface JobText {
   readonly placed: (error: RoostError) => RoostError
   /** Set if `run` holds a script's text, followed by its arguments. */
   readonly isScript?: true
+  /** For a script: the text that runs, and the environment that it activates, as a value of `env-from`. */
+  readonly script?: { readonly text: string; readonly activates?: string }
   /** For a batch script: its text, directory and command line, without what it inherits from its submitter. */
   readonly request?: readonly unknown[]
   /** Set if the format gives command-line arguments a meaning of its own, so that they are not passed to the job. */

@@ -17,14 +17,15 @@ export async function* archiveOf({ main, files }: EnvironmentFiles): AsyncGenera
   for (const [path, file] of [...files].toSorted(([one], [other]) => (one < other ? -1 : 1))) {
     const name = `files/${relative(root, path)}`
     if (Buffer.byteLength(name) > NAME_BYTES_MAX) yield entry('././@LongLink', Buffer.from(`${name}\0`), 'L')
-    if ('text' in file) {
-      yield entry(name, Buffer.from(file.text))
+    if (!('size' in file)) {
+      yield entry(name, 'text' in file ? Buffer.from(file.text) : file.bytes)
       continue
     }
     yield header(name, { size: file.size, mode: file.isExecutable ? 0o755 : 0o644, type: '0' })
-    const stream = createReadStream(path)
+    const { source = path } = file
+    const stream = createReadStream(source)
     yield* stream
-    if (stream.bytesRead !== file.size) throw new RoostError('FILE_UNREADABLE', `${path} changed while it was read`)
+    if (stream.bytesRead !== file.size) throw new RoostError('FILE_UNREADABLE', `${source} changed while it was read`)
     yield padding(file.size)
   }
   yield Buffer.alloc(2 * BLOCK_BYTES)

@@ -36,6 +36,7 @@ export async function submit(client: MemberContext, request: SubmitRequest): Pro
     inputs: [...local, ...inline, ...expanded.inputs],
     directory,
     yes,
+    submitterEnv: {},
     ...(Object.keys(secrets).length > 0 && { secrets }),
     ...(key !== undefined && { key }),
   })

@@ -3,7 +3,14 @@ import { dirname, resolve } from 'node:path'
 import { asRoostError, RoostError } from '../../../overlay/index.ts'
 import type { CommandContext } from '../../../overlay/contract/index.ts'
 import { dependencyFields, parseSlurmTime, TIME_EXAMPLES, type JobText } from '../../description/index.ts'
-import { malformedJob, readDescription, STAGE_COUNT_MAX, type JobFields } from '../../protocol/index.ts'
+import {
+  ACTIVE_ENVIRONMENT,
+  activePrefix,
+  malformedJob,
+  readDescription,
+  STAGE_COUNT_MAX,
+  type JobFields,
+} from '../../protocol/index.ts'
 import { checkEnvironment, checkInputs, expandItems, inputsOf } from '../../client/index.ts'
 import { readSubmittedJobs } from '../job-file.ts'
 import { jobFieldsOf, localInputs, type JobOptions } from '../job-options.ts'
@@ -62,7 +69,8 @@ export async function planFile(
   for (const [position, job] of jobs.entries()) {
     if (job.description.interactive && !options.foreground)
       throw job.placed(malformedJob(['interactive'], 'only `roost run` can start an interactive job'))
-    const fields = withImpliedFolder(job.raw as JobFields)
+    const fields = withImpliedFolder(withActiveEnvironment(job))
+    const { run } = job.description
     const {
       raw,
       inputs: added,
@@ -77,6 +85,11 @@ export async function planFile(
       items,
       yes: options.yes,
       secrets: job.secrets,
+      typed: job.script
+        ? { code: job.script.text, words: args, activates: job.script.activates }
+        : typeof run === 'string'
+          ? { code: run }
+          : { words: run },
       envFromDirectory: options.envFrom === undefined ? directory : '.',
       ...(modifiedMs !== undefined && {
         recipe: { directory: process.cwd(), options, source: { file, position, modifiedMs } },
@@ -87,6 +100,15 @@ export async function planFile(
     plans.set({ ...job, raw, description: readDescription(raw) }, plan)
   }
   return plans
+}
+
+/** Resolves `env-from: active` to the environment that a script activates, or else to that of the shell. */
+function withActiveEnvironment({ raw, script, description: { envFrom } }: JobText): JobFields {
+  const fields = raw as JobFields
+  if (envFrom?.file !== ACTIVE_ENVIRONMENT) return fields
+  const prefix = activePrefix(process.env)
+  const file = script?.activates ?? (prefix && `${prefix === process.env['CONDA_PREFIX'] ? 'conda' : 'venv'}:${prefix}`)
+  return file ? { ...fields, 'env-from': { ...envFrom, file } } : fields
 }
 
 /** Returns when a job file was last changed, or undefined if it cannot be read again. */

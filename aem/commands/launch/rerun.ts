@@ -181,6 +181,7 @@ async function planFromGrid(context: CommandContext, past: PastJob, overrides: J
     })
   return {
     raw: mergeFields(past.raw, jobFieldsOf(overrides)),
+    commit: past.job.commit,
     inputs: await fetchInputs(context, past),
     items: await fetchItems(context, past),
     recipe: recipeOf(context, past.id),

@@ -33,12 +33,13 @@ export async function planCommand(
   known?: readonly string[],
 ): Promise<Plan> {
   const raw = withImpliedFolder(descriptionFrom(words, options))
+  const typed = words.length === 1 ? { code: words[0] } : { words }
   // A job without local files also works in a directory that has been removed.
-  if (!raw['stage'] && !raw['each'] && !raw['env-from']) return checked({ raw, inputs: [] })
+  if (!raw['stage'] && !raw['each'] && !raw['env-from']) return checked({ raw, inputs: [], typed })
   const directory = process.cwd()
   const expanded = await expandItems(raw, directory, known)
   const inputs = [...localInputs(options), ...expanded.inputs]
-  return checked({ ...expanded, inputs, yes: options.yes, recipe: { directory, options, source: { words } } })
+  return checked({ ...expanded, inputs, typed, yes: options.yes, recipe: { directory, options, source: { words } } })
 }
 
 /** Converts command-line options into a job description. Options that were not given are omitted. */

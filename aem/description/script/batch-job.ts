@@ -2,6 +2,7 @@ import { posix } from 'node:path'
 import type { Draft, Fields, Origin } from '../draft.ts'
 import type { ReadOptions } from '../job-text.ts'
 import { patternOf, quote, shellWord, type Template } from '../shell.ts'
+import { noteActivation, type ActivatedScript } from './activation.ts'
 import { STREAM_NAMES, type Batch } from './batch.ts'
 import { exportVariables } from './exported-variables.ts'
 import { FolderPaths, isLiteral } from './folder-paths.ts'
@@ -12,7 +13,6 @@ import { modulesLoadedBy } from './module-loads.ts'
 const GRACE_SECONDS = 30
 const PERSONAL_PATH =
   /^[^#]*?(?<![\w./}])((?:~|\$HOME|\$\{HOME\}|\/(?:home|Users|scratch|work|projects?|gpfs|lustre))\/[^\s"';:)]{0,60})/
-const ACTIVATION = /^\s*((?:conda|mamba|micromamba|source) activate|(?:source|\.) \S{0,60}bin\/activate)\b/
 const SUBMISSION = /^\s*(?:\w+=\$\()?(sbatch|qsub|bsub)\s/
 
 /**
@@ -21,7 +21,13 @@ const SUBMISSION = /^\s*(?:\w+=\$\()?(sbatch|qsub|bsub)\s/
  */
 export function setBatchJob(
   draft: Draft,
-  { file: scriptFile, text, batch, invocation }: ScriptLaunch & { readonly file: string },
+  {
+    file: scriptFile,
+    script,
+    text,
+    batch,
+    invocation,
+  }: ScriptLaunch & { readonly file: string; readonly script: ActivatedScript },
   origin: Origin,
 ): void {
   if (draft.get(['stage', 'here']) === undefined) draft.setDefault(['stage', 'here'], true)
@@ -49,7 +55,7 @@ export function setBatchJob(
       })
   }
   setLauncher(draft, { text, batch: { ...batch, streams, before }, invocation }, origin, paths)
-  if (invocation.directory !== undefined) noteSiteAssumptions(draft, paths.splitScript(text), invocation)
+  if (invocation.directory !== undefined) noteSiteAssumptions(draft, paths.splitScript(text), script, invocation)
 }
 
 /** Applies the requested working directory. One of the user's outside the submit directory is sent in its place. */
@@ -142,18 +148,28 @@ function withPlaceholders(path: string, original: Template): Template {
  * Notes the first line of each kind that relies on the submitter's machine or cluster. Without `set -e`, such a line
  * fails and the job still ends as done. The script's odd pieces name the submit directory, which is sent.
  */
-function noteSiteAssumptions(draft: Draft, pieces: readonly string[], { overrides = {} }: ReadOptions): void {
+function noteSiteAssumptions(
+  draft: Draft,
+  pieces: readonly string[],
+  script: ActivatedScript,
+  { files, env }: ReadOptions,
+): void {
   const lines = pieces
     .map((piece, index) => (index % 2 ? '.' : piece))
     .join('')
     .split('\n')
-  const noteFirst = (pattern: RegExp, text: string): void => {
-    const index = lines.findIndex((line) => pattern.test(line))
+  const noteFirst = (pattern: RegExp, text: string, isExempt?: (line: string) => boolean): void => {
+    const index = lines.findIndex((line) => pattern.test(line) && !isExempt?.(line))
     const name = pattern.exec(lines[index] ?? '')?.[1]
     if (name) draft.note({ line: index + 1, column: 1, name }, text)
   }
-  noteFirst(PERSONAL_PATH, 'files outside the submit directory are not sent with the job')
-  if (!draft.has('env-from') && !('env-from' in overrides))
-    noteFirst(ACTIVATION, 'the node may lack this environment; --env-from builds one there')
+  noteFirst(PERSONAL_PATH, 'files outside the submit directory are not sent with the job', (line) => {
+    const path = PERSONAL_PATH.exec(line)![1]!.replace(/^[^/]+/, () => env?.['HOME'] ?? '~')
+    if (script.activates?.includes(`:${path}`)) return true
+    // The user's own files are checked at submission, when it is known whether the job runs in place.
+    const isOwn = files?.isOwnDirectory(files.isFile(path) ? posix.dirname(path) : path) === true
+    return (isOwn && !path.endsWith('/.bashrc')) || /^\s*(mkdir|rm) |\bactivate\b/.test(line)
+  })
+  noteActivation(draft, script)
   noteFirst(SUBMISSION, 'this does not submit to roost; chain jobs with `roost submit --dependency`')
 }

@@ -4,6 +4,7 @@ import { Draft, type Fields, type Origin } from '../draft.ts'
 import { where, type JobText, type ReadOptions } from '../job-text.ts'
 import { parseFields, type PlacedFields } from '../native.ts'
 import { withOverrides } from '../overrides.ts'
+import { adaptActivation, noteActivation, type ActivatedScript } from './activation.ts'
 import { setBatchJob } from './batch-job.ts'
 import { combine, stageStreams, type Batch } from './batch.ts'
 import { directivesIn, noteInactiveDirectives, type Directive } from './directives.ts'
@@ -43,10 +44,10 @@ interface Script {
 }
 
 /** A script that is being translated. */
-interface Reading extends Script {
+interface Reading extends Script, ActivatedScript {
   readonly draft: Draft
-  /** The text to run. */
-  readonly text: string
+  /** The text before `adaptActivation`. */
+  readonly written: string
   /** The job fields among `native`. */
   readonly fields: Fields
   readonly sbatch: readonly Directive[]
@@ -78,11 +79,21 @@ function parseBatchJob(script: Script, dialectJob?: DialectJob): JobText {
   }
   setBatchJob(
     draft,
-    { file: script.file, text, invocation, ...translated, batch: combine(reading.vishnu, slurm.batch, draft) },
+    {
+      file: script.file,
+      script: reading,
+      text,
+      invocation,
+      ...translated,
+      batch: combine(reading.vishnu, slurm.batch, draft),
+    },
     WHOLE,
   )
   const { directory, args, sbatch, overrides } = invocation
-  return { ...finishReading(reading, slurm, dialectJob), request: [text, directory, args, sbatch, overrides] }
+  return {
+    ...finishReading(reading, slurm, dialectJob),
+    request: [reading.written, directory, args, sbatch, overrides],
+  }
 }
 
 /** Translates a script that runs on every node. */
@@ -94,6 +105,7 @@ function parsePlainJob(script: Script): JobText {
   const batch = slurm ? combine(vishnu, slurm.batch, draft) : vishnu
   stageStreams(batch, draft)
   setLauncher(draft, { text, batch, invocation }, WHOLE)
+  noteActivation(draft, reading)
   offerSlurmEnvironment(text, draft, invocation)
   return finishReading(reading, slurm)
 }
@@ -104,16 +116,23 @@ function startReading(script: Script, isBatch: boolean, dialectJob?: DialectJob)
   const { SBATCH: sbatch = [], vishnu = [] } = Object.groupBy(directivesIn(source).above, ({ kind }) => kind)
   if (!dialectJob && !source.startsWith('#!'))
     throw draft.fault(WHOLE, 'the first line must name an interpreter, such as `#!/bin/sh`')
-  const text = runnableText(source, isBatch, draft)
+  const written = runnableText(source, isBatch, draft)
   draft.setDefault(['name'], file !== 'standard input' ? basename(file) : isBatch && !dialectJob ? 'sbatch' : 'script')
   const { batch: _batch, ...fields } = native?.fields ?? {}
-  return { ...script, draft, text, fields, sbatch, vishnu: readVishnu(vishnu, draft) }
+  const given = script.invocation.overrides?.['env-from'] ?? fields['env-from']
+  const envFrom = typeof given === 'object' ? (given as Fields | null)?.['file'] : given
+  const adapted = adaptActivation(written, envFrom?.toString(), draft, script.invocation)
+  return { ...script, ...adapted, draft, written, fields, sbatch, vishnu: readVishnu(vishnu, draft) }
 }
 
-function finishReading({ draft, text, invocation }: Reading, slurm?: SlurmScript, dialectJob?: DialectJob): JobText {
+function finishReading(
+  { draft, text, activates, invocation }: Reading,
+  slurm?: SlurmScript,
+  dialectJob?: DialectJob,
+): JobText {
   noteIgnoredDialects(text, draft, dialectJob?.dialect)
   noteInactiveDirectives(text, directivesIn(text).below, draft)
-  const job: JobText = { ...draft.finish(WHOLE), isScript: true }
+  const job: JobText = { ...draft.finish(WHOLE), isScript: true, script: { text, ...(activates && { activates }) } }
   if (!slurm) return job
   return {
     ...withOverrides(job, slurm.overrides),

@@ -392,7 +392,7 @@ export const JOB_FIELDS = {
     file: {
       'env-from': doc(
         either(text, table({ file: text, variables: texts, sha256: text }, 'file')),
-        'A requirements.txt, pyproject.toml or environment.yml from which nodes build the environment.',
+        'A requirements.txt, pyproject.toml or environment.yml from which nodes build the environment, or one of yours: active, venv:PATH or conda:NAME.',
       ),
     },
     read: readEnvFrom,

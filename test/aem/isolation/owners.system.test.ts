@@ -6,7 +6,7 @@ import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import { Machine, until, type Outcome } from '../../support/machine.ts'
 import { TestInternet, whyNoNamespaces, type TestHost } from '../../support/namespaces.ts'
 import { NO_OWNERS, OwnersGrid, type Owner } from '../../support/owners.ts'
-import { writeSourcePackage } from '../../support/python-packages.ts'
+import { writeSourcePackage, writeWheel } from '../../support/python-packages.ts'
 import { makeMinimalRoot } from '../execution/minimal-root.ts'
 
 // Alice sends jobs to a second host, where Bob (bubblewrap), Carol (unshare) and root each run a daemon. Both hosts are
@@ -181,6 +181,36 @@ describe.skipIf(NO_OWNERS || whyNoNamespaces())("another member's job", { timeou
       ),
     )
     expect(readFileSync(join(cwd, 'result'), 'utf8')).toBe('plugins\necho\n')
+  })
+
+  test.each(['bob', 'root'] as const)('brings its venv to %s, where an edit causes no rebuild', async (name) => {
+    const write = (path: string, text: string): string => alice.write(`for-${name}/${path}`, text)
+    const cwd = join(write('.gitignore', '.venv\nout\nlinks\n'), '..')
+    const edit = (word: string): string => write('app/__init__.py', `import hello\ndef main(): print('${word}')`)
+    write(
+      'setup.py',
+      "import setuptools\nsetuptools.setup(name='app', packages=['app'], entry_points={'console_scripts': ['app=app:main']})",
+    )
+    write('job.sh', '#!/bin/bash -e\n#SBATCH -t 5\nsource .venv/bin/activate\napp >out/new\n')
+    write('out/old', '')
+    edit('one')
+    writeWheel(join(cwd, 'links'), 'hello', 'hello')
+    const setup = `${PYTHON} -m venv .venv && .venv/bin/pip -q install --no-index links/* -e . &&
+      git init -q && git add . && git -c user.name=a -c user.email=a@example.org commit -qm first && git rev-parse HEAD`
+    const [program, ...words] = [...alice.asUser, 'sh', '-c', setup]
+    const commit = execFileSync(program!, words, { cwd, env: alice.env, encoding: 'utf8' }).trim()
+    const submit = ['submit', ...on(name), '--env-from', 'active', '--key', name]
+    await outputOf(alice.runWith({ cwd }, ...submit, '--wait', 'job.sh'))
+    expect(readFileSync(join(cwd, 'out/new'), 'utf8')).toBe('hello\none\n')
+    edit('two')
+    const id = (await outputOf(alice.runWith({ cwd }, ...submit, 'job.sh'))).trim()
+    expect((await alice.json('show', id)).commit).toBe(commit)
+    expect(await carol.json('show', id)).not.toHaveProperty('commit')
+    for (const flags of [[], ['--here']]) {
+      const again = await alice.runWith({ cwd }, 'run', ...on(name), ...flags, '--env-from', 'venv:.venv', 'app')
+      expect(again).toMatchObject({ stdout: 'hello\ntwo\n', stderr: expect.not.stringContaining('built the') })
+    }
+    expect((await alice.run('show', '@last')).stdout).toContain(`${commit} (with uncommitted changes)`)
   })
 
   test('runs MPI across machines, and across nodes that share one', async () => {

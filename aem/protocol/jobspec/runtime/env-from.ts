@@ -3,7 +3,7 @@ import { malformedJob, type FieldReader } from '../fields/index.ts'
 
 /** The software environment that nodes build for a job. */
 export interface EnvFrom {
-  /** The requirements, project or conda file, relative to the submit directory. */
+  /** The requirements, project or conda file, relative to the submit directory. See also `isInstalledEnvironment`. */
   readonly file: string
   /** The hash of `ENVIRONMENT_ARCHIVE`. It is added at submission. */
   readonly sha256?: string
@@ -41,10 +41,24 @@ export function readEnvFrom(job: FieldReader): EnvFrom | undefined {
   const sha256 = table?.text('sha256', 64)
   const variables = table?.texts('variables', VARIABLES) ?? []
   table?.refuseOthers({})
-  environmentKindOf(file)
+  if (sha256 !== undefined || !isInstalledEnvironment(file)) environmentKindOf(file)
   if (sha256 !== undefined && !/^[0-9a-f]{64}$/.test(sha256))
     throw malformedJob(['env-from', 'sha256'], 'expected 64 hexadecimal digits')
   return { file, ...(sha256 !== undefined && { sha256 }), ...(variables.length > 0 && { variables }) }
+}
+
+export const ACTIVE_ENVIRONMENT = 'active'
+
+/** Returns whether `env-from` names an environment on the submitter's machine. Submission replaces it with a file. */
+export function isInstalledEnvironment(file: string): boolean {
+  return file === ACTIVE_ENVIRONMENT || /^(venv|conda):./.test(file)
+}
+
+/** Returns the directory of a shell's activated environment. If both kinds are active, the first on the PATH wins. */
+export function activePrefix(env: Readonly<Record<string, string | undefined>>): string | undefined {
+  const prefixes = [env['VIRTUAL_ENV'], env['CONDA_PREFIX']].filter(Boolean)
+  const searched = env['PATH']?.split(':').map((path) => path.replace(/\/bin$/, ''))
+  return searched?.find((prefix) => prefixes.includes(prefix)) ?? prefixes[0]
 }
 
 /** Classifies a file by its name. Throws `JOB_MALFORMED` for an unknown kind. */
@@ -52,10 +66,14 @@ export function environmentKindOf(file: string): EnvironmentKind {
   if (/(^|\/)pyproject\.toml$/.test(file)) return 'project'
   if (/\.ya?ml$/i.test(file)) return 'conda'
   if (/\.(txt|in|pip)$|requirements[^/]*$/i.test(file)) return 'requirements'
-  throw malformedJob(['env-from'], `expected requirements.txt, pyproject.toml or environment.yml, not \`${file}\``)
+  throw malformedJob(
+    ['env-from'],
+    `expected requirements.txt, pyproject.toml or environment.yml, or else active, venv:PATH or conda:NAME, not \`${file}\``,
+  )
 }
 
 export function environmentToolOf({ file }: EnvFrom): EnvironmentTool {
+  if (isInstalledEnvironment(file)) return file.startsWith('conda:') ? 'micromamba' : 'uv'
   return environmentKindOf(file) === 'conda' ? 'micromamba' : 'uv'
 }
 

@@ -5,6 +5,7 @@ from __future__ import annotations
 import base64
 import difflib
 import os
+import sys
 from collections.abc import Mapping, Sequence
 from datetime import timedelta
 from typing import Any, TypedDict
@@ -84,6 +85,9 @@ def submission(description: Mapping[str, Any], options: Mapping[str, Any]) -> di
             job.setdefault(group, {})[field] = given[name]
     if isinstance(indexes := options.get("array"), range) and indexes:
         job["array"] = f"{indexes[0]}-{indexes[-1]}:{indexes.step}"
+    if job.get("env-from") == "active":
+        # The daemon cannot see this process's environment, which a notebook's kernel never activates anyway.
+        job["env-from"] = f"{'conda' if sys.prefix == sys.base_prefix else 'venv'}:{sys.prefix}"
     return {**body, "job": job}
 
 

@@ -58,11 +58,11 @@ def import_from_client() -> None:
 
     sys.meta_path.insert(0, _Finder(is_local, fetch))
     sys.meta_path.append(_Finder(lambda name: not is_local(name), fetch))
-    ForkingPickler.reducer_override = _reduce_script_code  # type: ignore[method-assign,assignment]
+    ForkingPickler.reducer_override = _reduce_script_code  # type: ignore[assignment]
 
 
 def _reduce_script_code(pickler: object, value: object) -> object:
-    """Makes multiprocessing send the functions and classes of the client's script by value: no process can import it."""
+    """Makes multiprocessing send the client script's functions and classes by value: no process can import it."""
     if isinstance(value, (FunctionType, type)) and value.__module__ == "__main__":
         return pickle.loads, (cloudpickle.dumps(value),)
     return NotImplemented

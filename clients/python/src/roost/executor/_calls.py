@@ -17,7 +17,7 @@ PREFETCH_S = 0.1
 PREFETCH_CALLS_MAX = 1_024
 PREFETCH_BYTES_MAX = 16 << 20
 
-_PACKAGE_HINT = 'Workers get your own modules, but not installed packages. Pass env_from="requirements.txt" for those.'
+_PACKAGE_HINT = 'Workers get your own modules, but not installed packages. Pass env_from="active" for those.'
 
 
 @dataclass(eq=False)

@@ -78,7 +78,7 @@ def local_module(name: str, directory: str) -> bytes:
 
 
 def package_archive(name: str) -> bytes:
-    """Returns a zip archive of one of the user's packages. Any directory is a namespace package, so those are refused."""
+    """Zips one of the user's packages. Any directory is a namespace package, so those are refused."""
     buffer = io.BytesIO()
     try:
         spec = _find_spec(name)

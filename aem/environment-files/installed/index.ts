@@ -1,0 +1,2 @@
+export { captureEnvironment, type CapturedEnvironment } from './capture.ts'
+export { EDITABLES_DIRECTORY, editableInputs } from './editables.ts'

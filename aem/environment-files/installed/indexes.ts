@@ -1,0 +1,63 @@
+import { homedir } from 'node:os'
+import { join } from 'node:path'
+import { parse as parseToml } from 'smol-toml'
+import { parsed, textsAt, valuesAt } from '../collect.ts'
+import { requirementLines } from '../requirement-line.ts'
+import { textOf } from './locate.ts'
+
+/** A place from which the submitter's pip or uv installs packages. */
+export interface PackageSource {
+  readonly option: (typeof OPTIONS)[number]
+  readonly url: string
+}
+
+const OPTIONS = ['index-url', 'extra-index-url', 'find-links'] as const
+const VARIABLES = {
+  'index-url': ['PIP_INDEX_URL', 'UV_INDEX_URL', 'UV_DEFAULT_INDEX'],
+  'extra-index-url': ['PIP_EXTRA_INDEX_URL', 'UV_EXTRA_INDEX_URL', 'UV_INDEX'],
+  'find-links': ['PIP_FIND_LINKS', 'UV_FIND_LINKS'],
+} as const
+
+/** Reads the user's, the environment's and its project's settings. Those in /etc are left to each node. */
+export function packageSources(prefix: string, directory: string, env: NodeJS.ProcessEnv): PackageSource[] {
+  const { HOME = homedir(), XDG_CONFIG_HOME = join(HOME, '.config'), PIP_CONFIG_FILE = '' } = env
+  const pip = [`${HOME}/.pip/pip.conf`, `${XDG_CONFIG_HOME}/pip/pip.conf`, `${prefix}/pip.conf`, PIP_CONFIG_FILE]
+    .map((file) => textOf(file).replaceAll(/^\s*[#;].*/gm, ''))
+    .join('\n')
+  const uv = [
+    readToml(`${XDG_CONFIG_HOME}/uv/uv.toml`),
+    ...valuesAt(readToml(join(prefix, '../pyproject.toml')), 'tool.uv'),
+    readToml(join(prefix, '../uv.toml')),
+  ]
+  const requirements = requirementLines(textOf(join(directory, 'requirements.txt'))).map((line) =>
+    line.replace(/^-i */, '--index-url ').replace(/^-f */, '--find-links '),
+  )
+  const indexes = Object.groupBy(valuesAt(uv, 'index'), (index) => {
+    if (textsAt(index, 'format').includes('flat')) return 'find-links'
+    return valuesAt(index, 'default').includes(true) ? 'index-url' : 'extra-index-url'
+  })
+  return OPTIONS.flatMap((option) => {
+    const setting = new RegExp(`(?<=^${option.replaceAll('-', '[-_]')}[ \\t]*[=:]).*([\\r\\n]+[ \\t].*)*`, 'gim')
+    const lists = [
+      ...(pip.match(setting) ?? []),
+      ...textsAt(uv, option, `pip.${option}`),
+      ...textsAt(indexes[option], 'url'),
+      ...VARIABLES[option].map((name) => (name === 'UV_FIND_LINKS' ? env[name]?.replaceAll(',', ' ') : env[name])),
+      ...requirements.filter((line) => line.startsWith(`--${option}`)).map((line) => /[= ]+(\S+)/.exec(line)?.[1]),
+    ]
+    const urls = (lists.join(' ').match(/\S+/g) ?? []).map((url) => url.replace(/^[\w.-]+=/, ''))
+    return [...new Set(option === 'index-url' ? urls.slice(-1) : urls)].map((url) => ({ option, url }))
+  })
+}
+
+function readToml(file: string): unknown {
+  return parsed(file, () => parseToml(textOf(file)))
+}
+
+/** Removes a URL's login, its query, and the parts of its path that look like a token. */
+export function withoutCredentials(url: string): string {
+  return url
+    .replace(/(?<=:\/\/).*@/, '')
+    .replace(/[?#].*/, '')
+    .replaceAll(/(?<!\/)\/(t\/[^/]+|(?=[^/]*[\dA-Z])[\w=-]{16,})(?=\/|$)/g, '')
+}
