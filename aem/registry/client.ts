@@ -1,5 +1,6 @@
 import { z } from 'zod'
 import {
+  asDownloadError,
   download,
   DownloadError,
   HttpClient,
@@ -16,11 +17,19 @@ import { DOCUMENT_BYTES_MAX, MANIFEST_TYPES, parseDocument } from './documents.t
 
 export interface RegistryOptions extends Pick<HttpClientOptions, 'localAccess' | 'isLocal'> {
   readonly login?: RegistryLogin | undefined
+  /** Supplies a login if the allowance for anonymous requests is used up. */
+  readonly findLogin?: () => Promise<RegistryLogin | undefined>
   readonly retry?: RetryOptions
   readonly signal: AbortSignal
 }
 
 type RequestHeaders = Readonly<Record<string, string>>
+
+interface RegistryRequest {
+  readonly method: 'GET' | 'HEAD'
+  readonly path: string
+  readonly headers: RequestHeaders
+}
 
 const tokenSchema = z.object({ token: z.string().nullish(), access_token: z.string().nullish() })
 
@@ -34,10 +43,13 @@ export class RegistryClient {
   readonly #http: HttpClient
   #origins: readonly string[]
   #authorization: RequestHeaders = {}
+  /** The login in use. */
+  login: RegistryLogin | undefined
 
   constructor({ registry, repository }: ImageReference, options: RegistryOptions) {
     this.#repository = repository
     this.#options = options
+    this.login = options.login
     this.#origins = originsOf(registry)
     this.#http = new HttpClient({
       ...options,
@@ -50,7 +62,7 @@ export class RegistryClient {
   stream(path: string): AsyncIterable<DownloadEvent> {
     const { signal, retry = RETRY_OPTIONS } = this.#options
     const accept = path.startsWith('manifests/') ? MANIFEST_TYPES.join(', ') : '*/*'
-    return download((headers) => this.#getAuthorized(path, { accept, ...headers }), signal, retry)
+    return download((headers) => this.#request({ method: 'GET', path, headers: { accept, ...headers } }), signal, retry)
   }
 
   /** Downloads a document of at most `DOCUMENT_BYTES_MAX`. */
@@ -61,12 +73,36 @@ export class RegistryClient {
     return bytes
   }
 
+  /** Asks for a manifest's digest with HEAD, which Docker Hub does not count as a pull. Not every registry tells it. */
+  async findDigest(name: string): Promise<string | undefined> {
+    const { signal, retry = RETRY_OPTIONS } = this.#options
+    const headers = { accept: MANIFEST_TYPES.join(', ') }
+    const response = await this.#request({ method: 'HEAD', path: `manifests/${name}`, headers }).catch((thrown) => {
+      throw thrown instanceof RoostError || signal.aborted ? thrown : asDownloadError(thrown, retry)
+    })
+    response.cancel()
+    const digest = String(response.headers['docker-content-digest'])
+    return response.statusCode === 200 && /^sha256:[\da-f]{64}$/.test(digest) ? digest : undefined
+  }
+
   close(): Promise<void> {
     return this.#http.close()
   }
 
-  async #getAuthorized(path: string, headers: RequestHeaders): Promise<HttpResponse> {
-    const response = await this.#get(path, headers)
+  async #request(request: RegistryRequest): Promise<HttpResponse> {
+    const response = await this.#sendAuthorized(request)
+    const isLimited = response.statusCode === 429 || /^0\b/.test(String(response.headers['ratelimit-remaining']))
+    if (!isLimited || this.login) return response
+    this.login = await this.#options.findLogin?.()
+    if (!this.login) return response
+    response.cancel()
+    // Without its anonymous token, the request gets a new challenge.
+    this.#authorization = this.#authorization['authorization'] ? {} : basic(this.login)
+    return this.#sendAuthorized(request)
+  }
+
+  async #sendAuthorized(request: RegistryRequest): Promise<HttpResponse> {
+    const response = await this.#send(request)
     // A host that the registry redirects to must not be able to ask for the login.
     const isFromRegistry = URL.parse(response.url ?? '')?.origin === this.#origins[0]
     if (response.statusCode !== 401 || !isFromRegistry) return response
@@ -74,17 +110,21 @@ export class RegistryClient {
     const challenge = String(response.headers['www-authenticate'])
     const bearer = /(?:^|,)\s*bearer\s+(.*)/i.exec(challenge)?.[1]
     this.#authorization =
-      bearer === undefined ? basic(this.#options.login) : { authorization: `Bearer ${await this.#fetchToken(bearer)}` }
-    return this.#get(path, headers)
+      bearer === undefined ? basic(this.login) : { authorization: `Bearer ${await this.#fetchToken(bearer)}` }
+    return this.#send(request)
   }
 
   /** Tries the registry's origins in order, and keeps the first that answers. */
-  async #get(path: string, headers: RequestHeaders): Promise<HttpResponse> {
+  async #send({ method, path, ...request }: RegistryRequest): Promise<HttpResponse> {
+    const { signal } = this.#options
+    const headers = { ...request.headers, ...this.#authorization }
     let failure: unknown
     for (const origin of this.#origins)
       try {
         const url = `${origin}/v2/${this.#repository}/${path}`
-        const response = await this.#http.get(url, { ...headers, ...this.#authorization }, this.#options.signal)
+        const response = await (method === 'GET'
+          ? this.#http.get(url, headers, signal)
+          : this.#http.request(url, { method, headers, signal }))
         this.#origins = [origin]
         return response
       } catch (thrown) {
@@ -123,7 +163,8 @@ export class RegistryClient {
   }
 
   #requestToken(realm: URL, query: Readonly<Record<string, string>>): Promise<HttpResponse> {
-    const { login, signal } = this.#options
+    const { login } = this
+    const { signal } = this.#options
     if (login?.username === '<token>') {
       const form = { ...query, grant_type: 'refresh_token', refresh_token: login.password, client_id: 'roost' }
       const headers = { 'content-type': 'application/x-www-form-urlencoded' }

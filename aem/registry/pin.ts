@@ -4,6 +4,7 @@ import { DownloadError, RETRY_OPTIONS } from '../../lib/http/index.ts'
 import { nearest, RoostError } from '../../overlay/index.ts'
 import { formatImageReference, parseImageReference, type ImageReference } from '../protocol/index.ts'
 import type { RegistryLogin } from '../secrets/index.ts'
+import { cacheArchitectures, cachedArchitectures } from './architecture-cache.ts'
 import { RegistryClient, type RegistryOptions } from './client.ts'
 import { findDockerLogin } from './docker-login.ts'
 import { indexOrManifestSchema, parseDocument, platformSchema } from './documents.ts'
@@ -13,7 +14,7 @@ export interface PinnedImage {
   readonly container: string
   /** The OCI names of the architectures that the image runs on. Empty if it does not say. */
   readonly architectures: readonly string[]
-  /** The login that nodes need. Absent for a public image, even if the user has one. */
+  /** The login that nodes need. Absent if the registry serves the image without one. */
   readonly login?: RegistryLogin | undefined
 }
 
@@ -26,6 +27,7 @@ interface PinOptions extends Pick<RegistryOptions, 'signal' | 'isLocal'> {
 const RETRY = { ...RETRY_OPTIONS, silenceMs: 20_000, attemptsCountMax: 2, failsFast: true }
 /** The statuses with which registries hide a private image. */
 const REFUSALS: readonly (number | undefined)[] = [401, 403, 404]
+const RATE_LIMITED = 429
 
 const tagsSchema = z.object({ tags: z.array(z.string().regex(/^[\w.-]{1,128}$/)) })
 
@@ -35,16 +37,31 @@ const tagsSchema = z.object({ tags: z.array(z.string().regex(/^[\w.-]{1,128}$/))
  */
 export async function pinImage(container: string, { env, ...options }: PinOptions): Promise<PinnedImage> {
   const reference = parseImageReference(container)
+  // A credential helper may prompt the user, so it is asked only once.
+  let savedLogin: Promise<RegistryLogin | undefined> | undefined
+  const findLogin = async (): Promise<RegistryLogin | undefined> =>
+    env && (savedLogin ??= findDockerLogin(reference.registry, env))
   const attempt = async (login?: RegistryLogin): Promise<PinnedImage> => {
-    const client = new RegistryClient(reference, { ...options, login, localAccess: 'if-first', retry: RETRY })
+    const client = new RegistryClient(reference, {
+      ...options,
+      login,
+      findLogin,
+      localAccess: 'if-first',
+      retry: RETRY,
+    })
     try {
-      return { ...(await resolve(client, reference)), login }
+      return { ...(await resolve(client, reference)), login: client.login }
     } catch (cause) {
       if (!(cause instanceof DownloadError)) throw cause
-      const isRefused = REFUSALS.includes(cause.response?.statusCode)
-      const saved = isRefused && !login && env ? await findDockerLogin(reference.registry, env) : undefined
+      const isRefused = [...REFUSALS, RATE_LIMITED].includes(cause.response?.statusCode)
+      const saved = isRefused && !client.login ? await findLogin() : undefined
       if (saved) return await attempt(saved)
-      const { why, hint } = await explain(cause, { client, reference, login, readsLogins: env !== undefined })
+      const { why, hint } = await explain(cause, {
+        client,
+        reference,
+        login: client.login,
+        readsLogins: env !== undefined,
+      })
       throw new RoostError('IMAGE_UNAVAILABLE', `cannot use ${container}: ${why}`, { hint })
     } finally {
       await client.close()
@@ -53,7 +70,23 @@ export async function pinImage(container: string, { env, ...options }: PinOption
   return attempt()
 }
 
+/** Downloads the manifest only if it is new to this user, because registries ration those downloads. */
 async function resolve(client: RegistryClient, reference: ImageReference): Promise<PinnedImage> {
+  const confirmed = await client.findDigest(reference.digest ?? reference.tag ?? '')
+  const digest = reference.digest ?? confirmed
+  if (digest === undefined) return readManifest(client, reference)
+  const container = formatImageReference({ ...reference, digest })
+  const architectures = cachedArchitectures(digest)
+  if (confirmed && architectures) return { container, architectures }
+  return readManifest(client, reference).catch((cause: unknown) => {
+    const isLimited = cause instanceof DownloadError && cause.response?.statusCode === RATE_LIMITED
+    // The image exists, and nodes that have it need no registry.
+    if (isLimited && (confirmed ?? architectures)) return { container, architectures: architectures ?? [] }
+    throw cause
+  })
+}
+
+async function readManifest(client: RegistryClient, reference: ImageReference): Promise<PinnedImage> {
   const bytes = await client.read(`manifests/${reference.digest ?? reference.tag}`)
   const digest = `sha256:${hash('sha256', bytes)}`
   if (digest !== (reference.digest ?? digest)) throw new DownloadError('the manifest does not match its digest')
@@ -66,7 +99,9 @@ async function resolve(client: RegistryClient, reference: ImageReference): Promi
   const container = formatImageReference({ ...reference, digest })
   if (names.length === 0)
     throw new RoostError('IMAGE_UNAVAILABLE', `${container} is not an image for Linux`, { hint: 'choose another tag' })
-  return { container, architectures: names.includes('') ? [] : [...new Set(names)] }
+  const architectures = names.includes('') ? [] : [...new Set(names)]
+  await cacheArchitectures(digest, architectures)
+  return { container, architectures }
 }
 
 interface Attempt {
@@ -82,10 +117,14 @@ async function explain(
   { client, reference: { registry, repository, tag = '', digest }, login, readsLogins }: Attempt,
 ): Promise<{ readonly why: string; readonly hint: string }> {
   const status = response?.statusCode
-  if (status === 429) return { why: `${registry} limits the rate of pulls`, hint: 'try again later, or use a mirror' }
+  const next = readsLogins ? '' : ' and submit from the command line'
+  if (status === RATE_LIMITED)
+    return {
+      why: `${registry} limits the rate of pulls ${login ? `by ${login.username}` : 'without a login'}`,
+      hint: `${login ? '' : `run \`docker login ${registry}\`${next}, `}try again later, or use a mirror`,
+    }
   if (!REFUSALS.includes(status))
     return { why: message, hint: `check that ${registry} is a registry, and your network and proxy settings` }
-  const next = readsLogins ? '' : ' and submit from the command line'
   const hint = `check the name; for a private image, run \`docker login ${registry}\`${next}`
   if (status !== 404) {
     const denial = login ? `the saved login of ${login.username} has no access to it` : 'it requires a login'

@@ -24,7 +24,7 @@ export interface HttpClientOptions {
 }
 
 interface HttpRequest {
-  readonly method: 'GET' | 'PUT' | 'POST' | 'DELETE'
+  readonly method: 'GET' | 'HEAD' | 'PUT' | 'POST' | 'DELETE'
   readonly headers?: Readonly<Record<string, string>>
   readonly body?: string | Readable
   readonly signal?: AbortSignal

@@ -130,7 +130,8 @@ function statusError(response: HttpResponse): DownloadError {
   })
 }
 
-function asDownloadError(cause: unknown, { silenceMs }: RetryOptions): DownloadError {
+/** Describes a failed request. */
+export function asDownloadError(cause: unknown, { silenceMs }: RetryOptions): DownloadError {
   if (cause instanceof DownloadError) return cause
   const { code = '', message } = cause as NodeJS.ErrnoException
   const details = { cause, isTransient: true }

@@ -1,5 +1,12 @@
 export { HttpClient, withLogin, type HttpClientOptions } from './client.ts'
-export { download, RETRY_OPTIONS, type DownloadEvent, type Get, type RetryOptions } from './download.ts'
+export {
+  asDownloadError,
+  download,
+  RETRY_OPTIONS,
+  type DownloadEvent,
+  type Get,
+  type RetryOptions,
+} from './download.ts'
 export { DownloadError, type HttpResponse } from './response.ts'
 export { isLocalEndpoint, isPrivateEndpoint, localScopeOf } from './local-address.ts'
 export { bodyOf, boundedJson, boundedLines, boundedText } from './bounded-body.ts'

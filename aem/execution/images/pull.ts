@@ -77,6 +77,10 @@ export async function pull(
     report(`unpacking ${image}`)
     return { ...settings, files, hashes: layers.map(({ digest }) => digest.replace(/.*:/, '')) }
   } catch (thrown) {
+    if (thrown instanceof DownloadError && thrown.response?.statusCode === 429) {
+      const remedy = options.login ? 'try again later' : 'run `docker login` and submit again, or try later'
+      throw unusable(image, `${reference.registry} limits the rate of pulls; ${remedy}`, thrown)
+    }
     throw thrown instanceof DownloadError ? unusable(image, `the pull failed: ${thrown.message}`, thrown) : thrown
   } finally {
     finished.abort()
