@@ -11,3 +11,4 @@ export {
 } from './launch.ts'
 export { lookUpAccount, type Account } from './programs.ts'
 export type { Service, ServiceDefinition, ServiceState } from './service.ts'
+export { isWsl, WSL_WARNING } from './wsl.ts'

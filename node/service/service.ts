@@ -19,6 +19,7 @@ export interface Service {
 export interface ServiceDefinition extends Service {
   /** The path of the `roost` script. */
   readonly program: string
+  readonly hasSeLinux?: boolean
   /** The Unix user of a system service. */
   readonly account: string
   /** The variables that must be set before Node.js starts. Any local user can read them. */

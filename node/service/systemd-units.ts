@@ -22,6 +22,8 @@ export function daemonUnit(service: ServiceDefinition): string {
     })
   const variables = Object.entries({ ...env, ROOST_CGROUP: `../${jobs}` }).filter(([, value]) => value)
   const isSystem = scope === 'system'
+  // SELinux lets systemd execute a shell, but no file in a home directory.
+  const shell = isSystem && service.hasSeLinux ? '/bin/sh ' : ''
   return unit(service, [
     'Description=roost daemon',
     `ConditionFileIsExecutable=${program.replaceAll('%', '%%')}`,
@@ -31,7 +33,7 @@ export function daemonUnit(service: ServiceDefinition): string {
     'StartLimitIntervalSec=0',
     ...serviceSection(service),
     ...variables.map(([variable, value]) => `Environment=${quote(`${variable}=${value}`)}`),
-    `ExecStart=${quote(program)} up --service --data ${argument(dataDir)}`,
+    `ExecStart=${shell ? shell + argument(program) : quote(program)} up --service --data ${argument(dataDir)}`,
     `ExecReload=/bin/sh -c 'kill -HUP $$MAINPID'`,
     `SyslogIdentifier=${name}`,
     'Type=notify',

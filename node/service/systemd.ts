@@ -4,6 +4,7 @@ import { dirname, join } from 'node:path'
 import { runTool } from './programs.ts'
 import type { Service, ServiceManager } from './service.ts'
 import { daemonUnit, jobsUnit, targetOf, unitNames } from './systemd-units.ts'
+import { isWsl } from './wsl.ts'
 
 export const systemd: ServiceManager = {
   paths: (service) => unitNames(service).map((name) => join(service.directory, name)),
@@ -11,7 +12,8 @@ export const systemd: ServiceManager = {
 
   async problem({ scope }) {
     // This is the test of sd_booted(3).
-    if (!existsSync('/run/systemd/system')) return 'systemd is not running on this machine'
+    if (!existsSync('/run/systemd/system'))
+      return `systemd is not running on this machine${isWsl(process.env) ? '; set systemd=true under [boot] in /etc/wsl.conf, and restart WSL' : ''}`
     if (scope === 'user' && !existsSync(join(runtimeDirectory(), 'systemd/private')))
       return 'systemd is not running for your user; log in directly, or have root run `roost service install --run-as USER`'
     return undefined

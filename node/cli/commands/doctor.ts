@@ -3,7 +3,7 @@ import { printableLine } from '../../../lib/terminal/index.ts'
 import type { Environment } from '../../config/index.ts'
 import { chosenDaemonIn } from '../../data/index.ts'
 import type { DoctorReply, GridDoctorReply, Status, SessionsReport } from '../../api/index.ts'
-import { findService, managerOf } from '../../service/index.ts'
+import { findService, isWsl, managerOf, WSL_WARNING } from '../../service/index.ts'
 import type { Flags } from '../action.ts'
 import { QuietExit } from '../failure.ts'
 import { get } from '../request.ts'
@@ -105,6 +105,7 @@ async function serviceChecks(dataDir: string, env: Environment): Promise<Check[]
       'only Linux is supported; this system has no job isolation, containers or cgroup limits',
       'use it as a client (`roost join --client`), or run roost in a Linux virtual machine',
     )
+  if (isWsl(env)) warn('WSL', WSL_WARNING.detail, WSL_WARNING.hint)
   const service = findService(dataDir, env)
   if (!service) return checks
   const { name, manager } = service

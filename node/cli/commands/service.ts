@@ -1,3 +1,4 @@
+import { existsSync } from 'node:fs'
 import { stat } from 'node:fs/promises'
 import { dirname, join, resolve } from 'node:path'
 import { EXIT, RoostError } from '../../../overlay/index.ts'
@@ -162,6 +163,7 @@ async function define({ host }: Session, target: Target, launch: Launch, flags: 
   return {
     ...(installed?.manager === manager ? installed : services.newService({ manager, scope }, dataDir, host.env)),
     program: join(dirname(host.entry), isBuilt ? '../roost' : 'roost'),
+    hasSeLinux: existsSync('/sys/fs/selinux/enforce'),
     account: scope === 'system' ? (account ?? (await services.lookUpAccount(String(uid)))).name : '',
     env: {
       // `/` selects the system directories, as no home does. systemd would otherwise set root's.
@@ -190,7 +192,7 @@ async function inspect(service: Service): Promise<services.ServiceState & { isRu
 }
 
 /** Prints the state of a service, and returns whether it is running. */
-async function report({ output }: Session, service: Service, extra: object = {}): Promise<boolean> {
+async function report({ output, host }: Session, service: Service, extra: object = {}): Promise<boolean> {
   const { name, manager, scope, dataDir } = service
   const { daemon, ...state } = await inspect(service)
   const files = managerOf(service).paths(service)
@@ -208,6 +210,8 @@ async function report({ output }: Session, service: Service, extra: object = {})
   output.line(`log      ${join(dataDir, LOG_NAME)}`)
   if (manager === 'systemd' && state.startsAt === 'login')
     output.progress('warning: it stops when you log out, unless you run `sudo loginctl enable-linger $USER`', 'warning')
+  if (services.isWsl(host.env))
+    output.progress(`warning: ${services.WSL_WARNING.detail}; ${services.WSL_WARNING.hint}`, 'warning')
   return state.isRunning
 }
 

@@ -1,7 +1,7 @@
 # Prints the names of the system services that `roost service install` has created for this package.
 services() {
   for file in /etc/systemd/system/roost*.service; do
-    if grep -qs '^# roost-service/' "$file" && grep -q '^ExecStart="/usr/lib/roost/roost"' "$file"; then
+    if grep -qs '^# roost-service/' "$file" && grep -qE '^ExecStart=(/bin/sh )?"/usr/lib/roost/roost"' "$file"; then
       basename "$file" .service
     fi
   done
