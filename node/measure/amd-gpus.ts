@@ -5,26 +5,40 @@ import { listNames, readText } from './kernel-files.ts'
 
 export interface AmdCard {
   readonly device: GpuDevice
-  /** The card's directory in /sys. */
-  readonly directory: string
+  /** The card's directory in /sys. A partition has none, because the load there is that of the whole card. */
+  readonly directory?: string
+}
+
+/** A GPU or a partition in the compute driver's topology. */
+interface ComputeNode {
+  readonly index: number
+  readonly renderNode: string
+  /** The PCI address without its function number, which the partitions of a card have in common. */
+  readonly slot: string
+  readonly memoryBytes: number
 }
 
 const AMD_VENDOR = '0x1002'
 /** The most system memory that firmware sets aside for integrated graphics by default. */
 const INTEGRATED_BYTES_MAX = 2 * 1024 ** 3
 
-/** Lists the discrete AMD cards. They are numbered as ROCm numbers them, which counts integrated graphics too. */
+/** Lists the discrete AMD cards or their partitions, numbered as in ROCm, which counts integrated graphics too. */
 export function readAmdCards(root: string): AmdCard[] {
   const drm = join(root, 'sys/class/drm')
   const directories = numbered(listNames(drm), 'card')
     .map((name) => join(drm, name, 'device'))
     .filter((directory) => readText(directory, 'vendor') === AMD_VENDOR)
-  const rocmOrder = readRocmOrder(root)
-  return directories.flatMap((directory, position) => {
+  const nodes = readComputeNodes(root)
+  // All partitions of an MI300 but the first are platform devices, without a PCI directory.
+  const onPci = new Set(directories.flatMap((directory) => listNames(directory, 'drm')))
+  const cardOf = ({ slot, index }: ComputeNode): ComputeNode | undefined =>
+    nodes.findLast((node) => node.index <= index && node.slot === slot && onPci.has(node.renderNode))
+  return directories.flatMap((directory, position): AmdCard[] => {
     const renderNodes = numbered(listNames(directory, 'drm'), 'renderD')
-    const index = rocmOrder.length > 0 ? rocmOrder.findIndex((name) => renderNodes.includes(name)) : position
+    const index = nodes.length > 0 ? nodes.findIndex(({ renderNode }) => renderNodes.includes(renderNode)) : position
     const memoryBytes = Number(readText(directory, 'mem_info_vram_total'))
-    if (index === -1 || isIntegrated(directory, memoryBytes)) return []
+    const partitions = nodes.filter((node) => cardOf(node)?.index === index)
+    if (index === -1 || (partitions.length <= 1 && isIntegrated(directory, memoryBytes))) return []
     const device: GpuDevice = {
       id: `amd${index}`,
       vendor: 'amd',
@@ -34,11 +48,26 @@ export function readAmdCards(root: string): AmdCard[] {
       selector: String(index),
       files: renderNodes.map((name) => `/dev/dri/${name}`),
     }
-    return [{ device, directory }]
+    if (partitions.length <= 1) return [{ device, directory }]
+    return partitions.map((node) => ({ device: partitionOf(device, node, partitions.length) }))
   })
 }
 
+function partitionOf(card: GpuDevice, { index, renderNode, memoryBytes }: ComputeNode, count: number): GpuDevice {
+  // Partitions that share their memory may each report all of it.
+  const bytes = Math.min(memoryBytes || Infinity, Math.floor((card.memoryBytes ?? Infinity) / count))
+  return {
+    ...card,
+    id: `amd${index}`,
+    index,
+    ...(bytes < Infinity && { memoryBytes: bytes }),
+    selector: String(index),
+    files: [`/dev/dri/${renderNode}`],
+  }
+}
+
 export function sampleAmdCard({ directory }: AmdCard): GpuLoad {
+  if (directory === undefined) return { processes: [] }
   const [usedBytes, utilizationPercent] = ['mem_info_vram_used', 'gpu_busy_percent'].map((name) => {
     const text = readText(directory, name)
     return /^\d+$/.test(text) ? Number(text) : undefined
@@ -46,13 +75,19 @@ export function sampleAmdCard({ directory }: AmdCard): GpuLoad {
   return { usedBytes, utilizationPercent, processes: [] }
 }
 
-/** Returns the render nodes of the GPUs in the compute driver's topology, which also lists CPUs. */
-function readRocmOrder(root: string): string[] {
+/** Returns the GPUs in the compute driver's topology, which also lists CPUs. */
+function readComputeNodes(root: string): ComputeNode[] {
   const nodes = join(root, 'sys/class/kfd/kfd/topology/nodes')
-  return numbered(listNames(nodes), '').flatMap((node) => {
-    const minor = /^drm_render_minor ([1-9]\d*)$/m.exec(readText(nodes, node, 'properties'))?.[1]
-    return minor === undefined ? [] : `renderD${minor}`
-  })
+  const property = (directory: string, name: string): number =>
+    Number(new RegExp(`^${name} (\\d+)$`, 'm').exec(readText(nodes, directory, 'properties'))?.[1] ?? 0)
+  return numbered(listNames(nodes), '')
+    .filter((node) => property(node, 'drm_render_minor') > 0)
+    .map((node, index) => ({
+      index,
+      renderNode: `renderD${property(node, 'drm_render_minor')}`,
+      slot: `${property(node, 'domain')}:${property(node, 'location_id') >> 3}`,
+      memoryBytes: property(`${node}/mem_banks/0`, 'size_in_bytes'),
+    }))
 }
 
 /**

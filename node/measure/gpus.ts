@@ -26,7 +26,8 @@ export class MachineGpus implements Gpus {
   #smi: NvidiaSmi | undefined
   #nvidia: readonly GpuDevice[] = []
   #amd: readonly AmdCard[] = []
-  #select: Parameters<Gpus['advertise']>[0] = groupGpus
+  #select: Parameters<Gpus['advertise']>[0] = (devices) => groupGpus(devices.filter((device) => !this.faultOf(device)))
+  #nvidiaFault: string | undefined
   #published: Attributes = {}
   #onChange: (() => void) | undefined
   #detecting: Promise<void> | undefined
@@ -42,6 +43,10 @@ export class MachineGpus implements Gpus {
     return gpuAttributes(this.#select(this.devices))
   }
 
+  faultOf({ vendor }: GpuDevice): string | undefined {
+    return vendor === 'nvidia' ? this.#nvidiaFault : undefined
+  }
+
   /** Sets the function to call when the attributes change. */
   watch(onChange: () => void): void {
     this.#onChange = onChange
@@ -52,7 +57,7 @@ export class MachineGpus implements Gpus {
     this.#publish()
   }
 
-  /** Updates the list of devices. If nvidia-smi fails, the cards that it reported earlier are kept. */
+  /** Updates the list of devices. If nvidia-smi fails, the cards that it reported earlier are kept, as faulty. */
   async detect(): Promise<void> {
     this.#detecting ??= this.#detect().finally(() => (this.#detecting = undefined))
     await Promise.race([this.#detecting, sleep(this.#options.waitMs, undefined, { ref: false })])
@@ -60,8 +65,12 @@ export class MachineGpus implements Gpus {
 
   async sample(): Promise<ReadonlyMap<string, GpuLoad>> {
     const loads = new Map(await this.#smi?.sample(this.#nvidia))
-    if (this.#smi && this.#nvidia.length > 0)
-      this.problem = loads.size > 0 ? undefined : 'nvidia-smi does not report the load'
+    if (this.#smi && this.#nvidia.length > 0) {
+      const hasLoads = loads.size > 0
+      // The driver may have broken or recovered.
+      if (this.#nvidiaFault === undefined ? !hasLoads : hasLoads) await this.detect()
+      this.problem = this.#nvidiaFault ?? (hasLoads ? undefined : 'nvidia-smi does not report the load')
+    }
     for (const card of this.#amd) loads.set(card.device.id, sampleAmdCard(card))
     return loads
   }
@@ -75,11 +84,12 @@ export class MachineGpus implements Gpus {
     const { root, retryMs } = this.#options
     const { signal } = this.#stopping
     clearTimeout(this.#retry)
-    this.#smi = NvidiaSmi.find({ ...this.#options, signal })
+    this.#smi = NvidiaSmi.find({ ...this.#options, signal }) ?? this.#smi
     this.problem = this.#smi && 'nvidia-smi has not answered yet'
     const listed = await this.#smi?.list()
     if (signal.aborted) return
-    this.problem = this.#smi && !listed ? 'nvidia-smi fails or lists no GPU' : undefined
+    this.#nvidiaFault = listed ? undefined : this.#smi?.failure
+    this.problem = this.#nvidiaFault
     if (this.problem !== undefined) this.#retry = setTimeout(() => void this.detect(), retryMs).unref()
     this.#nvidia = listed ?? (this.#nvidia.length > 0 ? this.#nvidia : readNvidiaDriver(root))
     this.#amd = readAmdCards(root)

@@ -1,5 +1,6 @@
 import { existsSync } from 'node:fs'
 import { delimiter, join, resolve } from 'node:path'
+import { runProgram } from '../../lib/common/index.ts'
 import type { GpuLoad, GpuProcess } from '../../overlay/contract/index.ts'
 import type { GpuDevice } from '../../overlay/index.ts'
 import { listNames, readText } from './kernel-files.ts'
@@ -29,6 +30,8 @@ interface Card {
 export class NvidiaSmi {
   readonly #program: string
   readonly #options: SmiOptions
+  /** Describes why `list` found no card. */
+  failure = 'nvidia-smi lists no GPU'
 
   private constructor(program: string, options: SmiOptions) {
     this.#program = program
@@ -113,7 +116,12 @@ export class NvidiaSmi {
   }
 
   async #run(...words: string[]): Promise<string> {
-    return (await run(this.#program, words, this.#options)) ?? ''
+    const options = { ...this.#options, cwd: '/', awaitsKill: true }
+    const { failure, stdout, stderr } = await runProgram(this.#program, words, options)
+    if (failure === undefined) return stdout + stderr
+    const message = /\S.{0,160}/.exec(stdout + stderr)?.[0]
+    this.failure = message ? `nvidia-smi fails: ${message}` : `nvidia-smi ${failure}`
+    return ''
   }
 }
 

@@ -72,6 +72,8 @@ export function isSuitableGpu(
   { model = '', memoryBytes = Infinity }: { readonly model?: string; readonly memoryBytes?: number },
 ): boolean {
   if (memoryBytes < leastBytesOf(request)) return false
+  // A CUDA process can use only one MIG instance, so a job gets several only if it asks for instances by name.
+  if (request.count > 1 && model.includes(' MIG ') && !/mig|\dg\W?\d+gb/i.test(request.model ?? '')) return false
   if (request.model === undefined) return true
   // ClassAd patterns match in linear time, whatever a job or a peer calls its GPU.
   return evaluate(parseExpression(`regexp("${modelPattern(request.model)}", ${formatValue(model)}, "i")`)) === true
