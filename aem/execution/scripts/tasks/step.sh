@@ -55,6 +55,9 @@ select_gpus() {
     eval "_all=\$$_name"
     [ -z "$_all" ] || export "$_name=$([ -z "$1" ] || echo "$_all" | cut -d, -f "$1")"
   done
+  # HIP counts among the devices that ROCR leaves visible.
+  _count=$(echo "$1" | tr , ' ' | wc -w)
+  [ -z "$HIP_VISIBLE_DEVICES" ] || [ -z "${ROCR_VISIBLE_DEVICES+set}" ] || HIP_VISIBLE_DEVICES=$(seq -s, 0 $((_count - 1)))
 }
 
 # Runs a task in its own session, kills what it leaves behind, and reports its status once its output is written.

@@ -18,7 +18,7 @@ const NAME = /^[A-Za-z_]\w*$/
 /** Variables that the shell maintains or that it refuses to change. */
 const SHELL_OWNED = /^(_|PWD|OLDPWD|SHLVL|SHELLOPTS|BASHOPTS|BASH_VERSINFO|E?UID|PPID)$/
 /** Variables that tasks get whatever `--export` says. */
-const ALWAYS_EXPORTED = /^(SLURM|ROOST_|OMPI_|PRTE_|(PATH|HOME|TMPDIR|BASH_ENV|(CUDA|ROCR)_VISIBLE_DEVICES)$)/
+const ALWAYS_EXPORTED = /^(SLURM|ROOST_|OMPI_|PRTE_|(PATH|HOME|TMPDIR|BASH_ENV|(CUDA|ROCR|HIP)_VISIBLE_DEVICES)$)/
 
 /** Returns what the script has changed in its environment. Other nodes keep their own values for the rest. */
 export function changedVariables(initial: Environment, env: Environment): Variables {
