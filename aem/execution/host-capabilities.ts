@@ -123,7 +123,11 @@ export function checkCapabilities(capabilities: HostCapabilities): readonly Plug
       'install bubblewrap and enable unprivileged user namespaces',
     )
   else if (containersProblem !== undefined)
-    warn('containers', `container jobs cannot run here: ${containersProblem}`, 'install Perl and bubblewrap')
+    warn(
+      'containers',
+      `container jobs cannot run here: ${containersProblem}`,
+      'fix that and restart the daemon; see docs/operations/isolation.md',
+    )
   return checks
 }
 

@@ -37,7 +37,7 @@ export function writeAccountFiles(
   { isolator, home }: { readonly isolator: Isolator; readonly home: string },
 ): HostMount[] {
   const { user, image } = confinement
-  const { uid, gid } = user ?? daemonIdsInside(isolator)
+  const { uid, gid } = user ?? daemonIdsInside((image && isolator.forContainers) ?? isolator)
   const name = userNameOf(confinement)
   const etc = `${image?.root ?? ''}/etc`
   // An image's links must not be followed, because they would lead to the host's files.

@@ -17,7 +17,7 @@ export class Bubblewrap implements Isolator {
   }
 
   wrap(view: IsolatedView): readonly string[] {
-    const { bwrap, setpriv, env, perl } = this.#tools
+    const { bwrap, setpriv, env, perl, lacksPermsOption } = this.#tools
     const { user, imageRoot } = view
     const { directories, links } = systemEntries(view)
     const root = imageRoot === undefined ? '' : CONTAINER_ROOT
@@ -37,11 +37,12 @@ export class Bubblewrap implements Isolator {
       ...links.flatMap(({ path, target }) => ['--symlink', target, path]),
       ...hidden.flatMap((path) => ['--tmpfs', path]),
       ...(imageRoot === undefined ? [] : imageEntries(imageRoot, view)),
-      ...ownEntries(view, root),
+      ...ownEntries(view, root, lacksPermsOption ? [] : ['--perms', '1777']),
       ...hostEntries(view, root),
       ...sharedEntries(view.volumes ?? [], root),
       ...hidden.flatMap((path) => ['--remount-ro', path]),
       ...['--remount-ro', `${root}/dev`, '--remount-ro', '/', '--chdir', '/', '--'],
+      ...(lacksPermsOption ? ['/bin/sh', '-c', 'chmod 1777 "$0" && exec "$@"', `${root}/dev/shm`] : []),
       ...(view.prefix ?? []),
       ...(root
         ? enterCommand(perl!, { ...view, isContainer: true })
@@ -54,9 +55,10 @@ export class Bubblewrap implements Isolator {
 function ownEntries(
   { work, tmp, peersDirectory, socketDirectory, environmentDirectory, shares = [], binds = [] }: IsolatedView,
   root: string,
+  sharedMode: readonly string[],
 ): string[] {
   return [
-    ...['--proc', `${root}/proc`, '--dev', `${root}/dev`, '--perms', '1777', '--tmpfs', `${root}/dev/shm`],
+    ...['--proc', `${root}/proc`, '--dev', `${root}/dev`, ...sharedMode, '--tmpfs', `${root}/dev/shm`],
     ...['--bind', tmp, `${root}/tmp`, '--dir', `${root}/var`, '--symlink', '/tmp', `${root}/var/tmp`],
     ...sharedEntries([...binds.map((bind) => ({ ...bind, isWritable: true })), ...shares], root),
     ...[...above(`${root}${work}`), '--bind', work, `${root}${work}`],

@@ -1,7 +1,6 @@
-import { execFile } from 'node:child_process'
 import { chown, mkdir, mkdtemp, readFile, realpath, rm } from 'node:fs/promises'
 import { join } from 'node:path'
-import { promisify } from 'node:util'
+import { runProgram } from '../../../lib/common/index.ts'
 import { Bubblewrap } from './bubblewrap.ts'
 import { guardPrefix, guardProblem } from './guard.ts'
 import { isBelow, NOBODY, SYSTEM_PATHS, type Isolator } from './isolator.ts'
@@ -34,6 +33,16 @@ const RELAY_TRIAL = 'socket my $socket, 2, 1, 0; exit !bind $socket, pack "S n C
 /** The expected status in an empty container: it was entered, and the command was not found. */
 const NOT_FOUND_STATUS = 127
 
+const NAMESPACE_RESTRICTIONS = [
+  ['user/max_user_namespaces', '0', 'user namespaces are off: raise the sysctl user.max_user_namespaces'],
+  ['kernel/unprivileged_userns_clone', '0', 'user namespaces are off: set the sysctl kernel.unprivileged_userns_clone'],
+  [
+    'kernel/apparmor_restrict_unprivileged_userns',
+    '1',
+    'AppArmor restricts user namespaces: run `sudo roost service apparmor`',
+  ],
+] as const
+
 /** Finds a working isolator. `root` is the directory that holds the sandboxes. Units never see `privatePaths`. */
 export async function findIsolation(
   root: string,
@@ -48,28 +57,59 @@ export async function findIsolation(
   if (system !== undefined && !hidden.some((path) => isBelow(location, path)))
     return none(`the data directory is in ${system}, which isolated units can read`)
   const tools = findTools(process.env['PATH'] ?? '')
-  const isolators = [
+  const isolators: Isolator[] = [
     ...(tools?.bwrap && (!NOBODY || tools.setpriv) ? [new Bubblewrap(tools, hidden)] : []),
     ...(tools?.unshare && tools.setpriv ? [new Unshare(tools, hidden)] : []),
   ].filter(({ name }) => only === undefined || name === only)
-  for (const isolator of isolators)
-    if (await isolates(isolator, location)) {
-      const [containersProblem, relayProblem] = await Promise.all(
-        [probeContainers, probeRelay].map((probe) => probe(isolator, tools!, location)),
-      )
-      return { isolator, missing: undefined, containersProblem, relayProblem }
+  if (!tools || isolators.length === 0)
+    return none("neither bubblewrap nor util-linux's unshare and setpriv are installed")
+  const problems: string[] = []
+  for (const [index, candidate] of isolators.entries()) {
+    let isolator = candidate
+    let problem = await probeIsolation(isolator, location)
+    if (problem?.includes('--perms')) {
+      isolator = new Bubblewrap({ ...tools, lacksPermsOption: true }, hidden)
+      problem = await probeIsolation(isolator, location)
     }
-  return none(
-    isolators.length === 0
-      ? "neither bubblewrap nor util-linux's unshare and setpriv are installed"
-      : `${isolators.map(({ name }) => name).join(' and ')} cannot create namespaces on this machine${await appArmorAdvice()}`,
-  )
+    if (problem === undefined) {
+      const [containers, relayProblem] = await Promise.all([
+        addContainers(isolator, isolators[index + 1], tools, location),
+        probeRelay(isolator, tools, location),
+      ])
+      return { ...containers, missing: undefined, relayProblem }
+    }
+    problems.push(`${isolator.name} fails (${problem})`)
+  }
+  const text = problems.join(' and ')
+  return none(text + (/\benv: /.test(text) ? '; it needs Perl or GNU coreutils 8.31' : await namespaceAdvice()))
 }
 
-/** Names the remedy if AppArmor denies user namespaces to programs without a profile, as on Ubuntu 24.04. */
-async function appArmorAdvice(): Promise<string> {
-  const setting = await readFile('/proc/sys/kernel/apparmor_restrict_unprivileged_userns', 'utf8').catch(() => '')
-  return setting.trim() === '1' ? ' (AppArmor restricts them; run `sudo roost service apparmor`)' : ''
+/**
+ * Probes containers, and leaves them to `fallback` if only that can start them. Since Ubuntu 25.04, AppArmor denies
+ * bubblewrap's children the capability for chroot(2).
+ */
+async function addContainers(
+  isolator: Isolator,
+  fallback: Isolator | undefined,
+  { perl }: Tools,
+  location: string,
+): Promise<Pick<FoundIsolation, 'isolator' | 'containersProblem'>> {
+  if (perl === undefined) return { isolator, containersProblem: 'containers need Perl' }
+  const problem = await probeContainers(isolator, location)
+  if (problem === undefined) return { isolator, containersProblem: undefined }
+  if (!fallback || (await probeIsolation(fallback, location)) || (await probeContainers(fallback, location)))
+    return { isolator, containersProblem: problem + (await namespaceAdvice()) }
+  const wrap: Isolator['wrap'] = (view) => (view.imageRoot === undefined ? isolator : fallback).wrap(view)
+  return { isolator: { name: isolator.name, forContainers: fallback, wrap }, containersProblem: undefined }
+}
+
+/** Names the kernel setting that denies user namespaces, if there is one, and the remedy. */
+async function namespaceAdvice(): Promise<string> {
+  for (const [setting, value, advice] of NAMESPACE_RESTRICTIONS) {
+    const text = await readFile(`/proc/sys/${setting}`, 'utf8').catch(() => '')
+    if (text.trim() === value) return `; ${advice}`
+  }
+  return ''
 }
 
 /** Returns the outermost private directories that are inside system directories. */
@@ -88,15 +128,16 @@ async function probeRelay(isolator: Isolator, { perl = '' }: Tools, location: st
     : 'a private network needs Linux 5.8 or later, with seccomp notifications and ptrace allowed'
 }
 
-async function isolates(isolator: Isolator, location: string): Promise<boolean> {
-  const { stdout } = await attempt(isolator, location, (hidden) => ({ command: ['sh', '-c', TRIAL, 'trial', hidden] }))
-  return stdout === 'isolated\n'
+async function probeIsolation(isolator: Isolator, location: string): Promise<string | undefined> {
+  const { stdout, cause } = await attempt(isolator, location, (hidden) => ({
+    command: ['sh', '-c', TRIAL, 'trial', hidden],
+  }))
+  return stdout === 'isolated\n' ? undefined : cause
 }
 
-async function probeContainers(isolator: Isolator, { perl }: Tools, location: string): Promise<string | undefined> {
-  if (perl === undefined) return 'containers need Perl'
-  const { status } = await attempt(isolator, location, (imageRoot) => ({ command: ['none'], imageRoot }))
-  return status === NOT_FOUND_STATUS ? undefined : `${isolator.name} cannot start containers on this machine`
+async function probeContainers(isolator: Isolator, location: string): Promise<string | undefined> {
+  const { status, cause } = await attempt(isolator, location, (imageRoot) => ({ command: ['none'], imageRoot }))
+  return status === NOT_FOUND_STATUS ? undefined : `${isolator.name} cannot start containers (${cause})`
 }
 
 /** Runs a probe in isolation. `trialOf` receives an empty directory that is hidden from the probe. */
@@ -108,7 +149,7 @@ async function attempt(
     readonly imageRoot?: string
     readonly prefix?: readonly string[]
   },
-): Promise<{ readonly status: unknown; readonly stdout: string }> {
+): Promise<{ readonly status: number | undefined; readonly stdout: string; readonly cause: string }> {
   const directory = await mkdtemp(join(location, '.trial-'))
   try {
     const [work, tmp, root] = ['work', 'tmp', 'root'].map((name) => join(directory, name)) as [string, string, string]
@@ -118,10 +159,11 @@ async function attempt(
     const own = { work, tmp, root, cwd: work, socketDirectory: undefined, peersDirectory: undefined }
     const view = { ...own, user: NOBODY, imageRoot, hasNetwork: false }
     const [program, ...words] = [...prefix, ...isolator.wrap(view), ...command]
-    const { stdout } = await promisify(execFile)(program!, words, { timeout: TRIAL_MS, killSignal: 'SIGKILL' })
-    return { status: 0, stdout }
+    const env = { ...process.env, LC_ALL: 'C' }
+    const { status, stdout, stderr, failure } = await runProgram(program!, words, { timeoutMs: TRIAL_MS, env })
+    return { status, stdout, cause: /\S.{0,160}/.exec(stderr)?.[0] ?? `the probe ${failure ?? 'was not isolated'}` }
   } catch (thrown) {
-    return { status: (thrown as { code?: unknown }).code, stdout: '' }
+    return { status: undefined, stdout: '', cause: (thrown as Error).message }
   } finally {
     await rm(directory, { recursive: true, force: true })
   }

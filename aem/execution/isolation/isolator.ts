@@ -56,6 +56,8 @@ export interface SharedMount {
 
 export interface Isolator {
   readonly name: 'bubblewrap' | 'unshare'
+  /** The isolator to which `wrap` leaves containers, if this one cannot start them. */
+  readonly forContainers?: Isolator
   /** Returns a prefix that runs a command in the view, with default signal handling. */
   wrap(view: IsolatedView): readonly string[]
 }

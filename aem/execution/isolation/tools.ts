@@ -1,5 +1,5 @@
 import { existsSync, lstatSync, readlinkSync, realpathSync } from 'node:fs'
-import { findProgram } from '../system/index.ts'
+import { findProgram, signalPrefix } from '../system/index.ts'
 import { NETWORK_PATHS, SYSTEM_PATHS, isBelow, type IsolatedView, type UnitUser } from './isolator.ts'
 
 const RESOLVER_PATH = '/etc/resolv.conf'
@@ -7,6 +7,8 @@ const RESOLVER_PATH = '/etc/resolv.conf'
 /** The absolute paths of the isolation tools, so that a job's PATH cannot substitute them. */
 export interface Tools {
   readonly bwrap: string | undefined
+  /** Set for bubblewrap before 0.5, as on RHEL 8 and early RHEL 9. */
+  readonly lacksPermsOption?: boolean
   readonly unshare: string | undefined
   readonly setpriv: string | undefined
   readonly perl: string | undefined
@@ -55,8 +57,8 @@ export function asUser(setpriv: string, { uid, gid, groups }: UnitUser): string[
 
 /**
  * Returns a prefix that changes directory and restores the signals that the wrapper ignores. It runs as the unit's
- * user, who may be the only one allowed into the sandbox. Needs GNU coreutils 8.31.
+ * user, who may be the only one allowed into the sandbox.
  */
 export function asCommand(env: string, cwd: string): string[] {
-  return [env, `--chdir=${cwd}`, '--default-signal']
+  return signalPrefix(env, 'restore-all', cwd)
 }

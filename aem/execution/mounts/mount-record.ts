@@ -5,7 +5,7 @@ import { RoostError, type KeyedVolumeGrant } from '../../../overlay/index.ts'
 import type { UnitOrder } from '../../protocol/index.ts'
 import { isBelow, type SharedMount } from '../isolation/index.ts'
 import type { UnitDirectory } from '../unit-directory.ts'
-import { findProgram } from '../system/index.ts'
+import { findProgram, signalPrefix } from '../system/index.ts'
 
 /** A unit's mounts. It is stored in the unit's directory before the first is made, so a later daemon can release them. */
 export interface MountRecord {
@@ -47,7 +47,14 @@ export function hostViewOf(directory: UnitDirectory, cwd: string): string[] {
   if (!record) throw new RoostError('UNIT_FAILED', "the record of the unit's mounts is missing")
   const env = findProgram('env') ?? 'env'
   // bubblewrap stays as the command's parent, and must survive a terminal's signals.
-  return [env, '--ignore-signal=INT,QUIT', ...record.hostView, '--chdir', cwd, '--', env, '--default-signal']
+  return [
+    ...signalPrefix(env, 'ignore-terminal'),
+    ...record.hostView,
+    '--chdir',
+    cwd,
+    '--',
+    ...signalPrefix(env, 'restore-all'),
+  ]
 }
 
 /** Returns where a unit's absolute path is in a volume, if it is in one of the unit's mounts. */

@@ -42,7 +42,9 @@ export class UnitMounts {
   }
 
   /** Returns the reason why this node cannot give a unit its mounts, if there is one. */
-  refusalFor({ mounts }: UnitOrder): string | undefined {
+  refusalFor({ mounts, container }: UnitOrder): string | undefined {
+    if (mounts && container !== undefined && this.#dependencies.capabilities?.isolator?.forContainers)
+      return 'this node cannot mount volumes in containers, because its bubblewrap cannot start them'
     if (!mounts) return undefined
     const problem = this.#problem()
     if (problem !== undefined) return `this node cannot mount volumes: ${problem}`
