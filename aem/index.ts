@@ -27,6 +27,7 @@ export const plugin: Plugin = {
     'gpus',
     'grace',
     'hideGpus',
+    'testGpus',
     'images',
     'isolation',
     'keep',

@@ -3,6 +3,7 @@ import type { Attributes, PeerId } from '../../overlay/index.ts'
 import type { Capacity, Launcher, Suspender, UnitId, UnitOrder, UnitWait } from '../protocol/index.ts'
 import type { AttachableProcess } from './attaching.ts'
 import type { RunningUnit } from './exec/index.ts'
+import type { HostCapabilities } from './host-capabilities.ts'
 import type { Reading } from './metering/index.ts'
 import type { UnitDirectory } from './unit-directory.ts'
 
@@ -14,6 +15,8 @@ import type { UnitDirectory } from './unit-directory.ts'
 export interface BackEnd extends Launcher, Suspender {
   /** The total resources available to units, as currently known. */
   readonly capacity: Capacity
+  /** Set if units run on this machine. */
+  readonly capabilities?: HostCapabilities | undefined
   /** Returns the capabilities and free resources that the node advertises. */
   attributes(): Attributes
   /** Returns the checks shown by `roost doctor`. */

@@ -33,7 +33,7 @@ export function confinedPrefix(
   const shares = withoutOverlaps(offered ?? [], own.binds ?? [])
   const taken = [...shares, ...(own.binds ?? []), ...(own.volumes ?? [])]
   if (cache) shares.push(...withoutOverlaps([cache], taken))
-  const hostMounts = [...(own.hostMounts ?? []), ...withoutOverlaps(accountFiles, taken)]
+  const hostMounts = withoutOverlaps([...(own.hostMounts ?? []), ...accountFiles], taken)
   const view = {
     ...own,
     hasNetwork,

@@ -8,7 +8,7 @@ export {
   type BatchDependencies,
   type BatchSystem,
 } from './batch/index.ts'
-export { GpuMonitor, type GpuSettings } from './gpus/index.ts'
+export { GpuMonitor, type GpuSettings, type GpuTester } from './gpus/index.ts'
 export {
   accessTo,
   connectTo,
@@ -32,6 +32,7 @@ export { ExecSession, onceIsolated, startSession, type RunningUnit, type ExecOut
 export { SharedFileSystems, type FolderAccess } from '../data/folders/worker/index.ts'
 export { LAUNCHER_OPTIONS, LocalLauncher, type LauncherDependencies, type LauncherOptions } from './local-launcher.ts'
 export { probeHost, type HostCapabilities, type OwnerRules } from './host-capabilities.ts'
+export { JobTrials } from './trials/index.ts'
 export { readOutput } from './output-reader.ts'
 export { hostIn } from './peers.ts'
 export { UnitDirectory } from './unit-directory.ts'

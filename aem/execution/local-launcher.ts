@@ -110,6 +110,10 @@ export class LocalLauncher implements BackEnd {
    */
   readonly holdsLeases = existsSync(UPTIME_FILE)
 
+  get capabilities(): BackEnd['capabilities'] {
+    return this.#dependencies.capabilities
+  }
+
   get uptimeMs(): number {
     return uptime() * 1_000
   }

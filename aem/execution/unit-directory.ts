@@ -29,7 +29,7 @@ import {
   type UnitUsage,
 } from '../protocol/index.ts'
 import type { Image } from './images/index.ts'
-import type { Relay, SharedMount, UnitUser } from './isolation/index.ts'
+import type { GpuAccess, Relay, SharedMount, UnitUser } from './isolation/index.ts'
 import { PeersFiles } from './peers.ts'
 import { readMark, type ProcessMark, type Remover } from './system/index.ts'
 import { ACCOUNT_BLANK, parseAccount, parseEarlier } from './metering/index.ts'
@@ -471,4 +471,5 @@ export interface Confinement {
   readonly guard?: { readonly relay?: Relay }
   readonly shares?: readonly SharedMount[]
   readonly unallocatedGpus?: readonly UnitGpu[]
+  readonly gpuAccess?: GpuAccess
 }

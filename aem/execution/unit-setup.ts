@@ -14,7 +14,7 @@ import {
 import { confinedPrefix, Confinements, hasHostNetwork, type ResidentUnits } from './confinement.ts'
 import { UnitFolders, type FolderAccess } from '../data/folders/worker/index.ts'
 import { savedNumberOf, unitEnvironment, folderOf } from './environment.ts'
-import { gpuMountsOf } from './gpus/index.ts'
+import { withGpuAccess } from './gpus/index.ts'
 import { claimTerminalPrefix, connectInside, consolePrefix, consoleRefusal, createConsole } from './exec/index.ts'
 import {
   fetchInputs,
@@ -239,7 +239,7 @@ export class UnitSetup {
       : this.#confinements.contain(confinement, order, directory!.work)
     await Promise.race([Promise.allSettled([contained]), once(preparation.signal, 'abort')])
     requireNotCancelled(unit)
-    unit.confinement = await contained
+    unit.confinement = await withGpuAccess(await contained, order)
     await directory!.writeConfinement(unit.confinement)
   }
 
@@ -459,6 +459,6 @@ function viewOf(
     socketDirectory: socket && dirname(socket.path),
     environmentDirectory: environment?.root,
     volumes: order.mounts && readMountRecord(directory!)?.binds,
-    hostMounts: gpuMountsOf({ devices: order.devices ?? confinement?.unallocatedGpus ?? [] }, confinement),
+    hostMounts: confinement?.gpuAccess?.mounts ?? [],
   }
 }

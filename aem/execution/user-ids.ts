@@ -34,8 +34,9 @@ export function userFor(owner: string, ids: UserIds, assignments: Iterable<UserA
   const taken = new Set<number>()
   for (const assignment of assignments) {
     if (assignment.user === undefined) continue
-    if (assignment.owner === owner && isAmong(assignment.user.uid, ids)) return assignment.user
-    taken.add(assignment.user.uid)
+    const { uid, gid } = assignment.user
+    if (assignment.owner === owner && isAmong(uid, ids)) return { uid, gid }
+    taken.add(uid)
   }
   for (let uid = ids.first; uid <= ids.last; uid++) if (!taken.has(uid)) return { uid, gid: uid }
   return undefined

@@ -1,13 +1,13 @@
 import type { Host } from '../../overlay/contract/index.ts'
 import { RoostError, type GpuDevice } from '../../overlay/index.ts'
-import { GpuMonitor, type GpuSettings } from '../execution/index.ts'
+import { GpuMonitor, type GpuSettings, type GpuTester } from '../execution/index.ts'
 import type { UnitOrder } from '../protocol/index.ts'
 
 /** Starts tracking this machine's GPUs. Returns undefined if a batch system runs the units. */
 export function monitorGpus(
   { gpus: machine, config, nodes, self }: Host,
   running: () => readonly { readonly order: UnitOrder }[],
-  { isUpgraded }: { readonly isUpgraded: boolean },
+  { isUpgraded, tester }: { readonly isUpgraded: boolean; readonly tester: GpuTester | undefined },
 ): GpuMonitor | undefined {
   // Jobs written for the first release use GPUs without requesting them.
   const settings = readGpuSettings({ hideGpus: !isUpgraded, ...config }, process.env)
@@ -15,15 +15,21 @@ export function monitorGpus(
   return new GpuMonitor({
     ...settings,
     machine,
+    tester,
     attributes: () => nodes.get(self)?.attributes ?? {},
     allocated: () => running().flatMap(({ order }) => order.devices ?? []),
   })
 }
 
-/** Reads `plugins.aem.gpus` and `hideGpus`. By default, a node offers the GPUs that its own environment lets it see. */
-export function readGpuSettings({ gpus, hideGpus = true }: Host['config'], env: NodeJS.ProcessEnv): GpuSettings {
+/** Reads the GPU settings. By default, a node offers the GPUs that its own environment lets it see. */
+export function readGpuSettings(
+  { gpus, hideGpus = true, testGpus = true }: Host['config'],
+  env: NodeJS.ProcessEnv,
+): GpuSettings {
   if (typeof hideGpus !== 'boolean')
     throw new RoostError('CONFIG_MALFORMED', 'plugins.aem.hideGpus must be true or false')
+  if (typeof testGpus !== 'boolean')
+    throw new RoostError('CONFIG_MALFORMED', 'plugins.aem.testGpus must be true or false')
   if (gpus !== undefined && typeof gpus !== 'boolean' && !isDeviceList(gpus))
     throw new RoostError(
       'CONFIG_MALFORMED',
@@ -40,7 +46,7 @@ export function readGpuSettings({ gpus, hideGpus = true }: Host['config'], env: 
       names?.some((name) => name === id || name === String(index) || (name !== '' && uuid?.startsWith(name))) ?? true
     )
   }
-  return { isOffered, hidesDevices: hideGpus }
+  return { isOffered, hidesDevices: hideGpus, withholdsFaulty: testGpus }
 }
 
 function isDeviceList(value: unknown): value is readonly (string | number)[] {

@@ -1,7 +1,7 @@
 import { join } from 'node:path'
 import type { GridFiles, Host, MemberJobs, RunningPlugin, Workload } from '../../overlay/contract/index.ts'
 import type { Attributes, CallEnv } from '../../overlay/index.ts'
-import { hostIn, ModuleCatalog, StepService, readSecrets } from '../execution/index.ts'
+import { hostIn, JobTrials, ModuleCatalog, StepService, readSecrets } from '../execution/index.ts'
 import { Notifier, NoticeSender } from '../notices/index.ts'
 import {
   REPLICATED_STATEMENT_BYTES_MAX,
@@ -183,7 +183,9 @@ export async function startJobs(host: Host): Promise<RunningPlugin> {
     },
     hostOf: (node) => hostIn(host.nodes.get(node)?.addresses ?? []),
     onExit: (unitId, exit) => {
-      gpus?.released(agent.unit(unitId)?.order.devices)
+      const devices = agent.unit(unitId)?.order.devices
+      gpus?.released(devices)
+      if (exit.kind !== 'exited' || exit.code !== 0) gpus?.suspect(devices)
       meters.exited(unitId)
       agent.unitExited(unitId, exit)
     },
@@ -226,7 +228,9 @@ export async function startJobs(host: Host): Promise<RunningPlugin> {
     saveChanges: async (unitId, saving) => (await savedFiles.load()).save(unitId, saving),
     keep: (jobId, saved, write) => checkpoints.keep(jobId, saved, write),
   })
-  const gpus = monitorGpus(host, () => agent.running(), { isUpgraded })
+  const { capabilities } = launcher
+  const trials = capabilities && new JobTrials({ self, log, capabilities, root: join(dataDir, 'trials') })
+  const gpus = monitorGpus(host, () => agent.running(), { isUpgraded, tester: host.isClient ? undefined : trials })
   const capacity = capacityOf(host, launcher)
   const lending: JobLending | undefined =
     host.lending &&
@@ -463,6 +467,8 @@ export async function startJobs(host: Host): Promise<RunningPlugin> {
         results,
         explainer,
         isolation,
+        trials,
+        gpus,
         accounts,
         watch,
         submitterFiles,

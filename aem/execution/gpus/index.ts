@@ -1,2 +1,3 @@
 export { GpuMonitor, type GpuSettings } from './gpu-monitor.ts'
-export { gpuMountsOf, withGpuVariables } from './unit-access.ts'
+export { withGpuAccess, withGpuVariables } from './unit-access.ts'
+export type { GpuTester } from './gpu-health.ts'

@@ -1,38 +1,24 @@
-import { existsSync, readdirSync, realpathSync } from 'node:fs'
-import { machine } from 'node:os'
-import { dirname, join } from 'node:path'
+import { existsSync } from 'node:fs'
 import type { UnitGpu, UnitOrder } from '../../protocol/index.ts'
-import type { HostMount } from '../isolation/index.ts'
+import { GPU_DRIVER_PATH } from '../isolation/index.ts'
+import type { Confinement } from '../unit-directory.ts'
 
 /** How a unit is confined. Undefined for a unit that sees the host. */
-type Confined = { readonly image?: unknown } | undefined
-
-/** Where isolated units find the host's NVIDIA driver. */
-const DRIVER_PATH = '/run/gpu-driver'
-const WSL_PATH = '/usr/lib/wsl'
+type Confined = Pick<Confinement, 'image' | 'gpuAccess'> | undefined
 
 /** The variables that select GPUs. ROCm applies all three, so a stray one would hide an allocated device. */
 const SELECTING: ReadonlySet<string> = new Set(['CUDA_VISIBLE_DEVICES', 'ROCR_VISIBLE_DEVICES', 'HIP_VISIBLE_DEVICES'])
 
-/** The device files that all users of a driver need. Under WSL2, /dev/dxg is the only one. */
-const CONTROL_FILES = {
-  nvidia: ['/dev/nvidiactl', '/dev/nvidia-uvm', '/dev/nvidia-uvm-tools', '/dev/dxg'],
-  amd: ['/dev/kfd'],
-} as const
-
-/** The directories in which GPU libraries look up the topology and, on WSL2 and NixOS, the rest of the driver. */
-const SHARED_DIRECTORIES = [
-  '/sys/bus',
-  '/sys/class',
-  '/sys/dev',
-  '/sys/devices',
-  '/sys/module',
-  WSL_PATH,
-  '/run/opengl-driver',
-]
-
-/** The libraries that must match the kernel driver's version, and which images therefore leave out. */
-const DRIVER_LIBRARY = /^lib(cuda|cudadebugger|nvcuvid|nvoptix|dxcore|nvidia-[\w-]+)\.so/
+/** Adds a unit's GPUs and their driver to its confinement, which must already have its image. */
+export async function withGpuAccess(confinement: Confinement, { devices }: UnitOrder): Promise<Confinement> {
+  const gpus = devices ?? confinement.unallocatedGpus ?? []
+  if (gpus.length === 0) return confinement
+  const { planGpuAccess } = await import('../gpu-drivers/index.ts')
+  const { user, image } = confinement
+  const gpuAccess = planGpuAccess(gpus, image?.root)
+  const groups = [...(user?.groups ?? []), ...gpuAccess.groups]
+  return { ...confinement, gpuAccess, ...(user && { user: { ...user, groups } }) }
+}
 
 /**
  * Adds the variables that select a unit's GPUs to its environment. A job that requests GPUs cannot override them; on a
@@ -44,13 +30,26 @@ export function withGpuVariables(
   confined: Confined,
 ): Record<string, string> {
   if (!gpus && !devices) return env
-  const kept = Object.fromEntries(Object.entries(env).filter(([name]) => !SELECTING.has(name)))
+  const kept = Object.fromEntries(
+    Object.entries({ ...confined?.gpuAccess?.env, ...env }).filter(([name]) => !SELECTING.has(name)),
+  )
   if (!devices) return kept
-  if (devices.length === 0) return { CUDA_VISIBLE_DEVICES: '', ROCR_VISIBLE_DEVICES: '', ...(gpus ? kept : env) }
+  if (devices.length === 0) {
+    const own = gpus ? kept : env
+    const selectsItself = Object.keys(own).some((name) => SELECTING.has(name))
+    return {
+      CUDA_VISIBLE_DEVICES: '',
+      ROCR_VISIBLE_DEVICES: '',
+      ...(!selectsItself && { HIP_VISIBLE_DEVICES: '' }),
+      ...own,
+    }
+  }
   const { nvidia, amd } = Object.groupBy(devices, ({ vendor }) => vendor)
   const sharedBytes = devices[0]?.sharedBytes
+  const has = (directory: string): boolean | undefined =>
+    confined?.gpuAccess?.mounts.some(({ path }) => path.startsWith(`${GPU_DRIVER_PATH}/${directory}/`))
   const extended = (name: string, directory: string): Record<string, string> => ({
-    [name]: [env[name], `${DRIVER_PATH}/${directory}`].filter(Boolean).join(':'),
+    [name]: [kept[name], `${GPU_DRIVER_PATH}/${directory}`].filter(Boolean).join(':'),
   })
   return {
     ...kept,
@@ -58,9 +57,10 @@ export function withGpuVariables(
     ...(sharedBytes && { ROOST_GPU_MEMORY: String(sharedBytes) }),
     // By default CUDA numbers the fastest card first, unlike nvidia-smi.
     ...(nvidia && { CUDA_VISIBLE_DEVICES: selectorsOf(nvidia, confined), CUDA_DEVICE_ORDER: 'PCI_BUS_ID' }),
-    ...(amd && { ROCR_VISIBLE_DEVICES: selectorsOf(amd, confined) }),
-    ...(nvidia && confined && extended('PATH', 'bin')),
-    ...(nvidia && confined?.image !== undefined && extended('LD_LIBRARY_PATH', 'lib')),
+    // HIP counts among the devices that ROCR leaves visible. Ray refuses to start with ROCR's variable alone.
+    ...(amd && { ROCR_VISIBLE_DEVICES: selectorsOf(amd, confined), HIP_VISIBLE_DEVICES: [...amd.keys()].join(',') }),
+    ...(((nvidia && confined) || has('bin')) && extended('PATH', 'bin')),
+    ...(((nvidia && confined?.image) || has('lib')) && extended('LD_LIBRARY_PATH', 'lib')),
   }
 }
 
@@ -69,47 +69,4 @@ function selectorsOf(devices: readonly UnitGpu[], confined: Confined): string {
   const isRenumbered = ({ selector, files }: UnitGpu): boolean =>
     confined !== undefined && /^\d+$/.test(selector) && files.some(existsSync)
   return devices.map((device, position) => (isRenumbered(device) ? position : device.selector)).join(',')
-}
-
-/** Returns the host files that an isolated unit needs to use its GPUs. */
-export function gpuMountsOf({ devices = [] }: Pick<UnitOrder, 'devices'>, confined: Confined): HostMount[] {
-  if (devices.length === 0) return []
-  const files = new Set(devices.flatMap((device) => [...CONTROL_FILES[device.vendor], ...device.files]))
-  const mounts = [
-    ...[...files].map((path) => ({ source: path, path, isDevice: true })),
-    ...SHARED_DIRECTORIES.map((path) => ({ source: path, path })),
-    ...(devices.some(({ vendor }) => vendor === 'nvidia') ? nvidiaDriver(confined) : []),
-  ]
-  return mounts.filter(({ source }) => existsSync(source))
-}
-
-function nvidiaDriver(confined: Confined): HostMount[] {
-  const smi = findFile('nvidia-smi', 'PATH', [`${WSL_PATH}/lib`])
-  const libraries = confined?.image === undefined ? [] : [...findDriverLibraries()]
-  return [
-    ...(smi === undefined ? [] : [{ source: smi, path: `${DRIVER_PATH}/bin/nvidia-smi` }]),
-    ...libraries.map(([name, source]) => ({ source, path: `${DRIVER_PATH}/lib/${name}` })),
-  ]
-}
-
-/** Returns the paths of the driver's libraries by file name. They are next to libcuda, or to the file it links to. */
-function findDriverLibraries(): ReadonlyMap<string, string> {
-  const usual = [
-    `${WSL_PATH}/lib`,
-    `/usr/lib/${machine()}-linux-gnu`,
-    '/usr/lib64',
-    '/usr/lib',
-    '/run/opengl-driver/lib',
-  ]
-  const cuda = findFile('libcuda.so.1', 'LD_LIBRARY_PATH', usual)
-  const libraries = new Map<string, string>()
-  for (const directory of cuda === undefined ? [] : [dirname(realpathSync(cuda)), dirname(cuda)])
-    for (const name of readdirSync(directory)) if (DRIVER_LIBRARY.test(name)) libraries.set(name, join(directory, name))
-  return libraries
-}
-
-/** Looks for a file in the search path that one of the daemon's variables holds, and then in other directories. */
-function findFile(name: string, variable: string, others: readonly string[]): string | undefined {
-  const listed = (process.env[variable] ?? '').split(':').filter((path) => path.startsWith('/'))
-  return [...listed, ...others].map((directory) => join(directory, name)).find(existsSync)
 }

@@ -2,6 +2,8 @@ export { packEnvironment } from './environment.ts'
 export { enterView, hasCompleteView } from './enter.ts'
 export { findIsolation } from './find.ts'
 export {
+  GPU_DRIVER_PATH,
+  type GpuAccess,
   isBelow,
   NOBODY,
   SYSTEM_PATHS,

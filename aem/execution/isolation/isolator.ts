@@ -48,6 +48,16 @@ export interface HostMount {
   readonly isDevice?: boolean
 }
 
+/** What an isolated unit gets from the host to use its GPUs. */
+export interface GpuAccess {
+  readonly mounts: readonly HostMount[]
+  readonly env: Readonly<Record<string, string>>
+  readonly groups: readonly number[]
+}
+
+/** Where isolated units find the programs and libraries of the host's GPU driver. */
+export const GPU_DRIVER_PATH = '/run/gpu-driver'
+
 export interface SharedMount {
   readonly source: string
   readonly path: string

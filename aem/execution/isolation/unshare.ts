@@ -1,6 +1,6 @@
 import { existsSync } from 'node:fs'
 import { imageTreeOf } from './image-tree.ts'
-import type { IsolatedView, Isolator, UnitUser } from './isolator.ts'
+import type { HostMount, IsolatedView, Isolator, UnitUser } from './isolator.ts'
 import { CONTAINER_ROOT, enterCommand } from './enter-command.ts'
 import { asCommand, asUser, systemEntries, type Tools } from './tools.ts'
 import { SCRIPTS } from '../scripts/index.ts'
@@ -48,9 +48,11 @@ export class Unshare implements Isolator {
 }
 
 /** Returns the steps that mount or hide host files in the view, in the order in which the script takes them. */
-function hostSteps({ hostMounts = [], shares = [] }: IsolatedView, hidden: readonly string[]): string[] {
+function hostSteps({ hostMounts = [], shares = [], imageRoot }: IsolatedView, hidden: readonly string[]): string[] {
   return [
-    ...hostMounts.flatMap(({ source, path, isDevice }) => (isDevice ? [] : ['host', source, path])),
+    ...hostMounts.flatMap(({ source, path, isDevice }) =>
+      isDevice ? [] : ['host', source, imageRoot === undefined ? path : stagedPath({ source, path })],
+    ),
     ...hidden.flatMap((path) => ['hide', '', path]),
     ...hostMounts.flatMap(({ source, path, isDevice }) => (isDevice ? ['device', source, path] : [])),
     ...shares.flatMap(({ source, path, isWritable }) => [isWritable ? 'write' : 'read', source, path]),
@@ -70,9 +72,16 @@ function containerSteps(imageRoot: string, view: IsolatedView): string[] {
     ...[...hostPaths, '/proc', '/dev', '/tmp'].map((path) => ['bind', path, path]),
     ...(view.binds ?? []).map(({ source, path }) => ['bind', source, path]),
     ...own.filter((path) => path !== undefined).map((path) => ['bind', path, path]),
-    ...(view.hostMounts ?? []).filter(({ isDevice }) => !isDevice).map(({ path }) => ['bind', path, path]),
+    ...(view.hostMounts ?? [])
+      .filter(({ isDevice }) => !isDevice)
+      .map((mount) => ['bind', stagedPath(mount), mount.path]),
     ...(view.shares ?? []).map(({ path }) => ['bind', path, path]),
   ].flatMap(([kind, source, path]) => [kind!, source!, `${CONTAINER_ROOT}${path}`])
+}
+
+/** Returns where a container's file waits in the outer view. A new mount point in /etc or /usr would be the host's. */
+function stagedPath({ source, path }: HostMount): string {
+  return source === path ? path : `/staged${path}`
 }
 
 function withoutPrivileges(setpriv: string, user: UnitUser | undefined): string[] {

@@ -4,6 +4,8 @@ const NAMES = [
   'apply-whiteouts.sh',
   'batch-control.sh',
   'build-environment.sh',
+  'check-gpu.cjs',
+  'check-job.sh',
   'close-descriptors.pl',
   'connect.pl',
   'console.pl',

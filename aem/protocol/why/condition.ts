@@ -81,7 +81,11 @@ function gpuCondition(request: GpuRequest): Condition {
     names: ['Gpus'],
     isLive: false,
     comparison: { name: 'Gpus', operator: '>=', constant: request.count },
-    found: isCountOnly ? countIn : (attributes) => gpuGroupsOf(attributes).map(gpuGroupText).join(', ') || 'no GPU',
+    found(attributes) {
+      const groups = gpuGroupsOf(attributes)
+      if (isCountOnly && groups.every((group) => isSuitableGpu(request, group))) return countIn(attributes)
+      return groups.map(gpuGroupText).join(', ') || 'no GPU'
+    },
     holds: (attributes) => countIn(attributes) >= request.count,
   }
 }

@@ -19,6 +19,7 @@ import type {
 import type { FolderService } from '../../data/folders/service/index.ts'
 import { pushed, STATEMENT_HEADER } from '../http/index.ts'
 import type { Checkpoints, SandboxCopies, SandboxFiles, SubmitterFiles } from '../../data/staging/service/index.ts'
+import type { GpuMonitor, JobTrials } from '../../execution/index.ts'
 import type { NodeIsolation } from '../isolation/index.ts'
 import type { ResultService } from '../../data/results/service/index.ts'
 import type { LazySavedFiles } from '../../data/resume/service/index.ts'
@@ -35,6 +36,8 @@ export interface RouteHandlers {
   readonly localUnits: LocalUnitApi
   readonly results: ResultService
   readonly isolation: NodeIsolation
+  readonly trials: JobTrials | undefined
+  readonly gpus: GpuMonitor | undefined
   readonly explainer: JobExplainer
   readonly accounts: UsageAccounts
   readonly watch: TopSampler

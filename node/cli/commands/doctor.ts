@@ -1,4 +1,4 @@
-import { asRoostError, EXIT } from '../../../overlay/index.ts'
+import { asRoostError, EXIT, RoostError } from '../../../overlay/index.ts'
 import { printableLine } from '../../../lib/terminal/index.ts'
 import type { Environment } from '../../config/index.ts'
 import { chosenDaemonIn } from '../../data/index.ts'
@@ -6,13 +6,20 @@ import type { DoctorReply, GridDoctorReply, Status, SessionsReport } from '../..
 import { findService, isWsl, managerOf, WSL_WARNING } from '../../service/index.ts'
 import type { Flags } from '../action.ts'
 import { QuietExit } from '../failure.ts'
-import { get } from '../request.ts'
+import { get, send } from '../request.ts'
 import type { Session } from '../session.ts'
 import { localChecks, type Check } from './doctor-checks.ts'
+import { findIsolationRoute } from './isolation.ts'
 import { runningDaemon } from './own-daemon.ts'
 
 /** `roost doctor`: prints the local checks, then the daemon's. Exits with 1 if any check failed. */
 export async function doctor(session: Session, _args: readonly string[], flags: Flags): Promise<void> {
+  if (flags['resolve'] !== undefined && !flags['jobs'])
+    throw new RoostError('USAGE', '--resolve applies only to test jobs', { hint: 'add --jobs' })
+  if (flags['jobs'] && flags['grid'])
+    throw new RoostError('USAGE', '--jobs tests only this machine', { hint: 'run it on each machine, without --grid' })
+  // These come first, because they can change which GPUs are offered.
+  const tested = flags['jobs'] ? await jobChecks(session, String(flags['resolve'] ?? 'example.org')) : []
   const location = await session.location()
   const settings = await session.settings()
   const shared = chosenDaemonIn(location.dataDir)
@@ -28,7 +35,7 @@ export async function doctor(session: Session, _args: readonly string[], flags: 
   // The daemon's check replaces a local check of the same name.
   const reported = new Set(daemon.checks.map((check) => check.name))
   let checks = [...local.filter((check) => !reported.has(check.name)), ...daemon.checks]
-  checks.push(...(await serviceChecks(location.dataDir, session.host.env)))
+  checks.push(...(await serviceChecks(location.dataDir, session.host.env)), ...tested)
   if (flags['grid']) return doctorGrid(session, shared ? [] : checks)
   checks = await explainFailures(session, checks)
   session.output.document({ checks })
@@ -38,6 +45,12 @@ export async function doctor(session: Session, _args: readonly string[], flags: 
   if (toDo.length > 0) session.output.line('')
   for (const line of new Set(toDo.map(({ name, hint }) => `${name}: ${hint}`))) session.output.line(line)
   if (checks.some((check) => check.state === 'failed')) throw new QuietExit(EXIT.failed)
+}
+
+async function jobChecks(session: Session, resolve: string): Promise<readonly Check[]> {
+  const { route } = await findIsolationRoute(session)
+  session.output.progress('running test jobs')
+  return (await send<DoctorReply>(session, 'POST', `${route}/test`, { resolve })).checks
 }
 
 /** Prints the problems of every node. `own` has this machine's checks in full, unless the user is a guest. */

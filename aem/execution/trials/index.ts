@@ -1,0 +1,1 @@
+export { JobTrials } from './job-trials.ts'
