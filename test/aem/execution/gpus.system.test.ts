@@ -11,7 +11,7 @@ import { makeMinimalRoot } from './minimal-root.ts'
 const WITH_DEVICES = `set -e
 mount -t tmpfs -o mode=755 none "$0"
 for name in null zero full random urandom tty; do touch "$0/$name"; mount --bind "/dev/$name" "$0/$name"; done
-for name in nvidia0 nvidia1 nvidiactl; do touch "$0/$name"; mount --bind /dev/null "$0/$name"; done
+for name in nvidia0 nvidia1 nvidiactl nvmap nvhost-gpu nvhost-vi; do touch "$0/$name"; mount --bind /dev/null "$0/$name"; done
 ln -s /proc/self/fd "$0/fd"
 mount --rbind "$0" /dev
 exec "$@"`
@@ -44,6 +44,8 @@ describe.runIf(process.getuid?.() === 0).each(isolators)('with $name', ({ name }
     const outermost = name === 'unshare' ? 'sh' : 'bwrap'
     expect(await run('--isolate', '--', `cat /proc/1/comm; ${look}`)).toBe(`${outermost}\n/dev/nvidia* []\n`)
     expect(await run('--isolate', '--gpu-model', 'a100', '--', use)).toBe(seen)
+    // A Jetson's GPU needs further devices, but not its camera.
+    expect(await run('--isolate', '--gpus', '1', '--', 'echo /dev/nv[hm]*')).toBe('/dev/nvhost-gpu /dev/nvmap\n')
     const libraries = 'cd "$LD_LIBRARY_PATH" && echo * && cat libcuda.so.1 && ! (echo >libcuda.so.1)'
     expect(await run('--container', 'little', '--gpu-model', 'a100', '--', `${use} && ${libraries}`)).toBe(
       `${seen}libcuda.so.1 libcuda.so.550.1\ndriver\n`,

@@ -1,6 +1,6 @@
 import { expect, test, onTestFinished, vi } from 'vitest'
 import { isUsedOutside } from '../../../aem/execution/gpus/gpu-monitor.ts'
-import { withGpuVariables, GpuMonitor } from '../../../aem/execution/gpus/index.ts'
+import { withGpuVariables, GpuMonitor, type GpuTester } from '../../../aem/execution/gpus/index.ts'
 import { readGpuSettings } from '../../../aem/service/gpus.ts'
 import type { Gpus } from '../../../overlay/contract/index.ts'
 import { GIB, gpu } from '../../support/gpus.ts'
@@ -26,13 +26,13 @@ test.each([
   [{ devices: [] }, { CUDA_VISIBLE_DEVICES: '7', ROCR_VISIBLE_DEVICES: '' }],
   [
     { gpus: { count: 0 }, devices: [] },
-    { CUDA_VISIBLE_DEVICES: '', ROCR_VISIBLE_DEVICES: '' },
+    { CUDA_VISIBLE_DEVICES: '', ROCR_VISIBLE_DEVICES: '', HIP_VISIBLE_DEVICES: '' },
   ],
   [{ gpus: { count: 1 } }, {}],
   [{ devices: [gpu(1), gpu(3)] }, { CUDA_VISIBLE_DEVICES: '1,3', CUDA_DEVICE_ORDER: 'PCI_BUS_ID', ROOST_GPUS: '2' }],
   [
     { devices: [{ ...gpu(1), vendor: 'amd' as const, sharedBytes: 9 }] },
-    { ROCR_VISIBLE_DEVICES: '1', ROOST_GPUS: '1', ROOST_GPU_MEMORY: '9' },
+    { ROCR_VISIBLE_DEVICES: '1', HIP_VISIBLE_DEVICES: '0', ROOST_GPUS: '1', ROOST_GPU_MEMORY: '9' },
   ],
 ])("a job's own choice of devices applies only if it requests none (%#)", (order, env) => {
   expect(withGpuVariables({ CUDA_VISIBLE_DEVICES: '7' }, order, undefined)).toEqual(env)
@@ -53,9 +53,10 @@ test('refuses a number of GPUs as the setting, which could also be an index', ()
   expect(() => readGpuSettings({ gpus: 1 }, {})).toThrow('a list of devices')
 })
 
-function monitorOf(machine: Partial<Gpus>): GpuMonitor {
+function monitorOf(machine: Partial<Gpus>, tester?: GpuTester, config = {}): GpuMonitor {
   const monitor = new GpuMonitor({
-    ...readGpuSettings({}, {}),
+    ...readGpuSettings(config, {}),
+    tester,
     machine: { devices: [], problem: undefined, sample: async () => new Map(), advertise() {}, ...machine },
     attributes: () => ({ Gpus: 2, GpuModel: 'Jetson' }),
     allocated: () => [],
@@ -88,4 +89,36 @@ test('a limit keeps the first devices for the owner, whose load is measured on a
   }
   expect([0, 3, 1].map(offeredWith)).toEqual([[], ['0', '1'], ['1']])
   expect(await monitor.outsideLoad()).toBe(0.6)
+})
+
+test('a GPU is tested after a unit fails on it, and withheld until it passes', async () => {
+  vi.useFakeTimers({ toFake: ['performance', 'setTimeout', 'clearTimeout'] })
+  onTestFinished(() => void vi.useRealTimers())
+  let state: 'ok' | 'failed' = 'ok'
+  const tester: GpuTester = {
+    canTest: async () => true,
+    test: () => new Promise((resolve) => setTimeout(resolve, 1_000, { name: 'GPU', state, detail: 'error 999' })),
+  }
+  const monitor = monitorOf({ devices: [gpu(0), gpu(1)] }, tester)
+  const freeAfter = async (delayMs: number): Promise<string[]> => {
+    await vi.advanceTimersByTimeAsync(delayMs)
+    return monitor.list().flatMap(({ id, isBusy }) => (isBusy ? [] : id))
+  }
+  monitor.limit(1)
+  await monitor.refresh()
+  expect([await freeAfter(0), await freeAfter(1_000)]).toEqual([[], ['1']])
+  state = 'failed'
+  monitor.suspect([gpu(1)])
+  await monitor.refresh()
+  expect([await freeAfter(0), await freeAfter(1_000)]).toEqual([[], []])
+  expect(monitor.checks()).toMatchObject([{ detail: 'GPU 1 not offered: error 999' }])
+  state = 'ok'
+  expect(await freeAfter(60_000)).toEqual(['1'])
+})
+
+test.each([
+  [true, 0],
+  [false, 1],
+])('with testGpus: %s, a broken driver leaves %i GPUs, whatever the labels say', (testGpus, count) => {
+  expect(monitorOf({ devices: [gpu(0)], faultOf: () => 'broken' }, undefined, { testGpus }).list()).toHaveLength(count)
 })

@@ -57,14 +57,15 @@ test.each([
   expect(gpus.attributes()['GpuDevices']).toEqual([entry])
 })
 
-test('finds cards once nvidia-smi works, and keeps them if it fails again', async () => {
+test('finds cards once nvidia-smi works, and advertises none while it fails', async () => {
   const { gpus, root } = await detect({ 'nvidia-smi': nvidiaSmi({}) }, { retryMs: 10 })
   writeTree(root, { 'nvidia-smi': nvidiaSmi(MIXED) })
   await new Promise<void>((resolve) => gpus.watch(resolve))
   await gpus.detect()
   writeTree(root, { 'nvidia-smi': nvidiaSmi({}) })
-  await gpus.detect()
-  expect([gpus.devices.length, gpus.problem]).toEqual([2, 'nvidia-smi fails or lists no GPU'])
+  await gpus.sample()
+  expect([gpus.devices.length, gpus.problem]).toEqual([2, 'nvidia-smi fails: not a valid field to query'])
+  expect(gpus.attributes()).toEqual({ Gpus: 0 })
 })
 
 test('lists MIG instances instead of their card', async () => {
@@ -116,4 +117,26 @@ test('skips integrated AMD graphics, and numbers the other cards as ROCm does', 
     { selector: '2', model: 'AMD Radeon RX 7900 XTX', files: ['/dev/dri/renderD128'] },
   ])
   expect((await gpus.sample()).get('amd2')?.usedBytes).toBe(5)
+})
+
+test("lists an MI300's partitions, each with its part of the memory", async () => {
+  const nodes = [128, 129, 136].map((minor, index) => [
+    `sys/class/kfd/kfd/topology/nodes/${index + 1}/properties`,
+    `location_id ${minor + 1024}\ndomain 0\ndrm_render_minor ${minor}`,
+  ])
+  const { gpus, root } = await detect(Object.fromEntries(nodes))
+  const card = { vendor: '0x1002', product_name: 'MI300X', mem_info_vram_total: `${192 * GIB}` }
+  for (const [index, files] of [
+    [0, card],
+    [1, {}],
+    [2, {}],
+    [8, card],
+  ] as const)
+    writeTree(`${root}/sys/class/drm/card${index}/device`, { ...files, [`drm/renderD${128 + index}`]: '' })
+  await gpus.detect()
+  expect(gpus.devices.map(({ selector, memoryBytes, files }) => [selector, memoryBytes, ...files])).toEqual([
+    ['0', 96 * GIB, '/dev/dri/renderD128'],
+    ['1', 96 * GIB, '/dev/dri/renderD129'],
+    ['2', 192 * GIB, '/dev/dri/renderD136'],
+  ])
 })

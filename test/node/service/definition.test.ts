@@ -1,7 +1,7 @@
 import { resolve } from 'node:path'
 import { expect, test } from 'vitest'
 import { keptVariables } from '../../../node/service/index.ts'
-import { jobsUnit } from '../../../node/service/systemd-units.ts'
+import { daemonUnit, jobsUnit } from '../../../node/service/systemd-units.ts'
 
 test('a service finds the files that were named by relative paths', () => {
   expect(
@@ -27,4 +27,11 @@ test("an ordinary account's system service kills the shims as root, without that
   })
   expect(unit).toContain('ExecStop=-+systemctl --system kill')
   expect(unit).not.toContain('Environment=')
+})
+
+test('under SELinux, a system service starts through a shell', () => {
+  const service = { manager: 'systemd', scope: 'system', name: 'roost', directory: '/units', dataDir: '/data' } as const
+  expect(daemonUnit({ ...service, program: '/home/$lab/roost', account: 'lab', env: {}, hasSeLinux: true })).toContain(
+    'ExecStart=/bin/sh "/home/$$lab/roost" up',
+  )
 })

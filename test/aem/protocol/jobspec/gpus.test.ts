@@ -43,3 +43,12 @@ test.each([
 ])('refuses %j', (fields, message) => {
   expect(() => readDescription({ run: 'true', ...fields })).toThrow(message)
 })
+
+test.each([
+  [{ count: 1 }, true],
+  [{ count: 2 }, false],
+  [{ count: 2, model: 'a100' }, false],
+  [{ count: 2, model: '1g.5gb' }, true],
+])('a MIG instance suits %j: %s', (request, suits) => {
+  expect(isSuitableGpu(request, { model: 'NVIDIA A100 MIG 1g.5gb' })).toBe(suits)
+})
