@@ -114,7 +114,7 @@ export class GpuMonitor implements GpusPort {
   }
 
   async refresh(): Promise<void> {
-    if (this.#dependencies.machine.devices.length === 0 || performance.now() - this.#sampledMs < FRESH_MS) return
+    if (this.#devices().length === 0 || performance.now() - this.#sampledMs < FRESH_MS) return
     this.#sampling ??= Promise.race([
       this.#sample().finally(() => (this.#sampling = undefined)),
       sleep(WAIT_MS, undefined, { ref: false }),
