@@ -23,7 +23,7 @@ function load(names) {
     } catch (error) {
       errors.push(error.message)
     }
-  return finish('untested', errors[0])
+  return finish('untested', `${names[0]}: ${errors[0]}`)
 }
 
 function call(library, name, types, ...values) {

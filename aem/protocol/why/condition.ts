@@ -84,7 +84,8 @@ function gpuCondition(request: GpuRequest): Condition {
     found(attributes) {
       const groups = gpuGroupsOf(attributes)
       if (isCountOnly && groups.every((group) => isSuitableGpu(request, group))) return countIn(attributes)
-      return groups.map(gpuGroupText).join(', ') || 'no GPU'
+      const text = groups.map(gpuGroupText).join(', ') || 'no GPU'
+      return isCountOnly ? `${text}, but a process can use only one MIG instance` : text
     },
     holds: (attributes) => countIn(attributes) >= request.count,
   }

@@ -48,6 +48,10 @@ export async function doctor(session: Session, _args: readonly string[], flags: 
 }
 
 async function jobChecks(session: Session, resolve: string): Promise<readonly Check[]> {
+  if (!/^\w[\w.-]*$/.test(resolve))
+    throw new RoostError('USAGE', `--resolve: ${JSON.stringify(resolve)} is not a host name`, {
+      hint: 'give a name such as pypi.org',
+    })
   const { route } = await findIsolationRoute(session)
   session.output.progress('running test jobs')
   return (await send<DoctorReply>(session, 'POST', `${route}/test`, { resolve })).checks
