@@ -18,7 +18,7 @@ import {
 import type { Cgroup } from '../cgroup/index.ts'
 import { confinedPrefix } from '../confinement.ts'
 import { bytesIn } from '../disk-quotas.ts'
-import { gpuMountsOf, withGpuVariables } from '../gpus/index.ts'
+import { withGpuVariables } from '../gpus/index.ts'
 import type { HostCapabilities } from '../host-capabilities.ts'
 import { packEnvironment } from '../isolation/index.ts'
 import { MemoryLimit } from '../memory-limit.ts'
@@ -139,7 +139,7 @@ async function startTool(directory: UnitDirectory, build: Build, cgroup: Cgroup 
     await mkdir(view)
     if (user) await directory.changeOwner(user)
     const own = { work, tmp, cwd: work, root: view, socketDirectory: undefined, peersDirectory: undefined }
-    const hostMounts = gpuMountsOf(gpus, confinement)
+    const hostMounts = confinement.gpuAccess?.mounts ?? []
     wrapper = watchWrapper(directory.path, confinedPrefix(capabilities.isolator!, confinement, { ...own, hostMounts }))
   }
   const script = ['/bin/sh', '-c', SCRIPTS['build-environment.sh'], 'roost-build']
