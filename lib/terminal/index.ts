@@ -1,3 +1,4 @@
+export { browserCommands, openBrowser, redirectPage } from './browser.ts'
 export { csvField, csvRecord } from './csv.ts'
 export { agoText, clockText, durationText, sizeText, timeText } from './format.ts'
 export {

@@ -1,21 +1,15 @@
-import { spawn } from 'node:child_process'
-import { existsSync } from 'node:fs'
 import { isIP } from 'node:net'
 import { hostname } from 'node:os'
 import { join, resolve } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import { asRoostError, RoostError } from '../../../../overlay/index.ts'
-import { parseCount } from '../../../../lib/terminal/index.ts'
-import type { Environment } from '../../../config/index.ts'
+import { browserCommands, openBrowser, parseCount, redirectPage } from '../../../../lib/terminal/index.ts'
 import { chosenDaemonIn, writeFileAtomic } from '../../../data/index.ts'
 import type { ConsoleLink, ConsoleListener } from '../../../api/index.ts'
 import type { Flags } from '../../action.ts'
 import { send } from '../../request.ts'
 import type { Session } from '../../session.ts'
 import { guestConsole, runGuestConsole, stopGuestConsole } from './guest-console.ts'
-
-/** A program that still runs after this time is taken to be the browser itself, and is left running. */
-const LAUNCH_MS = 3_000
 
 /** `roost ui`: opens the web console. If it does not open a browser, it prints only the link on stdout. */
 export async function ui(session: Session, _args: readonly string[], flags: Flags): Promise<void> {
@@ -101,44 +95,9 @@ function loggedOut(count: number): string {
   return `logged out ${count} ${count === 1 ? 'browser' : 'browsers'}`
 }
 
-type CommandLine = readonly string[]
-
-/** Returns the commands to try in turn. `BROWSER` lists them with colons, and `%s` in one stands for the link. */
-export function browserCommands(env: Environment, platform: NodeJS.Platform): CommandLine[] {
-  const chosen = (env['BROWSER'] ?? '').split(':').filter((text) => text.trim() !== '')
-  if (chosen.length > 0) return chosen.map((text) => (existsSync(text) ? [text] : text.trim().split(/\s+/)))
-  if (env['SSH_CONNECTION']) return []
-  if (platform === 'darwin') return [['open']]
-  if (env['WSL_DISTRO_NAME']) return [['wslview'], ['xdg-open']]
-  // Without a display, xdg-open would start a text browser.
-  return env['DISPLAY'] || env['WAYLAND_DISPLAY'] ? [['xdg-open'], ['x-www-browser']] : []
-}
-
-/** Opens a URL with the first command that works, and returns whether one did. */
-async function openBrowser(commands: readonly CommandLine[], url: string, env: Environment): Promise<boolean> {
-  for (const [program = '', ...words] of commands) {
-    const args = words.some((word) => word.includes('%s')) ? words : [...words, '%s']
-    const child = spawn(
-      program,
-      args.map((word) => word.replace(/(['"]?)%s\1/g, () => url)),
-      { env, detached: true, stdio: 'ignore' },
-    )
-    const { promise, resolve } = Promise.withResolvers<boolean>()
-    const timer = setTimeout(resolve, LAUNCH_MS, true)
-    child
-      .on('error', () => resolve(false))
-      .on('exit', (status) => resolve(status === 0))
-      .unref()
-    if (await promise.finally(() => clearTimeout(timer))) return true
-  }
-  return false
-}
-
 /** Writes a private page that leads to a link, and returns the page's URL. */
 async function writeRedirect(directory: string, link: string): Promise<string> {
   const file = join(directory, 'console-login.html')
-  const target = link.replace(/[&"<]/g, (char) => `&#${char.charCodeAt(0)};`)
-  const page = `<!doctype html><title>roost</title><meta http-equiv="refresh" content="0;url=${target}">`
-  await writeFileAtomic(file, `${page}<a href="${target}">Open the roost console</a>\n`, { mode: 0o600 })
+  await writeFileAtomic(file, redirectPage(link, 'Open the roost console'), { mode: 0o600 })
   return pathToFileURL(file).href
 }

@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest'
 import { jobListSchema, jobSchema } from '../../../../aem/service/http/index.ts'
-import { browserCommands } from '../../../../node/cli/commands/ui/ui.ts'
+import { browserCommands } from '../../../../lib/terminal/index.ts'
 import { decode } from '../../../../node/codec/index.ts'
 import { headersForDaemon, headersForPage } from '../../../../node/api/console/headers.ts'
 import { requireOwnSite } from '../../../../node/api/console/origin.ts'
