@@ -1,11 +1,11 @@
-import { fstatSync } from 'node:fs'
 import type { CommandContext } from '../../../overlay/contract/index.ts'
 import { optionsNamed, SBATCH_OPTIONS } from '../../description/index.ts'
 import { jobNumberOf } from '../../protocol/index.ts'
 import { usageError, type Arguments } from '../../slurm/index.ts'
 import { showJob } from '../../client/index.ts'
 import { loadSubmit } from '../launch/index.ts'
-import { withNotesOf, type Tool } from './tool.ts'
+import { withNotesOf } from './notes.ts'
+import type { Tool } from './tool.ts'
 
 export const sbatch: Tool = {
   program: 'sbatch',
@@ -16,14 +16,13 @@ export const sbatch: Tool = {
   async run(plain, { given, options, operands: [script, ...args] }) {
     const wrap = options.get('wrap')
     if (wrap !== undefined && script !== undefined) throw usageError('give either a script or --wrap')
-    const context = withNotesOf('sbatch', plain, options.has('parsable') && areStreamsMerged())
+    const context = withNotesOf('sbatch', plain)
     const file = wrap !== undefined ? 'wrap' : script === undefined || script === '/dev/stdin' ? '-' : script
     // The final `--` makes any script a Slurm script, even without directives or options.
     const flags = { args, sbatch: [...sbatchWords(given), '--'], ...(wrap !== undefined && { wrap }) }
     const submit = await loadSubmit()
     await submit(context, file, flags, async (id, { parsable, quiet, wait }) => {
       if (!wait) await warnAboutCopy(context, id)
-      // Some engines merge stderr into stdout and take the last word, so this comes last.
       if (parsable || !quiet) context.output.line(`${parsable ? '' : 'Submitted batch job '}${jobNumberOf(id)}`)
     })
   },
@@ -34,12 +33,6 @@ export function sbatchWords(given: Arguments['given']): string[] {
   return given
     .filter(([name]) => name !== 'wrap')
     .map(([name, value]) => (value || optionsNamed(name)[0]?.value === 'required' ? `--${name}=${value}` : `--${name}`))
-}
-
-/** Returns whether one program reads both stdout and stderr, and would take a note for part of the job's number. */
-function areStreamsMerged(): boolean {
-  const [stdout, stderr] = [fstatSync(1), fstatSync(2)]
-  return (stdout.isFIFO() || stdout.isSocket()) && stdout.ino === stderr.ino
 }
 
 async function warnAboutCopy(context: CommandContext, id: string): Promise<void> {

@@ -2,7 +2,7 @@ import { CLUSTER_NAME, optionsIn } from '../../slurm/index.ts'
 import type { JobRow } from './job-row.ts'
 import { filtersOf, invalidJob, mapBatches, MIN_JOB_AGE_MS, selectJobs } from './job-selection.ts'
 import { fieldOf, formatOf, printFormatted, type Fields, type Read } from './percent-format.ts'
-import { ACTIVE_STATES, parseStates, STATE_CODES } from './states.ts'
+import { ACTIVE_STATES, isEndState, parseStates, STATE_CODES } from './states.ts'
 import { memoryText, shortDuration, timestamp } from './text.ts'
 import { listOf, type Tool } from './tool.ts'
 import { forViewing } from '../arguments.ts'
@@ -32,7 +32,7 @@ export const squeue: Tool = {
       ...filtersOf(args),
       ids,
       states,
-      endedSinceMs: states.every((state) => ACTIVE_STATES.includes(state)) ? undefined : Date.now() - MIN_JOB_AGE_MS,
+      endedSinceMs: states.some(isEndState) ? Date.now() - MIN_JOB_AGE_MS : undefined,
       arrays: options.has('array') ? 'expanded' : undefined,
     })
     if (unknown !== undefined && ids?.length === 1) throw invalidJob(unknown)

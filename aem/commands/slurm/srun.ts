@@ -5,7 +5,8 @@ import { parseSrunOptions, SRUN_SYNTAX, usageError, type Arguments } from '../..
 import { loadExec } from '../interactive/index.ts'
 import { loadForeground } from '../launch/index.ts'
 import { sbatchWords } from './sbatch.ts'
-import { withNotesOf, type Tool } from './tool.ts'
+import { withNotesOf } from './notes.ts'
+import type { Tool } from './tool.ts'
 
 /** Options that sbatch has too, but that here apply only to the step. */
 const STEP_OPTIONS = new Set('error input open-mode output quiet test-only verbose wait'.split(' '))
@@ -16,6 +17,7 @@ const COMMON_OPTIONS = new Set(['cpus-per-task'])
 export const srun: Tool = {
   ...SRUN_SYNTAX,
   operands: 'PROGRAM [ARGUMENT...]',
+  relaysOutput: true,
   async run(plain, { given, options, operands: command }) {
     const [program] = command
     if (program === undefined) throw usageError('no command given')

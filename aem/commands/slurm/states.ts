@@ -18,9 +18,14 @@ export const STATE_CODES = {
   DEADLINE: 'DL',
   PREEMPTED: 'PR',
   REQUEUED: 'RQ',
+  REQUEUE_FED: 'RF',
+  REQUEUE_HOLD: 'RH',
   RESIZING: 'RS',
+  RESV_DEL_HOLD: 'RD',
   REVOKED: 'RV',
+  SIGNALING: 'SI',
   SPECIAL_EXIT: 'SE',
+  STAGE_OUT: 'SO',
   STOPPED: 'ST',
 } as const
 
@@ -44,6 +49,11 @@ export const SLURM_STATES: Readonly<Record<JobState, SlurmState>> = {
 }
 
 export const ACTIVE_STATES: readonly SlurmState[] = ['PENDING', 'RUNNING', 'SUSPENDED']
+
+/** Returns whether a job that has ended can be in this state. */
+export function isEndState(state: SlurmState): boolean {
+  return state === 'OUT_OF_MEMORY' || (Object.values(SLURM_STATES).includes(state) && !ACTIVE_STATES.includes(state))
+}
 
 /** Parses the names or abbreviations of states, or `all`. */
 export function parseStates(names: readonly string[]): SlurmState[] {

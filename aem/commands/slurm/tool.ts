@@ -9,11 +9,14 @@ import {
   type Arguments,
   type Syntax,
 } from '../../slurm/index.ts'
+import { withParsableOutput } from './notes.ts'
 
 /** One of Slurm's commands. */
 export interface Tool extends Syntax {
   /** The operands as the help shows them. If absent, there must be none. */
   readonly operands?: string
+  /** Set if the output is that of the user's program, among which Slurm prints notes too. */
+  readonly relaysOutput?: true
   run(context: CommandContext, args: Arguments): Promise<void>
 }
 
@@ -37,7 +40,7 @@ export async function runTool(context: CommandContext, tool: Tool, words: readon
       ])
     if (tool.operands === undefined && args.operands.length > 0)
       throw usageError(`unexpected argument ${args.operands[0]}; see ${tool.program} --help`)
-    await tool.run(context, args)
+    await tool.run(tool.relaysOutput ? context : withParsableOutput(context), args)
   } catch (thrown) {
     if (output.json || !(thrown instanceof RoostError)) throw thrown
     output.progress(
@@ -57,17 +60,4 @@ export function printLines({ output }: CommandContext, lines: readonly string[])
 export function listOf({ given }: Arguments, ...names: string[]): string[] | undefined {
   const values = given.filter(([name]) => names.includes(name))
   return values.length > 0 ? values.flatMap(([, value]) => value.split(',')).filter(Boolean) : undefined
-}
-
-/** The notes that only report what Slurm would do too. */
-const ROUTINE_NOTE = /^(exporting |running in place|job \w+$)/
-
-/** Returns a context whose notes start with the program's name, and that leaves out routine ones. */
-export function withNotesOf(program: string, context: CommandContext, isQuiet: boolean): CommandContext {
-  const progress = (text: string, level?: 'warning'): void => {
-    if (!isQuiet && !ROUTINE_NOTE.test(text)) context.output.progress(`${program}: ${text}`, level)
-  }
-  // Spreading would read `signal`, which takes over Ctrl-C while sbatch may still be waiting for its script.
-  const copy = Object.defineProperties({}, Object.getOwnPropertyDescriptors(context)) as CommandContext
-  return Object.assign(copy, { output: { ...context.output, progress } })
 }

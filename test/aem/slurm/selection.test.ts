@@ -1,5 +1,6 @@
 import { expect, test } from 'vitest'
 import { actOnJobs, selectJobs } from '../../../aem/commands/slurm/job-selection.ts'
+import { isEndState, parseStates } from '../../../aem/commands/slurm/states.ts'
 import type { CommandContext } from '../../../overlay/contract/index.ts'
 import { RoostError } from '../../../overlay/index.ts'
 
@@ -36,4 +37,10 @@ test('gives a very large group of elements one row', async () => {
   const { rows } = await selectJobs(contextWith(job(idOf('a'), { array: { groups } })), { ids: [idOf('a')] })
   expect(rows.length).toBe(3)
   expect(await Promise.all(rows.map((row) => row.state()))).toEqual(['FAILED', 'FAILED', 'COMPLETED'])
+})
+
+test('takes every state code in squeue(1), and looks for ended jobs only if they can match', () => {
+  const states = parseStates('BF CA CD CF CG DL F NF OOM PD PR R RD RF RH RQ RS RV SI SE SO ST S TO'.split(' '))
+  expect(new Set(states)).toEqual(new Set(parseStates(['all'])))
+  expect(states.filter(isEndState)).toEqual(parseStates(['CA', 'CD', 'F', 'NF', 'OOM', 'TO']))
 })
