@@ -5,6 +5,7 @@ import type { Interactive, JobEvent } from '../../protocol/index.ts'
 import { attachTo, localTerminal } from './local-terminal.ts'
 import { checkPorts, forwardPorts } from './ports.ts'
 import { Session, type Target } from './session.ts'
+import type { WebApp } from './web-app.ts'
 
 /** A unit is reported as started just before its first process exists, so the first requests may be refused. */
 const START_TRIES_MAX = 100
@@ -14,19 +15,22 @@ const START_RETRY_MS = 100
 export class Attachment {
   readonly #context: CommandContext
   readonly #interactive: Interactive
+  readonly #app: WebApp | undefined
   readonly #failure = Promise.withResolvers<string>()
   #current: AbortController | undefined
   #hasReadInput = false
 
-  /** Checks what can be checked before the job is submitted. */
-  static async prepare(context: CommandContext, interactive: Interactive): Promise<Attachment> {
+  /** Checks what can be checked before the job is submitted. `page` is the path to open in a browser. */
+  static async prepare(context: CommandContext, interactive: Interactive, page?: string): Promise<Attachment> {
     await checkPorts(interactive.ports)
-    return new Attachment(context, interactive)
+    const app = page === undefined ? undefined : new (await import('./web-app.ts')).WebApp(page)
+    return new Attachment(context, interactive, app)
   }
 
-  private constructor(context: CommandContext, interactive: Interactive) {
+  private constructor(context: CommandContext, interactive: Interactive, app: WebApp | undefined) {
     this.#context = context
     this.#interactive = interactive
+    this.#app = app
   }
 
   /** Resolves with a reason if the job can no longer be used and should be cancelled. */
@@ -54,7 +58,8 @@ export class Attachment {
 
   async #connect(target: Target): Promise<void> {
     const { input, terminal, ports } = this.#interactive
-    if (ports.length > 0) await onceRunning(target, () => forwardPorts(target, ports))
+    const [first] = ports.length > 0 ? await onceRunning(target, () => forwardPorts(target, ports)) : []
+    if (first) void this.#app?.open(target, first)
     if (!input && !terminal) return
     const session = await onceRunning(target, () =>
       Session.open(target, { service: 'console', terminal: localTerminal() }),

@@ -1,2 +1,2 @@
 export { registerInteractive } from './register.ts'
-export { loadExec, loadPorts, prepareAttachment } from './lazy.ts'
+export { loadExec, loadPorts, loadWebApp, prepareAttachment } from './lazy.ts'

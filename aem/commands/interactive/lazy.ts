@@ -5,11 +5,16 @@ import type { exec } from './exec.ts'
 import type { Session } from './session.ts'
 
 /** Prepares the client's side of an interactive job. Other jobs do not pay for loading its code. */
-export async function prepareAttachment(context: CommandContext, interactive: Interactive): Promise<Attachment> {
-  return (await import('./attachment.ts')).Attachment.prepare(context, interactive)
+export async function prepareAttachment(
+  context: CommandContext,
+  interactive: Interactive,
+  page?: string,
+): Promise<Attachment> {
+  return (await import('./attachment.ts')).Attachment.prepare(context, interactive, page)
 }
 
 export const loadPorts = (): Promise<typeof import('./ports.ts')> => import('./ports.ts')
+export const loadWebApp = (): Promise<typeof import('./web-app.ts')> => import('./web-app.ts')
 
 /** Loads what another command needs to run programs inside a unit. */
 export async function loadExec(): Promise<{ exec: typeof exec; Session: typeof Session }> {

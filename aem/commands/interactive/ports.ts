@@ -25,19 +25,23 @@ export async function checkPorts(ports: readonly PortMapping[]): Promise<void> {
   }
 }
 
-/** Forwards local ports to a unit until the target's signal aborts. Resolves once they accept connections. */
-export async function forwardPorts(target: Target, ports: readonly PortMapping[]): Promise<void> {
+/** Forwards local ports to a unit until the target's signal aborts. Returns them once they accept connections. */
+export async function forwardPorts(target: Target, ports: readonly PortMapping[]): Promise<PortMapping[]> {
   const { output } = target.context
   const sessions = new Semaphore(SESSIONS_COUNT_MAX)
   const isHere = await sharesLoopback(target)
+  const forwarded: PortMapping[] = []
   for (const port of ports) {
     if (isHere && port.local === port.remote) {
       output.progress(`the job runs on this machine, so its port ${port.remote} is at 127.0.0.1:${port.local}`)
+      forwarded.push(port)
       continue
     }
     const local = await forwardPort(target, port, { sessions })
     output.progress(`forwarding 127.0.0.1:${local} to port ${port.remote} of the job`)
+    forwarded.push({ ...port, local })
   }
+  return forwarded
 }
 
 interface ForwardOptions {

@@ -23,7 +23,7 @@ export async function runInForeground(
 ): Promise<void> {
   const description = readDescription(plan.raw)
   const { interactive, array, nodes, stage } = description
-  const attachment = interactive && (await prepareAttachment(context, interactive))
+  const attachment = interactive && (await prepareAttachment(context, interactive, plan.page))
   using streams = new OutputGuard()
   const { id } = await submitPlan(context, plan)
   context.output.progress(`job ${id}`)

@@ -23,6 +23,8 @@ export interface Plan extends Submittable {
   readonly items?: readonly string[] | undefined
   /** Set if the job was made from local files. */
   readonly recipe?: Recipe | undefined
+  /** The path and query to open in a browser, on the job's first forwarded port. */
+  readonly page?: string
   /** The id of the job that this one repeats. */
   readonly repeats?: string
 }

@@ -80,7 +80,7 @@ export function registerRun(program: Command, context: CommandContext): void {
         "run -n 4 --where 'Memory >= 16GiB' --in data.csv -- wc -l data.csv",
         "run --each 'data/*.csv' -- python3 fit.py {}",
         'run -it bash',
-        'run --port 8888 -- jupyter lab --no-browser',
+        'run --here --open -- jupyter lab',
       ),
     )
     .argument('<command...>', 'a program and its arguments; a single argument is run by the shell')
@@ -91,6 +91,7 @@ export function registerRun(program: Command, context: CommandContext): void {
       'forward a port on 127.0.0.1 to the job, as PORT or LOCAL:REMOTE (repeatable)',
       collect,
     )
+    .option('--open', "open the job's web server, such as JupyterLab, in your browser")
     .option('--label', 'prefix each output line with its unit, even if output is redirected')
     .action(async (words: string[], options: RunOptions) => (await import('./run.ts')).run(context, words, options))
   addJobOptions(run)

@@ -3,6 +3,7 @@ import { basename } from 'node:path'
 import type { CommandContext } from '../../../overlay/contract/index.ts'
 import { mergeFields, type JobFields } from '../../protocol/index.ts'
 import { expandItems } from '../../client/index.ts'
+import { loadWebApp } from '../interactive/index.ts'
 import { jobFieldsOf, localInputs, type JobOptions } from '../job-options.ts'
 import { runInForeground } from './follow.ts'
 import { checked, type Plan } from './plan.ts'
@@ -13,16 +14,20 @@ export interface RunOptions extends JobOptions {
   readonly interactive?: true
   readonly tty?: true
   readonly port?: readonly string[]
+  readonly open?: true
 }
 
 /** Programs that wait for commands if they are started without arguments. */
 const PROMPTS = /^(?:(?:ba|da|z|k|c|tc|fi)?sh|i?python[\d.]*|R|julia|node|irb|octave)$/
+const JUPYTER = /(?:^|[ /])jupyter[ -](?:lab|notebook)(?: |$)/
 
 /** `roost run [options] -- CMD...`: streams the job's output and exits with its status. */
 export async function run(context: CommandContext, words: readonly string[], options: RunOptions): Promise<void> {
   const plan = await planCommand(words, options)
   const note = inputNote(words, options)
   if (note !== undefined) context.output.progress(note, 'warning')
+  if (!options.open && !options.port && JUPYTER.test(words.join(' ')))
+    context.output.progress('to use Jupyter in your browser, start it with `roost run --open`', 'warning')
   await runInForeground(context, plan, options)
 }
 
@@ -32,14 +37,22 @@ export async function planCommand(
   options: RunOptions,
   known?: readonly string[],
 ): Promise<Plan> {
-  const raw = withImpliedFolder(descriptionFrom(words, options))
+  const fields = withImpliedFolder(descriptionFrom(words, options))
+  const { raw, ...app } = options.open ? await (await loadWebApp()).planWebApp(fields) : { raw: fields }
   const typed = words.length === 1 ? { code: words[0] } : { words }
   // A job without local files also works in a directory that has been removed.
-  if (!raw['stage'] && !raw['each'] && !raw['env-from']) return checked({ raw, inputs: [], typed })
+  if (!raw['stage'] && !raw['each'] && !raw['env-from'] && !options.open) return checked({ raw, inputs: [], typed })
   const directory = process.cwd()
   const expanded = await expandItems(raw, directory, known)
   const inputs = [...localInputs(options), ...expanded.inputs]
-  return checked({ ...expanded, inputs, typed, yes: options.yes, recipe: { directory, options, source: { words } } })
+  return checked({
+    ...expanded,
+    ...app,
+    inputs,
+    typed,
+    yes: options.yes,
+    recipe: { directory, options, source: { words } },
+  })
 }
 
 /** Converts command-line options into a job description. Options that were not given are omitted. */
