@@ -6,6 +6,8 @@ import type { Confinement, UnitDirectory } from './unit-directory.ts'
 import type { JobSecrets } from '../secrets/index.ts'
 import { activate } from './environments/index.ts'
 import { redirectVariables } from '../data/results/worker/index.ts'
+import type { HostOf } from './peers.ts'
+import { unitRendezvous } from './rendezvous.ts'
 import { shortTmpOf } from './short-tmp.ts'
 import type { BuiltEnvironment } from './unit.ts'
 import { userNameOf } from './user-account.ts'
@@ -31,6 +33,8 @@ export interface UnitLocation {
   readonly cachePath?: string | undefined
   readonly packages?: ManagedPackages | undefined
   readonly secrets?: JobSecrets | undefined
+  /** Absent in a batch system, whose units do not run at their nodes' addresses. */
+  readonly hostOf?: HostOf | undefined
 }
 
 /**
@@ -39,7 +43,7 @@ export interface UnitLocation {
  */
 export function unitEnvironment(
   order: UnitOrder,
-  { node, directory, socketPath, confinement, secrets, environment, cachePath, packages }: UnitLocation,
+  { node, directory, socketPath, confinement, secrets, environment, cachePath, packages, hostOf }: UnitLocation,
 ): Record<string, string> {
   const image = confinement?.image
   const own: Record<string, string> = { ...image?.env, ...secrets?.variables, ...order.env }
@@ -63,6 +67,7 @@ export function unitEnvironment(
     LOGNAME: userName,
     PYTHONUNBUFFERED: '1',
     ...(!(EXECUTOR_VARIABLE in own) && threadVariables(order)),
+    ...(hostOf && unitRendezvous(order, hostOf, own)),
     ...own,
     ROOST_JOB: order.jobId,
     ROOST_JOB_NAME: order.name,

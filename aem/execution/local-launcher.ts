@@ -321,6 +321,7 @@ export class LocalLauncher implements BackEnd {
       environment,
       cachePath: cache?.path,
       packages: this.#dependencies.capabilities?.rules?.packages?.(),
+      hostOf: this.#dependencies.hostOf,
     }
     const priority = this.#dependencies.capabilities?.priority?.prefixFor(order)
     return { order, directory: directory!, cgroup, confinement, priority, env: unitEnvironment(order, location) }

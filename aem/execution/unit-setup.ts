@@ -264,6 +264,7 @@ export class UnitSetup {
       environment: unit.environment,
       cachePath: unit.cache?.path,
       packages: capabilities.rules?.packages?.(),
+      hostOf: this.#dependencies.hostOf,
     })
     const outerPath = helperPath()
     const { packed, unpack } = packEnvironment(isolator ? env : {})

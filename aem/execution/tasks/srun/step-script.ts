@@ -11,6 +11,7 @@ import {
   exportedVariables,
   gpusOfTask,
   nodeVariables,
+  stepRendezvous,
   stepVariables,
   type PlacedStep,
 } from './task-environment.ts'
@@ -95,6 +96,10 @@ export class StepScripts {
     ]
   }
 
+  #enterNode(share: Share): string {
+    return exportsOf({ ...nodeVariables(this.#step, share), ...stepRendezvous(this.#step, share) }, this.#quote)
+  }
+
   #stopRules(): string[] {
     const { options } = this.#step
     const { graceS } = this.#origin
@@ -114,7 +119,7 @@ export class StepScripts {
       return `(${this.#enterTask(share, localId)}; ${input}; start_task "$@") || echo failed >&8 &`
     })
     return [
-      exportsOf(nodeVariables(this.#step, share)),
+      this.#enterNode(share),
       ...this.#prepareTaskFiles(share),
       options.has('pty') ? '_detach=' : 'find_detach',
       shellFunction('start_task', ['exec 9<&-', ...this.#streams.connectTask(), 'run_task "$@"']),
@@ -142,9 +147,7 @@ export class StepScripts {
   /** Starts the tasks as one MPI world. mpirun sees the step as its allocation, and each rank turns into its task. */
   #mpirun(): string[] {
     const { shares, demand, command } = this.#step
-    const nodes = shares.map((share) =>
-      shellFunction(`node${share.node}`, [exportsOf(nodeVariables(this.#step, share))]),
-    )
+    const nodes = shares.map((share) => shellFunction(`node${share.node}`, [this.#enterNode(share)]))
     const cases = shares.flatMap((share) =>
       share.ranks.map((rank, localId) => `${rank}) node${share.node}; ${this.#enterTask(share, localId)} ;;`),
     )

@@ -1,3 +1,4 @@
+import { rendezvousVariables } from '../../rendezvous.ts'
 import { MPI_GUARD } from '../mpi-variables.ts'
 import type { Variables } from '../shell-text.ts'
 import { countsText } from '../slurm-variables.ts'
@@ -18,7 +19,8 @@ const NAME = /^[A-Za-z_]\w*$/
 /** Variables that the shell maintains or that it refuses to change. */
 const SHELL_OWNED = /^(_|PWD|OLDPWD|SHLVL|SHELLOPTS|BASHOPTS|BASH_VERSINFO|E?UID|PPID)$/
 /** Variables that tasks get whatever `--export` says. */
-const ALWAYS_EXPORTED = /^(SLURM|ROOST_|OMPI_|PRTE_|(PATH|HOME|TMPDIR|BASH_ENV|(CUDA|ROCR|HIP)_VISIBLE_DEVICES)$)/
+const ALWAYS_EXPORTED =
+  /^(SLURM|ROOST_|OMPI_|PRTE_|(GLOO_SOCKET_IFNAME|PET_LOCAL_ADDR|PATH|HOME|TMPDIR|BASH_ENV|(CUDA|ROCR|HIP)_VISIBLE_DEVICES)$)/
 
 /** Returns what the script has changed in its environment. Other nodes keep their own values for the rest. */
 export function changedVariables(initial: Environment, env: Environment): Variables {
@@ -110,6 +112,21 @@ export function nodeVariables({ shares, nodeNames, nodes, options }: PlacedStep,
     SLURM_CPUS_ON_NODE: isExact ? share.cores : nodes[share.node]?.cores,
     ...(share.gpus && { SLURM_GPUS_ON_NODE: share.gpus.length || undefined }),
   }
+}
+
+/** Returns the rendezvous variables for one node's tasks, if the step has several nodes. */
+export function stepRendezvous(step: PlacedStep, share: Share): Variables {
+  const { number, shares, nodeNames, kind, call, command } = step
+  const address = shares[0] && nodeNames[shares[0].node]
+  if (shares.length < 2 || kind === 'daemons' || address === undefined) return {}
+  const group = {
+    address,
+    key: `${call.env.get('ROOST_JOB')} ${call.env.get('ROOST_ATTEMPT')} ${number}`,
+    nodesCount: shares.length,
+    nodeRank: shares.indexOf(share),
+    command: shares.every(({ ranks }) => ranks.length === 1) ? command : undefined,
+  }
+  return rendezvousVariables(group, { ...Object.fromEntries(call.env), ...exportedVariables(step) })
 }
 
 /** Returns the positions of a task's GPUs among its unit's, or undefined if it sees them all. */

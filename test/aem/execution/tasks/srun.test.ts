@@ -3,7 +3,7 @@ import { readMultiProg } from '../../../../aem/execution/tasks/srun/step.ts'
 import { nodeNamesOf } from '../../../../aem/execution/tasks/supervisor.ts'
 import { expandHostList } from '../../../../aem/protocol/base/host-list.ts'
 import { layOut, readStep, type Share, type Step } from '../../../../aem/execution/tasks/srun/index.ts'
-import { gpusOfTask } from '../../../../aem/execution/tasks/srun/task-environment.ts'
+import { gpusOfTask, stepRendezvous } from '../../../../aem/execution/tasks/srun/task-environment.ts'
 
 const nodeNames = ['a', 'b', 'c']
 const nodes = nodeNames.map(() => ({ cores: 4, gpus: 2 }))
@@ -82,4 +82,16 @@ test('node names are distinct, and host lists are bounded', () => {
   expect(nodeNamesOf(['10.0.0.1', '10.0.0.1', undefined, '$(x)'])).toEqual(['10.0.0.1', 'node-1', 'node-2', 'node-3'])
   for (const list of ['a[1-999999999]', 'a[2-1]', 'a[1'])
     expect(() => expandHostList(list)).toThrow('invalid host list')
+})
+
+test("a step's rendezvous has only its own nodes", () => {
+  const lastOf = (options: string, number = 0) => {
+    const shares = place(options)!
+    return stepRendezvous({ ...stepOf(options), number, shares, nodeNames, nodes }, shares.at(-1)!)
+  }
+  expect(lastOf('-n2 -x a')).toMatchObject({ MASTER_ADDR: 'b', PET_NNODES: '2', PET_NODE_RANK: '1' })
+  expect(lastOf('-n3 --export=ALL,MASTER_PORT=7')).toMatchObject({ PET_MASTER_PORT: '7' })
+  expect(lastOf('-n3', 1)['MASTER_PORT']).not.toBe(lastOf('-n3')['MASTER_PORT'])
+  expect(Object.keys(lastOf('-n6'))).toEqual(['MASTER_ADDR', 'MASTER_PORT'])
+  expect(lastOf('-N1 -n1')).toEqual({})
 })
