@@ -15,6 +15,7 @@ export const RELEASE_ONLY = ['test/arm64.*', 'test/docs/stock-linux.*', 'test/ye
 export const ALSO_COVERED: Readonly<Record<string, string>> = {
   '{test/package,test/docs/install}.*': '{package*.json,roost,scripts/*.{sh,ts},scripts/{build,package}/**}',
   'test/aem/{isolation,mounts}/**': 'aem/{execution,service/isolation}/**',
+  'test/aem/programs/**': '{examples/training/**,aem/execution/rendezvous.ts,aem/commands/{interactive,slurm}/*}',
   'test/aem/slurm/**': 'aem/{commands/slurm,description/script}/**',
   'test/aem/service/*': 'aem/protocol/**',
   'test/{client.*,clients/**}': '{client.ts,clients/**,node/api/**,aem/client/**}',

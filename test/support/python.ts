@@ -9,6 +9,9 @@ export const CONDA_BIN = join(PREFIX, 'bin')
 
 export const PYTHON = join(CONDA_BIN, 'python')
 
+/** A second environment with PyTorch, JupyterLab and R, which `.ci/run` creates only for the tests that use it. */
+export const PROGRAMS_BIN = join(process.env['ROOST_TEST_PROGRAMS'] ?? '/opt/roost-test-programs', 'bin')
+
 /** Returns whether the environment has all of these packages, by their names on conda-forge. */
 export function hasCondaPackages(...names: readonly string[]): boolean {
   const records = join(PREFIX, 'conda-meta')

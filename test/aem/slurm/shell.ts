@@ -1,4 +1,4 @@
-import { execFile } from 'node:child_process'
+import { execFile, type ChildProcess } from 'node:child_process'
 import { join } from 'node:path'
 import type { Machine, Outcome } from '../../support/machine.ts'
 
@@ -9,14 +9,16 @@ interface ShellOptions {
   readonly env?: NodeJS.ProcessEnv
   /** A command prefix, such as `ip netns exec NAME`. */
   readonly through?: readonly string[]
+  readonly onSpawn?: ((child: ChildProcess) => void) | undefined
 }
 
-export function bash(script: string, { cwd, env, through = [] }: ShellOptions): Promise<Outcome> {
+export function bash(script: string, { cwd, env, through = [], onSpawn }: ShellOptions): Promise<Outcome> {
   const [program = 'bash', ...words] = [...through, 'bash', '--norc', '-c', `exec </dev/null\n${script}`]
   return new Promise((resolve) => {
     const child = execFile(program, words, { cwd, env, timeout: 280_000 }, (_, stdout, stderr) =>
       resolve({ status: child.exitCode, stdout, stderr }),
     )
+    onSpawn?.(child)
   })
 }
 

@@ -5,12 +5,21 @@ import { delimiter, join } from 'node:path'
 import axe from 'axe-core'
 import { chromium, type Page } from 'playwright-core'
 
-const executablePath = (process.env['PATH'] ?? '')
+export const executablePath = (process.env['PATH'] ?? '')
   .split(delimiter)
   .flatMap((directory) => ['chromium', 'chromium-browser'].map((name) => join(directory, name)))
   .find((path) => existsSync(path))
 
 export const hasChromium: boolean = executablePath !== undefined
+
+export const CHROMIUM_ARGS = [
+  '--disable-gpu',
+  '--disable-quic',
+  '--disable-lcd-text',
+  '--font-render-hinting=none',
+  '--no-proxy-server',
+  '--host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE 127.0.0.1, EXCLUDE localhost',
+]
 
 /** Text that creates an element if it is ever parsed as markup. It has no slash, so it is also a valid file name. */
 export const HOSTILE = `"'><img src=x onerror=alert(1)>&amp;`
@@ -47,14 +56,7 @@ export async function openConsole(link: string): Promise<ConsoleBrowser> {
   const { origin, href } = new URL(link.trim())
   const browser = await chromium.launch({
     executablePath,
-    args: [
-      '--disable-gpu',
-      '--disable-quic',
-      '--disable-lcd-text',
-      '--font-render-hinting=none',
-      '--no-proxy-server',
-      '--host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE 127.0.0.1, EXCLUDE localhost',
-    ],
+    args: CHROMIUM_ARGS,
   })
   try {
     const context = await browser.newContext({
