@@ -2,7 +2,7 @@ import { spawn } from 'node:child_process'
 import { findProgram } from './programs.ts'
 import { SCRIPTS } from '../scripts/index.ts'
 
-/** The fallback without Perl. dash cannot close descriptors above 9, but systems that use dash have Perl. */
+/** The fallback without Perl. It prefers bash, because dash cannot close descriptors above 9. */
 const BY_SHELL = 'for fd in /dev/fd/*; do [ "${fd##*/}" -le 2 ] || eval "exec ${fd##*/}>&-"; done; exec "$@"'
 
 /**
@@ -12,7 +12,9 @@ const BY_SHELL = 'for fd in /dev/fd/*; do [ "${fd##*/}" -le 2 ] || eval "exec ${
  */
 export const spawnClean = ((program: string, words: readonly string[], options: object) => {
   const perl = findProgram('perl')
-  return perl === undefined
-    ? spawn('/bin/sh', ['-c', BY_SHELL, 'roost', program, ...words], options)
-    : spawn(perl, ['-t', '-X', '-e', SCRIPTS['close-descriptors.pl'], '--', program, ...words], options)
+  if (perl) return spawn(perl, ['-t', '-X', '-e', SCRIPTS['close-descriptors.pl'], '--', program, ...words], options)
+  const bash = findProgram('bash')
+  // These flags keep bash from running code that the environment names.
+  const flags = bash ? ['--norc', '-p'] : []
+  return spawn(bash ?? '/bin/sh', [...flags, '-c', BY_SHELL, 'roost', program, ...words], options)
 }) as typeof spawn
