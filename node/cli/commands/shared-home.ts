@@ -1,10 +1,18 @@
 // Machines that share a home, as over NFS, must not share a data directory. The first keeps the usual one, and each
 // further machine gets its own when it joins. A different host name alone proves nothing: machines get renamed.
 import { mkdirSync, statfsSync, writeFileSync } from 'node:fs'
+import { networkInterfaces } from 'node:os'
 import { basename, dirname, join } from 'node:path'
 import { readSystemFile } from '../../../lib/common/index.ts'
 import { asRoostError, RoostError } from '../../../overlay/index.ts'
-import { hasGrid, homeDataRoots, makePrivateDirectory, openDataDirectory, shortHostName } from '../../data/index.ts'
+import {
+  hasGrid,
+  homeDataRoots,
+  makePrivateDirectory,
+  openDataDirectory,
+  readMarker,
+  shortHostName,
+} from '../../data/index.ts'
 import { createSession, isDataExplicit, type Session } from '../session.ts'
 import { runningDaemon } from './own-daemon.ts'
 
@@ -27,7 +35,7 @@ export async function claimDataDirectory(session: Session, { mayAdd }: { readonl
     .settings()
     .catch(() => undefined)
   if (settings?.dataDir !== usual) return
-  recordClaim(hosts, 'wx')
+  if (!hasGrid(usual)) recordClaim(hosts, 'wx')
   const other = isDataExplicit(globals, host.env) ? undefined : await findOtherMachine(usual, host.env)
   if (other === undefined) {
     if (readClaim(hosts)[0] !== shortHostName()) recordClaim(hosts, 'w')
@@ -48,10 +56,19 @@ export async function requireOwnDataDirectory(dataDir: string, env: Session['hos
 async function findOtherMachine(dataDir: string, env: Session['host']['env']): Promise<string | undefined> {
   const { usual, hosts } = homeDataRoots(env)
   if (dirname(dataDir) === hosts) return basename(dataDir) === shortHostName() ? undefined : basename(dataDir)
-  const [first, place] = readClaim(hosts)
+  const [claimant, place] = readClaim(hosts)
+  const first = claimant || guessFirst(usual)
   if (dataDir !== usual || !first || first === shortHostName() || (await runningDaemon(usual))) return undefined
-  const isShared = place === 'remote' || isRemote(hosts) || !hasGrid(usual) || (await isLocked(usual))
+  const isShared = place === 'remote' || !hasGrid(usual) || isRemote(usual) || (await isLocked(usual))
   return isShared ? first : undefined
+}
+
+/** Names the machine of a directory from an older release, unless it had one of this machine's names or addresses. */
+function guessFirst(dataDir: string): string | undefined {
+  const { name = '', addresses = [] } = readMarker(dataDir, 'instance.json') ?? {}
+  const own = Object.values(networkInterfaces()).flatMap((all = []) => all.filter(({ internal }) => !internal))
+  const isHere = addresses.some((text) => own.some(({ address }) => text.includes(`/${address}/`)))
+  return isHere ? undefined : name.split('.')[0]
 }
 
 function readClaim(hosts: string): string[] {

@@ -160,6 +160,7 @@ export async function findOrStart(session: Session, settings: Settings, flags: F
   const offer = await readOfferFlags(flags)
   const running = await runningDaemon(dataDir)
   if (running) return { pid: running.pid, status: running, wasRunning: true }
+  if (!isDataExplicit(session.globals, session.host.env)) await requireOwnDataDirectory(dataDir, session.host.env)
   const service = await startableService(session, dataDir)
   const isPlain =
     hasGrid(dataDir) &&

@@ -24,7 +24,7 @@ const PRELUDE = `set -e; versions=${VERSIONS}; record="$versions/.used-by-$(unam
 
 export interface HostState {
   readonly platform: string
-  /** The id of the tarball that was last deployed here, or an empty string. */
+  /** The id of the tarball that was last deployed here, `other` if another roost is running, or else empty. */
   readonly current: string
   readonly installed: readonly string[]
 }
@@ -50,7 +50,11 @@ export class RemoteHost {
   }
 
   async inspect(): Promise<HostState> {
-    const text = await this.#runScript('uname -sm; echo "$(head -n 1 "$record")"; ls "$versions" || true')
+    const text = await this.#runScript(`uname -sm
+      if [ -s "$record" ]; then head -n 1 "$record"
+      elif PATH="$PATH:$HOME/.local/bin" roost status >/dev/null; then echo other
+      else echo; fi
+      ls "$versions" || true`)
     const [platform = '', current = '', ...installed] = text.split('\n')
     return { platform, current, installed }
   }
