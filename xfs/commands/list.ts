@@ -25,7 +25,12 @@ export async function list(
     const listing = await grid.volumes()
     const reachable = reachableVolumes(listing)
     output.document(listing)
-    for (const name of listing.volumes) output.line(reachable.includes(name) ? `${name}:` : `${name}: (unreachable)`)
+    for (const name of listing.volumes) {
+      const bucket = listing.buckets?.find(({ volume }) => volume === name)
+      output.line(
+        `${name}:${bucket ? ` (s3://${bucket.name})` : ''}${reachable.includes(name) ? '' : ' (unreachable)'}`,
+      )
+    }
     reportUnreachable(output, listing)
     // Dead nodes are eventually forgotten, so an empty listing never proves that no volume exists.
     if (listing.volumes.length === 0)

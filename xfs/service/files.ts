@@ -81,9 +81,11 @@ export class Files {
   }
 
   async volumes(options?: { readonly isStale: boolean }): Promise<VolumeList> {
-    const { volumes, unreachable, downNodes, isIncomplete } = await this.#dependencies.volumes.probeAll(options)
+    const { volumes, buckets, unreachable, downNodes, isIncomplete } =
+      await this.#dependencies.volumes.probeAll(options)
     return {
       volumes,
+      ...(buckets && { buckets }),
       ...(unreachable.length > 0 && { unreachable }),
       ...(downNodes.length > 0 && { downNodes }),
       ...(isIncomplete && { isIncomplete }),

@@ -80,6 +80,9 @@ export const volumeSchema = z
       .readonly()
       .optional()
       .openapi({ description: 'The parts of the quota that members have reserved.' }),
+    bucket: text
+      .optional()
+      .openapi({ description: 'The name of the S3 bucket, if it differs from that of the volume.' }),
   })
   .openapi('Volume')
 
@@ -104,6 +107,10 @@ export const newVolumeSchema = z.object({
 
 export const volumesSchema = z.object({
   volumes: z.array(text).openapi({ description: 'All known volumes, including unreachable ones.' }),
+  buckets: z
+    .array(z.object({ name: text, volume: text }))
+    .optional()
+    .openapi({ description: 'S3 buckets whose names differ from those of their volumes.' }),
   unreachable: z
     .array(z.object({ name: text, reason: text }))
     .optional()

@@ -38,7 +38,8 @@ export function formatOf(command: CatalogCommand): number {
   if (command.type === 'undelete' || 'trashMs' in command || 'schedule' in command || 'isAutomatic' in command)
     return HISTORY_FORMAT
   if ('isQuorumAuto' in command) return 4
-  if (command.type === 'set-policy' && command.where !== undefined) return 4
+  if (command.type === 'set-policy' && (command.where ?? command.bucket) !== undefined) return 4
+  if (command.type === 'put-key' && command.note.parts !== undefined) return 4
   if (S3_COMMANDS.has(command.type) || command.type === 'remove-version' || 'ifEmpty' in command) return 3
   if (STORAGE_COMMANDS.has(command.type) || (command.type === 'write' && 'modifiedMs' in command)) return 3
   if (command.type === 'mount-batch' && command.changes.some(needsFormat4)) return 4

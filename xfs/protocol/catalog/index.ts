@@ -67,7 +67,14 @@ export {
   MOUNT_FORMAT,
   STORAGE_COMMANDS,
 } from './format.ts'
-export { compareKeys, PARTS_COUNT_MAX, type ListedKey, type Note, type Part } from './bucket/index.ts'
+export {
+  compareKeys,
+  NOTE_DETAILS_CHARS_MAX,
+  PARTS_COUNT_MAX,
+  type ListedKey,
+  type Note,
+  type Part,
+} from './bucket/index.ts'
 export {
   FILE_TYPE,
   change as mountChangeShape,

@@ -2,7 +2,7 @@ import { shape, volumeGrantShape, VOTERS_MAX, type ShapeOf } from '../../../over
 import { capabilityShape } from '../capability.ts'
 import { parseAcknowledgement } from '../objects.ts'
 import { ACCESS_COUNT_MAX, accessChange, defaultAccess, memberRights } from './access.ts'
-import { bucketCommands, bucketQueries, bucketReplies, noteShape } from './bucket/index.ts'
+import { bucketCommands, bucketName, bucketQueries, bucketReplies, noteShape } from './bucket/index.ts'
 import { CATALOG_FORMAT } from './format.ts'
 import { healthShape } from './health.ts'
 import { historyCommands, historyQueries, historyReplies } from './history-messages.ts'
@@ -96,6 +96,7 @@ export const catalogCommand = shape.union({
   /** Changes the policy. Replicas are added or removed in the background. A quota of 0 means no quota. */
   'set-policy': shape.record({
     ...by,
+    bucket: bucketName,
     trashMs,
     /** A period of 0 ends the schedule. */
     schedule: shape.optional(schedule),
@@ -362,6 +363,7 @@ export const catalogReply = shape.union({
   volume: shape.record({
     id: text,
     owner: shape.peerId,
+    bucket: bucketName,
     creator: shape.optional(shape.peerId),
     copiesCount: number,
     quorumCount: number,

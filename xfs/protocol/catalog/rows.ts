@@ -1,7 +1,15 @@
 import { shape, SortedTable, type DefinedValue, type PeerId } from '../../../overlay/index.ts'
 import { OBJECT_BYTES_MAX } from '../objects.ts'
 import { defaultAccess, memberRights, type DefaultAccess, type MemberRights } from './access.ts'
-import { multipartShape, noteShape, partShape, type Multipart, type Note, type Part } from './bucket/index.ts'
+import {
+  bucketName,
+  multipartShape,
+  noteShape,
+  partShape,
+  type Multipart,
+  type Note,
+  type Part,
+} from './bucket/index.ts'
 import { Deadlines } from './deadlines.ts'
 import { HistoryRows, type TrashRow } from './history-rows.ts'
 import { heldLocksShape, type HeldLocks } from './locks.ts'
@@ -28,6 +36,8 @@ import { authorizationShape, type Authorization } from './node-authorizations.ts
 /** A volume's settings and counters. */
 export interface Volume extends Tuning {
   readonly id: string
+  /** The name of the volume's S3 bucket, if it differs from the volume's. */
+  readonly bucket?: string
   /** Selects the machines that may store the volume's data. Default: all. */
   readonly where?: string
   /** A secret known only to the catalog replicas. The keys that grant access to file maps are derived from it. */
@@ -188,6 +198,7 @@ const volume = shape.record({
   owner: number,
   copiesCount: number,
   quorumCount: number,
+  bucket: bucketName,
   isQuorumAuto: shape.optional(shape.boolean),
   lowered: shape.optional(shape.record({ fromCount: number, toCount: number, raisedAtMs: shape.optional(shape.real) })),
   goal: shape.optional(replication),

@@ -93,6 +93,8 @@ export interface VolumePolicy extends Tuning {
 export interface VolumeListing {
   /** All known volumes, including the unreachable ones, sorted by name. */
   readonly volumes: string[]
+  /** The S3 buckets whose names differ from their volumes', if there are any. */
+  readonly buckets?: { readonly name: string; readonly volume: string }[]
   readonly unreachable: { readonly name: string; readonly reason: string }[]
   /** A volume whose catalog replicas are all on these nodes may be missing from the listing. */
   readonly downNodes: string[]
@@ -217,11 +219,17 @@ export class Volumes {
     const local = [...this.localReplicas(), ...[...this.#known.values()].filter(({ wasSeen }) => wasSeen)]
     const names = [...new Set([...found.flat(), ...local.map(({ name }) => name)])].sort()
     const probes = await Promise.all(
-      names.map(async (name) => ({ name, error: await (isStale ? this.of(name).stale : this.of(name)).probe() })),
+      names.map(async (name) => {
+        const volume = isStale ? this.of(name).stale : this.of(name)
+        const error = await volume.probe()
+        return { name, error, bucket: volume.bucket }
+      }),
     )
     const existing = probes.filter(({ error }) => error?.code !== 'VOLUME_NOT_FOUND')
+    const buckets = existing.flatMap(({ name, bucket }) => (bucket ? [{ name: bucket, volume: name }] : []))
     return {
       volumes: existing.map(({ name }) => name),
+      ...(buckets.length > 0 && { buckets }),
       // CONFLICT is an answer: the volume is still being created, or its name is ambiguous.
       unreachable: existing.flatMap(({ name, error }) =>
         error && error.code !== 'CONFLICT' ? [{ name, reason: error.message }] : [],
@@ -340,6 +348,7 @@ export class Volume {
   #successor: string | undefined
   #renewing: Promise<VolumeInfo> | undefined
   #stale: Volume | undefined
+  #bucket: string | undefined
   #isFound = false
   #wasSeen = false
 
@@ -431,7 +440,8 @@ export class Volume {
   /** Checks whether the catalog answers. Returns the error if it does not. */
   async probe(): Promise<RoostError | undefined> {
     try {
-      await this.#catalog.read({ type: 'volume' }, { timeoutMs: PROBE_MS })
+      const reply = await this.#catalog.read({ type: 'volume' }, { timeoutMs: PROBE_MS })
+      this.#bucket = expected('volume', reply).bucket
       this.#wasSeen = true
       return undefined
     } catch (thrown) {
@@ -445,6 +455,11 @@ export class Volume {
   async probeHealth(): Promise<Health | undefined> {
     const reply = await this.#catalog.read({ type: 'health' }, { timeoutMs: RENEW_MS }).catch(() => undefined)
     return reply?.type === 'health' ? reply.health : undefined
+  }
+
+  /** The bucket name that this node has last seen, if the volume has one. */
+  get bucket(): string | undefined {
+    return this.#bucket
   }
 
   /** The latest fence that this node has seen; see catalog/fence.ts. */
@@ -468,6 +483,7 @@ export class Volume {
     // Capabilities are invalid after a revocation, or if the volume was recreated under the same name.
     if (info.id !== this.#info?.id || info.epoch !== this.#info.epoch) this.#capabilities.clear()
     this.#info = info
+    this.#bucket = info.bucket
     this.#wasSeen = true
     this.#infoMs = this.#host.runtime.nowMs
     return info

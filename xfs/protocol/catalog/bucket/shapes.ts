@@ -6,7 +6,7 @@ import { shape, type Shape, type ShapeOf } from '../../../../overlay/index.ts'
  */
 
 export const PARTS_COUNT_MAX = 10_000
-const NOTE_DETAILS_CHARS_MAX = 8_192
+export const NOTE_DETAILS_CHARS_MAX = 8_192
 const PAGE_COUNT_MAX = 1_024
 
 const number = shape.integer()
@@ -18,10 +18,14 @@ const partNumber = shape.integer(1, PARTS_COUNT_MAX)
 
 /**
  * What the S3 gateway records about one version of a file: its entity tag, and its checksum and metadata. The catalog
- * does not interpret the note, and drops it when the contents change.
+ * does not interpret the note, and drops it when the contents change. `parts` has the sizes and checksums of a
+ * multipart object's parts, and needs format 4.
  */
-export const noteShape = shape.record({ tag, details: shape.optional(details) })
+export const noteShape = shape.record({ tag, details: shape.optional(details), parts: shape.optional(details) })
 export type Note = ShapeOf<typeof noteShape>
+
+/** The name of a volume's bucket, if that is not a valid volume name. It needs format 4. */
+export const bucketName = shape.optional(shape.text(63))
 
 export const multipartShape = shape.record({
   key,
@@ -82,6 +86,7 @@ export const bucketQueries = {
     delimiter: key,
     after: key,
     count: shape.integer(1, PAGE_COUNT_MAX),
+    hasOwners: shape.optional(shape.boolean),
   }),
   /** Opens a key, or a part of an upload to it, like `open`. A directory reads as an empty file. */
   'open-key': shape.record({
@@ -100,7 +105,13 @@ export const bucketQueries = {
 const listedKey = shape.record({
   key,
   file: shape.optional(
-    shape.record({ sizeBytes: number, changedMs: number, version: number, tag: shape.optional(tag) }),
+    shape.record({
+      sizeBytes: number,
+      changedMs: number,
+      version: number,
+      tag: shape.optional(tag),
+      owner: shape.optional(shape.peerId),
+    }),
   ),
 })
 export type ListedKey = ShapeOf<typeof listedKey>

@@ -102,7 +102,7 @@ function listKeys(state: CatalogState, query: QueryOf<'keys'>, by: number): Cata
  */
 function* walkKeys(
   state: CatalogState,
-  { prefix, delimiter, after }: QueryOf<'keys'>,
+  { prefix, delimiter, after, hasOwners }: QueryOf<'keys'>,
   by: number,
 ): Generator<ListedKey & { readonly isHidden?: true }, void, void> {
   const base = prefix.slice(0, prefix.lastIndexOf('/') + 1)
@@ -130,8 +130,14 @@ function* walkKeys(
       entries: entriesInKeyOrder(sorted, from.startsWith(above) ? from.slice(above.length) : ''),
     }
   }
+  const describeKey = (key: string, inode: number): ListedKey => {
+    const { sizeBytes, changedMs, version, note, owner } = tree.inode(inode)
+    // The tag is a hash of the contents, so only readers get it.
+    const tag = note && tree.may('read', inode, by) && { tag: note.tag }
+    return { key, file: { sizeBytes, changedMs, version, ...tag, ...(hasOwners && { owner: state.ownerId(owner) }) } }
+  }
   const levels = [levelOf(top.inode, base)]
-  if (base !== '' && base === from && isDirectoryKey(tree, top.inode)) yield describeKey(tree, base, top.inode, by)
+  if (base !== '' && base === from && isDirectoryKey(tree, top.inode)) yield describeKey(base, top.inode)
   for (let level = levels.at(-1); level; level = levels.at(-1)) {
     const next = level.entries.next()
     if (next.done) {
@@ -150,11 +156,11 @@ function* walkKeys(
       // Seek past the other names of the group.
       if (group !== key || !wantsDirectory(key)) levels[levels.length - 1] = levelOf(level.directory, level.above)
     } else if (wantsDirectory(key)) {
-      if (compareKeys(key, from) >= 0 && isDirectoryKey(tree, inode)) yield describeKey(tree, key, inode, by)
+      if (compareKeys(key, from) >= 0 && isDirectoryKey(tree, inode)) yield describeKey(key, inode)
       levels.push(levelOf(inode, key))
     } else {
       const file = tree.inode(inode).type === 'file' ? inode : linkedFile(tree, level.directory, name, by)
-      yield file === undefined ? { key, isHidden: true } : describeKey(tree, key, file, by)
+      yield file === undefined ? { key, isHidden: true } : describeKey(key, file)
     }
   }
 }
@@ -168,12 +174,6 @@ function linkedFile(tree: Tree, at: number, path: string, by: number): number | 
     if (thrown instanceof RoostError) return undefined
     throw thrown
   }
-}
-
-function describeKey(tree: Tree, key: string, inode: number, by: number): ListedKey {
-  const { sizeBytes, changedMs, version, note } = tree.inode(inode)
-  // The tag is a hash of the contents, so only readers get it.
-  return { key, file: { sizeBytes, changedMs, version, ...(note && tree.may('read', inode, by) && { tag: note.tag }) } }
 }
 
 function* multipartsOf(state: CatalogState, { prefix, after }: QueryOf<'multiparts'>, by: number) {
