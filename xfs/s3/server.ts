@@ -1,3 +1,4 @@
+import { randomUUID } from 'node:crypto'
 import { STATUS_CODES, type IncomingMessage, type Server, type ServerResponse } from 'node:http'
 import type { Duplex } from 'node:stream'
 import { chunksOf, listenAt, type Endpoint } from '../../lib/http/index.ts'
@@ -24,7 +25,9 @@ export async function serveS3(endpoint: Endpoint, dependencies: ServerDependenci
   const server = await listenAt(endpoint, { requestTimeout: 0, keepAliveTimeout: IDLE_MS })
   const handle = (request: IncomingMessage, response: ServerResponse): void =>
     void respond(request, response, dependencies).catch(() => response.destroy())
-  return server.setTimeout(IDLE_MS).on('request', handle).on('checkContinue', handle).on('clientError', refuseMalformed)
+  // S3 ignores an `Expect` header that it does not know, which Node would answer with 417.
+  for (const event of ['request', 'checkContinue', 'checkExpectation']) server.on(event, handle)
+  return server.setTimeout(IDLE_MS).on('clientError', refuseMalformed)
 }
 
 async function respond(
@@ -50,15 +53,22 @@ async function respond(
     if (account.isReadOnly && request.method !== 'GET' && request.method !== 'HEAD')
       throw new S3Error('AccessDenied', 'this access key is read-only')
     const operation = operationOf(request)
-    const body = new Body(receive(incoming, response, request.headers.has('expect')), request.headers, verifyChunk)
+    const isWaiting = /\b100-continue\b/i.test(request.headers.get('expect') ?? '')
+    const body = new Body(receive(incoming, response, isWaiting), request.headers, verifyChunk)
     await send(response, await operation({ ...request, grid, account, body, signal, keepAlive, onFailure }), signal)
   } catch (thrown) {
     for (const cleanUp of cleanups) cleanUp()
     const error = asS3Error(thrown)
-    if (error.code === 'InternalError' && !signal.aborted) grid.host.log.error({ error: thrown }, 'S3 request failed')
+    const requestId = randomUUID()
+    if (error.code === 'InternalError' && !signal.aborted)
+      grid.host.log.error({ error: thrown, requestId }, 'S3 request failed')
     // Only a broken connection tells a client that a download is incomplete.
     if (response.headersSent && !keepAliveTimer) throw error
-    await send(response, { status: error.status, xml: errorXml(error) }, signal)
+    const headers = {
+      'x-amz-request-id': requestId,
+      ...(error.code === 'NoSuchKey' && { 'x-amz-delete-marker': 'false' }),
+    }
+    await send(response, { status: error.status, headers, xml: errorXml(error, requestId) }, signal)
   } finally {
     clearInterval(keepAliveTimer)
     if (!incoming.resume().complete) setTimeout(() => incoming.complete || incoming.destroy(), DISCARD_MS).unref()
@@ -105,8 +115,8 @@ async function send(
   response.end()
 }
 
-function errorXml({ code, message }: S3Error): NonNullable<Reply['xml']> {
-  return ['Error', { Code: code, Message: message.replace(/[\p{Cc}\ufffe\uffff]/gu, '?') }]
+function errorXml({ code, message }: S3Error, RequestId?: string): NonNullable<Reply['xml']> {
+  return ['Error', { Code: code, Message: message.replace(/[\p{Cc}\ufffe\uffff]/gu, '?'), RequestId }]
 }
 
 /** Answers bytes that are not HTTP. On a used connection a download may be under way, so that one is just closed. */

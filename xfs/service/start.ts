@@ -128,6 +128,7 @@ export async function startFiles(pluginHost: Host): Promise<RunningPlugin> {
   const mounts = await serveMounts({ ...fileAccess, stores, members }, pluginHost.dataDir)
   const s3 = await lazyGateway(pluginHost, {
     ...fileAccess,
+    memberName: (id) => pluginHost.trust.members?.get(id)?.name ?? id,
     makeVolume: (name, member) => files.make({ name }, member),
   })
   return {

@@ -126,6 +126,8 @@ class Operations(unittest.TestCase):
             self.assertEqual(list(paginate(**options).search("Contents[].Key")), keys)
             grouped = paginate(**options, Delimiter="/").build_full_result()
             assert grouped["CommonPrefixes"] == [{"Prefix": "list/a/"}, {"Prefix": "list/😀/"}]
+        versions = s3.get_paginator("list_object_versions").paginate(**options).search("Versions[].[Key, VersionId]")
+        self.assertEqual(list(versions), [[key, "null"] for key in keys])
         reply = s3.delete_objects(**BUCKET, Delete={"Objects": [{"Key": key} for key in [*keys, "absent"]]})
         assert [one["Key"] for one in reply["Deleted"]] == [*keys, "absent"]
         assert s3.list_objects_v2(**BUCKET, Prefix="list")["KeyCount"] == 0
@@ -142,6 +144,7 @@ class Operations(unittest.TestCase):
             got = s3.get_object(**target)
             assert (got["Body"].read(), got["ETag"]) == (b"text", etag)
             assert got["Metadata"] == arguments.get("Metadata", {"a": "1"})
+        assert outcome(s3.copy_object, **source, CopySource=source) == "InvalidRequest"
         assert outcome(s3.copy_object, **at("c"), CopySource=source, CopySourceIfMatch="x") == "PreconditionFailed"
 
     def test_uneven_parts_in_an_encrypted_volume(self):
@@ -151,6 +154,34 @@ class Operations(unittest.TestCase):
         for _attempt in range(2):
             assert complete(upload, parts, ChecksumCRC32=base64.b64encode(zlib.crc32(data).to_bytes(4)).decode()) == "ok"
         assert read("", **target) == data
+        s3.copy_object(**target, CopySource=target, MetadataDirective="REPLACE")
+        assert [read("", **target, PartNumber=number) for number in [1, 2]] == [data[:-7], data[-7:]]
+        assert s3.head_object(**target, PartNumber=1)["PartsCount"] == 2
+        assert outcome(s3.get_object, **target, PartNumber=3) == "InvalidPart"
+        got = s3.get_object_attributes(**target, ObjectAttributes=["ObjectParts", "ObjectSize"], PartNumberMarker=1)
+        checksum = base64.b64encode(zlib.crc32(data[-7:]).to_bytes(4)).decode()
+        assert got["ObjectParts"]["Parts"] == [{"PartNumber": 2, "Size": 7, "ChecksumCRC32": checksum}]
+        assert got["ObjectSize"] == len(data) and "ETag" not in got
+
+    def test_only_the_default_acl_can_be_set(self):
+        s3.put_object(**at("acl"))
+        got = s3.get_object_acl(**at("acl"))
+        owner, [grant] = got["Owner"], got["Grants"]
+        assert grant == {"Grantee": {**owner, "Type": "CanonicalUser"}, "Permission": "FULL_CONTROL"}
+        assert s3.list_objects(**BUCKET, Prefix="acl")["Contents"][0]["Owner"] == owner
+        other = {**grant, "Grantee": {"ID": "other", "Type": "CanonicalUser"}}
+        for code, grants in [("ok", [grant]), ("NotImplemented", [grant, other]), ("NotImplemented", [])]:
+            assert outcome(s3.put_object_acl, **at("acl"), AccessControlPolicy={"Owner": owner, "Grants": grants}) == code
+        assert outcome(s3.put_bucket_acl, **BUCKET, ACL="public-read") == "NotImplemented"
+
+    def test_conditional_delete(self):
+        s3.put_object(**at("gone"), Body=b"abc")
+        time = s3.head_object(**at("gone"))["LastModified"]
+        for wrong in [{"IfMatchSize": 0}, {"IfMatchLastModifiedTime": "2001-01-01"}]:
+            assert outcome(s3.delete_object, **at("gone"), **wrong) == "PreconditionFailed"
+        for _attempt in range(2):
+            s3.delete_object(**at("gone"), IfMatch="*", IfMatchSize=3, IfMatchLastModifiedTime=time)
+        assert outcome(read, key="gone") == "NoSuchKey"
 
     def test_unfinished_upload(self):
         upload, parts = upload_parts(at("unfinished"), b"a", b"bc")

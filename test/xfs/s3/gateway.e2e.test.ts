@@ -6,6 +6,7 @@ import { join } from 'node:path'
 import { text } from 'node:stream/consumers'
 import { afterAll, beforeAll, expect, test } from 'vitest'
 import { pick, seededRng } from '../../../overlay/index.ts'
+import { volumeOfBucket } from '../../../xfs/s3/operations/bucket-names.ts'
 import { mutateText } from '../../fuzz/mutate-text.ts'
 import { Machine } from '../../support/machine.ts'
 import { loopbackOf, sendRaw } from '../../support/raw-http.ts'
@@ -30,8 +31,8 @@ async function ask(
   return /<Code>(\w+)/.exec(body)?.[1] ?? body
 }
 
-async function startUpload(path: string): Promise<string> {
-  return /<UploadId>(\w+)/.exec(await ask(owner, 'POST', path, { query: { uploads: '' } }))![1]!
+async function startUpload(path: string, headers = {}): Promise<string> {
+  return /<UploadId>(\w+)/.exec(await ask(owner, 'POST', path, { query: { uploads: '' }, headers }))![1]!
 }
 
 const completionOf = (part: string): string =>
@@ -65,6 +66,25 @@ test('a key keeps its limits when it is rotated, and stops working when it is re
   expect(await ask(second, 'GET', '/home/a')).toBe('InvalidAccessKeyId')
 })
 
+test('a long bucket name is listed in full, and never reaches a volume that holds something else', async () => {
+  const [bucket, taken] = [`lab.${'a'.repeat(59)}`, 'lab.taken']
+  expect(await Promise.all([1, 2].map(() => ask(owner, 'PUT', `/${bucket}`)))).toEqual(['', ''])
+  await ask(owner, 'PUT', `/${bucket}/a`, { body: 'long' })
+  expect(await ask(owner, 'GET', '/', { query: { 'max-buckets': '1', 'continuation-token': 'home' } })).toContain(
+    `<Name>${bucket}<`,
+  )
+  expect((await machine.run('fs', 'ls')).stdout).toContain(`${volumeOfBucket(bucket)}: (s3://${bucket})`)
+  expect((await machine.run('fs', 'cat', `${volumeOfBucket(bucket)}:/a`)).stdout).toBe('long')
+  for (const path of ['', '/a']) await ask(owner, 'PUT', `/${volumeOfBucket(taken)}${path}`)
+  expect(await ask(owner, 'PUT', `/${taken}`)).toBe('BucketAlreadyExists')
+  expect(await ask(owner, 'GET', `/${taken}/a`)).toBe('NoSuchBucket')
+})
+
+test('ignores an unknown expectation', async () => {
+  const request = 'GET / HTTP/1.1\r\nhost: a\r\nexpect: other\r\nconnection: close\r\n\r\n'
+  expect(await sendRaw(loopbackOf(owner.endpoint), request)).toContain('<Code>AccessDenied')
+})
+
 test("a guest's key has the guest's rights, and ends with their membership", async () => {
   await machine.json('node', 'guests', 'on')
   await guest.json('join', (await machine.json('invite')).ticket, '--via', userInfo().username)
@@ -75,6 +95,17 @@ test("a guest's key has the guest's rights, and ends with their membership", asy
   await machine.ask('/xfs/volumes/home/changes', { type: 'make-directory', path: '/open', mode: 0o777 })
   expect(await ask(key, 'PUT', '/home/open/b', { body: 'b' })).toBe('')
   expect(await machine.ask('/xfs/volumes/home/entry?path=/open/b')).toMatchObject({ owner: key.member })
+  const headers = { 'x-amz-acl': 'private' }
+  await ask(owner, 'PUT', '/home/at-once', { headers })
+  await ask(owner, 'PUT', '/home/later')
+  await ask(owner, 'PUT', '/home/later', { headers, query: { acl: '' } })
+  const uploadId = await startUpload('/home/in-parts', headers)
+  await ask(owner, 'PUT', '/home/in-parts', { query: { uploadId, partNumber: '1' }, body: 'x' })
+  await ask(owner, 'POST', '/home/in-parts', { query: { uploadId }, body: completionOf('x') })
+  for (const name of ['at-once', 'later', 'in-parts'])
+    expect(await ask(key, 'GET', `/home/${name}`)).toBe('AccessDenied')
+  expect(await ask(key, 'PUT', '/home/a', { headers, query: { acl: '' } })).toBe('AccessDenied')
+  expect(await ask(owner, 'PUT', '/home', { headers })).toBe('BucketAlreadyOwnedByYou')
   expect((await guest.run('fs', 's3', 'revoke', owner.accessKeyId)).stderr).toContain('no access key')
   await machine.json('node', 'guests', 'off')
   expect(await ask(key, 'GET', '/home/a')).toBe('AccessDenied')

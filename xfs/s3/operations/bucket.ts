@@ -3,38 +3,44 @@ import { failedPrecondition, writePreconditionsOf, type HeaderOf, type Validator
 import { asRoostError } from '../../../overlay/index.ts'
 import {
   abandon,
+  NOTE_DETAILS_CHARS_MAX,
   VolumeSession,
+  type CatalogCommand,
+  type Entry,
   type ChunkCipher,
   type Note,
   type OpenFile,
   type VolumeInfo,
 } from '../../protocol/index.ts'
 import { S3Error } from '../wire/index.ts'
+import { volumeOfBucket } from './bucket-names.ts'
 import type { Call } from './call.ts'
 import { parseDetails, withModificationTime, type Details } from './details.ts'
+import { describeParts, parseParts, type ObjectPart } from './parts.ts'
 
-const VOLUME_NAME = /^[a-z0-9]([a-z0-9-]{0,22}[a-z0-9])?$/
 const EMPTY_MD5 = hash('md5', '')
 
 /** One version of a file, as S3 presents it. `modifiedMs` is when the file was last stored or changed in any way. */
 export interface S3Object extends Validators {
   readonly file: OpenFile
   readonly details: Details
+  /** Returns the parts of a multipart object, if they were recorded. */
+  parts(): readonly ObjectPart[] | undefined
 }
 
-/** Returns the caller's credentials for a bucket, which need not exist. */
-export function credentialsOf(
-  { account, method, key }: Call,
-  name: string,
-): ReturnType<Call['account']['credentialsFor']> {
-  if (!VOLUME_NAME.test(name))
+type Put = Omit<Extract<CatalogCommand, { type: 'put-key' }>, 'type' | 'key' | 'by' | 'atMs'>
+
+/** Returns the name of the volume of a bucket, which need not exist. Throws unless the access key covers it. */
+export function requireVolumeName({ account, method, key }: Call, bucket: string): string {
+  const name = volumeOfBucket(bucket)
+  if (name === undefined)
     throw new S3Error(
       method === 'PUT' && key === '' ? 'InvalidBucketName' : 'NoSuchBucket',
-      'a bucket is a volume, whose name has 1 to 24 characters from a-z, 0-9 and "-"; use path-style addressing',
+      'a bucket name must be a lower-case DNS name of up to 63 characters; use path-style addressing',
     )
   if (account.volumes?.includes(name) === false)
     throw new S3Error('AccessDenied', `this access key does not cover volume ${name}; see \`roost fs s3 keys\``)
-  return account.credentialsFor(name)
+  return name
 }
 
 /** A volume, opened for one request. */
@@ -44,10 +50,16 @@ export class Bucket {
   readonly #cipher: ChunkCipher
   readonly #call: Call
 
-  static async open(call: Call, name = call.bucket): Promise<Bucket> {
-    const member = await credentialsOf(call, name)
+  static async open(call: Call, bucket = call.bucket): Promise<Bucket> {
+    const name = requireVolumeName(call, bucket)
+    const member = await call.account.credentialsFor(name)
     const volume = new VolumeSession(call.grid.volumes.of(name), member, call.grid.host)
-    const info = await volume.known()
+    let info = await volume.known()
+    if (name !== bucket && info.bucket !== bucket) {
+      // The cached value may be from just before the volume got its bucket name.
+      info = await volume.info()
+      if (info.bucket !== bucket) throw new S3Error('NoSuchBucket', `volume ${name} does not hold bucket ${bucket}`)
+    }
     return new Bucket(call, volume, info, await volume.cipher())
   }
 
@@ -62,11 +74,16 @@ export class Bucket {
   async get(key: string): Promise<S3Object> {
     const reply = await this.volume.query('file', { type: 'open-key', key })
     const { entry, note } = reply
+    const details = withModificationTime(note && parseDetails(this.decode(note.details ?? '')), entry.modifiedMs)
     return {
       file: await this.#call.grid.reader.fromReply(this.volume, reply),
       etag: this.etagOf(entry, note?.tag),
       modifiedMs: entry.changedMs,
-      details: withModificationTime(note && parseDetails(this.decode(note.details ?? '')), entry.modifiedMs),
+      details,
+      parts: () =>
+        note?.parts === undefined
+          ? undefined
+          : parseParts(this.decode(note.parts), entry.sizeBytes, details.checksum?.algorithm),
     }
   }
 
@@ -80,10 +97,8 @@ export class Bucket {
   /**
    * Evaluates a write's preconditions, and returns the version that the catalog must still find when it commits.
    */
-  async condition(
-    key: string,
-    header: HeaderOf = (name) => this.#call.headers.get(name),
-  ): Promise<{ ifVersion?: number }> {
+  async condition(key: string): Promise<{ ifVersion?: number }> {
+    const header: HeaderOf = (name) => this.#call.headers.get(name)
     if (writePreconditionsOf(header).length === 0) return {}
     const current = await this.find(key)
     const failed = failedPrecondition(header, current, 'write')
@@ -100,8 +115,41 @@ export class Bucket {
     return sizeBytes === 0 ? `"${EMPTY_MD5}"` : `"${hash('md5', `${this.info.id}/${version}`)}-1"`
   }
 
-  noteOf(etag: string, details: Details): Note {
-    return { tag: this.encode(etag.replaceAll('"', '')), details: this.encode(JSON.stringify(details)) }
+  /** Builds a note. The parts get the room that the details leave, so the note still fits in a catalog reply. */
+  noteOf(etag: string, details: Details, parts?: readonly ObjectPart[]): Note {
+    const note = { tag: this.encode(etag.replaceAll('"', '')), details: this.encode(JSON.stringify(details)) }
+    if (!parts) return note
+    const fitting = describeParts(parts, details.checksum !== undefined)
+      .map((json) => this.encode(json))
+      .find((text) => Buffer.byteLength(text + note.details) <= NOTE_DETAILS_CHARS_MAX)
+    return { ...note, ...(fitting && { parts: fitting }) }
+  }
+
+  /** Commits the request's key. Its parts are not recorded while the catalog has a replica that is too old for them. */
+  async put(fields: Put, isPrivate = wantsPrivate(this.#call)): Promise<Entry> {
+    const { key, account } = this.#call
+    if (isPrivate && this.info.owner !== account.member) {
+      const replaced = await this.find(key)
+      if (replaced && replaced.file.entry.owner !== account.member)
+        throw new S3Error('AccessDenied', `only the owner of ${key} can make it private; send no ACL`)
+    }
+    const command = { type: 'put-key', key, ...fields } as const
+    const { entry } = await this.volume.execute('entry', command).catch((thrown: unknown) => {
+      const { parts, ...note } = fields.note
+      if (parts === undefined || asRoostError(thrown).code !== 'CATALOG_OUTDATED') throw thrown
+      return this.volume.execute('entry', { ...command, note })
+    })
+    if (isPrivate) await this.makePrivate(entry)
+    return entry
+  }
+
+  /** Takes all permissions on the request's key, or on the bucket, from everyone but its owner and the volume's. */
+  async makePrivate({ mode }: Pick<Entry, 'mode'>): Promise<void> {
+    await this.volume.execute('entry', { type: 'set', place: { path: `/${this.#call.key}` }, mode: mode & ~0o077 })
+  }
+
+  async root(): Promise<Entry> {
+    return (await this.volume.query('entry', { type: 'look', place: { path: '/' }, isLink: false })).entry
   }
 
   /** Prepares text for the catalog. In an encrypted volume, a plain digest would let replicas confirm a guess. */
@@ -121,6 +169,10 @@ export class Bucket {
     this.#call.onFailure(() => abandon(this.volume, data.map))
     return { sizeBytes, source: { type: 'data', ...data } as const }
   }
+}
+
+export function wantsPrivate({ headers }: Call): boolean {
+  return headers.get('x-amz-acl')?.toLowerCase() === 'private'
 }
 
 export function preconditionFailed(name: string): S3Error {

@@ -1,32 +1,78 @@
 import { asRoostError } from '../../../overlay/index.ts'
-import { S3Error } from '../wire/index.ts'
-import { Bucket, credentialsOf } from './bucket.ts'
+import { VolumeSession } from '../../protocol/index.ts'
+import { parseInteger, S3Error } from '../wire/index.ts'
+import { ownerField } from './acl.ts'
+import { volumeOfBucket } from './bucket-names.ts'
+import { Bucket, requireVolumeName, wantsPrivate } from './bucket.ts'
 import type { Call, Reply } from './call.ts'
 
 /** A catalog does not record when its volume was created, but clients require a date. */
 const CREATION_DATE = '2000-01-01T00:00:00.000Z'
 
-export async function listBuckets({ grid, account, query }: Call): Promise<Reply> {
-  const { volumes } = await grid.volumes.probeAll()
-  const names = volumes.filter(
-    (name) => (account.volumes?.includes(name) ?? true) && name.startsWith(query.get('prefix') ?? ''),
+export async function listBuckets(call: Call): Promise<Reply> {
+  const { grid, account, query } = call
+  const countMax = query.has('max-buckets') ? parseInteger(query.get('max-buckets'), 'max-buckets', 1) : Infinity
+  const { volumes, buckets = [] } = await grid.volumes.probeAll()
+  const fullNames = new Map(
+    buckets.filter(({ name, volume }) => volumeOfBucket(name) === volume).map(({ name, volume }) => [volume, name]),
   )
-  const Buckets = { Bucket: names.map((Name) => ({ Name, CreationDate: CREATION_DATE })) }
-  return { xml: ['ListAllMyBucketsResult', { Owner: { ID: account.member }, Buckets }] }
+  const names = volumes
+    .filter((volume) => account.volumes?.includes(volume) ?? true)
+    .map((volume) => fullNames.get(volume) ?? volume)
+    .filter((name) => name.startsWith(query.get('prefix') ?? '') && name > (query.get('continuation-token') ?? ''))
+    .sort()
+  const page = names.slice(0, countMax)
+  const fields = {
+    Owner: ownerField(call, account.member),
+    Buckets: { Bucket: page.map((Name) => ({ Name, CreationDate: CREATION_DATE })) },
+    Prefix: query.get('prefix'),
+    ContinuationToken: names.length > countMax ? page.at(-1) : undefined,
+  }
+  return { xml: ['ListAllMyBucketsResult', fields] }
 }
 
 /** Creates a volume. As in the region us-east-1, it is not an error if the caller owns it already. */
 export async function createBucket(call: Call): Promise<Reply> {
   const { grid, bucket } = call
-  const member = await credentialsOf(call, bucket)
-  const volume = grid.volumes.of(bucket)
+  const name = requireVolumeName(call, bucket)
+  const member = await call.account.credentialsFor(name)
+  const volume = grid.volumes.of(name)
+  let isNew = false
   // rclone sends this before every upload, so an existing volume must be quick to find, even with only a grant.
   if (!((volume.wasSeen || member.loan) && (await volume.exists())))
-    await grid.makeVolume(bucket, member).catch((thrown: unknown) => {
+    try {
+      await grid.makeVolume(name, member)
+      isNew = true
+    } catch (thrown) {
       if (asRoostError(thrown).code !== 'EEXIST') throw thrown
-    })
-  if ((await volume.known()).owner === member.id) return { headers: { location: `/${bucket}` } }
-  throw new S3Error('BucketAlreadyExists', `volume ${bucket} exists and belongs to another member`)
+    }
+  if ((await volume.known()).owner !== member.id)
+    throw new S3Error('BucketAlreadyExists', `volume ${name} exists and belongs to another member`)
+  if (name !== bucket) await recordName(new VolumeSession(volume, member, grid.host), bucket, isNew)
+  if (wantsPrivate(call)) {
+    // An upload by rclone must not close a shared volume. rclone takes this error for success.
+    if (!isNew) throw new S3Error('BucketAlreadyOwnedByYou', `bucket ${bucket} exists; PutBucketAcl changes its ACL`)
+    const made = await Bucket.open(call)
+    await made.makePrivate(await made.root())
+  }
+  return { headers: { location: `/${bucket}` } }
+}
+
+/** Stores a bucket's full name in its volume. An empty volume without one is taken for an interrupted attempt. */
+async function recordName(volume: VolumeSession, bucket: string, isNew: boolean): Promise<void> {
+  const { id, inodesCount, bucket: recorded } = await volume.info()
+  if (recorded === bucket) return
+  if (recorded !== undefined || inodesCount > 1)
+    throw new S3Error(
+      'BucketAlreadyExists',
+      `bucket ${bucket} needs volume ${volume.name}, which is in use; choose another name`,
+    )
+  try {
+    await volume.execute('done', { type: 'set-policy', bucket })
+  } catch (thrown) {
+    if (isNew) await volume.execute('done', { type: 'remove-volume', id, ifEmpty: true })
+    throw thrown
+  }
 }
 
 export async function deleteBucket(call: Call): Promise<Reply> {
@@ -36,8 +82,7 @@ export async function deleteBucket(call: Call): Promise<Reply> {
 }
 
 export async function headBucket(call: Call): Promise<Reply> {
-  const { volume } = await Bucket.open(call)
-  await volume.query('entry', { type: 'look', place: { path: '/' }, isLink: false })
+  await (await Bucket.open(call)).root()
   return { headers: { 'x-amz-bucket-region': 'us-east-1' } }
 }
 

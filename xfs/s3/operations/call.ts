@@ -8,6 +8,8 @@ export interface Grid {
   readonly volumes: Volumes
   readonly reader: FileReader
   readonly writer: FileWriter
+  /** Returns a member's name, or the id if the name is unknown. */
+  memberName(id: string): string
   /** Creates a volume with the default policy. */
   makeVolume(name: string, member: Member): Promise<unknown>
 }

@@ -49,25 +49,26 @@ async function complete(call: Call, bucket: Bucket, listed: readonly CompletedPa
     throw new S3Error('InvalidRequest', `x-amz-mp-object-size does not match the parts' ${sizeBytes} bytes`)
   const details = { headers: found.details.headers, checksum: checksumOf(call, found.details, parts), upload }
   const command = {
-    type: 'put-key',
-    key,
     upload,
-    note: bucket.noteOf(etag, details),
+    note: bucket.noteOf(etag, details, parts),
     ...modificationTimeOf(details.headers),
     ...(await bucket.condition(key)),
   } as const
   const chosen = new Uint8Array(PARTS_COUNT_MAX / 8 + 1)
   for (const { number } of parts) chosen[number >> 3] = (chosen[number >> 3] ?? 0) | (1 << (number & 7))
   try {
-    await bucket.volume.execute('entry', {
-      ...command,
-      sizeBytes,
-      source: { type: 'parts', version: found.version, chosen },
-    })
+    await bucket.put(
+      {
+        ...command,
+        sizeBytes,
+        source: { type: 'parts', version: found.version, chosen },
+      },
+      found.details.isPrivate,
+    )
   } catch (thrown) {
     if (asRoostError(thrown).code !== 'EINVAL') throw thrown
     call.keepAlive()
-    await bucket.volume.execute('entry', { ...command, ...(await bucket.store(readParts(call, bucket, parts))) })
+    await bucket.put({ ...command, ...(await bucket.store(readParts(call, bucket, parts))) }, found.details.isPrivate)
   }
   return details
 }

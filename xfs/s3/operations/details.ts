@@ -26,6 +26,8 @@ export interface Details {
   readonly checksum?: Checksum | undefined
   /** The checksum that an upload is to get. */
   readonly plan?: { readonly algorithm: Algorithm; readonly isFullObject: boolean } | undefined
+  /** Whether an upload was started with the ACL `private`. */
+  readonly isPrivate?: boolean
   /** The multipart upload that made the object. */
   readonly upload?: number
 }
@@ -36,6 +38,7 @@ const detailsShape = shape.record({
   headers: shape.table(text, { countMax: META_BYTES_MAX, keyCharsMax: HEADERS_BYTES_MAX }),
   checksum: shape.optional(shape.record({ algorithm, value: text })),
   plan: shape.optional(shape.record({ algorithm, isFullObject: shape.boolean })),
+  isPrivate: shape.optional(shape.boolean),
   upload: shape.optional(shape.integer()),
 })
 
@@ -86,9 +89,13 @@ export function withModificationTime(details: Details | undefined, modifiedMs: n
   return { ...details, headers: { ...details?.headers, [MTIME]: (modifiedMs / 1_000).toFixed(3) } }
 }
 
-export function checksumHeaders(checksum: Checksum | undefined): Headers {
+/** Returns the headers for a checksum. A part reports the type of the `whole` object's checksum. */
+export function checksumHeaders(checksum: Checksum | undefined, whole?: Checksum): Headers {
   if (!checksum) return {}
-  return { [`x-amz-checksum-${checksum.algorithm}`]: checksum.value, 'x-amz-checksum-type': checksumTypeOf(checksum) }
+  return {
+    [`x-amz-checksum-${checksum.algorithm}`]: checksum.value,
+    'x-amz-checksum-type': checksumTypeOf(whole ?? checksum),
+  }
 }
 
 export function checksumField(checksum: Checksum | undefined): XmlFields {

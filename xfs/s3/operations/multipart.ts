@@ -1,7 +1,7 @@
 import type { ByteRange } from '../../../lib/http/index.ts'
 import { compareKeys, PARTS_COUNT_MAX, type Part, type ReplyOf } from '../../protocol/index.ts'
 import { algorithmNamed, Body, isCrc, parseInteger, S3Error, type Checksum } from '../wire/index.ts'
-import { Bucket } from './bucket.ts'
+import { Bucket, wantsPrivate } from './bucket.ts'
 import type { Call, Reply } from './call.ts'
 import { checksumField, checksumHeaders, parseDetails, storedHeadersOf, type Details } from './details.ts'
 import { isoTime, keyEncoderOf, pageSizeOf } from './listing.ts'
@@ -24,7 +24,13 @@ export async function createMultipartUpload(call: Call): Promise<Reply> {
   const { key } = call
   const plan = checksumPlanOf(call)
   const bucket = await Bucket.open(call)
-  const details = bucket.encode(JSON.stringify({ headers: storedHeadersOf(call.headers), plan } satisfies Details))
+  const details = bucket.encode(
+    JSON.stringify({
+      headers: storedHeadersOf(call.headers),
+      plan,
+      ...(wantsPrivate(call) && { isPrivate: true }),
+    } satisfies Details),
+  )
   const { upload } = await bucket.volume.execute('multipart', { type: 'start-multipart', key, details })
   return {
     headers: plan
@@ -66,7 +72,7 @@ export async function abortMultipartUpload(call: Call): Promise<Reply> {
 
 export async function listParts(call: Call): Promise<Reply> {
   const after = parseInteger(call.query.get('part-number-marker') || '0', 'part-number-marker', 0, PARTS_COUNT_MAX)
-  const countMax = pageSizeOf(call, 'max-parts')
+  const countMax = pageSizeOf(call.query, 'max-parts')
   const { parts } = await readUpload(call, await Bucket.open(call), { after, countMin: countMax + 1 })
   const page = parts.slice(0, countMax)
   const fields = {
@@ -93,7 +99,7 @@ export async function listMultipartUploads(call: Call): Promise<Reply> {
     call.query.get(name),
   )
   if (call.query.get('delimiter')) throw new S3Error('NotImplemented', 'uploads cannot be listed with a delimiter')
-  const [countMax, encode] = [pageSizeOf(call, 'max-uploads'), keyEncoderOf(call)]
+  const [countMax, encode] = [pageSizeOf(call.query, 'max-uploads'), keyEncoderOf(call)]
   const { volume } = await Bucket.open(call)
   const all: ReplyOf<'multiparts'>['uploads'][number][] = []
   for (let isComplete = false; !isComplete;) {
@@ -167,5 +173,8 @@ function parseCopyRange(header: string, sizeBytes: number): ByteRange {
   const [, first, last] = /^bytes=(\d+)-(\d+)$/.exec(header) ?? []
   const range = { from: Number(first), until: Number(last) + 1 }
   if (range.from < range.until && range.until <= sizeBytes) return range
-  throw new S3Error('InvalidArgument', `x-amz-copy-source-range must be bytes=FIRST-LAST, within ${sizeBytes} bytes`)
+  throw new S3Error(
+    range.from < range.until ? 'InvalidRange' : 'InvalidArgument',
+    `x-amz-copy-source-range must be bytes=FIRST-LAST, within ${sizeBytes} bytes`,
+  )
 }

@@ -6,17 +6,9 @@ import {
   type ByteRange,
   type HeaderOf,
 } from '../../../lib/http/index.ts'
-import { free, Semaphore, type AbortSignalLike } from '../../../overlay/index.ts'
-import { OBJECT_BYTES_MAX, type OpenFile } from '../../protocol/index.ts'
-import {
-  algorithmNamed,
-  asS3Error,
-  Body,
-  parseCopySource,
-  parseDeletion,
-  S3Error,
-  type XmlFields,
-} from '../wire/index.ts'
+import { free, type AbortSignalLike } from '../../../overlay/index.ts'
+import { OBJECT_BYTES_MAX, PARTS_COUNT_MAX, type OpenFile } from '../../protocol/index.ts'
+import { algorithmNamed, Body, parseCopySource, parseInteger, S3Error, type Checksum } from '../wire/index.ts'
 import { Bucket, preconditionFailed, type S3Object } from './bucket.ts'
 import type { Call, Reply } from './call.ts'
 import { checksumField, checksumHeaders, modificationTimeOf, overridesOf, storedHeadersOf } from './details.ts'
@@ -24,8 +16,6 @@ import { isoTime } from './listing.ts'
 
 /** The number of reads that prefetch at once. Further ones hold a single chunk, so slow clients cannot block others. */
 const PREFETCHING_COUNT_MAX = 8
-/** The concurrency of a batch delete. Concurrent commands share a commit. */
-const DELETING_COUNT_MAX = 32
 
 let prefetchingCount = 0
 
@@ -45,24 +35,45 @@ export async function getObject(call: Call): Promise<Reply> {
   const failed = failedPrecondition(header, object, 'read')
   if (isNotModified(failed)) return { status: 304, headers: described }
   if (failed) throw preconditionFailed(failed)
-  const range = rangeOf(effectiveRange(header, etag), sizeBytes)
+  const part = selectPart(call, object)
+  const range = part ? part.range : rangeOf(effectiveRange(header, etag), sizeBytes)
   if (range === 'unsatisfiable')
     throw new S3Error('InvalidRange', `the range is outside the object's ${sizeBytes} bytes`)
   const { from, until } = range ?? { from: 0, until: sizeBytes }
+  // HTTP cannot express the range of an empty part.
+  const isPartial = range !== undefined && from < until
+  const checksum = range ? part?.checksum : details.checksum
   const headers = {
     ...described,
     'accept-ranges': 'bytes',
     'content-length': until - from,
     // A page in a volume must not run scripts on this host, whose cookies it shares with the web console.
     'content-security-policy': 'sandbox',
-    ...(range && { 'content-range': `bytes ${from}-${until - 1}/${sizeBytes}` }),
-    ...(!range && header('x-amz-checksum-mode') === 'ENABLED' && checksumHeaders(details.checksum)),
+    ...(isPartial && { 'content-range': `bytes ${from}-${until - 1}/${sizeBytes}` }),
+    ...(part && { 'x-amz-mp-parts-count': part.partsCount }),
+    ...(header('x-amz-checksum-mode') === 'ENABLED' && checksumHeaders(checksum, details.checksum)),
   }
   return {
-    status: range ? 206 : 200,
+    status: isPartial ? 206 : 200,
     headers,
     ...(call.method === 'GET' && { data: read(file, { from, until }, call.signal) }),
   }
+}
+
+/** Returns the part that a request asks for, if any. An object without recorded parts is its own first part. */
+function selectPart(
+  { query, headers }: Call,
+  object: S3Object,
+): { range: ByteRange; checksum: Checksum | undefined; partsCount: number } | undefined {
+  if (!query.has('partNumber')) return undefined
+  const number = parseInteger(query.get('partNumber'), 'partNumber', 1, PARTS_COUNT_MAX)
+  const parts = object.parts()
+  if (!parts && number === 1) return undefined
+  const part = parts?.[number - 1]
+  if (!parts || !part) throw new S3Error('InvalidPart', `there is no part ${number}; the last is ${parts?.length ?? 1}`)
+  if (headers.has('range')) throw new S3Error('InvalidRequest', 'ask for either a range or a part')
+  const from = parts.slice(0, number - 1).reduce((sum, { sizeBytes }) => sum + sizeBytes, 0)
+  return { range: { from, until: from + part.sizeBytes }, checksum: part.checksum, partsCount: parts.length }
 }
 
 /** Reports that an object has no tags. The AWS CLI asks before it copies a large object. */
@@ -82,14 +93,7 @@ export async function putObject(call: Call): Promise<Reply> {
     await bucket.volume.query('done', { type: 'key-writable', key, sizeBytes: body.sizeBytes ?? 0 })
   const stored = await bucket.store(body.read())
   const note = bucket.noteOf(body.md5, { headers, checksum: body.checksum })
-  await bucket.volume.execute('entry', {
-    type: 'put-key',
-    key,
-    note,
-    ...stored,
-    ...condition,
-    ...modificationTimeOf(headers),
-  })
+  await bucket.put({ note, ...stored, ...condition, ...modificationTimeOf(headers) })
   return { headers: { etag: `"${body.md5}"`, ...checksumHeaders(body.checksum) } }
 }
 
@@ -104,6 +108,8 @@ async function copyObject(call: Call): Promise<Reply> {
   const { version, sizeBytes } = original.file.entry
   const headers = directive === 'COPY' ? original.details.headers : storedHeadersOf(call.headers)
   const named = call.headers.get('x-amz-checksum-algorithm')
+  if (original.bucket === call.bucket && original.key === key && directive === 'COPY' && named === undefined)
+    throw new S3Error('InvalidRequest', 'a copy of an object to itself must replace its metadata or checksum')
   const algorithm = named === undefined ? original.details.checksum?.algorithm : algorithmNamed(named)
   const condition = await bucket.condition(key)
   const rewrite = async () => {
@@ -125,48 +131,15 @@ async function copyObject(call: Call): Promise<Reply> {
           checksum: original.details.checksum,
         }
       : await rewrite()
-  const note = bucket.noteOf(etag, { headers, checksum })
-  const { entry } = await bucket.volume.execute('entry', {
-    type: 'put-key',
-    key,
-    note,
-    ...contents,
-    ...condition,
-    ...modificationTimeOf(headers),
-  })
+  const note = bucket.noteOf(
+    etag,
+    { headers, checksum },
+    contents.source.type === 'copy' ? original.parts() : undefined,
+  )
+  const entry = await bucket.put({ note, ...contents, ...condition, ...modificationTimeOf(headers) })
   return {
     xml: ['CopyObjectResult', { ETag: etag, LastModified: isoTime(entry.changedMs), ...checksumField(checksum) }],
   }
-}
-
-export async function deleteObject(call: Call): Promise<Reply> {
-  const bucket = await Bucket.open(call)
-  await bucket.volume.execute('done', { type: 'delete-key', key: call.key, ...(await bucket.condition(call.key)) })
-  return { status: 204 }
-}
-
-export async function deleteObjects(call: Call): Promise<Reply> {
-  const bucket = await Bucket.open(call)
-  const { objects, isQuiet } = parseDeletion(await call.body.text())
-  call.keepAlive()
-  const slots = new Semaphore(DELETING_COUNT_MAX)
-  let outage: S3Error | undefined
-  const deleteOne = async (key: string, etag: string | undefined): Promise<XmlFields> => {
-    try {
-      // Do not wait for an unreachable catalog once per key.
-      if (outage) throw outage
-      const condition = await bucket.condition(key, (name) => (name === 'if-match' ? etag : undefined))
-      await bucket.volume.execute('done', { type: 'delete-key', key, ...condition })
-      return { Key: key }
-    } catch (thrown) {
-      const error = asS3Error(thrown)
-      if (error.code === 'ServiceUnavailable') outage = error
-      return { Key: key, Code: error.code, Message: error.message }
-    }
-  }
-  const results = await Promise.all(objects.map(({ key, etag }) => slots.run(() => deleteOne(key, etag))))
-  const Deleted = isQuiet ? [] : results.filter((result) => !('Code' in result))
-  return { xml: ['DeleteResult', { Deleted, Error: results.filter((result) => 'Code' in result) }] }
 }
 
 /** Opens the object that a request copies, and checks the preconditions on it. */

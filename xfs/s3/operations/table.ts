@@ -1,8 +1,11 @@
 import { S3Error, type S3Request } from '../wire/index.ts'
+import { getAcl, putAcl } from './acl.ts'
+import { getObjectAttributes } from './attributes.ts'
 import { createBucket, deleteBucket, emptySetting, headBucket, listBuckets } from './buckets.ts'
 import type { Call, Reply } from './call.ts'
 import { completeMultipartUpload } from './completion.ts'
-import { listObjects } from './listing.ts'
+import { deleteObject, deleteObjects } from './deletion.ts'
+import { listObjects, listObjectVersions } from './listing.ts'
 import {
   abortMultipartUpload,
   createMultipartUpload,
@@ -10,7 +13,7 @@ import {
   listParts,
   uploadPart,
 } from './multipart.ts'
-import { deleteObject, deleteObjects, getObject, getObjectTagging, putObject } from './objects.ts'
+import { getObject, getObjectTagging, putObject } from './objects.ts'
 
 type Operation = (call: Call) => Promise<Reply>
 
@@ -23,12 +26,20 @@ const OPERATIONS: Readonly<Record<string, Operation>> = {
   'DELETE /BUCKET': deleteBucket,
   'GET /BUCKET?location': emptySetting('LocationConstraint'),
   'GET /BUCKET?versioning': emptySetting('VersioningConfiguration'),
+  'GET /BUCKET?versions': listObjectVersions,
+  'GET /BUCKET?acl': getAcl,
+  'PUT /BUCKET?acl': putAcl,
   'GET /BUCKET?uploads': listMultipartUploads,
   'POST /BUCKET?delete': deleteObjects,
   'GET /BUCKET/KEY': getObject,
   'HEAD /BUCKET/KEY': getObject,
   'PUT /BUCKET/KEY': putObject,
   'DELETE /BUCKET/KEY': deleteObject,
+  'GET /BUCKET/KEY?partNumber': getObject,
+  'HEAD /BUCKET/KEY?partNumber': getObject,
+  'GET /BUCKET/KEY?attributes': getObjectAttributes,
+  'GET /BUCKET/KEY?acl': getAcl,
+  'PUT /BUCKET/KEY?acl': putAcl,
   'GET /BUCKET/KEY?tagging': getObjectTagging,
   'POST /BUCKET/KEY?uploads': createMultipartUpload,
   'PUT /BUCKET/KEY?partNumber&uploadId': uploadPart,
@@ -47,8 +58,9 @@ const ARGUMENT =
 /** Headers that ask for a guarantee that the gateway cannot give. */
 const UNSUPPORTED_HEADER =
   /^x-amz-((copy-source-)?server-side-encryption|(bucket-)?object-lock-|grant-|tagging$|acl$|storage-class$|website-|write-offset-|if-match-)|^content-range$/
-/** The values with which those headers ask for nothing special. */
-const DEFAULT_VALUE = /^(|false|private|bucket-owner-full-control|STANDARD)$/i
+/** The exceptions, by name and by value. */
+const DELETE_CONDITION = /^x-amz-if-match-(size|last-modified-time)$/
+const SUPPORTED_VALUE = /^(|false|private|bucket-owner-full-control|STANDARD)$/i
 
 const KEY_BYTES_MAX = 1_024
 /** The limit on keys and parameters in reads. A file that was not written through S3 can have a longer key. */
@@ -56,18 +68,20 @@ const PATH_CHARS_MAX = 6_000
 
 /** Returns the operation that a request asks for. Throws `NotImplemented` if it asks for anything unsupported. */
 export function operationOf({ method, bucket, key, query, headers }: S3Request): Operation {
-  const isRead = method === 'GET' || method === 'HEAD'
-  // An object is read as a single part, and has a single version.
-  const isImplied = (pair: string): boolean => pair === 'versionId=null' || (isRead && pair === 'partNumber=1')
+  // An object has a single version, whose id is `null`.
   const subresources = [...query.keys()].filter(
-    (name) => !ARGUMENT.test(name) && !isImplied(`${name}=${query.get(name)}`),
+    (name) => !ARGUMENT.test(name) && `${name}=${query.get(name)}` !== 'versionId=null',
   )
   const resource = key !== '' ? '/BUCKET/KEY' : bucket !== '' ? '/BUCKET' : '/'
   const name = `${method} ${resource}${subresources.length > 0 ? `?${subresources.sort().join('&')}` : ''}`
   const operation = OPERATIONS[name]
   if (!operation) throw new S3Error('NotImplemented', `${name} is not supported`)
   for (const [header, value] of headers)
-    if (UNSUPPORTED_HEADER.test(header) && !DEFAULT_VALUE.test(value))
+    if (
+      UNSUPPORTED_HEADER.test(header) &&
+      !SUPPORTED_VALUE.test(value) &&
+      !(operation === deleteObject && DELETE_CONDITION.test(header))
+    )
       throw new S3Error('NotImplemented', `the header ${header} is not supported with this value`)
   const isNew = method === 'PUT' || method === 'POST'
   if (

@@ -3,4 +3,13 @@ export { algorithmNamed, ALGORITHMS, combineChecksums, isCrc, type Algorithm, ty
 export { asS3Error, S3Error } from './errors.ts'
 export { parseCopySource, parseInteger, parseRequest, uriEncode, type S3Request } from './request.ts'
 export { authenticate } from './signature.ts'
-export { parseCompletion, parseDeletion, toXml, XML_DECLARATION, type CompletedPart, type XmlFields } from './xml.ts'
+export {
+  parseAcl,
+  parseCompletion,
+  parseDeletion,
+  toXml,
+  XML_DECLARATION,
+  type CompletedPart,
+  type DeletedObject,
+  type XmlFields,
+} from './xml.ts'

@@ -174,7 +174,8 @@ function signingKeyOf(key: Secret, scope: string): KeyObject {
 }
 
 function requireLifetime(lifetimeMs: number): number {
-  if (lifetimeMs >= 0 && lifetimeMs <= URL_LIFETIME_MS_MAX) return lifetimeMs
+  if (lifetimeMs < 0) throw expired()
+  if (lifetimeMs <= URL_LIFETIME_MS_MAX) return lifetimeMs
   throw new S3Error('AuthorizationQueryParametersError', 'a presigned URL must expire within 7 days')
 }
 

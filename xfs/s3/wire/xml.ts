@@ -6,12 +6,13 @@ import { parseInteger } from './request.ts'
 
 export const XML_DECLARATION = '<?xml version="1.0" encoding="UTF-8"?>\n'
 const NAMESPACE = 'http://s3.amazonaws.com/doc/2006-03-01/'
+const GRANTS_COUNT_MAX = 100
 const DELETED_COUNT_MAX = 1_000
 /** The limit on tags and attributes per listed item, which bounds the memory of a parsed document. */
 const MARKUP_PER_ITEM_MAX = 16
 const ENTITIES: Readonly<Record<string, string>> = { '&': '&amp;', '<': '&lt;', '>': '&gt;', '"': '&quot;' }
 
-/** The children of an element, by name. A list repeats its element, and undefined omits it. */
+/** The children of an element, by name and any attributes. A list repeats its element, and undefined omits it. */
 export interface XmlFields {
   readonly [name: string]: string | number | boolean | undefined | XmlFields | readonly XmlFields[]
 }
@@ -23,8 +24,16 @@ export interface CompletedPart {
   readonly checksums: readonly Checksum[]
 }
 
+/** A key to delete, with the entity tag, size and modification time that it must have. */
+export interface DeletedObject {
+  readonly key: string
+  readonly etag: string | undefined
+  readonly size: string | undefined
+  readonly time: string | undefined
+}
+
 export interface Deletion {
-  readonly objects: readonly { readonly key: string; readonly etag: string | undefined }[]
+  readonly objects: readonly DeletedObject[]
   readonly isQuiet: boolean
 }
 
@@ -38,9 +47,9 @@ export function parseDeletion(text: string): Deletion {
   const objects = items.map((item) => {
     const key = textOf(item, 'Key')
     if (!key) throw new S3Error('MalformedXML', 'each Object needs a Key')
-    if ((textOf(item, 'VersionId') || 'null') !== 'null' || (textOf(item, 'Size') ?? textOf(item, 'LastModifiedTime')))
-      throw new S3Error('NotImplemented', 'an Object can have only a Key and an ETag')
-    return { key, etag: textOf(item, 'ETag') }
+    if ((textOf(item, 'VersionId') || 'null') !== 'null')
+      throw new S3Error('NotImplemented', 'versioning is not supported')
+    return { key, etag: textOf(item, 'ETag'), size: textOf(item, 'Size'), time: textOf(item, 'LastModifiedTime') }
   })
   return { objects, isQuiet: textOf(root, 'Quiet')?.trim() === 'true' }
 }
@@ -58,6 +67,19 @@ export function parseCompletion(text: string): CompletedPart[] {
     })
     return { number, etag: (textOf(item, 'ETag') ?? '').trim().replaceAll('"', ''), checksums }
   })
+}
+
+/** Parses the body of PutBucketAcl or PutObjectAcl. A grantee that is a group or an email address has no `id`. */
+export function parseAcl(text: string): {
+  owner: string | undefined
+  grants: { id: string | undefined; permission: string | undefined }[]
+} {
+  const { root, items } = parseList(text, 'AccessControlPolicy', 'AccessControlList', GRANTS_COUNT_MAX)
+  const idOf = ([element]: XmlElement[]): string | undefined => element && textOf(element, 'ID')
+  const grants = items
+    .flatMap((list) => elementsOf(list, 'Grant'))
+    .map((grant) => ({ id: idOf(elementsOf(grant, 'Grantee')), permission: textOf(grant, 'Permission') }))
+  return { owner: idOf(elementsOf(root, 'Owner')), grants }
 }
 
 function parseList(
@@ -95,7 +117,7 @@ function childrenOf(fields: XmlFields): string {
   for (const [name, given] of Object.entries(fields))
     for (const value of Array.isArray(given) ? given : [given])
       if (value !== undefined)
-        xml += `<${name}>${typeof value === 'object' ? childrenOf(value) : escape(String(value))}</${name}>`
+        xml += `<${name}>${typeof value === 'object' ? childrenOf(value) : escape(String(value))}</${name.split(' ', 1)[0]}>`
   return xml
 }
 
