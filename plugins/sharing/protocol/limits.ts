@@ -22,7 +22,9 @@ export const OBJECTS_BYTES_MAX = 64 * 1024 ** 2
 export const HISTORY_COUNT_MAX = 10_000
 export const HISTORY_WEIGHT_MAX = 8 * 1024 ** 2
 
-/** The limit on a grid's space names. A removed space keeps its empty group, so it counts too. */
+/** The limit on a grid's spaces. Concurrent creations can exceed it. */
 export const SPACES_COUNT_MAX = 100
+/** The limit on a grid's space names. A removed space keeps its empty group, and a node hosts at most 1,024 groups. */
+export const SPACE_NAMES_COUNT_MAX = 500
 /** The timeout of a request to a space. It allows for an election on overloaded machines. */
 export const ASK = { timeoutMs: 20_000 } as const

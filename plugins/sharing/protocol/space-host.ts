@@ -9,6 +9,8 @@ export const WAIT_MS = 5_000
 /** How often deadlines and long polls are checked. */
 const CLOCK_MS = 250
 const PLACEMENT_MS = 2_000
+/** A removed space, of which there can be hundreds, takes part in one placement round in this many. */
+const REMOVED_ROUNDS_COUNT = 15
 /** How often the group's time is logged while an object has a lifetime. A failover loses the time since then. */
 const TICK_MS_MAX = 10_000
 /** The limit on long polls per space. Further nodes poll at intervals. */
@@ -104,7 +106,11 @@ export class SpaceHost {
     this.#hosted.set(name, hosted)
     const client = groups.client(SPACE_KIND, name, spaceReply)
     let wasOpen = false
+    let round = 0
     this.#repeat(hosted, PLACEMENT_MS, async () => {
+      round++
+      const isRemoved = !replica.state.settings && replica.state.revision > 0
+      if (isRemoved && wasOpen && round % REMOVED_ROUNDS_COUNT !== 0) return
       const group = this.#groupOf(name)
       if (wasOpen && !group) this.#hosted.delete(name)
       wasOpen = group !== undefined

@@ -1,12 +1,12 @@
 import { RoostError, type RegisteredKind } from '../../../overlay/index.ts'
-import { SPACE_KIND, SPACES_COUNT_MAX } from './limits.ts'
+import { SPACE_KIND, SPACE_NAMES_COUNT_MAX } from './limits.ts'
 
 export const SPACE_NAMES: RegisteredKind = {
   name: SPACE_KIND,
   limit: {
-    count: SPACES_COUNT_MAX,
+    count: SPACE_NAMES_COUNT_MAX,
     error: () =>
-      new RoostError('SPACE_FULL', `a grid has at most ${SPACES_COUNT_MAX} space names, including removed ones`, {
+      new RoostError('SPACE_FULL', `a grid has at most ${SPACE_NAMES_COUNT_MAX} space names, including removed ones`, {
         hint: 'reuse a name, or separate your objects by key prefix',
       }),
   },

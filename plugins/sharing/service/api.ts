@@ -115,12 +115,13 @@ export class SharingApi implements Handlers {
     return this.#streams.open(call, { type: 'topic', name: call.name })
   }
 
-  register({ space, input, caller: { peer = '' } }: Call<'registryRequest'>): Promise<Json<'registration'>> {
+  async register({ space, input, caller: { peer = '' } }: Call<'registryRequest'>): Promise<Json<'registration'>> {
     const { permissions } = this.#parts
     if (input.type === 'create') {
       // The space checks the policy too, but a refusal there would leave an empty group behind.
       permissions.authorizeCreation(space, input.by, peer)
       if (input.isForced) permissions.requireAdmin(input.by, peer, 'force the creation of a space')
+      await this.spaces.requireRoomFor(space)
     }
     return this.spaces.registry.answer(peer, space, input)
   }

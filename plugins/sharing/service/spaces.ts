@@ -4,7 +4,15 @@ import { boundedJson } from '../../../lib/http/index.ts'
 import type { Host } from '../../../overlay/contract/index.ts'
 import { asRoostError, errorFromRecord, nameRecordShape, Registry, RoostError } from '../../../overlay/index.ts'
 import type { PeerId, NameRecord, RegistryRequest } from '../../../overlay/index.ts'
-import { ASK, DEFAULT_SPACE, SPACE_KIND, SPACE_NAMES, SpaceClient, WAIT_MS } from '../protocol/index.ts'
+import {
+  ASK,
+  DEFAULT_SPACE,
+  SPACE_KIND,
+  SPACE_NAMES,
+  SPACES_COUNT_MAX,
+  SpaceClient,
+  WAIT_MS,
+} from '../protocol/index.ts'
 import type { Settings, SpaceHost } from '../protocol/index.ts'
 import type { Permissions } from './permissions.ts'
 import type { SpaceList, SpaceView } from './schemas.ts'
@@ -66,6 +74,7 @@ export class Spaces {
     isForced: boolean,
   ): Promise<SpaceView> {
     const isOwned = name !== DEFAULT_SPACE
+    await this.requireRoomFor(name)
     await this.registry.ensureGroup(name, by, isForced)
     if (isForced) this.#clients.delete(name)
     const client = await this.#clientOf(name, by)
@@ -108,6 +117,16 @@ export class Spaces {
 
   canHost(node: PeerId, name: string): Promise<boolean> {
     return this.#ask(node, name, { type: 'look' }).then(Boolean, () => false)
+  }
+
+  /** Throws `SPACE_FULL` if the grid has too many other spaces. Only their groups know which have been removed. */
+  async requireRoomFor(name: string): Promise<void> {
+    if (name === DEFAULT_SPACE || this.#records.names().length < SPACES_COUNT_MAX) return
+    const { spaces } = await this.list()
+    if (spaces.filter((space) => space.name !== name).length >= SPACES_COUNT_MAX)
+      throw new RoostError('SPACE_FULL', `a grid has at most ${SPACES_COUNT_MAX} spaces`, {
+        hint: 'remove one with `roost space rm`, or separate your objects by key prefix',
+      })
   }
 
   #clientOf(name: string, by: PeerId): Promise<SpaceClient> {

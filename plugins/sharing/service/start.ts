@@ -1,7 +1,9 @@
 import { setMaxListeners } from 'node:events'
+import { existsSync } from 'node:fs'
+import { join } from 'node:path'
 import { setTimeout as delay } from 'node:timers/promises'
-import type { Host, RunningPlugin } from '../../../overlay/contract/index.ts'
-import { SpaceHost } from '../protocol/index.ts'
+import type { Host, PluginCheck, RunningPlugin } from '../../../overlay/contract/index.ts'
+import { SPACE_NAMES_COUNT_MAX, SpaceHost } from '../protocol/index.ts'
 import { Permissions } from './permissions.ts'
 import { sharingRoutes } from './routes.ts'
 import type { SharingApi } from './api.ts'
@@ -29,6 +31,7 @@ export async function startSharing(host: Host): Promise<RunningPlugin> {
   await replicas.start()
   return {
     routes: sharingRoutes(api),
+    gridChecks: () => checkNames(host.dataDir),
     drain() {
       draining.abort()
       replicas.drain()
@@ -38,4 +41,16 @@ export async function startSharing(host: Host): Promise<RunningPlugin> {
       stopping.abort()
     },
   }
+}
+
+/** Warns once 80% of the grid's space names have been used. */
+async function checkNames(dataDir: string): Promise<PluginCheck[]> {
+  const directory = join(dataDir, 'names')
+  if (!existsSync(directory)) return []
+  const { NameRecords } = await import('../../../lib/common/groups/index.ts')
+  const names = new NameRecords(directory).names()
+  if (names.length < 0.8 * SPACE_NAMES_COUNT_MAX) return []
+  const detail = `${names.length} of ${SPACE_NAMES_COUNT_MAX} are used, including those of removed spaces`
+  const hint = `give new spaces the names of removed ones, which needs no further name; ${directory} lists them all`
+  return [{ name: 'space names', state: 'warning', detail, hint }]
 }
