@@ -11,7 +11,7 @@ import type { Layer } from './schema.ts'
 const FILE_BYTES_MAX = 1_048_576
 /** The settings whose values are whole numbers or booleans, and those that are durations. */
 const SCALARS =
-  /^(port|api-port|log-files|plugins\.(aem|xfs|monitor|shared|fleet)|plugins\.monitor\.history|plugins\.xfs\.port|plugins\.aem\.(copies|cores|memoryBytes|preempt|dedicated|users|gpus|hideGpus|testGpus|environments))$/
+  /^(port|api-port|log-files|plugins\.(aem|xfs|monitor|shared|fleet)|plugins\.monitor\.history|plugins\.xfs\.(port|empty-catalogs)|plugins\.aem\.(copies|cores|memoryBytes|preempt|dedicated|users|gpus|hideGpus|testGpus|environments))$/
 const DURATIONS = /^(sensors\..+\.(every|timeout)|plugins\.monitor\.interval|plugins\.aem\.(lease|freeze|keep|grace))$/
 /** No such setting is nested more deeply. This also ends the walk through a value that contains itself. */
 const DEPTH_MAX = 3

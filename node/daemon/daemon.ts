@@ -19,7 +19,7 @@ import { machineMeter, measureDynamic } from '../measure/index.ts'
 import { Sensors } from '../sensors/index.ts'
 import { GridPolicy, startPolicies } from '../policy/index.ts'
 import { startQuotas } from '../quota/index.ts'
-import { DaemonGroups, GroupDatabase } from '../replica/index.ts'
+import { DaemonGroups, GroupDatabase, openTombstones } from '../replica/index.ts'
 import { ApiTokens, audited, createSurface, currentRequest, MetricsRegistry, type Surface } from '../api/index.ts'
 import { requireRole, type Vo } from '../vo/index.ts'
 import { admitsGuests, DaemonSessions, Enrolment, SharedListener } from './accounts/index.ts'
@@ -219,6 +219,7 @@ async function start(
     network,
     applications: applications.of({ type: 'plugin', plugin: GROUPS_OWNER }),
     database,
+    tombstones: openTombstones(data.file('dissolved'), log),
     log,
   })
   cleanups.push(() => groups.stop())
@@ -325,6 +326,7 @@ async function start(
     workload,
   })
   const core = new DaemonCore({
+    groups,
     departure,
     availability,
     recovery,

@@ -39,7 +39,7 @@ export async function switchGridState(data: DataDirectory, fingerprint: string):
 
 /** Moves replica groups, API tokens and plugins' subdirectories. A plugin's top-level files are the owner's settings. */
 async function moveState(from: string, to: string): Promise<void> {
-  const paths = ['groups', SCOPED_TOKENS_NAME].filter((name) => existsSync(join(from, name)))
+  const paths = ['groups', 'dissolved', SCOPED_TOKENS_NAME].filter((name) => existsSync(join(from, name)))
   for (const plugin of await subdirectories(from, 'plugins')) paths.push(...(await subdirectories(from, plugin)))
   for (const path of paths) {
     await makePrivateDirectory(dirname(join(to, path)))

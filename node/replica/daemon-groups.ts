@@ -2,6 +2,7 @@ import type { ApplicationDirectory, GroupAsker, Groups, GroupState, Log } from '
 import {
   asRoostError,
   backoffMs,
+  GroupDissolution,
   GroupRecovery,
   Mutex,
   replicaCallWire,
@@ -18,8 +19,10 @@ import {
   type Nodes,
   type PeerId,
   type ProtocolHost,
+  type RecoveryHost,
   type ReplicaEvent,
   type Shape,
+  type Tombstones,
 } from '../../overlay/index.ts'
 import { GROUP_ATTRIBUTE, MEMBERS_ATTRIBUTE, NamedGroup } from './group-client.ts'
 import { applicationOf, checkName, makeGroupId, parseGroupId, type GroupId } from './group-id.ts'
@@ -43,6 +46,7 @@ export interface DaemonGroupsParts {
   readonly nodes: Pick<Nodes, 'get'>
   readonly applications: ApplicationDirectory
   readonly database: GroupDatabase
+  readonly tombstones: Tombstones
   readonly log: Log
   readonly connected: () => readonly PeerId[]
   /** Called in the caller's context when its command has been stored on one machine only. */
@@ -57,10 +61,12 @@ export interface DaemonGroupsParts {
  */
 export class DaemonGroups {
   readonly recovery: GroupRecovery
+  readonly #dissolution: GroupDissolution
   readonly #parts: DaemonGroupsParts
   readonly #replicas: Replicas = new Replicas({
     onStray: (from, message) => this.recovery.onStray(from, message),
     answerStale: (from, request) => this.stale.answer(from, request),
+    answerAbsent: (request) => this.#dissolution.answer(request),
     successorOf: (group) => this.recovery.successorOf(group),
     voterChoiceOf: (group, configuration) =>
       voterChoiceOf(group, configuration, { nodes: this.#parts.nodes, hooks: this.recovery.hooksOf(group) }),
@@ -83,8 +89,8 @@ export class DaemonGroups {
     this.#parts = parts
     parts.network.mount(replicaWire, this.#replicas, (event) => this.#onEvent(event))
     this.#env = parts.network.serve(replicaCallWire, this.#replicas)
-    const { database, log, outdated } = parts
-    this.recovery = new GroupRecovery({
+    const { database, log, outdated, tombstones, connected } = parts
+    const host: RecoveryHost = {
       env: this.#env,
       kinds: this.#kinds,
       log,
@@ -98,7 +104,9 @@ export class DaemonGroups {
       open: (group) => this.#open(group),
       close: (group) => this.#close(group),
       delete: (group) => database.forget(group),
-    })
+    }
+    this.recovery = new GroupRecovery(host)
+    this.#dissolution = new GroupDissolution({ ...host, tombstones, connected })
   }
 
   /** Returns one plugin's view of the groups. The argument receives the cleanups to run when the plugin stops. */
@@ -115,10 +123,12 @@ export class DaemonGroups {
           await this.#open(group)
       },
       create: (kind, name, options) => this.#create({ kind, name }, options?.members ?? []),
-      client: (kind, name, reply) => this.#client({ kind: checkName(kind), name: checkName(name) }, reply),
+      client: (kind, name, reply, options) =>
+        this.#client({ kind: checkName(kind), name: checkName(name) }, reply, options?.onReplaced),
       find: (kind, { timeoutMs, onIncomplete }) => this.#find(checkName(kind), timeoutMs, onIncomplete),
       list: () => this.list(),
       recovery: this.recovery,
+      dissolution: this.#dissolution,
       stale: this.stale,
     }
   }
@@ -220,13 +230,19 @@ export class DaemonGroups {
     return 2 * voters.filter((peer) => reachable.includes(peer)).length > voters.length
   }
 
-  #client<Command, Reply, Query>(name: GroupId, reply: Shape<Reply>): GroupAsker<Command, Reply, Query> {
+  #client<Command, Reply, Query>(
+    name: GroupId,
+    reply: Shape<Reply>,
+    onReplaced?: () => void,
+  ): GroupAsker<Command, Reply, Query> {
     const fullName = applicationOf(name)
     return new NamedGroup(name, {
       env: this.#env,
       applications: this.#parts.applications,
       local: this.#replicas,
       reply,
+      onReplaced,
+      dissolution: this.#dissolution,
       onSingleCopy: this.#parts.onSingleCopy,
       rebuild: () => this.recovery.rebuildOf(fullName),
       ownId: () => this.#replicas.groups.find((id) => applicationOf(parseGroupId(id)!) === fullName),
@@ -254,7 +270,9 @@ export class DaemonGroups {
     if (
       isHere ||
       this.recovery.rebuildOf(fullName) ||
-      (await applications.resolve(fullName, { mustAnswer: true })).length > 0
+      (await applications.resolve(fullName, { mustAnswer: true })).some(
+        ({ attributes }) => !this.#dissolution.isObsolete(String(attributes[GROUP_ATTRIBUTE])),
+      )
     )
       throw new RoostError('CONFLICT', `group ${fullName} already exists`)
     const group = makeGroupId(name, network.runtime.rng)
@@ -317,7 +335,7 @@ export class DaemonGroups {
     const { database, log } = this.#parts
     const id = parseGroupId(group)
     if (!id || !this.#kinds.has(id.kind) || !this.recovery.mayOpen(group)) return
-    if (this.#opening.has(group) || this.#reopenings.has(group)) return
+    if (this.#opening.has(group) || this.#reopenings.has(group) || !this.#dissolution.mayJoin(group)) return
     void (async () => {
       if (!database.has(group)) {
         log.info({ group, from }, 'joining a replica group')

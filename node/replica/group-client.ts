@@ -1,8 +1,10 @@
 import type { ApplicationDirectory, AskOptions, ChangeOptions, GroupAsker } from '../../overlay/contract/index.ts'
 import {
+  asRoostError,
   GroupClient,
   replicasOf,
   RoostError,
+  type GroupDissolution,
   type GroupEnv,
   type PeerId,
   type Rebuild,
@@ -22,6 +24,9 @@ export interface GroupAskerDependencies<Reply> {
   readonly local: Replicas
   readonly reply: Shape<Reply>
   readonly onSingleCopy?: (() => void) | undefined
+  readonly dissolution: GroupDissolution
+  /** Set if the name can pass to another group; see `Groups.client`. */
+  readonly onReplaced?: (() => void) | undefined
   /** Returns the group's id if this node has a replica of it. */
   readonly ownId: () => string | undefined
   /** Returns the order in force if the group has been rebuilt. No other generation may be asked then. */
@@ -38,6 +43,9 @@ export class NamedGroup<Command, Reply, Query> implements GroupAsker<Command, Re
   readonly #name: GroupId
   #client: GroupClient<Command, Reply, Query> | undefined
   #successor: string | undefined
+  #group: string | undefined
+  /** A silent group that this client has left for another with its name. It returns if the local replica gets a leader. */
+  #abandoned: string | undefined
 
   constructor(name: GroupId, dependencies: GroupAskerDependencies<Reply>) {
     this.#name = name
@@ -66,16 +74,46 @@ export class NamedGroup<Command, Reply, Query> implements GroupAsker<Command, Re
       this.#successor = successor
       this.#client = successor === undefined ? undefined : this.#clientOf(successor)
     }
-    if (this.#client) return ask(this.#client, options)
+    if (this.#abandoned !== undefined && this.#dependencies.local.replica(this.#abandoned)?.isLed) {
+      this.#abandoned = undefined
+      this.#forgetGroup()
+    }
+    if (this.#client) return this.#watch(ask(this.#client, options))
     const { env } = this.#dependencies
     const untilMs = env.nowMs + options.timeoutMs
     const group = await this.#find(untilMs, options.signal)
     this.#client ??= this.#clientOf(group)
-    return ask(this.#client, { ...options, timeoutMs: Math.max(1, untilMs - env.nowMs) })
+    return this.#watch(ask(this.#client, { ...options, timeoutMs: Math.max(1, untilMs - env.nowMs) }))
+  }
+
+  /** Forgets the current group if the failure of a request shows that its name may have passed on. */
+  #watch<Result>(request: Promise<Result>): Promise<Result> {
+    const [group, { onReplaced, dissolution }] = [this.#group, this.#dependencies]
+    if (!onReplaced || group === undefined || this.#successor !== undefined) return request
+    return request.catch(async (thrown: unknown) => {
+      const { code } = asRoostError(thrown)
+      if (code === 'GROUP_DISSOLVED') dissolution.report(group)
+      // The nodes that have the tombstone may all be down.
+      else if (code === 'GROUP_UNREACHABLE' && (await this.#isSucceeded(group))) this.#abandoned = group
+      else throw thrown
+      if (this.#group === group) this.#forgetGroup()
+      throw thrown
+    })
+  }
+
+  async #isSucceeded(group: string): Promise<boolean> {
+    const published = await this.#published().catch(() => [])
+    return published.length > 0 && published.every(({ id }) => id !== group)
+  }
+
+  #forgetGroup(): void {
+    this.#client = this.#group = undefined
+    this.#dependencies.onReplaced?.()
   }
 
   #clientOf(group: string): GroupClient<Command, Reply, Query> {
     const { env, local, reply, rebuild, onSingleCopy } = this.#dependencies
+    this.#group = group
     const resolve = async (): Promise<readonly PeerId[]> => {
       const own = local.status(group)
       const ofLog = replicasOf(own?.configuration)
@@ -88,11 +126,11 @@ export class NamedGroup<Command, Reply, Query> implements GroupAsker<Command, Re
   }
 
   async #find(untilMs: number, signal: AskOptions['signal']): Promise<string> {
-    const { env, ownId, rebuild } = this.#dependencies
+    const { env, ownId, rebuild, dissolution } = this.#dependencies
     for (;;) {
       const own = rebuild()?.successor ?? ownId()
-      if (own !== undefined) return own
-      const ids = new Set((await this.#published().catch(() => [])).map(({ id }) => id))
+      if (own !== undefined && own !== this.#abandoned && !dissolution.isObsolete(own)) return own
+      const ids = await this.#currentIds()
       const fullName = applicationOf(this.#name)
       if (ids.size > 1)
         throw new RoostError('CONFLICT', `${ids.size} groups are named ${fullName}`, { data: { ids: [...ids] } })
@@ -103,6 +141,16 @@ export class NamedGroup<Command, Reply, Query> implements GroupAsker<Command, Re
         throw new RoostError('GROUP_UNREACHABLE', `group ${fullName} was not found`, { certain: true })
       await env.sleep(RETRY_MS)
     }
+  }
+
+  /** Returns the published ids, except those of dissolved groups whose records have not expired yet. */
+  async #currentIds(): Promise<ReadonlySet<string>> {
+    const { dissolution, onReplaced } = this.#dependencies
+    const published = await this.#published().catch(() => [])
+    if (onReplaced && new Set(published.map(({ id }) => id)).size > 1)
+      for (const { id, members } of published)
+        if (await dissolution.isConfirmedBy(members, applicationOf(this.#name), id)) dissolution.report(id)
+    return new Set(published.map(({ id }) => id).filter((id) => !dissolution.isObsolete(id)))
   }
 
   /** Returns the published groups with this name. Each member list starts with the leader that published it. */

@@ -5,3 +5,4 @@ export const loadRestoredState = async (): Promise<typeof import('./restored-sta
   (await import('./restored-state.ts')).RestoredState
 export { GroupDatabase } from './group-database.ts'
 export { parseGroupId } from './group-id.ts'
+export { openTombstones } from './tombstones.ts'

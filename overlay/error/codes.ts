@@ -217,6 +217,11 @@ export const ERROR_CODES = {
     meaning: 'the connection was lost before the reply arrived; the request may have taken effect',
     hint: 'check `roost nodes` and `roost ps` before you retry',
   },
+  GROUP_DISSOLVED: {
+    exit: EXIT.notFound,
+    meaning: 'the replica group of a removed volume has been freed',
+    hint: 'try again; a daemon of an older version must be restarted to find a new volume with the same name',
+  },
   GROUP_UNREACHABLE: {
     exit: EXIT.unreachable,
     meaning:

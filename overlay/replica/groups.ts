@@ -1,5 +1,6 @@
 import type { PeerId } from '../env/index.ts'
 import type { AskOptions, ChangeOptions } from './client/index.ts'
+import type { GroupDissolution } from './dissolution.ts'
 import type { AnyService, GroupConfiguration } from './model/index.ts'
 import type { GroupHooks, RecoveryView } from './recovery/index.ts'
 import type { StaleReads } from './stale-reads.ts'
@@ -30,11 +31,15 @@ export interface Groups {
    * name is in use. Concurrent calls can create two groups with one name, whose clients then get `CONFLICT`.
    */
   create(kind: string, name: string, options?: { readonly members?: readonly PeerId[] }): Promise<string>
-  /** Returns a client for the named group. `reply` validates the service's replies. */
+  /**
+   * Returns a client for the named group. `reply` validates the service's replies. With `onReplaced`, a client whose
+   * group has been dissolved or succeeded by another calls it, fails the request, and resolves the name again.
+   */
   client<Command, Reply, Query = Command>(
     kind: string,
     name: string,
     reply: (value: unknown, path: string) => Reply,
+    options?: { readonly onReplaced?: () => void },
   ): GroupAsker<Command, Reply, Query>
   /**
    * Returns the sorted names of the groups of a kind that have a leader and are found before the timeout. Calls
@@ -48,6 +53,8 @@ export interface Groups {
   list(): readonly GroupState[]
   /** Absent on hosts that neither rebuild groups nor retire nodes. */
   readonly recovery?: RecoveryView
+  /** Frees the replicas of groups that have ended. */
+  readonly dissolution?: Pick<GroupDissolution, 'sweep' | 'isConfirmedBy'>
   /** Reads that need no quorum, and may be out of date. */
   readonly stale?: Pick<StaleReads, 'read' | 'serviceOf'>
 }

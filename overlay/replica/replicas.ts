@@ -52,6 +52,8 @@ export interface ReplicasDependencies {
   readonly answerStale?: (from: PeerId, request: ReplicaRequest & { readonly type: 'read' }) => Promise<ReplicaReply>
   /** Returns the group that answers client requests for one that is not open here. */
   readonly successorOf?: (group: string) => string | undefined
+  /** Answers a request for a group that is not open here. Default: `no-member`. */
+  readonly answerAbsent?: (request: ReplicaRequest) => ReplicaReply | undefined
   /** Returns how a group's voters are chosen. Default: every member votes. */
   readonly voterChoiceOf?: (group: string, configuration: GroupConfiguration) => VoterChoice | undefined
 }
@@ -198,7 +200,8 @@ export class Replicas
         : (this.#dependencies.successorOf?.(request.group) ?? request.group)
       const replica = this.#replicas.get(group)
       if (replica) answerRequest(replica, from, request, this.#mayManage(replica, group, from), resolve)
-      else resolve({ type: this.#replicas.has(group) ? 'busy' : 'no-member' })
+      else if (this.#replicas.has(group)) resolve({ type: 'busy' })
+      else resolve(this.#dependencies.answerAbsent?.(request) ?? { type: 'no-member' })
     })
   }
 

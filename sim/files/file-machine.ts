@@ -1,5 +1,5 @@
 import { shape, type CallWire, type PeerId, type Plain, type Runtime } from '../../overlay/env/index.ts'
-import type { AnyService, Groups, MemoryDisk, ReplicaEvent } from '../../overlay/replica/index.ts'
+import type { AnyService, Groups, MemoryDisk, ReplicaEvent, Tombstone } from '../../overlay/replica/index.ts'
 import type { Quotas } from '../../overlay/quota/index.ts'
 import { STATEMENT_CONTEXT, statementToSign } from '../../overlay/vo/index.ts'
 import {
@@ -9,6 +9,7 @@ import {
   CatalogInspector,
   Collector,
   Copies,
+  Dissolver,
   FileHandles,
   FileReader,
   FileWriter,
@@ -25,7 +26,9 @@ import {
   USE_ACTION,
   VolumeSession,
   Volumes,
+  Witnesses,
   type DataHost,
+  type DissolverOptions,
   type FileReaderDependencies,
   type Member,
   type ObjectName,
@@ -52,6 +55,7 @@ export interface FileMachineRuntime {
   readonly onRemove: (at: PeerId, name: ObjectName) => void
   /** Wraps each new replica's state machine, to observe its commands. */
   readonly observeService: (at: PeerId, service: AnyService) => AnyService
+  readonly dissolver?: DissolverOptions
   /** Starts a daemon's quota service. Default: no quotas. */
   readonly startQuotas?: (parts: Pick<DataHost, 'runtime' | 'groups' | 'nodes' | 'sleep'>) => Quotas
 }
@@ -84,6 +88,8 @@ export interface FileDaemon {
 export class FileMachine {
   readonly disk = new ObjectDisk()
   readonly groupDisks = new Map<string, MemoryDisk>()
+  readonly tombstones = new Map<string, readonly Tombstone[]>()
+  readonly witnesses = new Map<string, readonly PeerId[]>()
   /** Whether the store is being drained. */
   isLeaving = false
   labels: Readonly<Record<string, number>> = {}
@@ -107,6 +113,7 @@ export class FileMachine {
       nodes,
       timers,
       disks: this.groupDisks,
+      tombstones: this.tombstones,
       directory,
       onEvent: (event) => onGroupEvent(self, event),
     })
@@ -121,8 +128,9 @@ export class FileMachine {
         register: (kind, make, hooks) => groups.register(kind, (name) => observeService(self, make(name)), hooks),
         recovery: groups.recovery,
         stale: groups.stale,
+        dissolution: groups.dissolution,
         create: (kind, name, options) => groups.create(kind, name, options),
-        client: (kind, name, reply) => groups.client(kind, name, reply),
+        client: (kind, name, reply, options) => groups.client(kind, name, reply, options),
         find: (kind) => groups.find(kind),
         list: () => groups.list(),
       },
@@ -143,8 +151,9 @@ export class FileMachine {
       onDamaged: (name) => void losses.report(name).catch(() => {}),
       onRemove: (name) => onRemove(self, name),
     })
-    const { check } = new Capabilities(host, volumes)
-    const collector = new Collector({ host, store, volumes, losses })
+    const witnesses = new Witnesses(host, this.witnesses)
+    const { check } = new Capabilities(host, volumes, witnesses)
+    const collector = new Collector({ host, store, volumes, losses, witnesses })
     const reclaimer = new Reclaimer({ host, store, volumes, collector })
     const own = new LocalObjects({ host, store, check, reclaimer })
     const objects = new GridObjects({
@@ -173,7 +182,8 @@ export class FileMachine {
       [FREE_SPACE_ATTRIBUTE]: this.isLeaving ? 0 : Math.min(FREE_BYTES, this.disk.freeBytes),
       ...(this.isLeaving && { [DRAINING_ATTRIBUTE]: true }),
     }))
-    for (const loop of [collector, reclaimer]) loop.run().catch(() => {})
+    for (const loop of [collector, reclaimer, new Dissolver(host, volumes, this.#runtime.dissolver)])
+      loop.run().catch(() => {})
     const member = { ...memberAt(node), ...(key && { key }) }
     const [reader, writer] = [new FileReader(parts), new FileWriter(parts)]
     this.daemon = {
@@ -201,10 +211,10 @@ const FREE_BYTES = 1_000 * OBJECT_BYTES_MAX
 const REQUEST_MS = 60_000
 
 /** Returns the machine's user, who signs with the machine's key. */
-function memberAt({ self, runtime }: NodeHost): Member {
+export function memberAt({ self, runtime }: Pick<NodeHost, 'self' | 'runtime'>, volume = VOLUME): Member {
   const atMs = Math.floor(runtime.wallMs)
   const nonce = Uint8Array.from({ length: 16 }, () => runtime.rng.below(256))
-  const said = { volume: VOLUME, node: self }
+  const said = { volume, node: self }
   const signed = statementToSign(VO, { action: USE_ACTION, body: said, atMs, nonce })
   const signature = runtime.crypto.sign(STATEMENT_CONTEXT, signed)
   return { id: self, word: { ...said, atMs, nonce, signature } }

@@ -1,8 +1,9 @@
 import type { Nodes } from '../../overlay/discovery/index.ts'
 import type { PeerId } from '../../overlay/env/index.ts'
-import { RoostError } from '../../overlay/error/index.ts'
+import { asRoostError, RoostError } from '../../overlay/error/index.ts'
 import {
   GroupClient,
+  GroupDissolution,
   GroupRecovery,
   MemoryDisk,
   replicaCallWire,
@@ -18,8 +19,10 @@ import {
   type GroupKind,
   type Groups,
   type GroupState,
+  type RecoveryHost,
   type ReplicaEvent,
   type ReplicaParts,
+  type Tombstones,
 } from '../../overlay/replica/index.ts'
 import { voterChoiceOf } from '../../overlay/small-groups/index.ts'
 import { DiskTimers, type NodeHost } from '../engine/index.ts'
@@ -29,7 +32,7 @@ const SYNC_MS = 2
 const RETRY_MS = 100
 
 /** Maps each group's name to its members, as last reported by its leader. */
-export type GroupDirectory = Map<string, { readonly id: string; members: readonly PeerId[] }>
+export type GroupDirectory = Map<string, { readonly id: string; members: readonly PeerId[]; isDissolved?: true }>
 
 export interface MachineGroupsParts {
   readonly node: NodeHost
@@ -38,6 +41,7 @@ export interface MachineGroupsParts {
   readonly timers: DiskTimers
   /** One disk per group. Synced data survives restarts. */
   readonly disks: Map<string, MemoryDisk>
+  readonly tombstones?: Tombstones
   readonly directory: GroupDirectory
   readonly onEvent: (event: ReplicaEvent) => void
   /** Lists the nodes that behave like the first release, which follows no recovery orders. */
@@ -47,10 +51,12 @@ export interface MachineGroupsParts {
 /** The `Groups` service that a simulated daemon gives to a plugin. */
 export class MachineGroups implements Groups {
   readonly recovery: GroupRecovery
+  readonly dissolution: GroupDissolution
   readonly #parts: MachineGroupsParts
   readonly #replicas: Replicas = new Replicas({
     onStray: (from, message) => this.recovery.onStray(from, message),
     answerStale: (from, request) => this.stale.answer(from, request),
+    answerAbsent: (request) => this.dissolution.answer(request),
     successorOf: (group) => this.recovery.successorOf(group),
     voterChoiceOf: (group, configuration) => {
       const { nodes } = this.#parts
@@ -66,8 +72,8 @@ export class MachineGroups implements Groups {
     this.#parts = parts
     parts.node.mount(replicaWire, this.#replicas, (event) => this.#observe(event))
     this.#env = parts.node.serve(replicaCallWire, this.#replicas)
-    const { disks, outdated = () => [] } = parts
-    this.recovery = new GroupRecovery({
+    const { disks, directory, tombstones = new Map(), outdated = () => [] } = parts
+    const host: RecoveryHost = {
       env: this.#env,
       kinds: this.#kinds,
       log: SILENT,
@@ -78,6 +84,16 @@ export class MachineGroups implements Groups {
       open: async (id) => this.#open(id),
       close: (id) => this.#replicas.close(id),
       delete: async (id) => void disks.delete(id),
+    }
+    this.recovery = new GroupRecovery(host)
+    this.dissolution = new GroupDissolution({
+      ...host,
+      tombstones,
+      connected: () => [...new Set([...directory.values()].flatMap(({ members }) => members))],
+      async delete(id) {
+        disks.delete(id)
+        directory.set(id, { id, members: directory.get(id)?.members ?? [], isDissolved: true })
+      },
     })
   }
 
@@ -91,8 +107,9 @@ export class MachineGroups implements Groups {
     name: string,
     { members = [] }: { readonly members?: readonly PeerId[] } = {},
   ): Promise<string> {
-    const id = `${kind}.${name}`
-    if (this.#parts.directory.has(id)) throw new RoostError('CONFLICT', `group ${id} already exists`)
+    const id = this.#idOf(kind, name)
+    if (this.#parts.directory.has(id) || !this.dissolution.mayJoin(id))
+      throw new RoostError('CONFLICT', `group ${id} already exists`)
     this.#replicas.create(id, this.#partsOf(id), { learners: members })
     while (!this.#parts.directory.has(id)) await this.#env.sleep(RETRY_MS)
     return id
@@ -102,20 +119,39 @@ export class MachineGroups implements Groups {
     kind: string,
     name: string,
     reply: (value: unknown, path: string) => Reply,
+    { onReplaced }: { readonly onReplaced?: () => void } = {},
   ): GroupAsker<Command, Reply, Query> {
     const clients = new Map<string, GroupAsker<Command, Reply, Query>>()
+    let resolved = this.#idOf(kind, name)
+    const rethrow = (thrown: unknown): never => {
+      const { code } = asRoostError(thrown)
+      if (code === 'GROUP_DISSOLVED' || (code === 'GROUP_UNREACHABLE' && resolved !== this.#idOf(kind, name))) {
+        resolved = this.#idOf(kind, name)
+        onReplaced?.()
+      } else if (code === 'GROUP_UNREACHABLE' && resolved !== `${kind}.${name}` && !this.#parts.directory.has(resolved))
+        throw new RoostError(code, `group ${kind}.${name} was not found`, { certain: true })
+      throw thrown
+    }
+    const watch = (request: Promise<Reply>): Promise<Reply> => (onReplaced ? request.catch(rethrow) : request)
     const current = (): GroupAsker<Command, Reply, Query> => {
-      const id = this.recovery.rebuildOf(`${kind}.${name}`)?.successor ?? `${kind}.${name}`
+      const id = this.recovery.rebuildOf(`${kind}.${name}`)?.successor ?? resolved
       const client = clients.get(id) ?? this.#clientOf<Command, Reply, Query>(id, reply)
       clients.set(id, client)
       return client
     }
     return {
-      execute: (command, options) => current().execute(command, options),
-      read: (query, options) => current().read(query, options),
+      execute: (command, options) => watch(current().execute(command, options)),
+      read: (query, options) => watch(current().read(query, options)),
       change: (action, peer, options) => current().change(action, peer, options),
       handOver: (to, options) => current().handOver(to, options),
     }
+  }
+
+  /** Returns the first id for a name that no dissolved group has used. */
+  #idOf(kind: string, name: string): string {
+    let id = `${kind}.${name}`
+    for (let count = 1; this.#parts.directory.get(id)?.isDissolved; count++) id = `${kind}.${name}.${count}`
+    return id
   }
 
   #clientOf<Command, Reply, Query>(
@@ -132,7 +168,9 @@ export class MachineGroups implements Groups {
   }
 
   async find(kind: string): Promise<readonly string[]> {
-    const ids = [...this.#parts.directory.keys()].filter((id) => kindOf(id) === kind)
+    const ids = [...this.#parts.directory].flatMap(([id, { isDissolved }]) =>
+      kindOf(id) === kind && !isDissolved ? id : [],
+    )
     return [...new Set(ids.map((id) => splitGroupId(id).name))]
   }
 
@@ -178,7 +216,7 @@ export class MachineGroups implements Groups {
     const { group } = event
     onEvent(event)
     this.recovery.onEvent(event)
-    if (event.type === 'invited') this.#open(group)
+    if (event.type === 'invited' && this.dissolution.mayJoin(group)) this.#open(group)
     if (event.type === 'removed') {
       this.#replicas.close(group)
       this.#services.delete(group)
@@ -187,7 +225,7 @@ export class MachineGroups implements Groups {
     const status = this.#replicas.status(group)
     if (status?.role !== 'leader') return
     const members = [node.self, ...replicasOf(status.configuration)]
-    directory.set(group, { id: group, members })
+    directory.set(group, { ...directory.get(group), id: group, members })
   }
 
   #open(group: string): void {

@@ -554,6 +554,7 @@ type LaterCommand =
   | 'set-heir'
   | 'start-multipart'
   | 'undelete'
+  | 'dissolve'
   | 'upgrade'
 type LaterQuery =
   | 'changes'

@@ -1,6 +1,7 @@
 import { join } from 'node:path'
+import { StateTable } from '../../lib/common/disk/index.ts'
 import type { Host, PluginCheck, RunningPlugin, VolumeOwners, VolumeStatus } from '../../overlay/contract/index.ts'
-import { replicasOf, RoostError, type Attributes } from '../../overlay/index.ts'
+import { LEARNERS_MAX, replicasOf, RoostError, shape, VOTERS_MAX, type Attributes } from '../../overlay/index.ts'
 import {
   advertiseLeaderless,
   Capabilities,
@@ -9,6 +10,7 @@ import {
   Collector,
   Copies,
   countDegraded,
+  Dissolver,
   DRAINING_ATTRIBUTE,
   FileHandles,
   FileReader,
@@ -21,6 +23,7 @@ import {
   RepairLoop,
   Stores,
   Volumes,
+  Witnesses,
   type Catalog,
   type DataHost,
   type Health,
@@ -64,12 +67,15 @@ export async function startFiles(pluginHost: Host): Promise<RunningPlugin> {
   const host = { ...dataHost(pluginHost, stopping.signal), createCatalogElsewhere: catalogCreatorOf(pluginHost) }
   pluginHost.policy.declare(FILES_POLICY_SCHEMA)
   const volumes: Volumes = new Volumes(host, () => transport.objects)
+  const dissolver = new Dissolver(host, volumes, { keptCount: emptyCatalogsOf(pluginHost) })
   const losses = new Losses(volumes)
   const compare = (): void => void collector.compareAll().catch(() => {})
   const { disks, capacityBytes } = await openDisks(pluginHost, losses, compare)
   const { store } = disks
-  const { check } = new Capabilities(host, volumes)
-  const collector = new Collector({ host, store, volumes, losses })
+  const replicas = shape.list(shape.peerId, VOTERS_MAX + LEARNERS_MAX)
+  const witnesses = new Witnesses(host, new StateTable(join(pluginHost.dataDir, 'witnesses'), replicas, host.log))
+  const { check } = new Capabilities(host, volumes, witnesses)
+  const collector = new Collector({ host, store, volumes, losses, witnesses })
   const reclaimer = new Reclaimer({ host, store, volumes, collector })
   const transport = startTransport({ host: pluginHost, store, check, reclaimer }, { port: portOf(pluginHost) })
   const stores = new Stores(host)
@@ -99,7 +105,7 @@ export async function startFiles(pluginHost: Host): Promise<RunningPlugin> {
     new CatalogInspector(host, stores, store),
   )
   // These loops reject when the node stops.
-  for (const loop of [collector, reclaimer]) loop.run().catch(() => {})
+  for (const loop of [collector, reclaimer, dissolver]) loop.run().catch(() => {})
   const firstComparison = setTimeout(() => {
     // A leader forgets the losses when it restarts.
     if (volumes.localReplicas().length > 0 || disks.all.some(({ problem }) => problem)) compare()
@@ -207,6 +213,11 @@ function sleeperOf(signal: AbortSignal): DataHost['sleep'] {
   }
 }
 
+function emptyCatalogsOf({ config: { 'empty-catalogs': count } }: Host): number | undefined {
+  if (count === undefined || (typeof count === 'number' && Number.isInteger(count) && count >= 0)) return count
+  throw new RoostError('CONFIG_MALFORMED', 'plugins.xfs.empty-catalogs must be a whole number, 0 or more')
+}
+
 /** Returns the separate port for object transfers, or 0 if they use only the peer port. */
 function portOf({ config: { port = 0 } }: Host): number {
   if (Number.isInteger(port) && (port as number) >= 0 && (port as number) < 65_536) return port as number
@@ -261,6 +272,7 @@ function followHandovers({ self, runtime, trust, log }: Host, volumes: Volumes):
 function volumeStatus(volumes: Volumes, repair: Repair): VolumeStatus {
   return {
     led: () => [
+      ...volumes.takeDissolvedNames().map((name) => ({ name, replicas: [] })),
       ...volumes.catalogs.flatMap(({ removedName: name }) =>
         name !== undefined && volumes.of(name).group?.role === 'leader' ? [{ name, replicas: [] }] : [],
       ),

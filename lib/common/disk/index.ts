@@ -9,3 +9,4 @@ export {
 export type { WriteFileOptions } from './write-file.ts'
 export { requireSpaceToReopen } from './database-space.ts'
 export { StateFile, StateFileError } from './state-file.ts'
+export { StateTable } from './state-table.ts'

@@ -147,6 +147,7 @@ export class GroupClient<Command, Reply, Query = Command> {
 
   async #openSession(untilMs: number, signal: AbortSignalLike | undefined): Promise<ClientSession> {
     const reply = await this.#ask((group) => ({ type: 'open', group }), untilMs, signal).catch(rethrowAsCertain)
+    if (reply.type === 'failed') throw errorFromRecord(reply.error)
     if (reply.type !== 'opened') throw this.#unexpectedReplyError(reply)
     return new ClientSession(reply.session, this.#env, this.#options)
   }

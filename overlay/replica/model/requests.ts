@@ -18,8 +18,17 @@ export type ReplicaRequest =
       readonly settled: number
       readonly command: DefinedValue
     }
-  /** With `isStale`, any replica answers, and `group` is `KIND.NAME`. Released daemons reply `no-member` to that. */
-  | { readonly type: 'read'; readonly group: string; readonly query: DefinedValue; readonly isStale?: boolean }
+  /**
+   * With `isStale`, any replica answers. With `isTombstone`, a node replies `done` if one of its tombstones has the id
+   * in `query`. In both cases `group` is `KIND.NAME`, to which released daemons reply `no-member`.
+   */
+  | {
+      readonly type: 'read'
+      readonly group: string
+      readonly query: DefinedValue
+      readonly isStale?: boolean
+      readonly isTombstone?: boolean
+    }
   /** Changes the membership and replies after the commit. A new member is a learner until it has caught up. */
   | {
       readonly type: 'change'
@@ -64,7 +73,12 @@ const readRequest = shape.union({
     settled: shape.integer(1),
     command: given,
   }),
-  read: shape.record({ group, query: given, isStale: shape.optional(shape.boolean) }),
+  read: shape.record({
+    group,
+    query: given,
+    isStale: shape.optional(shape.boolean),
+    isTombstone: shape.optional(shape.boolean),
+  }),
   change: shape.record({
     group,
     action: shape.oneOf('add', 'remove'),

@@ -54,6 +54,11 @@ export interface ReplicatedService<Command = DefinedValue, Reply = DefinedValue,
   read(query: Query, peer: PeerId): Reply
   /** Validates and answers a request on any replica, even without a leader; see `StaleReads`. Needs `blank`. */
   readStale?(request: unknown, peer: PeerId): Reply
+  /**
+   * Returns undefined until a command has ended the group for good, and then the ids to keep in its tombstone. From then
+   * on the service must reject commands with `GROUP_DISSOLVED`; see `GroupDissolution`.
+   */
+  remains?(): readonly string[] | undefined
   /** Returns an empty service whose commands have no effect outside it. */
   blank?(): ReplicatedService<Command, Reply, Query>
   /**

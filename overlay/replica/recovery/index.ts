@@ -1,5 +1,5 @@
 export { GENERATION_STRIDE, rebuildShape, splitGroupId, type Rebuild, type RecoveryOrders } from './generations.ts'
-export { GroupRecovery, type GroupKind } from './group-recovery.ts'
+export { GroupRecovery, type GroupKind, type RecoveryHost } from './group-recovery.ts'
 export type { ExportedFile, GroupContents, GroupHooks, GroupInspector, Outage, RecoveryView } from './hooks.ts'
 export { assessQuorums, orderRebuild, replicaReportShape, type GroupQuorum, type SurveyedReplica } from './quorums.ts'
 export { ReplicaCopy } from './replica-copy.ts'

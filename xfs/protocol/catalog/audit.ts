@@ -41,6 +41,7 @@ const ACTIONS: Readonly<Partial<Record<CatalogCommand['type'], string | null>>> 
   abandon: null,
   'set-goal': null,
   grow: null,
+  dissolve: null,
   // The roster records the handover.
   'set-heir': null,
 }

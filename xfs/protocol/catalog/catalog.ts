@@ -37,6 +37,7 @@ import {
   createVolume,
   deleteKey,
   describeVolume,
+  dissolveCatalog,
   dropCopy,
   entryReplyWithDeadlines,
   issueCapability,
@@ -105,6 +106,8 @@ export interface CatalogAllowances {
   of(
     catalog: Catalog,
   ): { hold(command: CatalogCommand, id: string): CommandHold; requirePossible(growth: Growth): void } | undefined
+  /** Reports whether the ledger has stopped counting the catalog's removed volumes. */
+  isSettled(catalog: Catalog): boolean
 }
 
 /**
@@ -152,6 +155,7 @@ export class Catalog implements ReplicatedService<CatalogCommand, CatalogReply, 
   }
 
   admit(command: CatalogCommand, peer?: PeerId): void {
+    if (command.type === 'dissolve') return this.#admitDissolution(command.removedCount, peer)
     if (command.type === 'mount-batch') admitMountBatch(this.#state, command)
     this.#requireFormat(formatOf(command))
     if ((command.type === 'restore-quorum' || command.type === 'grow') && peer !== this.#state.host.runtime.self)
@@ -165,6 +169,17 @@ export class Catalog implements ReplicatedService<CatalogCommand, CatalogReply, 
     const requests =
       command.type === 'found' ? [creationRequest(command)] : policyRequestsOf(command, this.#state.policyResource())
     for (const request of requests) this.#state.host.policy.authorize(request)
+  }
+
+  #admitDissolution(removedCount: number, peer: PeerId | undefined): void {
+    const [{ host }, [id]] = [this.#state, this.volumeIds]
+    if (this.volume || id === undefined || this.rows.removed.size !== removedCount)
+      throw new RoostError('CONFLICT', 'the catalog is in use')
+    if (peer === undefined || !host.members(id).includes(peer))
+      throw new RoostError('DENIED', "only a catalog's replicas may dissolve it")
+    if (host.canDissolve?.(id) === false) throw catalogOutdated(volumeNameOf(id))
+    if (this.#allowances?.isSettled(this) === false)
+      throw new RoostError('QUOTA_UNAVAILABLE', 'the quota ledger may still count the removed volume')
   }
 
   hold(command: CatalogCommand, id: string): CommandHold {
@@ -186,6 +201,7 @@ export class Catalog implements ReplicatedService<CatalogCommand, CatalogReply, 
   #apply(command: CatalogCommand, context: ApplyContext, isInBatch = false): CatalogReply {
     const { atMs, peer } = context
     if (command.type === 'found') return createVolume(this.#state, command, { peer, atMs })
+    if (command.type === 'dissolve') return dissolveCatalog(this.#state, command)
     const before = this.#state.requireVolume()
     requireCurrentReceipts(before, command, atMs)
     const format = formatOf(command)
@@ -408,6 +424,10 @@ export class Catalog implements ReplicatedService<CatalogCommand, CatalogReply, 
     return true
   }
 
+  remains(): string[] | undefined {
+    return this.rows.dissolved.size > 0 ? this.volumeIds : undefined
+  }
+
   blank(): Catalog {
     return new Catalog({ ...this.#state.host, audit: undefined, allowances: undefined })
   }
@@ -437,6 +457,11 @@ export class Catalog implements ReplicatedService<CatalogCommand, CatalogReply, 
   get removedName(): string | undefined {
     const [id] = this.rows.removed.entriesFrom('').next().value ?? []
     return this.volume || id === undefined ? undefined : volumeNameOf(id)
+  }
+
+  /** The Unix time of the latest removal of a volume, or 0. */
+  get removedAtMs(): number {
+    return [...this.rows.removed.entriesFrom('')].reduce((latestMs, [, atMs]) => Math.max(latestMs, atMs), 0)
   }
 
   /** Whether any rows are waiting for garbage collection or will expire later. */

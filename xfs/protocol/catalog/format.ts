@@ -14,6 +14,7 @@ export const CATALOG_FORMAT = 4
 export const MOUNT_FORMAT = 3
 /** The format that the trash, the change log, snapshot schedules and the expiry of pinned files need. */
 export const HISTORY_FORMAT = 4
+export const DISSOLVE_FORMAT = 4
 
 const S3_COMMANDS: ReadonlySet<CatalogCommand['type']> = new Set([
   'put-key',
@@ -30,6 +31,7 @@ export const STORAGE_COMMANDS: ReadonlySet<CatalogCommand['type']> = new Set([
   'abandon',
   'set-goal',
   'grow',
+  'dissolve',
 ])
 
 /** Returns the format that a command needs. Handovers and logins have checks of their own. */
@@ -37,6 +39,7 @@ export function formatOf(command: CatalogCommand): number {
   if (command.type === 'upgrade') return command.format
   if (command.type === 'undelete' || 'trashMs' in command || 'schedule' in command || 'isAutomatic' in command)
     return HISTORY_FORMAT
+  if (command.type === 'dissolve') return DISSOLVE_FORMAT
   if ('isQuorumAuto' in command) return 4
   if (command.type === 'set-policy' && (command.where ?? command.bucket) !== undefined) return 4
   if (command.type === 'put-key' && command.note.parts !== undefined) return 4

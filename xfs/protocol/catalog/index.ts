@@ -63,6 +63,7 @@ export {
   catalogOutdated,
   formatInUse,
   formatOf,
+  DISSOLVE_FORMAT,
   HISTORY_FORMAT,
   MOUNT_FORMAT,
   STORAGE_COMMANDS,

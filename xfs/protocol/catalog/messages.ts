@@ -109,6 +109,8 @@ export const catalogCommand = shape.union({
   }),
   /** Deletes the volume with this id and all its contents. With `ifEmpty`, fails if it has entries or snapshots. */
   'remove-volume': shape.record({ ...by, id: text, ifEmpty: shape.optional(shape.boolean) }),
+  /** Ends a catalog for good, if it has no volume and has had `removedCount`. Only its replicas may send this. */
+  dissolve: shape.record({ ...by, removedCount: shape.integer(1) }),
   /** Raises the volume's format; see format.ts. */
   upgrade: shape.record({ ...by, format: shape.integer(3, CATALOG_FORMAT) }),
   'mount-batch': shape.record({ ...by, ...mountBatch }),

@@ -296,6 +296,8 @@ export class Rows {
   readonly history = new HistoryRows<Inode>(inodeShape)
   /** The names in `lifetimes` whose deletion waits for a pin, with the time at which they were found expired. */
   readonly overdue = new SortedTable<number>(number)
+  /** When the catalog was dissolved, in a single row with the empty key. */
+  readonly dissolved = new SortedTable<number>(number)
 
   /** The tables in the order used by Raft snapshots. New tables must be added at the end. */
   get #all(): readonly SortedTable<any>[] {
@@ -315,6 +317,7 @@ export class Rows {
       ...this.mounts.tables,
       ...this.history.tables,
       this.overdue,
+      this.dissolved,
     ]
   }
 

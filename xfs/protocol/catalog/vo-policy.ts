@@ -93,6 +93,7 @@ const ACTIONS: Readonly<
   'return-space': undefined,
   undelegate: undefined,
   recall: undefined,
+  dissolve: undefined,
   renew: undefined,
   drop: undefined,
   unmount: undefined,

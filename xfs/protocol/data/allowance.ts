@@ -91,6 +91,11 @@ export class Allowance {
     return !this.#isRetired && group?.role === 'leader' && group.term === this.#term
   }
 
+  /** Whether the ledger is known to count nothing for the volume. */
+  get isReleased(): boolean {
+    return this.#reported === ''
+  }
+
   /** Stops reporting, because the replica has been reopened. */
   retire(): void {
     this.#isRetired = true

@@ -35,6 +35,10 @@ export class Allowances {
       : undefined
   }
 
+  isSettled(catalog: Catalog): boolean {
+    return !this.#quotas.rules.ledger || catalog.volumeIds.every((id) => this.#get(id, catalog).isReleased)
+  }
+
   async #check(): Promise<void> {
     for (;;) {
       await this.#host.sleep(CHECK_MS)

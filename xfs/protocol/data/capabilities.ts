@@ -4,6 +4,7 @@ import { volumeNameOf, type VolumeId } from '../objects.ts'
 import type { DataHost } from './data-host.ts'
 import type { CheckCapability } from './objects.ts'
 import type { ReplyOf, Volume, Volumes } from './volumes.ts'
+import type { Witnesses } from './witnesses.ts'
 
 /** How long a catalog's signers and epoch are cached. A revoked capability is accepted for at most this long. */
 const SIGNERS_MS = 60_000
@@ -28,12 +29,14 @@ interface Signers {
 export class Capabilities {
   readonly #host: Pick<DataHost, 'runtime' | 'sleep'>
   readonly #volumes: Volumes
+  readonly #witnesses: Witnesses | undefined
   readonly #signers = new BoundedMap<VolumeId, { readonly signers: Promise<Signers>; readonly atMs: number }>(
     VOLUMES_COUNT_MAX,
   )
   readonly #verified = new BoundedSet<string>(VERIFIED_COUNT_MAX)
 
-  constructor(host: Pick<DataHost, 'runtime' | 'sleep'>, volumes: Volumes) {
+  constructor(host: Pick<DataHost, 'runtime' | 'sleep'>, volumes: Volumes, witnesses?: Witnesses) {
+    this.#witnesses = witnesses
     this.#host = host
     this.#volumes = volumes
   }
@@ -80,6 +83,7 @@ export class Capabilities {
     const catalog = this.#volumes.of(volumeNameOf(volume))
     const { id, signers, epoch = 0 } = await (isStale ? this.#askAnyReplica(catalog) : signersOf(catalog))
     if (id !== volume) throw denied(volume, 'the volume no longer exists')
+    if (!isStale) await this.#witnesses?.remember(volume, signers)
     return { signers, epoch }
   }
 

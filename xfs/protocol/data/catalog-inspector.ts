@@ -90,6 +90,8 @@ export class CatalogInspector implements GroupInspector<Catalog> {
 
   /** Lowers the write quorum to the number of stores that are left. */
   async adapt(catalog: Catalog): Promise<void> {
+    // A rebuilt group keeps its name for good, so it must accept new volumes.
+    catalog.rows.dissolved.clear()
     const storesCount = Math.max(1, (await this.#stores.matching(catalog.volume?.where).offersFor(Infinity)).length)
     const { volume } = catalog
     if (!volume || volume.isQuorumAuto || volume.quorumCount <= storesCount) return

@@ -1,4 +1,12 @@
-import { joinersOf, replicasOf, type GroupState, type NodeInfo, type ReplicaPlacement } from '../../../overlay/index.ts'
+import {
+  joinersOf,
+  peersOf,
+  replicasOf,
+  type GroupState,
+  type NodeInfo,
+  type ReplicaPlacement,
+} from '../../../overlay/index.ts'
+import { DISSOLVE_FORMAT } from '../catalog/index.ts'
 import type { DataHost } from './data-host.ts'
 import { filterDraining } from './draining.ts'
 import type { Stores } from './stores.ts'
@@ -15,6 +23,19 @@ export function replicaFormats(
 ): (number | undefined)[] {
   const { voters = [], learners = [] } = group?.configuration ?? {}
   return [...voters.map(({ peer }) => peer), ...learners].map((peer) => formatReadBy(nodes.get(peer)))
+}
+
+/** Reports whether each member of a group knows the `dissolve` command, or has been removed from the grid. */
+export function canDissolve(
+  { nodes, trust }: Pick<DataHost, 'nodes' | 'trust'>,
+  group: GroupState | undefined,
+): boolean {
+  return (
+    group !== undefined &&
+    peersOf(group.configuration).every(
+      (peer) => (formatReadBy(nodes.get(peer)) ?? 1) >= DISSOLVE_FORMAT || trust.isNodeRemoved?.(peer),
+    )
+  )
 }
 
 function formatReadBy(node: NodeInfo | undefined): number | undefined {

@@ -5,6 +5,7 @@ import type { DataHost } from './data-host.ts'
 import type { Losses } from './losses.ts'
 import type { ObjectStore } from './object-store.ts'
 import type { ReplyOf, Volumes } from './volumes.ts'
+import type { Witnesses } from './witnesses.ts'
 import { countDegraded } from '../catalog/index.ts'
 
 /** The maximum number of unreferenced objects tracked. Further ones are tracked once these have been deleted. */
@@ -26,6 +27,7 @@ export interface CollectorDependencies {
   readonly store: ObjectStore
   readonly volumes: Pick<Volumes, 'of' | 'list'>
   readonly losses: Losses
+  readonly witnesses?: Witnesses
 }
 
 /**
@@ -60,7 +62,7 @@ export class Collector {
     const { host } = this.#dependencies
     for (const volume of await this.#volumes())
       try {
-        if (await this.dropIfRemoved(volume)) continue
+        if ((await this.dropIfRemoved(volume)) || !(await this.#isCurrent(volume))) continue
         const wanted = await this.#listExpected(volume, (hashes) => this.#reportMissing(volume, hashes))
         await this.#deleteUnreferenced(volume, wanted, orphanMs)
       } catch (thrown) {
@@ -137,12 +139,36 @@ export class Collector {
     if (removedCount > 0) host.log.info({ volume, removedCount }, 'deleted unreferenced objects')
   }
 
-  /** Deletes all objects of a volume if its catalog says that it was removed. Not finding it is no evidence of that. */
+  /** Deletes all objects of a volume that is known to have been removed. Not finding it is no evidence of that. */
   async dropIfRemoved(volume: VolumeId): Promise<boolean> {
-    const { store, host, volumes } = this.#dependencies
-    if (!(await volumes.of(volumeNameOf(volume)).query('fate', { type: 'fate', id: volume })).isRemoved) return false
+    const { store, host, witnesses } = this.#dependencies
+    if (!(await this.#isRemoved(volume))) return false
     for await (const name of store.names(volume)) await store.delete(name)
     host.log.info({ volume }, 'deleted the remaining objects of a removed volume')
+    await witnesses?.forget(volume)
+    return true
+  }
+
+  /** Asks the volume's catalog. If that is silent or has been replaced, asks its last known replicas for a tombstone. */
+  async #isRemoved(volume: VolumeId): Promise<boolean> {
+    const { volumes, witnesses } = this.#dependencies
+    if (await witnesses?.hasSeenRemoval(volume)) return true
+    try {
+      if ((await volumes.of(volumeNameOf(volume)).query('fate', { type: 'fate', id: volume })).isRemoved) return true
+      if (await this.#isCurrent(volume)) return false
+    } catch (thrown) {
+      if (await witnesses?.confirmRemoval(volume)) return true
+      throw thrown
+    }
+    return witnesses?.confirmRemoval(volume) ?? false
+  }
+
+  /** Reports whether the volume still has its name, and if so records its catalog's replicas. */
+  async #isCurrent(volume: VolumeId): Promise<boolean> {
+    const { volumes, witnesses, store } = this.#dependencies
+    const { id, signers } = await volumes.of(volumeNameOf(volume)).query('signers', { type: 'signers' })
+    if (id !== volume) return false
+    if ((await store.volumes()).includes(volume)) await witnesses?.remember(volume, signers)
     return true
   }
 

@@ -29,3 +29,5 @@ export { advertiseLeaderless, describeDownNodes, nodeName } from './availability
 export { CatalogInspector } from './catalog-inspector.ts'
 export { UNREGISTERED_MS_MAX } from './file-writer.ts'
 export { listTrash, undelete, type Undeleted, type UndeleteRequest } from './undelete.ts'
+export { Dissolver, type DissolverOptions } from './dissolver.ts'
+export { Witnesses } from './witnesses.ts'

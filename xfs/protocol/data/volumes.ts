@@ -35,7 +35,7 @@ import {
 import { volumeNameOf, type VolumeId } from '../objects.ts'
 import { catalogUnreachable, describeDownNodes, findLeaderless, listDownNodes, nodeName } from './availability.ts'
 import type { DataHost } from './data-host.ts'
-import { waitForReplicas, replicaFormats } from './catalog-replicas.ts'
+import { canDissolve, waitForReplicas, replicaFormats } from './catalog-replicas.ts'
 import { VolumeKeys } from './cipher.ts'
 import type { Member } from './volume-session.ts'
 import type { Objects } from './objects.ts'
@@ -48,7 +48,7 @@ import { Stores } from './stores.ts'
 import { StaleCatalog } from './stale-catalog.ts'
 
 /** The kind of the replica groups that hold catalogs. */
-const VOLUMES_KIND = 'volume'
+export const VOLUMES_KIND = 'volume'
 
 /** How long a new volume keeps removed and overwritten files. */
 const TRASH_MS = 24 * 3_600_000
@@ -68,6 +68,8 @@ const FRESH_MS = 1_000
 const RENEW_MS = 1_000
 /** How long a new catalog waits for its other replicas. After that it starts alone and they join later. */
 const JOIN_MS_MAX = 10_000
+/** The interval between attempts to create a volume while the catalog of its predecessor is being dissolved. */
+const RECREATE_MS = 500
 /** The maximum number of cached volume clients. The oldest is evicted first. */
 const KNOWN_COUNT_MAX = 1_000
 /** The maximum number of cached capabilities per volume. */
@@ -109,6 +111,7 @@ export class Volumes {
   readonly #known = new BoundedMap<string, Volume>(KNOWN_COUNT_MAX)
   /** This node's current and former catalog replicas. Reopening a replica creates a new instance. */
   #catalogs: Catalog[] = []
+  #dissolvedNames: string[] = []
   readonly #objects: (() => Objects) | undefined
 
   /** `objects` is a function because the transport is built later: it needs the volumes to check capabilities. */
@@ -134,6 +137,8 @@ export class Volumes {
       hasDynamicVotes: true,
       servesOriginalId: true,
       onSetAside: (name) => {
+        if (this.#catalogs.some((catalog) => catalog.remains() && catalog.removedName === name))
+          this.#dissolvedNames = [...this.#dissolvedNames, name].slice(-KNOWN_COUNT_MAX)
         this.#catalogs = this.#catalogs.filter(({ volumeIds }) => !volumeIds.some((id) => volumeNameOf(id) === name))
       },
       ...(inspector && { inspector }),
@@ -147,6 +152,7 @@ export class Volumes {
         handovers: trust.handovers,
         hasOutdatedReplica: (id) => formatsOf(id).includes(1),
         replicaFormats: formatsOf,
+        canDissolve: () => canDissolve(this.#host, this.of(name).group),
         mayHoldSetAside: (id, store) => this.of(volumeNameOf(id)).mayHoldSetAside(store),
         renewReceipts: (command, id, fence) => renewals.take(command, id, fence),
         completeQuorum: (command, id, authorize) => autoQuorum?.complete(command, id, authorize),
@@ -178,6 +184,11 @@ export class Volumes {
   /** This node's catalog replicas, oldest first. Some may have been closed. */
   get catalogs(): readonly Catalog[] {
     return this.#catalogs
+  }
+
+  /** Returns the names whose catalogs have been dissolved since the last call, unless they are in use again here. */
+  takeDissolvedNames(): string[] {
+    return this.#dissolvedNames.splice(0).filter((name) => !this.of(name).group)
   }
 
   /** Returns the volumes whose catalogs this node leads, each with its local replica. */
@@ -218,10 +229,11 @@ export class Volumes {
     ])
     const local = [...this.localReplicas(), ...[...this.#known.values()].filter(({ wasSeen }) => wasSeen)]
     const names = [...new Set([...found.flat(), ...local.map(({ name }) => name)])].sort()
+    const announced = new Set(found.flat())
     const probes = await Promise.all(
       names.map(async (name) => {
         const volume = isStale ? this.of(name).stale : this.of(name)
-        const error = await volume.probe()
+        const error = await volume.probe(announced.has(name))
         return { name, error, bucket: volume.bucket }
       }),
     )
@@ -272,9 +284,7 @@ export class Volumes {
     }
     // The catalog checks the policy too, but a rejection there would leave an empty replica group behind.
     this.#host.policy.authorize(creationRequest(found))
-    await (this.#host.createCatalogElsewhere?.(name, statement) ?? this.createCatalog(name))
-    const volume = this.of(name)
-    await volume.execute('entry', found)
+    const volume = await this.#createVolume(name, found, statement)
     const trash = (await this.#useNewestFormat(volume, found)) >= HISTORY_FORMAT && { trashMs }
     if (where)
       await volume
@@ -291,6 +301,20 @@ export class Volumes {
       )
     log.info({ volume: name, keepersCount: replicasOf(volume.group?.configuration).length }, 'created volume')
     return volume.info()
+  }
+
+  /** Runs `found` in a new or empty catalog. Starts again if the empty one is dissolved first. */
+  async #createVolume(name: string, found: CatalogCommand, statement: string): Promise<Volume> {
+    const { runtime, sleep, createCatalogElsewhere } = this.#host
+    for (const untilMs = runtime.nowMs + ASK_MS; ; await sleep(RECREATE_MS)) {
+      await (createCatalogElsewhere?.(name, statement) ?? this.createCatalog(name))
+      try {
+        await this.of(name).execute('entry', found)
+        return this.of(name)
+      } catch (thrown) {
+        if (asRoostError(thrown).code !== 'VOLUME_NOT_FOUND' || runtime.nowMs > untilMs) throw thrown
+      }
+    }
   }
 
   /** Raises a new volume to the newest format that all its replicas read, and returns it. */
@@ -358,7 +382,8 @@ export class Volume {
     this.recentChunks = new RecentChunks(host)
     this.keys = new VolumeKeys(name, host.cipher)
     this.#host = host
-    this.#catalog = stale ?? host.groups.client(VOLUMES_KIND, name, catalogReply)
+    this.#catalog =
+      stale ?? host.groups.client(VOLUMES_KIND, name, catalogReply, { onReplaced: () => this.#forgetCatalog() })
     this.#isFound = stale !== undefined
   }
 
@@ -437,10 +462,15 @@ export class Volume {
       }
   }
 
-  /** Checks whether the catalog answers. Returns the error if it does not. */
-  async probe(): Promise<RoostError | undefined> {
+  /** Checks whether the catalog answers. Returns the error if it does not. An announced name may have a new catalog. */
+  async probe(isAnnounced = true): Promise<RoostError | undefined> {
+    const read = (): Promise<CatalogReply> => this.#catalog.read({ type: 'volume' }, { timeoutMs: PROBE_MS })
     try {
-      const reply = await this.#catalog.read({ type: 'volume' }, { timeoutMs: PROBE_MS })
+      const reply = await read().catch(async (thrown: unknown) => {
+        if (isDissolved(thrown) && isAnnounced) return this.#withFoundCatalog(read)
+        // An empty catalog can be dissolved just after the directory has listed it.
+        throw isUnpublished(thrown) && !this.#wasSeen ? await this.#explainMissing(thrown) : thrown
+      })
       this.#bucket = expected('volume', reply).bucket
       this.#wasSeen = true
       return undefined
@@ -563,22 +593,37 @@ export class Volume {
     this.#capabilities.clear()
   }
 
+  #forgetCatalog(): void {
+    this.#isFound = this.#wasSeen = false
+    this.#info = undefined
+    this.#capabilities.clear()
+  }
+
+  /** Runs a catalog request, and repeats it if the name may have passed from a dissolved catalog to a new one. */
+  #withCatalog<Result>(ask: () => Promise<Result>): Promise<Result> {
+    return this.#withFoundCatalog(ask).catch((thrown: unknown) => {
+      if (isDissolved(thrown)) return this.#withFoundCatalog(ask)
+      throw thrown
+    })
+  }
+
   /** Runs a catalog request. Fails quickly for an unknown name, but waits the full timeout for a known catalog. */
-  async #withCatalog<Result>(ask: () => Promise<Result>): Promise<Result> {
+  async #withFoundCatalog<Result>(ask: () => Promise<Result>): Promise<Result> {
     if (this.#isFound) return ask()
     try {
       await this.#catalog.read({ type: 'volume' }, { timeoutMs: FIND_MS })
     } catch (thrown) {
-      const { code, data } = asRoostError(thrown)
-      // If the error has a group id, the volume exists and merely has no leader at the moment.
-      if (code === 'GROUP_UNREACHABLE' && data?.['group'] === undefined) throw await this.#explainMissing(thrown)
+      if (isDissolved(thrown)) throw thrown
+      if (isUnpublished(thrown)) throw await this.#explainMissing(thrown)
     }
     this.#isFound = true
     return ask()
   }
 
-  /** Adds the names of the volume and its nodes to a `GROUP_UNREACHABLE` error. Returns other errors unchanged. */
+  /** Restates an error about the replica group in terms of the volume. Returns other errors unchanged. */
   #explain(thrown: unknown): unknown {
+    if (isDissolved(thrown))
+      return new RoostError('VOLUME_NOT_FOUND', `volume ${this.name} was removed`, { cause: thrown })
     const isUnreachable = thrown instanceof RoostError && thrown.code === 'GROUP_UNREACHABLE'
     return isUnreachable ? catalogUnreachable(this.#host, this, thrown) : thrown
   }
@@ -590,6 +635,16 @@ export class Volume {
     const caveat = down.length > 0 ? ` on the reachable nodes; ${describeDownNodes(down)}` : ''
     return new RoostError('VOLUME_NOT_FOUND', `volume ${this.name} not found${caveat}`, { cause })
   }
+}
+
+function isDissolved(thrown: unknown): boolean {
+  return asRoostError(thrown).code === 'GROUP_DISSOLVED'
+}
+
+/** Reports whether a name was not in the directory. If the error has a group id, the catalog merely has no leader. */
+function isUnpublished(thrown: unknown): boolean {
+  const { code, data } = asRoostError(thrown)
+  return code === 'GROUP_UNREACHABLE' && data?.['group'] === undefined
 }
 
 /** Sets a new volume's goal. Its quorum stays fixed if an older replica or the grid's policy rules out an automatic one. */

@@ -3,6 +3,7 @@ export {
   authorizeNode,
   collectGarbage,
   createVolume,
+  dissolveCatalog,
   makeScheduledSnapshot,
   removeVolume,
   restoreQuorum,

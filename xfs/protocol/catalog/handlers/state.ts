@@ -36,6 +36,8 @@ const SKIPPED_INODES_COUNT = 2 ** 26
  * state.
  */
 export interface CatalogHost {
+  /** Reports whether all replicas that are still in the grid know the `dissolve` command. */
+  canDissolve?(volume: string): boolean
   readonly runtime: Pick<Runtime, 'self' | 'wallMs' | 'crypto'>
   /** The fingerprint of the grid's authority. */
   readonly vo: string
@@ -105,8 +107,13 @@ export class CatalogState {
     return this.rows.volume.get('')
   }
 
+  requireUndissolved(): void {
+    if (this.rows.dissolved.size > 0) throw new RoostError('GROUP_DISSOLVED', 'this catalog has been dissolved')
+  }
+
   requireVolume(): Volume {
     if (this.volume) return this.volume
+    this.requireUndissolved()
     if (this.rows.removed.size > 0) throw new RoostError('VOLUME_NOT_FOUND', 'this volume was removed')
     throw new RoostError('CONFLICT', 'this volume is still being created', { hint: 'try again in a moment' })
   }

@@ -23,6 +23,7 @@ export function createVolume(
   { type: _type, by, atMs, word, ...volume }: CommandOf<'found'>,
   context: Pick<ApplyContext, 'peer' | 'atMs'>,
 ): CatalogReply {
+  state.requireUndissolved()
   if (state.volume) throw new RoostError('CONFLICT', 'the volume already exists')
   requireQuorum(volume)
   state.authorizations.take(word, by, { name: volumeNameOf(volume.id), ...context }, state.host)
@@ -195,6 +196,13 @@ export function removeVolume(
   state.maps.forget()
   state.tree.forget()
   state.rows.removed.set(id, atMs)
+  return { type: 'done' }
+}
+
+export function dissolveCatalog(state: CatalogState, { atMs, removedCount }: CommandOf<'dissolve'>): CatalogReply {
+  if (state.volume || state.rows.removed.size !== removedCount)
+    throw new RoostError('CONFLICT', 'the catalog is in use')
+  state.rows.dissolved.set('', atMs)
   return { type: 'done' }
 }
 

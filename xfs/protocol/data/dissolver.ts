@@ -1,0 +1,95 @@
+import { asRoostError, GROUP_COUNT_MAX, splitGroupId } from '../../../overlay/index.ts'
+import { DISSOLVE_FORMAT, type Catalog } from '../catalog/index.ts'
+import type { DataHost } from './data-host.ts'
+import { VOLUMES_KIND, type Volumes } from './volumes.ts'
+
+const CHECK_MS = 2_000
+/** How long an empty catalog stays at least, so that requests in progress can finish. */
+const KEPT_MS_MIN = 15_000
+const KEPT_MS_MAX = 7 * 86_400_000
+const RETRY_MS = 30_000
+const PENDING_COUNT_MAX = 128
+
+export interface DissolverOptions {
+  /** How many empty catalogs a node keeps. They make it quicker to reuse a name. */
+  readonly keptCount?: number | undefined
+  /** The number of replica groups above which a node is close to its limit. */
+  readonly crowdedCount?: number
+}
+
+/** Dissolves the empty catalogs that removed volumes leave on this node, oldest first; see `GroupDissolution`. */
+export class Dissolver {
+  readonly #host: DataHost
+  readonly #volumes: Volumes
+  readonly #options: DissolverOptions
+  readonly #retryAtMs = new WeakMap<Catalog, number>()
+  #pendingCount = 0
+
+  constructor(host: DataHost, volumes: Volumes, options: DissolverOptions = {}) {
+    this.#host = host
+    this.#volumes = volumes
+    this.#options = options
+  }
+
+  /** Runs until the node stops. */
+  async run(): Promise<void> {
+    const { groups, sleep } = this.#host
+    while (groups.dissolution) {
+      await sleep(CHECK_MS)
+      groups.dissolution.sweep(VOLUMES_KIND)
+      for (const { name, catalog } of this.#listDue().slice(0, PENDING_COUNT_MAX - this.#pendingCount))
+        void this.#dissolve(name, catalog)
+    }
+  }
+
+  #listDue(): { readonly name: string; readonly catalog: Catalog }[] {
+    const { groups, runtime } = this.#host
+    const { keptCount = 32, crowdedCount = 0.75 * GROUP_COUNT_MAX } = this.#options
+    const empty = new Map(this.#volumes.catalogs.map((catalog) => [catalog.removedName, catalog]))
+    empty.delete(undefined)
+    if (empty.size === 0) return []
+    const hosted = groups.list()
+    const candidates = hosted
+      .flatMap(({ id, kind, name, leader }) => {
+        const catalog = kind === VOLUMES_KIND && leader !== undefined && empty.get(name)
+        if (!catalog || catalog.remains() || splitGroupId(id).isRebuilt) return []
+        // The remover's clock may have been ahead.
+        return { name, catalog, ageMs: Math.abs(runtime.wallMs - catalog.removedAtMs) }
+      })
+      .sort((one, other) => other.ageMs - one.ageMs)
+    const isReady = ({ catalog }: { catalog: Catalog }): boolean => runtime.nowMs >= (this.#retryAtMs.get(catalog) ?? 0)
+    if (hosted.length > crowdedCount) return candidates.filter(isReady).slice(0, hosted.length - crowdedCount)
+    if (this.#hasReleasedDaemon()) return []
+    const surplusCount = candidates.length - keptCount
+    return candidates
+      .filter(({ ageMs }, at) => ageMs >= (at < surplusCount ? KEPT_MS_MIN : KEPT_MS_MAX))
+      .filter(isReady)
+  }
+
+  /** Reports whether a daemon would keep asking a dissolved catalog, and so miss a new volume with its name. */
+  #hasReleasedDaemon(): boolean {
+    const { nodes, trust } = this.#host
+    return nodes
+      .list()
+      .some(
+        ({ id, attributes }) =>
+          ('Volumes' in attributes || 'CatalogFormat' in attributes) &&
+          Number(attributes['CatalogFormat'] ?? 1) < DISSOLVE_FORMAT &&
+          !trust.isNodeRemoved?.(id),
+      )
+  }
+
+  async #dissolve(name: string, catalog: Catalog): Promise<void> {
+    const { self, runtime, log } = this.#host
+    this.#retryAtMs.set(catalog, runtime.nowMs + RETRY_MS)
+    this.#pendingCount++
+    try {
+      const [atMs, removedCount] = [Math.floor(runtime.wallMs), catalog.rows.removed.size]
+      await this.#volumes.of(name).execute('done', { type: 'dissolve', by: self, atMs, removedCount })
+    } catch (thrown) {
+      log.debug({ volume: name, error: asRoostError(thrown) }, 'could not dissolve an empty catalog yet')
+    } finally {
+      this.#pendingCount--
+    }
+  }
+}
