@@ -211,6 +211,11 @@ export class Vo {
     return this.#checker.authority.certificate
   }
 
+  /** When the authority's certificate expires, and with it all others, in Unix milliseconds. */
+  get gridExpiresAtMs(): number {
+    return this.#checker.authority.untilMs
+  }
+
   /** When this node's certificate expires, in Unix milliseconds. */
   get expiresAtMs(): number {
     return this.certificates.node.untilMs

@@ -93,6 +93,12 @@ export class Roster {
     return this.#summary
   }
 
+  /** Returns how full the roster and a member's own log are, as shares of their limits. */
+  usageOf(member: PeerId = ''): { readonly totalShare: number; readonly memberShare: number } {
+    const { bytesMax, logBytesMax } = this.#limits
+    return { totalShare: this.#bytes / bytesMax, memberShare: (this.#logBytes.get(member) ?? 0) / logBytesMax }
+  }
+
   has(id: string): boolean {
     return this.#logs.get(id) !== undefined
   }

@@ -4,7 +4,7 @@ import { timeText } from '../../../lib/terminal/index.ts'
 import { isAway, lastSeenAtMs, type Discovery } from '../../../overlay/index.ts'
 import type { DoctorReply } from '../../api/index.ts'
 import type { IdentityGuard } from '../../identity/index.ts'
-import type { RestoredState } from '../../replica/index.ts'
+import type { DaemonGroups, RestoredState } from '../../replica/index.ts'
 import type { PluginHost } from '../../host/index.ts'
 import { mismatchHint, nameOf, versionsText, type Network } from '../../net/index.ts'
 import type { QuotaAdmin } from '../../quota/index.ts'
@@ -12,6 +12,7 @@ import type { Vo } from '../../vo/index.ts'
 import { RECONNECT_HINT } from '../reconnect/index.ts'
 import { checkCertificate, checkRenewal } from './certificate-check.ts'
 import { checkClock } from './clock-check.ts'
+import { checkLimits } from './limits-check.ts'
 import { checkMembership } from './membership-check.ts'
 import type { RosterLink } from '../membership/index.ts'
 import { checkReach, type NetCheckDependencies } from './net-check.ts'
@@ -39,6 +40,7 @@ export interface HealthDependencies extends NetCheckDependencies {
   readonly identity: Pick<IdentityGuard, 'checks'>
   readonly restored: Pick<RestoredState, 'checks'> | undefined
   readonly link: Pick<RosterLink, 'outdated' | 'neighbours' | 'copies'>
+  readonly groups: Pick<DaemonGroups, 'list'>
   readonly plugins: PluginHost
   readonly quotas: Pick<QuotaAdmin, 'checks'>
   readonly recovery: () => Promise<{ checks(): Promise<Check[]> }>
@@ -80,6 +82,7 @@ export async function checkHealth(parts: HealthDependencies): Promise<DoctorRepl
         parts.link.outdated().map((id) => parts.discovery.get(id)?.name ?? id),
       ),
       ...(parts.client ? [] : await (await parts.recovery()).checks()),
+      ...checkLimits(parts.vo, { groupsCount: parts.groups.list().length, wallMs: Date.now() }),
       ...(await parts.quotas.checks()),
       ...(await checkPlugins(parts)),
       ...(await parts.identity.checks(parts.vo)),

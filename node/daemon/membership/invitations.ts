@@ -20,7 +20,7 @@ const CONNECT_MS = 3_000
 const FORWARD_MS = 15_000
 const ISSUERS_COUNT_MAX = 3
 /** The number of tickets for other members at which a node stops serving peers, so that they cannot fill its user's log. */
-const TICKETS_FOR_OTHERS_MAX = 1_000
+export const TICKETS_FOR_OTHERS_MAX = 1_000
 
 export interface InvitationDependencies {
   readonly vo: Vo
@@ -30,17 +30,21 @@ export interface InvitationDependencies {
 }
 
 /** Returns whether this node issues a caller's ticket. The first machine always does, as the first release expects. */
-export function issuesFor(
-  { isAuthority, roster: { view }, trust: { user = '' } }: Vo,
-  caller: Caller | undefined,
-): boolean {
-  if (isAuthority) return true
-  if (!view.mayInvite(user)) return false
-  if (caller?.via !== 'peer') return true
+export function issuesFor(vo: Vo, caller: Caller | undefined): boolean {
+  if (vo.isAuthority) return true
+  if (!vo.roster.view.mayInvite(vo.trust.user ?? '')) return false
+  return caller?.via !== 'peer' || countTicketsForOthers(vo) < TICKETS_FOR_OTHERS_MAX
+}
+
+/** Counts the tickets that this node's user has ever issued at other members' request. */
+export function countTicketsForOthers({
+  roster: { view },
+  trust: { user = '' },
+}: Pick<Vo, 'roster' | 'trust'>): number {
   const forOthers = view.tickets.filter(
     ({ issuer, requester = user }) => view.memberOf(issuer) === user && requester !== user,
   )
-  return forOthers.length < TICKETS_FOR_OTHERS_MAX
+  return forOthers.length
 }
 
 /**

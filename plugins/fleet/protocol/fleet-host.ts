@@ -52,6 +52,11 @@ export class FleetHost {
     this.placement = new ReplicaPlacement(FLEET_KIND, ports, probeCandidates(ports))
   }
 
+  /** The share of the repair records that is used, or 0 without a replica. */
+  get repairRecordsShare(): number {
+    return this.#replica?.state.repairs.usedShare ?? 0
+  }
+
   start(): Promise<void> {
     return this.#ports.groups.register(FLEET_KIND, (name) => this.#open(name), { inspector, hasDynamicVotes: true })
   }

@@ -59,6 +59,11 @@ export class RepairPermits {
     this.#records = new Map(snapshot.map(({ node, ...record }) => [node, record]))
   }
 
+  /** The share of the records that is used. A machine's record is never freed. */
+  get usedShare(): number {
+    return this.#records.size / RECORDS_COUNT_MAX
+  }
+
   snapshot(): RepairSnapshot {
     return Array.from(this.#records, ([node, record]) => ({ node, ...record }))
   }

@@ -39,7 +39,7 @@ export async function openRollouts(fleet: Fleet): Promise<RolloutApi> {
   return {
     group: group.client,
     handlers: rolloutHandlers(fleet, group, participant),
-    checks: () => checks,
+    checks: () => [...checks, ...checkRepairRecords(group.replicas.repairRecordsShare)],
     onEnrollment(isEnrolled) {
       checks = []
       enrollment?.abort()
@@ -48,4 +48,11 @@ export async function openRollouts(fleet: Fleet): Promise<RolloutApi> {
     },
     stop: () => enrollment?.abort(),
   }
+}
+
+function checkRepairRecords(usedShare: number): PluginCheck[] {
+  if (usedShare < 0.8) return []
+  const detail = `${Math.floor(100 * usedShare)}% used; at 100%, machines that have never had a repair permit get none`
+  const hint = "keep a machine's data directory when you reinstall it, and put further machines in a new grid"
+  return [{ name: 'repair records', state: 'warning', detail, hint }]
 }

@@ -59,6 +59,7 @@ export class FrameStore {
   #journalCount = JOURNAL_FRAMES_MAX
   #expiredMs = -Infinity
   #isEvicting = false
+  #nodeNamesCount = 0
   #problem: RoostError | undefined
 
   constructor(dependencies: Dependencies, limits: { readonly intervalMs: number; readonly bytesMax: number }) {
@@ -95,7 +96,11 @@ export class FrameStore {
 
   checks(): PluginCheck[] {
     const problem = this.#problem
-    return problem ? [{ name: 'history', state: 'warning', detail: problem.message, hint: problem.hint }] : []
+    if (problem) return [{ name: 'history', state: 'warning', detail: problem.message, hint: problem.hint }]
+    if (this.#nodeNamesCount < 0.8 * NAMES_COUNT_MAX) return []
+    const detail = `has stored ${this.#nodeNamesCount} of at most ${NAMES_COUNT_MAX} metric names for this machine`
+    const hint = 'to start a new history, stop the daemon and move plugins/monitor/history out of its data directory'
+    return [{ name: 'history', state: 'warning', detail, hint }]
   }
 
   /** Brings the tiers up to date, and yields the sources that may have matching frames. */
@@ -228,6 +233,7 @@ export class FrameStore {
     const known = this.#source('unit', unit)
     const seen = new Set([...(known?.names ?? []), ...added.flatMap(({ stats }) => Object.keys(stats))])
     const names = [...seen].slice(0, NAMES_COUNT_MAX)
+    if (unit === '') this.#nodeNamesCount = names.length
     const id =
       known?.names.length === names.length
         ? known.id
