@@ -4,7 +4,7 @@ import { dirname, matchesGlob } from 'node:path'
 export const CORE = [
   'test/compat/**',
   'test/prerequisites.*',
-  'test/node/daemon/{cells,find,partition,no-master,rolling-upgrade}.*',
+  'test/node/daemon/{cells,find,night,partition,no-master,rolling-upgrade}.*',
   'test/node/vo/no-master.*',
 ]
 
