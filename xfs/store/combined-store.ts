@@ -35,6 +35,10 @@ export class CombinedStore implements ObjectStore {
     return { usedBytes, freeBytes, objectsCount: sum(usages.map((usage) => usage.objectsCount)) }
   }
 
+  get deficitBytes(): number {
+    return Math.min(...this.#writable.map(({ store }) => store?.deficitBytes ?? Infinity))
+  }
+
   async put(name: ObjectName, bytes: Uint8Array, options: StorePutOptions = {}): Promise<void> {
     let failure: unknown
     for (const disk of await this.#rank(name, options))

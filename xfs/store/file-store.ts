@@ -66,6 +66,10 @@ export class FileStore implements ObjectStore {
     return this.#dependencies.space.usedBytes
   }
 
+  get deficitBytes(): number {
+    return this.#dependencies.space.deficitBytes
+  }
+
   get usage(): StoreUsage {
     const { space, index } = this.#dependencies
     // Refresh for the next caller. A store that reports itself as full gets no writes, so nothing else would refresh

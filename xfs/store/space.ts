@@ -37,6 +37,11 @@ export class Space {
     return Math.max(0, Math.min(this.#capacityBytes - this.#usedBytes, this.#diskBytes))
   }
 
+  /** How far the store is over its capacity, or its disk into the reserve. */
+  get deficitBytes(): number {
+    return Math.max(0, this.#usedBytes - this.#capacityBytes, -this.#diskBytes)
+  }
+
   /** Updates the disk's free space, which other programs also use. */
   updateDisk({ totalBytes, freeBytes }: { readonly totalBytes: number; readonly freeBytes: number }): void {
     this.#diskBytes = freeBytes - Math.min(RESERVE.bytesMax, Math.ceil(totalBytes * RESERVE.share))

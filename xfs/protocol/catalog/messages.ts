@@ -190,7 +190,7 @@ export const catalogCommand = shape.union({
   tidy: shape.record(by),
   /**
    * Like `tidy`, for a full store: keeps the maps of deleted files for only `keptMs`, and the trash on that store for
-   * `trashKeptMs` (default: `keptMs`). Older replicas may ignore that field, because their volumes have no trash.
+   * `trashKeptMs` (older stores omit it). Older replicas may ignore that field, because their volumes have no trash.
    */
   purge: shape.record({ ...by, id: text, keptMs: number, trashKeptMs: shape.optional(number) }),
   /** Voids the receipts that stores have issued so far; see fence.ts. */
@@ -381,6 +381,7 @@ export const catalogReply = shape.union({
     trashMs,
     schedule: shape.optional(schedule),
     usedBytes: number,
+    trashBytes: shape.optional(number),
     inodesCount: number,
     reservations: shape.optional(
       shape.list(shape.record({ member: shape.peerId, bytes: number, leftMs: number }), RESERVATIONS_COUNT_MAX),

@@ -48,6 +48,8 @@ export interface ObjectStore {
   /** Lists a volume's objects in hash order, starting after `after`. */
   names(volume: VolumeId, after?: string): AsyncIterable<ObjectName>
   readonly usage: StoreUsage
+  /** How much must be deleted before any space is free. It is infinite without a writable disk. */
+  readonly deficitBytes?: number
   close(): Promise<void>
 }
 

@@ -1,4 +1,4 @@
-import { asRoostError, RoostError, Semaphore } from '../../../overlay/index.ts'
+import { asRoostError, BoundedMap, RoostError, Semaphore } from '../../../overlay/index.ts'
 import { RETENTION_MS_MAX } from '../catalog/index.ts'
 import { hashPrefixOf, OBJECT_BYTES_MAX, volumeNameOf, type ObjectName, type VolumeId } from '../objects.ts'
 import type { Collector } from './collector.ts'
@@ -14,6 +14,7 @@ const NOTICE_MS = 5 * REPORT_MS
 const IDLE = { intervalMs: 60_000, restFactor: 10, keptMs: 5 * 60_000 } as const
 /** The pause between passes that writes have asked for. */
 const REST_MS = 250
+const REFUSED_COUNT_MAX = 4_096
 const VOLUMES_CONCURRENCY = 8
 const DELETES_CONCURRENCY = 64
 /** Matches the nodes that do not report their uploads, and whose unfinished writes a pass would therefore break. */
@@ -50,12 +51,16 @@ export function isFullError({ code }: RoostError): boolean {
  *
  * The fence alone keeps files intact, whatever the timing. The writers' reports in step 3 keep their writes from failing.
  *
- * If that makes no room, the pass repeats with the older half of the trash evicted, by age and across all volumes.
+ * If that makes no room for a waiting write, the pass repeats with the older half of the trash evicted, by age and across
+ * all volumes.
  */
 export class Reclaimer {
   readonly #dependencies: ReclaimerDependencies
   /** The hash prefixes of the objects put during the current pass. */
   #spared: Set<number> | undefined
+  /** When objects were last refused. A writer repeats a put only if the other stores are too few. */
+  readonly #refusedMs = new BoundedMap<string, number>(REFUSED_COUNT_MAX)
+  #isWriteWaiting = false
   #passesCount = 0
   #isRequested = false
   #running: Promise<void> | undefined
@@ -77,13 +82,17 @@ export class Reclaimer {
       const error = asRoostError(cause)
       if (!isFullError(error)) throw cause
       const awaitedCount = this.#passesCount + (this.#spared ? 2 : 1)
-      void this.reclaim()
+      const { nowMs } = this.#dependencies.host.runtime
+      const isRepeated = nowMs - (this.#refusedMs.get(hash) ?? -Infinity) < IDLE.intervalMs
+      this.#refusedMs.renew(hash, nowMs)
+      void this.reclaim({ isWriteWaiting: isRepeated })
       throw new RoostError(error.code, error.message, { cause, data: { passesCount, awaitedCount } })
     }
   }
 
   /** Frees all that can be freed, including the files that were deleted while readers may still have them open. */
-  reclaim(): Promise<void> {
+  reclaim({ isWriteWaiting = true } = {}): Promise<void> {
+    this.#isWriteWaiting ||= isWriteWaiting
     this.#isRequested = true
     return (this.#running ??= this.#runPasses())
   }
@@ -107,6 +116,7 @@ export class Reclaimer {
       this.#spared = new Set()
       const hasTrash = await this.#pass(keptMs, this.#spared).catch((thrown: unknown) => this.#logFailure(thrown))
       this.#spared = undefined
+      this.#isWriteWaiting = false
       // While trash remains, a write must not give up. It asks again if the room that was made is not enough.
       if (hasTrash) this.#isRequested = false
       else this.#passesCount++
@@ -115,7 +125,7 @@ export class Reclaimer {
     this.#running = undefined
   }
 
-  /** Frees garbage, and then trash until there is room. Returns whether the store still holds trash. */
+  /** Frees garbage, and then trash until a waiting write has room. Returns whether more trash could make room. */
   async #pass(keptMs: number, spared: ReadonlySet<number>): Promise<boolean> {
     const { host, store, volumes, collector } = this.#dependencies
     const { candidates: outdated } = await host.nodes.find({ where: OUTDATED, count: 1 }, { timeoutMs: FIND_MS })
@@ -130,11 +140,13 @@ export class Reclaimer {
       await this.#deleteUnreferenced(id, spared)
     })
     await store.compact?.()
-    const canEvict = (): boolean => trash.oldestMs >= keptMs && trash.keptMs > keptMs
+    if (trash.oldestMs < 0 || !(await this.#canTrashMakeRoom(ids))) return false
+    if (keptMs > 0 || !this.#isWriteWaiting) return true
+    const canEvict = (): boolean => trash.oldestMs >= 0 && trash.keptMs > 0
     while (store.usage.freeBytes < wantedBytes && canEvict()) {
       // Deleting objects takes `NOTICE_MS`, so first evict enough to be worth it.
       for (trash.evictedBytes = 0; trash.evictedBytes < OBJECT_BYTES_MAX && canEvict();) {
-        trash.keptMs = Math.max(keptMs, Math.floor(Math.min(trash.oldestMs, trash.keptMs) / 2))
+        trash.keptMs = Math.floor(Math.min(trash.oldestMs, trash.keptMs) / 2)
         trash.oldestMs = -1
         await this.#forEach(ids, (id) => this.#purge(id, keptMs, trash))
       }
@@ -142,6 +154,17 @@ export class Reclaimer {
       await store.compact?.()
     }
     return trash.oldestMs >= 0
+  }
+
+  async #canTrashMakeRoom(ids: Set<VolumeId>): Promise<boolean> {
+    const { store, volumes } = this.#dependencies
+    let { deficitBytes = 0 } = store
+    if (deficitBytes === 0) return true
+    await this.#forEach(ids, async (id) => {
+      const { trashBytes = 0 } = await volumes.of(volumeNameOf(id)).info()
+      deficitBytes -= trashBytes
+    })
+    return deficitBytes < 0
   }
 
   /** Runs a step for each volume, and takes those for which it fails out of the set. */

@@ -4,7 +4,7 @@ import { CHANGES_COUNT_MAX } from '../../../../xfs/protocol/catalog/history/chan
 import { TRASH_COUNT_MAX } from '../../../../xfs/protocol/catalog/history/trash.ts'
 import { catalogReply, undelete, type ReplyOf, type UndeleteRequest } from '../../../../xfs/protocol/index.ts'
 import { SLOW } from '../../../support/long-test.ts'
-import { CatalogFixture, foundIn, OTHER, OWNER } from './catalog-fixture.ts'
+import { CatalogFixture, foundIn, MIB, OTHER, OWNER, STORE } from './catalog-fixture.ts'
 
 const DAY_MS = 86_400_000
 const withCode = (code: string) => expect.objectContaining({ code })
@@ -271,4 +271,17 @@ test.each([
   volume.execute({ type: 'unpin', place: { path: '/b' }, isAll: false })
   volume.execute({ type: 'tidy' })
   expect(foundIn(volume, 'true')).toEqual(paths)
+})
+
+test('an older store evicts only the oldest share of the trash, and none while it is idle', () => {
+  const volume = new History()
+  const paths = Array.from('abcdefghijklmnop', (name) => `/${name}`)
+  for (const path of paths) volume.write(path, MIB)
+  volume.remove(...paths)
+  volume.advance(3_600_000)
+  for (const keptMs of [300_000, 0]) {
+    const reply = volume.execute({ type: 'purge', by: STORE, id: volume.catalog.volume!.id, keptMs })
+    expect(reply).toMatchObject({ isAll: true })
+    expect(volume.trash().map(({ path }) => path)).toEqual(paths.slice(keptMs > 0 ? 0 : 2))
+  }
 })

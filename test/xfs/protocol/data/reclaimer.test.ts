@@ -57,6 +57,25 @@ test('a full store gives back the oldest trash first, and only as much as writes
   await expect(fixture.write('/more')).rejects.toMatchObject({ code: 'ENOSPC' })
 })
 
+test.each(['no write comes', 'a write fits elsewhere', 'it could make no room'])(
+  'a full store keeps the trash if %s',
+  async (reason) => {
+    const fixture = await smallStores(3, reason === 'a write fits elsewhere' ? 3 : 1)
+    await fixture.do(({ volume }) => volume.execute('done', { type: 'set-policy', trashMs: 86_400_000 }))
+    await fixture.write('/a')
+    await remove(fixture, '/a')
+    fixture.grid.machines.get(fixture.grid.ids[0]!)!.disk.isFull = true
+    if (reason === 'a write fits elsewhere') await fixture.write('/b')
+    if (reason === 'it could make no room') {
+      Object.assign(fixture.grid.daemons[0]!.store, { deficitBytes: 2 * OBJECT_BYTES_MAX })
+      await expect(fixture.write('/b')).rejects.toMatchObject({ code: 'ENOSPC' })
+    }
+    await fixture.simulation.run(8 * 60_000)
+    await fixture.do(({ volume }) => undelete(volume, { path: '/a' }))
+    expect(await firstBytes(fixture, '/a')).toEqual([1])
+  },
+)
+
 test('a write gets the space of an upload that did not fit', SLOW, async () => {
   const fixture = await smallStores(65, 1)
   await expect(fixture.write('/huge', 66)).rejects.toMatchObject({ code: 'ENOSPC' })

@@ -80,6 +80,7 @@ export function describeVolume(
     owner: state.ownerId(owner),
     ...(heirs?.[owner] !== undefined && { creator: state.peers.peerOf(owner) }),
     inodesCount: state.rows.inodes.size,
+    ...(state.trash.sizeBytes > 0 && { trashBytes: state.trash.sizeBytes }),
     ...(reservations.length > 0 && { reservations }),
   }
 }

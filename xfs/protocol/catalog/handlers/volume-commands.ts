@@ -1,5 +1,5 @@
 import { RoostError, type ApplyContext, type PeerId } from '../../../../overlay/index.ts'
-import { volumeNameOf } from '../../objects.ts'
+import { OBJECT_BYTES_MAX, volumeNameOf } from '../../objects.ts'
 import type { CatalogReply } from '../messages.ts'
 import type { Volume } from '../rows.ts'
 import { ROOT } from '../tree.ts'
@@ -15,6 +15,8 @@ import { majorityOf } from '../policy.ts'
 
 /** Rows removed by one garbage collection command. This blocks other commands for a few milliseconds. */
 const COLLECTED_COUNT_MAX = 1_000
+/** The share of the trash that one pass of an older store evicts. */
+const EVICTED_SHARE = 1 / 8
 /** How long writes that began under a lowered write quorum are still accepted. */
 const QUORUM_NOTICE_MS = 10 * 60_000
 
@@ -74,11 +76,25 @@ export function reclaimSpace(
     return { type: 'fenced', fence: serial }
   }
   state.maps.expireUploads(state.atMs)
-  const { keptMs, trashKeptMs = keptMs } = command
+  const { keptMs, trashKeptMs } = command
   const store = state.peers.find(peer) ?? -1
+  if (trashKeptMs === undefined) return { type: 'tidied', isAll: purgeForOlderStore(state, store, keptMs) }
   const trash = state.trash.evict({ keptMs: trashKeptMs, countMax: COLLECTED_COUNT_MAX, store })
   const isAll = state.maps.sweep(state.atMs, COLLECTED_COUNT_MAX, keptMs) && (trash.trashAgeMs ?? -1) < trashKeptMs
   return { type: 'tidied', isAll, ...trash }
+}
+
+/**
+ * Purges for a store that does not know of the trash, and returns whether that is complete. Such a store repeats the
+ * command until it is, and sends a `keptMs` of 0 only if it has refused a write.
+ */
+function purgeForOlderStore({ maps, trash, atMs }: CatalogState, store: number, keptMs: number): boolean {
+  if (!maps.sweep(atMs, COLLECTED_COUNT_MAX, keptMs)) return false
+  if (keptMs > 0) return true
+  const wantedBytes = Math.max(OBJECT_BYTES_MAX, EVICTED_SHARE * trash.sizeBytes)
+  const { evictedBytes } = trash.evict({ keptMs, countMax: COLLECTED_COUNT_MAX, wantedBytes, store })
+  if (evictedBytes) maps.sweep(atMs, COLLECTED_COUNT_MAX, keptMs)
+  return true
 }
 
 /** Makes the schedule's snapshot if it is due, and deletes the automatic ones that are no longer kept. */

@@ -20,6 +20,14 @@ interface TrashState {
   nextSerial(index: number): number
 }
 
+interface EvictOptions {
+  readonly keptMs: number
+  readonly countMax: number
+  /** Eviction stops once it has reached this size. */
+  readonly wantedBytes?: number
+  readonly store?: number
+}
+
 /**
  * Keeps removed and overwritten entries for the volume's `trashMs`. An entry delays the retirement of its map, so its
  * objects stay on the stores and are repaired like any others. It counts against no quota.
@@ -34,6 +42,11 @@ export class Trash {
   /** The group time at which the newest entry that has since been evicted was deleted. */
   get evictedMs(): number | undefined {
     return this.#state.rows.history.marks.get('evicted-trash')
+  }
+
+  /** The size of all entries. Evicting them frees less if they are sparse or share chunks. */
+  get sizeBytes(): number {
+    return this.#state.rows.history.marks.get('trash-bytes') ?? 0
   }
 
   get(id: number): Trashed | undefined {
@@ -60,6 +73,7 @@ export class Trash {
     const kept = isShared ? { ...inode, map: id } : inode
     rows.history.trash.set(idKey(id), { number, inode: kept, reason, atMs, groupMs, ...location })
     rows.history.trashByPath.set(pathKey(location.path, id), id)
+    this.#addBytes(inode.sizeBytes)
     if (rows.history.trash.size > TRASH_COUNT_MAX) this.evict({ keptMs: 0, countMax: 1 })
     return !isShared
   }
@@ -79,6 +93,7 @@ export class Trash {
     const { rows, maps } = this.#state
     rows.history.trash.delete(idKey(id))
     rows.history.trashByPath.delete(pathKey(path, id))
+    this.#addBytes(-inode.sizeBytes)
     if (inode.map !== undefined) maps.discard(inode.map, groupMs)
   }
 
@@ -86,32 +101,35 @@ export class Trash {
    * Deletes up to `countMax` entries that are at least `keptMs` old, oldest first. With `store`, considers only those
    * that have data on it. Returns their size, and the age of the oldest one that remains.
    */
-  evict({ keptMs, countMax, store }: { keptMs: number; countMax: number; store?: number }): {
+  evict({ keptMs, countMax, wantedBytes = Infinity, store }: EvictOptions): {
     evictedBytes?: number
     trashAgeMs?: number
   } {
     const { rows, maps, atMs } = this.#state
     const evicted: [number, Trashed][] = []
+    let evictedBytes = 0
     let oldestMs: number | undefined
     for (const [key, trashed] of rows.history.trash.entriesFrom('')) {
       const { map } = trashed.inode
       if (store !== undefined && (map === undefined || !maps.usesStore(map, store))) continue
       const ageMs = Math.max(0, Math.floor(atMs) - trashed.groupMs)
-      if (ageMs < keptMs || evicted.length === countMax) {
+      if (ageMs < keptMs || evicted.length === countMax || evictedBytes >= wantedBytes) {
         oldestMs = ageMs
         break
       }
       evicted.push([Number(key), trashed])
+      evictedBytes = Math.min(Number.MAX_SAFE_INTEGER, evictedBytes + trashed.inode.sizeBytes)
     }
     for (const [id, trashed] of evicted) {
       this.delete(id, trashed)
       rows.history.marks.set('evicted-trash', Math.max(trashed.groupMs, this.evictedMs ?? 0))
     }
-    const evictedBytes = Math.min(
-      Number.MAX_SAFE_INTEGER,
-      evicted.reduce((sum, [, { inode }]) => sum + inode.sizeBytes, 0),
-    )
     return { ...(evictedBytes > 0 && { evictedBytes }), ...(oldestMs !== undefined && { trashAgeMs: oldestMs }) }
+  }
+
+  #addBytes(bytes: number): void {
+    const sizeBytes = Math.max(0, Math.min(Number.MAX_SAFE_INTEGER, this.sizeBytes + bytes))
+    this.#state.rows.history.marks.set('trash-bytes', sizeBytes)
   }
 
   *#withPrefix(prefix: string, from: string): Generator<Listed, void> {
