@@ -110,7 +110,7 @@ export class Disks {
           hint: '`roost fs disks` lists the disks; to empty one, take it out of plugins.xfs.disks and restart the daemon',
         })
       const next = disk.options.isLeaving ? undefined : this.#create(disk.path, undefined, false)
-      await next?.check()
+      await next?.check(() => this.#claim(next))
       if (next?.problem) throw next.problem
       this.#disks = this.#disks.flatMap((one) => (one === disk ? (next ?? []) : one))
       await this.#save()
@@ -140,7 +140,7 @@ export class Disks {
   async #checkDisk(disk: StoreDisk): Promise<void> {
     const { log, onLoss } = this.#options
     const { store, problem } = disk
-    await disk.check()
+    await disk.check(() => this.#claim(disk))
     if (disk.problem && !problem) log.error({ error: disk.problem }, `${disk.problem.message}; ${disk.problem.hint}`)
     if (problem && !disk.problem) log.info({ path: disk.path }, 'a disk of the store is back')
     if (store && !disk.store) onLoss()
@@ -149,6 +149,21 @@ export class Disks {
     if (!hasNewPath && disk.store?.usage.objectsCount !== 0) return
     this.#disks = this.#disks.filter((other) => other !== disk)
     await disk.close().catch(() => {})
+  }
+
+  /** Reports whether a disk may be opened. Of two paths to one directory, keeps only the first configured one. */
+  async #claim(disk: StoreDisk): Promise<boolean> {
+    for (const other of this.#disks) {
+      if (!other.store || !(await disk.isSameAs(other))) continue
+      const [kept, dropped] = other.options.isLeaving && !disk.options.isLeaving ? [disk, other] : [other, disk]
+      this.#options.log.info({ path: kept.path, ignored: dropped.path }, 'two paths lead to one disk of the store')
+      this.#disks = this.#disks.filter((one) => one !== dropped)
+      if (dropped === disk) return false
+      // A move in progress must not put its object into the directory from which it then deletes it.
+      await this.#emptying
+      await other.close()
+    }
+    return true
   }
 
   async #save(): Promise<void> {
@@ -164,7 +179,7 @@ export class Disks {
     for (const store of this.#disks.flatMap((disk) => (disk.options.isLeaving && disk.store) || []))
       for (const volume of await store.volumes())
         for await (const name of store.names(volume)) {
-          if (this.#isClosed) return
+          if (this.#isClosed || !this.#disks.some((disk) => disk.store === store)) return
           // An object that cannot be read must not hold up the others.
           const bytes = await store
             .get(name)

@@ -1,6 +1,6 @@
 import { randomUUID } from 'node:crypto'
 import { existsSync } from 'node:fs'
-import { readFile, stat } from 'node:fs/promises'
+import { readFile, rm, stat, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { StateFile } from '../../lib/common/disk/index.ts'
 import { diskFault, RoostError, shape, type PeerId } from '../../overlay/index.ts'
@@ -53,11 +53,12 @@ export class StoreDisk {
     return this.options.directory
   }
 
-  /** Opens the disk if it has appeared, and closes it if it has gone or failed. Never rejects. */
-  async check(): Promise<void> {
+  /** Opens the disk if it has appeared and `mayOpen` agrees, and closes it if it has gone or failed. Never rejects. */
+  async check(mayOpen: () => Promise<boolean>): Promise<void> {
     try {
       this.id ??= await this.#identify()
       await this.#requireMarker()
+      if (!this.store && !(await mayOpen())) return
       this.store ??= await this.#open()
       this.problem = this.isSuspect ? await this.#tryWrite() : undefined
       this.isSuspect = this.problem !== undefined
@@ -65,6 +66,19 @@ export class StoreDisk {
       this.problem = storeError(thrown, `cannot use the store in ${this.path}`)
       await this.close().catch(() => {})
     }
+  }
+
+  /** Reports whether two paths lead to one directory. A copy has the same marker too, but is a disk of its own. */
+  async isSameAs(other: StoreDisk): Promise<boolean> {
+    if (this.id !== other.id) return false
+    const [mine, theirs] = await Promise.all([stat(this.path, { bigint: true }), stat(other.path, { bigint: true })])
+    if (mine.dev === theirs.dev && mine.ino === theirs.ino) return true
+    // FUSE and network mounts show a directory under other numbers.
+    const name = `probe-${randomUUID()}`
+    await writeFile(join(this.path, name), '')
+    const isShared = existsSync(join(other.path, name))
+    await rm(join(this.path, name))
+    return isShared
   }
 
   async close(): Promise<void> {

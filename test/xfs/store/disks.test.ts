@@ -1,4 +1,4 @@
-import { mkdirSync, mkdtempSync, readdirSync, renameSync, rmSync } from 'node:fs'
+import { cpSync, mkdirSync, mkdtempSync, readdirSync, renameSync, rmSync, symlinkSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterEach, beforeEach, expect, test, vi } from 'vitest'
@@ -74,6 +74,7 @@ test('does not start empty on a mount point until the disk is declared replaced'
   const node = await restart()
   await expect(fill(node.store)).rejects.toThrow(`${at('one/store')} is missing`)
   expect([node.store.usage.freeBytes, readdirSync(at('one/store'))]).toEqual([0, []])
+  expect(node.store.deficitBytes).toBe(Infinity)
   await expect(node.replace(at('a'))).rejects.toThrow('not a disk of this node')
   await node.replace(at('one/store'))
   await expect(node.replace(at('one/store'))).rejects.toThrow('in use')
@@ -100,8 +101,28 @@ test("shares one limit, and refuses a mistyped directory and another node's", as
   for (const { name, bytes } of OBJECTS)
     await store.put(name, bytes).catch(({ code }) => expect(code).toBe('STORE_FULL'))
   expect(store.usage).toEqual({ objectsCount: 6, usedBytes: 49_152, freeBytes: 848 })
+  expect((await restart(['a', 'b'], { limitBytes: 40_000 })).store.deficitBytes).toBe(9_152)
   expect((await restart(['a', 'typo'], { node: 'two' })).all.map(({ problem }) => problem?.message)).toEqual([
     expect.stringContaining('belongs to node one'),
     expect.stringContaining('does not exist'),
   ])
+})
+
+test.each([[['link']], [['a', 'link']]])('opens a disk once if a second path to it appears late: %j', async (names) => {
+  await fill((await restart(['a'])).store)
+  const node = await restart(names)
+  symlinkSync(at('a'), at('link'))
+  await node.check()
+  expect(node.all.map(({ path }) => path)).toEqual([at(names[0]!)])
+  expect([await readableCount(node.store), lossesCount]).toEqual([40, 0])
+  expect(await readableCount((await restart(names)).store)).toBe(40)
+})
+
+test('empties a disk into an outdated copy of itself', async () => {
+  const { store } = await restart(['a'])
+  cpSync(at('a'), at('b'), { recursive: true })
+  await fill(store)
+  const node = await restart(['b'])
+  await vi.waitUntil(() => node.check().then(() => node.all.length === 1), { timeout: 30_000 })
+  expect(await readableCount(node.store)).toBe(40)
 })
