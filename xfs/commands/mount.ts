@@ -54,7 +54,11 @@ export async function mount(
     output.line(`mounted ${textOf(target)} on ${target.directory}`)
   }
   if (options.foreground) return serve(context, target, options, {}, () => report(process.pid))
-  report(await startMountProcess(process.argv.slice(2), {}, logFileOf(context)))
+  report(
+    await startMountProcess(process.argv.slice(2), {}, logFileOf(context), (text) =>
+      context.output.progress(`warning: ${text}`, 'warning'),
+    ),
+  )
 }
 
 /** `roost fs unmount`: saves all writes and unmounts. It fails, after unmounting, if any write was lost. */
@@ -132,7 +136,10 @@ async function serveForParent(
   const tell = (message: unknown): Promise<unknown> => new Promise((resolve) => process.send?.(message, resolve))
   const [order] = (await once(process, 'message')) as [MountOrder]
   try {
-    await serve(context, await prepare(source, directory), options, order, () => void tell(process.pid))
+    await serve(context, await prepare(source, directory), options, order, (warning) => {
+      if (warning) void tell(warning)
+      void tell(process.pid)
+    })
   } catch (thrown) {
     await tell(asRoostError(thrown).toJSON())
     throw thrown
@@ -144,7 +151,7 @@ async function serve(
   target: Target,
   options: MountOptions,
   order: MountOrder,
-  onMounted: () => void,
+  onMounted: (warning?: string) => void,
 ): Promise<void> {
   const { serveMount } = await import('../mount/index.ts')
   const account = order.account ?? { uid: process.getuid?.() ?? 0, gid: process.getgid?.() ?? 0 }
@@ -160,10 +167,11 @@ async function serve(
     ownership: { ...account, isShared: options.allowOther === true },
     signal: context.signal,
     log: loggerFor(target.directory),
-    onMounted() {
+    onMounted(warning) {
       // Do not keep another file system busy.
       process.chdir('/')
-      onMounted()
+      if (warning) context.output.progress(`warning: ${warning}`, 'warning')
+      onMounted(warning)
     },
   })
   requireSaved(textOf(target), status)

@@ -115,7 +115,10 @@ export class FileSystem {
         this.#descriptions.hasCoherentDirectWrites = body.minor >= COHERENT_DIRECT_WRITES_MINOR
         return initReply(body)
       },
-      statfs: async () => statfsReply(await session.describe()),
+      statfs: async () => {
+        const volume = await session.describe()
+        return statfsReply({ ...volume, freeBytes: volume.availableBytes ?? volume.freeBytes })
+      },
       lookup: async ({ name }, { node }) => {
         if (node === ROOT_NODE && name === STATUS_NAME) return entryReply(status())
         const inode = await session.lookup({ at: this.#idOf(node), path: name })

@@ -15,6 +15,7 @@ import {
 } from './session/index.ts'
 
 const TICK_MS = 1_000
+const UPGRADE_MS = 60_000
 
 export interface ServeOptions extends LinkOptions, SessionOptions {
   readonly directory: string
@@ -22,7 +23,7 @@ export interface ServeOptions extends LinkOptions, SessionOptions {
   readonly ownership: Ownership
   /** Unmounts when aborted. */
   readonly signal: AbortSignal
-  onMounted(): void
+  onMounted(warning?: string): void
 }
 
 /** Mounts a volume and serves it until it is unmounted. This process must not use the mount itself. */
@@ -40,13 +41,18 @@ export async function serveMount(options: ServeOptions): Promise<MountStatus> {
   const fileSystem = new FileSystem(session, device, root, ownership)
   const onError = (thrown: unknown): void => log(asRoostError(thrown).message)
   const timer = setInterval(() => fileSystem.tick(), TICK_MS)
+  const upgradeTimer = setInterval(() => {
+    if (session.isOutdated) void session.refresh()
+  }, UPGRADE_MS)
+  const warning = `the catalog of volume ${volume} has an older format, so a program can read parts of two versions of a file that is replaced while it is open; upgrade roost on all machines that hold the catalog`
   await new Promise<void>((resolve) => {
     void device.serve((message) => answer(fileSystem.operations, message, onError)).then(resolve)
     addAbortListener(signal, () => void detach(directory, { isLazy: true }).catch(onError).then(resolve))
-    options.onMounted()
+    options.onMounted(session.isOutdated ? warning : undefined)
   })
   const status = await fileSystem.stop()
   clearInterval(timer)
+  clearInterval(upgradeTimer)
   if (session.queue.isUsed && !status.unsaved) await session.queue.run({ type: 'unmount' }).catch(onError)
   return status
 }

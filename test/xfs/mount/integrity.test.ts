@@ -108,6 +108,19 @@ describe('a write that does not fit', () => {
   })
 })
 
+test('a write to a sealed volume asks full stores for room, and fails only if they make none', async () => {
+  const volume = new MemoryVolume()
+  volume.fixture.execute({ type: 'set-policy', consistency: 'sealed' })
+  const file = await (await volume.mount()).open('a')
+  Object.assign(volume, { storableBytes: 0, uploadError: new RoostError('ENOSPC', 'full') })
+  await expect(file.write(0, 'lost')).rejects.toMatchObject({ code: 'ENOSPC' })
+  volume.uploadError = undefined
+  await file.write(0, 'o')
+  await file.write(1, 'k').then(file.close)
+  expect(volume.texts()).toEqual({ a: 'ok' })
+  await expect.poll(() => volume.released.length).toBe(1)
+})
+
 test('many writes need few reservations, and an idle mount returns the rest', async () => {
   const volume = new MemoryVolume()
   volume.fixture.execute({ type: 'set-policy', quotaBytes: 100 * MIB })

@@ -114,11 +114,11 @@ export class MemoryVolume {
   }
 
   #describe(member: string): MountedVolume {
-    const { id, usedBytes, quotaBytes = Infinity } = this.fixture.catalog.volume!
+    const { id, usedBytes, quotaBytes = Infinity, consistency = 'close-to-open' } = this.fixture.catalog.volume!
     const { format, storableBytes } = this
     return {
       ...{ id, usedBytes, format, storableBytes },
-      consistency: 'close-to-open',
+      consistency,
       inodesCount: 1,
       freeBytes: Math.max(0, Math.min(storableBytes, quotaBytes - usedBytes)),
       hasQuota: quotaBytes < Infinity,

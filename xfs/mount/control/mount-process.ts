@@ -30,7 +30,12 @@ export interface MountOrder extends Pick<MountRequest, 'account'> {
 }
 
 /** Runs a `roost fs mount` command line in the background, and returns its process id once it has mounted. */
-export async function startMountProcess(args: readonly string[], order: MountOrder, logFile: string): Promise<number> {
+export async function startMountProcess(
+  args: readonly string[],
+  order: MountOrder,
+  logFile: string,
+  warn?: (message: string) => void,
+): Promise<number> {
   mkdirSync(dirname(logFile), { recursive: true, mode: 0o700 })
   if ((statSync(logFile, { throwIfNoEntry: false })?.size ?? 0) > LOG_BYTES_MAX) renameSync(logFile, `${logFile}.old`)
   const log = openSync(logFile, 'a', 0o600)
@@ -46,9 +51,11 @@ export async function startMountProcess(args: readonly string[], order: MountOrd
   closeSync(log)
   try {
     return await new Promise((resolve, reject) => {
-      child.on('message', (message) =>
-        typeof message === 'number' ? resolve(message) : reject(errorFromRecord(message)),
-      )
+      child.on('message', (message) => {
+        if (typeof message === 'number') resolve(message)
+        else if (typeof message === 'string') warn?.(message)
+        else reject(errorFromRecord(message))
+      })
       child.on('error', reject)
       child.on('close', () =>
         reject(new RoostError('MOUNT_FAILED', 'the mount process exited', { hint: `see ${logFile}` })),

@@ -1,6 +1,13 @@
+import { randomBytes } from 'node:crypto'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { asRoostError, backoffMs } from '../../../overlay/index.ts'
-import { OBJECT_BYTES_MAX, UNREGISTERED_MS_MAX, type Metadata, type Stat } from '../../protocol/index.ts'
+import {
+  OBJECT_BYTES_MAX,
+  UNREGISTERED_MS_MAX,
+  type Metadata,
+  type Stat,
+  type StoredObject,
+} from '../../protocol/index.ts'
 import { errnoOf, FuseError, TRANSFER_BYTES_MAX, type Attributes, type KernelCache } from '../fuse/index.ts'
 import { isUnreadable, writable, type Inode, type Patience, type Session, type View } from '../session/index.ts'
 import { amend } from './amend.ts'
@@ -62,6 +69,8 @@ export class OpenFile implements Identity {
   #changedMs = 0
   #growthBytes = 0
   #probedMs = -Infinity
+  /** How much more may be written within the room that `#requireRoom` has found. */
+  #roomBytes = 0
   #saved: SavedContents | undefined
   #saving: Promise<void> | undefined
   /** The changes that have arrived from the kernel and are not answered yet. */
@@ -243,6 +252,7 @@ export class OpenFile implements Identity {
     const isFirst = this.dirtyChunksCount === 0
     if (isFirst && !session.delegation.covers(this.inode.id)) await session.refresh()
     else void session.describe()
+    if (session.consistency === 'sealed') await this.#requireRoom(writtenBytes)
     if (!isFirst || !isAppend || this.inode.stat.sizeBytes % OBJECT_BYTES_MAX === 0) return
     // The save will need the last chunk. If that is damaged, `write` must fail, and not only `close`.
     await this.#retryUnreadable(async () => {
@@ -251,13 +261,29 @@ export class OpenFile implements Identity {
     })
   }
 
+  /**
+   * Throws unless the stores can take the unsaved data and this much more. Saving would seal the file, so it stores
+   * and releases filler instead, which makes full stores free their garbage and trash.
+   */
+  async #requireRoom(bytes: number): Promise<void> {
+    const { session, chunks, uploads } = this.#context
+    if (session.space.needsRoom(this.heldBytes + bytes) && bytes > this.#roomBytes) {
+      await session.link.wait(Promise.all(uploads))
+      const filler: StoredObject[] = []
+      const roomBytes = (): number => filler.length * OBJECT_BYTES_MAX - this.heldBytes
+      const fill = async (): Promise<void> => {
+        while (roomBytes() < bytes) filler.push(await chunks.put(this.inode.id, randomBytes(OBJECT_BYTES_MAX)))
+      }
+      await session.link.wait(fill().finally(() => chunks.release(new Set(filler))))
+      this.#roomBytes = roomBytes()
+    }
+    this.#roomBytes -= bytes
+  }
+
   #needsWriteThrough({ isAppend, writtenBytes }: Change, moreBytes: number): boolean {
     const { space, consistency } = this.#context.session
     if (writtenBytes === 0 && moreBytes <= 0) return false
-    if (consistency === 'sealed') {
-      space.requireFree(this.heldBytes + writtenBytes)
-      return false
-    }
+    if (consistency === 'sealed') return false
     const rewrittenBytes = Math.min(this.inode.stat.sizeBytes, this.dirtyChunksCount * OBJECT_BYTES_MAX)
     if (space.isScarce(Math.max(writtenBytes, moreBytes) + rewrittenBytes)) return true
     const isFirst = this.dirtyChunksCount === 0 && performance.now() - this.#probedMs > PROBE_MS

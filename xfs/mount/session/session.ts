@@ -79,6 +79,11 @@ export class Session {
     return this.#volume.consistency
   }
 
+  /** Whether the catalog is too old to say that a file was replaced. Each `refresh` lets the daemon retry its upgrade. */
+  get isOutdated(): boolean {
+    return !this.isStale && (this.#volume.format ?? 0) < 4
+  }
+
   get isStale(): boolean {
     return this.#volume.isStale === true
   }

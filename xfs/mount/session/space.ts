@@ -61,9 +61,12 @@ export class Space {
     return this.#freeBytes < AMPLE_BYTES || (this.#volume().hasOwnerQuota && (savedBytes > 0 || !this.#isReserving))
   }
 
-  /** Throws unless this much is reported free. It is for writes that cannot be saved one by one. */
-  requireFree(bytes: number): void {
-    if (bytes > this.#freeBytes) throw new FuseError('ENOSPC')
+  /** Reports whether the stores must first make room for this much. Throws if a quota may be what it exceeds. */
+  needsRoom(bytes: number): boolean {
+    if (bytes <= this.#freeBytes) return false
+    const { hasQuota = true } = this.#volume()
+    if (hasQuota && !this.#isReserving) throw new FuseError('ENOSPC')
+    return true
   }
 
   noteWrite(bytes: number): void {

@@ -36,6 +36,8 @@ export interface MountedVolume extends Required<Pick<Tuning, 'consistency'>> {
   readonly hasQuota?: boolean
   /** The free space of the stores alone. */
   readonly storableBytes?: number
+  /** The free space for `df`. It counts the volume's trash, and so is only an estimate. */
+  readonly availableBytes?: number
   /** Where this mount may keep journals for the daemon to replay. Without it, every `close` commits. */
   readonly journals?: { readonly directory: string; readonly member: PeerId }
 }

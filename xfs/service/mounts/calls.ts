@@ -4,6 +4,7 @@ import { makePrivateDirectory } from '../../../lib/common/disk/index.ts'
 import type { RouteBindings } from '../../../overlay/contract/index.ts'
 import {
   asRoostError,
+  BoundedMap,
   disposable,
   free,
   isOwner,
@@ -37,6 +38,8 @@ const CALL_BYTES_MAX = 131_072
 const GRANTS_COUNT_MAX = 256
 /** How old the stores' free space may be, and how long a mount waits for newer figures. */
 const FREE_SPACE = { ampleMs: 15_000, scarceMs: 500, waitMs: 1_000 } as const
+/** How often the upgrade of a mounted volume's catalog is retried. */
+const UPGRADE = { intervalMs: 30_000, volumesCountMax: 256 } as const
 
 export interface MountDependencies extends Omit<FilesDependencies, 'host'> {
   readonly host: Pick<DataHost, 'runtime' | 'trust' | 'quotas' | 'sleep' | 'log'>
@@ -48,6 +51,8 @@ type RouteContext = Context<RouteBindings>
 const grantShape = shape.record({ member: shape.peerId, grant: keyedVolumeGrantShape })
 /** The members of the grants whose signatures have been verified, by grid, volume and header. */
 const verified = new Map<string, Member>()
+/** When each volume's upgrade was last retried. */
+const retriedMs = new BoundedMap<string, number>(UPGRADE.volumesCountMax)
 
 export async function answerCall(
   dependencies: MountDependencies,
@@ -59,7 +64,7 @@ export async function answerCall(
   switch (call.type) {
     case 'describe': {
       if (call.isFirst && !volume.isStale) await prepareMount(volume, keeper)
-      const described = await describe(dependencies, volume)
+      const described = await describeVolume(dependencies, volume)
       // The daemon cannot read a guest's files. A job's next attempt may start elsewhere before a replay.
       const isOwn = isOwner(context.env.caller) && context.req.header(GRANT_HEADER) === undefined
       const mayJournal = isOwn && (described.format ?? 0) >= 4 && (await volume.cipher()).isPlain
@@ -136,7 +141,18 @@ async function prepareMount(volume: VolumeSession, keeper: JournalKeeper): Promi
   await keeper.replayFor(volume)
 }
 
-async function describe({ host, stores }: MountDependencies, volume: VolumeSession): Promise<MountedVolume> {
+/** Before format 4, a mount cannot tell that an open file was replaced. */
+function retryUpgrade(volume: VolumeSession, { id, format = 0 }: VolumeInfo, nowMs: number): void {
+  if (format >= 4 || nowMs - (retriedMs.get(id) ?? -Infinity) < UPGRADE.intervalMs) return
+  retriedMs.renew(id, nowMs)
+  volume.execute('done', { type: 'upgrade', format: 4 }).catch(() => {})
+}
+
+/** Returns a volume's policy and space for a mount. */
+export async function describeVolume(
+  { host, stores }: Pick<MountDependencies, 'host' | 'stores'>,
+  volume: VolumeSession,
+): Promise<MountedVolume> {
   const info = await volume.info()
   const {
     id,
@@ -146,22 +162,26 @@ async function describe({ host, stores }: MountDependencies, volume: VolumeSessi
     inodesCount,
     consistency = 'close-to-open',
     quotaBytes = Infinity,
+    trashBytes = 0,
     reservations = [],
   } = info
   await volume.cipher()
   if (volume.isStale)
     return { id, consistency, usedBytes, inodesCount, freeBytes: 0, hasOwnerQuota: false, isStale: true }
   if (format === undefined) await volume.execute('done', { type: 'upgrade', format: MOUNT_FORMAT })
+  retryUpgrade(volume, info, host.runtime.nowMs)
   const reservedBytes = reservations.reduce((sum, { bytes }) => sum + bytes, 0)
   const storableBytes = await measureStores({ host, stores }, info)
-  const freeBytes = Math.max(0, Math.floor(Math.min(storableBytes, quotaBytes - usedBytes - reservedBytes)))
+  const withinQuota = (bytes: number): number =>
+    Math.max(0, Math.floor(Math.min(bytes, quotaBytes - usedBytes - reservedBytes)))
   const hasOwnerQuota = (host.quotas?.rules.storageAccounts(owner).length ?? 0) > 0
   return {
     id,
     consistency,
     usedBytes,
     inodesCount,
-    freeBytes,
+    freeBytes: withinQuota(storableBytes),
+    availableBytes: withinQuota(storableBytes + trashBytes),
     storableBytes,
     hasQuota: quotaBytes < Infinity,
     hasOwnerQuota,
@@ -175,18 +195,23 @@ async function measureStores(
   info: VolumeInfo,
 ): Promise<number> {
   const selected = stores.matching(info.where)
-  const measure = (): number =>
+  const mayLowerQuorum = (): boolean => info.isQuorumAuto === true && selected.cached.length < info.quorumCount
+  const mayHaveFull = (): boolean => selected.mayHaveOthers(selected.cached.map(({ id }) => id))
+  const measure = (quorumCount = mayLowerQuorum() && !mayHaveFull() ? 1 : info.quorumCount): number =>
     Math.floor(
       spaceFor(
         selected.cached.map(({ freeBytes }) => freeBytes),
         info.copiesCount,
-        info.isQuorumAuto ? 1 : info.quorumCount,
+        quorumCount,
       ),
     )
   if (selected.ageMs === Infinity) await selected.renew()
   else if (selected.ageMs > (measure() < AMPLE_BYTES ? FREE_SPACE.scarceMs : FREE_SPACE.ampleMs))
     await Promise.race([selected.renew(), host.sleep(FREE_SPACE.waitMs)])
-  return measure()
+  if (!mayLowerQuorum() || !mayHaveFull()) return measure()
+  // As in `FileWriter`, a full store is up, so it does not lower an automatic quorum.
+  const full = await Promise.race([selected.full(), host.sleep(FREE_SPACE.waitMs / 2)])
+  return full && full.length === 0 ? measure(1) : measure()
 }
 
 /** Returns how much data fits in stores with this free space, given that no store holds two copies of a chunk. */
