@@ -7,7 +7,7 @@ import type { JobAgent, UnitOrder } from '../protocol/index.ts'
 export function evacuationOf(agent: JobAgent, launcher: BackEnd, { mover }: ResultService): Evacuation {
   const units = (): UnitOrder[] => agent.running().flatMap(({ order }) => (order.attached ? [] : order))
   return {
-    unitsCount: () => units().length,
+    unitsCount: () => agent.unevacuatedCount(),
     async killUnits() {
       const left = units()
       await agent.evictUnitsOf(new Set(left.map(({ jobId }) => jobId)), 'its machine has left the grid')

@@ -46,7 +46,7 @@ import {
 } from '../ports/index.ts'
 import { findController, type SearchPorts } from '../watch/index.ts'
 import { Refusals, type CapacityReport, type Refusal } from '../why/index.ts'
-import { EVICTED, startOf, UnitHost } from '../worker/index.ts'
+import { awaitsFinalCopy, EVICTED, startOf, UnitHost } from '../worker/index.ts'
 import { ControllerSet, type HostedController } from './controller-set.ts'
 import { RequestDispatcher } from './dispatcher.ts'
 import { SubmissionIntake } from './submission-intake.ts'
@@ -374,6 +374,14 @@ export class JobAgent implements Service<JobRequest, JobReply> {
       startedAtMs: startOf(unit),
       metrics: unit.metrics,
     }))
+  }
+
+  /** Counts the units that a departure would harm: those that run, and those whose last files have yet to be copied. */
+  unevacuatedCount(): number {
+    const host = this.#openHost()
+    const { nowMs } = this.#context!.runtime
+    const running = host.resources.running.filter(({ order }) => !order.attached)
+    return new Set([...running, ...host.all().filter((unit) => awaitsFinalCopy(unit, nowMs))]).size
   }
 
   /** Returns the nodes that recently refused a unit of this job, with their reasons. */

@@ -158,6 +158,9 @@ export const SAVE_BACKOFF = { firstMs: 100, lastMs: 5_000 } as const
 /** How long a worker may be silent during a checkpoint. It covers a daemon restart. */
 export const SAVE_SILENCE_MS = 60_000
 
+/** How long a departing worker waits for the next request for a stopped unit's files. It exceeds `SAVE_BACKOFF`. */
+export const FINAL_COPY_MS = 10_000
+
 /** How often a worker checks whether a program has exited after its checkpoint signal. */
 export const WRITTEN_LOOK_MS = 100
 

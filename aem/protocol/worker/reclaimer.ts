@@ -1,5 +1,5 @@
 import { Mutex, type PeerId } from '../../../overlay/index.ts'
-import { shorten } from '../base/index.ts'
+import { FINAL_COPY_MS, shorten } from '../base/index.ts'
 import {
   inBackground,
   pauseFor,
@@ -115,6 +115,7 @@ export class Reclaimer {
     const overuse = eviction ?? (isExcess ? 'now lends less than its jobs request' : lending.overuseOf(unit.id))
     const cause = overuse ?? (pause && `is ${pause.reason}`)
     if (cause === undefined) return this.#release(unit)
+    if (unit.order.isResumable) unit.finalCopyDueMs = nowMs + FINAL_COPY_MS
     // A unit that is over a measured limit could keep growing during a grace period.
     const graceMsMax = lending.overuseOf(unit.id) === undefined ? (lending.graceMsMax ?? Infinity) : 0
     if (unit.status.stopping !== undefined) {
@@ -204,6 +205,7 @@ export class Reclaimer {
   async #release(unit: UnitRecord): Promise<void> {
     const { lending, launcher } = this.#ports
     unit.killByMs = undefined
+    unit.finalCopyDueMs = undefined
     if (!this.has(unit) || unit.isBeingPacked) return
     if (lending.marks.get(unit.id) === 'run') await launcher.resume(unit.id)
     lending.marks.delete(unit.id)

@@ -60,6 +60,8 @@ export class UnitRecord {
   readonly signalled = new RecentRequests()
   /** The last requested checkpoint and its outcome. */
   saving: { readonly checkpoint: number; readonly isFinal?: boolean; outcome: JobReply | undefined } | undefined
+  /** Until when the controller is expected to ask for the last files of a unit that must leave, in monotonic time. */
+  finalCopyDueMs: number | undefined
   /** The last copy in which a program that saves its progress had changed its files, in monotonic time. */
   lastChange: { readonly snapshot: string; readonly atMs: number } | undefined
   /** Whether the unit is suspended for a checkpoint. Other suspend and resume requests are refused meanwhile. */
@@ -137,6 +139,12 @@ export class UnitRecord {
       return true
     })
   }
+}
+
+/** Returns whether a unit has ended, but its last files have yet to leave this node. */
+export function awaitsFinalCopy({ hasEnded, saving, finalCopyDueMs }: UnitRecord, nowMs: number): boolean {
+  if (!hasEnded || finalCopyDueMs === undefined) return false
+  return nowMs < finalCopyDueMs || (saving !== undefined && saving.outcome === undefined)
 }
 
 /** Returns when the unit's process started, in Unix time. */

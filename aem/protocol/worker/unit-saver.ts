@@ -1,5 +1,5 @@
 import { RoostError, type PeerId } from '../../../overlay/index.ts'
-import { MOVE_AGAIN_MS, MOVE_LOOK_MS, shorten, WRITTEN_LOOK_MS } from '../base/index.ts'
+import { FINAL_COPY_MS, MOVE_AGAIN_MS, MOVE_LOOK_MS, shorten, WRITTEN_LOOK_MS } from '../base/index.ts'
 import type { JobReply, JobRequest } from '../model/index.ts'
 import {
   inBackground,
@@ -12,6 +12,9 @@ import {
 } from '../ports/index.ts'
 import type { UnitRecord } from './unit-record.ts'
 import { evictionOf } from './eviction.ts'
+
+/** How long a departing worker stays after a final copy, so that its reply is sent and logged. */
+const REPLY_MS = 250
 
 /**
  * The worker's side of checkpoints. It saves units on request, and asks controllers to migrate them when the node
@@ -35,7 +38,9 @@ export class UnitSaver {
     const { checkpoint, outcome } = unit.saving ?? {}
     // A final copy takes the number of a periodic one that was abandoned.
     const isFinal = asked.changes === 'final'
-    if (checkpoint === asked.checkpoint && unit.saving?.isFinal === isFinal) return outcome ?? { type: 'saving' }
+    const isRepeated = checkpoint === asked.checkpoint && unit.saving?.isFinal === isFinal
+    if (isFinal) unit.finalCopyDueMs = this.#context.runtime.nowMs + (isRepeated && outcome ? REPLY_MS : FINAL_COPY_MS)
+    if (isRepeated) return outcome ?? { type: 'saving' }
     if (unit.saving && !outcome) return { type: 'saving' }
     const saving: UnitRecord['saving'] = (unit.saving = { checkpoint: asked.checkpoint, isFinal, outcome: undefined })
     const work = this.#save(unit, asked).then((reply) => (saving.outcome = reply))
