@@ -131,7 +131,7 @@ export class RepairLoop {
       if ((isComplete || isStuck) && catalog.volume?.hasSurplus) await copies.trim(volume, catalog)
       const isWell = isComplete && !catalog.volume?.hasSurplus
       // A node's store can be found some time after the node has joined.
-      if (isStuck || this.#awaitsStores(catalog)) return Math.max(RETRY_MS, REST_FACTOR * tookMs)
+      if (isStuck || (isWell && this.#awaitsStores(catalog))) return Math.max(RETRY_MS, REST_FACTOR * tookMs)
       // Nothing can be repaired on one machine, and a node that returns makes the volume due.
       return isWell || !stores.mayHaveOthers([host.self])
         ? Math.max(CHECK_MS, REST_FACTOR * tookMs)
