@@ -52,6 +52,8 @@ export class DynamicVotes {
     const [best] = chosen
     if (best === undefined || !this.#isInSync(best)) return undefined
     const { voters, learners } = configuration
+    const isSettled = chosen.length === voters.length && voters.every(({ peer }) => chosen.includes(peer))
+    if (isSettled && chosen.includes(self)) return undefined
     const surplus = voters.map(({ peer }) => peer).filter((peer) => peer !== self && !chosen.includes(peer))
     const demotable = learners.length < LEARNERS_MAX ? surplus : []
     const missing = chosen.filter((peer) => !isVoter(configuration, peer)).flatMap((peer) => this.#toVoter(peer) ?? [])
