@@ -66,6 +66,8 @@ export const MODELS = {
   jobs: { command: 'jobs', sizes: [20, 100], cycles: 24, setupCycles: 100, nodeBytes: 500_000 },
   files: { command: 'files', sizes: [6, 12], cycles: 12, setupCycles: 30, nodeBytes: 5_000_000 },
   'slow-stores': { command: 'slow-stores', sizes: [8, 50], cycles: 30, setupCycles: 30, nodeBytes: 0 },
+  lab: { command: 'lab', sizes: [3, 8], cycles: 120, setupCycles: 60, nodeBytes: 5_000_000 },
+  'lab-night': { command: 'lab-night', sizes: [4, 12], cycles: 30, setupCycles: 100, nodeBytes: 1_000_000 },
 } satisfies Record<string, Model>
 
 /** The scenarios that use another scenario's model. */

@@ -1,3 +1,4 @@
+import type { Nodes } from '../../overlay/discovery/index.ts'
 import { shape, type CallWire, type PeerId, type Plain, type Runtime } from '../../overlay/env/index.ts'
 import type { AnyService, Groups, MemoryDisk, ReplicaEvent, Tombstone } from '../../overlay/replica/index.ts'
 import type { Quotas } from '../../overlay/quota/index.ts'
@@ -60,6 +61,13 @@ export interface FileMachineRuntime {
   readonly startQuotas?: (parts: Pick<DataHost, 'runtime' | 'groups' | 'nodes' | 'sleep'>) => Quotas
 }
 
+/** The services that all plugins of a daemon share. */
+export interface NodeServices {
+  readonly nodes: Nodes
+  readonly groups: MachineGroups
+  readonly timers: DiskTimers
+}
+
 /** The file components of one incarnation of a daemon. */
 export interface FileDaemon {
   readonly self: PeerId
@@ -101,22 +109,9 @@ export class FileMachine {
   }
 
   /** Builds the daemon's components. Called at every start. */
-  mount(node: NodeHost): void {
-    const { directory, ids, onGroupEvent, onRemove, observeService, key } = this.#runtime
+  mount(node: NodeHost, { nodes, groups, timers }: NodeServices = this.#mountServices(node)): void {
+    const { onRemove, observeService, key } = this.#runtime
     const { self, runtime } = node
-    const timers = new DiskTimers()
-    node.mount(diskWire, timers, () => undefined)
-    const nodes = new Neighbours(ids)
-    node.mount(heartbeatWire, nodes, () => undefined)
-    const groups = new MachineGroups({
-      node,
-      nodes,
-      timers,
-      disks: this.groupDisks,
-      tombstones: this.tombstones,
-      directory,
-      onEvent: (event) => onGroupEvent(self, event),
-    })
     const env = node.serve(objectWire, {
       answer: (from, { request, body }) => own.answer(from, request, { body }),
     })
@@ -204,6 +199,25 @@ export class FileMachine {
       runtime,
       sleep: host.sleep,
     }
+  }
+
+  #mountServices(node: NodeHost): NodeServices {
+    const { directory, ids, onGroupEvent } = this.#runtime
+    const timers = new DiskTimers()
+    node.mount(diskWire, timers, () => undefined)
+    const nodes = new Neighbours(ids)
+    node.mount(heartbeatWire, nodes, () => undefined)
+    const onEvent = (event: ReplicaEvent): void => onGroupEvent(node.self, event)
+    const groups = new MachineGroups({
+      node,
+      nodes,
+      timers,
+      disks: this.groupDisks,
+      tombstones: this.tombstones,
+      directory,
+      onEvent,
+    })
+    return { nodes, groups, timers }
   }
 }
 

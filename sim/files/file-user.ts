@@ -7,6 +7,8 @@ import { record, type FileOperation, type Recording } from './recording.ts'
 
 export interface FileUserDependencies extends Recording {
   readonly rng: Rng
+  /** Whether the user aborts some writes halfway. Default: true. */
+  readonly abortsWrites?: boolean
   /** Called after every attempt to write a whole file. */
   readonly onWritten: (bytes: Uint8Array, outcome: 'acknowledged' | 'failed') => void
   /** The contents of each live snapshot's directory, by path. Present only for the user who may take snapshots. */
@@ -52,6 +54,16 @@ export class FileUser {
     else if (kind === 2) await this.#moveCopy(directory).catch(() => {})
     else if (kind === 3) await this.#link(directory).catch(() => {})
     else await this.do(directory, this.#draw())
+  }
+
+  /** Performs one random operation on a small file. It can fail only if the volume is unavailable. */
+  request(directory: string): Promise<FileOperation> {
+    const { rng } = this.#dependencies
+    const [name, other] = drawTwo(rng)
+    const kind = rng.below(10)
+    if (kind < 5) return this.do(directory, { type: 'read', name })
+    if (kind < 9) return this.do(directory, { type: kind < 8 ? 'write' : 'append', name, content: this.#newText() })
+    return this.do(directory, { type: 'rename', from: name, to: other })
   }
 
   /** Briefly pins a file or reserves space. This is not recorded: operations that it blocks fail without any effect. */
@@ -183,10 +195,10 @@ export class FileUser {
   }
 
   async #write(path: string, input: Writing): Promise<FileOutput> {
-    const { rng, onWritten } = this.#dependencies
+    const { rng, onWritten, abortsWrites = true } = this.#dependencies
     const bytes = bytesOf(input.content)
     const ending = new Abort()
-    const isAborted = rng.below(ABORT_EVERY) === 0
+    const isAborted = abortsWrites && rng.below(ABORT_EVERY) === 0
     const { writer, volume, sleep } = this.#daemon
     const half = bytes.length >> 1
     const body = async function* (): AsyncGenerator<Uint8Array, void> {

@@ -1,5 +1,5 @@
 import type { PeerId } from '../../overlay/env/index.ts'
-import type { AnyService, ApplyContext, ReplicaEvent } from '../../overlay/replica/index.ts'
+import { replicasOf, type AnyService, type ApplyContext, type ReplicaEvent } from '../../overlay/replica/index.ts'
 import {
   Catalog,
   OBJECT_BYTES_MAX,
@@ -8,10 +8,10 @@ import {
   type CatalogReply,
   type ObjectName,
 } from '../../xfs/protocol/index.ts'
-import type { Simulation } from '../engine/index.ts'
+import type { NodeHost, Simulation } from '../engine/index.ts'
 import { faultOf } from './catalog-fault.ts'
 import { cheapCipher } from './cheap-cipher.ts'
-import { FileMachine, type FileDaemon } from './file-machine.ts'
+import { FileMachine, type FileDaemon, type NodeServices } from './file-machine.ts'
 import type { GroupDirectory } from '../groups/index.ts'
 import { digestOf } from './object-disk.ts'
 
@@ -19,6 +19,12 @@ import { digestOf } from './object-disk.ts'
 const CHECK_EVERY = 16
 /** The number of catalog replicas. */
 const CATALOG_REPLICAS_COUNT = 3
+
+interface FilesGridOptions {
+  readonly key?: Uint8Array | undefined
+  /** Mounts discovery and replica groups, if the daemons share them with another plugin. */
+  readonly mountServices?: (node: NodeHost, onGroupEvent: (event: ReplicaEvent) => void) => NodeServices
+}
 
 /** A grid of machines that share files, with the invariants that must always hold. */
 export class FilesGrid {
@@ -35,7 +41,7 @@ export class FilesGrid {
   readonly #pins = new PinWatch()
   #broken: string | undefined
 
-  constructor(simulation: Simulation, nodesCount: number, { key }: { readonly key?: Uint8Array | undefined } = {}) {
+  constructor(simulation: Simulation, nodesCount: number, { key, mountServices }: FilesGridOptions = {}) {
     this.#simulation = simulation
     this.#key = key
     const ids = Array.from({ length: nodesCount }, () => simulation.drawId())
@@ -49,7 +55,8 @@ export class FilesGrid {
         observeService: (at, service) => this.#observed(at, service),
       })
       this.machines.set(id, machine)
-      simulation.addNode({ id, mount: (node) => machine.mount(node) })
+      const onGroupEvent = (event: ReplicaEvent): void => this.#observeGroup(id, event)
+      simulation.addNode({ id, mount: (node) => machine.mount(node, mountServices?.(node, onGroupEvent)) })
     }
     simulation.invariant('files', () => this.#broken, { everyMs: 100 })
   }
@@ -119,10 +126,11 @@ export class FilesGrid {
   get underReplicated(): string | undefined {
     const { catalog } = this
     if (!catalog?.volume) return 'there is no volume'
-    const group = this.daemons.flatMap(({ groups }) => groups.list()).find(({ role }) => role === 'leader')
-    const voters = group?.configuration.voters.filter(({ peer }) => this.#simulation.isUp(peer)) ?? []
-    if (voters.length !== CATALOG_REPLICAS_COUNT || group?.configuration.voters.length !== CATALOG_REPLICAS_COUNT)
-      return `the catalog has ${voters.length} live replicas`
+    const group = this.daemons.flatMap(({ volumes }) => volumes.localReplicas()).find(({ role }) => role === 'leader')
+    const replicas = replicasOf(group?.configuration)
+    const liveCount = replicas.filter((peer) => this.#simulation.isUp(peer)).length
+    if (liveCount !== Math.min(CATALOG_REPLICAS_COUNT, this.machines.size) || liveCount !== replicas.length)
+      return `the catalog has ${liveCount} live replicas`
     const { id: volume, copiesCount } = catalog.volume
     for (const { extent } of catalog.maps.extentsFrom('')) {
       const stores = extent.stores

@@ -1,5 +1,5 @@
 export { cheapCipher } from './cheap-cipher.ts'
-export { VOLUME, type FileDaemon } from './file-machine.ts'
+export { VOLUME, type FileDaemon, type NodeServices } from './file-machine.ts'
 export { directoryModel } from './directory-model.ts'
 export { FileUser, NAMES } from './file-user.ts'
 export { forge, forgeFormer } from './forger.ts'

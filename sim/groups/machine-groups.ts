@@ -66,6 +66,8 @@ export class MachineGroups implements Groups {
   readonly stale: StaleReads = new StaleReads(this.#replicas, () => this.#env)
   readonly #env: GroupEnv
   readonly #services = new Map<string, AnyService>()
+  /** The parsed group ids, because `list` runs several times per second. */
+  readonly #names = new Map<string, Pick<GroupState, 'kind' | 'name'>>()
   readonly #kinds = new Map<string, GroupKind>()
 
   constructor(parts: MachineGroupsParts) {
@@ -180,7 +182,8 @@ export class MachineGroups implements Groups {
       const status = this.#replicas.status(id)
       if (status === undefined) continue
       const { role, leader, configuration, appliedIndex, term } = status
-      const { kind, name } = splitGroupId(id)
+      const { kind, name } = this.#names.get(id)!
+      const leadership = this.#replicas.replica(id)?.leadership
       states.push({
         id,
         kind,
@@ -190,8 +193,8 @@ export class MachineGroups implements Groups {
         configuration,
         appliedIndex,
         term,
-        hasFreshQuorum: this.#replicas.replica(id)?.leadership?.hasFreshQuorum,
-        syncedStandbys: this.#replicas.replica(id)?.leadership?.syncedStandbys,
+        hasFreshQuorum: leadership?.hasFreshQuorum,
+        syncedStandbys: leadership?.syncedStandbys,
       })
     }
     return states
@@ -236,6 +239,7 @@ export class MachineGroups implements Groups {
   #partsOf(group: string): ReplicaParts {
     const service = this.#kinds.get(kindOf(group))!.make(splitGroupId(group).name)
     this.#services.set(group, service)
+    this.#names.set(group, splitGroupId(group))
     return { service, storage: this.#storageOf(group) }
   }
 

@@ -1,3 +1,3 @@
-export { JobNodes, type Running } from './job-nodes.ts'
+export { JobNodes, userId, type Running } from './job-nodes.ts'
 export { isFrozen, Machine, usedMs, type MachineBugs, type Process } from './machine.ts'
 export { ALWAYS, FINALLY, type JobsGrid } from './invariants.ts'

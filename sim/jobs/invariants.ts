@@ -22,6 +22,7 @@ import {
   type UnitOrder,
   type UsageRecord,
 } from '../../aem/protocol/index.ts'
+import { EVICTED } from '../../aem/protocol/worker/index.ts'
 import { runsOf, usedMs, type Machine, type Process } from './machine.ts'
 import { workKey } from './checkpoints.ts'
 
@@ -211,6 +212,9 @@ export const FINALLY: Readonly<Record<string, Check>> = {
         const process = grid.machines
           .get(event.node)!
           .processes.get(`${jobId}.${event.attempt}.${event.unit}` as UnitId)
+        // A worker reports an eviction whatever the process returns, and also if it has not started yet.
+        const isEviction = event.exit.kind === 'vanished' && event.exit.reason.startsWith(EVICTED)
+        if (isEviction && (process === undefined || process.exit)) continue
         if (event.exit.kind === 'unstartable' ? process !== undefined : !sameExit(process?.exit, event.exit))
           return `unit ${event.unit} of ${jobId}: reported ${JSON.stringify(event.exit)}, actual ${JSON.stringify(process?.exit)}`
       }

@@ -16,7 +16,7 @@ import {
 } from '../../aem/protocol/index.ts'
 import { seededRng, type Crypto, type PeerId, type Plain } from '../../overlay/env/index.ts'
 import { asRoostError, RoostError } from '../../overlay/error/index.ts'
-import type { MemoryDisk } from '../../overlay/replica/index.ts'
+import type { MemoryDisk, ReplicaEvent } from '../../overlay/replica/index.ts'
 import { AWAY, DiskTimers, diskWire, type NodeHost, type Simulation } from '../engine/index.ts'
 import { MachineGroups, SILENT, type GroupDirectory } from '../groups/index.ts'
 import type { KnownNodes } from '../oracle/index.ts'
@@ -31,6 +31,14 @@ export interface JobNodeParts {
   readonly options?: JobOptions
   /** Lists all nodes, if the grid is one cell. A job that only one of them matches then needs no lease. */
   readonly allNodes?: JobPorts['allNodes']
+  /** The terms of the machine's owner. Default: none. */
+  readonly terms?: Pick<JobPorts, 'lending' | 'maintenance'>
+  readonly onGroupEvent?: (event: ReplicaEvent) => void
+}
+
+interface SharedParts {
+  readonly groups: MachineGroups
+  readonly timers: DiskTimers
 }
 
 /** The start and end of a job's last attempt. */
@@ -77,8 +85,11 @@ export class JobNodes implements JobsGrid {
     this.#simulation = simulation
   }
 
-  /** Builds a node's job components. Called at every start. */
-  mount(host: NodeHost, { nodes, cores, options, allNodes }: JobNodeParts): void {
+  /** Builds a node's job components, and returns those that another plugin can share. Called at every start. */
+  mount(
+    host: NodeHost,
+    { nodes, cores, options, allNodes, terms, onGroupEvent = () => {} }: JobNodeParts,
+  ): SharedParts {
     const { self, runtime } = host
     this.#crypto ??= runtime.crypto
     const machine = this.#machineOf(self, cores)
@@ -97,12 +108,21 @@ export class JobNodes implements JobsGrid {
     const service: JobAgent = new JobAgent(
       {
         ...parts,
+        ...terms,
         ...(!localJobs.isClosed && { jobs: localJobs }),
         interimJobs: () => localJobs.resumeInterim(),
         nodes,
         ...(allNodes && { allNodes }),
         check: trustRequest,
-        observe: machine.observe,
+        observe: (from, request, reply) => {
+          machine.observe(from, request, reply)
+          if (request.type !== 'unit-report' || !request.record) return
+          const { home: origin } = request.record
+          const note = (): void => this.#submitNodeAt(origin).noteActive(logGroups.activeReplicasOf(origin))
+          note()
+          reply.then(note, () => {})
+        },
+        keeps: (jobId) => logGroups.keeps(jobId),
         capacity: { cores, memoryBytes: MEMORY_BYTES },
         replicasOf: (origin) => logGroups.replicasOf(origin),
         onError: ({ about, error }) => this.#noteFailure(about, error),
@@ -111,7 +131,7 @@ export class JobNodes implements JobsGrid {
       },
       options,
     )
-    const groups = this.#mountGroups(host, nodes)
+    const { groups, timers } = this.#mountGroups(host, nodes, onGroupEvent)
     const logGroups: LogGroups = new LogGroups({
       host: { self, nodes, groups, runtime, log: SILENT },
       agent: service,
@@ -132,6 +152,7 @@ export class JobNodes implements JobsGrid {
       nodes.offer('aem', () => service.attributes())
       daemon.isOpen = true
     })()
+    return { groups, timers }
   }
 
   /** Discards a daemon's state and, in a power cut, its processes. The caller must also crash the simulated node. */
@@ -142,16 +163,18 @@ export class JobNodes implements JobsGrid {
     if (withPower) this.machines.get(id)!.loseProcesses()
   }
 
-  /** Suspends a daemon for `forMs`. Its processes keep running. */
-  pause(id: PeerId, forMs: number): void {
+  /** Suspends a daemon for `forMs`. Its processes keep running, unless the whole machine sleeps. */
+  pause(id: PeerId, forMs: number, { isAsleep = false, losesMessages = false } = {}): void {
     const daemon = this.#daemons.get(id)!
     if (daemon.bufferedExits) return
     const bufferedExits: (() => void)[] = (daemon.bufferedExits = [])
-    this.#simulation.pause(id, 'held')
+    this.#simulation.pause(id, losesMessages ? 'lost' : 'held')
+    if (isAsleep) this.machines.get(id)!.sleep()
     this.#simulation.act(forMs, () => {
       if (this.#daemons.get(id) !== daemon) return
       daemon.bufferedExits = undefined
       this.#simulation.resume(id)
+      if (isAsleep) this.machines.get(id)!.wake()
       for (const report of bufferedExits) report()
     })
   }
@@ -181,8 +204,11 @@ export class JobNodes implements JobsGrid {
     ask()
   }
 
-  /** Submits a job once and without an idempotency key, so that a node without a quorum may accept it. */
-  async submitOnce(at: PeerId, description: Plain, user: string): Promise<JobId> {
+  /**
+   * Submits a job once and without an idempotency key, so that a node without a quorum may accept it. For `retryMs`, the
+   * daemon repeats the request if the controller changes.
+   */
+  async submitOnce(at: PeerId, description: Plain, user: string, retryMs = 0): Promise<JobId> {
     const statement = {
       action: SUBMIT_ACTION,
       body: { controller: at, description, inputs: [] },
@@ -192,8 +218,24 @@ export class JobNodes implements JobsGrid {
     const jobId = jobIdOf(statement, this.#crypto!)
     this.keys.set(jobId, jobId)
     this.#submitNodeOfJob.set(jobId, this.#submitNodeAt(at))
-    this.acknowledged.set(await this.#acceptSubmission(at, statement, true), at)
-    return jobId
+    const daemon = this.#daemons.get(at)
+    const untilMs = this.#simulation.nowMs + retryMs
+    for (let mayBeLogged = false; ;) {
+      try {
+        this.acknowledged.set(
+          await this.#acceptSubmission(at, statement, { mayBeInterim: !mayBeLogged, mayTimeOut: retryMs > 0 }),
+          at,
+        )
+        return jobId
+      } catch (thrown) {
+        this.#noteFailure(jobId, thrown)
+        const { code, certain } = asRoostError(thrown)
+        const isRetryable = RETRYABLE_CODES.has(code) || (code === 'GROUP_UNREACHABLE' && !certain)
+        if (!isRetryable || this.#simulation.nowMs >= untilMs || this.#daemons.get(at) !== daemon) throw thrown
+        await this.#sleep(RETRY_MS)
+        mayBeLogged ||= !certain || daemon?.logGroups.view(jobId) !== undefined
+      }
+    }
   }
 
   /** Returns a node's replica groups, or undefined if it is down. */
@@ -264,20 +306,35 @@ export class JobNodes implements JobsGrid {
   }
 
   /** Accepts a submission as a daemon does: locally, or by forwarding it to the controller of the node's jobs. */
-  async #acceptSubmission(at: PeerId, statement: Plain & {}, mayBeInterim = false): Promise<JobId> {
+  async #acceptSubmission(
+    at: PeerId,
+    statement: Plain & {},
+    { mayBeInterim = false, mayTimeOut = false } = {},
+  ): Promise<JobId> {
     const daemon = this.#daemons.get(at)
     if (!daemon?.isOpen || daemon.bufferedExits)
       throw new RoostError('PEER_UNREACHABLE', 'the submit node is unavailable')
     const { leader, isInterim } = await daemon.logGroups.routeSubmission({ mayBeInterim })
-    const requireReachable = (): void => {
+    const requireReachable = (certain: boolean): void => {
       if (this.#daemons.get(at) !== daemon || !this.#reaches(at, leader))
-        throw new RoostError('PEER_UNREACHABLE', 'the controller is unreachable')
+        throw new RoostError('PEER_UNREACHABLE', 'the controller is unreachable', { certain })
     }
-    requireReachable()
+    requireReachable(true)
     const service = this.services.get(leader)!
-    const { id } = await service.submit(service.verify(statement), { isInterim })
-    requireReachable()
+    if (leader !== at && !service.leaderships.some(({ origin }) => origin === at))
+      throw new RoostError('CONTROLLER_SUPERSEDED', 'the controller has changed')
+    const accepted = service.submit(service.verify(statement), { isInterim })
+    const timeOut = async (): Promise<never> => {
+      await this.#sleep(FORWARD_MS)
+      throw new RoostError('CALL_TIMEOUT', 'the controller did not reply', { certain: false })
+    }
+    const { id } = await (mayTimeOut && leader !== at ? Promise.race([accepted, timeOut()]) : accepted)
+    requireReachable(false)
     return id
+  }
+
+  #sleep(delayMs: number): Promise<void> {
+    return new Promise((resolve) => this.#simulation.act(delayMs, resolve))
   }
 
   #noteFailure(about: string, thrown: unknown): void {
@@ -296,12 +353,12 @@ export class JobNodes implements JobsGrid {
     return this.submitNodes.get(id)!
   }
 
-  #mountGroups(node: NodeHost, nodes: Pick<Nodes, 'get'>): MachineGroups {
+  #mountGroups(node: NodeHost, nodes: Pick<Nodes, 'get'>, onEvent: (event: ReplicaEvent) => void): SharedParts {
     const timers = new DiskTimers()
     node.mount(diskWire, timers, () => undefined)
     const disks = this.#groupDisks.get(node.self) ?? new Map<string, MemoryDisk>()
     this.#groupDisks.set(node.self, disks)
-    return new MachineGroups({ node, nodes, timers, disks, directory: this.#directory, onEvent: () => {} })
+    return { groups: new MachineGroups({ node, nodes, timers, disks, directory: this.#directory, onEvent }), timers }
   }
 
   #machineOf(id: PeerId, cores: number): Machine {
@@ -319,6 +376,11 @@ export class JobNodes implements JobsGrid {
   }
 }
 
+/** Returns a well-formed key id for a user. Base58 has no `0`. */
+export function userId(user: number): string {
+  return `12D3KooW${String(user).replaceAll('0', 'z').padStart(44, 'u')}`
+}
+
 /** The disk key that marks a node's jobs as moved to its job log group. */
 const REPLICATED_KEY = 'on-board'
 const COPIES_COUNT = 3
@@ -326,6 +388,16 @@ const COPIES_COUNT = 3
 const MEMORY_BYTES = 2 ** 40
 /** How long a user waits before retrying a submission. */
 const ASK_AGAIN_MS = 10_000
+/** How long a daemon waits for the controller to which it has forwarded a submission. */
+const FORWARD_MS = 15_000
+/** How soon a daemon repeats a submission, and after which errors. */
+const RETRY_MS = 250
+const RETRYABLE_CODES: ReadonlySet<string> = new Set([
+  'CALL_TIMEOUT',
+  'CONTROLLER_SUPERSEDED',
+  'PEER_UNREACHABLE',
+  'CANCELLED',
+])
 
 /** Accepts signed requests without checking the signature. Authorisation is tested elsewhere. */
 const trustRequest: CheckStatement = (statement, action) => {

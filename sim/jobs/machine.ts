@@ -40,6 +40,8 @@ export interface MachineBugs {
   readonly ignoresLeases?: boolean
   /** Frozen units continue after a while, without a renewal. */
   readonly thawsUnrenewed?: boolean
+  /** A machine that wakes up continues units whose leases have expired. */
+  readonly thawsOnWaking?: boolean
   /** A process's exit is reported halfway through its run. */
   readonly earlyExits?: boolean
   /** Monotonic clocks run at half speed. */
@@ -68,7 +70,7 @@ export interface Process {
   readonly dueMs: number
   /** The work restored from a checkpoint at the start. */
   readonly doneMs: number
-  /** The periods in which the process was frozen for lack of a lease. The last one may be open. */
+  /** The periods in which the process was frozen, for lack of a lease or in a sleeping machine. The last one may be open. */
   readonly frozen: Period[]
   /** The last peer list delivered to the unit, if it has changed since the start. */
   peerList?: PeerList
@@ -180,6 +182,17 @@ export class Machine {
           this.acknowledgedResults.set(parseUnitId(unitId)!.jobId, exit.code)
     }
     replying.then(note, () => undefined)
+  }
+
+  /** Freezes all processes, as a suspend does. Their leases keep running out. */
+  sleep(): void {
+    for (const process of this.processes.values()) this.#freeze(process)
+  }
+
+  /** Thaws the processes that still have a lease, or need none. */
+  wake(): void {
+    for (const [unitId, process] of this.processes)
+      if ((this.#leases.get(unitId) ?? Infinity) > this.uptimeMs || this.#bugs.thawsOnWaking) this.#thaw(process)
   }
 
   loseProcesses(): void {
@@ -362,7 +375,7 @@ export class Machine {
     unlessRenewed(stopMs, () => {
       const process = this.processes.get(unitId)
       if (!process?.order.frozenMsMax || process.exit) return kill()
-      if (!isFrozen(process)) process.frozen.push({ fromMs: this.#sim.nowMs, untilMs: Infinity })
+      this.#freeze(process)
       if (this.#bugs.thawsUnrenewed) unlessRenewed(2 * LEASE_STOP_MS, () => this.#thaw(process))
       unlessRenewed(process.order.frozenMsMax, kill)
     })
@@ -372,6 +385,10 @@ export class Machine {
   #isUnleased(unitId: UnitId): boolean {
     const { order, exit } = this.processes.get(unitId) ?? {}
     return order?.frozenMsMax !== undefined && !exit && (this.#leases.get(unitId) ?? Infinity) <= this.uptimeMs
+  }
+
+  #freeze(process: Process): void {
+    if (!process.exit && !isFrozen(process)) process.frozen.push({ fromMs: this.#sim.nowMs, untilMs: Infinity })
   }
 
   #thaw(process: Process | undefined): void {

@@ -67,6 +67,11 @@ export class SubmitNode {
     if (holders.length > 0 && holders !== this.holders.at(-1)) this.holders.push(holders)
   }
 
+  /** Records the replicas that store the jobs' data while standbys are away. */
+  noteActive(replicas: readonly PeerId[]): void {
+    if (!this.holders.some((known) => known.join() === replicas.join())) this.holders.push(replicas)
+  }
+
   /** The replicas of the job log, as last reported by its leader. */
   get members(): readonly PeerId[] {
     return [...new Set(this.#view.directory.get(this.#group)?.members)]

@@ -1,6 +1,15 @@
 import type { Attributes } from '../../overlay/attributes/index.ts'
 import type { Expression } from '../../overlay/classad/index.ts'
-import type { Candidate, FindResult, NodeInfo, Nodes, Query, Rejection } from '../../overlay/discovery/index.ts'
+import {
+  availabilityOf,
+  type Candidate,
+  type FindOptions,
+  type FindResult,
+  type NodeInfo,
+  type Nodes,
+  type Query,
+  type Rejection,
+} from '../../overlay/discovery/index.ts'
 import type { PeerId, Runtime } from '../../overlay/env/index.ts'
 import { ExpressionCache, liveWire, matches, mergeAttributes } from '../../overlay/live/index.ts'
 import { SELECTION_DEFAULTS } from '../../overlay/selection/index.ts'
@@ -8,7 +17,7 @@ import { AWAY, type NodeHost, type Simulation } from '../engine/index.ts'
 
 /** The part of discovery that jobs use. */
 export interface KnownNodes extends Omit<Nodes, 'find'> {
-  find(query: Pick<Query, 'where' | 'count'>, options: { readonly except?: ReadonlySet<PeerId> }): Promise<Found>
+  find(query: Pick<Query, 'where' | 'count'>, options: Pick<FindOptions, 'except' | 'among'>): Promise<Found>
 }
 
 type Found = Pick<FindResult, 'candidates' | 'rejections'>
@@ -40,8 +49,8 @@ interface Subject {
 
 /**
  * Replaces discovery, whose gossip dominates the cost of a large simulation. It keeps discovery's limits: a node learns
- * only about its own cell, with a delay, and not about nodes that left before it started. A search finds only reachable
- * nodes, and its results are slightly stale.
+ * only about its own cell, with a delay, and not about nodes that left before it started, unless they advertise their
+ * availability. A search finds only reachable nodes, and its results are slightly stale.
  */
 export class Oracle {
   readonly #simulation: Simulation
@@ -69,9 +78,9 @@ export class Oracle {
         const subject = this.#subjects[this.#simulation.indexOf(id)]
         return subject && this.#isNeighbour(subject, own) ? this.#infoOf(subject, own) : undefined
       },
-      find: async ({ where, count }, { except }) => {
+      find: async ({ where, count }, { except, among }) => {
         await way()
-        const found = this.#find(this.#expressions.parse(where), { count, except, own, runtime: env })
+        const found = this.#find(this.#expressions.parse(where), { count, except, among, own, runtime: env })
         await way()
         return found
       },
@@ -116,7 +125,7 @@ export class Oracle {
   #infoOf(subject: Subject, to: Subject): NodeInfo | undefined {
     const { id, attributes, side } = subject
     const isThere = subject === to || side === Math.max(0, to.side)
-    if (side === AWAY && !isThere && subject.sinceMs < to.startedMs) return undefined
+    if (side === AWAY && !isThere && subject.sinceMs < to.startedMs && !availabilityOf(subject)) return undefined
     const sinceMs = Math.max(
       0,
       (side === AWAY ? subject.sinceMs : Math.max(subject.sinceMs, to.sinceMs)) - to.startedMs,
@@ -154,7 +163,7 @@ export class Oracle {
   }
 
   /** Scans the nodes from a random start until enough match. */
-  #find(where: Expression, { count, except, own, runtime }: Search): Found {
+  #find(where: Expression, { count, except, among, own, runtime }: Search): Found {
     const candidates: Candidate[] = []
     const rejections: Rejection[] = []
     const side = this.#simulation.sideAt(own.index)
@@ -162,7 +171,7 @@ export class Oracle {
     const first = runtime.rng.below(all.length)
     for (let at = 0; at < all.length && candidates.length < count; at++) {
       const { id, index, attributes: signed, offers, side: taken } = all[(first + at) % all.length]!
-      if (except?.has(id)) continue
+      if (except?.has(id) || among?.has(id) === false) continue
       if (this.#simulation.sideAt(index) !== side) {
         if (taken === own.side) rejections.push({ id, reason: 'silent' })
         continue
@@ -178,6 +187,7 @@ export class Oracle {
 interface Search {
   readonly count: number
   readonly except: ReadonlySet<PeerId> | undefined
+  readonly among: ReadonlySet<PeerId> | undefined
   readonly own: Subject
   readonly runtime: Runtime
 }

@@ -2,6 +2,7 @@ import { attack } from './overlay/attack.ts'
 import { files } from './files/files.ts'
 import { flashCrowd } from './overlay/flash-crowd.ts'
 import { jobs } from './jobs/jobs.ts'
+import { lab, labNight } from './lab/lab.ts'
 import { massacre } from './overlay/massacre.ts'
 import { membership } from './overlay/membership.ts'
 import { overlay } from './overlay/overlay.ts'
@@ -32,6 +33,8 @@ export const SCENARIOS: ReadonlyMap<string, Scenario> = new Map(
     jobs,
     files,
     slowStores,
+    lab,
+    labNight,
   ].map((scenario) => [scenario.name, scenario]),
 )
 

@@ -2,11 +2,18 @@ import { capitalised, lowered } from '../quantity.ts'
 import type { Label, ReportStyle, SectionStyle } from '../style.ts'
 import { DISCOVERY_SECTIONS } from './discovery.ts'
 import { JOB_SECTIONS } from './jobs.ts'
+import { LAB_SECTIONS } from './lab.ts'
 import { SAMPLING_SECTIONS } from './sampling.ts'
 import { STORAGE_SECTIONS } from './storage.ts'
 
 const SECTIONS = new Map(
-  Object.entries({ ...DISCOVERY_SECTIONS, ...SAMPLING_SECTIONS, ...JOB_SECTIONS, ...STORAGE_SECTIONS }),
+  Object.entries({
+    ...DISCOVERY_SECTIONS,
+    ...SAMPLING_SECTIONS,
+    ...JOB_SECTIONS,
+    ...LAB_SECTIONS,
+    ...STORAGE_SECTIONS,
+  }),
 )
 
 const STATISTICS = new Map(

@@ -2,7 +2,7 @@ import { CONFIRMED_MS_MAX, LEASE_MS, LEASE_STOP_MS } from '../../../aem/protocol
 import { viewOf, type JobId } from '../../../aem/protocol/index.ts'
 import type { PeerId } from '../../../overlay/env/index.ts'
 import type { NodeHost, Simulation } from '../../engine/index.ts'
-import { ALWAYS, FINALLY, JobNodes, type MachineBugs } from '../../jobs/index.ts'
+import { ALWAYS, FINALLY, JobNodes, userId, type MachineBugs } from '../../jobs/index.ts'
 import { mean, quantile } from '../../metrics/index.ts'
 import type { KnownNodes } from '../../oracle/index.ts'
 import {
@@ -168,7 +168,7 @@ async function buildGrid(context: ScenarioContext, jobNodes: JobNodes): Promise<
   const nodesCount = startCount(context)
   const population = settings.population!
   const onStart = (index: number, nodes: KnownNodes, host: NodeHost): void =>
-    jobNodes.mount(host, { nodes, cores: coresOf(grid, index) })
+    void jobNodes.mount(host, { nodes, cores: coresOf(grid, index) })
   const grid: Grid =
     settings.discovery === 'oracle'
       ? new OracleGrid(simulation, { population, nodesCount, onStart })
@@ -237,11 +237,6 @@ function submit(job: Submitted, at: PeerId, nodes: JobNodes): void {
     retry: { 'node-loss': RETRY_COUNT },
   }
   nodes.submit(at, description, { user: userId(job.user), key: String(job.id) })
-}
-
-/** Returns a well-formed key id for a user. Base58 has no `0`. */
-function userId(user: number): string {
-  return `12D3KooW${String(user).replaceAll('0', 'z').padStart(44, 'u')}`
 }
 
 const RETRY_COUNT = 100

@@ -1,0 +1,170 @@
+import { JOB_FORMAT, JOB_FORMAT_ATTRIBUTE, type JobPorts } from '../../../aem/protocol/index.ts'
+import { availabilityAttributes, type Nodes } from '../../../overlay/discovery/index.ts'
+import type { PeerId } from '../../../overlay/env/index.ts'
+import type { ReplicaEvent } from '../../../overlay/replica/index.ts'
+import { CATALOG_FORMAT } from '../../../xfs/protocol/index.ts'
+import type { NodeHost, Simulation } from '../../engine/index.ts'
+import { FilesGrid, type NodeServices } from '../../files/index.ts'
+import { JobNodes, type MachineBugs } from '../../jobs/index.ts'
+import { Oracle } from '../../oracle/index.ts'
+import type { Absence, Calendar, LabMachine, Outage } from './calendar.ts'
+
+/** The daemon's limits for handing over votes, moving jobs and announcing a departure (node/daemon/presence). */
+const HAND_OVER_MS = 3_000
+const VACATE_MS = 11_000
+const ANNOUNCE_MS = 500
+const POLL_MS = 100
+/** TCP retransmits what was sent during a shorter silence. A shorter sleep only delays messages, and no outage is shorter. */
+const CONNECTION_MS = 12_000
+
+export interface LabOptions {
+  /** Selects the rules of 94b8468a: fixed votes and write quorums, leases that kill, and no `resume` or look-ahead. */
+  readonly isOldPolicy?: boolean
+  readonly bugs?: MachineBugs
+}
+
+/** A machine of the calendar during a run. */
+export interface Host extends LabMachine {
+  readonly id: PeerId
+  /** The start of its current uptime, or Infinity from the moment that it begins to leave. */
+  upSinceMs: number
+  /** The end of the last outage that cut it off, or Infinity during one. */
+  connectedSinceMs: number
+}
+
+/** Machines that run jobs and store files in one daemon, and come and go as a calendar says. */
+export class LabGrid {
+  readonly simulation: Simulation
+  readonly isOldPolicy: boolean
+  readonly jobs: JobNodes
+  readonly files: FilesGrid
+  readonly hosts: readonly Host[]
+  /** Whether there has been no outage and no sudden departure yet. */
+  isOrderly = true
+  readonly #calendar: Calendar
+  readonly #oracle: Oracle
+  readonly #warnings = new Map<PeerId, Absence['kind']>()
+
+  constructor(simulation: Simulation, calendar: Calendar, { isOldPolicy = false, bugs }: LabOptions) {
+    const { machines } = calendar
+    this.simulation = simulation
+    this.isOldPolicy = isOldPolicy
+    this.#calendar = calendar
+    this.#oracle = new Oracle(simulation, machines.length)
+    this.jobs = new JobNodes(simulation, bugs)
+    this.files = new FilesGrid(simulation, machines.length, {
+      mountServices: (node, onGroupEvent) => this.#mount(node, onGroupEvent),
+    })
+    const since = { upSinceMs: -Infinity, connectedSinceMs: -Infinity }
+    this.hosts = machines.map((machine, index) => ({ ...machine, ...since, id: simulation.ids[index]! }))
+  }
+
+  /** Plays the absences and outages from now on. Resolves when all machines are back. */
+  async followCalendar(): Promise<void> {
+    const startMs = this.simulation.nowMs
+    const waitUntil = (atMs: number): Promise<void> => this.sleep(Math.max(0, startMs + atMs - this.simulation.nowMs))
+    const absences = this.hosts.map(async (host) => {
+      for (const absence of host.absences) {
+        await waitUntil(absence.fromMs)
+        await this.#stayAway(host, absence, startMs + absence.untilMs)
+      }
+    })
+    const playOutages = async (): Promise<void> => {
+      for (const outage of this.#calendar.outages) {
+        await waitUntil(outage.fromMs)
+        await this.#cutOff(outage)
+      }
+    }
+    await Promise.all([...absences, playOutages()])
+  }
+
+  /** Waits for virtual time, independently of any machine. */
+  sleep(delayMs: number): Promise<void> {
+    return new Promise((resolve) => this.simulation.act(delayMs, resolve))
+  }
+
+  async #cutOff({ machines, fromMs, untilMs }: Outage): Promise<void> {
+    const side = machines.map((index) => this.hosts[index]!)
+    this.isOrderly = false
+    for (const host of side) host.connectedSinceMs = Infinity
+    this.simulation.network.partition([side.map(({ id }) => id)])
+    await this.sleep(Math.max(CONNECTION_MS, untilMs - fromMs))
+    this.simulation.network.heal()
+    for (const host of side) host.connectedSinceMs = this.simulation.nowMs
+  }
+
+  async #stayAway(host: Host, { kind, isClean }: Absence, untilMs: number): Promise<void> {
+    const { id } = host
+    host.upSinceMs = Infinity
+    this.isOrderly &&= isClean
+    if (isClean && !this.isOldPolicy) await this.#prepare(id, kind)
+    const awayMs = Math.max(POLL_MS, untilMs - this.simulation.nowMs)
+    if (kind === 'sleep') this.jobs.pause(id, awayMs, { isAsleep: true, losesMessages: awayMs >= CONNECTION_MS })
+    else {
+      this.files.crash(id)
+      this.jobs.crash(id, { withPower: kind === 'shutdown' })
+    }
+    await this.sleep(awayMs + 1)
+    this.#warnings.delete(id)
+    if (kind === 'sleep') this.jobs.groupsAt(id)!.takeBack()
+    else this.files.restart(id)
+    host.upSinceMs = this.simulation.nowMs
+    await this.sleep(ANNOUNCE_MS)
+  }
+
+  /** Takes the steps of the daemon's `Departure`. */
+  async #prepare(id: PeerId, kind: Absence['kind']): Promise<void> {
+    this.#warnings.set(id, kind)
+    await Promise.all([
+      this.jobs.groupsAt(id)!.handOver(HAND_OVER_MS),
+      kind === 'shutdown' && this.#vacate(id),
+      kind !== 'daemon' && this.sleep(ANNOUNCE_MS),
+    ])
+  }
+
+  async #vacate(id: PeerId): Promise<void> {
+    const agent = this.jobs.services.get(id)!
+    const untilMs = this.simulation.nowMs + VACATE_MS
+    await agent.reclaim()
+    while (agent.unevacuatedCount() > 0 && this.simulation.nowMs < untilMs) await this.sleep(POLL_MS)
+  }
+
+  #mount(node: NodeHost, onGroupEvent: (event: ReplicaEvent) => void): NodeServices {
+    const { cores, availability } = this.#calendar.machines[this.simulation.indexOf(node.self)]!
+    const nodes = this.#oracle.mount(node, {
+      Cores: cores,
+      CatalogFormat: CATALOG_FORMAT,
+      [JOB_FORMAT_ATTRIBUTE]: JOB_FORMAT,
+      ...(!this.isOldPolicy && availabilityAttributes(availability)),
+    })
+    const policy = this.isOldPolicy
+      ? { options: { frozenMsMax: 0, looksAhead: false } }
+      : { allNodes: () => nodes.list(), terms: this.#termsOf(node.self) }
+    // The oracle does not explain its searches, which volumes do not need.
+    return { nodes: nodes as Nodes, ...this.jobs.mount(node, { nodes, cores, onGroupEvent, ...policy }) }
+  }
+
+  /** Returns terms under which a machine takes no jobs before it sleeps, and sends them away before it shuts down. */
+  #termsOf(id: PeerId): Pick<JobPorts, 'lending' | 'maintenance'> {
+    const isAboutTo = (kind: Absence['kind']): boolean => this.#warnings.get(id) === kind
+    const reason = 'going away'
+    return {
+      maintenance: () => (isAboutTo('sleep') || isAboutTo('shutdown') ? [{ fromMs: 0, reason }] : []),
+      lending: {
+        limits: undefined,
+        refusal: undefined,
+        get pause() {
+          return isAboutTo('shutdown') ? { reason, moveAtMs: 0 } : undefined
+        },
+        overuseOf: () => undefined,
+        isSuspended: (unitId) => this.jobs.machines.get(id)!.suspended.has(unitId),
+        marks: new Map(),
+      },
+    }
+  }
+}
+
+/** Returns whether a machine has been up and on the main network since a time. */
+export function isSteadySince({ upSinceMs, connectedSinceMs }: Host, sinceMs: number): boolean {
+  return Math.max(upSinceMs, connectedSinceMs) <= sinceMs
+}
