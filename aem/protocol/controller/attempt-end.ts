@@ -17,6 +17,9 @@ import {
 /** On how many nodes a job's set-up may fail for free. Beyond this, the job itself is the likely cause. */
 const FAULTY_NODES_MAX = 16
 
+/** Starts the reason of an awaited unit that was given up without word from its node. Do not reword it: it is stored. */
+export const MAY_STILL_RUN = 'it may still be running: '
+
 /**
  * Returns the next event for a placed job after some of its units have ended, or undefined if there is none yet.
  *
@@ -70,11 +73,12 @@ function mayTryElsewhere({ description, units, faultyNodes = [] }: JobView, { no
 }
 
 /**
- * Returns whether a finished unit has certainly stopped: its exit was reported, or its lease has expired. An awaited unit
- * that its job still needs is lost only if its node has denied having it or was removed from the grid.
+ * Returns whether a finished unit has certainly stopped: its exit was reported, its lease has expired, or it was awaited
+ * and its node has denied having it.
  */
-function isKnownStopped({ terms }: JobView, { state, leaseMs, isGivenBack }: UnitView): boolean {
-  return state === 'exited' || leaseMs !== undefined || (terms?.isAwaited === true && !isGivenBack)
+function isKnownStopped({ terms }: JobView, { state, leaseMs, isGivenBack, reason }: UnitView): boolean {
+  if (state === 'exited' || leaseMs !== undefined) return true
+  return terms?.isAwaited === true && !isGivenBack && !reason.startsWith(MAY_STILL_RUN)
 }
 
 function reasonOf({ index, reason }: UnitView): string {

@@ -15,6 +15,7 @@ import {
 } from '../model/index.ts'
 import type { Placer } from '../placement/index.ts'
 import { isStopping, retryForever, unlessStopping, type JobContext, type NodesPort } from '../ports/index.ts'
+import { MAY_STILL_RUN } from './attempt-end.ts'
 import { canMove, describeWait, patienceFor, type Patience } from './patience.ts'
 
 const DEPARTED_POLL_MS = 2_000
@@ -86,7 +87,8 @@ export class UnitMonitor {
       if (isAwaitedNow) await this.#logSilence(job, unit, this.#wallMsAt(downSinceMs!))
       if (nowMs >= lostAtMs && failure.lost === undefined && (await this.#keepsWaiting(job, unit)))
         await waker.wait(backoff.next())
-      else if (nowMs >= lostAtMs) await this.#lose(job, unit, failure.lost ?? this.#silenceOf(unit.node!, downSinceMs))
+      else if (nowMs >= lostAtMs)
+        await this.#lose(job, unit, failure.lost ?? this.#silenceOf(job.view, unit, downSinceMs))
       else if (failure.lost !== undefined && !isLeased(job.view, index)) await this.#lose(job, unit, failure.lost)
       else await waker.wait(Math.min(backoff.next(), Math.max(1, lostAtMs - nowMs)))
     }
@@ -237,7 +239,10 @@ export class UnitMonitor {
     return state !== 'alive' && state !== 'suspect'
   }
 
-  #silenceOf(node: PeerId, downSinceMs: number | undefined): string {
+  #silenceOf(view: JobView, unit: UnitView, downSinceMs: number | undefined): string {
+    const node = unit.node!
+    if (view.terms?.isAwaited && unit.leaseMs === undefined && this.#isNodeRemoved(node))
+      return `${MAY_STILL_RUN}${this.#context.nameOf(node)} was removed from the grid`
     if (downSinceMs === undefined) return `${this.#context.nameOf(node)} is not responding`
     return `${this.#context.nameOf(node)} has been unreachable since ${utcText(this.#wallMsAt(downSinceMs))}`
   }

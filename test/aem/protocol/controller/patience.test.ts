@@ -162,11 +162,19 @@ test('a job that another node could run has a lease', async () => {
   expect((await silence({ isOneCell: true, ranMs: 1_000 })).view().units[0]).toHaveProperty('leaseMs')
 })
 
-test.each(['reboot', 'removal'])('an awaited unit is retried after the %s of its node', async (cause) => {
-  const { grid, node, removed, wait, finish } = await silence({ machineCount: 2, isOneCell: true })
+test.each([false, true])('an awaited unit on a removed node is not retried (requeued: %s)', async (isRequeued) => {
+  const { grid, id, origin, node, process, removed, view, wait } = await silence({ machineCount: 2, isOneCell: true })
+  if (isRequeued) grid.sign('requeue', id, origin)
+  removed.add(node)
+  await wait(3)
+  expect(process.exit).toBe(undefined)
+  expect(view()).toMatchObject({ state: 'lost', attempt: 1, reason: expect.stringContaining('may still be running') })
+})
+
+test('an awaited unit is retried after a reboot of its node', async () => {
+  const { grid, node, wait, finish } = await silence({ machineCount: 2, isOneCell: true })
   grid.crash(node)
   grid.machines.get(node)!.loseProcesses()
-  if (cause === 'removal') removed.add(node)
   await wait(2)
   grid.restart(node)
   expect(await finish()).toMatchObject({ state: 'done', retried: { nodeLoss: 1 } })
