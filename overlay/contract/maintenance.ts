@@ -37,7 +37,7 @@ export interface Workload {
 
 /** What the daemon needs from the job plugin when the machine shuts down or leaves the grid. */
 export interface Evacuation {
-  /** Returns how many units have yet to leave this node. */
+  /** Returns how many units have yet to leave this node, including stopped ones whose files are being copied. */
   unitsCount(): number
   /** Kills those units. Their jobs start again elsewhere. */
   killUnits(): Promise<void>

@@ -79,6 +79,29 @@ async function lendingGrid({ seed = 1, lossShare = 0, losesMarks = false, hasExa
   }
 }
 
+describe('a departing node', () => {
+  test('is not vacant until the final copy of a resumable unit is logged', async () => {
+    const { grid, lender, start, pause } = await lendingGrid()
+    const id = await start({ resume: true })
+    const agent = grid.services.get(lender)!
+    await pause(0)
+    expect(await grid.sim.until(() => agent.unevacuatedCount() === 0, 11_000)).toBe(true)
+    expect(grid.view(id)!.checkpoints?.kept).toHaveLength(1)
+  })
+
+  test('stops waiting for a controller that asks for no copy', async () => {
+    const { grid, origin, lender, start, pause, run } = await lendingGrid()
+    await start({ resume: true })
+    await start()
+    grid.crash(origin)
+    await pause(0)
+    await run(18_000)
+    expect(grid.services.get(lender)!.unevacuatedCount()).toBe(1)
+    await run(30_000)
+    expect(grid.services.get(lender)!.unevacuatedCount()).toBe(0)
+  })
+})
+
 describe('a short pause', () => {
   test('suspends jobs at once, admits none, and resumes them in the same attempt', async () => {
     const { grid, start, pause, resume, active, run } = await lendingGrid()
