@@ -257,6 +257,11 @@ export class UnitDirectory {
     }
   }
 
+  /** When the end of a finished unit was recorded, in Unix time. */
+  get endedAtMs(): number | undefined {
+    return lstatSync(this.#file(this.readExit() ? 'exit' : 'verdict'), { throwIfNoEntry: false })?.mtimeMs
+  }
+
   /** The default path of the unit's socket, which need not be recorded. */
   get socket(): string {
     return this.#file('socket')

@@ -56,11 +56,13 @@ export class SavedFiles {
 
   constructor(dependencies: Dependencies, stopping: AbortSignal) {
     this.#stopping = stopping
-    const { host, root, bytesMax } = (this.#dependencies = dependencies)
+    const { host, root, bytesMax, view } = (this.#dependencies = dependencies)
     this.#stores = new SavedStores(root, {
       bytesMax: () => Math.min(bytesMax, LENT_DISK_SHARE * (host.lending?.limits.diskBytes ?? Infinity)),
       isPinned: (jobId, pin, idleMs) =>
-        /^\d+$/.test(pin) ? this.#isNeeded(jobId, Number(pin), idleMs) : isLatest(jobId, pin, (id) => this.#find(id)),
+        /^\d+$/.test(pin)
+          ? this.#isNeeded(jobId, Number(pin), idleMs)
+          : isLatest(jobId, pin, view(jobId), (id) => this.#find(id)),
     })
   }
 

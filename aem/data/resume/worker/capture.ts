@@ -1,5 +1,6 @@
 import { closeSync, fstatSync, readSync, type Stats } from 'node:fs'
-import { basename } from 'node:path'
+import { lstat } from 'node:fs/promises'
+import { basename, join } from 'node:path'
 import { asRoostError, bytesText, RoostError } from '../../../../overlay/index.ts'
 import {
   CHUNK_BYTES,
@@ -20,12 +21,25 @@ import type { OpenFiles } from './open-files.ts'
  *
  * The unit keeps running meanwhile. A file that it has open for writing, or changes during the read, replaces its
  * earlier version only if it starts with that version, as a log does. Without an earlier version, it waits one round.
+ * The same test applies to the files that a killed unit wrote last, if they have an earlier version.
  */
 export const WRITTEN = 'written'
 export const DELETED = 'deleted'
 
 /** How often a file is read before it counts as unsettled. Small state files are rewritten often, but quickly. */
 const TRIES_COUNT = 3
+/** If a program may have saved its state on TERM, a file counts as truncated only below this share of its earlier size. */
+const TRUNCATED_SHARE = 0.9
+
+/** How a unit ended that did not exit by itself. */
+export interface Kill {
+  /** When it last ran. Default: the time of its last write. */
+  readonly atMs?: number | undefined
+  /** The files written this long before may be incomplete. */
+  readonly withinMs: number
+  /** Whether a program may have handled the signal, although its shell died of it. */
+  readonly mayHaveSaved?: boolean
+}
 
 export interface Capture {
   readonly entries: readonly Entry[]
@@ -40,6 +54,7 @@ interface CaptureOptions {
   readonly earlier: Capture | undefined
   /** Absent if the unit has ended. */
   readonly openFiles: Pick<OpenFiles, 'has'> | undefined
+  readonly kill?: Kill | undefined
   /** Restricts the capture to these files. */
   readonly only?: ReadonlySet<string> | undefined
   readonly bytesMax: number
@@ -55,7 +70,10 @@ export async function captureChanges(
 ): Promise<Capture & { readonly skipped: readonly string[] }> {
   const atMs = Date.now()
   const changes = await listChanges(sandbox, options)
-  const reader = new FileReader(sandbox.work, options)
+  const { kill, earlier } = options
+  const doubtfulFromMs =
+    kill && earlier ? (kill.atMs ?? (await lastWriteMs(sandbox.work, changes))) - kill.withinMs : Infinity
+  const reader = new FileReader(sandbox.work, options, doubtfulFromMs)
   const tree = new Map<string, Entry>()
   const skipped: string[] = []
   let isIncomplete = false
@@ -67,7 +85,7 @@ export async function captureChanges(
   }
   // The missing file may be the successor of one that the program has already removed.
   if (isIncomplete && options.openFiles)
-    for (const entry of options.earlier?.entries ?? []) if (entry.path.startsWith(WRITTEN)) add(tree, entry)
+    for (const entry of earlier?.entries ?? []) if (entry.path.startsWith(WRITTEN)) add(tree, entry)
   return { entries: [...tree.values()], atMs, unsettled: reader.unsettled, skipped }
 }
 
@@ -86,6 +104,15 @@ async function listChanges(sandbox: Sandbox, { only, bytesMax }: CaptureOptions)
   }
   if (bytes > bytesMax) throw tooLarge(bytes, bytesMax)
   return changes
+}
+
+async function lastWriteMs(work: string, changes: readonly ResultEntry[]): Promise<number> {
+  let lastMs = 0
+  for (const { type, name } of changes) {
+    const stats = type === 'file' && (await lstat(join(work, name)).catch(() => undefined))
+    if (stats) lastMs = Math.max(lastMs, Math.min(stats.mtimeMs, stats.ctimeMs))
+  }
+  return lastMs
 }
 
 export function tooLarge(bytes: number, bytesMax: number): RoostError {
@@ -119,8 +146,11 @@ class FileReader {
   readonly #unsettledBefore: ReadonlySet<string>
   readonly #stored: Set<string>
   readonly #slice = new TimeSlice()
+  /** Files written since then may have been cut short by a kill. */
+  readonly #doubtfulFromMs: number
 
-  constructor(work: string, options: CaptureOptions) {
+  constructor(work: string, options: CaptureOptions, doubtfulFromMs: number) {
+    this.#doubtfulFromMs = doubtfulFromMs
     this.#work = work
     this.#options = options
     for (const entry of options.earlier?.entries ?? []) if (entry.type === 'file') this.#earlier.set(entry.path, entry)
@@ -157,9 +187,16 @@ class FileReader {
     if (stats.size > this.#options.bytesMax) throw tooLarge(stats.size, this.#options.bytesMax)
     const losesNothing = async (): Promise<boolean> =>
       earlier ? stats.size >= earlier.size && this.#startsWith(fd, earlier) : !base && this.#unsettledBefore.has(name)
-    if (this.#options.openFiles?.has(name, stats) && !(await losesNothing())) return undefined
+    const isDoubtful = this.#options.openFiles?.has(name, stats) || (earlier && this.#mayBeCutShort(stats, earlier))
+    if (isDoubtful && !(await losesNothing())) return undefined
     const entry = await this.#store(fd, name, stats)
     return entry && (isSameVersion(entry, fstatSync(fd)) || (await losesNothing())) ? entry : undefined
+  }
+
+  #mayBeCutShort({ mtimeMs, size }: Stats, earlier: FileEntry): boolean {
+    return (
+      mtimeMs >= this.#doubtfulFromMs && (!this.#options.kill?.mayHaveSaved || size < TRUNCATED_SHARE * earlier.size)
+    )
   }
 
   /** Stores a file's new chunks. Returns undefined if the file has shrunk. */

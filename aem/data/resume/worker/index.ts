@@ -1,3 +1,3 @@
-export { captureChanges, tooLarge, type Capture } from './capture.ts'
+export { captureChanges, tooLarge, type Capture, type Kill } from './capture.ts'
 export { OpenFiles } from './open-files.ts'
 export { applyChanges } from './restore.ts'
