@@ -196,6 +196,7 @@ export {
   ISOLATION_ATTRIBUTE,
   JOB_FORMAT,
   JOB_FORMAT_ATTRIBUTE,
+  RESUME_FORMAT,
   LABEL_NAME_RULE,
   malformedJob,
   moduleAttributes,

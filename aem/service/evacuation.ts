@@ -1,10 +1,16 @@
 import type { Evacuation } from '../../overlay/contract/index.ts'
 import type { ResultService } from '../data/results/service/index.ts'
+import type { LazySavedFiles } from '../data/resume/service/index.ts'
 import type { BackEnd } from '../execution/index.ts'
 import type { JobAgent, UnitOrder } from '../protocol/index.ts'
 
 /** Lets the daemon clear this node of jobs and results. An attached process is the owner's own program, and stays. */
-export function evacuationOf(agent: JobAgent, launcher: BackEnd, { mover }: ResultService): Evacuation {
+export function evacuationOf(
+  agent: JobAgent,
+  launcher: BackEnd,
+  { mover }: ResultService,
+  savedFiles: LazySavedFiles,
+): Evacuation {
   const units = (): UnitOrder[] => agent.running().flatMap(({ order }) => (order.attached ? [] : order))
   return {
     unitsCount: () => agent.unevacuatedCount(),
@@ -13,6 +19,10 @@ export function evacuationOf(agent: JobAgent, launcher: BackEnd, { mover }: Resu
       await agent.evictUnitsOf(new Set(left.map(({ jobId }) => jobId)), 'its machine has left the grid')
       await Promise.all(left.map(({ unitId }) => launcher.signal(unitId, 'KILL')))
     },
-    moveResults: (options) => mover.move(options),
+    async moveResults(options) {
+      const results = await mover.move(options)
+      const saved = savedFiles.status(options)
+      return { pendingCount: results.pendingCount + saved.pendingCount, losses: [...results.losses, ...saved.losses] }
+    },
   }
 }

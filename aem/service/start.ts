@@ -219,6 +219,11 @@ export async function startJobs(host: Host): Promise<RunningPlugin> {
     launcher,
     controllers,
     view: (jobId) => agent.view(jobId) ?? logGroups.view(jobId),
+    membersOf: (origin) => logGroups.currentReplicasOf(origin),
+    lookUp: async (jobId) => ({
+      job: await remoteJobs.look(jobId),
+      controller: controllers.known(submittedIdOf(jobId)) ?? self,
+    }),
     bytesMax: checkpointBytesOf(host) ?? CHECKPOINTS_BYTES_MAX,
   })
   const sandboxCopies = new SandboxCopies({
@@ -330,7 +335,7 @@ export async function startJobs(host: Host): Promise<RunningPlugin> {
       spreadFolder: (statement, others) => folders.keep(statement, others),
       remove: (jobId) => inputs.remove(jobId),
     },
-    hasUnsentResults: () => results.hasUnsentBackups,
+    hasUnsentResults: () => results.hasUnsentBackups || savedFiles.status().pendingCount > 0,
     matchesStatement: (event) => matchesStatement(event, host.runtime.crypto),
     archive: (jobId, events) => archive.put(jobId, events),
     expired: (ended) => expiredJobs(ended, host.runtime.wallMs),
@@ -380,6 +385,7 @@ export async function startJobs(host: Host): Promise<RunningPlugin> {
   await agent.start(env)
   lending?.start()
   await logGroups.start(env)
+  await savedFiles.start()
   // Remove inputs that a crash left behind for unacknowledged jobs. This is only safe without job log groups, whose
   // jobs are not in the local list.
   if (logGroups.isEmpty && !localJobs.isClosed) await inputs.sweep(new Set(await jobLogs.list()))
@@ -444,7 +450,7 @@ export async function startJobs(host: Host): Promise<RunningPlugin> {
       'roost.unit-meters': meters,
       'roost.workload': {
         unitsCount: () => agent.allocatedCount(),
-        evacuation: evacuationOf(agent, launcher, results),
+        evacuation: evacuationOf(agent, launcher, results, savedFiles),
       } satisfies Workload,
       'roost.member-jobs': {
         list: (user, { all }) =>

@@ -85,6 +85,11 @@ export class LocalReplicas {
     return this.#remainingReplicasOf(origin) ?? this.logs.get(this.nameOf(origin))?.head?.mandate.holders ?? []
   }
 
+  /** Returns the voters and standbys of an origin's group. Empty if this node has no replica of it. */
+  currentReplicasOf(origin: PeerId): readonly PeerId[] {
+    return replicasOf(this.groupOf(origin)?.configuration)
+  }
+
   /** Returns the replicas of which a majority must store a job's data. Standbys that are away are left out. */
   activeReplicasOf(origin: PeerId): readonly PeerId[] {
     return withoutAbsentStandbys(this.replicasOf(origin), this.groupOf(origin), this.#host)

@@ -50,7 +50,7 @@ export interface LogGroupsDependencies {
   readonly matchesStatement: NonNullable<LogListeners['isGenuine']>
   /** Archives a job that was removed from a replicated log. */
   readonly archive: (jobId: JobId, log: readonly JobEvent[]) => Promise<void>
-  /** Returns whether results of local units have yet to be backed up. A retirement waits for them. */
+  /** Returns whether results of local units or saved files have yet to be backed up. A retirement waits for them. */
   readonly hasUnsentResults?: () => boolean
   /** Selects the finished jobs that are past their retention. */
   readonly expired: (ended: readonly JobView[]) => readonly JobId[]

@@ -54,6 +54,8 @@ export interface EarlierFiles {
   /** The snapshots to apply, in order. In a job with tasks, each unit gets those of all units. */
   readonly snapshots: readonly string[]
   readonly keepers: readonly PeerId[]
+  /** An upper bound on the run time that went into the snapshots. */
+  readonly workMs?: number
   /** An earlier unit on the same node, whose sandbox is newer than the snapshots. */
   readonly unitId?: UnitId
 }
@@ -78,5 +80,6 @@ export const snapshots = shape.list(sha256, NODES_MAX)
 export const earlierFiles: Shape<EarlierFiles> = shape.record({
   snapshots,
   keepers: replicas,
+  workMs: shape.optional(shape.integer()),
   unitId: shape.optional(unitId),
 })

@@ -2,6 +2,7 @@ import type { PeerId } from '../../../overlay/index.ts'
 import { spanText } from '../base/index.ts'
 import { canResume, isInPlace, RESUMED_UNITS_MAX, resumeOf } from '../jobspec/index.ts'
 import type { EarlierFiles, UnsavedAttempt } from './checkpoints.ts'
+import { REPLICAS_COUNT_MAX } from './delegation.ts'
 import type { JobEvent } from './events.ts'
 import type { JobView, UnitView } from './job-view.ts'
 import { savedUnits } from './size.ts'
@@ -50,14 +51,22 @@ export function unsavedAttemptOf(view: JobView): UnsavedAttempt | undefined {
   }
 }
 
-/** Returns the files that a unit of a resumable job starts with on a node, if there are any. */
-export function earlierFilesOf(view: JobView, index: number, node: PeerId): EarlierFiles | undefined {
-  const { snapshots: all = [], keepers = [] } = view.checkpoints?.kept.at(-1) ?? {}
+/** Returns the files that a unit of a resumable job starts with on a node, if there are any. `replicas` are the log's current ones. */
+export function earlierFilesOf(
+  view: JobView,
+  index: number,
+  node: PeerId,
+  replicas: readonly PeerId[],
+): EarlierFiles | undefined {
+  const { snapshots: all = [], keepers: first = [] } = view.checkpoints?.kept.at(-1) ?? {}
+  const keepers = [...new Set([...replicas, ...first])].slice(0, REPLICAS_COUNT_MAX + 1)
+  const workMs = Math.max(0, Math.ceil(lastSavedAtMs(view.checkpoints) - view.submittedAtMs))
   const snapshots = view.description.tasks ? all : all.slice(index, index + 1)
   // The units of a gang must all start from the same copy.
   const [only, ...others] = view.unsaved?.units ?? []
-  if (only?.node === node && others.length === 0 && index === 0) return { snapshots, keepers, unitId: only.unitId }
-  return snapshots.length > 0 ? { snapshots, keepers } : undefined
+  if (only?.node === node && others.length === 0 && index === 0)
+    return { snapshots, keepers, workMs, unitId: only.unitId }
+  return snapshots.length > 0 ? { snapshots, keepers, workMs } : undefined
 }
 
 /** Returns the warning for a job that has to repeat an interrupted attempt from its beginning. */

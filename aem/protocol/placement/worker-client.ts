@@ -139,7 +139,12 @@ export class WorkerClient {
     const { statement: modified } = modification ?? job.view.modification ?? {}
     const leaseMs = this.#needsNoLease(node) ? undefined : this.leaseMsOf(job)
     const saved = savedStateOf(job.view, unit.index)
-    const earlierFiles = earlierFilesOf(job.view, unit.index, node)
+    const earlierFiles = earlierFilesOf(
+      job.view,
+      unit.index,
+      node,
+      (job.view.checkpoints && this.#leadership.replicas) ?? [],
+    )
     const request: JobRequest = {
       type: 'confirm',
       jobId: job.id,

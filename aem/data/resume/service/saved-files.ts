@@ -1,7 +1,6 @@
 import { appendFile } from 'node:fs/promises'
 import { setTimeout as pause } from 'node:timers/promises'
 import { encode } from 'cborg'
-import type { Host } from '../../../../overlay/contract/index.ts'
 import { asRoostError, RoostError, type PeerId } from '../../../../overlay/index.ts'
 import type { BackEnd } from '../../../execution/index.ts'
 import {
@@ -9,7 +8,6 @@ import {
   submittedIdOf,
   type EarlierFiles,
   type JobId,
-  type JobView,
   type SavedChanges,
   type Saving,
   type UnitId,
@@ -20,25 +18,25 @@ import type { TransferProgress } from '../../folders/index.ts'
 import { FolderFetcher } from '../../folders/service/index.ts'
 import { toMajority, type FolderStore } from '../../store/index.ts'
 import { applyChanges, tooLarge } from '../worker/index.ts'
+import { CopyRepair, type RepairDependencies } from './copy-repair.ts'
 import { savedName, SavedStores } from './saved-stores.ts'
 import { isLatest, recordLatest, takeSnapshot, type LocalUnit } from './unit-snapshots.ts'
 
 /** How long the copies of a job stay if this node no longer has its log. The log may still name this node. */
 const ORPHAN_MS = 7 * 86_400_000
-/** How long a unit waits for a replica of its files before it starts without them. */
+/** How long a unit waits for a replica of its files before it starts without them, unless one is away. */
 const FETCH_MS_MAX = 10 * 60_000
 const FETCH_AGAIN_MS = 2_000
+/** The pause between rounds of repair. It grows with the number of jobs, because each round replays their logs. */
+const REPAIR_MS = { min: 5_000, perJob: 100 } as const
 /** The largest share of the lent disk space that copies may take. */
 const LENT_DISK_SHARE = 0.25
 
-export interface Dependencies {
+export interface Dependencies extends RepairDependencies {
   /** The directory of the copies. */
   readonly root: string
-  readonly host: Host
   readonly launcher: Pick<BackEnd, 'orderOf' | 'directoryOf'>
   readonly controllers: Pick<ControllerClient, 'ask'>
-  /** Returns a job that this node controls or whose log it replicates. */
-  readonly view: (jobId: JobId) => JobView | undefined
   readonly bytesMax: number
 }
 
@@ -48,6 +46,7 @@ export interface Dependencies {
  * each snapshot with its checkpoint's number, until the log has a later checkpoint or the job has ended.
  */
 export class SavedFiles {
+  readonly repair: CopyRepair
   readonly #dependencies: Dependencies
   readonly #stores: SavedStores
   /** The snapshots that replicas are fetching from this node. */
@@ -64,6 +63,15 @@ export class SavedFiles {
           ? this.#isNeeded(jobId, Number(pin), idleMs)
           : isLatest(jobId, pin, view(jobId), (id) => this.#find(id)),
     })
+    this.repair = new CopyRepair(dependencies, this.#stores, (jobId, saved, to) => this.#offer(jobId, saved, to))
+    this.#scheduleRepair(0)
+  }
+
+  #scheduleRepair(jobsCount: number): void {
+    const repair = (): void => {
+      if (!this.#stopping.aborted) void this.repair.round().then((count) => this.#scheduleRepair(count))
+    }
+    setTimeout(repair, Math.max(REPAIR_MS.min, jobsCount * REPAIR_MS.perJob)).unref()
   }
 
   /** Copies what a local unit has written to a majority of the replicas. The others follow in the background. */
@@ -105,14 +113,16 @@ export class SavedFiles {
     })
   }
 
-  /** Fetches and stores a snapshot as a replica. Throws `DENIED` unless the caller has a unit of the job's latest attempt. */
+  /** Fetches and stores a snapshot as a replica. Throws `DENIED` unless it is logged, or the caller runs the latest attempt. */
   async take(
     jobId: JobId,
     { unitId, checkpoint, sha256, bytes }: SavedSandbox,
     peer: PeerId | undefined,
   ): Promise<void> {
-    const { units = [], unsaved } = this.#dependencies.view(jobId) ?? {}
-    if (!peer || ![...units, ...(unsaved?.units ?? [])].some((unit) => unit.unitId === unitId && unit.node === peer))
+    const { units = [], unsaved, checkpoints } = this.#dependencies.view(jobId) ?? {}
+    const isLogged = checkpoints?.kept.some((copy) => copy.number === checkpoint && copy.snapshots?.includes(sha256))
+    const isWorker = [...units, ...(unsaved?.units ?? [])].some((unit) => unit.unitId === unitId && unit.node === peer)
+    if (!peer || !(isLogged || isWorker))
       throw new RoostError('DENIED', `unit ${unitId} is not the caller's, or not part of the job's latest attempt`)
     const roomBytes = this.#stores.roomFor(jobId)
     if (bytes > roomBytes) throw tooLarge(bytes, roomBytes)
@@ -169,13 +179,16 @@ export class SavedFiles {
   async #fetch(
     store: FolderStore,
     unit: LocalUnit,
-    { snapshots, keepers }: EarlierFiles,
+    { snapshots, keepers, workMs = 0 }: EarlierFiles,
     signal: AbortSignal,
   ): Promise<readonly string[]> {
     const { host, controllers } = this.#dependencies
     const isDown = (node: PeerId): number => Number(host.nodes.get(node)?.state !== 'alive')
     const sources = keepers.filter((node) => node !== host.self).sort((one, other) => isDown(one) - isDown(other))
     const fetcher = new FolderFetcher(store, controllers)
+    const isAway = (node: PeerId): boolean => isDown(node) > 0 && !host.trust.isNodeRemoved?.(node)
+    const awaitedUntilMs = performance.now() + workMs
+    let hasWarned = false
     let giveUpMs = performance.now() + FETCH_MS_MAX
     const onProgress = ({ sentBytes }: TransferProgress): void => {
       if (sentBytes > 0) giveUpMs = performance.now() + FETCH_MS_MAX
@@ -187,6 +200,12 @@ export class SavedFiles {
         return snapshots
       } catch (thrown) {
         if (signal.aborted || asRoostError(thrown).code !== 'UNIT_FAILED') throw thrown
+        // Starting over would replace the copy, so waiting pays for as long as its work took.
+        if (sources.some(isAway) && performance.now() < awaitedUntilMs) {
+          giveUpMs = performance.now() + FETCH_MS_MAX
+          if (!hasWarned) await warn(unit, 'waiting for a machine that is away', thrown)
+          hasWarned = true
+        }
         if (sources.length === 0 || performance.now() > giveUpMs) {
           await warn(unit, 'the job starts over', thrown)
           return []

@@ -1,3 +1,4 @@
+import { readdirSync } from 'node:fs'
 import { readdir, rm, stat } from 'node:fs/promises'
 import { join } from 'node:path'
 import { KeyedMutex } from '../../../../overlay/index.ts'
@@ -72,6 +73,18 @@ export class SavedStores {
     })
   }
 
+  /** Returns the checkpoints that this node has pinned as a replica, by job. */
+  listCheckpoints(): Map<JobId, ReadonlySet<number>> {
+    const held = new Map<JobId, ReadonlySet<number>>()
+    for (const jobId of namesIn(this.#root)) {
+      const pins = namesIn(join(this.#root, jobId, NAMESPACE, 'uses')).flatMap(
+        (name) => /\.(\d+)$/.exec(name)?.[1] ?? [],
+      )
+      if (pins.length > 0) held.set(jobId, new Set(pins.map(Number)))
+    }
+    return held
+  }
+
   async sweep(): Promise<void> {
     for (const jobId of await readdir(this.#root).catch(() => [])) await this.collectGarbage(jobId)
   }
@@ -91,5 +104,13 @@ export class SavedStores {
     }
     this.#jobs.set(jobId, job)
     return job
+  }
+}
+
+function namesIn(directory: string): string[] {
+  try {
+    return readdirSync(directory)
+  } catch {
+    return []
   }
 }
