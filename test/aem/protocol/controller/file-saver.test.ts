@@ -105,7 +105,8 @@ test('the invariants detect replicas that discard copies', SLOW, async () => {
 })
 
 async function faultRun(seed: number, bugs: Bugs = {}): Promise<JobGrid> {
-  const grid = faultyGrid(seed, { bugs, isReplicated: true })
+  // Frozen units would outlast these short outages, and no job would have to resume.
+  const grid = faultyGrid(seed, { bugs, isReplicated: true, agent: { frozenMsMax: 0 } })
   const { rng } = grid.sim
   for (let job = 0; job < 8; job++) {
     const at = grid.ids[rng.below(grid.ids.length)]!
