@@ -51,7 +51,8 @@ export function askToPreempt(
 
 /** Tells a controller about an eviction. Returns whether the exit may now be reported. */
 export async function announceEviction(context: JobContext, to: PeerId, unit: UnitRecord): Promise<boolean> {
-  const reply = await askToPreempt(context, to, unit, evictionOf(unit) ?? EVICTED)
+  // The controller stops the job's other units with this reason, and they must not take it for their own eviction.
+  const reply = await askToPreempt(context, to, unit, `unit ${evictionOf(unit) ?? EVICTED}`)
   const { nowMs } = context.runtime
   unit.evictionNotedMs ??= nowMs
   unit.isGivenUp ||= reply.type !== 'noted' || nowMs - unit.evictionNotedMs >= WITHHOLD_MS_MAX
