@@ -48,6 +48,7 @@ export const plugin: Plugin = {
     ownerSettings: ['isolation.json'],
   },
   isolationRoute: '/isolation',
+  unitsRoute: '/top/nodes',
   commands: {
     words: {
       submit: 'submit a job file without waiting for it',

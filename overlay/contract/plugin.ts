@@ -38,6 +38,8 @@ export interface Plugin {
   readonly data?: DataLayout
   /** The route, relative to a built-in plugin, that returns an `IsolationReport` and takes an `IsolationChange`. */
   readonly isolationRoute?: string
+  /** The route, relative to a built-in plugin, that samples the running units of the node whose id is appended. */
+  readonly unitsRoute?: string
   /** Loads a built-in plugin's actions, which the page calls as `POST /api/console/actions/<plugin>/<name>`. */
   consoleActions?(): Promise<Readonly<Record<string, ConsoleAction>>>
   /** Loads a built-in plugin's routes of the plain API, which are mounted at `/v1`. */

@@ -42,10 +42,18 @@ export async function mapAccount(
 }
 
 /** Returns the built-in plugin that isolates jobs, and the route of its settings. */
-export async function findIsolationRoute({ host }: Pick<Session, 'host'>): Promise<{ plugin: string; route: string }> {
+export function findIsolationRoute(session: Pick<Session, 'host'>): Promise<{ plugin: string; route: string }> {
+  return findJobRoute(session, 'isolationRoute')
+}
+
+/** Finds a route that the built-in job plugin declares. */
+export async function findJobRoute(
+  { host }: Pick<Session, 'host'>,
+  key: 'isolationRoute' | 'unitsRoute',
+): Promise<{ plugin: string; route: string }> {
   for (const load of Object.values(host.builtInPlugins)) {
-    const { name, isolationRoute } = await load()
-    if (isolationRoute !== undefined) return { plugin: name, route: `/${name}${isolationRoute}` }
+    const { name, [key]: route } = await load()
+    if (route !== undefined) return { plugin: name, route: `/${name}${route}` }
   }
   throw new RoostError('PLUGIN_FAILED', 'no built-in plugin runs jobs')
 }

@@ -5,6 +5,7 @@ import type { LendingReport } from '../../lending/index.ts'
 import type { Flags } from '../action.ts'
 import { get, send } from '../request.ts'
 import type { Session } from '../session.ts'
+import { findJobRoute } from './isolation.ts'
 import { readDelayMs } from './offer-flags.ts'
 
 /** The part of the job plugin's sample that is shown. */
@@ -23,7 +24,8 @@ export async function listNodeJobs(session: Session): Promise<void> {
   const { output } = session
   const { evictions = [] } = await get<LendingReport>(session, '/node/offer')
   const { id } = await get<Status>(session, '/status')
-  const { nodes } = await get<{ nodes: { units: SampledUnit[] }[] }>(session, `/aem/top/nodes/${id}`)
+  const { route } = await findJobRoute(session, 'unitsRoute')
+  const { nodes } = await get<{ nodes: { units: SampledUnit[] }[] }>(session, `${route}/${id}`)
   const units = nodes.flatMap((node) => node.units)
   const members = await loadMemberNames(session)
   output.document({ units, evictions })

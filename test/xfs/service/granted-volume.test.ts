@@ -11,6 +11,7 @@ const grant = { volume: 'home', atMs: 0, nonce: new Uint8Array(16), signature: n
 function openGranted(fixture: CatalogFixture, member = OWNER): BorrowedVolume {
   const volume = {
     query: async (_type: string, query: CatalogQuery) => fixture.query(query),
+    clientFor: () => volume,
     withRecall: (_by: string, send: () => unknown) => send(),
   }
   const parts = { host: { runtime: { wallMs: 0 } }, volumes: { of: () => volume } }

@@ -19,7 +19,8 @@ const idOf = (name: string): string => `12D3KooW${name.repeat(44)}`
 /** Connects the history routes of nodes with one-letter names in process, and queries them as a client would. */
 function gridOf(members: Record<string, Behaviour>, wallMs = START_MS + HOUR_MS, forgotten: string[] = []) {
   const nodes = Object.entries(members).map(
-    ([name, how]) => ({ id: idOf(name), name, state: how === 'dead' || how === 'left' ? how : 'alive' }) as NodeInfo,
+    ([name, how]) =>
+      ({ id: idOf(name), name, attributes: {}, state: how === 'dead' || how === 'left' ? how : 'alive' }) as NodeInfo,
   )
   const host: Reach = {
     self: idOf('z'),
