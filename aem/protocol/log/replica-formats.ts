@@ -31,14 +31,14 @@ export class ReplicaFormats {
     if (!this.#hasCheckedOwnJobs) {
       const jobs = this.#ownJobs()
       this.#hasCheckedOwnJobs = jobs.length > 0
-      this.#format = Math.max(this.#format, ...jobs.map(jobFormatOf))
+      this.#format = Math.max(this.#format, ...jobs.map(logFormatOf))
     }
     return this.isOutdated(peer, this.#format)
   }
 
   /** Admits a job to a log with these replicas. Throws `JOB_FIELD_UNSUPPORTED` if one of them cannot read it. */
   admit(description: JobDescription, replicas: readonly PeerId[]): void {
-    const format = jobFormatOf(description)
+    const format = logFormatOf(description)
     this.#format = Math.max(this.#format, format)
     const names = replicas
       .filter((peer) => this.isOutdated(peer, format))
@@ -66,4 +66,10 @@ export class ReplicaFormats {
     if (typeof announced === 'number') return announced < format
     return format > 1 && PLUGIN_ATTRIBUTES.some((name) => name in attributes)
   }
+}
+
+/** Returns the format that a job needs on its log's replicas. Before 4, host keys are nested too deeply for them. */
+function logFormatOf(description: JobDescription): number {
+  const hasHostKeys = Object.values(description.stage.logins ?? {}).some(({ hostKeys }) => hostKeys !== undefined)
+  return Math.max(jobFormatOf(description), hasHostKeys ? 4 : 1)
 }

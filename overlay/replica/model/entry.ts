@@ -1,5 +1,5 @@
 import { shape, type PeerId, type Plain } from '../../env/index.ts'
-import { COMMAND_DEPTH_MAX, plain } from './plain.ts'
+import { DEEP_COMMAND_DEPTH_MAX, plain } from './plain.ts'
 
 /** Log entries and the other persistent state of a replica. */
 
@@ -96,7 +96,7 @@ export const readEntry: shape.Shape<Entry> = shape.union({
     session: shape.integer(),
     sequence: shape.integer(),
     settled: shape.integer(),
-    command: plain(COMMAND_WEIGHT_MAX, COMMAND_DEPTH_MAX) as shape.Shape<NonNullable<Plain>>,
+    command: plain(COMMAND_WEIGHT_MAX, DEEP_COMMAND_DEPTH_MAX) as shape.Shape<NonNullable<Plain>>,
   }),
 })
 

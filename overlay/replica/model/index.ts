@@ -31,7 +31,7 @@ export {
   type ReplicaMessage,
 } from './messages.ts'
 export { REPLICA_DEFAULTS, type ReplicaOptions } from './options.ts'
-export { canonical, COMMAND_DEPTH_MAX, plain, weigh } from './plain.ts'
+export { canonical, COMMAND_DEPTH_MAX, DEEP_COMMAND_DEPTH_MAX, plain, weigh } from './plain.ts'
 export { replicaCallWire, type ReplicaReply, type ReplicaRequest } from './requests.ts'
 export {
   SERVICE_CHUNK_WEIGHT_MAX,

@@ -3,6 +3,7 @@ import { asRoostError, RoostError } from '../../error/index.ts'
 import {
   canonical,
   COMMAND_DEPTH_MAX,
+  DEEP_COMMAND_DEPTH_MAX,
   COMMAND_WEIGHT_MAX,
   weigh,
   type AnyService,
@@ -44,7 +45,8 @@ export class StateMachine {
   /** Validates and normalises a command for the log. Throws `MESSAGE_MALFORMED` or `MESSAGE_TOO_LARGE`. */
   checkCommand(command: unknown): DefinedValue {
     const known: DefinedValue = this.#service.command(command, 'command')
-    if (weigh(known, COMMAND_DEPTH_MAX) > COMMAND_WEIGHT_MAX)
+    const depthMax = this.#service.hasDeepCommands ? DEEP_COMMAND_DEPTH_MAX : COMMAND_DEPTH_MAX
+    if (weigh(known, depthMax) > COMMAND_WEIGHT_MAX)
       throw new RoostError('MESSAGE_TOO_LARGE', `the command exceeds the limit of ${COMMAND_WEIGHT_MAX} bytes`)
     return canonical(known) as DefinedValue
   }

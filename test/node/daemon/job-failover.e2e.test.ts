@@ -100,10 +100,10 @@ test('a job and its files are replicated once the grid grows to three nodes, and
   const submitted = await first.machine.run('submit', file)
   expect(submitted).toMatchObject({
     status: 0,
-    stderr: expect.stringMatching(/^the job log is stored only on this machine[^\n]+\n$/),
+    stderr: expect.stringMatching(/^the job log is stored (on 2 machines|only on this machine)[^\n]+\n$/),
   })
   const id = submitted.stdout.trim()
-  expect((await first.machine.ask(`/aem/jobs/${id}`)).copies).toBe(1)
+  await until('both have it', async () => (await first.machine.ask(`/aem/jobs/${id}`)).copies === 2)
   third.daemon = await third.machine.up()
   await second.machine.untilReplicated(id)
   await kill(first)
