@@ -145,7 +145,10 @@ export async function startFiles(pluginHost: Host): Promise<RunningPlugin> {
       'roost.volume-owners': {
         list: () => files.volumes(),
         get: (name) => files.volume(name),
-        replicasOf: async (name) => (await volumes.of(name).query('signers', { type: 'signers' })).signers,
+        async replicasOf(name) {
+          const { signers, standbys = [] } = await volumes.of(name).query('signers', { type: 'signers' })
+          return signers.filter((node) => !standbys.includes(node))
+        },
       } satisfies VolumeOwners,
     },
     routes: asRoutes(

@@ -30,7 +30,7 @@ export async function requireVolumesSurvive(
   if (needed.length > 0)
     throw new RoostError('CONFLICT', `these volumes would be lost with their catalog replicas: ${names(needed)}`, {
       data: { volumes: needed.map(({ name }) => name), lostIfForced: lost.map(({ name }) => name) },
-      hint: 'first run `roost node drain` on the machines or copy the files out; add --force to revoke anyway',
+      hint: 'remove the machines with `roost node rm`, which moves the volumes first; add --force to revoke anyway',
     })
   return [
     ...(lost.length > 0 ? [`these volumes of theirs leave the grid with their machines: ${names(lost)}`] : []),

@@ -5,7 +5,7 @@ import { NO_OWNERS, OwnersGrid } from '../../support/owners.ts'
 test.skipIf(NO_OWNERS).each([
   ['--force overrides that', ['bob-pc', '--force'], /^revoked bob-pc /],
   ["the volume's owner can be revoked", ['bob'], /leave the grid with their machines: notes\n/],
-])('refuses to revoke the node with the only catalog replica of a volume, but %s', async (_, args, output) => {
+])('refuses to revoke the node with the only catalog vote of a volume, but %s', async (_, args, output) => {
   const grid = new OwnersGrid()
   onTestFinished(() => grid.end())
   const alice = await grid.add('alice')
@@ -15,7 +15,7 @@ test.skipIf(NO_OWNERS).each([
     const { volumes, unreachable } = await alice.ask('/xfs/volumes')
     return volumes.includes('notes') && !unreachable
   })
-  expect(await alice.ask('/xfs/volumes/notes/catalog')).toEqual({ replicas: [bob.id] })
+  expect(await alice.ask('/xfs/volumes/notes/catalog')).toEqual({ replicas: [bob.id, alice.id] })
   const standing = async (): Promise<string> =>
     (await alice.ask('/vo/members')).nodes.find(({ id }: any) => id === bob.id).state
 

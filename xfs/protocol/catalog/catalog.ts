@@ -339,6 +339,7 @@ export class Catalog implements ReplicatedService<CatalogCommand, CatalogReply, 
           type: 'signers',
           id: volume.id,
           signers: this.#state.host.members(volume.id),
+          ...(this.#state.host.standbys && { standbys: this.#state.host.standbys() }),
           ...(volume.epoch && { epoch: volume.epoch }),
         }
       case 'permit':

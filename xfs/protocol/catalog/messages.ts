@@ -388,7 +388,12 @@ export const catalogReply = shape.union({
     ),
   }),
   permit: shape.record({ capability: capabilityShape }),
-  signers: shape.record({ id: text, signers: shape.list(shape.peerId, VOTERS_MAX), epoch: shape.optional(number) }),
+  signers: shape.record({
+    id: text,
+    signers: shape.list(shape.peerId, VOTERS_MAX),
+    standbys: shape.optional(shape.list(shape.peerId, VOTERS_MAX)),
+    epoch: shape.optional(number),
+  }),
   /** When the repair round was requested, by the leader's wall clock. */
   tended: shape.record({ atMs: number }),
   groups: shape.record({ names: shape.list(groupName, GROUPS_COUNT_MAX) }),

@@ -152,6 +152,7 @@ export class Volumes {
         handovers: trust.handovers,
         hasOutdatedReplica: (id) => formatsOf(id).includes(1),
         replicaFormats: formatsOf,
+        standbys: () => this.of(name).group?.configuration.standbys ?? [],
         canDissolve: () => canDissolve(this.#host, this.of(name).group),
         mayHoldSetAside: (id, store) => this.of(volumeNameOf(id)).mayHoldSetAside(store),
         renewReceipts: (command, id, fence) => renewals.take(command, id, fence),

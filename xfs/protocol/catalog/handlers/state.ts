@@ -60,6 +60,8 @@ export interface CatalogHost {
   completeQuorum?(command: CatalogCommand, id: string, authorize: () => void): CatalogCommand | 'busy' | undefined
   /** Returns the nodes that replicate the volume's catalog. */
   members(volume: VolumeId): readonly PeerId[]
+  /** Returns those of them that have no vote. */
+  standbys?(): readonly PeerId[]
   /** Returns the result of this node's latest repair round. */
   health(volume: VolumeId): Health | undefined
   /** Records a store's report that it has lost an object. */
