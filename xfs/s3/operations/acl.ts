@@ -1,11 +1,12 @@
 import type { Entry } from '../../protocol/index.ts'
 import { parseAcl, S3Error, type XmlFields } from '../wire/index.ts'
-import { Bucket, wantsPrivate } from './bucket.ts'
+import { Bucket } from './bucket.ts'
 import type { Call, Reply } from './call.ts'
 
 /**
  * The only ACL is S3's default, which gives the owner full control. File permissions can admit other members besides,
- * as a bucket policy does in S3. Setting the ACL takes those permissions away.
+ * as a bucket policy does in S3. Setting the ACL takes those permissions away. Sending it with an upload or a new
+ * bucket does not, because some clients do that by default.
  */
 
 const USER_GRANTEE = 'Grantee xmlns:xsi="http://www.w3.org/2001/XMLSchema-instance" xsi:type="CanonicalUser"'
@@ -22,9 +23,9 @@ export async function putAcl(call: Call): Promise<Reply> {
   const bucket = await Bucket.open(call)
   const entry = await entryOf(bucket, call.key)
   const xml = await call.body.text()
-  if (!(xml === '' ? wantsPrivate(call) : grantsOnlyTo(entry.owner, xml)))
+  if (!(xml === '' ? call.headers.get('x-amz-acl')?.toLowerCase() === 'private' : grantsOnlyTo(entry.owner, xml)))
     throw new S3Error('NotImplemented', 'only the ACL private can be set; share files with `roost fs acl`')
-  await bucket.makePrivate(entry)
+  await bucket.volume.execute('entry', { type: 'set', place: { path: `/${call.key}` }, mode: entry.mode & ~0o077 })
   return {}
 }
 

@@ -126,26 +126,14 @@ export class Bucket {
   }
 
   /** Commits the request's key. Its parts are not recorded while the catalog has a replica that is too old for them. */
-  async put(fields: Put, isPrivate = wantsPrivate(this.#call)): Promise<Entry> {
-    const { key, account } = this.#call
-    if (isPrivate && this.info.owner !== account.member) {
-      const replaced = await this.find(key)
-      if (replaced && replaced.file.entry.owner !== account.member)
-        throw new S3Error('AccessDenied', `only the owner of ${key} can make it private; send no ACL`)
-    }
-    const command = { type: 'put-key', key, ...fields } as const
+  async put(fields: Put): Promise<Entry> {
+    const command = { type: 'put-key', key: this.#call.key, ...fields } as const
     const { entry } = await this.volume.execute('entry', command).catch((thrown: unknown) => {
       const { parts, ...note } = fields.note
       if (parts === undefined || asRoostError(thrown).code !== 'CATALOG_OUTDATED') throw thrown
       return this.volume.execute('entry', { ...command, note })
     })
-    if (isPrivate) await this.makePrivate(entry)
     return entry
-  }
-
-  /** Takes all permissions on the request's key, or on the bucket, from everyone but its owner and the volume's. */
-  async makePrivate({ mode }: Pick<Entry, 'mode'>): Promise<void> {
-    await this.volume.execute('entry', { type: 'set', place: { path: `/${this.#call.key}` }, mode: mode & ~0o077 })
   }
 
   async root(): Promise<Entry> {
@@ -169,10 +157,6 @@ export class Bucket {
     this.#call.onFailure(() => abandon(this.volume, data.map))
     return { sizeBytes, source: { type: 'data', ...data } as const }
   }
-}
-
-export function wantsPrivate({ headers }: Call): boolean {
-  return headers.get('x-amz-acl')?.toLowerCase() === 'private'
 }
 
 export function preconditionFailed(name: string): S3Error {

@@ -3,7 +3,7 @@ import { VolumeSession } from '../../protocol/index.ts'
 import { parseInteger, S3Error } from '../wire/index.ts'
 import { ownerField } from './acl.ts'
 import { volumeOfBucket } from './bucket-names.ts'
-import { Bucket, requireVolumeName, wantsPrivate } from './bucket.ts'
+import { Bucket, requireVolumeName } from './bucket.ts'
 import type { Call, Reply } from './call.ts'
 
 /** A catalog does not record when its volume was created, but clients require a date. */
@@ -49,12 +49,6 @@ export async function createBucket(call: Call): Promise<Reply> {
   if ((await volume.known()).owner !== member.id)
     throw new S3Error('BucketAlreadyExists', `volume ${name} exists and belongs to another member`)
   if (name !== bucket) await recordName(new VolumeSession(volume, member, grid.host), bucket, isNew)
-  if (wantsPrivate(call)) {
-    // An upload by rclone must not close a shared volume. rclone takes this error for success.
-    if (!isNew) throw new S3Error('BucketAlreadyOwnedByYou', `bucket ${bucket} exists; PutBucketAcl changes its ACL`)
-    const made = await Bucket.open(call)
-    await made.makePrivate(await made.root())
-  }
   return { headers: { location: `/${bucket}` } }
 }
 

@@ -57,18 +57,11 @@ async function complete(call: Call, bucket: Bucket, listed: readonly CompletedPa
   const chosen = new Uint8Array(PARTS_COUNT_MAX / 8 + 1)
   for (const { number } of parts) chosen[number >> 3] = (chosen[number >> 3] ?? 0) | (1 << (number & 7))
   try {
-    await bucket.put(
-      {
-        ...command,
-        sizeBytes,
-        source: { type: 'parts', version: found.version, chosen },
-      },
-      found.details.isPrivate,
-    )
+    await bucket.put({ ...command, sizeBytes, source: { type: 'parts', version: found.version, chosen } })
   } catch (thrown) {
     if (asRoostError(thrown).code !== 'EINVAL') throw thrown
     call.keepAlive()
-    await bucket.put({ ...command, ...(await bucket.store(readParts(call, bucket, parts))) }, found.details.isPrivate)
+    await bucket.put({ ...command, ...(await bucket.store(readParts(call, bucket, parts))) })
   }
   return details
 }

@@ -26,8 +26,6 @@ export interface Details {
   readonly checksum?: Checksum | undefined
   /** The checksum that an upload is to get. */
   readonly plan?: { readonly algorithm: Algorithm; readonly isFullObject: boolean } | undefined
-  /** Whether an upload was started with the ACL `private`. */
-  readonly isPrivate?: boolean
   /** The multipart upload that made the object. */
   readonly upload?: number
 }
@@ -38,7 +36,6 @@ const detailsShape = shape.record({
   headers: shape.table(text, { countMax: META_BYTES_MAX, keyCharsMax: HEADERS_BYTES_MAX }),
   checksum: shape.optional(shape.record({ algorithm, value: text })),
   plan: shape.optional(shape.record({ algorithm, isFullObject: shape.boolean })),
-  isPrivate: shape.optional(shape.boolean),
   upload: shape.optional(shape.integer()),
 })
 

@@ -1,7 +1,7 @@
 import type { ByteRange } from '../../../lib/http/index.ts'
 import { compareKeys, PARTS_COUNT_MAX, type Part, type ReplyOf } from '../../protocol/index.ts'
 import { algorithmNamed, Body, isCrc, parseInteger, S3Error, type Checksum } from '../wire/index.ts'
-import { Bucket, wantsPrivate } from './bucket.ts'
+import { Bucket } from './bucket.ts'
 import type { Call, Reply } from './call.ts'
 import { checksumField, checksumHeaders, parseDetails, storedHeadersOf, type Details } from './details.ts'
 import { isoTime, keyEncoderOf, pageSizeOf } from './listing.ts'
@@ -24,13 +24,7 @@ export async function createMultipartUpload(call: Call): Promise<Reply> {
   const { key } = call
   const plan = checksumPlanOf(call)
   const bucket = await Bucket.open(call)
-  const details = bucket.encode(
-    JSON.stringify({
-      headers: storedHeadersOf(call.headers),
-      plan,
-      ...(wantsPrivate(call) && { isPrivate: true }),
-    } satisfies Details),
-  )
+  const details = bucket.encode(JSON.stringify({ headers: storedHeadersOf(call.headers), plan } satisfies Details))
   const { upload } = await bucket.volume.execute('multipart', { type: 'start-multipart', key, details })
   return {
     headers: plan
