@@ -6,7 +6,14 @@ import { DISTRIBUTION, localPathOf } from '../requirement-line.ts'
 import { condaFileOf, condaVariablesOf, readCondaPackages } from './conda.ts'
 import { normalName, readDistributions, repack, type Distribution } from './distributions.ts'
 import { EDITABLE_HOOK, pathFileOf, type Editable } from './editables.ts'
-import { packageSources, withoutCredentials, type PackageSource } from './indexes.ts'
+import {
+  expandSource,
+  hasLiteralCredentials,
+  packageSources,
+  variablesIn,
+  withoutCredentials,
+  type PackageSource,
+} from './indexes.ts'
 import { isConda, locateEnvironment, namesIn, textOf } from './locate.ts'
 
 export interface CapturedEnvironment extends EnvironmentFiles {
@@ -95,10 +102,9 @@ class Capture {
   /** Returns the requirements for everything in site-packages apart from conda's entries. */
   async #requirements(condaEntries: ReadonlySet<string>): Promise<string[]> {
     const distributions = readDistributions(this.#site).filter(({ info }) => !condaEntries.has(basename(info)))
-    const { local = [], remote = [] } = Object.groupBy(
-      packageSources(this.#prefix, this.#submitter.directory, this.#submitter.env),
-      ({ url }) => (url.includes('://') && !url.startsWith('file:') ? 'remote' : 'local'),
-    )
+    const { directory, env, secrets } = this.#submitter
+    const sources = packageSources(this.#prefix, directory, env).map((one) => expandSource(one, env, secrets))
+    const { local = [], remote = [] } = Object.groupBy(sources, ({ place }) => place)
     const lines: string[] = []
     const { seeds = [], others = [] } = Object.groupBy(distributions, ({ name, project }) =>
       SEEDS.has(name) && !project ? 'seeds' : 'others',
@@ -175,23 +181,33 @@ class Capture {
     return [this.#addWheel({ name, version, metadata, info: join(this.#site, name), files })]
   }
 
-  /** Returns the line for an index. One with credentials is used only if a secret of the job holds its URL. */
+  /** Returns the line for an index. Its credentials are used only if secrets of the job hold them, or the whole URL. */
   #option({ option, url }: PackageSource): string[] {
-    const bare = withoutCredentials(url)
-    if (bare === url) return [`--${option} ${url}`]
     const { env, secrets } = this.#submitter
-    const host = URL.parse(bare)?.hostname ?? ''
-    const holder = [...secrets, ...Object.keys(env)].find((name) => env[name] === url)
-    const name = holder ?? `INDEX_${host.toUpperCase().replaceAll(/\W/g, '_')}`
-    if (secrets.includes(name)) {
-      this.#variables.push(name)
-      return [`--${option} \${${name}}`]
+    const missingIn = (text: string): string | undefined => variablesIn(text).find((name) => !secrets.includes(name))
+    const lineFor = (text: string): string[] => {
+      const name = missingIn(text)
+      if (name !== undefined)
+        throw new RoostError(
+          'USAGE',
+          `env-from: your --${option} setting uses \${${name}}, which is ${env[name] ? 'not sent' : 'not set'}`,
+          { hint: `${env[name] ? '' : `export ${name} and `}add --secret ${name}` },
+        )
+      this.#variables.push(...variablesIn(text))
+      return [`--${option} ${text}`]
     }
+    const missing = missingIn(url)
+    if (missing === undefined && !hasLiteralCredentials(url)) return lineFor(url)
+    const bare = withoutCredentials(url)
+    const host = URL.parse(bare)?.hostname ?? ''
+    const holder = missing ?? [...secrets, ...Object.keys(env)].find((name) => env[name] === url)
+    const name = holder ?? `INDEX_${host.toUpperCase().replaceAll(/\W/g, '_')}`
+    if (secrets.includes(name)) return lineFor(`\${${name}}`)
     // Without the index, a node would look for private names in the public one, where anyone can register them.
     this.#notes.push(
       `the login for the index at ${host} is not sent; if nodes need it, ${holder ? '' : `export its whole URL as ${name} and `}add --secret ${name}`,
     )
-    return [`--${option} ${bare}`]
+    return lineFor(bare)
   }
 
   #addWheel(distribution: Distribution, added?: Readonly<Record<string, string>>): string {

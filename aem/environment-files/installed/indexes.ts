@@ -2,7 +2,7 @@ import { homedir } from 'node:os'
 import { join } from 'node:path'
 import { parse as parseToml } from 'smol-toml'
 import { parsed, textsAt, valuesAt } from '../collect.ts'
-import { requirementLines } from '../requirement-line.ts'
+import { localPathOf, requirementLines } from '../requirement-line.ts'
 import { textOf } from './locate.ts'
 
 /** A place from which the submitter's pip or uv installs packages. */
@@ -11,6 +11,7 @@ export interface PackageSource {
   readonly url: string
 }
 
+const PLACEHOLDER = /\$\{(\w+)\}/g
 const OPTIONS = ['index-url', 'extra-index-url', 'find-links'] as const
 const VARIABLES = {
   'index-url': ['PIP_INDEX_URL', 'UV_INDEX_URL', 'UV_DEFAULT_INDEX'],
@@ -45,7 +46,7 @@ export function packageSources(prefix: string, directory: string, env: NodeJS.Pr
       ...VARIABLES[option].map((name) => (name === 'UV_FIND_LINKS' ? env[name]?.replaceAll(',', ' ') : env[name])),
       ...requirements.filter((line) => line.startsWith(`--${option}`)).map((line) => /[= ]+(\S+)/.exec(line)?.[1]),
     ]
-    const urls = (lists.join(' ').match(/\S+/g) ?? []).map((url) => url.replace(/^[\w.-]+=/, ''))
+    const urls = (lists.join(' ').match(/\S+/g) ?? []).map((url) => url.replaceAll(/^[\w.-]+=|^["']|["']$/g, ''))
     return [...new Set(option === 'index-url' ? urls.slice(-1) : urls)].map((url) => ({ option, url }))
   })
 }
@@ -60,4 +61,29 @@ export function withoutCredentials(url: string): string {
     .replace(/(?<=:\/\/).*@/, '')
     .replace(/[?#].*/, '')
     .replaceAll(/(?<!\/)\/(t\/[^/]+|(?=[^/]*[\dA-Z])[\w=-]{16,})(?=\/|$)/g, '')
+}
+
+/** Reports whether a URL has credentials other than `${NAME}` placeholders. */
+export function hasLiteralCredentials(url: string): boolean {
+  const rest = url.replaceAll(/(?<=:\/\/)([^/:@]*:)?\$\{\w+\}:?@|\/t\/\$\{\w+\}(?=\/|$)|\?\w+=\$\{\w+\}$/g, '')
+  return withoutCredentials(rest) !== rest
+}
+
+export function variablesIn(url: string): string[] {
+  return Array.from(url.matchAll(PLACEHOLDER), ([, name]) => name!)
+}
+
+/**
+ * Expands the variables in a local source. In a remote one, any variable could be a token, so only one that starts the
+ * URL is expanded, unless it is a secret. A source with an unset variable counts as remote.
+ */
+export function expandSource(
+  { option, url }: PackageSource,
+  env: NodeJS.ProcessEnv,
+  secrets: readonly string[],
+): PackageSource & { readonly place: 'local' | 'remote' } {
+  const full = url.replaceAll(PLACEHOLDER, (all, name: string) => env[name] || all)
+  if (localPathOf(full) !== undefined) return { option, url: full, place: 'local' }
+  const partial = url.replace(/^\$\{(\w+)\}/, (all, name: string) => (secrets.includes(name) ? all : env[name] || all))
+  return { option, url: partial, place: 'remote' }
 }

@@ -71,6 +71,32 @@ test.each([
   expect(open.archive + open.notes + secret.archive).not.toContain('hunter2')
 })
 
+function captureWithIndex(url: string, secrets: string[] = []) {
+  const home = folderWith({ ...VENV, 'requirements.txt': `--index-url ${url}\n`, 'i/numpy/numpy-2.1.0.tar.gz': '' })
+  const env = { OPEN: 'https://example.org', LOGIN: 'https://me:hunter2@example.org', TOKEN: 'hunter2', LOCAL: 'i' }
+  return capture(home, env, { secrets })
+}
+
+test.each<[string, string[], string, string?]>([
+  ['"${OPEN}/simple"', [], 'https://example.org/simple'],
+  ['${LOGIN}', [], 'https://example.org', 'LOGIN'],
+  ['${LOGIN}', ['LOGIN'], '${LOGIN}'],
+  ['https://me:${TOKEN}@example.org', ['TOKEN'], 'https://me:${TOKEN}@example.org'],
+  ['https://me:${TOKEN}@example.org', [], 'https://example.org', 'TOKEN'],
+  ['https://me:hunter2@example.org/${TOKEN}', ['TOKEN'], 'https://example.org/${TOKEN}', 'INDEX_EXAMPLE_ORG'],
+])('sends the index %s, with the secrets %j, as %s', async (url, secrets, sent, suggested) => {
+  const { text, variables, notes, archive } = await captureWithIndex(url, secrets)
+  expect([text, variables]).toEqual([`--index-url ${sent}\nnumpy==2.1.0\n`, secrets])
+  expect(notes).toEqual(suggested ? [expect.stringContaining(`--secret ${suggested}`)] : [])
+  expect(archive + notes).not.toContain('hunter2')
+})
+
+test('finds a local index through a variable, and refuses an index that nodes could not find', async () => {
+  expect((await captureWithIndex('${LOCAL}')).text).toBe('./links/numpy-2.1.0.tar.gz\n')
+  await expect(captureWithIndex('${TYPO}')).rejects.toThrow('${TYPO}, which is not set')
+  await expect(captureWithIndex('${OPEN}/${TOKEN}')).rejects.toThrow('${TOKEN}, which is not sent')
+})
+
 test("sends an editable package's code with the job, so that an edit does not change the environment", async () => {
   const names = ['app/__init__.py', 'app/table.csv', 'app/_version.py', 'app/x.log', 'data/big', '.env']
   const home = folderWith({
