@@ -327,7 +327,12 @@ export class Catalog implements ReplicatedService<CatalogCommand, CatalogReply, 
   }
 
   read(query: CatalogQuery, peer: PeerId): CatalogReply {
-    if (query.type === 'fate') return { type: 'fate', isRemoved: this.rows.removed.get(query.id) !== undefined }
+    if (query.type === 'fate') {
+      const isRemoved = this.rows.removed.get(query.id) !== undefined
+      if (isRemoved || query.id === this.volume?.id) return { type: 'fate', isRemoved }
+      // A released store would take "not removed" to mean that this catalog lists that volume's objects.
+      throw new RoostError('VOLUME_NOT_FOUND', `this catalog has never held volume ${query.id}`)
+    }
     if (query.type === 'mount-view') return answerMountQuery(this.#state, query, peer)
     requireUndelegated(this.#state, query)
     const volume = this.#state.requireVolume()

@@ -51,6 +51,7 @@ test('removing a volume makes it inaccessible, frees its name, and is reported t
   expect(() => fixture.execute({ type: 'remove-volume', by: OTHER, id: ID })).toThrow(fails('EPERM'))
   expect(() => fixture.execute({ type: 'remove-volume', id: 'home-111111111111' })).toThrow(fails('CONFLICT'))
   expect(fixture.query({ type: 'fate', id: ID })).toMatchObject({ isRemoved: false })
+  expect(() => fixture.query({ type: 'fate', id: 'home-111111111111' })).toThrow(fails('VOLUME_NOT_FOUND'))
   fixture.execute({ type: 'remove-volume', id: ID })
   expect(fixture.query({ type: 'fate', id: ID })).toMatchObject({ isRemoved: true })
   expect(() => fixture.query({ type: 'look', place: { path: '/f' }, isLink: false })).toThrow(fails('VOLUME_NOT_FOUND'))
