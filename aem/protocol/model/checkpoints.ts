@@ -16,6 +16,8 @@ export interface Checkpoint {
   readonly keepers: readonly PeerId[]
   /** For a resumable job: the hash of each unit's changed files, in place of an archive of its sandbox. */
   readonly snapshots?: readonly string[]
+  /** For a resumable job: the run time that went into the snapshots, over all attempts. */
+  readonly workMs?: number
 }
 
 /**
@@ -54,7 +56,7 @@ export interface EarlierFiles {
   /** The snapshots to apply, in order. In a job with tasks, each unit gets those of all units. */
   readonly snapshots: readonly string[]
   readonly keepers: readonly PeerId[]
-  /** An upper bound on the run time that went into the snapshots. */
+  /** How long to wait for a replica that is away: the run time that went into the snapshots, up to a limit. */
   readonly workMs?: number
   /** An earlier unit on the same node, whose sandbox is newer than the snapshots. */
   readonly unitId?: UnitId

@@ -9,6 +9,9 @@ import { savedUnits } from './size.ts'
 
 /** The log's record of the files that a resumable job has written (`controller/file-saver.ts`). */
 
+/** The longest that a unit holds its cores for a machine that is away with its files: one night. */
+const AWAITED_MS_MAX = 16 * 3_600_000
+
 type CopyEvent = Extract<JobEvent, { readonly type: 'checkpointed' | 'checkpoint-failed' }>
 
 /** Applies the outcome of a copy. Only the newest copy is kept. */
@@ -24,8 +27,10 @@ export function afterCopy(view: JobView, event: CopyEvent): JobView {
   const { unitsCount, bytes, keepers, snapshots } = event
   const [previous] = checkpoints.kept
   // A copy without changes protects no more work than the previous one.
-  const changedAtMs = previous?.snapshots?.join() === snapshots.join() ? previous.atMs : atMs
-  const copy = { number, atMs: changedAtMs, attempt, unitsCount, bytes, keepers, snapshots }
+  const same = previous?.snapshots?.join() === snapshots.join() ? previous : undefined
+  const addedMs = unsaved?.workMs ?? workSinceCopyMs(view, atMs)
+  const workMs = bytes > 0 ? (previous?.workMs ?? 0) + (same ? 0 : addedMs) : 0
+  const copy = { number, atMs: same?.atMs ?? atMs, attempt, unitsCount, bytes, keepers, snapshots, workMs }
   return {
     ...job,
     checkpoints: { ...checkpoints, kept: [copy] },
@@ -58,9 +63,9 @@ export function earlierFilesOf(
   node: PeerId,
   replicas: readonly PeerId[],
 ): EarlierFiles | undefined {
-  const { snapshots: all = [], keepers: first = [] } = view.checkpoints?.kept.at(-1) ?? {}
+  const { snapshots: all = [], keepers: first = [], workMs: savedMs = 0 } = view.checkpoints?.kept.at(-1) ?? {}
   const keepers = [...new Set([...replicas, ...first])].slice(0, REPLICAS_COUNT_MAX + 1)
-  const workMs = Math.max(0, Math.ceil(lastSavedAtMs(view.checkpoints) - view.submittedAtMs))
+  const workMs = Math.min(Math.ceil(savedMs), AWAITED_MS_MAX)
   const snapshots = view.description.tasks ? all : all.slice(index, index + 1)
   // The units of a gang must all start from the same copy.
   const [only, ...others] = view.unsaved?.units ?? []
@@ -93,9 +98,12 @@ export function lastSavedAtMs(checkpoints: JobView['checkpoints']): number {
 }
 
 /** Returns how long an attempt that has ended ran after its last copy. */
-function unsavedWorkMs({ units, startedAtMs = Infinity, checkpoints }: JobView): number {
-  const endedAtMs = Math.max(...units.map((unit) => unit.endedAtMs ?? 0))
-  return Math.max(0, endedAtMs - Math.max(startedAtMs, lastSavedAtMs(checkpoints)))
+function unsavedWorkMs(view: JobView): number {
+  return workSinceCopyMs(view, Math.max(...view.units.map((unit) => unit.endedAtMs ?? 0)))
+}
+
+function workSinceCopyMs({ startedAtMs = Infinity, checkpoints }: JobView, untilMs: number): number {
+  return Math.max(0, untilMs - Math.max(startedAtMs, lastSavedAtMs(checkpoints)))
 }
 
 function hasRun({ startedAtMs, exit }: UnitView): boolean {

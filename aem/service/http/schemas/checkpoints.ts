@@ -51,6 +51,7 @@ export const checkpointsSchema = z
           bytes: z.number(),
           keepers: z.array(peer),
           snapshots: z.array(z.string()).readonly().optional(),
+          workMs: z.number().optional(),
         }),
       )
       .openapi({ description: 'The most recent checkpoints, oldest first.' }),

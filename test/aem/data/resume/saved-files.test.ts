@@ -37,7 +37,7 @@ async function start() {
   const template = orderFor('true')
   const { jobId } = template
   const grid = { away: new Set(['b']), leaving: new Set<string>(), removed: new Set<string>(), members: ['a', 'b'] }
-  let job = { state: 'running', description: {}, submittedAtMs: 0, attempt: 0 } as JobView
+  let job = { state: 'running', description: {}, startedAtMs: 0, attempt: 0 } as JobView
   const place = async (node: string) => {
     const attempt = job.attempt + 1
     const order = { ...template, attempt, unitId: unitIdOf(jobId, attempt, 0) }
@@ -169,4 +169,19 @@ test.each<[UnitExit, 'a' | 'c', string]>([
   change({ state: 'done' })
   await nodes.a.collectGarbage()
   expect(readdirSync(root)).toEqual([])
+})
+
+test('the wait for a copy is the run time that went into it, without queue time, up to 16 hours', () => {
+  let job = { description: {}, submittedAtMs: 0, attempt: 1 } as JobView
+  const hoursAfter = (atHours: number, snapshot: string, fields: Partial<JobView> = {}): number => {
+    const copy = { checkpoint: 1, atMs: atHours * HOUR_MS, unitsCount: 1, bytes: 1, keepers: [], snapshots: [snapshot] }
+    job = afterCopy({ ...job, ...fields }, { type: 'checkpointed', number: 1, ...copy })
+    return earlierFilesOf(job, 0, 'a', [])!.workMs! / HOUR_MS
+  }
+  expect(hoursAfter(101, 'a', { startedAtMs: 100 * HOUR_MS })).toBe(1)
+  expect(hoursAfter(102, 'a')).toBe(1)
+  expect(hoursAfter(103, 'b')).toBe(3)
+  expect(hoursAfter(150, 'c', { unsaved: { attempt: 1, units: [], workMs: HOUR_MS, isLost: true } })).toBe(4)
+  expect(hoursAfter(201, 'd', { startedAtMs: 200 * HOUR_MS })).toBe(5)
+  expect(hoursAfter(300, 'e')).toBe(16)
 })
