@@ -4,6 +4,7 @@ import {
   backoffMs,
   GroupDissolution,
   GroupRecovery,
+  KeyedMutex,
   Mutex,
   replicaCallWire,
   Replicas,
@@ -11,8 +12,8 @@ import {
   replicaWire,
   RoostError,
   splitGroupId,
-  voterChoiceOf,
   StaleReads,
+  voterChoiceOf,
   type GroupConfiguration,
   type GroupEnv,
   type GroupKind,
@@ -78,6 +79,8 @@ export class DaemonGroups {
   readonly #opening = new Set<string>()
   readonly #published = new Set<string>()
   readonly #reopenings = new Map<string, { readonly timer: NodeJS.Timeout; readonly count: number }>()
+  /** Keeps two concurrent calls from giving one name two groups. */
+  readonly #creations = new KeyedMutex()
   readonly #mutex = new Mutex()
   #isStopped = false
   /** Restored replicas that must stay closed for now. */
@@ -122,7 +125,8 @@ export class DaemonGroups {
         for (const { group } of this.#parts.database.list().filter((stored) => stored.kind === kind))
           await this.#open(group)
       },
-      create: (kind, name, options) => this.#create({ kind, name }, options?.members ?? []),
+      create: (kind, name, options) =>
+        this.#creations.run(applicationOf({ kind, name }), () => this.#create({ kind, name }, options?.members ?? [])),
       client: (kind, name, reply, options) =>
         this.#client({ kind: checkName(kind), name: checkName(name) }, reply, options?.onReplaced),
       find: (kind, { timeoutMs, onIncomplete }) => this.#find(checkName(kind), timeoutMs, onIncomplete),

@@ -1,4 +1,4 @@
-import { asRoostError } from '../../../overlay/index.ts'
+import { asRoostError, KeyedMutex } from '../../../overlay/index.ts'
 import { VolumeSession } from '../../protocol/index.ts'
 import { parseInteger, S3Error } from '../wire/index.ts'
 import { ownerField } from './acl.ts'
@@ -32,7 +32,14 @@ export async function listBuckets(call: Call): Promise<Reply> {
 }
 
 /** Creates a volume. As in the region us-east-1, it is not an error if the caller owns it already. */
-export async function createBucket(call: Call): Promise<Reply> {
+export function createBucket(call: Call): Promise<Reply> {
+  return creations.run(call.bucket, () => makeBucket(call))
+}
+
+/** Clients send CreateBucket from several threads. The later ones must find a complete volume. */
+const creations = new KeyedMutex()
+
+async function makeBucket(call: Call): Promise<Reply> {
   const { grid, bucket } = call
   const name = requireVolumeName(call, bucket)
   const member = await call.account.credentialsFor(name)
