@@ -46,7 +46,8 @@ export function registerControl(program: Command, context: CommandContext): void
     .action(async (jobs: string[]) => (await import('./suspend.ts')).resume(context, jobs))
   program
     .command('requeue')
-    .description('stop running jobs and queue them again, without using a retry or waiting for a silent machine')
+    .description('stop running jobs and queue them again')
+    .addHelpText('after', '\nThis uses no retry, and does not wait for a silent machine.')
     .addHelpText('after', examples('requeue @last'))
     .argument('<jobs...>', JOB)
     .action(async (jobs: string[]) => (await import('./hold.ts')).requeue(context, jobs))

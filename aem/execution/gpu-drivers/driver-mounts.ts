@@ -34,9 +34,10 @@ export function planGpuAccess(
 ): GpuAccess {
   const drivers = gpus.map((gpu) => cdiFilesOf(specs, gpu) ?? searchDriverFiles(gpu))
   const own = gpus.flatMap(({ files }) => files).map(atSamePath)
-  const devices = existing([...own, ...drivers.flatMap((driver) => driver.devices)]).filter(
-    ({ path }) => path.startsWith('/dev/') && !PRIVATE_DEVICE.test(path),
-  )
+  const named = drivers
+    .flatMap((driver) => driver.devices)
+    .filter(({ path }) => path.startsWith('/dev/') && !PRIVATE_DEVICE.test(path))
+  const devices = existing([...own, ...named])
   // A socket would lead to a service of the host.
   const files = existing(drivers.flatMap((driver) => driver.files)).filter(({ source }) => !statSync(source).isSocket())
   const smi = gpus.some(({ vendor }) => vendor === 'nvidia') ? findNvidiaSmi() : undefined

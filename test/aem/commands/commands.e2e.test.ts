@@ -133,6 +133,7 @@ test('ps encodes its filters as query parameters', async () => {
   const query = new URLSearchParams(asked[0]!.split('?')[1])
   expect(Object.fromEntries(query)).toEqual({
     reserved: 'false',
+    stale: 'true',
     state: 'queued,held',
     label: 'team=a%2Cb,take=7',
     sinceMs: String(Date.parse('2026-11-22')),

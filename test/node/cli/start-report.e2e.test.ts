@@ -5,7 +5,8 @@ import { LOG_NAME } from '../../../node/data/index.ts'
 import { Machine, type Outcome } from '../../support/machine.ts'
 
 const MISSPELLED = 'ignoring unknown setting plugins.aem.leese; did you mean lease?'
-const UNKNOWN = 'ignoring unknown setting plugins.xfs.capacity; known settings: http, port, store'
+const UNKNOWN =
+  'ignoring unknown setting plugins.xfs.capacity; known settings: disks, empty-catalogs, http, port, store'
 const JOB_RIGHTS = "other members' jobs run "
 
 const [first, second] = [new Machine(), new Machine()]
