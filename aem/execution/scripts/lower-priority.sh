@@ -1,3 +1,4 @@
+# shellcheck shell=sh
 # Gives itself the lowest priority for memory, disk and CPU, and executes the command. Skips what the system refuses.
 #
 # Arguments: the paths of ionice, renice and chrt, command.

@@ -72,7 +72,7 @@ export class QuotaGrid {
   running(...owners: string[]): UnitOrder[] {
     return [...this.grid.machines.values()]
       .flatMap(({ started }) => started.filter((process) => !process.exit && !isFrozen(process)))
-.map(({ order }) => order)
+      .map(({ order }) => order)
       .filter(({ owner }) => owners.includes(owner))
   }
 
@@ -82,10 +82,7 @@ export class QuotaGrid {
       .flatMap(({ started }) => started)
       .filter(({ order }) => order.owner === owner)
     return (
-      processes.reduce(
-        (sum, process) => sum + process.order.cores * usedMs(process, this.grid.sim.nowMs),
-        0,
-      ) / 1_000
+      processes.reduce((sum, process) => sum + process.order.cores * usedMs(process, this.grid.sim.nowMs), 0) / 1_000
     )
   }
 }
