@@ -256,7 +256,7 @@ describe('help and completion', () => {
     expect(completed('fi')).toEqual(['find'])
     expect(completed('--json', 'no')).toEqual(['nodes', 'node'])
     expect(completed('node', '')).toEqual(
-      'show policy label isolation share unshare account drain undrain rm reset-identity guests offer pause resume'.split(
+      'show policy label availability isolation share unshare account drain undrain cordon uncordon rm reset-identity guests offer pause resume jobs evict'.split(
         ' ',
       ),
     )

@@ -37,7 +37,8 @@ test(
     await n3.stop('SIGKILL')
     await n1.text('fs rm-volume scratch --yes')
     for (const node of [n1, n2]) await until('the catalog is dissolved', () => hasTombstone(node), WAIT_MS)
-    expect(await n1.json('fs', 'ls')).toMatchObject({ volumes: ['home'], unreachable: [] })
+    const { volumes, unreachable } = await n1.json('fs', 'ls')
+    expect([volumes, unreachable]).toEqual([['home'], undefined])
     expect(await n2.run('fs', 'cat', 'scratch:/f')).toMatchObject({ status: 3 })
 
     await laptop.json('fs', 'mk', 'scratch')
