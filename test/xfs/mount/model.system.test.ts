@@ -170,7 +170,7 @@ class Run {
     this.#reads.push({ by: name, path, start: ++this.#clock, bytes: await read(path), end: ++this.#clock })
   }
 
-  /** Reads a document's start, has it replaced and read anew through the same mount, and then reads the rest. */
+  /** Reads a document's start, has it replaced and reread through the same mount, and then reads the rest. */
   #readAcrossReplacement(rng: Rng): Promise<void> {
     const [mount, writer] = [this.#clients[rng.below(2)]!, pick(this.#clients, rng)]
     const read = async (path: string): Promise<Buffer> => {
