@@ -8,7 +8,7 @@ import { elementCountOf, LISTED_COUNT_MAX, type ArrayDescription } from './array
  * fields must therefore stay on upgraded nodes. Each node announces the newest job format that it reads; the first
  * release reads format 1 and announces nothing.
  */
-export const JOB_FORMAT = 4
+export const JOB_FORMAT = 5
 export const JOB_FORMAT_ATTRIBUTE = 'JobFormat'
 
 const FORMATS = new Map(Object.entries(JOB_FIELDS).map(([name, { format }]) => [name, format]))
