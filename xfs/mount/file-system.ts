@@ -91,7 +91,8 @@ export class FileSystem {
 
   /** Saves what it can before the process exits, and logs the files that it cannot. */
   async stop(): Promise<MountStatus> {
-    const { cache, delegation, writeBehind } = this.#session
+    const { cache, delegation, readLease, writeBehind } = this.#session
+    readLease.stop()
     // After a lazy unmount, programs can still write.
     delegation.stop()
     const status = await this.sync()

@@ -4,6 +4,8 @@ import { idBeside, type Inode, type Session, type View } from './session/index.t
 
 /** The offset of the first entry after `.` and `..`. */
 const FIRST_OFFSET = 2
+/** How long the page that `open` has fetched serves the first read. */
+const OPENED_MS = 100
 
 type Page = NonNullable<View['page']> & Pick<View, 'seen'> & { readonly offset: number }
 
@@ -11,7 +13,7 @@ type Page = NonNullable<View['page']> & Pick<View, 'seen'> & { readonly offset: 
 export class Listings {
   readonly #session: Session
   readonly #attributesOf: (inode: Inode) => Attributes
-  readonly #open = new Map<number, { readonly id: number; page?: Page }>()
+  readonly #open = new Map<number, { readonly id: number; page?: Page; openedMs: number }>()
   #lastHandle = 0
 
   constructor(session: Session, attributesOf: (inode: Inode) => Attributes) {
@@ -22,7 +24,7 @@ export class Listings {
   /** Fetches the first page at once: only here does `ESTALE` make the kernel look up a replaced directory again. */
   async open(id: number): Promise<number> {
     const isKnown = this.#session.delegation.covers(id)
-    const listing = { id, ...(!isKnown && { page: await this.#fetch(id) }) }
+    const listing = { id, ...(!isKnown && { page: await this.#fetch(id) }), openedMs: performance.now() }
     this.#open.set(++this.#lastHandle, listing)
     return this.#lastHandle
   }
@@ -37,7 +39,13 @@ export class Listings {
     if (!listing) throw new FuseError('EBADF')
     const { id } = listing
     let { page } = listing
-    if (!page || Math.max(offset, FIRST_OFFSET) < page.offset || (offset === 0 && !this.#isCurrent(id, page)))
+    const isJustOpened = performance.now() - listing.openedMs < OPENED_MS
+    listing.openedMs = -Infinity
+    if (
+      !page ||
+      Math.max(offset, FIRST_OFFSET) < page.offset ||
+      (offset === 0 && !this.#isCurrent(id, page, isJustOpened))
+    )
       page = await this.#fetch(id)
     while (!page.isWhole && offset >= page.offset + page.entries.length) page = await this.#fetch(id, page)
     listing.page = page
@@ -60,8 +68,8 @@ export class Listings {
     return Buffer.concat(parts)
   }
 
-  #isCurrent(id: number, page: Page): boolean {
-    return this.#session.cache.isCurrent(page.seen) && this.#isUnchanged(id, page)
+  #isCurrent(id: number, page: Page, isJustOpened: boolean): boolean {
+    return (isJustOpened || this.#session.cache.isCurrent(page.seen)) && this.#isUnchanged(id, page)
   }
 
   #isUnchanged(id: number, { seen }: Page): boolean {

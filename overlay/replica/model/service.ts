@@ -46,7 +46,7 @@ export interface ReplicatedService<Command = DefinedValue, Reply = DefinedValue,
    * Runs on the leader after `admit`, to set something aside for a command until it is applied. It may throw like
    * `admit`. `id` is the same for all retries of a command, including those that arrive while it is in the log.
    */
-  hold?(command: Command, id: string): CommandHold
+  hold?(command: Command, id: string, peer: PeerId): CommandHold
   /**
    * Applies a command. A thrown `RoostError` is returned to the client. There is no rollback, so throw before changing
    * the state. A reply above `COMMAND_WEIGHT_MAX` becomes `MESSAGE_TOO_LARGE`.

@@ -70,7 +70,7 @@ export class StateMachine {
       if (this.#sessions.hasRun(content)) return undefined
       const { command, peer } = content
       this.#service.admit?.(command, peer)
-      return this.#service.hold?.(command, idOf(content))
+      return this.#service.hold?.(command, idOf(content), peer)
     } catch (error) {
       this.#service.refused?.(content.command, content.peer, error)
       throw error

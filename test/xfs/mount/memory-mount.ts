@@ -139,7 +139,9 @@ export class MemoryVolume {
       this.refusedCount++
       throw new RoostError('DENIED', 'the policy has changed')
     }
-    const reply = this.fixture.execute(call)
+    const commit = this.fixture.propose(call)
+    if (commit === 'busy') throw new RoostError('BUSY', 'the leader is holding the batch back')
+    const reply = commit()
     this.commitsCount++
     if (this.lostRepliesCount-- > 0) throw new RoostError('CONNECTION_LOST', 'the daemon was killed')
     return reply

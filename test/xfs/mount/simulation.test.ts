@@ -57,7 +57,7 @@ function networkOf({ fixture }: MemoryVolume, rng: Rng, isLost: () => boolean): 
 
 async function check(mount: MemoryMount, { node, files }: Directory, name: string): Promise<void> {
   const exists = (await mount.call('lookup', node, { name })).readUInt32LE() !== 0
-  const file = exists ? await mount.open(name, node) : undefined
+  const file = exists ? await mount.open(name, node, constants.O_RDONLY) : undefined
   const seen = file && {
     text: String(await file.read()),
     mode: (await file.call('getattr')).readUInt32LE(MODE_AT) & 0o777,
@@ -126,9 +126,13 @@ async function simulate(seed: number, plant?: (volume: MemoryVolume) => unknown)
   const ignore = async (): Promise<void> => {}
   const journal = { sizeBytes: 0, append() {}, trim() {}, sync: ignore, noteSending: ignore, noteOutcomes: ignore }
   vi.spyOn(Journal, 'create').mockResolvedValue({ ...journal, close: ignore, remove: ignore } as unknown as Journal)
+  volume.format = 5
   plant?.(volume)
   setInterval(() => volume.fixture.advance(CLOCK_MS), CLOCK_MS)
-  const running = run(volume, rng)
+  // Programs use only what exists in the model.
+  const running = run(volume, rng).catch((cause) => {
+    throw cause.code === 'ESTALE' ? new Error(`the volume differs from the model: ${cause.message}`, { cause }) : cause
+  })
   const progress = { isDone: false }
   void Promise.allSettled([running]).then(() => (progress.isDone = true))
   while (!progress.isDone) await vi.advanceTimersByTimeAsync(CLOCK_MS)
@@ -149,6 +153,11 @@ test.each<[string, RegExp, (volume: MemoryVolume) => unknown]>([
       const set = delegations.set.bind(delegations)
       delegations.set = (mount, held) => set(mount, held.isRecalled ? { ...held, untilMs: 0 } : held)
     },
+  ],
+  [
+    'a writer does not wait for read leases',
+    /differs from the model/,
+    ({ fixture }) => vi.spyOn(fixture.catalog, 'hold').mockReturnValue(undefined),
   ],
   [
     'a repeated batch is applied again',

@@ -58,6 +58,7 @@ export class Descriptions {
       const view = delegation.covers(id) ? undefined : await this.#revalidate(file.inode, { isRead, isWrite })
       this.#files.requireCurrent(node)
       if (view && isRead) file.opened(view)
+      if (view && !isWrite) this.#files.readAhead(file.inode)
       if (flags & O_TRUNC) await file.truncate(0)
       if (this.#session.consistency === 'strict') await this.#files.save(file)
       if (file.inode.pagesVersion !== file.inode.stat.version) this.#kernel.forgetAttributes(node)

@@ -4,7 +4,10 @@ import { FuseError, type KernelCache } from '../fuse/index.ts'
 import { FIRST_ALIAS, type Inode, type Session } from '../session/index.ts'
 import { ChunkStore, UPLOADS_COUNT_MAX } from './chunk-store.ts'
 import { OpenFile, type FileContext, type Identity } from './open-file.ts'
+import { SavedContents } from './saved-contents.ts'
 
+/** How many of the following files are fetched for a program that reads a directory in order, and up to what size. */
+const AHEAD = { countMax: 8, bytesMax: 256 * 1024 } as const
 /** The memory for unsaved writes. Writers wait when it is full. */
 const DIRTY_BYTES_MAX = 64 * 2 ** 20
 /** The number of changed chunks at which a file is saved. Their receipts are in memory until then. */
@@ -30,6 +33,8 @@ export class FileTable {
   readonly #replaced = new Map<number, OpenFile>()
   readonly #aliasesById = new Map<number, Identity>()
   readonly #idsByAlias = new Map<number, number>()
+  /** The files that follow the one that was last opened for reading. */
+  #expected: readonly (number | undefined)[] = []
   #nextAlias = FIRST_ALIAS
   #renewedMs = performance.now()
 
@@ -87,6 +92,20 @@ export class FileTable {
     this.#context.session.cache.pin(file.inode)
     file.usersCount++
     return file
+  }
+
+  /** Notes that a file is opened for reading, and starts fetching those that are likely to be next. */
+  readAhead({ id }: Inode): void {
+    const { session, chunks } = this.#context
+    const following = session.readLease.use()?.following(id, AHEAD.countMax) ?? []
+    const isInOrder = this.#expected.includes(id)
+    this.#expected = following.map(({ stat }) => stat?.inode)
+    for (const view of isInOrder ? following : []) {
+      const { inode = 0, sizeBytes = 0, version } = view.stat ?? {}
+      if (sizeBytes > AHEAD.bytesMax || session.cache.get(inode)?.pagesVersion === version) continue
+      const locating = new SavedContents(session.link, view).locate(0)
+      locating.then((chunk) => chunk && chunks.get(chunk)).catch(() => {})
+    }
   }
 
   /** Undoes `acquire`. The last user saves the file, or deletes it if it has no name. It never rejects. */

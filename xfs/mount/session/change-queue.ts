@@ -11,6 +11,8 @@ const TOUCHED_COUNTS: Partial<Record<MountChange['type'], number>> = { create: 2
 const LEASE_CHANGES: ReadonlySet<MountChange['type']> = new Set([
   'renew',
   'undelegate',
+  'lease-reads',
+  'return-reads',
   'take-space',
   'return-space',
   'lock',
@@ -32,6 +34,8 @@ export class ChangeQueue {
   delegatedMs = -Infinity
   /** The quota that the catalog holds for this mount, as of the latest reply. */
   allowanceBytes = 0
+  /** Called for each batch before programs learn its outcomes. A refused batch has no reply. */
+  onAnswered: ((changes: readonly MountChange[], reply?: ReplyOf<'mount-outcomes'>) => void) | undefined
   readonly #link: DaemonLink
   readonly #cache: InodeCache
   readonly #sender: { readonly volume: string; readonly mount: number }
@@ -104,6 +108,7 @@ export class ChangeQueue {
       if (!(reply instanceof Error) && reply.outcomes.length === 1) return this.#commitEach(queued)
     }
     if (journal) await journal.noteOutcomes(ids, reply instanceof Error ? [] : reply.outcomes).catch(() => {})
+    this.onAnswered?.(changes, reply instanceof Error ? undefined : reply)
     for (const { inodes } of queued) this.#cache.release(inodes)
     if (reply instanceof Error) return Array<Error>(queued.length).fill(reply)
     const seen = { serial: reply.serial, askedMs }

@@ -15,6 +15,7 @@ import { ChangeQueue } from './change-queue.ts'
 import type { DaemonLink, Patience } from './daemon-link.ts'
 import { Delegation } from './delegation.ts'
 import { InodeCache, type Inode, type Name, type Sighting } from './inode-cache.ts'
+import { ReadLease } from './read-lease.ts'
 import { Space } from './space.ts'
 import { WriteBehind } from './write-behind.ts'
 
@@ -45,6 +46,7 @@ export class Session {
   readonly writeBehind: WriteBehind
   readonly space: Space
   readonly delegation: Delegation
+  readonly readLease: ReadLease
   readonly #sender: { readonly volume: string; readonly mount: number }
   /** The path of the tree for each range of ids. */
   readonly #trees = ['/', SNAPSHOTS]
@@ -59,6 +61,9 @@ export class Session {
     this.queue = new ChangeQueue(link, this.cache, this.#sender)
     this.space = new Space(this.queue, () => this.#volume)
     this.writeBehind = new WriteBehind({ link, queue: this.queue, cache: this.cache, log })
+    this.readLease = new ReadLease(this.queue, (at, after) =>
+      this.#ask({ at, path: '' }, { type: 'list', after, hasContents: true }, 'brief'),
+    )
     const mayDefer = async (): Promise<boolean> => {
       if (isSyncClose) return false
       const { consistency, freeBytes, hasOwnerQuota } = await this.describe()
@@ -156,9 +161,8 @@ export class Session {
   }
 
   /** Commits a change after all deferred ones, and waits for it. */
-  async commit(change: MountChange): Promise<number> {
-    await this.writeBehind.drain()
-    return this.queue.run(change)
+  commit(change: MountChange): Promise<number> {
+    return this.writeBehind.followWith(() => this.queue.run(change))
   }
 
   /** Waits until the catalog has the queued changes to an inode. */
@@ -168,10 +172,27 @@ export class Session {
     await (patience === 'forever' ? settled : this.link.wait(settled))
   }
 
-  async #query({ at, path }: Name, aspect: Aspect, patience?: Patience): Promise<View> {
+  /** Answers from what is known under the read lease, or else from the catalog. */
+  async #query(place: Name, aspect: Aspect, patience?: Patience): Promise<View> {
+    await this.confirm(place.at, patience)
+    const mayLease = this.consistency !== 'strict' && (this.#volume.format ?? 0) >= 5 && !isInSnapshot(place.at)
+    if (!mayLease) return this.#ask(place, aspect, patience)
+    const [askedMs, leased] = [performance.now(), this.readLease.use()]
+    const known = leased?.answer(place, aspect)
+    // A query can see this mount's own change before the reply to that change arrives.
+    const isOvertaken = known?.stat && (this.cache.get(known.stat.inode)?.stat.version ?? 0) > known.stat.version
+    if (known && !isOvertaken) return { ...known, seen: { serial: known.serial, askedMs } }
+    leased?.prefetch(place, aspect)
+    const wanted = leased && aspect.type === 'list' ? { ...aspect, hasContents: true } : aspect
+    const view = await this.#ask(place, wanted, patience)
+    if (aspect.type === 'list') leased?.addPage(place.at, aspect.after, view)
+    this.readLease.noteWait(askedMs)
+    return view
+  }
+
+  async #ask({ at, path }: Name, aspect: Aspect, patience?: Patience): Promise<View> {
     const tree = this.#trees[Math.floor(at / TREE_IDS_COUNT)]
     if (tree === undefined) throw new FuseError('ESTALE')
-    await this.confirm(at, patience)
     const askedMs = performance.now()
     const place = this.cache.keyed({ at: at % TREE_IDS_COUNT, path }, at)
     try {

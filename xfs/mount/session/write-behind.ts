@@ -148,6 +148,14 @@ export class WriteBehind {
     return Promise.all(Array.from(this.#pending, ({ ended }) => ended.promise))
   }
 
+  /** Queues everything that has been deferred so far and then calls `next`, whose change can share their commit. */
+  async followWith<Result>(next: () => Promise<Result>): Promise<Result> {
+    let [result, isWanted]: [Promise<Result> | undefined, boolean] = [undefined, true]
+    this.#start(this.#gathered.length, () => void (result = isWanted ? next() : undefined))
+    await this.#dependencies.link.wait(this.#queuing).finally(() => (isWanted = false))
+    return result ?? next()
+  }
+
   /** Like `settled`, but throws `EIO` in an outage. */
   async drain(): Promise<void> {
     if (!this.isEmpty) await this.#dependencies.link.wait(this.settled())
@@ -186,7 +194,7 @@ export class WriteBehind {
     this.#start(last && !last.upload && performance.now() < last.patientUntilMs ? at : this.#gathered.length)
   }
 
-  #start(count: number): void {
+  #start(count: number, onQueued?: () => void): void {
     const { cache, queue } = this.#dependencies
     const group = this.#gathered.splice(0, count)
     clearTimeout(this.#timer)
@@ -202,6 +210,7 @@ export class WriteBehind {
         cache.release(inodes)
         void this.#finish(deferred, committing)
       }
+      onQueued?.()
     })
   }
 

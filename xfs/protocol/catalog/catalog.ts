@@ -4,6 +4,7 @@ import { volumeNameOf } from '../objects.ts'
 import { applyAudited, auditedFormOf, recordRefusal } from './audit.ts'
 import { catalogOutdated, formatInUse, formatOf } from './format.ts'
 import { expiredReceipts, requireCurrentReceipts } from './fence.ts'
+import { ReadLeases } from './read-leases.ts'
 import { ReferenceScans } from './reference-scans.ts'
 import type { FileMaps } from './file-maps.ts'
 import {
@@ -125,12 +126,14 @@ export class Catalog implements ReplicatedService<CatalogCommand, CatalogReply, 
   readonly maps: FileMaps
   readonly snapshots: Snapshots
   readonly #state: CatalogState
+  readonly #readLeases: ReadLeases
   readonly #scans = new ReferenceScans()
   readonly #allowances: CatalogAllowances | undefined
 
   constructor(host: CatalogHost & { readonly allowances?: CatalogAllowances | undefined }) {
     this.#allowances = host.allowances
     this.#state = new CatalogState(host)
+    this.#readLeases = new ReadLeases(this.#state)
     this.rows = this.#state.rows
     this.tree = this.#state.tree
     this.maps = this.#state.maps
@@ -138,6 +141,11 @@ export class Catalog implements ReplicatedService<CatalogCommand, CatalogReply, 
   }
 
   rewrite(command: CatalogCommand, peer: PeerId, id: string): CatalogCommand | 'busy' | undefined {
+    const completed = this.#completeReceipts(command, peer, id)
+    return completed === 'busy' ? completed : (this.#readLeases.rewrite(completed ?? command) ?? completed)
+  }
+
+  #completeReceipts(command: CatalogCommand, peer: PeerId, id: string): CatalogCommand | 'busy' | undefined {
     const { volume, host, atMs } = this.#state
     if (!volume?.isQuorumAuto || expiredReceipts(volume, command, atMs).length > 0)
       return this.#renewReceipts(command, peer, id)
@@ -182,8 +190,8 @@ export class Catalog implements ReplicatedService<CatalogCommand, CatalogReply, 
       throw new RoostError('QUOTA_UNAVAILABLE', 'the quota ledger may still count the removed volume')
   }
 
-  hold(command: CatalogCommand, id: string): CommandHold {
-    return this.#allowances?.of(this)?.hold(command, id)
+  hold(command: CatalogCommand, id: string, peer: PeerId): CommandHold {
+    return this.#readLeases.hold(command, peer, () => this.#allowances?.of(this)?.hold(command, id))
   }
 
   growthOf(command: CatalogCommand): Growth | undefined {

@@ -9,7 +9,7 @@ import type { Volume } from './rows.ts'
  * format never gets an older replica. Format 1 is the first release, 2 added handovers and logins, and 3 is the second
  * release. A feature raises a volume only to the format that it needs.
  */
-export const CATALOG_FORMAT = 4
+export const CATALOG_FORMAT = 5
 /** The format that mounts and S3 need. It is also the oldest that `upgrade` accepts. */
 export const MOUNT_FORMAT = 3
 /** The format that the trash, the change log, snapshot schedules and the expiry of pinned files need. */
@@ -45,9 +45,14 @@ export function formatOf(command: CatalogCommand): number {
   if (command.type === 'put-key' && command.note.parts !== undefined) return 4
   if (S3_COMMANDS.has(command.type) || command.type === 'remove-version' || 'ifEmpty' in command) return 3
   if (STORAGE_COMMANDS.has(command.type) || (command.type === 'write' && 'modifiedMs' in command)) return 3
+  if (command.type === 'mount-batch' && command.changes.some(needsFormat5)) return 5
   if (command.type === 'mount-batch' && command.changes.some(needsFormat4)) return 4
   if (command.type === 'mount-batch' || command.type === 'recall') return 3
   return 1
+}
+
+function needsFormat5({ type }: MountChange): boolean {
+  return type === 'lease-reads' || type === 'return-reads'
 }
 
 function needsFormat4(change: MountChange): boolean {

@@ -90,5 +90,12 @@ export {
   type MountPlace,
   type Stat,
 } from './mount-messages.ts'
-export { ALLOWANCE_MS, DELEGATED_COUNT_MAX, DELEGATION_MS, MOUNT_CHANGES_COUNT_MAX } from './mount-sessions.ts'
+export {
+  ALLOWANCE_MS,
+  DELEGATED_COUNT_MAX,
+  DELEGATION_MS,
+  MOUNT_CHANGES_COUNT_MAX,
+  READ_LEASE_MS,
+} from './mount-sessions.ts'
+export { placesOf } from './handlers/index.ts'
 export { hash as objectHashShape } from './rows.ts'

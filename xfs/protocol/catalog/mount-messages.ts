@@ -85,6 +85,9 @@ export const change = shape.union({
   delegate: shape.record({}),
   /** Ends the delegation. The numbers from `unusedFrom` on were never shown to a program. */
   undelegate: shape.record({ unusedFrom: number }),
+  /** Takes or renews a read lease; see read-leases.ts. Its outcome is 0 if none is available. */
+  'lease-reads': shape.record({}),
+  'return-reads': shape.record({}),
   /** Does nothing, but like any change extends the session and its delegation. */
   renew: shape.record({}),
   unmount: shape.record({}),
@@ -111,7 +114,8 @@ const aspect = shape.union({
   stat: shape.record({ isFollowed: flag }),
   /** A link's target and the extended attributes. */
   details: shape.record({}),
-  list: shape.record({ after: text }),
+  /** With `hasContents`, entries come with the maps of the small files that the member may read. */
+  list: shape.record({ after: text, hasContents: flag }),
   /** Checks permissions and returns the map. Fails with `ESTALE` if `name` no longer leads to this file. */
   open: shape.record({ isRead: shape.boolean, isWrite: shape.boolean, name: shape.optional(place) }),
   conflict: shape.record(lock),
@@ -144,6 +148,8 @@ export type Stat = ShapeOf<typeof stat>
 /** An upper bound on the weight of a `Stat`, for keeping a reply within its limit. */
 export const STAT_WEIGHT_MAX = 312
 
+const contents = shape.optional(shape.record({ map: number, key: shape.bytes(32), ...located }))
+
 /** In both replies, an unchanged `serial` means that nothing in the volume has changed. */
 export const mountReplies = {
   /** `stats` describes the inodes that the batch has touched, as they are after it. */
@@ -162,12 +168,14 @@ export const mountReplies = {
     attributes: shape.optional(attributes),
     page: shape.optional(
       shape.record({
-        entries: shape.list(shape.record({ name: text, stat }), 1_024),
+        entries: shape.list(shape.record({ name: text, stat, contents }), 1_024),
+        /** Whether the member may look up names in it. Set only on request for contents. */
+        isSearchable: flag,
         isWhole: shape.boolean,
         parent: number,
       }),
     ),
-    contents: shape.optional(shape.record({ map: number, key: shape.bytes(32), ...located })),
+    contents,
     conflict: shape.optional(shape.record({ from: number, until: number, isExclusive: shape.boolean })),
   }),
 }

@@ -6,6 +6,8 @@ export const MOUNT_CHANGES_COUNT_MAX = 128
 export const DELEGATED_COUNT_MAX = 65_536
 /** The lease of a delegation, in group time. A crashed mount blocks its newest directories for this long. */
 export const DELEGATION_MS = 10_000
+/** The length of a read lease. A holder that goes to sleep delays writers for this long. */
+export const READ_LEASE_MS = 2_000
 /** How long a silent mount keeps its allowance, in group time. */
 export const ALLOWANCE_MS = 30_000
 
@@ -29,6 +31,7 @@ const inodeRange = { from: number, until: number }
 const reservation = shape.record(inodeRange)
 const delegation = shape.record({ ...inodeRange, untilMs: shape.real, isRecalled: shape.boolean })
 const allowance = shape.record({ bytes: number, untilMs: shape.real })
+const readLease = shape.record({ serial: number, untilMs: shape.real })
 const turn = shape.record({ mount: shape.text(256), untilMs: shape.real })
 
 /** What a catalog remembers about mounts. The key of a mount is `node/member/number`. */
@@ -44,6 +47,8 @@ export class MountRows {
   readonly allowances = new SortedTable<ShapeOf<typeof allowance>>(allowance)
   /** The mount that appends to a file next, keyed by inode. */
   readonly turns = new SortedTable<ShapeOf<typeof turn>>(turn)
+  /** It is not among `tables`, because a snapshot numbers its tables in the order in which they were added. */
+  readonly readLeases = new SortedTable<ShapeOf<typeof readLease>>(readLease)
 
   get allowancesBytes(): number {
     return [...this.allowances.entriesFrom('')].reduce((sum, [, { bytes }]) => sum + bytes, 0)

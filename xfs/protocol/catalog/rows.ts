@@ -318,6 +318,7 @@ export class Rows {
       ...this.history.tables,
       this.overdue,
       this.dissolved,
+      this.mounts.readLeases,
     ]
   }
 

@@ -91,6 +91,8 @@ const ACTIONS: Readonly<
   delegate: 'fs.write',
   'take-space': 'fs.write',
   'return-space': undefined,
+  'lease-reads': 'fs.read',
+  'return-reads': undefined,
   undelegate: undefined,
   recall: undefined,
   dissolve: undefined,

@@ -135,17 +135,24 @@ function explainReclaimed(cause: unknown, changes: readonly MountChange[]): neve
 
 /** Does what a new mount benefits from, but can work without. */
 async function prepareMount(volume: VolumeSession, keeper: JournalKeeper): Promise<void> {
-  const { format = 0 } = await volume.known()
-  if (format < 4) await volume.execute('done', { type: 'upgrade', format: 4 }).catch(() => {})
+  await upgrade(volume, await volume.known())
   await makePrivateDirectory(keeper.directory).catch(() => {})
   await keeper.replayFor(volume)
 }
 
-/** Before format 4, a mount cannot tell that an open file was replaced. */
-function retryUpgrade(volume: VolumeSession, { id, format = 0 }: VolumeInfo, nowMs: number): void {
-  if (format >= 4 || nowMs - (retriedMs.get(id) ?? -Infinity) < UPGRADE.intervalMs) return
-  retriedMs.renew(id, nowMs)
-  volume.execute('done', { type: 'upgrade', format: 4 }).catch(() => {})
+function retryUpgrade(volume: VolumeSession, info: VolumeInfo, nowMs: number): void {
+  if (nowMs - (retriedMs.get(info.id) ?? -Infinity) < UPGRADE.intervalMs) return
+  retriedMs.renew(info.id, nowMs)
+  void upgrade(volume, info)
+}
+
+/** Before format 4, a mount cannot tell that an open file was replaced. Before format 5, it has no read leases. */
+async function upgrade(volume: VolumeSession, { format: current = 0 }: VolumeInfo): Promise<void> {
+  try {
+    for (const format of [4, 5]) if (current < format) await volume.execute('done', { type: 'upgrade', format })
+  } catch {
+    // A replica is too old.
+  }
 }
 
 /** Returns a volume's policy and space for a mount. */

@@ -64,7 +64,14 @@ export class CatalogFixture {
     ...policy
   }: CatalogFixtureOptions = {}) {
     this.catalog = new Catalog({
-      runtime: { self: STORE, wallMs: 0, crypto: cryptoOf(STORE) },
+      runtime: {
+        self: STORE,
+        wallMs: 0,
+        crypto: cryptoOf(STORE),
+        get nowMs() {
+          return performance.now()
+        },
+      },
       vo: VO,
       policy: { authorize },
       members: () => [STORE],
@@ -101,6 +108,21 @@ export class CatalogFixture {
     const command = this.catalog.command({ by: OWNER, ...request, atMs: 1_000 + this.#index }, 'command')
     this.catalog.admit(command, peer)
     return this.catalog.apply(command, { index: ++this.#index, atMs: this.#atMs, peer })
+  }
+
+  /** Runs a command through all of the leader's checks, and returns a function that commits it. */
+  propose(request: Request<CatalogCommand>, peer = STORE): 'busy' | (() => CatalogReply) {
+    const sent = this.catalog.command({ by: OWNER, ...request, atMs: 0 }, 'command')
+    const command = this.catalog.rewrite(sent, peer, '') ?? sent
+    const release = command === 'busy' ? command : this.catalog.hold(command, '', peer)
+    if (release === 'busy') return release
+    return () => {
+      try {
+        return this.execute(command as CatalogCommand, peer)
+      } finally {
+        release?.()
+      }
+    }
   }
 
   query(asked: Request<CatalogQuery>, peer = STORE): CatalogReply {

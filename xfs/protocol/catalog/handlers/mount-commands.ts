@@ -19,7 +19,7 @@ import {
 import { requireReachable } from './inode-access.ts'
 import { acquireLock, lockHolderOf } from './lock-commands.ts'
 import { setAttributes } from './metadata-commands.ts'
-import { renewAllowance, requireTurn, takeSpace } from './mount-leases.ts'
+import { leaseReads, renewAllowance, requireTurn, takeSpace } from './mount-leases.ts'
 import { requireMountedVolume, statOf } from './mount-queries.ts'
 import type { CatalogState, CommandOf } from './state.ts'
 import { createInode, deleteInode, linkEntry, removeEntry, renameEntry } from './tree-commands.ts'
@@ -130,6 +130,11 @@ function applyChange(state: CatalogState, change: MountChange, origin: Origin): 
       return removeName(state, change, origin)
     case 'delegate':
       return delegate(state, mount)
+    case 'lease-reads':
+      return Number(leaseReads(state, mount))
+    case 'return-reads':
+      state.rows.mounts.readLeases.delete(mount)
+      break
     case 'draft': {
       const index = state.nextSerial(context.index)
       addToDraft(state, { ...sender, ...change, ...VERIFIED }, by, { ...context, index })
@@ -288,13 +293,14 @@ function dropOrphan(state: CatalogState, mount: string, inode: number): void {
 }
 
 function endSession(state: CatalogState, mount: string): void {
-  const { sessions, expiries, orphans } = state.rows.mounts
+  const { sessions, expiries, orphans, readLeases } = state.rows.mounts
   for (;;) {
     const [key, inode = 0] = orphans.entriesFrom(`${mount}/`).next().value ?? []
     if (!key?.startsWith(`${mount}/`)) break
     dropOrphan(state, mount, inode)
   }
   undelegate(state, mount)
+  readLeases.delete(mount)
   sessions.delete(mount)
   expiries.set(mount, undefined)
 }

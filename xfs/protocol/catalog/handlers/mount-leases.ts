@@ -1,21 +1,32 @@
-import { ALLOWANCE_MS } from '../mount-sessions.ts'
+import { ALLOWANCE_MS, READ_LEASE_MS } from '../mount-sessions.ts'
 import { posixError } from '../posix.ts'
 import type { CatalogState } from './state.ts'
 
-/** The leases that let a mount save what it has accepted from programs: allowances of quota, and turns to append. */
+/** A mount's leases besides its delegation: allowances of quota, turns to append, and read leases. */
 
 /** The limit on each kind of lease. Every command scans them all. */
 const LEASES_COUNT_MAX = 1_024
+/** The limit on read leases. Each costs a few commits per second. */
+const READERS_COUNT_MAX = 64
 /** The most of the remaining quota that a mount gets beyond its need, which others cannot use meanwhile. */
 const SPARE_SHARE = 0.125
 /** A turn lasts long enough to upload the appended data again. A crashed mount delays other appends for this long. */
 const TURN = { msMin: 10_000, msMax: 120_000, bytesPerMs: 2_000 } as const
 
 export function expireMountLeases({ rows: { mounts }, atMs }: CatalogState): void {
-  for (const leases of [mounts.delegations, mounts.allowances, mounts.turns]) {
+  for (const leases of [mounts.delegations, mounts.allowances, mounts.turns, mounts.readLeases]) {
     if (leases.size === 0) continue
     for (const [key, { untilMs }] of [...leases.entriesFrom('')]) if (untilMs <= atMs) leases.delete(key)
   }
+}
+
+/** Records a read lease, unless another mount may have acknowledged changes that the catalog has yet to get. */
+export function leaseReads(state: CatalogState, mount: string): boolean {
+  const { readLeases, delegations } = state.rows.mounts
+  if (delegations.size > (delegations.get(mount) ? 1 : 0)) return false
+  if (!readLeases.get(mount) && readLeases.size >= READERS_COUNT_MAX) return false
+  readLeases.set(mount, { serial: state.requireVolume().serial ?? 0, untilMs: state.atMs + READ_LEASE_MS })
+  return true
 }
 
 /** Adds to a mount's allowance. Throws `EDQUOT`, or `EAGAIN` if too many mounts have one. */

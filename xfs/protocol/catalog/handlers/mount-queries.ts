@@ -12,6 +12,9 @@ import { inodeKeyOf, requireReachable, type Viewer } from './inode-access.ts'
 import { locateExtents } from './replies.ts'
 import type { CatalogState } from './state.ts'
 
+/** The largest file whose map comes with a listing. Reading a larger one takes longer than a round trip. */
+const LISTED_BYTES_MAX = 8 * 2 ** 20
+
 type View = Partial<Extract<CatalogReply, { readonly type: 'mount-view' }>>
 
 export function answerMountQuery(
@@ -67,7 +70,7 @@ export function statOf(viewer: Viewer, inode: number, isReachable = true): Stat 
 function describeAspect(viewer: Viewer, found: ExistingPath, aspect: Aspect): View {
   const { state, tree, by } = viewer
   const { inode, path } = found
-  const { target, attributes, parent = ROOT, map } = tree.inode(inode)
+  const { target, attributes, parent = ROOT } = tree.inode(inode)
   switch (aspect.type) {
     case 'stat':
       return {}
@@ -75,11 +78,16 @@ function describeAspect(viewer: Viewer, found: ExistingPath, aspect: Aspect): Vi
       return { ...(target && { target }), ...(attributes && { attributes }) }
     case 'list': {
       tree.require('read', inode, by, path)
+      const isSearchable = tree.may('enter', inode, by)
+      const hasContents = aspect.hasContents === true && isSearchable
+      const isIncluded = (child: number): boolean =>
+        hasContents && tree.inode(child).sizeBytes <= LISTED_BYTES_MAX && tree.may('read', child, by)
       const { items, isWhole } = pageOf(tree, found, aspect.after, (name, child) => ({
         name,
-        stat: statOf(viewer, child, tree.may('enter', inode, by)),
+        stat: statOf(viewer, child, isSearchable),
+        ...(isIncluded(child) && contentsOf(viewer, child)),
       }))
-      return { page: { entries: items, isWhole, parent } }
+      return { page: { entries: items, isWhole, parent, ...(hasContents && { isSearchable }) } }
     }
     case 'open': {
       const { name, isRead, isWrite } = aspect
@@ -87,8 +95,7 @@ function describeAspect(viewer: Viewer, found: ExistingPath, aspect: Aspect): Vi
       if (isWrite) requireReplaceable(state, { place: { at: inode, path: '' }, sizeBytes: 0 }, by)
       if (!isRead) return {}
       tree.require('read', inode, by, path)
-      if (map === undefined || !state.maps.exists(map)) return {}
-      return { contents: { map, key: state.deriveKey(map), ...locateExtents(state, state.maps.block(map, 0)) } }
+      return contentsOf(viewer, inode)
     }
     case 'conflict': {
       tree.require('read', inode, by, path)
@@ -100,4 +107,10 @@ function describeAspect(viewer: Viewer, found: ExistingPath, aspect: Aspect): Vi
       return conflict ? { conflict } : {}
     }
   }
+}
+
+function contentsOf({ state, tree }: Viewer, inode: number): Pick<View, 'contents'> {
+  const { map } = tree.inode(inode)
+  if (map === undefined || !state.maps.exists(map)) return {}
+  return { contents: { map, key: state.deriveKey(map), ...locateExtents(state, state.maps.block(map, 0)) } }
 }

@@ -38,7 +38,7 @@ const SKIPPED_INODES_COUNT = 2 ** 26
 export interface CatalogHost {
   /** Reports whether all replicas that are still in the grid know the `dissolve` command. */
   canDissolve?(volume: string): boolean
-  readonly runtime: Pick<Runtime, 'self' | 'wallMs' | 'crypto'>
+  readonly runtime: Pick<Runtime, 'self' | 'nowMs' | 'wallMs' | 'crypto'>
   /** The fingerprint of the grid's authority. */
   readonly vo: string
   readonly audit?: Pick<Audit, 'record'> | undefined
