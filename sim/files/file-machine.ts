@@ -6,28 +6,29 @@ import { STATEMENT_CONTEXT, statementToSign } from '../../overlay/vo/index.ts'
 import {
   Capabilities,
   CATALOG_FORMAT,
-  RepairLoop,
   CatalogInspector,
   Collector,
   Copies,
   Dissolver,
+  DRAINING_ATTRIBUTE,
   FileHandles,
   FileReader,
   FileWriter,
+  FREE_SPACE_ATTRIBUTE,
   GridObjects,
-  DRAINING_ATTRIBUTE,
+  LocalObjects,
   Losses,
   OBJECT_BYTES_MAX,
-  LocalObjects,
   Reclaimer,
   Repair,
-  FREE_SPACE_ATTRIBUTE,
+  RepairLoop,
   STORED_BYTES_MAX,
   Stores,
   USE_ACTION,
-  VolumeSession,
   Volumes,
+  VolumeSession,
   Witnesses,
+  type AskObjects,
   type DataHost,
   type DissolverOptions,
   type FileReaderDependencies,
@@ -150,13 +151,12 @@ export class FileMachine {
     const { check } = new Capabilities(host, volumes, witnesses)
     const collector = new Collector({ host, store, volumes, losses, witnesses })
     const reclaimer = new Reclaimer({ host, store, volumes, collector })
-    const own = new LocalObjects({ host, store, check, reclaimer })
-    const objects = new GridObjects({
-      host,
-      own,
-      ask: (to, request, body, { timeoutMs = REQUEST_MS, signal }) =>
-        env.call(to, { request, body }, { timeoutMs, ...(signal && { signal }) }),
-    })
+    const ask: AskObjects = (to, request, body, { timeoutMs = REQUEST_MS, signal }) =>
+      env.call(to, { request, body }, { timeoutMs, ...(signal && { signal }) })
+    // A store frees what it has fetched, and a simulated reply is the other disk's own buffer.
+    const fetch: AskObjects = async (...request) => (await ask(...request)).slice()
+    const own = new LocalObjects({ host, store, check, reclaimer, ask: fetch })
+    const objects = new GridObjects({ host, own, ask })
     const stores = new Stores(host)
     const parts = { host, objects, stores }
     const repair = new Repair(parts)
@@ -256,6 +256,10 @@ const objectWire: CallWire<Asked, Uint8Array> = {
         capability: request['capability'] as Plain,
         ...(request['isUnchecked'] === true && { isUnchecked: true }),
         ...(typeof request['base'] === 'string' && { base: request['base'] }),
+        ...('via' in request && {
+          via: shape.peerId(request['via'], 'via'),
+          permit: bytes(request['permit'], 'permit'),
+        }),
       },
       body: bytes(body, 'body'),
     }

@@ -12,20 +12,34 @@ const requestShape = shape.record({
   capability: shape.text(Math.ceil((CAPABILITY_BYTES_MAX * 4) / 3)),
   isUnchecked: shape.optional(shape.boolean),
   base: shape.optional(shape.text(64)),
+  via: shape.optional(shape.peerId),
+  /** In unpadded base64url. */
+  permit: shape.optional(shape.text(128)),
 })
 
 /** A request as it is encoded in a frame head or a URL. */
 export type WrittenRequest = shape.ShapeOf<typeof requestShape>
 
-export function writeRequest({ name, capability, ...rest }: ObjectRequest): WrittenRequest {
+export function writeRequest({ name, capability, permit, ...rest }: ObjectRequest): WrittenRequest {
   const { volume, hash } = checkObjectName(name)
-  return { ...rest, volume, hash, capability: Buffer.from(encode(capability)).toString('base64url') }
+  return {
+    ...rest,
+    volume,
+    hash,
+    capability: Buffer.from(encode(capability)).toString('base64url'),
+    ...(permit && { permit: Buffer.from(permit).toString('base64url') }),
+  }
 }
 
 /** Parses a request. Throws `MESSAGE_MALFORMED` or `USAGE` if it is invalid. */
 export function parseRequest(value: unknown): ObjectRequest {
-  const { volume, hash, capability, ...rest } = requestShape(value, 'request')
-  return { ...rest, name: checkObjectName({ volume, hash }), capability: read(capability) }
+  const { volume, hash, capability, permit, ...rest } = requestShape(value, 'request')
+  return {
+    ...rest,
+    name: checkObjectName({ volume, hash }),
+    capability: read(capability),
+    ...(permit && { permit: Buffer.from(permit, 'base64url') }),
+  }
 }
 
 /** Decodes a capability. Invalid CBOR becomes undefined, which the capability check rejects. */

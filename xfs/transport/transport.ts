@@ -37,15 +37,16 @@ export interface Transport {
 /** Starts exchanging objects with other nodes. `port` is a port to listen on besides the peer port, or 0. */
 export function startTransport(dependencies: TransportDependencies, { port = 0 } = {}): Transport {
   const { host } = dependencies
-  const own = new LocalObjects(dependencies)
-  const listener = new Listener({ host, own }, { port })
   const routes = new PeerRoutes(host)
   const channels = new Channels({ host, askInvitation: (peer, signal) => routes.invitation(peer, signal) })
+  const ask = createRequestSender({ host, channels, routes })
+  const own = new LocalObjects({ ...dependencies, ask })
+  const listener = new Listener({ host, own }, { port })
   return {
     objects: new GridObjects({
       host: { self: host.self, runtime: host.runtime, hash: objectHash },
       own,
-      ask: createRequestSender({ host, channels, routes }),
+      ask,
     }),
     routes: objectRoutes({ self: host.self, own, listener }),
     checkPaths: async () => (await import('./path-check.ts')).checkPaths(host, routes),

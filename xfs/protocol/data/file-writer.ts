@@ -2,10 +2,11 @@ import { asRoostError, RoostError, Semaphore, type AbortSignalLike, type PeerId 
 import { ATTESTED_COUNT_MAX, BLOCK_BYTES, type Attested, type Entry } from '../catalog/index.ts'
 import { OBJECT_BYTES_MAX, ORPHAN_MS, SMALL_OBJECT_BYTES_MAX, volumeNameOf, type VolumeId } from '../objects.ts'
 import { preferHolders, rankStores, rankStripedStores, type StoreOffer } from '../placement.ts'
+import { Chains } from './chains.ts'
 import { splitIntoChunks } from './chunking.ts'
 import type { DataHost } from './data-host.ts'
 import { LinkedAbort } from './linked-abort.ts'
-import type { Objects } from './objects.ts'
+import type { Objects, PutOptions } from './objects.ts'
 import { isFullError, putWhenFreed } from './reclaimer.ts'
 import { Resumption } from './resumption.ts'
 import type { Stores } from './stores.ts'
@@ -14,7 +15,7 @@ import type { VolumeSession } from './volume-session.ts'
 /**
  * The limit on concurrent object uploads from this node, which also bounds their memory in MiB for files of any size.
  */
-const IN_FLIGHT_COUNT_MAX = 16
+const IN_FLIGHT_COUNT_MAX = 24
 /** The limit on concurrent uploads of small objects, which are counted separately from large ones. */
 const SMALL_IN_FLIGHT_COUNT_MAX = 64
 /** The timeout for uploading one object to a store, after which the next store is tried. */
@@ -27,10 +28,8 @@ const BUSY_COUNT_MAX = 50
  * twice as long.
  */
 export const UNREGISTERED_MS_MAX = ORPHAN_MS / 2
-/**
- * How long to wait for the remaining replicas once the quorum is reached. Later ones are not recorded in the catalog.
- */
-const LATE_COPIES_MS = 2_000
+/** The size from which an object goes through a chain. Sending a smaller one twice costs less than two round trips. */
+const CHAINED_BYTES_MIN = 256 * 1024
 /** How often an upload that can do without a slow store checks whether that store has gone silent. */
 const SILENT_MS = 1_000
 /** How long an object that has no room elsewhere waits for full stores to free space. */
@@ -100,6 +99,7 @@ export interface ObjectUpload extends StoredObject {
  */
 export class FileWriter {
   readonly #dependencies: FileWriterDependencies
+  readonly #chains: Chains
   readonly #inFlight = new Semaphore(IN_FLIGHT_COUNT_MAX)
   readonly #smallInFlight = new Semaphore(SMALL_IN_FLIGHT_COUNT_MAX)
   /** The buffers of uploaded chunks, kept for reuse. */
@@ -109,6 +109,7 @@ export class FileWriter {
 
   constructor(dependencies: FileWriterDependencies) {
     this.#dependencies = dependencies
+    this.#chains = new Chains(dependencies.host)
   }
 
   /** Throws if the member lacks the key, or if the catalog would refuse this file. Sends no data. */
@@ -165,11 +166,22 @@ export class FileWriter {
     let map: number | undefined
     let sizeBytes = 0
     let resumption: Resumption | undefined
+    // Uploads continue while the previous objects are registered, or the link would be idle meanwhile.
+    let staging = Promise.resolve()
+    const stage = async (uploads: readonly ObjectUpload[]): Promise<void> => {
+      const staged = { ...(map !== undefined && { map }), ...attestedOf(await this.settle(uploads)) }
+      map = (await volume.execute('staged', { type: 'stage', ...staged })).map
+    }
+    const fail = (thrown: unknown): void => {
+      failure ??= thrown
+      ending.abort()
+    }
     try {
       for await (const bytes of splitIntoChunks(body, () => this.#free.pop() ?? new Uint8Array(OBJECT_BYTES_MAX))) {
         if (unregistered.length === ATTESTED_COUNT_MAX) {
-          const staged = { ...(map !== undefined && { map }), ...attestedOf(await this.settle(unregistered)) }
-          map = (await volume.execute('staged', { type: 'stage', ...staged })).map
+          await staging
+          staging = stage(unregistered)
+          staging.catch(fail)
           unregistered = []
           if (sizeBytes % BLOCK_BYTES === 0) offers = await stores.offers()
         }
@@ -180,19 +192,17 @@ export class FileWriter {
         }
         const sent = await this.begin(volume, bytes, { path, offers, resumption, signal: ending })
         sent.all.then(() => this.#recycleBuffer(bytes)).catch(() => {})
-        sent.enough.catch((thrown: unknown) => {
-          failure ??= thrown
-          ending.abort()
-        })
+        sent.enough.catch(fail)
         if (failure !== undefined) throw failure
         unregistered.push(sent)
         sizeBytes += bytes.length
       }
+      await staging
       return { sizeBytes, ...(map !== undefined && { map }), ...attestedOf(await this.settle(unregistered)) }
     } catch (thrown) {
-      ending.abort()
-      abandon(volume, map)
-      throw failure ?? thrown
+      fail(thrown)
+      void staging.catch(() => {}).then(() => abandon(volume, map))
+      throw failure
     }
   }
 
@@ -267,19 +277,18 @@ export class FileWriter {
       if (store === awaited) awaited = undefined
       if (kept.size >= quorumCount && awaited === undefined) resolve()
     }
+    const chain = object.length >= CHAINED_BYTES_MIN && !base ? this.#chains.start() : undefined
     const copy = async (): Promise<void> => {
       for (let place = places.shift(); place !== undefined && !signal.aborted; place = places.shift())
         try {
           const { signature } = await volume.withCapability('write', (capability) => {
-            const send = (isThere: boolean, ending: AbortSignalLike) =>
-              objects.put(place, { volume: id, hash }, object, {
-                capability,
-                isThere,
-                isHashed: true,
-                base: hasBase(place) ? base : undefined,
-                timeoutMs: PUT_MS,
-                signal: ending,
-              })
+            const send = (isThere: boolean, ending: AbortSignalLike) => {
+              const options = { capability, isThere, isHashed: true, timeoutMs: PUT_MS, signal: ending }
+              const ask = (more?: Partial<PutOptions>) =>
+                objects.put(place, { volume: id, hash }, object, { ...options, ...more })
+              if (chain && !isThere && stores.canChain(place)) return chain(place, ask)
+              return ask({ base: hasBase(place) ? base : undefined })
+            }
             const put = (isThere: boolean) =>
               isQuorumAuto || place === awaited
                 ? this.#until(
@@ -366,7 +375,8 @@ export class FileWriter {
   async settle<Some extends ObjectUpload>(unregistered: readonly Some[]): Promise<readonly Some[]> {
     await Promise.all(unregistered.map(({ enough }) => enough))
     const { runtime, sleep } = this.#dependencies.host
-    await Promise.race([sleep(LATE_COPIES_MS), Promise.all(unregistered.map(({ all }) => all))])
+    // Copies that arrive later than this are not recorded in the catalog.
+    await Promise.race([sleep(this.#chains.patienceMs), Promise.all(unregistered.map(({ all }) => all))])
     const { nowMs } = runtime
     if (unregistered[0] && nowMs - unregistered[0].sinceMs > UNREGISTERED_MS_MAX)
       throw new RoostError(

@@ -1,7 +1,7 @@
 import { asRoostError, RoostError, type PeerId } from '../../../overlay/index.ts'
 import { isAcknowledged, type Acknowledgement, type ObjectName } from '../objects.ts'
 import type { DataHost } from './data-host.ts'
-import type { AskObjects, Objects, PutOptions, TransferOptions } from './objects.ts'
+import { PERMIT_CONTEXT, type AskObjects, type Objects, type PutOptions, type TransferOptions } from './objects.ts'
 import type { LocalObjects } from './local-objects.ts'
 
 export interface GridObjectsDependencies {
@@ -44,15 +44,16 @@ export class GridObjects implements Objects {
     store: PeerId,
     name: ObjectName,
     bytes: Uint8Array,
-    { capability, isThere, isHashed, base, ...options }: PutOptions,
+    { capability, isThere, isHashed, base, source, ...options }: PutOptions,
   ): Promise<Acknowledgement> {
     const { host, own, ask } = this.#dependencies
-    const body = isThere ? NOTHING : bytes.subarray(base?.bytesCount)
+    const body = isThere || source ? NOTHING : bytes.subarray(base?.bytesCount)
     const appended = base && { base: base.hash }
     if (store === host.self)
       return own.put(store, capability, name, body, { isHashed: isHashed === true && !isThere, ...appended })
-    const signature = await ask(store, { method: 'put', name, capability, ...appended }, body, options)
     const { volume, hash } = name
+    const indirect = source && { via: source, permit: host.runtime.crypto.sign(PERMIT_CONTEXT, [volume, hash, store]) }
+    const signature = await ask(store, { method: 'put', name, capability, ...appended, ...indirect }, body, options)
     const acknowledgement = { volume, hash, store, bytesCount: bytes.length, signature }
     if (isAcknowledged(acknowledgement, host.runtime.crypto)) return acknowledgement
     throw new RoostError('SIGNATURE_INVALID', `store ${store} sent an invalid acknowledgement for object ${hash}`)

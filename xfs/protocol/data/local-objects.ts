@@ -1,21 +1,27 @@
 import { concat } from 'uint8arrays/concat'
-import type { PeerId } from '../../../overlay/index.ts'
+import { free, RoostError, type PeerId } from '../../../overlay/index.ts'
 import { acknowledge, type Acknowledgement, type ObjectName } from '../objects.ts'
 import type { DataHost } from './data-host.ts'
 import type { GetOptions, Allocate, ObjectStore, StorePutOptions } from './object-store.ts'
-import type { CheckCapability, ObjectRequest } from './objects.ts'
+import { PERMIT_CONTEXT, type AskObjects, type CheckCapability, type ObjectRequest } from './objects.ts'
 import type { Reclaimer } from './reclaimer.ts'
+
+/** The limit on fetches from other stores. It leaves buffers for serving theirs, so two stores cannot deadlock. */
+const FETCHES_COUNT_MAX = 16
+const FETCH_MS = 30_000
 
 export interface LocalObjectsDependencies {
   readonly host: Pick<DataHost, 'self' | 'runtime'>
   readonly store: ObjectStore
   readonly check: CheckCapability
+  readonly ask: AskObjects
   readonly reclaimer?: Pick<Reclaimer, 'guard'> | undefined
 }
 
 /** Serves this node's objects. Local and remote callers go through the same capability check. */
 export class LocalObjects {
   readonly #dependencies: LocalObjectsDependencies
+  #fetchesCount = 0
 
   constructor(dependencies: LocalObjectsDependencies) {
     this.#dependencies = dependencies
@@ -50,10 +56,33 @@ export class LocalObjects {
   /** Handles a request from another node and returns the body of the reply. */
   async answer(
     caller: PeerId,
-    { method, name, capability, isUnchecked, base }: ObjectRequest,
+    request: ObjectRequest,
     { body, allocate }: { readonly body: Uint8Array; readonly allocate?: Allocate },
   ): Promise<Uint8Array> {
-    if (method === 'get') return this.get(caller, capability, name, { allocate, isUnchecked })
-    return (await this.put(caller, capability, name, body, { base })).signature
+    const { method, name, capability, isUnchecked, base, via } = request
+    if (method === 'get') return this.get(this.#holderOf(caller, request), capability, name, { allocate, isUnchecked })
+    if (via === undefined) return (await this.put(caller, capability, name, body, { base })).signature
+    const bytes = await this.#fetch(caller, via, request)
+    const { signature } = await this.put(caller, capability, name, bytes)
+    free(bytes)
+    return signature
+  }
+
+  /** Returns the node whose capability a reader may use. */
+  #holderOf(caller: PeerId, { name: { volume, hash }, via, permit }: ObjectRequest): PeerId {
+    if (via === undefined) return caller
+    const { crypto } = this.#dependencies.host.runtime
+    if (permit && crypto.verify(via, PERMIT_CONTEXT, [volume, hash, caller], permit)) return via
+    throw new RoostError('DENIED', `node ${via} has not permitted node ${caller} to read object ${hash}`)
+  }
+
+  /** Fetches an object for a writer. The store verifies its hash, as for any upload. */
+  async #fetch(writer: PeerId, source: PeerId, request: ObjectRequest): Promise<Uint8Array> {
+    const { check, ask } = this.#dependencies
+    await check(request.capability, writer, request.name, 'write')
+    if (this.#fetchesCount >= FETCHES_COUNT_MAX) throw new RoostError('BUSY', 'this store is fetching too many objects')
+    this.#fetchesCount++
+    const get = { ...request, method: 'get', via: writer, isUnchecked: true } as const
+    return ask(source, get, new Uint8Array(), { timeoutMs: FETCH_MS }).finally(() => this.#fetchesCount--)
   }
 }

@@ -32,6 +32,8 @@ export interface PutOptions extends TransferOptions {
   readonly isHashed?: boolean
   /** An object with which this one begins. If the store has it, only the rest is sent and stored. */
   readonly base?: { readonly hash: string; readonly bytesCount: number } | undefined
+  /** Sends no data, and asks the store to fetch the object from this other store. */
+  readonly source?: PeerId
 }
 
 /** Fetches an object from the first store that returns it. Throws `STORES_UNREACHABLE` if none does. */
@@ -71,7 +73,14 @@ export interface ObjectRequest {
   readonly isUnchecked?: boolean
   /** For a put, the hash of a stored object. The new object consists of that one followed by the body. */
   readonly base?: string
+  /** For a put, the store to fetch the object from. For the get that follows, the writer, who holds the capability. */
+  readonly via?: PeerId
+  /** With `via`, the writer's signature that lets the new store read this one object. */
+  readonly permit?: Uint8Array
 }
+
+/** The signing context of `ObjectRequest.permit`, which covers the volume, the hash and the reader. */
+export const PERMIT_CONTEXT = 'roost/xfs/permit/1'
 
 /** Sends a request to another node. `body` is the object to put, or empty if the store already has it. */
 export type AskObjects = (

@@ -27,6 +27,8 @@ const AVOIDED_MS = 15_000
 const FAILED_COUNT_MAX = 1_000
 /** The advertised format from which stores accept appends. */
 const APPEND_FORMAT = 4
+/** The advertised format from which stores fetch objects from each other. */
+const CHAIN_FORMAT = 5
 const SELECTIONS_COUNT_MAX = 256
 
 /** Tracks the stores that accept objects, and their recent failures. */
@@ -137,6 +139,13 @@ export class Stores {
   /** Reports whether a store accepts an object as another one plus some bytes. */
   canAppend(store: PeerId): boolean {
     return Number(this.#host.nodes.get(store)?.attributes['CatalogFormat']) >= APPEND_FORMAT
+  }
+
+  /** Reports whether another node's store can be relied on to fetch objects and pass them on. */
+  canChain(store: PeerId): boolean {
+    const { nodes, runtime } = this.#host
+    if (store === runtime.self || this.isSilent(store) || this.isAvoided(store)) return false
+    return Number(nodes.get(store)?.attributes['CatalogFormat']) >= CHAIN_FORMAT
   }
 
   failed(store: PeerId): void {

@@ -1,7 +1,7 @@
-import { expect, test } from 'vitest'
+import { expect, onTestFinished, test, vi } from 'vitest'
 import { VOLUME } from '../../../../sim/files/index.ts'
-import { Abort } from '../../../../overlay/index.ts'
-import { OBJECT_BYTES_MAX, type WriteOptions } from '../../../../xfs/protocol/index.ts'
+import { Abort, RoostError } from '../../../../overlay/index.ts'
+import { LocalObjects, OBJECT_BYTES_MAX, type WriteOptions } from '../../../../xfs/protocol/index.ts'
 import { VolumeFixture } from './volume-fixture.ts'
 import { SLOW } from '../../../support/long-test.ts'
 
@@ -118,4 +118,49 @@ test("does not reuse one member's capability for another, even on a catalog repl
   await fixture.do(({ volume }) => volume.capability('read'))
   const asking = fixture.do(({ volumes }) => volumes.of(VOLUME).capability('read', fixture.grid.ids[1]!))
   await expect(asking).rejects.toMatchObject({ code: 'SIGNATURE_REQUIRED' })
+})
+
+/** Lets a test replace the stores' answers, and counts the chunks that the writer itself sends. */
+function interceptStores(replace: (request: any) => Promise<Uint8Array> | undefined = () => undefined) {
+  const { answer } = LocalObjects.prototype
+  const seen = { uploadsCount: 0 }
+  const spy = vi.spyOn(LocalObjects.prototype, 'answer').mockImplementation(function (this: LocalObjects, ...args) {
+    if (args[2].body.length > 0) seen.uploadsCount++
+    return replace(args[1]) ?? answer.apply(this, args)
+  })
+  onTestFinished(() => spy.mockRestore())
+  return seen
+}
+
+test('sends each chunk once for three copies', async () => {
+  const [fixture, seen] = [await VolumeFixture.begin({ copiesCount: 3 }), interceptStores()]
+  await fixture.write('/a', 8)
+  expect(seen.uploadsCount).toBe(8)
+  expect((await fixture.storesOf('/a')).map((stores) => stores.length)).toEqual(Array(8).fill(3))
+})
+
+test.each<[string, () => Promise<Uint8Array>]>([
+  ['fails', () => Promise.reject(new RoostError('STORE_FAILED', 'the disk is gone'))],
+  ['hangs', () => new Promise(() => {})],
+  ['returns other bytes', async () => new Uint8Array(OBJECT_BYTES_MAX).fill(99)],
+])('sends a chunk itself if the store that should pass it on %s', async (_name, relay) => {
+  const fixture = await VolumeFixture.begin({ copiesCount: 3, quorumCount: 3 })
+  const seen = interceptStores(({ method }) => (method === 'get' ? relay() : undefined))
+  await fixture.write('/a', 2)
+  expect(seen.uploadsCount).toBeGreaterThanOrEqual(4)
+  expect((await fixture.storesOf('/a')).map((stores) => stores.length)).toEqual([3, 3])
+})
+
+test("a writer's permit lets one store read one object", async () => {
+  const fixture = await VolumeFixture.begin({ copiesCount: 3 })
+  interceptStores()
+  await fixture.write('/a')
+  const { calls, contexts } = vi.mocked(LocalObjects.prototype.answer).mock
+  const at = calls.findIndex(([, { method }]) => method === 'get')
+  const [[reader, request, rest], store] = [calls[at]!, contexts[at] as LocalObjects]
+  const other = fixture.grid.ids.find((id) => id !== reader)!
+  expect(await fixture.do(() => store.answer(reader, request, rest))).toHaveLength(OBJECT_BYTES_MAX)
+  await expect(store.answer(other, request, rest)).rejects.toThrow('has not permitted')
+  const name = { ...request.name, hash: '0'.repeat(64) }
+  await expect(store.answer(reader, { ...request, name }, rest)).rejects.toThrow('has not permitted')
 })
