@@ -1,4 +1,6 @@
 import { readFile } from 'node:fs/promises'
+import { homedir } from 'node:os'
+import { dirname, resolve } from 'node:path'
 import { isMap, isScalar, LineCounter, parseDocument, type Document, type Node, type Pair } from 'yaml'
 import { inDays } from '../../lib/terminal/index.ts'
 import { RoostError } from '../../overlay/index.ts'
@@ -65,8 +67,19 @@ function parseConfig(text: string, file: string, warn: Warn | undefined): Layer 
     if (isScalar(label) && typeof label.value === 'number')
       warnIfDigitsLost(String(key), label.source ?? '', (warning) => warn?.(`${file}: ${warning}`))
   const checked = checkLayer(value)
-  if ('layer' in checked) return checked.layer
+  if ('layer' in checked) return resolvePluginPaths(checked.layer, dirname(file))
   throw refuse(checked.fault.message, offsetOf(document, checked.fault.path), checked.fault.hint)
+}
+
+/** Makes the paths of plugins absolute, so that the daemon and commands load the same code wherever they run. */
+function resolvePluginPaths(layer: Layer, base: string): Layer {
+  if (!layer.plugins) return layer
+  const locate = (name: string): string => {
+    if (name.startsWith('~/')) return resolve(homedir(), name.slice(2))
+    return /^(\/|\.\.?(\/|$))/.test(name) ? resolve(base, name) : name
+  }
+  const entries = Object.entries(layer.plugins).map(([name, settings]) => [locate(name), settings] as const)
+  return { ...layer, plugins: Object.fromEntries(entries) }
 }
 
 /** Returns the source offset of the setting at `path`: that of its key, else its value, else its nearest parent. */

@@ -4,19 +4,21 @@ import { isDisplaced, loadPlugin, PluginHost, type BuiltInPlugins } from '../hos
 import type { DaemonOptions } from './options.ts'
 import { leaseHost, type PluginHostingDependencies } from './plugin-hosting.ts'
 
-/**
- * Loads and starts the configured plugins. A plugin that cannot be loaded aborts start-up with `PLUGIN_FAILED`. A
- * plugin that fails to start is only marked as failed.
- */
+/** Loads and starts the configured plugins. One that fails to load or start is marked as failed, and the others run. */
 export async function startPlugins(
   configured: DaemonOptions['plugins'],
   { builtInPlugins, hosting }: { builtInPlugins: BuiltInPlugins; hosting: PluginHostingDependencies },
 ): Promise<PluginHost> {
   const loaded: { readonly name: string; readonly plugin: Plugin }[] = []
+  const unloadable = new Map<string, unknown>()
   for (const [name, config] of Object.entries(configured)) {
     const searchDirs = [hosting.dataDir, process.cwd()]
     const isConfigured = config !== UNCONFIGURED
-    loaded.push({ name, plugin: await loadPlugin(name, { builtIn: builtInPlugins, searchDirs, isConfigured }) })
+    try {
+      loaded.push({ name, plugin: await loadPlugin(name, { builtIn: builtInPlugins, searchDirs, isConfigured }) })
+    } catch (thrown) {
+      unloadable.set(name, thrown)
+    }
   }
   const chosen = loaded.filter(({ name }) => !isDisplaced(name, loaded))
   const settings = new Map(chosen.map(({ name, plugin }) => [plugin, configured[name]]))
@@ -25,5 +27,6 @@ export async function startPlugins(
     log: hosting.log,
   })
   await host.start([...settings.keys()])
+  for (const [name, thrown] of unloadable) host.addUnloadable(name, thrown)
   return host
 }

@@ -1,9 +1,9 @@
-import { readFileSync } from 'node:fs'
-import { findPackageJSON } from 'node:module'
-import { dirname, join } from 'node:path'
-import { pathToFileURL } from 'node:url'
+import { existsSync, readFileSync, statSync } from 'node:fs'
+import { findPackageJSON, registerHooks } from 'node:module'
+import { basename, dirname, isAbsolute, join } from 'node:path'
+import { fileURLToPath, pathToFileURL } from 'node:url'
 import type { Plugin } from '../../overlay/contract/index.ts'
-import { RoostError } from '../../overlay/index.ts'
+import { asRoostError, RoostError } from '../../overlay/index.ts'
 
 /** Loaders for the built-in plugins, by name. */
 export type BuiltInPlugins = Readonly<Record<string, () => Promise<Plugin>>>
@@ -20,8 +20,9 @@ export function isDisplaced(
 }
 
 /**
- * Loads a built-in plugin or a plugin package. Packages are resolved from roost's installation, then from `searchDirs`.
- * Rejects with `PLUGIN_FAILED` if the package is missing, fails to load or exports no plugin.
+ * Loads a built-in plugin, a package, or the file or folder at an absolute path. Packages are resolved from roost's
+ * installation, then from `searchDirs`. Rejects with `PLUGIN_FAILED` if it is missing, fails to load or exports no
+ * plugin.
  */
 export async function loadPlugin(
   name: string,
@@ -35,35 +36,70 @@ export async function loadPlugin(
 }
 
 async function loadPackage(name: string, searchDirs: readonly string[]): Promise<Plugin> {
-  const path = resolvePackage(name, searchDirs)
+  const path = resolveEntry(name.startsWith('file:') ? fileURLToPath(name) : name, searchDirs)
+  shareOwnPackage()
   let loaded: Record<string, unknown>
   try {
     loaded = (await import(pathToFileURL(path).href)) as Record<string, unknown>
   } catch (cause) {
-    throw new RoostError(
-      'PLUGIN_FAILED',
-      `failed to load package ${name}: ${cause instanceof Error ? cause.message : String(cause)}`,
-      { cause },
-    )
+    // Node.js gives the position of a syntax error only if it is uncaught.
+    const advice = cause instanceof SyntaxError ? '; `node --check FILE` finds the line' : ''
+    throw loadError(`failed to load ${path}: ${asRoostError(cause).message}${advice}`, cause)
   }
   if (!isPlugin(loaded['plugin']))
-    throw new RoostError(
-      'PLUGIN_FAILED',
-      `package ${name} must export a \`plugin\` with name, version, needs, provides and start()`,
-    )
+    throw loadError(`${path} must export a \`plugin\` with name, version, needs, provides and start()`)
   return loaded['plugin']
 }
 
-function resolvePackage(name: string, searchDirs: readonly string[]): string {
+function resolveEntry(name: string, searchDirs: readonly string[]): string {
+  if (isAbsolute(name)) {
+    if (!existsSync(name)) throw loadError(`${name} does not exist, or this user cannot read it`)
+    if (statSync(name).isDirectory()) return readEntry(join(name, 'package.json'))
+    return basename(name) === 'package.json' ? readEntry(name) : name
+  }
   for (const base of [import.meta.url, ...searchDirs.map((dir) => pathToFileURL(join(dir, 'package.json')).href)]) {
     const manifestPath = packageManifest(name, base)
-    if (manifestPath === undefined) continue
-    const manifest = JSON.parse(readFileSync(manifestPath, 'utf8')) as { exports?: unknown; main?: unknown }
-    const entry = importEntry(manifest.exports) ?? (typeof manifest.main === 'string' ? manifest.main : 'index.js')
-    return join(dirname(manifestPath), entry)
+    if (manifestPath !== undefined) return readEntry(manifestPath)
   }
   throw new RoostError('PLUGIN_FAILED', `cannot find a plugin or package named ${name}`, {
-    hint: `install it next to roost: npm install ${name}`,
+    hint: `install it next to roost with \`npm install ${name}\`, or give a path that starts with / or ./`,
+  })
+}
+
+/** Returns the entry point of a folder, given the path of its package.json, which need not exist. */
+function readEntry(manifestPath: string): string {
+  try {
+    const text = existsSync(manifestPath) ? readFileSync(manifestPath, 'utf8').trimStart() : '{}'
+    const manifest = JSON.parse(text) as { exports?: unknown; main?: unknown }
+    const entry = importEntry(manifest.exports) ?? (typeof manifest.main === 'string' ? manifest.main : 'index.js')
+    return join(dirname(manifestPath), entry)
+  } catch (cause) {
+    throw loadError(`cannot read ${manifestPath}: ${asRoostError(cause).message}`, cause)
+  }
+}
+
+function loadError(message: string, cause?: unknown): RoostError {
+  return new RoostError('PLUGIN_FAILED', message, {
+    cause,
+    hint: 'fix the plugin, or remove it from `plugins` in the configuration',
+  })
+}
+
+let isOwnPackageShared = false
+
+/** Resolves `roost-grid` to the running installation for plugins that have no copy of their own. */
+function shareOwnPackage(): void {
+  if (isOwnPackageShared) return
+  isOwnPackageShared = true
+  registerHooks({
+    resolve(specifier, context, next) {
+      try {
+        return next(specifier, context)
+      } catch (error) {
+        if (!/^roost-grid(\/|$)/.test(specifier)) throw error
+        return next(specifier, { ...context, parentURL: import.meta.url })
+      }
+    },
   })
 }
 

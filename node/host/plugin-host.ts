@@ -25,7 +25,7 @@ export interface HostLease {
 export type MakeHost = (plugin: Plugin, service: (name: string) => unknown) => Promise<HostLease>
 
 interface Entry {
-  readonly plugin: Plugin
+  readonly plugin: Pick<Plugin, 'name' | 'version'>
   state: PluginState['state']
   error?: RoostError
   warnings?: string[]
@@ -60,6 +60,13 @@ export class PluginHost {
       this.#log.error({ plugin: plugin.name, reason }, 'plugin cannot start')
     }
     for (const plugin of ordered) await this.#startOne(plugin)
+  }
+
+  /** Records a plugin that could not be loaded, under its name in the configuration. */
+  addUnloadable(name: string, thrown: unknown): void {
+    const error = asPluginError({ name }, thrown)
+    this.#entries.push({ plugin: { name, version: 'unknown' }, state: 'failed', error })
+    this.#log.error({ plugin: name, error: error.message, hint: error.hint, cause: thrown }, 'plugin failed to load')
   }
 
   /** Notifies all plugins that the daemon is about to stop. */
@@ -128,6 +135,8 @@ export class PluginHost {
       entry.warnings = describeUnknownSettings(plugin, entry.lease.host.config)
       for (const warning of entry.warnings) this.#log.warn({ plugin: plugin.name }, warning)
       const running = await startWithin(plugin, entry.lease.host)
+      if (typeof running !== 'object' || running === null)
+        throw new RoostError('PLUGIN_FAILED', `${plugin.name}: start() must return an object with stop()`)
       const missingService = plugin.provides.find((name) => !Object.hasOwn(running.services ?? {}, name))
       if (missingService !== undefined) {
         await this.#guard(entry, () => running.stop())
@@ -190,7 +199,7 @@ async function within<T>(work: Promise<T>, limitMs: number, what: string): Promi
   }
 }
 
-function asPluginError(plugin: Plugin, thrown: unknown): RoostError {
+function asPluginError(plugin: Pick<Plugin, 'name'>, thrown: unknown): RoostError {
   const error = asRoostError(thrown)
   if (error.code !== 'INTERNAL') return error
   return new RoostError('PLUGIN_FAILED', `${plugin.name}: ${error.message}`, { cause: thrown })
