@@ -4,7 +4,7 @@
 // are built.
 import { readdirSync, writeFileSync } from 'node:fs'
 import { join, resolve } from 'node:path'
-import { build, type BuildOptions, type OutputChunk } from 'rolldown'
+import { build, type BuildOptions, type OutputChunk, type Plugin } from 'rolldown'
 import { inlineScripts } from './build/inline-scripts.ts'
 import { collectLicences } from './build/licences.ts'
 import { buildIfStale, hashFiles } from './build/stamp.ts'
@@ -84,7 +84,23 @@ async function bundle(): Promise<string[]> {
     output: { ...OPTIONS.output, codeSplitting: { groups: [group] } },
   })
   writeFileSync('dist/THIRD-PARTY-LICENSES', collectLicences(chunks))
-  return [...output.map(({ fileName }) => join('dist', fileName)), 'dist/THIRD-PARTY-LICENSES', ...vendorFiles]
+  const libraries = [
+    await buildLibrary('plugin.ts', 'dist/plugin.js', [importsFromVendor]),
+    // It runs on the application's libp2p, so its packages come from the application's node_modules.
+    await buildLibrary('node/net/library/index.ts', 'dist/discovery.js', []),
+  ]
+  return [
+    ...output.map(({ fileName }) => join('dist', fileName)),
+    ...libraries,
+    'dist/THIRD-PARTY-LICENSES',
+    ...vendorFiles,
+  ]
+}
+
+/** Builds an export as one file, which neither loads the CLI's chunks nor changes how they are split. */
+async function buildLibrary(input: string, file: string, plugins: Plugin[]): Promise<string> {
+  await build({ ...OPTIONS, input, plugins, output: { file, comments: false, codeSplitting: false } })
+  return file
 }
 
 /** Returns all modules in the chunks that importing these entry points would load. */

@@ -1,9 +1,10 @@
 import { execFile, execFileSync, spawnSync } from 'node:child_process'
-import { cpSync, existsSync, mkdirSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from 'node:fs'
+import { cpSync, existsSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { delimiter, join } from 'node:path'
 import { promisify } from 'node:util'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
+import manifest from '../package.json' with { type: 'json' }
 import { packageDirectories } from '../scripts/build/vendor.ts'
 import { casePath } from './sim/cases.ts'
 
@@ -68,7 +69,7 @@ beforeAll(async () => {
   }
   if (NOBODY) execFileSync('chown', ['-R', `${NOBODY.uid}:${NOBODY.gid}`, home])
   await run(checkout, 'sh', '-ec', 'git init; git add -A; git -c user.name=test -c user.email= commit -m test')
-  await install(app, `git+file://${checkout}`)
+  await install(app, `git+file://${checkout}`, `@libp2p/tcp@${manifest.devDependencies['@libp2p/tcp']}`)
 }, INSTALL_MS_MAX)
 afterAll(() => rmSync(home, { recursive: true, force: true }))
 
@@ -140,6 +141,27 @@ test('ships complete types for the client, the simulator and the plugin contract
     // @ts-expect-error: commander has no such method
     export const commands: CommandModule = { register: (program) => program.missing() }`,
   )
+  expectValidTypes('typed.ts')
+})
+
+test("finds resources among 30 nodes of an application's own libp2p", async () => {
+  expect(
+    readFileSync(join(installed, 'dist/discovery.js'), 'utf8')
+      .match(/(?<=^import .*")(?!node:).+(?=";$)/gm)
+      ?.sort(),
+  ).toEqual(['@libp2p/peer-id', '@multiformats/multiaddr'])
+  await run(app, 'cp', join(checkout, 'test/package/discovery.ts'), '.')
+  expectValidTypes('--skipLibCheck', 'discovery.ts')
+  expect((await run(app, 'node_modules/.bin/node', 'discovery.ts')).stdout).toMatch(/passed\n$/)
+})
+
+test('runs the example plugin from a path, with its command, routes and replicated state', async () => {
+  await run(app, 'cp', '-r', join(installed, 'examples/plugin'), 'tally')
+  expectValidTypes('--allowJs', '--checkJs', 'tally/index.js')
+  expect((await run(app, 'node_modules/.bin/node', join(checkout, 'test/package/plugin.ts'))).stdout).toBe('passed\n')
+})
+
+function expectValidTypes(...args: string[]): void {
   const flags = [
     '--noEmit',
     '--strict',
@@ -152,12 +174,12 @@ test('ships complete types for the client, the simulator and the plugin contract
     '--typeRoots',
     join(ROOT, 'node_modules/@types'),
   ]
-  const { status, stdout } = spawnSync(join(ROOT, 'node_modules/.bin/tsc'), [...flags, 'typed.ts'], {
+  const { status, stdout } = spawnSync(join(ROOT, 'node_modules/.bin/tsc'), [...flags, ...args], {
     cwd: app,
     encoding: 'utf8',
   })
   expect({ status, stdout }).toEqual({ status: 0, stdout: '' })
-})
+}
 
 describe('with a daemon', () => {
   beforeAll(() => roost('dev', 'up', '-n', '1'))

@@ -5,6 +5,7 @@ export {
   generateKey,
   importPublicKey,
   keyFromPem,
+  keyFromSeed,
   pemOf,
   rawPrivateKey,
   rawPublicKey,

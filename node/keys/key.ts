@@ -20,7 +20,11 @@ export function generateKey(): Key {
 
 /** Derives a key from a random secret, so that its holder can prove possession without revealing it. */
 export function deriveKey(purpose: string, secret: Uint8Array): Key {
-  const seed = Buffer.from(hkdfSync('sha256', secret, '', purpose, 32))
+  return keyFromSeed(Buffer.from(hkdfSync('sha256', secret, '', purpose, 32)))
+}
+
+/** Returns the key with this 32-byte seed. */
+export function keyFromSeed(seed: Uint8Array): Key {
   return keyFrom(createPrivateKey({ key: Buffer.concat([PKCS8_PREFIX, seed]), format: 'der', type: 'pkcs8' }))
 }
 

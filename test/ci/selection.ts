@@ -13,7 +13,8 @@ export const RELEASE_ONLY = ['test/arm64.*', 'test/docs/stock-linux.*', 'test/ye
 
 /** The sources that tests cover, apart from the folder that they mirror. */
 export const ALSO_COVERED: Readonly<Record<string, string>> = {
-  '{test/package,test/docs/install}.*': '{package*.json,roost,scripts/*.{sh,ts},scripts/{build,package}/**}',
+  '{test/package,test/docs/install}.*':
+    '{package*.json,roost,plugin.ts,scripts/*.{sh,ts},scripts/{build,package}/**,{node/net/library,examples/plugin,test/package}/**}',
   'test/aem/{isolation,mounts}/**': 'aem/{execution,service/isolation}/**',
   'test/aem/programs/**': '{examples/training/**,aem/execution/rendezvous.ts,aem/commands/{interactive,slurm}/*}',
   'test/aem/slurm/**': 'aem/{commands/slurm,description/script}/**',

@@ -4,7 +4,7 @@ import { RoostError } from '../../../overlay/index.ts'
 
 type Operation = Omit<RouteConfig, 'method' | 'path'>
 
-interface Declared {
+export interface Declared {
   readonly method: string
   readonly path: string
   readonly rules: RouteRules

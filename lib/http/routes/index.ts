@@ -1,2 +1,10 @@
 export { body, errorSchema, failure, json, jsonBody, success } from './content.ts'
-export { createRouter, describeRoutes, invalidRequest, route, routeTable, rulesOf } from './declaration.ts'
+export {
+  createRouter,
+  describeRoutes,
+  invalidRequest,
+  route,
+  routeTable,
+  rulesOf,
+  type Declared,
+} from './declaration.ts'

@@ -226,7 +226,8 @@ export class Dialer {
   }
 }
 
-function parseAddress(peer: PeerId, address: string): Multiaddr[] {
+/** Returns a peer's address with its id, or nothing if it is malformed or names another peer. */
+export function parseAddress(peer: PeerId, address: string): Multiaddr[] {
   try {
     const parsed = multiaddr(address)
     const named = parsed.getComponents().findLast((component) => component.name === 'p2p')?.value

@@ -1,0 +1,152 @@
+import { join } from 'node:path'
+import {
+  asRoostError,
+  nameRecordShape,
+  probeCandidates,
+  Registry,
+  ReplicaPlacement,
+  RoostError,
+  shape,
+} from '../../../overlay/index.ts'
+import type { CallEnv, NameRecord, PeerId, RegistryRequest } from '../../../overlay/index.ts'
+import type { AskOptions, GroupAsker, Host, ReplicatedService } from '../../../overlay/contract/index.ts'
+import { NameRecords } from './name-records.ts'
+import { registryVoters } from './registry-voters.ts'
+
+/** The name of the only group of a kind. */
+const NAME = 'state'
+const ASK_MS = 15_000
+const PROBE_MS = 5_000
+const CREATE_MS = 30_000
+const FIND_MS = 3_000
+const PLACEMENT_MS = 5_000
+
+const attemptShape = shape.record({ attempt: shape.integer() })
+const requestShape = shape.union({
+  look: shape.record({}),
+  confirm: shape.record({}),
+  claim: attemptShape,
+  release: attemptShape,
+  create: shape.record({ by: shape.peerId }),
+})
+
+export interface ReplicatedStateOptions<Command, Reply, Query> {
+  /** Identifies the state in the grid: 1 to 24 characters from `a-z`, `0-9` and `-`. */
+  readonly kind: string
+  /** Returns an empty state machine. */
+  create(): ReplicatedService<Command, Reply, Query>
+  /** Validates the state machine's replies. */
+  readonly reply: shape.Shape<Reply>
+}
+
+/** A client that throws the state machine's errors, or `GROUP_UNREACHABLE`. Default timeout: 15 s. */
+export interface ReplicatedState<Command, Reply, Query = Command> {
+  /** Applies a command once, and resolves when it is durable. If an error is not `certain`, it may have been applied. */
+  execute(command: Command, options?: Partial<AskOptions>): Promise<Reply>
+  /** Answers a query from a state that includes every command acknowledged earlier. */
+  read(query: Query, options?: Partial<AskOptions>): Promise<Reply>
+}
+
+/**
+ * Gives a plugin one state machine for the whole grid. The first request creates its Raft group, and the leader keeps
+ * it on 3 machines that run the plugin. Call it in `start`; it stops with the plugin.
+ */
+export async function openReplicatedState<Command, Reply, Query = Command>(
+  host: Host,
+  { kind, create, reply }: ReplicatedStateOptions<Command, Reply, Query>,
+): Promise<ReplicatedState<Command, Reply, Query>> {
+  await host.groups.register(kind, () => create(), { hasDynamicVotes: true })
+  const client = host.groups.client<Command, Reply, Query>(kind, NAME, reply)
+  const group = new StateGroup(host, kind)
+  // This rejects when the plugin stops.
+  group.maintain(client).catch(() => {})
+  return {
+    execute: (command, options) =>
+      group.ensure().then(() => client.execute(command, { timeoutMs: ASK_MS, ...options })),
+    read: (query, options) => group.ensure().then(() => client.read(query, { timeoutMs: ASK_MS, ...options })),
+  }
+}
+
+/** Creates the group of a kind exactly once, and places its replicas. */
+class StateGroup {
+  readonly #host: Host
+  readonly #kind: string
+  readonly #env: CallEnv<RegistryRequest, NameRecord>
+  readonly #registry: Registry
+  readonly #placement: ReplicaPlacement
+  #ensured: Promise<void> | undefined
+
+  constructor(host: Host, kind: string) {
+    const { runtime, groups, nodes } = host
+    this.#host = host
+    this.#kind = kind
+    const parseRequest = (value: unknown): RegistryRequest => {
+      const request = requestShape(value, 'request')
+      return request.type === 'create' ? { ...request, isForced: false } : request
+    }
+    this.#env = host.serve<RegistryRequest, NameRecord>(
+      {
+        id: `/roost/state-${kind}/1`,
+        messageBytesMax: 1_024,
+        parseRequest,
+        parseReply: (value) => nameRecordShape(value, 'reply'),
+      },
+      { answer: (from, request) => this.#registry.answer(from, NAME, request) },
+    )
+    const canHost = (node: PeerId): Promise<boolean> => this.#ask(node, { type: 'look' }).then(Boolean, () => false)
+    this.#placement = new ReplicaPlacement(kind, host, probeCandidates({ runtime, groups, nodes, canHost }))
+    const cannotCreate = (_name: string, reason: string): RoostError =>
+      new RoostError('GROUP_UNREACHABLE', `cannot tell whether the grid already stores ${kind}: ${reason}`, {
+        hint: "run the plugin on most of the grid's machines, and start those that are down",
+      })
+    this.#registry = new Registry({
+      kind: { name: kind, cannotCreate },
+      records: new NameRecords(join(host.dataDir, 'replicated', kind)),
+      votersFor: () => registryVoters(host, kind),
+      ask: (node, _name, request) => this.#ask(node, request),
+      chooseReplicas: () => this.#placement.choose(NAME, [host.self]),
+      sleep: (delayMs) => this.#env.sleep(delayMs),
+      runtime,
+      groups,
+    })
+  }
+
+  ensure(): Promise<void> {
+    this.#ensured ??= this.#findOrCreate().catch((error: unknown) => {
+      this.#ensured = undefined
+      throw error
+    })
+    return this.#ensured
+  }
+
+  /** Replaces lost replicas whenever this node leads the group. */
+  async maintain(client: Pick<GroupAsker<never, never, never>, 'change'>): Promise<never> {
+    const { groups, log } = this.#host
+    for (;;) {
+      await this.#env.sleep(PLACEMENT_MS)
+      const group = groups.list().find(({ kind, name }) => kind === this.#kind && name === NAME)
+      if (group?.role !== 'leader') continue
+      await this.#placement.step(group, client).catch((thrown: unknown) => {
+        log.warn({ kind: this.#kind, error: asRoostError(thrown) }, 'failed to move a replica; will retry')
+      })
+    }
+  }
+
+  async #findOrCreate(): Promise<void> {
+    const { groups, self } = this.#host
+    if (this.#registry.look(NAME).type === 'exists') return
+    const published = await groups.find(this.#kind, { timeoutMs: FIND_MS })
+    if (!published.includes(NAME)) await this.#registry.ensureGroup(NAME, self)
+    await this.#registry.answer(self, NAME, { type: 'confirm' }).catch(() => {})
+  }
+
+  /** Resolves with undefined if the node does not run the plugin. */
+  async #ask(node: PeerId, request: RegistryRequest): Promise<NameRecord | undefined> {
+    try {
+      return await this.#env.call(node, request, { timeoutMs: request.type === 'create' ? CREATE_MS : PROBE_MS })
+    } catch (thrown) {
+      if (asRoostError(thrown).code === 'PROTOCOL_UNKNOWN') return undefined
+      throw thrown
+    }
+  }
+}

@@ -1,0 +1,75 @@
+import type {
+  AbortOptions,
+  ComponentLogger,
+  Libp2p,
+  Libp2pEvents,
+  PeerId,
+  PeerInfo,
+  PrivateKey,
+  TypedEventTarget,
+} from '@libp2p/interface'
+import type { Multiaddr } from '@multiformats/multiaddr'
+import type { Attributes, AttributeValue, Explanation } from '../../../overlay/index.ts'
+
+export interface ResourceDiscoveryInit {
+  /** The attributes that rarely change. They are signed and gossiped, and searches are routed by them. */
+  readonly attributes?: Attributes
+  /** Returns the attributes that change often. It is called whenever a query is evaluated on this node. */
+  readonly dynamicAttributes?: () => Attributes
+  /** Addresses that end in `/p2p/ID`, which are retried until one answers. */
+  readonly bootstrap?: readonly (string | Multiaddr)[]
+  /** Decides whether to talk to a peer, each time a stream opens. An exception refuses it. Default: admit all. */
+  readonly admit?: (peer: PeerId) => boolean | Promise<boolean>
+  /** Separates overlays that share a libp2p network. Default: `roost`. */
+  readonly protocolPrefix?: string
+  /** The number of nodes above which a cell splits, from 8 to 512. Use the same on all nodes. Default: 512. */
+  readonly cellSize?: number
+}
+
+/** The parts of the application's libp2p that the service uses. */
+export interface ResourceDiscoveryComponents {
+  readonly privateKey: PrivateKey
+  readonly logger: ComponentLogger
+  readonly events: TypedEventTarget<Libp2pEvents>
+  readonly addressManager: { getAddresses(): Multiaddr[] }
+  readonly connectionManager: Pick<Libp2p, 'getConnections'> & { openConnection: Libp2p['dial'] }
+  readonly registrar: {
+    handle(protocol: string, ...rest: [Parameters<Libp2p['handle']>[1], Parameters<Libp2p['handle']>[2]]): Promise<void>
+    unhandle(protocol: string): Promise<void>
+  }
+}
+
+export interface ResourceDiscovery {
+  /** This node's attributes, without the dynamic ones. */
+  readonly attributes: Attributes
+  /** Sets attributes, or removes those that are `undefined`. If it throws `ATTRIBUTE_INVALID`, nothing changes. */
+  update(changes: Readonly<Record<string, AttributeValue | undefined>>): void
+  /** Yields the nodes that confirm a ClassAd expression, including this one. Leaving the loop ends the search. */
+  find(where: string, options?: FindOptions): AsyncGenerator<ResourcePeer, void>
+  /** Yields the current matches, then `synced`, then each change, until the loop is left or the node stops. */
+  watch(where: string, options?: AbortOptions): AsyncGenerator<WatchEvent, void>
+  /** Returns up to `count` random other nodes from the local view, without asking them. Default: the whole view. */
+  sample(count?: number): Promise<ResourcePeer[]>
+}
+
+export interface FindOptions extends AbortOptions {
+  /** The maximum number of nodes. Default: all matches. */
+  readonly count?: number
+  /** A numeric expression; higher values come first. Default: the order of the replies. */
+  readonly rank?: string
+  /** The nodes to leave out. */
+  readonly except?: readonly PeerId[]
+  /** The time after which the search ends with the nodes found so far. Default: 10,000. */
+  readonly timeoutMs?: number
+  /** Receives the search's statistics, which say why it ended and whether any node failed to answer. */
+  readonly onEnd?: (explanation: Explanation) => void
+}
+
+export interface ResourcePeer extends PeerInfo {
+  readonly attributes: Attributes
+}
+
+export type WatchEvent =
+  | ({ readonly type: 'match' } & ResourcePeer)
+  | { readonly type: 'unmatch'; readonly id: PeerId; readonly reason: 'changed' | 'down' }
+  | { readonly type: 'synced'; readonly isComplete: boolean }

@@ -1,0 +1,57 @@
+// Runs a copy of the installed example plugin on three members' daemons. package.system.test.ts runs it.
+import assert from 'node:assert/strict'
+import { execFile } from 'node:child_process'
+import { cpSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { setTimeout as delay } from 'node:timers/promises'
+import { promisify } from 'node:util'
+
+// No node_modules is above this folder, so the plugin's imports must come from the daemon's installation.
+const dir = mkdtempSync(join(tmpdir(), 'plugin-'))
+cpSync('node_modules/roost-grid/examples/plugin', join(dir, 'tally'), { recursive: true })
+writeFileSync(join(dir, 'broken.mjs'), 'export const plugin = {')
+const machines = ['ada', 'bob', 'cyd']
+
+function configure(name: string, plugins: object): void {
+  const paths = { data: join(dir, name), user: join(dir, `${name}-user`) }
+  const config = { ...paths, name, 'user-name': name, listen: ['127.0.0.1'], port: 0, availability: 'always', plugins }
+  writeFileSync(join(dir, `${name}.yaml`), JSON.stringify(config))
+}
+
+async function roost(name: string, ...args: string[]): Promise<string> {
+  const all = ['--config', join(dir, `${name}.yaml`), ...args]
+  return (await promisify(execFile)('node_modules/.bin/roost', all)).stdout.trim()
+}
+
+try {
+  for (const name of machines) configure(name, { './tally': {} })
+  await roost('ada', 'up', '--detach')
+  for (const name of ['bob', 'cyd'])
+    await roost(name, 'join', JSON.parse(await roost('ada', 'invite', '--json')).ticket)
+  assert.match(await roost('ada', 'help'), /show or change a shared counter/)
+
+  // All three ask for the group before it exists.
+  const values = await Promise.all(machines.map((name) => roost(name, 'tally', 'runs', '--add', '2')))
+  assert.deepEqual(values.sort(), ['2', '4', '6'])
+  await assert.rejects(roost('bob', 'tally', 'runs', '--add', '-7'), /below 0 \(CONFLICT\)\nsubtract at most 6/)
+  await assert.rejects(roost('bob', 'tally', 'runs', '--add', 'x'), { code: 2 })
+  await assert.rejects(roost('bob', 'tally', 'x'.repeat(65)), /param\.name.*\(USAGE\)/)
+  await delay(8000)
+  console.log(
+    await roost('ada', 'recover', '--json').catch(String),
+    await roost('ada', 'doctor').catch((e) => e.stdout),
+  ) // PROBE
+
+  await roost('ada', 'down')
+  assert.equal(await roost('bob', 'tally', 'runs', '--add', '1'), '7')
+
+  configure('ada', { './tally/index.js': {}, './broken.mjs': {} })
+  await assert.rejects(roost('ada', 'up', '--detach'), /failed to load \S+broken\.mjs[^]*the daemon is running/)
+  assert.match(await roost('ada', 'status'), /broken\.mjs/)
+  assert.deepEqual(JSON.parse(await roost('ada', 'tally', 'runs', '--json')), { name: 'runs', value: 7 })
+  console.log('passed')
+} finally {
+  await Promise.allSettled(machines.map((name) => roost(name, 'down')))
+  rmSync(dir, { recursive: true, force: true })
+}
