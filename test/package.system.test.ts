@@ -158,7 +158,8 @@ test("finds resources among 30 nodes of an application's own libp2p", async () =
 test('runs the example plugin from a path, with its command, routes and replicated state', async () => {
   await run(app, 'cp', '-r', join(installed, 'examples/plugin'), 'tally')
   expectValidTypes('--allowJs', '--checkJs', 'tally/index.js')
-  expect((await run(app, 'node_modules/.bin/node', join(checkout, 'test/package/plugin.ts'))).stdout).toBe('passed\n')
+  await run(app, 'cp', join(checkout, 'test/package/plugin.ts'), '.')
+  expect((await run(app, 'node_modules/.bin/node', 'plugin.ts')).stdout).toBe('passed\n')
 })
 
 function expectValidTypes(...args: string[]): void {

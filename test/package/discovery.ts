@@ -30,7 +30,7 @@ async function findNumbers(node: Node, where: string, options?: FindOptions): Pr
 }
 
 /** Repeats a check until gossip has made it pass. */
-async function eventually(what: string, check: () => Promise<void>): Promise<void> {
+async function eventually(what: string, check: () => Promise<unknown>): Promise<void> {
   for (const untilMs = Date.now() + 120_000; ; await delay(1_000))
     try {
       await check()
@@ -50,10 +50,13 @@ for (let number = 1; number < 30; number++) {
     dynamicAttributes: () => ({ Busy: busy.has(number) }),
     ...(number % 3 === 0 && { bootstrap }),
   })
-  if (number % 3 === 1) await node.dial(nodes.at(-1)!.getMultiaddrs())
+  if (number % 3 === 1) await eventually(`${number} dials`, () => node.dial(nodes.at(-1)!.getMultiaddrs()))
   // A peer discovery module reports its peers in this way.
   if (number % 3 === 2) await node.peerStore.merge(first.peerId, { multiaddrs: bootstrap })
   nodes.push(node)
+  // All nodes share one thread, on which hundreds of simultaneous handshakes would time out.
+  if (number % 3 === 2)
+    await eventually(`${number} joins`, async () => assert.ok((await node.services.resources.sample()).length > 0))
 }
 const { resources } = first.services
 const withTwoGpus = [2, 5, 8, 11, 14, 17, 20, 23, 26, 29]

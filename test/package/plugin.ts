@@ -6,6 +6,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { setTimeout as delay } from 'node:timers/promises'
 import { promisify } from 'node:util'
+import { connect } from 'roost-grid/client'
 
 // No node_modules is above this folder, so the plugin's imports must come from the daemon's installation.
 const dir = mkdtempSync(join(tmpdir(), 'plugin-'))
@@ -24,6 +25,14 @@ async function roost(name: string, ...args: string[]): Promise<string> {
   return (await promisify(execFile)('node_modules/.bin/roost', all)).stdout.trim()
 }
 
+async function countVoters(name: string): Promise<number> {
+  const { fetch } = await connect({ dataDir: join(dir, name), userDir: join(dir, `${name}-user`) })
+  const request = { method: 'POST', headers: { 'content-type': 'application/json' }, body: '{}' }
+  const response = await fetch('http://roost/node/replicas', request)
+  const { replicas } = (await response.json()) as { replicas: { id: string; voters: string[] }[] }
+  return replicas.find(({ id }) => id.startsWith('tally.'))?.voters.length ?? 0
+}
+
 try {
   for (const name of machines) configure(name, { './tally': {} })
   await roost('ada', 'up', '--detach')
@@ -37,12 +46,9 @@ try {
   await assert.rejects(roost('bob', 'tally', 'runs', '--add', '-7'), /below 0 \(CONFLICT\)\nsubtract at most 6/)
   await assert.rejects(roost('bob', 'tally', 'runs', '--add', 'x'), { code: 2 })
   await assert.rejects(roost('bob', 'tally', 'x'.repeat(65)), /param\.name.*\(USAGE\)/)
-  await delay(8000)
-  console.log(
-    await roost('ada', 'recover', '--json').catch(String),
-    await roost('ada', 'doctor').catch((e) => e.stdout),
-  ) // PROBE
 
+  for (const untilMs = Date.now() + 60_000; (await countVoters('bob')) < 3; await delay(200))
+    assert.ok(Date.now() < untilMs, 'the group never got 3 voters')
   await roost('ada', 'down')
   assert.equal(await roost('bob', 'tally', 'runs', '--add', '1'), '7')
 
