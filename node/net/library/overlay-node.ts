@@ -14,7 +14,7 @@ const GOODBYE_MS = 300
 /** A node that knows this many others stops dialing the peers that libp2p discovers. */
 const ENOUGH_PEERS_COUNT = 8
 
-/** An empty call that shows whether a peer runs this overlay and admits the caller. Only such peers become seeds. */
+/** An empty call that shows whether a peer runs this overlay and admits the caller. */
 const presenceWire: CallWire<null, null> = {
   id: '/roost/presence/1',
   messageBytesMax: 16,
@@ -94,10 +94,7 @@ export class OverlayNode {
 
   /** Contacts the bootstrap peers. Peer sampling keeps trying those that do not answer. */
   join(): void {
-    for (const contact of this.#bootstrap)
-      void this.#greet(contact).then((hasAnswered) => {
-        if (!hasAnswered && !this.stopped.aborted) this.discovery.seed([contact])
-      })
+    for (const contact of this.#bootstrap) void this.#greet(contact)
   }
 
   /** Waits for a new node to learn its cell. Throws `PEER_UNREACHABLE` if no bootstrap peer has answered in time. */
@@ -123,10 +120,10 @@ export class OverlayNode {
     await this.network.stop()
   }
 
-  /** Joins the overlay through a peer, or merges with its part of it. Returns whether the peer answered. */
-  async #greet(contact: Contact): Promise<boolean> {
+  /** Joins the overlay through a peer, or merges with its part of it. */
+  async #greet(contact: Contact): Promise<void> {
     const { host, log } = this.network
-    if (contact.peer === host.self) return true
+    if (contact.peer === host.self) return
     if (!this.#hasJoined) this.#unsettledAtMs = host.runtime.nowMs
     this.network.know(contact.peer, contact.addresses)
     try {
@@ -134,11 +131,12 @@ export class OverlayNode {
       this.#advertiseAddresses()
       this.discovery.introduce(contact)
       this.#noteJoined()
-      return true
     } catch (error) {
       this.#joinFailure = error
       log.debug({ peer: contact.peer, error }, 'cannot join through a peer')
-      return false
+      // libp2p reports a peer only once, so a node with no other way in must keep trying it.
+      const isSeed = this.#bootstrap.length > 0 ? this.#bootstrap.includes(contact) : !this.#hasJoined
+      if (isSeed && !this.stopped.aborted) this.discovery.seed([contact])
     }
   }
 
