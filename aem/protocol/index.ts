@@ -137,7 +137,7 @@ export {
   type UnitGpu,
   type EarlierFiles,
 } from './model/index.ts'
-export { asksForLive, asksSensors } from './placement/index.ts'
+export { asksForLive, asksSensors, hasLargeFolder, whereOf } from './placement/index.ts'
 export type {
   Capacity,
   ControllerEntry,
@@ -162,6 +162,7 @@ export type {
   OfferedGpu,
   SavedChanges,
 } from './ports/index.ts'
+export { pauseFor } from './ports/index.ts'
 export {
   ENV_CHARS_MAX,
   ENVIRONMENT_ARCHIVE,
@@ -240,6 +241,7 @@ export {
   commandForItem,
   takesMoreWords,
   usesParameters,
+  arranged,
   elementCountOf,
   mergeFields,
   GPUS_MAX,

@@ -6,6 +6,7 @@ import { withoutSlurmCommands } from '../slurm/index.ts'
 import type { Dependencies } from './batch-back-end.ts'
 import type { NodeIsolation } from './isolation/index.ts'
 import type { ProcessLimits } from './lending/index.ts'
+import { diskOf } from './settings.ts'
 
 /** Opens the back end that runs this node's units: the configured batch system, or else local processes. */
 export async function openBackEnd(
@@ -55,13 +56,6 @@ export async function openBackEnd(
     },
     { ...LAUNCHER_OPTIONS, diskBytesMax: diskOf(host) },
   )
-}
-
-/** Reads `plugins.aem.disk`, the size limit for every sandbox. */
-function diskOf({ config: { disk } }: Host): number | undefined {
-  const bytes = disk === undefined ? undefined : parseBytes(disk)
-  if (disk === undefined || bytes) return bytes
-  throw new RoostError('CONFIG_MALFORMED', 'plugins.aem.disk must be a size such as 20GiB')
 }
 
 /** Reads the size of the cache of built environments, or of members' cache directories. 0 turns them off. */

@@ -2,6 +2,7 @@ import { hash } from 'node:crypto'
 import { existsSync } from 'node:fs'
 import { mkdir, readdir, rm, stat, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
+import { encode } from 'cborg'
 import { Hono } from 'hono'
 import type { Host, RouteBindings, Routes } from '../../overlay/contract/index.ts'
 import { RoostError, shape, type Service } from '../../overlay/index.ts'
@@ -9,7 +10,7 @@ import { FILE_URL, stagingUrlsOf, SUBMIT_ACTION, VerifiedSubmission } from '../p
 import type { JobDescription, JobId, JobReply, JobRequest } from '../protocol/index.ts'
 import { JOB_RETENTION } from '../store/index.ts'
 import { auditedCheck } from './auditing.ts'
-import { readChunkMessage } from '../data/folders/service/index.ts'
+import { formsChains, packChunks, readChunkMessage } from '../data/folders/service/index.ts'
 import {
   boundedJson,
   checkWith,
@@ -75,9 +76,10 @@ export class ClientJobs implements Service<JobRequest, JobReply> {
   }
 
   async #sendFolder(path: string, request: Request): Promise<Response> {
-    const body = new Uint8Array(await request.arrayBuffer())
-    const { statement } = await readChunkMessage(new Response(body))
+    const { statement, chunks } = await readChunkMessage(request)
     const gateway = shape.peerId(statement && originOf(decodeStatement(statement)), 'statement.controller')
+    const content = formsChains(this.#host, gateway) ? await packChunks(chunks) : { chunks }
+    const body = encode({ statement, ...content }) as Uint8Array<ArrayBuffer>
     const response = await this.#send(gateway, path, { body, signal: request.signal })
     return new Response(response.body, { headers: { 'content-type': 'application/json' } })
   }

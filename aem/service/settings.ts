@@ -107,3 +107,10 @@ export function capacityOf({ config }: Host, launcher: BackEnd): Capacity {
     },
   }
 }
+
+/** Reads `plugins.aem.disk`, the size limit for every sandbox. */
+export function diskOf({ config: { disk } }: Host): number | undefined {
+  const bytes = disk === undefined ? undefined : parseBytes(disk)
+  if (disk === undefined || bytes) return bytes
+  throw new RoostError('CONFIG_MALFORMED', 'plugins.aem.disk must be a size such as 20GiB')
+}

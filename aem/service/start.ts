@@ -78,6 +78,7 @@ import {
   capacityOf,
   checkpointBytesOf,
   copiesOf,
+  diskOf,
   freezeOf,
   graceLimitOf,
   keepOf,
@@ -161,6 +162,9 @@ export async function startJobs(host: Host): Promise<RunningPlugin> {
     view: (jobId) => agent.placedView(jobId) ?? logGroups.view(jobId),
     controllerOf: (origin) => agent.controllerOf(origin),
     logGroups: () => logGroups,
+    policyOf: (job) => api.policyOf(job),
+    lending: () => lending,
+    sandboxBytesMax: diskOf(host),
   })
   const steps: StepService = new StepService(stepSender(controllers), (unitId) => agent.requeueFrom(unitId), log)
   const processLimits = new ProcessLimits(host)
@@ -215,6 +219,7 @@ export async function startJobs(host: Host): Promise<RunningPlugin> {
   })
   const savedFiles: LazySavedFiles = new LazySavedFiles({
     root: join(dataDir, 'saved'),
+    folders,
     host,
     launcher,
     controllers,
@@ -286,6 +291,7 @@ export async function startJobs(host: Host): Promise<RunningPlugin> {
     replicasOf: (origin) => logGroups.replicasOf(origin),
     readsRanges: (origin) => logGroups.readsRanges(origin),
     readsLeaseTerms: (origin) => logGroups.readsLeaseTerms(origin),
+    folderWorkersOf: (job) => folders.prefetch.workersOf(job),
     allNodes: () => allNodesOf(host),
     isNodeRemoved: (node) => trust.isNodeRemoved?.(node) === true,
     remoteEnd: (jobId) => remoteJobs.end(jobId),

@@ -15,8 +15,15 @@ import {
   type LocalInput,
   type Selection,
 } from '../../data/folders/scan/index.ts'
-import { remoteSink, SEND_FOLDER_ACTION, transfer } from '../../data/folders/index.ts'
-import type { JobFields, Snapshot } from '../../protocol/index.ts'
+import {
+  CONTENT_DEFINED_BYTES_MAX,
+  remoteSink,
+  SEND_FOLDER_ACTION,
+  transfer,
+  UNCUT_BYTES_MAX,
+  type Chunking,
+} from '../../data/folders/index.ts'
+import { mergeFields, type JobFields, type Snapshot } from '../../protocol/index.ts'
 import { callDaemon, type FolderContext, type FolderJob } from './folder-job.ts'
 import { inPlaceFields, mountedFields } from './in-place.ts'
 
@@ -29,6 +36,10 @@ const NAMES_COUNT_MAX = 5
 const UNASKED_HASH_BYTES_MAX = 8 * UNASKED_BYTES_MAX
 /** How many snapshots are tried if files change during the upload. */
 const ATTEMPTS_COUNT_MAX = 3
+/** Above this many entries, the manifest itself gains from content-defined chunks. */
+const UNCUT_ENTRIES_MAX = 4_000
+/** The longest job that is sent along with its folder, so that its likely workers get the folder early. */
+const PLANNED_JOB_BYTES_MAX = 16 * 1024
 
 /** Stores a job's files in the grid, unless it can run in place. Returns the fields to add to it. */
 export async function sendFolder(context: FolderContext, job: FolderJob): Promise<JobFields> {
@@ -116,16 +127,23 @@ class Upload {
     const { signal, output, sign } = this.#context
     const onProgress = (count: number): void => this.#line?.update(() => `listing files: ${count}`)
     const selection = await selectFiles(this.#inputs, { signal, onProgress })
+    const chunking = await this.#chooseChunking(selection, controller)
     let unhashedBytes = 0
     for (const entry of selection.entries)
-      if (entry.type === 'file' && !this.#cache.get(entry)) unhashedBytes += entry.size
+      if (entry.type === 'file' && !this.#cache.get(entry, chunking)) unhashedBytes += entry.size
     if (unhashedBytes > UNASKED_HASH_BYTES_MAX) await this.#confirmSize(unhashedBytes, selection)
 
     const reading = this.#bar('reading')
-    const local = new LocalSnapshot(this.#cache, { signal, onProgress: (bytes) => reading(bytes, unhashedBytes) })
+    const local = new LocalSnapshot(this.#cache, {
+      chunking,
+      signal,
+      onProgress: (bytes) => reading(bytes, unhashedBytes),
+    })
     const snapshot = await local.take(this.#withEmptyDirectories(selection))
-    const statement = encode(await sign(SEND_FOLDER_ACTION, { controller, sha256: snapshot.sha256 }))
-    const sink = remoteSink(statement, (path, init) => callDaemon(this.#context, path, init))
+    const statement = encode(
+      await sign(SEND_FOLDER_ACTION, { controller, sha256: snapshot.sha256, ...this.#plan(snapshot) }),
+    )
+    const sink = remoteSink(statement, (path, init) => callDaemon(this.#context, path, init), local.head)
 
     const [sending, earlierBytes] = [this.#bar('sending'), this.#sentBytes]
     await transfer(
@@ -145,6 +163,25 @@ class Upload {
     output?.progress(`sent ${subjectOf(this.#job)}: ${contentsText(selection)} (${newContent} new)`)
     reportOmissions(output, selection, local.growing)
     return snapshot
+  }
+
+  async #chooseChunking({ entries }: Selection, controller: string): Promise<Chunking> {
+    const sizes = entries.map((entry) => (entry.type === 'file' ? entry.size : 0))
+    const gains = entries.length > UNCUT_ENTRIES_MAX || sizes.some((size) => size > UNCUT_BYTES_MAX)
+    if (!gains || sizes.reduce((sum, size) => sum + size) > CONTENT_DEFINED_BYTES_MAX) return 'fixed'
+    // An older daemon lacks the route. Any other failure recurs in the upload.
+    const answer = await callDaemon(this.#context, `/folders/chunking?controller=${controller}`).catch(() => ({}))
+    return (answer as { chunking?: Chunking }).chunking ?? 'fixed'
+  }
+
+  /** Describes the job to the nodes that may run it. Its variables play no part in placement, and are left out. */
+  #plan(snapshot: Snapshot): { job?: string } {
+    const { raw, directory } = this.#job
+    const job = JSON.stringify({
+      ...mergeFields(raw, { stage: { directory, snapshot: { ...snapshot } } }),
+      env: undefined,
+    })
+    return snapshot.bytes > UNCUT_BYTES_MAX && Buffer.byteLength(job) <= PLANNED_JOB_BYTES_MAX ? { job } : {}
   }
 
   #withEmptyDirectories(selection: Selection): Selection {

@@ -1,5 +1,6 @@
 import { hash } from 'node:crypto'
 import { RoostError } from '../../../overlay/index.ts'
+import { CHUNK_BYTES, cutChunks, needsSizes, type Chunking } from './chunking.ts'
 import { parentOf } from './file-names.ts'
 import { TimeSlice } from './time-slice.ts'
 
@@ -7,10 +8,11 @@ import { TimeSlice } from './time-slice.ts'
  * A snapshot of a folder is a hash tree with three levels. Files are cut into chunks, each named by its SHA-256. The
  * manifest has one line of JSON per entry, parents first, and is cut into chunks too. The root chunk lists those as
  * `{ size, chunks }`, and its hash identifies the snapshot.
+ *
+ * In version 2, a file or the root may also list `sizes`, and the root has `version: 2`. A snapshot without any `sizes`
+ * is written as version 1.
  */
 
-/** The size of every chunk but a file's last. One chunk fits in a request, and an edit resends no more than this. */
-export const CHUNK_BYTES = 4 * 1024 ** 2
 /** Limits on a manifest, which is held in memory. */
 export const ENTRIES_COUNT_MAX = 1_000_000
 const MANIFEST_BYTES_MAX = 256 * 1024 ** 2
@@ -20,9 +22,11 @@ export interface Chunk {
   readonly bytes: number
 }
 
-interface Content {
+export interface Content {
   readonly size: number
   readonly chunks: readonly string[]
+  /** The length of each chunk. Default: `CHUNK_BYTES` for all but the last. */
+  readonly sizes?: readonly number[]
 }
 
 interface Metadata {
@@ -43,6 +47,7 @@ export type Entry =
   | (Metadata & { readonly type: 'link'; readonly target: string })
 
 export interface Manifest {
+  readonly version: 1 | 2
   readonly entries: readonly Entry[]
   /** The position of each path in `entries`. */
   readonly positions: ReadonlyMap<string, number>
@@ -58,16 +63,31 @@ export function isSha256(value: unknown): value is string {
   return typeof value === 'string' && /^[0-9a-f]{64}$/.test(value)
 }
 
-export function chunksOf({ size, chunks }: Content): Chunk[] {
-  return chunks.map((sha256, at) => ({ sha256, bytes: Math.min(CHUNK_BYTES, size - at * CHUNK_BYTES) }))
+export function chunksOf({ size, chunks, sizes }: Content): (Chunk & { readonly offset: number })[] {
+  let end = 0
+  return chunks.map((sha256, at) => {
+    const [offset, bytes] = [end, sizes?.[at] ?? Math.min(CHUNK_BYTES, size - end)]
+    end += bytes
+    return { sha256, bytes, offset }
+  })
+}
+
+/** Describes the content that `cutChunks` has cut into these chunks. */
+export function contentOf(chunks: readonly Chunk[], chunking: Chunking): Content {
+  const size = sizeOfChunks(chunks)
+  const content = { size, chunks: chunks.map(({ sha256 }) => sha256) }
+  return needsSizes(size, chunking) ? { ...content, sizes: chunks.map(({ bytes }) => bytes) } : content
 }
 
 export function sizeOfChunks(chunks: readonly Chunk[]): number {
   return chunks.reduce((sum, { bytes }) => sum + bytes, 0)
 }
 
-/** Returns a snapshot's hash, and its root and manifest chunks by hash. */
-export function encodeManifest(entries: readonly Entry[]): { sha256: string; chunks: Map<string, Uint8Array> } {
+/** Returns a snapshot's hash and version, and its root and manifest chunks by hash. */
+export function encodeManifest(
+  entries: readonly Entry[],
+  chunking: Chunking = 'fixed',
+): { sha256: string; version: 1 | 2; chunks: Map<string, Uint8Array> } {
   let chars = 0
   const lines = entries.map((entry) => {
     const line = `${JSON.stringify(entry)}\n`
@@ -75,26 +95,30 @@ export function encodeManifest(entries: readonly Entry[]): { sha256: string; chu
     return line
   })
   const text = Buffer.from(lines.join(''))
-  const pages: [string, Uint8Array][] = []
-  for (let start = 0; start < text.length; start += CHUNK_BYTES) {
-    const page = text.subarray(start, start + CHUNK_BYTES)
-    pages.push([sha256Of(page), page])
-  }
-  const root = Buffer.from(JSON.stringify({ size: text.length, chunks: pages.map(([name]) => name) }))
+  const pages = Array.from(
+    cutChunks(text.length, chunking, (into, position) => text.copy(into, 0, position)),
+    (page) => ({ sha256: sha256Of(page), bytes: page.length }),
+  )
+  const content = contentOf(pages, chunking)
+  const version = content.sizes || entries.some((entry) => 'sizes' in entry) ? 2 : 1
+  const root = Buffer.from(JSON.stringify(version === 1 ? content : { version, ...content }))
+  const chunks = new Map<string, Uint8Array>()
+  for (const { sha256, bytes, offset } of chunksOf(content)) chunks.set(sha256, text.subarray(offset, offset + bytes))
   const sha256 = sha256Of(root)
-  return { sha256, chunks: new Map(pages).set(sha256, root) }
+  return { sha256, version, chunks: chunks.set(sha256, root) }
 }
 
-/** Returns the manifest's chunks, given an untrusted root chunk. */
-export function decodeRoot(root: Uint8Array): Chunk[] {
-  const content = parseObject(new TextDecoder().decode(root)) as Content
-  if (!isContent(content)) throw malformed('the root is not `{ size, chunks }`')
+/** Returns the manifest's version and chunks, given an untrusted root chunk. */
+export function decodeRoot(root: Uint8Array): { version: 1 | 2; pages: Chunk[] } {
+  const { version = 1, ...content } = parseObject(new TextDecoder().decode(root)) as Content & { version?: unknown }
+  if (version !== 1 && version !== 2) throw malformed('it needs a newer version of roost')
+  if (!isContent(content, version)) throw malformed('the root is not `{ size, chunks }`')
   requireManifestSize(content.size)
-  return chunksOf(content)
+  return { version, pages: chunksOf(content).map(({ sha256, bytes }) => ({ sha256, bytes })) }
 }
 
 /** Parses an untrusted manifest. Every path in the result is unique and has only directories above it, never a link. */
-export async function decodeManifest(pages: Iterable<Uint8Array>): Promise<Manifest> {
+export async function decodeManifest(pages: Iterable<Uint8Array>, version: 1 | 2 = 1): Promise<Manifest> {
   const entries: Entry[] = []
   const positions = new Map<string, number>()
   const [decoder, slice] = [new TextDecoder(), new TimeSlice()]
@@ -104,7 +128,8 @@ export async function decodeManifest(pages: Iterable<Uint8Array>): Promise<Manif
     rest = lines.pop() ?? ''
     for (const line of lines) {
       const entry = parseObject(line) as Entry
-      if (!isEntry(entry) || positions.has(entry.path)) throw malformed(`entry ${entries.length + 1} is invalid`)
+      if (!isEntry(entry, version) || positions.has(entry.path))
+        throw malformed(`entry ${entries.length + 1} is invalid`)
       const parent = parentOf(entry.path)
       if (parent !== '' && entries[positions.get(parent) ?? -1]?.type !== 'directory')
         throw malformed(`entry ${entries.length + 1} is not in a directory that is listed before it`)
@@ -115,14 +140,14 @@ export async function decodeManifest(pages: Iterable<Uint8Array>): Promise<Manif
     }
   }
   if (rest !== '') throw malformed('the last line is incomplete')
-  return { entries, positions, bytes }
+  return { version, entries, positions, bytes }
 }
 
-function isEntry(entry: Entry): boolean {
+function isEntry(entry: Entry, version: number): boolean {
   const { path, mode, mtimeMs } = entry
   if (!isPath(path) || /(^|\/)\.{0,2}(\/|$)/.test(path)) return false
   if (!Number.isInteger(mode) || mode < 0 || mode > 0o777 || !Number.isFinite(mtimeMs)) return false
-  if (entry.type === 'file') return isContent(entry)
+  if (entry.type === 'file') return isContent(entry, version)
   return entry.type === 'link' ? isPath(entry.target) : entry.type === 'directory'
 }
 
@@ -130,9 +155,14 @@ function isPath(path: unknown): boolean {
   return typeof path === 'string' && path !== '' && !path.includes('\0')
 }
 
-function isContent({ size, chunks }: Content): boolean {
+/** Checks untrusted content against the rules of a manifest version. */
+export function isContent({ size, chunks, sizes }: Content, version: number): boolean {
   if (!Number.isSafeInteger(size) || size < 0 || !Array.isArray(chunks)) return false
-  return chunks.length === Math.ceil(size / CHUNK_BYTES) && chunks.every(isSha256)
+  if (!chunks.every(isSha256)) return false
+  if (sizes === undefined) return chunks.length === Math.ceil(size / CHUNK_BYTES)
+  if (version === 1 || !Array.isArray(sizes) || sizes.length !== chunks.length) return false
+  const isInRange = (bytes: number): boolean => Number.isInteger(bytes) && bytes > 0 && bytes <= CHUNK_BYTES
+  return sizes.every(isInRange) && sizes.reduce((sum, bytes) => sum + bytes, 0) === size
 }
 
 function parseObject(text: string): unknown {

@@ -1,18 +1,31 @@
 import { mkdirSync, readFileSync, rmSync, statSync } from 'node:fs'
-import { open, readdir } from 'node:fs/promises'
+import { open, readdir, rm } from 'node:fs/promises'
 import { dirname } from 'node:path'
+import { crc32 } from 'node:zlib'
 import { runProgram } from '../../../lib/common/index.ts'
 import { writeFileAtomicSync } from '../../../lib/common/disk/index.ts'
+import { BoundedMap, Mutex } from '../../../overlay/index.ts'
 import { diskError } from '../disk/index.ts'
 import { sha256Of, TimeSlice } from '../folders/index.ts'
 
 /** Above this many new files, flushing the whole file system is faster than flushing each. */
 const SINGLE_SYNCS_COUNT_MAX = 200
+/** Concurrent flushes share a journal commit. One thread of Node's pool stays free. */
+const PARALLEL_SYNCS_COUNT = 3
+/** Flushing starts in the background after this much, so that little is left at the end of a transfer. */
+const UNSYNCED_BYTES_MAX = 8 * 1024 ** 2
+/** How many of the latest large chunks have a CRC-32 in memory. It finds damage in an eighth of the time of SHA-256. */
+const CHECKSUMS_COUNT_MAX = 4_096
+const CHECKSUM_BYTES_MIN = 64 * 1024
 
 /** A directory of files that are named by their SHA-256, in 16 subdirectories. */
 export class ChunkFiles {
   readonly #root: string
   readonly #unsynced = new Set<string>()
+  readonly #syncing = new Mutex()
+  readonly #checksums = new BoundedMap<string, number>(CHECKSUMS_COUNT_MAX)
+  #unsyncedBytes = 0
+  #failure: Error | undefined
 
   constructor(root: string) {
     this.#root = root
@@ -27,32 +40,53 @@ export class ChunkFiles {
   read(sha256: string): Uint8Array | undefined {
     if (this.sizeOf(sha256) === undefined) return undefined
     const data = readFileSync(this.#pathOf(sha256))
-    if (sha256Of(data) === sha256) return data
+    const checksum = this.#checksums.get(sha256)
+    if (checksum === undefined ? sha256Of(data) === sha256 : crc32(data) === checksum) return data
     rmSync(this.#pathOf(sha256))
     return undefined
   }
 
   /** Stores a chunk. It survives a power failure only after `sync`. */
-  write(data: Uint8Array): void {
-    const path = this.#pathOf(sha256Of(data))
+  write(data: Uint8Array, sha256: string = sha256Of(data)): void {
+    const path = this.#pathOf(sha256)
     try {
       mkdirSync(dirname(path), { recursive: true, mode: 0o700 })
       writeFileAtomicSync(path, data, { sync: false })
     } catch (thrown) {
       throw diskError(thrown, 'cannot store the folder', 'STORE_FAILED')
     }
+    if (data.length >= CHECKSUM_BYTES_MIN) this.#checksums.set(sha256, crc32(data))
     this.#unsynced.add(path)
+    this.#unsyncedBytes += data.length
+    if (this.#unsyncedBytes >= UNSYNCED_BYTES_MAX && this.#unsynced.size <= SINGLE_SYNCS_COUNT_MAX) {
+      this.#unsyncedBytes = 0
+      void this.#syncing.run(() => this.#flush())
+    }
   }
 
-  async sync(): Promise<void> {
+  /** Makes the chunks durable. Throws if that fails, or has failed in the background since the last call. */
+  sync(): Promise<void> {
+    return this.#syncing.run(async () => {
+      await this.#flush()
+      const failure = this.#failure
+      this.#failure = undefined
+      if (failure) throw failure
+    })
+  }
+
+  async #flush(): Promise<void> {
     const paths = [...this.#unsynced]
     if (paths.length === 0) return
-    if (paths.length <= SINGLE_SYNCS_COUNT_MAX || !(await syncFileSystem(this.#root)))
-      for (const path of new Set([...paths, ...paths.map(dirname), this.#root])) {
-        await using file = await open(path).catch(unlessMissing)
-        await file?.sync()
-      }
-    for (const path of paths) this.#unsynced.delete(path)
+    this.#unsynced.clear()
+    try {
+      if (paths.length > SINGLE_SYNCS_COUNT_MAX && (await syncFileSystem(this.#root))) return
+      const queue = new Set([...paths, ...paths.map(dirname), this.#root]).values()
+      await Promise.all(Array.from({ length: PARALLEL_SYNCS_COUNT }, () => syncFiles(queue)))
+    } catch (thrown) {
+      this.#failure = diskError(thrown, 'cannot store the folder', 'STORE_FAILED')
+      // Another flush could succeed without writing anything, so the chunks must be sent again.
+      for (const path of paths) await rm(path, { force: true }).catch(() => this.#unsynced.add(path))
+    }
   }
 
   /** Removes every file that is not one of these chunks. */
@@ -67,6 +101,13 @@ export class ChunkFiles {
 
   #pathOf(sha256: string): string {
     return `${this.#root}/${sha256[0]}/${sha256}`
+  }
+}
+
+async function syncFiles(paths: Iterable<string>): Promise<void> {
+  for (const path of paths) {
+    await using file = await open(path).catch(unlessMissing)
+    await file?.sync()
   }
 }
 

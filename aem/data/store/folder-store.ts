@@ -5,6 +5,7 @@ import { asRoostError, Mutex, RoostError } from '../../../overlay/index.ts'
 import { diskError } from '../disk/index.ts'
 import {
   BATCH_BYTES_MAX,
+  BATCH_COUNT_MAX,
   CHUNK_BYTES,
   chunksOf,
   decodeManifest,
@@ -12,6 +13,7 @@ import {
   MISSING_COUNT_MAX,
   sizeOfChunks,
   TimeSlice,
+  UNASKED_CHUNKS_BYTES_MAX,
   type Chunk,
   type ChunkSink,
   type Manifest,
@@ -46,11 +48,18 @@ const FREE_SHARE_MIN = 0.05
 /** Limits on the manifests in memory, not counting the one that was read last. */
 const LOADED_COUNT_MAX = 16
 const LOADED_ENTRIES_MAX = 200_000
+/** While chunks stream, a use is recorded and the free space is measured this often, and not for each chunk. */
+const CHECK_MS = 1_000
+const UNCHECKED_BYTES_MAX = 4 * 1024 ** 2
 
 interface Loaded {
   readonly manifest: Manifest
   /** The size of every chunk in the snapshot, including those of the manifest. */
   readonly chunks: ReadonlyMap<string, number>
+  /** The chunks of the root and the manifest. */
+  readonly head: readonly Chunk[]
+  /** The content that this node lacked at first, if that was little. Other nodes probably lack it too. */
+  added?: readonly Chunk[]
   /** Whether all chunks were found on disk. */
   isComplete: boolean
 }
@@ -60,16 +69,20 @@ interface Loaded {
  * as empty files: `SHA256`, whose time is that of the last use, and `SHA256.JOB` for each job that needs the snapshot.
  */
 export class FolderStore {
-  readonly #root: string
+  readonly root: string
   readonly #options: FolderStoreOptions
   readonly #graceMs: number
   readonly #chunks = new Map<string, ChunkFiles>()
   readonly #loaded = new Map<string, Loaded>()
   /** Keeps garbage collection from removing chunks while a snapshot is being written or checked. */
   readonly #mutex = new Mutex()
+  readonly #writeListeners = new Set<() => void>()
+  #lastUse = { key: '', atMs: 0 }
+  /** How much may be written before the free space is measured again. */
+  #allowance = { bytes: 0, untilMs: 0 }
 
   constructor(root: string, options: FolderStoreOptions) {
-    this.#root = root
+    this.root = root
     this.#options = options
     this.#graceMs = options.graceMs ?? GRACE_MS
   }
@@ -88,26 +101,70 @@ export class FolderStore {
   }
 
   async #requireSpace(bytes: number): Promise<void> {
-    if (bytes <= (await this.#freeBytes())) return
+    this.#allowance.bytes -= bytes
+    if (bytes === 0 || (this.#allowance.bytes >= 0 && performance.now() < this.#allowance.untilMs)) return
+    const spareBytes = (await this.#freeBytes()) - bytes
+    this.#allowance = { bytes: Math.min(spareBytes, UNCHECKED_BYTES_MAX), untilMs: performance.now() + CHECK_MS }
+    if (spareBytes >= 0) return
     await this.collectGarbage(0)
     const freeBytes = await this.#freeBytes()
     if (bytes <= freeBytes) return
-    const sizes = `it needs ${bytesText(bytes)}, and ${this.#root} has ${bytesText(freeBytes)} to spare`
+    const sizes = `it needs ${bytesText(bytes)}, and ${this.root} has ${bytesText(freeBytes)} to spare`
     throw new RoostError('DISK_FULL', `cannot store the folder: ${sizes}`, {
       hint: 'free some disk space, or list large files in .roostignore',
     })
   }
 
-  async write(name: SnapshotName, chunks: readonly Uint8Array[]): Promise<void> {
-    this.touch(name)
+  /** Stores chunks. A caller that has computed their `hashes` may pass them. */
+  async write(name: SnapshotName, chunks: readonly Uint8Array[], hashes: readonly string[] = []): Promise<void> {
+    if (chunks.length === 0) return
+    this.keepInUse(name)
     await this.#requireSpace(chunks.reduce((sum, { length }) => sum + length, 0))
     await this.#mutex.run(async () => {
       const slice = new TimeSlice()
-      for (const data of chunks) {
-        this.#chunksOf(name.owner).write(data)
+      for (const [at, data] of chunks.entries()) {
+        this.#chunksOf(name.owner).write(data, hashes[at])
+        for (const listener of this.#writeListeners) listener()
         if (slice.isOver) await slice.next()
       }
     })
+  }
+
+  /** Waits until any chunk is written, or for `timeoutMs`. */
+  nextWrite(timeoutMs: number): Disposable & { readonly promise: Promise<void> } {
+    const { promise, resolve } = Promise.withResolvers<void>()
+    const timer = setTimeout(resolve, timeoutMs).unref()
+    this.#writeListeners.add(resolve)
+    const dispose = (): void => {
+      clearTimeout(timer)
+      this.#writeListeners.delete(resolve)
+    }
+    return { promise, [Symbol.dispose]: dispose }
+  }
+
+  has({ owner }: SnapshotName, sha256: string): boolean {
+    return this.#chunksOf(owner).sizeOf(sha256) !== undefined
+  }
+
+  /** Returns the size of each chunk of a snapshot, stored or not, or undefined until its manifest is stored. */
+  async listChunks(name: SnapshotName): Promise<ReadonlyMap<string, number> | undefined> {
+    const found = await this.#load(name)
+    if (Array.isArray(found)) return undefined
+    this.#remember(name, found)
+    return found.chunks
+  }
+
+  /** Reads the chunks to send unasked: the root, the manifest and a small edit, as far as they fit. */
+  async readHead(name: SnapshotName): Promise<Uint8Array[]> {
+    const { head, added = [] } = await this.#require(name)
+    const batch: Uint8Array[] = []
+    let bytesLeft = UNASKED_CHUNKS_BYTES_MAX
+    for (const { sha256, bytes } of [...head, ...added].slice(0, BATCH_COUNT_MAX)) {
+      if (bytes > bytesLeft || !this.has(name, sha256)) continue
+      batch.push(this.read(name, sha256))
+      bytesLeft -= bytes
+    }
+    return batch
   }
 
   /** Reads one batch of chunks for another node. Throws `DENIED` for a chunk that is not part of the snapshot. */
@@ -142,7 +199,7 @@ export class FolderStore {
 
   /** Records a use of the snapshot. With `jobId`, also keeps it until that job has ended. */
   touch({ owner, sha256 }: SnapshotName, jobId?: JobId): void {
-    const path = join(this.#root, owner, 'uses', jobId === undefined ? sha256 : `${sha256}.${jobId}`)
+    const path = join(this.root, owner, 'uses', jobId === undefined ? sha256 : `${sha256}.${jobId}`)
     const now = new Date(this.#options.wallMs())
     try {
       mkdirSync(dirname(path), { recursive: true, mode: 0o700 })
@@ -153,10 +210,18 @@ export class FolderStore {
     }
   }
 
+  /** Records a use of the snapshot, unless this method has just done so. */
+  keepInUse(name: SnapshotName): void {
+    const use = { key: snapshotKey(name), atMs: this.#options.wallMs() }
+    if (use.key === this.#lastUse.key && Math.abs(use.atMs - this.#lastUse.atMs) < CHECK_MS) return
+    this.touch(name)
+    this.#lastUse = use
+  }
+
   /** Removes the snapshots that exceed the limits, and then the chunks that no snapshot refers to. Returns the size of the rest. */
   collectGarbage(bytesMax = this.#options.bytesMax): Promise<number> {
     return this.#mutex.run(async () => {
-      const owners = (await readdir(this.#root).catch(unlessMissing)) ?? []
+      const owners = (await readdir(this.root).catch(unlessMissing)) ?? []
       const wanted = new Map(owners.map((owner) => [owner, new Set<string>()]))
       const uses = (await Promise.all(owners.map((owner) => this.#usesOf(owner)))).flat()
       uses.sort((one, other) => Number(other.isPinned) - Number(one.isPinned) || one.idleMs - other.idleMs)
@@ -165,7 +230,7 @@ export class FolderStore {
         const kept = wanted.get(name.owner)!
         const added = (await this.#referencesOf(name)).filter(({ sha256 }) => !kept.has(sha256))
         const fits = bytes + sizeOfChunks(added) <= bytesMax && at < SNAPSHOTS_COUNT_MAX && idleMs < UNUSED_MS_MAX
-        const marker = join(this.#root, name.owner, 'uses', name.sha256)
+        const marker = join(this.root, name.owner, 'uses', name.sha256)
         // Read the time again, because the snapshot may have been used since the collection began.
         if (isPinned || fits || this.#idleMs(marker) < this.#graceMs) {
           bytes += sizeOfChunks(added)
@@ -182,7 +247,7 @@ export class FolderStore {
 
   /** Lists a user's snapshots, and removes the pins of finished jobs. */
   async #usesOf(owner: string): Promise<{ name: SnapshotName; isPinned: boolean; idleMs: number }[]> {
-    const directory = join(this.#root, owner, 'uses')
+    const directory = join(this.root, owner, 'uses')
     const [all, pinned, slice] = [new Set<string>(), new Set<string>(), new TimeSlice()]
     for (const file of (await readdir(directory).catch(unlessMissing)) ?? []) {
       const [sha256 = '', jobId] = file.split('.')
@@ -232,6 +297,7 @@ export class FolderStore {
       if (slice.isOver) await slice.next()
     }
     if (chunks.length === 0) await files.sync()
+    found.added ??= sizeOfChunks(chunks) <= UNASKED_CHUNKS_BYTES_MAX ? chunks : []
     found.isComplete = chunks.length === 0
     return {
       chunks: chunks.slice(0, MISSING_COUNT_MAX),
@@ -254,16 +320,20 @@ export class FolderStore {
     if (known) return known
     const files = this.#chunksOf(name.owner)
     const root = files.read(name.sha256)
-    const pages = root ? decodeRoot(root) : []
+    const { version, pages } = root ? decodeRoot(root) : { version: undefined, pages: [] }
     const own = [{ sha256: name.sha256, bytes: root?.length ?? CHUNK_BYTES }, ...pages]
-    if (!root || !pages.every(({ sha256 }) => files.read(sha256))) return own
-    const manifest = await decodeManifest(pages.map(({ sha256 }) => this.read(name, sha256)))
+    if (!root || !pages.every(({ sha256 }) => this.has(name, sha256))) return own
+    if (!pages.every(({ sha256 }) => files.read(sha256))) return own
+    const manifest = await decodeManifest(
+      pages.map(({ sha256 }) => this.read(name, sha256)),
+      version,
+    )
     const [chunks, slice] = [new Map(own.map(({ sha256, bytes }) => [sha256, bytes])), new TimeSlice()]
     for (const entry of manifest.entries) {
       if (entry.type === 'file') for (const { sha256, bytes } of chunksOf(entry)) chunks.set(sha256, bytes)
       if (slice.isOver) await slice.next()
     }
-    return { manifest, chunks, isComplete: false }
+    return this.#loaded.get(snapshotKey(name)) ?? { manifest, chunks, head: own, isComplete: false }
   }
 
   #remember(name: SnapshotName, loaded: Loaded): void {
@@ -277,13 +347,13 @@ export class FolderStore {
   }
 
   #chunksOf(owner: string): ChunkFiles {
-    const files = this.#chunks.get(owner) ?? new ChunkFiles(join(this.#root, owner, 'chunks'))
+    const files = this.#chunks.get(owner) ?? new ChunkFiles(join(this.root, owner, 'chunks'))
     this.#chunks.set(owner, files)
     return files
   }
 
   async #freeBytes(): Promise<number> {
-    const { bavail, blocks, bsize } = await statfs(this.#root)
+    const { bavail, blocks, bsize } = await statfs(this.root)
     return Math.max(0, bavail * bsize - Math.min(FREE_BYTES_MIN, FREE_SHARE_MIN * blocks * bsize))
   }
 }

@@ -30,6 +30,7 @@ export interface ControllerPorts
       | 'misfitOf'
       | 'quotas'
       | 'readsRanges'
+      | 'folderWorkersOf'
       | 'readsLeaseTerms'
       | 'allNodes'
       | 'isNodeRemoved'

@@ -330,7 +330,7 @@ export const JOB_FIELDS = {
         here: doc(either(boolean, literal('copy')), 'Run in the submit directory, or in a copy of it.'),
         directory: doc(text, 'Absolute path of the submit directory. Default: the current directory.'),
         snapshot: doc(
-          table({ sha256: text, files: natural, bytes: natural }, 'sha256', 'files', 'bytes'),
+          table({ sha256: text, files: natural, bytes: natural, version: natural }, 'sha256', 'files', 'bytes'),
           'The stored folder. Set by roost at submission.',
         ),
         shared: doc(
@@ -362,7 +362,7 @@ export const JOB_FIELDS = {
       {
         here: either(literal(true), literal('copy')),
         directory: text,
-        snapshot: table({ sha256: text, files: integer, bytes: integer }, 'sha256', 'files', 'bytes'),
+        snapshot: table({ sha256: text, files: integer, bytes: integer, version: integer }, 'sha256', 'files', 'bytes'),
         shared: table({ name: text, user: text }, 'name', 'user'),
         mounted: boolean,
         in: texts,

@@ -25,7 +25,11 @@ interface ExtendedFields {
   readonly wholeArray?: ArrayDescription
   readonly container?: string
   readonly after?: readonly { readonly job: string; readonly on: string }[]
-  readonly stage: { readonly from?: readonly RemoteFile[]; readonly to?: string }
+  readonly stage: {
+    readonly from?: readonly RemoteFile[]
+    readonly to?: string
+    readonly snapshot?: { readonly version?: number }
+  }
 }
 
 /** Returns the oldest format that can express a parsed description. */
@@ -35,6 +39,7 @@ export function jobFormatOf(description: ExtendedFields): number {
     ...Object.keys(description).map((name) => FORMATS.get(name) ?? 2),
     hasFormat2Values(description) ? 2 : 1,
     array && elementCountOf(array) > LISTED_COUNT_MAX ? 3 : 1,
+    description.stage.snapshot?.version === undefined ? 1 : 5,
   )
 }
 

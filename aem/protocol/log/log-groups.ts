@@ -263,7 +263,12 @@ export class LogGroups extends LocalReplicas {
     if (this.logs.get(this.nameOf(origin))?.hasRanges) return true
     const group = this.groupOf(origin)
     if (group) return membersOf(group).every((peer) => this.#formats.reads(peer, RANGES_FORMAT))
-    return !this.#dependencies.host.nodes.list().some(({ id }) => this.#formats.isOutdated(id, RANGES_FORMAT))
+    return this.isReadEverywhere(RANGES_FORMAT)
+  }
+
+  /** Returns whether no known node, up or not, is too old for a job format. */
+  isReadEverywhere(format: number): boolean {
+    return !this.#dependencies.host.nodes.list().some(({ id }) => this.#formats.isOutdated(id, format))
   }
 
   /** Returns whether no replica of a log is known to drop lease terms. One that does only gives up on units sooner. */

@@ -1,7 +1,7 @@
 import { BoundedMap, type PeerId } from '../../../overlay/index.ts'
 import type { JobDescription } from '../jobspec/index.ts'
 import type { ControlledJob } from '../log/index.ts'
-import type { InputBytes } from '../ports/index.ts'
+import type { InputBytes, JobPorts } from '../ports/index.ts'
 
 /** A folder below both limits is fetched so quickly that any node will do. */
 const LARGE_BYTES_MIN = 16 * 1024 ** 2
@@ -20,6 +20,11 @@ export class FolderLocality {
     string,
     { readonly last: Pick<ControlledJob, 'view'>; readonly nodes: readonly PeerId[] }
   >(FOLDERS_COUNT_MAX)
+  readonly #workersOf: JobPorts['folderWorkersOf']
+
+  constructor(workersOf?: JobPorts['folderWorkersOf']) {
+    this.#workersOf = workersOf
+  }
 
   of(job: Pick<ControlledJob, 'view'>): InputBytes {
     const { directory, snapshot } = job.view.description.stage
@@ -28,6 +33,9 @@ export class FolderLocality {
     const latest = known?.last.view.units.flatMap(({ node }) => node ?? []) ?? []
     const nodes = [...new Set([...latest, ...(known?.nodes ?? [])])].slice(0, NODES_COUNT_MAX)
     this.#folders.renew(key, { last: job, nodes })
-    return new Map(nodes.map((node) => [node, snapshot?.bytes ?? 0]))
+    // The nodes that were sent the last large change come first. The others are assumed to have half of the folder.
+    const current = this.#workersOf?.(job.view) ?? []
+    const shareAt = (node: PeerId): number => (current.length === 0 || current.includes(node) ? 1 : 0.5)
+    return new Map([...nodes, ...current].map((node) => [node, Math.floor(shareAt(node) * (snapshot?.bytes ?? 0))]))
   }
 }

@@ -1,3 +1,4 @@
+export { hasLargeFolder } from './folder-locality.ts'
 export { NodeBlocklist, type Avoided } from './node-blocklist.ts'
 export { PREEMPTS_ATTRIBUTE, whereOf, asksForLive, asksSensors } from './node-query.ts'
 export { Placer } from './placer.ts'

@@ -8,7 +8,7 @@ import {
 } from '../../../overlay/index.ts'
 import { INPUT_LOOKUP_MS_MAX, submittedIdOf, type JobId } from '../base/index.ts'
 import type { ControlledJob } from '../log/index.ts'
-import type { FindAnswer, InputBytes, JobInputs, JobContext } from '../ports/index.ts'
+import type { FindAnswer, InputBytes, JobInputs, JobContext, JobPorts } from '../ports/index.ts'
 import { volumeInputsOf } from '../jobspec/index.ts'
 import { FolderLocality, hasLargeFolder } from './folder-locality.ts'
 
@@ -28,12 +28,13 @@ const NOTHING: InputBytes = new Map()
 export class InputLocality {
   readonly #context: JobContext
   readonly #inputs: JobInputs | undefined
-  readonly #folders = new FolderLocality()
+  readonly #folders: FolderLocality
   readonly #known = new BoundedMap<JobId, Promise<InputBytes>>(KNOWN_COUNT_MAX)
   readonly #prefetching = new Set<JobId>()
   readonly #prefetched = new WeakSet<ControlledJob>()
 
-  constructor(context: JobContext, inputs: JobInputs | undefined) {
+  constructor(context: JobContext, inputs: JobInputs | undefined, folderWorkersOf?: JobPorts['folderWorkersOf']) {
+    this.#folders = new FolderLocality(folderWorkersOf)
     this.#context = context
     this.#inputs = inputs
   }

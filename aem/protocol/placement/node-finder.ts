@@ -58,7 +58,9 @@ interface ExpectedMove {
 }
 
 export interface PlacerPorts
-  extends ReservedNodesPorts, Pick<JobPorts, 'misfitOf' | 'quotas' | 'allNodes' | 'readsLeaseTerms'> {
+  extends
+    ReservedNodesPorts,
+    Pick<JobPorts, 'misfitOf' | 'quotas' | 'allNodes' | 'readsLeaseTerms' | 'folderWorkersOf'> {
   readonly blocklist: Pick<NodeBlocklist, 'avoided'>
   readonly inputs?: JobInputs | undefined
 }
@@ -90,7 +92,7 @@ export class NodeFinder {
     this.#leadership = leadership
     this.#queues = queues
     this.reserved = new ReservedNodes(context, ports)
-    this.inputs = new InputLocality(context, ports.inputs)
+    this.inputs = new InputLocality(context, ports.inputs, ports.folderWorkersOf)
     this.candidates = new CandidateCache(context.runtime)
   }
 

@@ -2,15 +2,20 @@ import { z } from '@hono/zod-openapi'
 import { createRouter, json, route } from '../../../lib/http/routes/index.ts'
 import { LOCAL, LOCAL_OR_PEER } from '../../../overlay/index.ts'
 import { BATCH_COUNT_MAX } from '../../data/folders/index.ts'
+import { READ_COUNT_MAX } from '../../data/folders/service/index.ts'
 import { jobParamsSchema } from '../http/index.ts'
 import type { RouteHandlers } from './handlers.ts'
 import { bytes } from './openapi.ts'
 
 const BODY =
-  'The body is CBOR: `{ statement, chunks }`. `statement` holds the bytes of a CBOR-encoded SignedStatement `job.send-folder` with the body `{ controller, sha256 }`. `chunks` is a list of byte strings, which is empty except in an upload.'
+  'The body is CBOR: `{ statement, chunks }`. `statement` holds the bytes of a CBOR-encoded SignedStatement `job.send-folder` with the body `{ controller, sha256 }`. `chunks` is a list of byte strings, which are stored.'
 
 const wantedChunks = z.object({
   chunks: z.array(z.string()).max(BATCH_COUNT_MAX),
+  join: z
+    .boolean()
+    .optional()
+    .openapi({ description: 'Asks for a place in the chain of nodes that pass the snapshot on.' }),
   saved: z
     .string()
     .regex(/^[0-9a-f]{64}$/)
@@ -18,7 +23,19 @@ const wantedChunks = z.object({
     .openapi({ description: 'A snapshot of files that the job wrote, to read instead of its folder.' }),
 })
 
+const readRequest = z.object({
+  ticket: z.string().max(64),
+  sha256: z.string().max(64),
+  chunks: z.array(z.string().max(64)).max(READ_COUNT_MAX),
+})
+
 export const routes = {
+  chunking: route('GET /folders/chunking', {
+    summary: 'Find out whether all known nodes read content-defined chunks',
+    access: { callers: LOCAL_OR_PEER },
+    request: { query: z.object({ controller: z.string().max(128).optional() }) },
+    responses: json(z.object({ chunking: z.enum(['fixed', 'content-defined']) }), 'How to cut files into chunks'),
+  }),
   missing: route('POST /folders/missing', {
     summary: "List the chunks of a folder's snapshot that this node needs next",
     access: { callers: LOCAL_OR_PEER, signed: 'job.send-folder' },
@@ -49,6 +66,20 @@ export const routes = {
       z.object({ isComplete: z.boolean(), sentBytes: z.int(), totalBytes: z.int() }),
       'The progress; repeat the request until the copy is complete',
     ),
+  }),
+  offer: route('POST /folders/offer', {
+    summary: 'Make this node fetch a snapshot and pass it on, as a job log replica or a likely worker',
+    access: { callers: ['peer'], signed: 'job.send-folder' },
+    audit: { when: 'refused' },
+    description: `${BODY} The further field \`chain\` is \`{ ticket, relays }\`.`,
+    responses: bytes('application/x-ndjson', 'Lines of `{ sentBytes, totalBytes, isComplete }`'),
+  }),
+  read: route('POST /folders/read', {
+    summary: 'Stream chunks of a snapshot as they arrive (only for nodes in its chain)',
+    access: { callers: ['peer'] },
+    audit: { when: 'refused' },
+    request: { body: { required: true, content: { 'application/json': { schema: readRequest } } } },
+    responses: bytes('application/octet-stream', 'Blocks of chunks, in the order of the request'),
   }),
   shared: route('GET /folders/shared', {
     summary: 'Find the shared file system that a directory is on (local callers only)',
@@ -88,15 +119,26 @@ export function folderRoutes({ folders, savedFiles }: RouteHandlers) {
     .openapi(routes.replicate, async (context) =>
       context.json(await folders.replicate(context.req.raw, context.env.caller), 200),
     )
+    .openapi(routes.chunking, async (context) =>
+      context.json({ chunking: await folders.chunking(context.req.valid('query').controller) }, 200),
+    )
+    .openapi(routes.offer, async (context) => {
+      const lines = await folders.accept(context.req.raw, context.env.caller)
+      return context.body(lines, 200, { 'content-type': 'application/x-ndjson' }) as never
+    })
+    .openapi(routes.read, async (context) => {
+      const blocks = await folders.relay.read(context.req.valid('json'))
+      return context.body(blocks, 200, { 'content-type': 'application/octet-stream' }) as never
+    })
     .openapi(routes.shared, async (context) =>
       context.json(await folders.locate(context.req.valid('query').directory, context.env.caller), 200),
     )
     .openapi(routes.download, async (context) => {
       const { req, env } = context
-      const [{ id }, { chunks, saved }] = [req.valid('param'), req.valid('json')]
+      const [{ id }, { saved, ...wanted }] = [req.valid('param'), req.valid('json')]
       const body = await (saved
-        ? (await savedFiles.load()).serve(id, saved, chunks, env.caller.peer)
-        : folders.serve(id, chunks, env.caller))
+        ? (await savedFiles.load()).serve(id, saved, wanted, env.caller.peer)
+        : folders.serve(id, wanted, env.caller))
       return context.body(body, 200, { 'content-type': 'application/cbor' }) as never
     })
 }

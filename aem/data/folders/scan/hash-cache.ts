@@ -1,7 +1,7 @@
 import { mkdirSync, readdirSync, readFileSync, rmSync, statSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { writeFileAtomicSync } from '../../../../lib/common/disk/index.ts'
-import { CHUNK_BYTES, sha256Of } from '../index.ts'
+import { isContent, needsSizes, sha256Of, type Chunking, type Content } from '../index.ts'
 import type { LocalFile } from './selection.ts'
 
 /**
@@ -12,13 +12,14 @@ const RACY_MS = 2_000
 /** How many folders have a cache file. The one written longest ago is removed first. */
 const FOLDERS_COUNT_MAX = 64
 
+/** Fixed chunks are a list of hashes. Content-defined ones are an object, which the releases treat as a cache miss. */
 type Row = readonly [
   file: string,
   ino: number,
   size: number,
   mtimeMs: number,
   ctimeMs: number,
-  chunks: readonly string[],
+  content: readonly string[] | Content,
 ]
 
 /** Remembers the chunk hashes of a folder's files, so that unchanged files are not read again. Errors only cost time. */
@@ -34,17 +35,18 @@ export class HashCache {
     this.#rows = readRows(this.#path)
   }
 
-  get({ file, ino, size, mtimeMs, ctimeMs }: LocalFile): readonly string[] | undefined {
+  get({ file, ino, size, mtimeMs, ctimeMs }: LocalFile, chunking: Chunking): Content | undefined {
     const row = this.#rows.get(file)
     if (row?.[1] !== ino || row[2] !== size || row[3] !== mtimeMs || row[4] !== ctimeMs) return undefined
     this.#used.add(file)
-    return row[5]?.length === Math.ceil(size / CHUNK_BYTES) ? row[5] : undefined
+    const content = { ...(Array.isArray(row[5]) ? { size, chunks: row[5] } : row[5]), size } as Content
+    return isContent(content, 2) && 'sizes' in content === needsSizes(size, chunking) ? content : undefined
   }
 
   /** Records the hashes of a file whose reading began at `readAtMs`. */
-  set({ file, ino, size, mtimeMs, ctimeMs }: LocalFile, chunks: readonly string[], readAtMs: number): void {
+  set({ file, ino, size, mtimeMs, ctimeMs }: LocalFile, content: Content, readAtMs: number): void {
     if (readAtMs - ctimeMs < RACY_MS) return
-    this.#rows.set(file, [file, ino, size, mtimeMs, ctimeMs, chunks])
+    this.#rows.set(file, [file, ino, size, mtimeMs, ctimeMs, content.sizes ? content : content.chunks])
     this.#used.add(file)
     this.#isChanged = true
   }

@@ -1,12 +1,17 @@
 import { closeSync, constants, fstatSync, openSync, readSync } from 'node:fs'
+import { crc32 } from 'node:zlib'
 import { RoostError } from '../../../../overlay/index.ts'
 import {
-  CHUNK_BYTES,
+  chunksOf,
+  contentOf,
+  cutChunks,
   diskPath,
   encodeManifest,
   sha256Of,
   TimeSlice,
   type Chunk,
+  type Chunking,
+  type Content,
   type Entry,
   type FileEntry,
 } from '../index.ts'
@@ -30,6 +35,8 @@ function fileChanged(file: string): RoostError {
 }
 
 interface HashOptions {
+  /** Default: `fixed`. */
+  readonly chunking?: Chunking
   readonly signal?: AbortSignal | undefined
   readonly onProgress?: (hashedBytes: number) => void
 }
@@ -38,10 +45,14 @@ interface HashOptions {
 export class LocalSnapshot {
   /** The paths of files that grew while they were read. Each is sent up to the size that it had before. */
   readonly growing: string[] = []
+  /** The chunks of the root and the manifest. */
+  readonly head: Uint8Array[] = []
   readonly #cache: HashCache
   readonly #options: HashOptions
   readonly #slice: TimeSlice
-  readonly #buffer = Buffer.allocUnsafe(CHUNK_BYTES)
+  readonly #chunking: Chunking
+  /** The CRC-32 of each chunk that was hashed. It shows a later change in an eighth of the time of SHA-256. */
+  readonly #checksums = new Map<string, number>()
   readonly #locations = new Map<string, { readonly file: string; readonly offset: number }>()
   readonly #retained = new Map<string, Uint8Array>()
   #retainedBytes = 0
@@ -50,6 +61,7 @@ export class LocalSnapshot {
   constructor(cache: HashCache, options: HashOptions = {}) {
     this.#cache = cache
     this.#options = options
+    this.#chunking = options.chunking ?? 'fixed'
     this.#slice = new TimeSlice(options.signal)
   }
 
@@ -62,17 +74,18 @@ export class LocalSnapshot {
         entries.push(local)
         continue
       }
-      const cached = this.#cache.get(local)
+      const cached = this.#cache.get(local, this.#chunking)
       const entry = cached ? entryOf(local, cached) : await this.#hashFile(local)
       if (entry === undefined) continue
-      entry.chunks.forEach((name, at) => this.#locations.set(name, { file: local.file, offset: at * CHUNK_BYTES }))
+      for (const { sha256, offset } of chunksOf(entry)) this.#locations.set(sha256, { file: local.file, offset })
       entries.push(entry)
       files += 1
       bytes += entry.size
     }
-    const { sha256, chunks } = encodeManifest(entries)
+    const { sha256, version, chunks } = encodeManifest(entries, this.#chunking)
+    this.head.push(...chunks.values())
     for (const [name, data] of chunks) this.#retained.set(name, data)
-    return { sha256, files, bytes }
+    return { sha256, files, bytes, ...(version === 2 && { version }) }
   }
 
   /** Reads a chunk of the snapshot. Throws `CONFLICT` if its file no longer has that content. */
@@ -83,7 +96,7 @@ export class LocalSnapshot {
     if (!location) throw new RoostError('MESSAGE_MALFORMED', `the daemon asked for the unknown chunk ${sha256}`)
     using opened = openIfPresent(location.file)
     const data = opened && readAt(opened.fd, Buffer.allocUnsafe(bytes), location.offset)
-    if (data && sha256Of(data) === sha256) return data
+    if (data && (crc32(data) === this.#checksums.get(sha256) || sha256Of(data) === sha256)) return data
     this.#cache.delete(location.file)
     throw fileChanged(location.file)
   }
@@ -95,34 +108,33 @@ export class LocalSnapshot {
       if (this.#slice.isOver) await this.#pause()
       const readAtMs = Date.now()
       const before = localFile(path, file, fstatSync(opened.fd))
-      const chunks = await this.#hashChunks(opened.fd, before).catch((thrown: unknown) => {
+      const content = await this.#hashChunks(opened.fd, before).catch((thrown: unknown) => {
         throw unsendable(thrown, file)
       })
       const after = fstatSync(opened.fd)
-      if (chunks === undefined) continue
+      if (content.size < before.size) continue
       if (after.size > before.size) this.growing.push(path)
-      else if (after.ctimeMs === before.ctimeMs) this.#cache.set(before, chunks, readAtMs)
+      else if (after.ctimeMs === before.ctimeMs) this.#cache.set(before, content, readAtMs)
       else continue
-      return entryOf(before, chunks)
+      return entryOf(before, content)
     }
     throw fileChanged(file)
   }
 
-  /** Returns undefined if the file has shrunk. */
-  async #hashChunks(fd: number, { size, ctimeMs }: LocalFile): Promise<string[] | undefined> {
-    const chunks: string[] = []
+  /** Returns less than `size` if the file has shrunk. */
+  async #hashChunks(fd: number, { size, ctimeMs }: LocalFile): Promise<Content> {
+    const chunks: Chunk[] = []
     const isRetained = Date.now() - ctimeMs < RECENT_MS && this.#retainedBytes + size <= RETAINED_BYTES_MAX
     if (isRetained) this.#retainedBytes += size
-    for (let offset = 0; offset < size; offset += CHUNK_BYTES) {
-      if (offset > 0 && this.#slice.isOver) await this.#pause()
-      const data = readAt(fd, this.#buffer.subarray(0, Math.min(CHUNK_BYTES, size - offset)), offset)
-      if (data === undefined) return undefined
+    for (const data of cutChunks(size, this.#chunking, (into, position) => readSync(fd, into, { position }))) {
       const sha256 = sha256Of(data)
-      chunks.push(sha256)
+      chunks.push({ sha256, bytes: data.length })
       if (isRetained) this.#retained.set(sha256, Buffer.from(data))
+      else this.#checksums.set(sha256, crc32(data))
       this.#hashedBytes += data.length
+      if (data.length < size && this.#slice.isOver) await this.#pause()
     }
-    return chunks
+    return contentOf(chunks, this.#chunking)
   }
 
   #pause(): Promise<void> {
@@ -131,8 +143,8 @@ export class LocalSnapshot {
   }
 }
 
-function entryOf({ type, path, mode, mtimeMs, size }: LocalFile, chunks: readonly string[]): FileEntry {
-  return { type, path, mode, mtimeMs, size, chunks }
+function entryOf({ type, path, mode, mtimeMs }: LocalFile, content: Content): FileEntry {
+  return { type, path, mode, mtimeMs, ...content }
 }
 
 function openIfPresent(file: string): (Disposable & { readonly fd: number }) | undefined {

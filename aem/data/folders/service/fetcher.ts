@@ -1,95 +1,171 @@
 import { addAbortListener } from 'node:events'
 import { setTimeout as pause } from 'node:timers/promises'
-import { asRoostError, KeyedMutex, RoostError, type PeerId } from '../../../../overlay/index.ts'
-import { sha256Of, transfer, type Chunk, type TransferProgress } from '../../folders/index.ts'
+import { BoundedMap, KeyedMutex, RoostError, type PeerId } from '../../../../overlay/index.ts'
+import { completeSnapshot, NO_PROGRESS, type TransferProgress } from '../../folders/index.ts'
 import type { JobId } from '../../../protocol/index.ts'
 import { snapshotKey, type FolderStore, type SnapshotName } from '../../store/index.ts'
 import type { ControllerClient } from '../../../service/peers/index.ts'
-import { readChunkMessage } from './chunk-message.ts'
+import { readChunkMessage, type ChainPlace } from './chunk-message.ts'
+import type { Download } from './download.ts'
+import type { SharedSnapshot, SnapshotRelay } from './relay.ts'
 import { BATCH_MS_MAX } from './replication.ts'
 
 /** The pauses before each round of the sources. Together they outlast a daemon restart. */
 const RETRY_DELAYS_MS = [0, 500, 2_000, 5_000, 10_000, 15_000]
-/** A snapshot counts as still arriving for this long after the last batch that another node pushed. */
-const ARRIVING_MS = 3_000
-const ARRIVING_POLL_MS = 50
+/** How long after the last batch that was pushed here a fetch waits for more, and how long a chain does. */
+const PUSHED_MS = { fetch: 3_000, chain: 30_000 } as const
+const PUSHED_POLL_MS = 50
+const PUSHED_COUNT_MAX = 1_000
+/** How many compressed blocks of a snapshot are kept for the next node. It gets older ones from the store. */
+const BLOCKS_COUNT_MAX = 32
 
-interface FetchOptions {
+interface TransferOptions {
+  readonly signal: AbortSignal
+  readonly onProgress: (progress: TransferProgress) => void
+}
+
+interface FetchOptions extends TransferOptions {
   readonly jobId: JobId
   /** The other nodes that may have the snapshot, in order of preference. */
   readonly sources: readonly PeerId[]
   /** Whether the snapshot holds files that the job wrote, and not its folder. */
   readonly isSaved?: boolean
-  readonly signal: AbortSignal
-  readonly onProgress: (progress: TransferProgress) => void
+  /** Whether the sources may let other nodes read the snapshot from this one. Default: true. */
+  readonly mayRelay?: boolean
 }
 
-/** Downloads the snapshots that this node's units need, each only once. */
+interface Fetching {
+  callersCount: number
+  progress: TransferProgress
+  readonly blocks: Map<string, readonly Uint8Array[]>
+}
+
+/** Downloads the snapshots that this node needs, each only once, and passes them on meanwhile. */
 export class FolderFetcher {
   readonly #store: FolderStore
   readonly #controllers: Pick<ControllerClient, 'ask'>
+  readonly #relay: SnapshotRelay
   readonly #mutex = new KeyedMutex()
-  readonly #arriving = new Map<string, NodeJS.Timeout>()
+  readonly #pushedAtMs = new BoundedMap<string, number>(PUSHED_COUNT_MAX)
+  readonly #fetching = new Map<string, Fetching>()
 
-  constructor(store: FolderStore, controllers: Pick<ControllerClient, 'ask'>) {
+  constructor(store: FolderStore, controllers: Pick<ControllerClient, 'ask'>, relay: SnapshotRelay) {
     this.#store = store
     this.#controllers = controllers
+    this.#relay = relay
   }
 
-  /** Records whether another node is pushing a snapshot here, in which case `fetch` waits for that. */
+  /** Records whether a client or another node is pushing a snapshot here, in which case `fetch` waits for that. */
   setArriving(name: SnapshotName, isArriving: boolean): void {
-    const key = snapshotKey(name)
-    clearTimeout(this.#arriving.get(key))
-    if (isArriving) this.#arriving.set(key, setTimeout(() => this.#arriving.delete(key), ARRIVING_MS).unref())
-    else this.#arriving.delete(key)
+    if (isArriving) this.#pushedAtMs.renew(snapshotKey(name), performance.now())
+    else this.#pushedAtMs.delete(snapshotKey(name))
   }
 
-  /** Completes a snapshot in the store. Callers take turns, so if one is cancelled, the next continues its work. */
-  async fetch(name: SnapshotName, options: FetchOptions): Promise<void> {
-    const { signal, onProgress } = options
-    const key = snapshotKey(name)
-    const sources = new Set(options.sources)
+  /** Returns a snapshot in the form in which a chain reads it, even while it arrives. */
+  shared({ owner, sha256 }: SnapshotName): SharedSnapshot {
+    const key = snapshotKey({ owner, sha256 })
+    return {
+      store: this.#store,
+      name: { owner, sha256 },
+      isArriving: () => this.#fetching.has(key) || this.#wasPushed(key, PUSHED_MS.chain),
+      blockOf: (chunk) => this.#fetching.get(key)?.blocks.get(chunk),
+    }
+  }
+
+  progressOf(name: SnapshotName): TransferProgress {
+    return this.#fetching.get(snapshotKey(name))?.progress ?? NO_PROGRESS
+  }
+
+  /** Completes a snapshot from the chain in which its sender has placed this node. */
+  accept(name: SnapshotName, sender: PeerId, place: ChainPlace, options: TransferOptions): Promise<void> {
+    this.#relay.share(place.ticket, this.shared(name))
+    return this.#complete(name, options, (download) => download.fromChain(sender, place))
+  }
+
+  /** Completes a job's snapshot. A source that fails moves to the end of the list. */
+  fetch(name: SnapshotName, options: FetchOptions): Promise<void> {
+    const { isSaved, signal } = options
+    const sources = new Map<PeerId, ChainPlace | undefined>(options.sources.map((node) => [node, undefined]))
+    return this.#complete(name, options, async (download) => {
+      let reason = 'it is damaged on this node, and no other node has it; submit the job again'
+      for (let round = 0; round < RETRY_DELAYS_MS.length && sources.size > 0;) {
+        await pause(RETRY_DELAYS_MS[round], undefined, { signal })
+        const { remainingBytes } = download
+        for (const node of Array.from(sources.keys())) {
+          const failure = await download.attempt(() => this.#fetchFrom(node, name, download, sources, options))
+          if (!failure) return
+          reason = failure.message
+          sources.delete(node)
+          sources.set(node, undefined)
+        }
+        round = download.remainingBytes < remainingBytes ? 1 : round + 1
+      }
+      throw new RoostError(
+        'UNIT_FAILED',
+        `the job's ${isSaved ? 'saved files' : 'folder'} could not be fetched: ${reason}`,
+      )
+    })
+  }
+
+  async #fetchFrom(
+    node: PeerId,
+    name: SnapshotName,
+    download: Download,
+    places: Map<PeerId, ChainPlace | undefined>,
+    { jobId, isSaved, mayRelay = true, signal }: FetchOptions,
+  ): Promise<void> {
+    const request = (chunks: readonly string[], join?: true): Promise<Response> =>
+      this.#controllers.ask(node, `/jobs/${jobId}/folder`, {
+        method: 'POST',
+        headers: { 'content-type': 'application/json' },
+        body: JSON.stringify({ chunks, join, ...(isSaved && { saved: name.sha256 }) }),
+        signal: AbortSignal.any([signal, AbortSignal.timeout(BATCH_MS_MAX)]),
+      })
+    if (!places.get(node)) {
+      // An older daemon ignores `join`, and answers without a place in a chain.
+      const { chain, chunks } = await readChunkMessage(await request([], true))
+      if (chain && mayRelay) this.#relay.share(chain.ticket, this.shared(name))
+      places.set(node, chain)
+      await download.addUnasked(chunks)
+    }
+    const place = places.get(node)
+    await (place ? download.fromChain(node, place) : download.fromBatches(request))
+  }
+
+  /** Runs `receive` for each list of missing chunks. Callers take turns, so the next continues a cancelled one's work. */
+  async #complete(
+    name: SnapshotName,
+    { signal, onProgress }: TransferOptions,
+    receive: (download: Download) => Promise<void>,
+  ): Promise<void> {
+    const [key, store, controllers] = [snapshotKey(name), this.#store, this.#controllers]
+    const state: Fetching = this.#fetching.get(key) ?? {
+      callersCount: 0,
+      progress: NO_PROGRESS,
+      blocks: new BoundedMap(BLOCKS_COUNT_MAX),
+    }
+    this.#fetching.set(key, state)
+    state.callersCount++
     const fetching = this.#mutex.run(key, async () => {
-      while (this.#arriving.has(key)) await pause(ARRIVING_POLL_MS, undefined, { signal })
-      await transfer((chunks) => this.#download(name, chunks, sources, options), this.#store.sink(name), onProgress)
+      while (this.#wasPushed(key, PUSHED_MS.fetch)) await pause(PUSHED_POLL_MS, undefined, { signal })
+      await completeSnapshot(
+        () => store.missing(name),
+        async (chunks, onStored) => {
+          const { Download } = await import('./download.ts')
+          await receive(new Download(chunks, { store, name, controllers, signal, blocks: state.blocks, onStored }))
+        },
+        (progress) => onProgress((state.progress = progress)),
+      )
     })
     const aborted = Promise.withResolvers<never>()
     using _listener = addAbortListener(signal, () => aborted.reject(signal.reason))
-    await Promise.race([fetching, aborted.promise])
+    await Promise.race([fetching, aborted.promise]).finally(() => {
+      state.callersCount--
+      if (state.callersCount === 0) this.#fetching.delete(key)
+    })
   }
 
-  /** Downloads one batch. A source that fails moves to the end of `sources`. */
-  async #download(
-    name: SnapshotName,
-    wanted: readonly Chunk[],
-    sources: Set<PeerId>,
-    { jobId, isSaved, signal }: FetchOptions,
-  ): Promise<readonly Uint8Array[]> {
-    const body = JSON.stringify({ chunks: wanted.map(({ sha256 }) => sha256), ...(isSaved && { saved: name.sha256 }) })
-    let failure = 'it is damaged on this node, and no other node has it; submit the job again'
-    for (const delayMs of sources.size > 0 ? RETRY_DELAYS_MS : []) {
-      await pause(delayMs, undefined, { signal })
-      for (const node of Array.from(sources)) {
-        try {
-          const response = await this.#controllers.ask(node, `/jobs/${jobId}/folder`, {
-            method: 'POST',
-            headers: { 'content-type': 'application/json' },
-            body,
-            signal: AbortSignal.any([signal, AbortSignal.timeout(BATCH_MS_MAX)]),
-          })
-          const { chunks } = await readChunkMessage(response)
-          if (chunks.map(sha256Of).join() === wanted.map(({ sha256 }) => sha256).join()) return chunks
-          failure = 'the content differs from what was submitted'
-        } catch (thrown) {
-          failure = asRoostError(thrown).message
-        }
-        sources.delete(node)
-        sources.add(node)
-      }
-    }
-    throw new RoostError(
-      'UNIT_FAILED',
-      `the job's ${isSaved ? 'saved files' : 'folder'} could not be fetched: ${failure}`,
-    )
+  #wasPushed(key: string, withinMs: number): boolean {
+    return performance.now() - (this.#pushedAtMs.get(key) ?? -Infinity) < withinMs
   }
 }

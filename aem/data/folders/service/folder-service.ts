@@ -1,14 +1,22 @@
 import { join } from 'node:path'
 import { setTimeout as pause } from 'node:timers/promises'
-import { encode } from 'cborg'
-import type { Caller, Host, SignedStatement } from '../../../../overlay/contract/index.ts'
-import { parseBytes, RoostError, shape, type PeerId, type Plain } from '../../../../overlay/index.ts'
+import type { Caller, SignedStatement } from '../../../../overlay/contract/index.ts'
+import { BoundedSet, parseBytes, RoostError, shape, type PeerId, type Plain } from '../../../../overlay/index.ts'
 import { SharedFileSystems, type FolderAccess } from '../../../execution/index.ts'
-import { isSha256, SEND_FOLDER_ACTION, type Missing, type TransferProgress } from '../../folders/index.ts'
+import {
+  isSha256,
+  SEND_FOLDER_ACTION,
+  UNCUT_BYTES_MAX,
+  type Chunking,
+  type Missing,
+  type TransferProgress,
+} from '../../folders/index.ts'
 import {
   isFinal,
   jobIdOf,
+  malformedJob,
   readDescription,
+  STATEMENT_BYTES_MAX,
   SUBMIT_ACTION,
   VerifiedSubmission,
   type CheckStatement,
@@ -17,10 +25,12 @@ import {
   type LogGroups,
 } from '../../../protocol/index.ts'
 import { folderNotStored, FolderStore, snapshotKey } from '../../store/index.ts'
-import { decodeStatement, encodeStatement } from '../../../service/http/index.ts'
+import { boundedJson, decodeStatement, encodeStatement } from '../../../service/http/index.ts'
 import type { ControllerClient } from '../../../service/peers/index.ts'
-import { readChunkMessage } from './chunk-message.ts'
+import { readChunkMessage, type ChunkMessage } from './chunk-message.ts'
 import { FolderFetcher } from './fetcher.ts'
+import { FolderPrefetch, type PlannedJob, type PrefetchDependencies } from './prefetch.ts'
+import { CHAIN_FORMAT, SnapshotRelay, type WantedChunks } from './relay.ts'
 import { FolderReplication, type SignedSnapshot } from './replication.ts'
 
 /** The default of `plugins.aem.folders`. */
@@ -32,9 +42,13 @@ const IDLE_COLLECTION_MS = 6 * 3_600_000
 const TOUCH_MS = 60_000
 /** How long a replication request waits before it reports progress instead. */
 const PROGRESS_MS = 500
+/** How many large uploads are remembered between their manifest and their first content. */
+const UPLOADS_COUNT_MAX = 1_000
+/** Limits on a gateway's answer about chunking. */
+const GATEWAY_MS = 5_000
+const GATEWAY_BYTES_MAX = 1_024
 
-interface Dependencies {
-  readonly host: Host
+interface Dependencies extends PrefetchDependencies {
   readonly controllers: Pick<ControllerClient, 'ask'>
   readonly check: CheckStatement
   /** Returns a job that this node controls or replicates. */
@@ -42,27 +56,41 @@ interface Dependencies {
   /** Verifies the submission of such a job. */
   readonly submissionOf: (jobId: JobId) => Promise<VerifiedSubmission>
   readonly controllerOf: (origin: PeerId) => PeerId
-  readonly logGroups: () => Pick<LogGroups, 'admit' | 'mayGive' | 'routeSubmission' | 'copyToReplicas'>
+  readonly logGroups: () => Pick<
+    LogGroups,
+    'admit' | 'mayGive' | 'routeSubmission' | 'copyToReplicas' | 'replicasOf' | 'isReadEverywhere'
+  >
 }
 
-/** What a verified request allows. `jobId` is set if the request is the job's submission. */
+/** What a verified request allows. */
 interface Permit extends SignedSnapshot {
   readonly origin: PeerId
-  readonly jobId?: JobId
+  /** The manifest version that a submission declares. */
+  readonly version?: number
+  /** The job that the owner is about to submit, as JSON. */
+  readonly job?: string | undefined
 }
 
-const sendBody = shape.record({ controller: shape.peerId, sha256: shape.text(64) })
+const sendBody = shape.record({
+  controller: shape.peerId,
+  sha256: shape.text(64),
+  job: shape.optional(shape.text(STATEMENT_BYTES_MAX)),
+})
 
 /** Receives the snapshots of folders, replicates them with the job log, and serves them to the nodes that run units. */
 export class FolderService implements FolderAccess {
   readonly shared: SharedFileSystems
   readonly bytesMax: number
+  readonly relay: SnapshotRelay
+  readonly prefetch: FolderPrefetch
   readonly #dependencies: Dependencies
   readonly #store: FolderStore
   readonly #fetcher: FolderFetcher
   readonly #replication: FolderReplication
   /** The replications that clients are polling. */
   readonly #polled = new Map<string, Promise<void>>()
+  /** The large uploads whose chain starts with their first content, by which time the user has accepted their size. */
+  readonly #announced = new BoundedSet<string>(UPLOADS_COUNT_MAX)
   readonly #stopping = new AbortController()
   readonly #timer = setInterval(() => this.#collectGarbage(), COLLECTION_MS).unref()
   #collectedAtMs = -Infinity
@@ -80,8 +108,15 @@ export class FolderService implements FolderAccess {
       isUnfinished: (jobId) => !isFinal(view(jobId)?.state ?? 'done'),
       wallMs: () => host.runtime.wallMs,
     })
-    this.#fetcher = new FolderFetcher(this.#store, controllers)
-    this.#replication = new FolderReplication(this.#store, controllers, this.#stopping.signal)
+    const relay = (this.relay = new SnapshotRelay(host))
+    this.prefetch = new FolderPrefetch(dependencies)
+    this.#fetcher = new FolderFetcher(this.#store, controllers, relay)
+    this.#replication = new FolderReplication({
+      controllers,
+      relay,
+      shared: (name) => this.#fetcher.shared(name),
+      signal: this.#stopping.signal,
+    })
   }
 
   stop(): void {
@@ -89,19 +124,74 @@ export class FolderService implements FolderAccess {
     this.#stopping.abort()
   }
 
+  /** Returns the chunking that costs a job no worker. A client machine asks the gateway that will control the job. */
+  async chunking(controller?: PeerId): Promise<Chunking> {
+    const { host, controllers, logGroups } = this.#dependencies
+    if (!host.isClient) return logGroups().isReadEverywhere(CHAIN_FORMAT) ? 'content-defined' : 'fixed'
+    if (controller === undefined || !this.relay.formsChains(controller)) return 'fixed'
+    const response = await controllers.ask(controller, '/folders/chunking', { signal: AbortSignal.timeout(GATEWAY_MS) })
+    const { chunking } = Object(await boundedJson(response, GATEWAY_BYTES_MAX)) as { chunking?: unknown }
+    return chunking === 'content-defined' ? chunking : 'fixed'
+  }
+
   /** Tells a sender which chunks to send next. */
   async missing(request: Request, caller: Caller): Promise<Missing> {
-    const { permit } = await this.#authorize(request, caller)
+    const { permit, chunks } = await this.#authorize(request, caller)
+    await this.#store.write(permit, chunks)
     if (permit.jobId !== undefined) this.#store.touch(permit, permit.jobId)
     const missing = await this.#store.missing(permit)
     this.#fetcher.setArriving(permit, missing.chunks.length > 0)
+    const isUpload = permit.jobId === undefined && permit.origin === this.#dependencies.host.self
+    if (isUpload && missing.bytes > UNCUT_BYTES_MAX) this.#announced.add(snapshotKey(permit))
     return missing
   }
 
   async receive(request: Request, caller: Caller): Promise<void> {
     const { permit, chunks } = await this.#authorize(request, caller)
     this.#fetcher.setArriving(permit, true)
+    const { log } = this.#dependencies.host
+    const isFirst = this.#announced.delete(snapshotKey(permit))
+    if (isFirst) this.#startChain(permit).catch((error: unknown) => log.debug({ error }, 'failed to prefetch a folder'))
     await this.#store.write(permit, chunks)
+  }
+
+  /** Passes an upload on while it arrives: to the replicas first, because the submission waits for them. */
+  async #startChain(permit: Permit): Promise<void> {
+    const { host, logGroups } = this.#dependencies
+    const offer = (nodes: readonly PeerId[]): void => {
+      for (const node of nodes)
+        if (node !== host.self && host.nodes.get(node)?.state === 'alive') void this.#replication.offer(permit, node)
+    }
+    const replicas = logGroups().replicasOf(host.self)
+    offer(replicas)
+    if (permit.job !== undefined) offer(await this.prefetch.chooseWorkers(plannedJobOf(permit), replicas))
+  }
+
+  /**
+   * Joins the chain of a snapshot as a replica or a likely worker. Returns the progress as lines of JSON, of which the
+   * last has `isComplete` if the snapshot is durable here.
+   */
+  async accept(request: Request, { peer }: Caller): Promise<ReadableStream<Uint8Array>> {
+    const { host, logGroups } = this.#dependencies
+    const { permit, chunks, chain } = await this.#read(request)
+    if (peer === undefined || chain === undefined)
+      throw new RoostError('MESSAGE_MALFORMED', 'an offer must come from a node and have the field `chain`')
+    let bytesMax = Infinity
+    if (!logGroups().mayGive(peer, permit.origin)) {
+      if (peer !== permit.origin || permit.job === undefined) throw notAReplica(permit)
+      const job = plannedJobOf(permit)
+      await this.prefetch.authorize(job)
+      bytesMax = job.description.stage.snapshot?.bytes ?? 0
+    }
+    this.#usedAtMs = performance.now()
+    if (permit.jobId !== undefined) this.#store.touch(permit, permit.jobId)
+    await this.#store.write(permit, chunks)
+    const onProgress = ({ totalBytes }: TransferProgress): void => {
+      if (totalBytes > bytesMax) throw new RoostError('MESSAGE_TOO_LARGE', 'the folder is larger than announced')
+    }
+    const fetching = this.#fetcher.accept(permit, peer, chain, { signal: this.#stopping.signal, onProgress })
+    fetching.catch((error: unknown) => host.log.debug({ error }, 'failed to fetch an offered folder'))
+    return ReadableStream.from(progressLines(fetching, () => this.#fetcher.progressOf(permit)))
   }
 
   /**
@@ -125,20 +215,22 @@ export class FolderService implements FolderAccess {
     const permit = this.#verify(statement)
     this.#store.touch(permit, permit.jobId)
     await this.#requireStored(permit)
+    const { version } = await this.#store.manifest(permit)
+    if (version > (permit.version ?? 1))
+      throw malformedJob(['stage', 'snapshot'], `add \`version: ${version}\`, which is the version of its manifest`)
     await this.#replication.copy(permit, others)
   }
 
-  /** Returns chunks of a job's snapshot as CBOR. Only the nodes that run the job may read them. */
-  async serve(jobId: JobId, hashes: readonly string[], caller: Caller): Promise<Uint8Array<ArrayBuffer>> {
+  /** Answers a request for a job's snapshot in CBOR. Only the nodes that run the job may read it. */
+  async serve(jobId: JobId, wanted: WantedChunks, caller: Caller): Promise<Uint8Array<ArrayBuffer>> {
     const view = this.#dependencies.view(jobId)
     if (view === undefined) throw new RoostError('JOB_NOT_FOUND', `this node does not control job ${jobId}`)
-    if (caller.via !== 'peer' || !view.units.some(({ node }) => node === caller.peer))
+    if (caller.via !== 'peer' || !caller.peer || !view.units.some(({ node }) => node === caller.peer))
       throw new RoostError('DENIED', 'only the nodes that run a job may fetch its folder')
     const { owner, submission } = await this.#dependencies.submissionOf(jobId)
     const { snapshot } = submission.description.stage
     if (snapshot === undefined) throw folderNotStored()
-    const chunks = await this.#store.readBatch({ owner, sha256: snapshot.sha256 }, hashes)
-    return encode({ chunks }) as Uint8Array<ArrayBuffer>
+    return this.relay.serve(caller.peer, this.#fetcher.shared({ owner, sha256: snapshot.sha256 }), wanted)
   }
 
   /** Tells a local client whether a directory is on a shared file system. */
@@ -186,13 +278,17 @@ export class FolderService implements FolderAccess {
   /** Accepts a folder that its owner signed for this node, or one from a replica of its submit node's job log. */
   async #authorize(request: Request, { peer }: Caller): Promise<{ permit: Permit; chunks: readonly Uint8Array[] }> {
     const { host, logGroups } = this.#dependencies
-    const { statement, chunks } = await readChunkMessage(request)
-    if (statement === undefined) throw new RoostError('SIGNATURE_REQUIRED', 'the body has no field `statement`')
-    const permit = this.#verify(decodeStatement(statement))
+    const { permit, chunks } = await this.#read(request)
     if (permit.origin !== host.self && (peer === undefined || !logGroups().mayGive(peer, permit.origin)))
-      throw new RoostError('DENIED', `this node does not store the folders submitted at ${permit.origin}`)
+      throw notAReplica(permit)
     this.#usedAtMs = performance.now()
     return { permit, chunks }
+  }
+
+  async #read(request: Request): Promise<ChunkMessage & { permit: Permit }> {
+    const { statement, ...message } = await readChunkMessage(request)
+    if (statement === undefined) throw new RoostError('SIGNATURE_REQUIRED', 'the body has no field `statement`')
+    return { ...message, permit: this.#verify(decodeStatement(statement)) }
   }
 
   #verify(signed: NonNullable<Plain>): Permit {
@@ -200,12 +296,13 @@ export class FolderService implements FolderAccess {
     const statement = encodeStatement(signed)
     if ((signed as unknown as SignedStatement).statement.action === SUBMIT_ACTION) {
       const { owner, submission } = VerifiedSubmission.verify(signed, check)
-      const sha256 = requireHash(submission.description.stage.snapshot?.sha256)
-      return { statement, owner, sha256, origin: submission.controller, jobId: jobIdOf(signed, host.runtime.crypto) }
+      const { sha256, version = 1 } = submission.description.stage.snapshot ?? {}
+      const jobId = jobIdOf(signed, host.runtime.crypto)
+      return { statement, owner, sha256: requireHash(sha256), version, origin: submission.controller, jobId }
     }
     const { owner, body } = check(signed, SEND_FOLDER_ACTION, { fresh: false })
-    const { controller, sha256 } = sendBody(body, 'statement')
-    return { statement, owner, sha256: requireHash(sha256), origin: controller }
+    const { controller, sha256, job } = sendBody(body, 'statement')
+    return { statement, owner, sha256: requireHash(sha256), origin: controller, job }
   }
 
   /** Removes the folders that no job needs. */
@@ -220,6 +317,29 @@ export class FolderService implements FolderAccess {
     const { log } = this.#dependencies.host
     this.#store.collectGarbage().catch((error: unknown) => log.warn({ error }, 'failed to remove old folders'))
   }
+}
+
+async function* progressLines(work: Promise<void>, progress: () => TransferProgress): AsyncGenerator<Uint8Array> {
+  const ended = work.then(
+    () => 'done',
+    () => 'failed',
+  )
+  for (let state = 'running'; state === 'running';) {
+    state = await Promise.race([ended, pause(PROGRESS_MS, 'running', { ref: false })])
+    yield Buffer.from(`${JSON.stringify({ ...progress(), isComplete: state === 'done' })}\n`)
+  }
+}
+
+function plannedJobOf({ owner, job = '' }: Permit): PlannedJob {
+  try {
+    return { owner, description: readDescription(JSON.parse(job)) }
+  } catch (cause) {
+    throw new RoostError('MESSAGE_MALFORMED', "the signed request's `job` is not a job description in JSON", { cause })
+  }
+}
+
+function notAReplica({ origin }: Permit): RoostError {
+  return new RoostError('DENIED', `this node does not store the folders submitted at ${origin}`)
 }
 
 function requireHash(value: unknown): string {

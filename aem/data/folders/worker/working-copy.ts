@@ -18,7 +18,6 @@ import {
 import { rm } from 'node:fs/promises'
 import { RoostError } from '../../../../overlay/index.ts'
 import {
-  CHUNK_BYTES,
   chunksOf,
   diskPath,
   listNames,
@@ -189,8 +188,11 @@ function isSameEntry(one: Entry | undefined, other: Entry | undefined): boolean 
   return one === other || JSON.stringify(one) === JSON.stringify(other)
 }
 
-/** The hash of a chunk of zeros, which is left as a hole so that sparse files stay sparse. */
-const ZEROS_SHA256 = 'bb9f8df61474d25e71fa00722318cd387396ca1736605e1248821cc0de3d3af8'
+/** The hashes of 1 and 4 MiB of zeros, which are left as holes so that sparse files stay sparse. */
+const ZERO_CHUNKS = new Set([
+  '30e14955ebf1352266dc2ff8067e68104607e750abb9d3b36582b8af909fcb58',
+  'bb9f8df61474d25e71fa00722318cd387396ca1736605e1248821cc0de3d3af8',
+])
 
 async function writeFile(
   path: string | Buffer,
@@ -200,14 +202,14 @@ async function writeFile(
 ): Promise<void> {
   const fd = openSync(path, 'wx', 0o600)
   try {
-    for (const [at, { sha256, bytes }] of chunksOf(entry).entries()) {
-      if (sha256 === ZEROS_SHA256) continue
+    for (const { sha256, bytes, offset } of chunksOf(entry)) {
+      if (ZERO_CHUNKS.has(sha256)) continue
       const data = read(sha256)
       if (data.length !== bytes) throw new RoostError('MESSAGE_MALFORMED', 'a file has the wrong size in the manifest')
-      for (let done = 0; done < bytes;) done += writeSync(fd, data, done, bytes - done, at * CHUNK_BYTES + done)
+      for (let done = 0; done < bytes;) done += writeSync(fd, data, done, bytes - done, offset + done)
       if (slice.isOver) await slice.next()
     }
-    if (entry.chunks.at(-1) === ZEROS_SHA256) ftruncateSync(fd, entry.size)
+    if (ZERO_CHUNKS.has(entry.chunks.at(-1) ?? '')) ftruncateSync(fd, entry.size)
     fchmodSync(fd, entry.mode)
   } finally {
     closeSync(fd)

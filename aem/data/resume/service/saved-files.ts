@@ -1,6 +1,5 @@
 import { appendFile } from 'node:fs/promises'
 import { setTimeout as pause } from 'node:timers/promises'
-import { encode } from 'cborg'
 import { asRoostError, RoostError, type PeerId } from '../../../../overlay/index.ts'
 import type { BackEnd } from '../../../execution/index.ts'
 import {
@@ -15,7 +14,7 @@ import {
 import type { SavedSandbox } from '../../../service/http/index.ts'
 import type { ControllerClient } from '../../../service/peers/index.ts'
 import type { TransferProgress } from '../../folders/index.ts'
-import { FolderFetcher } from '../../folders/service/index.ts'
+import { FolderFetcher, type FolderService, type WantedChunks } from '../../folders/service/index.ts'
 import { toMajority, type FolderStore } from '../../store/index.ts'
 import { applyChanges, tooLarge } from '../worker/index.ts'
 import { CopyRepair, type RepairDependencies } from './copy-repair.ts'
@@ -37,13 +36,15 @@ export interface Dependencies extends RepairDependencies {
   readonly root: string
   readonly launcher: Pick<BackEnd, 'orderOf' | 'directoryOf'>
   readonly controllers: Pick<ControllerClient, 'ask'>
+  readonly folders: Pick<FolderService, 'relay' | 'chunking'>
   readonly bytesMax: number
 }
 
 /**
  * Moves the files that resumable jobs write, as folder snapshots, so that only changed chunks travel. A worker takes a
- * snapshot and asks the checkpoint replicas to fetch it. The next attempt's worker fetches it from them. A replica pins
- * each snapshot with its checkpoint's number, until the log has a later checkpoint or the job has ended.
+ * snapshot and asks the checkpoint replicas to fetch it, which they do in a chain. The next attempt's worker fetches it
+ * from them. A replica pins each snapshot with its checkpoint's number, until the log has a later checkpoint or the
+ * job has ended.
  */
 export class SavedFiles {
   readonly repair: CopyRepair
@@ -81,7 +82,9 @@ export class SavedFiles {
     if (keepers.length === 0) throw new RoostError('GROUP_UNREACHABLE', 'no replica of the job log is up')
     const { jobId } = unit.order
     return this.#change(jobId, async (store) => {
-      const saved = await takeSnapshot(store, unit, this.#stores.roomFor(jobId))
+      const { folders } = this.#dependencies
+      const chunking = keepers.every((node) => folders.relay.formsChains(node)) ? await folders.chunking() : 'fixed'
+      const saved = await takeSnapshot(store, unit, this.#stores.roomFor(jobId), chunking)
       const offer = { unitId, checkpoint, place, bytes: saved.bytes, sha256: saved.snapshot, isSnapshot: true }
       const copies = keepers.map((node) => this.#offer(jobId, offer, node))
       await toMajority(copies)
@@ -131,23 +134,25 @@ export class SavedFiles {
     }
     await this.#change(jobId, async (store) => {
       store.touch(savedName(sha256), String(checkpoint))
-      const options = { jobId, sources: [peer], isSaved: true, signal: this.#stopping, onProgress }
-      await new FolderFetcher(store, this.#dependencies.controllers).fetch(savedName(sha256), options)
+      const { controllers, folders } = this.#dependencies
+      // Any node may offer a logged snapshot, which must not entitle it to read this node's copy.
+      const options = { jobId, sources: [peer], isSaved: true, mayRelay: isWorker, signal: this.#stopping, onProgress }
+      await new FolderFetcher(store, controllers, folders.relay).fetch(savedName(sha256), options)
     })
   }
 
-  /** Returns chunks of a snapshot as CBOR, to a replica that was offered it or a node that runs the job. */
+  /** Answers a request for a snapshot in CBOR, from a replica that was offered it or a node that runs the job. */
   async serve(
     jobId: JobId,
     sha256: string,
-    hashes: readonly string[],
+    wanted: WantedChunks,
     peer: PeerId | undefined,
   ): Promise<Uint8Array<ArrayBuffer>> {
     const isOffered = [...this.#offers].some((one) => one.jobId === jobId && one.sha256 === sha256 && one.to === peer)
     if (!peer || !(isOffered || this.#dependencies.view(jobId)?.units.some(({ node }) => node === peer)))
       throw new RoostError('DENIED', 'only the nodes that run a job or store its log may fetch its saved files')
-    const chunks = await this.#stores.use(jobId, (store) => store.readBatch(savedName(sha256), hashes))
-    return encode({ chunks }) as Uint8Array<ArrayBuffer>
+    const { relay } = this.#dependencies.folders
+    return this.#stores.use(jobId, (store) => relay.serve(peer, { store, name: savedName(sha256) }, wanted))
   }
 
   /** Applies the files of earlier attempts to a new sandbox. If they cannot be had, says so on the unit's stderr. */
@@ -169,7 +174,7 @@ export class SavedFiles {
     const previous = unitId === undefined ? undefined : this.#find(unitId)
     if (previous?.order.jobId !== unit.order.jobId) return undefined
     try {
-      return [(await takeSnapshot(store, previous, Infinity)).snapshot]
+      return [(await takeSnapshot(store, previous, Infinity, await this.#dependencies.folders.chunking())).snapshot]
     } catch (thrown) {
       await warn(unit, `the last files of attempt ${previous.order.attempt} are missing`, thrown)
       return undefined
@@ -182,10 +187,10 @@ export class SavedFiles {
     { snapshots, keepers, workMs = 0 }: EarlierFiles,
     signal: AbortSignal,
   ): Promise<readonly string[]> {
-    const { host, controllers } = this.#dependencies
+    const { host, controllers, folders } = this.#dependencies
     const isDown = (node: PeerId): number => Number(host.nodes.get(node)?.state !== 'alive')
     const sources = keepers.filter((node) => node !== host.self).sort((one, other) => isDown(one) - isDown(other))
-    const fetcher = new FolderFetcher(store, controllers)
+    const fetcher = new FolderFetcher(store, controllers, folders.relay)
     const isAway = (node: PeerId): boolean => isDown(node) > 0 && !host.trust.isNodeRemoved?.(node)
     const awaitedUntilMs = performance.now() + workMs
     let hasWarned = false

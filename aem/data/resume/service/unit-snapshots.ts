@@ -13,7 +13,7 @@ import {
   type UnitId,
   type UnitOrder,
 } from '../../../protocol/index.ts'
-import { encodeManifest } from '../../folders/index.ts'
+import { encodeManifest, type Chunking } from '../../folders/index.ts'
 import type { FolderStore } from '../../store/index.ts'
 import { captureChanges, OpenFiles, type Capture, type Kill } from '../worker/index.ts'
 import { savedName } from './saved-stores.ts'
@@ -42,7 +42,12 @@ export interface LocalUnit {
 }
 
 /** Stores what a local unit has written as a snapshot. */
-export async function takeSnapshot(store: FolderStore, unit: LocalUnit, bytesMax: number): Promise<SavedChanges> {
+export async function takeSnapshot(
+  store: FolderStore,
+  unit: LocalUnit,
+  bytesMax: number,
+  chunking: Chunking,
+): Promise<SavedChanges> {
   const { order, directory } = unit
   const write = (chunk: Uint8Array): Promise<void> => store.write(UNNAMED, [chunk])
   const kill = killOf(directory)
@@ -52,9 +57,10 @@ export async function takeSnapshot(store: FolderStore, unit: LocalUnit, bytesMax
     kill,
     only: order.tasks && order.index > 0 ? await new SandboxReplica(directory).listUncollected() : undefined,
     bytesMax,
+    chunking,
     write,
   })
-  const { sha256: snapshot, chunks } = encodeManifest(entries)
+  const { sha256: snapshot, chunks } = encodeManifest(entries, chunking)
   for (const chunk of chunks.values()) await write(chunk)
   if (!(await isStored(store, snapshot)))
     throw new RoostError('DISK_FULL', 'the disk has no room for a copy of the files')

@@ -3,11 +3,14 @@ import { lstat } from 'node:fs/promises'
 import { basename, join } from 'node:path'
 import { asRoostError, bytesText, RoostError } from '../../../../overlay/index.ts'
 import {
-  CHUNK_BYTES,
   chunksOf,
+  contentOf,
+  cutChunks,
   parentOf,
   sha256Of,
   TimeSlice,
+  type Chunk,
+  type Chunking,
   type Entry,
   type FileEntry,
 } from '../../folders/index.ts'
@@ -58,6 +61,8 @@ interface CaptureOptions {
   /** Restricts the capture to these files. */
   readonly only?: ReadonlySet<string> | undefined
   readonly bytesMax: number
+  readonly chunking: Chunking
+  /** Stores a chunk, whose buffer is reused afterwards. */
   readonly write: (chunk: Uint8Array) => Promise<void>
 }
 
@@ -182,7 +187,12 @@ class FileReader {
     earlier: FileEntry | undefined,
   ): Promise<FileEntry | undefined> {
     const stats = fstatSync(fd)
-    if (earlier && isSameVersion(earlier, stats) && stats.ctimeMs + CLOCK_TICK_MS < (this.#options.earlier?.atMs ?? 0))
+    const isReusable = earlier && (!earlier.sizes || this.#options.chunking !== 'fixed')
+    if (
+      isReusable &&
+      isSameVersion(earlier, stats) &&
+      stats.ctimeMs + CLOCK_TICK_MS < (this.#options.earlier?.atMs ?? 0)
+    )
       return earlier
     if (stats.size > this.#options.bytesMax) throw tooLarge(stats.size, this.#options.bytesMax)
     const losesNothing = async (): Promise<boolean> =>
@@ -201,21 +211,23 @@ class FileReader {
 
   /** Stores a file's new chunks. Returns undefined if the file has shrunk. */
   async #store(fd: number, name: string, { size, mode, mtimeMs }: Stats): Promise<FileEntry | undefined> {
-    const chunks: string[] = []
-    for (let offset = 0; offset < size; offset += CHUNK_BYTES) {
-      const data = await this.#readChunk(fd, offset, Math.min(CHUNK_BYTES, size - offset))
-      if (!data) return undefined
+    const { chunking } = this.#options
+    const chunks: Chunk[] = []
+    for (const data of cutChunks(size, chunking, (into, position) => readSync(fd, into, { position }))) {
       const sha256 = sha256Of(data)
       if (!this.#stored.has(sha256)) await this.#options.write(data)
       this.#stored.add(sha256)
-      chunks.push(sha256)
+      chunks.push({ sha256, bytes: data.length })
+      if (data.length < size && this.#slice.isOver) await this.#slice.next()
     }
-    return { type: 'file', path: `${WRITTEN}/${name}`, mode: mode & 0o777, mtimeMs, size, chunks }
+    const content = contentOf(chunks, chunking)
+    if (content.size < size) return undefined
+    return { type: 'file', path: `${WRITTEN}/${name}`, mode: mode & 0o777, mtimeMs, ...content }
   }
 
   async #startsWith(fd: number, earlier: FileEntry): Promise<boolean> {
-    for (const [at, { sha256, bytes }] of chunksOf(earlier).entries()) {
-      const data = await this.#readChunk(fd, at * CHUNK_BYTES, bytes)
+    for (const { sha256, bytes, offset } of chunksOf(earlier)) {
+      const data = await this.#readChunk(fd, offset, bytes)
       if (!data || sha256Of(data) !== sha256) return false
     }
     return true

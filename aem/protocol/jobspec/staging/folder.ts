@@ -26,6 +26,8 @@ export interface Snapshot {
   /** The number of regular files, and their total size. */
   readonly files: number
   readonly bytes: number
+  /** The version of the manifest. Default: 1. */
+  readonly version?: number
 }
 
 export interface SharedFolder {
@@ -52,7 +54,14 @@ const USER_CHARS_MAX = 64
 export const folderOrder: Shape<FolderOrder> = shape.record({
   here: shape.optional((value: unknown): true | 'copy' => value !== 'copy' || value),
   directory: shape.optional(shape.text(DIRECTORY_CHARS_MAX)),
-  snapshot: shape.optional(shape.record({ sha256: shape.text(64), files: shape.integer(), bytes: shape.integer() })),
+  snapshot: shape.optional(
+    shape.record({
+      sha256: shape.text(64),
+      files: shape.integer(),
+      bytes: shape.integer(),
+      version: shape.optional(shape.integer()),
+    }),
+  ),
   shared: shape.optional(shape.record({ name: shape.text(SHARED_NAME_CHARS_MAX), user: shape.text(USER_CHARS_MAX) })),
   mounted: shape.optional(shape.boolean),
   hasImage: shape.optional(shape.boolean),
@@ -84,8 +93,10 @@ function readSnapshot(table: FieldReader | undefined): Snapshot | undefined {
   const sha256 = table.text('sha256', 64) ?? ''
   const files = table.count('files', Number.MAX_SAFE_INTEGER, 0)
   const bytes = table.count('bytes', Number.MAX_SAFE_INTEGER, 0)
+  const version = table.count('version', 2, 2)
   table.refuseOthers({})
-  if (/^[0-9a-f]{64}$/.test(sha256) && files !== undefined && bytes !== undefined) return { sha256, files, bytes }
+  if (/^[0-9a-f]{64}$/.test(sha256) && files !== undefined && bytes !== undefined)
+    return { sha256, files, bytes, ...(version !== undefined && { version }) }
   throw table.fault([], 'expected `{ sha256, files, bytes }`; roost fills in this field when it sends a folder')
 }
 

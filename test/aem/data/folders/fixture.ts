@@ -1,7 +1,8 @@
+import { createHash } from 'node:crypto'
 import { mkdirSync, realpathSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { HashCache, LocalSnapshot, selectFiles } from '../../../../aem/data/folders/scan/index.ts'
-import { transfer } from '../../../../aem/data/folders/index.ts'
+import { transfer, type Chunking } from '../../../../aem/data/folders/index.ts'
 import { FolderStore, type FolderStoreOptions, type SnapshotName } from '../../../../aem/data/store/folder-store.ts'
 import { temporaryDirectory } from '../../execution/fixture.ts'
 
@@ -26,12 +27,18 @@ export async function upload(
   store: FolderStore,
   folder: string,
   owner = 'owner',
+  chunking: Chunking = 'fixed',
 ): Promise<SnapshotName & { sentBytes: number }> {
-  const local = new LocalSnapshot(new HashCache(undefined, ''))
+  const local = new LocalSnapshot(new HashCache(undefined, ''), { chunking })
   const { sha256 } = await local.take(await selectFiles([{ name: '.', file: folder }]))
   const sentBytes = await transfer(
     async (chunks) => chunks.map((chunk) => local.read(chunk)),
     store.sink({ owner, sha256 }),
   )
   return { owner, sha256, sentBytes }
+}
+
+/** Returns bytes that do not compress, and are the same for each seed. */
+export function noise(bytes: number, seed = 0): Buffer {
+  return createHash('shake128', { outputLength: bytes }).update(String(seed)).digest()
 }

@@ -8,7 +8,7 @@ import { connect } from '../../../../client.ts'
 import { killDaemon, startGrid, stopGrid } from '../../../../node/dev/index.ts'
 import { ENTRY } from '../../../support/entry.ts'
 import { until, type Outcome } from '../../../support/machine.ts'
-import { folderWith } from './fixture.ts'
+import { folderWith, noise } from './fixture.ts'
 
 const home = realpathSync(mkdtempSync(join(tmpdir(), 'roost-folders-')))
 const [grid, shared] = [join(home, 'grid'), join(home, 'shared')]
@@ -68,6 +68,16 @@ test('--here sends only what changed, and the node reuses its copy of the rest',
   expect(second.stderr).toContain('3 files, 17.0 MiB (4 B new)')
   expect(second.stdout).toBe(first.stdout.replace('\none\n', '\ntwo\n'))
   expect((await roost(folder, 'show', '@last')).stdout).toContain(`${folder} (3 files`)
+})
+
+test('a line that is inserted into a large file costs one chunk, and reaches every node', async () => {
+  const rows = noise(2 * 1024 ** 2).toString('hex')
+  const folder = folderWith({ table: rows })
+  expect(await roost(folder, 'run', '--here', 'true')).toMatchObject({ status: 0 })
+  writeFileSync(join(folder, 'table'), `id\n${rows}`)
+  const { stdout, stderr } = await roost(folder, 'run', '--here', '--nodes', '3', 'sha256sum table')
+  expect(stderr).toMatch(/4.0 MiB \([\d.]+ KiB new\)/)
+  expect(stdout.match(/\w{64}/g)).toEqual(Array(3).fill(sha256Of(`id\n${rows}`)))
 })
 
 test.each([['.'], ['data/'], ['data/*.csv'], ['data/a.csv', 'data/b.csv']])('--in takes %s', async (...inputs) => {

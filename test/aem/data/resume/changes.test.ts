@@ -33,7 +33,10 @@ async function sandboxWith(inputs = 'true') {
         onWrite(chunk)
       }
       const openFiles = new OpenFiles(work, () => [process])
-      return (earlier = await captureChanges({ path, work }, { earlier, openFiles, bytesMax, write }))
+      return (earlier = await captureChanges(
+        { path, work },
+        { earlier, openFiles, bytesMax, write, chunking: 'fixed' },
+      ))
     },
     async restoreTo(other: { path: string; work: string }): Promise<void> {
       const manifest = await decodeManifest([...encodeManifest(earlier!.entries).chunks.values()].slice(0, -1))

@@ -1,6 +1,7 @@
 import { execSync } from 'node:child_process'
 import { readdirSync, readFileSync } from 'node:fs'
 import { expect, onTestFinished, test, vi } from 'vitest'
+import { SnapshotRelay } from '../../../../aem/data/folders/service/index.ts'
 import { recordBaseline } from '../../../../aem/data/results/worker/index.ts'
 import { ROUNDS_MAX } from '../../../../aem/data/resume/service/copy-repair.ts'
 import { SavedFiles } from '../../../../aem/data/resume/service/saved-files.ts'
@@ -47,18 +48,25 @@ async function start() {
     return { order, directory, sh: (command: string) => execSync(command, { cwd: directory.work, encoding: 'utf8' }) }
   }
   const first = await place('a')
+  const relays = new Map<string, SnapshotRelay>()
   const open = (self: string, root = temporaryDirectory()): SavedFiles => {
     const host = {
       self,
       log: quiet,
-      nodes: { get: (id: string) => ({ state: grid.away.has(id) ? 'dead' : 'alive' }), watch: () => () => {} },
+      nodes: {
+        get: (id: string) => ({ state: grid.away.has(id) ? 'dead' : 'alive', attributes: { JobFormat: 5 } }),
+        watch: () => () => {},
+      },
       groups: { recovery: { isGivenUp: (id: string) => grid.leaving.has(id) } },
       trust: { isNodeRemoved: (id: string) => grid.removed.has(id) },
     }
+    const relay = new SnapshotRelay(host as never)
+    relays.set(self, relay)
     const ask = async (to: string, path: string, init?: RequestInit): Promise<Response> => {
       if (grid.away.has(to)) throw new RoostError('PEER_UNREACHABLE', `${to} is away`)
       const [peer, body] = [nodes[to as 'a'], JSON.parse(init!.body as string)]
-      if (path.endsWith('/folder')) return new Response(await peer.serve(jobId, body.saved, body.chunks, self))
+      if (path.endsWith('/folder')) return new Response(await peer.serve(jobId, body.saved, body, self))
+      if (path === '/folders/read') return new Response(await relays.get(to)!.read(body))
       await peer.take(jobId, body, self)
       return Response.json({})
     }
@@ -71,6 +79,7 @@ async function start() {
           directoryOf: () => first.directory,
         },
         controllers: { ask },
+        folders: { relay, chunking: async () => 'content-defined' },
         view: () => (grid.members.includes(self) ? job : undefined),
         membersOf: () => grid.members,
         lookUp: async () => ({ job, controller: grid.members[0]! }),

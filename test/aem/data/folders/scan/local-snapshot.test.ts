@@ -1,4 +1,4 @@
-import { appendFileSync, readdirSync, rmSync, statSync, writeFileSync } from 'node:fs'
+import { appendFileSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, test } from 'vitest'
 import { HashCache, LocalSnapshot, selectFiles } from '../../../../../aem/data/folders/scan/index.ts'
@@ -7,31 +7,32 @@ import { sha256Of } from '../../../../../aem/data/folders/index.ts'
 import { folderWith } from '../fixture.ts'
 
 const CHUNK = { sha256: sha256Of('old'), bytes: 3 }
+const CONTENT = { size: 3, chunks: [CHUNK.sha256] }
 
 test('caches hashes only for files that were not just written, and until they change', () => {
   const [path, directory] = [join(folderWith({ a: 'old' }), 'a'), folderWith({})]
   const [file, cache] = [localFile('a', path, statSync(path)), new HashCache(directory, 'key')]
-  cache.set(file, [CHUNK.sha256], file.ctimeMs + 1)
-  expect(cache.get(file)).toBeUndefined()
-  cache.set(file, [CHUNK.sha256], file.ctimeMs + 5_000)
+  cache.set(file, CONTENT, file.ctimeMs + 1)
+  expect(cache.get(file, 'fixed')).toBeUndefined()
+  cache.set(file, CONTENT, file.ctimeMs + 5_000)
   cache.save()
-  expect(new HashCache(directory, 'key').get(file)).toEqual([CHUNK.sha256])
-  expect(cache.get({ ...file, ctimeMs: file.ctimeMs + 1 })).toBeUndefined()
+  expect(new HashCache(directory, 'key').get(file, 'fixed')).toEqual(CONTENT)
+  expect(cache.get({ ...file, ctimeMs: file.ctimeMs + 1 }, 'fixed')).toBeUndefined()
   writeFileSync(join(directory, readdirSync(directory)[0]!), '[[')
-  expect(new HashCache(directory, 'key').get(file)).toBeUndefined()
+  expect(new HashCache(directory, 'key').get(file, 'fixed')).toBeUndefined()
 })
 
 test('still sends a file that grew after it was hashed, and notices one that was rewritten', async () => {
   const file = join(folderWith({ a: 'old' }), 'a')
   const [known, cache] = [localFile('a', file, statSync(file)), new HashCache(undefined, '')]
-  cache.set(known, [CHUNK.sha256], Infinity)
+  cache.set(known, CONTENT, Infinity)
   const local = new LocalSnapshot(cache)
   await local.take(await selectFiles([{ name: 'a', file }]))
   appendFileSync(file, 'er')
   expect(String(local.read(CHUNK))).toBe('old')
   writeFileSync(file, 'new')
   expect(() => local.read(CHUNK)).toThrow('keeps changing')
-  expect(cache.get(known)).toBeUndefined()
+  expect(cache.get(known, 'fixed')).toBeUndefined()
 })
 
 test('keeps the content of a busy file, and omits a file that has vanished', async () => {
@@ -42,4 +43,18 @@ test('keeps the content of a busy file, and omits a file that has vanished', asy
   expect(await local.take(selection)).toMatchObject({ files: 1, bytes: 3 })
   writeFileSync(join(root, 'a'), 'new')
   expect(String(local.read(CHUNK))).toBe('old')
+})
+
+test('does not take cached chunks of one kind for the other, and neither would a release', () => {
+  const [path, directory] = [join(folderWith({ a: '' }), 'a'), folderWith({})]
+  const [file, cache] = [{ ...localFile('a', path, statSync(path)), size: 5e6 }, new HashCache(directory, 'key')]
+  const fixed = { size: 5e6, chunks: [CHUNK.sha256, CHUNK.sha256] }
+  cache.set(file, fixed, Infinity)
+  expect(cache.get(file, 'content-defined')).toBeUndefined()
+  cache.set(file, { ...fixed, sizes: [2e6, 3e6] }, Infinity)
+  cache.save()
+  expect(cache.get(file, 'fixed')).toBeUndefined()
+  expect(new HashCache(directory, 'key').get(file, 'content-defined')?.sizes).toEqual([2e6, 3e6])
+  // The releases use a row if this length is the number of fixed chunks.
+  expect(JSON.parse(readFileSync(join(directory, sha256Of('key')), 'utf8'))[0][5].length).toBeUndefined()
 })
