@@ -1,8 +1,11 @@
 /**
  * Compares roost with ssh, rsync and sshfs between three members' machines on a slow network. Run it as root:
  *
- *     node bench/wan.ts [--round-trip-ms 40] [--mbit 100] [--mib 64] [run] [folder] [results] [files] [mount]
+ *     node bench/wan.ts [--round-trip-ms 40] [--mbit 100] [--mib 64] [run] [folder] [results] [files] [mount] [chain] [memory]
+ *
+ * `chain` sends a folder to eight nodes and to one. `memory` compares the daemons' peaks at ten times the size.
  */
+import { readFileSync } from 'node:fs'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { parseArgs } from 'node:util'
 import { header, quick, row, summary, timeMs } from './support/report.ts'
@@ -73,13 +76,24 @@ const PARTS: Readonly<Record<string, readonly Comparison[]>> = {
   ],
 }
 
-const comparisons = (positionals.length > 0 ? positionals : Object.keys(PARTS)).flatMap((name) => {
-  if (PARTS[name]) return PARTS[name]
-  throw new Error(`there is no part ${name}; choose from ${Object.keys(PARTS).join(', ')}`)
+/** The parts that compare roost with itself, each on a grid of its own. */
+const SCALING_PARTS: Readonly<Record<string, () => Promise<void>>> = {
+  chain: () => withSlowGrid(9, speed, measureChain),
+  memory: () => withSlowGrid(3, speed, measureMemory),
+}
+
+const allParts = Object.keys({ ...PARTS, ...SCALING_PARTS })
+const parts = positionals.length > 0 ? positionals : quick ? Object.keys(PARTS) : allParts
+const comparisons = parts.flatMap((name) => {
+  if (allParts.includes(name)) return PARTS[name] ?? []
+  throw new Error(`there is no part ${name}; choose from ${allParts.join(', ')}`)
 })
 
 header('Jobs and files on a slow network, compared with ssh, rsync and sshfs', { ...speed, mib })
-await withSlowGrid(3, speed, async (grid) => {
+if (comparisons.length > 0) await withSlowGrid(3, speed, compare)
+for (const name of parts) await SCALING_PARTS[name]?.()
+
+async function compare(grid: SlowGrid): Promise<void> {
   await prepare(grid)
   for (const { name, before = '', roost, peer, runsCount = 1 } of comparisons) {
     await grid.on(1, `TOP=$PWD; ${before}`)
@@ -89,7 +103,35 @@ await withSlowGrid(3, speed, async (grid) => {
     row(`${name}: roost`, ours.timesMs, 'ms', summary(theirs.timesMs).median)
     console.log(`    MiB sent by each host: roost ${ours.sentMib.join(', ')}; by hand ${theirs.sentMib.join(', ')}`)
   }
-})
+}
+
+async function measureChain(grid: SlowGrid): Promise<void> {
+  const send = async (count: number, content = NOISE): ReturnType<typeof measure> => {
+    await grid.on(1, `mkdir -p to-${count}; ${content} >to-${count}/model.bin`)
+    return measure(grid, `cd to-${count}; roost run --nodes ${count} --where 'Name != "m1"' --here --yes true`, 1, 9)
+  }
+  // A daemon loads code for its first job.
+  await send(8, 'head -c 2M /dev/urandom')
+  const [one, eight] = [await send(1), await send(8)]
+  row('folder to one node', one.timesMs, 'ms')
+  row('folder to eight nodes', eight.timesMs, 'ms', summary(one.timesMs).median)
+  console.log(`    MiB sent by each host: to one ${one.sentMib.join(', ')}; to eight ${eight.sentMib.join(', ')}`)
+}
+
+async function measureMemory({ on }: SlowGrid): Promise<void> {
+  const peakMibAt = async (host: number): Promise<number> => {
+    const { pid } = JSON.parse(await on(host, 'roost status --json')) as { pid: number }
+    return Number(/VmHWM:\s*(\d+)/.exec(readFileSync(`/proc/${pid}/status`, 'utf8'))?.[1]) / 1024
+  }
+  let firstMib: number | undefined
+  for (const size of [mib, 10 * mib]) {
+    const noise = `head -c ${size * 512}K /dev/urandom`
+    await on(1, `mkdir ${size}; cd ${size}; ${noise} >a; ${noise} | tr '\\20-\\377' x >b; ${THERE} --here --yes true`)
+    const peaksMib = await Promise.all([1, 2, 3].map(peakMibAt))
+    row(`peak memory of a daemon, folder of ${size} MiB`, peaksMib, 'MiB', firstMib)
+    firstMib ??= summary(peaksMib).median
+  }
+}
 
 function inFolder(folder: string, command: string, edit = 'true'): Pick<Comparison, 'roost' | 'peer'> {
   const [remote, rsync] = [`$TOP/remote/${folder}`, `rsync -az -e "${SSH}"`]
@@ -123,8 +165,9 @@ async function measure(
   { on, network }: SlowGrid,
   script: string,
   runsCount: number,
+  hostsCount = 3,
 ): Promise<{ readonly timesMs: number[]; readonly sentMib: number[] }> {
-  const beforeBytes = [1, 2, 3].map((host) => network.sentBytes(host))
+  const beforeBytes = Array.from({ length: hostsCount }, (_, at) => network.sentBytes(at + 1))
   const timesMs: number[] = []
   while (timesMs.length < runsCount) timesMs.push(await timeMs(() => on(1, `TOP=$PWD; ${script}`)))
   await sleep(REST_MS)
