@@ -8,6 +8,7 @@
 // Options: `--rows N` sets the size, and `--quick` uses a small one.
 import { parseArgs } from 'node:util'
 import type { Locator, Page } from 'playwright-core'
+import { oneCellGrid } from '../test/support/whole-grid.ts'
 import { connect } from '../client.ts'
 import { createRuntime, generateKey } from '../node/keys/index.ts'
 import { MachineList } from '../node/machines/machine-list.ts'
@@ -88,8 +89,8 @@ async function serveMachines(page: Page, count: number): Promise<void> {
   const list = new MachineList({
     runtime: createRuntime(generateKey()),
     roster: { view: { nodes: new Map() } },
+    grid: oneCellGrid(() => []),
     nodes: {
-      list: () => [],
       find: async () => ({ candidates, explanation: { reason: 'nobody-left', failedCount: 0 } }),
     },
   } as never)

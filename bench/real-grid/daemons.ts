@@ -74,7 +74,7 @@ export class Daemons {
       JSON.stringify({ labels, discovery, software: [], plugins: { aem: false, xfs: false, monitor: false } }),
     )
     const child = await machine.up(...(this.#ticket ? ['--join', this.#ticket] : []))
-    const { nodes } = (await machine.ask('/nodes')) as { nodes: [NodeReport] }
+    const { nodes } = (await machine.ask('/nodes?scope=cell')) as { nodes: [NodeReport] }
     const [{ id, addresses, attributes, sinceMs }] = nodes
     const node = { id, name, addresses, attributes, joinedMs: this.nowMs - sinceMs }
     this.#trace.nodes.push(node)

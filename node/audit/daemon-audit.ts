@@ -1,5 +1,5 @@
 import { join } from 'node:path'
-import type { Log, Member, Nodes } from '../../overlay/contract/index.ts'
+import type { Log, Member, Nodes, WholeGrid } from '../../overlay/contract/index.ts'
 import {
   asRoostError,
   AUDIT_ACTION,
@@ -20,11 +20,13 @@ import {
   type RequestEvent,
   type RosterStatement,
   type UnansweredNode,
+  resolveNode,
+  type AskedNode,
 } from '../../overlay/index.ts'
 import { decode } from '../codec/index.ts'
 import { currentRequest } from '../api/index.ts'
 import type { AuditReport, AuditSearch, AuditSurface, AuditVerification } from '../api/index.ts'
-import { resolveName, type Vo } from '../vo/index.ts'
+import type { Vo } from '../vo/index.ts'
 import { AuditFiles } from './disk.ts'
 import { rosterRecordOf } from './roster-records.ts'
 
@@ -41,7 +43,8 @@ export interface AuditDependencies {
   readonly restoredAtMs?: number | undefined
   readonly isClient: boolean
   readonly network: ProtocolHost
-  readonly nodes: Pick<Nodes, 'list' | 'get' | 'watch'>
+  readonly nodes: Pick<Nodes, 'list' | 'get' | 'watch' | 'hasSeveralCells'>
+  readonly grid: WholeGrid
   readonly vo: Vo
   readonly log: Log
 }
@@ -53,6 +56,8 @@ export class DaemonAudit implements Audit, AuditSurface {
   readonly #unwatch: readonly (() => void)[]
   /** The revoked nodes whose attempt to connect has been recorded. They keep trying. */
   readonly #turnedAway = new Set<PeerId>()
+  /** The names in the last census. */
+  #names = new Map<PeerId, string>()
   #warnedAtMs = -Infinity
 
   constructor(parts: AuditDependencies) {
@@ -67,10 +72,8 @@ export class DaemonAudit implements Audit, AuditSurface {
           .list()
           .filter(({ id }) => ['active', 'unknown'].includes(vo.roster.view.standingOf('node', id)))
           .map(({ id, state }) => ({ id, isUp: state === 'alive' || state === 'suspect' })),
-      enrolled: () =>
-        [...vo.roster.view.nodes.values()]
-          .filter((node) => !node.isClient && vo.roster.view.standingOf('node', node.id) === 'active')
-          .map(({ id }) => id),
+      allNodes: () => this.#allNodes(),
+      fanOut: parts.grid.fanOut,
       sponsorOf: (node) => vo.members.sponsorOf(node),
       withNames: (text) => this.#withNames(text),
       authenticate: (proof, from) => this.#authenticate(proof, from),
@@ -108,7 +111,7 @@ export class DaemonAudit implements Audit, AuditSurface {
       throw new RoostError('DENIED', "only an admin can read another member's audit records", {
         hint: 'leave out --member to see your own',
       })
-    const node = asked.node === undefined ? undefined : this.#resolveNode(asked.node)
+    const node = asked.node === undefined ? undefined : await this.#resolveNode(asked.node)
     const query = auditQueryShape(
       { ...asked, member: isOwn ? reader.member : member, node, isDirect: mine === 'true' },
       'query',
@@ -180,25 +183,32 @@ export class DaemonAudit implements Audit, AuditSurface {
     }
   }
 
+  /** Lists the nodes to search. Those that discovery does not list are tried, since this node may have just started. */
+  async #allNodes(): Promise<AskedNode[]> {
+    const { grid, vo } = this.#parts
+    const { nodes, forgotten } = await grid.census()
+    this.#names = new Map(nodes.map(({ id, name }) => [id, name]))
+    const current = nodes.filter(({ id }) => ['active', 'unknown'].includes(vo.roster.view.standingOf('node', id)))
+    return [
+      ...current.map(({ id, state }) => ({ id, state: state === 'left' ? ('dead' as const) : state })),
+      ...forgotten.map(({ id }) => ({ id })),
+    ]
+  }
+
   /** Finds a node by name or id, even if it is long gone. */
-  #resolveNode(text: string): PeerId {
-    const { vo, nodes } = this.#parts
-    const ids = new Set([...vo.roster.view.nodes.keys(), ...nodes.list().map(({ id }) => id)])
-    try {
-      return resolveName(
-        text,
-        Array.from(ids, (id) => this.#named(id)),
-        'node',
-      ).id
-    } catch (thrown) {
-      const { code, message } = asRoostError(thrown)
-      throw code === 'MEMBER_NOT_FOUND' ? new RoostError('NODE_NOT_FOUND', message) : thrown
-    }
+  async #resolveNode(text: string): Promise<PeerId> {
+    const ids = new Set([...this.#parts.vo.roster.view.nodes.keys(), ...(await this.#allNodes()).map(({ id }) => id)])
+    return resolveNode(
+      text,
+      Array.from(ids, (id) => this.#named(id)),
+    ).id
   }
 
   #named(id: PeerId): Member {
     const { vo, nodes } = this.#parts
-    return { id, name: nodes.get(id)?.name ?? vo.roster.view.nodes.get(id)?.name ?? vo.members.get(id)?.name ?? id }
+    // Looking up a node of another cell would make the daemon monitor it.
+    const current = nodes.hasSeveralCells?.() ? this.#names.get(id) : nodes.get(id)?.name
+    return { id, name: current ?? vo.roster.view.nodes.get(id)?.name ?? vo.members.get(id)?.name ?? id }
   }
 
   #withNames(text: string): string {

@@ -78,7 +78,11 @@ export async function loadSettings(sources: SettingsSources): Promise<Settings> 
     sensors: sensorsOf(layers),
     software: first('software') ?? DEFAULT_SOFTWARE,
     ...(discovery && {
-      discovery: { cellSize: discovery['cell-size'], layoutIntervalMs: discovery['layout-interval'] },
+      discovery: {
+        cellSize: discovery['cell-size'],
+        layoutIntervalMs: discovery['layout-interval'],
+        fanOut: discovery['fan-out'],
+      },
     }),
     logLevel: first('log-level') ?? 'info',
     logSize: first('log-size') ?? 10 * 1024 ** 2,

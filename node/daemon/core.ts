@@ -8,7 +8,7 @@ import {
   shape,
   ticketLabelsShape,
 } from '../../overlay/index.ts'
-import type { Caller, Candidate, Member, NodeInfo, Lending } from '../../overlay/contract/index.ts'
+import type { Caller, Candidate, Member, NodeInfo, Lending, WholeGrid } from '../../overlay/contract/index.ts'
 import { steadyClock } from '../clock/index.ts'
 import { decode } from '../codec/index.ts'
 import { parseLabel } from '../config/index.ts'
@@ -51,6 +51,7 @@ const inviteBody = shape.record({
 })
 
 export interface CoreDependencies extends HealthDependencies {
+  readonly grid: WholeGrid
   readonly self: SelfDescription
   readonly maintenance: MaintenancePlan
   readonly availability: OwnAvailability
@@ -111,6 +112,7 @@ export class DaemonCore implements Core {
         ...(vo.roster.view.standingOf('node', network.self) === 'revoked' && { isRevoked: true }),
       },
       nodes,
+      ...((discovery.hasSeveralCells?.() || this.#parts.client?.isListPartial) && { hasSeveralCells: true }),
       ...(away.length > 0 && { away }),
       maintenance: [...maintenance.windows()],
       ...(lending.refusal !== undefined && { pause: { reason: lending.refusal } }),
@@ -119,17 +121,24 @@ export class DaemonCore implements Core {
     }
   }
 
-  /** Returns this node, unless it is a client, followed by the others sorted by name. */
   nodes(): readonly NodeReport[] {
+    return this.#reportAll(this.#parts.discovery.list())
+  }
+
+  async allNodes(): ReturnType<Core['allNodes']> {
+    const { nodes, unreached } = await this.#parts.grid.census()
+    return { nodes: this.#reportAll(nodes), ...(unreached.length > 0 && { unreached: [...unreached] }) }
+  }
+
+  /** Returns this node, unless it is a client, followed by the others sorted by name. */
+  #reportAll(nodes: readonly NodeInfo[]): NodeReport[] {
     const isOther = ({ id }: NodeInfo): number => Number(id !== this.#parts.network.self)
-    const sorted = this.#parts.discovery
-      .list()
-      .toSorted(
-        (one, other) =>
-          isOther(one) - isOther(other) ||
-          one.name.localeCompare(other.name, 'en', { numeric: true }) ||
-          (one.id < other.id ? -1 : 1),
-      )
+    const sorted = nodes.toSorted(
+      (one, other) =>
+        isOther(one) - isOther(other) ||
+        one.name.localeCompare(other.name, 'en', { numeric: true }) ||
+        (one.id < other.id ? -1 : 1),
+    )
     return sorted.map((node) => report(node))
   }
 
@@ -140,7 +149,7 @@ export class DaemonCore implements Core {
   readonly search: Core['search'] = (query, options) => this.#parts.discovery.find(query, options)
 
   async node(idOrName: string): Promise<NodeReport> {
-    const node = this.#resolve(idOrName)
+    const node = await this.#parts.grid.resolve(idOrName)
     const { candidates } = await this.#parts.discovery.find(
       { where: 'true', count: 1 },
       { timeoutMs: LIVE_MS_MAX, among: new Set([node.id]) },
@@ -267,21 +276,6 @@ export class DaemonCore implements Core {
     const { discovery, self, maintenance } = this.#parts
     discovery.update({ attributes: self.attributes() })
     return { windows: [...maintenance.windows()] }
-  }
-
-  /** Finds a node by name or id, or failing that by a prefix or suffix of its id. Throws unless exactly one matches. */
-  #resolve(idOrName: string): NodeInfo {
-    const nodes = this.#parts.discovery.list()
-    const named = nodes.filter(({ name, id }) => name === idOrName || id === idOrName)
-    const matching =
-      named.length > 0 ? named : nodes.filter(({ id }) => id.startsWith(idOrName) || id.endsWith(idOrName))
-    if (matching.length > 1)
-      throw new RoostError('ID_AMBIGUOUS', `"${idOrName}" matches ${matching.length} nodes`, {
-        data: { ids: matching.map(({ id }) => id) },
-      })
-    if (matching[0] === undefined)
-      throw new RoostError('NODE_NOT_FOUND', `no node has a name or id that matches "${idOrName}"`)
-    return matching[0]
   }
 }
 

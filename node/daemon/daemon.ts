@@ -26,6 +26,7 @@ import { admitsGuests, DaemonSessions, Enrolment, SharedListener } from './accou
 import { DaemonApplications, JobSockets, Tunnels } from './applications/index.ts'
 import { DaemonCore } from './core.ts'
 import { startDiscovery } from './discovery.ts'
+import { connectWholeGrid } from './whole-grid.ts'
 import { enterGrid } from './grid.ts'
 import { Intake } from './intake.ts'
 import { NodeStateStore } from './state-store.ts'
@@ -175,10 +176,12 @@ async function start(
   })
   cleanups.push(stop)
   knownNodes = discovery
+  const grid = connectWholeGrid({ discovery, client, network, vo, fanOut: options.discovery?.fanOut })
   identity.onClone = () => discovery.update({ sequenceAbove: Date.now() })
   link.useDiscovery(discovery)
   cleanups.push(addressBook.follow(network.self, discovery))
   audit = new DaemonAudit({
+    grid,
     restoredAtMs: restoredMarker?.atMs,
     dataDir: data.path,
     isClient,
@@ -205,7 +208,7 @@ async function start(
   })
   cleanups.push(startPeriodicTasks({ discovery, network, link, self, availability, remembered, log }))
 
-  const policies = await startPolicies(policy, { vo, network, nodes: discovery, data, log })
+  const policies = await startPolicies(policy, { wholeGrid: grid, vo, network, nodes: discovery, data, log })
   const applications = await DaemonApplications.start({ isClient, data, network, discovery, trust: vo.trust, log })
   cleanups.push(() => applications.stop())
   const outdated = (): string[] => listOutdated(link, discovery)
@@ -263,6 +266,7 @@ async function start(
   const plugins: PluginHost = await startPlugins(options.plugins, {
     builtInPlugins: dependencies.builtInPlugins,
     hosting: {
+      grid,
       dataDir: data.path,
       restored,
       userDir: options.userDir,
@@ -316,6 +320,7 @@ async function start(
     userName: options.userName,
   })
   const recovery = lazyRecovery({
+    fanOut: grid.fanOut,
     vo,
     network,
     nodes: discovery,
@@ -326,6 +331,7 @@ async function start(
     workload,
   })
   const core = new DaemonCore({
+    grid,
     groups,
     departure,
     availability,
@@ -357,7 +363,7 @@ async function start(
     tokens,
     audit,
     core,
-    machines: lazyMachines({ vo, network, nodes: discovery, audit, core, lending, maintenance, self, isClient }),
+    machines: lazyMachines({ grid, vo, network, nodes: discovery, audit, core, lending, maintenance, self, isClient }),
     lending: isClient ? undefined : lending,
     vo: membership,
     recovery,

@@ -16,7 +16,7 @@ export function lazyMachines({ vo: { roster, trust }, ...parts }: Dependencies):
   let loading: Promise<MachineSurface> | undefined
   return () =>
     (loading ??= import('../machines/index.ts').then(({ GridHealth, MachineControl, MachineList, MachineSearch }) => ({
-      list: new MachineList({ nodes: parts.nodes, runtime: parts.network.runtime, roster }),
+      list: new MachineList({ grid: parts.grid, nodes: parts.nodes, runtime: parts.network.runtime, roster }),
       search: new MachineSearch(parts),
       health: new GridHealth({ ...parts, runtime: parts.network.runtime, roster }),
       control: new MachineControl({ ...parts, roster, trust }),

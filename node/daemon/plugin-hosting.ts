@@ -31,6 +31,7 @@ export interface PluginHostingDependencies {
   readonly admitsGuests?: Host['admitsGuests']
   readonly network: Network
   readonly nodes: Nodes
+  readonly grid: Host['grid']
   /** Set on a client. */
   readonly gateway?: Host['gateway']
   readonly trust: Trust
@@ -101,6 +102,7 @@ export async function leaseHost(
       watch: (listener) => track(nodes.watch(listener)),
       offer: (source, read) => track(nodes.offer(source, read)),
     },
+    grid: dependencies.grid,
     directory: directoryOf(network, applications.of({ type: 'plugin', plugin: plugin.name })),
     groups: groups.for(track),
     events: {

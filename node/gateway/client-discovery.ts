@@ -47,6 +47,8 @@ export interface ClientDiscoveryOptions {
  * is stable while that node is up, because idempotency keys are valid only at the node that accepted a job.
  */
 export class ClientDiscovery implements Discovery {
+  /** Whether the gateway's list is only one of several cells. */
+  isListPartial = false
   readonly #parts: ClientDiscoveryDependencies
   readonly #plugins: readonly string[]
   readonly #owner: DescriptorOwner
@@ -162,6 +164,7 @@ export class ClientDiscovery implements Discovery {
     const { runtime, onAddress, store } = this.#parts
     const attempts = this.#candidates().map((one) => () => this.#ask(one))
     const { peer, view } = await staggered(attempts.slice(0, ASKED_COUNT_MAX), STAGGER_MS)
+    this.isListPartial = view.hasSeveralCells === true
     const nodes = view.nodes.filter(({ id }) => id !== runtime.self)
     for (const { id, addresses } of nodes) onAddress(id, addresses)
     this.#setNodes(nodes.map((node) => ({ ...node, sinceMs: runtime.nowMs - node.sinceMs })))

@@ -28,7 +28,7 @@ const RELAXED_COUNT_MAX = 4
 
 /** Explains which machines each condition of a query excludes. */
 export async function diagnose(
-  { nodes, runtime }: Pick<SurveyDependencies, 'nodes' | 'runtime'>,
+  { nodes, grid, runtime }: Pick<SurveyDependencies, 'nodes' | 'grid' | 'runtime'>,
   where: string,
   signal: AbortSignal,
 ): Promise<Diagnosis> {
@@ -51,7 +51,9 @@ export async function diagnose(
     await yieldToEvents(undefined, { signal })
   }
   const unreachable: Diagnosis['unreachable'] = []
-  const silent = nodes.list().filter(({ id, state }) => !answers.has(id) && (isComplete || state !== 'alive'))
+  const silent = (await grid.census()).nodes.filter(
+    ({ id, state }) => !answers.has(id) && (isComplete || state !== 'alive'),
+  )
   for (const { id, name, attributes } of silent) {
     if (conditions.every((one) => !isStaticOn(one, attributes) || one.holds(attributes, runtime)))
       unreachable.push({ id, name })

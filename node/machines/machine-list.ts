@@ -1,5 +1,5 @@
 import type { Caller } from '../../overlay/contract/index.ts'
-import { attributeOf, availabilityOf, isOwner, knownAttribute, RoostError } from '../../overlay/index.ts'
+import { attributeOf, availabilityOf, isOwner, knownAttribute, resolveNode } from '../../overlay/index.ts'
 import type { MachineDetail, MachineListing, MachineRow, QueryVocabulary } from '../api/index.ts'
 import { selectMachines } from './query.ts'
 import { Survey, type SurveyDependencies, type SurveyedMachine } from './survey.ts'
@@ -31,13 +31,7 @@ export class MachineList {
 
   async get(nameOrId: string, caller: Caller): Promise<MachineDetail> {
     const { machines } = await this.#survey.read()
-    // Ids come first, because a machine could take another's id as its name.
-    const byId = machines.find(({ id }) => id === nameOrId)
-    const [found, other] = byId ? [byId] : machines.filter(({ name }) => name === nameOrId)
-    const hint = 'choose one from the list of machines'
-    if (!found) throw new RoostError('NODE_NOT_FOUND', `no machine has the name or id "${nameOrId}"`, { hint })
-    if (other) throw new RoostError('ID_AMBIGUOUS', `several machines are called "${nameOrId}"`, { hint })
-    const machine = await this.#survey.refresh(found)
+    const machine = await this.#survey.refresh(resolveNode(nameOrId, machines))
     const row = this.#rowOf(machine, Infinity)
     return {
       ...row,

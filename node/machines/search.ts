@@ -1,7 +1,7 @@
 import { PassThrough } from 'node:stream'
 import { boundedLines, lineStream } from '../../lib/http/index.ts'
 import { attributeText } from '../../lib/terminal/index.ts'
-import type { Fetch } from '../../overlay/contract/index.ts'
+import type { Fetch, WholeGrid } from '../../overlay/contract/index.ts'
 import {
   asRoostError,
   attributeOf,
@@ -33,6 +33,7 @@ const BUCKET_COUNT_MAX = 12
 
 export interface SearchDependencies {
   readonly nodes: Pick<Discovery, 'list' | 'find' | 'watchQuery'>
+  readonly grid: WholeGrid
   readonly network: { readonly runtime: Runtime; peerFetch(peer: PeerId): Fetch }
   readonly core: Pick<Core, 'gateway'>
 }
@@ -46,7 +47,7 @@ export class MachineSearch implements SearchSurface {
   }
 
   diagnose(where: string, signal: AbortSignal): Promise<Diagnosis> {
-    return diagnose({ nodes: this.#parts.nodes, runtime: this.#parts.network.runtime }, where, signal)
+    return diagnose({ ...this.#parts, runtime: this.#parts.network.runtime }, where, signal)
   }
 
   async summarize({ where, attribute, timeoutMs }: SummaryRequest, signal: AbortSignal): Promise<AttributeSummary> {

@@ -1,4 +1,4 @@
-import type { Candidate, Nodes, NodeState } from '../../overlay/contract/index.ts'
+import type { Candidate, Nodes, NodeState, WholeGrid } from '../../overlay/contract/index.ts'
 import {
   presenceOf,
   type Attributes,
@@ -19,7 +19,8 @@ const WAIT_MS = 1_000
 const JOIN_MS = 30_000
 
 export interface SurveyDependencies {
-  readonly nodes: Pick<Nodes, 'list' | 'find'>
+  readonly nodes: Pick<Nodes, 'find'>
+  readonly grid: WholeGrid
   readonly runtime: Pick<Runtime, 'self' | 'nowMs' | 'wallMs' | 'rng'>
   readonly roster: { readonly view: Pick<RosterView, 'nodes' | 'members' | 'standingOf' | 'isOwnMachine' | 'cordons'> }
 }
@@ -34,7 +35,7 @@ export interface SurveyedMachine extends Presence {
 
 /**
  * Collects all machines from three sources. A search gives current attributes, and reaches beyond the home cell. The
- * failure detector gives states. The roster adds the machines that went down before this daemon started. Nothing is
+ * census gives states. The roster adds the machines that went down before this daemon started. Nothing is
  * asked unless somebody is looking.
  */
 export class Survey {
@@ -43,7 +44,7 @@ export class Survey {
   /** When each machine was first seen in the roster. */
   readonly #admittedAtMs = new Map<PeerId, number>()
   #dueAtMs = -Infinity
-  #ready: Promise<void> | undefined
+  #ready: Promise<unknown> | undefined
   #hasCoveredGrid = false
 
   constructor(parts: SurveyDependencies) {
@@ -52,13 +53,15 @@ export class Survey {
   }
 
   async read(): Promise<{ machines: SurveyedMachine[]; isComplete: boolean }> {
-    const { nodes, runtime, roster } = this.#parts
+    const { grid, runtime, roster } = this.#parts
     if (runtime.nowMs >= this.#dueAtMs) this.#ready = this.#start()
     await this.#ready
     const { view } = roster
     const all = new Map<PeerId, SurveyedMachine>()
     for (const { id, name, attributes } of this.#answers.values()) all.set(id, { id, name, state: 'alive', attributes })
-    for (const node of nodes.list()) {
+    for (const node of grid.known()) {
+      // The census knows such a node only from the roster.
+      if (node.sequence === 0 && node.state === 'dead') continue
       const { id, name, state, sinceMs, attributes } = node
       const current = (state === 'alive' && this.#answers.get(id)?.attributes) || attributes
       all.set(id, {
@@ -92,10 +95,12 @@ export class Survey {
     return { ...machine, attributes: (answer ?? machine).attributes }
   }
 
-  #start(): Promise<void> {
+  #start(): Promise<unknown> {
     const { promise: waited, resolve } = Promise.withResolvers<void>()
     const timer = setTimeout(resolve, WAIT_MS)
-    return Promise.race([waited, this.#askAll()]).finally(() => clearTimeout(timer))
+    return Promise.race([waited, Promise.all([this.#askAll(), this.#parts.grid.census()])]).finally(() =>
+      clearTimeout(timer),
+    )
   }
 
   async #askAll(): Promise<void> {

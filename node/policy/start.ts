@@ -1,4 +1,4 @@
-import type { Log, Nodes } from '../../overlay/contract/index.ts'
+import type { Log, Nodes, WholeGrid } from '../../overlay/contract/index.ts'
 import type { DataDirectory } from '../data/index.ts'
 import type { Network } from '../net/index.ts'
 import type { PolicySurface } from '../api/index.ts'
@@ -15,10 +15,19 @@ export interface Policies {
   readonly surface: PolicySurface
 }
 
+interface Parts {
+  readonly vo: Vo
+  readonly network: Network
+  readonly nodes: Nodes
+  readonly wholeGrid: WholeGrid
+  readonly data: DataDirectory
+  readonly log: Log
+}
+
 /** Loads this node's own policy, and connects it and the grid policy to those who consult them. */
 export async function startPolicies(
   grid: GridPolicy,
-  { vo, network, nodes, data, log }: { vo: Vo; network: Network; nodes: Nodes; data: DataDirectory; log: Log },
+  { vo, network, nodes, wholeGrid, data, log }: Parts,
 ): Promise<Policies> {
   const { members, roster } = vo
   const own = new NodePolicy({
@@ -34,12 +43,12 @@ export async function startPolicies(
     grid,
     decisions,
     members,
-    nodes,
+    nodes: { list: () => wholeGrid.known() },
     requireAccess: (id) => vo.requireAccess(id),
   })
   return {
     placement: decisions,
     applications: new ApplicationPolicy(network.self, grid, decisions),
-    surface: { explainer, own },
+    surface: { explainer, own, refreshNodes: () => wholeGrid.census() },
   }
 }

@@ -6,7 +6,7 @@ import {
   GROUP_COUNT_MAX,
   LEDGER_KIND,
   replicaReportShape,
-  Semaphore,
+  fanOut,
   shape,
   splitGroupId,
 } from '../../overlay/index.ts'
@@ -24,13 +24,13 @@ const MEASURE_MS = 5_000
 const DESCRIBE_MS = 120_000
 /** How long a leader takes to notice that its heartbeats go unanswered. */
 const NOTICE_MS = 500
-const ASKED_AT_ONCE = 64
 const REPLY_BYTES_MAX = 4 * 1024 ** 2
 
 export interface RecoveryDependencies {
   readonly vo: Vo
   readonly network: Pick<Network, 'self' | 'runtime' | 'peerFetch'>
   readonly nodes: Nodes
+  readonly fanOut?: number
   readonly groups: DaemonGroups
   readonly workload: () => Workload | undefined
   readonly quotas: QuotaAdmin
@@ -114,11 +114,14 @@ export class GridSurvey {
   ): Promise<GridSurvey> {
     const survey = new GridSurvey(parts)
     const { view } = parts.vo.roster
-    const semaphore = new Semaphore(ASKED_AT_ONCE)
     const machines = (among ?? [...survey.names.keys()]).filter(
       (id) => ['active', 'unknown'].includes(view.standingOf('node', id)) && !view.nodes.get(id)?.isClient,
     )
-    await Promise.all(machines.map((id) => semaphore.run(() => survey.#visit(id, timeoutMs))))
+    await fanOut(
+      machines.map((id) => ({ id })),
+      ({ id }) => survey.#visit(id, timeoutMs),
+      parts.fanOut,
+    )
     // These leaders either reach machines that this one cannot, or lost them a moment ago.
     const doubted = survey.quorums.flatMap(({ best, voters, missing }) =>
       best?.state === 'leader' && 2 * missing.length >= voters.length ? best.node : [],

@@ -1,4 +1,5 @@
-import { KeyedMutex, Semaphore, type PeerId, type ProtocolHost } from '../env/index.ts'
+import { fanOut, type AskedNode } from '../census/index.ts'
+import { KeyedMutex, type PeerId, type ProtocolHost } from '../env/index.ts'
 import { asRoostError, RoostError } from '../error/index.ts'
 import { partsOfChain } from './batch.ts'
 import { ChainStore } from './chain-store.ts'
@@ -19,9 +20,6 @@ const REPAIR_MS = 5_000
 const RETRY_MS = 30_000
 /** The timeout of a search or check at one node, which may have to read all its records. */
 const ASK_MS_MAX = 30_000
-const ASKED_AT_ONCE = 16
-/** How many nodes beyond the known ones a search tries. Each needs a lookup, and many may be gone. */
-const UNKNOWN_ASKED_MAX = 16
 
 /** A node whose records may be missing from a result. */
 export interface UnansweredNode {
@@ -91,7 +89,7 @@ export class AuditLog {
   ): Promise<{ entries: AuditEntry[]; unanswered: UnansweredNode[] }> {
     const search = { ...this.#searchFor(query), proof, ask: this.#ask, signer: this.#store.signer }
     const newest = new NewestEntries(query.count)
-    const { unanswered } = await this.#onAllNodes((node) => searchNode(node, search, newest), query.node)
+    const { unanswered } = await this.#onEach(await this.#allNodes(), (node) => searchNode(node, search, newest))
     for (const entry of others.toReversed()) if (search.matches(entry)) newest.add(entry)
     return { entries: newest.list().reverse(), unanswered }
   }
@@ -99,30 +97,33 @@ export class AuditLog {
   /** Checks all copies of the chains that the member behind `proof` may read. */
   async verify(proof: string): Promise<{ chains: ChainSummary[]; faults: AuditFault[]; unanswered: UnansweredNode[] }> {
     const verification = new Verification(this.#ask, this.#store.signer, proof)
-    const { answered, unanswered } = await this.#onAllNodes((node) => verification.collect(node))
-    const failed = await onEach([...answered], (node) => verification.compare(node, answered))
+    const { answered, unanswered } = await this.#onEach(await this.#allNodes(), (node) => verification.collect(node))
+    const holders = Array.from(answered, (id) => ({ id }))
+    const { unanswered: failed } = await this.#onEach(holders, (node) => verification.compare(node, answered))
     return { chains: verification.chains, faults: verification.faults, unanswered: [...unanswered, ...failed] }
   }
 
   readonly #ask: Ask = (node, request) =>
     node === this.#env.self ? this.#answer(node, request) : this.#env.call(node, request, { timeoutMs: ASK_MS_MAX })
 
-  async #onAllNodes(
+  /** Includes this machine even if it is a client, because it has records of its own. */
+  async #allNodes(): Promise<AskedNode[]> {
+    const { self } = this.#env
+    return [{ id: self }, ...(await this.#ports.allNodes()).filter(({ id }) => id !== self)]
+  }
+
+  async #onEach(
+    nodes: readonly AskedNode[],
     work: (node: PeerId) => Promise<void>,
-    wanted?: PeerId,
   ): Promise<{ answered: Set<PeerId>; unanswered: UnansweredNode[] }> {
-    const nodes = this.#ports.nodes()
-    const answered = new Set([this.#env.self, ...nodes.flatMap(({ id, isUp }) => (isUp ? [id] : []))])
-    const down = nodes.filter(({ id }) => !answered.has(id)).map(({ id }) => ({ id, reason: 'it is down' }))
-    const known = new Set([this.#env.self, ...nodes.map(({ id }) => id)])
-    const unknown = this.#ports.enrolled().filter((id) => !known.has(id))
-    for (const [at, id] of unknown.entries()) {
-      if (at < UNKNOWN_ASKED_MAX || id === wanted) answered.add(id)
-      else down.push({ id, reason: 'it was not asked; select it with --node' })
+    const { answers, unreached } = await fanOut(nodes, ({ id }) => work(id), this.#ports.fanOut)
+    return {
+      answered: new Set(answers.map(({ node }) => node.id)),
+      unanswered: unreached.map(({ node, code, reason }) => ({
+        id: node,
+        reason: code === 'PROTOCOL_UNKNOWN' ? 'its version of roost keeps no audit log' : reason,
+      })),
     }
-    const failed = await onEach([...answered], work)
-    for (const { id } of failed) answered.delete(id)
-    return { answered, unanswered: [...failed, ...down] }
   }
 
   #searchFor(query: AuditQuery): Search {
@@ -189,17 +190,4 @@ export class AuditLog {
     }
     sync().catch((error: unknown) => asRoostError(error).code === 'CANCELLED' || this.#ports.onError(error))
   }
-}
-
-/** Runs `work` for each node, and returns those for which it failed. */
-async function onEach(nodes: readonly PeerId[], work: (node: PeerId) => Promise<void>): Promise<UnansweredNode[]> {
-  const semaphore = new Semaphore(ASKED_AT_ONCE)
-  const failed: UnansweredNode[] = []
-  const attempt = (id: PeerId): Promise<void> =>
-    work(id).catch((thrown: unknown) => {
-      const { code, message } = asRoostError(thrown)
-      failed.push({ id, reason: code === 'PROTOCOL_UNKNOWN' ? 'its version of roost keeps no audit log' : message })
-    })
-  await Promise.all(nodes.map((id) => semaphore.run(() => attempt(id))))
-  return failed
 }

@@ -1,3 +1,4 @@
+import type { AskedNode } from '../census/index.ts'
 import type { PeerId } from '../env/index.ts'
 
 /** A file of consecutive batches of one chain. `first` is the index of the first one. */
@@ -48,10 +49,12 @@ export interface AuditPorts {
   readonly restoredAtMs?: number | undefined
   /** Whether this node is a client, which keeps no copies. */
   readonly isClient?: boolean | undefined
-  /** Lists the known nodes, without clients. */
+  /** Lists the nodes of the home cell, without clients. */
   nodes(): readonly { readonly id: PeerId; readonly isUp: boolean }[]
-  /** Lists the roster's active nodes, without clients. Discovery forgets lost nodes, and knows part of a large grid. */
-  enrolled(): readonly PeerId[]
+  /** Lists the nodes that a search covers, in all cells. */
+  allNodes(): Promise<readonly AskedNode[]>
+  /** The number of nodes that a search asks at a time. */
+  readonly fanOut?: number
   /** Returns the member who answers for a node, or undefined if the roster does not list the node. */
   sponsorOf(node: PeerId): string | undefined
   /** Replaces the ids of members and nodes in a text with their names. */

@@ -32,6 +32,7 @@ export type {
   ReplicatedService,
 } from '../replica/index.ts'
 export type { Log } from '../env/index.ts'
+export type { Answers, AskedNode, AskLimits, Census, UnreachedNode, WholeGrid } from './grid.ts'
 export type { GpuLoad, GpuProcess, Gpus } from './gpus.ts'
 export type {
   DiskShares,

@@ -1,4 +1,5 @@
 import type { Hono } from 'hono'
+import type { WholeGrid } from './grid.ts'
 import type { Audit, AuditTable } from '../audit/index.ts'
 import type { Log, PeerId, ProtocolHost, Runtime } from '../env/index.ts'
 import type { Quotas } from '../quota/index.ts'
@@ -177,6 +178,7 @@ export interface Host extends ProtocolHost {
   /** On a client, returns the node that acts for it. Throws `PEER_UNREACHABLE` while the client is offline. */
   readonly gateway?: () => Promise<PeerId>
   readonly nodes: Nodes
+  readonly grid: WholeGrid
   readonly directory: Directory
   readonly groups: Groups
   readonly events: Events

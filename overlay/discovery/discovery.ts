@@ -46,7 +46,7 @@ import { CellSource } from './cell-source.ts'
 import { Finder } from './finder.ts'
 import { Home } from './home.ts'
 import { readStoredState, type StoredState } from './stored-state.ts'
-import type { FindOptions, FindResult, NodeInfo, Query } from './nodes.ts'
+import type { FindOptions, FindResult, NodeInfo, Query, Sweep } from './nodes.ts'
 import { attributesToDescribe, Offers } from './offers.ts'
 import { RemoteNodes } from './remote-nodes.ts'
 import type { WatchOptions } from './standing-query.ts'
@@ -213,7 +213,7 @@ class MountedDiscovery implements GossipDiscovery {
             onSilent: (peer) => this.requestProbe(peer),
             onRefused: (peer, reason) => this.#onEvent({ type: 'refused', protocol: 'selection', peer, reason }),
           }),
-          descriptorOf: (peer) => this.#descriptorOf(peer),
+          descriptorOf: (peer) => this.#descriptorOf(peer) ?? this.#remoteNodes?.descriptorOf(peer),
           onAddress,
           onSilent: (peer) => this.requestProbe(peer),
           onMatch: (descriptor) => this.#remoteNodes?.noteAlive(descriptor),
@@ -349,6 +349,16 @@ class MountedDiscovery implements GossipDiscovery {
 
   find(query: Query, options: FindOptions): Promise<FindResult> {
     return (this.#finder ??= this.#createFinder()).find(query, options)
+  }
+
+  async sweep(timeoutMs: number): Promise<Sweep> {
+    const { descriptors, isComplete } = await (this.#finder ??= this.#createFinder()).sweep(timeoutMs)
+    for (const descriptor of descriptors) this.#remoteNodes?.remember(descriptor)
+    const sinceMs = this.#runtime.nowMs
+    const nodes = descriptors
+      .filter(({ peer }) => !this.#isRemoved?.(peer))
+      .map((descriptor) => infoOf({ peer: descriptor.peer, state: 'alive', sinceMs, descriptor }))
+    return { nodes, isComplete }
   }
 
   watchQuery(where: string, options: WatchOptions): Promise<void> {
@@ -533,7 +543,12 @@ const REMEMBERED_COUNT_MAX = 64
 /** The maximum number of seeds. The oldest are dropped first. */
 const SEED_COUNT_MAX = 64
 
-function infoOf({ peer, state, sinceMs, descriptor }: Member): NodeInfo {
+function infoOf({
+  peer,
+  state,
+  sinceMs,
+  descriptor,
+}: Pick<Member, 'peer' | 'state' | 'sinceMs' | 'descriptor'>): NodeInfo {
   const { name, attributes, addresses, sequence } = descriptor
   return { id: peer, name, state, sinceMs, attributes, addresses, sequence }
 }

@@ -1,3 +1,4 @@
+import { Abort } from '../env/index.ts'
 import type { Descriptor } from '../descriptor/index.ts'
 import type { CallEnv, CallOptions, PeerId } from '../env/index.ts'
 import { RoostError } from '../error/index.ts'
@@ -20,6 +21,8 @@ import { StandingQuery, WatchBudget, type WatchOptions } from './standing-query.
 
 /** The maximum number of nodes per query, more than any simulated grid has. */
 const WANTED_COUNT_MAX = 1_000_000
+/** The limit on the descriptors of a sweep, which is incomplete beyond it. */
+const SWEPT_COUNT_MAX = 100_000
 
 export interface FinderDependencies {
   /** Evaluates the query on this node without using the network. */
@@ -90,6 +93,30 @@ export class Finder {
     const best = candidates.sort((one, other) => other.rank - one.rank).slice(0, query.count)
     for (const candidate of best) onCandidate(candidate)
     return { candidates: best, rejections, explanation }
+  }
+
+  /** Collects all descriptors, which is the first step of a search alone. */
+  async sweep(timeoutMs: number): Promise<{ descriptors: Descriptor[]; isComplete: boolean }> {
+    const { source, callEnv, onAddress } = this.#dependencies
+    const found = new Map<PeerId, Descriptor>()
+    const end = new Abort()
+    const stream = source.seek(this.#readQuery({ where: 'true', count: 1 }), {
+      where: 'true',
+      wantedCount: SWEPT_COUNT_MAX,
+      deadlineMs: callEnv.nowMs + timeoutMs,
+      signal: end,
+      except: new Set(),
+      onFound(descriptors) {
+        for (const one of descriptors)
+          if (one.sequence > (found.get(one.peer)?.sequence ?? -1)) found.set(one.peer, one)
+      },
+      onRuledOut: () => {},
+    })
+    await callEnv.sleep(timeoutMs, stream.more(SWEPT_COUNT_MAX))
+    const isComplete = stream.isExhausted && stream.stats.failedCount === 0
+    end.abort()
+    for (const { peer, addresses } of found.values()) if (peer !== callEnv.self) onAddress(peer, addresses)
+    return { descriptors: [...found.values()], isComplete }
   }
 
   /** Runs a standing query. `watchHome` subscribes to changes in the home cell. */

@@ -24,6 +24,7 @@ export type {
   Query,
   Rejection,
   SearchEnd,
+  Sweep,
 } from './nodes.ts'
 export { SEARCH_DEFAULTS, type SearchOptions } from './search.ts'
 export type { CandidateSource, CandidateStream, SeekOptions, SourceStats } from './source.ts'

@@ -107,9 +107,16 @@ export interface FindResult {
   readonly explanation: Explanation
 }
 
+/** The nodes whose descriptors the cells hold. All are given as alive, although some may have failed. */
+export interface Sweep {
+  readonly nodes: readonly NodeInfo[]
+  /** Whether every cell answered. */
+  readonly isComplete: boolean
+}
+
 /** The local node's view of the grid's nodes. */
 export interface Nodes {
-  /** Returns the nodes of the home cell, which is the whole grid up to 512 nodes. */
+  /** Returns the nodes of the home cell, which is the whole grid up to 512 nodes. A census lists all. */
   list(): readonly NodeInfo[]
   /** Returns whether the grid has outgrown one cell, so that `list` is incomplete. */
   hasSeveralCells?(): boolean

@@ -55,6 +55,18 @@ export class RemoteNodes {
     if (followed) this.#update(followed, 'alive', describe(descriptor))
   }
 
+  /** Keeps the descriptor of a node that may be down, in case it is looked up. */
+  remember(descriptor: Descriptor): void {
+    const { peer, sequence } = descriptor
+    if (this.#dependencies.isRemote(peer) && sequence >= (this.#seen.get(peer)?.sequence ?? 0))
+      this.#seen.renew(peer, descriptor)
+  }
+
+  /** Returns a descriptor from an earlier search or sweep. */
+  descriptorOf(peer: PeerId): Descriptor | undefined {
+    return this.#seen.get(peer)
+  }
+
   /** Returns what is known about a remote node, and keeps that current from now on. */
   get(peer: PeerId): NodeInfo | undefined {
     const { env, isRemote } = this.#dependencies

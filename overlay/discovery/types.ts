@@ -13,7 +13,7 @@ import type { MembershipOptions } from '../membership/index.ts'
 import type { Contact, SamplingBatch, SamplingOptions } from '../sampling/index.ts'
 import type { LayoutChecker } from '../layout/index.ts'
 import type { PlanCache, Block, KnownGrid, SelectionOptions } from '../selection/index.ts'
-import type { Nodes } from './nodes.ts'
+import type { Nodes, Sweep } from './nodes.ts'
 import type { SearchOptions } from './search.ts'
 import type { WatchOptions } from './standing-query.ts'
 
@@ -85,6 +85,8 @@ export interface Discovery extends Nodes {
   kept(): Plain
   /** Reports nodes as they start and stop matching, until the signal aborts. Absent on a client. */
   watchQuery?(where: string, options: WatchOptions): Promise<void>
+  /** Collects the descriptors of all cells, without contacting each node. Absent on a client. */
+  sweep?(timeoutMs: number): Promise<Sweep>
   /** Contacts a node now, even if others are known. This merges two parts of a grid that have lost each other. */
   introduce(contact: Contact): void
 }

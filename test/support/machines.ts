@@ -29,7 +29,13 @@ export async function gridOf(
   count: number,
   machines: Machine[],
   settings: Settings | (() => Promise<Settings>) = {},
-  config: string | { readonly all: string; readonly hasSeveralCells?: boolean } = '',
+  config:
+    | string
+    | {
+        readonly all: string
+        readonly hasSeveralCells?: boolean
+        prepare?(machine: Machine, index: number): void
+      } = '',
 ): Promise<Member[]> {
   const members: Member[] = []
   for (let index = 0; index < count; index++) {
@@ -39,6 +45,7 @@ export async function gridOf(
     if (typeof config !== 'string') machine.configure(config.all)
     else if (index === 0 && config !== '') machine.configure(config)
     if (typeof config !== 'string' && config.hasSeveralCells) writeNodeKey(machine, index)
+    if (typeof config !== 'string') config.prepare?.(machine, index)
     const ticket = index === 0 ? undefined : (await members[0]!.machine.json('invite')).ticket
     const daemon = await machine.up(...(ticket === undefined ? [] : ['--join', ticket]))
     members.push({ machine, daemon, id: (await machine.ask('/status')).id })

@@ -6,7 +6,7 @@ import { GridFiles } from './grid-files.ts'
 import { listNodes, type KnownNode } from './node-names.ts'
 
 /** The query for all nodes that have a store, including full ones. */
-const STORES = { where: 'FreeStore =!= undefined', count: 1_000 }
+const STORES = { where: 'FreeStore =!= undefined', count: 100_000, timeoutMs: 60_000 }
 
 interface FoundStores {
   readonly nodes: readonly Pick<KnownNode, 'id' | 'name'>[]

@@ -40,7 +40,7 @@ const COPIES_COUNT = 3
 const WRITE_REFUSAL = /^(E[A-Z]+|DENIED|KEY_REQUIRED)$/
 
 export interface FilesDependencies {
-  readonly host: Pick<Host, 'runtime'>
+  readonly host: Pick<Host, 'runtime' | 'grid'>
   readonly volumes: Volumes
   readonly stores: Stores
   readonly reader: FileReader
@@ -81,8 +81,11 @@ export class Files {
   }
 
   async volumes(options?: { readonly isStale: boolean }): Promise<VolumeList> {
-    const { volumes, buckets, unreachable, downNodes, isIncomplete } =
-      await this.#dependencies.volumes.probeAll(options)
+    const [{ volumes, buckets, unreachable, isIncomplete }, { nodes }] = await Promise.all([
+      this.#dependencies.volumes.probeAll(options),
+      this.#dependencies.host.grid.census(),
+    ])
+    const downNodes = nodes.flatMap(({ name, state }) => (state === 'alive' ? [] : name)).sort()
     return {
       volumes,
       ...(buckets && { buckets }),

@@ -86,7 +86,7 @@ export async function startFiles(pluginHost: Host): Promise<RunningPlugin> {
     reader: new FileReader(parts, { local: host.self }),
     writer: new FileWriter(parts),
   }
-  const files = new Files({ ...fileAccess, stores })
+  const files = new Files({ ...fileAccess, host: pluginHost, stores })
   const temporaryUrls = new TemporaryUrls({ host: pluginHost, files })
   const handles = new FileHandles({ ...fileAccess, stores })
   const repair = new Repair(parts)

@@ -6,7 +6,7 @@ const CATALOGS_AT_ONCE_MAX = 16
 
 /** Returns the SQL table of volumes. It has only what the routes that are open to all members show. */
 export function fileTables(
-  host: Pick<Host, 'nodes' | 'trust'>,
+  host: Pick<Host, 'grid' | 'trust'>,
   files: Pick<Files, 'volumes' | 'volume' | 'health'>,
 ): readonly Table[] {
   async function rowOf(name: string): Promise<TableRow> {
@@ -47,7 +47,7 @@ export function fileTables(
     async *rows({ report }) {
       const { volumes: names, unreachable = [], isIncomplete } = await files.volumes()
       if (isIncomplete) report({ id: 'the volume directory', problem: 'the search did not finish' })
-      for (const { id, state } of host.nodes.list())
+      for (const { id, state } of (await host.grid.census()).nodes)
         if (state !== 'alive' && !host.trust.isNodeRemoved?.(id))
           report({ id, problem: 'it is down, and volumes that only it stores are missing' })
       for (const { name, reason } of unreachable) report({ id: `volume ${name}`, problem: reason })

@@ -18,7 +18,7 @@ export interface SlurmNode {
   readonly features: string
 }
 
-/** Lists the nodes that offer to run jobs, and those of the home cell that are down or take none, by name. */
+/** Lists the nodes that offer to run jobs, and those that are down or take none, by name. */
 export async function listNodes(context: CommandContext): Promise<SlurmNode[]> {
   const [offers, known] = await Promise.all([
     requestJson<{ nodes: Attributes[] }>(context, '/offers'),

@@ -24,7 +24,7 @@ export async function findByNumber(number: number, element: string, node: Depend
   const { controllers } = node
   const own = await storedWithNumber(number, node)
   const query = { number, prefix: String(number), all: true }
-  const { answers, unreached } = await controllers.list(query, await controllers.likeliestFirst())
+  const { answers, unreached } = await controllers.list(query)
   const remote = answers.flatMap(({ list }) => [...list.jobs.map(({ id }) => id), ...(list.numbered ?? [])])
   const ids = [...new Set([...own, ...remote])].filter(
     (id) => matches(id, number) && (element === '' || id === submittedIdOf(id)),

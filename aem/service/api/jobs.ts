@@ -77,7 +77,7 @@ export class JobApi {
         this.#withHeir({ ...summaryOf(view, this.#dependencies.nodes), ...(query.details && detailsOf(view)) }),
       )
     const isAsked = caller.via === 'peer'
-    const nodes = isAsked ? [] : await controllers.of(query.user)
+    const nodes = isAsked ? [] : await controllers.everyNode(query.user)
     const { answers, unreached } = await controllers.list(query, nodes)
     const current = [...own, ...answers.flatMap(({ list }) => list.jobs)]
     const coverage = isAsked ? { unreached, logs } : controllers.jobCoverage({ answers, unreached }, logs)
@@ -177,6 +177,8 @@ export class JobApi {
     if (scopes && JOB_ACTIONS[action].isOpenToAdmins && !isOwn(await remoteJobs.look(submittedIdOf(location.id))))
       requireScope(scopes, 'admin', "changing another member's job")
     if (location.controller !== undefined) return this.#forward(action, location.id, statement, call)
+    // The target may be in a cell that this controller has not heard from.
+    if (action === 'migrate') await this.#dependencies.controllers.everyNode()
     const view = await agent.perform(action, location.id, signed)
     return isOwn(view) ? ownJob(view) : publicJob(view)
   }

@@ -101,7 +101,9 @@ export class SubmitApi {
     const { modules, ...withoutModules } = description
     const lacksOnlyModules = misfit && modules && (await misfitOf?.(withoutModules)) === undefined
     const policy = this.#dependencies.policyOf({ owner, description })
-    const denial = !description.reserve && policy.classKey !== '' && policy.denialOnAll(this.#dependencies.nodes.list())
+    const { nodes } = this.#dependencies
+    const denial =
+      !description.reserve && policy.classKey !== '' && !nodes.hasSeveralCells?.() && policy.denialOnAll(nodes.list())
     const warnings = [
       denial && `no known node may run the job: ${denial}`,
       description.notify?.mail !== undefined && !sendsMail && NO_MAIL,

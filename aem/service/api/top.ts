@@ -3,9 +3,9 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import type { Nodes } from '../../../overlay/contract/index.ts'
 import type { PeerId } from '../../../overlay/index.ts'
 import type { BackEnd, GpuMonitor } from '../../execution/index.ts'
-import { CONTROLLERS_ASKED_MAX, type JobAgent } from '../../protocol/index.ts'
+import type { JobAgent } from '../../protocol/index.ts'
 import { boundedJson, topSchema, type Top, type TopNode } from '../http/index.ts'
-import { unreachedNode, type ControllerClient } from '../peers/index.ts'
+import type { ControllerClient } from '../peers/index.ts'
 import type { ApiRequest } from './context.ts'
 
 /**
@@ -24,13 +24,14 @@ export interface TopDependencies {
   readonly gpus?: GpuMonitor | undefined
   readonly agent: Pick<JobAgent, 'running'>
   readonly launcher: Pick<BackEnd, 'readings' | 'usageOf'>
-  readonly controllers: Pick<ControllerClient, 'of' | 'ask' | 'nodeCoverage'>
+  readonly controllers: Pick<ControllerClient, 'everyNode' | 'askEach' | 'nodeCoverage'>
 }
 
 /** Samples the current resource use of nodes and their units, for `roost top`. */
 export class TopSampler {
   readonly #dependencies: TopDependencies
   readonly #processors = new Processors()
+  #isAsking = false
   #last: { readonly atMs: number; readonly top: Promise<Top> } | undefined
 
   constructor(dependencies: TopDependencies) {
@@ -41,13 +42,12 @@ export class TopSampler {
   look({ caller }: Pick<ApiRequest, 'caller'>, only?: PeerId): Promise<Top> {
     if (caller.via === 'peer' || only === this.#dependencies.self)
       return this.#own().then((node) => ({ nodes: [node], unreached: [] }))
-    if (only !== undefined)
-      return this.#askNode(only, AbortSignal.timeout(ASK_TIMEOUT_MS)).then(
-        (nodes) => ({ nodes, unreached: [] }),
-        (error: unknown) => ({ nodes: [], unreached: [unreachedNode(only, error)] }),
-      )
+    if (only !== undefined) return this.#askNodes([only])
     const nowMs = performance.now()
-    if (this.#last === undefined || nowMs - this.#last.atMs > SHARED_MS) this.#last = { atMs: nowMs, top: this.#ask() }
+    if (this.#last === undefined || (!this.#isAsking && nowMs - this.#last.atMs > SHARED_MS)) {
+      this.#isAsking = true
+      this.#last = { atMs: nowMs, top: this.#ask().finally(() => (this.#isAsking = false)) }
+    }
     return this.#last.top
   }
 
@@ -61,27 +61,19 @@ export class TopSampler {
 
   async #ask(): Promise<Top> {
     const { controllers } = this.#dependencies
-    const others = await controllers.of(undefined)
-    const asked = others.slice(0, CONTROLLERS_ASKED_MAX)
-    const signal = AbortSignal.timeout(ASK_TIMEOUT_MS)
-    const call = asked.map((node) => this.#askNode(node, signal))
-    const [own, answers] = await Promise.all([this.#own(), Promise.allSettled(call)])
-    const nodes = answers.flatMap((answer) => (answer.status === 'fulfilled' ? answer.value : []))
-    const unreached = answers.flatMap((answer, index) =>
-      answer.status === 'rejected' ? [unreachedNode(asked[index]!, answer.reason)] : [],
-    )
-    const notAsked = others.slice(CONTROLLERS_ASKED_MAX).map((node) => ({ node, reason: 'skipped: too many nodes' }))
-    return {
-      nodes: this.#dependencies.isClient ? nodes : [own, ...nodes],
-      ...controllers.nodeCoverage([...unreached, ...notAsked]),
-    }
+    const others = await controllers.everyNode()
+    const [own, { nodes, unreached }] = await Promise.all([this.#own(), this.#askNodes(others)])
+    return { nodes: this.#dependencies.isClient ? nodes : [own, ...nodes], ...controllers.nodeCoverage(unreached) }
   }
 
-  async #askNode(node: PeerId, signal: AbortSignal): Promise<TopNode[]> {
-    const response = await this.#dependencies.controllers.ask(node, '/top', { signal })
-    const { nodes } = topSchema.parse(await boundedJson(response, TOP_BYTES_MAX))
+  async #askNodes(nodes: readonly PeerId[]): Promise<Top> {
     // A node may report only on itself.
-    return nodes.filter(({ id }) => id === node)
+    const read = async (response: Response, node: PeerId): Promise<TopNode[]> =>
+      topSchema.parse(await boundedJson(response, TOP_BYTES_MAX)).nodes.filter(({ id }) => id === node)
+    const { values, unreached } = await this.#dependencies.controllers.askEach(nodes, '/top', read, {
+      timeoutMs: ASK_TIMEOUT_MS,
+    })
+    return { nodes: values.flat(), unreached }
   }
 
   async #gpus(): Promise<NonNullable<TopNode['gpus']>> {

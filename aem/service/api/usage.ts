@@ -9,7 +9,7 @@ import {
   type GridNames,
   type RecordFormat,
 } from '../../accounting/index.ts'
-import { CONTROLLERS_ASKED_MAX, isAuthenticRecord, type UsageRecord } from '../../protocol/index.ts'
+import { isAuthenticRecord, type UsageRecord } from '../../protocol/index.ts'
 import type { UsageLedger } from '../../store/index.ts'
 import { boundedLines, type UsageQuery, type UsageSums, type UsageTotalsQuery } from '../http/index.ts'
 import { unreachedNode, type ControllerClient, type Coverage } from '../peers/index.ts'
@@ -25,12 +25,13 @@ const AT_ONCE_COUNT = 50
 
 export interface UsageDependencies {
   readonly ledger: UsageLedger
-  readonly controllers: Pick<ControllerClient, 'of' | 'ask' | 'nodeCoverage'>
+  readonly controllers: Pick<ControllerClient, 'everyNode' | 'askEach' | 'nodeCoverage'>
   readonly crypto: Pick<Crypto, 'verify'>
-  readonly host: Pick<Host, 'trust' | 'nodes'>
+  readonly host: Pick<Host, 'trust' | 'grid'>
 }
 
 type Unreached = UsageSums['unreached']
+type NodeResponse = { readonly node: PeerId; readonly response: Response }
 
 /**
  * Collects usage records from the ledgers of all reachable nodes. Most records are stored on several nodes and are
@@ -57,7 +58,7 @@ export class UsageAccounts {
     format: FormatName,
     call: ApiRequest,
   ): Promise<{ type: string; body: ReadableStream<Uint8Array> } & Coverage> {
-    const { records, unreached } = await this.#ask(query, call)
+    const { records, unreached } = await this.#ask(query, call, { probesFirst: true })
     const written = pipe(
       records,
       (source) => requireComplete(source, unreached),
@@ -68,42 +69,58 @@ export class UsageAccounts {
     return { type: RECORD_FORMATS[format].type, ...coverage, body: ReadableStream.from(written) }
   }
 
+  /**
+   * Opens the responses in batches, because each stays open until it has been read. With `probesFirst`, `unreached`
+   * covers the later batches from the start.
+   */
   async #ask(
     query: UsageQuery,
     { caller, signal }: ApiRequest,
+    { probesFirst = false } = {},
   ): Promise<{ records: AsyncGenerator<UsageRecord, void, void>; unreached: Unreached }> {
-    const nodes = caller.via === 'peer' ? [] : await this.#dependencies.controllers.of(undefined)
+    const { controllers, host } = this.#dependencies
     const parameters = new URLSearchParams({ format: 'json' })
     for (const [name, value] of Object.entries(query)) if (value !== undefined) parameters.set(name, String(value))
-    const asked = nodes.slice(0, CONTROLLERS_ASKED_MAX)
-    const answers = await Promise.allSettled(
-      asked.map((node) => this.#askNode(node, `/usage/records?${parameters}`, signal)),
-    )
-    const unreached: Unreached = nodes
-      .slice(CONTROLLERS_ASKED_MAX)
-      .map((node) => ({ node, reason: 'skipped: too many nodes' }))
-    const responses = new Map<PeerId, Response>()
-    for (const [index, answer] of answers.entries())
-      if (answer.status === 'fulfilled') responses.set(asked[index]!, answer.value)
-      else unreached.push(unreachedNode(asked[index]!, answer.reason))
-    return { records: this.#once(query, responses, unreached), unreached }
-  }
-
-  async #askNode(node: PeerId, path: string, signal: AbortSignal): Promise<Response> {
-    const late = new AbortController()
-    const timer = setTimeout(() => late.abort(), ASK_TIMEOUT_MS)
-    try {
-      const signals = [signal, late.signal, AbortSignal.timeout(ANSWER_TIMEOUT_MS)]
-      return await this.#dependencies.controllers.ask(node, path, { signal: AbortSignal.any(signals) })
-    } finally {
-      clearTimeout(timer)
+    const path = `/usage/records?${parameters}`
+    const unreached: Unreached = []
+    let waiting = caller.via === 'peer' ? [] : [...(await controllers.everyNode())]
+    if (probesFirst) {
+      const discard = async (response: Response, node: PeerId): Promise<PeerId> => {
+        await response.body?.cancel()
+        return node
+      }
+      const probed = await controllers.askEach(waiting.splice(host.grid.fanOut), path, discard, {
+        signal,
+        timeoutMs: ASK_TIMEOUT_MS,
+      })
+      waiting = [...waiting, ...probed.values]
+      unreached.push(...probed.unreached)
     }
+    const openBatch = async (): Promise<NodeResponse[]> => {
+      const limits = {
+        signal: AbortSignal.any([signal, AbortSignal.timeout(ANSWER_TIMEOUT_MS)]),
+        timeoutMs: ASK_TIMEOUT_MS,
+      }
+      const batch = await controllers.askEach(
+        waiting.splice(0, host.grid.fanOut),
+        path,
+        async (response, node) => ({ node, response }),
+        limits,
+      )
+      unreached.push(...batch.unreached)
+      return batch.values
+    }
+    async function* responses(first: readonly NodeResponse[]): AsyncGenerator<NodeResponse> {
+      yield* first
+      while (waiting.length > 0) yield* await openBatch()
+    }
+    return { records: this.#once(query, responses(await openBatch()), unreached), unreached }
   }
 
   /** Yields local and then remote records, without duplicates. Adds a node to `unreached` if its response fails. */
   async *#once(
     query: UsageQuery,
-    responses: ReadonlyMap<PeerId, Response>,
+    responses: AsyncIterable<NodeResponse>,
     unreached: Unreached,
   ): AsyncGenerator<UsageRecord, void, void> {
     const seen = new Set<string>()
@@ -112,7 +129,7 @@ export class UsageAccounts {
       seen.add(record.unitId)
       yield record
     }
-    for (const [node, response] of responses)
+    for await (const { node, response } of responses)
       try {
         for await (const record of recordsIn(response)) {
           // Accept a relayed record only with the signature of the node that ran the unit.
@@ -168,9 +185,9 @@ function isSelected({ owner, node, home: origin, unitId, endedAtMs }: UsageRecor
 }
 
 /** Prefers a node's current name. The roster also knows the nodes that are down. */
-function namesIn({ trust: { vo, members }, nodes }: UsageDependencies['host']): GridNames {
-  const enrolled = new Map(members?.nodes?.().map(({ id, name }) => [id, name]))
-  return { vo, memberName: (id) => members?.get(id)?.name, nodeName: (id) => nodes.get(id)?.name ?? enrolled.get(id) }
+function namesIn({ trust: { vo, members }, grid }: UsageDependencies['host']): GridNames {
+  const names = new Map([...(members?.nodes?.() ?? []), ...grid.known()].map(({ id, name }) => [id, name]))
+  return { vo, memberName: (id) => members?.get(id)?.name, nodeName: (id) => names.get(id) }
 }
 
 async function* writtenAs(

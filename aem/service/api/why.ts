@@ -47,6 +47,9 @@ export const WHY_NODES_MAX = 500
 const MATCHING_COUNT = 100
 /** Timeout for each of the two rounds of requests: attributes, then allocations. */
 const ASK_MS = 3_000
+/** The limits of the search for all offers. It ends as soon as every node has answered or failed. */
+const OFFERS_COUNT_MAX = 100_000
+const OFFERS_MS = 60_000
 /**
  * Maximum number of busy nodes to ask when they will have capacity, and of free nodes to ask what they have reserved.
  * Other nodes are explained without these details.
@@ -81,7 +84,7 @@ export interface WhyDependencies {
     | 'leaderships'
   >
   readonly logGroups: Pick<LogGroups, 'replicasOf' | 'ownLeader'>
-  readonly controllers: Pick<ControllerClient, 'ask' | 'resolve'>
+  readonly controllers: Pick<ControllerClient, 'ask' | 'askEach' | 'resolve'>
   readonly jobs: Pick<JobApi, 'show'>
   readonly localUnits: Pick<LocalUnitApi, 'unitWait'>
 }
@@ -160,9 +163,9 @@ export class JobExplainer {
   /** Returns the attributes of the nodes that run jobs, with the `Cores` and `Memory` that they offer to jobs. */
   async offers({ caller, signal }: ApiRequest): Promise<Record<string, unknown>[]> {
     if (caller.via === 'peer') throw new RoostError('DENIED', 'send this request to your local node')
-    const query = { where: 'FreeCores >= 0 && Production =!= false', count: WHY_NODES_MAX }
-    const { candidates } = await this.#dependencies.nodes.find(query, { timeoutMs: ASK_MS, signal })
-    const reports = await this.#fetchCapacities(candidates.slice(0, CAPACITY_QUERIES_MAX).map(({ id }) => id))
+    const query = { where: 'FreeCores >= 0 && Production =!= false', count: OFFERS_COUNT_MAX }
+    const { candidates } = await this.#dependencies.nodes.find(query, { timeoutMs: OFFERS_MS, signal })
+    const reports = await this.#fetchCapacities(candidates.map(({ id }) => id))
     return candidates.map(({ id, attributes }) => {
       const capacity = reports.get(id)?.capacity
       return { ...attributes, ...(capacity && { Cores: capacity.cores, Memory: capacity.memoryBytes }) }
@@ -303,17 +306,15 @@ export class JobExplainer {
   /** Fetches capacity reports from the given nodes, omitting those that do not respond. */
   async #fetchCapacities(ids: readonly PeerId[]): Promise<ReadonlyMap<PeerId, CapacityReport>> {
     const { self, agent, controllers } = this.#dependencies
-    const signal = AbortSignal.timeout(ASK_MS)
-    const asked = await Promise.allSettled(
-      ids.map(async (id): Promise<[PeerId, CapacityReport]> => {
-        if (id === self) return [id, agent.capacityReport()]
-        return [
-          id,
-          parseCapacityReport(await boundedJson(await controllers.ask(id, '/room', { signal }), CAPACITY_BYTES_MAX)),
-        ]
-      }),
+    const read = async (response: Response, id: PeerId): Promise<[PeerId, CapacityReport]> => [
+      id,
+      parseCapacityReport(await boundedJson(response, CAPACITY_BYTES_MAX)),
+    ]
+    const others = ids.filter((id) => id !== self)
+    const reports = new Map(
+      others.length === 0 ? [] : (await controllers.askEach(others, '/room', read, { timeoutMs: ASK_MS })).values,
     )
-    return new Map(asked.flatMap((result) => (result.status === 'fulfilled' ? [result.value] : [])))
+    return ids.includes(self) ? reports.set(self, agent.capacityReport()) : reports
   }
 }
 

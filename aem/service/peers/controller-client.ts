@@ -1,4 +1,4 @@
-import type { Host } from '../../../overlay/contract/index.ts'
+import type { Host, AskLimits } from '../../../overlay/contract/index.ts'
 import { asRoostError, BoundedMap, errorFromRecord, RoostError, type PeerId } from '../../../overlay/index.ts'
 import {
   CONTROLLERS_ASKED_MAX,
@@ -9,7 +9,7 @@ import {
   type JobLogStatus,
   type JobAgent,
 } from '../../protocol/index.ts'
-import { jobCoverage, nodeCoverage, unreachedNode, type Coverage, type UnreachedNode } from './coverage.ts'
+import { jobCoverage, nodeCoverage, type Coverage, type GridView, type UnreachedNode } from './coverage.ts'
 import {
   boundedJson,
   jobListSchema,
@@ -36,7 +36,7 @@ const ERROR_BYTES_MAX = 65_536
 /** Timeout for fetching a log, so that a stalled controller does not block watchers forever. */
 const LOG_TIMEOUT_MS = 15_000
 
-type Reach = Pick<Host, 'self' | 'nodes' | 'directory' | 'peerFetch' | 'trust'>
+type Reach = Pick<Host, 'self' | 'nodes' | 'grid' | 'directory' | 'peerFetch' | 'trust' | 'groups'>
 
 /** Locates the controllers of jobs and sends requests to them. */
 export class ControllerClient {
@@ -66,7 +66,7 @@ export class ControllerClient {
   }
 
   /**
-   * Resolves an id or prefix to a job and its controller. A prefix is sent to the live nodes, up to the fan-out limit.
+   * Resolves an id or prefix to a job and its controller. A prefix is sent to all live nodes.
    * Jobs with a controller take precedence over jobs that are only stored, whether remotely or locally (`keptHere`).
    *
    * Throws `JOB_NOT_FOUND` or `ID_AMBIGUOUS`. Throws `GROUP_UNREACHABLE` if the job exists but no node takes it over in
@@ -74,7 +74,7 @@ export class ControllerClient {
    */
   async resolve(prefix: string, keptHere: readonly JobId[] = []): Promise<{ id: JobId; controller: PeerId }> {
     if (isJobId(prefix)) return { id: prefix, controller: await this.#controllerOf(prefix) }
-    const { answers, unreached } = await this.list({ prefix, all: true }, await this.likeliestFirst())
+    const { answers, unreached } = await this.list({ prefix, all: true })
     // Filter again, because older versions ignore the prefix and list their newest jobs.
     const isSelected = (id: string): boolean => isJobId(id) && id.startsWith(prefix)
     const controlled = new Map(
@@ -99,7 +99,7 @@ export class ControllerClient {
       async (thrown: unknown) => {
         if (this.isSmallGrid || asRoostError(thrown).code !== 'JOB_NOT_FOUND') throw thrown
         // Jobs that ended long ago are no longer in the directory.
-        const likeliest = await this.likeliestFirst()
+        const likeliest = await this.#likeliestFirst()
         return this.#find(jobId, { living: () => likeliest, pointers: async () => [] })
       },
     )
@@ -108,55 +108,73 @@ export class ControllerClient {
   }
 
   /** Returns the nodes to search. In a large grid, controllers of the local user's jobs come first. */
-  async likeliestFirst(): Promise<readonly PeerId[]> {
+  async #likeliestFirst(): Promise<readonly PeerId[]> {
     const living = this.#living()
-    return this.isSmallGrid ? living : [...new Set([...(await this.of(this.#host.trust.user)), ...living])]
+    const { user } = this.#host.trust
+    return this.isSmallGrid || user === undefined ? living : [...new Set([...(await this.of(user)), ...living])]
   }
 
   /**
-   * Returns the other nodes that may control jobs of `user`, or all other live nodes if `user` is undefined. In a small
-   * grid, the directory only adds controllers that are down, so that they can be reported as unreached.
+   * Returns the other nodes that may control jobs of `user`. In a small grid, the directory only adds controllers that
+   * are down, so that they can be reported as unreached.
    */
-  async of(user: string | undefined): Promise<readonly PeerId[]> {
+  async of(user: string): Promise<readonly PeerId[]> {
     const { directory, self } = this.#host
     const living = this.#living()
-    if (user === undefined) return living
     const found = await directory.findControllers(user, { timeoutMs: ASK_TIMEOUT_MS }).catch(() => living)
     return [...new Set([...(this.isSmallGrid ? living : []), ...found])].filter((node) => node !== self)
   }
 
-  /** Fetches job lists from the given nodes, and reports the nodes that returned none. */
+  /** Returns the other live nodes of all cells, and the controllers of `user` even if they are down. */
+  async everyNode(user?: string): Promise<readonly PeerId[]> {
+    const { grid, directory, self } = this.#host
+    const [{ nodes }, controllers] = await Promise.all([
+      grid.census(),
+      user === undefined ? [] : directory.findControllers(user, { timeoutMs: ASK_TIMEOUT_MS }).catch(() => []),
+    ])
+    const live = nodes.flatMap(({ id, state }) => (state === 'alive' ? id : []))
+    return [...new Set([...live, ...controllers])].filter((id) => id !== self)
+  }
+
+  /** Fetches a job route from many nodes, with the grid's fan-out. The time limit covers `read`. */
+  async askEach<Value>(
+    nodes: readonly PeerId[],
+    path: string,
+    read: (response: Response, node: PeerId) => Promise<Value>,
+    limits: AskLimits,
+  ): Promise<{ values: Value[]; unreached: UnreachedNode[] }> {
+    const { answers, unreached } = await this.#host.grid.ask(
+      nodes.map((id) => ({ id })),
+      async ({ id }, signal) => read(await this.ask(id, path, { signal }), id),
+      limits,
+    )
+    return {
+      values: answers.map(({ value }) => value),
+      unreached: unreached.map(({ node, code, reason }) => ({ node, code, reason })),
+    }
+  }
+
+  /** Fetches job lists, by default from every node, and reports the nodes that returned none. */
   async list(
     query: Partial<JobListQuery>,
-    nodes: readonly PeerId[],
+    nodes?: readonly PeerId[],
   ): Promise<{ answers: { node: PeerId; list: JobList }[]; unreached: UnreachedNode[] }> {
     const parameters = new URLSearchParams()
     for (const [name, value] of Object.entries(query)) if (value !== undefined) parameters.set(name, String(value))
     const isLong = query.details === true || (query.limit ?? 0) > JOBS_LISTED_DEFAULT
     const bytesMax = isLong ? LONG_LIST_BYTES_MAX : LIST_BYTES_MAX
-    const signal = AbortSignal.timeout(isLong ? LONG_LIST_TIMEOUT_MS : ASK_TIMEOUT_MS)
-    const asked = nodes.slice(0, CONTROLLERS_ASKED_MAX)
-    const results = await Promise.allSettled(
-      asked.map(async (node) => {
-        const response = await this.ask(node, `/jobs?${parameters}`, { signal })
-        return { node, list: jobListSchema.parse(await boundedJson(response, bytesMax)) }
-      }),
+    const { values, unreached } = await this.askEach(
+      nodes ?? (await this.everyNode(query.user)),
+      `/jobs?${parameters}`,
+      async (response, node) => ({ node, list: jobListSchema.parse(await boundedJson(response, bytesMax)) }),
+      { timeoutMs: isLong ? LONG_LIST_TIMEOUT_MS : ASK_TIMEOUT_MS },
     )
-    const unreached = results.flatMap((result, index) =>
-      result.status === 'rejected' ? [unreachedNode(asked[index]!, result.reason)] : [],
-    )
-    return {
-      answers: results.flatMap((result) => (result.status === 'fulfilled' ? [result.value] : [])),
-      unreached: [
-        ...unreached,
-        ...nodes.slice(CONTROLLERS_ASKED_MAX).map((node) => ({ node, reason: 'skipped: too many nodes' })),
-      ],
-    }
+    return { answers: values, unreached }
   }
 
   /** Returns what is missing from an answer that was collected from all live nodes, of which some `failed`. */
   nodeCoverage(failed: readonly UnreachedNode[]): Coverage {
-    return nodeCoverage(failed, this.#host)
+    return nodeCoverage(failed, this.#view())
   }
 
   /** Returns what is missing from the result of `list`, given the job logs that this node replicates. */
@@ -165,7 +183,7 @@ export class ControllerClient {
     ownLogs: JobLogStatus[],
   ): Coverage {
     const reports = new Map(answers.map(({ node, list }) => [node, list.logs])).set(this.#host.self, ownLogs)
-    return jobCoverage(reports, unreached, this.#host)
+    return jobCoverage(reports, unreached, this.#view())
   }
 
   /**
@@ -222,6 +240,13 @@ export class ControllerClient {
     if (response.ok) return response
     const body = (await boundedJson(response, ERROR_BYTES_MAX).catch(() => ({}))) as { error?: unknown }
     throw errorFromRecord(body.error)
+  }
+
+  /** Returns all cells as of the last census. */
+  #view(): GridView {
+    const { self, groups, grid, nodes } = this.#host
+    const known = new Map(grid.known().map((node) => [node.id, node]))
+    return { self, groups, nodes: { list: () => [...known.values()], get: (id) => known.get(id) ?? nodes.get(id) } }
   }
 
   #remember(id: JobId, controller: PeerId): void {

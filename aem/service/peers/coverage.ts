@@ -7,7 +7,7 @@ import type { JobList } from '../http/index.ts'
 export type Coverage = Pick<JobList, 'unreached' | 'isDegraded'>
 export type UnreachedNode = Coverage['unreached'][number]
 
-interface GridView {
+export interface GridView {
   readonly self: PeerId
   readonly nodes: Pick<Nodes, 'list' | 'get'>
   readonly groups?: Pick<Groups, 'recovery'>

@@ -8,3 +8,4 @@ export {
   rulesOf,
   type Declared,
 } from './declaration.ts'
+export { unreachedSchema } from './unreached.ts'

@@ -1,6 +1,6 @@
 import { z } from '@hono/zod-openapi'
-import { body, createRouter, json, route } from '../../../lib/http/routes/index.ts'
-import type { Caller, Nodes } from '../../../overlay/contract/index.ts'
+import { body, createRouter, json, route, unreachedSchema } from '../../../lib/http/routes/index.ts'
+import type { Caller, Nodes, UnreachedNode } from '../../../overlay/contract/index.ts'
 import { LOCAL_OR_PEER } from '../../../overlay/index.ts'
 import {
   availabilityReportSchema,
@@ -39,7 +39,10 @@ import { findLines, JSON_LINES } from './find-lines.ts'
 /** The daemon operations behind the core routes. They throw `RoostError`s. */
 export interface Core {
   status(): Status
+  /** Lists the home cell. */
   nodes(): readonly NodeReport[]
+  /** Lists the nodes of all cells, and names those whose state could not be confirmed. */
+  allNodes(): Promise<{ nodes: NodeReport[]; unreached?: UnreachedNode[] }>
   /** Returns the node that accepts this machine's jobs. */
   gateway(): Promise<string>
   readonly search: Nodes['find']
@@ -91,9 +94,17 @@ export const routes = {
     responses: json(statusSchema, 'Status'),
   }),
   nodes: route('GET /nodes', {
-    summary: 'List the nodes that this node knows',
+    summary: 'List the nodes of the grid',
     access: { callers: LOCAL_OR_PEER, scope: 'read' },
-    responses: json(z.object({ nodes: z.array(nodeSchema) }), 'Nodes'),
+    request: {
+      query: z.object({
+        scope: z.enum(['grid', 'cell']).optional().openapi({ description: 'Default: `grid`; for a peer, `cell`.' }),
+      }),
+    },
+    responses: json(
+      z.object({ nodes: z.array(nodeSchema), unreached: z.array(unreachedSchema).optional() }),
+      'The nodes, and those of them whose state could not be confirmed',
+    ),
   }),
   members: route('GET /members', {
     summary: 'List the names of the members',
@@ -231,7 +242,10 @@ export const routes = {
 export function coreRoutes(core: Core) {
   return createRouter()
     .openapi(routes.status, (context) => context.json(core.status(), 200))
-    .openapi(routes.nodes, (context) => context.json({ nodes: [...core.nodes()] }, 200))
+    .openapi(routes.nodes, async (context) => {
+      const { scope = context.env.caller.via === 'peer' ? 'cell' : 'grid' } = context.req.valid('query')
+      return context.json(scope === 'grid' ? await core.allNodes() : { nodes: [...core.nodes()] }, 200)
+    })
     .openapi(routes.members, (context) => context.json({ members: core.members() }, 200))
     .openapi(routes.node, async (context) => context.json(await core.node(context.req.valid('param').id), 200))
     .openapi(routes.find, async (context) => {

@@ -124,6 +124,10 @@ export const statusSchema = z
         .openapi({ description: 'True if this node was revoked or the grid dissolved.' }),
     }),
     nodes: z.object({ alive: z.number(), suspect: z.number(), dead: z.number(), left: z.number() }),
+    hasSeveralCells: z
+      .boolean()
+      .optional()
+      .openapi({ description: 'True if `nodes` and `away` cover only one of several cells. `/nodes` lists all.' }),
     away: z
       .array(z.object({ id: z.string(), name: z.string(), state: z.string(), lastSeenAtMs: z.number() }))
       .optional()

@@ -6,7 +6,11 @@ import { findReplySchema, findRequestSchema, nodeSchema } from './core-schemas.t
 
 const ids = z.array(z.string().max(64)).max(10_000).optional()
 
-export const gatewayViewSchema = z.object({ nodes: z.array(nodeSchema).max(100_000), plugins: z.array(z.string()) })
+export const gatewayViewSchema = z.object({
+  nodes: z.array(nodeSchema).max(100_000),
+  plugins: z.array(z.string()),
+  hasSeveralCells: z.boolean().optional(),
+})
 const gatewaySearchSchema = findRequestSchema.extend({
   timeoutMs: z.number().min(0).max(600_000),
   among: ids,
@@ -45,8 +49,9 @@ export function gatewayRoutes(core: Core) {
   return createRouter()
     .openapi(routes.gateway, async (context) => context.json({ id: await core.gateway() }, 200))
     .openapi(routes.nodes, (context) => {
-      const plugins = core.status().plugins.flatMap(({ name, state }) => (state === 'running' ? name : []))
-      return context.json({ nodes: [...core.nodes()], plugins }, 200)
+      const status = core.status()
+      const plugins = status.plugins.flatMap(({ name, state }) => (state === 'running' ? name : []))
+      return context.json({ nodes: [...core.nodes()], plugins, hasSeveralCells: status.hasSeveralCells }, 200)
     })
     .openapi(routes.search, async (context) => {
       const { where, rank, count, timeoutMs, among, except } = context.req.valid('json')

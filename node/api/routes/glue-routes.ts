@@ -27,9 +27,9 @@ export function glueRoutes(core: Core) {
     const query = { where: 'true', count: MACHINES_COUNT_MAX, timeoutMs: SEARCH_MS }
     const up = (await core.find(query, context.req.raw.signal)).nodes.map((node) => ({ ...node, isUp: true }))
     const answered = new Set(up.map(({ id }) => id))
-    const down = core
-      .nodes()
-      .flatMap((node) => (answered.has(node.id) || node.state === 'left' ? [] : [{ ...node, isUp: false }]))
+    const down = (await core.allNodes()).nodes.flatMap((node) =>
+      answered.has(node.id) || node.state === 'left' ? [] : [{ ...node, isUp: false }],
+    )
     const machines = [...up, ...down].sort((one, other) =>
       `${one.name} ${one.id}` < `${other.name} ${other.id}` ? -1 : 1,
     )

@@ -64,6 +64,8 @@ export type NodePolicyChange = z.infer<typeof changeSchema>
 export type NodePolicyReport = z.infer<typeof nodePolicySchema>
 
 export interface PolicySurface {
+  /** Updates the nodes of other cells, which a query may name. */
+  refreshNodes(): Promise<unknown>
   readonly explainer: {
     explain(query: PolicyQuery, draft?: string): Promise<PolicyExplanation>
     test(draft: string, cases: readonly PolicyCase[]): PolicyTestReport
@@ -108,10 +110,12 @@ export function policyRoutes(policies: PolicySurface) {
   return createRouter()
     .openapi(routes.explain, async (context) => {
       const { text: draft, ...query } = context.req.valid('json')
+      await policies.refreshNodes()
       return context.json(await policies.explainer.explain(query, draft), 200)
     })
-    .openapi(routes.test, (context) => {
+    .openapi(routes.test, async (context) => {
       const { text: draft, cases } = context.req.valid('json')
+      await policies.refreshNodes()
       return context.json(policies.explainer.test(draft, cases), 200)
     })
     .openapi(routes.show, (context) => context.json(policies.own.report(), 200))

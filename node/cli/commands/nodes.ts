@@ -1,5 +1,5 @@
-import { RoostError, type Attributes } from '../../../overlay/index.ts'
-import { durationText, sizeText, timeText } from '../../../lib/terminal/index.ts'
+import { RoostError, type Attributes, type UnreachedNode } from '../../../overlay/index.ts'
+import { durationText, sizeText, timeText, warnMissingNodes } from '../../../lib/terminal/index.ts'
 import { formatLdif, type LdapEntry } from '../../glue/index.ts'
 import type { Flags } from '../action.ts'
 import type { NodeReport } from '../../api/index.ts'
@@ -14,7 +14,7 @@ export async function nodes(session: Session, _args: readonly string[], { format
     throw new RoostError('USAGE', `--format: unknown format "${String(format)}"`, {
       hint: 'use table or glue2, or --json',
     })
-  const reply = await get<{ nodes: readonly NodeReport[] }>(session, '/nodes')
+  const reply = await get<{ nodes: readonly NodeReport[]; unreached?: UnreachedNode[] }>(session, '/nodes')
   session.output.document(reply)
   const short = shortIds(reply.nodes.map((node) => node.id))
   const rows = reply.nodes.map((node) => ({
@@ -34,6 +34,7 @@ export async function nodes(session: Session, _args: readonly string[], { format
   if (rows.some(({ lends }) => lends !== '')) columns.push('lends')
   if (rows.some(({ maintenance }) => maintenance !== '')) columns.push('maintenance')
   session.output.table(rows, columns)
+  warnMissingNodes(session.output, reply.unreached)
 }
 
 async function printGlue(session: Session): Promise<void> {

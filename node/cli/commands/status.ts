@@ -1,5 +1,5 @@
 import { durationText, printableLine, timeText } from '../../../lib/terminal/index.ts'
-import type { Status } from '../../api/index.ts'
+import type { NodeReport, Status } from '../../api/index.ts'
 import { printAddresses } from '../addresses.ts'
 import { get } from '../request.ts'
 import type { Session } from '../session.ts'
@@ -11,7 +11,7 @@ const AWAY_SHOWN_MAX = 5
 /** Implements `roost status`. */
 export async function status(session: Session): Promise<void> {
   const { output } = session
-  const report = await get<Status>(session, '/status')
+  const report = await withAllCells(session, await get<Status>(session, '/status'))
   output.document(report)
   const { grid, nodes, away = [] } = report
   const role = grid.isAuthority ? '; this node holds its authority' : ''
@@ -39,4 +39,16 @@ export async function status(session: Session): Promise<void> {
   output.line(`data     ${report.dataDir}`)
   for (const plugin of report.plugins)
     output.line(`plugin   ${plugin.name} ${plugin.state}${plugin.error ? `: ${plugin.error}` : ''}`)
+}
+
+/** Counts the nodes of all cells. The daemon's status must not wait for the network, so it covers only one. */
+async function withAllCells(session: Session, report: Status): Promise<Status> {
+  if (!report.hasSeveralCells || (report.isClient && !report.gateway)) return report
+  const all = (await get<{ nodes: NodeReport[] }>(session, '/nodes')).nodes
+  const nodes = { alive: 0, suspect: 0, dead: 0, left: 0 }
+  for (const { state } of all) nodes[state]++
+  const away = all.flatMap(({ id, name, state, isAway, lastSeenAtMs = 0 }) =>
+    isAway ? { id, name, state, lastSeenAtMs } : [],
+  )
+  return { ...report, nodes, ...(away.length > 0 && { away }) }
 }

@@ -93,9 +93,7 @@ export class Reporter {
     const shared = ledger.list('pending').filter(({ isPending, subjectId }) => isPending && isCurrent(subjectId))
     for (const one of [...shared, ...evaluator.pending]) rows.set(alertKey(one), this.#alert(one, 'pending'))
     for (const alert of alerts.filter(isFiring)) rows.set(alertKey(alert), this.#alert(alert, 'firing'))
-    // In alphabetical order, the most urgent state and severity come first.
-    const order = ({ state, severity, rule, subject }: AlertRow): string => [state, severity, rule, subject].join(' ')
-    return [...rows.values()].filter((row) => row !== undefined).sort((one, other) => compare(order(one), order(other)))
+    return [...rows.values()].filter((row) => row !== undefined).sort(byUrgency)
   }
 
   #alert(
@@ -137,6 +135,12 @@ export class Reporter {
   #memberName(id: string): string {
     return this.#parts.host.trust.members?.get(id)?.name ?? id
   }
+}
+
+/** Sorts the most urgent state and severity first, which is their alphabetical order. */
+export function byUrgency(one: AlertRow, other: AlertRow): number {
+  const order = ({ state, severity, rule, subject }: AlertRow): string => [state, severity, rule, subject].join(' ')
+  return compare(order(one), order(other))
 }
 
 function compare(one: string, other: string): number {

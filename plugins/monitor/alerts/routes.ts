@@ -6,11 +6,11 @@ import type { Caller, Host, SignedStatement } from '../../../overlay/contract/in
 import { LOCAL_OR_PEER, parseSignedStatement, RoostError, shape } from '../../../overlay/index.ts'
 import { askNode, type MonitorPart } from '../shared/index.ts'
 import type { AlertApi } from './api.ts'
+import { REPLY_BYTES_MAX, withOtherCells } from './other-cells.ts'
 import { CHANGE_ACTION, CHANNELS_ATTRIBUTE, TEST_ACTION } from './protocol/index.ts'
 import { changedSchema, createChangeSchema, reportSchema, testedSchema } from './schemas.ts'
 
 const CHANGES_COUNT_MAX = 64
-const REPLY_BYTES_MAX = 16 * 1_048_576
 const FORWARD_MS = 60_000
 
 const body = { required: true, content: { 'application/cbor': { schema: z.string().openapi({ format: 'binary' }) } } }
@@ -20,7 +20,7 @@ export const routes = {
     // No scope, because the URL of a webhook is a secret.
     access: { callers: LOCAL_OR_PEER },
     request: { query: z.object({ member: z.string().optional().openapi({ description: 'Set by a client machine' }) }) },
-    responses: json(reportSchema, "This node's copy of the grid's alerts"),
+    responses: json(reportSchema, 'The alerts of all cells; for a peer, those of this cell'),
   }),
   change: route('POST /alerts/changes', {
     summary: 'Change alert rules, targets or silences',
@@ -54,7 +54,8 @@ export function alertRoutes(host: Host, api: AlertApi | undefined): MonitorPart 
   const app = createRouter()
   app.openapi(routes.list, async (context) => {
     const viewer = viewerOf(host, context.env.caller, context.req.valid('query').member)
-    return context.json(api ? api.report(viewer) : await forward(host, `?member=${viewer ?? ''}`, reportSchema), 200)
+    const own = api ? api.report(viewer) : await forward(host, `?member=${viewer ?? ''}`, reportSchema)
+    return context.json(context.env.caller.via === 'peer' ? own : await withOtherCells(host, own, viewer), 200)
   })
   app.openapi(routes.change, async (context) => {
     const [bytes, { force = 'false' }] = [await context.req.arrayBuffer(), context.req.valid('query')]

@@ -1,4 +1,5 @@
 import { z } from '@hono/zod-openapi'
+import { unreachedSchema } from '../../../lib/http/routes/index.ts'
 
 const text = z.string()
 const texts = z.array(text)
@@ -70,6 +71,7 @@ export const reportSchema = z.object({
   ),
   deliveries: z.array(deliverySchema),
   notify: texts.openapi({ description: "The caller's default targets" }),
+  unreached: z.array(unreachedSchema).optional().openapi({ description: 'The machines whose alerts may be missing' }),
 })
 export const changedSchema = z.object({ warnings: texts })
 export const testedSchema = z.object({ deliveries: z.array(deliverySchema) })

@@ -22,7 +22,7 @@ const STATE: Family = { name: 'roost_node_state', help: '1 for the state that fa
 const INFO: Family = { name: 'roost_node_info', help: "Always 1. The labels are the node's attributes." }
 const SAMPLED: Family = { name: 'roost_node_sampled', help: '1 if the node sent its resource metrics, otherwise 0.' }
 
-type ScrapeHost = Pick<Host, 'self' | 'peerFetch' | 'nodes' | 'trust' | 'gateway'>
+type ScrapeHost = Pick<Host, 'self' | 'peerFetch' | 'nodes' | 'grid' | 'trust' | 'gateway'>
 
 /** Asks every node for its daemon's metrics and its latest samples, and returns them as Prometheus text. */
 export async function scrapeGrid(host: ScrapeHost): Promise<string> {

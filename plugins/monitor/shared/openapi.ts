@@ -3,16 +3,6 @@ import { failure } from '../../../lib/http/routes/index.ts'
 
 const text = z.string()
 
-export const unreachedSchema = z.object({
-  node: text,
-  name: text,
-  code: text.optional().openapi({ description: 'The error code. Absent if the node has shut down cleanly.' }),
-  reason: text,
-})
-
-/** A node whose part of a result is missing. */
-export type UnreachedNode = z.infer<typeof unreachedSchema>
-
 /** Describes the responses of a route whose handler builds its own `Response`. */
 export const streamed = (mediaType: string, description: string) => ({
   200: { description, content: { [mediaType]: { schema: text } } } as { description: string },

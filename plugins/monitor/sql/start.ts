@@ -32,7 +32,7 @@ export function startSql(host: Host, history: LocalHistory): MonitorPart {
       coordinator: () =>
         (coordinator ??= Promise.all([import('./coordinator/index.ts'), local()]).then(
           ([module, { builtIn }]) =>
-            new module.Coordinator({ env, builtIn, nodes: (timeoutMs) => gridNodes(host, timeoutMs) }),
+            new module.Coordinator({ env, builtIn, nodes: () => gridNodes(host), fanOut: host.grid.fanOut }),
         )),
       async published() {
         if (!host.isClient) return (await local()).published

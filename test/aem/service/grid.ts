@@ -1,5 +1,6 @@
 import { createHash, randomBytes } from 'node:crypto'
 import { onTestFinished } from 'vitest'
+import { oneCellGrid } from '../../support/whole-grid.ts'
 import { plugin } from '../../../aem/index.ts'
 import { encode } from '../../../node/codec/index.ts'
 import { httpStatus } from '../../../node/api/http-status.ts'
@@ -104,6 +105,7 @@ export class Grid {
         },
         offer: () => () => {},
       },
+      grid: oneCellGrid(() => [...this.#members.values()].map(infoOf)),
       directory: {
         publishJob: async (record) => void this.#records.set(record.jobId, { ...record, sequence: 1, vo: 'test' }),
         findJob: async (jobId) => {

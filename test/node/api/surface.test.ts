@@ -26,7 +26,7 @@ const local: Caller = { via: 'socket' }
 /** A core whose operations all fail, except those that the tests use. */
 const core = new Proxy({} as Core, {
   get: (_, name) => () => {
-    if (name === 'nodes') return []
+    if (name === 'allNodes') return { nodes: [] }
     if (name === 'shutdown') return undefined
     throw name === 'status'
       ? new TypeError('a mistake of ours')

@@ -1,4 +1,5 @@
 import { expect, onTestFinished, test, vi } from 'vitest'
+import { oneCellGrid } from '../../support/whole-grid.ts'
 import { MachineList } from '../../../node/machines/index.ts'
 import type { SurveyDependencies } from '../../../node/machines/survey.ts'
 import type { Attributes, FindOptions, RosterView } from '../../../overlay/index.ts'
@@ -45,7 +46,12 @@ function setUp() {
     await search.end
     return { candidates, explanation: { reason: search.reason, failedCount: 0 } }
   }
-  const list = new MachineList({ runtime, roster: { view }, nodes: { list: () => known.slice(0, 3), find } } as never)
+  const list = new MachineList({
+    runtime,
+    roster: { view },
+    nodes: { find },
+    grid: oneCellGrid(() => known.slice(0, 3)),
+  } as never)
   return { list, runtime, search, view }
 }
 

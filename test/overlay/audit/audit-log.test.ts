@@ -68,10 +68,10 @@ describe('a search', () => {
     expect(await ask({ type: 'copy', chain, lines: [forged] })).toEqual({ type: 'copied', next: 1 })
   })
 
-  test('names the nodes of a large grid that it did not ask, and asks a selected one', async () => {
+  test('asks the nodes of all cells', async () => {
     const grid = await start({ owners: 'a'.repeat(18), knownCount: 1 })
     await grid.record(17, { object: 'far' }, 1)
-    expect(await grid.search(0)).toMatchObject({ entries: [], unanswered: [{ id: grid.ids[17] }] })
+    expect(await grid.search(0)).toMatchObject({ entries: [{ object: 'far' }], unanswered: [] })
     expect(await grid.objects(0, { node: grid.ids[17]! })).toEqual(['far'])
   })
 

@@ -98,8 +98,6 @@ export interface VolumeListing {
   /** The S3 buckets whose names differ from their volumes', if there are any. */
   readonly buckets?: { readonly name: string; readonly volume: string }[]
   readonly unreachable: { readonly name: string; readonly reason: string }[]
-  /** A volume whose catalog replicas are all on these nodes may be missing from the listing. */
-  readonly downNodes: string[]
   /** Whether part of the directory was not read, so that any volume may be missing. */
   readonly isIncomplete: boolean
 }
@@ -247,7 +245,6 @@ export class Volumes {
       unreachable: existing.flatMap(({ name, error }) =>
         error && error.code !== 'CONFLICT' ? [{ name, reason: error.message }] : [],
       ),
-      downNodes: listDownNodes(this.#host),
       isIncomplete,
     }
   }

@@ -1,6 +1,6 @@
 import type { Host } from '../../../../overlay/contract/index.ts'
 import type { PeerId } from '../../../../overlay/index.ts'
-import { CONTROLLERS_ASKED_MAX, submittedIdOf, type JobId, type UnitId } from '../../../protocol/index.ts'
+import { submittedIdOf, type JobId, type UnitId } from '../../../protocol/index.ts'
 import { backupListSchema, boundedJson, type BackupList } from '../../../service/http/index.ts'
 import type { ControllerClient } from '../../../service/peers/index.ts'
 import { RECEIPT_CONTEXT } from './backup-sender.ts'
@@ -12,8 +12,8 @@ const LIST_BYTES_MAX = 8 * 1024 ** 2
 const CACHE_MS = 2_000
 
 export interface BackupFinderDependencies {
-  readonly host: Pick<Host, 'self' | 'nodes' | 'runtime'>
-  readonly controllers: Pick<ControllerClient, 'ask'>
+  readonly host: Pick<Host, 'self' | 'runtime'>
+  readonly controllers: Pick<ControllerClient, 'everyNode' | 'askEach'>
   readonly store: BackupStore
   /** Returns the nodes that are most likely to have a job's backups. */
   likelyHolders(jobId: JobId): readonly PeerId[]
@@ -55,17 +55,15 @@ export class BackupFinder {
 
   async #search(jobId: JobId, node: PeerId): Promise<ReadonlyMap<UnitId, PeerId>> {
     const { host, controllers, likelyHolders } = this.#dependencies
-    const living = host.nodes.list().flatMap(({ id, state }) => (state === 'alive' ? [id] : []))
+    const living = await controllers.everyNode()
     const others = [...new Set([...likelyHolders(jobId), ...living])].filter((id) => id !== node && id !== host.self)
     const replicas = new Map<UnitId, PeerId>()
-    const signal = AbortSignal.timeout(ASK_TIMEOUT_MS)
-    const asking = others.slice(0, CONTROLLERS_ASKED_MAX).map(async (replica) => {
-      const response = await controllers.ask(replica, `/result-backups/${jobId}?node=${node}`, { signal })
+    const read = async (response: Response, replica: PeerId): Promise<void> => {
       const { receipt, unitIds } = backupListSchema.parse(await boundedJson(response, LIST_BYTES_MAX))
       if (host.runtime.crypto.verify(node, RECEIPT_CONTEXT, [jobId, replica], Buffer.from(receipt, 'hex')))
         for (const unitId of unitIds) replicas.set(unitId, replica)
-    })
-    await Promise.allSettled(asking)
+    }
+    await controllers.askEach(others, `/result-backups/${jobId}?node=${node}`, read, { timeoutMs: ASK_TIMEOUT_MS })
     return replicas
   }
 }

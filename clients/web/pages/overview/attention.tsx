@@ -38,6 +38,7 @@ export function Attention({
     alert?.silencedUntilMs ? 'silenced' : 'open',
   )
   const unchecked = sources.filter(([, { error }]) => error)
+  const unreached = alerts.data?.unreached ?? []
   return (
     <Card title="Needs attention">
       <div class="stack">
@@ -46,8 +47,13 @@ export function Attention({
             {unchecked[0]?.[1].error?.message}
           </Notice>
         )}
+        {unreached[0] && (
+          <Notice tone="warning" title={`Could not check the alerts of ${plural(unreached.length, 'machine')}`}>
+            {unreached[0].name}: {unreached[0].reason}
+          </Notice>
+        )}
         {open.length > 0 && <Findings label="Needs attention" findings={open} />}
-        {open.length + unchecked.length === 0 && (
+        {open.length + unchecked.length + unreached.length === 0 && (
           <p class="muted">{sources.every(([, { data }]) => data) ? 'Nothing needs attention.' : 'Checking…'}</p>
         )}
         {silenced.length > 0 && (

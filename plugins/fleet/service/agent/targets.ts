@@ -16,15 +16,17 @@ const SEARCH_MS_MAX = 20_000
  * Lists the machines that match `where`. One that does not answer is included unless what is known about it rules it
  * out, so that a command never skips it silently. Throws `NODE_NOT_FOUND` if there are none.
  */
-export async function findTargets({ nodes, trust, runtime }: Host, where: string): Promise<Target[]> {
+export async function findTargets({ nodes, grid, trust, runtime }: Host, where: string): Promise<Target[]> {
   const expression = parseUserExpression(where)
   const { candidates } = await nodes.find({ where: 'true', count: MACHINES_COUNT_MAX }, { timeoutMs: SEARCH_MS_MAX })
   const targets: Target[] = candidates
     .filter(({ attributes }) => matches(expression, attributes, runtime))
     .map(({ id, name, attributes }) => ({ id, name, isUp: true, isEnrolled: attributes['Enrolled'] === true }))
   const conditions = conjunctsOf(expression).map(({ condition }) => condition)
-  const known = new Map(nodes.list().map((node) => [node.id, node]))
-  const silent = new Map([...(trust.members?.nodes?.() ?? []), ...known.values()].map(({ id, name }) => [id, name]))
+  const census = await grid.census()
+  const unconfirmed = new Set(census.unreached.map(({ node }) => node))
+  const known = new Map(census.nodes.filter(({ id }) => !unconfirmed.has(id)).map((node) => [node.id, node]))
+  const silent = new Map([...census.forgotten, ...census.nodes].map(({ id, name }) => [id, name]))
   for (const { id } of candidates) silent.delete(id)
   for (const [id, name] of silent) {
     const { attributes, state } = known.get(id) ?? {}

@@ -1,5 +1,5 @@
 import { lineStream } from '../../../../lib/http/index.ts'
-import { isOwner, RoostError } from '../../../../overlay/index.ts'
+import { isOwner, RoostError, fanOut } from '../../../../overlay/index.ts'
 import type { JsonMap, NodeProfile } from '../../profile/index.ts'
 import { decodeSigned } from '../../signing/index.ts'
 import type { Fleet, Handlers } from '../part.ts'
@@ -36,10 +36,16 @@ export function profileHandlers(fleet: Fleet, cache: ProfileCache): Handlers<typ
     },
 
     async machines({ input, caller, signed }) {
-      const machines = input.targets
-        .filter(({ id }) => caller.via !== 'peer' || id === self)
-        .map((one) => (one.id === self ? describeSelf(host, one, cache.current) : describePeer(host, one, signed)))
-      return { machines: await Promise.all(machines) }
+      const targets = input.targets.filter(({ id }) => caller.via !== 'peer' || id === self)
+      const known = new Map(host.grid.known().map(({ id, attributes }) => [id, attributes]))
+      // `describePeer` reports a failure in its result, so every target has an answer.
+      const { answers } = await fanOut(
+        targets,
+        async (one) =>
+          one.id === self ? describeSelf(host, one, cache.current) : describePeer(host, one, signed, known.get(one.id)),
+        host.grid.fanOut,
+      )
+      return { machines: answers.map(({ value }) => value) }
     },
 
     async history() {

@@ -34,9 +34,14 @@ export function describeSelf(host: Host, { id, name }: Target, cached: NodeProfi
 }
 
 /** Asks a machine for its profile. One that is down or not enrolled is described by its last known attributes. */
-export async function describePeer(host: Host, target: Target, signed: SignedStatement): Promise<Machine> {
+export async function describePeer(
+  host: Host,
+  target: Target,
+  signed: SignedStatement,
+  attributes: Attributes | undefined,
+): Promise<Machine> {
   const { id, name } = target
-  const known = { id, name, attributes: host.nodes.get(id)?.attributes, version: 0, sources: [] }
+  const known = { id, name, attributes, version: 0, sources: [] }
   if (target.isEnrolled === false) return { ...known, state: 'not-enrolled' }
   if (!target.isUp) return { ...known, state: 'unreachable', error: `${name} is down` }
   try {

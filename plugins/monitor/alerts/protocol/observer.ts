@@ -78,7 +78,14 @@ export class Observer {
   }
 
   #hasQuorum(replicas: readonly PeerId[]): boolean {
-    return 2 * replicas.filter((id) => this.#machines.isUp(id)).length > replicas.length
+    const { nodes, authority } = this.#ports
+    const isUp = (id: PeerId): boolean => {
+      if (this.#machines.get(id) || !nodes.hasSeveralCells?.() || authority.isNodeRemoved(id))
+        return this.#machines.isUp(id)
+      // Only the volume's own replicas monitor those in other cells.
+      return !replicas.includes(this.#runtime.self) || nodes.get(id)?.state !== 'dead'
+    }
+    return 2 * replicas.filter(isUp).length > replicas.length
   }
 }
 

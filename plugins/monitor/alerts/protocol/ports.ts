@@ -28,7 +28,7 @@ export type Outcome =
   | { readonly state: 'refused' | 'retrying' | 'failed'; readonly error: string }
 
 export interface AlertPorts {
-  readonly nodes: Pick<Nodes, 'get' | 'list' | 'watch'>
+  readonly nodes: Pick<Nodes, 'hasSeveralCells' | 'get' | 'list' | 'watch'>
   readonly authority: Authority
   readonly log: Pick<Log, 'info' | 'warn'>
   /** Returns the current attributes of those nodes that answer. */

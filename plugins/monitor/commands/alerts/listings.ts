@@ -1,5 +1,5 @@
 import type { CommandContext } from '../../../../overlay/contract/index.ts'
-import { agoText, durationText, oneLine } from '../../../../lib/terminal/index.ts'
+import { agoText, durationText, oneLine, warnMissingNodes } from '../../../../lib/terminal/index.ts'
 import { fetchReport } from './requests.ts'
 
 export const NOTIFY_HINT = '`roost alerts notify --mail ADDRESS`, `--webhook URL` or `--command COMMAND`'
@@ -10,6 +10,7 @@ export async function list(context: CommandContext, { all }: { readonly all?: tr
   const report = await fetchReport(context)
   const alerts = report.alerts.filter(({ state }) => all || state !== 'resolved')
   output.document({ ...report, alerts })
+  warnMissingNodes(output, report.unreached)
   const rows = alerts.map(({ rule, subject, state, severity, sinceMs, silencedUntilMs, values }) => ({
     rule,
     subject,
@@ -54,8 +55,9 @@ export async function rules(context: CommandContext): Promise<void> {
 
 /** Implements `roost alerts log`. */
 export async function log(context: CommandContext): Promise<void> {
-  const { deliveries } = await fetchReport(context)
-  context.output.document({ deliveries })
+  const { deliveries, unreached } = await fetchReport(context)
+  context.output.document({ deliveries, unreached })
+  warnMissingNodes(context.output, unreached)
   const rows = deliveries.map(({ atMs, rule, subject, event, to, state, attemptsCount, node = '', error = '' }) => ({
     when: agoText(atMs),
     ...{ rule, subject, event, to, state, attempts: String(attemptsCount), node, error },

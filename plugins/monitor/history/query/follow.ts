@@ -29,7 +29,10 @@ export async function* follow(
   while (!signal.aborted) {
     const { nodes, hasEnded } = job
       ? await jobTarget(dependencies, job, signal)
-      : { nodes: host.nodes.list().filter(({ id }) => about.type === 'grid' || id === about.id), hasEnded: false }
+      : {
+          nodes: (await host.grid.census()).nodes.filter(({ id }) => about.type === 'grid' || id === about.id),
+          hasEnded: false,
+        }
     // A unit may start and end between two rounds, so a job's new node is asked for all its recent frames.
     const afterOf = ({ id }: NodeInfo): number | undefined => cursors.get(id) ?? (job ? 0 : undefined)
     const { answers, unreached } = await askNodes(host, {

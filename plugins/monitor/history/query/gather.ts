@@ -50,7 +50,7 @@ export async function gather(
   const wanted = about.type === 'node' && notFound ? [about.name ?? ''] : down.slice(0, COPIED_NODES_MAX)
   // By default, a dead node shows its last hour, however long ago that was.
   const ofCopies = about.type === 'node' ? { ...selection, sinceMs: askedMs ?? 0 } : selection
-  const others = host.nodes.list().filter(({ id }) => !unreached.some(({ node }) => node === id))
+  const others = host.grid.known().filter(({ id }) => !unreached.some(({ node }) => node === id))
   const found = wanted.length === 0 ? [] : await gatherCopies(host, others, wanted, ofCopies, signal)
   const copies = found.filter(({ excerpt }) => about.type === 'node' || excerpt.frames.length > 0)
   if (about.type === 'node' && copies.length > 1)

@@ -1,5 +1,5 @@
 import type { Caller, MeteredJob, NodeInfo, UnitMeters } from '../../../../overlay/contract/index.ts'
-import { asRoostError, nearest, RoostError } from '../../../../overlay/index.ts'
+import { asRoostError, nearest, RoostError, resolveNode } from '../../../../overlay/index.ts'
 import type { Reach } from '../../shared/index.ts'
 import type { MetricHistory, TargetQuery } from '../schemas.ts'
 
@@ -15,7 +15,7 @@ export interface TargetDependencies {
 export interface Target {
   readonly about: MetricHistory['target']
   readonly nodes: readonly NodeInfo[]
-  /** Set if any node may have a part of it. `nodes` then has only those that the failure detector lists. */
+  /** Set if any node may have a part of it. `nodes` then has only those that the census lists. */
   readonly isGridWide?: boolean
   readonly hasEnded?: boolean
   /** Set if nothing known has this name. It applies unless a forgotten node has left some history. */
@@ -35,7 +35,7 @@ export async function resolveTarget(
     throw new RoostError('DENIED', 'a job may read only its own metrics', { hint: 'leave out node, job and target' })
   }
   if (job !== undefined) return jobTarget(dependencies, job, signal)
-  const nodes = dependencies.host.nodes.list()
+  const { nodes } = await dependencies.host.grid.census()
   const named = nodes.filter(({ id, name }) => id === text || name === text)
   if (text === undefined || (target === 'grid' && named.length === 0))
     return { about: { type: 'grid' }, nodes, isGridWide: true }
@@ -46,14 +46,12 @@ export async function resolveTarget(
     } catch (thrown) {
       if (asRoostError(thrown).code !== 'JOB_NOT_FOUND') failure = asRoostError(thrown)
     }
-  const matching = named.length > 0 ? named : nodes.filter(({ id }) => id.startsWith(text) || id.endsWith(text))
-  const [found, second] = matching
-  if (second)
-    throw ambiguous(
-      text,
-      matching.map(({ id }) => id),
-    )
-  if (found) return { about: { type: 'node', id: found.id, name: found.name }, nodes: matching }
+  try {
+    const found = resolveNode(text, nodes)
+    return { about: { type: 'node', id: found.id, name: found.name }, nodes: [found] }
+  } catch (thrown) {
+    if (asRoostError(thrown).code !== 'NODE_NOT_FOUND') throw thrown
+  }
   const guess = nearest(
     text,
     nodes.map(({ name }) => name),
@@ -70,7 +68,7 @@ export async function jobTarget(
   text: string,
   signal: AbortSignal,
 ): Promise<Target> {
-  const known = host.nodes.list()
+  const { nodes: known } = await host.grid.census()
   let job: MeteredJob
   try {
     if (!units) throw new RoostError('JOB_NOT_FOUND', `cannot look up job ${text}: the job plugin is not running`)
@@ -95,7 +93,7 @@ export function ambiguous(text: string, ids: string[]): RoostError {
   })
 }
 
-/** Describes a node that is not in the local list, which in a large grid does not mean that it is down. */
+/** Describes a node that is not in the census, so that it is still tried. */
 function unlisted(id: string): NodeInfo {
   return { id, name: id, state: 'alive', sinceMs: 0, attributes: {}, addresses: [], sequence: 0 }
 }

@@ -21,7 +21,8 @@ export interface CoordinatorDependencies {
   readonly env: ScanEnv
   readonly builtIn: readonly TableSchema[]
   /** Returns all nodes that should answer, including those that are down. */
-  readonly nodes: (timeoutMs: number) => Promise<readonly NodeInfo[]>
+  readonly nodes: () => Promise<readonly NodeInfo[]>
+  readonly fanOut?: number
   readonly startEngine?: typeof startEngine
 }
 
@@ -135,7 +136,7 @@ export class Coordinator {
   ): Promise<Result> {
     if (this.#admittedCount >= ADMITTED_COUNT_MAX)
       throw new RoostError('BUSY', `this daemon already has ${ADMITTED_COUNT_MAX} running or waiting queries`)
-    const { env, nodes } = this.#dependencies
+    const { env, nodes, fanOut } = this.#dependencies
     const untilMs = env.nowMs + GATHERING_SHARE * timeoutMs
     const stop = new AbortController()
     const { signal } = stop
@@ -151,10 +152,7 @@ export class Coordinator {
     if (cancel.aborted) onCancel()
     this.#admittedCount++
     const running = this.#permits.run(async () => {
-      const gathering = new Gathering(env, signal.aborted ? [] : await nodes(Math.ceil(timeoutMs / 4)), {
-        signal,
-        untilMs,
-      })
+      const gathering = new Gathering(env, signal.aborted ? [] : await nodes(), { fanOut, signal, untilMs })
       signal.throwIfAborted()
       return task(gathering, signal)
     })

@@ -1,15 +1,14 @@
 import { randomInt } from 'node:crypto'
 import { setImmediate as nextTurn } from 'node:timers/promises'
 import type { NodeInfo, TablePartition } from '../../../../overlay/contract/index.ts'
-import { asRoostError, RoostError, Semaphore, type CallEnv, type PeerId } from '../../../../overlay/index.ts'
-import { unreachedNode, type UnreachedNode } from '../../shared/index.ts'
+import { asRoostError, fanOut, RoostError, type CallEnv, type PeerId } from '../../../../overlay/index.ts'
+import type { UnreachedNode } from '../../shared/index.ts'
 import type { PlannedScan } from '../plan/index.ts'
 import { decodeRows, outputColumns, type Row, type Value } from '../scan/index.ts'
 import type { Scan, ScanReply, ScanRequest } from '../wire.ts'
 
 /** The limit on the encoded rows that one query gathers. The daemon holds them until it knows which nodes finished. */
 const GATHERED_MIB_MAX = 64
-const NODES_AT_ONCE_MAX = 64
 /** How long a node may stay silent. */
 const PAGE_TIMEOUT_MS = 10_000
 /** The number of rows that the daemon decodes in one turn of its event loop. */
@@ -30,16 +29,22 @@ export class Gathering {
   readonly #nodes: readonly NodeInfo[]
   readonly #signal: AbortSignal
   readonly #untilMs: number
+  readonly #fanOut: number | undefined
   readonly #failed = new Map<PeerId, UnreachedNode>()
   readonly #asked = new Set<PeerId>()
   readonly #partitions: (TablePartition & { readonly node: PeerId; readonly table: string })[] = []
 
   /** A node that has not finished at `untilMs`, in `env.nowMs` time, counts as unreached. */
-  constructor(env: ScanEnv, nodes: readonly NodeInfo[], { signal, untilMs }: { signal: AbortSignal; untilMs: number }) {
+  constructor(
+    env: ScanEnv,
+    nodes: readonly NodeInfo[],
+    limits: { signal: AbortSignal; untilMs: number; fanOut?: number | undefined },
+  ) {
     this.#env = env
     this.#nodes = nodes
-    this.#signal = signal
-    this.#untilMs = untilMs
+    this.#signal = limits.signal
+    this.#untilMs = limits.untilMs
+    this.#fanOut = limits.fanOut
   }
 
   get answeredCount(): number {
@@ -66,7 +71,6 @@ export class Gathering {
     scans: readonly PlannedScan[],
     { positions, mayReplan }: { positions?: ReadonlyMap<PeerId, number> | undefined; mayReplan?: boolean } = {},
   ): Promise<Part[][]> {
-    const permits = new Semaphore(NODES_AT_ONCE_MAX)
     const parts = scans.map(() => new Map<PeerId, Part>())
     let bytesLeft = GATHERED_MIB_MAX * 2 ** 20
     let fatal: RoostError | undefined
@@ -81,22 +85,21 @@ export class Gathering {
           parts[index]?.set(node, await this.#read(node, scan, positions && (positions.get(node) ?? -1), charge))
     }
     const ask = async (node: NodeInfo): Promise<void> => {
-      this.#asked.add(node.id)
       try {
-        if (node.state === 'dead' || node.state === 'left') throw new RoostError('PEER_UNREACHABLE', 'it is down')
         await readAll(node.id, false)
       } catch (thrown) {
         const error = asRoostError(thrown)
         if (mayReplan && error.code === 'SQL_INVALID') fatal ??= error
-        if (error !== fatal && !(mayReplan && error.code === 'SQL_INVALID'))
-          this.#failed.set(node.id, unreachedNode(node, reworded(error)))
+        else if (error !== fatal) throw reworded(error)
       }
     }
     await readAll(this.#env.self, true)
     const nodes = scans.every(({ table }) => table.isGridWide)
       ? []
       : this.#nodes.filter(({ id }) => !this.#failed.has(id))
-    await Promise.all(nodes.map((node) => permits.run(() => ask(node))))
+    for (const { id } of nodes) this.#asked.add(id)
+    const { unreached } = await fanOut(nodes, ask, this.#fanOut)
+    for (const entry of unreached) this.#failed.set(entry.node, entry)
     this.#signal.throwIfAborted()
     if (fatal) throw fatal
     const answered = nodes.map(({ id }) => id).filter((id) => !this.#failed.has(id))

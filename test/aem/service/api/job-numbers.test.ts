@@ -16,7 +16,6 @@ function find(
     logGroups: { ids: () => [] },
     archive: { ids: async () => [] },
     controllers: {
-      likeliestFirst: async () => [],
       list: async () => ({ answers: [{ list: { jobs: [], numbered } }], unreached }),
     },
   } as never)

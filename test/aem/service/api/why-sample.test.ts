@@ -32,7 +32,8 @@ function whyAt(
   }
   const runtime = { nowMs: 0, wallMs: 0, rng: seededRng(1) }
   const agent = { avoided: new Map() }
-  return new JobExplainer({ self: 'self', nodes, agent, runtime } as unknown as WhyDependencies)
+  const controllers = { askEach: async () => ({ values: [] }) }
+  return new JobExplainer({ self: 'self', nodes, agent, runtime, controllers } as unknown as WhyDependencies)
 }
 
 describe('in a grid too large to query fully', () => {

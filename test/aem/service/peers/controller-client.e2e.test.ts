@@ -1,4 +1,5 @@
 import { expect, test } from 'vitest'
+import { oneCellGrid } from '../../../support/whole-grid.ts'
 import { readDescription, type JobView } from '../../../../aem/protocol/index.ts'
 import { JobResolver } from '../../../../aem/service/api/job-resolver.ts'
 import { JobApi } from '../../../../aem/service/api/jobs.ts'
@@ -47,7 +48,7 @@ function among(...others: readonly Other[]): ControllerClient {
   const nodes = { get: () => undefined, list: () => ids.map((id) => ({ id, state: 'alive' })) }
   const directory = { findControllers: async () => ids.slice(-1) }
   const controllers = new ControllerClient(
-    { self: 'self', nodes, peerFetch, directory, trust: { user: USER } } as never,
+    { self: 'self', nodes, grid: oneCellGrid(nodes.list), peerFetch, directory, trust: { user: USER } } as never,
     async () => SUCCESSOR,
   )
   return controllers
@@ -58,9 +59,9 @@ test('a prefix finds a remote job however many newer jobs exist', async () => {
   expect(found).toEqual({ id: idOf('ab'), controller: IDS[1] })
 })
 
-test("in a grid too large to search, a prefix finds a job through the user's directory record", async () => {
+test('a prefix finds a job among more nodes than are asked at a time', async () => {
   const others = Array.from({ length: 80 }, () => ({ jobs: [] }))
-  expect(await among(...others, { jobs: ['ab'] }).resolve('ab')).toMatchObject({ id: idOf('ab') })
+  expect(await among(...others, { jobs: ['ab'] }, { jobs: [] }).resolve('ab')).toMatchObject({ id: idOf('ab') })
 })
 
 test('a prefix finds a job during a takeover', async () => {

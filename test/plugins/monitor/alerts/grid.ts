@@ -171,7 +171,7 @@ export class AlertGrid {
         sponsorOf: (node) => this.members[this.ids.indexOf(node)],
         isNodeRemoved: (node) => this.removed.has(node),
       },
-      ...searchesOf(nodes, this.#options.cells && 1),
+      ...searchesOf(nodes),
       volumes: () => this.volumes[index] ?? [],
       send: async (delivery, _recipient, rule) => {
         const outcome = await this.answer(index, delivery)

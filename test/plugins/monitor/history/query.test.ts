@@ -1,4 +1,5 @@
 import { expect, onTestFinished, test, vi } from 'vitest'
+import { oneCellGrid } from '../../../support/whole-grid.ts'
 import { chart, sparkline } from '../../../../plugins/monitor/commands/metrics/chart.ts'
 import { csvOf } from '../../../../plugins/monitor/commands/metrics/metrics.ts'
 import { charts, overview } from '../../../../plugins/monitor/commands/metrics/report.ts'
@@ -25,6 +26,7 @@ function gridOf(members: Record<string, Behaviour>, wallMs = START_MS + HOUR_MS,
   const host: Reach = {
     self: idOf('z'),
     nodes: { list: () => nodes.filter(({ name }) => !forgotten.includes(name)) },
+    grid: oneCellGrid(() => host.nodes.list()),
     peerFetch: (id) => (url) => serve(members[id.at(-1)!]!, String(url).replace('/monitor', ''), { via: 'peer' }),
   }
   async function serve(how: Behaviour, url: string, caller: Caller): Promise<Response> {
@@ -153,7 +155,7 @@ test('the deadline covers a node that never answers and one that never finishes'
   vi.useFakeTimers()
   onTestFinished(() => void vi.useRealTimers())
   const { host } = gridOf({ a: () => new Promise(() => {}), b: async () => new Response(new ReadableStream()) })
-  const asked = askNodes(host, { path: '/', read: (response) => response.text() })
+  const asked = askNodes(host, { nodes: host.nodes.list(), path: '/', read: (response) => response.text() })
   await vi.advanceTimersByTimeAsync(3_000)
   expect((await asked).unreached.map(({ code }) => code)).toEqual(['CALL_TIMEOUT', 'CALL_TIMEOUT'])
 })

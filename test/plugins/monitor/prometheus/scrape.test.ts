@@ -1,4 +1,5 @@
 import { expect, test, vi } from 'vitest'
+import { oneCellGrid } from '../../../support/whole-grid.ts'
 import { scrapeGrid } from '../../../../plugins/monitor/prometheus/scrape.ts'
 import { MetricsRegistry } from '../../../../node/api/metrics.ts'
 import type { NodeInfo } from '../../../../overlay/contract/index.ts'
@@ -22,6 +23,7 @@ async function scrape(peers: Readonly<Record<string, Peer>>, wanted: RegExp): Pr
     self: 'a',
     nodes: { list: () => nodes } as never,
     trust: { isNodeRemoved: (id: string) => id === 'revoked' } as never,
+    grid: oneCellGrid(() => nodes),
     peerFetch: (id) => async (url) => {
       const { metrics = '', samples, isSilent } = peers[id]!
       if (isSilent) return new Promise(() => {})
