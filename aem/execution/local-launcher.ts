@@ -37,6 +37,7 @@ import { hasEnded, newUnit, requireNotCancelled, unitNotFound, requireRunning, u
 import { UnloadedUnits } from './unloaded-units.ts'
 import { keepFailedBuild, UnitTeardown } from './unit-teardown.ts'
 import { UnitWatcher } from './unit-watcher.ts'
+import { applyTimeLimit } from './tasks/index.ts'
 
 export interface LauncherDependencies extends SetupDependencies {
   /**
@@ -80,10 +81,12 @@ export class LocalLauncher implements BackEnd {
   readonly #unloaded = new UnloadedUnits()
   readonly #units = new Map<UnitId, Unit>()
   readonly #portRegistry: Server | undefined
+  readonly #graceMs: number
   #isClosed = false
 
   constructor(dependencies: LauncherDependencies, options: LauncherOptions = LAUNCHER_OPTIONS) {
     this.#dependencies = dependencies
+    this.#graceMs = options.graceMs
     this.#setup = new UnitSetup({ ...dependencies, diskBytesMax: options.diskBytesMax }, options.graceMs, {
       units: () => this.#units.values(),
       unloaded: () => this.#unloaded.assignments,
@@ -123,6 +126,14 @@ export class LocalLauncher implements BackEnd {
     if (unit === undefined || unit.state === 'ended') return
     unit.leasedUntilMs = untilMs
     if (unit.state === 'running') unit.directory!.lease(untilMs, unit.order.frozenMsMax)
+  }
+
+  setTimeLimit({ unitId, limits }: UnitOrder): string | undefined {
+    const unit = this.#units.get(unitId)
+    if (unit?.state !== 'running' || !unit.directory) return undefined
+    unit.order = { ...unit.order, limits }
+    applyTimeLimit(unit.order, unit.directory, this.#graceMs)
+    return unit.directory.timeLimitRefusal
   }
 
   isFrozen(unitId: UnitId): boolean {

@@ -162,10 +162,26 @@ export class UnitDirectory {
   /** Sets the lease's expiry, as time since boot. The record has a fixed length, so renewals need no disk space. */
   lease(untilMs: number, frozenMsMax?: number): void {
     const bound = frozenMsMax ? ` ${Math.ceil(frozenMsMax / 1_000)}` : ''
-    const path = this.#file('lease')
+    this.#overwrite('lease', `${String(Math.floor(untilMs / 1_000)).padEnd(LEASE_CHARS)}${bound}\n`)
+  }
+
+  /** Replaces or removes the time limit that the shim enforces. */
+  setTimeLimit(timeMs = 0): void {
+    this.#overwrite('limit', `${String(Math.ceil(timeMs)).padEnd(LIMIT_CHARS)}\n`)
+  }
+
+  /** Why `setTimeLimit` would have no effect, if that is so. */
+  get timeLimitRefusal(): string | undefined {
+    if (existsSync(this.#file('timeout'))) return 'the unit has already reached its time limit'
+    const { rereadsLimit } = JSON.parse(readFileSync(this.#file('order'), 'utf8')) as { rereadsLimit?: true }
+    return rereadsLimit ? undefined : 'the unit was started by an older version of roost'
+  }
+
+  #overwrite(name: string, text: string): void {
+    const path = this.#file(name)
     const file = openSync(path, existsSync(path) ? 'r+' : 'w', PRIVATE.mode)
     try {
-      writeSync(file, `${String(Math.floor(untilMs / 1_000)).padEnd(LEASE_CHARS)}${bound}\n`, 0)
+      writeSync(file, text, 0)
     } finally {
       closeSync(file)
     }
@@ -416,7 +432,7 @@ function parseExit(text: string): UnitExit | undefined {
 
 /** Serialises an order without its signed request, which is needed only until the unit starts. */
 function orderText({ statement: _statement, ...order }: UnitOrder): string {
-  return JSON.stringify({ bootId: BOOT_ID, order })
+  return JSON.stringify({ bootId: BOOT_ID, order, rereadsLimit: true })
 }
 
 function readNumber(file: string): number | undefined {
@@ -441,6 +457,9 @@ const SIGNAL_BY_NUMBER: ReadonlyMap<number, string> = new Map(
 )
 
 const ARCHIVE_PREFIX = 'checkpoint-'
+
+/** The fixed width of a changed time limit, which fits a year in milliseconds. */
+const LIMIT_CHARS = 12
 
 /** The fixed width of the expiry in a lease file, which fits any uptime in seconds. */
 const LEASE_CHARS = 12

@@ -23,6 +23,8 @@ sub LEASE_POLL_S() { 3 }
 sub FROZEN_POLL_S() { 1 }
 # The longest grace period after a lease has expired. The controller counts on it before it starts the job elsewhere.
 sub LEASE_GRACE_S() { 5 }
+# How long a shortened time limit can go unnoticed.
+sub LIMIT_POLL_S() { 3 }
 # How often to check a unit that is suspended past its time limit.
 sub SUSPENDED_POLL_S() { 0.2 }
 # If the disk is full, the unit blocks and the write is retried at this interval, this many times.
@@ -196,7 +198,7 @@ sub supervise {
     $is_leased->() or put("$dir/exit", 'unleased 0 .'), exit;
     $due{lease} = 0;
   }
-  $due{limit} = $limit if $limit;
+  $due{limit} = $limit && $limit < LIMIT_POLL_S ? $limit : LIMIT_POLL_S;
 
   my %streams = map { $_ => open_stream("$dir/$_") || fail_setup($dir, "open $dir/$_") } $has_pipes ? qw(stdout stderr) : ();
   my ($from, $began) = (uptime, clock);
@@ -258,8 +260,10 @@ sub supervise {
       $due{kill} = $now;
     },
     limit => sub {
-      return $due{limit} = $now + SUSPENDED_POLL_S if defined $frozen_at || -e "$dir/suspended";
+      $limit = $1 / 1000 if read_file("$dir/limit") =~ /^(\d+)/;
       my $ends = $limit + $frozen_for + (read_file("$dir/paused") || 0) / 1000;
+      return $due{limit} = $now + LIMIT_POLL_S if !$limit || $now + LIMIT_POLL_S < $ends;
+      return $due{limit} = $now + SUSPENDED_POLL_S if defined $frozen_at || -e "$dir/suspended";
       $now < $ends ? $due{limit} = $ends : $end->('timeout', $grace);
     },
     kill => sub {

@@ -5,16 +5,20 @@
 # of `role file`), signals to ignore, the text of start-unit.sh, command. An empty limit or cgroup means none.
 # The variable `forwards` is not empty if TERM must be passed on to the unit.
 
-# Stops the unit at its time limit with TERM, then KILL. Suspended time does not count: whenever the limit seems to be
-# reached, the wait is extended by what was added to `paused` and `frozen-ms`.
+# Stops the unit at its time limit with TERM, then KILL. The time in `paused` and `frozen-ms` does not count. A changed
+# limit is noticed within 10 s, and always before the old one takes effect.
 enforce_time_limit() {
   trap '[ "$!" ] && kill -s KILL "$!"; exit' TERM
-  left=$limit counted=0
-  while [ "$left" -gt 0 ]; do
+  limit=${limit:-0} counted=0
+  left=$limit
+  while [ "$limit" = 0 ] || [ "$left" -gt 0 ]; do
+    [ "$limit" != 0 ] && [ "$left" -lt 10000 ] || left=10000
+    counted=$((counted + left))
     thousandths=$((1000 + left % 1000))
     sleep "$((left / 1000)).${thousandths#1}" &
     wait "$!"
-    while [ -e "$dir/suspended" ] || [ -e "$dir/frozen" ]; do
+    [ -e "$dir" ] && [ ! -e "$dir/dead" ] || exit
+    while [ "$limit" != 0 ] && [ "$counted" -ge "$limit" ] && { [ -e "$dir/suspended" ] || [ -e "$dir/frozen" ]; }; do
       sleep 0.2 &
       wait "$!"
       counted=$((counted + 200))
@@ -22,8 +26,8 @@ enforce_time_limit() {
     paused=0 frozen_ms=0
     read -r paused <"$dir/paused"
     read -r frozen_ms <"$dir/frozen-ms"
-    paused=$((paused + frozen_ms))
-    left=$((paused - counted)) counted=$paused
+    read -r changed <"$dir/limit" && limit=$changed
+    left=$((limit + paused + frozen_ms - counted))
   done
   true >"$dir/timeout"
   read -r group begun <"$dir/group" || exit
@@ -177,11 +181,8 @@ done <<END
 $cgroup
 END
 if command -v setsid >/dev/null; then session=setsid; else session=; set -m; fi
-watcher=
-if [ "$limit" ]; then
-  enforce_time_limit </dev/null >/dev/null 2>&1 &
-  watcher=$!
-fi
+enforce_time_limit </dev/null >/dev/null 2>&1 &
+watcher=$!
 lease_watcher=
 if [ -e "$dir/lease" ]; then
   if is_leased; then

@@ -10,6 +10,7 @@ import { SCRIPTS } from '../scripts/index.ts'
  *   therefore never starts a cancelled unit.
  * - `group`: the mark of the unit's first process, which leads its process group and session. The unit writes it and
  *   then checks for `dead`. If the shim dies, the daemon creates `dead` and then reads `group`, so one sees the other.
+ * - `limit`: a changed time limit in milliseconds, or 0 for none. It replaces the shim's argument.
  * - `timeout`: the time limit ended the unit.
  * - `suspended`: the time limit is paused. `paused` holds the total of earlier suspensions in milliseconds.
  * - `lease`: when the lease expires, in seconds since boot, and for how many seconds the unit may then stay frozen.

@@ -1,5 +1,5 @@
 export { ModuleCatalog } from './module-catalog.ts'
 export { stepMessageSchema, type SendToUnit } from './messages.ts'
 export { StepService } from './step-service.ts'
-export { supervise, withTools } from './supervisor.ts'
+export { applyTimeLimit, supervise, withTools } from './supervisor.ts'
 export { SandboxReplica } from './sync/index.ts'

@@ -65,12 +65,25 @@ export function supervise(unit: Unit, launch: Launch, options: SupervisorOptions
     warningSettings(order),
     SCRIPTS[isHolder ? 'tasks/hold.sh' : 'tasks/supervise.sh'],
   ])
-  if (isHolder) return { run: [supervisor], graceMs, timeMs: launch.timeMs && launch.timeMs + graceMs + START_SKEW_MS }
+  if (isHolder) return { run: [supervisor], graceMs, timeMs: shimLimitMs(order, graceMs) }
   const prefix = tasks || modules ? '. "$ROOST_TOOLS/module.sh"; ' : ''
   return {
     run: [supervisor, ...(typeof launch.run === 'string' ? ['sh', '-c', prefix + launch.run] : launch.run)],
     graceMs,
   }
+}
+
+/** Passes the changed time limit in a running unit's order on to its shim and its supervisor. */
+export function applyTimeLimit(order: UnitOrder, directory: UnitDirectory, defaultGraceMs: number): void {
+  directory.setTimeLimit(shimLimitMs(order, order.graceMs ?? defaultGraceMs))
+  if (!order.signal) return
+  const path = join(directory.peers.directory, 'warn-after')
+  writeFileSync(path, `${warnAfterS(order)}\n`)
+  chmodSync(path, 0o644)
+}
+
+function shimLimitMs({ limits: { timeMs }, tasks, index }: UnitOrder, graceMs: number): number | undefined {
+  return timeMs && tasks && index > 0 ? timeMs + graceMs + START_SKEW_MS : timeMs
 }
 
 /** Gives a command of `roost exec` or `roost ssh` the tools, variables and modules of the unit's own command. */
@@ -220,12 +233,18 @@ function installSlurmTools(tools: Tools, nodesCount: number): void {
   if (nodesCount > 1) tools.writeProgram('bin/mpirun', ['run_launcher "${0##*/}" "$@"'], ['mpiexec'])
 }
 
-function warningSettings({ signal, limits, tasks }: UnitOrder): string {
-  if (signal === undefined || limits.timeMs === undefined) return '_warn_signal='
+/** Returns the run time at which the warning signal is due, or 0 if it never is. */
+function warnAfterS({ signal, limits }: UnitOrder): number {
+  if (signal === undefined || limits.timeMs === undefined) return 0
   // Give the command time to install its handler, even if the signal is due at the start.
-  const afterS = Math.max(2, Math.floor((limits.timeMs - signal.beforeMs) / 1_000))
+  return Math.max(2, Math.floor((limits.timeMs - signal.beforeMs) / 1_000))
+}
+
+function warningSettings(order: UnitOrder): string {
+  const { signal, tasks } = order
+  if (signal === undefined) return '_warn_signal='
   const to = signal.to === 'tasks' && !tasks ? 'group' : signal.to
-  return `_warn_signal=${quoted(signal.name)} _warn_after=${afterS} _warn_to=${to}`
+  return `_warn_signal=${quoted(signal.name)} _warn_after=${warnAfterS(order)} _warn_to=${to}`
 }
 
 /**

@@ -37,6 +37,11 @@ export interface Launcher {
   start(order: UnitOrder, leasedUntilMs?: number): Promise<void>
   /** Extends a unit's lease. Ignores ended and unknown units. */
   lease(unitId: UnitId, untilMs: number): Promise<void>
+  /**
+   * Enforces the changed time limit in a running unit's order, or returns why it cannot. Ignores other units. Absent if a
+   * batch system enforces the limit.
+   */
+  setTimeLimit?(order: UnitOrder): string | undefined
   /** Returns whether a unit is frozen for lack of a lease. Only `lease` thaws it, and KILL ends it as `unleased`. */
   isFrozen?(unitId: UnitId): boolean
   /** Updates a running unit's peer list. Ignores older lists and ended units. */

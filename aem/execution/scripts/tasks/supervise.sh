@@ -4,22 +4,22 @@
 #
 # Arguments: the command.
 
-# Waits until the unit has run for this many seconds. A long gap means that it was suspended, which does not count.
-wait_run_time() {
-  _left=$1 _then=$(date +%s)
-  while [ "$_left" -gt 0 ]; do
-    sleep $((_left > 10 ? 5 : 1))
-    _now=$(date +%s) || continue
-    _gap=$((_now - _then)) _then=$_now
-    _left=$((_left - (_gap < 0 || _gap > 10 ? 5 : _gap)))
-  done
-}
-
+# Sends the warning once the unit has run for `_warn_after` seconds (0: never), and again before an extended limit. A long
+# gap means that the unit was suspended, which does not count.
 warn() {
   trap : $_signals
   trap - TERM
-  wait_run_time "$_warn_after"
-  send_signal "$_warn_signal" "$_warn_to"
+  _ran=0 _warned=0 _then=$(date +%s)
+  while :; do
+    sleep $((_warn_after > _warned && _warn_after - _ran <= 10 ? 1 : 5))
+    _now=$(date +%s) || continue
+    _gap=$((_now - _then)) _then=$_now
+    _ran=$((_ran + (_gap < 0 || _gap > 10 ? 5 : _gap)))
+    read -r _changed <"$_tools/warn-after" && _warn_after=$_changed
+    [ "$_warn_after" -gt "$_warned" ] && [ "$_ran" -ge "$_warn_after" ] || continue
+    _warned=$_ran
+    send_signal "$_warn_signal" "$_warn_to"
+  done
 }
 
 # Checks whether the process group has live members other than this shell and the wrappers around it.
