@@ -52,7 +52,7 @@ export const plugin: Plugin = {
   commands: {
     words: {
       submit: 'submit a job file without waiting for it',
-      job: 'convert job files between formats',
+      job: 'update jobs and convert job files',
       run: 'run a command on the grid',
       rerun: 'run a job again, or only its failed elements',
       ps: 'list jobs',

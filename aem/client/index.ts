@@ -34,3 +34,4 @@ export {
   warnIfUnderReplicated,
   type Submittable,
 } from './submission.ts'
+export { updateJob, withUpdates, type UpdateRequest } from './job-update.ts'

@@ -1,7 +1,7 @@
 import type { z } from 'zod'
 import type { CommandContext } from '../../overlay/contract/index.ts'
 import { RoostError } from '../../overlay/index.ts'
-import { signedNameOf, type JobAction, type Span } from '../protocol/index.ts'
+import { signedNameOf, type JobAction, type Span, type JobChanges } from '../protocol/index.ts'
 import type { Job } from '../service/index.ts'
 import { requestJson, findJob } from './job-api.ts'
 import { encodeStatement } from './statement.ts'
@@ -16,6 +16,8 @@ export interface JobActionParameters {
   readonly count?: number
   readonly change?: number
   readonly reserved?: Span
+  readonly revision?: number
+  readonly changes?: JobChanges
   readonly to?: string | undefined
   readonly checkpoint?: number | undefined
 }

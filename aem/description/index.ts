@@ -2,7 +2,14 @@ export { parseJobText, parseJobTexts } from './formats.ts'
 export { orderJobs, type Link, type OrderedJob } from './job-order.ts'
 export { JOB_TEXT_BYTES_MAX, jobTextTooLong, type JobText, type ReadIncluded, type ReadOptions } from './job-text.ts'
 export { formatJobs, JOB_FORMATS } from './write/index.ts'
-export { decodeScript, dependencyFields, optionsNamed, SBATCH_OPTIONS, SCRIPT_BYTES_MAX } from './script/index.ts'
+export {
+  decodeScript,
+  dependencyFields,
+  optionsNamed,
+  SBATCH_OPTIONS,
+  SCRIPT_BYTES_MAX,
+  slurmBytes,
+} from './script/index.ts'
 export { parseSlurmTime, TIME_EXAMPLES } from './start-time.ts'
 export type { Invocation, LocalFiles } from './invocation.ts'
 export { slurmSeconds } from './batch-time.ts'

@@ -7,6 +7,7 @@ export {
   READ_ACTION,
   readExec,
   readReading,
+  readUpdate,
   signedNameOf,
   type JobAction,
   type TerminalSize,
@@ -278,6 +279,7 @@ export {
   type JobFields,
   type GpuRequest,
   type ValueType,
+  type JobChanges,
 } from './jobspec/index.ts'
 export {
   CONTROLLERS_ASKED_MAX,
@@ -303,6 +305,8 @@ export {
   type NodeFacts,
   type UnitWait,
   describePause,
+  describeEstimate,
+  type StartEstimate,
 } from './why/index.ts'
 export { isTransient } from './worker/index.ts'
 export { JobPolicy, subjectOf, withOwnerOnlyNodes } from './policy/index.ts'

@@ -8,14 +8,27 @@ import {
 } from '../protocol/index.ts'
 
 /** The parts of signed bodies that are recorded. Commands, variables and file names are private to a job's owner. */
-const RECORDED_FIELDS = ['name', 'signal', 'service', 'count', 'change', 'nodes', 'cores', 'priority']
+const RECORDED_FIELDS = [
+  'name',
+  'signal',
+  'service',
+  'count',
+  'change',
+  'nodes',
+  'cores',
+  'priority',
+  'revision',
+  'timeMs',
+  'memoryBytes',
+  'atOnce',
+]
 
 /** Makes each verified signature name the member in the audit record of its HTTP request. */
 export function auditedCheck(check: CheckStatement, audit: Audit | undefined): CheckStatement {
   return (statement, action, options) => {
     const checked = check(statement, action, options)
     const body = fieldsOf(checked.body)
-    const fields = action === SUBMIT_ACTION ? fieldsOf(body['description']) : body
+    const fields = action === SUBMIT_ACTION ? fieldsOf(body['description']) : { ...body, ...fieldsOf(body['changes']) }
     const shown = RECORDED_FIELDS.filter((name) => ['string', 'number'].includes(typeof fields[name]))
     audit?.describe(action, {
       member: checked.owner,

@@ -292,6 +292,7 @@ export async function startJobs(host: Host): Promise<RunningPlugin> {
     readsRanges: (origin) => logGroups.readsRanges(origin),
     readsLeaseTerms: (origin) => logGroups.readsLeaseTerms(origin),
     folderWorkersOf: (job) => folders.prefetch.workersOf(job),
+    replicasWithoutUpdates: (origin) => logGroups.replicasWithoutUpdates(origin),
     allNodes: () => allNodesOf(host),
     isNodeRemoved: (node) => trust.isNodeRemoved?.(node) === true,
     remoteEnd: (jobId) => remoteJobs.end(jobId),

@@ -152,6 +152,18 @@ export class JobHandle {
     return this.#act('resize', { count })
   }
 
+  /** Changes the time limit, or the other terms of a queued job. A refusal leaves the job as it was. */
+  update(changes: {
+    time?: string | number
+    memory?: string | number
+    cores?: number
+    where?: string
+    priority?: number
+    throttle?: number
+  }): Promise<Job> {
+    return this.#act('update', changes)
+  }
+
   #act(action: JobAction, body: object = {}): Promise<Job> {
     return this.#api.json(`${this.#path}/${action}`, { body })
   }

@@ -21,6 +21,7 @@ const DAY_MS = 86_400_000
 const STORED_REQUEST_MS: ReadonlyMap<string, number> = new Map([
   ['job.submit', 366 * DAY_MS],
   ['job.modify', 366 * DAY_MS],
+  ['job.update', 366 * DAY_MS],
   [VOLUME_GRANT_ACTION, 30 * DAY_MS],
 ])
 
@@ -62,7 +63,8 @@ export class RequestVerifier {
     const { id, name } = view.members.get(signer) ?? certified
     const isInherited = job !== undefined && continuingHandover(view, signer, wallMs)?.jobs.has(job)
     // A draining or inherited job still shows the submission that its owner signed, for example to stage its output.
-    if (isFresh || action !== 'job.submit' || !(isInherited || isDraining(view, signer, wallMs))) {
+    const describesJob = action === 'job.submit' || action === 'job.update'
+    if (isFresh || !describesJob || !(isInherited || isDraining(view, signer, wallMs))) {
       requireStanding(view, 'member', key === signer ? certified : { id: signer, isSelfSigned: true })
       requireNotRemoved(view, signer)
     }

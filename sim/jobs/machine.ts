@@ -50,6 +50,10 @@ export interface MachineBugs {
   readonly forgetfulSavers?: boolean
   /** A restarted daemon does not learn which GPUs its units have. */
   readonly forgetsGpus?: boolean
+  /** Units keep the time limit with which they started. */
+  readonly ignoresNewLimits?: boolean
+  /** A restarted daemon takes a tentative time limit for a committed one. */
+  readonly commitsOnRestart?: boolean
 }
 
 /** The timers and random source of one incarnation of the daemon. Its sleeps never finish after a crash. */
@@ -74,6 +78,10 @@ export interface Process {
   readonly frozen: Period[]
   /** The last peer list delivered to the unit, if it has changed since the start. */
   peerList?: PeerList
+  /** The time limit in force, which may be infinite. */
+  limitMs: number
+  /** How the process ends if it gets enough time. */
+  completion?: { readonly afterMs: number; readonly exit: UnitExit }
 }
 
 /** The parts of a machine that survive daemon restarts: its stores and its processes. */
@@ -255,7 +263,8 @@ export class Machine {
   }
 
   #readBack<Event>(event: Event): Event {
-    const copy = structuredClone(event) as Event & { order?: { devices?: unknown } }
+    const copy = structuredClone(event) as Event & { order?: { devices?: unknown }; tentativeMs?: number }
+    if (this.#bugs.commitsOnRestart && 'tentativeMs' in copy) Object.assign(copy, { timeMs: copy.tentativeMs })
     if (this.#bugs.forgetsGpus) delete copy.order?.devices
     return copy
   }
@@ -296,6 +305,15 @@ export class Machine {
         return uptimeMs()
       },
       refusalFor: () => this.objection,
+      setTimeLimit: ({ unitId, limits: { timeMs = Infinity } }) => {
+        const process = this.processes.get(unitId)
+        if (process?.exit?.kind === 'timeout') return 'the unit has already reached its time limit'
+        if (!process || process.exit || process.limitMs === timeMs || this.#bugs.ignoresNewLimits) return undefined
+        process.limitMs = timeMs
+        if (isFrozen(process)) this.#onThaw.set(process, () => this.#planEnd(process))
+        else this.#planEnd(process)
+        return undefined
+      },
       isFrozen: (unitId) => this.#isUnleased(unitId),
       start: async (order, leasedUntilMs) => {
         if (leasedUntilMs !== undefined) this.#lease(order.unitId, leasedUntilMs)
@@ -399,11 +417,13 @@ export class Machine {
     this.#onThaw.delete(process)
   }
 
-  /** Calls `act` when a process has run for this long in all. */
+  /** Calls `act` when a process has run for this long in all, unless its time limit changes first. */
   #afterRunning(process: Process, runMs: number, act: () => void): void {
     const again = (): void => this.#afterRunning(process, runMs, act)
     const { length } = process.frozen
+    const { limitMs } = process
     this.#sim.act(Math.max(0, runMs - ranMs(process, this.#sim.nowMs)), () => {
+      if (process.limitMs !== limitMs) return
       if (process.exit || process.frozen.length === length) act()
       else if (isFrozen(process)) this.#onThaw.set(process, again)
       else again()
@@ -419,7 +439,16 @@ export class Machine {
     const [, code, how, ms, by = Infinity] = /^exit (\d+) (after|in) (\d+)(?: by (\d+))?$/.exec(commandOf(order))!
     const beganMs = this.#sim.nowMs
     const dueMs = beganMs + Number(ms) - doneMs
-    const process: Process = { order, beganMs, dueMs, endedMs: Infinity, exit: undefined, doneMs, frozen: [] }
+    const process: Process = {
+      order,
+      beganMs,
+      dueMs,
+      endedMs: Infinity,
+      exit: undefined,
+      doneMs,
+      frozen: [],
+      limitMs: order.limits.timeMs ?? Infinity,
+    }
     this.processes.set(order.unitId, process)
     if ((this.#leases.get(order.unitId) ?? Infinity) < this.uptimeMs)
       return this.#end(order.unitId, { kind: 'unleased' })
@@ -431,10 +460,16 @@ export class Machine {
     const leftMs = Number(ms) * (how === 'in' ? 1 : 0.5 + this.#rng.real()) - doneMs
     const isComplete = leftMs <= Number(by)
     const afterMs = this.isBroken ? 10 : Math.max(1, isComplete ? leftMs : Number(by))
-    const { timeMs = Infinity } = order.limits
     const endCode = isComplete ? Number(code) : CHECKPOINTED_CODE
-    const exit: UnitExit =
-      afterMs < timeMs ? { kind: 'exited', code: this.isBroken ? 127 : endCode } : { kind: 'timeout' }
+    process.completion = { afterMs, exit: { kind: 'exited', code: this.isBroken ? 127 : endCode } }
+    this.#planEnd(process)
+  }
+
+  #planEnd(process: Process): void {
+    const { order, completion, limitMs: timeMs } = process
+    if (!completion) return
+    const { afterMs } = completion
+    const exit: UnitExit = afterMs < timeMs ? completion.exit : { kind: 'timeout' }
     if (this.#bugs.earlyExits) this.#sim.act(afterMs / 2, () => this.#onExit(order.unitId, exit))
     this.#afterRunning(process, Math.min(afterMs, timeMs), () => {
       if (this.suspended.has(order.unitId)) this.suspended.set(order.unitId, exit)

@@ -271,7 +271,7 @@ const room = {
   reserved,
   reservation: jobId,
 }
-const jobRequest: Examples<Exclude<JobRequest, { type: `range-${string}` }>> = {
+const jobRequest: Examples<Exclude<JobRequest, { type: `range-${string}` | `${string}-limit` }>> = {
   hold: { type: 'hold', unitId, ...room },
   'when-free': { type: 'when-free', jobId, cores: 2, memoryBytes: 1_073_741_824, owner: other, reserved },
   wait: {
@@ -320,7 +320,7 @@ const jobRequest: Examples<Exclude<JobRequest, { type: `range-${string}` }>> = {
   'who-controls': { type: 'who-controls', home: peer },
   'who-has': { type: 'who-has', jobId },
 }
-const jobReply: Examples<Exclude<JobReply, { type: 'ranges' | 'recalled' }>> = {
+const jobReply: Examples<Exclude<JobReply, { type: 'ranges' | 'limit' | 'recalled' }>> = {
   has: { type: 'has', isController: true },
   held: { type: 'held' },
   waiting: {
@@ -340,7 +340,7 @@ const jobReply: Examples<Exclude<JobReply, { type: 'ranges' | 'recalled' }>> = {
   holders: { type: 'holders', holders: [peer, other] },
   renewed: { type: 'renewed', unwanted: [unitId] },
 }
-const jobEvent: Examples<Exclude<JobEvent, { type: 'eligible' | `range-${string}` }>> = {
+const jobEvent: Examples<Exclude<JobEvent, { type: 'eligible' | 'updated' | `range-${string}` }>> = {
   submitted: { ...base, type: 'submitted', jobId, owner: other, controller: peer, body: { run: 'true' }, statement },
   queued: { ...base, type: 'queued', reason: 'no nodes' },
   matched: { ...base, type: 'matched', attempt: 1, nodes: [peer] },
@@ -389,6 +389,22 @@ const rangeRequest: Examples<Extract<JobRequest, { type: `range-${string}` }>> =
   },
   'range-recall': { type: 'range-recall', ...ofSession, range: 3, indexes: range.indexes },
 }
+const limitRequest: Examples<Extract<JobRequest, { type: `${string}-limit` }>> = {
+  'prepare-limit': { type: 'prepare-limit', unitId, update: { signer: peer } },
+  'settle-limit': { type: 'settle-limit', unitId },
+  'unit-limit': { type: 'unit-limit', unitId, home: peer },
+}
+const changes = { timeMs: 0, memoryBytes: 2 ** 33, cores: 4, where: 'true', priority: -1, atOnce: 5 }
+const updated: JobEvent = {
+  type: 'updated',
+  ...base,
+  revision: 2,
+  changes,
+  by: peer,
+  wish: jobId,
+  statement: { signer: peer },
+}
+const retimed: UnitEvent = { type: 'retimed', ...base, timeMs: 60_000, tentativeMs: 0 }
 const rangeReply: Examples<Extract<JobReply, { type: 'ranges' | 'recalled' }>> = {
   ranges: { type: 'ranges', ranges: [{ id: 3, ...range }], unrecorded: [unitId], hasMore: true },
   recalled: { type: 'recalled', started: [7, 8], running: [8] },
@@ -404,7 +420,7 @@ const rangeEvent: Examples<Extract<JobEvent, { type: `range-${string}` }>> = {
     results: '7,0,3,120,4,0,0,0,0,0,,;8,3,2,90,500,500,480,10,0,4096,1048576,2',
   },
 }
-const unitEvent: Examples<UnitEvent> = {
+const unitEvent: Examples<Exclude<UnitEvent, { type: 'retimed' }>> = {
   confirmed: {
     ...base,
     type: 'confirmed',
@@ -768,6 +784,10 @@ export const goldenProtocols: readonly GoldenProtocol[] = [
   { name: 'aem-1-range-request', parse: jobWire.parseRequest, examples: rangeRequest },
   { name: 'aem-1-range-reply', parse: jobWire.parseReply, examples: rangeReply },
   { name: 'job-events-3', parse: parseJobEvent, examples: rangeEvent },
+  { name: 'aem-1-limit-request', parse: jobWire.parseRequest, examples: limitRequest },
+  { name: 'aem-1-limit-reply', parse: jobWire.parseReply, examples: { limit: { type: 'limit', timeMs: 60_000 } } },
+  { name: 'job-events-5-update', parse: parseJobEvent, examples: { updated } },
+  { name: 'unit-events-5', parse: parseUnitEvent, examples: { retimed } },
   { name: 'sampling-1', parse: samplingWire.parse, examples: sampling },
   { name: 'membership-1', parse: membershipWire.parse, examples: membership },
   { name: 'selection-1', parse: selectionWire.parse, examples: selection },

@@ -6,7 +6,7 @@ import { jobFileSchema } from '../../description/schema/index.ts'
 import { JOB_ACTIONS, READ_ACTION, type JobAction } from '../../protocol/index.ts'
 import { jobListQuerySchema, jobListSchema, jobSchema, whySchema } from '../../service/http/index.ts'
 import type { Job } from '../../service/index.ts'
-import { findJob, readingHeaders, requestJson, sendJobAction, showJob, signalNamed } from '../index.ts'
+import { findJob, readingHeaders, requestJson, sendJobAction, showJob, signalNamed, updateJob } from '../index.ts'
 import { download, listFiles, readFile } from './files.ts'
 import { ReplyStream } from './reply-stream.ts'
 import { PlainRouter } from './router.ts'
@@ -33,7 +33,7 @@ export function plainRoutes(): PlainRoutes {
         // Only a job's owner sees its description.
         if (scopes && isOpenToAdmins && !(await showJob(client, id)).description)
           requireScope(scopes, 'admin', "changing another member's job")
-        return act(client, action, id, body)
+        return action === 'update' ? updateJob(client, id, body) : act(client, action, id, body)
       },
     )
   }

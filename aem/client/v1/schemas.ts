@@ -114,6 +114,16 @@ export const ACTION_BODIES: Readonly<Record<JobAction, z.ZodObject>> = {
   signal: z.strictObject({ signal: text.openapi({ examples: ['USR1'] }), units }),
   event: z.strictObject({ name: text, data: text.optional() }),
   resize: z.strictObject({ count: z.int().optional(), change: z.int().optional(), units }),
+  update: z
+    .strictObject({
+      time: z.union([text, z.number()]).openapi({ description: 'Seconds, `12h`, `+30m` or `unlimited`.' }),
+      memory: z.union([text, z.number()]).openapi({ description: 'Bytes, or a size such as `8GiB`.' }),
+      cores: z.int(),
+      where: text,
+      priority: z.int(),
+      throttle: z.int().openapi({ description: 'The most array elements that run at once, or 0 for any number.' }),
+    })
+    .partial(),
   modify: z.strictObject({ reserved: z.strictObject({ fromMs: z.int(), untilMs: z.int() }) }),
   migrate: z.strictObject({ to: text.optional(), reason }),
   restart: z.strictObject({ checkpoint: z.int().optional() }),

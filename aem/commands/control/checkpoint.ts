@@ -14,6 +14,7 @@ import {
   shortId,
   showJob,
   submitDescription,
+  withUpdates,
 } from '../../client/index.ts'
 
 /**
@@ -75,7 +76,7 @@ async function resubmitFromCheckpoint(context: CommandContext, job: Job, from: n
     })
   const headers = await readingHeaders(context, id)
   const written = await requestJson<Readonly<Record<string, Plain>>>(context, `/jobs/${id}/description`, { headers })
-  const { after: _after, stage, checkpoint: plan, ...fields } = written
+  const { after: _after, stage, checkpoint: plan, ...fields } = withUpdates(written, await showJob(context, id))
   // The checkpoint already contains the input files.
   const { in: _in, ...staged } = (stage ?? {}) as Readonly<Record<string, Plain>>
   const raw = {

@@ -1,1 +1,1 @@
-export { registerControl } from './register.ts'
+export { registerControl, registerUpdate } from './register.ts'

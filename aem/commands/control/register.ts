@@ -1,7 +1,8 @@
 import type { Command } from 'commander'
 import type { CommandContext } from '../../../overlay/contract/index.ts'
-import { examples, JOB, wholeNumber } from '../arguments.ts'
+import { examples, JOB, wholeNumber, anyWholeNumber } from '../arguments.ts'
 import type { AttachOptions } from './attach.ts'
+import type { UpdateRequest } from '../../client/index.ts'
 
 /** Declares the commands that act on jobs. */
 export function registerControl(program: Command, context: CommandContext): void {
@@ -123,4 +124,22 @@ export function registerControl(program: Command, context: CommandContext): void
     .addHelpText('after', examples('forgive', 'forgive lab-3'))
     .argument('[nodes...]', 'node names, ids or id prefixes; omit to print the blocklist')
     .action(async (nodes: string[]) => (await import('./forgive.ts')).forgive(context, nodes))
+}
+
+/** Declares `roost job update`. */
+export function registerUpdate(job: Command, context: CommandContext): void {
+  job
+    .command('update')
+    .description('change the time limit of a job, or the resources and priority of a queued one')
+    .addHelpText('after', examples('job update @last --time 12h', 'job update @last --memory 32GiB --priority 10'))
+    .argument('<job>', JOB)
+    .option('--time <duration>', 'time limit from the start (12h), a difference (+30m), or "unlimited"')
+    .option('--memory <size>', 'memory to allocate to each unit')
+    .option('-c, --cores <count>', 'cores to allocate to each unit', wholeNumber)
+    .option('-w, --where <expression>', "replace the job's condition on nodes")
+    .option('--priority <number>', 'queue priority; higher runs first', anyWholeNumber)
+    .option('--throttle <count>', 'the most array elements that run at once, or 0 for any number', wholeNumber)
+    .action(async (name: string, options: UpdateRequest) =>
+      (await import('./update.ts')).update(context, name, options),
+    )
 }

@@ -15,9 +15,9 @@ import {
   type JobFields,
 } from '../../protocol/index.ts'
 import type { Job } from '../../service/index.ts'
-import { readingHeaders, requestJson, shortId, showJob, type InputSource } from '../../client/index.ts'
+import { readingHeaders, requestJson, shortId, showJob, withUpdates, type InputSource } from '../../client/index.ts'
 
-/** One of the user's jobs, as it was submitted. */
+/** One of the user's jobs, as it was submitted and then updated. */
 export interface PastJob {
   /** The job or array element that the user named. */
   readonly job: Job
@@ -31,9 +31,10 @@ export async function fetchPastJob(context: CommandContext, name: string): Promi
   const job = await showJob(context, name)
   const id = submittedIdOf(job.id)
   if (!job.description) throw new RoostError('DENIED', `only its owner may rerun job ${shortId(id)}`)
-  const raw = await requestJson<JobFields>(context, `/jobs/${id}/description`, {
+  const submitted = await requestJson<JobFields>(context, `/jobs/${id}/description`, {
     headers: await readingHeaders(context, id),
   })
+  const raw = withUpdates(submitted, job)
   const description = readDescription(raw)
   if (description.reserve || description.attached)
     throw new RoostError(

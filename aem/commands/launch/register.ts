@@ -7,6 +7,7 @@ import type { RerunOptions } from './rerun.ts'
 import type { RunOptions } from './run.ts'
 import { addSbatchFlags } from './sbatch-flags.ts'
 import type { SubmitOptions } from './submit.ts'
+import { registerUpdate } from '../control/index.ts'
 
 const MAP_URI = [
   '--map-uri <from=to>',
@@ -17,7 +18,7 @@ const MAP_URI = [
 /** Declares the commands that start jobs. */
 export function registerLaunch(program: Command, context: CommandContext): void {
   registerSubmit(program, context)
-  registerConvert(program, context)
+  registerJob(program, context)
   registerRun(program, context)
   registerRerun(program, context)
 }
@@ -52,11 +53,13 @@ function registerSubmit(program: Command, context: CommandContext): void {
   passArgumentsThrough(submit, context.output)
 }
 
-function registerConvert(program: Command, context: CommandContext): void {
-  program
+function registerJob(program: Command, context: CommandContext): void {
+  const job = program
     .command('job')
-    .description('convert job files between formats')
-    .addHelpText('after', examples('job convert job.jdl --to yaml'))
+    .description('update jobs and convert job files')
+    .addHelpText('after', examples('job update @last --time 12h', 'job convert job.jdl --to yaml'))
+  registerUpdate(job, context)
+  job
     .command('convert')
     .description('convert a job file to another format')
     .addHelpText('after', examples('job convert job.jdl --to yaml'))

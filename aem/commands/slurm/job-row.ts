@@ -20,6 +20,8 @@ export interface Listing {
   readonly nodeName: (id: string) => string
   readonly userName: (id: string) => string
   readonly descriptions: Map<string, Promise<Job['description']>>
+  /** Fetches the start estimates of all waiting jobs, once. */
+  readonly estimates: () => Promise<ReadonlyMap<string, JobSummary['estimate']>>
 }
 
 /** One element of an array, or with `indexes`, all that are in one state. */
@@ -117,6 +119,16 @@ export class JobRow {
     return { startMs, endMs, elapsedMs: startMs === undefined ? 0 : Math.max(0, (endMs ?? Date.now()) - startMs) }
   }
 
+  /** Returns the actual or expected start. */
+  async startMs(): Promise<number | undefined> {
+    const atMs = (await this.estimate())?.atMs
+    return atMs === undefined ? (await this.times()).startMs : Math.max(atMs, Date.now())
+  }
+
+  async estimate(): Promise<JobSummary['estimate']> {
+    return this.isPending ? (await this.#listing.estimates()).get(this.id) : undefined
+  }
+
   /** Returns `STATUS:SIGNAL` of the job's command. */
   async exitCode(): Promise<string> {
     if (!this.hasEnded || this.#state === 'done') return '0:0'
@@ -166,7 +178,9 @@ export class JobRow {
   async description(): Promise<Job['description']> {
     const { context, me, descriptions } = this.#listing
     if (this.listed.owner !== me) return undefined
-    const id = submittedIdOf(this.id)
+    // An element that has started keeps the terms that it had then, or has its own.
+    const isOwn = 'hasUpdatedElements' in this.listed || this.listed.id === this.id
+    const id = isOwn ? this.id : submittedIdOf(this.id)
     const fetch = async (): Promise<Job['description']> =>
       (await requestJson<Job>(context, `/jobs/${id}`, { headers: await readingHeaders(context, id) })).description
     if (!descriptions.has(id)) descriptions.set(id, fetch())

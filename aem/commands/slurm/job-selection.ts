@@ -111,6 +111,7 @@ async function openListing(context: CommandContext): Promise<Listing> {
   const named = { ...context, output: { ...context.output, json: false } }
   const [{ signer: me }, { node, members }] = await Promise.all([context.sign('job.list', {}), loadNames(named)])
   const own = userName()
+  let estimates: ReturnType<Listing['estimates']> | undefined
   return {
     context,
     me,
@@ -120,7 +121,13 @@ async function openListing(context: CommandContext): Promise<Listing> {
       return id === me ? own : name === own || name.includes(' ') ? shortId(id) : name
     },
     descriptions: new Map(),
+    estimates: () => (estimates ??= fetchEstimates(context)),
   }
+}
+
+async function fetchEstimates(context: CommandContext): ReturnType<Listing['estimates']> {
+  const { jobs } = await requestJson<JobList>(context, `/jobs?reserved=false&estimates=true&limit=${JOBS_COUNT_MAX}`)
+  return new Map(jobs.map(({ id, estimate }) => [id, estimate]))
 }
 
 async function findJobs(

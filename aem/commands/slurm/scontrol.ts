@@ -12,7 +12,7 @@ import { longDuration, memoryText, timestamp } from './text.ts'
 import { printLines, type Tool } from './tool.ts'
 
 const ACTIONS = ['hold', 'release', 'requeue', 'suspend', 'resume'] as const
-const USAGE = `show job|node|partition|config|hostnames|hostlist [NAME], ${ACTIONS.join('|')} JOB..., or ping`
+const USAGE = `show job|node|partition|config|hostnames|hostlist [NAME], ${ACTIONS.join('|')} JOB..., update JobId=JOB FIELD=VALUE..., or ping`
 
 /** The lines of `KEY=VALUE` pairs that describe one object. Unknown values are left out. */
 type Entry = readonly Readonly<Record<string, string | number | undefined>>[]
@@ -30,6 +30,7 @@ export const scontrol: Tool = {
         action,
         words.map((word) => word.replace(/^job(id)?=/i, '')),
       )
+    if (verb.toLowerCase() === 'update') return (await import('./update.ts')).updateJobs(context, words)
     if (verb === 'ping')
       return printLines(context, [
         `Slurmctld(primary) at ${(await fetchNode(context, await context.node())).name} is UP`,
@@ -134,7 +135,7 @@ async function jobEntry(row: JobRow): Promise<Entry> {
     { Restarts: Math.max(0, (await row.job()).attempt - 1), ExitCode: await row.exitCode() },
     { RunTime: longDuration(times.elapsedMs), TimeLimit: await row.timeLimit(longDuration) },
     { SubmitTime: timestamp(row.listed.submittedAtMs) },
-    { StartTime: timestamp(times.startMs), EndTime: timestamp(times.endMs) },
+    { StartTime: timestamp(await row.startMs()), EndTime: timestamp(times.endMs) },
     { Partition: CLUSTER_NAME },
     { NodeList: nodes.join(',') },
     { BatchHost: nodes[0] },

@@ -9,22 +9,21 @@ import { forViewing } from '../arguments.ts'
 
 const DEFAULT_FORMAT = '%.18i %.9P %.8j %.8u %.2t %.10M %.6D %R'
 const LONG_FORMAT = '%.18i %.9P %.8j %.8u %.8T %.10M %.9l %.6D %R'
+const START_FORMAT = '%.18i %.9P %.8j %.8u %.2t %.19S %.6D %20Y %R'
 
 export const squeue: Tool = {
   program: 'squeue',
   options:
     optionsIn(`account/A= all/a array/r format/o= Format/O= jobs/j= local long/l me name/n= nodelist/w= noheader/h
-    partition/p= qos/q= sort/S= states/t= users/u=`),
+    partition/p= qos/q= sort/S= start states/t= users/u=`),
   async run(session, args) {
     const context = await forViewing(session)
     const { options } = args
-    const format = formatOf(
-      args,
-      FIELDS,
-      options.has('long') ? LONG_FORMAT : process.env['SQUEUE_FORMAT'] || DEFAULT_FORMAT,
-    )
+    const isStart = options.has('start')
+    const usual = options.has('long') ? LONG_FORMAT : process.env['SQUEUE_FORMAT'] || DEFAULT_FORMAT
+    const format = formatOf(args, FIELDS, isStart ? START_FORMAT : usual)
     const ids = listOf(args, 'jobs')
-    const states = parseStates(listOf(args, 'states') ?? ACTIVE_STATES)
+    const states = parseStates(listOf(args, 'states') ?? (isStart ? ['PENDING'] : ACTIVE_STATES))
     const {
       rows,
       unknown: [unknown],
@@ -36,7 +35,11 @@ export const squeue: Tool = {
       arrays: options.has('array') ? 'expanded' : undefined,
     })
     if (unknown !== undefined && ids?.length === 1) throw invalidJob(unknown)
-    await printFormatted(context, args, format, await sorted(rows, listOf(args, 'sort') ?? ['t']))
+    await printFormatted(context, args, format, await sorted(rows, listOf(args, 'sort') ?? [isStart ? 'S' : 't']))
+    if (isStart && rows.length > 0 && !options.has('noheader'))
+      context.output.progress(
+        'start times assume that jobs run to their time limits; `roost why JOB` gives the basis of each',
+      )
   },
 }
 
@@ -64,11 +67,12 @@ const FIELDS: Fields<JobRow> = {
   q: ['QOS', 'QOS', () => 'normal'],
   R: ['ReasonList', 'NODELIST(REASON)', nodesOrReason],
   r: ['Reason', 'REASON', (row) => row.reason()],
-  S: ['StartTime', 'START_TIME', async (row) => timestamp((await row.times()).startMs, 'N/A')],
+  S: ['StartTime', 'START_TIME', async (row) => timestamp(await row.startMs(), 'N/A')],
   T: ['State', 'STATE', (row) => row.state()],
   t: ['StateCompact', 'ST', async (row) => STATE_CODES[await row.state()]],
   u: ['UserName', 'USER', (row) => row.user],
   V: ['SubmitTime', 'SUBMIT_TIME', (row) => timestamp(row.listed.submittedAtMs)],
+  Y: ['SchedNodes', 'SCHEDNODES', () => '(null)'],
   Z: ['WorkDir', 'WORK_DIR', (row) => row.workDir()],
 }
 
@@ -102,7 +106,7 @@ function gpusText(count: number | undefined): string | undefined {
 }
 
 async function endTime(row: JobRow): Promise<string> {
-  const { startMs, endMs } = await row.times()
+  const [startMs, { endMs }] = await Promise.all([row.startMs(), row.times()])
   const limitMs = (await row.request())?.limitMs
   return timestamp(endMs ?? (startMs && limitMs && startMs + limitMs), 'N/A')
 }

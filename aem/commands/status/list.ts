@@ -3,7 +3,7 @@ import type { CommandContext } from '../../../overlay/contract/index.ts'
 import { isLabelName, JOB_STATES, LABEL_NAME_RULE } from '../../protocol/index.ts'
 import type { JobList, JobSummary } from '../../service/index.ts'
 import { pause, reportEmpty, requestJson, requireCoverage, shortId, warnUnreached } from '../../client/index.ts'
-import { agoText, pastMs } from '../../../lib/terminal/index.ts'
+import { agoText, pastMs, durationText } from '../../../lib/terminal/index.ts'
 import { Screen } from './screen.ts'
 
 export interface ListOptions {
@@ -32,7 +32,7 @@ export async function list(context: CommandContext, options: ListOptions): Promi
 }
 
 async function queryOf(context: CommandContext, options: ListOptions): Promise<URLSearchParams> {
-  const query = new URLSearchParams({ reserved: 'false' })
+  const query = new URLSearchParams({ reserved: 'false', estimates: 'true' })
   if (options.all) query.set('all', 'true')
   if (options.state !== undefined) query.set('state', states(options.state))
   if (options.label !== undefined) query.set('label', options.label.map(label).join(','))
@@ -103,11 +103,32 @@ function show({ output }: CommandContext, jobs: readonly JobSummary[], members: 
       units: job.unitsCount,
       exit: job.exitCode ?? '',
       submitted: agoText(job.submittedAtMs),
+      start: startText(job),
       user: members.short(job.owner),
-      reason: job.reason,
+      reason: reasonText(job),
     })),
-    ['id', 'name', 'state', 'units', 'exit', 'submitted', ...(members.count > 1 ? ['user'] : []), 'reason'],
+    [
+      'id',
+      'name',
+      'state',
+      'units',
+      'exit',
+      'submitted',
+      ...(jobs.some(({ estimate }) => estimate) ? ['start'] : []),
+      ...(members.count > 1 ? ['user'] : []),
+      'reason',
+    ],
   )
+}
+
+function startText({ estimate }: JobSummary): string {
+  if (estimate?.atMs === undefined) return estimate ? 'unknown' : ''
+  const leftMs = estimate.atMs - Date.now()
+  return leftMs < 1_000 ? 'soon' : `in ${durationText(leftMs, { unitsCount: leftMs < 3_600_000 ? 1 : 2 })}`
+}
+
+function reasonText({ reason, estimate }: JobSummary): string {
+  return estimate?.atMs === undefined ? reason : `${reason}; start estimated from ${estimate.basis}`
 }
 
 function emptyText({ all, state }: ListOptions): string {

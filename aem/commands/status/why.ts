@@ -3,6 +3,7 @@ import type { CommandContext } from '../../../overlay/contract/index.ts'
 import { printableLine } from '../../../lib/terminal/index.ts'
 import type { Why } from '../../service/index.ts'
 import { findJob, readingHeaders, requestJson, shortId } from '../../client/index.ts'
+import { describeEstimate } from '../../protocol/index.ts'
 
 /** The maximum number of nodes named for each reason. The rest are only counted. */
 const NAMED_COUNT_MAX = 3
@@ -20,6 +21,7 @@ export async function why(context: CommandContext, subject: string, options: { r
   if (answer.job !== undefined)
     output.line(`${shortId(answer.job.id)} ${answer.job.state}: ${printableLine(answer.job.reason)}`)
   output.line(printableLine(members.inText(answer.headline)))
+  if (answer.estimate) output.line(printableLine(describeEstimate(answer.estimate, Date.now())))
   if (answer.nodes.length > 0) {
     output.line('')
     if (options.all) showNodes(context, answer, members)

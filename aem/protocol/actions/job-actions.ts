@@ -62,6 +62,12 @@ const SPECS = {
     appliesToReservations: true,
     isApplied: (job, requestId) => job.resizes?.includes(requestId) === true,
   },
+  update: {
+    summary: 'Change the time limit of a job, or the resources and priority of a queued one',
+    fields: 'revision, changes: { timeMs?, memoryBytes?, cores?, where?, priority?, atOnce? }',
+    result: 'Recorded, and accepted by every node that runs the job',
+    isApplied: (job, requestId) => job.update?.wish === requestId,
+  },
   modify: {
     summary: 'Change the time of a reservation',
     fields: 'reserved: { fromMs, untilMs }',

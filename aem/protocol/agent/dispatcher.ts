@@ -61,6 +61,11 @@ export class RequestDispatcher {
         return host.stop(from, request)
       case 'suspend':
         return host.suspend(from, request)
+      case 'prepare-limit':
+      case 'settle-limit':
+        return host.retime(from, request)
+      case 'unit-limit':
+        return this.#controllers.requireFor(request.home, request.unitId).controller.requests.unitLimit(from, request)
       case 'regroup':
         return host.regroup(from, request)
       case 'signal':

@@ -45,7 +45,7 @@ import {
   type RemovalDeadline,
 } from '../ports/index.ts'
 import { findController, type SearchPorts } from '../watch/index.ts'
-import { Refusals, type CapacityReport, type Refusal } from '../why/index.ts'
+import { Refusals, type CapacityReport, type Refusal, type StartEstimate } from '../why/index.ts'
 import { awaitsFinalCopy, EVICTED, startOf, UnitHost } from '../worker/index.ts'
 import { ControllerSet, type HostedController } from './controller-set.ts'
 import { RequestDispatcher } from './dispatcher.ts'
@@ -392,6 +392,11 @@ export class JobAgent implements Service<JobRequest, JobReply> {
   /** Returns the job's current position in each node queue that it waits in. */
   async places(jobId: JobId): Promise<ReadonlyMap<PeerId, QueuePlace>> {
     return this.#controllerOf(jobId).queue.places(jobId)
+  }
+
+  /** Estimates when a job starts, without asking any node; `places` refreshes it. Undefined if the job is not waiting. */
+  estimate(view: JobView): StartEstimate | undefined {
+    return this.#findController(view.id)?.queue.estimate(view)
   }
 
   /** Returns why a job is waiting for its owner's quota, if it is. */

@@ -11,6 +11,7 @@ import {
   requeued,
   restarted,
   signedNameOf,
+  readUpdate,
   type JobAction,
 } from '../actions/index.ts'
 import { jobIdOf, shorten, submittedIdOf, parseElementId, type JobId } from '../base/index.ts'
@@ -31,6 +32,7 @@ import { isStopping, type JobContext, type RemovalDeadline } from '../ports/inde
 import type { ControllerPorts } from './controller-ports.ts'
 import { appendSentEvent, resizeJob } from './job-changes.ts'
 import type { JobTable } from './job-table.ts'
+import { JobUpdater } from './job-updater.ts'
 
 /** A request whose signature and permission have been checked. Its event holds no signature, and outlasts the signer's role. */
 interface AuthorizedAction {
@@ -56,12 +58,14 @@ export class ActionHandler {
   readonly #ports: ControllerPorts
   readonly #table: JobTable
   readonly #placer: Placer
+  readonly #updater: JobUpdater
 
   constructor(context: JobContext, ports: ControllerPorts, table: JobTable, placer: Placer) {
     this.#context = context
     this.#ports = ports
     this.#table = table
     this.#placer = placer
+    this.#updater = new JobUpdater(context, ports, table, placer)
   }
 
   /** Authorises a signed request and applies it. The change is durable when the promise resolves. */
@@ -205,6 +209,13 @@ export class ActionHandler {
   protected async resize({ requestId, owned, by, body }: AuthorizedAction): Promise<JobView> {
     await resizeJob(owned, readSize(body), { by, wish: requestId }, this.#ports)
     return owned.view
+  }
+
+  /** Amends a job. Repeating the request has no effect. */
+  protected async update({ jobId, owned, by, body, statement, requestId }: AuthorizedAction): Promise<JobView> {
+    const { revision, changes } = readUpdate(body)
+    await this.#updater.update(owned, jobId, { type: 'updated', revision, changes, by, wish: requestId, statement })
+    return this.#table.find(jobId)
   }
 
   /** Moves a reservation to a new period on all of its nodes, or throws `CONFLICT` and leaves it unchanged. */

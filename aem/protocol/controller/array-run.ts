@@ -79,7 +79,7 @@ export class ArrayRun {
       jobs: controller.jobs,
       blocklist: controller.blocklist,
       readsLeaseTerms: (origin) => controller.readsLeaseTerms?.(origin) ?? true,
-      mayLease: (node) => !isFull(array.view) && this.#rules.mayLease(array.view, node),
+      mayLease: (node) => !isFull(array.view) && !array.isUpdating && this.#rules.mayLease(array.view, node),
       take: (count) => this.#take(count),
       rewind: (element) => this.#rewind(element),
       activate: async (element, events) => {
@@ -98,6 +98,14 @@ export class ArrayRun {
 
   element(id: JobId): ControlledJob | undefined {
     return this.#active.get(id)
+  }
+
+  /** Returns whether a begun element must wait, because the array's throttle has been lowered since. */
+  isThrottled(element: ControlledJob): boolean {
+    const { atOnce = Infinity } = this.#array.view.description.array!
+    if (this.#active.size <= atOnce) return false
+    const waiting = [...this.active].filter(({ view }) => view.placement !== 'placed')
+    return this.#active.size - waiting.length + waiting.indexOf(element) >= atOnce
   }
 
   /** Cancels an active or waiting element. Returns undefined if it does not exist or has ended. */
@@ -247,12 +255,15 @@ export class ArrayRun {
     const onEvent = ({ type }: JobEvent, { units: [unit] }: JobView): void => {
       if (type === 'placed' && unit?.node) this.#notePlacement(unit.node)
       if (type === 'ended') this.#active.delete(id)
+      if (type === 'ended' && this.#array.view.update?.changes.atOnce)
+        for (const other of this.active) if (other.view.placement === 'none') other.placing.wake()
       if (type === 'ended' || type === 'placed') this.#array.placing.wake()
     }
     const store = { append: (_id: JobId, appended: readonly JobEvent[]) => this.#log.append(element, appended) }
     const atMs = events[0]?.atMs ?? Math.floor(runtime.wallMs)
     const submitted = submissionOf(this.#first, { element, atMs })
     const record = new ControlledJob([submitted, ...events], { store, runtime, sleep, onEvent })
+    record.array = this.#array
     this.#active.set(id, record)
     return record
   }

@@ -32,6 +32,7 @@ export interface ControllerPorts
       | 'readsRanges'
       | 'folderWorkersOf'
       | 'readsLeaseTerms'
+      | 'replicasWithoutUpdates'
       | 'allNodes'
       | 'isNodeRemoved'
     > {

@@ -25,6 +25,7 @@ import type { UnitReports } from './unit-reports.ts'
 import type { WaitQueue } from './wait-queue.ts'
 import { FileSaver } from './file-saver.ts'
 import { resumeOf } from '../jobspec/index.ts'
+import { inheritUpdate } from './job-updater.ts'
 
 interface JobLifecycleDependencies {
   readonly context: JobContext
@@ -160,6 +161,7 @@ export class JobLifecycle {
         waitingSinceMs = this.#waitingSinceMs(job.view)
         timeoutMs = this.#queueTimeoutMs(job.view)
       }
+      if (job.missedUpdate) await retryForever(this.#context, job.id, () => inheritUpdate(job))
       const reason = await this.#queue.tryPlacing(job)
       if (!needsNodes(job.view)) continue
       const { nowMs } = this.#context.runtime
@@ -167,6 +169,8 @@ export class JobLifecycle {
         await retryForever(this.#context, job.id, () => job.append((view) => timedOut(view, reason)))
         continue
       }
+      // The logged reason may describe the job as it was before an update.
+      if (job.view.update?.number === job.view.lastNumber) loggedMs = -Infinity
       if (reason !== undefined && shouldLogReason(job.view, reason, nowMs - loggedMs)) {
         await retryForever(this.#context, job.id, () => job.append(queuedFor(reason)))
         loggedMs = nowMs
@@ -182,10 +186,12 @@ export class JobLifecycle {
     return undefined
   }
 
-  /** Blocks an element while its array is held. */
+  /** Blocks an element while its array is held or over a lowered throttle. */
   async #whileArrayIsHeld(job: ControlledJob): Promise<void> {
     const array = this.#table.get(submittedIdOf(job.id))
-    while (array?.view.array && array.view.held && !job.view.cancelling) {
+    const isThrottled = (): boolean =>
+      array?.view.update !== undefined && this.#table.arrayRun(array.id)?.isThrottled(job) === true
+    while (array?.view.array && (array.view.held || isThrottled()) && !job.view.cancelling) {
       this.#placer.leaveQueues(job)
       await job.placing.wait(FOLLOW_MS)
     }

@@ -41,8 +41,10 @@ export class RangeRules {
     return isPermitted && this.#isOpen(view) && !this.#ports.blocklist.avoided.has(node)
   }
 
-  #isOpen({ held, cancelling, owner, controller }: JobView): boolean {
+  #isOpen({ held, cancelling, owner, controller, update }: JobView): boolean {
     const { quotas, readsRanges } = this.#ports
+    // A range runs the submitted description.
+    if (update) return false
     if (!this.#isEligible || held || cancelling || quotas?.rules.computeAccounts(owner).length) return false
     return readsRanges?.(controller) ?? true
   }

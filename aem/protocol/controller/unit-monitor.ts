@@ -198,6 +198,11 @@ export class UnitMonitor {
         if (reply.type === 'refused') return {}
         acknowledged.asOf = peerList.asOf
         return undefined
+      } else if (!ending && unit.state === 'running' && acknowledged.update !== job.view.update) {
+        const { update } = job.view
+        if ((await this.#context.ask(node, { type: 'settle-limit', unitId })).type === 'refused') return {}
+        acknowledged.update = update
+        return undefined
       }
       const reply: JobReply = await this.#context.ask(node, { type: 'unit-events', unitId, from: 1 })
       if (reply.type === 'events') await this.#onUnitEvents(job, unit, reply.events)
@@ -268,6 +273,7 @@ interface Acknowledged {
   stop: boolean
   isSuspended: boolean | undefined
   asOf: number | undefined
+  update?: JobView['update']
 }
 
 /** Returns the Unix time since which the log shows a unit as silent, if it does. */
@@ -280,6 +286,7 @@ function isFullyReported(view: JobView, index: number, acknowledged: Acknowledge
   if (!unit) return false
   if (endingOf(view, unit)) return acknowledged.stop
   if (unit.state !== 'running') return true
+  if (acknowledged.update !== view.update) return false
   return acknowledged.isSuspended === view.suspension?.isOn && acknowledged.asOf === view.peerListNumber
 }
 

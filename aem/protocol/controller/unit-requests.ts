@@ -54,6 +54,15 @@ export class UnitRequests {
     return { type: 'renewed', unwanted: units.filter((_, at) => !areWanted[at]) }
   }
 
+  /** Tells a worker with a tentative time limit which one is in the log. A replaced controller may have missed an update. */
+  async unitLimit(from: PeerId, { unitId }: JobRequest & { type: 'unit-limit' }): Promise<JobReply> {
+    const job = this.#table.withUnit(unitId, from)
+    if ((job?.array ?? job)?.isUpdating) return { type: 'refused', reason: 'an update is being decided' }
+    const timeMs = job?.view.description.limits.timeMs ?? 0
+    await this.#ports.jobs.requireLeader?.()
+    return job ? { type: 'limit', timeMs } : { type: 'given-up', reason: 'this placement attempt was aborted' }
+  }
+
   /** Resizes a job at the request of one of its programs. */
   async unitResize(
     from: PeerId,

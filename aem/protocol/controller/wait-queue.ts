@@ -23,6 +23,7 @@ import { type Placer, rejected } from '../placement/index.ts'
 import { inBackground, isStopping, type JobContext, type Leadership, retryForever } from '../ports/index.ts'
 import type { JobTable } from './job-table.ts'
 import { kindOf, WaitingJobs } from './waiting-jobs.ts'
+import { estimateStart, type StartEstimate } from '../why/index.ts'
 
 /** How many jobs a controller places at once. */
 export const PLACING_COUNT_MAX = 16
@@ -136,6 +137,18 @@ export class WaitQueue {
     return job ? this.#placer.places(job) : new Map()
   }
 
+  /** Estimates when a job starts, from what its nodes last said. For an array, uses its next waiting element. */
+  estimate(view: JobView): StartEstimate | undefined {
+    const job = this.#nextWaiting(view.id)
+    return estimateStart(view, {
+      wallMs: this.#context.runtime.wallMs,
+      nameOf: this.#context.nameOf,
+      awaitsQuota: this.quotaWait(view.id) !== undefined,
+      elements: Array.from(this.#table.arrayRun(view.id)?.active ?? [], (element) => element.view),
+      ...(job && this.#placer.outlookOf(job)),
+    })
+  }
+
   /** Handles a node's offer of resources for a queued job. */
   offer(from: PeerId, { jobId, isInTurn = false, isWithdrawn }: JobRequest & { type: 'offer' }): JobReply {
     const job = this.#table.record(jobId)
@@ -196,13 +209,19 @@ export class WaitQueue {
   }
 
   async #attempt(job: ControlledJob): Promise<string | undefined> {
-    if (!needsNodes(job.view)) return undefined
+    const owned = job.array ?? job
+    // The update wakes the job when it is done.
+    if (!needsNodes(job.view) || owned.isUpdating || job.missedUpdate) return undefined
+    if (owned.view.update && this.#table.arrayRun(owned.id)?.isThrottled(job)) return undefined
+    owned.placingCount++
     try {
       return this.#placer.quota?.recall(job) ?? (await this.#placer.attempt(job))
     } catch (thrown) {
       if (isStopping(thrown)) throw thrown
       this.#context.onError(job.id, thrown)
       return undefined
+    } finally {
+      owned.placingCount--
     }
   }
 

@@ -134,3 +134,14 @@ export {
 } from './runtime/index.ts'
 export { OVERLAY_ROOT, overlayPathFault, overlayShape, type Overlay } from './runtime/index.ts'
 export { canResume, RESUME_FORMAT, RESUMED_UNITS_MAX, resumeOf } from './resume.ts'
+export {
+  amend,
+  CHANGE_NAMES,
+  changedFields,
+  changedLimit,
+  changesShape,
+  UPDATE_FORMAT,
+  withTimeLimit,
+  type Amendment,
+  type JobChanges,
+} from './changes.ts'

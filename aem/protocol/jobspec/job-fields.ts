@@ -588,6 +588,13 @@ export const JOB_FIELDS = {
     read: (job, { after }) => readAfterMode(job, after),
     parsed: literal('any'),
   },
+  /** How often the job has been updated since its submission; see changes.ts. No job file sets it. */
+  revision: {
+    format: 5,
+    file: {},
+    read: (): number | undefined => undefined,
+    parsed: integer,
+  },
   /** The job is submitted on hold. */
   hold: {
     format: 2,

@@ -8,7 +8,15 @@ import {
   type Sleep,
   type UnitId,
 } from '../base/index.ts'
-import { applyEvent, mayHoldLease, viewOf, type JobEvent, type JobEventPayload, type JobView } from '../model/index.ts'
+import {
+  applyEvent,
+  mayHoldLease,
+  viewOf,
+  type JobEvent,
+  type JobEventPayload,
+  type JobView,
+  type JobUpdate,
+} from '../model/index.ts'
 import type { JobStore } from '../ports/index.ts'
 
 /** Chooses the event to log for a job in the given state, or undefined if none applies any more. */
@@ -27,6 +35,12 @@ export class ControlledJob {
   #view: JobView
   /** For an array element: whether its worker is invited to lease ranges of the array. */
   offersRanges = false
+  /** For an array element: its array. */
+  array: ControlledJob | undefined
+  /** Whether an update is being decided. Neither the job nor its elements are placed meanwhile. */
+  isUpdating = false
+  /** The number of placements in progress for the job or its elements. An update waits for them. */
+  placingCount = 0
   /** Wakes the placement loop. */
   readonly placing: Waker
   /** Wakes the checkpoint loop. */
@@ -63,6 +77,14 @@ export class ControlledJob {
 
   get view(): JobView {
     return this.#view
+  }
+
+  /** The array's update, if this element has yet to log it. An element that was updated by itself keeps its own. */
+  get missedUpdate(): JobUpdate | undefined {
+    const [own, latest] = [this.#view.update, this.array?.view.update]
+    if (!latest || own?.statement !== undefined || own?.wish === latest.wish) return undefined
+    const { type, revision, changes, by, wish } = latest
+    return { type, revision, changes, by, wish }
   }
 
   /**

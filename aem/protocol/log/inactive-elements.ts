@@ -31,7 +31,12 @@ export class InactiveElements {
       const view = viewOf(elementEvents([first, ...entries, ...end], element))
       if (view) return view
       const waiting = viewOf([submissionOf(first, { element, atMs: first.atMs })])!
-      return { ...waiting, state: 'queued', reason: 'waiting for its turn in the array' }
+      return {
+        ...waiting,
+        description: array.description,
+        state: 'queued',
+        reason: 'waiting for its turn in the array',
+      }
     })
   }
 

@@ -8,7 +8,7 @@ import {
   type PeerId,
 } from '../../../overlay/index.ts'
 import type { JobId } from '../base/index.ts'
-import type { JobDescription } from '../jobspec/index.ts'
+import { UPDATE_FORMAT, type JobDescription } from '../jobspec/index.ts'
 import { isFinal, RANGES_FORMAT, type JobEvent, type JobView } from '../model/index.ts'
 import type { JobStore } from '../ports/index.ts'
 import { LOG_GROUP_KIND, membersOf, type LogHost, type ControllerHost, type LogGroupClient } from './group.ts'
@@ -92,7 +92,9 @@ export class LogGroups extends LocalReplicas {
       client: () => this.#client(this.#own),
       head: () => this.logs.get(this.#own)?.head,
       isUnfit: (peer) =>
-        this.#formats.isUnfit(peer) || (this.#formats.isOutdated(peer, RANGES_FORMAT) && this.#hasOwnRanges),
+        this.#formats.isUnfit(peer) ||
+        (this.#formats.isOutdated(peer, RANGES_FORMAT) && this.#hasOwnRanges) ||
+        (this.#formats.isOutdated(peer, UPDATE_FORMAT) && this.#hasOwnUpdates),
       hasInterimJobs: () => dependencies.agent.interim !== undefined,
       sleep: (delayMs) => this.#env!.sleep(delayMs),
       copyInputs: (others) => this.#inputCopier.copy(this.logs.get(this.#own), others),
@@ -275,6 +277,25 @@ export class LogGroups extends LocalReplicas {
   readsLeaseTerms(origin: PeerId): boolean {
     const group = this.groupOf(origin)
     return !group || !membersOf(group).some((peer) => this.#formats.isOutdated(peer, 4))
+  }
+
+  /** Returns the replicas of an origin's log that are not known to read updates. */
+  replicasWithoutUpdates(origin: PeerId): readonly PeerId[] {
+    const group = this.groupOf(origin)
+    if (!group || this.logs.get(this.nameOf(origin))?.hasUpdates) return []
+    return membersOf(group).filter((peer) => !this.#formats.reads(peer, UPDATE_FORMAT))
+  }
+
+  get #hasOwnUpdates(): boolean {
+    const { agent, host } = this.#dependencies
+    return (
+      this.logs.get(this.#own)?.hasUpdates ||
+      agent
+        .views()
+        .some(
+          ({ controller, update, hasUpdatedElements }) => controller === host.self && (update ?? hasUpdatedElements),
+        )
+    )
   }
 
   get #hasOwnRanges(): boolean {

@@ -9,7 +9,7 @@ import {
   type ReplicatedService,
 } from '../../../overlay/index.ts'
 import { APPEND_BYTES_MAX, jobId, plainBytes, type JobId } from '../base/index.ts'
-import { delegationShape, parseJobEvent, type JobEvent, type Delegation } from '../model/index.ts'
+import { delegationShape, parseJobEvent, hasUpdate, type JobEvent, type Delegation } from '../model/index.ts'
 
 /**
  * The Raft state machine that holds one origin's job logs, and the source of truth for those jobs. One member at a time
@@ -27,6 +27,7 @@ export class ReplicatedJobLog implements ReplicatedService<LogCommand, LogReply,
   /** The length of each job's log. Rebuilt lazily after a snapshot is restored. */
   #lengths: Map<JobId, number> | undefined = new Map()
   #hasRanges = false
+  #hasUpdates = false
   /** The jobs that are hidden from readers. Commands apply to them as to any other, so that all replicas agree. */
   readonly #forged = new Set<JobId>()
 
@@ -43,6 +44,12 @@ export class ReplicatedJobLog implements ReplicatedService<LogCommand, LogReply,
   get hasRanges(): boolean {
     this.#lengthsNow()
     return this.#hasRanges
+  }
+
+  /** Whether this replica has seen an update of a job, which older daemons cannot read. */
+  get hasUpdates(): boolean {
+    this.#lengthsNow()
+    return this.#hasUpdates
   }
 
   jobs(): readonly JobId[] {
@@ -186,9 +193,10 @@ export class ReplicatedJobLog implements ReplicatedService<LogCommand, LogReply,
     this.#rows.set(keyOf(id, eventRow.event.number), eventRow as unknown as DefinedValue)
   }
 
-  /** Notes range leases and forgeries. A job must start with a submission, and a second one would replace its owner. */
+  /** Notes range leases, updates and forgeries. A job must start with a submission, and a second one would replace its owner. */
   #inspect(id: JobId, event: JobEvent, isFirst: boolean): void {
     this.#hasRanges ||= event.type === 'range-leased'
+    this.#hasUpdates ||= hasUpdate(event)
     const { isGenuine } = this.#listeners
     if (isGenuine === undefined) return
     const isValid = event.type === 'submitted' ? isFirst && event.jobId === id && isGenuine(event) : !isFirst

@@ -1,6 +1,6 @@
 import type { PeerId } from '../../../overlay/index.ts'
 import { isSetupFailure, parseElementId, shorten, unitIdOf, elementIdOf, type JobId } from '../base/index.ts'
-import { spanOf, timesText, type RetryCounts } from '../jobspec/index.ts'
+import { spanOf, timesText, amend, type RetryCounts } from '../jobspec/index.ts'
 import {
   countOf,
   firstProgress,
@@ -18,7 +18,7 @@ import { describeExit } from './exit-text.ts'
 import type { JobView, UnitState, UnitView } from './job-view.ts'
 import { ownUnits, sizeAfter, sizeForRetry } from './size.ts'
 import { commitOf, readSubmission } from './submission.ts'
-import { placedInRange } from './public-event.ts'
+import { placedInRange, hasUpdate } from './public-event.ts'
 import { rangeWith } from './ranges.ts'
 import { afterCopy, unsavedAttemptOf, warningsIn } from './saved-files.ts'
 
@@ -41,6 +41,10 @@ export function applyEvent(view: JobView | undefined, event: JobEvent): JobView 
     }
     case 'awaited':
       return { ...next, awaited: { ...view.awaited, [event.job]: event.state }, waitingSinceMs: event.atMs }
+    case 'updated': {
+      const submitted = view.update?.submitted ?? view.description
+      return { ...next, description: amend(submitted, event), update: { ...event, submitted } }
+    }
     case 'eligible':
       return { ...next, isEligible: true, waitingSinceMs: event.atMs }
     case 'held':
@@ -186,6 +190,7 @@ export function applyEvent(view: JobView | undefined, event: JobEvent): JobView 
         array,
         state,
         reason: view.cancelling ? view.reason : reasonOfArray(array, view.held),
+        ...(hasUpdate(event) && { hasUpdatedElements: true }),
         ...(state === 'running' && { startedAtMs: view.startedAtMs ?? event.atMs }),
       }
     }

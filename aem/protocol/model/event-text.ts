@@ -1,5 +1,5 @@
-import { bytesText, type UnitUsage } from '../base/index.ts'
-import { timesText } from '../jobspec/index.ts'
+import { bytesText, listText, type UnitUsage } from '../base/index.ts'
+import { timesText, CHANGE_NAMES, changedFields, type Amendment } from '../jobspec/index.ts'
 import type { JobEvent } from './events.ts'
 
 /** How a client shows the ids and measurements in an event. */
@@ -38,6 +38,8 @@ export function eventText(event: JobEvent, format: EventFormat): string {
       return `unit ${event.units.join(', ')}`
     case 'awaited':
       return `job ${format.job(event.job)} has ${event.state === 'running' ? 'started' : `ended: ${event.state}`}`
+    case 'updated':
+      return updateText(event)
     case 'eligible':
       return 'its start conditions are met'
     case 'taken-over':
@@ -75,6 +77,11 @@ export function eventText(event: JobEvent, format: EventFormat): string {
     case 'elements':
       return `events from ${new Set(event.events.map(({ element }) => element)).size} elements`
   }
+}
+
+/** Names the fields that differ from the submission. Their values are private. */
+export function updateText({ revision, changes }: Amendment): string {
+  return `revision ${revision} sets its ${listText(changedFields({}, changes).map((name) => CHANGE_NAMES[name]))}`
 }
 
 function unitsText(count: number): string {

@@ -22,7 +22,7 @@ import {
   type UnitEnd,
   type UnitUsage,
 } from '../base/index.ts'
-import { spanShape, type Span } from '../jobspec/index.ts'
+import { spanShape, changesShape, type Span, type JobChanges } from '../jobspec/index.ts'
 import { CHECKPOINT_SEQUELS, checkpointNumber, replicas, snapshots, type AfterCheckpoint } from './checkpoints.ts'
 import { rangeEventFields, isRangeEvent, type RangeEventPayload } from './ranges.ts'
 
@@ -178,6 +178,18 @@ export type JobEventPayload =
       readonly type: 'delayed'
       readonly reason: string
       readonly silent?: { readonly unit: number; readonly sinceMs: number }
+    }
+  /**
+   * Format 5: the owner amended the job. `changes` includes all earlier ones, and `wish` is the request id. An element's
+   * copy of its array's update has no `statement`. Clients get a `sent` event instead (`public-event.ts`).
+   */
+  | {
+      readonly type: 'updated'
+      readonly revision: number
+      readonly changes: JobChanges
+      readonly by: string
+      readonly wish: JobId
+      readonly statement?: NonNullable<Plain>
     }
   /** A dependency has ended, or has started if that is all it had to do. */
   | { readonly type: 'awaited'; readonly job: JobId; readonly state: AwaitedState }
@@ -343,6 +355,14 @@ const jobEvent = shape.union({
     silent: shape.optional(shape.record({ unit: unitIndex, sinceMs: wallMs })),
   }),
   awaited: shape.record({ ...base, job: placedJobId, state: shape.oneOf(...FINAL_STATES, 'running') }),
+  updated: shape.record({
+    ...base,
+    revision: shape.integer(1),
+    changes: changesShape,
+    by: shape.peerId,
+    wish: jobId,
+    statement: shape.optional(statement),
+  }),
   eligible: shape.record(base),
   held: shape.record({ ...base, by: shape.peerId, reason }),
   released: shape.record({ ...base, by: shape.peerId }),

@@ -43,6 +43,7 @@ export {
   isUnitWanted,
   mayHoldLease,
   jobNotFound,
+  type JobUpdate,
   type JobView,
   type ReservationView,
   type UnitView,
@@ -70,6 +71,7 @@ export {
   usesUnallocatedGpus,
   type CheckedStatement,
   type CheckStatement,
+  type Submission,
 } from './submission.ts'
 export { fractionOf, type UnitGpu } from './unit-gpu.ts'
 export {
@@ -97,7 +99,7 @@ export {
 } from './eligibility.ts'
 export { allocationEndOf, isHeldForCommand } from './held-units.ts'
 export { eventText, type EventFormat } from './event-text.ts'
-export { elementEventsIn, placedInRange, publicEvent } from './public-event.ts'
+export { elementEventsIn, hasUpdate, placedInRange, publicEvent } from './public-event.ts'
 export {
   isRangeEvent,
   PACKED_COUNT_MAX,

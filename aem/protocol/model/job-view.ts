@@ -10,7 +10,7 @@ import {
 import type { JobDescription, RetryCounts, Span } from '../jobspec/index.ts'
 import type { ArrayProgress } from './array-progress.ts'
 import type { Checkpoints, UnsavedAttempt } from './checkpoints.ts'
-import { isFinal, type AwaitedState, type JobState, type RetryCause } from './events.ts'
+import { isFinal, type AwaitedState, type JobState, type RetryCause, type JobEventPayload } from './events.ts'
 import type { InputFile } from './unit-order.ts'
 
 /** A job's state, derived from its log. Times are Unix milliseconds by the controller's clock. */
@@ -19,7 +19,10 @@ export interface JobView extends Resizing {
   /** The user's key id. */
   readonly owner: string
   readonly controller: PeerId
+  /** The submitted description with `update` applied. */
   readonly description: JobDescription
+  /** The latest update, and the description as it was submitted. */
+  readonly update?: JobUpdate & { readonly number: number; readonly submitted: JobDescription }
   readonly inputs: readonly InputFile[]
   /** The Git commit of the job's folder, with `-dirty` if tracked files differed. */
   readonly commit?: string
@@ -30,6 +33,8 @@ export interface JobView extends Resizing {
   readonly units: readonly UnitView[]
   /** For an array: the states of its elements. */
   readonly array?: ArrayProgress
+  /** For an array: set once an element has been updated. */
+  readonly hasUpdatedElements?: true
   /** For a reservation: its period. */
   readonly reserved?: Span
   /** The signed request that last changed the reservation's period, if any. */
@@ -76,6 +81,8 @@ export interface JobView extends Resizing {
   /** The number of the last event applied. */
   readonly lastNumber: number
 }
+
+export type JobUpdate = Extract<JobEventPayload, { type: 'updated' }>
 
 /** A unit is `waiting` for a node, `starting` on one that has confirmed, `running`, `exited` or `lost`. */
 export type UnitState = 'waiting' | 'starting' | 'running' | 'exited' | 'lost'

@@ -17,8 +17,9 @@ import {
   leaseTermsFields,
   unitEndFields,
   sha256,
+  statement,
 } from '../base/index.ts'
-import { CORES_MAX, PRIORITY_MAX, spanShape, TIME_LIMIT_MS_MAX, gpuRequest } from '../jobspec/index.ts'
+import { CORES_MAX, PRIORITY_MAX, spanShape, TIME_LIMIT_MS_MAX, gpuRequest, changedLimit } from '../jobspec/index.ts'
 import { checkpointNumber, replicas } from './checkpoints.ts'
 import { REPLICAS_COUNT_MAX, delegationShape } from './delegation.ts'
 import { readSize } from './size.ts'
@@ -62,7 +63,7 @@ const reportedEvent = shape.union({
 })
 
 /** Strips the order from a unit event. */
-export function toReportedEvent(event: UnitEvent): ReportedEvent {
+export function toReportedEvent(event: Exclude<UnitEvent, { type: 'retimed' }>): ReportedEvent {
   return event.type === 'confirmed' ? { type: event.type, number: event.number, atMs: event.atMs } : event
 }
 
@@ -85,6 +86,8 @@ const queuePlace = shape.record({
   startInMs: shape.optional(shape.integer()),
   roomInMs: shape.optional(shape.integer()),
   isGuess: shape.boolean,
+  /** Format 5: when resources will be free if the jobs ahead spread over their queues. Absent if that is a guess. */
+  likelyInMs: shape.optional(shape.integer()),
 })
 export type QueuePlace = ReturnType<typeof queuePlace>
 
@@ -134,6 +137,10 @@ const request = shape.union({
     notBeforeInMs: shape.optional(shape.integer(0, WAIT_MS_MAX)),
     /** Asks for offers without a backfill reservation or an estimate. The first release ignores this. */
     isStandby: shape.optional(shape.boolean),
+    /** Format 5: a later revision of the job replaces the entry's terms, and keeps its age. */
+    revision: shape.optional(shape.integer(1)),
+    /** Format 5: the chance that the job starts on this node, of all where it waits. It affects only forecasts. */
+    chancePercent: shape.optional(shape.integer(1, 100)),
   }),
   /** Removes a job from the queue. Replies `noted`. */
   leave: shape.record({ jobId: placedJobId }),
@@ -165,6 +172,12 @@ const request = shape.union({
   regroup: shape.record({ unitId, asOf: eventNumber, ...peerListFields }),
   /** Suspends or resumes a unit. Replies `noted` when done or if it has ended, or `refused` while it is starting. */
   suspend: shape.record({ unitId, isOn: shape.boolean }),
+  /** Format 5: accepts the time limit in a signed update tentatively. Replies `noted` once that is on disk, or `refused`. */
+  'prepare-limit': shape.record({ unitId, update: statement }),
+  /** Format 5: says that a tentative time limit is decided. Replies `noted` once the outcome is applied, or `refused`. */
+  'settle-limit': shape.record({ unitId }),
+  /** Format 5: asks the controller for a unit's time limit. Replies `limit`, `given-up`, or `refused` during an update. */
+  'unit-limit': shape.record({ unitId, home: shape.peerId }),
   /** Signals a unit, once per request id. Replies `noted` after delivery, or `refused` if it is not running. */
   signal: shape.record({ unitId, signal: signalName, wish: jobId }),
   /**
@@ -248,9 +261,11 @@ const reply = shape.union({
   confirmed: shape.record({
     isLeased: shape.optional(shape.boolean),
     enforcesQuotas: shape.optional(shape.boolean),
+    revision: shape.optional(shape.integer(1)),
     ...leaseTermsFields,
   }),
   noted: shape.record({}),
+  limit: shape.record({ timeMs: changedLimit }),
   saving: shape.record({}),
   saved: shape.record({ bytes: shape.integer(), snapshot: shape.optional(sha256), note: shape.optional(reason) }),
   /** `quota` is the size of a unit that got no quota grant, with GPUs in thousandths. */

@@ -2,17 +2,35 @@ import type { LeaseTerms } from '../base/index.ts'
 import type { ElementEvent, JobEvent, JobEventPayload } from './events.ts'
 import { describeExit } from './exit-text.ts'
 import { unpackResults, isRangeEvent, type LeasedRange } from './ranges.ts'
+import { updateText } from './event-text.ts'
 
 /**
  * Returns a JSON-safe event that any member may see. It omits the signed request and empties the body, which holds the
  * description. Elements that ran in a range get the same events as any others, which clients of all versions can read.
+ * For the same reason, an update appears as an event that the owner has sent.
  */
 export function publicEvent(event: JobEvent): JobEvent {
   if (isRangeEvent(event))
     return { type: 'elements', events: elementEventsIn(event), number: event.number, atMs: event.atMs }
+  if (event.type === 'updated')
+    return {
+      type: 'sent',
+      name: 'updated',
+      data: updateText(event),
+      by: event.by,
+      number: event.number,
+      atMs: event.atMs,
+    }
+  if (event.type === 'elements' && hasUpdate(event))
+    return { ...event, events: event.events.map((one) => ({ ...one, event: publicEvent(one.event) })) }
   if (event.type !== 'submitted' && event.type !== 'moved') return event
   const { statement: _statement, ...visible } = event
   return visible.type === 'submitted' ? { ...visible, body: {} } : visible
+}
+
+/** Returns whether a log entry updates its job or an element. */
+export function hasUpdate(entry: JobEvent): boolean {
+  return entry.type === 'updated' || (entry.type === 'elements' && entry.events.some(({ event }) => hasUpdate(event)))
 }
 
 /** Returns the element events in one entry of an array's log, or only those of one element. */

@@ -189,6 +189,7 @@ export function orderOf(submission: Submission, owner: string, assignment: Assig
     ...(usesUnallocatedGpus(description) && { seesGpus: true }),
     ...(description.priority !== undefined && { priority: description.priority }),
     limits: description.limits,
+    ...(description.revision !== undefined && { revision: description.revision }),
     ...(description.isolate !== undefined && { isolate: description.isolate }),
     ...(description.container !== undefined && { container: description.container }),
     inputs: withoutSecrets(inputs).filter(({ name }) => name !== ITEMS_INPUT),

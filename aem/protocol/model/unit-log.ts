@@ -17,6 +17,7 @@ import {
 import { savedState, earlierFiles, type SavedState, type EarlierFiles } from './checkpoints.ts'
 import { REPLICAS_COUNT_MAX } from './delegation.ts'
 import { unitOrder, type UnitOrder } from './unit-order.ts'
+import { changedLimit, withTimeLimit } from '../jobspec/index.ts'
 
 /**
  * An entry in a worker's log of one unit, written durably before the worker acts. `confirmed` allocates the resources
@@ -36,6 +37,10 @@ export type UnitEventPayload =
   | { readonly type: 'starting' }
   /** The unit's process is running. */
   | { readonly type: 'started' }
+  /**
+   * Format 5: the time limit is `timeMs` and may become `tentativeMs`; 0 means none. It is not reported to the controller.
+   */
+  | { readonly type: 'retimed'; readonly timeMs: number; readonly tentativeMs?: number }
   /** The unit must stop. Its process, if any, is signalled. */
   | { readonly type: 'stopping'; readonly reason: string }
   /** The end of a unit that was started. */
@@ -64,6 +69,8 @@ export interface Assignment {
   readonly statement: NonNullable<Plain>
   /** The signed request that changed the reservation's period, if any. */
   readonly modified?: NonNullable<Plain>
+  /** The job's latest signed update, if any. */
+  readonly update?: NonNullable<Plain>
   /** The length of the requested lease. */
   readonly leaseMs?: number
   /** Offers to waive the lease, because no other node could run the unit. */
@@ -91,6 +98,7 @@ export const assignmentFields = {
   isInterim: shape.optional(shape.boolean),
   statement,
   modified: shape.optional(statement),
+  update: shape.optional(statement),
   leaseMs: shape.optional(leaseMs),
   isAwaited: shape.optional(shape.boolean),
   saved: shape.optional(savedState),
@@ -111,7 +119,11 @@ export const laterUnitEvents = {
   settled: shape.record(base),
 } as const
 
-const unitEvent = shape.union({ confirmed: shape.record({ ...base, order: unitOrder }), ...laterUnitEvents })
+const unitEvent = shape.union({
+  confirmed: shape.record({ ...base, order: unitOrder }),
+  retimed: shape.record({ ...base, timeMs: changedLimit, tentativeMs: shape.optional(changedLimit) }),
+  ...laterUnitEvents,
+})
 
 /** Validates a unit event from a peer or from disk, or throws `MESSAGE_MALFORMED`. */
 export function parseUnitEvent(value: unknown): UnitEvent {
@@ -128,6 +140,8 @@ export interface UnitStatus {
   /** Why the unit was told to stop, if it was. */
   readonly stopping?: string
   readonly exit?: UnitExit
+  /** The last change of the time limit. While it is tentative, `order` has the longer of the two limits. */
+  readonly retimed?: Extract<UnitEventPayload, { type: 'retimed' }>
   /** Whether the controller has acknowledged the unit's end. */
   readonly isSettled: boolean
 }
@@ -148,6 +162,11 @@ export function applyUnitEvent(status: UnitStatus | undefined, event: UnitEvent)
       return { ...before, phase: 'starting' }
     case 'started':
       return { ...before, phase: 'running' }
+    case 'retimed': {
+      const { timeMs, tentativeMs = timeMs } = event
+      const longerMs = timeMs === 0 || tentativeMs === 0 ? 0 : Math.max(timeMs, tentativeMs)
+      return { ...before, retimed: event, order: withTimeLimit(before.order, longerMs) }
+    }
     case 'stopping':
       return { ...before, stopping: event.reason }
     case 'exited':

@@ -107,6 +107,8 @@ export interface UnitOrder extends SupervisionOrder, LeaseTerms {
   /** The unit's queue priority. Default: 0. */
   readonly priority?: number
   readonly limits: UnitLimits
+  /** The revision of an updated job with which the unit was confirmed. */
+  readonly revision?: number
   /** If set, the unit sees only a read-only system and its sandbox, and has network access only with `network`. */
   readonly isolate?: Isolation
   /** The container image: the input file with this name, or else an image offered by the node. */
@@ -236,6 +238,7 @@ export const unitOrder: Shape<UnitOrder> = shape.record({
     processesCount: shape.optional(shape.integer()),
     diskBytes: shape.optional(shape.integer()),
   }),
+  revision: shape.optional(shape.integer(1)),
   isolate: shape.optional(shape.record({ network: shape.boolean })),
   container: shape.optional(path),
   envFrom: shape.optional(envFromShape),

@@ -1,5 +1,5 @@
 import type { PeerId } from '../../../overlay/index.ts'
-import { WAIT_MS_MAX } from '../model/index.ts'
+import { WAIT_MS_MAX, type QueuePlace } from '../model/index.ts'
 
 /** A controller's record of a job's entry in one node's queue. Times are monotonic. */
 export interface Place {
@@ -12,6 +12,8 @@ export interface Place {
   refreshAtMs?: number
   /** When the node expects to be free. */
   roomAtMs?: number
+  /** The node's last answer, with its Unix time. */
+  report?: QueuePlace & { readonly asOfMs: number }
   /** The last estimate sent to the node of when the gang's other nodes will be ready. */
   notBeforeMs?: number
   /** Until when the node should keep its offer from long jobs, in the hope that the gang's others finish early. */

@@ -11,6 +11,8 @@ import { decided, joined, moved, rejected, type PlacementGroup } from './placeme
 import { RemoteQueues } from './remote-queues.ts'
 import { isFound } from './reserved-nodes.ts'
 import { ONLY_HELD, WorkerClient } from './worker-client.ts'
+import { JOB_FORMAT_ATTRIBUTE, UPDATE_FORMAT, type JobDescription } from '../jobspec/index.ts'
+import { conditionsOf, wantedOf, type Outlook } from '../why/index.ts'
 
 /**
  * Places a job on nodes atomically, using two-phase commit (Gray, "Notes on Data Base Operating Systems", 1978) with a
@@ -308,6 +310,8 @@ export class Placer {
     try {
       const nodes = await this.#finder.findBusy(job, { wasTried: this.#singles.has(job) })
       if (nodes.length < shortfallOf(job.view).countMin) return false
+      // An update has overtaken the search.
+      if (job.view.description !== description) return false
       // The job takes whichever nodes offer first, so it must leave those that would break its arrangement.
       if (description.arrangement)
         this.#queues.lose(
@@ -320,6 +324,25 @@ export class Placer {
       if (isStopping(thrown)) throw thrown
     }
     return this.#queues.isQueued(job)
+  }
+
+  /** Gives an updated job's queue entries its new terms. It leaves the nodes that are not known to suit it still. */
+  revise(job: ControlledJob, before: JobDescription): Promise<void> {
+    const { description } = job.view
+    const conditions = description.where === before.where ? [] : conditionsOf({ ...wantedOf(description), needs: [] })
+    return this.#queues.revise(job, (node) => {
+      const { attributes = {} } = this.#ports.nodes.get(node) ?? {}
+      return (
+        Number(attributes[JOB_FORMAT_ATTRIBUTE]) >= UPDATE_FORMAT &&
+        conditions.every((condition) => !condition.isLive && condition.holds(attributes, this.#context.runtime))
+      )
+    })
+  }
+
+  /** Returns what is known about when a job's nodes will be available. */
+  outlookOf(job: ControlledJob): Pick<Outlook, 'queues' | 'reservedInMs'> {
+    const queues = [...this.#queues.get(job)].flatMap(([node, { report }]) => (report ? { node, ...report } : []))
+    return { queues, reservedInMs: this.#finder.reserved.beginsInMs(job) }
   }
 
   /** Fetches the job's current position from each queue that it waits in. */

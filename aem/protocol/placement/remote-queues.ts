@@ -135,8 +135,10 @@ export class RemoteQueues {
     if (shortfallOf(job.view).countMin > 1 && (nodes.length > count || this.#window.has(job)))
       this.#window.set(job, nodes)
     const others = nodes.filter((node) => places.get(node)?.isStandby ?? true)
+    const { description } = job.view
     // Replace each node that refuses with the next candidate.
     for (let joined = this.regularNodes(job); this.#places.get(job) === places; joined = []) {
+      if (job.view.description !== description) break
       const fresh = others.splice(0, Math.max(0, count - this.regularNodes(job).length))
       if (joined.length + fresh.length === 0) break
       for (const node of fresh) places.set(node, { isOffered: false, ...places.get(node), isStandby: false })
@@ -222,11 +224,25 @@ export class RemoteQueues {
 
   /** Leaves some queues, so that those nodes keep nothing free for the job. */
   withdraw(job: ControlledJob, nodes: readonly PeerId[]): void {
+    inBackground(this.#context, job.id, this.#withdraw(job, nodes))
+  }
+
+  /** Sends an updated job's terms to the queues that suit it, leaves the others, and makes it search for more. */
+  async revise(job: ControlledJob, suits: (node: PeerId) => boolean): Promise<void> {
+    const join = this.#joins.get(job)
+    if (!join) return
+    this.#joins.set(job, { ...join, joinedMs: -Infinity })
+    if (this.#window.has(job)) this.#window.set(job, [])
+    for (const place of this.get(job).values()) place.isOffered = false
+    const { kept = [], left = [] } = Object.groupBy(this.get(job).keys(), (node) => (suits(node) ? 'kept' : 'left'))
+    await Promise.all([this.#withdraw(job, left), this.#waitAt(job, kept)])
+  }
+
+  #withdraw(job: ControlledJob, nodes: readonly PeerId[]): Promise<void> {
     this.lose(job, nodes)
-    const leaving = this.#each(nodes, async (node) => {
+    return this.#each(nodes, async (node) => {
       await this.#context.ask(node, { type: 'leave', jobId: job.id }).catch(unlessStopping)
     })
-    inBackground(this.#context, job.id, leaving)
   }
 
   /** Tells each node of a gang when the others will be ready, if that estimate has changed. */
@@ -261,6 +277,8 @@ export class RemoteQueues {
         forMs: Math.min(WAIT_MS_MAX, RESTS_COUNT * restMs),
         ...(shortfallOf(job.view).countMin > 1 && { isStandby: place.isStandby }),
         ...(notBeforeInMs > 0 && { notBeforeInMs }),
+        ...(description.revision !== undefined && { revision: description.revision }),
+        chancePercent: Math.min(100, Math.ceil((100 * shortfallOf(job.view).countMin) / this.get(job).size)),
       })
       if (reply.type === 'waiting') {
         // Only the first release estimates a standby entry. It takes it for a regular one, and would drain for it.
@@ -268,6 +286,7 @@ export class RemoteQueues {
           this.#window.exclude(job, node)
           this.withdraw(job, [node])
         } else if (reply.place) {
+          place.report = { ...reply.place, asOfMs: Math.floor(this.#context.runtime.wallMs) }
           place.roomAtMs = nowMs + (reply.place.roomInMs ?? Infinity)
           // An offer that arrived after the request was sent may be newer than this reply.
           if (place.roomAtMs > nowMs && (place.offeredMs ?? nowMs) <= nowMs) place.isOffered = false

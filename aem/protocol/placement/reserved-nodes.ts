@@ -143,8 +143,13 @@ export class ReservedNodes {
    */
   restMs(job: ControlledJob): number | undefined {
     if (job.view.reserved && job.view.placement === 'placed') return REPLACE_MS
-    const leftMs = (this.#beginMs.get(job) ?? 0) - this.#context.runtime.nowMs
+    const leftMs = this.beginsInMs(job)
     return leftMs > 0 ? Math.min(leftMs, REST_MS_MAX) : undefined
+  }
+
+  /** Returns the time until a waiting job's reservation begins, which is not positive if it has none or has begun. */
+  beginsInMs(job: ControlledJob): number {
+    return (this.#beginMs.get(job) ?? 0) - this.#context.runtime.nowMs
   }
 
   async #freeOf<Node extends { readonly id: PeerId }>(

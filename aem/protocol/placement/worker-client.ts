@@ -137,6 +137,7 @@ export class WorkerClient {
   ): Promise<{ readonly refusal: Refusal | undefined; readonly isLeased: boolean; readonly promised: LeaseTerms }> {
     const { node, isAwaited, ...asked } = unit
     const { statement: modified } = modification ?? job.view.modification ?? {}
+    const update = job.view.update && (job.view.update.statement ?? job.array?.view.update?.statement)
     const leaseMs = this.#needsNoLease(node) ? undefined : this.leaseMsOf(job)
     const saved = savedStateOf(job.view, unit.index)
     const earlierFiles = earlierFilesOf(
@@ -156,6 +157,7 @@ export class WorkerClient {
       ...(this.#leadership.isInterim && { isInterim: true }),
       statement: job.statement,
       ...(modified !== undefined && { modified }),
+      ...(update !== undefined && { update }),
       ...(leaseMs !== undefined && { leaseMs }),
       ...(isAwaited && { isAwaited }),
       ...(saved !== undefined && { saved }),
@@ -167,6 +169,9 @@ export class WorkerClient {
     const refusal = await this.#ask(node, request, (reply) => {
       isLeased = reply.type === 'confirmed' && reply.isLeased === true
       if (reply.type === 'confirmed' && (reply.isAwaited || this.#finder.mayWait(job))) promised = reply
+      // The node has ignored the update, or confirmed the unit for an earlier controller.
+      if (reply.type === 'confirmed' && reply.revision !== job.view.update?.revision)
+        throw new RoostError('BUSY', 'it confirmed an earlier revision of the job')
       if (reply.type === 'confirmed' && !reply.enforcesQuotas && this.#quota?.applies(job))
         throw new RoostError('DENIED', 'its version of roost cannot enforce quotas; upgrade it')
     })

@@ -158,16 +158,28 @@ export class ReservationCalendar {
     return this.#timeline().find(({ fromMs, untilMs }) => fromMs <= wallMs && wallMs < untilMs)?.spare
   }
 
-  /** Returns why a reservation prevents this unit from starting now, if one does. */
-  startBlocker(unit: Demand & Limited): string | undefined {
+  /** Returns why a reservation prevents this unit from starting now, if one does. The unit `exceptId` does not count. */
+  startBlocker(unit: Demand & Limited, exceptId?: UnitId): string | undefined {
     const { wallMs } = this.#runtime
-    const closures = this.#timeline().map((interval) => ({ ...interval, fromMs: interval.fromMs - CLEARANCE_MS }))
+    const closures = this.#timeline(exceptId).map((interval) => ({
+      ...interval,
+      fromMs: interval.fromMs - CLEARANCE_MS,
+    }))
     if (openFrom(unit, wallMs, closures) === wallMs) return undefined
     const untilMs = wallMs + (unit.limitMs ?? Infinity) + CLEARANCE_MS
     const reserved = this.list.find(({ span }) => span.fromMs < untilMs && wallMs < span.untilMs)
     return reserved
       ? inTheWayText(reserved, unit.limitMs, wallMs)
       : 'the resources are being reserved by another request'
+  }
+
+  /** Returns why a reservation prevents a running unit from continuing until a Unix time, if one does. */
+  extensionBlocker({ unitId, within, ...used }: Omit<Present, 'startedAtMs'>, untilMs: number): string | undefined {
+    const limitMs = untilMs === Infinity ? undefined : untilMs - this.#runtime.wallMs
+    if (within === undefined) return this.startBlocker({ ...used, limitMs }, unitId)
+    const endMs = this.list.findLast(({ jobId }) => jobId === within)?.span.untilMs
+    if (endMs === undefined) return 'its reservation has ended'
+    return limitMs !== undefined && untilMs > endMs ? `its reservation ends at ${utcText(endMs)}` : undefined
   }
 
   /** Returns why a unit of this size cannot start in its reservation now, if it cannot. */
@@ -196,10 +208,10 @@ export class ReservationCalendar {
   }
 
   /** Returns the intervals that have a reservation, with the spare resources in each. */
-  #timeline(): readonly Required<Closure>[] {
+  #timeline(exceptId?: UnitId): readonly Required<Closure>[] {
     const reserved = this.#all().map(takenBy)
     if (reserved.length === 0) return []
-    const intervals = spareTimeline([...reserved, ...this.#present()], this.#node.capacity)
+    const intervals = spareTimeline([...reserved, ...this.#present(exceptId)], this.#node.capacity)
     return intervals.filter((interval) => reserved.some((one) => overlaps(interval, one)))
   }
 
@@ -276,9 +288,9 @@ export class ReservationCalendar {
   }
 
   /** Returns the periods occupied by current units outside reservations. */
-  #present(): Taken[] {
+  #present(exceptId?: UnitId): Taken[] {
     const { nowMs } = this.#runtime
-    const present = this.#node.present().filter(({ within }) => within === undefined)
+    const present = this.#node.present().filter(({ unitId, within }) => within === undefined && unitId !== exceptId)
     return present.map(({ cores, memoryBytes, gpus, startedAtMs, endsByMs = Infinity }) => {
       const untilMs = Math.max(endsByMs, nowMs) + CLEARANCE_MS
       return { cores, memoryBytes, gpus, ...this.#inUnixTime({ fromMs: startedAtMs, untilMs }) }

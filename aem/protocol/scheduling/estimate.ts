@@ -15,11 +15,41 @@ export interface Estimate {
   readonly aheadCount: number
 }
 
+export interface Forecast extends Estimate {
+  /** When the resources will be free if some units ahead start elsewhere. Absent if that depends on a guess. */
+  readonly likelyAtMs?: number
+}
+
+/**
+ * Adds a likely time to each estimate. A job waits at several nodes and starts on one, so counting all jobs ahead would
+ * overstate a wait several times. If each starts here with a chance of 25%, this counts every fourth.
+ */
+export function forecastStarts(
+  order: readonly UnitRequest[],
+  node: NodeState,
+  chanceOf: (unitId: string) => number,
+): Forecast[] {
+  let sumPercent = 0
+  const startsHere = (unitId: string): boolean => {
+    sumPercent = (sumPercent % 100) + chanceOf(unitId)
+    return sumPercent >= 100
+  }
+  const likely = estimateStarts(order, node, startsHere)
+  return estimateStarts(order, node).map((estimate, index) => {
+    const { roomAtMs, isGuess } = likely[index]!
+    return roomAtMs === undefined || isGuess ? estimate : { ...estimate, likelyAtMs: roomAtMs }
+  })
+}
+
 /**
  * Estimates each unit's start, assuming no new arrivals, no future backfill, and that every unit runs to its limit.
  * Backfill may make a start earlier, and a higher-ranked arrival may make it later.
  */
-export function estimateStarts(order: readonly UnitRequest[], node: NodeState): Estimate[] {
+export function estimateStarts(
+  order: readonly UnitRequest[],
+  node: NodeState,
+  startsHere: (unitId: string) => boolean = () => true,
+): Estimate[] {
   const { nowMs } = node
   const { starts } = planStarts(listed(order), node)
   const startsNow = new Set(starts.map(({ unitId }) => unitId))
@@ -44,7 +74,7 @@ export function estimateStarts(order: readonly UnitRequest[], node: NodeState): 
       return { unitId, startMs: undefined, roomAtMs: undefined, isGuess, aheadCount }
     const isGuessed = isGuess || waited.some((end) => end.isGuess)
     // Backfill reserves nothing further ahead than this, so such a gang does not delay later units.
-    if ((request.notBeforeMs ?? nowMs) - nowMs <= GUESS_MS_MAX) {
+    if ((request.notBeforeMs ?? nowMs) - nowMs <= GUESS_MS_MAX && startsHere(unitId)) {
       ends.splice(0, endCount)
       const assigned = assignGpus(request, resources)
       free = minus(resources, assigned)

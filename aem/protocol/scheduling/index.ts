@@ -1,7 +1,7 @@
 export type { NodeState, Plan } from './backfill.ts'
 export { GUESS_MS_MAX } from './backfill.ts'
 export { openFrom, UNLIMITED_MS, narrowGpusFrom, type Closure, type Limited } from './closures.ts'
-export type { Estimate } from './estimate.ts'
+export type { Forecast } from './estimate.ts'
 export { FairShare } from './fair-share.ts'
 export {
   fits,

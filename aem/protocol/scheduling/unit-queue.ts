@@ -1,5 +1,5 @@
 import { planStarts, type NodeState, type Plan } from './backfill.ts'
-import { estimateStarts, type Estimate } from './estimate.ts'
+import { forecastStarts, type Forecast } from './estimate.ts'
 import { inOrder, QueueOrder } from './queue-order.ts'
 import { fits, gpuShortage, type Resources, type UnitRequest } from './request.ts'
 import { planPreemptions, type Preemptible, type Preemption } from './victims.ts'
@@ -101,10 +101,11 @@ export class UnitQueue {
   }
 
   /** Estimates each unit's start, in queue order. Omits standby entries, most of which start elsewhere. */
-  estimate(node: NodeState): Estimate[] {
-    return estimateStarts(
+  estimate(node: NodeState, chanceOf: (unitId: string) => number = () => 100): Forecast[] {
+    return forecastStarts(
       this.order(node.nowMs).filter(({ isStandby }) => !isStandby),
       node,
+      chanceOf,
     )
   }
 

@@ -172,8 +172,6 @@ function waitText(matching: readonly Verdict[], missingCount: number, wallMs: nu
     parts.push(
       aheadCount === 0 ? 'it is next in the queue' : `${countText(aheadCount, 'unit is', 'units are')} ahead of it`,
     )
-    const startInMs = queued.map((place) => place.startInMs ?? Infinity).toSorted((a, b) => a - b)[missingCount - 1]
-    if (startInMs !== undefined && startInMs < Infinity) parts.push(`it starts in about ${spanText(startInMs)}`)
   }
   const known = busy
     .flatMap(({ roomAtMs: availableAtMs }) => (availableAtMs === undefined ? [] : [availableAtMs]))

@@ -212,7 +212,9 @@ function keptForNext(report: CapacityReport, wanted: Wanted): string | undefined
   return `${start}; another job can start now only if it ends by then or ranks higher`
 }
 
-function queueText({ aheadCount, startInMs }: NonNullable<NodeFacts['queued']>, attributes: Attributes): string {
+function queueText(place: NonNullable<NodeFacts['queued']>, attributes: Attributes): string {
+  const { aheadCount } = place
+  const startInMs = place.likelyInMs ?? place.startInMs
   const ahead = aheadCount === 0 ? 'next in its queue' : `${countText(aheadCount, 'unit')} ahead in its queue`
   return startInMs === undefined ? withForecast(ahead, attributes) : `${ahead}; starts in about ${spanText(startInMs)}`
 }

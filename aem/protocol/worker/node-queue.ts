@@ -20,7 +20,7 @@ import {
   leastOf,
   minus,
   narrowGpus,
-  type Estimate,
+  type Forecast,
   type NodeState,
   type Plan,
   type Preemptible,
@@ -62,7 +62,7 @@ export class NodeQueue {
   #backfilled: ReadonlySet<Entry> = new Set()
   /** The entries that would start now if no gang had to wait for its other nodes. */
   #inTurn: ReadonlySet<Entry> = new Set()
-  #estimates: { readonly madeMs: number; readonly byId: ReadonlyMap<string, Estimate> } | undefined
+  #estimates: { readonly madeMs: number; readonly byId: ReadonlyMap<string, Forecast> } | undefined
   /** The last job that would have fitted, but was refused because of the queue. It may poll instead of queueing. */
   #turnedAway: { readonly sponsor: string; readonly atMs: number } | undefined
   #isPolling = false
@@ -101,8 +101,14 @@ export class NodeQueue {
 
   wait(from: PeerId, asked: JobRequest & { type: 'wait' }, demand: Demand): JobReply {
     const { nowMs } = this.#context.runtime
-    const request = this.#requestOf(from, { ...demand, jobId: asked.jobId }, asked.claim)
+    const { revision = 0, chancePercent = 100 } = asked
+    let request = this.#requestOf(from, { ...demand, jobId: asked.jobId }, asked.claim)
     const { unitId: id } = request
+    const earlier = this.#entries.get(id)
+    if (earlier && earlier.revision < revision) {
+      request = { ...request, queuedAtMs: earlier.request.queuedAtMs }
+      this.#forget(id)
+    }
     const refusal =
       this.#node.queueBlocker(request, asked.jobId) ?? this.#seniorityBlocker(request) ?? this.#add(request)
     if (refusal !== undefined) return { type: 'refused', reason: shorten(refusal) }
@@ -110,7 +116,7 @@ export class NodeQueue {
     this.#queue.setStandby(id, asked.isStandby === true)
     const untilMs = nowMs + asked.forMs
     const entry = this.#entries.get(id)
-    if (entry) entry.untilMs = untilMs
+    if (entry) Object.assign(entry, { untilMs, chancePercent })
     else {
       const waker = new Waker(this.#context.sleep)
       this.#entries.set(id, {
@@ -119,7 +125,9 @@ export class NodeQueue {
         jobId: asked.jobId,
         controller: from,
         waker,
-        enteredMs: nowMs,
+        enteredMs: earlier?.enteredMs ?? nowMs,
+        revision,
+        chancePercent,
         untilMs,
         takesWithdrawals: asked.isStandby !== undefined,
         isOffering: false,
@@ -383,18 +391,22 @@ export class NodeQueue {
   #placeOf(id: string): QueuePlace | undefined {
     const { nowMs } = this.#context.runtime
     if (!this.#estimates || nowMs - this.#estimates.madeMs >= Math.min(this.#queue.count, ESTIMATE_REUSED_MS_MAX)) {
-      const estimates = this.#queue.estimate(this.#node.state())
+      const estimates = this.#queue.estimate(
+        this.#node.state(),
+        (unitId) => this.#entries.get(unitId)?.chancePercent ?? 100,
+      )
       this.#estimates = { madeMs: nowMs, byId: new Map(estimates.map((estimate) => [estimate.unitId, estimate])) }
     }
     const estimate = this.#estimates.byId.get(id)
     if (!estimate) return undefined
-    const { aheadCount, startMs, roomAtMs: availableAtMs, isGuess } = estimate
+    const { aheadCount, startMs, roomAtMs: availableAtMs, isGuess, likelyAtMs } = estimate
     const inMs = (atMs: number): number => Math.max(0, Math.ceil(atMs - nowMs))
     return {
       aheadCount,
       isGuess,
       ...(startMs !== undefined && { startInMs: inMs(startMs) }),
       ...(availableAtMs !== undefined && { roomInMs: inMs(availableAtMs) }),
+      ...(likelyAtMs !== undefined && { likelyInMs: inMs(likelyAtMs) }),
     }
   }
 

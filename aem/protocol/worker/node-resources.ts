@@ -205,6 +205,21 @@ export class NodeResources {
     return reason ?? this.inventory.completeOrder(order, assignGpus(need, held!))
   }
 
+  /** Returns why a unit may not keep its resources for a longer time limit, which may be infinite. */
+  extensionBlocker(unit: UnitRecord, limitMs: number): string | undefined {
+    const { jobId, owner, reservation } = unit.order
+    const { wallMs } = this.#context.runtime
+    const untilMs = (startOf(unit) ?? wallMs) + limitMs
+    return (
+      this.#jobBlocker(jobId, owner) ??
+      this.maintenance.startBlocker(limitMs === Infinity ? {} : { limitMs: Math.max(1, untilMs - wallMs) }) ??
+      this.reserved.calendar.extensionBlocker(
+        { unitId: unit.id, ...allocatedTo(unit.order), within: reservation },
+        untilMs,
+      )
+    )
+  }
+
   /** Returns the queue claim that came with a unit's hold. */
   claimOf(unitId: UnitId): Claim | undefined {
     return this.#allocations.claimOf(unitId)
@@ -326,8 +341,8 @@ export class NodeResources {
     return this.#allocations.allocated(nowMs).map(([unitId, { cores, memoryBytes, gpus, claim, within }]) => {
       const unit = this.#units.get(unitId)
       const startedAtMs = steadyMs(this.#context.runtime, unit && startOf(unit))
-      const limitMs = unit ? unit.order.limits.timeMs : claim?.limitMs
-      const limitedMs = limitMs === undefined ? undefined : startedAtMs + limitMs
+      const limitMs = unit ? (unit.extendingMs ?? unit.order.limits.timeMs) : claim?.limitMs
+      const limitedMs = limitMs ? startedAtMs + limitMs : undefined
       // Treat a preempted unit as ending now, so that nothing is backfilled into its resources.
       const endsByMs = unit && this.#preemptor?.isLeaving(unit) ? nowMs : limitedMs
       return { unitId, cores, memoryBytes, gpus, startedAtMs, within, ...(endsByMs !== undefined && { endsByMs }) }

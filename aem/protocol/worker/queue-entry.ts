@@ -13,6 +13,10 @@ export interface Entry {
   /** Wakes the loop that sends this entry's offers. */
   readonly waker: Waker
   readonly enteredMs: number
+  /** The revision of the job that `request` describes, or 0. */
+  readonly revision: number
+  /** The chance that the job starts on this node rather than another. */
+  chancePercent: number
   /** The sponsors whose gangs have passed this one after it had waited for `AGE_MS`. */
   passedBy?: Set<string>
   /** When the entry expires unless its controller refreshes it. */

@@ -5,7 +5,7 @@ import type { JobPorts } from '../ports/index.ts'
 export type RequestOf<Type extends JobRequest['type']> = Extract<JobRequest, { type: Type }>
 
 export function confirmed(
-  { leaseMs, frozenMsMax, isAwaited }: UnitOrder,
+  { leaseMs, frozenMsMax, isAwaited, revision }: UnitOrder,
   { quotas }: Pick<JobPorts, 'quotas'>,
 ): JobReply {
   return {
@@ -13,6 +13,7 @@ export function confirmed(
     ...(leaseMs !== undefined && { isLeased: true }),
     ...(frozenMsMax !== undefined && { frozenMsMax }),
     ...(isAwaited && { isAwaited }),
+    ...(revision !== undefined && { revision }),
     ...(quotas && { enforcesQuotas: true }),
   }
 }

@@ -297,6 +297,12 @@ export class UnitHost {
     return { type: 'noted' }
   }
 
+  async retime(from: PeerId, request: RequestOf<'prepare-limit' | 'settle-limit'>): Promise<JobReply> {
+    const unit = await this.#find(request.unitId, from)
+    const { timeLimits } = this.#runner
+    return request.type === 'prepare-limit' ? timeLimits.prepare(unit, request) : timeLimits.settle(unit)
+  }
+
   async regroup(from: PeerId, { unitId, ...peerList }: RequestOf<'regroup'>): Promise<JobReply> {
     const unit = await this.#find(unitId, from)
     if (unit.hasEnded) return { type: 'noted' }

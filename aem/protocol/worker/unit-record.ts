@@ -45,6 +45,8 @@ export class UnitRecord {
   grantedUntilMs: number | undefined = Infinity
   /** Whether the origin controls the unit outside its replicated log, as far as this daemon run knows. */
   isInterim: boolean
+  /** A longer time limit that is being written, which the node's calendar must already respect. 0 means none. */
+  extendingMs: number | undefined
   isKilling = false
   /** Whether the unit has lost its lease or its resources, so that it cannot have a long grace period. */
   isEvicted = false
@@ -83,7 +85,7 @@ export class UnitRecord {
     this.isInterim = this.#status.order.isInterim === true
     this.#store = store
     this.#runtime = runtime
-    this.unitEvents = events.map(toReportedEvent)
+    this.unitEvents = events.filter((event) => event.type !== 'retimed').map(toReportedEvent)
     this.reporting = new Waker(sleep)
   }
 
@@ -134,7 +136,7 @@ export class UnitRecord {
       if (!isDeferred) await this.#store.append(this.id, this.#deferred ? [this.#deferred, event] : [event])
       this.#deferred = isDeferred ? event : undefined
       this.#status = applyUnitEvent(this.#status, event)
-      this.unitEvents.push(toReportedEvent(event))
+      if (event.type !== 'retimed') this.unitEvents.push(toReportedEvent(event))
       this.reporting.wake()
       return true
     })

@@ -107,6 +107,7 @@ export interface ReporterActions extends ControllerLookup {
  * yet.
  */
 function isFullyReported(unit: UnitRecord): boolean {
-  const { phase, lastNumber } = unit.status
+  const { phase } = unit.status
+  const lastNumber = unit.unitEvents.at(-1)!.number
   return phase === 'starting' || (phase !== 'confirmed' && unit.reportedNumber >= lastNumber)
 }

@@ -23,6 +23,7 @@ import type { UnitRecord } from './unit-record.ts'
 import { UnitReporter } from './unit-reporter.ts'
 import type { UnitRetention } from './unit-retention.ts'
 import { UnitSaver } from './unit-saver.ts'
+import { TimeLimits } from './time-limits.ts'
 
 interface UnitRunnerDependencies {
   readonly context: JobContext
@@ -51,6 +52,7 @@ export class UnitRunner {
   readonly reporter: UnitReporter
   readonly leases: UnitLeases
   readonly saver: UnitSaver
+  readonly timeLimits: TimeLimits
   readonly grants: UnitGrants | undefined
 
   constructor({ context, ports, units, kept, registry, resources, onEnded, onFreed }: UnitRunnerDependencies) {
@@ -67,6 +69,7 @@ export class UnitRunner {
     const giveUp = (unit: UnitRecord, reason: string): Promise<void> => this.end(unit, reason)
     const controllerOf = (origin: PeerId): PeerId => this.#registry.of(origin)
     this.reporter = new UnitReporter(context, { controllerOf, registerController, giveUp, ledger: ports.ledger })
+    this.timeLimits = new TimeLimits(context, ports, resources, { controllerOf, registerController })
     this.leases = new UnitLeases(context, ports.launcher, {
       controllerOf,
       registerController,
@@ -123,6 +126,7 @@ export class UnitRunner {
     if (unit.order.reservation !== undefined) this.#resources.reserved.stopOrphanedUnits()
     // A stop that arrived during the launch had no process to signal.
     if (unit.status.stopping !== undefined && !unit.hasEnded) await this.#ports.launcher.signal(unit.id, 'TERM')
+    this.timeLimits.resume(unit)
   }
 
   /** Keeps asking whether awaited units are wanted. No renewal would reveal a cancellation that this node has missed. */

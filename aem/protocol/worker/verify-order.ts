@@ -1,8 +1,16 @@
 import { RoostError, type Runtime } from '../../../overlay/index.ts'
-import { modifiedSpan, signedNameOf } from '../actions/index.ts'
+import { modifiedSpan, signedNameOf, amendmentFor } from '../actions/index.ts'
 import { jobIdOf, submittedIdOf, type LeaseTerms } from '../base/index.ts'
-import { orderOf, VerifiedSubmission, type Assignment, type Claim, type UnitOrder } from '../model/index.ts'
+import {
+  orderOf,
+  VerifiedSubmission,
+  type Assignment,
+  type Claim,
+  type UnitOrder,
+  type Submission,
+} from '../model/index.ts'
 import type { JobPorts } from '../ports/index.ts'
+import { amend } from '../jobspec/index.ts'
 
 /**
  * Verifies the submission that a controller sent, and builds the unit's order. Throws if it does not match the
@@ -29,13 +37,30 @@ export function verifyOrder(
   const isAwaited = assignment.isAwaited === true && Boolean(ports.frozenMsMax) && !ports.isCluster
   const isLeased = leaseMs !== undefined && ports.launcher.holdsLeases && !isAwaited
   const order = {
-    ...orderOf(submission, owner, isLeased ? assignment : unleased),
+    ...orderOf(amended(submission, owner, assignment, ports), owner, isLeased ? assignment : unleased),
     ...((isLeased || isAwaited) && freezingOf(ports)),
     ...(isAwaited && { isAwaited }),
   }
   if (modified === undefined || !order.reserved) return order
   const reserved = modifiedSpan(ports.check(modified, signedNameOf('modify'), { fresh: false }), order)
   return { ...order, reserved }
+}
+
+/** Verifies the update in an assignment, if it has one, and applies it to the submission. */
+function amended(
+  submission: Submission,
+  owner: string,
+  { jobId, update }: Assignment,
+  { check }: Pick<JobPorts, 'check'>,
+): Submission {
+  if (update === undefined) return submission
+  const amendment = amendmentFor(check(update, signedNameOf('update'), { fresh: false }), { jobId, owner })
+  const { cores } = amendment.changes
+  return {
+    ...submission,
+    description: amend(submission.description, amendment),
+    ...(cores !== undefined && { requestsOneCore: cores === 1 }),
+  }
 }
 
 /** Returns the terms on which this worker freezes units, which are empty if it does not. */

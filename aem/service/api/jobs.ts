@@ -37,6 +37,7 @@ import type { ApiDependencies, ApiRequest } from './context.ts'
 import { storedWithNumber } from './job-numbers.ts'
 import type { JobResolver } from './job-resolver.ts'
 import type { StaleJobs } from './stale-jobs.ts'
+import { StartEstimates } from './start-estimates.ts'
 
 /** How many of a job's nodes a detailed list names. */
 const NODES_LISTED_MAX = 4
@@ -60,10 +61,12 @@ type Dependencies = Pick<
 export class JobApi {
   readonly #dependencies: Dependencies
   readonly #resolver: JobResolver
+  readonly #estimates: StartEstimates
 
   constructor(dependencies: Dependencies, resolver: JobResolver) {
     this.#dependencies = dependencies
     this.#resolver = resolver
+    this.#estimates = new StartEstimates(dependencies.agent)
   }
 
   async list(query: JobListQuery, { caller, markStale }: ApiRequest): Promise<JobList> {
@@ -71,11 +74,18 @@ export class JobApi {
     await logGroups.waitForTakeover()
     const logs = logGroups.statuses()
     const { limit = JOBS_LISTED_DEFAULT } = query
-    const own = (query.linked ? linkedAmong(agent.views()) : agent.views())
-      .filter(filterJobs(query, this.#dependencies.heirOf))
-      .map((view) =>
-        this.#withHeir({ ...summaryOf(view, this.#dependencies.nodes), ...(query.details && detailsOf(view)) }),
-      )
+    const views = (query.linked ? linkedAmong(agent.views()) : agent.views()).filter(
+      filterJobs(query, this.#dependencies.heirOf),
+    )
+    const estimates = query.estimates ? await this.#estimates.of(views.slice(-limit)) : undefined
+    const own = views.map((view) => {
+      const estimate = estimates?.get(view.id)
+      return this.#withHeir({
+        ...summaryOf(view, this.#dependencies.nodes),
+        ...(query.details && detailsOf(view)),
+        ...(estimate && { estimate }),
+      })
+    })
     const isAsked = caller.via === 'peer'
     const nodes = isAsked ? [] : await controllers.everyNode(query.user)
     const { answers, unreached } = await controllers.list(query, nodes)

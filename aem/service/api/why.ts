@@ -77,6 +77,7 @@ export interface WhyDependencies {
     | 'find'
     | 'refusals'
     | 'places'
+    | 'estimate'
     | 'quotaWait'
     | 'capacityReport'
     | 'avoided'
@@ -103,7 +104,7 @@ export class JobExplainer {
    * a job that is running or has ended, only a headline is returned, unless the job is waiting to grow.
    */
   async ofJob(prefix: string, call: ApiRequest): Promise<Why> {
-    const { agent, controllers, jobs, nodes } = this.#dependencies
+    const { agent, controllers, jobs } = this.#dependencies
     const { id, state, reason, description, isStale, owner, submittedBy = owner, units } = await jobs.show(prefix, call)
     if (isStale && this.#dependencies.readers.mayRead({ id, owner: submittedBy }, call)) {
       const headline = isFinal(state)
@@ -125,6 +126,14 @@ export class JobExplainer {
       return whySchema.parse(await boundedJson(response, WHY_BYTES_MAX))
     }
     const view = await agent.find(id)
+    const why = await this.#ofView(view, call)
+    const estimate = agent.estimate(view)
+    return { ...why, ...(estimate && { estimate }) }
+  }
+
+  async #ofView(view: JobView, call: ApiRequest): Promise<Why> {
+    const { agent, nodes } = this.#dependencies
+    const { id, state, reason } = view
     const policy = this.#dependencies.policyOf(view)
     const job = { id, state, reason }
     const pause = describePause(view, (node) => nodes.get(node))

@@ -91,6 +91,7 @@ export function ownJob(view: JobView): Job {
     size: _size,
     unsaved: _unsaved,
     modification: _signed,
+    update,
     ...visible
   } = view
   const { name, labels } = view.description
@@ -99,12 +100,13 @@ export function ownJob(view: JobView): Job {
     number: jobNumberOf(view.id),
     name,
     labels: { ...labels },
+    ...(update && { changes: { ...update.changes } }),
     ...(array && { array: { count: array.indexes.length, groups: [...groupsOf(array)] } }),
   }
 }
 
-/** Returns a job as any member may see it, without its description, inputs and commit. */
+/** Returns a job as any member may see it, without its description, changes, inputs and commit. */
 export function publicJob(view: JobView): Job {
-  const { description: _description, inputs: _inputs, commit: _commit, ...visible } = ownJob(view)
+  const { description: _description, inputs: _inputs, commit: _commit, changes: _changes, ...visible } = ownJob(view)
   return visible
 }

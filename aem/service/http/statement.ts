@@ -1,7 +1,14 @@
 import { decode, encode } from 'cborg'
 import { RoostError, shape, type Plain } from '../../../overlay/index.ts'
 import type { Host, SignedStatement } from '../../../overlay/contract/index.ts'
-import { STATEMENT_BYTES_MAX, type CheckStatement, jobIdOf } from '../../protocol/index.ts'
+import {
+  STATEMENT_BYTES_MAX,
+  jobIdOf,
+  readUpdate,
+  signedNameOf,
+  submittedIdOf,
+  type CheckStatement,
+} from '../../protocol/index.ts'
 
 const signedStatement = shape.record({
   statement: shape.record({
@@ -54,7 +61,11 @@ export function checkWith({ trust, runtime }: Pick<Host, 'trust' | 'runtime'>): 
     // Pass the original object, because the trust service caches verifications by identity.
     const signed = value as unknown as SignedStatement
     const handovers = trust.handovers?.()
-    const job = handovers?.has(signed.signer) && jobIdOf(value as Plain & {}, runtime.crypto)
+    const job =
+      handovers?.has(signed.signer) &&
+      (action === signedNameOf('update')
+        ? submittedIdOf(readUpdate(signed.statement.body).jobId)
+        : jobIdOf(value as Plain & {}, runtime.crypto))
     const member = trust.check(signed, action, job ? { ...options, job } : options)
     const inherits = [...(handovers ?? [])].flatMap(([former, { heir }]) => (heir === member.id ? former : []))
     const isAdmin = trust.isAdminKey?.(member.id, signed.login ?? signed.signer)

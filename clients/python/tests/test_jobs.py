@@ -47,6 +47,9 @@ def test_lists_and_cancels_a_waiting_job(grid):
     with pytest.raises(TimeoutError, match="still"):
         first.wait(0.05)
     assert "held" in first.why()
+    assert (first.start_estimate().at, first.start_estimate().basis) == (None, "it is held")
+    first.update(time="2h", priority=3)
+    assert first.status().details["changes"] == {"timeMs": 7_200_000, "priority": 3}
     assert [job.id for job in grid.list_jobs(labels={"kind": "a,b"})] == [first.id]
     first.cancel()
     status = second.wait(check=False)

@@ -65,3 +65,11 @@ export const unitParamsSchema = jobParamsSchema.extend({
     // A coerced number accepts null and would be documented as optional, but path parameters are always required.
     .openapi({ param: { name: 'index', in: 'path', required: true }, type: 'integer' }),
 })
+
+export const estimateSchema = z
+  .object({
+    atMs: z.number().optional().openapi({ description: 'The expected start. Absent if there is no estimate.' }),
+    basis: z.string().openapi({ description: 'What the estimate rests on, or why there is none.' }),
+    asOfMs: z.number().optional().openapi({ description: 'When the queue behind the estimate was last read.' }),
+  })
+  .openapi('StartEstimate', { description: "When a waiting job, or an array's next element, will start." })

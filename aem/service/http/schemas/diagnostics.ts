@@ -1,6 +1,6 @@
 import { z } from '@hono/zod-openapi'
 import { JOB_STATES, REPORTED_ALLOCATIONS_MAX, VERDICT_KINDS } from '../../../protocol/index.ts'
-import { count, jobId, peer } from './common.ts'
+import { count, jobId, peer, estimateSchema } from './common.ts'
 
 export const whySchema = z
   .object({
@@ -12,6 +12,7 @@ export const whySchema = z
       .string()
       .openapi({ description: 'A one-sentence explanation, with a suggested change if there is one.' }),
     activity: z.string().optional().openapi({ description: 'The progress of an image pull or environment build.' }),
+    estimate: estimateSchema.optional(),
     wantedCount: count,
     matchingCount: count.openapi({
       description: 'The number of nodes that meet the requirements, whether busy or free.',

@@ -3,7 +3,7 @@ import { FINAL_STATES, isJobNumber, JOB_STATES, NODES_MAX, RETRY_CAUSES } from '
 import { isState, readLabelFilter } from '../job-filter.ts'
 import { checkpointsSchema } from './checkpoints.ts'
 import { descriptionSchema, reservedSchema } from './description.ts'
-import { answeredJobId, count, isDegraded, isStale, jobId, peer, unreachedNode } from './common.ts'
+import { answeredJobId, count, isDegraded, isStale, jobId, peer, unreachedNode, estimateSchema } from './common.ts'
 import { unitSchema } from './units.ts'
 
 /** Size limit for a job in a response. Allows 1,000 units, each with a reason. */
@@ -43,6 +43,11 @@ export const jobSchema = z
     submittedBy,
     controller: peer,
     description: descriptionSchema.optional().openapi({ description: 'Visible only to the owner, like `inputs`.' }),
+    changes: z
+      .object({ timeMs: count, memoryBytes: count, cores: count, where: z.string(), priority: z.int(), atOnce: count })
+      .partial()
+      .optional()
+      .openapi({ description: 'What updates have changed; `description` includes it. Visible only to the owner.' }),
     commit: z.string().optional().openapi({
       description: "The folder's Git commit, with `-dirty` if tracked files differed. Visible only to the owner.",
     }),
@@ -61,6 +66,10 @@ export const jobSchema = z
       .optional()
       .openapi({ description: 'For an array: its elements grouped by state, with indexes such as `1-80,95`.' }),
     reserved: reservedSchema.optional().openapi({ description: 'Present only for reservations.' }),
+    hasUpdatedElements: z
+      .literal(true)
+      .optional()
+      .openapi({ description: "Elements' descriptions may differ from the array's." }),
     attempt: z.int(),
     placement: z.enum(['none', 'matched', 'placed']),
     awaited: z
@@ -119,6 +128,7 @@ const jobSummarySchema = z
       .number()
       .optional()
       .openapi({ description: 'With `details`: when a queued job began to wait for nodes.' }),
+    estimate: estimateSchema.optional(),
     elements: z
       .partialRecord(z.enum(JOB_STATES), count)
       .optional()
@@ -194,6 +204,7 @@ export const jobListQuerySchema = z.object({
     description: 'List only jobs with dependencies, and those of their dependencies that have the same controller.',
   }),
   details: z.stringbool().optional().openapi({ description: 'Add `elements`, `after` and `nodes` to each job.' }),
+  estimates: z.stringbool().optional().openapi({ description: 'Add `estimate` to each waiting job.' }),
   limit: z.coerce
     .number()
     .int()

@@ -2,7 +2,7 @@
 
 from ._errors import JobFailedError, PlacementError, RemoteError, RoostError, WorkerLostError
 from ._grid import Grid, Node, connect
-from ._job import Job, JobFile, JobStatus
+from ._job import Job, JobFile, JobStatus, StartEstimate
 from ._objects import Objects, SharedObject, Transaction
 from ._options import JobOptions
 from ._topics import Change, Message, Subscription, Topic
@@ -23,6 +23,7 @@ __all__ = [
     "RemoteError",
     "RoostError",
     "SharedObject",
+    "StartEstimate",
     "Subscription",
     "Topic",
     "Transaction",

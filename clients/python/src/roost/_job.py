@@ -6,6 +6,7 @@ import time
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, field
+from datetime import datetime, timedelta, timezone
 from typing import Any, Literal
 
 from ._errors import JobFailedError, RoostError, log, retry
@@ -19,6 +20,14 @@ _FINAL_STATES = ("done", "failed", "timeout", "cancelled", "lost")
 _WAIT_S_MAX = 60.0
 #: How much of a failed job's stderr an error quotes.
 _TAIL_BYTES = 2_000
+
+
+@dataclass(frozen=True)
+class StartEstimate:
+    """An expected start and what it rests on. If `at` is None, `basis` says why there is no estimate."""
+
+    at: datetime | None
+    basis: str
 
 
 @dataclass(frozen=True)
@@ -148,6 +157,37 @@ class Job:
     def resize(self, count: int) -> None:
         """Changes the number of units."""
         self._api.post(f"{self._route}/resize", count=count)
+
+    def update(
+        self,
+        *,
+        time: float | str | timedelta | None = None,
+        memory: int | str | None = None,
+        cores: int | None = None,
+        where: str | None = None,
+        priority: int | None = None,
+        throttle: int | None = None,
+    ) -> None:
+        """Changes the time limit, or the other terms of a queued job. A refusal leaves the job as it was.
+
+        `time` can also be a difference, such as `"+30m"`, or `"unlimited"`.
+        """
+        self._api.post(
+            f"{self._route}/update",
+            time=time.total_seconds() if isinstance(time, timedelta) else time,
+            memory=memory,
+            cores=cores,
+            where=where,
+            priority=priority,
+            throttle=throttle,
+        )
+
+    def start_estimate(self) -> StartEstimate:
+        """Returns when the job, or the next element of an array, is expected to start."""
+        why = self._api.get(f"{self._route}/why")
+        estimate = why.get("estimate", {"basis": why["headline"]})
+        at = datetime.fromtimestamp(estimate["atMs"] / 1000, timezone.utc) if "atMs" in estimate else None
+        return StartEstimate(at, estimate["basis"])
 
     def _poll(self, until: Literal["started", "ended"], timeout: float) -> JobStatus:
         timeout_ms = max(1, round(timeout * 1000))

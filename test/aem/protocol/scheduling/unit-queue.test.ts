@@ -139,10 +139,10 @@ describe('an estimate', () => {
     queue.add(unit('d', 'o', { cores: 2, limitMs: 90, queuedAtMs: 3 }))
     queue.add(unit('e', 'o', { cores: 5, limitMs: 10, queuedAtMs: 4 }))
     expect(queue.estimate(stateOf(10, []))).toEqual([
-      { unitId: 'a', startMs: 10, roomAtMs: 10, isGuess: false, aheadCount: 0 },
-      { unitId: 'b', startMs: 110, roomAtMs: 110, isGuess: false, aheadCount: 1 },
-      { unitId: 'c', startMs: 160, roomAtMs: 160, isGuess: false, aheadCount: 2 },
-      { unitId: 'd', startMs: 10, roomAtMs: 10, isGuess: false, aheadCount: 3 },
+      { unitId: 'a', startMs: 10, roomAtMs: 10, likelyAtMs: 10, isGuess: false, aheadCount: 0 },
+      { unitId: 'b', startMs: 110, roomAtMs: 110, likelyAtMs: 110, isGuess: false, aheadCount: 1 },
+      { unitId: 'c', startMs: 160, roomAtMs: 160, likelyAtMs: 160, isGuess: false, aheadCount: 2 },
+      { unitId: 'd', startMs: 10, roomAtMs: 10, likelyAtMs: 10, isGuess: false, aheadCount: 3 },
       { unitId: 'e', startMs: 60_160, roomAtMs: 60_160, isGuess: true, aheadCount: 4 },
     ])
   })

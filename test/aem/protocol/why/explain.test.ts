@@ -328,7 +328,7 @@ describe('the headline', () => {
         node({ FreeCores: 0 }, { queued: { aheadCount: 1, startInMs: 720_000 } }),
         node({ FreeCores: 0 }, { queued: { aheadCount: 7 } }),
       ],
-      '2 nodes requested, 3 nodes match, 0 of them free: 3 are busy, 1 unit is ahead of it and it starts in about 12 min',
+      '2 nodes requested, 3 nodes match, 0 of them free: 3 are busy and 1 unit is ahead of it',
     ],
     [
       'explains an unsatisfiable topology constraint',

@@ -3,7 +3,7 @@ import { api, shortId } from '../../../lib/index.ts'
 
 /** The longest list that a daemon returns. */
 export const JOBS_SHOWN_MAX = 20_000
-export const JOBS_PATH = `/aem/jobs?all=true&reserved=false&limit=${JOBS_SHOWN_MAX}&details=true`
+export const JOBS_PATH = `/aem/jobs?all=true&reserved=false&limit=${JOBS_SHOWN_MAX}&details=true&estimates=true`
 
 /** Shortens an id as the CLI does, keeping the index of an array element. */
 export function shortJobId(id: string): string {

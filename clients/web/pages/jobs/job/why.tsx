@@ -1,5 +1,5 @@
 import type { JSX } from 'preact'
-import { isFinal } from '../../../../../aem/protocol/index.ts'
+import { describeEstimate, isFinal } from '../../../../../aem/protocol/index.ts'
 import type { Job, Why } from '../../../../../aem/service/index.ts'
 import { api, href, plural, sentence, useQuery } from '../../../lib/index.ts'
 import { Card, Loaded } from '../../../ui/index.ts'
@@ -26,9 +26,10 @@ export function WhyItWaits({ job, names }: { readonly job: Job; readonly names: 
   return (
     <Card title="Why it is waiting">
       <Loaded query={query}>
-        {({ headline, activity, groups, nodes, isWhole }) => (
+        {({ headline, estimate, activity, groups, nodes, isWhole }) => (
           <div class="jobs-why">
             <p>{sentence(names.inText(headline))}</p>
+            {estimate && <p>{sentence(describeEstimate(estimate, Date.now()))}</p>}
             {activity && !headline.includes(activity) && <p class="muted">{activity}</p>}
             {groups.map((group) => (
               <div key={group.text} class="jobs-entry">

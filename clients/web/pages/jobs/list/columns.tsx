@@ -1,5 +1,5 @@
 import type { JSX } from 'preact'
-import { isFinal, JOB_STATES } from '../../../../../aem/protocol/index.ts'
+import { describeEstimate, isFinal, JOB_STATES } from '../../../../../aem/protocol/index.ts'
 import type { JobSummary } from '../../../../../aem/service/index.ts'
 import { formatCount } from '../../../lib/index.ts'
 import { Time, type Column } from '../../../ui/index.ts'
@@ -54,7 +54,10 @@ export function jobColumns(names: Names, isNarrow: boolean): Column<JobSummary>[
   ]
 }
 
-function statusOf({ elements, state, reason, nodes = [], unitsCount }: JobSummary, names: Names): JSX.Element {
+function statusOf(
+  { elements, state, reason, nodes = [], unitsCount, estimate }: JobSummary,
+  names: Names,
+): JSX.Element {
   if (elements) {
     const sum = (states: readonly JobSummary['state'][]): string =>
       formatCount(states.reduce((total, one) => total + (elements[one] ?? 0), 0))
@@ -71,9 +74,10 @@ function statusOf({ elements, state, reason, nodes = [], unitsCount }: JobSummar
     nodes.length > 0 && (state === 'done' || (state === 'running' && !/suspended|paused|cancel|lost/.test(reason)))
   const others = unitsCount > nodes.length ? ` and ${unitsCount - nodes.length} more` : ''
   const text = isRoutine ? `on ${nodes.map(names.node).join(', ')}${others}` : names.inText(reason)
+  const start = estimate && describeEstimate(estimate, Date.now())
   return (
-    <span class="muted" title={text}>
-      {text}
+    <span class="muted" title={start ? `${text}; ${start}` : text}>
+      {estimate?.atMs === undefined ? text : start}
     </span>
   )
 }

@@ -1,0 +1,31 @@
+import { durationText, printableLine } from '../../../lib/terminal/index.ts'
+import type { CommandContext } from '../../../overlay/contract/index.ts'
+import { shortId, updateJob, type UpdateRequest } from '../../client/index.ts'
+import { slurmSeconds } from '../../description/index.ts'
+import { bytesText, countText } from '../../protocol/index.ts'
+
+/** `roost job update JOB`: changes a job, and prints the values that it now has. */
+export async function update(context: CommandContext, name: string, request: UpdateRequest): Promise<void> {
+  const time =
+    typeof request.time === 'string'
+      ? request.time.replace(/\d.*[:-].*/, (text) => String(slurmSeconds(text) ?? text))
+      : request.time
+  const job = await updateJob(context, name, { ...request, time })
+  const { limits, memoryBytes = 0, cores, where, priority, array } = job.description!
+  const resources = [
+    request.memory !== undefined && `${bytesText(memoryBytes)} of memory`,
+    request.cores !== undefined && countText(cores, 'core'),
+    request.where !== undefined && `where ${where}`,
+    request.priority !== undefined && `priority ${priority}`,
+  ].filter(Boolean)
+  const values = [
+    time !== undefined &&
+      (limits.timeMs ? `time limit ${durationText(limits.timeMs, { unitsCount: 4 })}` : 'no time limit'),
+    ...resources,
+    request.throttle !== undefined && (array?.atOnce ? `${array.atOnce} at a time` : 'no throttle'),
+  ]
+  context.output.document(job)
+  context.output.line(printableLine(`${shortId(job.id)} updated: ${values.filter(Boolean).join(', ')}`))
+  if (resources.length > 0 && job.array && job.startedAtMs !== undefined)
+    context.output.progress('elements that have already started keep their nodes, cores, memory and priority')
+}

@@ -1,0 +1,58 @@
+import { writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { afterEach, expect, test } from 'vitest'
+import { slurmShell } from '../../aem/slurm/shell.ts'
+import { until, type Machine } from '../../support/machine.ts'
+import { gridOf, type Member } from '../../support/machines.ts'
+
+const machines: Machine[] = []
+afterEach(() => Promise.all(machines.map((machine) => machine.end())))
+
+test("jobs on another member's machine are updated, and their start estimates follow", async () => {
+  const config = { all: 'plugins: { aem: { cores: 1 } }' }
+  const [{ machine: own }, worker] = (await gridOf(2, machines, {}, config)) as [Member, Member]
+  const submit = async (run: string): Promise<string> =>
+    (await own.ask('/v1/jobs', { job: { run, where: 'Name == "n2"', tasks: 1, limits: { time: '1h' } } })).id
+  const untilIs = (id: string, state: string): Promise<void> =>
+    until(`a job is ${state}`, async () => (await own.ask(`/aem/jobs/${id}`)).state === state, 60_000)
+  const update = async (...words: string[]): Promise<string> => {
+    const { status, stdout, stderr } = await own.run('job', 'update', ...words)
+    console.log(status, stdout, stderr)
+    return `${status} ${stdout}${stderr}`
+  }
+  const running = await submit('sleep 900')
+  await untilIs(running, 'running')
+  const queued = await submit('echo $SLURM_MEM_PER_NODE')
+  await untilIs(queued, 'queued')
+
+  expect(await update(running, '--time', '12h')).toMatch(/^0 \w+ updated: time limit 12 h\n$/)
+  expect(await update(running, '--time', '12x')).toMatch(/^[1-9].*invalid time "12x"/)
+  expect(await update(queued, '--cores', '999')).toMatch(/^[1-9].*could never start/)
+  expect((await worker.machine.run('job', 'update', queued, '--priority', '1')).stderr).toContain('only its owner')
+  const script = `scontrol update jobid=${running} TimeLimit+=60; scontrol update job ${queued} MinMemoryNode=300
+    roost why ${queued}; roost ps; squeue --start; roost events ${running}; roost vo audit --action job.update`
+  const { stdout, stderr } = await slurmShell(own, script, { cwd: own.home })
+  console.log(stdout, stderr)
+  expect(stdout, stderr).toContain('expected to start in about 13 h, based on the time limits of the jobs on n2\n')
+  expect(stdout).toMatch(/queued .* in 1[23] h/)
+  expect(stdout).toMatch(/ PD \d{4}-\d\d-\d\dT/)
+  expect(stdout).toContain('revision 2 sets its time limit')
+  expect(stdout).toContain('revision=1 timeMs=43200000')
+
+  const rules = `permit (principal, action, resource);
+    forbid (principal, action == Action::"job.submit", resource) when { resource.timeLimitSeconds > 86400 };`
+  writeFileSync(join(own.home, 'policy.cedar'), rules)
+  await own.json('vo', 'policy', 'set', 'policy.cedar')
+  expect(await update(running, '--time', '2d')).toMatch(/^[1-9].*DENIED/)
+
+  await worker.machine.kill(worker.daemon)
+  await worker.machine.up()
+  // The restarted daemon has to reach the old shim. The limit counts from the start.
+  await until('the limit is shortened', async () => {
+    const time = (Date.now() - (await own.ask(`/aem/jobs/${running}`)).startedAtMs) / 1_000 + 3
+    return (await own.ask(`/v1/jobs/${running}/update`, { time }).catch(() => ({}))).id === running
+  })
+  await untilIs(running, 'timeout')
+  await untilIs(queued, 'done')
+  expect((await own.run('logs', queued)).stdout).toBe('300\n')
+})
