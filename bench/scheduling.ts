@@ -4,10 +4,14 @@
 // (default for ROOST_CASES: ../shared/cases). The results depend only on the seeds. `--seeds 1,2,3` selects those;
 // `--workload`, `--latency`, `--cycles` and `--discovery` are passed to the scenario; `--quick` runs a small case.
 //
+// Those runs compress a log until its jobs last under a second. `--long` gives each job 10 s of virtual time to arrive in,
+// so that jobs last minutes, and replaces gossip with an oracle. `--jobs N` takes only the first jobs of each log.
+//
 // `--central` instead compares EASY with first come, first served on each log as it was recorded, at the original
 // arrival rate and at higher ones. `--cores N` then changes the machine size, and `--quick` uses the first 300 jobs.
 
-import { existsSync, globSync } from 'node:fs'
+import { existsSync, globSync, mkdtempDisposableSync, readFileSync, writeFileSync } from 'node:fs'
+import { tmpdir } from 'node:os'
 import { basename, join } from 'node:path'
 import { parseArgs } from 'node:util'
 import { play } from '../sim/play.ts'
@@ -23,6 +27,7 @@ import {
 import { header, quick } from './support/report.ts'
 
 const LOAD_FACTORS = [1, 1.5, 2, 2.5]
+const LONG_CYCLES_PER_JOB = 2
 const QUICK_JOBS_COUNT = 300
 
 const { values } = parseArgs({
@@ -34,12 +39,16 @@ const { values } = parseArgs({
     cycles: { type: 'string' },
     discovery: { type: 'string' },
     central: { type: 'boolean', default: false },
+    long: { type: 'boolean', default: false },
+    jobs: { type: 'string' },
     cores: { type: 'string' },
   },
 })
 if (values.cores !== undefined && !(Number(values.cores) >= 1))
   throw new Error(`--cores must be a number of at least 1, not ${values.cores}`)
 if (!/^\d+(,\d+)*$/.test(values.seeds)) throw new Error(`--seeds must be a list such as 1,2,3, not ${values.seeds}`)
+if (values.jobs !== undefined && !/^[1-9]\d*$/.test(values.jobs))
+  throw new Error(`--jobs must be a count, not ${values.jobs}`)
 const seeds = values.seeds.split(',').map(Number)
 const cases = join(process.env['ROOST_CASES'] ?? join(import.meta.dirname, '../../shared/cases'), 'workload')
 const files = values.workload ? [values.workload] : existsSync(cases) ? globSync(join(cases, '*.swf')).sort() : []
@@ -58,9 +67,12 @@ if (values.central) {
 
 async function compareWithEasy(workload: string, nodesCount: number, seed: number): Promise<void> {
   const { latency, cycles, discovery } = values
+  using scratch = mkdtempDisposableSync(join(tmpdir(), 'roost-scheduling-'))
+  const { source, jobsCount } = firstJobsOf(workload, scratch.path)
   const given = {
     faults: '0',
-    workload,
+    workload: source,
+    ...(values.long && { cycles: String(LONG_CYCLES_PER_JOB * jobsCount), discovery: 'oracle' }),
     ...(latency && { latency }),
     ...(cycles && { cycles }),
     ...(discovery && { discovery }),
@@ -75,7 +87,26 @@ async function compareWithEasy(workload: string, nodesCount: number, seed: numbe
     `utilisation ${compare(({ utilisation }) => utilisation)} (target: at least 0.95)`,
     `mean wait s ${compare(({ waitMs }) => waitMs.mean / 1_000)}`,
   ]
-  console.log(`  ${columns.join('  ')}`)
+  console.log(`  ${columns.join('  ')}  median run s ${(Number(sections['jobs']?.['medianRunMs']) / 1_000).toFixed(1)}`)
+  const estimates = Object.entries(sections['estimates'] ?? {}).map(
+    ([name, value]) => `${name} ${Number(Number(value).toFixed(2))}`,
+  )
+  if (estimates.length > 0) console.log(`    start estimates: ${estimates.join('  ')}`)
+}
+
+/** Applies `--jobs` to a log, by writing a shorter one into `directory`. */
+function firstJobsOf(workload: string, directory: string): { source: string; jobsCount: number } {
+  if (/^\d+$/.test(workload)) return { source: workload, jobsCount: Number(workload) }
+  if (values.jobs === undefined)
+    return { source: workload, jobsCount: readWorkload('--workload', workload, {}).jobs.length }
+  const lines = readFileSync(workload, 'utf8')
+    .split('\n')
+    .filter((line) => line.trim() !== '')
+  const { comments = [], jobs = [] } = Object.groupBy(lines, (line) => (/^\s*;/.test(line) ? 'comments' : 'jobs'))
+  const first = jobs.slice(0, Number(values.jobs))
+  const source = join(directory, basename(workload))
+  writeFileSync(source, [...comments, ...first, ''].join('\n'))
+  return { source, jobsCount: first.length }
 }
 
 function compareCentralPolicies(file: string): void {

@@ -49,6 +49,7 @@ export interface Running {
 
 /** The state of one incarnation of a daemon, apart from its job service. */
 interface Daemon {
+  readonly runtime: NodeHost['runtime']
   readonly logGroups: LogGroups
   readonly groups: MachineGroups
   isOpen: boolean
@@ -143,7 +144,7 @@ export class JobNodes implements JobsGrid {
       archive: async () => {},
       expired: () => [],
     })
-    const daemon: Daemon = { logGroups, groups, isOpen: false }
+    const daemon: Daemon = { runtime, logGroups, groups, isOpen: false }
     this.services.set(self, service)
     this.#daemons.set(self, daemon)
     void (async () => {
@@ -236,6 +237,11 @@ export class JobNodes implements JobsGrid {
         mayBeLogged ||= !certain || daemon?.logGroups.view(jobId) !== undefined
       }
     }
+  }
+
+  /** Reads the wall clock of a node that is up. */
+  wallMsAt(id: PeerId): number {
+    return this.#daemons.get(id)!.runtime.wallMs
   }
 
   /** Returns a node's replica groups, or undefined if it is down. */

@@ -51,6 +51,7 @@ export const JOB_SECTIONS: Readonly<Record<string, SectionStyle>> = {
       ...SCHEDULE_LABELS,
       ...FAULT_LABELS,
       submitted: ['Jobs submitted', 'count'],
+      medianRunMs: ['Median run time', 'ms'],
       cores: ['Size of the grid', 'cores'],
       powerCuts: ['Power cuts', 'count'],
       isolations: ['Nodes cut off', 'count'],
@@ -87,6 +88,20 @@ export const JOB_SECTIONS: Readonly<Record<string, SectionStyle>> = {
         axis: ['Time', 'ms'],
         bars: Object.fromEntries(JOB_KINDS.map(([kind, words]) => [`waits.${kind}.p99Ms`, words])),
       },
+    ],
+  },
+  estimates: {
+    title: 'Start estimates',
+    labels: {
+      jobs: ['Jobs seen waiting', 'count'],
+      estimatedShare: ['Jobs with an estimate', 'share'],
+      medianWaitMs: ['Median wait after the estimate', 'ms'],
+      medianErrorMs: ['Median error', 'ms'],
+      p90ErrorMs: ['90th percentile of the error', 'ms'],
+      onTimeShare: ['Started by the estimated time', 'share'],
+    },
+    findings: () => [
+      "A job's first start estimate was off by a median of {estimates.medianErrorMs}, for a median wait of {estimates.medianWaitMs}; {estimates.onTimeShare} of those jobs had started by then.",
     ],
   },
   fcfs: { title: 'Central scheduler, first come first served', labels: SCHEDULE_LABELS },

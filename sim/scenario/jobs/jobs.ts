@@ -21,6 +21,7 @@ import { JobFaults } from './job-faults.ts'
 import { OracleGrid } from '../grids/oracle-grid.ts'
 import type { Scenario, Section, Sections, ScenarioContext } from '../scenario.ts'
 import { Series } from '../measurements/series.ts'
+import { EstimateErrors } from './estimate-errors.ts'
 
 /** The offered load per core. It exceeds 1, so there is always a queue. */
 const LOAD = 1.2
@@ -39,6 +40,8 @@ const CALM_MS = 600_000
 const CALM_FACTOR = 4
 /** The time for outstanding messages to be delivered after the last job ends. */
 const SETTLE_MS = 60_000
+/** How often the invariants are checked while jobs arrive. In a long run, checks each second would take most of the time. */
+const CHECKS_COUNT_MAX = 500
 /** The time limit up to which a job counts as short. Backfill favours such jobs. */
 const SHORT_MS_MAX = 10_000
 /** The kinds of job whose waits are reported. Each job is of one kind by size and of one by time limit. */
@@ -88,10 +91,12 @@ export async function playJobs(context: ScenarioContext, bugs: MachineBugs = {})
     coresMax: Math.max(UNIT_CORES_MAX, Math.min(gangCoresMax, Math.floor(WIDEST_SHARE * cores))),
     load: LOAD,
   }).map((job) => ({ ...job, cores: unitsOf(job).count * unitsOf(job).cores, after: [] }))
-  for (const [name, check] of Object.entries(ALWAYS)) simulation.invariant(name, () => check(nodes), { everyMs: 1_000 })
+  const everyMs = Math.max(1_000, (cycles * CYCLE_MS) / CHECKS_COUNT_MAX)
+  for (const [name, check] of Object.entries(ALWAYS)) simulation.invariant(name, () => check(nodes), { everyMs })
 
   const beganMs = simulation.nowMs
   const series = new Series()
+  const errors = new EstimateErrors(nodes)
   const faults = new JobFaults(simulation, grid, nodes)
   const submitNodeOf = submitNodePicker(simulation, grid, faults)
   const all = [...workload, ...longJobs(nodesCount, cycles * CYCLE_MS)]
@@ -103,6 +108,7 @@ export async function playJobs(context: ScenarioContext, bugs: MachineBugs = {})
     onStart: () => faults.inject(settings.faults!),
     onStep: () => churnDriver.onStep(),
     onEnd: (cycle) => {
+      errors.sample(simulation.nowMs)
       const { begun, running, busyCores } = nodes.census()
       const dueCount = all.filter(({ submitMs }) => submitMs < simulation.nowMs - beganMs).length
       series.add(cycle, { waiting: dueCount - begun, running, busyShare: busyCores / cores })
@@ -141,10 +147,15 @@ export async function playJobs(context: ScenarioContext, bugs: MachineBugs = {})
   }
   const ran = ranAs(workload, nodes, beganMs)
   const easy = scheduleCentrally(workload, cores, 'easy')
+  const estimates = errors.section()
   return {
     jobs: {
       ...metricsOf(ran, cores),
       submitted: workload.length,
+      medianRunMs: quantile(
+        workload.map(({ runMs }) => runMs),
+        0.5,
+      ),
       cores,
       ...faults.counts,
       homes: submitNodes.length,
@@ -156,6 +167,7 @@ export async function playJobs(context: ScenarioContext, bugs: MachineBugs = {})
     fcfs: metricsOf(scheduleCentrally(workload, cores, 'fcfs'), cores),
     easy: metricsOf(easy, cores),
     waits: waitsByKind(ran, easy, (job) => unitsOf(job).count),
+    ...(estimates && { estimates }),
   }
 }
 
