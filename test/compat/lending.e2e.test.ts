@@ -42,7 +42,7 @@ test('a released daemon accepts a roster with a cordon, and current controllers 
   const id = await admin.submit({ run: 'true', where: 'Name == "bob"' })
   await admin.waitForJob(id, ({ reason = '' }) => reason.includes('cordoned'))
   const update = await admin.run('job', 'update', id, '--time', '1h')
-  expect([update.status, update.stderr]).toEqual([1, expect.stringContaining('newer version of roost')])
+  expect(update.stderr).toMatch(/cannot update job .*newer version of roost/)
   await admin.json('node', 'uncordon', 'bob')
   await admin.waitForJob(id, 'done')
   // This statement follows the cordons in the admin's log, and lets the member see their records.

@@ -14,7 +14,7 @@ test('either shim and the warning signal follow a changed time limit', async () 
     }
     const [short, long] = [{ timeMs: 3_000 }, { timeMs: 900_000 }]
     const signal = { name: 'USR1', beforeMs: 890_000, to: 'script' } as const
-    const warned = 'trap "echo warned; exit" USR1; sleep 4 & wait; echo quiet; sleep 900 & wait'
+    const warned = 'trap "echo warned; exit 0" USR1; sleep 4 & wait; echo quiet; sleep 900 & wait'
     const outcomes = await Promise.all([
       run('sleep 5', { limits: short }, long),
       run('sleep 5', { limits: short }, {}),

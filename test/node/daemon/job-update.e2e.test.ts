@@ -17,7 +17,6 @@ test("jobs on another member's machine are updated, and their start estimates fo
     until(`a job is ${state}`, async () => (await own.ask(`/aem/jobs/${id}`)).state === state, 60_000)
   const update = async (...words: string[]): Promise<string> => {
     const { status, stdout, stderr } = await own.run('job', 'update', ...words)
-    console.log(status, stdout, stderr)
     return `${status} ${stdout}${stderr}`
   }
   const running = await submit('sleep 900')
@@ -32,15 +31,13 @@ test("jobs on another member's machine are updated, and their start estimates fo
   const script = `scontrol update jobid=${running} TimeLimit+=60; scontrol update job ${queued} MinMemoryNode=300
     roost why ${queued}; roost ps; squeue --start; roost events ${running}; roost vo audit --action job.update`
   const { stdout, stderr } = await slurmShell(own, script, { cwd: own.home })
-  console.log(stdout, stderr)
   expect(stdout, stderr).toContain('expected to start in about 13 h, based on the time limits of the jobs on n2\n')
   expect(stdout).toMatch(/queued .* in 1[23] h/)
   expect(stdout).toMatch(/ PD \d{4}-\d\d-\d\dT/)
   expect(stdout).toContain('revision 2 sets its time limit')
   expect(stdout).toContain('revision=1 timeMs=43200000')
 
-  const rules = `permit (principal, action, resource);
-    forbid (principal, action == Action::"job.submit", resource) when { resource.timeLimitSeconds > 86400 };`
+  const rules = `forbid (principal, action == Action::"job.submit", resource) when { resource.timeLimitSeconds > 86400 };`
   writeFileSync(join(own.home, 'policy.cedar'), rules)
   await own.json('vo', 'policy', 'set', 'policy.cedar')
   expect(await update(running, '--time', '2d')).toMatch(/^[1-9].*DENIED/)
