@@ -29,7 +29,11 @@ export interface NodeFacts {
   /** The node's capacity report, if it was fetched. */
   readonly report?: CapacityReport
   /** The job's position and estimated start, if it is in this node's queue. */
-  readonly queued?: { readonly aheadCount: number; readonly startInMs?: number | undefined }
+  readonly queued?: {
+    readonly aheadCount: number
+    readonly startInMs?: number | undefined
+    readonly likelyInMs?: number | undefined
+  }
   /** Why a policy forbids the job on this node. */
   readonly denial?: string | undefined
   /** The node's latest refusal of this job. */
