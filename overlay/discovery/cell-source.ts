@@ -2,6 +2,7 @@ import { DESCRIPTOR_TTL_MS, type Descriptor, type DescriptorChecker } from '../d
 import { sample, shuffle, type CallEnv, type PeerId } from '../env/index.ts'
 import { commonPrefix, KEY_BITS, type Plan } from '../layout/index.ts'
 import {
+  ALL_COUNT,
   answerLocally,
   establishedFirst,
   EVERYWHERE,
@@ -22,6 +23,7 @@ import { Distrust } from './distrust.ts'
 import { SubqueryQueue, type Subquery } from './subquery-queue.ts'
 import { Forecast } from './forecast.ts'
 import { bestAnswer } from './hedging.ts'
+import { Witnesses } from './witnesses.ts'
 import { YieldEstimator } from './yield-estimator.ts'
 import type { CandidateSource, CandidateStream, SeekOptions, SourceStats } from './source.ts'
 
@@ -67,6 +69,7 @@ class CellStream implements CandidateStream {
   #estimator: YieldEstimator | undefined
   #forecast: Forecast | undefined
   #shortcuts: Shortcuts | undefined
+  #witnesses: Witnesses | undefined
   readonly #subqueries = new SubqueryQueue()
   readonly #given = new Set<PeerId>()
   /** Nodes learned from replies, used as fallback contacts for regions near them. */
@@ -166,6 +169,7 @@ class CellStream implements CandidateStream {
       { keyOf: cell.grouping.keyOf, regions, density, isAble: ({ peer }) => !this.#unable.has(peer) },
       this.#neighbours(),
     )
+    this.#witnesses = new Witnesses(this.#localMatches, selection.cells.members(), cell.grouping.keyOf)
     const referrals = this.#initialReferrals(density)
     this.#noteNamed(referrals)
     this.#add(referrals, 1)
@@ -355,7 +359,12 @@ class CellStream implements CandidateStream {
     )
     if (isShort(answered)) return this.#askForHalves(subquery, answered, nextStep)
     const oneOf = answer.matchCount === 0 ? AUDIT_EMPTY_ONE_OF : AUDIT_ONE_OF
-    if (this.#dependencies.callEnv.rng.below(oneOf) === 0) void this.#audit(subquery, answered)
+    const isSampled = this.#dependencies.callEnv.rng.below(oneOf) === 0
+    if (answer.matchCount >= answered.question.wanted) return
+    const { listedCount, omitted } = this.#witnesses!.check(subquery, contact.peer, answer)
+    const needsAll = this.#options.wantedCount > ALL_COUNT && !this.#options.isRepeated
+    const isUnconfirmed = needsAll && answer.memberCount > 0 && listedCount === 0
+    if (isSampled || isUnconfirmed || omitted.length > 0) void this.#audit(subquery, answered, omitted, isSampled)
   }
 
   /** Splits a subquery in two because the cell's matches did not fit in one reply. */
@@ -399,18 +408,30 @@ class CellStream implements CandidateStream {
   }
 
   /**
-   * Repeats a subquery at a second member of the cell. The first is penalised if it omitted long-established members.
-   * The search also gains the omitted matches and referrals.
+   * Repeats a subquery at a second member of the cell, which adds the omitted matches and referrals to the search. Only
+   * a sampled audit penalises the first member, because honest members also disagree after a mass failure.
    */
-  async #audit(subquery: Subquery, { contact: first, question, answer }: AnswerOf): Promise<void> {
+  async #audit(
+    subquery: Subquery,
+    { contact: first, answer }: AnswerOf,
+    omittedWitnesses: readonly Descriptor[],
+    isSampled: boolean,
+  ): Promise<void> {
     const { grouping } = this.#cell
-    if (answer.matchCount >= question.wanted) return
     const isNear = (descriptor: Descriptor): boolean =>
       commonPrefix(grouping.keyOf(descriptor), grouping.keyOf(first)) >= answer.depth
-    const isOther = ({ peer }: Descriptor): boolean => !subquery.tried.includes(peer) && !this.#unable.has(peer)
-    // A node that overstates its cell's depth has no neighbours at that depth, so fall back to any contact.
+    const { self } = this.#dependencies.callEnv
+    const isOther = ({ peer }: Descriptor): boolean =>
+      peer !== self && !subquery.tried.includes(peer) && !this.#unable.has(peer)
+    const isNeighbour = (one: Descriptor): boolean => isOther(one) && isNear(one)
+    // The nodes in the reply come late, since a liar names its accomplices. A node that overstates its cell's depth has
+    // no neighbours at that depth, so fall back to any contact.
     const second =
-      [...answer.descriptors, ...subquery.contacts].filter(isOther).find(isNear) ?? subquery.contacts.find(isOther)
+      omittedWitnesses.find(isOther) ??
+      subquery.contacts.find(isNeighbour) ??
+      this.#shortcuts!.nearest(grouping.keyOf(first), [], isNeighbour) ??
+      answer.descriptors.find(isNeighbour) ??
+      subquery.contacts.find(isOther)
     if (second === undefined) return
     this.#inFlightCount++
     const other = await this.#ask(second, subquery, subquery.step)
@@ -423,7 +444,8 @@ class CellStream implements CandidateStream {
       )
       this.#emitCandidates(second.peer, other.answer.descriptors)
       // A node outside the region returns only contacts, which may have died long ago.
-      if (other.answer.memberCount > 0 && omitted.length >= OMITTED_COUNT_MIN) this.#penalizeOmission(first.peer)
+      if (isSampled && other.answer.memberCount > 0 && omitted.length >= OMITTED_COUNT_MIN)
+        this.#penalizeOmission(first.peer)
       const isAccountedFor = (one: Descriptor): boolean =>
         isNear(one) || answer.referrals.some((referral) => isInRegion(grouping.keyOf(one), referral))
       const dropped = other.answer.referrals.filter(

@@ -13,6 +13,8 @@ export interface SeekOptions {
   readonly where: string
   /** The number of nodes that the query needs, which limits the size of replies. */
   readonly wantedCount: number
+  /** Whether the search will run again soon, so that a match that one reply hides is only delayed. */
+  readonly isRepeated?: boolean
   /** The search's deadline, in `nowMs` time. */
   readonly deadlineMs: number
   /** Aborts when the search ends for any reason. The source then stops, and late results are ignored. */

@@ -122,6 +122,7 @@ export class StandingQuery {
     const stream = source.seek(this.#plan, {
       where: this.#where,
       wantedCount: CANDIDATE_COUNT_MAX,
+      isRepeated: true,
       deadlineMs: callEnv.nowMs + SWEEP_MS_MAX,
       signal: this.#end,
       except: new Set(),

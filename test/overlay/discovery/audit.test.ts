@@ -83,7 +83,8 @@ const MATCH_COUNT = 140
 
 test('cross-checking with a second member detects nodes that omit matches', async () => {
   const { attackers, refusals, ask } = await gridWith(() => ({ descriptors: [], matchCount: 0 }))
-  await ask(QUERY_COUNT)
+  const counts = await ask(QUERY_COUNT)
+  expect(counts.reduce((sum, count) => sum + count) / (QUERY_COUNT * MATCH_COUNT)).toBeGreaterThan(0.98)
   const blamed = new Set(refusals.map(({ peer }) => peer))
   expect(blamed.size).toBeGreaterThanOrEqual(5)
   for (const id of blamed) expect(attackers.has(id)).toBe(true)
