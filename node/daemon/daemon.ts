@@ -161,7 +161,7 @@ async function start(
       ...availability.attributes(),
     }),
   })
-  cleanups.push(() => self.gpus.stop())
+  cleanups.push(() => self.stop())
   await self.load()
   if (Object.keys(labels).length > 0) await self.change({ set: labels, removed: [] })
   const { discovery, client, stop } = await startDiscovery({
@@ -191,7 +191,7 @@ async function start(
     log,
   })
   cleanups.push(() => audit.stop())
-  self.gpus.watch(() => discovery.update({ attributes: self.attributes() }))
+  self.watch(() => discovery.update({ attributes: self.attributes() }))
   cleanups.push(() => stateStore.saveDiscovery(discovery.kept()))
   discovery.offer('node', () =>
     measureDynamic({ dataDir: data.path, production: !maintenance.isOn && !lending.refusal }),

@@ -1,5 +1,5 @@
 import { ATTRIBUTE_SET_COUNT_MAX, Mutex, type Attributes, type AttributeValue } from '../../overlay/index.ts'
-import { measureStatic, withLabels, MachineGpus } from '../measure/index.ts'
+import { measureStatic, withLabels, MachineGpus, SoftwareVersions } from '../measure/index.ts'
 import type { NodeStateStore, LabelChanges } from './state-store.ts'
 import type { MaintenancePlan } from './maintenance.ts'
 import type { DaemonOptions } from './options.ts'
@@ -10,6 +10,14 @@ import type { DaemonOptions } from './options.ts'
  */
 export class SelfDescription {
   readonly gpus = new MachineGpus()
+  // A failure here is not lost: the periodic measurement meets it again, and logs it.
+  readonly #versions = new SoftwareVersions(
+    () =>
+      void this.measure()
+        .then(() => this.#onChange?.())
+        .catch(() => {}),
+  )
+  #onChange: (() => void) | undefined
   readonly #stateStore: NodeStateStore
   #options: Pick<DaemonOptions, 'name' | 'dataDir' | 'software' | 'labels' | 'managed'>
   readonly #maintenance: Pick<MaintenancePlan, 'attributes'>
@@ -35,8 +43,24 @@ export class SelfDescription {
   /** Measures the machine again, since software and disks can change. */
   async measure(): Promise<void> {
     const { name, dataDir, software } = this.#options
-    const [measured] = await Promise.all([measureStatic({ dataDir, software, labels: {} }), this.gpus.detect()])
-    this.#static = { Name: name, ...measured }
+    const [measured] = await Promise.all([
+      measureStatic({ dataDir, software, versions: this.#versions, labels: {} }),
+      this.gpus.detect(),
+    ])
+    // The configuration may have been reloaded in the meantime.
+    if (software === this.#options.software) this.#static = { Name: name, ...measured }
+  }
+
+  /** Sets the function to call when a slow probe changes the attributes. */
+  watch(onChange: () => void): void {
+    this.#onChange = onChange
+    this.gpus.watch(onChange)
+  }
+
+  stop(): void {
+    this.#onChange = undefined
+    this.#versions.stop()
+    this.gpus.stop()
   }
 
   /** Replaces the configured labels and software, and calls `publish`. If that throws, nothing changes. */
@@ -44,7 +68,12 @@ export class SelfDescription {
     { labels, software, managed }: Pick<DaemonOptions, 'labels' | 'software' | 'managed'>,
     publish: () => void,
   ): Promise<void> {
-    const measured = await measureStatic({ dataDir: this.#options.dataDir, software, labels: {} })
+    const measured = await measureStatic({
+      dataDir: this.#options.dataDir,
+      software,
+      versions: this.#versions,
+      labels: {},
+    })
     const [options, attributes] = [this.#options, this.#static]
     this.#options = { ...options, labels, software, managed }
     this.#static = { Name: options.name, ...measured }

@@ -3,7 +3,7 @@ import { statfs } from 'node:fs/promises'
 import { arch, availableParallelism, cpus, platform, release } from 'node:os'
 import type { Attributes, AttributeValue } from '../../overlay/index.ts'
 import { measureMemory } from './memory.ts'
-import { measureSoftware } from './software.ts'
+import { measureSoftware, type SoftwareVersions } from './software.ts'
 
 /** JSDL 1.0 (GFD.136), section 5.2.1: ProcessorArchitectureEnumeration. It has a single value for all ARM variants. */
 const JSDL_ARCHITECTURES: Readonly<Partial<Record<NodeJS.Architecture, string>>> = {
@@ -33,6 +33,7 @@ export interface StaticOptions {
   readonly dataDir: string
   /** Programs to look for, as paths or as names on the PATH. */
   readonly software: readonly string[]
+  readonly versions?: SoftwareVersions
   /** The operator's labels, such as `Site`, `Country` and `Zone`. They override measurements. */
   readonly labels: Attributes
 }
@@ -43,7 +44,7 @@ export interface StaticOptions {
  */
 export async function measureStatic(options: StaticOptions): Promise<Attributes> {
   const [software, disk] = await Promise.all([
-    measureSoftware(options.software, process.env['PATH'] ?? ''),
+    measureSoftware(options.software, process.env['PATH'] ?? '', options.versions),
     statfs(options.dataDir),
   ])
   const measured = {

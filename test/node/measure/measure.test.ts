@@ -2,7 +2,7 @@ import { chmodSync, existsSync, mkdtempSync, readFileSync, rmSync, statfsSync, w
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { describe, expect, test } from 'vitest'
-import { measureDynamic, measureStatic, withLabels } from '../../../node/measure/index.ts'
+import { measureDynamic, measureStatic, SoftwareVersions, withLabels } from '../../../node/measure/index.ts'
 import { checkAttributes } from '../../../overlay/index.ts'
 
 const dataDir = tmpdir()
@@ -82,6 +82,31 @@ describe('software', () => {
 
   test('that hangs times out and is listed by name', async () => {
     expect(await softwareOf('exec sleep 600')).toEqual(['tool'])
+  })
+
+  test('keeps its version while it is slow, and reports that of a slow replacement later', async () => {
+    const dir = mkdtempSync(join(tmpdir(), 'roost-software-'))
+    const file = join(dir, 'tool')
+    const install = (version: string): void =>
+      writeFileSync(file, `#!/bin/sh\nwhile [ -e ${dir}/busy ]; do sleep 0.02; done\necho ${version}\n`, {
+        mode: 0o755,
+      })
+    const late = Promise.withResolvers<void>()
+    const versions = new SoftwareVersions(late.resolve)
+    try {
+      install('4.2')
+      expect(await versions.versionOf(file, [], 30_000)).toBe('4.2')
+      writeFileSync(join(dir, 'busy'), '')
+      expect(await versions.versionOf(file, [], 20)).toBe('4.2')
+      install('5.0.1')
+      expect(await versions.versionOf(file, [], 20)).toBeUndefined()
+      rmSync(join(dir, 'busy'))
+      await late.promise
+      expect(await versions.versionOf(file, [], 0)).toBe('5.0.1')
+    } finally {
+      versions.stop()
+      rmSync(dir, { recursive: true })
+    }
   })
 
   test('is not listed if it is not installed', async () => {
