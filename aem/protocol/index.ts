@@ -138,7 +138,7 @@ export {
   type UnitGpu,
   type EarlierFiles,
 } from './model/index.ts'
-export { asksForLive, asksSensors, hasLargeFolder, whereOf } from './placement/index.ts'
+export { asksForLive, asksSensors, attributeWarnings, hasLargeFolder, whereOf } from './placement/index.ts'
 export type {
   Capacity,
   ControllerEntry,

@@ -9,6 +9,7 @@ import {
   parseUserExpression,
   referencedNames,
   RoostError,
+  unknownNames,
   scopeOf,
   type Expression,
   type Value,
@@ -67,8 +68,9 @@ export function parseCondition(text: string): Condition {
   // Spaces replace the quotes around a day, so that errors keep their columns.
   const expression = parseUserExpression(text.replace(QUOTED_DAY, ' $1 '))
   const parts = partsOf(expression)
+  const vocabulary = { names: [...NAMES, ...Object.keys(DAY_NUMBERS)], isClosed: true }
+  for (const { written } of unknownNames(expression, [], vocabulary)) requireKnown('name', written, vocabulary.names)
   for (const part of parts) {
-    if (part.kind === 'attribute') requireKnown('name', part.name, [...NAMES, ...Object.keys(DAY_NUMBERS)])
     if (isOrdering(part) && childrenOf(part).some(isOrdering))
       throw invalid(`\`${formatExpression(part)}\` chains two comparisons`, "write 'Hour >= 8 && Hour < 18'")
     if (part.kind === 'call') requireKnown('function', part.name, [...functionNames()])

@@ -41,9 +41,15 @@ async function whyFile(context: CommandContext, file: string): Promise<Why> {
 }
 
 /** Asks the daemon which nodes could run a description that has not been submitted. */
-export function whyNot(context: CommandContext, description: Plain): Promise<Why> {
+export async function whyNot(context: CommandContext, description: Plain): Promise<Why> {
   const body = JSON.stringify({ description })
-  return requestJson<Why>(context, '/why', { method: 'POST', headers: { 'content-type': 'application/json' }, body })
+  const why = await requestJson<Why>(context, '/why', {
+    method: 'POST',
+    headers: { 'content-type': 'application/json' },
+    body,
+  })
+  for (const warning of why.warnings ?? []) context.output.progress(warning, 'warning')
+  return why
 }
 
 /** Asks the daemon why a submitted job is not running. */

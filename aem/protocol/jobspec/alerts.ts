@@ -5,6 +5,7 @@ import {
   parseExpression,
   scopeOf,
   shape,
+  unknownNames,
   type Attributes,
   type Expression,
   type Runtime,
@@ -85,4 +86,18 @@ export function factsOf(metrics: Attributes, usage: UnitUsage = {}): Attributes 
     ...(writtenBytes !== undefined && { BytesWritten: writtenBytes }),
     ...(processesCount !== undefined && { Processes: processesCount }),
   }
+}
+
+const USAGE_NAMES = ['CpuTime', 'MemoryUsed', 'BytesRead', 'BytesWritten', 'Processes']
+
+/** Describes the names that resemble those of `factsOf`. Any other name can be a metric that the program will report. */
+export function alertWarnings(alerts: Alerts = {}): string[] {
+  return Object.entries(alerts).flatMap(([name, text]) =>
+    unknownNames(parseExpression(text), [], { names: USAGE_NAMES, isClosed: true })
+      .filter(({ guess }) => guess !== undefined)
+      .map(
+        ({ written, guess }) =>
+          `alerts.${name}: ${written} is undefined unless the job reports it; did you mean ${guess}?`,
+      ),
+  )
 }

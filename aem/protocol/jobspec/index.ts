@@ -1,4 +1,4 @@
-export { alertsShape, AlertWatch, factsOf, type Alerts } from './alerts.ts'
+export { alertsShape, alertWarnings, AlertWatch, factsOf, type Alerts } from './alerts.ts'
 export { arranged, unarrangedText, type Arrangement, type Placed } from './arrangement.ts'
 export {
   elementCountOf,

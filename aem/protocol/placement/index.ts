@@ -4,3 +4,4 @@ export { PREEMPTS_ATTRIBUTE, whereOf, asksForLive, asksSensors } from './node-qu
 export { Placer } from './placer.ts'
 export type { ReservedNodesPorts } from './reserved-nodes.ts'
 export { rejected } from './placement-events.ts'
+export { attributeWarnings } from './attribute-warnings.ts'

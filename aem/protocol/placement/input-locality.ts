@@ -13,7 +13,7 @@ import { volumeInputsOf } from '../jobspec/index.ts'
 import { FolderLocality, hasLargeFolder } from './folder-locality.ts'
 
 /** The attribute through which `rank` sees how much of the input a node stores. */
-const INPUT_ATTRIBUTE = 'InputBytes'
+export const INPUT_ATTRIBUTE = 'InputBytes'
 /** How many jobs' input locations are cached. The oldest is evicted first. */
 const KNOWN_COUNT_MAX = 1_000
 /** How many jobs' inputs are prefetched at once. Other jobs fetch theirs when they start. */

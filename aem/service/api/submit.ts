@@ -1,6 +1,13 @@
 import { setTimeout as pause } from 'node:timers/promises'
 import { asRoostError, BoundedSet, RoostError, type Audit, type PeerId } from '../../../overlay/index.ts'
-import { jobIdOf, SUBMIT_ACTION, VerifiedSubmission, type JobView, type JobDescription } from '../../protocol/index.ts'
+import {
+  attributeWarnings,
+  jobIdOf,
+  SUBMIT_ACTION,
+  VerifiedSubmission,
+  type JobView,
+  type JobDescription,
+} from '../../protocol/index.ts'
 import { boundedJson, formOf, JOB_BYTES_MAX, readForm, type Submitted } from '../http/index.ts'
 import type { ApiDependencies, ApiRequest } from './context.ts'
 import { copyInputs, submitJob, type SubmitDependencies } from './submission.ts'
@@ -104,7 +111,10 @@ export class SubmitApi {
     const { nodes } = this.#dependencies
     const denial =
       !description.reserve && policy.classKey !== '' && !nodes.hasSeveralCells?.() && policy.denialOnAll(nodes.list())
+    // A misfit already explains what is wrong with `where`.
+    const checked = misfit ? { ...description, where: 'true' } : description
     const warnings = [
+      ...(await attributeWarnings(checked, nodes)),
       denial && `no known node may run the job: ${denial}`,
       description.notify?.mail !== undefined && !sendsMail && NO_MAIL,
       description.signal && !description.limits.timeMs && 'the job has no time limit, so its `signal` is never sent',

@@ -8,6 +8,7 @@ import {
   isGrowing,
   longestOf,
   parseCapacityReport,
+  attributeWarnings,
   readDescription,
   requirementOf,
   shortfallOf,
@@ -166,7 +167,9 @@ export class JobExplainer {
     if (call.caller.via === 'peer') throw new RoostError('DENIED', 'send this request to your local node')
     const [description, owner] = [readDescription(raw), call.caller.member?.id]
     const policy = owner === undefined ? undefined : this.#dependencies.policyOf({ owner, description })
-    return whyOf(await this.#explain(description, call, { policy }))
+    const why = whyOf(await this.#explain(description, call, { policy }))
+    const warnings = await attributeWarnings(description, this.#dependencies.nodes)
+    return { ...why, ...(warnings.length > 0 && { warnings }) }
   }
 
   /** Returns the attributes of the nodes that run jobs, with the `Cores` and `Memory` that they offer to jobs. */

@@ -6,7 +6,10 @@ import {
   PUBLISH_ACTION,
   UNPUBLISH_ACTION,
   RoostError,
+  findUnknownNames,
   functionNames,
+  parseExpression,
+  unknownNameText,
   publicationBody,
   type AttributeValue,
   type Plain,
@@ -85,6 +88,24 @@ export async function findApplications(session: Session, [where]: readonly strin
     })
   if (sorted.length === 0) session.output.progress(nothingFound(where))
   if (!reply.isComplete) session.output.progress('there may be more results; increase --count or --timeout', 'warning')
+  else if (where !== undefined && !APPLICATION_NAME_PATTERN.test(where)) await warnOfUnknownNames(session, where, reply)
+}
+
+/** Warns about the attributes in a query that no application has published. */
+async function warnOfUnknownNames(session: Session, where: string, found: FindApplicationsReply): Promise<void> {
+  const daemon = await connectToDaemon(session)
+  const unknown = await findUnknownNames(
+    parseExpression(where),
+    {
+      list: () => found.applications,
+      async find(query, limits) {
+        const reply = await send<FindApplicationsReply>(daemon, 'POST', '/applications/find', { ...query, ...limits })
+        return { candidates: reply.applications }
+      },
+    },
+    { names: ['Name', 'Owner', 'Node', 'Job', 'Member'], isClosed: true },
+  )
+  for (const one of unknown) session.output.progress(unknownNameText(one, 'no application'), 'warning')
 }
 
 /**

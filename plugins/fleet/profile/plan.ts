@@ -3,6 +3,7 @@ import {
   parseUserExpression,
   suggestExpression,
   unknownNames,
+  unknownNameText,
   type Attributes,
   type PeerId,
 } from '../../../overlay/index.ts'
@@ -65,6 +66,15 @@ export function planProfiles(profiles: readonly Profile[], machines: readonly Ma
     warnings: [
       ...groupProblems(results),
       ...ruleWarnings(profiles, attributes),
+      ...profiles
+        .filter((profile) => used.has(profile))
+        .flatMap(({ file, line, where }) =>
+          unknownNames(parseUserExpression(where), attributes).map((unknown) => ({
+            file,
+            line,
+            message: unknownNameText(unknown),
+          })),
+        ),
       ...unused.map(({ file, line, where }) => {
         const guess = suggestExpression(where, attributes)
         return { file, line, message: `\`${where}\` selects no machine${guess ? `; did you mean \`${guess}\`?` : ''}` }
@@ -104,12 +114,11 @@ function valuesOf(sources: readonly Profile[]): Map<string, Winner> {
 /** Finds likely typos in the conditions of repair rules. They are not errors, because a sensor can report any name. */
 function ruleWarnings(profiles: readonly Profile[], machines: readonly Attributes[]): Problem[] {
   const declared = ['labels', 'sensors'].flatMap((section) => [...namesIn(profiles, section).keys()])
-  const live = machines.flatMap(({ Dynamic: names }) => (typeof names === 'object' ? names : []))
-  const known = [...machines, Object.fromEntries(['State', ...declared, ...live].map((name) => [name, true]))]
+  const names = ['State', ...declared]
   return profiles.flatMap(({ file, settings }) =>
     settings.flatMap(({ path, value, line }) => {
       if (path[0] !== 'rules' || (path[2] !== 'when' && path[2] !== 'clear') || typeof value !== 'string') return []
-      return unknownNames(parseUserExpression(value), known).map(({ name, guess }) => {
+      return unknownNames(parseUserExpression(value), machines, { names }).map(({ name, guess }) => {
         const advice = guess ? `; did you mean \`${guess}\`?` : ''
         return { file, line, message: `${pathText(path)}: no attribute, label or sensor is named \`${name}\`${advice}` }
       })

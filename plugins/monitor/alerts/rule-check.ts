@@ -1,5 +1,4 @@
 import {
-  ATTRIBUTE_ALIASES,
   attributeOf,
   childrenOf,
   formatExpression,
@@ -8,14 +7,14 @@ import {
   KNOWN_ATTRIBUTES,
   nearest,
   parseUserExpression,
-  referencedNames,
   RoostError,
+  unknownNames,
   type Attributes,
   type Expression,
   type Runtime,
   type Value,
 } from '../../../overlay/index.ts'
-import { CONDITION_STEPS_MAX, namesIn, valueOf, type RuleDefinition } from './protocol/index.ts'
+import { CONDITION_STEPS_MAX, valueOf, type RuleDefinition } from './protocol/index.ts'
 
 /** The step budget for checking a rule, which evaluates many of its parts again. */
 const CHECK_STEPS_MAX = 10 * CONDITION_STEPS_MAX
@@ -44,8 +43,7 @@ export function checkRule(
   const { machines, isForced, runtime } = context
   const builtIn = Object.fromEntries(KNOWN_ATTRIBUTES.map(({ name, kind }) => [name, EXAMPLES[kind]]))
   const example: Attributes = on === 'volume' ? VOLUME : { ...builtIn, State: 'alive' }
-  const others = on === 'volume' ? [] : [...machines.flatMap(labelsOf), ...ATTRIBUTE_ALIASES.map(({ alias }) => alias)]
-  const known = [...new Set([...Object.keys(example), ...others])]
+  const known = on === 'volume' ? [example] : [example, ...machines]
   let stepsLeft = CHECK_STEPS_MAX
   const exampleOf = (part: Expression): Value =>
     valueOf(part, example, runtime, (steps) => {
@@ -57,12 +55,9 @@ export function checkRule(
     })
   for (const text of clear === undefined ? [when] : [when, clear]) {
     const expression = parseUserExpression(text)
-    const external = referencedNames(expression)
-    const isExternal = (name: string): boolean =>
-      [name, ...name.split('.', 1)].some((one) => external.has(one.toLowerCase()))
-    if (!isForced || on === 'volume')
-      for (const name of namesIn(expression).filter(isExternal))
-        requireKnown(`${on} attribute`, name, known, hintFor(on, name))
+    const [unknown] = unknownNames(expression, known, { isClosed: true })
+    if (unknown && (!isForced || on === 'volume'))
+      throw unknownError(`${on} attribute`, unknown.written, unknown.guess, hintFor(on, unknown.written))
     checkParts(expression, exampleOf)
     const value = exampleOf(expression)
     if (value !== undefined && !isError(value) && typeof value !== 'boolean')
@@ -70,12 +65,6 @@ export function checkRule(
         hint: "write a comparison, such as 'Load > Cores'",
       })
   }
-}
-
-/** Returns a machine's attribute names, including those of its sensors. */
-function labelsOf(attributes: Attributes): string[] {
-  const dynamic = attributes['Dynamic']
-  return [...Object.keys(attributes), ...(typeof dynamic === 'object' ? dynamic : [])]
 }
 
 function hintFor(on: RuleDefinition['on'], name: string): string {
@@ -112,6 +101,9 @@ function checkParts(part: Expression, exampleOf: (part: Expression) => Value): v
 
 function requireKnown(what: string, name: string, known: readonly string[], hint: string): void {
   if (known.some((one) => one.toLowerCase() === name.toLowerCase())) return
-  const guess = nearest(name, known)
-  throw new RoostError('USAGE', `unknown ${what} ${name}${guess ? `; did you mean ${guess}?` : ''}`, { hint })
+  throw unknownError(what, name, nearest(name, known), hint)
+}
+
+function unknownError(what: string, name: string, guess: string | undefined, hint: string): RoostError {
+  return new RoostError('USAGE', `unknown ${what} ${name}${guess ? `; did you mean ${guess}?` : ''}`, { hint })
 }

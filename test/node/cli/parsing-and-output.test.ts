@@ -228,12 +228,17 @@ test('short ids are unique prefixes', () => {
 })
 
 describe('unknown attribute names', () => {
-  const machines: Attributes[] = [{ Cores: 4, 'gpu.driver': 550 }, { Site: 'lyon' }]
+  const machines: Attributes[] = [
+    { Cores: 4, 'gpu.driver': 550 },
+    { Site: 'lyon', Dynamic: ['Temperature'] },
+  ]
   test.each([
-    ['Coers >= 1', [{ name: 'coers', guess: 'Cores' }]],
+    ['Coers >= 1', [{ name: 'coers', written: 'Coers', guess: 'Cores' }]],
     ['Cores >= 1 && FreeCores > 0 && Gpus > 1', []],
     ['gpu.driver > 500 || TARGET.GlueHostArchitectureSMPSize > 2', []],
-    ['zyzzyva == 1', [{ name: 'zyzzyva' }]],
+    ['zyzzyva == 1', [{ name: 'zyzzyva', written: 'zyzzyva' }]],
+    ['gpu.drivr > 500', [{ name: 'gpu.drivr', written: 'gpu.drivr', guess: 'gpu.driver' }]],
+    ['temperature < 80 && [a = 1].a == 1', []],
   ])('%s', (text, expected) => {
     expect(unknownNames(parseExpression(text), machines)).toEqual(expected)
   })

@@ -1,12 +1,11 @@
 import {
   availabilityOf,
   BoundedMap,
-  isAttributeName,
+  findUnknownNames,
   isDeterministic,
   matches,
   parseExpression,
   RoostError,
-  unknownNames,
   type PeerId,
 } from '../../../overlay/index.ts'
 import { OBJECT_BYTES_MAX } from '../objects.ts'
@@ -84,10 +83,9 @@ export class Stores {
       throw new RoostError('USAGE', `the placement \`${where}\` depends on time or chance`, {
         hint: 'use only attributes and labels of machines, or the data would keep moving',
       })
-    const known = nodes.list().map(({ attributes }) => attributes)
-    for (const { name, guess } of unknownNames(expression, known)) {
-      const query = { where: `'${name}' =!= undefined`, count: 1 }
-      if (isAttributeName(name) && (await nodes.find(query, { timeoutMs: FIND_MS })).candidates.length > 0) continue
+    const [unknown] = await findUnknownNames(expression, nodes)
+    if (unknown !== undefined) {
+      const { name, guess } = unknown
       throw new RoostError('USAGE', `the placement \`${where}\` names the attribute ${name}, which no machine has`, {
         hint: guess ? `did you mean ${guess}?` : 'put text in double quotes; `roost attributes` lists the attributes',
       })

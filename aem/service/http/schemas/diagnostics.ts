@@ -13,6 +13,10 @@ export const whySchema = z
       .openapi({ description: 'A one-sentence explanation, with a suggested change if there is one.' }),
     activity: z.string().optional().openapi({ description: 'The progress of an image pull or environment build.' }),
     estimate: estimateSchema.optional(),
+    warnings: z
+      .array(z.string())
+      .optional()
+      .openapi({ description: 'The attributes in a description that no machine has.' }),
     wantedCount: count,
     matchingCount: count.openapi({
       description: 'The number of nodes that meet the requirements, whether busy or free.',

@@ -1,10 +1,14 @@
 import {
   attributeOf,
+  findUnknownNames,
   isAttributeName,
   knownAttribute,
   nearest,
+  parseExpression,
   resolvedName,
   RoostError,
+  unknownNames,
+  unknownNameText,
 } from '../../../../overlay/index.ts'
 import { attributeText, sizeText } from '../../../../lib/terminal/index.ts'
 import type { FindReply, FoundNode, QueryVocabulary } from '../../../api/index.ts'
@@ -86,6 +90,25 @@ export async function checkAttributeNames(
     if (!isWatching) throw new RoostError('USAGE', message, { hint })
     session.output.progress(`${message}; ${hint}`, 'warning')
   }
+}
+
+/** Warns about the attributes in an expression that no machine has. */
+export async function warnOfUnknownNames(session: Session, text: string, prefix = ''): Promise<void> {
+  const expression = parseExpression(text)
+  if (unknownNames(expression, []).length === 0) return
+  // Not every caller that may search may also list the attributes, which only improve the suggestion.
+  const vocabulary = await get<QueryVocabulary>(session, '/machine-attributes').catch(() => undefined)
+  const unknown = await findUnknownNames(
+    expression,
+    {
+      list: () => [],
+      find: async (query, limits) => ({
+        candidates: (await send<FindReply>(session, 'POST', '/find', { ...query, ...limits })).nodes,
+      }),
+    },
+    { names: vocabulary?.attributes.map(({ name }) => name) ?? [] },
+  )
+  for (const one of unknown) session.output.progress(prefix + unknownNameText(one), 'warning')
 }
 
 async function isLabel(session: Session, name: string): Promise<boolean> {

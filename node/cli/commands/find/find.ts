@@ -18,7 +18,7 @@ import { send } from '../../request.ts'
 import type { Session } from '../../session.ts'
 import { TableStream } from '../../table-stream.ts'
 import { formatTable } from '../../table.ts'
-import { checkAttributeNames, Columns, OWN_COLUMNS } from './columns.ts'
+import { checkAttributeNames, Columns, OWN_COLUMNS, warnOfUnknownNames } from './columns.ts'
 import { namesIn, whereOf } from './query.ts'
 import { watch } from './watch.ts'
 
@@ -50,12 +50,17 @@ export async function find(session: Session, words: readonly string[], flags: Fl
   const attributes = picked.filter((name) => !OWN_COLUMNS.includes(name.toLowerCase()))
   await checkAttributeNames(session, '--columns', attributes, flags['watch'] === true)
   const columns = new Columns(picked, rank !== undefined)
-  if (flags['watch'] === true) return watch(session, where, columns, () => diagnose(session, where))
+  if (typeof rank === 'string') await warnOfUnknownNames(session, rank, '--rank: ')
+  if (flags['watch'] === true) {
+    await warnOfUnknownNames(session, where)
+    return watch(session, where, columns, () => diagnose(session, where))
+  }
   const request: FindRequest = { where, ...(typeof rank === 'string' && { rank }), count, timeoutMs }
   const { output } = session
   if (output.json && flags['stream'] !== true) {
     const reply = await send<FindReply>(session, 'POST', '/find', request)
     const nodes = reply.nodes.map((node) => columns.narrow(node))
+    if (!isEmpty(reply)) await warnOfUnknownNames(session, where)
     return output.document({ ...reply, nodes, ...(isEmpty(reply) && (await diagnose(session, where))) })
   }
   const { end, foundCount } = await showNodes(session, request, columns)
@@ -68,6 +73,7 @@ export async function find(session: Session, words: readonly string[], flags: Fl
     output.progress('there may be more; raise the limit with -n')
   if (flags['explain'] === true) for (const line of explainSearch(end.explanation)) output.line(line)
   output.record({ ...end, ...(isEmpty(end) && (await diagnose(session, where))) })
+  if (!isEmpty(end)) await warnOfUnknownNames(session, where)
   // A mistake can also match too much, as `Memory > 4` does. An unquoted word that has matched is a label, though.
   const suggestion = foundCount > 0 && suggestExpression(where)
   if (suggestion && suggestion.replaceAll('"', '') !== where.trim().replaceAll('"', ''))
@@ -117,6 +123,7 @@ async function summarize(session: Session, request: SummaryRequest): Promise<voi
   if (summary.machineCount > 0) showSummary(output, summary)
   else output.progress('no machine matches')
   output.document({ ...summary, ...(summary.machineCount === 0 && (await diagnose(session, request.where))) })
+  if (summary.machineCount > 0) await warnOfUnknownNames(session, request.where)
   if (!summary.isComplete) output.progress('some machines did not answer in time and are not counted', 'warning')
 }
 

@@ -17,7 +17,13 @@ export interface NodeResult {
 
 /** Returns the machines that match `where` or, by default, all that may be enrolled. */
 export async function selectTargets(context: CommandContext, where: string | undefined): Promise<Target[]> {
-  const { targets } = await request<{ targets: Target[] }>(context, 'POST', '/targets', { where: where ?? 'true' })
+  const { targets, warnings = [] } = await request<{ targets: Target[]; warnings?: string[] }>(
+    context,
+    'POST',
+    '/targets',
+    { where: where ?? 'true' },
+  )
+  for (const warning of warnings) context.output.progress(`--where: ${warning}`, 'warning')
   if (where !== undefined) return targets
   const skipped = targets.filter(({ isEnrolled }) => isEnrolled === false)
   if (skipped.length === targets.length)

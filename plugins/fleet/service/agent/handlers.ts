@@ -1,5 +1,5 @@
 import { userInfo } from 'node:os'
-import { RoostError } from '../../../../overlay/index.ts'
+import { findUnknownNames, parseUserExpression, RoostError, unknownNameText } from '../../../../overlay/index.ts'
 import { hasEnded, isKind, KINDS, namedWork, TIMEOUT_MS_DEFAULT, type Work } from '../../agent/index.ts'
 import type { ActionQueue } from '../../queue/index.ts'
 import type { Fleet, Handlers, SignedCall } from '../part.ts'
@@ -57,7 +57,11 @@ export function agentHandlers(fleet: Fleet, agent: AgentApi, queue: ActionQueue)
     leave: () => agent.setEnrollment(undefined).then(status),
     readOwn: ({ input }) => read(input.handle),
     cancelOwn: ({ input }) => cancel(input.handle, "the machine's owner"),
-    targets: async ({ input }) => ({ targets: await findTargets(host, input.where) }),
+    async targets({ input: { where } }) {
+      const targets = await findTargets(host, where)
+      const unknown = await findUnknownNames(parseUserExpression(where), host.nodes)
+      return { targets, ...(unknown.length > 0 && { warnings: unknown.map((one) => unknownNameText(one)) }) }
+    },
     run: (call) =>
       atTarget(OPERATIONS.run, call, async () => {
         const { handle, work: asked, timeoutMs, isUrgent } = call.input

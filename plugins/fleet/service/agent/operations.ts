@@ -106,7 +106,7 @@ export const OPERATIONS = {
     access: { callers: ['owner'], role: 'admin' },
     audit: { when: 'refused' },
     input: () => z.object({ where: z.string() }),
-    reply: () => z.object({ targets: z.array(target()) }),
+    reply: () => z.object({ targets: z.array(target()), warnings: z.array(z.string()).optional() }),
   },
   run: {
     route: 'POST /actions',

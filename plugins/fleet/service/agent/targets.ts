@@ -5,6 +5,8 @@ import {
   matches,
   parseUserExpression,
   referencedNames,
+  unknownNames,
+  unknownNameText,
 } from '../../../../overlay/index.ts'
 import { resolvedName, RoostError, suggestExpression, type Attributes } from '../../../../overlay/index.ts'
 import type { Target } from './operations.ts'
@@ -40,12 +42,13 @@ export async function findTargets({ nodes, grid, trust, runtime }: Host, where: 
   }
   if (targets.length > 0)
     return targets.sort((one, other) => one.name.localeCompare(other.name, 'en', { numeric: true }))
-  const suggestion = suggestExpression(
-    where,
-    candidates.map(({ attributes }) => attributes),
-  )
+  const machines = [...candidates, ...known.values()].map(({ attributes }) => attributes)
+  const suggestion = suggestExpression(where, machines)
+  const unknown = unknownNames(expression, machines)
+    .map((one) => `${unknownNameText(one)}; `)
+    .join('')
   throw new RoostError('NODE_NOT_FOUND', `no machine matches ${where}`, {
-    hint: suggestion ? `did you mean \`${suggestion}\`?` : '`roost attributes` lists what you can select by',
+    hint: suggestion ? `did you mean \`${suggestion}\`?` : unknown + '`roost attributes` lists what you can select by',
   })
 }
 

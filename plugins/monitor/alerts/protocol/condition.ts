@@ -1,10 +1,10 @@
 import {
   attributeOf,
-  childrenOf,
   evaluate,
   parseExpression,
   referencedNames,
   scopeOf,
+  writtenNames,
   type Attributes,
   type Expression,
   type Runtime,
@@ -42,7 +42,7 @@ export class Condition {
 
   /** Returns the attributes that the rule reads, as text. */
   valuesIn(attributes: Attributes): Record<string, string> {
-    const names = new Set([this.#when, this.#clear ?? this.#when].flatMap(namesIn))
+    const names = new Set([this.#when, this.#clear ?? this.#when].flatMap(writtenNames))
     const values = [...names].flatMap((name) => {
       const value = attributeOf(attributes, name)
       return value === undefined ? [] : [[name, String(value).slice(0, TEXT_CHARS_MAX).toWellFormed()] as const]
@@ -59,15 +59,6 @@ export function valueOf(
 ): Value {
   const scope = scopeOf(attributes)
   return evaluate(expression, { my: scope, target: scope }, { wallMs, rng, stepsMax: CONDITION_STEPS_MAX, spent })
-}
-
-/** Returns the attribute names in an expression as they were written, including dotted ones such as `gpu.driver`. */
-export function namesIn(expression: Expression): string[] {
-  if (expression.kind === 'attribute') return [expression.name]
-  const children = childrenOf(expression)
-  const names = children.flatMap(namesIn)
-  const isDotted = expression.kind === 'select' && children.every(({ kind }) => ['attribute', 'select'].includes(kind))
-  return isDotted ? names.map((name) => `${name}.${expression.name}`) : names
 }
 
 function parseOrUndefined(text: string): Expression {

@@ -13,7 +13,7 @@ export {
   type SubjectKind,
   type Target,
 } from './changes.ts'
-export { Condition, CONDITION_STEPS_MAX, namesIn, valueOf } from './condition.ts'
+export { Condition, CONDITION_STEPS_MAX, valueOf } from './condition.ts'
 export { alertKey, alertsWire, isFinished, keyOf, type Alert, type Delivery, type Entry } from './entries.ts'
 export { isFiring, QUEUED } from './evaluator.ts'
 export { MEMBER_CHANGES_COUNT_MAX } from './ledger.ts'
