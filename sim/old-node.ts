@@ -9,8 +9,17 @@ export function requireNode(majorMin: number, what: string): void {
   })
 }
 
-/** Adds the one built-in that discovery needs and Node.js 20 lacks, because users run scripts with their own Node.js. */
+/** Adds the built-ins that discovery needs and Node.js 20 lacks, because users run scripts with their own Node.js. */
 export function polyfillForDiscovery(): void {
+  Map.groupBy ??= <Key, Item>(items: Iterable<Item>, keyOf: (item: Item, index: number) => Key) => {
+    const groups = new Map<Key, Item[]>()
+    for (const [index, item] of [...items].entries()) {
+      const key = keyOf(item, index)
+      if (!groups.has(key)) groups.set(key, [])
+      groups.get(key)!.push(item)
+    }
+    return groups
+  }
   Promise.withResolvers ??= <Value>() => {
     const resolvers = {} as PromiseWithResolvers<Value>
     resolvers.promise = new Promise<Value>((resolve, reject) => Object.assign(resolvers, { resolve, reject }))

@@ -5,6 +5,7 @@ import { drawsFor } from './population/index.ts'
 import type { DiscoveryProtocol } from './protocols/index.ts'
 import { userFailure } from './scenario/custom.ts'
 import type { Scenario, Sections } from './scenario/index.ts'
+import { resultWarnings } from './scenario/warnings.ts'
 import { type GivenSettings, type ReadSettings, readSettings, SETTING_NAMES, settingsInForce } from './settings.ts'
 
 export interface PlayOptions {
@@ -41,6 +42,8 @@ export interface Report {
   readonly virtualMs: number
   readonly events: number
   readonly traceHash: string
+  /** Why the results may mislead: parts of the experiment that were empty, and doubtful input. */
+  readonly warnings?: readonly string[]
   readonly sections: Sections
 }
 
@@ -48,20 +51,24 @@ export interface Report {
 export async function play(scenario: Scenario, options: PlayOptions): Promise<Report> {
   const { nodesCount, seed, codecMode, given, progress } = options
   const replay = replayLine(scenario.name, options)
-  const { settings, network } = options.read ?? readSettings(scenario, given, options)
+  const { settings, network, warnings: early } = options.read ?? readSettings(scenario, given, options)
   progress(`replay: ${replay}`)
   if (settings.reuse?.obstacle) progress(`--reuse has no effect with ${settings.reuse.obstacle}`)
+  for (const warning of early) progress(`warning: ${warning}`)
+  const checks: (() => string | false)[] = []
   const simulation = new Simulation({ seed, replay, codecMode, ...network })
   const startedMs = performance.now()
   const cpuBefore = process.cpuUsage()
   const samples = drawsFor(seed, 'story')
   const sections = await scenario
-    .play({ simulation, nodesCount, settings, network, samples, progress })
+    .play({ simulation, nodesCount, settings, network, samples, progress, warnIf: (check) => void checks.push(check) })
     .catch((thrown: unknown) => {
       const usesModule = [scenario.name, given.protocol ?? ''].some((name) => moduleFileOf(name) !== undefined)
       throw usesModule ? userFailure(thrown, replay) : thrown
     })
   const cpu = process.cpuUsage(cpuBefore)
+  const late = [...checks.flatMap((check) => check() || []), ...resultWarnings(sections, settings)]
+  for (const warning of late) progress(`warning: ${warning}`)
   return {
     scenario: scenario.name,
     seed,
@@ -75,6 +82,7 @@ export async function play(scenario: Scenario, options: PlayOptions): Promise<Re
     virtualMs: simulation.nowMs,
     events: simulation.counts.events,
     traceHash: simulation.traceHash,
+    warnings: [...early, ...late],
     sections,
   }
 }

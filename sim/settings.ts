@@ -1,14 +1,16 @@
 import { nearest, RoostError } from '../overlay/error/index.ts'
 import { SAMPLING_ATTACKS, type AttackName } from './adversary/index.ts'
-import { readChurn } from './churn/index.ts'
+import { compressChurn, readChurn } from './churn/index.ts'
 import { type Latency, parseLatency } from './engine/index.ts'
+import { matrixFileOf, readLatencyMatrix } from './latency-matrix.ts'
 import { loadDefault, moduleFileOf } from './modules.ts'
 import { readInput, readPopulation } from './population/index.ts'
-import { type DiscoveryProtocol, PROTOCOL_NAMES, readProtocol } from './protocols/index.ts'
+import { type DiscoveryProtocol, PROTOCOL_NAMES, readProtocol, readTuning } from './protocols/index.ts'
 import { generateQueries, readQueries, readWant, type SimulatedQuery } from './queries/index.ts'
 import type { Scenario, SettingName, Settings } from './scenario/index.ts'
 import { checkedScenario } from './scenario/custom.ts'
 import { readReuse } from './scenario/reuse/reuse.ts'
+import { attributeWarnings } from './scenario/warnings.ts'
 import { parseShare } from './share.ts'
 import { syntheticWorkload, readWorkload } from './workload/index.ts'
 
@@ -17,8 +19,9 @@ export const SETTINGS: Readonly<Record<SettingName, { readonly value: string; re
   cycles: { value: 'count', help: 'length of the measurement, in gossip cycles of 5 s' },
   churn: {
     value: 'how',
-    help: 'node churn: a SHARE replaced per cycle, a measured SYSTEM, or a FILE of distributions or sessions',
+    help: 'node churn: a SHARE replaced per cycle, a measured SYSTEM, pareto:shape=2:up=1h, or a FILE of distributions or sessions',
   },
+  speedup: { value: 'factor', help: 'replay the sessions of --churn this many times faster' },
   kill: { value: 'share@cycle', help: 'kill a share of the nodes at once, for example 0.5@10' },
   population: {
     value: 'machines',
@@ -34,7 +37,7 @@ export const SETTINGS: Readonly<Record<SettingName, { readonly value: string; re
   },
   latency: {
     value: 'model',
-    help: 'message delay in ms: constant:MS, uniform:MIN-MAX, or coordinates:MEAN (by distance)',
+    help: 'message delay in ms: constant:MS, uniform:MIN-MAX, coordinates:MEAN (by distance), or a FILE of round-trip times',
   },
   loss: { value: 'share', help: 'share of messages that are dropped' },
   connections: {
@@ -50,7 +53,7 @@ export const SETTINGS: Readonly<Record<SettingName, { readonly value: string; re
   start: { value: 'how', help: 'grown (from a few hundred nodes) or established (all nodes start with full tables)' },
   protocol: {
     value: 'name',
-    help: `discovery protocol to measure: ${PROTOCOL_NAMES.join(', ')}, or your own MODULE.mjs`,
+    help: `discovery protocol to measure: ${PROTOCOL_NAMES.join(', ')}, or your own MODULE.mjs; set parameters as in roost:cellSize=64`,
   },
   reuse: {
     value: 'path',
@@ -67,6 +70,8 @@ export type GivenSettings = Readonly<Partial<Record<SettingName, string>>>
 export interface ReadSettings {
   readonly settings: Settings
   readonly network: { readonly latency?: Latency; readonly lossShare?: number }
+  /** Input that is valid, but probably mistaken. */
+  readonly warnings: readonly string[]
 }
 
 /**
@@ -90,9 +95,11 @@ export function readSettings(
   }
   const cycles = read('cycles', (text) => readCount('--cycles', text, { min: 1, max: CYCLE_COUNT_MAX }))
   const population = read('population', (text) => readPopulation(text, seed))
+  const churn = read('churn', readChurn)
+  const speedup = read('speedup', (text) => readCount('--speedup', text, { min: 1, max: SPEEDUP_MAX }))
   const settings = {
     cycles,
-    churn: read('churn', readChurn),
+    churn: speedup === undefined ? churn : compressChurn(churn, speedup),
     kill: read('kill', (text) => readKill(text, cycles ?? CYCLE_COUNT_MAX)),
     population,
     queries: read('queries', (text): readonly SimulatedQuery[] => {
@@ -130,8 +137,15 @@ export function readSettings(
   }
   if (settings.discovery === 'oracle' && given.start !== undefined)
     throw usage('--start applies only to gossip and cannot be combined with --discovery oracle')
+  if (scenario.roostParameters && typeof settings.protocol === 'object')
+    throw usage(`--protocol: the scenario ${scenario.name} runs only roost`)
+  const tuning =
+    settings.protocol === 'roost'
+      ? readNamed('--protocol', () => readTuning(textOf('protocol')!, scenario.roostParameters))
+      : undefined
+  const matrix = read('latency', (text) => (matrixFileOf(text) === undefined ? undefined : readLatencyMatrix(text)))
   const network = {
-    latency: read('latency', (text) => readNamed('--latency', () => parseLatency(text))),
+    latency: matrix?.model ?? read('latency', (text) => readNamed('--latency', () => parseLatency(text))),
     lossShare: read('loss', (text) => readShare('--loss', text, { max: LOSS_SHARE_MAX })),
     connections: read('connections', (text) => readEither('--connections', text, 'instant', 'tcp')),
   }
@@ -139,9 +153,19 @@ export function readSettings(
   const roostOnly = settings.start === 'established' ? '--start established' : settings.attackers && '--attackers'
   if (otherProtocol && roostOnly)
     throw usage(`${roostOnly} applies only to roost and cannot be combined with ${otherProtocol}`)
-  const grownOn = { latency: textOf('latency') ?? 'default', lossShare: network.lossShare ?? 0 }
+  const grownOn = { latency: matrix?.name ?? textOf('latency') ?? 'default', lossShare: network.lossShare ?? 0 }
   const reuse = read('reuse', (text) => readReuse(text, grownOn, otherProtocol ?? roostOnly))
-  return { settings: withoutUndefined({ ...settings, reuse }), network: withoutUndefined(network) }
+  const hasQueryFile = settings.queries !== undefined && isFile(textOf('queries')!)
+  const warnings = new Set([
+    ...(population?.warnings ?? []),
+    ...(matrix?.warnings ?? []),
+    ...(hasQueryFile && population ? attributeWarnings(settings.queries!, population) : []),
+  ])
+  return {
+    settings: withoutUndefined({ ...settings, tuning, reuse }),
+    network: withoutUndefined(network),
+    warnings: [...warnings],
+  }
 }
 
 /** Returns the given and default settings as text, omitting those that have no effect in this run. */
@@ -164,6 +188,7 @@ function isFile(queries: string): boolean {
 
 /** The upper limit for `--cycles`: more than a year of virtual time. */
 const CYCLE_COUNT_MAX = 10_000_000
+const SPEEDUP_MAX = 1_000_000
 const QUERY_COUNT_MAX = 100_000
 /** A file's queries are repeated from different nodes up to this count, to give meaningful statistics. */
 const FILE_QUERY_COUNT = 200

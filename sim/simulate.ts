@@ -28,7 +28,8 @@ export async function simulate(which: string | Scenario, options: SimulateOption
   polyfillForDiscovery()
   refuseUnknown('options', options, ['nodes', 'seed', 'parameters', 'strict', 'progress', ...SETTING_NAMES])
   const scenario = typeof which === 'string' ? findScenario(SCENARIOS, which) : defineScenario(which)
-  if (typeof which === 'string' && scenario.settings.protocol === undefined) requireNode(24, `the scenario ${which}`)
+  if (typeof which === 'string' && (scenario.settings.protocol === undefined || scenario.roostParameters))
+    requireNode(24, `the scenario ${which}`)
   const { nodes = scenario.nodes.default, seed = 1, protocol, parameters, strict, progress = () => {} } = options
   const supplied = protocol === undefined || typeof protocol === 'string' ? undefined : defineProtocol(protocol)
   const given: Partial<Record<SettingName, string>> = {}

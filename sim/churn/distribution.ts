@@ -8,8 +8,10 @@ export type Distribution =
   | { readonly kind: 'weibull'; readonly shape: number; readonly scale: number }
   | { readonly kind: 'lognormal'; readonly mu: number; readonly sigma: number }
   | { readonly kind: 'gamma'; readonly shape: number; readonly scale: number }
+  /** Type I: `scale` is the shortest duration, and `shape` exceeds 1 so that the mean is finite. */
+  | { readonly kind: 'pareto'; readonly shape: number; readonly scale: number }
 
-export const DISTRIBUTION_KINDS = ['exponential', 'weibull', 'lognormal', 'gamma'] as const
+export const DISTRIBUTION_KINDS = ['exponential', 'weibull', 'lognormal', 'gamma', 'pareto'] as const
 
 /** Draws one duration, in the unit of the distribution's parameters. */
 export function draw(distribution: Distribution, rng: Rng): number {
@@ -22,6 +24,8 @@ export function draw(distribution: Distribution, rng: Rng): number {
       return Math.exp(distribution.mu + distribution.sigma * normal(rng))
     case 'gamma':
       return distribution.scale * gamma(distribution.shape, rng)
+    case 'pareto':
+      return distribution.scale * (1 - rng.real()) ** (-1 / distribution.shape)
   }
 }
 
@@ -36,6 +40,8 @@ export function meanOf(distribution: Distribution): number {
       return Math.exp(distribution.mu + distribution.sigma ** 2 / 2)
     case 'gamma':
       return distribution.shape * distribution.scale
+    case 'pareto':
+      return (distribution.shape * distribution.scale) / (distribution.shape - 1)
   }
 }
 
@@ -44,6 +50,10 @@ export function meanOf(distribution: Distribution): number {
  * one of `RESIDUAL_DRAW_COUNT` samples is picked in proportion to its length. This under-represents the far tail.
  */
 export function drawResidual(distribution: Distribution, rng: Rng): number {
+  if (distribution.kind === 'pareto') {
+    // Here the tail dominates, and the observed length is known exactly: it is Pareto with a shape that is lower by 1.
+    return (1 - rng.real()) * draw({ ...distribution, shape: distribution.shape - 1 }, rng)
+  }
   const lengths = Array.from({ length: RESIDUAL_DRAW_COUNT }, () => draw(distribution, rng))
   let place = rng.real() * lengths.reduce((sum, length) => sum + length, 0)
   for (const length of lengths) {
@@ -74,6 +84,10 @@ export function readDistribution(kind: (typeof DISTRIBUTION_KINDS)[number], valu
       return { kind, shape: positive('shape'), scale: positive('scale') }
     case 'lognormal':
       return { kind, mu: real('mu', () => true), sigma: positive('sigma') }
+    case 'pareto':
+      if (positive('shape') <= 1)
+        throw new RoostError('USAGE', 'the shape for pareto must exceed 1, or its mean is infinite')
+      return { kind, shape: positive('shape'), scale: positive('scale') }
   }
 }
 

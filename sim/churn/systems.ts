@@ -117,7 +117,7 @@ function fitIn(fits: unknown, kind: string | undefined, unitMs: number, fail: (w
 }
 
 /** Multiplies a distribution's durations by `factor`. */
-function scaled(distribution: Distribution, factor: number): Distribution {
+export function scaled(distribution: Distribution, factor: number): Distribution {
   switch (distribution.kind) {
     case 'exponential':
       return { ...distribution, mean: distribution.mean * factor }
@@ -125,6 +125,7 @@ function scaled(distribution: Distribution, factor: number): Distribution {
       return { ...distribution, mu: distribution.mu + Math.log(factor) }
     case 'weibull':
     case 'gamma':
+    case 'pareto':
       return { ...distribution, scale: distribution.scale * factor }
   }
 }

@@ -66,7 +66,10 @@ async function runScenario(name: string, flags: ScenarioFlags, host: SimCommandH
   const warnings = cost ? checkFit('the run', cost, memoryOfMachine(), flags.force ?? false) : []
   if (!flags.dryRun && cost && cost.timeMs >= LONG_MS) progress(estimateText(cost))
   for (const warning of warnings) progress(warning)
-  if (flags.dryRun) return
+  if (flags.dryRun) {
+    for (const warning of read.warnings) progress(`warning: ${warning}`)
+    return
+  }
 
   const report = await play(scenario, { ...options, read, progress })
   const outline = outlineOf(report, scenario)
@@ -91,8 +94,14 @@ async function runForSweep({ key, task }: Pick<Run, 'key' | 'task'>, host: SimCo
   process.channel?.unref()
   try {
     const options = { ...(await optionsOf(task, host)), progress: (): void => {} }
-    const { sections, traceHash, cpuMs, peakRssBytes } = await play(findScenario(SCENARIOS, task.scenario), options)
-    process.stdout.write(outcomeLine(key, { values: valuesOf(sections), traceHash, cpuMs, peakRssBytes }))
+    const {
+      sections,
+      traceHash,
+      cpuMs,
+      peakRssBytes,
+      warnings = [],
+    } = await play(findScenario(SCENARIOS, task.scenario), options)
+    process.stdout.write(outcomeLine(key, { values: valuesOf(sections), traceHash, cpuMs, peakRssBytes, warnings }))
   } catch (thrown) {
     const { message, code } = asRoostError(thrown)
     process.stdout.write(outcomeLine(key, { error: `${message} (${code})` }))

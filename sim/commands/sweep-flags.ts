@@ -34,7 +34,7 @@ export function declareSweep(program: Command): Command {
     )
     .option(
       '--vary <name=values>',
-      'a setting and its comma-separated values, for example churn=0,1%,5% (repeatable)',
+      'a setting or protocol parameter and its comma-separated values, for example churn=0,1%,5% (repeatable)',
       collect,
     )
     .option('--seeds <count>', 'number of seeds for each combination (default: 5)')
@@ -55,6 +55,7 @@ export function declareSweep(program: Command): Command {
       'after',
       examples(
         'sweep churn --vary churn=0,1%,5% --vary nodes=500,2000 --seeds 5 --csv churn.csv --report churn.html',
+        'sweep selection --nodes 500 --vary cellSize=32,64,128',
         'sweep selection --vary protocol=roost,xtreemos,random-walk,central --on-grid',
       ),
     )

@@ -184,7 +184,8 @@ class SweepCommand {
     if (runsFile !== undefined) writeOutput(runsFile, runsCsv(summary))
     if (report !== undefined) await writePage(report, sweepOutline(summary, { metrics, isFull: true }))
     const outline = sweepOutline(summary, { metrics, isFull: false })
-    const { findings, replay } = outline
+    const { findings, warnings, replay } = outline
+    for (const warning of warnings) progress(`warning: ${warning}`)
     const points = summary.points.map(({ results, ...point }) => ({ runs: results.size, ...point }))
     const document = {
       scenario: scenario.name,
@@ -194,6 +195,7 @@ class SweepCommand {
       ...counts,
       replay,
       findings,
+      warnings,
       points,
       failures,
     }

@@ -106,7 +106,7 @@ export function parseLatency(text: string): LatencyModel {
       return uniformLatency({ minMs: ms, maxMs })
   }
   throw new RoostError('USAGE', `"${text}" is not a latency`, {
-    hint: `use constant:MS, uniform:MIN-MAX or coordinates:MEAN, in milliseconds from 0 to ${LATENCY_MS_MAX}`,
+    hint: `use constant:MS, uniform:MIN-MAX or coordinates:MEAN, in milliseconds from 0 to ${LATENCY_MS_MAX}, or a file of round-trip times`,
   })
 }
 

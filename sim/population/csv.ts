@@ -48,6 +48,21 @@ export function parseCsv(text: string, file: string): CsvTable {
   return { header: header.cells.map((name) => name.trim()), headerLine: header.line, rows: records }
 }
 
+/**
+ * Splits a table that need not have a header, as measurement tools write them: cells may also be separated by spaces, and
+ * lines that start with `#` are comments. Empty rows are dropped.
+ */
+export function parseRows(text: string, file: string): CsvRow[] {
+  const table = text
+    .replace(/^\uFEFF/, '')
+    .replaceAll(/\r\n?/g, '\n')
+    .replaceAll(/^(#.*|sep=.)$/gm, '')
+  const lastLine = table.slice(table.trimEnd().lastIndexOf('\n') + 1)
+  const separator = ['\t', ';', ','].find((one) => lastLine.includes(one))
+  const separated = separator ? table : table.replaceAll(/ +/g, ',').replaceAll(/^,|,$/gm, '')
+  return splitRecords(separated, { file, separator: separator ?? ',' }).filter(({ cells }) => cells.some(Boolean))
+}
+
 /** Drops the empty last cell of a table in which every line ends with a separator. */
 function withoutTrailingSeparator(records: CsvRow[]): CsvRow[] {
   if (!records.every(({ cells }) => cells.at(-1) === '')) return records

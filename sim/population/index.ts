@@ -1,5 +1,5 @@
 export { columnOf, type Column } from './columns.ts'
-export { malformed, parseCsv } from './csv.ts'
+export { type CsvRow, malformed, parseCsv, parseRows } from './csv.ts'
 export { drawsFor, normal, weighted } from './draw.ts'
 export { machinesPopulation } from './machines.ts'
 export type { Machine, Population } from './population.ts'

@@ -36,6 +36,12 @@ export function machinesPopulation(text: string, file: string, seed: number): Po
   return {
     source: file,
     attributeNames: columns.map(({ attribute }) => attribute),
+    warnings: columns.flatMap(({ attribute }, at) => {
+      const stray = strayRows(machines.map(({ attributes }) => attributes[attribute])).map((index) => rows[index]!)
+      if (stray[0] === undefined) return []
+      const more = stray.length > 1 ? ` The column has ${stray.length} such cells.` : ''
+      return `${file}, line ${stray[0].line}: "${stray[0].cells[at]}" in the numeric column ${header[at]} is not a number, so it matches no range.${more} Correct it, or leave it empty.`
+    }),
     machine(index) {
       if (index < machines.length) return machines[index]!
       const rng = drawsFor(seed, 'machine', index)
@@ -63,6 +69,13 @@ const NOISE_DEVIATION = 0.02
 /** A column with more distinct numbers than this is treated as continuous. */
 const CATALOGUE_COUNT_MAX = 50
 const NAME_CHARS_MAX = 64
+
+/** Returns the positions of the text in a column that has at least as many numbers as distinct texts. */
+function strayRows(values: readonly (AttributeValue | undefined)[]): number[] {
+  const stray = [...values.keys()].filter((at) => values[at] !== undefined && typeof values[at] !== 'number')
+  const numberCount = values.filter((value) => typeof value === 'number').length
+  return numberCount >= new Set(stray.map((at) => values[at])).size ? stray : []
+}
 
 function readRow(columns: readonly Column[], cells: readonly string[], fault: (what: string) => Error): Attributes {
   const entries: [string, AttributeValue][] = []

@@ -12,5 +12,7 @@ export interface Population {
   readonly source: string
   /** The attributes that the machines may have, spelled as in descriptors. */
   readonly attributeNames: readonly string[]
+  /** The cells of its file that are probably mistakes. */
+  readonly warnings?: readonly string[]
   machine(index: number): Machine
 }

@@ -4,6 +4,7 @@ import { callable, checkDefinition, loadDefault, moduleFileOf, splitParameters }
 import { central } from './central.ts'
 import type { DiscoveryProtocol } from './protocol.ts'
 import { randomWalk } from './random-walk.ts'
+import { ROOST_PARAMETERS, type RoostParameter, type Tuning, tuningFor } from './roost.ts'
 import { xtreemos } from './xtreemos/xtreemos.ts'
 
 /** A protocol with a value for each of its parameters. */
@@ -44,11 +45,26 @@ export function defineProtocol<Parameter extends string = never>(
 export function readProtocol(text: string, supplied?: DiscoveryProtocol): ChosenProtocol | 'roost' {
   const { name, assignments } = splitParameters(text)
   if (name === 'roost' && supplied === undefined) {
-    readParameters({ name }, assignments)
+    readParameters({ name, parameters: ROOST_PARAMETERS }, assignments)
     return 'roost'
   }
   const definition = supplied ?? findProtocol(name)
   return { definition, parameters: readParameters(definition, assignments) }
+}
+
+/** Parses the parameters of `--protocol roost`. Throws `USAGE` for one that is not `used`, if a scenario lists those. */
+export function readTuning(text: string, used?: readonly RoostParameter[]): Tuning {
+  const { name, assignments } = splitParameters(text)
+  const idle = used && assignments.find(([parameter]) => !used.includes(parameter as RoostParameter))
+  if (idle)
+    throw new RoostError('USAGE', `${idle[0]} has no effect in this scenario`, { hint: `it uses ${used.join(', ')}` })
+  return tuningFor(readParameters({ name, parameters: ROOST_PARAMETERS }, assignments))
+}
+
+/** Lists the parameters of the protocol that a value of `--protocol` names. Throws `USAGE` if there is no such protocol. */
+export function parameterNames(text: string): string[] {
+  const { name } = splitParameters(text)
+  return Object.keys(name === 'roost' ? ROOST_PARAMETERS : (findProtocol(name).parameters ?? {}))
 }
 
 function findProtocol(name: string): DiscoveryProtocol {

@@ -1,4 +1,11 @@
-export { type ChosenProtocol, defineProtocol, PROTOCOL_NAMES, readProtocol } from './choice.ts'
+export {
+  type ChosenProtocol,
+  defineProtocol,
+  parameterNames,
+  PROTOCOL_NAMES,
+  readProtocol,
+  readTuning,
+} from './choice.ts'
 export {
   type Deployment,
   type DiscoveryNode,
@@ -12,4 +19,5 @@ export {
   CALL_OPTIONS,
   type ServerContext,
 } from './protocol.ts'
+export { type RoostParameter, type Tuning, tuningFor } from './roost.ts'
 export { callWire, messageWire } from './wires.ts'

@@ -1,6 +1,6 @@
 export { csvOf } from './csv.ts'
 export { declaredLabel, labelOf, sectionOf, styleOf } from './labels/index.ts'
-export { type Outline, type PlotData, plotsCsv, type Table } from './outline.ts'
+export { type Outline, type PlotData, plotsCsv, type Table, tellingFirst } from './outline.ts'
 export {
   capitalised,
   commonScale,

@@ -6,6 +6,9 @@ import type { Label } from './style.ts'
 export interface Outline {
   readonly title: string
   readonly summary: string
+  /** Why the results may mislead. */
+  readonly warnings: readonly string[]
+  /** The first `LEAD_COUNT` findings open the report, with the first plot. */
   readonly findings: readonly string[]
   readonly headlines: Table
   /** How to read the numbers. */
@@ -42,6 +45,19 @@ export interface PlotPoint {
   /** The bounds of the 95% confidence interval. */
   readonly low?: number | null
   readonly high?: number | null
+}
+
+export const LEAD_COUNT = 3
+/** Values that differ by less than this share of the largest look the same in a plot. */
+const VISIBLE_SHARE = 0.02
+
+/** Moves to the front the first plot whose values differ visibly, beyond their error bars. Pass important plots first. */
+export function tellingFirst(plots: readonly PlotData[]): readonly PlotData[] {
+  const lead = plots.find(({ points }) => {
+    const top = points.reduce((most, { low, value }) => Math.max(most, low ?? value), -Infinity)
+    return points.some(({ high, value }) => top - (high ?? value) > VISIBLE_SHARE * Math.abs(top))
+  })
+  return lead ? [lead, ...plots.filter((plot) => plot !== lead)] : plots
 }
 
 /** Returns the data of one plot as CSV, unrounded. */

@@ -1,10 +1,20 @@
 import { escapeHtml } from './minimal-dom.ts'
-import { type Outline, plotCsv, type PlotData, type Table } from './outline.ts'
+import { LEAD_COUNT, type Outline, plotCsv, type PlotData, type Table } from './outline.ts'
 import { svgOf } from './plot.ts'
 import { capitalised } from './quantity.ts'
 
 /** Renders a report as a self-contained HTML page without scripts. It supports dark mode and printing. */
-export function pageOf({ title, summary, findings, headlines, notes, plots, tables, replay }: Outline): string {
+export function pageOf({
+  title,
+  summary,
+  warnings,
+  findings,
+  headlines,
+  notes,
+  plots,
+  tables,
+  replay,
+}: Outline): string {
   return `<!doctype html>
 <html lang="en">
 <head>
@@ -17,16 +27,21 @@ export function pageOf({ title, summary, findings, headlines, notes, plots, tabl
 <body>
 <header>
 <h1>${escapeHtml(title)}</h1>
-<p class="note">${escapeHtml(capitalised(summary))}. To repeat:<br><code>${escapeHtml(replay)}</code></p>
+<p class="note">${escapeHtml(capitalised(summary))}.</p>
 </header>
 <main>
-<h2>Findings</h2>
-<ul class="findings">${findings.map((sentence) => `<li>${escapeHtml(sentence)}</li>`).join('')}</ul>
+${warnings.map((warning) => `<p class="warning"><strong>Warning.</strong> ${escapeHtml(warning)}</p>`).join('')}
+<div class="lead">
+${plots[0] ? figureOf(plots[0]) : ''}
+<section><h2>Findings</h2>${listOf(findings.slice(0, LEAD_COUNT))}</section>
+</div>
 ${headlines.columns ? tableOf(headlines) : cardsOf(headlines)}
+${listOf(findings.slice(LEAD_COUNT))}
 <p class="note">${escapeHtml(notes.join(' ')).replaceAll(/`(.+?)`/g, '<code>$1</code>')}</p>
-<h2>Plots</h2>
+<p class="note">To repeat: <code>${escapeHtml(replay)}</code></p>
+${plots.length > 1 ? '<h2>More plots</h2>' : ''}
 <div class="plots">
-${plots.map(figureOf).join('\n')}
+${plots.slice(1).map(figureOf).join('\n')}
 </div>
 <h2>Details</h2>
 <div class="tables">
@@ -38,6 +53,11 @@ ${tables.map(tableOf).join('\n')}
 `
 }
 
+function listOf(findings: readonly string[]): string {
+  const items = findings.map((sentence) => `<li>${escapeHtml(sentence)}</li>`).join('')
+  return items && `<ul class="findings">${items}</ul>`
+}
+
 function cardsOf({ rows }: Table): string {
   const cards = rows.map(
     ([label = '', value = '']) => `<div><dt>${escapeHtml(label)}</dt><dd>${escapeHtml(value)}</dd></div>`,
@@ -46,9 +66,12 @@ function cardsOf({ rows }: Table): string {
 }
 
 function figureOf(plot: PlotData): string {
-  const file = `${plot.title.toLowerCase().replaceAll(/[^a-z\d]+/g, '-')}.csv`
-  const link = `<a download="${file}" href="data:text/csv;charset=utf-8,${encodeURIComponent(plotCsv(plot))}">Download CSV</a>`
-  return `<section class="plot"><header><h3>${escapeHtml(plot.title)}</h3>${link}</header>${svgOf(plot)}</section>`
+  const name = plot.title.toLowerCase().replaceAll(/[^a-z\d]+/g, '-')
+  const link = (extension: string, type: string, text: string): string =>
+    `<a download="${name}.${extension}" href="data:${type};charset=utf-8,${encodeURIComponent(text)}">${extension.toUpperCase()}</a>`
+  const svg = svgOf(plot)
+  const links = `<span>Download ${link('svg', 'image/svg+xml', svg)} ${link('csv', 'text/csv', plotCsv(plot))}</span>`
+  return `<section class="plot"><header><h3>${escapeHtml(plot.title)}</h3>${links}</header>${svg}</section>`
 }
 
 /** A table with more columns of values is split, so that it fits a screen or a sheet of paper. */
@@ -109,14 +132,18 @@ dd { margin: 0; font-size: 1.4rem; font-weight: 600; }
 .wide td, .wide th { padding-right: 0.9rem; }
 .plots, .tables { display: grid; grid-template-columns: repeat(auto-fill, minmax(min(100%, 30rem), 1fr)); gap: 1.5rem 3rem; align-items: start; }
 .plot header { display: flex; justify-content: space-between; gap: 1rem; }
-.plot a { font-size: 0.85rem; white-space: nowrap; }
-.plot figure > div { font-size: 12px; min-height: 0; margin: 0.3rem 0 0; justify-content: center; }
+.plot span { font-size: 0.85rem; white-space: nowrap; }
 .plot { break-inside: avoid; }
-.plot figure { margin: 0; display: flex; flex-direction: column-reverse; }
+.lead { display: flex; flex-wrap: wrap; gap: 1rem 3rem; margin: 1.5rem 0; }
+.lead > section { flex: 2 1 18rem; }
+.lead > .plot { flex: 3 1 30rem; }
+.lead svg { width: 100%; }
+.lead h2 { margin-top: 0; }
+.warning { background: var(--soft); border-left: 4px solid #e08214; padding: 0.5rem 0.9rem; overflow-wrap: anywhere; }
 @media print {
   :root { --ink: #000; --paper: #fff; --line: #bbb; --soft: #fff; }
   body { margin: 0; max-width: none; font-size: 10pt; }
-  .plot a { display: none; }
+  .plot span { display: none; }
   .wide td, .wide tbody th { white-space: normal; }
   h2 { break-after: avoid; }
   table { break-inside: avoid; }

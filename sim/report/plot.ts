@@ -6,6 +6,9 @@ import { extentOf } from './text.ts'
 
 const WIDTH_PX = 540
 const HEIGHT_PX = 250
+const AXIS_PX = 42
+const LEFT_PX = 60
+const LEGEND_ROW_PX = 18
 const BAR_PX = 30
 const CHAR_PX = 7
 /** The horizontal offset between the error bars of different lines, which would otherwise hide each other. */
@@ -21,7 +24,7 @@ const COLOURS = ['#3b7ddd', '#e08214', '#4d9f6f', '#b04a9c', '#888888', '#56b4e9
 const MARKERS = ['circle', 'square', 'triangle', 'diamond', 'star', 'wye']
 const DASHES = ['none', '6 3', '2 3']
 
-/** Renders a plot as SVG, with a legend if it has named lines. */
+/** Renders a plot as a standalone SVG document, with a legend if it has named lines. */
 export function svgOf(plot: PlotData): string {
   const [words, unit] = plot.axis
   const [name, size] = scaleFor(extentOf(plot.points.map(({ value }) => value))[1], unit)
@@ -32,16 +35,16 @@ export function svgOf(plot: PlotData): string {
     high: (high ?? value) / size,
   }))
   const label = titleOf([words, name])
-  return String(
-    Plot.plot({
-      document: new MinimalDocument() as unknown as NonNullable<Plot.PlotOptions['document']>,
-      width: WIDTH_PX,
-      marginBottom: 42,
-      style: { background: 'none', fontSize: '12px' },
-      ariaLabel: plot.title,
-      ...(plot.kind === 'bars' ? bars(plot, points, label) : lines(plot, points, label)),
-    }),
-  )
+  const svg = Plot.plot({
+    document: new MinimalDocument() as unknown as NonNullable<Plot.PlotOptions['document']>,
+    width: WIDTH_PX,
+    marginBottom: AXIS_PX,
+    style: { background: 'none', fontSize: '12px' },
+    ariaLabel: plot.title,
+    ...(plot.kind === 'bars' ? bars(plot, points, label) : lines(plot, points, label)),
+  })
+  svg.setAttribute('xmlns', 'http://www.w3.org/2000/svg')
+  return String(svg)
 }
 
 type Scaled = PlotPoint & { readonly low: number; readonly high: number }
@@ -76,16 +79,18 @@ function lines(plot: PlotData, points: Scaled[], label: string): Plot.PlotOption
   const domain = [...(plot.lines ?? groups.keys())]
   const events = [...(plot.events ?? [])]
   const isMeans = plot.kind === 'means'
-  const legend = domain.some((line) => line !== '')
+  const legend = legendOf(domain, isMeans)
   return {
-    height: HEIGHT_PX,
-    marginLeft: 60,
+    height: HEIGHT_PX + legend.heightPx,
+    marginBottom: AXIS_PX + legend.heightPx,
+    marginLeft: LEFT_PX,
     marginTop: 36,
     x: { labelAnchor: 'center', labelArrow: 'none', ...xScale(plot) },
     y: { labelArrow: 'none', grid: true, ticks: 5, tickFormat: tick, ...yScale(plot, points, label) },
-    color: { type: 'ordinal', domain, range: COLOURS, legend: legend && !isMeans },
-    ...(isMeans && { symbol: { domain, range: MARKERS, legend } }),
+    color: { type: 'ordinal', domain, range: COLOURS },
+    ...(isMeans && { symbol: { domain, range: MARKERS } }),
     marks: [
+      legend.marks,
       events.length === 0
         ? []
         : [
@@ -97,6 +102,23 @@ function lines(plot: PlotData, points: Scaled[], label: string): Plot.PlotOption
       ),
     ],
   }
+}
+
+/** Lays out a legend below the axis. The library's own legend is HTML, which a downloaded plot would lack. */
+function legendOf(names: readonly string[], hasSymbols: boolean): { marks: Plot.Markish[]; heightPx: number } {
+  const marks: Plot.Markish[] = []
+  let [dx, heightPx] = [Infinity, 0]
+  for (const line of names.filter(Boolean)) {
+    const widthPx = CHAR_PX * (line.length + 3)
+    if (dx + widthPx > WIDTH_PX - LEFT_PX) [dx, heightPx] = [0, heightPx + LEGEND_ROW_PX]
+    const place = { frameAnchor: 'bottom-left', dy: AXIS_PX + heightPx - LEGEND_ROW_PX / 2 } as const
+    marks.push(
+      Plot.dot([{ line }], { ...place, dx, r: 4, fill: 'line', ...(hasSymbols && { symbol: 'line' }) }),
+      Plot.text([{ line }], { ...place, dx: dx + 9, text: 'line', lineAnchor: 'middle' }),
+    )
+    dx += widthPx
+  }
+  return { marks, heightPx }
 }
 
 function seriesMarks(all: Scaled[], index: number): Plot.Markish[] {

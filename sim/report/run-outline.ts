@@ -1,8 +1,8 @@
-import { describeThrown, moduleFileOf } from '../modules.ts'
+import { describeThrown, moduleFileOf, splitParameters } from '../modules.ts'
 import type { Report } from '../play.ts'
 import type { Scenario } from '../scenario/index.ts'
 import { labelOf, sectionOf, styleOf } from './labels/index.ts'
-import type { Outline, Table } from './outline.ts'
+import { type Outline, type Table, tellingFirst } from './outline.ts'
 import { lowered, quantityText } from './quantity.ts'
 import { plotsOf } from './run-plots.ts'
 import type { Finding, ReportStyle, Values } from './style.ts'
@@ -40,10 +40,11 @@ export function outlineOf(report: Report, { name, summary, report: style = {} }:
   return {
     title: `${name}${protocol ? ` with ${protocol}` : ''}: ${quantityText(report.nodes, 'nodes')}, seed ${report.seed}`,
     summary,
+    warnings: report.warnings ?? [],
     findings: findingsOf(values, headlines, style),
     headlines: { title: 'Headline numbers', rows: headlines.map(rowOf) },
     notes: [...notesOf(values), ...baselineNotes([protocol])],
-    plots: plotsOf(report, values, { ...style, headlines }),
+    plots: tellingFirst(plotsOf(report, values, { ...style, headlines })),
     tables: [
       ...sections.map(([section, own]) => ({ title: styleOf(section).title, rows: own.map(rowOf) })),
       settingsTable(report.settings),
@@ -55,7 +56,9 @@ export function outlineOf(report: Report, { name, summary, report: style = {} }:
 
 /** Returns a note about the origin of the baselines, if any of these values of `--protocol` names one. */
 export function baselineNotes(protocols: readonly (string | undefined)[]): string[] {
-  const hasBaseline = protocols.some((text) => text && text !== 'roost' && moduleFileOf(text) === undefined)
+  const hasBaseline = protocols.some(
+    (text) => text && splitParameters(text).name !== 'roost' && moduleFileOf(text) === undefined,
+  )
   return hasBaseline ? ["The baseline protocols are roost's re-implementations, not their authors' code."] : []
 }
 

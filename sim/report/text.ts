@@ -1,6 +1,6 @@
 import { printable } from '../../lib/terminal/index.ts'
 import { mean } from '../metrics/index.ts'
-import type { Outline, PlotData, PlotPoint, Table } from './outline.ts'
+import { LEAD_COUNT, type Outline, type PlotData, type PlotPoint, type Table } from './outline.ts'
 import { commonScale, numberText, rangeText, withUnit } from './quantity.ts'
 
 const LINE_CHARS = 100
@@ -10,7 +10,7 @@ const BAR_PLOT_COUNT_MAX = 4
 const LEVELS = '▁▂▃▄▅▆▇█'
 
 /** Renders a report for a terminal. */
-export function textOf({ title, findings, headlines, notes, plots, tables, replay }: Outline): string {
+export function textOf({ title, warnings, findings, headlines, notes, plots, tables, replay }: Outline): string {
   const series = plots.filter(({ kind }) => kind === 'series')
   const bars = plots.filter(
     ({ kind, points }) =>
@@ -18,8 +18,10 @@ export function textOf({ title, findings, headlines, notes, plots, tables, repla
   )
   const blocks = [
     title,
-    findings.map((sentence) => `- ${wrap(sentence).replaceAll('\n', '\n  ')}`).join('\n'),
+    listText(findings.slice(0, LEAD_COUNT)),
+    warnings.map((warning) => wrap(`Warning: ${warning}`)).join('\n'),
     tableText(headlines),
+    listText(findings.slice(LEAD_COUNT)),
     ...bars.slice(0, BAR_PLOT_COUNT_MAX).map((plot) => tableText(barTable(plot))),
     tableText({ title: 'Over time, with the lowest and highest value', rows: series.flatMap(sparkRows) }),
     ...tables.map(tableText),
@@ -27,6 +29,10 @@ export function textOf({ title, findings, headlines, notes, plots, tables, repla
     `To repeat: ${replay}`,
   ]
   return `${printable(blocks.filter((block) => block !== '').join('\n\n'))}\n`
+}
+
+function listText(sentences: readonly string[]): string {
+  return sentences.map((sentence) => `- ${wrap(sentence).replaceAll('\n', '\n  ')}`).join('\n')
 }
 
 /** Aligns a table. Columns that do not fit continue below, with the labels repeated. */

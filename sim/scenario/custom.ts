@@ -24,6 +24,7 @@ const SCENARIO_FIELDS = {
   summary: text,
   nodes: shape.record({ min: count, max: count, default: count }),
   settings: shape.table(text, { countMax: 64, keyCharsMax: TEXT_CHARS_MAX }),
+  roostParameters: shape.optional(shape.list(text, 64)),
   report: shape.optional(shape.record({})),
 }
 

@@ -3,7 +3,7 @@ import type { AttackName } from '../adversary/index.ts'
 import type { Churn } from '../churn/index.ts'
 import type { NetworkOptions, Simulation } from '../engine/index.ts'
 import type { Population } from '../population/index.ts'
-import type { ChosenProtocol } from '../protocols/index.ts'
+import type { ChosenProtocol, RoostParameter, Tuning } from '../protocols/index.ts'
 import type { SimulatedQuery } from '../queries/index.ts'
 import type { ReportStyle } from '../report/index.ts'
 import type { WorkloadJob } from '../workload/index.ts'
@@ -16,6 +16,8 @@ export interface Scenario {
   readonly nodes: { readonly min: number; readonly max: number; readonly default: number }
   /** The supported settings, with defaults as typed on the command line. An empty string means off by default. */
   readonly settings: Readonly<Partial<Record<SettingName, string>>>
+  /** If set, `--protocol` accepts only roost, with these parameters. */
+  readonly roostParameters?: readonly RoostParameter[]
   readonly report?: ReportStyle
   /** Runs the scenario. Rejects with `SIMULATION_VIOLATION` if an invariant fails. */
   play(context: ScenarioContext): Promise<Sections>
@@ -25,6 +27,7 @@ export interface Scenario {
 export type SettingName =
   | 'cycles'
   | 'churn'
+  | 'speedup'
   | 'kill'
   | 'population'
   | 'queries'
@@ -55,6 +58,8 @@ export interface Settings {
   readonly discovery?: 'gossip' | 'oracle'
   readonly start?: Start
   readonly protocol?: ChosenProtocol | 'roost'
+  /** The options that follow from the parameters of `--protocol roost`. */
+  readonly tuning?: Tuning
   readonly reuse?: Reuse
 }
 
@@ -82,6 +87,8 @@ export interface ScenarioContext {
   readonly samples: Rng
   /** Prints a progress line. */
   progress(text: string): void
+  /** Registers a check to call after the run. If it returns a sentence, the report shows that as a warning. */
+  warnIf?(check: () => string | false): void
 }
 
 /** A run's metrics, grouped by protocol or scenario: `sampling`, `membership`, `selection`, `massacre` and so on. */

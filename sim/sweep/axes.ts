@@ -8,6 +8,7 @@ const LABELS: Readonly<Partial<Record<string, Label>>> = {
   nodes: ['Grid size', 'nodes'],
   cycles: ['Duration', 'cycles'],
   churn: ['Churn', '% per cycle'],
+  speedup: ['Time compression', 'times'],
   kill: ['Mass failure', ''],
   queries: ['Query load', 'queries'],
   constrain: ['Query width', 'attributes'],
@@ -18,6 +19,13 @@ const LABELS: Readonly<Partial<Record<string, Label>>> = {
   loss: ['Message loss', '%'],
   workload: ['Workload', 'jobs'],
   faults: ['Fault rate', '% per cycle'],
+  cellSize: ['Cell size', 'nodes'],
+  view: ['View size', 'nodes'],
+  gossipMs: ['Gossip period', 'ms'],
+  exchangeMs: ['Exchange period', 'ms'],
+  probeMs: ['Probe period', 'ms'],
+  suspicionMs: ['Suspicion timeout', 'ms'],
+  heartbeatMs: ['Heartbeat period', 'ms'],
 }
 
 export function isNumeric({ values }: Axis): boolean {

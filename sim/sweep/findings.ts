@@ -4,9 +4,8 @@ import { axisLabel, axisNumber, isNumeric, pointName, valueText } from './axes.t
 import type { Axis, Point } from './plan.ts'
 import type { PointSummary, Summary } from './summary.ts'
 
-/** The limits on the comparisons per axis, and on the results that one sentence names in each direction. */
+/** The limit on the comparisons per axis. */
 const COMPARISON_COUNT_MAX = 4
-const CHANGE_COUNT_MAX = 3
 
 interface Change {
   readonly isHigher: boolean
@@ -25,9 +24,27 @@ export function findingsOf(summary: Summary, headlines: readonly string[]): stri
     failures.length > 0 &&
       `${failures.length} of ${points.length * seeds.length} runs failed and are left out, which may bias the means.`,
     ...(compared.length > 0 ? [...describeRange(summary, headlines), ...compared] : describePoint(summary, headlines)),
-    seeds.length === 1 && 'With one seed there are no confidence intervals, and any difference may be chance.',
   ]
   return sentences.filter((sentence) => sentence !== false)
+}
+
+/** Lists the warnings of all runs. Those that differ only in their counts appear once, with the points that had them. */
+export function warningsOf({ axes, points, seeds }: Summary): string[] {
+  const all = points.flatMap(({ values, results }) =>
+    [...results.values()].flatMap(({ warnings = [] }) =>
+      warnings.map((text) => ({ text, point: pointName(axes, values) })),
+    ),
+  )
+  const runCount = points.length * seeds.length
+  const warnings = [...Map.groupBy(all, ({ text }) => text.replaceAll(/\d+ of \d+/g, '')).values()].map((own) => {
+    const names = [...new Set(own.map(({ point }) => point))]
+    const where = names.length < points.length ? ` (${names.join('; ')})` : ''
+    const example = own.every(({ text }) => text === own[0]!.text) ? '' : ', for example'
+    return `In ${own.length} of ${runCount} runs${where}${example}: ${own[0]!.text}`
+  })
+  if (seeds.length === 1)
+    warnings.push('With one seed there are no confidence intervals, and any difference may be chance.')
+  return warnings
 }
 
 function meanText({ scenario }: Summary, { metrics }: PointSummary, path: string): string {
@@ -73,12 +90,12 @@ function compareAlong(axis: Axis, varied: readonly Axis[], summary: Summary, hea
     const [from, to] = [first, second].map(({ values }) => valueText(axis, values[axis.name]!))
     const cause = `${isNumeric(axis) ? 'increasing' : 'changing'} the ${lowered(axisLabel(axis)[0])} from ${from} to ${to}`
     const changes = headlines.flatMap((path) => changeOf(path, first, second, summary) ?? [])
-    const effects = [...Map.groupBy(changes, ({ isHigher }) => isHigher)].map(([isHigher, own]) => {
-      const more = own.length > CHANGE_COUNT_MAX ? [quantityText(own.length - CHANGE_COUNT_MAX, 'other results')] : []
-      return `${isHigher ? 'raised' : 'lowered'} ${listOf([...own.slice(0, CHANGE_COUNT_MAX).map(({ text }) => text), ...more])}`
-    })
+    // Naming the leading result in each direction keeps the sentence short, and still shows a trade-off.
+    const effects = [...Map.groupBy(changes, ({ isHigher }) => isHigher)].map(
+      ([isHigher, [leading]]) => `${isHigher ? 'raised' : 'lowered'} ${leading!.text}`,
+    )
     return capitalised(
-      `${context}${cause} ${effects.join('. It ') || 'changed no headline result significantly; more seeds may reveal a difference'}.`,
+      `${context}${cause} ${effects.join(', and ') || 'changed no headline result significantly; more seeds may reveal a difference'}.`,
     )
   })
 }

@@ -2,6 +2,8 @@ import { hash } from 'node:crypto'
 import { existsSync, readFileSync, realpathSync, statSync } from 'node:fs'
 import { dirname, join, resolve } from 'node:path'
 import { RoostError } from '../../overlay/error/index.ts'
+import { churnFileOf } from '../churn/index.ts'
+import { matrixFileOf } from '../latency-matrix.ts'
 import { moduleFileOf } from '../modules.ts'
 import { plainValue } from '../share.ts'
 import type { Task } from './plan.ts'
@@ -12,7 +14,8 @@ const SPECIFIER = /["'](\.\.?\/[^"'\n]+\.(?:[cm]?[jt]s|json)|[\w-]+\.script)["']
 /** Returns the file with which the value of a setting starts, if any. The scenario counts as a setting. */
 export function fileIn(name: string, text: string): string | undefined {
   if (name === 'scenario' || name === 'protocol') return moduleFileOf(text)
-  if (name === 'churn') return /^.*\.(json(?=#|$)|csv$)/i.exec(text)?.[0]
+  if (name === 'churn') return churnFileOf(text)
+  if (name === 'latency') return matrixFileOf(text)
   if (name === 'population') return /^(synthetic$|uniform:)/.test(text) ? undefined : text
   return (name === 'queries' || name === 'workload') && Number.isNaN(Number(text)) ? text : undefined
 }

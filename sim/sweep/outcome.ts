@@ -12,6 +12,7 @@ export interface Result {
   readonly traceHash: string
   readonly cpuMs: number
   readonly peakRssBytes: number
+  readonly warnings?: readonly string[]
 }
 
 export type Outcome = Result | { readonly error: string }
@@ -37,12 +38,13 @@ export function parseOutcome(key: string, text: string): Outcome | undefined {
       traceHash,
       cpuMs,
       peakRssBytes,
+      warnings,
     } = JSON.parse(line.slice(MARKER.length)) as Record<string, unknown>
     if (found !== key) return undefined
     if (typeof error === 'string') return failure(error)
     if (!isValues(values) || typeof traceHash !== 'string' || !/^[\da-f]+$/.test(traceHash)) return undefined
     return typeof cpuMs === 'number' && typeof peakRssBytes === 'number'
-      ? { values, traceHash, cpuMs, peakRssBytes }
+      ? { values, traceHash, cpuMs, peakRssBytes, ...(Array.isArray(warnings) && { warnings: warnings.map(String) }) }
       : undefined
   } catch {
     return undefined

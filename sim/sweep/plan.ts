@@ -1,5 +1,7 @@
 import { nearest, RoostError } from '../../overlay/error/index.ts'
 import { type Cost, estimateCost } from '../estimate/index.ts'
+import { splitParameters } from '../modules.ts'
+import { parameterNames } from '../protocols/index.ts'
 import type { Scenario } from '../scenario/index.ts'
 import { startCount } from '../scenario/phases/churn.ts'
 import { type GivenSettings, readNodes, readSettings, settingsInForce } from '../settings.ts'
@@ -42,14 +44,21 @@ export interface Sweep {
 
 /** Parses the `--vary` flags. Throws `USAGE` for unknown, repeated or fixed settings, and repeated or empty values. */
 export function readAxes(texts: readonly string[], scenario: Scenario, fixed: Sweep['fixed']): Axis[] {
-  const names = ['nodes', ...Object.keys(scenario.settings).filter((name) => name !== 'reuse')]
+  const varied = texts
+    .map(splitAxis)
+    .find(({ name }) => name === 'protocol')
+    ?.values?.filter(Boolean)
+  const protocols =
+    scenario.settings.protocol === undefined ? [] : (varied ?? [fixed['protocol'] ?? defaultProtocol(scenario)])
+  const settings = ['nodes', ...Object.keys(scenario.settings).filter((name) => name !== 'reuse')]
   const axes: Axis[] = []
   for (const text of texts) {
     const refusal = (problem: string, hint: string): RoostError =>
       new RoostError('USAGE', `--vary ${text}: ${problem}`, { hint })
-    const [, name = '', list] = /^(?:--)?([^=]+?)\s*=(.*)$/s.exec(text) ?? []
-    if (list === undefined) throw refusal('expected NAME=VALUE,VALUE', 'for example, --vary nodes=500,2000')
+    const { name, values } = splitAxis(text)
+    if (values === undefined) throw refusal('expected NAME=VALUE,VALUE', 'for example, --vary nodes=500,2000')
     if (/^seeds?$/.test(name)) throw refusal('seeds are not a setting', 'use --seeds COUNT, and --seed for the first')
+    const names = settings.includes(name) ? settings : [...new Set([...settings, ...protocols.flatMap(parameterNames)])]
     if (!names.includes(name)) {
       const guess = nearest(name, names)
       throw refusal(
@@ -60,13 +69,35 @@ export function readAxes(texts: readonly string[], scenario: Scenario, fixed: Sw
     if (name in fixed) throw refusal(`--${name} is also given`, 'remove one of them')
     if (axes.some((axis) => axis.name === name))
       throw refusal(`${name} is varied twice`, 'list all its values in one --vary')
-    const values = list.split(/(?<!\\),/).map((value) => value.replaceAll('\\,', ',').trim())
+    const setter = protocols.find((protocol) => splitParameters(protocol).assignments.some(([set]) => set === name))
+    if (setter && !settings.includes(name)) throw refusal(`${setter} also sets ${name}`, 'remove one of them')
     if (values.includes('')) throw refusal('a value is empty', 'separate the values by single commas, without spaces')
     const twice = values.find((value, at) => values.findIndex((other) => plainValue(other) === plainValue(value)) < at)
     if (twice !== undefined) throw refusal(`${twice} repeats another value`, 'list each value once')
     axes.push({ name, values })
   }
   return axes
+}
+
+function splitAxis(text: string): { readonly name: string; readonly values: string[] | undefined } {
+  const [, name = '', list] = /^(?:--)?([^=]+?)\s*=(.*)$/s.exec(text) ?? []
+  return { name, values: list?.split(/(?<!\\),/).map((value) => value.replaceAll('\\,', ',').trim()) }
+}
+
+function defaultProtocol({ settings }: Scenario): string {
+  return settings.protocol || 'roost'
+}
+
+/** Adds a point's values to the fixed flags. Those that are not settings become parameters of `--protocol`. */
+function flagsOf(scenario: Scenario, fixed: Sweep['fixed'], values: Point['values']): Record<string, string> {
+  const flags = { ...fixed }
+  let parameters = ''
+  for (const [name, value] of Object.entries(values)) {
+    if (name === 'nodes' || Object.hasOwn(scenario.settings, name)) flags[name] = value
+    else parameters += `:${name}=${value}`
+  }
+  if (parameters !== '') flags['protocol'] = (flags['protocol'] ?? defaultProtocol(scenario)) + parameters
+  return flags
 }
 
 /** Lists all combinations, with the last axis changing fastest. Throws `USAGE` if any of them is invalid. */
@@ -83,7 +114,7 @@ export function pointsOf({ scenario, axes, fixed, seeds, mode }: Sweep): Point[]
   const files = Object.fromEntries(Object.entries(scenario.settings).filter(([name, text]) => fileIn(name, text)))
   return combinations.map((values) => {
     try {
-      const { nodes: text, ...given } = { ...files, ...fixed, ...values }
+      const { nodes: text, ...given } = flagsOf(scenario, { ...files, ...fixed }, values)
       refusePipes(given)
       const nodes = readNodes(scenario, text)
       // The size only tunes the generated queries, which takes seconds for a large grid.

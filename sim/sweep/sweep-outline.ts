@@ -13,11 +13,12 @@ import {
   settingsTable,
   styleOf,
   type Table,
+  tellingFirst,
   titleOf,
 } from '../report/index.ts'
 import { settingsInForce } from '../settings.ts'
 import { axisLabel, axisNumber, isNumeric, pointName, valueText } from './axes.ts'
-import { findingsOf } from './findings.ts'
+import { findingsOf, warningsOf } from './findings.ts'
 import { type Axis, pointText } from './plan.ts'
 import type { Summary } from './summary.ts'
 
@@ -30,7 +31,10 @@ export function sweepOutline(
   { metrics, isFull }: { readonly metrics: readonly string[]; readonly isFull: boolean },
 ): Outline {
   const { scenario, points, seeds, paths, axes, fixed, failures } = summary
-  const headlines = headlinesOf(paths, metrics.length > 0 ? { headlines: metrics } : scenario.report)
+  const chosen = headlinesOf(paths, metrics.length > 0 ? { headlines: metrics } : scenario.report)
+  const comparesProtocols = metrics.length === 0 && axes.some(({ name }) => name === 'protocol')
+  const headlines = comparesProtocols ? comparable(chosen) : chosen
+  const plots = headlines.flatMap((path) => plotsOf(path, summary))
   const settings = Object.entries({
     nodes: String(scenario.nodes.default),
     ...settingsInForce(scenario, fixed),
@@ -40,6 +44,7 @@ export function sweepOutline(
   return {
     title: `${scenario.name}: sweep of ${quantityText(points.length, 'points')}, ${quantityText(seeds.length, 'seeds')} each`,
     summary: scenario.summary,
+    warnings: warningsOf(summary),
     findings: findingsOf(summary, headlines),
     headlines: meansTable(
       seeds.length > 1 ? 'Means with 95% confidence intervals' : 'Headline numbers',
@@ -50,7 +55,7 @@ export function sweepOutline(
       ...(seeds.length > 1 ? NOTES : []),
       ...baselineNotes(points.map(({ values }) => values['protocol'] ?? fixed['protocol'])),
     ],
-    plots: headlines.flatMap((path) => plotsOf(path, summary)),
+    plots: metrics.length > 0 ? plots : tellingFirst(plots),
     tables: [
       {
         title: 'Failed runs',
@@ -64,6 +69,14 @@ export function sweepOutline(
     ],
     replay: replayOf(summary),
   }
+}
+
+/** Replaces the contacts per query, which omit confirmations and so favour the protocols that need them. */
+function comparable(headlines: readonly string[]): string[] {
+  const full = 'selection.contactsWithChecks.mean'
+  return [
+    ...new Set(headlines.map((path) => (path === 'selection.contacts.mean' && headlines.includes(full) ? full : path))),
+  ]
 }
 
 const NOTES = [

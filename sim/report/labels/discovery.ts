@@ -20,7 +20,7 @@ function recovery(section: string, fault: string, style: SectionStyle): SectionS
     ...style,
     labels: { ...style.labels, ...RECOVERY_LABELS },
     headlines: [`${section}.connectedCycle`, `${section}.foundCycle`],
-    findings: () => findings,
+    findings: (values) => (values['selection.satisfied'] === null ? [fault] : findings),
   }
 }
 
@@ -55,9 +55,11 @@ export const DISCOVERY_SECTIONS: Readonly<Record<string, SectionStyle>> = {
     ],
     findings: (values) => [
       [
-        'Of {selection.queries} queries, {selection.satisfied} were satisfied; they found {selection.recallSettled} of the settled matches (nodes up for two cycles) and {selection.recall} of all live ones.',
-        'Of {selection.queries} queries, {selection.satisfied} found as many machines as they wanted, or all settled matches.',
-        'No query was answered.',
+        'Queries found {selection.recall} of the live matches, and {selection.recallSettled} of those up for two cycles.',
+        'Of the queries with a match, {selection.satisfied} found as many machines as they wanted, or all settled matches.',
+        values['selection.queries'] === 0
+          ? 'No query was answered.'
+          : 'None of the {selection.queries} queries had a settled match to find.',
       ],
       values['selection.queries'] !== 0 &&
         `${values['selection.contacts.mean'] === 0 ? 'Queries took all candidates from local tables' : 'A query contacted {selection.contacts.mean} on average'}, with a median latency of {selection.findMs.p50} (99th percentile: {selection.findMs.p99}).`,
@@ -121,7 +123,6 @@ export const DISCOVERY_SECTIONS: Readonly<Record<string, SectionStyle>> = {
         : 'Failure detection cost {membership.bytesPerNodePerSecond} per node, and {membership.falsePositives} of its verdicts named a node that was alive or only cut off.',
     ],
     charts: [
-      { title: 'Live nodes', axis: ['Nodes', 'count'], lines: { up: '' } },
       {
         title: 'Detection time',
         axis: ['Time since the failure', 'ms'],
@@ -132,6 +133,7 @@ export const DISCOVERY_SECTIONS: Readonly<Record<string, SectionStyle>> = {
         axis: ['Per cycle, by all observers', 'count'],
         lines: { detections: 'correct', falsePositives: 'false positives' },
       },
+      { title: 'Live nodes', axis: ['Nodes', 'count'], lines: { up: '' } },
       { title: 'Membership traffic', axis: ['Sent per node', 'bytes/s'], lines: { bytesPerNodePerSecond: '' } },
     ],
   },

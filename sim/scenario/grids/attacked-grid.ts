@@ -79,7 +79,7 @@ export class AttackedGrid extends GridNodes {
         kept,
         checker: this.#checker,
         ...options,
-        selection: { sampleCountMin: Number.MAX_SAFE_INTEGER, ...options?.selection },
+        selection: { ...options?.selection, sampleCountMin: Number.MAX_SAFE_INTEGER },
       },
     )
     this.#discoveries[index] = discovery

@@ -3,9 +3,8 @@ import { createDiscovery, type GossipDiscovery } from '../../../overlay/discover
 import { Interning, type Runtime } from '../../../overlay/env/index.ts'
 import type { Slice } from '../../../overlay/secure-sampling/index.ts'
 import { ExpressionCache, liveWire } from '../../../overlay/live/index.ts'
-import { DAEMON_PROBE_TIMEOUTS } from '../../../overlay/membership/index.ts'
 import { LayoutChecker } from '../../../overlay/layout/index.ts'
-import { SAMPLING_DEFAULTS, SamplingBatch } from '../../../overlay/sampling/index.ts'
+import { SamplingBatch } from '../../../overlay/sampling/index.ts'
 import { PlanCache, questionWire, type Block } from '../../../overlay/selection/index.ts'
 import type { Infiltration } from '../../adversary/index.ts'
 import {
@@ -17,7 +16,7 @@ import {
 } from '../../engine/index.ts'
 import type { AttackedViews } from '../../metrics/index.ts'
 import type { Population } from '../../population/index.ts'
-import type { FindRequest, Found } from '../../protocols/index.ts'
+import { type FindRequest, type Found, type Tuning, tuningFor } from '../../protocols/index.ts'
 import type { Seed } from './grid-nodes.ts'
 import { numberedColumns } from './numbered-columns.ts'
 import { FIND_MS_MAX, QueryGrid } from './query-grid.ts'
@@ -28,6 +27,7 @@ export interface GridOptions {
   readonly keepsDisks?: boolean
   /** Whether a restart draws seeds that it does not need, to use the same random numbers as other protocols. */
   readonly alwaysDrawsSeeds?: boolean
+  readonly tuning?: Tuning | undefined
   readonly infiltration?: Infiltration | undefined
   /** Called at every start of a node. It may mount further protocols. */
   readonly onStart?: (index: number, discovery: GossipDiscovery, host: NodeHost) => void
@@ -39,6 +39,7 @@ export class DiscoveryGrid extends QueryGrid {
   readonly queryWires = [questionWire.id, liveWire.id]
   /** Counts rejected messages by protocol and reason. */
   readonly refusals = new Map<string, number>()
+  readonly #tuning: Tuning
   readonly #options: GridOptions
   /** Caches shared by all nodes, because signature checks and query plans give the same result everywhere. */
   readonly #shared = {
@@ -61,8 +62,9 @@ export class DiscoveryGrid extends QueryGrid {
   constructor(simulation: Simulation, options: GridOptions) {
     super(simulation, options.population)
     this.#options = options
+    this.#tuning = options.tuning ?? tuningFor()
     if (!options.infiltration)
-      this.#batch = new SamplingBatch({ viewSize: SAMPLING_DEFAULTS.viewSize, nodesCountMax: NODES_COUNT_MAX })
+      this.#batch = new SamplingBatch({ ...this.#tuning.sampling, nodesCountMax: NODES_COUNT_MAX })
     collectByHeapSize()
     fillNarrowHolesFirst()
   }
@@ -139,7 +141,7 @@ export class DiscoveryGrid extends QueryGrid {
         attributes,
         seeds: kept === undefined ? seeds : [],
         kept,
-        membership: DAEMON_PROBE_TIMEOUTS,
+        ...this.#tuning,
         ...this.#shared,
         ...(this.#batch && { batch: this.#batch }),
       },

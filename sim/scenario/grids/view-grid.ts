@@ -1,5 +1,11 @@
 import { DescriptorChecker } from '../../../overlay/descriptor/index.ts'
-import { Sampling, SamplingBatch, samplingWire, type SamplingEvent } from '../../../overlay/sampling/index.ts'
+import {
+  Sampling,
+  SamplingBatch,
+  samplingWire,
+  type SamplingEvent,
+  type SamplingOptions,
+} from '../../../overlay/sampling/index.ts'
 import { collectEarly, inlineWholeEvents, ignoreEvents, type NodeHost, type Simulation } from '../../engine/index.ts'
 import { ADDRESSES, BatchGraphReader, shortestDescriptor } from '../../grid/index.ts'
 import type { Views } from '../../metrics/index.ts'
@@ -9,13 +15,17 @@ import { GridNodes, type Seed } from './grid-nodes.ts'
 export class ViewGrid extends GridNodes {
   readonly #keepsDisks: boolean
   readonly #checker = new DescriptorChecker({ countMax: CHECKED_COUNT_MAX })
-  readonly #batch = new SamplingBatch({ nodesCountMax: NODES_COUNT_MAX })
+  readonly #batch: SamplingBatch
   readonly #graphReader = new BatchGraphReader()
   readonly #samplings: (Sampling | undefined)[] = []
 
-  constructor(simulation: Simulation, options: { readonly keepsDisks: boolean }) {
+  constructor(
+    simulation: Simulation,
+    options: { readonly keepsDisks: boolean; readonly sampling?: Partial<SamplingOptions> | undefined },
+  ) {
     super(simulation)
     this.#keepsDisks = options.keepsDisks
+    this.#batch = new SamplingBatch({ ...options.sampling, nodesCountMax: NODES_COUNT_MAX })
     inlineWholeEvents()
   }
 

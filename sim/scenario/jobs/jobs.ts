@@ -68,6 +68,7 @@ export const jobs: Scenario = {
     workload: '1000',
     faults: '0.02',
     churn: '',
+    speedup: '',
     population: 'synthetic',
     latency: 'uniform:1-40',
     loss: '',

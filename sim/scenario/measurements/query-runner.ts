@@ -222,6 +222,8 @@ export function summariseQueries(outcomes: readonly Outcome[]): {
   const roundTrips = outcomes.map(({ roundTripCount }) => roundTripCount)
   const tookMs = outcomes.map((outcome) => outcome.tookMs)
   const forAll = outcomes.filter(({ question: query }) => query.count >= WANT_ALL)
+  // A query with nothing to find cannot fail, so it is no evidence of success either.
+  const testing = outcomes.filter(({ settledCount, rightCount }) => settledCount + rightCount > 0)
   return {
     queries: outcomes.length,
     contacts: { mean: mean(contacts), p50: quantile(contacts, 0.5), p99: quantile(contacts, 0.99) },
@@ -230,18 +232,17 @@ export function summariseQueries(outcomes: readonly Outcome[]): {
     findMs: { p50: quantile(tookMs, 0.5), p99: quantile(tookMs, 0.99) },
     recall: shareOf(forAll, 'liveRightCount', 'liveCount'),
     recallSettled: shareOf(forAll, 'settledRightCount', 'settledCount'),
-    satisfied: outcomes.length === 0 ? null : mean(outcomes.map((outcome) => (isSatisfied(outcome) ? 1 : 0))),
+    satisfied: testing.length === 0 ? null : mean(testing.map((outcome) => (isSatisfied(outcome) ? 1 : 0))),
     wrong: sum(outcomes, 'wrongCount'),
   }
 }
 
 type Count = 'liveRightCount' | 'liveCount' | 'settledRightCount' | 'settledCount' | 'wrongCount'
 
-/** Returns the ratio of two counts summed over all outcomes, or null if there are none. */
+/** Returns the ratio of two counts summed over all outcomes, or null if there was nothing to count. */
 function shareOf(outcomes: readonly Outcome[], part: Count, whole: Count): number | null {
-  if (outcomes.length === 0) return null
   const total = sum(outcomes, whole)
-  return total === 0 ? 1 : sum(outcomes, part) / total
+  return total === 0 ? null : sum(outcomes, part) / total
 }
 
 function sum(outcomes: readonly Outcome[], field: Count): number {

@@ -4,6 +4,7 @@ import { CYCLE_MS, runCycles } from '../phases/cycles.ts'
 import { grow } from '../phases/growth.ts'
 import { SamplingMetrics } from '../measurements/sampling-metrics.ts'
 import type { Scenario } from '../scenario.ts'
+import { warnIfNone } from '../warnings.ts'
 import { Series } from '../measurements/series.ts'
 
 /**
@@ -15,13 +16,19 @@ export const attack: Scenario = {
   name: 'attack',
   summary: "attackers advertise only each other; measures their share of honest nodes' views",
   nodes: { min: 20, max: 200_000, default: 1_000 },
-  settings: { cycles: '100', attackers: '0.1:push', latency: 'uniform:20-100', loss: '' },
+  settings: { cycles: '100', attackers: '0.1:push', latency: 'uniform:20-100', loss: '', protocol: '' },
+  roostParameters: ['cellSize', 'exchangeMs', 'view', 'gossipMs'],
 
   async play(context) {
     const { simulation, nodesCount, settings } = context
     const { share, attack: name } = settings.attackers!
-    const grid = new AttackedGrid(simulation, { attackersShare: share, attack: name, discovery: PROBED_SELDOM })
+    const grid = new AttackedGrid(simulation, {
+      attackersShare: share,
+      attack: name,
+      discovery: { ...settings.tuning, ...PROBED_SELDOM },
+    })
     await grow(context, grid, nodesCount, GROWTH)
+    if (share > 0) warnIfNone(context, '--attackers', grid.up.filter((index) => grid.isAttacker(index)).length)
     const sampling = new SamplingMetrics(context, () => grid.views)
     const shuffles = new Series()
     await runCycles(context, {

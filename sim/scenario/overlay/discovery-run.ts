@@ -1,3 +1,4 @@
+import { SELECTION_DEFAULTS } from '../../../overlay/selection/index.ts'
 import { Infiltration } from '../../adversary/index.ts'
 import { quantile } from '../../metrics/index.ts'
 import { startCount } from '../phases/churn.ts'
@@ -10,6 +11,7 @@ import { restoreTables } from '../reuse/tables.ts'
 import { QueryRun, type RunHooks } from './query-run.ts'
 import { SamplingMetrics } from '../measurements/sampling-metrics.ts'
 import type { Sections, ScenarioContext } from '../scenario.ts'
+import { warnIfNone } from '../warnings.ts'
 import { CellSelectionMetrics } from '../measurements/selection-metrics.ts'
 
 /** A run of roost's own discovery. It also measures peer sampling and membership, and checks that the grid recovers. */
@@ -22,6 +24,7 @@ export class DiscoveryRun extends QueryRun<DiscoveryGrid> {
     const grid = new DiscoveryGrid(context.simulation, {
       population: context.settings.population!,
       keepsDisks: context.settings.churn !== undefined && context.settings.churn.kind !== 'share',
+      tuning: context.settings.tuning,
       alwaysDrawsSeeds: true,
       infiltration: context.settings.attackers && new Infiltration(context.settings.attackers),
       onStart: (index, discovery) => membership.watch(index, discovery),
@@ -56,6 +59,7 @@ export class DiscoveryRun extends QueryRun<DiscoveryGrid> {
       },
     })
     this.#requireRecovered()
+    this.#checkCoverage()
   }
 
   /** Fails the run unless all live nodes form one connected component. */
@@ -75,6 +79,32 @@ export class DiscoveryRun extends QueryRun<DiscoveryGrid> {
   async #grow(nodesCount: number): Promise<DiscoveryGrid> {
     await grow(this.context, this.grid, nodesCount, { ...GROWTH, isSettled: settlingOf(this.grid) })
     return this.grid
+  }
+
+  /** Warns about the parts of roost that the run has not exercised. */
+  #checkCoverage(): void {
+    const { context, grid } = this
+    const { outcomes } = this.queries
+    const everyone = Array.from({ length: grid.nodesCount }, (_, index) => index)
+    if (context.settings.attackers?.share)
+      warnIfNone(context, '--attackers', everyone.filter((index) => grid.isAttacker(index)).length)
+    context.warnIf?.(
+      () =>
+        grid.upCount < grid.nodesCount &&
+        this.membership.section['detections'] === 0 &&
+        'No failure was detected before the run ended. Use more --cycles.',
+    )
+    const isOneCell =
+      grid.upCount <= (context.settings.tuning?.selection.cellCountMax ?? SELECTION_DEFAULTS.cellCountMax)
+    const routedCount = outcomes.filter(({ contactCount }) => contactCount > 0).length
+    // Even in one cell, a node that has just joined asks a neighbour.
+    const isLocal = isOneCell ? routedCount < outcomes.length / 2 : routedCount === 0
+    context.warnIf?.(
+      () =>
+        outcomes.length > 0 &&
+        isLocal &&
+        `${isOneCell ? 'The grid fits in one cell' : 'Local tables answered every query'}, so routing was not measured. Use more --nodes, or smaller cells as in --protocol roost:cellSize=32.`,
+    )
   }
 
   /** Checks that the grid is connected and answers queries after losing up to half of its nodes at once. */

@@ -2,6 +2,7 @@ import { shuffle } from '../../../overlay/env/index.ts'
 import type { Simulation } from '../../engine/index.ts'
 import { SamplingGrid } from '../../grid/index.ts'
 import type { AttackedViews } from '../../metrics/index.ts'
+import { warnIfNone } from '../warnings.ts'
 import { runCycles } from '../phases/cycles.ts'
 import { SamplingMetrics } from '../measurements/sampling-metrics.ts'
 import type { Scenario } from '../scenario.ts'
@@ -12,14 +13,16 @@ export const massacre: Scenario = {
   name: 'massacre',
   summary: 'many nodes fail at once; checks that the rest stay connected, and measures how fast dead links vanish',
   nodes: { min: 4, max: 1_000_000, default: 10_000 },
-  settings: { cycles: '50', kill: '0.5@10', latency: 'uniform:20-100', loss: '' },
+  settings: { cycles: '50', kill: '0.5@10', latency: 'uniform:20-100', loss: '', protocol: '' },
+  roostParameters: ['view', 'gossipMs'],
 
   async play(context) {
     const { simulation, nodesCount, settings, progress } = context
     const { share, cycle: killCycle } = settings.kill!
     const cycles = settings.cycles!
     const killedCount = Math.floor(share * nodesCount)
-    const grid = new SamplingGrid(simulation, { nodesCount })
+    const grid = new SamplingGrid(simulation, { nodesCount, sampling: settings.tuning?.sampling ?? {} })
+    warnIfNone(context, '--kill', killedCount)
     const metrics = new SamplingMetrics(context, () => viewsOf(grid, simulation))
     await runCycles(context, {
       count: cycles,

@@ -12,10 +12,13 @@ export const membership: Scenario = {
     cycles: '20',
     kill: '0.05@5',
     churn: '',
+    speedup: '',
     latency: 'uniform:20-100',
     loss: '0.01',
+    protocol: '',
     reuse: '',
   },
+  roostParameters: ['cellSize', 'groupings', 'view', 'gossipMs', 'exchangeMs', 'probeMs', 'suspicionMs'],
 
   async play(context) {
     // There are no queries, but a few attributes give the nodes realistic cells.

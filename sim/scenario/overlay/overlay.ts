@@ -90,7 +90,7 @@ async function agree(
 async function ask(
   { simulation }: ScenarioContext,
   grid: DiscoveryGrid,
-): Promise<{ readonly recall: number; readonly wrongCount: number; readonly findMs: number }> {
+): Promise<{ readonly recall: number | null; readonly wrongCount: number; readonly findMs: number }> {
   const matching = new Set(grid.up.filter((index) => coresOf(index) >= 8).map((index) => grid.idAt(index)))
   const asker = grid.discoveryAt(grid.up[0]!)
   const startedMs = simulation.nowMs
@@ -100,7 +100,7 @@ async function ask(
   )
   const rightCount = candidates.filter((candidate) => matching.has(candidate.id)).length
   return {
-    recall: matching.size === 0 ? 1 : rightCount / matching.size,
+    recall: matching.size === 0 ? null : rightCount / matching.size,
     wrongCount: candidates.length - rightCount,
     findMs: simulation.nowMs - startedMs,
   }

@@ -42,7 +42,7 @@ export function recoveryCycles(
   fromCycle: number,
 ): { readonly connectedCycle: number | null; readonly foundCycle: number | null } {
   const found = run.queries.outcomes
-    .filter(({ cycle }) => cycle >= fromCycle)
+    .filter(({ cycle, settledCount }) => cycle >= fromCycle && settledCount > 0)
     .toSorted((one, other) => one.cycle - other.cycle)
   const lastIncomplete = found.findLast(
     ({ settledCount, settledRightCount }) => settledRightCount < FOUND_SHARE * settledCount,

@@ -5,6 +5,7 @@ import { SelectionMetrics } from '../measurements/selection-metrics.ts'
 import { beginChurn } from '../phases/churn.ts'
 import { runCycles } from '../phases/cycles.ts'
 import type { ScenarioContext, Sections } from '../scenario.ts'
+import { emptyQueriesWarning, warnIfNone } from '../warnings.ts'
 
 export interface RunHooks {
   /** Called before each cycle, numbered from 1. */
@@ -46,6 +47,7 @@ export class QueryRun<Grid extends QueryGrid = QueryGrid> {
       onStart(cycle) {
         if (cycle === settings.kill?.cycle) {
           const killedCount = grid.kill(settings.kill.share)
+          warnIfNone(context, '--kill', killedCount)
           context.progress(`killed ${killedCount} nodes, ${grid.upCount} remain`)
         }
         askFor(cycle)
@@ -60,6 +62,7 @@ export class QueryRun<Grid extends QueryGrid = QueryGrid> {
       },
     })
     await queries.finish()
+    if (settings.queries !== undefined) context.warnIf?.(() => emptyQueriesWarning(queries.outcomes))
   }
 
   /** The measurements. Read them after `play`. */

@@ -10,13 +10,14 @@ export const sampling: Scenario = {
   name: 'sampling',
   summary: 'nodes join in waves and gossip; measures how random their views are',
   nodes: { min: 4, max: 1_000_000, default: 10_000 },
-  settings: { cycles: '50', churn: '', latency: 'uniform:20-100', loss: '' },
+  settings: { cycles: '50', churn: '', speedup: '', latency: 'uniform:20-100', loss: '', protocol: '' },
+  roostParameters: ['view', 'gossipMs'],
 
   async play(context) {
     const { simulation, settings } = context
     const cycles = settings.cycles!
     const keepsDisks = settings.churn !== undefined && settings.churn.kind !== 'share'
-    const grid = new ViewGrid(simulation, { keepsDisks })
+    const grid = new ViewGrid(simulation, { keepsDisks, sampling: settings.tuning?.sampling })
     await grow(context, grid, startCount(context), GROWTH)
     const metrics = new SamplingMetrics(context, () => grid.views)
     const churnDriver = beginChurn(context, grid, cycles)

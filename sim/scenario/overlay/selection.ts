@@ -17,6 +17,7 @@ export const SELECTION_SETTINGS = {
   loss: '',
   connections: '',
   churn: '',
+  speedup: '',
   kill: '',
   attackers: '',
   protocol: '',

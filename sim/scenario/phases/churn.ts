@@ -22,12 +22,31 @@ export function startCount({
   if (churn?.kind !== 'trace') return nodesCount
   const { present } = machinesOf(churn.nodes, nodesCount)
   if (present.length > 0) return present.length
-  throw new RoostError('USAGE', '--churn: no node is up at second 0 of the trace')
+  throw new RoostError('USAGE', '--churn: no node is up at second 0 of the trace', {
+    hint: 'choose another start, as in FILE@12h',
+  })
 }
 
 /** Starts the configured churn and keeps it going for `cycles` cycles. */
-export function beginChurn(context: ScenarioContext, grid: ChurnTarget, cycles: number): ChurnDriver {
+export function beginChurn(context: ScenarioContext, target: ChurnTarget, cycles: number): ChurnDriver {
   const { churn } = context.settings
+  let hasFailed = false
+  const grid: ChurnTarget = {
+    nodesCount: target.nodesCount,
+    upCount: target.upCount,
+    draw: (count) => target.draw(count),
+    add: () => target.add(),
+    restart: (index) => target.restart(index),
+    crash(index) {
+      hasFailed = true
+      target.crash(index)
+    },
+  }
+  if (churn !== undefined && (churn.kind !== 'share' || churn.share > 0)) {
+    const remedy = churn.kind === 'share' ? 'a larger --churn' : 'compress time as in --speedup 1000'
+    const text = `No node failed in ${(cycles * CYCLE_MS) / 1_000} s, so churn was not measured. Use more --cycles, or ${remedy}.`
+    context.warnIf?.(() => !hasFailed && text)
+  }
   switch (churn?.kind) {
     case undefined:
       return NO_STEPS
@@ -39,6 +58,10 @@ export function beginChurn(context: ScenarioContext, grid: ChurnTarget, cycles: 
       return beginTrace(context, grid, churn.nodes, cycles * CYCLE_MS)
   }
 }
+
+/** A trace that starts with a smaller share of its nodes probably begins while its measurement was still starting. */
+const PRESENT_SHARE_MIN = 0.1
+const DOWN_COUNT_MAX = 10_000_000
 
 const NO_STEPS: ChurnDriver = { onStep: () => {} }
 
@@ -88,6 +111,10 @@ function beginSystem(
     live(machine, rng, drawResidual(up, rng))
   }
   const downCount = Math.round((upCount * meanOf(down)) / meanOf(up))
+  if (downCount > DOWN_COUNT_MAX)
+    throw new RoostError('USAGE', `--churn: keeping ${upCount} nodes up would take over ${DOWN_COUNT_MAX} machines`, {
+      hint: 'use a shorter downtime',
+    })
   for (let machine = upCount; machine < upCount + downCount; machine++) {
     const rng = drawsFor(seed, 'session', machine)
     after(drawResidual(down, rng), () => live(grid.add(), rng, draw(up, rng)))
@@ -104,6 +131,23 @@ function beginTrace(
 ): ChurnDriver {
   const at = timerUntil(context, horizonMs)
   const { present, absent } = machinesOf(nodes, context.nodesCount)
+  const { nodesCount } = context
+  const endMs = [...present, ...absent].reduce((last, sessions) => Math.max(last, sessions.at(-1)!.endMs), 0)
+  context.warnIf?.(
+    () =>
+      endMs <= horizonMs &&
+      `The trace ends in cycle ${Math.ceil(endMs / CYCLE_MS)}, and all nodes fail with it. Use fewer --cycles or a lower --speedup.`,
+  )
+  context.warnIf?.(
+    () =>
+      nodes.length > nodesCount &&
+      `Only the first ${nodesCount} of the trace's ${nodes.length} nodes were replayed. Use more --nodes.`,
+  )
+  context.warnIf?.(
+    () =>
+      present.length < PRESENT_SHARE_MIN * nodesCount &&
+      `Only ${present.length} of ${nodesCount} nodes were up at the start of the trace. Start later, as in --churn FILE@12h.`,
+  )
   const follow = (index: number, sessions: readonly Session[]): void => {
     for (const [place, { startMs, endMs }] of sessions.entries()) {
       if (place > 0) at(startMs, () => grid.restart(index))

@@ -17,14 +17,12 @@ import {
   SAMPLE_COUNT_MAX,
   type Layout,
 } from '../../../overlay/layout/index.ts'
-import { SELECTION_DEFAULTS, type KnownGrid } from '../../../overlay/selection/index.ts'
+import { SELECTION_DEFAULTS, type KnownGrid, type SelectionOptions } from '../../../overlay/selection/index.ts'
 import { drawsFor } from '../../population/index.ts'
 import { CellPartition } from '../grids/cell-partition.ts'
 import { runCycles } from './cycles.ts'
 import type { DiscoveryGrid } from '../grids/discovery-grid.ts'
 import type { ScenarioContext } from '../scenario.ts'
-
-const { cellCountMax, groupingCellShare, groupingCount, attributesPerGrouping } = SELECTION_DEFAULTS
 
 /**
  * Adds nodes up to `count` at once, and gives each the state that an hour of gossip would: its cells' members and
@@ -32,6 +30,8 @@ const { cellCountMax, groupingCellShare, groupingCount, attributesPerGrouping } 
  * growth, the slowest phase of a large run.
  */
 export async function establish(context: ScenarioContext, grid: DiscoveryGrid, count: number): Promise<void> {
+  const options = { ...SELECTION_DEFAULTS, ...context.settings.tuning?.selection }
+  const { cellCountMax, groupingCellShare } = options
   const rng = drawsFor(context.simulation.seed, 'tables')
   context.progress(`starting ${count} nodes with converged tables`)
   while (grid.nodesCount < count) grid.add()
@@ -39,7 +39,7 @@ export async function establish(context: ScenarioContext, grid: DiscoveryGrid, c
   // Process neighbours consecutively. They receive mostly the same data, which then stays in the CPU cache.
   everyone.sort((one, other) => keyOf(one) - keyOf(other))
   const home = new CellPartition(everyone, keyOf, cellCountMax)
-  const layout = home.isOneCell ? undefined : layoutOf(everyone, rng, grid.runtime)
+  const layout = home.isOneCell ? undefined : layoutOf(everyone, rng, grid.runtime, options)
   const cuts = (layout?.groupings ?? []).map(
     (_attributes, index) =>
       new CellPartition(everyone, (node) => groupingKeys(layout!, node)[index]!, cellCountMax * groupingCellShare),
@@ -94,7 +94,12 @@ class CellRegistrations {
 }
 
 /** Returns a layout as a node would have proposed it an hour ago. */
-function layoutOf(everyone: readonly Descriptor[], rng: Rng, runtime: Runtime): Layout {
+function layoutOf(
+  everyone: readonly Descriptor[],
+  rng: Rng,
+  runtime: Runtime,
+  { groupingCount, attributesPerGrouping }: SelectionOptions,
+): Layout {
   const met = new Sample()
   for (const descriptor of sample(everyone, LAYOUT_SAMPLE_COUNT, rng)) met.add(descriptor)
   const options = { sample: met, popularity: new Popularity(), epoch: 1, groupingCount, attributesPerGrouping }

@@ -15,6 +15,7 @@ import { RoostError } from '../../../overlay/error/index.ts'
 import { SELECTION_DEFAULTS } from '../../../overlay/selection/index.ts'
 import { Simulation } from '../../engine/index.ts'
 import { uniformPopulation } from '../../population/index.ts'
+import { tuningFor } from '../../protocols/index.ts'
 import { DiscoveryGrid } from '../grids/discovery-grid.ts'
 import type { Reuse, ScenarioContext } from '../scenario.ts'
 import { decodeGrid, encodeGrid, type GrowthParameters, sha256 } from './grid-file.ts'
@@ -76,6 +77,7 @@ async function parametersOf(
   { simulation, nodesCount, settings }: ScenarioContext,
   { network }: Reuse,
 ): Promise<GrowthParameters> {
+  const tuning = digestOf(settings.tuning ?? tuningFor())
   const machines = Array.from({ length: nodesCount }, (_, index) => digestOf(settings.population!.machine(index)))
   return {
     nodes: `${nodesCount} nodes`,
@@ -84,7 +86,7 @@ async function parametersOf(
     loss: `--loss ${network.lossShare}`,
     connections: `--connections ${simulation.network.connections ? 'tcp' : 'instant'}`,
     population: `a --population with checksum ${digestOf(machines)}`,
-    protocols: `revision ${await protocolRevision()} of roost's protocols`,
+    protocols: `revision ${await protocolRevision()} of roost's protocols${tuning === digestOf(tuningFor()) ? '' : ` with parameters of checksum ${tuning}`}`,
   }
 }
 

@@ -26,6 +26,12 @@ test('the report is self-contained and shows the settings, replay command, metri
     expect(plot).not.toContain('NaN')
     expect(plot, 'plain numbers on the axes').not.toMatch(/\dm<\/text>/)
   }
+  const downloads = [...page.matchAll(/href="data:image\/svg\+xml;charset=utf-8,([^"]*)"/g)]
+  expect(downloads.map(([, data]) => decodeURIComponent(data!))).toEqual(plots)
+  expect(
+    plots.find((plot) => plot.includes('"Query results"')),
+    'a document with its legend',
+  ).toMatch(/xmlns=[^]*>recall of all nodes</)
   expect(page).not.toMatch(/<script|<link|<img|url\(http|@import|src=/)
   expect(page.replaceAll('http://www.w3.org/', '')).not.toMatch(/https?:/)
   expect(page).toContain('@media print')

@@ -41,7 +41,7 @@ test.each(CASES)(
       expect(visible).not.toMatch(/NaN|undefined|null|[{}]|\bp\d\d\b/)
     }
     expect(text).toMatch(/^.*\n\n- [^]*\nHeadline numbers\n[^]*[▁-█]/)
-    expect(page).toMatch(/Findings[^]*<dl>[^]*<svg[^]*<table/)
+    expect(page).toMatch(/<svg[^]*Findings<\/h2><ul[^>]*>(<li>[^<]*<\/li>){1,3}<\/ul>[^]*<dl>[^]*<table/)
 
     const exports = [...page.matchAll(/href="data:text\/csv;charset=utf-8,([^"]*)"/g)].map(([, data]) =>
       decodeURIComponent(data!),

@@ -64,8 +64,7 @@ longTest('selection: attackers reduce recall slightly but cause no wrong results
   const given = { cycles: '2', share: '0.1', want: 'all', queries: '40', start: 'established' }
   const { selection, sampling } = (await run('selection', 1_200, { ...given, attackers: '0.1' })).sections
   expect(selection).toMatchObject({ wrong: 0 })
-  expect(selection!['recallSettled']).toBeGreaterThan(0.8)
-  expect(selection!['recallSettled']).toBeLessThan(1)
+  expect(selection!['recallSettled']).toBeGreaterThan(0.98)
   expect(sampling!['attackerShare']).toBeCloseTo(0.1, 1)
 })
 

@@ -1,0 +1,56 @@
+/** Detects empty experiments: runs whose results look perfect only because nothing put them to the test. */
+import { parseUserExpression, unknownNames, unknownNameText } from '../../overlay/attributes/index.ts'
+import type { Population } from '../population/index.ts'
+import type { SimulatedQuery } from '../queries/index.ts'
+import type { Outcome } from './measurements/query-runner.ts'
+import type { ScenarioContext, Sections, Settings } from './scenario.ts'
+
+/** Generated queries sometimes match nothing by chance. More than this share of them distorts the cost per query. */
+const EMPTY_SHARE_MAX = 0.1
+const FAULT_COUNTS = ['crashes', 'pauses', 'clockJumps', 'partitions', 'slow', 'fullDisks', 'damages', 'drains']
+
+/** Warns if the share of the nodes that a flag gives amounts to none. */
+export function warnIfNone(context: ScenarioContext, flag: string, count: number): void {
+  context.warnIf?.(() => count === 0 && `${flag} affected no node. Use a larger share or more --nodes.`)
+}
+
+export function emptyQueriesWarning(outcomes: readonly Outcome[]): string | false {
+  if (outcomes.length === 0) return 'No query finished, because their nodes failed. Use more --queries or less churn.'
+  const emptyCount = outcomes.filter(({ liveCount }) => liveCount === 0).length
+  const advice = 'Use more --nodes, a larger --share or wider queries.'
+  if (emptyCount === outcomes.length) return `No machine matched any query, so recall was not measured. ${advice}`
+  return (
+    emptyCount > EMPTY_SHARE_MAX * outcomes.length &&
+    `No machine matched ${emptyCount} of ${outcomes.length} queries, which count only towards cost. ${advice}`
+  )
+}
+
+/** Names the attributes that queries read and the population lacks. */
+export function attributeWarnings(queries: readonly SimulatedQuery[], population: Population): string[] {
+  return [...new Set(queries)]
+    .flatMap(({ where }) =>
+      unknownNames(parseUserExpression(where), [], { names: population.attributeNames, isClosed: true }),
+    )
+    .map((unknown) => `--queries: ${unknownNameText(unknown, `no machine of ${population.source}`)}`)
+}
+
+/** Returns the warnings that follow from a run's results alone. */
+export function resultWarnings(sections: Sections, { faults, cycles = Infinity }: Settings): string[] {
+  const { jobs, files, replica, partition, swizzle, overlay, smoke } = sections
+  const faultCounts = FAULT_COUNTS.flatMap((name) => (jobs ?? files ?? replica)?.[name] ?? [])
+  return [
+    faults !== 0 &&
+      faultCounts.length > 0 &&
+      faultCounts.every((count) => count === 0) &&
+      'No fault was injected, so fault tolerance was not tested. Use more --cycles or --nodes.',
+    jobs?.['ran'] === 0 &&
+      'No job completed, so scheduling was not measured. Check that the --workload fits the machines.',
+    (files ?? replica)?.['answered'] === 0 &&
+      'No operation was answered, so consistency was not tested. Use more --cycles.',
+    replica?.['takeovers'] === 0 && 'No leader was replaced, so failover was not measured. Use more --cycles.',
+    Number(partition?.['healCycle'] ?? swizzle?.['healedCycle']) > cycles &&
+      'The run ended before the network healed. Use more --cycles.',
+    overlay?.['recall'] === null && 'No machine matched the query, so recall was not measured. Use more --nodes.',
+    smoke?.['crashedCount'] === 0 && 'No node crashed. Use more --nodes.',
+  ].filter((warning) => warning !== false)
+}
