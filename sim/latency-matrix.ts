@@ -133,7 +133,7 @@ function squareTable(rows: readonly CsvRow[], file: string): Table {
       throw malformed(
         file,
         line,
-        `expected ${length} times, one for each row, but found ${times.length}; a list of pairs needs the header from,to,rtt`,
+        `expected ${length} times, one for each row, but found ${times.length}; only the first column may hold names, and a list of pairs needs the header from,to,rtt`,
       )
     return times.slice(0, length).map((cell) => readTime(cell, file, line))
   })

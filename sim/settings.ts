@@ -95,7 +95,8 @@ export function readSettings(
   }
   const cycles = read('cycles', (text) => readCount('--cycles', text, { min: 1, max: CYCLE_COUNT_MAX }))
   const population = read('population', (text) => readPopulation(text, seed))
-  const churn = read('churn', readChurn)
+  const traceWarnings: string[] = []
+  const churn = read('churn', (text) => readChurn(text, (warning) => traceWarnings.push(warning)))
   const speedup = read('speedup', (text) => readCount('--speedup', text, { min: 1, max: SPEEDUP_MAX }))
   const settings = {
     cycles,
@@ -158,6 +159,7 @@ export function readSettings(
   const hasQueryFile = settings.queries !== undefined && isFile(textOf('queries')!)
   const warnings = new Set([
     ...(population?.warnings ?? []),
+    ...traceWarnings,
     ...(matrix?.warnings ?? []),
     ...(hasQueryFile && population ? attributeWarnings(settings.queries!, population) : []),
   ])

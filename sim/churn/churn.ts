@@ -24,7 +24,7 @@ const CHURN_SHARE_MAX = 0.2
  * `fits.json#Skype06`, `fits.json#Skype06:gamma`), Pareto sessions (`pareto:up=1h`) or a trace (`sessions.csv`,
  * `sessions.csv@12h`). Throws `USAGE` for anything else, with file and line if a file is invalid.
  */
-export function readChurn(text: string): Churn {
+export function readChurn(text: string, warn?: (text: string) => void): Churn {
   if (!Number.isNaN(parseShare(text.trim()))) return { kind: 'share', share: readShare(text) }
   const system = knownSystem(text)
   if (system !== undefined) return { kind: 'system', ...system }
@@ -36,7 +36,7 @@ export function readChurn(text: string): Churn {
   const file = churnFileOf(text)
   if (file !== undefined) {
     const offsetMs = text === file ? 0 : readDurationMs(text.slice(file.length + 1))
-    return { kind: 'trace', nodes: readTrace(readInput('--churn', file), file, offsetMs) }
+    return { kind: 'trace', nodes: readTrace(readInput('--churn', file), file, offsetMs, warn) }
   }
   if (/^pareto(:|$)/i.test(text)) return readPareto(text)
   const guess = nearest(text, [...SYSTEM_NAMES, 'pareto'])

@@ -30,7 +30,7 @@ const ISO_TIME = /^(\d{4}-\d\d-\d\d)(?:[T ](\d\d:\d\d(?::\d\d(?:\.\d+)?)?) ?(Z|U
  * start. Throws `USAGE` with file and line for an invalid time, a session that ends before it starts, or overlapping
  * sessions of one node.
  */
-export function readTrace(text: string, file: string, offsetMs = 0): Session[][] {
+export function readTrace(text: string, file: string, offsetMs = 0, warn?: (text: string) => void): Session[][] {
   const entries = /\.avt$/i.test(file) ? avtEntries(text, file) : tableEntries(text, file)
   const all = entries.map(({ line, node, start, end }) => {
     if (node === '') throw malformed(file, line, 'the node has no name')
@@ -38,6 +38,8 @@ export function readTrace(text: string, file: string, offsetMs = 0): Session[][]
     if (endMs < startMs) throw malformed(file, line, `the session's end (${end}) must be after its start (${start})`)
     return { line, node, startMs, endMs }
   })
+  const lookalike = findLookalike(entries)
+  if (lookalike !== undefined) warn?.(`${file}, ${lookalike}`)
   // A prober records a node that answered only once as a session without length.
   const lasting = all.filter(({ startMs, endMs }) => endMs > startMs)
   const zeroMs = offsetMs + lasting.reduce((first, { startMs }) => Math.min(first, startMs), Infinity)
@@ -58,6 +60,19 @@ export function readTrace(text: string, file: string, offsetMs = 0): Session[][]
   if (active.length === 0)
     throw malformed(file, 1, `there is no session${offsetMs > 0 ? ' after the chosen start' : ''}`)
   return active
+}
+
+/** Describes the first name that may be another spelling of an earlier one. Ids can be case-sensitive, so both stay. */
+function findLookalike(entries: readonly Entry[]): string | undefined {
+  const spellings = new Map<string, string>()
+  for (const { node, line } of entries) {
+    const key = node.normalize('NFKC').toLowerCase().replace(/\.$/, '')
+    const earlier = spellings.get(key) ?? node
+    if (earlier !== node)
+      return `line ${line}: "${node}" and "${earlier}" are spelled differently, so they count as two nodes.`
+    spellings.set(key, node)
+  }
+  return undefined
 }
 
 /** Reads a table with a row per session. Rows whose `event_type` is 0 describe downtime, and are skipped. */

@@ -85,7 +85,7 @@ function lines(plot: PlotData, points: Scaled[], label: string): Plot.PlotOption
     marginBottom: AXIS_PX + legend.heightPx,
     marginLeft: LEFT_PX,
     marginTop: 36,
-    x: { labelAnchor: 'center', labelArrow: 'none', ...xScale(plot) },
+    x: { labelAnchor: 'center', labelArrow: 'none', labelOffset: AXIS_PX - 6, ...xScale(plot) },
     y: { labelArrow: 'none', grid: true, ticks: 5, tickFormat: tick, ...yScale(plot, points, label) },
     color: { type: 'ordinal', domain, range: COLOURS },
     ...(isMeans && { symbol: { domain, range: MARKERS } }),

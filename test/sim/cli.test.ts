@@ -135,7 +135,7 @@ describe('invalid input fails with USAGE, exit status 2 and nothing on stdout', 
   const trace = file('trace.csv', 'node,start_s,end_s\na,0,10\nb,later,20\n')
   const machines = file('machines.csv', 'cores,site\n8,x\n8\n')
   const queries = file('queries.jsonl', '{"where": "true"}\n{"where": "Cores >="}\n')
-  const late = file('late.csv', 'node,start_s,end_s\na,5,10\n')
+  const late = file('late.csv', 'node,start_s,end_s\na,0,1\na,5,9\n')
 
   test.each([
     ['an unknown scenario', ['run', 'storm'], 'unknown scenario "storm"'],
@@ -158,7 +158,7 @@ describe('invalid input fails with USAGE, exit status 2 and nothing on stdout', 
     ['a malformed trace', ['run', 'churn', '--churn', trace], `${trace}, line 3: "later"`],
     [
       'a trace that starts with no nodes',
-      ['run', 'churn', '--nodes', '5', '--churn', late],
+      ['run', 'churn', '--nodes', '5', '--churn', `${late}@2s`],
       'no node is up at second 0',
     ],
     [
@@ -206,7 +206,7 @@ describe('invalid input fails with USAGE, exit status 2 and nothing on stdout', 
       'at cycles=3 kill=5%@5: ',
     ],
     ['an unknown protocol in a sweep', [...SWEEP, '--vary', 'protocol=roost,centrl'], 'at protocol=centrl: '],
-    ['an empty start in a sweep', [...SWEEP, '--vary', `churn=0,${late}`], 'no node is up at second 0'],
+    ['an empty start in a sweep', [...SWEEP, '--vary', `churn=0,${late}@2s`], 'no node is up at second 0'],
     ['a sweep over a device', [...SWEEP, '--population', '/dev/null'], 'is not a regular file'],
     ['too many runs', [...SWEEP, '--vary', 'churn=0,1%', '--seeds', '6000'], 'the sweep has 12000 runs'],
     ['an unknown metric', [...SWEEP, '--metric', 'recal'], 'no number named recal'],

@@ -35,6 +35,7 @@ describe('an empty experiment', () => {
     ['sampling', { churn: 'skype06' }, 'No node failed in 5 s'],
     ['sampling', { churn: '0.1%' }, 'No node failed'],
     ['sampling', { churn: short }, 'The trace ends in cycle 1'],
+    ['sampling', { churn: fileWith('case.csv', 'node,start,end\na,0,2\nA,3,\n') }, 'line 3: "A" and "a"'],
     ['massacre', { kill: '1%@1' }, '--kill affected no node'],
     ['selection', { attackers: '1%', queries: 2 }, '--attackers affected no node'],
     ['selection', { queries: 2 }, 'fits in one cell'],

@@ -88,7 +88,7 @@ test("the central index counts its server's state and traffic", async () => {
 test.each([
   [{ protocol: 'xtremos' }, 'unknown protocol "xtremos"', 'did you mean xtreemos?'],
   [{ protocol: 'central:beat=1' }, 'no parameter "beat"', 'central:heartbeatMs=5000'],
-  [{ protocol: 'roost:view=1' }, 'no parameter "view"', 'no parameters'],
+  [{ protocol: 'roost:walkers=1' }, 'no parameter "walkers"', 'roost:cellSize=512'],
   [{ protocol: 'random-walk:view=8:walkers=1.5' }, '"1.5" is not a whole number from 1 to 1000', 'walkers=16'],
   [{ protocol: 'central', attackers: 0.1 }, '--attackers applies only to roost', 'help'],
   [{ protocol: 'central', start: 'established' }, '--start established applies only to roost', 'help'],
