@@ -33,5 +33,6 @@ export {
   unreadable,
   warnIfUnderReplicated,
   type Submittable,
+  refuseChild,
 } from './submission.ts'
 export { updateJob, withUpdates, type UpdateRequest } from './job-update.ts'

@@ -23,6 +23,8 @@ import {
   type InputFile,
   type JobDescription,
   type JobFields,
+  GRANT_ACTION,
+  grantBodyOf,
 } from '../protocol/index.ts'
 import type { Submitted } from '../service/index.ts'
 import { requestJson } from './job-api.ts'
@@ -71,6 +73,7 @@ export async function submitDescription(
 async function submitJob(context: SubmitContext, job: Omit<Submittable, 'kind'>): Promise<Submitted> {
   const description = readDescription(job.raw)
   const { container, envFrom } = description
+  refuseChild(description)
   if (job.isSelfContained) requireSelfContained(job, description)
   // Report a missing secret before anything is uploaded.
   secretValues(description, job.secrets)
@@ -82,6 +85,14 @@ async function submitJob(context: SubmitContext, job: Omit<Submittable, 'kind'>)
   if (envFrom === undefined || envFrom.sha256 !== undefined) return sendJob(context, pinned)
   const { withEnvironmentFiles } = await import('./job-environment.ts')
   return withEnvironmentFiles(pinned, envFrom, context.output, (complete) => sendJob(context, complete))
+}
+
+/** Throws for the description of a child. Another machine wrote it, and it could name any local file or secret. */
+export function refuseChild({ parent }: JobDescription): void {
+  if (parent)
+    throw new RoostError('USAGE', `this job was submitted by job ${parent.job}, and cannot be submitted again`, {
+      hint: 'rerun its parent, or submit its command yourself',
+    })
 }
 
 /** Throws `JOB_MALFORMED` if submitting the job would read a local file or variable. */
@@ -121,18 +132,22 @@ export async function signJob(
 ): Promise<{ readonly statement: SignedStatement; readonly files: readonly ReadInput[] }> {
   const job = (await context.resumesJobs?.()) ? withResume(given) : given
   const raw = secrets ? mergeFields(job as JobFields, { secrets: Object.keys(secrets).toSorted() }) : job
-  const variables = secretValues(readDescription(raw), secrets)
+  const description = readDescription(raw)
+  const variables = secretValues(description, secrets)
   const files = [...(await readInputs(inputs)), ...secretsInputs({ variables, registry: registryLogin })]
-  const grants = await grantVolumes(context, volumes ?? volumesOf(readDescription(raw)))
+  const grants = await grantVolumes(context, volumes ?? volumesOf(description))
+  // The signature binds the job to the node that will control it.
+  const controller = await (context.submitNode ?? context.node)()
+  const grant = description.children && (await context.sign(GRANT_ACTION, grantBodyOf(description, controller)))
   const body = {
-    // The signature binds the job to the node that will control it.
-    controller: await (context.submitNode ?? context.node)(),
+    controller,
     description: raw,
     inputs: files.map(({ name, bytes, sha256 }) => ({ name, bytes: bytes.length, sha256 })),
     ...(key !== undefined && { key }),
     ...(fingerprint !== undefined && { fingerprint }),
     ...(commit !== undefined && { commit }),
     ...(grants.length > 0 && { loans: grants }),
+    ...(grant && { grant: grant as unknown as Plain }),
   }
   onSigned?.(raw, body.inputs)
   return { statement: await context.sign(SUBMIT_ACTION, body), files }

@@ -47,6 +47,8 @@ export interface JobOptions {
   readonly checkpoint?: true
   readonly checkpointEvery?: string
   readonly reservation?: string
+  readonly children?: number
+  readonly childrenCores?: number
   readonly sample?: string
   readonly name?: string
   readonly here?: true
@@ -230,6 +232,13 @@ const JOB_OPTIONS: Readonly<Record<string, readonly JobOption[]>> = {
     },
     { flags: '--queue-timeout <duration>', help: 'maximum time to wait for nodes', field: 'queue-timeout' },
     { flags: '--reservation <reservation>', help: 'run on the resources of this reservation', field: 'reservation' },
+    { flags: '--children <count>', help: 'let the job submit this many jobs', parse: wholeNumber, field: 'children' },
+    {
+      flags: '--children-cores <count>',
+      help: 'most cores that those jobs use at once',
+      parse: wholeNumber,
+      field: 'children.cores',
+    },
   ],
   Failures: [
     { flags: '--retry <count>', help: 'number of retries after a unit fails', parse: wholeNumber, field: 'retry.exit' },

@@ -1,5 +1,5 @@
 import { RoostError } from '../../overlay/index.ts'
-import type { UnitOrder } from '../protocol/index.ts'
+import { type UnitOrder, principalOf } from '../protocol/index.ts'
 import {
   guardPrefix,
   isBelow,
@@ -84,7 +84,7 @@ export class Confinements {
   /** Returns the reason why this node cannot run the unit, if there is one. */
   refusalFor(order: UnitOrder): string | undefined {
     const { isolator, isolationProblem, images, containersProblem, users, rules } = this.#capabilities
-    const refusal = rules?.refusalFor(order.owner)
+    const refusal = rules?.refusalFor(principalOf(order))
     if (refusal !== undefined) return refusal
     const because = (missing: string | undefined): string => (missing === undefined ? '' : `: ${missing}`)
     if (order.container !== undefined) {
@@ -92,7 +92,8 @@ export class Confinements {
         return `this node cannot run containers${because(containersProblem ?? isolationProblem)}`
       if (!images.has(order)) return `this node has no image ${order.container}`
     }
-    if (isolator === undefined && order.isolate) return `this node cannot isolate units${because(isolationProblem)}`
+    if (isolator === undefined && (order.isolate || order.writtenBy))
+      return `this node cannot isolate units${because(isolationProblem)}`
     if (isolator === undefined && this.#isForeign(order))
       return `this node runs as root and cannot isolate other members' units${because(isolationProblem)}`
     const tool = order.checkpoint?.tool
@@ -118,7 +119,7 @@ export class Confinements {
       ...(memberName && { memberName }),
       ...(shares.length > 0 && { shares }),
     }
-    if (!rules?.isolates(order.owner)) return confinement
+    if (!rules || !(order.writtenBy || rules.isolates(order.owner))) return confinement
     const network = confinement.hasNetwork ? rules.networkOf(order) : 'none'
     return {
       ...confinement,
@@ -160,18 +161,19 @@ export class Confinements {
     return order.isolate !== undefined || order.container !== undefined || this.#isForeign(order)
   }
 
-  #isForeign({ owner }: UnitOrder): boolean {
+  #isForeign({ owner, writtenBy }: UnitOrder): boolean {
     const { users, rules } = this.#capabilities
-    return rules?.isolates(owner) === true || (users !== undefined && users.self !== owner)
+    return writtenBy !== undefined || rules?.isolates(owner) === true || (users !== undefined && users.self !== owner)
   }
 
-  #userFor({ owner }: UnitOrder): UnitUser | undefined {
+  #userFor(unit: UnitOrder): UnitUser | undefined {
+    const owner = principalOf(unit)
     const { users, rules } = this.#capabilities
     if (users === undefined) return NOBODY
     const account = rules?.accountOf(owner)
     if (account) return account
     const assignments = [...this.#residents.units()].map(({ order, confinement }) => ({
-      owner: order.owner,
+      owner: principalOf(order),
       user: confinement?.user,
     }))
     return userFor(owner, users.ids, [...assignments, ...this.#residents.unloaded()])

@@ -11,6 +11,7 @@ import { unitRendezvous } from './rendezvous.ts'
 import { shortTmpOf } from './short-tmp.ts'
 import type { BuiltEnvironment } from './unit.ts'
 import { userNameOf } from './user-account.ts'
+import { commandsDirectoryOf } from './unit-commands.ts'
 
 /** The conventional PATH for images that do not set one. */
 const CONTAINER_PATH = '/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin'
@@ -93,7 +94,9 @@ export function unitEnvironment(
     ...(order.folder?.directory !== undefined && { ROOST_SUBMIT_DIR: order.folder.directory }),
     ...(socketPath !== undefined && { ROOST_SOCKET: socketPath }),
   }
-  return withGpuVariables(activate(env, environment, order.env), order, confinement)
+  const complete = withGpuVariables(activate(env, environment, order.env), order, confinement)
+  if (!order.submitsJobs) return complete
+  return { ...complete, ROOST_SUBMITS_AS: order.owner, PATH: `${commandsDirectoryOf(directory)}:${complete['PATH']}` }
 }
 
 /** Sizes thread pools to the cores of a unit, or of each of its tasks. Returns nothing if the job requested no cores. */

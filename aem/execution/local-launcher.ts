@@ -16,6 +16,7 @@ import {
   type UnitOrder,
   type UnitUsage,
   type UnitWait,
+  principalOf,
 } from '../protocol/index.ts'
 import { attachableProcess, type AttachableProcess } from './attaching.ts'
 import type { BackEnd } from './back-end.ts'
@@ -378,7 +379,7 @@ export class LocalLauncher implements BackEnd {
   #processesOf(member: string): number[] {
     return [...this.#units.values()]
       .flatMap(({ order, state, directory }) =>
-        order.owner === member && state === 'running' && directory ? findProcesses(traceOf(directory)) : [],
+        principalOf(order) === member && state === 'running' && directory ? findProcesses(traceOf(directory)) : [],
       )
       .map(({ pid }) => pid)
   }

@@ -19,6 +19,7 @@ import { sizesBelow } from './disk-quotas.ts'
 import { HOME_NAME } from './environment.ts'
 import { Remover } from './system/index.ts'
 import { hasEnded, noteInOutput, type Unit } from './unit.ts'
+import { principalOf } from '../protocol/index.ts'
 
 /** Where an isolated unit sees its cache. Cached files may contain this path, so it does not depend on the user id. */
 const ISOLATED_PATH = '/run/roost-cache'
@@ -131,7 +132,7 @@ export class MemberCaches {
 
   #pathOf({ order, confinement }: Unit): string {
     const { uid = process.getuid?.(), gid = process.getgid?.() } = confinement?.user ?? {}
-    return join(this.#settings.root, confinement ? `${order.owner}.${uid}.${gid}` : order.owner)
+    return join(this.#settings.root, confinement ? `${principalOf(order)}.${uid}.${gid}` : order.owner)
   }
 
   /** Creates a cache, from the one that the member had under another user id if no unit can change that meanwhile. */
@@ -141,7 +142,7 @@ export class MemberCaches {
     mkdirSync(root, { recursive: true, mode: 0o700 })
     const user = confinement?.user
     const earlier = readdirSync(root)
-      .filter((name) => name.startsWith(`${order.owner}.`))
+      .filter((name) => name.startsWith(`${principalOf(order)}.`))
       .map((name) => join(root, name))
       .find((other) => this.#usersOf(other).length === 0)
     const temporary = this.#temporaryPath()

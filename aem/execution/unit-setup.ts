@@ -10,6 +10,7 @@ import {
   type PeerList,
   type UnitOrder,
   type EarlierFiles,
+  principalOf,
 } from '../protocol/index.ts'
 import { confinedPrefix, Confinements, hasHostNetwork, type ResidentUnits } from './confinement.ts'
 import { UnitFolders, type FolderAccess } from '../data/folders/worker/index.ts'
@@ -45,6 +46,7 @@ import { hostViewOf, readMountRecord, UnitMounts } from './mounts/index.ts'
 import { MemberCaches, type CacheSettings } from './member-caches.ts'
 import { linkShortTmp } from './short-tmp.ts'
 import { writeAccountFiles } from './user-account.ts'
+import { commandMounts, writeCommands } from './unit-commands.ts'
 
 export interface SetupDependencies {
   readonly self: PeerId
@@ -90,6 +92,8 @@ export interface SetupDependencies {
   readonly capabilities?: HostCapabilities
   /** Serves the job API on a Unix socket at `path`. If absent, units get no socket. */
   readonly serveJob?: Host['serveJob']
+  /** Answers the further requests that a job with `children` can send to its socket. */
+  readonly answerParent?: (order: UnitOrder, request: Request) => Promise<Response | undefined>
 }
 
 /** Prepares a unit's environment, starts it, and releases its system resources. */
@@ -235,7 +239,9 @@ export class UnitSetup {
     const { order, confinement, directory, preparation } = unit
     if (confinement === undefined) return
     const contained = isRegistryImage(order.container)
-      ? this.#confinements.pull(confinement, unit, { isOwnUser: this.#dependencies.isOwner?.(order.owner) === true })
+      ? this.#confinements.pull(confinement, unit, {
+          isOwnUser: this.#dependencies.isOwner?.(principalOf(order)) === true,
+        })
       : this.#confinements.contain(confinement, order, directory!.work)
     await Promise.race([Promise.allSettled([contained]), once(preparation.signal, 'abort')])
     requireNotCancelled(unit)
@@ -301,6 +307,7 @@ export class UnitSetup {
       }),
     }
     const supervised = { ...shim, ...supervise(unit, shim, this.#dependencies) }
+    if (order.submitsJobs) writeCommands(unit, directory)
     if (order.tasks) await this.#dependencies.steps?.serve(unit)
     if (unit.leasedUntilMs !== undefined) directory.lease(unit.leasedUntilMs, order.frozenMsMax)
     const outerEnv = isolator ? { ...packed, ROOST_SANDBOX: directory.work } : env
@@ -383,7 +390,7 @@ export class UnitSetup {
 
   /** Opens the unit's socket. On failure the unit runs without one, since most never use it. */
   async #openSocket(unit: Unit, before?: string): Promise<UnitSocket | undefined> {
-    const { serveJob, log } = this.#dependencies
+    const { serveJob, answerParent, log } = this.#dependencies
     const { unitId, jobId } = unit.order
     if (serveJob === undefined) return undefined
     try {
@@ -392,8 +399,9 @@ export class UnitSetup {
       const connect = hasHostNetwork(confinement) ? undefined : connectInside.bind(undefined, unit)
       const { owner, loans = [], volumes = [] } = unit.order
       const grants = loans.filter(({ volume }) => volumes.includes(volume))
+      const answer = unit.order.submitsJobs ? answerParent?.bind(undefined, unit.order) : undefined
       const serve = (path: string): Promise<JobSocket> =>
-        serveJob(path, { id: jobId, unit: unitId, owner, ...(grants.length > 0 && { grants }) }, connect)
+        serveJob(path, { id: jobId, unit: unitId, owner, ...(grants.length > 0 && { grants }) }, connect, answer)
       unit.socket = await UnitSocket.open(unit.directory!, serve, {
         isSeparate: confinement !== undefined,
         path: before,
@@ -460,6 +468,6 @@ function viewOf(
     socketDirectory: socket && dirname(socket.path),
     environmentDirectory: environment?.root,
     volumes: order.mounts && readMountRecord(directory!)?.binds,
-    hostMounts: confinement?.gpuAccess?.mounts ?? [],
+    hostMounts: [...(confinement?.gpuAccess?.mounts ?? []), ...(order.submitsJobs ? commandMounts() : [])],
   }
 }

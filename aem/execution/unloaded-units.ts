@@ -1,4 +1,4 @@
-import { parseUnitId, type UnitId, type UnitOrder } from '../protocol/index.ts'
+import { parseUnitId, type UnitId, type UnitOrder, principalOf } from '../protocol/index.ts'
 import type { Remover } from './system/index.ts'
 import { unitNotFound } from './unit.ts'
 import { UnitDirectory } from './unit-directory.ts'
@@ -25,7 +25,7 @@ export class UnloadedUnits {
     this.#units.set(unitId, { path: directory.path, uid: user?.uid })
     if (user === undefined) return
     const assignment = this.#assignments.get(user.uid) ?? {
-      owner: directory.readOrder()?.order.owner ?? '',
+      owner: principalOf(directory.readOrder()?.order ?? { owner: '' }),
       user,
       count: 0,
     }

@@ -9,6 +9,7 @@ import {
   type LogGroups,
   type NoticeCursor,
   type VerifiedSubmission,
+  principalOf,
 } from '../protocol/index.ts'
 import type { NoticeCursorStore } from '../store/index.ts'
 import { messageFor } from './mail.ts'
@@ -87,7 +88,9 @@ export class NoticeSender {
       // This node's roster may be behind, so another attempt can succeed.
       if (!verified) return 'failed'
       const { description } = verified.submission
-      const { notify } = description
+      const { notify, parent } = description
+      const owner =
+        parent && !parent.trusted ? principalOf({ owner: verified.owner, writtenBy: parent.node }) : verified.owner
       const stored = (await store.get(id, channel)) ?? INITIAL_CURSOR
       const target = notify?.[channel]
       if (!notify || target === undefined || stored.number >= event.number) return 'done'
@@ -95,9 +98,7 @@ export class NoticeSender {
       const key = `${id} ${channel} ${event.number}`
       for (const [index, notice] of [...notices.entries()].slice(this.#partial.get(key) ?? 0)) {
         const notification = toNotification({ id, description }, notice, notice.state && warningOf?.(id))
-        const outcome = await this.#semaphore.run(() =>
-          this.#attempt(notification, { channel, target, owner: verified.owner }),
-        )
+        const outcome = await this.#semaphore.run(() => this.#attempt(notification, { channel, target, owner }))
         if (outcome !== 'done') return outcome
         this.#partial.set(key, index + 1)
       }

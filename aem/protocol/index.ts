@@ -13,7 +13,7 @@ export {
   type TerminalSize,
 } from './actions/index.ts'
 export type { JobOptions } from './controller/index.ts'
-export { JobAgent } from './agent/index.ts'
+export { JobAgent, type Family } from './agent/index.ts'
 export {
   setupFailure,
   shorten,
@@ -137,6 +137,9 @@ export {
   type UsageRecord,
   type UnitGpu,
   type EarlierFiles,
+  principalOf,
+  readSubmission,
+  type Submission,
 } from './model/index.ts'
 export { asksForLive, asksSensors, attributeWarnings, hasLargeFolder, whereOf } from './placement/index.ts'
 export type {
@@ -311,3 +314,14 @@ export {
 export { isTransient } from './worker/index.ts'
 export { JobPolicy, subjectOf, withOwnerOnlyNodes } from './policy/index.ts'
 export { OVERLAY_ROOT, overlayPathFault, type Overlay } from './jobspec/index.ts'
+export {
+  CHILD_ACTIONS,
+  childBodyOf,
+  countersign,
+  GRANT_ACTION,
+  grantBodyOf,
+  isOwnMachine,
+  jobsReadBy,
+  withCountersignatures,
+  type ChainPorts,
+} from './children/index.ts'

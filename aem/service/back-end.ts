@@ -1,7 +1,14 @@
 import { isAbsolute, join } from 'node:path'
 import type { Host } from '../../overlay/contract/index.ts'
 import { parseBytes, RoostError } from '../../overlay/index.ts'
-import { probeHost, LAUNCHER_OPTIONS, LocalLauncher, Environments, type BackEnd } from '../execution/index.ts'
+import {
+  probeHost,
+  LAUNCHER_OPTIONS,
+  LocalLauncher,
+  Environments,
+  type BackEnd,
+  type SetupDependencies,
+} from '../execution/index.ts'
 import { withoutSlurmCommands } from '../slurm/index.ts'
 import type { Dependencies } from './batch-back-end.ts'
 import type { NodeIsolation } from './isolation/index.ts'
@@ -12,7 +19,10 @@ import { diskOf } from './settings.ts'
 export async function openBackEnd(
   host: Host,
   isolation: NodeIsolation,
-  { processLimits, ...dependencies }: Dependencies & { readonly processLimits?: ProcessLimits },
+  {
+    processLimits,
+    ...dependencies
+  }: Dependencies & Pick<SetupDependencies, 'answerParent'> & { readonly processLimits?: ProcessLimits },
 ): Promise<BackEnd> {
   const { self, log, dataDir, config } = host
   // If the daemon took roost's own sbatch for a cluster's, it would submit its units back to the grid.
@@ -33,7 +43,7 @@ export async function openBackEnd(
     log,
   )
   const capabilities = (await processLimits?.confine(probed)) ?? probed
-  const serveJob: Host['serveJob'] = (path, job, connect) => host.serveJob(path, job, connect)
+  const serveJob: Host['serveJob'] = (...given) => host.serveJob(...given)
   // The daemon's user can log in and out while it runs.
   const isOwner = (member: string): boolean => member === host.trust.user
   const held = isolation.applyTo(capabilities)

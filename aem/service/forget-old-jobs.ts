@@ -2,21 +2,31 @@ import type { Log } from '../../overlay/contract/index.ts'
 import type { JobId, JobStore, JobView } from '../protocol/index.ts'
 import { expired, JOB_RETENTION, type Ended } from '../store/index.ts'
 
+type WrittenBody = { readonly description?: Pick<JobView['description'], 'parent'> }
+
 /**
  * Removes finished jobs that exceed the retention limits, oldest first, together with their input files. Call it at
  * start-up, before the jobs are loaded. Unreadable logs are left in place for inspection.
  */
 export async function forgetOldJobs(jobs: JobStore, { wallMs, log }: { wallMs: number; log: Log }): Promise<void> {
   const ended: Ended<string>[] = []
+  const unfinished = new Set<JobId | undefined>()
+  const parents = new Map<JobId, JobId | undefined>()
   for (const jobId of await jobs.list()) {
     try {
-      const last = (await jobs.read(jobId, 1)).at(-1)
+      const events = await jobs.read(jobId, 1)
+      const [first, last] = [events[0], events.at(-1)]
+      if (first?.type === 'submitted')
+        parents.set(jobId, (first.body as WrittenBody | undefined)?.description?.parent?.job)
       if (last?.type === 'ended') ended.push({ id: jobId, endedAtMs: last.atMs })
+      else unfinished.add(jobId)
     } catch (error) {
       log.error({ job: jobId, error }, 'failed to read job log')
     }
   }
-  const removals = expired(ended, JOB_RETENTION, wallMs).map((jobId) =>
+  // The children of an unfinished job still count against its limit.
+  const removable = ended.filter(({ id }) => !unfinished.has(parents.get(id)))
+  const removals = expired(removable, JOB_RETENTION, wallMs).map((jobId) =>
     jobs.remove(jobId).catch((error: unknown) => log.warn({ job: jobId, error }, 'failed to remove expired job')),
   )
   await Promise.all(removals)

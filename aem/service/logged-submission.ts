@@ -1,7 +1,14 @@
 import type { Host, SignedStatement } from '../../overlay/contract/index.ts'
 import { RoostError, type Crypto } from '../../overlay/index.ts'
-import { jobIdOf, VerifiedSubmission, type CheckStatement, type JobEvent, type JobId } from '../protocol/index.ts'
-import { checkWith, originOf } from './http/index.ts'
+import {
+  jobIdOf,
+  VerifiedSubmission,
+  type CheckStatement,
+  type JobEvent,
+  type JobId,
+  withCountersignatures,
+} from '../protocol/index.ts'
+import { checkWith, originOf, chainPortsOf } from './http/index.ts'
 
 /**
  * Any member can create a job log and write anything to it. A replica therefore ignores jobs that contradict their own
@@ -41,5 +48,5 @@ export function verifyLogged(
       return { owner: host.trust.checkLasting(signed, action).id, body: signed.statement.body }
     }
   }
-  return VerifiedSubmission.verify(statement, check)
+  return VerifiedSubmission.verify(statement, withCountersignatures(check, chainPortsOf(host)))
 }

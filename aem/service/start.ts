@@ -1,5 +1,5 @@
 import { join } from 'node:path'
-import type { GridFiles, Host, MemberJobs, RunningPlugin, Workload } from '../../overlay/contract/index.ts'
+import type { Caller, GridFiles, Host, MemberJobs, RunningPlugin, Workload } from '../../overlay/contract/index.ts'
 import type { Attributes, CallEnv } from '../../overlay/index.ts'
 import { hostIn, JobTrials, ModuleCatalog, StepService, readSecrets } from '../execution/index.ts'
 import { Notifier, NoticeSender } from '../notices/index.ts'
@@ -171,6 +171,10 @@ export async function startJobs(host: Host): Promise<RunningPlugin> {
   const launcher = await openBackEnd(host, isolation, {
     processLimits,
     folders,
+    async answerParent(order, request): Promise<Response | undefined> {
+      const { ParentSocket } = await import('./children/index.ts')
+      return new ParentSocket({ host, agent, controllers }).answer(order, request)
+    },
     steps,
     modules: new ModuleCatalog(),
     fetchInput: inputReplication.fetch,
@@ -450,6 +454,9 @@ export async function startJobs(host: Host): Promise<RunningPlugin> {
   const usageSync = new UsageSync({ self, ledger, controllers, crypto, runtime, log, kept: () => logGroups.kept })
   const accounts = new UsageAccounts({ ledger, controllers, crypto, host })
   const explainer = new JobExplainer({ ...api, runtime, jobs, localUnits })
+  const submissions = new SubmitApi({ ...api, audit: host.audit, folders })
+  const dispatch = async (request: Request, caller: Caller): Promise<Response> =>
+    running.routes.app.fetch(request, { caller })
   const running = {
     services: {
       'roost.mail': { command: mailCommand },
@@ -470,7 +477,9 @@ export async function startJobs(host: Host): Promise<RunningPlugin> {
     routes: asRoutes(
       jobRoutes({
         limits: { statementBytesMax },
-        submissions: new SubmitApi({ ...api, audit: host.audit, folders }),
+        submissions,
+        children: async () =>
+          new (await import('./children/index.ts')).ChildApi({ ...api, host, folders, submissions, dispatch }),
         folders,
         jobs,
         events: new EventApi({ ...api, stale }, resolver),

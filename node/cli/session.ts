@@ -84,7 +84,14 @@ export function createSession(
   let invocation: string | undefined
   const headersFor = (method: string): Record<string, string> =>
     method === 'GET' ? {} : { [COMMAND_HEADER]: (invocation ??= noteInvocation(session.stateDir, args)) }
+  const parentJob = isInParentJob(globals, host.env)
+    ? once(async () => {
+        const { loadParentJob } = await import('../client/index.ts')
+        return (await loadParentJob()).parentJobClient(host.env, interruptSignal())
+      })
+    : undefined
   const daemonFetch = once(async (): Promise<Fetch> => {
+    if (parentJob) return (await parentJob()).fetch
     const { fetchFor } = await import('../client/index.ts')
     const { dataDir, userDir, dev } = await location()
     const unreachableHint = dev
@@ -93,6 +100,7 @@ export function createSession(
     return fetchFor(dataDir, { userDir, env: host.env, signal: interruptSignal(), unreachableHint, headersFor })
   })
   const keyring = once(async (): Promise<Keyring> => {
+    if (parentJob) return (await parentJob()).keys
     const { keyringOf } = await import('../client/index.ts')
     return keyringOf((await location()).userDir, await daemonFetch())
   })
@@ -134,6 +142,11 @@ export function createSession(
     ),
     resumesJobs: async () => (await settings()).resume === true,
     sign: async (action, body) => (await signer())({ action, body }),
+    ...(parentJob && {
+      node: async () => (await parentJob()).node(),
+      submitNode: async () => (await parentJob()).submitNode(),
+      sign: async (action, body) => (await parentJob()).sign(action, body),
+    }),
     keys: {
       get: async (name) => (await keyring()).get(name),
       add: async (name, key) => (await keyring()).add(name, key),
@@ -162,8 +175,19 @@ export function isDataExplicit(globals: Globals, env: Environment): boolean {
   return Boolean(globals.data || globals.context || env['ROOST_DATA'] || env['ROOST_CONTEXT'])
 }
 
+/** Returns whether commands act for a job that may submit jobs, instead of for a user. */
+export function isInParentJob(globals: Globals, env: Environment): boolean {
+  return Boolean(env['ROOST_SUBMITS_AS'] && env['ROOST_SOCKET']) && !isDataExplicit(globals, env)
+}
+
+/** Returns a directory for a job's state. Its home directory may be the user's own, or part of its results. */
+export function jobStateDir(env: Environment): string {
+  return join(env['ROOST_TMPDIR'] || env['TMPDIR'] || '/tmp', `roost-${env['ROOST_UNIT']?.slice(16)}`)
+}
+
 /** Returns the path of the `@last` file: in the dev grid if one is selected, otherwise in the XDG state directory. */
 function lastFile(env: Environment, context: Context | undefined): string {
+  if (env['ROOST_SUBMITS_AS']) return join(jobStateDir(env), 'last.json')
   if (env['ROOST_DEV_DIR'] && !context) return join(env['ROOST_DEV_DIR'], 'last.json')
   const stateHome = env['XDG_STATE_HOME']
   const home = stateHome && isAbsolute(stateHome) ? stateHome : join(env['HOME'] || homedir(), '.local', 'state')

@@ -7,6 +7,9 @@ import { socketFetch, type SocketFetchOptions } from './socket-fetch.ts'
 /** Loads the client for shared daemons, which most users do not need. */
 export const loadGuestClient = (): Promise<typeof import('./guest-fetch.ts')> => import('./guest-fetch.ts')
 
+/** Loads the client for jobs that submit jobs. */
+export const loadParentJob = (): Promise<typeof import('./parent-job.ts')> => import('./parent-job.ts')
+
 /** Returns a `fetch` for a data directory's own daemon, or for the shared daemon that stands in for it. */
 export async function fetchFor(dataDir: string, options: GuestOptions & SocketFetchOptions): Promise<Fetch> {
   const shared = chosenDaemonIn(dataDir)

@@ -287,7 +287,7 @@ async function start(
       quotas: quota.quotas,
       applications,
       groups,
-      serveJob: (path, job, connect) => jobSockets.serve(path, job, connect),
+      serveJob: (...given) => jobSockets.serve(...given),
       surface: served.promise,
       metrics,
       log,

@@ -8,6 +8,7 @@ import type {
   JobCaller,
   ConnectInUnit,
   JobSocket,
+  AnswerJob,
   Lending,
   Maintenance,
   Nodes,
@@ -51,6 +52,7 @@ export interface PluginHostingDependencies {
     path: string,
     job: JobCaller,
     connect?: ConnectInUnit,
+    answer?: AnswerJob,
   ) => Promise<JobSocket & { close(): Promise<void> }>
   /** Resolves once all plugins have started. */
   readonly surface: Promise<Surface>
@@ -133,8 +135,8 @@ export async function leaseHost(
       track(() => network.unmount(wire.id))
       return network.serve(wire, answering)
     },
-    async serveJob(path, job, connect) {
-      const socket = await dependencies.serveJob(path, job, connect)
+    async serveJob(...given) {
+      const socket = await dependencies.serveJob(...given)
       const close = track(() => void socket.close())
       return {
         async end() {

@@ -20,6 +20,7 @@ const DAY_MS = 86_400_000
  */
 const STORED_REQUEST_MS: ReadonlyMap<string, number> = new Map([
   ['job.submit', 366 * DAY_MS],
+  ['job.children', 366 * DAY_MS],
   ['job.modify', 366 * DAY_MS],
   ['job.update', 366 * DAY_MS],
   [VOLUME_GRANT_ACTION, 30 * DAY_MS],
@@ -63,7 +64,7 @@ export class RequestVerifier {
     const { id, name } = view.members.get(signer) ?? certified
     const isInherited = job !== undefined && continuingHandover(view, signer, wallMs)?.jobs.has(job)
     // A draining or inherited job still shows the submission that its owner signed, for example to stage its output.
-    const describesJob = action === 'job.submit' || action === 'job.update'
+    const describesJob = ['job.submit', 'job.update', 'job.children'].includes(action)
     if (isFresh || !describesJob || !(isInherited || isDraining(view, signer, wallMs))) {
       requireStanding(view, 'member', key === signer ? certified : { id: signer, isSelfSigned: true })
       requireNotRemoved(view, signer)

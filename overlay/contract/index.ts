@@ -65,6 +65,7 @@ export type {
   ConnectInUnit,
   DataLayout,
   JobSocket,
+  AnswerJob,
   Metrics,
   Plugin,
   PluginCheck,

@@ -212,8 +212,9 @@ export interface Host extends ProtocolHost {
    * Serves the routes that jobs may use on a Unix socket for one unit, replacing any file at `path`. The path must be
    * at most 103 bytes long and in a directory private to this user. Applications that the unit published before a
    * daemon restart are published again. If the unit has a network of its own, tunnels reach them through `connect`.
+   * `answer` sees each request first, and must limit the size of its body.
    */
-  serveJob(path: string, job: JobCaller, connect?: ConnectInUnit): Promise<JobSocket>
+  serveJob(path: string, job: JobCaller, connect?: ConnectInUnit, answer?: AnswerJob): Promise<JobSocket>
   /** Returns a service listed in `needs` or `uses`. An optional service without a provider is undefined. */
   service<T>(name: string): T
   /** Counters and gauges of this plugin on `/metrics`, under `roost_<plugin>_`. */
@@ -227,6 +228,9 @@ export type ConnectInUnit = (
   host: string,
   port: number,
 ) => Promise<{ readonly readable: ReadableStream<Uint8Array>; readonly writable: WritableStream<Uint8Array> }>
+
+/** Answers a request on a unit's socket, or returns undefined to leave it to the daemon's routes. */
+export type AnswerJob = (request: Request) => Promise<Response | undefined>
 
 export interface JobSocket {
   /** Removes the socket and withdraws the unit's applications. Call it when the unit has ended. */

@@ -15,7 +15,15 @@ import {
   type JobFields,
 } from '../../protocol/index.ts'
 import type { Job } from '../../service/index.ts'
-import { readingHeaders, requestJson, shortId, showJob, withUpdates, type InputSource } from '../../client/index.ts'
+import {
+  readingHeaders,
+  requestJson,
+  shortId,
+  showJob,
+  withUpdates,
+  type InputSource,
+  refuseChild,
+} from '../../client/index.ts'
 
 /** One of the user's jobs, as it was submitted and then updated. */
 export interface PastJob {
@@ -36,6 +44,7 @@ export async function fetchPastJob(context: CommandContext, name: string): Promi
   })
   const raw = withUpdates(submitted, job)
   const description = readDescription(raw)
+  refuseChild(description)
   if (description.reserve || description.attached)
     throw new RoostError(
       'USAGE',

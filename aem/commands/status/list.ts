@@ -2,13 +2,22 @@ import { loadMemberNames, resolveMemberId, RoostError, type MemberNames } from '
 import type { CommandContext } from '../../../overlay/contract/index.ts'
 import { isLabelName, JOB_STATES, LABEL_NAME_RULE } from '../../protocol/index.ts'
 import type { JobList, JobSummary } from '../../service/index.ts'
-import { pause, reportEmpty, requestJson, requireCoverage, shortId, warnUnreached } from '../../client/index.ts'
+import {
+  pause,
+  reportEmpty,
+  requestJson,
+  requireCoverage,
+  shortId,
+  warnUnreached,
+  findJob,
+} from '../../client/index.ts'
 import { agoText, pastMs, durationText } from '../../../lib/terminal/index.ts'
 import { Screen } from './screen.ts'
 
 export interface ListOptions {
   readonly all?: true
   readonly state?: string
+  readonly parent?: string
   readonly user?: string
   readonly label?: readonly string[]
   readonly since?: string
@@ -38,6 +47,7 @@ async function queryOf(context: CommandContext, options: ListOptions): Promise<U
   if (options.label !== undefined) query.set('label', options.label.map(label).join(','))
   if (options.since !== undefined) query.set('sinceMs', String(pastMs('--since', options.since)))
   if (options.user !== undefined) query.set('user', await userIdOf(context, options.user))
+  if (options.parent !== undefined) query.set('parent', (await findJob(context, options.parent)).id)
   return query
 }
 
@@ -105,6 +115,7 @@ function show({ output }: CommandContext, jobs: readonly JobSummary[], members: 
       submitted: agoText(job.submittedAtMs),
       start: startText(job),
       user: members.short(job.owner),
+      parent: job.parent ? shortId(job.parent) : '',
       reason: reasonText(job),
     })),
     [
@@ -116,6 +127,7 @@ function show({ output }: CommandContext, jobs: readonly JobSummary[], members: 
       'submitted',
       ...(jobs.some(({ estimate }) => estimate) ? ['start'] : []),
       ...(members.count > 1 ? ['user'] : []),
+      ...(jobs.some(({ parent }) => parent) ? ['parent'] : []),
       'reason',
     ],
   )

@@ -223,6 +223,11 @@ function summaryLines(job: Job & Pick<JobDetails, 'why'>, names: Names): string[
     ['secrets', description?.secrets?.join(' ')],
     ['where', description?.where],
     ['owner', names.members.full(job.owner)],
+    ['parent', job.parent],
+    [
+      'children',
+      description?.children && `up to ${description.children.count}; see \`roost ps --all --parent ${job.id}\``,
+    ],
     ['controller', `${job.controller} (${names.node(job.controller)})`],
     ['submitted', timeText(job.submittedAtMs)],
     ['begin', description?.beginMs === undefined ? undefined : timeText(description.beginMs)],

@@ -15,6 +15,7 @@ import {
   submittedIdOf,
   type EnvFrom,
   type EnvironmentTool,
+  principalOf,
 } from '../../protocol/index.ts'
 import type { HostCapabilities } from '../host-capabilities.ts'
 import { isExecutable } from '../system/index.ts'
@@ -188,7 +189,10 @@ function keyOf(unit: Unit, { file, sha256, variables }: EnvFrom): string {
   const vendors = new Set(isolatedGpusOf(unit).map(({ vendor }) => vendor))
   const system = confinement ? (confinement.image?.root ?? 'isolated') : 'host'
   const settings = jobSettings(order.env, variables)
-  return hash('sha256', JSON.stringify([order.owner, system, environmentKindOf(file), sha256, settings, ...vendors]))
+  return hash(
+    'sha256',
+    JSON.stringify([principalOf(order), system, environmentKindOf(file), sha256, settings, ...vendors]),
+  )
 }
 
 /** Finds the tools on the PATH, or in ~/.local/bin, where their installers put them and services do not look. */

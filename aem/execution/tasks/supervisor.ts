@@ -34,9 +34,10 @@ interface SupervisorOptions {
 const START_SKEW_MS = 30 * 60_000
 /** The signals that the supervisor survives and that srun passes on. */
 const SIGNALS = 'HUP INT QUIT ABRT USR1 USR2 ALRM TERM URG XCPU'
-const UNAVAILABLE = 'sacctmgr salloc sattach sbatch sbcast scancel sgather sinfo squeue strigger'.split(' ')
+/** In both lists, the others are links to the first, which `children` must therefore not replace. */
+const UNAVAILABLE = 'salloc sacctmgr sattach sbatch sbcast scancel sgather sinfo squeue strigger'.split(' ')
 /** Scripts often end with one of these reports, whose failure would fail a job that has done its work. */
-const SKIPPED = 'sacct seff sprio sreport sshare sstat'.split(' ')
+const SKIPPED = 'seff sacct sprio sreport sshare sstat'.split(' ')
 /** Creates empty profiles in a unit's private home directory, because scripts source them under `set -e`. */
 const CREATE_PROFILES = `[ ! "$HOME" -ef "$TMPDIR/${HOME_NAME}" ] ||
   for _name in .bashrc .bash_profile .profile; do true >>"$HOME/$_name"; done`
@@ -222,7 +223,8 @@ function installSlurmTools(tools: Tools, nodesCount: number): void {
     ['../slurm/scontrol'],
   )
   const [first, ...others] = UNAVAILABLE
-  const refusal = 'not available inside a roost job, which has only srun and scontrol; use roost outside the job'
+  const refusal =
+    'not available inside a roost job; a job that is submitted with --children COUNT has sbatch, squeue and scancel'
   tools.writeProgram(`bin/${first}`, [`echo "\${0##*/}: ${refusal}" >&2`, 'exit 1'], others)
   const [report, ...reports] = SKIPPED
   tools.writeProgram(

@@ -1,7 +1,9 @@
 import { RoostError, type PeerId } from '../../../overlay/index.ts'
 import { parseUnitId, submittedIdOf, type UnitId } from '../base/index.ts'
 import type { JobController } from '../controller/index.ts'
+import type { ControlledJob } from '../log/index.ts'
 import type { Leadership, LeaderContext } from '../ports/index.ts'
+import { mayHoldLease } from '../model/index.ts'
 
 /** A controller on this node, with the leadership under which it runs. */
 export interface HostedController {
@@ -10,6 +12,13 @@ export interface HostedController {
   readonly controller: JobController
   /** Whether the controller has loaded all jobs from the log. */
   isReady: boolean
+}
+
+/** A job that may submit jobs, and those that it has submitted. */
+export interface Family {
+  readonly leadership: Leadership
+  readonly parent: Pick<ControlledJob, 'id' | 'view' | 'statement'>
+  readonly children: readonly Pick<ControlledJob, 'id' | 'statement'>[]
 }
 
 /** The controllers that run on this node, one for each origin whose jobs it leads. */
@@ -55,6 +64,18 @@ export class ControllerSet {
     return interim.controller.jobs.view(submittedIdOf(parseUnitId(unitId)!.jobId))
       ? interim
       : this.requireLeadership(origin)
+  }
+
+  /** Returns a unit's job with its children. Throws `DENIED` unless the log shows that unit running on `node`. */
+  familyOf(unitId: UnitId, node: PeerId): Family {
+    const jobId = submittedIdOf(unitId)
+    const held = [...this.#held.values(), this.interim].find((one) => one?.isReady && one.controller.jobs.get(jobId))
+    if (!held) throw new RoostError('CONTROLLER_SUPERSEDED', `this node does not control job ${jobId}`)
+    const parent = held.controller.jobs.withUnit(unitId, node)
+    const isLive = parent?.view.units.some((unit) => unit.unitId === unitId && mayHoldLease(parent.view, unit))
+    if (!parent?.view.description.children || !isLive)
+      throw new RoostError('DENIED', `unit ${unitId} is not a running unit of a job with \`children\``)
+    return { leadership: held.leadership, parent, children: held.controller.jobs.childrenOf(jobId) }
   }
 
   requireInterim(): HostedController {

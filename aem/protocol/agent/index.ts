@@ -1,1 +1,2 @@
 export { JobAgent } from './job-agent.ts'
+export { type Family } from './controller-set.ts'

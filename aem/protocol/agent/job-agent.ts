@@ -47,7 +47,7 @@ import {
 import { findController, type SearchPorts } from '../watch/index.ts'
 import { Refusals, type CapacityReport, type Refusal, type StartEstimate } from '../why/index.ts'
 import { awaitsFinalCopy, EVICTED, startOf, UnitHost } from '../worker/index.ts'
-import { ControllerSet, type HostedController } from './controller-set.ts'
+import { ControllerSet, type HostedController, type Family } from './controller-set.ts'
 import { RequestDispatcher } from './dispatcher.ts'
 import { SubmissionIntake } from './submission-intake.ts'
 
@@ -164,6 +164,16 @@ export class JobAgent implements Service<JobRequest, JobReply> {
   /** Returns the last known controller of an origin's jobs. */
   controllerOf(origin: PeerId): PeerId {
     return this.#controllers.has(origin) ? this.#context!.runtime.self : (this.#host?.controllerOf(origin) ?? origin)
+  }
+
+  /** Returns the last known controller of a local unit. */
+  controllerFor({ unitId, controller: origin }: UnitOrder): PeerId {
+    return this.#host?.get(unitId)?.isInterim ? origin : this.controllerOf(origin)
+  }
+
+  /** Returns a controlled job with its children, for a request from one of its running units. */
+  familyOf(unitId: UnitId, node: PeerId): Family {
+    return this.#controllers.familyOf(unitId, node)
   }
 
   /** Searches the grid for a job's controller. See the function `findController` for errors. */
@@ -289,8 +299,7 @@ export class JobAgent implements Service<JobRequest, JobReply> {
     const { crypto, rng } = this.#context!.runtime
     const requestId = jobIdOf([unitId, rng.real(), rng.real()], crypto)
     const request = requestOf({ unitId, home: order.controller, wish: requestId })
-    const controller = this.#host?.get(unitId)?.isInterim ? order.controller : this.controllerOf(order.controller)
-    const reply = await this.#context!.ask(controller, request)
+    const reply = await this.#context!.ask(this.controllerFor(order), request)
     if (reply.type !== 'noted')
       throw new RoostError('CONFLICT', 'reason' in reply ? reply.reason : 'the controller rejected the request')
   }

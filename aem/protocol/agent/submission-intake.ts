@@ -70,7 +70,9 @@ export class SubmissionIntake {
       if (submitted) return submitted
     }
     if (keyOf(verified) === undefined) return undefined
-    const held = this.#controllers.get(verified.submission.controller)
+    const { interim } = this.#controllers
+    const isInterim = interim?.controller.jobs.parentOf(verified.submission) !== undefined
+    const held = isInterim ? interim : this.#controllers.get(verified.submission.controller)
     return held?.isReady ? held.controller.jobs.keyed(verified) : undefined
   }
 }

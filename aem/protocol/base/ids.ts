@@ -21,7 +21,18 @@ export const ID_ALPHABET = '0123456789abcdefghjkmnpqrstvwxyz'
  * same job, and a controller cannot create two jobs from one signature.
  */
 export function jobIdOf(statement: Plain, crypto: Pick<Crypto, 'hash'>): JobId {
-  const digest = crypto.hash(['job', statement])
+  const { countersigner, grant, certificate } = (statement ?? {}) as Readonly<Record<string, Plain>>
+  // A member's request has a certificate, and keeps its id whatever other fields it has.
+  const isChild = countersigner !== undefined && certificate instanceof Uint8Array && certificate.length === 0
+  return isChild ? childIdOf(grant, crypto.hash(statement), crypto) : encodeId(crypto.hash(['job', statement]))
+}
+
+/** Derives the id of a job that a job submitted, from the owner's grant and the digest of the submission. */
+export function childIdOf(grant: Plain, digest: Uint8Array, crypto: Pick<Crypto, 'hash'>): JobId {
+  return encodeId(crypto.hash(['child', grant ?? null, digest]))
+}
+
+function encodeId(digest: Uint8Array): JobId {
   const id: string[] = []
   let bits = 0
   let held = 0

@@ -10,6 +10,7 @@ export {
   unitIdOf,
   type JobId,
   type UnitId,
+  childIdOf,
 } from './ids.ts'
 export {
   APPEND_BYTES_MAX,

@@ -28,9 +28,9 @@ import {
   ownsJobsOf,
 } from '../model/index.ts'
 import type { Placer } from '../placement/index.ts'
-import { isStopping, type JobContext, type RemovalDeadline } from '../ports/index.ts'
+import { isStopping, type JobContext, type RemovalDeadline, retryForever } from '../ports/index.ts'
 import type { ControllerPorts } from './controller-ports.ts'
-import { appendSentEvent, resizeJob } from './job-changes.ts'
+import { appendSentEvent, resizeJob, cancelWithParent } from './job-changes.ts'
 import type { JobTable } from './job-table.ts'
 import { JobUpdater } from './job-updater.ts'
 
@@ -100,6 +100,12 @@ export class ActionHandler {
       isFinal(view.state) || view.cancelling ? undefined : { type: 'cancelling', by, reason },
     )
     job.wakeAll()
+    await Promise.all(
+      this.#table.childrenOf(job.id).map(async (child) => {
+        await retryForever(this.#context, child.id, () => cancelWithParent(child, by))
+        this.#table.arrayRun(child.id)?.ranges.review()
+      }),
+    )
     return job.view
   }
 

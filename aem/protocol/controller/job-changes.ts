@@ -38,3 +38,9 @@ export async function appendSentEvent(
     ? 'the job has ended'
     : `the job has reached its limit of ${SENT_COUNT_MAX} sent events`
 }
+
+/** Cancels a child because its parent was cancelled. */
+export async function cancelWithParent(child: ControlledJob, by: string): Promise<void> {
+  const event = { type: 'cancelling', by, reason: 'its parent was cancelled' } as const
+  if (await child.append((view) => (isFinal(view.state) || view.cancelling ? undefined : event))) child.wakeAll()
+}

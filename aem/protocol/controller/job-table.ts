@@ -16,6 +16,7 @@ import { inBackground, retryForever, type JobContext, type Leadership } from '..
 import { ArrayRun } from './array-run.ts'
 import type { ControllerPorts } from './controller-ports.ts'
 import { firstAttemptOf } from './range-leases.ts'
+import { requireAdmissible } from './child-limits.ts'
 
 /**
  * The maximum number of jobs that a controller keeps. At the limit it evicts the oldest finished job, or fails with
@@ -43,6 +44,8 @@ export class JobTable {
   /** Unfinished jobs that have nodes. */
   readonly #placed = new Set<JobId>()
   readonly #ended = new EndedJobs()
+  /** The children of each job that has any. */
+  readonly #children = new Map<JobId, Set<ControlledJob>>()
 
   constructor(
     context: JobContext,
@@ -91,6 +94,14 @@ export class JobTable {
 
   all(): Iterable<ControlledJob> {
     return this.#jobs.values()
+  }
+
+  childrenOf(jobId: JobId): ControlledJob[] {
+    return [...(this.#children.get(jobId) ?? [])]
+  }
+
+  parentOf({ description: { parent } }: Pick<JobView, 'description'>): ControlledJob | undefined {
+    return parent && this.#jobs.get(parent.job)
   }
 
   arrayRun(jobId: JobId): ArrayRun | undefined {
@@ -180,7 +191,9 @@ export class JobTable {
   /** Logs and starts a new job. It is durable when the promise resolves. */
   async accept(jobId: JobId, checked: VerifiedSubmission): Promise<JobView> {
     this.#keys.keep(jobId, checked)
-    const accepting = this.#accept(jobId, checked)
+    const accepting = checked.submission.description.parent
+      ? this.#acceptChild(jobId, checked)
+      : this.#accept(jobId, checked)
     this.#accepting.set(jobId, accepting)
     try {
       return await accepting
@@ -192,11 +205,30 @@ export class JobTable {
 
   async forget(jobId: JobId): Promise<void> {
     const view = this.view(jobId)
-    if (!view || !isFinal(view.state)) return
+    if (!view || !this.#mayForget(view)) return
+    const parent = view.description.parent?.job ?? ''
+    const siblings = this.#children.get(parent)
+    siblings?.delete(this.#jobs.get(jobId)!)
+    if (siblings?.size === 0) this.#children.delete(parent)
     this.#jobs.delete(jobId)
     this.#ended.delete(jobId)
     this.#keys.forget(jobId)
     await this.#ports.jobs.remove(jobId)
+  }
+
+  /** A child stays until its parent has ended, because it counts against the parent's limit. */
+  #mayForget(view: JobView): boolean {
+    return isFinal(view.state) && isFinal(this.parentOf(view)?.view.state ?? 'done')
+  }
+
+  /** Admits one child at a time, while its parent can be neither cancelled nor requeued. */
+  async #acceptChild(jobId: JobId, checked: VerifiedSubmission): Promise<JobView> {
+    const parent = this.parentOf(checked.submission)
+    if (!parent) throw new RoostError('DENIED', `the parent of job ${jobId} is not in this job log`)
+    return parent.whileUnchanged(async (view) => {
+      requireAdmissible(checked, view, this.childrenOf(parent.id))
+      return this.#accept(jobId, checked)
+    })
   }
 
   async #accept(jobId: JobId, checked: VerifiedSubmission): Promise<JobView> {
@@ -240,6 +272,9 @@ export class JobTable {
     const job = new ControlledJob(events, { store: this.#ports.jobs, runtime, sleep, onEvent: this.#onEvent }, view)
     this.#count(job.view)
     this.#jobs.set(job.id, job)
+    const parent = job.view.description.parent?.job
+    if (parent) this.#children.set(parent, (this.#children.get(parent) ?? new Set<ControlledJob>()).add(job))
+    this.#countChildren(job.id)
     const [first] = events
     if (first?.type === 'submitted') this.#keys.keep(job.id, first)
     if (job.view.array && !isFinal(job.view.state))
@@ -258,6 +293,7 @@ export class JobTable {
 
   readonly #onEvent = (event: JobEvent, view: JobView): void => {
     this.#count(view)
+    if (event.type === 'ended') this.#countChildren(view.id)
     if (event.type === 'ended') this.#ports.ends.ended(view.id)
     this.#ports.onJobEvent?.(event, view)
   }
@@ -267,7 +303,12 @@ export class JobTable {
     else this.#unplaced.delete(view.id)
     if (view.placement === 'placed' && !isFinal(view.state)) this.#placed.add(view.id)
     else this.#placed.delete(view.id)
-    if (isFinal(view.state)) this.#ended.add(view.id, view.endedAtMs!)
+    if (this.#mayForget(view)) this.#ended.add(view.id, view.endedAtMs!)
+    else this.#ended.delete(view.id)
+  }
+
+  #countChildren(jobId: JobId): void {
+    for (const { view } of this.#children.get(jobId) ?? []) this.#count(view)
   }
 }
 

@@ -26,6 +26,7 @@ import type { WaitQueue } from './wait-queue.ts'
 import { FileSaver } from './file-saver.ts'
 import { resumeOf } from '../jobspec/index.ts'
 import { inheritUpdate } from './job-updater.ts'
+import { cancelWithParent } from './job-changes.ts'
 
 interface JobLifecycleDependencies {
   readonly context: JobContext
@@ -96,6 +97,9 @@ export class JobLifecycle {
         retryForever(this.#context, job.id, () => job.append((view) => (isFinal(view.state) ? undefined : event)))
       await (isUnplaced(job.view) && !job.view.array ? this.#queue.throttle(say) : say())
     }
+    // The previous controller may have failed halfway through a cancellation.
+    const by = this.#table.parentOf(job.view)?.view.cancelling?.by
+    if (by !== undefined) await retryForever(this.#context, job.id, () => cancelWithParent(job, by))
     await this.drive(job)
   }
 

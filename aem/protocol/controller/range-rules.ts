@@ -55,6 +55,7 @@ function isEligible(job: JobDescription): boolean {
   const mayRunAgain = job.onNodeLoss === 'rerun' && job.retries.nodeLoss > 0
   const needsOwnDecision =
     job.array?.atOnce !== undefined ||
+    job.parent?.cores !== undefined ||
     job.queueTimeoutMs !== undefined ||
     job.deadlineMs !== undefined ||
     job.after?.some(({ on }) => on === 'corresponding') ||

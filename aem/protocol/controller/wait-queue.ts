@@ -24,6 +24,7 @@ import { inBackground, isStopping, type JobContext, type Leadership, retryForeve
 import type { JobTable } from './job-table.ts'
 import { kindOf, WaitingJobs } from './waiting-jobs.ts'
 import { estimateStart, type StartEstimate } from '../why/index.ts'
+import { ChildCoresGate } from './child-limits.ts'
 
 /** How many jobs a controller places at once. */
 export const PLACING_COUNT_MAX = 16
@@ -39,6 +40,9 @@ export class WaitQueue {
   readonly #placer: Placer
   readonly #semaphore = new Semaphore(PLACING_COUNT_MAX)
   readonly #waiting = new WaitingJobs()
+  readonly #childCores = new ChildCoresGate((parent) =>
+    this.#table.childrenOf(parent).flatMap((child) => this.#table.targetsOf(child, child.id)),
+  )
   readonly #pollBackoff: Backoff
   #isPolling = false
   #isNodesChangeNoted = false
@@ -55,6 +59,11 @@ export class WaitQueue {
 
   /** Makes one placement attempt. Returns the reason if the job must keep waiting. */
   tryPlacing(job: ControlledJob): Promise<string | undefined> {
+    if (job.view.description.parent?.cores === undefined) return this.#tryWithinQuota(job)
+    return this.#childCores.pass(job, () => this.#tryWithinQuota(job))
+  }
+
+  #tryWithinQuota(job: ControlledJob): Promise<string | undefined> {
     const { quota } = this.#placer
     if (!quota?.applies(job)) return this.#tryPlacing(job)
     // The ledger is asked outside the semaphore, so that its outage cannot delay the jobs of members without a quota.
@@ -72,7 +81,9 @@ export class WaitQueue {
   /** Returns why a job is waiting for quota, if it is. For an array, uses its next waiting element. */
   quotaWait(jobId: JobId): string | undefined {
     const job = this.#nextWaiting(jobId)
-    return job && needsNodes(job.view) ? this.#placer.quota?.reasonOf(job) : undefined
+    return job && needsNodes(job.view)
+      ? (this.#childCores.reasonOf(job) ?? this.#placer.quota?.reasonOf(job))
+      : undefined
   }
 
   #nextWaiting(jobId: JobId): ControlledJob | undefined {
@@ -94,6 +105,10 @@ export class WaitQueue {
    * the polling loop or the quota gate will wake it.
    */
   async enqueue(job: ControlledJob, backoff: Backoff, untilMs: number): Promise<number | undefined> {
+    if (this.#childCores.reasonOf(job) !== undefined) {
+      this.#placer.leaveQueues(job)
+      return Math.min(QUEUE_REFRESH_MS, untilMs - this.#context.runtime.nowMs)
+    }
     if (this.#placer.quota?.reasonOf(job) !== undefined)
       return untilMs === Infinity ? undefined : untilMs - this.#context.runtime.nowMs
     const refreshMs = Math.max(
@@ -200,6 +215,7 @@ export class WaitQueue {
   wakeWaiting(): void {
     this.#pollBackoff.reset()
     this.#placer.quota?.wake()
+    this.#childCores.wake()
     let left = PLACING_COUNT_MAX
     for (const job of this.#waiting.jobs()) {
       if (this.#placer.isQueued(job)) continue

@@ -54,6 +54,7 @@ import {
 import { readMounts, readOpenVolumes } from './staging/index.ts'
 import { readAfterMode, readDeadline, readInstant } from './start-conditions.ts'
 import { readResume } from './resume.ts'
+import { CHILDREN_MAX, readChildren, readParent } from './children.ts'
 
 /** One field of a parsed job description. */
 export interface JobField {
@@ -102,6 +103,7 @@ const arrangement = {
     'Pack the units onto nodes with the same value of this attribute.',
   ),
 }
+const parent = table({ job: jobId, node: text, cores: integer, trusted: literal(true) }, 'job', 'node')
 const places = { spread: text, pack: text, placesMin: integer, placesMax: integer }
 
 /**
@@ -663,6 +665,34 @@ export const JOB_FIELDS = {
     },
     read: (job) => readTasks(job)?.tasks,
     parsed: table({ count: integer, perNode: integer, cores: integer, gpus: integer }),
+  },
+  /** Set if the job may submit jobs. */
+  children: {
+    format: 5,
+    file: {
+      children: doc(
+        either(
+          count(CHILDREN_MAX, 0),
+          table(
+            {
+              count: doc(count(CHILDREN_MAX), 'Most jobs in all. Each array element counts.'),
+              cores: doc(count(CHILDREN_MAX), 'Most cores that they use at once. Default: no limit.'),
+            },
+            'count',
+          ),
+        ),
+        'Let the job submit this many jobs in your name.',
+      ),
+    },
+    read: readChildren,
+    parsed: table({ count: integer, cores: integer }, 'count'),
+  },
+  /** Set if another job submitted this one. */
+  parent: {
+    format: 5,
+    file: { parent: doc(parent, 'The job that submitted this one. Set by roost.') },
+    read: readParent,
+    parsed: parent,
   },
 } satisfies Record<string, JobField>
 

@@ -19,7 +19,10 @@ export function requirementOf(description: RequirementFields & Pick<JobDescripti
 
 type RequirementFields = Supervision &
   Partial<Pick<JobDescription, 'nodes'>> &
-  Pick<JobDescription, 'isolate' | 'container' | 'envFrom' | 'stage' | 'mounts' | 'reserve' | 'checkpoint'>
+  Pick<
+    JobDescription,
+    'isolate' | 'container' | 'envFrom' | 'stage' | 'mounts' | 'reserve' | 'checkpoint' | 'children' | 'parent'
+  >
 
 /** A requirement implied by a field other than `where`: the field as written, and the equivalent node expression. */
 export interface Need {
@@ -60,6 +63,12 @@ export function needsOf(description: RequirementFields): Need[] {
     needs.push({ text: 'stage: the file plugin', expression: `${VOLUMES_ATTRIBUTE} == true` })
   // A batch system gives its cluster to other users too, so roost cannot reserve it.
   if (reserve !== undefined) needs.push({ text: 'reserve', expression: 'BatchSystem =?= undefined' })
+  // Units in a batch system have no socket.
+  if (description.children) needs.push({ text: 'children', expression: 'BatchSystem =?= undefined' })
+  if (description.parent && !description.parent.trusted) {
+    const expression = `${ISOLATION_ATTRIBUTE} == true && ${OWNER_ONLY_ATTRIBUTE} =?= undefined`
+    needs.push({ text: 'isolation (for a job that a job submitted)', expression })
+  }
   return needs
 }
 

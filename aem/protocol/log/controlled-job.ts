@@ -115,6 +115,11 @@ export class ControlledJob {
     })
   }
 
+  /** Runs work that relies on the job's state, during which nothing is appended. */
+  whileUnchanged<Result>(work: (view: JobView) => Promise<Result>): Promise<Result> {
+    return this.#mutex.run(() => work(this.#view))
+  }
+
   #take({ event, view }: { readonly event: JobEvent; readonly view: JobView }): void {
     this.#view = view
     this.#trackNewUnits()

@@ -72,6 +72,8 @@ export {
   type CheckedStatement,
   type CheckStatement,
   type Submission,
+  commitOf,
+  readSubmission,
 } from './submission.ts'
 export { fractionOf, type UnitGpu } from './unit-gpu.ts'
 export {
@@ -84,7 +86,7 @@ export {
   type UnitEventPayload,
   type UnitStatus,
 } from './unit-log.ts'
-export type { InputFile, PeerList, UnitOrder } from './unit-order.ts'
+export { type InputFile, type PeerList, type UnitOrder, principalOf, inputFiles } from './unit-order.ts'
 export { isAuthenticRecord, KEPT_COUNT_MAX, recordOf, usageRecord, type UsageRecord } from './usage-record.ts'
 export { VerifiedSubmission } from './verified-submission.ts'
 export {

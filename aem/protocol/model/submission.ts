@@ -49,6 +49,8 @@ export interface CheckedStatement {
   readonly inherits?: readonly string[] | undefined
   /** The signer's name, if the signing key has admin rights now. */
   readonly adminName?: string | undefined
+  /** Set if a controller signed the request for one of the owner's jobs. */
+  readonly isCountersigned?: true
 }
 
 /** Returns whether a request's signer owns the jobs that `submitter` submitted. */
@@ -58,12 +60,12 @@ export function ownsJobsOf({ owner, inherits }: CheckedStatement, submitter: str
 
 /**
  * Verifies a signed request's certificate, signature and action. `fresh` also rejects old and replayed requests. Throws
- * the errors of `Trust.check`.
+ * the errors of `Trust.check`. `job` is the job that relies on the request, if that is not its submission.
  */
 export type CheckStatement = (
   statement: Plain,
   action: string,
-  options: { readonly fresh: boolean },
+  options: { readonly fresh: boolean; readonly job?: JobId },
 ) => CheckedStatement
 
 export interface Submission {
@@ -77,6 +79,8 @@ export interface Submission {
   readonly key?: string
   /** The owner's access grant for each volume that the job uses. */
   readonly loans?: readonly KeyedVolumeGrant[]
+  /** For a job with `children`: the owner's signed `job.children` request. */
+  readonly grant?: NonNullable<Plain>
 }
 
 /**
@@ -137,6 +141,8 @@ export function readSubmission(value: unknown): Submission {
   const ungranted = volumesOf(description).find((name) => !loans?.some(({ volume }) => volume === name))
   if (ungranted !== undefined)
     throw malformedJob(['stage'], `the job has no access grant for volume ${ungranted} (\`${VOLUME_GRANT_ACTION}\`)`)
+  const grant = description.children && (value as { readonly grant?: Plain }).grant
+  if (description.children && !grant) throw malformedJob(['children'], 'the job has no signed grant (`job.children`)')
   const requestsOneCore = Number((raw as { readonly cores?: unknown }).cores) === 1
   return {
     controller,
@@ -144,6 +150,7 @@ export function readSubmission(value: unknown): Submission {
     ...(requestsOneCore && { requestsOneCore }),
     inputs,
     ...(key !== undefined && { key }),
+    ...(grant ? { grant } : {}),
     ...(loans && { loans }),
   }
 }
@@ -211,6 +218,8 @@ export function orderOf(submission: Submission, owner: string, assignment: Assig
     ...(replicas && { holders: replicas }),
     ...(assignment.isInterim && { isInterim: true }),
     owner,
+    ...(description.children && { submitsJobs: true }),
+    ...(description.parent && !description.parent.trusted && { writtenBy: description.parent.node }),
     peers,
     ...(absent && { absent }),
     ...(description.reserve && { reserved: spanOf(description.reserve) }),

@@ -152,6 +152,10 @@ export interface UnitOrder extends SupervisionOrder, LeaseTerms {
   readonly isInterim?: boolean
   /** The user's key id. */
   readonly owner: string
+  /** Set if the job has `children`. */
+  readonly submitsJobs?: boolean
+  /** For a child that is not trusted like its owner: the node of its parent. */
+  readonly writtenBy?: string
   /** The node of each unit, by index. */
   readonly peers: readonly PeerId[]
   /** After a resize: the indexes that no longer have a unit. */
@@ -178,6 +182,14 @@ export interface UnitOrder extends SupervisionOrder, LeaseTerms {
   readonly sampleMs?: number
   /** The alerts to evaluate while the unit runs. */
   readonly alerts?: Alerts
+}
+
+/**
+ * Returns whom a worker takes a unit for when it decides on isolation, user ids and caches. That is the owner, except
+ * that the untrusted children from each node count as a separate member, who owns no machine.
+ */
+export function principalOf({ owner, writtenBy }: Pick<UnitOrder, 'owner' | 'writtenBy'>): string {
+  return writtenBy === undefined ? owner : `${owner}-${writtenBy}`
 }
 
 /** A file that is staged before a unit starts. `name` is a relative path, and `sha256` is 64 hexadecimal digits. */
@@ -261,6 +273,8 @@ export const unitOrder: Shape<UnitOrder> = shape.record({
   holders: shape.optional(shape.list(shape.peerId, REPLICAS_COUNT_MAX)),
   isInterim: shape.optional(shape.boolean),
   owner: shape.peerId,
+  submitsJobs: shape.optional(shape.boolean),
+  writtenBy: shape.optional(shape.text(64)),
   peers: shape.list(shape.peerId, NODES_MAX),
   absent: shape.optional(shape.list(unitIndex, NODES_MAX)),
   reserved: shape.optional(spanShape),

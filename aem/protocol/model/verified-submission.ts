@@ -6,6 +6,7 @@ import {
   type CheckStatement,
   type Submission,
 } from './submission.ts'
+import { malformedJob } from '../jobspec/index.ts'
 
 /**
  * A submission whose signature, certificate and contents this node has verified. `verify` is the only way to get one, so
@@ -23,13 +24,15 @@ export class VerifiedSubmission implements CheckedStatement {
   readonly #check: CheckStatement
 
   private constructor(statement: NonNullable<Plain>, check: CheckStatement) {
-    const { owner, body, inherits } = check(statement, SUBMIT_ACTION, { fresh: false })
+    const { owner, body, inherits, isCountersigned = false } = check(statement, SUBMIT_ACTION, { fresh: false })
     this.statement = statement
     this.owner = owner
     this.body = body
     this.inherits = inherits
     this.submission = readSubmission(body)
     this.#check = check
+    if (isCountersigned !== (this.submission.description.parent !== undefined))
+      throw malformedJob(['parent'], 'roost sets this field when a job submits a job')
   }
 
   /** Verifies and parses a signed submission of any age. Throws the errors of `check` and `readSubmission`. */

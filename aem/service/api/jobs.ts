@@ -89,7 +89,10 @@ export class JobApi {
     const isAsked = caller.via === 'peer'
     const nodes = isAsked ? [] : await controllers.everyNode(query.user)
     const { answers, unreached } = await controllers.list(query, nodes)
-    const current = [...own, ...answers.flatMap(({ list }) => list.jobs)]
+    // Older versions ignore `parent`.
+    const current = [...own, ...answers.flatMap(({ list }) => list.jobs)].filter(
+      ({ parent }) => parent === (query.parent ?? parent),
+    )
     const coverage = isAsked ? { unreached, logs } : controllers.jobCoverage({ answers, unreached }, logs)
     const stale = markStale && (await this.#listStale(query, current, coverage.unreached))
     if (stale) markStale()
@@ -120,7 +123,7 @@ export class JobApi {
         return matches(one.view) ? [{ ...summaryOf(one.view, nodes), ...(query.details && detailsOf(one.view)) }] : []
       const { job } = one
       const details = query.details && { nodes: job.units.slice(0, NODES_LISTED_MAX).flatMap(({ node }) => node ?? []) }
-      return matches({ ...job, description: job })
+      return matches({ ...job, description: { labels: job.labels } })
         ? [jobListSchema.shape.jobs.element.parse({ ...job, ...details, unitsCount: job.units.length })]
         : []
     })
@@ -262,6 +265,7 @@ export function summaryOf(view: JobView, nodes: ApiDependencies['nodes']): JobSu
     id,
     name: description.name,
     labels: { ...description.labels },
+    ...(description.parent && { parent: description.parent.job }),
     owner,
     state,
     reason,

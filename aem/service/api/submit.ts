@@ -56,7 +56,7 @@ export class SubmitApi {
       origin = self,
     ): Promise<Submitted> => {
       this.#dependencies.audit?.describe(SUBMIT_ACTION, { object: job.id })
-      const lacks = job.description ? await this.#warningFor(job.description, verified.owner) : job.lacks
+      const lacks = job.description ? await this.warningFor(job.description, verified.owner) : job.lacks
       return {
         id: job.id,
         copies: logGroups.copiesOf(origin),
@@ -101,7 +101,7 @@ export class SubmitApi {
   }
 
   /** Returns a line for each thing that a job needs and the grid lacks. */
-  async #warningFor(description: JobDescription, owner: string): Promise<string> {
+  async warningFor(description: JobDescription, owner: string): Promise<string> {
     const { sendsMail, misfitOf } = this.#dependencies
     // A reservation does not wait: it is refused with its own reason.
     const misfit = description.reserve ? undefined : await misfitOf?.(description)

@@ -5,5 +5,5 @@ export { arrivedVia, forwardedInit, ownJob, publicJob, ReadAccess, type Reading 
 export * from './schemas/index.ts'
 export { nextNumber, pushed } from './server-sent.ts'
 export { STATEMENT_HEADER } from './statement-header.ts'
-export { checkWith, decodeStatement, encodeStatement, originOf, signerOf } from './statement.ts'
+export { checkWith, decodeStatement, encodeStatement, originOf, signerOf, chainPortsOf } from './statement.ts'
 export { formOf, readForm, type SubmittedForm } from './submitted-form.ts'

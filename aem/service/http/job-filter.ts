@@ -4,6 +4,7 @@ import { isFinal, isLabelName, JOB_STATES, type JobState, type JobView } from '.
 export interface JobFilter {
   /** A prefix of the job id. */
   readonly prefix?: string | undefined
+  readonly parent?: string | undefined
   readonly user?: string | undefined
   readonly state?: string | undefined
   readonly label?: string | undefined
@@ -15,7 +16,7 @@ export interface JobFilter {
 
 type Filtered = Pick<JobView, 'id' | 'owner' | 'state' | 'submittedAtMs'> & {
   readonly reserved?: unknown
-  readonly description: Pick<JobView['description'], 'labels'>
+  readonly description: Pick<JobView['description'], 'labels' | 'parent'>
 }
 
 /** Returns a predicate for the filter. Finished jobs are excluded unless `all` is set or `state` selects them. */
@@ -28,6 +29,7 @@ export function filterJobs(
   const labels = label === undefined ? [] : (readLabelFilter(label) ?? [])
   return (view) =>
     view.id.startsWith(prefix) &&
+    (filter.parent === undefined || view.description.parent?.job === filter.parent) &&
     (user === undefined || view.owner === user || heirOf?.(view.owner) === user) &&
     (reserved === undefined || reserved === (view.reserved !== undefined)) &&
     (states === undefined ? all || !isFinal(view.state) : states.has(view.state)) &&

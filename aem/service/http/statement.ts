@@ -8,6 +8,8 @@ import {
   signedNameOf,
   submittedIdOf,
   type CheckStatement,
+  withCountersignatures,
+  type ChainPorts,
 } from '../../protocol/index.ts'
 
 const signedStatement = shape.record({
@@ -55,7 +57,15 @@ export function signerOf(value: Plain & {}): string {
 }
 
 /** Adapts the daemon's trust service to the signature check that the job protocol expects. */
-export function checkWith({ trust, runtime }: Pick<Host, 'trust' | 'runtime'>): CheckStatement {
+export function checkWith(host: Pick<Host, 'trust' | 'runtime'>): CheckStatement {
+  return withCountersignatures(checkMembersWith(host), chainPortsOf(host))
+}
+
+export function chainPortsOf({ trust, runtime }: Pick<Host, 'trust' | 'runtime'>): ChainPorts {
+  return { runtime, ownersOf: (node) => trust.members?.ownersOf?.(node) ?? [] }
+}
+
+function checkMembersWith({ trust, runtime }: Pick<Host, 'trust' | 'runtime'>): CheckStatement {
   return (value, action, options) => {
     signedStatement(value, 'statement')
     // Pass the original object, because the trust service caches verifications by identity.
@@ -65,7 +75,7 @@ export function checkWith({ trust, runtime }: Pick<Host, 'trust' | 'runtime'>): 
       handovers?.has(signed.signer) &&
       (action === signedNameOf('update')
         ? submittedIdOf(readUpdate(signed.statement.body).jobId)
-        : jobIdOf(value as Plain & {}, runtime.crypto))
+        : (options.job ?? jobIdOf(value as Plain & {}, runtime.crypto)))
     const member = trust.check(signed, action, job ? { ...options, job } : options)
     const inherits = [...(handovers ?? [])].flatMap(([former, { heir }]) => (heir === member.id ? former : []))
     const isAdmin = trust.isAdminKey?.(member.id, signed.login ?? signed.signer)

@@ -17,7 +17,7 @@ import {
   type UnitUser,
   type UserIds,
 } from '../../execution/index.ts'
-import { OWNER_ONLY_ATTRIBUTE, type UnitGpu, type UnitOrder } from '../../protocol/index.ts'
+import { OWNER_ONLY_ATTRIBUTE, type UnitGpu, type UnitOrder, principalOf } from '../../protocol/index.ts'
 import { lookUpAccount } from './accounts.ts'
 import { ACCOUNTS_COUNT_MAX, SHARES_COUNT_MAX } from './schemas.ts'
 import {
@@ -120,9 +120,11 @@ export class NodeIsolation implements OwnerRules {
     return typeof user === 'string' ? `this node cannot use the member's local account: ${user}` : undefined
   }
 
-  networkOf({ owner, peers }: UnitOrder): Relay | 'host' | 'none' {
+  networkOf(order: UnitOrder): Relay | 'host' | 'none' {
     const network = this.#network
-    return network === 'private' ? { member: owner, node: this.#host.self, peers, ports: this.#ports() } : network
+    return network === 'private'
+      ? { member: principalOf(order), node: this.#host.self, peers: order.peers, ports: this.#ports() }
+      : network
   }
 
   nameOf(member: string): string | undefined {

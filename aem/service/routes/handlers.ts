@@ -20,6 +20,7 @@ import type { FolderService } from '../../data/folders/service/index.ts'
 import { pushed, STATEMENT_HEADER } from '../http/index.ts'
 import type { Checkpoints, SandboxCopies, SandboxFiles, SubmitterFiles } from '../../data/staging/service/index.ts'
 import type { GpuMonitor, JobTrials } from '../../execution/index.ts'
+import type { ChildApi } from '../children/index.ts'
 import type { NodeIsolation } from '../isolation/index.ts'
 import type { ResultService } from '../../data/results/service/index.ts'
 import type { LazySavedFiles } from '../../data/resume/service/index.ts'
@@ -31,6 +32,7 @@ export interface RouteHandlers {
   readonly jobs: JobApi
   readonly events: EventApi
   readonly folders: FolderService
+  readonly children: () => Promise<ChildApi>
   readonly inJob: InJobApi
   readonly units: UnitApi
   readonly localUnits: LocalUnitApi

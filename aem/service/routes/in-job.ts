@@ -1,8 +1,8 @@
 import { z } from '@hono/zod-openapi'
 import { createRouter, json, jsonBody, route } from '../../../lib/http/routes/index.ts'
 import { metricsSchema, sentEventSchema, sentQuerySchema, sizeSchema } from '../http/index.ts'
-import { requestOf, stream, type RouteHandlers } from './handlers.ts'
-import { bytes } from './openapi.ts'
+import { requestOf, stream, type RouteHandlers, requireUnitId } from './handlers.ts'
+import { bytes, unitIdParameter } from './openapi.ts'
 
 export const routes = {
   send: route('POST /events', {
@@ -23,6 +23,15 @@ export const routes = {
     request: { body: jsonBody(metricsSchema) },
     responses: json(z.object({}), 'Recorded'),
   }),
+  children: route('POST /units/{unitId}/children', {
+    summary: "Pass on a job's request about its children (only for the node that runs the unit)",
+    access: { callers: ['peer'] },
+    request: {
+      params: z.object(unitIdParameter),
+      query: z.object({ method: z.string().max(16), path: z.string().max(8_192).startsWith('/') }),
+    },
+    responses: bytes('application/octet-stream', 'The response of the route that `method` and `path` name'),
+  }),
   resizeOwn: route('POST /size', {
     summary: 'Resize the calling job (inside a job only)',
     access: { callers: ['job'] },
@@ -33,7 +42,7 @@ export const routes = {
 }
 
 /** Returns the routes that a program calls about its own job. */
-export function inJobRoutes({ events, inJob }: RouteHandlers) {
+export function inJobRoutes({ events, inJob, children }: RouteHandlers) {
   return createRouter()
     .openapi(routes.send, async (context) => {
       await inJob.send(context.req.valid('json'), requestOf(context))
@@ -45,6 +54,10 @@ export function inJobRoutes({ events, inJob }: RouteHandlers) {
     .openapi(routes.measure, (context) => {
       inJob.measure(context.req.valid('json'), requestOf(context))
       return context.json({}, 200)
+    })
+    .openapi(routes.children, async ({ req, env }) => {
+      const sender = { unitId: requireUnitId(req.valid('param').unitId), node: env.caller.peer ?? '' }
+      return (await (await children()).answer({ ...req.valid('query'), ...sender }, req.raw)) as never
     })
     .openapi(routes.resizeOwn, async (context) => {
       await inJob.resize(context.req.valid('json'), requestOf(context))

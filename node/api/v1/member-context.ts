@@ -1,7 +1,7 @@
 import { join } from 'node:path'
 import type { Fetch, MemberContext } from '../../../overlay/contract/index.ts'
 import { RoostError } from '../../../overlay/index.ts'
-import { keyringOf } from '../../client/index.ts'
+import { keyringOf, type ParentJobClient } from '../../client/index.ts'
 import { openUser, signStatement, userIn, type User } from '../../keys/index.ts'
 
 /** A daemon, and the keys with which to call it. */
@@ -15,6 +15,8 @@ export interface MemberConnection {
   readonly hasMember: boolean
   /** The user's `resume` setting. */
   readonly resume?: boolean | undefined
+  /** Set inside a job, which has no keys. */
+  readonly parentJob?: ParentJobClient
 }
 
 /** Returns a CLI command's context for one HTTP request. `headers` are added to everything that it sends. */
@@ -23,7 +25,7 @@ export function memberContext(
   signal: AbortSignal,
   headers: Readonly<Record<string, string>> = {},
 ): MemberContext {
-  const { node, fingerprint, userDir, stateDir = join(userDir, 'state') } = connection
+  const { node, fingerprint, parentJob, userDir, stateDir = join(userDir, 'state') } = connection
   const fetch: Fetch = (input, init) =>
     connection.fetch(input, {
       ...init,
@@ -49,6 +51,7 @@ export function memberContext(
       return signStatement(user, fingerprint, { action, body })
     },
     keys: keyringOf(userDir, fetch, fingerprint),
+    ...(parentJob && { sign: parentJob.sign, keys: parentJob.keys, submitNode: parentJob.submitNode }),
     output: {
       json: true,
       document: discard,

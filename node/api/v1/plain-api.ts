@@ -76,6 +76,7 @@ export class PlainApi {
     const [matches] = this.#app.router.match(method, path)
     // The first match is the body limit.
     const own = matches[1]?.[0][1]
+    if (!own && connection.parentJob) return forward(request)
     if (!own) return forward(await signed(this.#signer, request, client, `${method} ${path}`))
     // These routes call the daemon with all of the user's rights, so it cannot check the scope.
     requireScope(scopes, this.#scopes[`${own.method} ${own.path}`] ?? 'admin', `${method} ${PLAIN_PREFIX}${path}`)

@@ -1,4 +1,4 @@
-import type { ConnectInUnit, JobCaller, JobSocket, Log } from '../../../overlay/contract/index.ts'
+import type { AnswerJob, ConnectInUnit, JobCaller, JobSocket, Log } from '../../../overlay/contract/index.ts'
 import { closeServer, listenOnSocket, nodeListener, withPlainApi, type Surface } from '../../api/index.ts'
 import type { DaemonApplications } from './applications.ts'
 
@@ -20,8 +20,16 @@ export class JobSockets {
     this.#log = log
   }
 
-  async serve(path: string, job: JobCaller, connect?: ConnectInUnit): Promise<JobSocket & { close(): Promise<void> }> {
-    const surface: Surface = async (request, caller) => (await this.#surface)(request, caller)
+  async serve(
+    path: string,
+    job: JobCaller,
+    connect?: ConnectInUnit,
+    answer?: AnswerJob,
+  ): Promise<JobSocket & { close(): Promise<void> }> {
+    const surface: Surface = async (request, caller) => {
+      const routes = await this.#surface
+      return (await answer?.(request)) ?? routes(request, caller)
+    }
     const listener = nodeListener(surface, () => ({ via: 'job', job }), this.#log)
     // A job may use the plain API's paths, but nothing is signed for it.
     const server = await listenOnSocket(path, withPlainApi(listener, listener))

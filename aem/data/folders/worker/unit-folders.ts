@@ -4,7 +4,7 @@ import type { Log } from '../../../../overlay/contract/index.ts'
 import { RoostError } from '../../../../overlay/index.ts'
 import { diskError } from '../../disk/index.ts'
 import type { Manifest, TransferProgress } from '../../folders/index.ts'
-import { bytesText, type Snapshot, type UnitOrder } from '../../../protocol/index.ts'
+import { bytesText, type Snapshot, type UnitOrder, principalOf } from '../../../protocol/index.ts'
 import { HOME_NAME } from '../../../execution/environment.ts'
 import { sealResults } from '../../results/worker/index.ts'
 import { Patterns } from '../../staging/worker/index.ts'
@@ -127,5 +127,5 @@ export class UnitFolders {
 
 /** A copy passes only between units of one owner that come from one directory and run as one user. */
 function reuseKey({ order, confinement }: Unit): string {
-  return JSON.stringify([order.owner, order.folder?.directory, order.folder?.here, confinement?.user?.uid])
+  return JSON.stringify([principalOf(order), order.folder?.directory, order.folder?.here, confinement?.user?.uid])
 }

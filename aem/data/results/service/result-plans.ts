@@ -135,7 +135,8 @@ export class ResultPlans {
     const submittedId = submittedIdOf(id)
     if (client) return client.wasSentFrom(submittedId, directory)
     const view = (await agent.answersFor(submittedId)) ? await agent.find(submittedId) : logGroups.view(submittedId)
-    return view?.controller === self && view.description.stage.directory === directory
+    // A child's directory is a path on its parent's node.
+    return view?.controller === self && !view.description.parent && view.description.stage.directory === directory
   }
 
   /** Rebuilds a plan from this node's units and backups, for a job whose log is unavailable. */

@@ -1,6 +1,12 @@
 import { hash } from 'node:crypto'
 import { RoostError } from '../../../../overlay/index.ts'
-import { commandForItem, ITEM_SEPARATOR, type ItemsOrder, type UnitOrder } from '../../../protocol/index.ts'
+import {
+  commandForItem,
+  ITEM_SEPARATOR,
+  type ItemsOrder,
+  type UnitOrder,
+  principalOf,
+} from '../../../protocol/index.ts'
 import { INPUTS_TIMEOUT_MS, type FetchInput } from './inputs.ts'
 
 /** How many lists are cached. The oldest is evicted first. */
@@ -19,7 +25,7 @@ export class ItemLists {
 
   /** Returns the order with its item in the command and the environment. */
   async fillIn(order: UnitOrder, { input, argumentsCount }: ItemsOrder, signal: AbortSignal): Promise<UnitOrder> {
-    const key = `${order.owner} ${input.sha256}`
+    const key = `${principalOf(order)} ${input.sha256}`
     const list = this.#lists.get(key) ?? (await this.#fetch(order, input, signal))
     this.#lists.set(key, list)
     for (const old of [...this.#lists.keys()].slice(0, -LISTS_COUNT_MAX)) this.#lists.delete(old)

@@ -7,6 +7,7 @@ export type JobFields = Readonly<Record<string, Plain>>
 const EXTENDED_LISTS: ReadonlySet<string> = new Set(['stage.in', 'stage.out', 'secrets', 'volumes', 'mounts'])
 /** Fields whose scalar form is short for a mapping with this key. */
 const SHORT_FORMS: ReadonlyMap<string, string> = new Map([
+  ['children', 'count'],
   ['gpus', 'count'],
   ['tasks', 'count'],
 ])

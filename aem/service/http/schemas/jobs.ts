@@ -32,6 +32,8 @@ export const submittedSchema = z
 
 const submittedBy = z.string().max(64).optional().openapi({ description: 'The former owner, after a handover.' })
 
+const parent = jobId.optional().openapi({ description: 'The job that submitted this one.' })
+
 export const jobSchema = z
   .object({
     id: answeredJobId,
@@ -41,6 +43,7 @@ export const jobSchema = z
     labels: z.record(z.string(), z.string()).default({}),
     owner: z.string().max(64),
     submittedBy,
+    parent,
     controller: peer,
     description: descriptionSchema.optional().openapi({ description: 'Visible only to the owner, like `inputs`.' }),
     changes: z
@@ -110,6 +113,7 @@ const jobSummarySchema = z
     labels: z.record(z.string(), z.string()).default({}),
     owner: z.string(),
     submittedBy,
+    parent,
     volumes: z
       .array(z.string().max(64))
       .optional()
@@ -165,6 +169,7 @@ export const jobListSchema = z
 /** Query of the job list. Lists stay comma-separated strings, so they can be forwarded to other nodes unchanged. */
 export const jobListQuerySchema = z.object({
   prefix: z.string().max(64).optional().openapi({ description: 'Filter by id prefix.' }),
+  parent: jobId.optional().openapi({ description: 'List only the children of the job with this full id.' }),
   number: z.coerce
     .number()
     .refine((number) => isJobNumber(String(number)))

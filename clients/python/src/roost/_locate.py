@@ -21,6 +21,9 @@ def locate(context: str | None, data_dir: str | os.PathLike[str] | None) -> Api:
             return Api(env["ROOST_API_SOCKET"])
         if env.get("ROOST_API_URL"):
             return Api(env["ROOST_API_URL"], env.get("ROOST_API_TOKEN"))
+        if env.get("ROOST_SUBMITS_AS"):
+            # A job that may submit jobs has the command, even if it has replaced its PATH.
+            return _ask(str(Path(env["ROOST_PEERS"]).parent / "bin/roost"))
         if env.get("ROOST_SOCKET"):
             return Api(env["ROOST_SOCKET"])
         data_dir = env.get("ROOST_DATA")

@@ -31,6 +31,7 @@ class JobOptions(TypedDict, total=False):
     tasks: int | Mapping[str, Any]
     priority: int
     reservation: str
+    children: int | Mapping[str, int]
     queue_timeout: float | str | timedelta
     array: str | Sequence[int]
     after: Job | str | Sequence[Job | str | Mapping[str, Any]]

@@ -1,0 +1,251 @@
+import { randomBytes } from 'node:crypto'
+import { posix } from 'node:path'
+import { encode } from 'cborg'
+import type { Caller, Host, SignedStatement } from '../../../overlay/contract/index.ts'
+import { NONCE_BYTES, RoostError, type PeerId, type Plain } from '../../../overlay/index.ts'
+import { SEND_FOLDER_ACTION } from '../../data/folders/index.ts'
+import { readChunkMessage } from '../../data/folders/service/index.ts'
+import {
+  CHILD_ACTIONS,
+  childBodyOf,
+  countersign,
+  grantBodyOf,
+  isOwnMachine,
+  jobNumberOf,
+  jobsReadBy,
+  READ_ACTION,
+  readSubmission,
+  signedNameOf,
+  splitElement,
+  SUBMIT_ACTION,
+  submittedIdOf,
+  VerifiedSubmission,
+  type Family,
+  type JobAction,
+  type JobId,
+  type Submission,
+  type UnitId,
+} from '../../protocol/index.ts'
+import { submitJob, type SubmitApi, type SubmitDependencies } from '../api/index.ts'
+import {
+  chainPortsOf,
+  decodeStatement,
+  encodeStatement,
+  JOBS_LISTED_DEFAULT,
+  readForm,
+  STATEMENT_HEADER,
+  type JobList,
+  type Submitted,
+} from '../http/index.ts'
+import { relayedHeaders, STATUS_HEADER } from './parent-socket.ts'
+
+/** The routes below `/jobs/{id}` that read a child. */
+const READS =
+  /^(GET (|\/(description|events|why|results|inputs\/[^/]+|units\/\d+\/(output|files|files\/[^/]+)))|POST \/results\/(list|files|file|backup))$/
+
+interface Dependencies extends SubmitDependencies {
+  readonly host: Pick<Host, 'trust' | 'runtime' | 'audit'>
+  readonly submissions: Pick<SubmitApi, 'warningFor'>
+  /** Calls one of this node's job routes, without its access rules. */
+  readonly dispatch: (request: Request, caller: Caller) => Promise<Response>
+}
+
+/** A request from a unit that the log shows as running on `node`. */
+interface Call extends Family {
+  readonly node: PeerId
+  /** The parent's submission. */
+  readonly submission: Submission
+  readonly method: string
+  readonly url: URL
+  readonly request: Request
+}
+
+/**
+ * Serves a job's requests about its children, at its controller. Each is checked against the log, countersigned and
+ * passed to the ordinary route. The worker never gets a signature, so its rights end with the attempt.
+ */
+export class ChildApi {
+  readonly #dependencies: Dependencies
+
+  constructor(dependencies: Dependencies) {
+    this.#dependencies = dependencies
+  }
+
+  async answer(
+    { unitId, node, method, path }: { unitId: UnitId; node: PeerId; method: string; path: string },
+    request: Request,
+  ): Promise<Response> {
+    const { agent, host } = this.#dependencies
+    const family = agent.familyOf(unitId, node)
+    const { owner, submission } = agent.verify(family.parent.statement)
+    const url = new URL(`http://roost${path}`)
+    const call: Call = { ...family, node, submission, method, url, request }
+    switch (`${method} ${url.pathname}`) {
+      case 'POST /jobs':
+        // The signature of a member whose jobs are draining is still valid.
+        if (host.trust.removed?.().has(owner))
+          throw new RoostError('DENIED', "the job's owner may no longer use the grid")
+        return Response.json(await this.#submit(call))
+      case 'GET /jobs':
+        return this.#list(call)
+      case 'POST /folders/missing':
+      case 'POST /folders/chunks':
+        return this.#receiveFolder(call)
+      case 'POST /folders/replicate':
+        // The submission itself copies the folder. It has no signature that could expire meanwhile.
+        return Response.json({ isComplete: true, sentBytes: 0, totalBytes: 0 })
+      case 'GET /folders/shared':
+        return Response.json(this.#locate(call))
+      case 'GET /offers':
+      case 'GET /limits':
+      case 'POST /why':
+        return this.#dispatch(call)
+      default:
+        return this.#aboutChild(call)
+    }
+  }
+
+  async #submit(call: Call): Promise<Submitted> {
+    const { crypto, check, logGroups, submissions } = this.#dependencies
+    const { parent, submission, node, leadership } = call
+    const { statement: asked, files } = await readForm(call.request)
+    const submitter = { id: parent.id, submission, node, isTrusted: this.#isTrusted(call) }
+    const body = childBodyOf((asked as unknown as SignedStatement).statement, submitter, crypto)
+    const statement = this.#sign(call, SUBMIT_ACTION, body, jobsReadBy(readSubmission(body).description))
+    const verified = VerifiedSubmission.verify(statement, check)
+    const isInterim = leadership.isInterim === true
+    const { id, description, owner } = await submitJob({ statement, files }, verified, this.#dependencies, {
+      isInterim,
+    })
+    this.#record(call, SUBMIT_ACTION, id)
+    const lacks = await submissions.warningFor(description, owner)
+    return {
+      id,
+      copies: logGroups.copiesOf(leadership.origin),
+      copiesWanted: logGroups.copiesWanted,
+      ...(lacks && { lacks }),
+    }
+  }
+
+  async #list(call: Call): Promise<Response> {
+    const { searchParams } = call.url
+    searchParams.set('parent', call.parent.id)
+    const response = await this.#dispatch(call, { asPeer: true })
+    if (!response.ok) return response
+    const { jobs } = (await response.json()) as JobList
+    const own = new Set(call.children.map(({ id }) => id))
+    const isWhole = jobs.length < Number(searchParams.get('limit') ?? JOBS_LISTED_DEFAULT) || jobs.length === own.size
+    return Response.json({ jobs: jobs.filter(({ id }) => own.has(id)), unreached: [], isWhole } satisfies JobList)
+  }
+
+  async #receiveFolder(call: Call): Promise<Response> {
+    const message = await readChunkMessage(call.request)
+    const body = { ...bodyIn(message.statement ?? new Uint8Array()), controller: call.leadership.origin }
+    const statement = encodeStatement(this.#sign(call, SEND_FOLDER_ACTION, body))
+    return this.#dispatch(call, { asPeer: true, body: encode({ ...message, statement }) })
+  }
+
+  /** Lets a child run in place below the directory in which its parent does. */
+  #locate(call: Call): { shared?: { name: string; directory: string } } {
+    const { shared, directory: own } = call.submission.description.stage
+    const directory = posix.resolve('/', call.url.searchParams.get('directory') ?? '')
+    const isShared = shared && this.#isTrusted(call) && `${directory}/`.startsWith(`${own}/`)
+    return isShared ? { shared: { name: shared.name, directory } } : {}
+  }
+
+  async #aboutChild(call: Call): Promise<Response> {
+    const { method, url, parent } = call
+    const [, name, rest = ''] = /^\/jobs\/([^/]+)(.*)$/.exec(url.pathname) ?? []
+    const action = CHILD_ACTIONS.find((one) => method === 'POST' && rest === `/${one}`)
+    if (name === undefined || !(action || READS.test(`${method} ${rest}`)))
+      throw new RoostError('DENIED', `${method} /aem${url.pathname} is not available to jobs`, {
+        hint: `a job can submit and read its children, and use these actions: ${CHILD_ACTIONS.join(', ')}`,
+      })
+    const id = resolveIn(call, name)
+    url.pathname = `/jobs/${id}${rest}`
+    if (action) return this.#perform(call, action, id)
+    // A child can depend on its parent, so the parent may look itself up, as any member could.
+    const reading = id === parent.id ? undefined : { jobId: submittedIdOf(id), via: this.#dependencies.self }
+    const response = await this.#dispatch(call, { statement: reading && this.#sign(call, READ_ACTION, reading, [id]) })
+    return new Response(response.body, {
+      headers: { ...relayedHeaders(response), [STATUS_HEADER]: String(response.status) },
+    })
+  }
+
+  async #perform(call: Call, action: JobAction, jobId: JobId): Promise<Response> {
+    const asked = bodyIn(new Uint8Array(await call.request.arrayBuffer()))
+    const reason = `${action === 'cancel' ? 'cancelled ' : ''}by its parent`
+    const statement = this.#sign(call, signedNameOf(action), { reason, ...asked, jobId }, [jobId])
+    const response = await this.#dispatch(call, { body: encodeStatement(statement) })
+    if (response.ok) this.#record(call, signedNameOf(action), jobId)
+    return response
+  }
+
+  #isTrusted({ parent, submission, node }: Call): boolean {
+    const { self, host } = this.#dependencies
+    if (grantBodyOf(submission.description, submission.controller).isIsolated) return false
+    return [node, self].every((one) => isOwnMachine(parent.view.owner, one, chainPortsOf(host)))
+  }
+
+  /** Countersigns a request. `ids` are the jobs that it refers to; any that is not a child makes its check fail. */
+  #sign(call: Call, action: string, body: Plain, ids: readonly JobId[] = []): NonNullable<Plain> {
+    const { runtime } = this.#dependencies.host
+    const named = new Set(ids.map(submittedIdOf))
+    return countersign(
+      { action, body, atMs: Math.floor(runtime.wallMs), nonce: new Uint8Array(randomBytes(NONCE_BYTES)) },
+      {
+        owner: call.parent.view.owner,
+        grant: call.submission.grant ?? {},
+        delegation: call.leadership.delegation,
+        children: call.children.filter(({ id }) => named.has(id)).map(({ statement }) => statement),
+      },
+      runtime,
+    )
+  }
+
+  /** With `asPeer`, the route answers as it would another replica of the log. */
+  async #dispatch(
+    { method, url, request }: Call,
+    { asPeer, body, statement }: { asPeer?: true; body?: Uint8Array; statement?: NonNullable<Plain> | undefined } = {},
+  ): Promise<Response> {
+    const { dispatch, self } = this.#dependencies
+    const headers = relayedHeaders(request)
+    if (statement) headers[STATEMENT_HEADER] = Buffer.from(encodeStatement(statement)).toString('base64')
+    const content =
+      method === 'GET' ? null : ((body as Uint8Array<ArrayBuffer> | undefined) ?? (await request.arrayBuffer()))
+    return dispatch(
+      new Request(url, { method, headers, body: content, signal: request.signal }),
+      asPeer ? { via: 'peer', peer: self } : { via: 'process' },
+    )
+  }
+
+  #record({ parent, node }: Call, action: string, object: JobId): void {
+    this.#dependencies.host.audit?.record({
+      action,
+      object,
+      member: parent.view.owner,
+      from: node,
+      detail: `parent=${parent.id}`,
+    })
+  }
+}
+
+/** Returns the body of a job's unsigned request. */
+function bodyIn(bytes: Uint8Array): Record<string, Plain> {
+  return { ...((decodeStatement(bytes) as unknown as SignedStatement).statement.body as Record<string, Plain>) }
+}
+
+/** Resolves an id, a prefix or a job number among a job and its children. */
+function resolveIn({ parent, children }: Family, name: string): JobId {
+  const { submitted, element } = splitElement(name.toLowerCase())
+  const ids = [parent, ...children]
+    .map(({ id }) => id)
+    .filter((id) => id.startsWith(submitted) || String(jobNumberOf(id)) === submitted)
+  if (ids.length === 0 || !/^\w+$/.test(submitted) || !/^(_\d+)?$/.test(element))
+    throw new RoostError('JOB_NOT_FOUND', `job ${parent.id} has no child ${name.slice(0, 64)}`, {
+      hint: 'a job sees only the jobs that it has submitted; list them with `roost ps --all`',
+    })
+  if (ids.length > 1)
+    throw new RoostError('ID_AMBIGUOUS', `several jobs match ${name}`, { data: { ids: ids.slice(0, 10) } })
+  return ids[0] + element
+}

@@ -1,0 +1,2 @@
+export { ChildApi } from './child-api.ts'
+export { ParentSocket } from './parent-socket.ts'

@@ -1,0 +1,100 @@
+import { setTimeout as pause } from 'node:timers/promises'
+import type { Host } from '../../../overlay/contract/index.ts'
+import { asRoostError, RoostError, type PeerId } from '../../../overlay/index.ts'
+import type { JobAgent, UnitOrder } from '../../protocol/index.ts'
+import type { ControllerClient } from '../peers/index.ts'
+
+/** How long a request waits for a controller. Workflow engines give up on a job at the first error. */
+const CONTROLLER_WAIT_MS = 120_000
+const RETRY_MS = 500
+const BODY_BYTES_MAX = 8 * 1024 * 1024
+const RETRYABLE_CODES: ReadonlySet<string> = new Set([
+  'CONTROLLER_SUPERSEDED',
+  'GROUP_UNREACHABLE',
+  'PEER_UNREACHABLE',
+  'CONNECTION_LOST',
+  'CALL_TIMEOUT',
+  'CANCELLED',
+  'BUSY',
+])
+/** The headers that travel between a unit and its controller. */
+const HEADERS = ['content-type', 'accept', 'last-event-id']
+
+interface Dependencies {
+  readonly host: Pick<Host, 'nodes' | 'trust'>
+  readonly agent: Pick<JobAgent, 'controllerFor'>
+  readonly controllers: Pick<ControllerClient, 'ask'>
+}
+
+/** Answers the further requests that the socket of a job with `children` takes. Its controller decides what is allowed. */
+export class ParentSocket {
+  readonly #dependencies: Dependencies
+
+  constructor(dependencies: Dependencies) {
+    this.#dependencies = dependencies
+  }
+
+  /** Returns undefined for a request that is left to the routes that every job has. */
+  async answer(order: UnitOrder, request: Request): Promise<Response | undefined> {
+    const { nodes, trust } = this.#dependencies.host
+    const { pathname, search } = new URL(request.url)
+    const route = `${request.method} ${pathname}`
+    if (/^\/aem\/(jobs|folders|offers|limits|why)(\/|$)/.test(pathname))
+      return this.#forward(order, pathname.slice('/aem'.length) + search, request)
+    if (route === 'GET /nodes')
+      return Response.json({
+        nodes: nodes.list().map(({ id, name, state, attributes }) => ({ id, name, state, attributes })),
+      })
+    if (route === 'GET /members')
+      return Response.json({ members: [{ id: order.owner, name: trust.members?.get(order.owner)?.name ?? '' }] })
+    if (/^\/jobs(\/|$)/.test(pathname))
+      throw new RoostError('DENIED', '/v1/jobs is not served on $ROOST_SOCKET', {
+        hint: 'run `eval "$(roost api env)"` in the job, and use $ROOST_API_SOCKET',
+      })
+    return undefined
+  }
+
+  async #forward(order: UnitOrder, path: string, request: Request): Promise<Response> {
+    const { agent, controllers } = this.#dependencies
+    const url = `/units/${order.unitId}/children?${new URLSearchParams({ method: request.method, path })}`
+    const init = { method: 'POST', headers: relayedHeaders(request), body: await readBody(request) }
+    const untilMs = performance.now() + CONTROLLER_WAIT_MS
+    for (;;) {
+      const controller: PeerId = agent.controllerFor(order)
+      // A controller that has fallen asleep neither answers nor closes the connection.
+      const replaced = new AbortController()
+      const watch = setInterval(() => agent.controllerFor(order) !== controller && replaced.abort(), RETRY_MS)
+      try {
+        const signal = AbortSignal.any([request.signal, replaced.signal])
+        const response = await controllers.ask(controller, url, { ...init, signal })
+        const status = Number(response.headers.get(STATUS_HEADER) ?? response.status)
+        return new Response(response.body, { status, headers: relayedHeaders(response) })
+      } catch (thrown) {
+        const isRetryable = RETRYABLE_CODES.has(asRoostError(thrown).code)
+        if (!isRetryable || request.signal.aborted || performance.now() > untilMs) throw thrown
+      } finally {
+        clearInterval(watch)
+      }
+      await pause(RETRY_MS, undefined, { ref: false })
+    }
+  }
+}
+
+/** Carries the status of a read. It may fail because a child's node is down, which is no reason to wait for a controller. */
+export const STATUS_HEADER = 'roost-child-status'
+
+export function relayedHeaders({ headers }: Request | Response): Record<string, string> {
+  return Object.fromEntries([...headers].filter(([name]) => HEADERS.includes(name)))
+}
+
+async function readBody({ body }: Request): Promise<Uint8Array<ArrayBuffer>> {
+  const parts: Uint8Array[] = []
+  let bytes = 0
+  for await (const part of body ?? []) {
+    bytes += part.length
+    if (bytes > BODY_BYTES_MAX)
+      throw new RoostError('MESSAGE_TOO_LARGE', `the request body exceeds the limit of ${BODY_BYTES_MAX} bytes`)
+    parts.push(part)
+  }
+  return Buffer.concat(parts)
+}

@@ -1,0 +1,200 @@
+import { describe, expect, test } from 'vitest'
+import {
+  childBodyOf,
+  countersign,
+  GRANT_ACTION,
+  grantBodyOf,
+  jobIdOf,
+  readDescription,
+  SUBMIT_ACTION,
+  withCountersignatures,
+  type CheckStatement,
+  type JobAgent,
+  type JobId,
+} from '../../../../aem/protocol/index.ts'
+import type { PeerId, Plain, Runtime } from '../../../../overlay/index.ts'
+import { SLOW } from '../../../support/long-test.ts'
+import { JobGrid, USER } from '../job-grid.ts'
+
+const LOAN = { volume: 'home', atMs: 0, nonce: new Uint8Array(16), signature: new Uint8Array(64) }
+const OTHER_JOB = '0'.repeat(26)
+const run = 'exit 0 after 3000'
+
+/** Starts a parent on a simulated grid. `tamper` changes what controllers sign, to plant a bug. */
+async function startParent(fields: object, { seed = 1, tamper = (body: any): Plain => body } = {}) {
+  const runtimes = new Map<PeerId, Runtime>()
+  const checks = new Map<PeerId, CheckStatement>()
+  const grid = new JobGrid({
+    seed,
+    machineCount: 4,
+    cores: 4,
+    isReplicated: true,
+    startQuotas: ({ self }, env) => void runtimes.set(self, env),
+    wrapPorts({ self }, { check }) {
+      checks.set(self, withCountersignatures(check, { runtime: runtimes.get(self)!, ownersOf: () => [] }))
+      return { check: checks.get(self)! }
+    },
+  })
+  await grid.sim.run(5_000)
+  const origin = grid.ids[0]!
+  const leader = (): PeerId => grid.ids.find((id) => grid.controls(id, origin))!
+  const agent = (): JobAgent => grid.services.get(leader())!
+  const description = { run: 'exit 0 after 600000', ...fields }
+  const grant = grid.statement(GRANT_ACTION, grantBodyOf(readDescription(description), origin))
+  const verified = agent().verify(
+    grid.statement(SUBMIT_ACTION, { controller: origin, description, inputs: [], grant, loans: [LOAN] }),
+  )
+  const accepted = agent().submit(verified)
+  await grid.sim.run(1_000)
+  const { id } = await accepted
+  let serial = 0
+  const nonce = (): Uint8Array => Uint8Array.of(serial++)
+  const unit = () => agent().view(id)!.units[0]!
+  const sign = (action: string, body: Plain, { by = leader(), children = [] as Plain[] } = {}) => {
+    const { delegation } = agent().leaderships.find((one) => one.origin === origin)!
+    return countersign(
+      { action, body, atMs: 0, nonce: nonce() },
+      { owner: USER, grant, delegation, children },
+      runtimes.get(by)!,
+    )
+  }
+  const { crypto } = runtimes.get(origin)!
+  const bodyOf = (
+    child: object,
+    { key = undefined as string | undefined, node = unit().node!, isTrusted = false } = {},
+  ) =>
+    childBodyOf(
+      { body: { description: { run, ...child }, inputs: [], key }, nonce: nonce() },
+      { id, submission: verified.submission, node, isTrusted },
+      crypto,
+    )
+  /** Submits children at the same moment, and returns the id or the error of each. */
+  async function submit(...bodies: Plain[]): Promise<string[]> {
+    const outcomes = bodies.map(
+      async (body) => (await agent().submit(agent().verify(sign(SUBMIT_ACTION, tamper(body))))).id,
+    )
+    const settled = Promise.all(outcomes.map((outcome) => outcome.catch(String)))
+    await grid.sim.run(1_500)
+    return settled
+  }
+  const stateOf = (job: JobId) => agent().view(job)?.state
+  return { grid, origin, id, agent, leader, unit, sign, bodyOf, submit, stateOf, crypto, check: checks.get(origin)! }
+}
+
+test('a child gets no more than its parent, and a countersignature opens no other job', async () => {
+  const mounts = ['home:/in=/in:ro', 'home:/out=/out']
+  const { grid, origin, agent, sign, bodyOf, check, crypto } = await startParent({
+    children: { count: 5, cores: 2 },
+    mounts,
+  })
+  const verify = (...given: Parameters<typeof bodyOf>) => agent().verify(sign(SUBMIT_ACTION, bodyOf(...given)))
+  for (const [child, text] of [
+    [{ priority: 1 }, 'higher priority'],
+    [{ children: 1 }, 'children of its own'],
+    [{ cores: 3 }, 'allows 2 at once'],
+    [{ exclusive: true }, 'whole nodes'],
+    [{ reservation: OTHER_JOB }, 'reservation'],
+    [{ stage: { from: { a: 'file:///data/a' } } }, 'file: URL'],
+    [{ stage: { from: { a: `job:${OTHER_JOB}/a` } } }, 'only its own children'],
+    [{ stage: { results: [OTHER_JOB] } }, 'only its own children'],
+    [{ checkpoint: { from: `${OTHER_JOB}/1` } }, 'only its own children'],
+    [{ stage: { here: true, directory: '/a', shared: { name: 'a:/a', user: USER } } }, 'shared file system'],
+    [{ mounts: ['home:/in'] }, 'write to home:/in'],
+    [{ mounts: ['home:/outer:ro'] }, 'read home:/outer'],
+    [{ volumes: ['home'] }, 'write to home:/'],
+  ] as const)
+    expect(() => verify(child), text).toThrow(text)
+  expect(() => verify({}, { isTrusted: true })).toThrow('without isolation')
+  const child = verify({ mounts: ['home:/out/a', 'home:/in:ro'] })
+  expect(child).toMatchObject({ owner: USER, submission: { loans: [LOAN] } })
+  expect(verify({}).submission.loans).toEqual([])
+
+  const by = grid.ids.find((node) => !grid.replicasOf(origin)[0]!.includes(node))!
+  expect(() => agent().verify(sign(SUBMIT_ACTION, bodyOf({}), { by }))).toThrow('may not countersign')
+  const changed = { ...(child.statement as object), statement: { action: SUBMIT_ACTION, body: bodyOf({}) } }
+  expect(() => agent().verify(changed)).toThrow('was not countersigned')
+  expect(() => agent().verify(grid.statement(SUBMIT_ACTION, bodyOf({})))).toThrow('roost sets this field')
+  const act = (action: string, jobId: JobId) =>
+    check(sign(action, { jobId }, { children: [child.statement] }), action, { fresh: false })
+  expect(act('job.read', jobIdOf(child.statement, crypto)).owner).toBe(USER)
+  expect(() => act('job.read', OTHER_JOB)).toThrow('only its own children')
+  expect(() => act('job.exec', jobIdOf(child.statement, crypto))).toThrow('not available to jobs')
+})
+
+describe('in a simulated grid', SLOW, () => {
+  test('the count holds for concurrent requests, and after expiry, a failover and a new attempt', async () => {
+    const { grid, origin, id, agent, unit, bodyOf, submit } = await startParent({ children: 5 })
+    const [first, ...others] = await submit(
+      bodyOf({}, { key: 'a' }),
+      bodyOf({ array: '1-3' }),
+      bodyOf({ array: '1-2' }),
+    )
+    expect(others).toEqual([expect.stringMatching(/^\w{26}$/), expect.stringContaining('has submitted 4')])
+    await grid.sim.run(10_000)
+    await agent().forget(first!)
+    const before = unit()
+    grid.sign('requeue', id, origin)
+    await grid.sim.run(20_000)
+    grid.crash(origin)
+    await grid.sim.run(200_000)
+    expect(() => agent().familyOf(before.unitId!, before.node!)).toThrow('not a running unit')
+    expect(agent().familyOf(unit().unitId!, unit().node!).children).toHaveLength(2)
+    const node = grid.ids.find((one) => one !== unit().node)!
+    expect(await submit(bodyOf({}, { key: 'a' }), bodyOf({}, { node }), bodyOf({}), bodyOf({}))).toEqual([
+      first,
+      expect.stringContaining('cannot submit jobs'),
+      expect.stringMatching(/^\w{26}$/),
+      expect.stringContaining('has submitted 5'),
+    ])
+  })
+
+  test.each([10, 30, 50, 5_000])(
+    'children share the fate of a cancellation if the controller fails after %i ms',
+    async (ms) => {
+      const { grid, origin, id, agent, bodyOf, submit, stateOf } = await startParent({ children: 9 })
+      const ids = await submit(bodyOf({ hold: true }), bodyOf({ array: '1-2', hold: true }))
+      grid.cancel(id, origin)
+      await grid.sim.run(ms)
+      grid.crash(origin)
+      await grid.sim.run(60_000)
+      const state = agent().view(id)!.cancelling || ms === 5_000 ? 'cancelled' : 'held'
+      expect(ids.map(stateOf)).toEqual([state, state])
+    },
+  )
+
+  /** Returns the most cores that children had at once, across their parent's end and a failover. */
+  async function peakCores(options: Parameters<typeof startParent>[1]): Promise<number> {
+    const parent = { run: 'exit 0 after 4000', children: { count: 99, cores: 3 } }
+    const { grid, leader, id, bodyOf, submit, stateOf } = await startParent(parent, options)
+    const ids = await submit(
+      ...[{ array: '1-8' }, { cores: 2 }, { nodes: 2 }, { cores: 3 }].map((child) => bodyOf(child)),
+    )
+    const failing = leader()
+    let peak = 0
+    for (let step = 0; step < 300; step++) {
+      if (step === 10) grid.crash(failing)
+      if (step === 70) grid.restart(failing)
+      await grid.sim.run(250)
+      if (step >= 70 && step < 74) continue
+      const orders = [...grid.services.values()].flatMap((one) => one.running()).map(({ order }) => order)
+      peak = Math.max(
+        peak,
+        orders.reduce((sum, { jobId, cores }) => sum + (jobId === id ? 0 : cores), 0),
+      )
+    }
+    expect([id, ...ids].map(stateOf)).toEqual(Array(5).fill('done'))
+    return peak
+  }
+
+  test.each([1, 2, 3])('children stay within their cores, and outlive their parent (seed %i)', async (seed) => {
+    expect(await peakCores({ seed })).toBe(3)
+  })
+
+  test('the invariant catches a controller that drops the limit', async () => {
+    const tamper = (body: any): Plain => {
+      delete body.description.parent.cores
+      return body
+    }
+    expect(await peakCores({ tamper })).toBeGreaterThan(3)
+  })
+})
