@@ -1,3 +1,4 @@
+import { resolve } from 'node:path'
 import { asRoostError, RoostError } from '../../../overlay/index.ts'
 import type { CommandContext } from '../../../overlay/contract/index.ts'
 import { isFinal, isJobId, submittedIdOf, unitIdOf } from '../../protocol/index.ts'
@@ -19,7 +20,16 @@ export async function findPlan(context: CommandContext, name: string, attempt?: 
 async function requestPlan(context: CommandContext, text: string, attempt: number | undefined): Promise<ResultPlan> {
   const id = isJobId(submittedIdOf(text)) ? text : (await requestJson<ResultPlan>(context, `/jobs/${text}/results`)).id
   const query = attempt === undefined ? '' : `?attempt=${attempt}`
-  return requestJson<ResultPlan>(context, `/jobs/${id}/results${query}`, { headers: await readingHeaders(context, id) })
+  const plan = await requestJson<ResultPlan>(context, `/jobs/${id}/results${query}`, {
+    headers: await readingHeaders(context, id),
+  })
+  const { ROOST_SUBMITS_AS: isInParent, ROOST_SANDBOX: sandbox } = process.env
+  if (!isInParent || !plan.folder?.directory) return plan
+  // A job hears this from its controller, which must not direct files to any place outside the sandbox.
+  return {
+    ...plan,
+    folder: { ...plan.folder, isLocal: `${resolve(plan.folder.directory)}/`.startsWith(`${sandbox}/`) },
+  }
 }
 
 /** Builds the plan for a daemon of the first release, which has not been restarted since the upgrade. */

@@ -68,7 +68,7 @@ describe.skipIf(whyUnavailable(['snakemake', 'fusermount3', 'bwrap']))('jobs tha
     expect(jobs).toHaveLength(4)
     expect((await here.ask(`/v1/aem/jobs/${jobs[1].id}/results`)).folder.isLocal).toBe(false)
     expect((await here.run('rerun', jobs[1].id)).stderr).toContain('cannot be submitted again')
-    expect(JSON.stringify(await here.json('audit'))).toContain(`parent=${jobs[0].parent}`)
+    expect(JSON.stringify(await here.json('vo', 'audit'))).toContain(`parent=${jobs[0].parent}`)
   })
 
   test("Snakemake runs as a job while its owner's daemon is stopped, after its own node's has restarted", async () => {
@@ -77,7 +77,7 @@ describe.skipIf(whyUnavailable(['snakemake', 'fusermount3', 'bwrap']))('jobs tha
     await here.json('fs', 'put', join(import.meta.dirname, 'workflows/Snakefile'), 'work:/Snakefile')
     // The parent takes both cores of n2, so its children run on n3.
     const run = `cd /mnt/work
-      until sinfo -hN -n n1 -o %T | grep -qv idle; do sleep 2; done
+      while sinfo -hN -n n1 -o %T | grep -q idle; do sleep 2; done
       snakemake --slurm -j 2 --scheduler greedy --max-status-checks-per-second 1 && grep ROOST result.txt`
     const job = { run, cores: 2, children: 2, where: 'Name == "n2"', mounts: ['work:/=/mnt/work'] }
     const { id } = await here.ask('/v1/jobs', { job })
