@@ -1,8 +1,9 @@
 import { setTimeout as pause } from 'node:timers/promises'
 import type { Host } from '../../../overlay/contract/index.ts'
-import { asRoostError, RoostError, type PeerId } from '../../../overlay/index.ts'
+import { asRoostError, RoostError } from '../../../overlay/index.ts'
 import type { JobAgent, UnitOrder } from '../../protocol/index.ts'
 import type { ControllerClient } from '../peers/index.ts'
+import { bodyOf } from '../http/index.ts'
 
 /** How long a request waits for a controller. Workflow engines give up on a job at the first error. */
 const CONTROLLER_WAIT_MS = 120_000
@@ -60,20 +61,28 @@ export class ParentSocket {
     const init = { method: 'POST', headers: relayedHeaders(request), body: await readBody(request) }
     const untilMs = performance.now() + CONTROLLER_WAIT_MS
     for (;;) {
-      const controller: PeerId = agent.controllerFor(order)
+      const controller = agent.controllerFor(order)
       // A controller that has fallen asleep neither answers nor closes the connection.
       const replaced = new AbortController()
-      const watch = setInterval(() => agent.controllerFor(order) !== controller && replaced.abort(), RETRY_MS)
+      const watch = setInterval(() => {
+        if (agent.controllerFor(order) !== controller) replaced.abort()
+      }, RETRY_MS)
+      let following: Promise<void> | undefined
       try {
         const signal = AbortSignal.any([request.signal, replaced.signal])
         const response = await controllers.ask(controller, url, { ...init, signal })
         const status = Number(response.headers.get(STATUS_HEADER) ?? response.status)
-        return new Response(response.body, { status, headers: relayedHeaders(response) })
+        const head = { status, headers: relayedHeaders(response) }
+        if (!path.includes('follow=true')) return new Response(response.body, head)
+        // The client sees the stream break, and resumes it at the next controller.
+        const { readable, writable } = new TransformStream<Uint8Array, Uint8Array>()
+        following = bodyOf(response).pipeTo(writable, { signal })
+        return new Response(readable, head)
       } catch (thrown) {
         const isRetryable = RETRYABLE_CODES.has(asRoostError(thrown).code)
         if (!isRetryable || request.signal.aborted || performance.now() > untilMs) throw thrown
       } finally {
-        clearInterval(watch)
+        void Promise.allSettled([following]).then(() => clearInterval(watch))
       }
       await pause(RETRY_MS, undefined, { ref: false })
     }

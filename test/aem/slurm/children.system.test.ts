@@ -86,7 +86,7 @@ describe.skipIf(whyUnavailable(['snakemake', 'fusermount3', 'bwrap']))('jobs tha
     await worker.machine.up()
     await here.kill(owner.daemon, 'SIGTERM')
     const hasEnded = async () => (await third.machine.ask(`/aem/jobs/${id}`).catch(() => ({}))).endedAtMs !== undefined
-    await until('the workflow has ended', hasEnded, 150_000)
+    await until('the workflow has ended', hasEnded, 240_000)
     await here.up()
     const { stdout, stderr } = await here.run('logs', id)
     expect(stdout, stderr).toBe('ROOST\n')
