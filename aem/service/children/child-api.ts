@@ -96,6 +96,7 @@ export class ChildApi {
         return Response.json({ isComplete: true, sentBytes: 0, totalBytes: 0 })
       case 'GET /folders/shared':
         return Response.json(this.#locate(call))
+      case 'GET /folders/chunking':
       case 'GET /offers':
       case 'GET /limits':
       case 'POST /why':
@@ -140,7 +141,8 @@ export class ChildApi {
 
   async #receiveFolder(call: Call): Promise<Response> {
     const message = await readChunkMessage(call.request)
-    const body = { ...bodyIn(message.statement ?? new Uint8Array()), controller: call.leadership.origin }
+    const { sha256 = '' } = bodyIn(message.statement ?? new Uint8Array())
+    const body = { sha256, controller: call.leadership.origin }
     const statement = encodeStatement(this.#sign(call, SEND_FOLDER_ACTION, body))
     return this.#dispatch(call, { asPeer: true, body: encode({ ...message, statement }) })
   }

@@ -27,6 +27,7 @@ export function Details({ job, names }: Props): JSX.Element {
               </span>,
             ],
             ['Owner', <a href={href(['jobs'], { user: job.owner })}>{names.member(job.owner)}</a>],
+            job.parent !== undefined && ['Parent', <a href={href(['jobs', job.parent])}>{job.parent}</a>],
             ['Submitted', `${formatTime(job.submittedAtMs)} on ${names.node(job.controller)}`],
             job.startedAtMs !== undefined &&
               job.attempt <= 1 && ['Waited', formatDuration(job.startedAtMs - job.submittedAtMs)],
