@@ -1,5 +1,6 @@
 import type { CommandContext } from '../../../overlay/contract/index.ts'
 import { isFinal } from '../../protocol/index.ts'
+import type { Job } from '../../service/index.ts'
 import { sendJobActionToAll, shortId } from '../../client/index.ts'
 
 /**
@@ -11,7 +12,8 @@ export async function cancel(
   names: readonly string[],
   { reason }: { readonly reason?: string },
 ): Promise<void> {
-  const describe = ({ id, state }: { id: string; state: Parameters<typeof isFinal>[0] }): string =>
-    `${shortId(id)} ${isFinal(state) ? `has ended: ${state}` : 'is being cancelled'}`
+  const describe = ({ id, state, description }: Job): string =>
+    `${shortId(id)} ${isFinal(state) ? `has ended: ${state}` : 'is being cancelled'}` +
+    (description?.children ? '; any unfinished children are being cancelled' : '')
   await sendJobActionToAll(context, 'cancel', { names, reason, describe })
 }

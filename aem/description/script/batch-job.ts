@@ -152,7 +152,7 @@ function noteSiteAssumptions(
   draft: Draft,
   pieces: readonly string[],
   script: ActivatedScript,
-  { files, env }: ReadOptions,
+  { files, env, overrides = {} }: ReadOptions,
 ): void {
   const lines = pieces
     .map((piece, index) => (index % 2 ? '.' : piece))
@@ -171,5 +171,10 @@ function noteSiteAssumptions(
     return (isOwn && !path.endsWith('/.bashrc')) || /^\s*(mkdir|rm) |\bactivate\b/.test(line)
   })
   noteActivation(draft, script)
-  noteFirst(SUBMISSION, 'this does not submit to roost; chain jobs with `roost submit --dependency`')
+  const hasSbatch = draft.has('children') || 'children' in overrides
+  noteFirst(
+    SUBMISSION,
+    'this does not submit to roost; chain jobs with `roost submit --dependency`, or allow sbatch with --children',
+    (line) => hasSbatch && SUBMISSION.exec(line)?.[1] === 'sbatch',
+  )
 }
