@@ -189,6 +189,7 @@ if [ -e "$dir/lease" ]; then
     enforce_lease </dev/null >/dev/null 2>&1 &
     lease_watcher=$!
   else
+    kill "$watcher"
     echo 'unleased 0 .' 1<>"$dir/exit"
     exit
   fi
