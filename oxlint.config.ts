@@ -28,7 +28,7 @@ const SCHEDULER_LAYERS = {
   why: 'base scheduling jobspec model ports reservations',
   worker: 'base scheduling jobspec model actions ports policy quota reservations why',
   placement: 'base scheduling jobspec model actions ports policy quota log why',
-  controller: 'base jobspec model actions ports policy log placement',
+  controller: 'base jobspec model actions ports policy quota log why placement',
   agent: '[a-z]*',
 }
 

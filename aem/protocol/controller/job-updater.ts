@@ -1,4 +1,4 @@
-import { asRoostError, RoostError, Semaphore, type Plain } from '../../../overlay/index.ts'
+import { asRoostError, Semaphore, type Plain } from '../../../overlay/index.ts'
 import { APPEND_BYTES_MAX, plainBytes, type JobId } from '../base/index.ts'
 import { amend, changedFields, UPDATE_FORMAT, JOB_FORMAT_ATTRIBUTE } from '../jobspec/index.ts'
 import type { ControlledJob } from '../log/index.ts'

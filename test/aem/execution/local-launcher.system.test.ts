@@ -113,7 +113,7 @@ describe('limits', () => {
     const started = startLauncher()
     const order = orderFor('true', { limits: { timeMs: 3_600_123 } })
     expect(await run(started, order)).toEqual({ kind: 'exited', code: 0 })
-    await until(() => !execFileSync('ps', ['-eo', 'stat,args'], { encoding: 'utf8' }).includes('sleep 3600.123'))
+    await until(() => !execFileSync('ps', ['-wweo', 'stat,args'], { encoding: 'utf8' }).includes(' 3600123 '))
   })
 
   test('oversized output is rotated while the unit keeps writing', async () => {
