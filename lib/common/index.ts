@@ -1,3 +1,4 @@
+export { countBufferGarbage } from './buffer-garbage.ts'
 export { DiskCipher } from './disk-cipher.ts'
 export { mailMessage } from './mail-message.ts'
 export { measureFreeMemory, measureTotalMemory } from './memory.ts'

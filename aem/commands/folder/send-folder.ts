@@ -3,7 +3,7 @@ import { homedir } from 'node:os'
 import { dirname, join } from 'node:path'
 import { encode } from 'cborg'
 import type { Output } from '../../../overlay/contract/index.ts'
-import { asRoostError, RoostError } from '../../../overlay/index.ts'
+import { asRoostError, free, RoostError } from '../../../overlay/index.ts'
 import { ask, barText, ProgressLine, sizeText } from '../../../lib/terminal/index.ts'
 import { isWithin } from '../../data/disk/index.ts'
 import {
@@ -148,7 +148,7 @@ class Upload {
     const [sending, earlierBytes] = [this.#bar('sending'), this.#sentBytes]
     await transfer(
       async (chunks) => chunks.map((chunk) => local.read(chunk)),
-      sink,
+      { ...sink, write: (chunks) => sink.write(chunks).then(() => chunks.forEach(free)) },
       async ({ sentBytes, totalBytes }, { folderBytes = totalBytes }) => {
         if (folderBytes > UNASKED_BYTES_MAX) await this.#confirmSize(folderBytes, selection)
         this.#sentBytes = earlierBytes + sentBytes

@@ -1,5 +1,5 @@
 import { encode } from 'cborg'
-import { RoostError, shape } from '../../../overlay/index.ts'
+import { free, RoostError, shape } from '../../../overlay/index.ts'
 import { CHUNK_BYTES } from './chunking.ts'
 import { sizeOfChunks, type Chunk } from './manifest.ts'
 
@@ -125,12 +125,13 @@ export function remoteSink(
   head: readonly Uint8Array[] = [],
 ): ChunkSink & { replicate(): Promise<TransferProgress & { readonly isComplete: boolean }> } {
   const unasked = head.reduce((sum, { length }) => sum + length, 0) <= UNASKED_CHUNKS_BYTES_MAX ? [...head] : []
-  const post = (route: string, chunks: readonly Uint8Array[] = []): Promise<unknown> =>
-    requestJson(`/folders/${route}`, {
-      method: 'POST',
-      headers: { 'content-type': 'application/cbor' },
-      body: encode({ statement, chunks }) as Uint8Array<ArrayBuffer>,
-    })
+  const post = async (route: string, chunks: readonly Uint8Array[] = []): Promise<unknown> => {
+    const body = encode({ statement, chunks }) as Uint8Array<ArrayBuffer>
+    const headers = { 'content-type': 'application/cbor' }
+    const answer = await requestJson(`/folders/${route}`, { method: 'POST', headers, body })
+    free(body)
+    return answer
+  }
   return {
     missing: async () => missingShape(await post('missing', unasked.splice(0)), 'missing'),
     write: async (chunks) => void (await post('chunks', chunks)),

@@ -1,8 +1,9 @@
-import { mkdirSync, readFileSync, rmSync, statSync } from 'node:fs'
-import { open, readdir, rm } from 'node:fs/promises'
+import { closeSync, fsync, mkdirSync, openSync, readFileSync, rmSync, statSync } from 'node:fs'
+import { readdir, rm } from 'node:fs/promises'
 import { dirname } from 'node:path'
+import { promisify } from 'node:util'
 import { crc32 } from 'node:zlib'
-import { runProgram } from '../../../lib/common/index.ts'
+import { countBufferGarbage, runProgram } from '../../../lib/common/index.ts'
 import { writeFileAtomicSync } from '../../../lib/common/disk/index.ts'
 import { BoundedMap, Mutex } from '../../../overlay/index.ts'
 import { diskError } from '../disk/index.ts'
@@ -22,6 +23,7 @@ const CHECKSUM_BYTES_MIN = 64 * 1024
 export class ChunkFiles {
   readonly #root: string
   readonly #unsynced = new Set<string>()
+  readonly #unsyncedDirectories = new Set<string>()
   readonly #syncing = new Mutex()
   readonly #checksums = new BoundedMap<string, number>(CHECKSUMS_COUNT_MAX)
   #unsyncedBytes = 0
@@ -40,6 +42,7 @@ export class ChunkFiles {
   read(sha256: string): Uint8Array | undefined {
     if (this.sizeOf(sha256) === undefined) return undefined
     const data = readFileSync(this.#pathOf(sha256))
+    countBufferGarbage(data.length)
     const checksum = this.#checksums.get(sha256)
     if (checksum === undefined ? sha256Of(data) === sha256 : crc32(data) === checksum) return data
     rmSync(this.#pathOf(sha256))
@@ -56,7 +59,9 @@ export class ChunkFiles {
       throw diskError(thrown, 'cannot store the folder', 'STORE_FAILED')
     }
     if (data.length >= CHECKSUM_BYTES_MIN) this.#checksums.set(sha256, crc32(data))
+    countBufferGarbage(data.length)
     this.#unsynced.add(path)
+    this.#unsyncedDirectories.add(dirname(path)).add(this.#root)
     this.#unsyncedBytes += data.length
     if (this.#unsyncedBytes >= UNSYNCED_BYTES_MAX && this.#unsynced.size <= SINGLE_SYNCS_COUNT_MAX) {
       this.#unsyncedBytes = 0
@@ -67,23 +72,25 @@ export class ChunkFiles {
   /** Makes the chunks durable. Throws if that fails, or has failed in the background since the last call. */
   sync(): Promise<void> {
     return this.#syncing.run(async () => {
-      await this.#flush()
+      const directories = [...this.#unsyncedDirectories]
+      this.#unsyncedDirectories.clear()
+      await this.#flush(directories)
       const failure = this.#failure
       this.#failure = undefined
       if (failure) throw failure
     })
   }
 
-  async #flush(): Promise<void> {
+  async #flush(directories: readonly string[] = []): Promise<void> {
     const paths = [...this.#unsynced]
-    if (paths.length === 0) return
     this.#unsynced.clear()
     try {
       if (paths.length > SINGLE_SYNCS_COUNT_MAX && (await syncFileSystem(this.#root))) return
-      const queue = new Set([...paths, ...paths.map(dirname), this.#root]).values()
+      const queue = [...paths, ...directories].values()
       await Promise.all(Array.from({ length: PARALLEL_SYNCS_COUNT }, () => syncFiles(queue)))
     } catch (thrown) {
       this.#failure = diskError(thrown, 'cannot store the folder', 'STORE_FAILED')
+      for (const directory of directories) this.#unsyncedDirectories.add(directory)
       // Another flush could succeed without writing anything, so the chunks must be sent again.
       for (const path of paths) await rm(path, { force: true }).catch(() => this.#unsynced.add(path))
     }
@@ -106,8 +113,10 @@ export class ChunkFiles {
 
 async function syncFiles(paths: Iterable<string>): Promise<void> {
   for (const path of paths) {
-    await using file = await open(path).catch(unlessMissing)
-    await file?.sync()
+    // Garbage collection may have removed the file.
+    if (!statSync(path, { throwIfNoEntry: false })) continue
+    const fd = openSync(path, 'r')
+    await promisify(fsync)(fd).finally(() => closeSync(fd))
   }
 }
 

@@ -1,6 +1,6 @@
 import { promisify } from 'node:util'
 import { constants, zstdCompress, zstdDecompress } from 'node:zlib'
-import { RoostError } from '../../../overlay/index.ts'
+import { free, RoostError } from '../../../overlay/index.ts'
 import { ByteReader } from './byte-reader.ts'
 
 /**
@@ -60,7 +60,9 @@ export class BlockEncoder {
     const pays = packed.length <= plain.length * (1 - SAVING_MIN[isSlow ? 'slow' : 'fast'])
     this.#backoffBytes = pays ? 0 : Math.min(2 * this.#backoffBytes + plain.length, SKIPPED_BYTES_MAX)
     this.#skipBytes = this.#backoffBytes
-    return pays ? packed : plain
+    const payload = pays ? Buffer.from(packed) : plain
+    freeOutput(packed, plain.length)
+    return payload
   }
 }
 
@@ -91,7 +93,13 @@ async function decompress(payload: Buffer, bytes: number): Promise<Buffer> {
   const options = { params, maxOutputLength: bytes, chunkSize: bytes + constants.Z_MIN_CHUNK }
   const plain = await promisify(zstdDecompress)(payload, options).catch(() => undefined)
   if (plain?.length !== bytes) throw malformed('it does not decompress to its declared size')
-  return plain
+  // The decompressor would hold on to its buffer until a full garbage collection.
+  return bytes < Buffer.poolSize ? plain : Buffer.from(plain.buffer.transfer(bytes))
+}
+
+/** Frees a compressor's output buffer unless it is pooled. Otherwise only a full garbage collection would. */
+function freeOutput({ buffer }: Buffer, allocatedBytes: number): void {
+  if (allocatedBytes >= Buffer.poolSize) free(new Uint8Array(buffer))
 }
 
 async function* asBuffers(source: AsyncIterable<Uint8Array> | Iterable<Uint8Array>): AsyncGenerator<Buffer> {

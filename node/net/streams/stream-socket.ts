@@ -1,5 +1,6 @@
 import { Duplex } from 'node:stream'
 import type { Stream } from '@libp2p/interface'
+import { countBufferGarbage } from '../../../lib/common/index.ts'
 import type { PeerId } from '../../../overlay/index.ts'
 import type { RelayLimits } from '../base/index.ts'
 
@@ -182,6 +183,7 @@ export class StreamSocket extends Duplex {
   }
 
   #spend(bytes: number): void {
+    countBufferGarbage(bytes)
     if (this.#budget === undefined) return
     this.#budget.leftBytes -= bytes
     if (this.#budget.leftBytes < 0) this.#budget.onSpent()

@@ -88,10 +88,10 @@ export class LocalSnapshot {
     return { sha256, files, bytes, ...(version === 2 && { version }) }
   }
 
-  /** Reads a chunk of the snapshot. Throws `CONFLICT` if its file no longer has that content. */
+  /** Reads a chunk into a new buffer. Throws `CONFLICT` if its file no longer has that content. */
   read({ sha256, bytes }: Chunk): Uint8Array {
     const retained = this.#retained.get(sha256)
-    if (retained) return retained
+    if (retained) return Buffer.from(retained)
     const location = this.#locations.get(sha256)
     if (!location) throw new RoostError('MESSAGE_MALFORMED', `the daemon asked for the unknown chunk ${sha256}`)
     using opened = openIfPresent(location.file)

@@ -1,6 +1,6 @@
 import { decode } from 'cborg'
 import { BlockEncoder, readBlocks } from '../../../../lib/common/streams/index.ts'
-import { RoostError, shape } from '../../../../overlay/index.ts'
+import { free, RoostError, shape } from '../../../../overlay/index.ts'
 import { BATCH_BYTES_MAX, BATCH_COUNT_MAX, CHUNK_BYTES } from '../../folders/index.ts'
 import { STATEMENT_BYTES_MAX } from '../../../protocol/index.ts'
 
@@ -37,7 +37,11 @@ export async function readChunkMessage({ body }: Request | Response): Promise<Ch
     parts.push(part)
   }
   try {
-    const { block, ...message } = chunkMessage(decode(Buffer.concat(parts)), 'body')
+    const whole = Buffer.concat(parts)
+    parts.forEach(free)
+    // The decoder copies byte strings out of a plain array.
+    const { block, ...message } = chunkMessage(decode(new Uint8Array(whole.buffer, whole.byteOffset, bytes)), 'body')
+    free(whole)
     const unpacked = block && (await readBlocks([block]).next()).value
     return unpacked ? { ...message, chunks: unpacked.parts } : message
   } catch (cause) {

@@ -1,7 +1,7 @@
 import { join } from 'node:path'
 import { setTimeout as pause } from 'node:timers/promises'
 import type { Caller, SignedStatement } from '../../../../overlay/contract/index.ts'
-import { BoundedSet, parseBytes, RoostError, shape, type PeerId, type Plain } from '../../../../overlay/index.ts'
+import { BoundedSet, free, parseBytes, RoostError, shape, type PeerId, type Plain } from '../../../../overlay/index.ts'
 import { SharedFileSystems, type FolderAccess } from '../../../execution/index.ts'
 import {
   isSha256,
@@ -153,6 +153,7 @@ export class FolderService implements FolderAccess {
     const isFirst = this.#announced.delete(snapshotKey(permit))
     if (isFirst) this.#startChain(permit).catch((error: unknown) => log.debug({ error }, 'failed to prefetch a folder'))
     await this.#store.write(permit, chunks)
+    chunks.forEach(free)
   }
 
   /** Passes an upload on while it arrives: to the replicas first, because the submission waits for them. */

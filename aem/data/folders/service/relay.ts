@@ -3,7 +3,7 @@ import { setTimeout as pause } from 'node:timers/promises'
 import { encode } from 'cborg'
 import { BLOCK_PARTS_MAX, BlockEncoder, EMPTY_BLOCK } from '../../../../lib/common/streams/index.ts'
 import type { Host } from '../../../../overlay/contract/index.ts'
-import { BoundedMap, RoostError, type PeerId } from '../../../../overlay/index.ts'
+import { BoundedMap, free, RoostError, type PeerId } from '../../../../overlay/index.ts'
 import { JOB_FORMAT_ATTRIBUTE } from '../../../protocol/index.ts'
 import { snapshotKey, type FolderStore, type SnapshotName } from '../../store/index.ts'
 import { packChunks, RELAYS_COUNT_MAX, type ChainPlace } from './chunk-message.ts'
@@ -147,7 +147,9 @@ async function* streamChunks(share: Share, hashes: readonly string[]): AsyncGene
     ;[pending, pendingBytes] = [[], 0]
     if (parts.length === 0) return []
     store.keepInUse(name)
-    return encoder.encode(parts)
+    const block = await encoder.encode(parts)
+    for (const part of parts) if (!block.includes(part)) free(part)
+    return block
   }
   yield* waitUntil(share, async () => (await store.listChunks(name)) !== undefined)
   const listed = await store.listChunks(name)
