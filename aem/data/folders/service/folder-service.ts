@@ -1,37 +1,28 @@
 import { join } from 'node:path'
 import { setTimeout as pause } from 'node:timers/promises'
-import type { Caller, SignedStatement } from '../../../../overlay/contract/index.ts'
-import { BoundedSet, free, parseBytes, RoostError, shape, type PeerId, type Plain } from '../../../../overlay/index.ts'
+import type { Caller } from '../../../../overlay/contract/index.ts'
+import { BoundedSet, free, parseBytes, RoostError, type PeerId, type Plain } from '../../../../overlay/index.ts'
 import { SharedFileSystems, type FolderAccess } from '../../../execution/index.ts'
-import {
-  isSha256,
-  SEND_FOLDER_ACTION,
-  UNCUT_BYTES_MAX,
-  type Chunking,
-  type Missing,
-  type TransferProgress,
-} from '../../folders/index.ts'
+import { UNCUT_BYTES_MAX, type Chunking, type Missing, type TransferProgress } from '../../folders/index.ts'
 import {
   isFinal,
-  jobIdOf,
   malformedJob,
   readDescription,
-  STATEMENT_BYTES_MAX,
-  SUBMIT_ACTION,
-  VerifiedSubmission,
+  type VerifiedSubmission,
   type CheckStatement,
   type JobId,
   type JobView,
   type LogGroups,
 } from '../../../protocol/index.ts'
 import { folderNotStored, FolderStore, snapshotKey } from '../../store/index.ts'
-import { boundedJson, decodeStatement, encodeStatement } from '../../../service/http/index.ts'
+import { boundedJson, decodeStatement } from '../../../service/http/index.ts'
 import type { ControllerClient } from '../../../service/peers/index.ts'
 import { readChunkMessage, type ChunkMessage } from './chunk-message.ts'
 import { FolderFetcher } from './fetcher.ts'
-import { FolderPrefetch, type PlannedJob, type PrefetchDependencies } from './prefetch.ts'
+import { plannedJobOf, verifyPermit, type Permit } from './permit.ts'
+import { FolderPrefetch, type PrefetchDependencies } from './prefetch.ts'
 import { CHAIN_FORMAT, SnapshotRelay, type WantedChunks } from './relay.ts'
-import { FolderReplication, type SignedSnapshot } from './replication.ts'
+import { FolderReplication } from './replication.ts'
 
 /** The default of `plugins.aem.folders`. */
 const CACHE_BYTES = 20 * 1024 ** 3
@@ -61,21 +52,6 @@ interface Dependencies extends PrefetchDependencies {
     'admit' | 'mayGive' | 'routeSubmission' | 'copyToReplicas' | 'replicasOf' | 'isReadEverywhere'
   >
 }
-
-/** What a verified request allows. */
-interface Permit extends SignedSnapshot {
-  readonly origin: PeerId
-  /** The manifest version that a submission declares. */
-  readonly version?: number
-  /** The job that the owner is about to submit, as JSON. */
-  readonly job?: string | undefined
-}
-
-const sendBody = shape.record({
-  controller: shape.peerId,
-  sha256: shape.text(64),
-  job: shape.optional(shape.text(STATEMENT_BYTES_MAX)),
-})
 
 /** Receives the snapshots of folders, replicates them with the job log, and serves them to the nodes that run units. */
 export class FolderService implements FolderAccess {
@@ -213,7 +189,7 @@ export class FolderService implements FolderAccess {
   /** Makes sure that a majority of this node and `replicas` keeps a job's snapshot until the job ends. */
   async keep(statement: NonNullable<Plain>, replicas: readonly PeerId[]): Promise<void> {
     const others = replicas.filter((node) => node !== this.#dependencies.host.self)
-    const permit = this.#verify(statement)
+    const permit = verifyPermit(statement, this.#dependencies)
     this.#store.touch(permit, permit.jobId)
     await this.#requireStored(permit)
     const { version } = await this.#store.manifest(permit)
@@ -289,21 +265,7 @@ export class FolderService implements FolderAccess {
   async #read(request: Request): Promise<ChunkMessage & { permit: Permit }> {
     const { statement, ...message } = await readChunkMessage(request)
     if (statement === undefined) throw new RoostError('SIGNATURE_REQUIRED', 'the body has no field `statement`')
-    return { ...message, permit: this.#verify(decodeStatement(statement)) }
-  }
-
-  #verify(signed: NonNullable<Plain>): Permit {
-    const { check, host } = this.#dependencies
-    const statement = encodeStatement(signed)
-    if ((signed as unknown as SignedStatement).statement.action === SUBMIT_ACTION) {
-      const { owner, submission } = VerifiedSubmission.verify(signed, check)
-      const { sha256, version = 1 } = submission.description.stage.snapshot ?? {}
-      const jobId = jobIdOf(signed, host.runtime.crypto)
-      return { statement, owner, sha256: requireHash(sha256), version, origin: submission.controller, jobId }
-    }
-    const { owner, body } = check(signed, SEND_FOLDER_ACTION, { fresh: false })
-    const { controller, sha256, job } = sendBody(body, 'statement')
-    return { statement, owner, sha256: requireHash(sha256), origin: controller, job }
+    return { ...message, permit: verifyPermit(decodeStatement(statement), this.#dependencies) }
   }
 
   /** Removes the folders that no job needs. */
@@ -331,21 +293,8 @@ async function* progressLines(work: Promise<void>, progress: () => TransferProgr
   }
 }
 
-function plannedJobOf({ owner, job = '' }: Permit): PlannedJob {
-  try {
-    return { owner, description: readDescription(JSON.parse(job)) }
-  } catch (cause) {
-    throw new RoostError('MESSAGE_MALFORMED', "the signed request's `job` is not a job description in JSON", { cause })
-  }
-}
-
 function notAReplica({ origin }: Permit): RoostError {
   return new RoostError('DENIED', `this node does not store the folders submitted at ${origin}`)
-}
-
-function requireHash(value: unknown): string {
-  if (isSha256(value)) return value
-  throw new RoostError('MESSAGE_MALFORMED', 'the signed request does not name a snapshot')
 }
 
 function requireLocal({ via }: Caller): void {
