@@ -146,6 +146,8 @@ class Upload {
     const sink = remoteSink(statement, (path, init) => callDaemon(this.#context, path, init), local.head)
 
     const [sending, earlierBytes] = [this.#bar('sending'), this.#sentBytes]
+    // The replicas start to receive during the upload.
+    const replicating = this.#bar('replicating', performance.now())
     await transfer(
       async (chunks) => chunks.map((chunk) => local.read(chunk)),
       { ...sink, write: (chunks) => sink.write(chunks).then(() => chunks.forEach(free)) },
@@ -155,7 +157,6 @@ class Upload {
         sending(sentBytes, totalBytes)
       },
     )
-    const replicating = this.#bar('replicating')
     for (let state; !(state = await sink.replicate()).isComplete;) replicating(state.sentBytes, state.totalBytes)
 
     this.#line?.end()
@@ -202,8 +203,7 @@ class Upload {
   }
 
   /** Returns a function that draws the progress of one phase. */
-  #bar(label: string): (bytes: number, totalBytes: number) => void {
-    let startMs: number | undefined
+  #bar(label: string, startMs?: number): (bytes: number, totalBytes: number) => void {
     return (bytes, totalBytes) => {
       if (totalBytes === 0) return
       const tookMs = performance.now() - (startMs ??= performance.now())
