@@ -1,4 +1,5 @@
 import { isDeepStrictEqual } from 'node:util'
+import { repeat } from '../../lib/common/index.ts'
 import type { Host } from '../../overlay/contract/index.ts'
 import type { Attributes } from '../../overlay/index.ts'
 import type { BackEnd } from '../execution/index.ts'
@@ -19,7 +20,7 @@ export function offerAttributes(
 ): () => void {
   let withdraw = nodes.offer('aem', read)
   let announced: Attributes | undefined
-  const timer = setInterval(() => {
+  const timer = repeat(() => {
     try {
       const current = backEnd.attributes()
       if (isDeepStrictEqual(current, announced)) return
@@ -29,9 +30,9 @@ export function offerAttributes(
     } catch (error) {
       log.debug({ error }, 'failed to refresh the attributes of the back end')
     }
-  }, CHECK_INTERVAL_MS).unref()
+  }, CHECK_INTERVAL_MS)
   return () => {
-    clearInterval(timer)
+    timer.stop()
     withdraw()
   }
 }

@@ -1,3 +1,4 @@
+import { repeat } from '../../lib/common/index.ts'
 import type { Host } from '../../overlay/contract/index.ts'
 import { submittedIdOf, type JobAgent, type JobId } from '../protocol/index.ts'
 
@@ -15,7 +16,7 @@ export function endJobsOfRemovedMembers({ trust, log }: Pick<Host, 'trust' | 'lo
   let cancelling: Promise<unknown> | undefined
   /** The removals at each recent sweep, oldest first. */
   const recent: (ReadonlyMap<string, number> | undefined)[] = []
-  const timer = setInterval(() => {
+  const timer = repeat(() => {
     const removed = trust.removed?.()
     const earlier = recent.push(removed) > CONTROLLER_LEAD_MS / SWEEP_MS ? recent.shift() : undefined
     if (!removed?.size) return
@@ -33,6 +34,6 @@ export function endJobsOfRemovedMembers({ trust, log }: Pick<Host, 'trust' | 'lo
       .cancelJobsOf((owner, jobId) => removed.get(memberOf(owner, jobId)))
       .catch(onError)
       .finally(() => (cancelling = undefined))
-  }, SWEEP_MS).unref()
-  return () => clearInterval(timer)
+  }, SWEEP_MS)
+  return () => timer.stop()
 }

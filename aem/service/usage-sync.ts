@@ -1,3 +1,4 @@
+import { repeat, type Repeating } from '../../lib/common/index.ts'
 import type { Log } from '../../overlay/contract/index.ts'
 import { asRoostError, type Crypto, type PeerId, type Runtime } from '../../overlay/index.ts'
 import { isAuthenticRecord, type UsageRecord } from '../protocol/index.ts'
@@ -42,7 +43,7 @@ const BATCH_COUNT = 64
  */
 export class UsageSync {
   readonly #dependencies: UsageSyncDependencies
-  readonly #timer: NodeJS.Timeout
+  readonly #timer: Repeating
   readonly #stopping = new AbortController()
   /** For each submit node and replica, the time up to which records have been fetched. Infinity means all of them. */
   readonly #fetchedMs = new Map<string, number>()
@@ -51,11 +52,11 @@ export class UsageSync {
 
   constructor(dependencies: UsageSyncDependencies) {
     this.#dependencies = dependencies
-    this.#timer = setInterval(() => this.#lookWhereDue(), NEW_ORIGIN_POLL_MS).unref()
+    this.#timer = repeat(() => this.#lookWhereDue(), NEW_ORIGIN_POLL_MS)
   }
 
   stop(): void {
-    clearInterval(this.#timer)
+    this.#timer.stop()
     this.#stopping.abort()
   }
 

@@ -1,4 +1,5 @@
 import { uptime } from 'node:os'
+import { repeat, type Repeating } from '../../lib/common/index.ts'
 
 /**
  * A monotonic clock that keeps counting while the machine is suspended.
@@ -15,7 +16,7 @@ export class SteadyClock {
   readonly #offsetMs: number
   #sleptMs = 0
   #sampledMs: number
-  #timer: NodeJS.Timeout | undefined
+  #timer: Repeating | undefined
 
   constructor(clocks: SystemClocks) {
     this.#clocks = clocks
@@ -32,11 +33,11 @@ export class SteadyClock {
   /** Calls `listener` when time jumps because the machine was suspended. Returns a function that unsubscribes. */
   onJump(listener: () => void): () => void {
     this.#listeners.add(listener)
-    this.#timer ??= setInterval(() => this.nowMs, POLL_MS).unref()
+    this.#timer ??= repeat(() => this.nowMs, POLL_MS)
     return () => {
       this.#listeners.delete(listener)
       if (this.#listeners.size > 0) return
-      clearInterval(this.#timer)
+      this.#timer?.stop()
       this.#timer = undefined
     }
   }

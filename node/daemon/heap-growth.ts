@@ -1,4 +1,5 @@
 import { getHeapStatistics, setFlagsFromString } from 'node:v8'
+import { repeat } from '../../lib/common/index.ts'
 import { busyShareMeter } from './idle-gc.ts'
 
 /**
@@ -38,10 +39,10 @@ export interface Heap {
  */
 export function relaxHeapWhileBusy({ busyShare, usedBytes, setFlags }: Heap = ofThisProcess()): void {
   let flags: string | undefined
-  setInterval(() => {
+  repeat(() => {
     const wanted = busyShare() >= BUSY_SHARE_MIN && usedBytes() <= RELAXED_BYTES_MAX ? RELAXED : TIGHT
     if (wanted !== flags) setFlags((flags = wanted))
-  }, CHECK_MS).unref()
+  }, CHECK_MS)
 }
 
 function ofThisProcess(): Heap {

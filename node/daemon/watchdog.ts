@@ -1,4 +1,5 @@
 import { spawn } from 'node:child_process'
+import { repeat } from '../../lib/common/index.ts'
 import type { Log } from '../../overlay/contract/index.ts'
 
 /**
@@ -53,5 +54,5 @@ function sendHeartbeats(program: string, args: readonly string[], env: NodeJS.Pr
     send = (line) => void (helper.stdin.writableNeedDrain || helper.stdin.write(line))
   }
   beat()
-  setInterval(beat, HEARTBEAT_MS).unref()
+  repeat(beat, HEARTBEAT_MS)
 }

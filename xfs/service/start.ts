@@ -1,4 +1,5 @@
 import { join } from 'node:path'
+import { repeat } from '../../lib/common/index.ts'
 import { StateTable } from '../../lib/common/disk/index.ts'
 import type { Host, PluginCheck, RunningPlugin, VolumeOwners, VolumeStatus } from '../../overlay/contract/index.ts'
 import { LEARNERS_MAX, replicasOf, RoostError, shape, VOTERS_MAX, type Attributes } from '../../overlay/index.ts'
@@ -263,10 +264,10 @@ function followHandovers({ self, runtime, trust, log }: Host, volumes: Volumes):
         .finally(() => busy.delete(volume.name))
     }
   }
-  const timer = setInterval(check, CHECK_MS).unref()
+  const timer = repeat(check, CHECK_MS)
   const unwatch = trust.members?.watch(check)
   return () => {
-    clearInterval(timer)
+    timer.stop()
     unwatch?.()
   }
 }

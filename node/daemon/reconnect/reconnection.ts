@@ -1,5 +1,5 @@
 import { setTimeout as sleep } from 'node:timers/promises'
-import { staggered } from '../../../lib/common/index.ts'
+import { staggered, repeat } from '../../../lib/common/index.ts'
 import { isAway, RoostError, type Discovery, type Log, type PeerId } from '../../../overlay/index.ts'
 import { DEFAULT_PORT, parsePeerAddress } from '../../config/index.ts'
 import { describeAddress, type Network } from '../../net/index.ts'
@@ -52,12 +52,12 @@ export class Reconnection {
         })
       : undefined
     mdns?.tick()
-    const timer = setInterval(() => {
+    const timer = repeat(() => {
       this.#warn()
       mdns?.tick()
-    }, CHECK_MS).unref()
+    }, CHECK_MS)
     return () => {
-      clearInterval(timer)
+      timer.stop()
       mdns?.stop()
     }
   }

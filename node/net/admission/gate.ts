@@ -1,5 +1,6 @@
 import type { Connection, Libp2p, PeerId as Libp2pPeerId, PeerStore, StreamHandler, Topology } from '@libp2p/interface'
 import type { KadDHTComponents } from '@libp2p/kad-dht'
+import { repeat, type Repeating } from '../../../lib/common/index.ts'
 import type { Log } from '../../../overlay/contract/index.ts'
 import { RoostError, asRoostError } from '../../../overlay/index.ts'
 import type { PeerId } from '../../../overlay/index.ts'
@@ -75,7 +76,7 @@ export class Gate {
   readonly #connectionListeners = new Set<(connection: Connection) => void>()
   /** The address of each probe in progress. Several may have the same one. */
   readonly #probed: string[] = []
-  #sweep: NodeJS.Timeout | undefined
+  #sweep: Repeating | undefined
   #peerStore: PeerStore | undefined
   #joinsOpenCount = 0
 
@@ -106,12 +107,11 @@ export class Gate {
       },
       { runOnLimitedConnection: true },
     )
-    this.#sweep = setInterval(() => this.#closeExpired(), SWEEP_MS)
-    this.#sweep.unref()
+    this.#sweep = repeat(() => this.#closeExpired(), SWEEP_MS)
   }
 
   stop(): void {
-    clearInterval(this.#sweep)
+    this.#sweep?.stop()
     this.#admittedListeners.clear()
     this.#lostListeners.clear()
     this.#connectionListeners.clear()

@@ -1,3 +1,5 @@
+import { repeat, type Repeating } from '../../../lib/common/index.ts'
+
 /**
  * Detects that the machine was suspended or the process was stopped, after which peers have probably closed their
  * connections. The monotonic clock reveals a stopped process and, on some systems, a suspend. The wall clock reveals a
@@ -19,7 +21,7 @@ export interface SleepDetectorDependencies {
 
 export class SleepDetector {
   readonly #dependencies: SleepDetectorDependencies
-  #timer: NodeJS.Timeout | undefined
+  #timer: Repeating | undefined
   #checkedMs = 0
   #checkedWallMs = 0
 
@@ -29,11 +31,11 @@ export class SleepDetector {
 
   start(): void {
     this.#note()
-    this.#timer = setInterval(() => this.check(), CHECK_MS).unref()
+    this.#timer = repeat(() => this.check(), CHECK_MS)
   }
 
   stop(): void {
-    clearInterval(this.#timer)
+    this.#timer?.stop()
   }
 
   /** Checks for a gap since the previous call. Runs about once per second. */

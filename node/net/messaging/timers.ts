@@ -2,6 +2,8 @@ import { steadyClock, type SteadyClock } from '../../clock/index.ts'
 
 /** Longer delays overflow Node's timers, which then fire immediately. */
 const TIMEOUT_MS_MAX = 2_147_483_647
+/** The shortest delay for which one more millisecond does not matter. */
+const SLACK_DELAY_MS_MIN = 200
 
 /**
  * Calls `run` after at least `delayMs` of monotonic time, including suspend. Node's own timers can fire a fraction of a
@@ -31,8 +33,10 @@ export function timersBy(clock: SteadyClock): After {
       return () => clearImmediate(immediate)
     }
     const dueMs = clock.nowMs + delayMs
+    // Firing early would wake the process twice.
+    const slackMs = delayMs >= SLACK_DELAY_MS_MIN ? 1 : 0
     const wait = (): NodeJS.Timeout =>
-      setTimeout(check, Math.min(TIMEOUT_MS_MAX, Math.max(1, Math.ceil(dueMs - clock.nowMs))))
+      setTimeout(check, Math.min(TIMEOUT_MS_MAX, Math.max(1, Math.ceil(dueMs - clock.nowMs) + slackMs)))
     const check = (): void => {
       if (clock.nowMs < dueMs) {
         timeout = wait()

@@ -1,3 +1,4 @@
+import { repeat, type Repeating } from '../../../lib/common/index.ts'
 import type { PeerId } from '../../../overlay/index.ts'
 import type { Log } from '../../../overlay/contract/index.ts'
 import { isPrivate, type Reach, type DialBackResult } from '../base/index.ts'
@@ -59,7 +60,7 @@ export interface ReachDependencies {
 
 export class ReachMonitor {
   readonly #dependencies: ReachDependencies
-  #timer: NodeJS.Timeout | undefined
+  #timer: Repeating | undefined
   #isReachable: boolean | undefined
   #results: readonly DialBackResult[] = []
   /** This machine's network location at the last dial-back check. */
@@ -75,11 +76,11 @@ export class ReachMonitor {
   }
 
   start(): void {
-    this.#timer = setInterval(() => this.#refresh(), CHECK_MS).unref()
+    this.#timer = repeat(() => this.#refresh(), CHECK_MS)
   }
 
   stop(): void {
-    clearInterval(this.#timer)
+    this.#timer?.stop()
   }
 
   /** Whether this node is reachable, or undefined until there is evidence. */

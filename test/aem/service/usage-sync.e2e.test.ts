@@ -14,6 +14,9 @@ test('a new replica fetches earlier usage records once from each of the other re
   const database = await openDatabase(join(temporaryDirectory(), 'database'))
   onTestFinished(() => database.close())
   const ledger = await UsageLedger.open(database)
+  // A periodic look would make the test's own return early.
+  vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout'] })
+  onTestFinished(() => void vi.useRealTimers())
   const unsigned = new Uint8Array(64)
   const had: Record<string, UsageRecord[]> = {
     home: Array.from({ length: 200 }, (_, index) => ended(index)),
@@ -65,7 +68,7 @@ test('a new replica fetches earlier usage records once from each of the other re
 test('a new replica syncs immediately and waits before retrying a failure', async () => {
   const database = await openDatabase(join(temporaryDirectory(), 'database'))
   onTestFinished(() => database.close())
-  vi.useFakeTimers({ toFake: ['setInterval', 'clearInterval'] })
+  vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout', 'performance'] })
   onTestFinished(() => void vi.useRealTimers())
   const runtime = { nowMs: 0, wallMs: 0 }
   const kept: Kept[] = []

@@ -76,7 +76,7 @@ function findHelper(): string | undefined {
   )
   const found = directories
     .map((directory) => join(directory, HELPER))
-    .filter((path) => isAccessible(path, constants.X_OK))
+    .filter((path) => existsSync(path) && isAccessible(path, constants.X_OK))
   // A copy that a user has installed comes first in PATH, but has no privileges.
   return found.find((path) => (statSync(path).mode & SET_UID) !== 0) ?? found[0]
 }

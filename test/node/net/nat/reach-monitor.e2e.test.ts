@@ -4,7 +4,7 @@ import { ReachMonitor } from '../../../../node/net/nat/reach-monitor.ts'
 import type { DirectPeer } from '../../../../node/net/nat/reach-monitor.ts'
 import { MemoryLog } from '../grid.ts'
 
-beforeEach(() => void vi.useFakeTimers({ toFake: ['setInterval', 'clearInterval', 'performance'] }))
+beforeEach(() => void vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout', 'performance'] }))
 afterEach(() => void vi.useRealTimers())
 
 const NEAR = '10.1.'
