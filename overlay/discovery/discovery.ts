@@ -42,6 +42,7 @@ import {
   type SelectionMessage,
   type SelectionTimer,
 } from '../selection/index.ts'
+import { Neighbours, type Partners } from '../neighbours/index.ts'
 import { CellSource } from './cell-source.ts'
 import { Finder } from './finder.ts'
 import { Home } from './home.ts'
@@ -49,6 +50,7 @@ import { readStoredState, type StoredState } from './stored-state.ts'
 import type { FindOptions, FindResult, NodeInfo, Query, Sweep } from './nodes.ts'
 import { attributesToDescribe, Offers } from './offers.ts'
 import { RemoteNodes } from './remote-nodes.ts'
+import { ReplyTimes } from './reply-times.ts'
 import type { WatchOptions } from './standing-query.ts'
 import type {
   DiscoveryDependencies,
@@ -81,6 +83,7 @@ class MountedDiscovery implements GossipDiscovery {
   readonly #membership: Membership
   readonly #selection: Selection
   readonly #secureSampling: SecureSampling
+  readonly #neighbours: Neighbours
   readonly #answerer: Answerer
   readonly #remoteNodes: RemoteNodes | undefined
   readonly #samplingEnv: Env<SamplingMessage, SamplingTimer, SamplingEvent>
@@ -127,6 +130,8 @@ class MountedDiscovery implements GossipDiscovery {
     this.#offers = new Offers({ onFailed: (source, cause) => this.#onEvent({ type: 'offer-failed', source, cause }) })
     const checker = options.checker ?? new DescriptorChecker()
     const own = (): Descriptor => this.#owner.current()
+    const replyTimes = dependencies.links && new ReplyTimes(dependencies.links, runtime)
+    this.#neighbours = new Neighbours(() => this.#selection.members(), options.ringCount)
     this.#membership = new Membership(
       {
         own,
@@ -135,6 +140,8 @@ class MountedDiscovery implements GossipDiscovery {
         onAddress: dependencies.onAddress,
         mayWatch: (peer) => this.#selection.cells.isHomePeer(peer),
         columns: options.columns,
+        neighbours: () => this.partners()?.all,
+        timeRequest: replyTimes && ((peer) => replyTimes.start(peer)),
       },
       { spreadsNewcomers: false, ...options.membership },
     )
@@ -145,6 +152,7 @@ class MountedDiscovery implements GossipDiscovery {
         mayLive: (descriptor) => this.#membership.mayLive(descriptor),
         layouts: options.layouts ?? new LayoutChecker(),
         blocks: options.blocks,
+        partners: () => this.partners(),
         columns: options.columns,
       },
       options.selection,
@@ -155,6 +163,7 @@ class MountedDiscovery implements GossipDiscovery {
         checker,
         onAddress,
         knowsAll: () => this.#needsNoShuffles(),
+        wholeGrid: () => (this.#isWholeGrid ? this.#membership : undefined),
         ...(options.batch && { batch: options.batch }),
       },
       options,
@@ -204,6 +213,7 @@ class MountedDiscovery implements GossipDiscovery {
           live,
           expressions,
           callEnv: liveEnv,
+          replyTimes,
           source: new CellSource({
             selection: this.#selection,
             densityOf,
@@ -227,6 +237,14 @@ class MountedDiscovery implements GossipDiscovery {
 
   own(): Descriptor {
     return this.#owner.current()
+  }
+
+  partners(): Partners | undefined {
+    return this.#isWholeGrid ? this.#neighbours.current(this.#runtime) : undefined
+  }
+
+  get #isWholeGrid(): boolean {
+    return this.#selection.cells.home.isWholeGrid(this.#runtime.nowMs)
   }
 
   sampled(): readonly Descriptor[] {
@@ -496,6 +514,7 @@ class MountedDiscovery implements GossipDiscovery {
 
   #onMembership(event: MembershipEvent): void {
     if (event.type === 'refused') return this.#onEvent({ ...event, protocol: 'membership' })
+    this.#neighbours.noteChange()
     if (event.type === 'forgotten') return
     const { peer, state, descriptor } = event.member
     if (isGone(state)) {

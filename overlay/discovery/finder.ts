@@ -15,6 +15,7 @@ import { planQuery, type Plan } from '../layout/index.ts'
 import { RateLimit } from '../sampling/index.ts'
 import { LocalSource } from './local-source.ts'
 import type { Candidate, FindOptions, FindResult, Nodes, Query } from './nodes.ts'
+import type { ReplyTimes } from './reply-times.ts'
 import { Search, SEARCH_DEFAULTS, type Match, type SearchOptions } from './search.ts'
 import type { CandidateSource } from './source.ts'
 import { StandingQuery, WatchBudget, type WatchOptions } from './standing-query.ts'
@@ -30,6 +31,7 @@ export interface FinderDependencies {
   readonly expressions: ExpressionCache
   readonly callEnv: CallEnv<LiveRequest, LiveReply>
   readonly source: CandidateSource
+  readonly replyTimes?: ReplyTimes | undefined
   /** Returns the locally known descriptor of a node, which may be this one. */
   readonly descriptorOf: (peer: PeerId) => Descriptor | undefined
   /** Passes a peer's addresses to the driver before it is queried. */
@@ -70,6 +72,7 @@ export class Finder {
         ask: (candidate, limits) => this.#ask(candidate, request, limits),
         sleep: (delayMs) => callEnv.sleep(delayMs),
         nowMs: () => callEnv.nowMs,
+        expectedMs: (peer) => this.#dependencies.replyTimes?.expectedMs(peer),
         onMatch: (descriptor, reply) => {
           this.#dependencies.onMatch?.(descriptor)
           const candidate = candidateOf(descriptor, reply)
@@ -84,6 +87,7 @@ export class Finder {
         // Ranking needs every candidate's reply, so rank only a sample if there are very many.
         goal: isRanked ? { asked: Math.max(query.count, this.#options.rankedCountMax) } : { matches: query.count },
         timeoutMs: options.timeoutMs,
+        skipsStragglers: options.skipsStragglers,
         except: options.except ?? new Set(),
       },
       this.#options,
@@ -159,7 +163,12 @@ export class Finder {
     if (peer === callEnv.self) return live.answer(peer, request)
     while (!limits.signal?.aborted && !this.#pace.allows(peer, callEnv.nowMs)) await callEnv.sleep(LIVE_PACE.intervalMs)
     onAddress(peer, addresses)
-    return callEnv.call(peer, request, limits)
+    const { replyTimes } = this.#dependencies
+    if (replyTimes === undefined || request.waitWhile) return callEnv.call(peer, request, limits)
+    const stopTiming = replyTimes.start(peer)
+    const reply = await callEnv.call(peer, request, limits)
+    stopTiming()
+    return reply
   }
 }
 

@@ -35,6 +35,10 @@ export class Home implements HomeCell {
     return this.#cell.isReady(nowMs)
   }
 
+  isWholeGrid(nowMs: number): boolean {
+    return this.#cell.isWholeGrid(nowMs)
+  }
+
   encloses(key: number): boolean {
     return this.#cell.grouping.encloses(key)
   }

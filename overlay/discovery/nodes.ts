@@ -34,6 +34,11 @@ export interface FindOptions {
   /** When the timeout expires, the nodes found so far are returned. */
   readonly timeoutMs: number
   readonly signal?: AbortSignalLike
+  /**
+   * Whether to stop waiting for the last nodes once they are late by their measured round trips. Otherwise each node gets
+   * at least 2 s, which also covers one that is overloaded.
+   */
+  readonly skipsStragglers?: boolean
   /** The nodes to exclude from the search. */
   readonly except?: ReadonlySet<PeerId>
   /** Restricts the search to these nodes, skipping those not known locally. */

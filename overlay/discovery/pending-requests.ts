@@ -4,6 +4,8 @@ import type { PeerId } from '../env/index.ts'
 export interface PendingRequest {
   readonly peer: PeerId
   readonly sinceMs: number
+  /** How long the reply should take at most, or Infinity if that is unknown. */
+  readonly expectedMs: number
   readonly isSlow: boolean
 }
 
@@ -30,8 +32,8 @@ export class PendingRequests {
     return [...this.#open]
   }
 
-  add(peer: PeerId, nowMs: number): PendingRequest {
-    const question = { peer, sinceMs: nowMs, isSlow: false }
+  add(peer: PeerId, nowMs: number, expectedMs = Infinity): PendingRequest {
+    const question = { peer, sinceMs: nowMs, expectedMs, isSlow: false }
     this.#open.add(question)
     return question
   }

@@ -37,6 +37,7 @@ export interface SearchRequest {
   readonly goal: { readonly matches: number } | { readonly asked: number }
   readonly timeoutMs: number
   readonly except: ReadonlySet<PeerId>
+  readonly skipsStragglers?: boolean | undefined
 }
 
 export interface SearchDependencies {
@@ -45,6 +46,8 @@ export interface SearchDependencies {
   readonly ask: (candidate: Descriptor, limits: CallOptions) => Promise<LiveReply>
   readonly sleep: (delayMs: number) => Promise<void>
   readonly nowMs: () => number
+  /** Returns the time within which a node should reply, if it has been measured. */
+  readonly expectedMs?: (peer: PeerId) => number | undefined
   /** Called for each match as it arrives. An exception aborts the search. */
   readonly onMatch: (candidate: Descriptor, reply: Match) => void
   /** Called for each node that timed out. */
@@ -66,6 +69,13 @@ const CANDIDATE_COUNT_MAX = 1_000_000
  * whole grid; with more, a selective query takes more rounds.
  */
 const PRIOR_COUNT = 8
+
+/** The least that a straggler is waited for. It outlasts a daemon's garbage collection, or a TCP retransmission. */
+const STRAGGLER_MS_MIN = 600
+/** A straggler gets this multiple of the slowest reply so far, because load or congestion may delay it too. */
+const STRAGGLER_FACTOR = 3
+/** A timer that fires later than this shows that the local machine is busy, and replies may be waiting unread. */
+const LATE_MS_MAX = 50
 
 /** The minimum sleep, which avoids spinning on a fraction of a millisecond. */
 const SLEEP_MS_MIN = 1
@@ -91,6 +101,7 @@ export class Search {
   #nextIndex = 0
   readonly #open: PendingRequests
   #isSeeking = false
+  #slowestReplyMs = 0
   /** Whether the source returned nothing new. */
   #isDry = false
   #isCut = false
@@ -207,18 +218,19 @@ export class Search {
 
   async #ask(candidate: Descriptor): Promise<void> {
     const { ask, nowMs } = this.#dependencies
-    const question = this.#open.add(candidate.peer, nowMs())
+    const question = this.#open.add(candidate.peer, nowMs(), this.#dependencies.expectedMs?.(candidate.peer))
     const limits = { timeoutMs: this.#options.silentMs, excludesHandshake: true, signal: this.#abort }
     const answer = await ask(candidate, limits).catch(asRoostError)
     this.#open.close(question)
     if (this.#isOver) return
-    if (!(answer instanceof RoostError)) this.#note(candidate, answer)
+    if (!(answer instanceof RoostError)) this.#note(candidate, answer, nowMs() - question.sinceMs)
     // Treat all errors alike, because a peer can reply with any error code.
     else this.#recordFailure(candidate.peer)
     this.#advance()
   }
 
-  #note(candidate: Descriptor, reply: LiveReply): void {
+  #note(candidate: Descriptor, reply: LiveReply, tookMs: number): void {
+    this.#slowestReplyMs = Math.max(this.#slowestReplyMs, tookMs)
     if (reply.type === 'no-match') return this.#tally.unfit(candidate.peer)
     this.#tally.confirm()
     try {
@@ -238,15 +250,32 @@ export class Search {
   async #watchTime(): Promise<void> {
     const { nowMs, sleep } = this.#dependencies
     while (!this.#isOver) {
-      const restMs = Math.min(this.#deadlineMs - nowMs(), this.#open.untilSlowMs(nowMs()))
+      const restMs = Math.min(Math.min(this.#deadlineMs, this.#giveUpAtMs()) - nowMs(), this.#open.untilSlowMs(nowMs()))
+      const dueMs = nowMs() + Math.max(restMs, SLEEP_MS_MIN)
       const isAwake = await sleep(Math.max(restMs, SLEEP_MS_MIN)).then(
         () => true,
         () => false,
       )
       if (!isAwake) return this.#end('cancelled')
       this.#open.markSlow(nowMs())
+      if (nowMs() >= this.#giveUpAtMs() && nowMs() - dueMs <= LATE_MS_MAX) this.#giveUp()
       this.#advance()
     }
+  }
+
+  /** Returns when all pending requests will be late, or Infinity if the search has other reasons to go on. */
+  #giveUpAtMs(): number {
+    if (!this.#request.skipsStragglers || this.#isOver || this.#queuedCount > 0 || this.#isSeeking) return Infinity
+    const leastMs = Math.max(STRAGGLER_MS_MIN, STRAGGLER_FACTOR * this.#slowestReplyMs)
+    return Math.max(...this.#open.all().map(({ sinceMs, expectedMs }) => sinceMs + Math.max(leastMs, 2 * expectedMs)))
+  }
+
+  #giveUp(): void {
+    for (const request of this.#open.all()) {
+      this.#open.close(request)
+      this.#recordFailure(request.peer)
+    }
+    this.#end('nobody-left')
   }
 
   #end(reason: SearchEnd): void {

@@ -10,6 +10,7 @@ import type {
 } from '../secure-sampling/index.ts'
 import type { ExpressionCache } from '../live/index.ts'
 import type { MembershipOptions } from '../membership/index.ts'
+import type { Partners, RoundTrips } from '../neighbours/index.ts'
 import type { Contact, SamplingBatch, SamplingOptions } from '../sampling/index.ts'
 import type { LayoutChecker } from '../layout/index.ts'
 import type { PlanCache, Block, KnownGrid, SelectionOptions } from '../selection/index.ts'
@@ -27,8 +28,15 @@ export interface DiscoveryDependencies {
   readonly store?: (kept: Plain) => void
   /** Returns whether a node has been removed for good. `list` leaves it out, so that it is not reported as down. */
   readonly isRemoved?: (peer: PeerId) => boolean
+  /** The host's connections. With them, discovery measures round trips and adapts the waits of searches. */
+  readonly links?: Links | undefined
   /** Receives discovery events, for logging and metrics. */
   readonly onEvent?: (event: DiscoveryEvent) => void
+}
+
+export interface Links {
+  readonly roundTrips: RoundTrips
+  isConnected(peer: PeerId): boolean
 }
 
 export interface DiscoveryOptions {
@@ -48,6 +56,8 @@ export interface DiscoveryOptions {
   readonly selection?: Partial<SelectionOptions>
   readonly secureSampling?: Partial<SecureSamplingOptions>
   readonly search?: Partial<SearchOptions>
+  /** The number of rings that give a node its neighbours; see `Neighbours`. With `Infinity`, it talks to all members. */
+  readonly ringCount?: number
   /** Whether `get` also reports nodes outside the home cell; see `RemoteNodes`. */
   readonly followsRemoteNodes?: boolean
   /** The descriptor checker. Simulated nodes may share it, as well as the caches below. */
@@ -85,6 +95,8 @@ export interface Discovery extends Nodes {
   kept(): Plain
   /** Reports nodes as they start and stop matching, until the signal aborts. Absent on a client. */
   watchQuery?(where: string, options: WatchOptions): Promise<void>
+  /** Returns the members that this node gossips with, or undefined if it talks to any. Absent on a client. */
+  partners?(): Partners | undefined
   /** Collects the descriptors of all cells, without contacting each node. Absent on a client. */
   sweep?(timeoutMs: number): Promise<Sweep>
   /** Contacts a node now, even if others are known. This merges two parts of a grid that have lost each other. */

@@ -88,6 +88,14 @@ export class Disseminator {
       if (this.#table.isLiving(peer)) env.send(peer, { type: 'gossip', updates: [update], isDirect: true })
   }
 
+  /** Sends a death to the neighbours, which needs no new connections, unlike relays. Returns false if there are none. */
+  flood(update: Death, env: MembershipEnv): boolean {
+    const neighbours = this.#table.livingNeighbours()
+    const message = { type: 'gossip', updates: [update], isFlooded: true } as const
+    for (const peer of neighbours ?? []) env.send(peer, message)
+    return neighbours !== undefined
+  }
+
   /** Sends a death to the relay of each subgroup. */
   sendToRelays(update: Death, env: MembershipEnv): void {
     const relayBits = subgroupBits(this.#table.livingCount)

@@ -1,5 +1,5 @@
 import { descriptorsIn, keyOf, peerKey, plainColumns, type Column, type Descriptor } from '../descriptor/index.ts'
-import { sample, type PeerId, type Rng } from '../env/index.ts'
+import { sample, shuffle, type PeerId, type Rng } from '../env/index.ts'
 import { isGone, type Member, type MemberState } from './member.ts'
 import { PeerIndex, ROW_COUNT_MAX } from './peer-index.ts'
 
@@ -24,7 +24,16 @@ export class MemberTable {
   /** Sequence numbers that are newer than the stored descriptor's. */
   #laterSequences: Map<PeerId, number> | undefined
 
-  constructor(options: { readonly countMax: number }, columns = plainColumns) {
+  readonly #neighbours: (() => readonly PeerId[] | undefined) | undefined
+  /** The neighbours that have not been probed in this round. */
+  #unprobed: PeerId[] | undefined
+
+  /** While `neighbours` returns a list, probe targets and random members are drawn from it. */
+  constructor(
+    options: { readonly countMax: number; readonly neighbours?: () => readonly PeerId[] | undefined },
+    columns = plainColumns,
+  ) {
+    this.#neighbours = options.neighbours
     this.#rows = columns(4)
     this.#countMax = Math.min(options.countMax, ROW_COUNT_MAX)
   }
@@ -164,6 +173,12 @@ export class MemberTable {
    */
   nextToProbe(rng: Rng): PeerId | undefined {
     if (this.#livingCount === 0) return undefined
+    const neighbours = this.livingNeighbours()
+    if (neighbours !== undefined) {
+      this.#unprobed = this.#unprobed?.filter((peer) => neighbours.includes(peer))
+      if (!this.#unprobed?.length) this.#unprobed = shuffle(neighbours, rng)
+      return this.#unprobed.pop()
+    }
     if (this.#probedCount === this.#livingCount) this.#probedCount = 0
     const row = this.#probedCount + rng.below(this.#livingCount - this.#probedCount)
     this.#swap(row, this.#probedCount)
@@ -172,6 +187,8 @@ export class MemberTable {
 
   /** Returns up to `count` distinct random live members. May return fewer if `wanted` rejects many. */
   draw(count: number, rng: Rng, wanted: (peer: PeerId, state: MemberState) => boolean = () => true): PeerId[] {
+    const neighbours = this.livingNeighbours()?.filter((peer) => wanted(peer, this.get(peer)!.state))
+    if (neighbours !== undefined && neighbours.length >= count) return sample(neighbours, count, rng)
     const living = this.#livingCount
     if (living <= count * DRAWS_PER_PEER) return sample(this.#livingPeers(wanted), count, rng)
     const peers: PeerId[] = []
@@ -181,6 +198,12 @@ export class MemberTable {
       if (!peers.includes(peer) && wanted(peer, stateOf(this.#rows.noteAt(row)))) peers.push(peer)
     }
     return peers
+  }
+
+  /** Returns the live neighbours, or undefined if any member may be drawn. */
+  livingNeighbours(): PeerId[] | undefined {
+    const neighbours = this.#neighbours?.()?.filter((peer) => this.isLiving(peer))
+    return neighbours?.length ? neighbours : undefined
   }
 
   /** Returns a random dead member, excluding those that left gracefully. */

@@ -30,6 +30,7 @@ import { Suspicions } from './suspicions.ts'
  *   detect a failure among 40 nodes within seconds.
  * - A large group does not gossip suspicions and deaths (see `Disseminator`), and most of its probes go to a fixed
  *   neighbour (see `Successor`).
+ * - If the host supplies neighbours, probes and gossip go to those, so that they need no new connections.
  * - Dead members are pinged occasionally until their tombstones expire, which heals partitions.
  * - Pings carry the sender's sequence number, so that two nodes notice when their views of each other differ.
  *
@@ -53,11 +54,14 @@ export class Membership implements Protocol<MembershipMessage, MembershipTimer, 
   constructor(dependencies: MembershipDependencies, options?: Partial<MembershipOptions>) {
     this.#dependencies = dependencies
     this.#options = options === undefined ? MEMBERSHIP_DEFAULTS : { ...MEMBERSHIP_DEFAULTS, ...options }
-    this.#table = new MemberTable({ countMax: this.#options.memberCountMax }, dependencies.columns)
+    // After a mass failure, most neighbours may be dead.
+    const neighbours = (): readonly PeerId[] | undefined =>
+      this.#disseminator.isAlert ? undefined : dependencies.neighbours?.()
+    this.#table = new MemberTable({ countMax: this.#options.memberCountMax, neighbours }, dependencies.columns)
     this.#suspicions = new Suspicions(this.#options)
     this.#disseminator = new Disseminator(this.#table, this.#suspicions, dependencies.own, this.#options)
     this.#successor = new Successor(this.#table, dependencies.own())
-    this.#prober = new Prober(this.#table, this.#disseminator, dependencies.own, this.#options)
+    this.#prober = new Prober(this.#table, this.#disseminator, dependencies, this.#options)
     this.#tombstones = new Tombstones(this.#table, this.#options)
   }
 
@@ -206,7 +210,7 @@ export class Membership implements Protocol<MembershipMessage, MembershipTimer, 
 
   /** Returns the successor if this tick should probe it: at once if it has changed, and then regularly. */
   #dueSuccessor(): PeerId | undefined {
-    if (!this.#disseminator.isLarge) return undefined
+    if (!this.#disseminator.isLarge && !this.#table.livingNeighbours()) return undefined
     const isRareTick = ++this.#tickCount % RANDOM_PROBE_EVERY === 0
     const peer = this.#successor.find((one) => this.#suspicions.has(one) || this.#prober.isProbed(one))
     const isNew = peer !== this.#lastSuccessor
@@ -247,7 +251,7 @@ export class Membership implements Protocol<MembershipMessage, MembershipTimer, 
     const isGossiped = this.#suspicions.isGossiped(peer)
     this.#set(descriptor, 'dead', env)
     if (isGossiped) return this.#disseminator.broadcast(update, env)
-    this.#disseminator.sendToRelays(update, env)
+    if (!this.#disseminator.flood(update, env)) this.#disseminator.sendToRelays(update, env)
     this.#disseminator.piggyback(update, env)
   }
 
@@ -342,7 +346,8 @@ export class Membership implements Protocol<MembershipMessage, MembershipTimer, 
   ): void {
     this.#set(descriptor, 'dead', env)
     if (message.type === 'gossip') {
-      if (!message.isDirect) return this.#disseminator.broadcast(update, env)
+      const hasFlooded = message.isFlooded && this.#disseminator.flood(update, env)
+      if (!hasFlooded && !message.isDirect) return this.#disseminator.broadcast(update, env)
       if (message.relayBits !== undefined) this.#disseminator.relay(update, message.relayBits, env)
     }
     this.#disseminator.piggyback(update, env)
@@ -423,7 +428,7 @@ export class Membership implements Protocol<MembershipMessage, MembershipTimer, 
 /** The number of members that receive a leave message directly and then gossip it. */
 const LEAVE_FANOUT = 8
 /**
- * In a large group, one probe in this many goes to a random member, and the others to the successor.
+ * In a large group or among neighbours, one probe in this many goes to a random member, and the others to the successor.
  * A mass failure reverses that.
  */
 const RANDOM_PROBE_EVERY = 3
@@ -440,4 +445,8 @@ export interface MembershipDependencies {
   /** Decides, by id alone, whether to start watching an unknown peer. Default: watch all peers. */
   readonly mayWatch?: (peer: PeerId) => boolean
   readonly columns?: Columns | undefined
+  /** Returns the members to probe and gossip with, or undefined for all. */
+  readonly neighbours?: () => readonly PeerId[] | undefined
+  /** Called when a peer is pinged. Returns a function to call on its direct ack. */
+  readonly timeRequest?: ((peer: PeerId) => () => void) | undefined
 }

@@ -33,6 +33,8 @@ export type MembershipMessage =
       readonly isDirect?: boolean | undefined
       /** Asks the receiver to relay the deaths to the members that share this many low key bits with it. */
       readonly relayBits?: number | undefined
+      /** Asks the receiver to pass new deaths on to its neighbours. Older nodes gossip them. */
+      readonly isFlooded?: boolean | undefined
     }
   /** Asks for the receiver's own descriptor. */
   | { readonly type: 'introduce' }
@@ -68,6 +70,7 @@ const readMessage = shape.union({
     updates,
     isDirect: shape.optional(shape.boolean),
     relayBits: shape.optional(shape.integer(0, RELAY_BITS_MAX)),
+    isFlooded: shape.optional(shape.boolean),
   }),
   introduce: shape.record({}),
 })

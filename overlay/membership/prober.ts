@@ -31,6 +31,12 @@ interface Probe {
   /** The members asked to probe indirectly. `silentHelpers` are those that have not replied yet. */
   helpers: readonly PeerId[]
   silentHelpers: readonly PeerId[]
+  readonly stopTiming: (() => void) | undefined
+}
+
+interface ProberDependencies {
+  readonly own: () => Descriptor
+  readonly timeRequest?: ((peer: PeerId) => () => void) | undefined
 }
 
 /**
@@ -43,6 +49,7 @@ export class Prober {
   readonly #disseminator: Disseminator
   readonly #options: MembershipOptions
   readonly #own: () => Descriptor
+  readonly #timeRequest: ProberDependencies['timeRequest']
   /** All probes in flight. There are usually few, so a linear search is enough. */
   #probes: Probe[] = []
   #probeCount = 0
@@ -51,10 +58,16 @@ export class Prober {
   /** Lifeguard's local health score: 0 is healthy. */
   #health = 0
 
-  constructor(table: MemberTable, disseminator: Disseminator, own: () => Descriptor, options: MembershipOptions) {
+  constructor(
+    table: MemberTable,
+    disseminator: Disseminator,
+    { own, timeRequest }: ProberDependencies,
+    options: MembershipOptions,
+  ) {
     this.#table = table
     this.#disseminator = disseminator
     this.#own = own
+    this.#timeRequest = timeRequest
     this.#options = options
   }
 
@@ -114,6 +127,7 @@ export class Prober {
     const probe = this.#probes.find(({ id }) => id === message.probe)
     if (probe === undefined || (probe.target !== from && !probe.helpers.includes(from))) return
     this.#end(probe)
+    if (from === probe.target) probe.stopTiming?.()
     if (probe.requestedBy === undefined) this.#health = Math.max(0, this.#health - 1)
     else {
       const { requester, probe: theirs } = probe.requestedBy
@@ -187,6 +201,7 @@ export class Prober {
       requestedBy,
       helpers: NO_HELPERS,
       silentHelpers: NO_HELPERS,
+      stopTiming: this.#timeRequest?.(target),
     })
     const updates = this.#disseminator.updatesFor(target)
     env.send(target, { type: 'ping', probe: id, sequence: this.#own().sequence, updates })

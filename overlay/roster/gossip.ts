@@ -40,10 +40,13 @@ const ADMISSION_FANOUT = 8
 export class RosterGossip implements Protocol<RosterMessage, 'round', RosterRefusal> {
   readonly #roster: Roster
   readonly #neighbours: () => readonly PeerId[]
+  readonly #successors: () => readonly PeerId[]
   /** Limits pages per peer, because a pull is much smaller than its answer. */
   readonly #pageLimit = new RateLimit({ intervalMs: 100, burstCount: 256 })
 
-  constructor(roster: Roster, neighbours: () => readonly PeerId[]) {
+  /** `successors` returns this node's ring successors, if it has any; see `Neighbours`. */
+  constructor(roster: Roster, neighbours: () => readonly PeerId[], successors: () => readonly PeerId[] = () => []) {
+    this.#successors = successors
     this.#roster = roster
     this.#neighbours = neighbours
   }
@@ -84,9 +87,15 @@ export class RosterGossip implements Protocol<RosterMessage, 'round', RosterRefu
     const fits = statements.reduce((sum, statement) => sum + bytesOf(statement), 0) <= PAGE_BYTES
     const peers = this.#peers()
     const isLimited = peers.length > ADMISSION_FANOUT && statements.every(({ kind }) => kind === 'admit')
-    for (const peer of isLimited ? sample(peers, ADMISSION_FANOUT, env.rng) : peers)
+    for (const peer of isLimited ? this.#pickForAdmissions(peers, env) : peers)
       if (fits) env.send(peer, { type: 'push', statements })
       else this.compareWith(peer, env, true)
+  }
+
+  /** Prefers the successors, which reach every node with fewer messages than random peers do. */
+  #pickForAdmissions(peers: readonly PeerId[], env: GossipEnv): PeerId[] {
+    const successors = this.#successors().filter((peer) => peers.includes(peer))
+    return successors.length > 1 ? successors : sample(peers, ADMISSION_FANOUT, env.rng)
   }
 
   #pull(peer: PeerId, from: number, env: GossipEnv): void {

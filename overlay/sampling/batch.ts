@@ -11,6 +11,9 @@ import * as layout from './words.ts'
 
 const { ageIn, entryOf, HELLO_COUNT, isSamePeer, MESSAGE, NO_PEER, NUMBER_MASK, REPLY, ROW, SHUFFLE } = layout
 
+/** Returns the members, if the node monitors the whole grid. Only a peer outside them can reveal a partition. */
+export type WholeGrid = () => { isWatched(peer: PeerId): boolean } | undefined
+
 /**
  * Peer sampling gives each node a small view of random live nodes, whatever the grid's size. Once per cycle a node
  * swaps part of its view, plus its own descriptor, with its oldest entry. An entry that does not reply is dropped, so
@@ -50,6 +53,7 @@ export class SamplingBatch implements BatchedProtocol<SamplingMessage, SamplingT
   readonly #readers = new Map<number, () => Descriptor>()
   /** The `knowsAll` callbacks, by node index. */
   readonly #knowing = new Map<number, () => boolean>()
+  readonly #wholeGrids = new Map<number, WholeGrid>()
   /** The buffer for the outgoing message. */
   readonly #draft: Int32Array
   /** The view range [start, end) that was sent to the current shuffle partner. */
@@ -76,7 +80,7 @@ export class SamplingBatch implements BatchedProtocol<SamplingMessage, SamplingT
   }
 
   /** Adds a node with an empty view and returns its index. A restarted node reuses its old index. */
-  open(own: Descriptor | (() => Descriptor), knowsAll?: () => boolean): number {
+  open(own: Descriptor | (() => Descriptor), knowsAll?: () => boolean, wholeGrid?: WholeGrid): number {
     const isRead = typeof own === 'function'
     const number = this.peerTable.numberOf(isRead ? own() : own)
     const batchIndex = number >> 1
@@ -88,6 +92,8 @@ export class SamplingBatch implements BatchedProtocol<SamplingMessage, SamplingT
     else this.#readers.delete(batchIndex)
     if (knowsAll) this.#knowing.set(batchIndex, knowsAll)
     else this.#knowing.delete(batchIndex)
+    if (wholeGrid) this.#wholeGrids.set(batchIndex, wholeGrid)
+    else this.#wholeGrids.delete(batchIndex)
     this.passiveViews.open(batchIndex)
     this.bootstrap.open(batchIndex)
     return batchIndex
@@ -205,9 +211,12 @@ export class SamplingBatch implements BatchedProtocol<SamplingMessage, SamplingT
     env.wakeAfter(cycle < firstCycleCount ? firstCycleMs : cycleMs, CYCLE)
     if (words[row + ROW.isPassiveDirty] !== 0) this.passiveViews.store(batchIndex, env)
     if (words[row + ROW.count] === 0) return this.bootstrap.start(batchIndex, env)
-    if (!this.#isResting(batchIndex, cycle)) this.#shuffleWithOldest(batchIndex, retryCount, env)
+    const members = this.#wholeGrids.get(batchIndex)?.()
+    const isResting = members ? cycle % WHOLE_GRID_REST_CYCLES !== 0 : this.#isResting(batchIndex, cycle)
+    if (!isResting) this.#shuffleWithOldest(batchIndex, retryCount, env)
     // Randomised, so that nodes that started together do not all do this in the same cycle.
-    if (this.#isStranded(row) || env.rng.below(passiveCycleCount) === 0) this.bootstrap.contactPastPeer(batchIndex, env)
+    if (this.#isStranded(row) || env.rng.below(passiveCycleCount) === 0)
+      this.bootstrap.contactPastPeer(batchIndex, env, members)
   }
 
   /** Returns whether the view has collapsed. If 90% of a large grid fails, some survivors know only each other. */
@@ -301,8 +310,10 @@ export class SamplingBatch implements BatchedProtocol<SamplingMessage, SamplingT
 
 /** Spare peer table capacity for a single node, to hold an incoming message's entries and sender. */
 const SPARE_COUNT = 2 * ENTRY_COUNT_MAX
-/** A node that knows the whole grid still shuffles at this interval, in cycles, so that partitions heal. */
+/** A node with a secure sample still shuffles at this interval, in cycles, so that partitions heal. */
 const REST_CYCLES = 6
+/** The interval for a node that monitors the whole grid. Each shuffle may cost it a new connection. */
+const WHOLE_GRID_REST_CYCLES = 48
 /** The view size up to which a node suspects that it is in a small group cut off from the grid. */
 const ISLAND_COUNT_MAX = 4
 /** The interval, in cycles, at which a shuffle partner is added to the passive view. */

@@ -1,4 +1,4 @@
-import { sample } from '../env/index.ts'
+import { sample, type PeerId } from '../env/index.ts'
 import type { Contact } from './contact.ts'
 import { SEARCH, type SamplingBatchEnv } from './events.ts'
 import type { SamplingOptions } from './options.ts'
@@ -82,13 +82,13 @@ export class Bootstrap {
     words[row + ROW.searchMs] = Math.min(delayMs * 1.5, searchMsMax)
   }
 
-  /** Sends a hello message to a past peer or seed that is not in the view. */
-  contactPastPeer(batchIndex: number, env: SamplingBatchEnv): void {
+  /** Sends a hello message to a past peer or seed that is neither in the view nor a live member. */
+  contactPastPeer(batchIndex: number, env: SamplingBatchEnv, members?: { isWatched(peer: PeerId): boolean }): void {
     const seeds = this.#seedsOf(batchIndex)
     let number = this.#passiveViews.draw(batchIndex, env.rng)
     if (number === NO_PEER) number = seeds[env.rng.below(Math.max(1, seeds.length))] ?? NO_PEER
-    if (number !== NO_PEER && !this.#views.has(this.#views.rowOf(batchIndex), number))
-      this.#sendHello(batchIndex, number, env)
+    if (number === NO_PEER || this.#views.has(this.#views.rowOf(batchIndex), number)) return
+    if (!members?.isWatched(this.#views.peerTable.peerAt(number))) this.#sendHello(batchIndex, number, env)
   }
 
   greet(batchIndex: number, contact: Contact, env: SamplingBatchEnv): void {

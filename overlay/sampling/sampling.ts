@@ -1,6 +1,6 @@
 import type { Descriptor, DescriptorChecker } from '../descriptor/index.ts'
 import type { BatchMember, PeerId, Plain, Rng } from '../env/index.ts'
-import { SamplingBatch } from './batch.ts'
+import { SamplingBatch, type WholeGrid } from './batch.ts'
 import type { Contact } from './contact.ts'
 import type { SamplingBatchEnv, SamplingEnv, SamplingEvent, SamplingTimer } from './events.ts'
 import { ENTRY_COUNT_MAX, type SamplingMessage } from './messages.ts'
@@ -22,12 +22,12 @@ export class Sampling implements BatchMember<SamplingMessage, SamplingTimer, Sam
 
   /** If `batch` is given, its tuning options override those passed here. */
   constructor(dependencies: SamplingDependencies, options: Partial<SamplingOptions> & SamplingStart = {}) {
-    const { own, checker, onAddress, batch, knowsAll } = dependencies
+    const { own, checker, onAddress, batch, knowsAll, wholeGrid } = dependencies
     const { seeds, reserve, ...others } = options
     this.#checker = checker
     this.#onAddress = onAddress
     this.#batch = batch ?? new SamplingBatch({ ...others, nodesCountMax: 1 })
-    this.batchIndex = this.#batch.open(own, knowsAll)
+    this.batchIndex = this.#batch.open(own, knowsAll, wholeGrid)
     if (reserve !== undefined) this.#restore(readPassiveView(reserve))
     if (seeds !== undefined) this.#batch.bootstrap.seed(this.batchIndex, seeds)
   }
@@ -178,6 +178,7 @@ export interface SamplingDependencies {
   readonly onAddress?: (peer: PeerId, addresses: readonly string[]) => void
   /** Returns whether this node has another source of random nodes, and can skip most shuffles. */
   readonly knowsAll?: () => boolean
+  readonly wholeGrid?: WholeGrid
   /** The batch shared by nodes in one process. */
   readonly batch?: SamplingBatch
 }

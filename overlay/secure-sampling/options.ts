@@ -64,6 +64,8 @@ export interface HomeCell {
   /** Whether this node has found its cell. `isReady` says whether it also knows all members. */
   readonly isSettled: boolean
   isReady(nowMs: number): boolean
+  /** Returns whether the cell is known to be the whole grid. */
+  isWholeGrid?(nowMs: number): boolean
   encloses(key: number): boolean
   /** Whether the cell is below its minimum size. */
   readonly isSmall: boolean

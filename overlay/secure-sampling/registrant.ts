@@ -117,9 +117,9 @@ export class Registrant {
   }
 
   /** Looks up this node's own key. This helps a new node, or one that is unknowingly eclipsed by attackers. */
-  lookUpSelf(env: SecureSamplingEnv): void {
+  lookUpSelf(env: SecureSamplingEnv, pathCount = SELF_LOOKUP_PATH_COUNT): void {
     const lookup = Lookups.create(keyOf(this.#own()))
-    for (let count = 0; count < SELF_LOOKUP_PATH_COUNT; count++) {
+    for (let count = 0; count < pathCount; count++) {
       const start = this.#drawStart(lookup, env)
       if (start === undefined) return
       this.#lookups.begin(lookup, start, env)

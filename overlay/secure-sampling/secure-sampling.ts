@@ -167,6 +167,11 @@ export class SecureSampling implements Protocol<GuestsMessage, SecureSamplingTim
     const isFair = this.#fairView.isFair(env)
     this.#registrant.expireLookups(env.nowMs)
     const isSelfLookupDue = this.#isSelfLookupDue(isFair)
+    if (this.#home.isWholeGrid?.(env.nowMs)) {
+      // Anti-entropy reveals other cells too, and each path may cost a new connection.
+      if (isFair ? this.#cycleCount % this.#termCycleCount === 0 : isSelfLookupDue) this.#registrant.lookUpSelf(env, 1)
+      return
+    }
     // A node eclipsed by attackers sees too few members or too few registrants.
     const mayBeEclipsed = this.#home.depth > 0 && (this.#home.isSmall || !isFair)
     if (isSelfLookupDue || mayBeEclipsed) this.#registrant.lookUpSelf(env)
@@ -186,8 +191,11 @@ export class SecureSampling implements Protocol<GuestsMessage, SecureSamplingTim
   #isSelfLookupDue(isFair: boolean): boolean {
     const cycle = this.#cycleCount
     const isPower = (cycle & (cycle - 1)) === 0
-    const termCycleCount = Math.ceil(this.#options.termMs / this.#options.cycleMs)
-    return isPower || cycle % (isFair ? termCycleCount : SELF_LOOKUP_CYCLES) === 0
+    return isPower || cycle % (isFair ? this.#termCycleCount : SELF_LOOKUP_CYCLES) === 0
+  }
+
+  get #termCycleCount(): number {
+    return Math.ceil(this.#options.termMs / this.#options.cycleMs)
   }
 
   #refuse(peer: PeerId, reason: string, env: SecureSamplingEnv): void {

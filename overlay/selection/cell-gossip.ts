@@ -1,6 +1,7 @@
 import { hashOf, keyOf, type Descriptor, type DescriptorChecker } from '../descriptor/index.ts'
 import { pick, sample, shuffle, type PeerId } from '../env/index.ts'
 import { commonPrefix, prefixMatches, type PopularitySummary } from '../layout/index.ts'
+import type { Partners } from '../neighbours/index.ts'
 import { CellSearch } from './cell-search.ts'
 import { ANYWHERE, CellSender, type CellPart } from './cell-sender.ts'
 import type { Cell } from './cell.ts'
@@ -42,6 +43,8 @@ export interface CellGossipDependencies {
   readonly awaited: Set<PeerId>
   /** Returns the attribute popularity statistics, if there are any. */
   readonly asked: () => PopularitySummary | undefined
+  /** Returns this node's neighbours, or undefined if it talks to all members. */
+  readonly partners?: (() => Partners | undefined) | undefined
 }
 
 /**
@@ -78,6 +81,8 @@ export class CellGossip {
   #knownDepth = NOT_KNOWN
   /** The time from which this node is assumed to know all members. */
   #readyAtMs = Number.POSITIVE_INFINITY
+  /** Whether a member that knows the cell has introduced this node. */
+  #hasEstablishedIntroducer = false
 
   constructor(name: CellName, grouping: Grouping, dependencies: CellGossipDependencies, options: SelectionOptions) {
     const { layout, grouping: number } = name
@@ -99,6 +104,17 @@ export class CellGossip {
   /** Returns whether the member list is complete: the cell was found long enough ago, or a digest has matched. */
   isReady(nowMs: number): boolean {
     return nowMs >= this.#readyAtMs
+  }
+
+  /** Returns whether this cell is known to be the whole grid. To a node that has met only newcomers, any cell seems so. */
+  isWholeGrid(nowMs: number): boolean {
+    const { depth, cell } = this.grouping
+    return depth === 0 && cell.count > 1 && (this.#hasEstablishedIntroducer || this.isReady(nowMs))
+  }
+
+  /** This node's neighbours, if it keeps to them in this cell. */
+  get partners(): Partners | undefined {
+    return this.name.grouping === 0 ? this.#dependencies.partners?.() : undefined
   }
 
   /** Returns whether the node has been ready for a cycle, so that an update new to it is probably new to others. */
@@ -163,8 +179,9 @@ export class CellGossip {
     }
     const delayMs = this.#pace.next(env.nowMs, env.rng.real())
     if (delayMs !== undefined) env.wakeAfter(delayMs, this.#exchangeTimer)
-    const partner = this.#pickOther(env)
-    if (partner !== undefined) this.#sendSummary(partner.peer, false, env)
+    const { partners } = this
+    const partner = partners ? pick(partners.all, env.rng) : this.#pickOther(env)?.peer
+    if (partner !== undefined) this.#sendSummary(partner, false, env)
     // A node that catches up after a merge has lost many neighbours, and probably many contacts too.
     const intervalMs = Math.min(this.#pace.usualMs, this.hasCaughtUp(env) ? (delayMs ?? Infinity) : Infinity)
     if (env.nowMs - this.#checkedAtMs >= CHECK_INTERVALS * intervalMs) this.#askContact(env)
@@ -253,7 +270,8 @@ export class CellGossip {
    * Joins the cell through a member that announces this node and syncs with it. If that member fails, the announcement
    * never comes back and is repeated through others.
    */
-  #settle({ depth, introducer, isFilling }: CellSearch, env: SelectionEnv): void {
+  #settle({ depth, introducer, isFilling, hasEstablishedIntroducer }: CellSearch, env: SelectionEnv): void {
+    this.#hasEstablishedIntroducer = hasEstablishedIntroducer
     this.#search = undefined
     this.#readyAtMs = env.nowMs + this.#options.readyMs
     this.grouping.deepen(depth, this.#dependencies.cycle(env))

@@ -73,6 +73,10 @@ export class CellSearch {
     return (nearest ?? eldest)?.of.peer
   }
 
+  get hasEstablishedIntroducer(): boolean {
+    return this.#establishedMembers.length > 0
+  }
+
   /** The confirmations from members that have been in the cell long enough to know it. */
   get #establishedMembers(): Confirmation[] {
     return [...this.#confirmations.values()].filter(({ isNew }) => !isNew)

@@ -1,5 +1,6 @@
 import { peerKey, type Descriptor, type DescriptorChecker } from '../descriptor/index.ts'
 import { sample, type PeerId, type Rng } from '../env/index.ts'
+import type { Partners } from '../neighbours/index.ts'
 import type { Cell } from './cell.ts'
 import type { Grouping } from './grouping.ts'
 import {
@@ -12,7 +13,7 @@ import {
 } from './messages.ts'
 import type { SelectionOptions } from './options.ts'
 import { givePages, pushPages, type PageSource } from './page.ts'
-import { DIRECT_COUNT, Relay, type RelayBatch } from './relay.ts'
+import { DIRECT_COUNT, isYoung, Relay, type RelayBatch } from './relay.ts'
 
 /** The number of members that get the updates of a silent relay. The first to find them overdue forwards them. */
 const STAND_IN_COUNT = 3
@@ -34,6 +35,7 @@ const BURST_SHARE = 0.2
 interface JoinedCell {
   readonly name: CellName
   readonly grouping: Grouping
+  readonly partners?: Partners | undefined
   hasCaughtUp(env: SelectionEnv): boolean
 }
 
@@ -71,6 +73,7 @@ export class CellSender {
   /** Queues an update for the members that share `within` position bits with this node. */
   pass(descriptor: Descriptor, within: number, env: SelectionEnv): void {
     if (within === NO_RELAY) return
+    if (within === RELAY_TO_ALL && this.#cell.partners) return this.#flood(descriptor, env)
     this.#relay.enqueue(descriptor, within)
     this.#gatheredDepth = Math.min(this.#gatheredDepth, this.#cell.grouping.depth)
     const { pushMs, groupingPushMs } = this.#options
@@ -79,6 +82,21 @@ export class CellSender {
     const isPrompt = depth === 0 ? isQuiet || cell.count <= DIRECT_COUNT : isQuiet && within === RELAY_TO_ALL
     const batchMs = depth === 0 || within === RELAY_TO_ALL ? groupingPushMs * BURST_SHARE : groupingPushMs
     this.#schedulePush(isPrompt ? pushMs : batchMs, env)
+  }
+
+  /** Forwards the flooded updates that the cell has accepted, even if another protocol delivered them first. */
+  onFlooded(descriptors: readonly Descriptor[], env: SelectionEnv): void {
+    if (!this.#cell.partners) return
+    for (const { peer, sequence } of descriptors) {
+      const known = this.#cell.grouping.cell.get(peer)
+      if (known?.sequence === sequence && isYoung(known, env.wallMs)) this.#flood(known, env)
+    }
+  }
+
+  #flood(descriptor: Descriptor, env: SelectionEnv): void {
+    if (!this.#relay.enqueueFlood(descriptor)) return
+    this.#gatheredDepth = 0
+    this.#schedulePush(this.#options.pushMs, env)
   }
 
   passGone(claim: Claim, within: number, env: SelectionEnv): void {
@@ -110,7 +128,8 @@ export class CellSender {
 
   sendOverdue(env: SelectionEnv): void {
     for (const batch of this.#relay.takeOverdue(this.#dependencies.own(), env.nowMs))
-      this.push(batch, this.ownPart, env)
+      if (this.#cell.partners) this.onFlooded(batch.descriptors, env)
+      else this.push(batch, this.ownPart, env)
   }
 
   sendFresh(env: SelectionEnv, dueMs = this.#pushDueMs): void {
@@ -122,7 +141,7 @@ export class CellSender {
     // Updates batched before a split may now be outside the cell.
     const part = { key: this.#cell.grouping.ownKey, depth: Math.min(this.#gatheredDepth, this.#cell.grouping.depth) }
     this.#gatheredDepth = Number.POSITIVE_INFINITY
-    for (const batch of this.#relay.take(this.#dependencies.own(), turn)) {
+    for (const batch of this.#relay.take(this.#dependencies.own(), turn, this.#cell.partners)) {
       const wantsAck =
         batch.within !== NO_RELAY && batch.descriptors.length > 0 && this.#cell.hasCaughtUp(env) && !this.#acks
       this.push(batch, part, env, wantsAck)
@@ -156,12 +175,13 @@ export class CellSender {
   }
 
   push(
-    { recipients, descriptors, gone, within }: RelayBatch,
+    { recipients, descriptors, gone, within, isFlooded }: RelayBatch,
     part: CellPart,
     env: SelectionEnv,
     wantsAck = false,
   ): void {
     const pages = pushPages(this.#source(part), descriptors, gone, within)
+    if (isFlooded) for (const page of pages) Object.assign(page, { isFlooded })
     if (wantsAck) pages[0] = { ...(pages[0] as SelectionMessage & { readonly type: 'push' }), wantsAck }
     for (const recipient of recipients) for (const page of pages) env.send(recipient, page)
   }

@@ -36,6 +36,8 @@ export type SelectionMessage =
       readonly within: number
       /** Asks a relay to reply with `ack`. Older nodes neither ask nor reply. */
       readonly wantsAck?: boolean | undefined
+      /** Asks the recipient to forward the descriptors to its successors, once. Older nodes leave that to anti-entropy. */
+      readonly isFlooded?: boolean | undefined
     })
   | (CellName & { readonly type: 'ack' })
   | (Updates & { readonly type: 'give' })
@@ -125,6 +127,7 @@ const readMessage = shape.union({
     gone,
     within: shape.integer(RELAY_TO_ALL, NO_RELAY),
     wantsAck: shape.optional(shape.boolean),
+    isFlooded: shape.optional(shape.boolean),
   }),
   ack: shape.record(cell),
   give: shape.record({ ...cell, descriptors, gone }),

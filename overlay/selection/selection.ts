@@ -1,6 +1,7 @@
 import type { Descriptor, DescriptorChecker } from '../descriptor/index.ts'
 import type { PeerId, Protocol, Runtime } from '../env/index.ts'
 import type { Layout, LayoutChecker } from '../layout/index.ts'
+import type { Partners } from '../neighbours/index.ts'
 import { RateLimit } from '../sampling/index.ts'
 import { CellGossip, type CellGossipDependencies, type KnownCell } from './cell-gossip.ts'
 import { cellKindsOf, HOME, type CellKind } from './cell-kind.ts'
@@ -26,6 +27,8 @@ export interface SelectionDependencies extends SharedStorage {
   /** Returns false if membership has a tombstone for this descriptor. */
   readonly mayLive: (descriptor: Descriptor) => boolean
   readonly layouts: LayoutChecker
+  /** Returns this node's neighbours, or undefined if it talks to all members. */
+  readonly partners?: (() => Partners | undefined) | undefined
 }
 
 /** A node's view of a converged grid. */
@@ -76,6 +79,7 @@ export class Selection implements Protocol<SelectionMessage, SelectionTimer, Sel
       cycle,
       newest: () => ({ epoch: this.#layouts.epoch, newest: this.#layouts.newest?.id ?? 0 }),
       awaited: this.#awaited,
+      partners: dependencies.partners,
       asked: () => this.#layouts.asked(),
     }
     this.#cells = new Cells(this.#createCell(HOME, this.#boundsFor(1)))
@@ -243,6 +247,7 @@ export class Selection implements Protocol<SelectionMessage, SelectionTimer, Sel
     for (const claim of message.gone) this.#deathNotices.take(claim, cell, within, env)
     if (message.type === 'give') cell.onGiven(from, updateCount + count - cell.grouping.cell.count, env)
     else cell.onPushed(message.descriptors, env)
+    if (message.type === 'push' && message.isFlooded) cell.sender.onFlooded(message.descriptors, env)
     if (updateCount > 0) cell.announceSplit(env)
   }
 

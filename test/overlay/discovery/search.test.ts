@@ -42,6 +42,7 @@ interface Script {
   readonly behaviour?: (index: number) => Behaviour
   readonly aim?: Partial<SearchRequest>
   readonly options?: Partial<SearchOptions>
+  readonly expectedMs?: number | undefined
   readonly onMatch?: (index: number) => void
 }
 
@@ -70,6 +71,7 @@ class Harness {
         ask: (candidate, { timeoutMs, signal }) => this.#ask(PEERS.indexOf(candidate.peer), timeoutMs, signal as Abort),
         sleep: this.time.sleep,
         nowMs: () => this.time.nowMs,
+        expectedMs: () => this.#script.expectedMs,
         onMatch: ({ peer }) => {
           const index = PEERS.indexOf(peer)
           this.matches.push({ index, atMs: this.time.nowMs })
@@ -399,4 +401,19 @@ describe('a search', () => {
       { numRuns: 300 },
     )
   })
+})
+
+test.each([
+  { what: 'gives up on a near node', expectedMs: 5, othersMs: 5, endMs: 600 },
+  { what: 'waits for a distant node', expectedMs: 800, othersMs: 5, endMs: 1_200 },
+  { what: 'waits for an unmeasured node', expectedMs: undefined, othersMs: 5, endMs: 1_200 },
+  { what: 'waits if other nodes are slow too', expectedMs: 5, othersMs: 500, endMs: 1_200 },
+])('a search that skips stragglers $what', async ({ expectedMs, othersMs, endMs }) => {
+  const { explanation } = await new Harness({
+    batches: [{ count: 3, afterMs: 0 }],
+    behaviour: (index) => ({ afterMs: index === 0 ? 1_200 : othersMs }),
+    aim: { skipsStragglers: true },
+    expectedMs,
+  }).run()
+  expect(explanation).toMatchObject({ elapsedMs: endMs, silentCount: Number(endMs < 1_200) })
 })
