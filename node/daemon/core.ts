@@ -159,14 +159,24 @@ export class DaemonCore implements Core {
 
   async find(request: FindRequest, signal: AbortSignal, onNode?: (node: FoundNode) => void): Promise<FindReply> {
     const { where, rank, count, timeoutMs } = request
-    const { candidates, explanation } = await this.#parts.discovery.find(
+    const { discovery, vo } = this.#parts
+    const { candidates, rejections, explanation } = await discovery.find(
       { where, count, ...(rank !== undefined && { rank }) },
-      { timeoutMs, signal, ...(onNode && { onCandidate: (candidate) => onNode(found(candidate)) }) },
+      {
+        timeoutMs,
+        signal,
+        skipsStragglers: !request.isPatient,
+        ...(onNode && { onCandidate: (candidate) => onNode(found(candidate)) }),
+      },
     )
     const { ruledOutCount, unfitCount, silentCount, boxes, grouping, elapsedMs } = explanation
+    const unanswered = rejections
+      .filter(({ reason }) => reason === 'silent')
+      .map(({ id }) => ({ id, name: discovery.get(id)?.name ?? vo.roster.view.nodes.get(id)?.name ?? id }))
     return {
       nodes: candidates.map(found),
       rejected: { static: ruledOutCount, dynamic: unfitCount, silent: silentCount },
+      ...(unanswered.length > 0 && { unanswered }),
       explanation: { ...explanation, boxes: [...boxes], grouping: [...grouping], elapsedMs: Math.round(elapsedMs) },
     }
   }

@@ -71,7 +71,7 @@ async function findStores({ fetch }: CommandContext): Promise<FoundStores> {
   const response = await fetch('http://roost/find', {
     method: 'POST',
     headers: { 'content-type': 'application/json' },
-    body: JSON.stringify(STORES),
+    body: JSON.stringify({ ...STORES, isPatient: true }),
   })
   return (await response.json()) as FoundStores
 }

@@ -169,6 +169,10 @@ export const findRequestSchema = z
     rank: z.string().max(16_384).optional(),
     count: z.int().min(1).max(100_000).default(20),
     timeoutMs: z.int().min(1).max(600_000).default(5_000),
+    isPatient: z
+      .boolean()
+      .optional()
+      .openapi({ description: 'Wait 2 s for each node, even if its measured round trip is much shorter.' }),
   })
   .openapi('FindRequest')
 
@@ -204,6 +208,10 @@ const explanationSchema = z
 
 const findEnd = {
   rejected: z.object({ static: z.number(), dynamic: z.number(), silent: z.number() }),
+  unanswered: z
+    .array(z.object({ id: z.string(), name: z.string() }))
+    .optional()
+    .openapi({ description: 'The nodes that were asked and did not answer. Absent if there are none.' }),
   explanation: explanationSchema,
 }
 

@@ -38,7 +38,7 @@ export async function findLines(
       write({ type: 'node', ...node })
     })
     .then(
-      ({ rejected, explanation }) => close({ type: 'end', rejected, explanation }),
+      ({ rejected, unanswered, explanation }) => close({ type: 'end', rejected, unanswered, explanation }),
       (thrown: unknown) => {
         if (isBegun) close({ type: 'error', error: errorRecord(thrown) })
         else begun.reject(thrown)

@@ -250,7 +250,7 @@ describe('the command', () => {
     expect(find.names).toEqual(namesOf(from(1, 12)))
     expect(find.endMs - find.firstMs!).toBeGreaterThan(500)
     expect(find.stderr).toContain('12 found')
-    expect(find.stderr).toContain('8 did not answer')
+    expect(find.stderr).toMatch(/8 did not answer \(dev-\d+, .* 3 more\)/)
   })
 
   test('prints one line per node with --json --stream, and one document with --json', async () => {

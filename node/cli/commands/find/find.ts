@@ -55,7 +55,13 @@ export async function find(session: Session, words: readonly string[], flags: Fl
     await warnOfUnknownNames(session, where)
     return watch(session, where, columns, () => diagnose(session, where))
   }
-  const request: FindRequest = { where, ...(typeof rank === 'string' && { rank }), count, timeoutMs }
+  const request: FindRequest = {
+    where,
+    ...(typeof rank === 'string' && { rank }),
+    count,
+    timeoutMs,
+    ...(!isDefault('timeout') && { isPatient: true }),
+  }
   const { output } = session
   if (output.json && flags['stream'] !== true) {
     const reply = await send<FindReply>(session, 'POST', '/find', request)
@@ -144,8 +150,9 @@ async function diagnose(session: Session, where: string): Promise<{ diagnosis?: 
 export function summaryOf(
   {
     rejected,
+    unanswered = [],
     explanation,
-  }: { readonly rejected: End['rejected']; readonly explanation: Pick<End['explanation'], 'reason'> },
+  }: Pick<End, 'rejected' | 'unanswered'> & { readonly explanation: Pick<End['explanation'], 'reason'> },
   count: number,
 ): string {
   const { static: unfit, dynamic: busy, silent } = rejected
@@ -155,9 +162,14 @@ export function summaryOf(
     `${count} found`,
     ...(unfit > 0 ? [`${unfit} ${unfit === 1 ? 'does' : 'do'} not match`] : []),
     ...(busy > 0 ? [`${busy} ${busy === 1 ? 'does' : 'do'} not match right now`] : []),
-    ...(silent > 0 ? [`${silent} did not answer`] : []),
+    ...(silent > 0 ? [`${silent} did not answer${unanswered.length > 0 ? ` (${namesText(unanswered)})` : ''}`] : []),
     ...(explanation.reason === 'deadline' ? ['the search timed out'] : []),
   ].join('; ')
+}
+
+function namesText(machines: readonly { readonly name: string }[]): string {
+  const names = machines.slice(0, NAMES_COUNT_MAX).map(({ name }) => name)
+  return listText(machines.length > names.length ? [...names, `${machines.length - names.length} more`] : names)
 }
 
 /** Explains an empty result on stderr. */
@@ -172,10 +184,10 @@ function showDiagnosis(output: Output, diagnosis: Diagnosis): void {
     failed.map(({ condition, found }) => ({ name, fails: condition, has: found })),
   )
   if (rows.length > 0) lines.push('nearest misses:', formatTable(rows, ['name', 'fails', 'has']).replace(/^/gm, '  '))
-  const down = unreachable.slice(0, NAMES_COUNT_MAX).map(({ name }) => name)
-  if (unreachable.length > down.length) down.push(`${unreachable.length - down.length} more`)
-  if (down.length > 0)
-    lines.push(`${listText(down)} could match, but ${down.length === 1 ? 'is' : 'are'} down or unreachable`)
+  if (unreachable.length > 0)
+    lines.push(
+      `${namesText(unreachable)} could match, but ${unreachable.length === 1 ? 'is' : 'are'} down or unreachable`,
+    )
   lines.push(...warnings, ...(suggestion ? [`did you mean \`${suggestion}\`?`] : []))
   for (const line of lines) output.progress(line)
 }
