@@ -18,6 +18,9 @@ const REMEMBER_MS = 60 * 86_400_000
 const START_MS = 10_000
 /** How often the file is written if no node has come or gone. */
 const SAVE_MS = 900_000
+/** How long arrivals are collected once there are more than a few nodes. Each write holds all of them. */
+const ARRIVALS_MS = 60_000
+const FEW_COUNT_MAX = 8
 
 const storedShape = shape.record({
   nodes: shape.list(
@@ -75,7 +78,9 @@ export class KnownNodes {
     const before = summarise(this.#nodes.get(node.id))
     if (availabilityOf(node)) this.#nodes.renew(node.id, node)
     else this.#nodes.delete(node.id)
-    if (summarise(this.#nodes.get(node.id)) !== before) this.#saveAtMs = -Infinity
+    if (summarise(this.#nodes.get(node.id)) === before) return
+    const canWait = node.state === 'alive' && this.#nodes.size > FEW_COUNT_MAX
+    this.#saveAtMs = Math.min(this.#saveAtMs, canWait ? this.#parts.runtime.nowMs + ARRIVALS_MS : -Infinity)
   }
 
   /** Returns a node that was down when it was last heard of. */

@@ -88,9 +88,9 @@ export class Alerting {
 
   /** Brings the list of machines up to date. */
   refresh(): void {
-    if (!this.machines.refresh()) return
-    this.#isUnsaved = true
-    this.#evaluateAtMs = 0
+    const change = this.machines.refresh(this.#env.self)
+    if (change !== 'none') this.#isUnsaved = true
+    if (change === 'urgent') this.#evaluateAtMs = 0
   }
 
   /** Writes the ledger to disk and to the neighbours. Reports which of these succeeded. */
@@ -134,6 +134,8 @@ export class Alerting {
     }
     this.refresh()
     this.#isSettled ||= nowMs >= this.#startedMs + SETTLE_MS || this.#hasCaughtUp()
+    // A join costs every node, so routine changes are saved with the next evaluation.
+    const isDue = this.#env.nowMs >= this.#evaluateAtMs
     if (this.#isSettled && this.#untilEvaluationMs() === 0) await this.#evaluate()
     if (this.#isStopped) return 0
     const hasDeliveries = this.#isSettled && this.dispatcher.dispatch()
@@ -141,7 +143,7 @@ export class Alerting {
     this.#spreadDigest = this.ledger.digest
     const isSpreading = this.#replicator.spread()
     if (this.#isSettled) void this.#bridge.spread()
-    if (this.#isUnsaved) void this.#save()
+    if (this.#isUnsaved && (isDue || this.#evaluateAtMs === 0 || this.#isSaveFailing)) void this.#save()
     return hasDeliveries || isSpreading || !this.#isSettled ? BUSY_MS : this.#untilEvaluationMs()
   }
 

@@ -46,9 +46,9 @@ export class Machines {
     return this.#known.get(id)?.state === 'alive'
   }
 
-  /** Reads the failure detector's view. Returns whether anything has changed. */
-  refresh(): boolean {
-    const before = new Set(this.#known.values())
+  /** Reads the failure detector's view. A change is `routine` if it concerns only live peers that evaluate themselves. */
+  refresh(self: PeerId): 'none' | 'routine' | 'urgent' {
+    const before = new Map(this.#known)
     const current = new Map(this.#ports.nodes.list().map((node) => [node.id, node]))
     for (const node of new Map<PeerId, Machine | NodeInfo>([...this.#known, ...current]).values()) {
       // A live machine disappears from the view only by moving to another cell, which watches it from then on.
@@ -66,7 +66,14 @@ export class Machines {
     this.#participants = this.list()
       .filter((machine) => machine.state === 'alive' && channelsOf(machine).length > 0)
       .sort((one, other) => (one.id < other.id ? -1 : 1))
-    return before.size !== this.#known.size || this.list().some((machine) => !before.has(machine))
+    if ([...before.keys()].some((id) => !this.#known.has(id))) return 'urgent'
+    const changed = this.list().filter((machine) => before.get(machine.id) !== machine)
+    if (changed.length === 0) return 'none'
+    const isRoutine = (machine: Machine): boolean =>
+      machine.id !== self &&
+      this.#participants.includes(machine) &&
+      (before.get(machine.id) ?? machine).state === 'alive'
+    return changed.every(isRoutine) ? 'routine' : 'urgent'
   }
 
   #update({ id, name, sequence, attributes, state: seen }: Machine | NodeInfo): void {
