@@ -34,6 +34,8 @@ export type DaemonSettings = {
   readonly software: readonly string[]
   /** What the fleet profile adds. Its settings and sensors are already merged into the other options. */
   readonly managed?: ManagedConfiguration | undefined
+  /** The number of connections that an idle node stays within. */
+  readonly idleConnections?: number | undefined
   readonly discovery?: CellSettings & { readonly fanOut?: number | undefined }
   readonly logLevel: 'debug' | 'info' | 'warn' | 'error'
   /** The size in bytes at which `daemon.log` is rotated, and the number of older files to keep. */

@@ -87,6 +87,11 @@ export const layerSchema = z.strictObject({
     )
     .optional(),
   software: z.array(z.string().min(1).max(256)).max(1024).optional(),
+  'idle-connections': z
+    .int('expected a whole number')
+    .min(6, 'must be at least 6')
+    .max(1000, 'must be at most 1000')
+    .optional(),
   discovery: z
     .strictObject({
       'cell-size': z.int('expected a whole number').min(8, 'must be at least 8').max(512, 'must be at most 512'),

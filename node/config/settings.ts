@@ -77,6 +77,7 @@ export async function loadSettings(sources: SettingsSources): Promise<Settings> 
     labels: mergeByName(layers.map((layer) => layer.labels)),
     sensors: sensorsOf(layers),
     software: first('software') ?? DEFAULT_SOFTWARE,
+    ...(first('idle-connections') && { idleConnections: first('idle-connections') }),
     ...(discovery && {
       discovery: {
         cellSize: discovery['cell-size'],

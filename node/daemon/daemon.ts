@@ -164,7 +164,7 @@ async function start(
   cleanups.push(() => self.stop())
   await self.load()
   if (Object.keys(labels).length > 0) await self.change({ set: labels, removed: [] })
-  const { discovery, client, stop } = await startDiscovery({
+  const { discovery, client, enter, stop } = await startDiscovery({
     options,
     contacts,
     self,
@@ -296,6 +296,7 @@ async function start(
   cleanups.push(() => plugins.stop())
   cleanups.push(() => lending.stop())
   if (!isClient) await lending.start(() => discovery.update({ attributes: self.attributes() }))
+  await enter?.()
   void applications.withdrawOrphans()
   observe(metrics, { network, discovery, applications, groups })
 

@@ -1,6 +1,8 @@
+import { setTimeout as sleep } from 'node:timers/promises'
 import {
   createDiscovery,
   DAEMON_PROBE_TIMEOUTS,
+  ringCountFor,
   selectionOptionsFor,
   type Discovery,
   type DiscoveryEvent,
@@ -15,7 +17,7 @@ import type { DaemonOptions } from './options.ts'
 import type { KnownNodes } from './presence/index.ts'
 
 interface DiscoveryParts {
-  readonly options: Pick<DaemonOptions, 'name' | 'isClient' | 'plugins' | 'ticket' | 'discovery'>
+  readonly options: Pick<DaemonOptions, 'name' | 'isClient' | 'plugins' | 'ticket' | 'discovery' | 'idleConnections'>
   readonly contacts: JoinedGrid['contacts']
   readonly self: SelfDescription
   readonly stateStore: NodeStateStore
@@ -25,13 +27,30 @@ interface DiscoveryParts {
   readonly log: Log
 }
 
+/** The grid size above which a new node waits for its plugins before it enters. */
+const SMALL_GRID_COUNT_MAX = 10
+/** The longest that such a node delays its start to learn the members. */
+const ENTER_MS_MAX = 2_000
+const POLL_MS = 50
+
+interface StartedDiscovery {
+  readonly discovery: Discovery
+  readonly client?: ClientDiscovery
+  /** Makes this node known to the grid, if it is not yet. Call it once the plugins have offered their attributes. */
+  readonly enter?: () => Promise<void>
+  readonly stop: () => void
+}
+
 /** Starts discovery: by gossip on a node, and through a gateway on a client, for which it is also returned as `client`. */
-export async function startDiscovery(
-  parts: DiscoveryParts,
-): Promise<{ discovery: Discovery; client?: ClientDiscovery; stop: () => void }> {
+export async function startDiscovery(parts: DiscoveryParts): Promise<StartedDiscovery> {
   const { options, contacts: seeds, stateStore, network, vo } = parts
-  // Gossip stops with the network.
-  if (!options.isClient) return { discovery: await startGossip(parts), stop: () => {} }
+  if (!options.isClient) {
+    // Each plugin changes the descriptor as it starts, and every node would process each version.
+    const waits = options.ticket !== undefined && vo.roster.view.nodes.size > SMALL_GRID_COUNT_MAX
+    const discovery = await startGossip(waits ? { ...parts, contacts: [] } : parts)
+    // Gossip stops with the network.
+    return { discovery, ...(waits && { enter: () => enterGrid(discovery, seeds) }), stop: () => {} }
+  }
   const plugins = ['aem', 'xfs'].filter((name) => name in options.plugins)
   const started = startClientDiscovery(
     { network, vo, store: (kept) => void stateStore.saveDiscovery(kept) },
@@ -43,6 +62,12 @@ export async function startDiscovery(
     },
   )
   return { ...started, client: started.discovery }
+}
+
+async function enterGrid(discovery: Discovery, contacts: JoinedGrid['contacts']): Promise<void> {
+  for (const contact of contacts) discovery.introduce(contact)
+  const hasEntered = (): boolean => discovery.partners?.() !== undefined || discovery.hasSeveralCells?.() === true
+  for (let ms = 0; ms < ENTER_MS_MAX && !hasEntered(); ms += POLL_MS) await sleep(POLL_MS)
 }
 
 /**
@@ -62,6 +87,7 @@ async function startGossip({
   const discovery = createDiscovery(
     {
       host: network,
+      links: network,
       remembered,
       onAddress: (peer, addresses) => network.know(peer, addresses),
       store: (kept) => void stateStore.saveDiscovery(kept),
@@ -81,8 +107,10 @@ async function startGossip({
       membership: DAEMON_PROBE_TIMEOUTS,
       selection: selectionOptionsFor(options.discovery),
       followsRemoteNodes: true,
+      ringCount: ringCountFor(options.idleConnections),
     },
   )
+  network.useTopology(discovery)
   discovery.watch((node) => remembered.note(node))
   network.useAddresses((peer) => discovery.addressesOf(peer))
   // A lost connection is the first sign of a killed daemon. Conversely, a silent peer may have a dead connection.
@@ -94,9 +122,8 @@ async function startGossip({
 }
 
 /**
- * The interval between peer sampling shuffles. A shuffle carries 8 descriptors of about 600 bytes, and shuffles are 75%
- * of an idle daemon's traffic: 1.9 kB/s at 5 s and 1.3 kB/s at 7 s. A node that has just started shuffles every second
- * regardless.
+ * The interval between peer sampling shuffles. A shuffle carries 8 descriptors of about 600 bytes each way. A node that
+ * has just started shuffles every second, and one that knows the grid skips most shuffles.
  */
 export const SHUFFLE_MS = 7_000
 

@@ -81,6 +81,7 @@ export async function enterGrid(
         trusted: vo?.contact.addresses ?? addressesIn(options.ticket!),
         store: data.db,
         proxy: proxyOf(process.env),
+        connections: { countMax: options.idleConnections },
         isClient: options.isClient === true,
       },
       { admission: parts.identity.around(admission), runtime, vo: () => entered().fingerprint, log, peerName },

@@ -116,7 +116,7 @@ export class IdentityGuard {
       log.warn({ where }, 'a clone of this node tried to connect to the grid and was refused')
       this.onClone()
     }))
-    network.onLost((peer) => registry.lost(peer))
+    network.onDisconnected((peer) => registry.lost(peer))
     let last = readMarker(dataDir, 'instance.json')
     const joinedAs = last?.grid === grid && !hasJoined ? last.user : user
     const record = async (addresses: readonly string[]): Promise<void> => {

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict'
 import type { IncomingMessage, ServerResponse } from 'node:http'
 import type { Duplex } from 'node:stream'
 import type { Connection } from '@libp2p/interface'
-import { RoostError } from '../../overlay/index.ts'
+import { RoostError, RoundTrips } from '../../overlay/index.ts'
 import type {
   CallEnv,
   CallWire,
@@ -16,7 +16,14 @@ import type {
   Wire,
 } from '../../overlay/index.ts'
 import type { Events, Fetch, JobDirectory, PeerPort } from '../../overlay/contract/index.ts'
-import { ClosestPeers, DhtDirectory, PeerPruner, prefersJobValue, validateJobValue } from './dht/index.ts'
+import {
+  ClosestPeers,
+  DhtDirectory,
+  PeerPruner,
+  prefersJobValue,
+  RoutingUpkeep,
+  validateJobValue,
+} from './dht/index.ts'
 import {
   Counters,
   abortConnection,
@@ -29,6 +36,7 @@ import {
   type NetworkDependencies,
   type NetworkOptions,
   type Reach,
+  type Topology,
 } from './base/index.ts'
 import {
   connectAt,
@@ -65,20 +73,18 @@ import { makeGridNode, startGridNode, type GridNode, type GridNodeDependencies }
 import { GossipEvents, guardPubsub } from './pubsub/index.ts'
 import { followBestPath, FORWARD_PROTOCOL, Forwarding, Reachability } from './nat/index.ts'
 import { pathOf } from './transport/index.ts'
+import { Trimmer } from './trimmer.ts'
 
 /** The maximum number of grid streams per connection. One is in use, and a second exists while it is being replaced. */
 const GRID_STREAMS_COUNT_MAX = 4
 /** How long a new connection counts as still being set up. */
 const HANDSHAKE_MS_MAX = 5_000
+/** The longest gap between the completed dials of one burst. */
+const BURST_MS = 1_000
 /** The maximum number of join streams per connection: one for the join and one for a retry. */
 const JOIN_STREAMS_COUNT_MAX = 2
 /** The maximum number of roster pulls per connection: one in use, and earlier ones that are still closing. */
 const PULL_STREAMS_COUNT_MAX = 4
-/**
- * The admitted peer counts at which kad-dht's routing table is refreshed. Without a refresh it stays almost empty for
- * minutes. Each refresh leaks a repeating timer in kad-dht, so there are only two.
- */
-const REFRESH_AT_PEERS_COUNTS: readonly number[] = [1, 64]
 
 /**
  * Creates and starts the network. Rejects with `PORT_TAKEN`, `ADDRESS_UNAVAILABLE` or `STORE_FAILED`, and leaves
@@ -105,7 +111,8 @@ export async function createNetwork(options: NetworkOptions, dependencies: Netwo
     counters,
     // Only called after the node has started, when `network` is defined.
     isReachable: () => network.isReachable,
-    aroundDial: (peer, dial) => network.forwarding.around(peer, dial),
+    aroundDial: (peer, dial) => network.aroundDhtDial(peer, dial),
+    isAlive: (peer) => network.isAlive(peer),
     isNear: (host) => subnets.isNear(host),
   })
   const network: Libp2pNetwork = new Libp2pNetwork(
@@ -125,7 +132,7 @@ export async function createNetwork(options: NetworkOptions, dependencies: Netwo
 async function makeNode(
   options: NetworkOptions,
   { runtime: { crypto }, vo }: NetworkDependencies,
-  parts: Pick<GridNodeDependencies, 'gate' | 'counters' | 'isReachable' | 'isNear' | 'aroundDial'>,
+  parts: Pick<GridNodeDependencies, 'gate' | 'counters' | 'isReachable' | 'isNear' | 'isAlive' | 'aroundDial'>,
 ): Promise<GridNode> {
   try {
     return await makeGridNode(options, {
@@ -143,6 +150,7 @@ class Libp2pNetwork implements Network {
   readonly self: PeerId
   readonly runtime: Runtime
   readonly forwarding: Forwarding
+  readonly roundTrips = new RoundTrips()
   readonly #node: GridNode
   readonly #gate: Gate
   readonly #scorer: PeerScorer
@@ -160,10 +168,12 @@ class Libp2pNetwork implements Network {
   readonly #joinServer: JoinServer
   readonly #reachability: Reachability
   readonly #pruner: PeerPruner
+  readonly #routing: RoutingUpkeep
+  readonly #trimmer: Trimmer
   readonly #keepalive: Keepalive
   readonly #sleepDetector: SleepDetector
   #stopping: Promise<void> | undefined
-  #isStopped = false
+  #topology: Topology | undefined
 
   constructor(
     node: GridNode,
@@ -205,8 +215,7 @@ class Libp2pNetwork implements Network {
       counters,
       versions,
       open: (peer) => this.#dialer.open(peer, GRID_PROTOCOL, GRID_STREAMS_COUNT_MAX),
-      isHandshaking: (peer) =>
-        this.#connectionsWith(peer).some(({ timeline }) => Date.now() - timeline.open < HANDSHAKE_MS_MAX),
+      isHandshaking: (peer) => this.#isHandshaking(peer),
       penalize,
     })
     this.#directory = new DhtDirectory({ self, crypto, vo, dht, records, counters, log })
@@ -258,6 +267,21 @@ class Libp2pNetwork implements Network {
         libp2p.getConnections(peer).length > 0 || (await dht.routingTable.find(peer)) !== undefined,
       currentAddresses: (peer) => this.#dialer.addressesOf(peer.toString()),
     })
+    this.#routing = new RoutingUpkeep({
+      self: libp2p.peerId,
+      dht,
+      store: libp2p.peerStore,
+      closest: this.#closest,
+      topology: () => this.#topology,
+    })
+    this.#trimmer = new Trimmer({
+      node,
+      gate,
+      counters,
+      dialer: this.#dialer,
+      driver: this.#driver,
+      needs: (peer) => this.#needs(peer),
+    })
     this.#keepalive = new Keepalive(counters)
     this.#sleepDetector = new SleepDetector({
       nowMs: () => runtime.nowMs,
@@ -270,7 +294,7 @@ class Libp2pNetwork implements Network {
   }
 
   async start(
-    { listen, announce = [], isClient = false }: NetworkOptions,
+    { listen, announce = [], isClient = false, connections }: NetworkOptions,
     { admission, log }: NetworkDependencies,
   ): Promise<void> {
     const { libp2p } = this.#node
@@ -316,8 +340,18 @@ class Libp2pNetwork implements Network {
     this.#reachability.start(announce, { usesRelays: !isClient })
     this.#sleepDetector.start()
     this.#pruner.start()
-    this.#keepalive.start(() => libp2p.getConnections())
-    this.#refreshAsPeersCome()
+    this.#keepalive.start(() => libp2p.getConnections(), this.roundTrips)
+    this.#routing.start()
+    this.#trimmer.start(connections)
+  }
+
+  async aroundDhtDial(peer: PeerId, dial: () => Promise<Connection>): Promise<Connection> {
+    await this.#dialer.released(peer)
+    return this.forwarding.around(peer, dial)
+  }
+
+  isAlive(peer: PeerId): boolean {
+    return this.isConnected(peer) || this.#routing.isAlive(peer)
   }
 
   get directory(): JobDirectory {
@@ -376,6 +410,10 @@ class Libp2pNetwork implements Network {
     this.#dialer.useAddresses(source)
   }
 
+  useTopology(topology: Topology): void {
+    this.#topology = topology
+  }
+
   async connect(peer: PeerId): Promise<void> {
     if (peer !== this.self) await this.#dialer.connect(peer)
   }
@@ -412,11 +450,21 @@ class Libp2pNetwork implements Network {
     return this.#gate.peers()
   }
 
+  isConnected(peer: PeerId): boolean {
+    return this.#gate.connectionTo(peer) !== undefined
+  }
+
   onAdmitted(listener: (peer: PeerId) => void): () => void {
     return this.#gate.onAdmitted(listener)
   }
 
   onLost(listener: (peer: PeerId) => void): () => void {
+    return this.#gate.onLost((peer) => {
+      if (!this.#trimmer.isTrimming(peer)) listener(peer)
+    })
+  }
+
+  onDisconnected(listener: (peer: PeerId) => void): () => void {
     return this.#gate.onLost(listener)
   }
 
@@ -500,12 +548,13 @@ class Libp2pNetwork implements Network {
   }
 
   async #stop(): Promise<void> {
-    this.#isStopped = true
+    this.#routing.stop()
     this.#sleepDetector.stop()
     this.#pruner.stop()
     this.#keepalive.stop()
     this.#reachability.stop()
     this.#driver.stop()
+    this.#trimmer.stop()
     this.#events.stop()
     this.#directory.stop()
     this.#gate.stop()
@@ -529,13 +578,16 @@ class Libp2pNetwork implements Network {
     return this.#node.libp2p.getConnections().filter((connection) => connection.remotePeer.toString() === peer)
   }
 
-  #refreshAsPeersCome(): void {
-    const left = [...REFRESH_AT_PEERS_COUNTS]
-    const stopListening = this.#gate.onAdmitted(() => {
-      if (this.#isStopped || this.#gate.peers().length < left[0]!) return
-      left.shift()
-      if (left.length === 0) stopListening()
-      this.#node.libp2p.services.dht.refreshRoutingTable().catch(() => {})
+  /** A dial also counts while others are completing, because in a burst each handshake waits for the CPU. */
+  #isHandshaking(peer: PeerId): boolean {
+    return this.#node.libp2p.getConnections().some(({ remotePeer, direction, timeline }) => {
+      const ageMs = Date.now() - timeline.open
+      return remotePeer.toString() === peer ? ageMs < HANDSHAKE_MS_MAX : direction === 'outbound' && ageMs < BURST_MS
     })
+  }
+
+  #needs(peer: PeerId): boolean {
+    const isNeighbour = this.#topology?.partners?.()?.all.includes(peer) ?? false
+    return isNeighbour || this.#reachability.needs(peer) || this.#events.isListeningTo(peer)
   }
 }

@@ -37,6 +37,7 @@ import { metricCopyWire } from '../../plugins/monitor/history/model/index.ts'
 import { alertsWire } from '../../plugins/monitor/alerts/protocol/index.ts'
 import { decode, encode } from '../../node/codec/index.ts'
 import { dialBackWire } from '../../node/net/dial-back.ts'
+import { trimWire } from '../../node/net/trim.ts'
 import { CREDENTIALS_BYTES_MAX } from '../../node/net/admission/handshake.ts'
 import { validateJobValue } from '../../node/net/dht/directory.ts'
 import {
@@ -96,6 +97,7 @@ export const WIRES: readonly (Wire<any> | CallWire<any, any>)[] = [
   metricCopyWire,
   alertsWire,
   dialBackWire,
+  trimWire,
   holePunchWire,
   scanWire,
   auditWire,

@@ -48,6 +48,7 @@ import { auditProtocols } from './audit-examples.ts'
 import { rosterProtocols } from './roster-examples.ts'
 import { sqlProtocols } from './sql-examples.ts'
 import { dialBackWire, type DialBackReply, type DialBackRequest } from '../../node/net/dial-back.ts'
+import { trimWire } from '../../node/net/trim.ts'
 import type { SignedStatement } from '../../overlay/contract/index.ts'
 import {
   jobWire,
@@ -796,6 +797,8 @@ export const goldenProtocols: readonly GoldenProtocol[] = [
   { name: 'selection-question-1-reply', parse: questionWire.parseReply, examples: answer },
   { name: 'dial-back-1-request', parse: dialBackWire.parseRequest, examples: { request: dialBackRequest } },
   { name: 'dial-back-1-reply', parse: dialBackWire.parseReply, examples: { reply: dialBackReply } },
+  { name: 'trim-1-request', parse: trimWire.parseRequest, examples: { request: { step: 'close' } } },
+  { name: 'trim-1-reply', parse: trimWire.parseReply, examples: { reply: { agrees: true } } },
   {
     name: 'charter-1',
     parse: charterWire.parse,

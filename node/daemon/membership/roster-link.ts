@@ -37,6 +37,7 @@ export class RosterLink {
   readonly #certifier: CallEnv<CertifyRequest, JoinReply>
   readonly #timer: NodeJS.Timeout
   readonly #unwatch: () => void
+  #successors = (): readonly PeerId[] => []
   #renewing: Promise<void> | undefined
 
   constructor({ vo, network, log, hasJustJoined }: { vo: Vo; network: Network; log: Log; hasJustJoined: boolean }) {
@@ -53,7 +54,11 @@ export class RosterLink {
       { self: network.self, roster: vo.roster, known, connect: (peer) => network.connect(peer) },
       hasJustJoined,
     )
-    const gossip = new RosterGossip(vo.roster, () => this.neighbours())
+    const gossip = new RosterGossip(
+      vo.roster,
+      () => this.neighbours(),
+      () => this.#successors(),
+    )
     const env = network.mount(rosterWire, gossip, ({ peer, reason }) =>
       network.penalize(peer, { protocol: 'roster', reason }),
     )
@@ -79,6 +84,7 @@ export class RosterLink {
   /** Supplies the source of addresses, which starts after the network. */
   useDiscovery(discovery: Discovery): void {
     this.#discovery.resolve(discovery)
+    this.#successors = () => discovery.partners?.()?.successors ?? []
   }
 
   async stop(): Promise<void> {

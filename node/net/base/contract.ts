@@ -2,7 +2,16 @@ import type { IncomingMessage, ServerResponse } from 'node:http'
 import type { Duplex } from 'node:stream'
 import type { Level } from 'level'
 import type { Events, Fetch, JobDirectory, Log, PeerPort } from '../../../overlay/contract/index.ts'
-import type { RoostError, Ban, PeerId, Plain, ProtocolHost, Runtime } from '../../../overlay/index.ts'
+import type {
+  RoostError,
+  Ban,
+  Discovery,
+  PeerId,
+  Plain,
+  ProtocolHost,
+  RoundTrips,
+  Runtime,
+} from '../../../overlay/index.ts'
 import type { VersionMismatch } from './versions.ts'
 
 /** The interface between the daemon and the network. Code outside `node/net` does not depend on libp2p. */
@@ -57,7 +66,17 @@ export interface NetworkOptions {
   /** Overrides for `RELAY_LIMITS`. They apply to the connections that this node relays or forwards. */
   readonly relay?: Partial<RelayLimits>
   readonly proxy?: ProxySettings | undefined
+  readonly connections?: ConnectionLimits
 }
+
+/** Connections that have carried nothing for `idleMs` are closed to stay within `countMax`. */
+export interface ConnectionLimits {
+  readonly countMax?: number | undefined
+  readonly idleMs?: number
+}
+
+/** What discovery knows about the grid. */
+export type Topology = Pick<Discovery, 'list' | 'hasSeveralCells' | 'partners'>
 
 /** The values of `https_proxy` and `no_proxy`. */
 export interface ProxySettings {
@@ -123,6 +142,7 @@ export interface Network extends ProtocolHost {
   readonly directory: JobDirectory
   readonly events: Events
   readonly peerPort: PeerPort
+  readonly roundTrips: RoundTrips
   /** Returns the multiaddrs that peers can dial, each ending in `/p2p/<self>`. */
   addresses(): readonly string[]
   /** Calls `listener` when `addresses()` changes. Returns a function that unsubscribes. */
@@ -144,6 +164,8 @@ export interface Network extends ProtocolHost {
   know(peer: PeerId, addresses: readonly string[]): void
   /** Sets a source of further addresses, which is consulted before each dial. */
   useAddresses(source: (peer: PeerId) => readonly string[] | undefined): void
+  /** Tells the network which connections to keep, and which members the DHT can use without looking for them. */
+  useTopology(topology: Topology): void
   /** Ensures an admitted connection to a peer. Rejects with `PEER_UNREACHABLE`, `NOT_ADMITTED` or `CREDENTIAL_...`. */
   connect(peer: PeerId): Promise<void>
   /** Treats exactly these peers as unreachable, to test a partition. */
@@ -167,10 +189,13 @@ export interface Network extends ProtocolHost {
   mismatches(): readonly VersionMismatch[]
   /** Returns the peers with an admitted connection. */
   connected(): readonly PeerId[]
+  isConnected(peer: PeerId): boolean
   /** Calls `listener` when a peer gains its first admitted connection. Returns a function that unsubscribes. */
   onAdmitted(listener: (peer: PeerId) => void): () => void
-  /** Calls `listener` when a peer's last connection closes for any reason. Returns a function that unsubscribes. */
+  /** Calls `listener` when a peer's last connection closes unexpectedly. Returns a function that unsubscribes. */
   onLost(listener: (peer: PeerId) => void): () => void
+  /** Calls `listener` when a peer's last connection closes, also if it was idle. Returns a function that unsubscribes. */
+  onDisconnected(listener: (peer: PeerId) => void): () => void
 
   /**
    * Stops a mounted protocol or service. Its handlers, timers and events no longer run, and pending calls fail with

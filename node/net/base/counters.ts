@@ -41,6 +41,7 @@ export type CounterName =
   | 'gate_overflow_connections'
   | 'gate_excess_streams'
   | 'gate_silent_connections'
+  | 'trimmed_connections'
   | 'reach_straightened_connections'
   | 'reach_punched_connections'
   | 'reach_failed_punches'

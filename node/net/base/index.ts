@@ -3,7 +3,9 @@ export { dnsNameOf, hostOf, isLoopback, isRelayed, outwardAddresses } from './ad
 export type {
   Admission,
   Admitted,
+  ConnectionLimits,
   ConnectionPath,
+  Topology,
   ProxySettings,
   ClosestAmong,
   Network,

@@ -67,6 +67,7 @@ export class Dialer {
   readonly #known = new BoundedMap<PeerId, readonly Multiaddr[]>(KNOWN_PEERS_COUNT_MAX)
   #source: (peer: PeerId) => readonly string[] | undefined = () => undefined
   #lookupCount = 0
+  readonly #holds = new Map<PeerId, Promise<void>>()
 
   constructor(
     libp2p: Libp2p,
@@ -108,8 +109,28 @@ export class Dialer {
     return this.#known.get(peer)
   }
 
+  knowsAddressOf(peer: PeerId): boolean {
+    return this.#addressesToDial(peer).length > 0
+  }
+
+  /** Makes `connect` wait, because the peer's connection may be about to close. Returns the function that ends that. */
+  hold(peer: PeerId): () => void {
+    const { promise, resolve } = Promise.withResolvers<void>()
+    this.#holds.set(peer, promise)
+    return () => {
+      this.#holds.delete(peer)
+      resolve()
+    }
+  }
+
+  /** Resolves once a peer is not on hold. */
+  async released(peer: PeerId): Promise<void> {
+    await this.#holds.get(peer)
+  }
+
   /** Returns an admitted connection. Rejects with `PEER_UNREACHABLE` or with either side's admission error. */
   async connect(peer: PeerId, { mayForward = true } = {}): Promise<Connection> {
+    if (this.#holds.has(peer)) await this.released(peer)
     const open = this.#gate.connectionTo(peer)
     if (open !== undefined) return open
     try {

@@ -1,5 +1,5 @@
 import type { Connection } from '@libp2p/interface'
-import { RoostError } from '../../../overlay/index.ts'
+import { RoostError, type RoundTrips } from '../../../overlay/index.ts'
 import { abortConnection, type Counters } from '../base/index.ts'
 
 /**
@@ -9,11 +9,10 @@ import { abortConnection, type Counters } from '../base/index.ts'
  */
 
 /**
- * The interval between routine pings, which only clean up after peers that membership has long since declared dead.
- * Each ping costs a stream at both ends and a peer store write. At 15 s, that was 33% of an idle daemon's work in a
- * grid of 10, and it grows with the grid.
+ * The interval between routine checks. A connection that has received nothing for one round gets a yamux ping, so it is
+ * never quiet for the 60 s after which proxies close it. After two rounds it is tested with a stream, which costs more.
  */
-const ROUND_MS = 60_000
+const ROUND_MS = 25_000
 const ROUND_ANSWER_MS = 30_000
 
 /**
@@ -30,7 +29,15 @@ const LATE_MS_MAX = 500
  */
 const PING_PROTOCOL = '/ipfs/ping/1.0.0'
 
+/** The members of a libp2p connection that its types omit. Without them, every round uses a stream. */
+interface ConnectionParts {
+  readonly maConn?: EventTarget
+  readonly muxer?: { ping?(): Promise<unknown> }
+}
+
 export class Keepalive {
+  /** The number of rounds that have begun since each connection last received data. */
+  readonly #quietCounts = new WeakMap<Connection, number>()
   readonly #counters: Counters
   /** The deadline of the pending ping on each connection. */
   readonly #deadlinesMs = new Map<Connection, number>()
@@ -40,13 +47,28 @@ export class Keepalive {
     this.#counters = counters
   }
 
-  /** Starts pinging all connections periodically. */
-  start(connections: () => readonly Connection[]): void {
-    this.#rounds = setInterval(() => void this.ping(connections(), ROUND_ANSWER_MS), ROUND_MS).unref()
+  /** Starts checking all connections periodically. */
+  start(connections: () => readonly Connection[], roundTrips: RoundTrips): void {
+    this.#rounds = setInterval(() => connections().forEach((one) => void this.check(one, roundTrips)), ROUND_MS).unref()
   }
 
   stop(): void {
     clearInterval(this.#rounds)
+  }
+
+  /** Runs one routine round for a connection. Never rejects. */
+  async check(connection: Connection, roundTrips: RoundTrips, timeoutMs: number = ROUND_ANSWER_MS): Promise<void> {
+    const { maConn, muxer } = connection as ConnectionParts
+    const quietCount = this.#quietCounts.get(connection) ?? 0
+    this.#quietCounts.set(connection, quietCount + 1)
+    if (quietCount === 0)
+      return maConn?.addEventListener('message', () => this.#quietCounts.delete(connection), { once: true })
+    if (quietCount > 1) return this.#pingOne(connection, timeoutMs)
+    const startMs = performance.now()
+    await muxer?.ping?.().then(
+      () => roundTrips.note(connection.remotePeer.toString(), performance.now() - startMs),
+      () => {},
+    )
   }
 
   /** Pings each connection, unless it has a pending ping with an earlier deadline. Never rejects. */

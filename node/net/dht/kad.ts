@@ -9,6 +9,9 @@ export const JOB_NAMESPACE = 'roost-job'
 export type Dht = KadDHT & {
   readonly routingTable: SingleKadDHT['routingTable'] & {
     find(peer: PeerId): Promise<PeerId | undefined>
+    /** Tags the 20 closest peers, so that libp2p redials them. */
+    readonly closestPeerTagger?: { stop(): void }
+    add(peer: PeerId): Promise<void>
     remove(peer: PeerId): Promise<void>
   }
 }

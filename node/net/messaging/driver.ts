@@ -210,6 +210,22 @@ export class Driver {
     else this.#peer(connection.remotePeer.toString()).link.accept(stream, connection)
   }
 
+  /** Returns the time since a frame was exchanged with a peer, or Infinity if there is no stream. */
+  quietMsOf(peer: PeerId): number {
+    return this.#peers.get(peer)?.link.quietMs ?? Infinity
+  }
+
+  /** Returns the number of open calls with a peer in both directions, plus one while its stream is being replaced. */
+  openWorkCountOf(id: PeerId): number {
+    const peer = this.#peers.get(id)
+    return peer ? peer.link.callsOpenCount + peer.answersOpenCount + Number(peer.link.isSwitching) : 0
+  }
+
+  /** Holds back the messages and requests to a peer; see `Link.hold`. */
+  hold(peer: PeerId): () => void {
+    return this.#peer(peer).link.hold()
+  }
+
   /** Moves a peer's messages to its new direct connection. */
   leaveRelay(peer: PeerId): void {
     this.#peers.get(peer)?.link.leaveRelay()

@@ -79,6 +79,8 @@ export class Link {
   #waitingBytes = 0
   #isOpening = false
   #nextId = 1
+  #isHeld = false
+  #usedMs = performance.now()
 
   constructor(peer: PeerId, dependencies: LinkDependencies) {
     this.#peer = peer
@@ -93,6 +95,27 @@ export class Link {
     return this.#waitingBytes + (this.#current?.frames.waitingBytes ?? 0)
   }
 
+  /** The time since a frame was last sent or received. */
+  get quietMs(): number {
+    return performance.now() - this.#usedMs
+  }
+
+  /** Whether frames may be on their way outside the current stream. */
+  get isSwitching(): boolean {
+    return this.#isOpening || this.#lanes.size > 1
+  }
+
+  /** Queues messages and requests instead of sending them. Returns the function that sends them, redialing if needed. */
+  hold(): () => void {
+    this.#isHeld = true
+    return () => {
+      this.#isHeld = false
+      const current = this.#writable()
+      if (current !== undefined) this.#sendWaiting(current)
+      else if (this.#waiting.length > 0 && !this.#isOpening) void this.#open()
+    }
+  }
+
   /** Whether the link has no streams, calls or queued frames. */
   get isIdle(): boolean {
     return this.#lanes.size === 0 && this.#calls.size === 0 && this.#waiting.length === 0 && !this.#isOpening
@@ -105,7 +128,8 @@ export class Link {
 
   /** Sends a reply unless that would need a new connection, in which case the caller has already failed. */
   answer(frame: Uint8Array): boolean {
-    return (this.#writable() !== undefined || this.#isOpening) && this.#put(frame, undefined)
+    const current = this.#writable()
+    return current ? this.#write(current, frame, undefined) : this.#isOpening && this.#put(frame, undefined)
   }
 
   /**
@@ -176,16 +200,17 @@ export class Link {
 
   #put(frame: Uint8Array, call: number | undefined): boolean {
     const current = this.#writable()
-    if (current !== undefined) return this.#write(current, frame, call)
+    if (current !== undefined && !this.#isHeld) return this.#write(current, frame, call)
     if (this.#waiting.length >= WAITING_COUNT_MAX || this.#waitingBytes + frame.length > WAITING_BYTES_MAX) return false
     this.#waiting.push({ frame, call })
     this.#waitingBytes += frame.length
-    if (!this.#isOpening) void this.#open()
+    if (!this.#isOpening && !this.#isHeld) void this.#open()
     return true
   }
 
   #write(lane: Lane, frame: Uint8Array, id: number | undefined): boolean {
     if (!lane.frames.write(frame)) return false
+    this.#usedMs = performance.now()
     this.#dependencies.counters.add('grid_sent_frames')
     this.#dependencies.counters.add('grid_sent_bytes', frame.length)
     const call = id === undefined ? undefined : this.#calls.get(id)
@@ -211,11 +236,11 @@ export class Link {
   }
 
   #addLane(stream: Stream, connection: Connection, isOurs: boolean): Lane {
-    const frames = new FrameStream(
-      stream,
-      { onFrame: this.#dependencies.onFrame, onEnd: (reason) => this.#ended(lane, reason) },
-      FRAME_LIMITS,
-    )
+    const onFrame = (frame: Uint8Array): void => {
+      this.#usedMs = performance.now()
+      this.#dependencies.onFrame(frame)
+    }
+    const frames = new FrameStream(stream, { onFrame, onEnd: (reason) => this.#ended(lane, reason) }, FRAME_LIMITS)
     const lane: Lane = { frames, connection, isOurs, openedMs: performance.now() }
     this.#lanes.add(lane)
     if (this.#lanes.size > STREAMS_COUNT_MAX) {
@@ -241,6 +266,10 @@ export class Link {
       else if (call.lane === undefined) call.dequeuedMs = performance.now()
     }
     if (previous?.isOurs) previous.frames.close()
+    if (!this.#isHeld) this.#sendWaiting(lane)
+  }
+
+  #sendWaiting(lane: Lane): void {
     const waiting = this.#waiting
     this.#waiting = []
     this.#waitingBytes = 0

@@ -66,6 +66,7 @@ export class Reachability {
   #advertised = ''
   #usesRelays = true
   #networkLocation = ''
+  #listening: { readonly location: string; readonly addresses: readonly string[] } | undefined
 
   constructor(parts: ReachabilityDependencies) {
     this.#parts = parts
@@ -157,6 +158,11 @@ export class Reachability {
     return () => this.#listeners.delete(listener)
   }
 
+  /** Returns whether a peer might be unable to dial this node again, or holds a relay reservation here. */
+  needs(peer: PeerId): boolean {
+    return !this.isReachable || this.#parts.node.libp2p.services.relay.reservations.has(peerIdFromString(peer))
+  }
+
   /** Allows lost or unwilling relays to be tried again immediately. */
   retryRelays(): void {
     this.#relays.retry()
@@ -220,12 +226,14 @@ export class Reachability {
     for (const listener of this.#listeners) listener(addresses)
   }
 
-  /** Returns libp2p's non-relayed addresses for this node. */
-  #direct(): string[] {
-    return this.#parts.node.libp2p
-      .getMultiaddrs()
-      .map(String)
-      .filter((address) => !isRelayed(address))
+  /** Returns libp2p's non-relayed addresses for this node. Listing them is slow, and they change only with the interfaces. */
+  #direct(): readonly string[] {
+    const location = this.#parts.subnets.own()
+    if (this.#listening?.location !== location) {
+      const all = this.#parts.node.libp2p.getMultiaddrs().map(String)
+      this.#listening = { location, addresses: all.filter((address) => !isRelayed(address)) }
+    }
+    return this.#listening.addresses
   }
 
   #ports(): number[] {

@@ -32,6 +32,8 @@ export class GossipEvents implements Events {
   readonly #dependencies: PubsubDependencies
   readonly #listeners = new Map<string, Set<Listener>>()
   readonly #topicCounts = new Map<string, number>()
+  /** The publisher that each subscription has named. */
+  readonly #publishers = new Map<Listener, PeerId>()
   #subscriptionsCount = 0
   #isStopped = false
 
@@ -83,13 +85,20 @@ export class GossipEvents implements Events {
     // Wrap the listener so that subscribing the same function twice creates two subscriptions.
     const own: Listener = (from, event) => listener(from, event)
     this.#add(key, own)
+    if (near !== undefined) this.#publishers.set(own, near)
     if (near !== undefined && near !== this.#dependencies.self) void this.#connect(near)
     let isOver = false
     return () => {
       if (isOver) return
       isOver = true
+      this.#publishers.delete(own)
       this.#remove(key, own)
     }
+  }
+
+  /** Returns whether a subscription relies on the connection to a peer. */
+  isListeningTo(peer: PeerId): boolean {
+    return [...this.#publishers.values()].includes(peer)
   }
 
   stop(): void {

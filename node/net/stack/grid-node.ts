@@ -32,6 +32,7 @@ import {
   JOB_NAMESPACE,
   KAD_PROTOCOL,
   NO_PEER_EXPIRY,
+  NO_SELF_QUERY,
   RecordStore,
   type Dht,
   type Prefer,
@@ -113,6 +114,8 @@ export interface GridNodeDependencies {
   /** Returns whether this node is reachable and can therefore act as a relay. */
   readonly isReachable: () => boolean
   readonly isNear: (host: string) => boolean
+  /** Returns whether a peer is known to be up, so that the DHT need not ping it. */
+  readonly isAlive: (peer: string) => boolean
   /** Wraps the DHT's dials; see `Forwarding.around`. */
   readonly aroundDial: (peer: string, dial: () => Promise<Connection>) => Promise<Connection>
 }
@@ -120,7 +123,7 @@ export interface GridNodeDependencies {
 /** Creates the libp2p node without starting it, so it has no sockets or timers yet. */
 export async function makeGridNode(
   settings: NetworkOptions,
-  { gate, counters, validate, prefer, isReachable, isNear, aroundDial }: GridNodeDependencies,
+  { gate, counters, validate, prefer, isReachable, isNear, isAlive, aroundDial }: GridNodeDependencies,
 ): Promise<GridNode> {
   const { privateKey, listen, announce = [], store, relay, isClient = false } = settings
   const limits = { ...RELAY_LIMITS, ...relay }
@@ -166,6 +169,8 @@ export async function makeGridNode(
     streamMuxers: [
       patchMuxers(
         yamux({
+          // `Keepalive` pings only the connections that are quiet.
+          enableKeepAlive: false,
           maxInboundStreams: INBOUND_STREAMS_COUNT_MAX,
           streamOptions: {
             maxStreamWindowSize: STREAM_WINDOW_BYTES_MAX,
@@ -221,14 +226,18 @@ export async function makeGridNode(
           'datastore',
           guarded,
         )
+        const pinger: Ping = {
+          ping: async (peer, options) => (isAlive(String(peer)) ? 0 : components.ping.ping(peer, options)),
+        }
         return kadDHT({
+          ...NO_SELF_QUERY,
           protocol: KAD_PROTOCOL,
           // The default mapper drops private addresses, which many grids use.
           peerInfoMapper: passthroughMapper,
           clientMode: isClient,
           validators: { [JOB_NAMESPACE]: (key, value) => validate(key, value) },
           selectors: { [JOB_NAMESPACE]: (_key, values) => best(values, prefer) },
-        })(components_) as Dht
+        })(override(components_, 'ping', pinger)) as Dht
       },
       pubsub: (components) =>
         gossipsub({
@@ -241,7 +250,8 @@ export async function makeGridNode(
           emitSelf: false,
           runOnLimitedConnection: true,
           // The colocation penalty would empty any mesh with more than 10 peers on one IP address.
-          scoreParams: { IPColocationFactorWeight: 0 },
+          // Scores decay at the default rate, but in fewer steps.
+          scoreParams: { IPColocationFactorWeight: 0, decayInterval: 5_000, behaviourPenaltyDecay: 0.2 ** 5 },
           maxInboundDataLength: 16 * EVENT_BYTES_MAX,
           maxOutboundBufferSize: 64 * EVENT_BYTES_MAX,
         })(gate.guard(components)),

@@ -5,6 +5,7 @@ import { multiaddr } from '@multiformats/multiaddr'
 import { afterAll, beforeAll, expect, test } from 'vitest'
 import { Counters } from '../../../../node/net/base/counters.ts'
 import { Keepalive } from '../../../../node/net/connections/keepalive.ts'
+import { RoundTrips } from '../../../../overlay/index.ts'
 import { makeOutsider } from '../outsider.ts'
 
 /** Connects two nodes through a proxy that can silently drop traffic. */
@@ -57,4 +58,18 @@ test('keeps a responsive connection and closes a silent one', async () => {
   await Promise.all([keepalive.ping([connection], 600_000), keepalive.ping([connection], 200)])
   expect(connection.status).not.toBe('open')
   expect(counters.get('gate_silent_connections')).toBe(1)
+})
+
+test('routine rounds measure a quiet connection, and close it once it stops answering', async () => {
+  const [connection, roundTrips] = [await dial(), new RoundTrips()]
+  // With a timeout of 0, a test with a stream would close the connection.
+  for (let round = 0; round < 6; round++) await keepalive.check(connection, roundTrips, 0)
+  expect(connection.status).toBe('open')
+  expect(roundTrips.get(other!.peerId.toString())?.smoothedMs).toBeGreaterThan(0)
+  for (const socket of sockets) socket.unpipe().pause()
+  const statusAfterRound = (): string => {
+    void keepalive.check(connection, roundTrips, 200)
+    return connection.status
+  }
+  await expect.poll(statusAfterRound, { timeout: 30_000 }).not.toBe('open')
 })
