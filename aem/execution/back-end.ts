@@ -6,6 +6,7 @@ import type { RunningUnit } from './exec/index.ts'
 import type { HostCapabilities } from './host-capabilities.ts'
 import type { Reading } from './metering/index.ts'
 import type { UnitDirectory } from './unit-directory.ts'
+import type { Journals } from './runners/index.ts'
 
 /**
  * Runs the units assigned to a node, as local processes (local-launcher.ts) or as batch jobs (batch/). In both cases a
@@ -17,6 +18,8 @@ export interface BackEnd extends Launcher, Suspender {
   readonly capacity: Capacity
   /** Set if units run on this machine. */
   readonly capabilities?: HostCapabilities | undefined
+  /** Reads the array elements that ended in runners, faster than `directoryOf`. Absent if there have been none. */
+  readonly journals?: Pick<Journals, 'find' | 'unitsOf' | 'unitsIn'> | undefined
   /** Returns the capabilities and free resources that the node advertises. */
   attributes(): Attributes
   /** Returns the checks shown by `roost doctor`. */

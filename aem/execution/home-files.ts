@@ -9,20 +9,22 @@ const INCIDENTAL =
 const NAMED_COUNT_MAX = 5
 const VISITED_COUNT_MAX = 1_000
 
-/** Names, once, the files that a finished unit has left in its temporary home directory. They are not results. */
-export function warnOfHomeFiles(unit: Unit): void {
+/** Names, once, the files that a finished unit has left in its temporary home directory. Returns whether it did. */
+export function warnOfHomeFiles(unit: Unit): boolean {
   const { order, directory } = unit
-  if (!order.folder?.here || !directory) return
+  if (!order.folder?.here || !directory) return false
   try {
     const files = findFiles(join(directory.tmp, HOME_NAME))
-    if (files.length === 0) return
+    if (files.length === 0) return false
     writeFileSync(join(directory.path, 'home-noted'), '', { flag: 'wx' })
     const names = files.slice(0, NAMED_COUNT_MAX).map((path) => `~/${path.replaceAll(/\p{Cc}/gu, '?')}`)
     const more = files.length > names.length ? ' and more' : ''
     noteInOutput(unit, `warning: files left in HOME are not kept: ${names.join(', ')}${more}`)
     noteInOutput(unit, `write results to the job's folder${unit.cache ? ', and downloads to ~/.cache' : ''}`)
+    return true
   } catch {
     // The warning was given before a restart, or the unit has removed its home directory.
+    return false
   }
 }
 

@@ -63,3 +63,4 @@ export { guardProblem, isBelow, SYSTEM_PATHS, type Relay, type SharedMount, type
 export { traceOf } from './suspension.ts'
 export { findProcesses } from './unit-processes.ts'
 export { type SetupDependencies } from './unit-setup.ts'
+export type { JournaledElement } from './runners/index.ts'

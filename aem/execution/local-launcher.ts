@@ -1,6 +1,7 @@
 import { existsSync, mkdirSync } from 'node:fs'
+import { readdir } from 'node:fs/promises'
 import type { Server } from 'node:net'
-import { availableParallelism, uptime } from 'node:os'
+import { availableParallelism } from 'node:os'
 import { measureTotalMemory } from '../../lib/common/index.ts'
 import type { PluginCheck } from '../../overlay/contract/index.ts'
 import { RoostError, type Attributes, type PeerId } from '../../overlay/index.ts'
@@ -17,6 +18,8 @@ import {
   type UnitUsage,
   type UnitWait,
   principalOf,
+  type RangeJournal,
+  type RecoveredJournal,
 } from '../protocol/index.ts'
 import { attachableProcess, type AttachableProcess } from './attaching.ts'
 import type { BackEnd } from './back-end.ts'
@@ -27,11 +30,11 @@ import { BuildError } from './environments/index.ts'
 import type { RunningUnit } from './exec/index.ts'
 import { checkCapabilities, capabilityAttributes } from './host-capabilities.ts'
 import { servePortRegistry } from './isolation/index.ts'
-import type { Reading } from './metering/index.ts'
+import { usedSince, type Reading } from './metering/index.ts'
 import { UPTIME_FILE, type StartedShim } from './shim/index.ts'
 import { freezerOf, endPacking, endProcesses, resume, suspend, traceOf } from './suspension.ts'
-import { isRunning, Remover, signalGroup, type ProcessMark } from './system/index.ts'
-import { UnitDirectory } from './unit-directory.ts'
+import { isRunning, Remover, signalGroup, UptimeClock, type ProcessMark } from './system/index.ts'
+import { UnitDirectory, JOURNAL_SUFFIX, RUNNER_NAME } from './unit-directory.ts'
 import { findProcesses, send } from './unit-processes.ts'
 import { UnitSetup, type SetupDependencies } from './unit-setup.ts'
 import { hasEnded, newUnit, requireNotCancelled, unitNotFound, requireRunning, unlessEnded, type Unit } from './unit.ts'
@@ -39,6 +42,7 @@ import { UnloadedUnits } from './unloaded-units.ts'
 import { keepFailedBuild, UnitTeardown } from './unit-teardown.ts'
 import { UnitWatcher } from './unit-watcher.ts'
 import { applyTimeLimit } from './tasks/index.ts'
+import type { Journals } from './runners/index.ts'
 
 export interface LauncherDependencies extends SetupDependencies {
   /**
@@ -78,18 +82,22 @@ export class LocalLauncher implements BackEnd {
   readonly #setup: UnitSetup
   readonly #teardown: UnitTeardown
   readonly #watcher: UnitWatcher
+  readonly #clock = new UptimeClock()
   readonly #remover = new Remover()
   readonly #unloaded = new UnloadedUnits()
   readonly #units = new Map<UnitId, Unit>()
   readonly #portRegistry: Server | undefined
   readonly #graceMs: number
+  /** The runners that no element has taken over. An idle one is not in `#units`, but keeps its user id and caches. */
+  readonly #runners = new Set<Unit>()
+  journals: Journals | undefined
   #isClosed = false
 
   constructor(dependencies: LauncherDependencies, options: LauncherOptions = LAUNCHER_OPTIONS) {
     this.#dependencies = dependencies
     this.#graceMs = options.graceMs
     this.#setup = new UnitSetup({ ...dependencies, diskBytesMax: options.diskBytesMax }, options.graceMs, {
-      units: () => this.#units.values(),
+      units: () => this.#residents(),
       unloaded: () => this.#unloaded.assignments,
     })
     const oomKills = new OomKills()
@@ -119,7 +127,7 @@ export class LocalLauncher implements BackEnd {
   }
 
   get uptimeMs(): number {
-    return uptime() * 1_000
+    return this.#clock.nowMs
   }
 
   async lease(unitId: UnitId, untilMs: number): Promise<void> {
@@ -130,7 +138,7 @@ export class LocalLauncher implements BackEnd {
   }
 
   setTimeLimit({ unitId, limits }: UnitOrder): string | undefined {
-    const unit = this.#units.get(unitId)
+    const unit = this.#takeOver(unitId)
     if (unit?.state !== 'running' || !unit.directory) return undefined
     unit.order = { ...unit.order, limits }
     applyTimeLimit(unit.order, unit.directory, this.#graceMs)
@@ -150,12 +158,82 @@ export class LocalLauncher implements BackEnd {
     if (this.#units.has(order.unitId) || this.#unloaded.directoryOf(order.unitId)) return
     const unit = newUnit(order, 'preparing')
     unit.leasedUntilMs = leasedUntilMs
-    this.#units.set(order.unitId, unit)
-    try {
-      if (order.attached) return await this.#attach(unit, order.attached)
+    const { attached } = order
+    if (attached) await this.#startOrAbandon(unit, () => this.#attach(unit, attached))
+    else this.#follow(unit, await this.#launch(unit))
+  }
+
+  async openJournal(id: UnitId, order: UnitOrder): Promise<RangeJournal | undefined> {
+    return this.capabilities?.forkServer && (await this.#loadJournals()).open(id, order)
+  }
+
+  async recoverJournals(): Promise<readonly RecoveredJournal[]> {
+    const names = await readdir(this.#dependencies.root)
+    const hasAny = names.some((name) => name.endsWith(JOURNAL_SUFFIX) || name.startsWith(RUNNER_NAME))
+    return hasAny ? (await this.#loadJournals()).recover(names) : []
+  }
+
+  async #loadJournals(): Promise<Journals> {
+    const { Journals } = await import('./runners/index.ts')
+    const { root, log, onExit } = this.#dependencies
+    return (this.journals ??= new Journals({
+      root,
+      log,
+      setup: this.#setup,
+      units: this.#units,
+      remover: this.#remover,
+      launch: async (unit) => {
+        const shim = await this.#launch(unit)
+        this.#runners.add(unit)
+        return shim
+      },
+      follow: (unit, shim) => {
+        this.#runners.delete(unit)
+        this.#follow(unit, shim)
+      },
+      remove: async (unit) => {
+        if (this.#isClosed) return
+        await this.#teardown.end(unit)
+        await unit.cleared
+        await unit.directory!.removeInBackground(this.#remover).finally(() => this.#runners.delete(unit))
+      },
+      discard: (directory) =>
+        this.#teardown
+          .discard(RUNNER_NAME, directory, cgroupOf(directory))
+          .catch((cause: unknown) => log.warn({ cause }, 'failed to remove a runner')),
+      adopt: (unitId, directory) => this.#unloaded.add(unitId, directory),
+      watch: () => this.#watcher.watch(),
+      onExit: (unitId, exit) => {
+        if (!this.#isClosed) onExit(unitId, exit)
+      },
+    }))
+  }
+
+  *#residents(): Generator<Unit, void, void> {
+    yield* this.#units.values()
+    for (const unit of this.#runners) if (!this.#units.has(unit.order.unitId)) yield unit
+  }
+
+  /** Returns a unit that is about to be acted on. If it is in a runner, no other element will follow it there. */
+  #takeOver(unitId: UnitId): Unit | undefined {
+    const unit = this.#units.get(unitId)
+    unit?.runner?.retire()
+    return unit
+  }
+
+  #launch(unit: Unit): Promise<StartedShim> {
+    return this.#startOrAbandon(unit, async () => {
       const cwd = await this.#setup.prepare(unit)
       await this.#awaitLease(unit)
-      this.#follow(unit, await this.#setup.begin(unit, cwd))
+      return this.#setup.begin(unit, cwd)
+    })
+  }
+
+  async #startOrAbandon<Result>(unit: Unit, start: () => Promise<Result>): Promise<Result> {
+    const { order } = unit
+    this.#units.set(order.unitId, unit)
+    try {
+      return await start()
     } catch (thrown) {
       if (thrown instanceof BuildError) throw await keepFailedBuild(unit, thrown)
       this.#units.delete(order.unitId)
@@ -167,13 +245,14 @@ export class LocalLauncher implements BackEnd {
   close(): void {
     this.#isClosed = true
     this.#portRegistry?.close()
+    this.journals?.stop()
     this.#watcher.close()
     this.#setup.caches?.close()
     for (const unit of this.#units.values()) unit.preparation.abort()
   }
 
   async signal(unitId: UnitId, signal: string): Promise<void> {
-    const unit = this.#units.get(unitId)
+    const unit = this.#takeOver(unitId)
     if (unit === undefined || unit.state === 'ended') return
     if (unit.state === 'preparing') unit.preparation.abort()
     const group = await this.#groupOf(unit)
@@ -193,7 +272,7 @@ export class LocalLauncher implements BackEnd {
   }
 
   async suspend(unitId: UnitId): Promise<void> {
-    const unit = this.#units.get(unitId)
+    const unit = this.#takeOver(unitId)
     if (unit === undefined || (await this.#groupOf(unit)) === undefined) return
     const freezer = freezerOf(unit.directory!, unit.cgroup)
     // A unit that is marked as suspended may have been sent SIGCONT since.
@@ -223,7 +302,9 @@ export class LocalLauncher implements BackEnd {
 
   usageOf(unitId: UnitId): UnitUsage | undefined {
     const unit = this.#units.get(unitId)
-    return unit?.usage ?? unit?.meter?.usage
+    if (!unit) return this.journals?.find(unitId)?.record.outcome.usage
+    const usage = unit.usage ?? unit.meter?.usage
+    return usage && unit.earlierUsage ? usedSince(usage, unit.earlierUsage) : usage
   }
 
   usageAgeMsOf(unitId: UnitId): number | undefined {
@@ -257,6 +338,7 @@ export class LocalLauncher implements BackEnd {
   async recover(isUnloaded?: (unitId: UnitId) => boolean): Promise<readonly RecoveredUnit[]> {
     const recovered: RecoveredUnit[] = []
     for (const { unitId, directory } of await UnitDirectory.list(this.#dependencies.root)) {
+      if (directory.path.endsWith(JOURNAL_SUFFIX)) continue
       this.#unloaded.merged.recover(unitId, directory.path)
       if (isUnloaded?.(unitId)) {
         this.#unloaded.add(unitId, directory)
@@ -281,6 +363,7 @@ export class LocalLauncher implements BackEnd {
 
   async forget(unitId: UnitId): Promise<void> {
     const unit = this.#units.get(unitId)
+    await this.journals?.forget(unitId)
     if (unit === undefined) return this.#unloaded.forget(unitId, this.#remover)
     if (unit.state !== 'ended') return
     await unit.cleared
@@ -290,7 +373,7 @@ export class LocalLauncher implements BackEnd {
 
   async clearCaches(): Promise<void> {
     const { capabilities, environments } = this.#dependencies
-    const active = (): Unit[] => [...this.#units.values()].filter((unit) => !hasEnded(unit))
+    const active = (): Unit[] => [...this.#residents()].filter((unit) => !hasEnded(unit))
     await this.#setup.folders.clearSpares()
     await capabilities?.images?.clear(new Set(active().flatMap(({ confinement }) => confinement?.image?.root ?? [])))
     await environments?.clear(active())
@@ -301,7 +384,8 @@ export class LocalLauncher implements BackEnd {
   }
 
   directoryOf(unitId: UnitId): UnitDirectory {
-    const directory = this.#units.get(unitId)?.directory ?? this.#unloaded.directoryOf(unitId)
+    const directory =
+      this.#units.get(unitId)?.directory ?? this.#unloaded.directoryOf(unitId) ?? this.journals?.directoryOf(unitId)
     if (directory === undefined) throw unitNotFound(unitId)
     return directory
   }
@@ -316,6 +400,7 @@ export class LocalLauncher implements BackEnd {
   }
 
   runningUnit(unitId: UnitId): RunningUnit {
+    this.#takeOver(unitId)
     const { order, directory, cgroup, confinement, socket, secrets, environment, cache } = requireRunning(
       this.#units,
       unitId,
@@ -340,7 +425,7 @@ export class LocalLauncher implements BackEnd {
   }
 
   orderOf(unitId: UnitId): UnitOrder | undefined {
-    return this.#units.get(unitId)?.order ?? this.#unloaded.orderOf(unitId)
+    return this.#units.get(unitId)?.order ?? this.#unloaded.orderOf(unitId) ?? this.journals?.find(unitId)?.order
   }
 
   /** Reports the progress of a unit's preparation. */
@@ -350,7 +435,7 @@ export class LocalLauncher implements BackEnd {
   }
 
   async whenEnded(unitId: UnitId): Promise<void> {
-    await this.#units.get(unitId)?.ended.promise
+    await this.#takeOver(unitId)?.ended.promise
   }
 
   /** Holds back a unit whose lease expired during its preparation, for as long as it could stay frozen. */
@@ -419,6 +504,7 @@ export class LocalLauncher implements BackEnd {
     const unit = newUnit(record.order, 'running')
     unit.directory = directory
     unit.cgroup = cgroupOf(directory)
+    unit.earlierUsage = directory.readTakeover()?.earlier
     this.#setup.recoverVariables(unit)
     unit.confinement = directory.readConfinement() ?? legacyConfinement(record.order)
     this.#units.set(unitId, unit)

@@ -16,17 +16,20 @@ import {
 import { chown, lchown, mkdir, readdir, writeFile } from 'node:fs/promises'
 import { constants, uptime } from 'node:os'
 import { basename, dirname, join } from 'node:path'
-import { writeFileAtomic } from '../../lib/common/disk/index.ts'
+import { writeFileAtomic, writeFileAtomicSync } from '../../lib/common/disk/index.ts'
 import type { CgroupRecord } from './cgroup/index.ts'
 import {
   OUTPUT_STREAMS,
   parseUnitId,
   setupFailure,
+  elementOrderOf,
+  parseElementId,
   type OutputStream,
   type UnitExit,
   type UnitGpu,
   type UnitOrder,
   type UnitUsage,
+  type UnitId,
 } from '../protocol/index.ts'
 import type { Image } from './images/index.ts'
 import type { GpuAccess, Relay, SharedMount, UnitUser } from './isolation/index.ts'
@@ -43,6 +46,7 @@ import { EXIT_RECORD_BLANK, readWrapperFailure } from './shim/index.ts'
  * - `cgroup`, `confinement`, `etc-passwd`, `etc-group`, and `view`, the mount point for isolation
  * - `mounts`, the record of its mounted volumes (mounts/mount-record.ts)
  * - `over-quota`, if the unit was killed for exceeding its disk limit
+ * - in a runner (runners/runner.ts): `request`, and `takeover` once it belongs to one element
  * - `checkpoint-N` archives, and `packing` while one is being written
  *
  * Each start gets a unique directory name, so that a late shim cannot use the directory of a later start.
@@ -66,13 +70,14 @@ export class UnitDirectory {
    * Creates a private directory with the order and preallocated exit files. Synchronous, because nothing waits for the
    * disk and the thread pool would triple the cost.
    */
-  static create(root: string, order: UnitOrder): UnitDirectory {
-    const directory = new UnitDirectory(join(root, `${order.unitId}.${randomUUID().slice(0, 8)}`))
+  static create(root: string, order: UnitOrder, name: string = order.unitId): UnitDirectory {
+    const directory = new UnitDirectory(join(root, `${name}.${randomUUID().slice(0, 8)}`))
     mkdirSync(directory.path, PRIVATE_DIRECTORY)
     try {
       for (const path of [directory.work, directory.tmp]) mkdirSync(path, PRIVATE_DIRECTORY)
       const files = { order: orderText(order), exit: EXIT_RECORD_BLANK, usage: ACCOUNT_BLANK, stdout: '', stderr: '' }
-      for (const [name, text] of Object.entries(files)) writeFileSync(directory.#file(name), text, PRIVATE)
+      for (const [file, text] of Object.entries(files)) writeFileSync(directory.#file(file), text, PRIVATE)
+      if (name === RUNNER_NAME) writeFileSync(directory.#file('takeover'), ' ', PRIVATE)
     } catch (thrown) {
       directory.remove()
       throw thrown
@@ -80,12 +85,14 @@ export class UnitDirectory {
     return directory
   }
 
-  /** Lists the unit directories in `root` with their unit ids. */
+  /** Lists the directories of the units and journals in `root`, with their ids. */
   static async list(root: string): Promise<{ unitId: string; directory: UnitDirectory }[]> {
     const found = []
     for (const name of await readdir(root)) {
-      const unitId = name.replace(/\.[0-9a-f]{8}$/, '')
-      if (parseUnitId(unitId)) found.push({ unitId, directory: new UnitDirectory(join(root, name)) })
+      const directory = new UnitDirectory(join(root, name))
+      const stem = name.replace(/\.([0-9a-f]{8}|journal)$/, '')
+      const unitId = stem === RUNNER_NAME ? (directory.readTakeover()?.unitId ?? '') : stem
+      if (parseUnitId(unitId)) found.push({ unitId, directory })
     }
     return found
   }
@@ -107,11 +114,38 @@ export class UnitDirectory {
     await this.#replace('order', orderText(order))
   }
 
+  writeOrderSync(order: UnitOrder): void {
+    writeFileAtomicSync(this.#file('order'), orderText(order), { sync: false })
+  }
+
+  /** Gives a runner's directory to an element. It overwrites in place, which works on a full disk. */
+  writeTakeover(takeover: Takeover): void {
+    writeFileSync(this.#file('takeover'), JSON.stringify(takeover), { flag: 'r+' })
+  }
+
+  readTakeover(): Takeover | undefined {
+    if (!basename(this.path).startsWith(RUNNER_NAME)) return undefined
+    try {
+      return JSON.parse(readFileSync(this.#file('takeover'), 'utf8')) as Takeover
+    } catch {
+      return undefined
+    }
+  }
+
+  /** Records the exit of a unit that ran without a shim of its own. */
+  markExited(code: number): void {
+    this.claim()
+    writeFileSync(this.#file('exit'), `exited ${code} . itself\n`, { flag: 'r+' })
+  }
+
   /** Reads the order and whether it is from the current boot. Returns undefined if it was not fully written. */
   readOrder(): { order: UnitOrder; isFromThisBoot: boolean } | undefined {
     try {
       const record = JSON.parse(readFileSync(this.#file('order'), 'utf8')) as { bootId: string; order: UnitOrder }
-      return { order: record.order, isFromThisBoot: record.bootId === BOOT_ID }
+      // A runner's order may still be that of its first element.
+      const element = parseElementId(parseUnitId(this.readTakeover()?.unitId ?? '')?.jobId ?? '')?.element
+      const order = element === undefined ? record.order : elementOrderOf(record.order, element)
+      return { order, isFromThisBoot: record.bootId === BOOT_ID }
     } catch {
       return undefined
     }
@@ -361,6 +395,12 @@ export class UnitDirectory {
     else rmSync(this.#file('packing'), { force: true })
   }
 
+  /** Raises the time that does not count towards the time limit. */
+  setPaused(pausedMs: number): void {
+    const path = this.#file('paused')
+    writeFileSync(path, `${pausedMs}\n`, { ...PRIVATE, flag: existsSync(path) ? 'r+' : 'w' })
+  }
+
   /** Adds to the unit's total suspended time. */
   async addPaused(pausedMs: number): Promise<void> {
     const beforeMs = readNumber(this.#file('paused')) ?? 0
@@ -456,6 +496,18 @@ const SIGNAL_BY_NUMBER: ReadonlyMap<number, string> = new Map(
   Object.entries(constants.signals).map(([name, number]) => [number, name.slice('SIG'.length)]),
 )
 
+/** Replaces the unit id in the name of a runner's directory. */
+export const RUNNER_NAME = 'runner'
+/** Follows the id in the name of a journal's directory. */
+export const JOURNAL_SUFFIX = '.journal'
+
+/** Says which element has a runner's directory, and what the runner had used before it. */
+export interface Takeover {
+  readonly unitId: UnitId
+  readonly journal: UnitId
+  readonly earlier: UnitUsage
+}
+
 const ARCHIVE_PREFIX = 'checkpoint-'
 
 /** The fixed width of a changed time limit, which fits a year in milliseconds. */
@@ -468,7 +520,7 @@ const LEASE_CHARS = 12
 const PRIVATE = { mode: 0o600, encoding: 'utf8' } as const
 const PRIVATE_DIRECTORY = { mode: 0o700 } as const
 
-const BOOT_ID = bootId()
+export const BOOT_ID = bootId()
 
 /** Returns the id of the current boot, or an empty string if the system has none. */
 function bootId(): string {

@@ -1,6 +1,7 @@
 import { once } from 'node:events'
 import { appendFile, mkdir } from 'node:fs/promises'
 import { basename, dirname, join } from 'node:path'
+import { isDeepStrictEqual } from 'node:util'
 import { RoostError, type PeerId } from '../../overlay/index.ts'
 import type { GridFiles, Host, JobSocket, Log } from '../../overlay/contract/index.ts'
 import { diskError, isSafeName, resolveWithin } from '../data/disk/index.ts'
@@ -36,7 +37,7 @@ import { savableCommand } from './process-checkpointers.ts'
 import { helperPath } from './system/index.ts'
 import { supervise, type ModuleCatalog, type StepService } from './tasks/index.ts'
 import { requireNotCancelled, type Unit } from './unit.ts'
-import { UnitDirectory } from './unit-directory.ts'
+import { UnitDirectory, RUNNER_NAME } from './unit-directory.ts'
 import { UnitSocket } from './unit-socket.ts'
 import type { DiskCipher } from '../secrets/index.ts'
 import { fetchSecrets, readSecrets } from './unit-secrets.ts'
@@ -102,7 +103,7 @@ export class UnitSetup {
   readonly mounts: UnitMounts
   readonly caches: MemberCaches | undefined
   readonly #dependencies: SetupDependencies
-  readonly #items: ItemLists
+  readonly items: ItemLists
   readonly #graceMs: number
   readonly #confinements: Confinements
   readonly #residents: ResidentUnits
@@ -114,7 +115,7 @@ export class UnitSetup {
     residents: ResidentUnits = { units: () => [], unloaded: () => [] },
   ) {
     this.#dependencies = dependencies
-    this.#items = new ItemLists(dependencies.fetchInput)
+    this.items = new ItemLists(dependencies.fetchInput)
     this.#graceMs = graceMs
     this.folders = new UnitFolders(dependencies)
     this.mounts = new UnitMounts(dependencies)
@@ -139,12 +140,22 @@ export class UnitSetup {
     )
   }
 
+  /** Returns whether a new unit with this order would be confined like a running one. */
+  isConfinedAs({ confinement, order: { devices } }: Unit, order: UnitOrder): boolean {
+    const termsOf = (one: Unit['confinement']): unknown =>
+      one && [one.hasNetwork, one.user?.uid, one.guard, one.shares, one.unallocatedGpus]
+    return isDeepStrictEqual(
+      [termsOf(confinement), devices],
+      [termsOf(this.#confinements.confine(order)), order.devices],
+    )
+  }
+
   /** Creates the sandbox from input files or a checkpoint. Returns the working directory. */
   async prepare(unit: Unit): Promise<string> {
-    if (unit.order.items) unit.order = await this.#items.fillIn(unit.order, unit.order.items, unit.preparation.signal)
+    if (unit.order.items) unit.order = await this.items.fillIn(unit.order, unit.order.items, unit.preparation.signal)
     const { order } = unit
     unit.confinement = this.#confinements.confine(order)
-    const directory = UnitDirectory.create(this.#dependencies.root, order)
+    const directory = UnitDirectory.create(this.#dependencies.root, order, unit.runner && RUNNER_NAME)
     unit.directory = directory
     if (order.secrets) unit.secrets = await fetchSecrets(unit, { input: order.secrets, directory }, this.#dependencies)
     if (order.folder) await this.folders.prepare(unit)
@@ -273,7 +284,9 @@ export class UnitSetup {
       hostOf: this.#dependencies.hostOf,
     })
     const outerPath = helperPath()
-    const { packed, unpack } = packEnvironment(isolator ? env : {})
+    // The job's variables must not affect a runner either, which unpacks them itself.
+    const isPacked = Boolean(isolator ?? unit.runner)
+    const { packed, unpack } = packEnvironment(isPacked ? env : {})
     const shim: ShimOptions = {
       dir: directory.path,
       path: isolator ? outerPath : env['PATH']!,
@@ -302,15 +315,19 @@ export class UnitSetup {
               accountFiles: writeAccountFiles(directory, confinement, { isolator, home: env['HOME'] ?? '' }),
             },
           ),
-          ...(confinement.image ? [] : unpack),
+          ...(confinement.image || unit.runner ? [] : unpack),
         ]),
       }),
     }
-    const supervised = { ...shim, ...supervise(unit, shim, this.#dependencies) }
+    const supervised = {
+      ...shim,
+      ...supervise(unit, shim, this.#dependencies),
+      ...(await unit.runner?.shimOptions(cwd)),
+    }
     if (order.submitsJobs) writeCommands(unit, directory)
     if (order.tasks) await this.#dependencies.steps?.serve(unit)
     if (unit.leasedUntilMs !== undefined) directory.lease(unit.leasedUntilMs, order.frozenMsMax)
-    const outerEnv = isolator ? { ...packed, ROOST_SANDBOX: directory.work } : env
+    const outerEnv = isPacked ? { ...packed, ROOST_SANDBOX: directory.work } : env
     // Only the wrapper can enter a mount.
     const beginning = {
       shim: supervised,
@@ -391,7 +408,7 @@ export class UnitSetup {
   /** Opens the unit's socket. On failure the unit runs without one, since most never use it. */
   async #openSocket(unit: Unit, before?: string): Promise<UnitSocket | undefined> {
     const { serveJob, answerParent, log } = this.#dependencies
-    const { unitId, jobId } = unit.order
+    const { unitId } = unit.order
     if (serveJob === undefined) return undefined
     try {
       const { confinement } = unit
@@ -401,11 +418,20 @@ export class UnitSetup {
       const grants = loans.filter(({ volume }) => volumes.includes(volume))
       const answer = unit.order.submitsJobs ? answerParent?.bind(undefined, unit.order) : undefined
       const serve = (path: string): Promise<JobSocket> =>
-        serveJob(path, { id: jobId, unit: unitId, owner, ...(grants.length > 0 && { grants }) }, connect, answer)
-      unit.socket = await UnitSocket.open(unit.directory!, serve, {
-        isSeparate: confinement !== undefined,
-        path: before,
-      })
+        serveJob(
+          path,
+          { id: unit.order.jobId, unit: unit.order.unitId, owner, ...(grants.length > 0 && { grants }) },
+          connect,
+          answer,
+        )
+      unit.socket = await UnitSocket.open(
+        unit.directory!,
+        (path) => unit.runner?.openSocket(path, serve) ?? serve(path),
+        {
+          isSeparate: confinement !== undefined,
+          path: before,
+        },
+      )
       if (confinement?.user) await unit.socket.changeOwner(confinement.user)
     } catch (cause) {
       log.warn({ unit: unitId, cause }, 'failed to open the API socket of a unit')
@@ -418,7 +444,9 @@ export class UnitSetup {
     const { capabilities, log } = this.#dependencies
     const isGuest = capabilities?.priority?.appliesTo(unit.order)
     if (!needsCgroup(unit.order) && !isGuest && !capabilities?.cgroups?.isLimited) return
-    const { cores, limits, unitId } = unit.order
+    const { cores, unitId } = unit.order
+    const limits = { ...unit.order.limits }
+    if (unit.runner && limits.processesCount !== undefined) limits.processesCount++
     const directory = unit.directory!
     try {
       unit.cgroup = await capabilities?.cgroups?.make(basename(directory.path), { cores, isGuest, ...limits })

@@ -70,6 +70,7 @@ export class UnitWatcher {
     for (const unit of this.#units.values()) {
       if (unit.state !== 'running') continue
       running.push(unit)
+      if (unit.runner?.isFresh) continue
       const { shim } = unit.directory!
       if (!unit.isExitReported && !(shim && isRunning(shim))) await this.#dependencies.settle(unit)
       else unit.bounding ??= limitOutput(unit, this.#dependencies).finally(() => (unit.bounding = undefined))

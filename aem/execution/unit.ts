@@ -10,6 +10,8 @@ import { isRunning } from './system/index.ts'
 import type { Confinement, UnitDirectory } from './unit-directory.ts'
 import type { UnitSocket } from './unit-socket.ts'
 import type { JobSecrets } from '../secrets/index.ts'
+import type { JobSocket } from '../../overlay/contract/index.ts'
+import type { ShimOptions } from './shim/index.ts'
 
 /** The in-memory state of a unit. */
 export interface Unit {
@@ -47,6 +49,18 @@ export interface Unit {
   cleared: Promise<void>
   readonly ended: PromiseWithResolvers<void>
   leasedUntilMs: number | undefined
+  /** Set if the unit's sandbox serves one array element after another. `order` is that of the latest. */
+  runner?: RunnerHooks | undefined
+  /** What the unit's runner had used before the unit started. */
+  earlierUsage?: UnitUsage | undefined
+}
+
+/** The parts of a runner (runners/runner.ts) that setting up and watching its unit need. */
+export interface RunnerHooks {
+  readonly isFresh: boolean
+  retire(): void
+  shimOptions(cwd: string): Promise<Partial<ShimOptions>>
+  openSocket(path: string, serve: (path: string) => Promise<JobSocket>): Promise<JobSocket>
 }
 
 /** Creates the error for a unit that never ran here or whose directory is gone. */

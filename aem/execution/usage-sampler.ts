@@ -15,7 +15,7 @@ export class UsageSampler {
   sample(units: Iterable<Unit>, ageMsMax?: number): void {
     const nowMs = performance.now()
     if (nowMs < this.#nextSampleMs) return
-    const running = [...units].filter(({ state }) => state === 'running')
+    const running = [...units].filter(({ state, runner }) => state === 'running' && !runner?.isFresh)
     for (const unit of running) {
       const isEager = ageMsMax !== undefined || (unit.order.array?.count ?? 0) <= EAGER_ELEMENTS_MAX
       if (isEager || this.#seen.has(unit)) unit.meter ??= meterOf(unit)

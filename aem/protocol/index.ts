@@ -112,6 +112,10 @@ export {
   viewOf,
   fractionOf,
   warningsIn,
+  expandRecord,
+  PACKED_SPAN_MS,
+  signRecord,
+  elementOrderOf,
   type EventFormat,
   type Attempt,
   type CheckStatement,
@@ -140,6 +144,7 @@ export {
   principalOf,
   readSubmission,
   type Submission,
+  type JournaledOutcome,
 } from './model/index.ts'
 export { asksForLive, asksSensors, attributeWarnings, hasLargeFolder, whereOf } from './placement/index.ts'
 export type {
@@ -165,6 +170,8 @@ export type {
   LendingPort,
   OfferedGpu,
   SavedChanges,
+  RangeJournal,
+  RecoveredJournal,
 } from './ports/index.ts'
 export { pauseFor } from './ports/index.ts'
 export {

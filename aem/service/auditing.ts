@@ -1,6 +1,7 @@
 import { asRoostError, isRefusal, type Audit, type AuditEvent, type Plain } from '../../overlay/index.ts'
 import {
   SUBMIT_ACTION,
+  submittedIdOf,
   type CheckStatement,
   type JobPorts,
   type JobRequest,
@@ -50,6 +51,15 @@ export function auditedWorker(check: CheckStatement, audit: Audit | undefined): 
       const { code: result } = asRoostError(thrown)
       if (isRefusal(result)) audit?.record({ ...refusalOf(request, check), from, result })
     }
+  }
+}
+
+/** Records one start for each range of array elements that this worker takes. */
+export function auditedRanges(audit: Audit | undefined): NonNullable<JobPorts['onRangeClaimed']> {
+  return (from, { owner: member, jobId, cores }, { id, indexes }) => {
+    const object = submittedIdOf(jobId)
+    const detail = `cores=${cores} elements=${indexes}`
+    audit?.record({ from, member, object, id: `${object}.${id}`, action: 'job.unit.start', detail })
   }
 }
 

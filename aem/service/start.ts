@@ -59,7 +59,7 @@ import {
   type ApiDependencies,
 } from './api/index.ts'
 import { lendingHoursOf, offerAttributes, offerOf } from './attribute-offer.ts'
-import { auditedCheck, auditedWorker } from './auditing.ts'
+import { auditedCheck, auditedWorker, auditedRanges } from './auditing.ts'
 import { openBackEnd } from './back-end.ts'
 import { evacuationOf } from './evacuation.ts'
 import { allNodesOf, FitCheck } from './fit-check.ts'
@@ -294,6 +294,7 @@ export async function startJobs(host: Host): Promise<RunningPlugin> {
     keeps: (jobId) => logGroups.keeps(jobId),
     replicasOf: (origin) => logGroups.replicasOf(origin),
     readsRanges: (origin) => logGroups.readsRanges(origin),
+    readsRunners: (origin) => logGroups.readsRunners(origin),
     readsLeaseTerms: (origin) => logGroups.readsLeaseTerms(origin),
     folderWorkersOf: (job) => folders.prefetch.workersOf(job),
     replicasWithoutUpdates: (origin) => logGroups.replicasWithoutUpdates(origin),
@@ -311,6 +312,7 @@ export async function startJobs(host: Host): Promise<RunningPlugin> {
     sponsorOf: (node) => trust.members?.sponsorOf(node) ?? node,
     quotas: host.quotas,
     observe: auditedWorker(check, host.audit),
+    onRangeClaimed: auditedRanges(host.audit),
     preempts: preemptsOf(host),
     ...keep,
     maintenance: () => host.maintenance.windows(),
@@ -391,7 +393,9 @@ export async function startJobs(host: Host): Promise<RunningPlugin> {
     jobs: { show: (prefix, call) => jobs.show(prefix, call) },
     client,
     stale,
-    localUnitIds: () => ports.units.list(),
+    localUnitIds: async (arrayId) => [
+      ...new Set([...(await ports.units.list()), ...(launcher.journals?.unitsOf(arrayId) ?? [])]),
+    ],
   })
   await agent.start(env)
   lending?.start()

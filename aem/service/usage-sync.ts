@@ -104,7 +104,7 @@ export class UsageSync {
     if (fromMs === Infinity) return true
     const signal = AbortSignal.any([this.#stopping.signal, AbortSignal.timeout(ANSWER_MS)])
     try {
-      const query = new URLSearchParams({ format: 'json', home: origin, fromMs: String(fromMs) })
+      const query = new URLSearchParams({ format: 'json', packed: 'true', home: origin, fromMs: String(fromMs) })
       const response = await controllers.ask(node, `/usage/records?${query}`, { signal })
       let batch: UsageRecord[] = []
       for await (const record of recordsIn(response)) {

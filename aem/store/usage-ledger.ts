@@ -1,6 +1,6 @@
 import { decode, encode } from 'cborg'
 import { shape, type PeerId } from '../../overlay/index.ts'
-import { usageRecord, type LedgerStore, type UsageRecord } from '../protocol/index.ts'
+import { usageRecord, expandRecord, PACKED_SPAN_MS, type LedgerStore, type UsageRecord } from '../protocol/index.ts'
 import { storeError, type Database, type Write } from './database.ts'
 
 /** Maximum number of usage records, which take about 200 MB. Above it, the oldest are removed. */
@@ -84,15 +84,36 @@ export class UsageLedger implements LedgerStore {
     await this.#database.write([{ type: 'put', key: COMPLETE_PREFIX + origin, value: encode(Math.floor(untilMs)) }])
   }
 
-  /** Yields the records of a period in order of end time. */
-  async *read({ fromMs, untilMs }: Period): AsyncGenerator<UsageRecord, void, void> {
-    const lt = `${PREFIX}!${digits(untilMs)}`
+  /** Yields one record for each unit that ended in a period, roughly in order of end time. */
+  async *read(period: Period): AsyncGenerator<UsageRecord, void, void> {
+    // After a failed exchange, an element has a record of its own as well as a row. The two are close in time.
+    const seenMs = new Map<string, number>()
+    for await (const stored of this.readSigned(period)) {
+      for (const [unitId, atMs] of seenMs) {
+        if (atMs >= stored.endedAtMs - PACKED_SPAN_MS) break
+        seenMs.delete(unitId)
+      }
+      for (const record of expandRecord(stored)) {
+        const { unitId, endedAtMs } = record
+        if (endedAtMs < period.fromMs || endedAtMs >= period.untilMs || seenMs.get(unitId) === endedAtMs) continue
+        seenMs.set(unitId, endedAtMs)
+        yield record
+      }
+    }
+  }
+
+  /** Yields the records of a period as they were signed, in order of end time. Packed ones may reach beyond it. */
+  async *readSigned({ fromMs, untilMs }: Period): AsyncGenerator<UsageRecord, void, void> {
+    const lt = `${PREFIX}!${digits(untilMs + PACKED_SPAN_MS)}`
     for (let after = `${PREFIX}!${digits(fromMs)}`; ;) {
       const rows = await this.#database.entries({ gt: after, lt, limit: PAGE_COUNT }).catch((thrown: unknown) => {
         throw storeError(thrown, 'usage records could not be read')
       })
       if (rows.length === 0) return
-      for (const [, value] of rows) yield usageRecord(decode(value), 'record')
+      for (const [, value] of rows) {
+        const record = usageRecord(decode(value), 'record')
+        if (record.endedAtMs < untilMs || record.elements !== undefined) yield record
+      }
       after = rows.at(-1)![0]
     }
   }
@@ -107,8 +128,8 @@ export class UsageLedger implements LedgerStore {
 /** Exclusive upper bound for record keys. `"` sorts directly after `!`. */
 const END = `${PREFIX}"`
 
-function keyOf({ endedAtMs, unitId }: UsageRecord): string {
-  return `${PREFIX}!${digits(endedAtMs)}!${unitId}`
+function keyOf({ endedAtMs, unitId, elements }: UsageRecord): string {
+  return `${PREFIX}!${digits(endedAtMs)}!${unitId}${elements === undefined ? '' : '!packed'}`
 }
 
 /** Pads a time to the 16 digits of `Number.MAX_SAFE_INTEGER`, so that keys sort numerically. */

@@ -93,6 +93,21 @@ export const ALWAYS: Readonly<Record<string, Check>> = {
     const used = running.reduce((sum, other) => sum + other.order.cores, 0)
     return used > cores ? `${node} has ${cores} cores, and with ${order.unitId} ${used} are used` : undefined
   }),
+  'an array keeps to its concurrency limit': checkEachStart((grid) => {
+    const limits = new Map<JobId, number>()
+    return ({ order, beganMs }) => {
+      const id = submittedIdOf(order.jobId)
+      const view = order.array && !limits.has(id) ? viewOf(grid.logOf(id)?.slice(0, 1) ?? []) : undefined
+      if (view) limits.set(id, view.description.array?.atOnce ?? Infinity)
+      const limit = limits.get(id) ?? Infinity
+      if (limit === Infinity || order.revision !== undefined) return undefined
+      const { length } = startedOn(grid)
+        .filter((other) => other.order.jobId.startsWith(id))
+        .flatMap(runsOf)
+        .filter(({ fromMs, untilMs }) => fromMs <= beganMs && beganMs < untilMs)
+      return length > limit ? `${length} elements ran at once with ${order.unitId}, and ${limit} may` : undefined
+    }
+  }),
   'no core is reserved twice': checkEachWrite((id, machine) => {
     for (const { atMs, orders } of reservationStarts(machine)) {
       const cores = orders.reduce((sum, order) => sum + order.cores, 0)
@@ -224,13 +239,15 @@ export const FINALLY: Readonly<Record<string, Check>> = {
     for (const [node, machine] of grid.machines)
       for (const process of grid.services.has(node) ? machine.started : []) {
         const { unitId, controller: origin } = process.order
+        if (machine.journals.erased.has(unitId)) continue
         const recordsOf = (holders: readonly PeerId[]): UsageRecord[] =>
           holders.flatMap((holder) => grid.machines.get(holder)!.ledger.get(unitId) ?? [])
         const replicas = grid.replicasOf(origin).findLast((holders) => 2 * recordsOf(holders).length > holders.length)
         if (replicas === undefined)
           return `no majority of the job log replicas of ${origin} has a usage record for ${unitId}`
         const kept = recordsOf(replicas)
-        const reported = new Set(kept.map((record) => JSON.stringify(record)))
+        // An element's row in a packed record has another signature than a record of its own.
+        const reported = new Set(kept.map((record) => JSON.stringify({ ...record, signature: undefined })))
         const { usage, node: reportedNode } = kept[0]!
         if (reported.size !== 1 || reportedNode !== node || usage.userMs !== usedMs(process))
           return `${unitId} used ${usedMs(process)} ms on ${node}, and its records say ${[...reported].join(' and ')}`

@@ -3,6 +3,7 @@ import { LEASE_DRIFT_SHARE, LEASE_STOP_MS } from '../../aem/protocol/base/timing
 import {
   CHECKPOINTED_CODE,
   parseUnitId,
+  expandRecord,
   type ControllerEntry,
   type ControllerStore,
   type JobEvent,
@@ -26,6 +27,7 @@ import {
 } from '../../aem/protocol/index.ts'
 import type { Simulation } from '../engine/index.ts'
 import { fetchWork, saverOf, SavedWork, fetchEarlierWork, type Reach } from './checkpoints.ts'
+import { Journals } from './journals.ts'
 
 export interface MachineBugs {
   /** Unit logs lose their start events, and a repeated start launches a second process. */
@@ -54,10 +56,14 @@ export interface MachineBugs {
   readonly ignoresNewLimits?: boolean
   /** A restarted daemon takes a tentative time limit for a committed one. */
   readonly commitsOnRestart?: boolean
+  /** Claims of ranges do not survive a power loss. */
+  readonly losesClaims?: boolean
+  /** A restarted daemon does not look for the elements that runners have started. */
+  readonly skipsJournals?: boolean
 }
 
 /** The timers and random source of one incarnation of the daemon. Its sleeps never finish after a crash. */
-type MachineTime = Pick<CallEnv<never, never>, 'sleep' | 'rng'>
+type MachineTime = Pick<CallEnv<never, never>, 'sleep' | 'rng' | 'wallMs'>
 
 interface Period {
   readonly fromMs: number
@@ -90,7 +96,7 @@ export class Machine {
   gpus: readonly OfferedGpu[] = []
   readonly jobLogs = new Map<JobId, JobEvent[]>()
   readonly unitLogs = new Map<UnitId, UnitEvent[]>()
-  /** The virtual time of each unit's first log entry. */
+  /** The virtual time of each unit's first log entry, or of its claim. */
   readonly confirmedMs = new Map<UnitId, number>()
   readonly registry = new Map<PeerId, ControllerEntry>()
   readonly ledger = new Map<UnitId, UsageRecord>()
@@ -113,6 +119,9 @@ export class Machine {
   /** The non-terminating signals delivered so far. */
   readonly signals: { readonly unitId: UnitId; readonly signal: string }[] = []
   readonly work = new SavedWork()
+  readonly journals: Journals
+  /** Whether runners can serve leased elements here. */
+  hasRunners = true
   /** The number of appends to all logs. */
   writeCount = 0
   /** The share of writes that fail. The same share succeeds but reports failure. */
@@ -134,6 +143,7 @@ export class Machine {
     this.cores = cores
     this.#rng = rng
     this.#bugs = bugs
+    this.journals = new Journals(this, bugs)
     this.#clockRate = bugs.slowClocks ? 0.5 : 1 + (rng.real() - 0.5) * LEASE_DRIFT_SHARE
   }
 
@@ -166,7 +176,7 @@ export class Machine {
       jobs: this.#store(env, this.jobLogs, { isLying: this.#bugs.lyingDisk === true }),
       units: this.#store(env, this.unitLogs, {
         drops: this.#bugs.amnesia ? ['starting', 'started'] : [],
-        onBegun: (unitId) => this.confirmedMs.set(unitId, this.#sim.nowMs),
+        onBegun: (unitId) => this.#noteConfirmed(unitId),
       }),
       registry: this.#controllerStore(env),
       launcher: this.#launcher(env, reach),
@@ -185,7 +195,10 @@ export class Machine {
   readonly observe = (_from: PeerId, request: JobRequest, replying: Promise<JobReply>): void => {
     if (request.type !== 'range-sync') return
     const note = (reply: JobReply): void => {
-      for (const { unitId, exit } of request.results.map(({ record }) => record))
+      for (const { unitId, exit } of [
+        ...request.results.map(({ record }) => record),
+        ...(request.packed ?? []).flatMap(expandRecord),
+      ])
         if (reply.type === 'ranges' && !reply.unrecorded.includes(unitId) && exit.kind === 'exited')
           this.acknowledgedResults.set(parseUnitId(unitId)!.jobId, exit.code)
     }
@@ -203,7 +216,12 @@ export class Machine {
       if ((this.#leases.get(unitId) ?? Infinity) > this.uptimeMs || this.#bugs.thawsOnWaking) this.#thaw(process)
   }
 
+  #noteConfirmed(unitId: UnitId): void {
+    if (!this.processes.has(unitId)) this.confirmedMs.set(unitId, this.#sim.nowMs)
+  }
+
   loseProcesses(): void {
+    this.journals.losePower()
     this.#incarnation++
     for (const process of this.processes.values())
       if (process.exit === undefined) this.#note(process, { kind: 'vanished', reason: 'the machine lost its power' })
@@ -286,7 +304,7 @@ export class Machine {
         if (this.#bugs.lyingLedger && env.rng.below(4) === 0) return
         await env.sleep(env.rng.below(40) / 10)
         if (env.rng.real() < this.diskFaultShare) throw new RoostError('DISK_FULL', 'no space left')
-        for (const record of records) this.ledger.set(record.unitId, structuredClone(record))
+        for (const record of records.flatMap(expandRecord)) this.ledger.set(record.unitId, structuredClone(record))
         await env.sleep(env.rng.below(40) / 10)
       },
     }
@@ -299,8 +317,13 @@ export class Machine {
       )
     const stopped = new Set<UnitId>()
     const uptimeMs = (): number => this.uptimeMs
-    return {
+    const launcher: Launcher & Suspender = {
       holdsLeases: true,
+      openJournal: async (id, order) => {
+        const onClaimed = (unitId: UnitId): void => this.#noteConfirmed(unitId)
+        return this.hasRunners ? this.journals.open(id, order, env, { start: launcher.start, onClaimed }) : undefined
+      },
+      recoverJournals: async () => this.journals.recover(env.wallMs),
       get uptimeMs() {
         return uptimeMs()
       },
@@ -377,6 +400,7 @@ export class Machine {
         this.processes.delete(unitId)
       },
     }
+    return launcher
   }
 
   /** Enforces a lease as the shim does: independently of the daemon, and with a small delay. */
@@ -486,6 +510,7 @@ export class Machine {
     const process = this.processes.get(unitId)
     if (!process || process.exit) return
     this.#note(process, exit)
+    if (exit.kind === 'exited') this.journals.exited(unitId, exit.code, usedMs(process))
     this.#onExit(unitId, exit)
   }
 

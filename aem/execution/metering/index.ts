@@ -1,4 +1,4 @@
 export { ACCOUNT_BLANK, ACCOUNT_CHARS, parseAccount, parseEarlier, usedBy } from './account.ts'
 export { MemoryGauge } from './memory-gauge.ts'
-export { belowShim, Meter, type Reading } from './meter.ts'
+export { belowShim, Meter, usedSince, type Reading } from './meter.ts'
 export { readProcesses, readProcessFile, type ProcessRow } from './process-table.ts'

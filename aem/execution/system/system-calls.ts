@@ -3,6 +3,10 @@
  */
 const NUMBERS = {
   clock_gettime: { x64: 228, arm64: 113, riscv64: 113 },
+  dup3: { x64: 292, arm64: 24, riscv64: 24 },
+  inotify_add_watch: { x64: 254, arm64: 27, riscv64: 27 },
+  inotify_init1: { x64: 294, arm64: 26, riscv64: 26 },
+  wait4: { x64: 61, arm64: 260, riscv64: 260 },
   exit_group: { x64: 231, arm64: 94, riscv64: 94 },
   prctl: { x64: 157, arm64: 167, riscv64: 167 },
   prlimit64: { x64: 302, arm64: 261, riscv64: 261 },

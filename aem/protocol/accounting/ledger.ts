@@ -7,6 +7,8 @@ import { inBackground, type JobContext, type LedgerStore, type Leadership } from
  * The maximum number of records that may wait to be written. Further reports fail with `BUSY`, and their workers retry.
  */
 const WAITING_COUNT_MAX = 10_000
+/** The most packed rows in one message, in characters. One record has at most 27,000. */
+const PACKED_CHARS_MAX = 48_000
 
 /**
  * Replicates usage records to the members of an origin's job log group. A worker resends a record until it is
@@ -70,7 +72,7 @@ export class Ledger {
   /** Writes pending records in batches until none are left. */
   async #writeAll(waiting: Waiting[], leadership: Leadership): Promise<void> {
     while (waiting.length > 0) {
-      const batch = waiting.splice(0, KEPT_COUNT_MAX)
+      const batch = waiting.splice(0, batchCountOf(waiting))
       const records = batch.map(({ record }) => record)
       try {
         await this.#write(records, leadership)
@@ -79,7 +81,7 @@ export class Ledger {
         for (const { kept } of batch) kept.reject(thrown)
       }
       // Ignore cancellation, so that pending callers still get a result during shutdown.
-      if (waiting.length < KEPT_COUNT_MAX) await this.#context.sleep(USAGE_GAP_MS).catch(() => {})
+      if (batchCountOf(waiting) === waiting.length) await this.#context.sleep(USAGE_GAP_MS).catch(() => {})
     }
     this.#waiting.delete(leadership.origin)
   }
@@ -96,6 +98,16 @@ export class Ledger {
     ]
     await most(copies)
   }
+}
+
+/** Returns how many of the first records fit in one message. */
+function batchCountOf(waiting: readonly Waiting[]): number {
+  let chars = 0
+  for (const [count, { record }] of waiting.entries()) {
+    chars += record.elements?.length ?? 0
+    if (count === KEPT_COUNT_MAX || chars > PACKED_CHARS_MAX) return count
+  }
+  return waiting.length
 }
 
 interface Waiting {

@@ -126,9 +126,10 @@ export class RequestDispatcher {
     const array = controller.jobs.arrayRun(request.jobId)
     if (!array) return { type: 'given-up', reason: 'the array has ended' }
     const ownerOf = (jobId: JobId): string | undefined => controller.jobs.view(jobId)?.owner
+    const records = [...request.results.map(({ record }) => record), ...(request.packed ?? [])]
     const [reply] = await Promise.all([
       array.ranges.sync(from, request),
-      ...request.results.map(({ record }) => this.#ledger.take(from, record, { leadership, ownerOf })),
+      ...records.map((record) => this.#ledger.take(from, record, { leadership, ownerOf })),
     ])
     return reply
   }

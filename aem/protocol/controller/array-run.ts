@@ -25,6 +25,8 @@ import { RangeRules } from './range-rules.ts'
 const ELEMENTS_PLACING_MAX = 16
 /** While ranges are in use, an element is placed this long after the last one, to find further nodes. */
 const SCOUT_GAP_MS = 2_000
+/** The gap after a scout that found no further node. A scout costs as much as dozens of leased elements. */
+const FUTILE_SCOUT_GAP_MS = 8_000
 /** How many elements that wait for another array may be overtaken. Each is checked again on every wake-up. */
 const OVERTAKEN_COUNT_MAX = 10_000
 /** An array starts no more elements once its log takes about this much memory on each replica. */
@@ -64,6 +66,7 @@ export class ArrayRun {
   /** How many elements may be placed although ranges are in use. */
   #scoutsCount = 0
   #scoutedMs = -Infinity
+  #scoutGapMs = SCOUT_GAP_MS
 
   /** Restores the active elements from `log`, the array's events so far. */
   constructor(array: ControlledJob, log: readonly JobEvent[], ports: ArrayRunPorts) {
@@ -72,17 +75,21 @@ export class ArrayRun {
     this.#log = new ElementLog(array)
     this.#first = log[0]!
     const { context, controller, leadership, leaseMs } = ports
-    this.#rules = new RangeRules(array.view.description, context, controller, leadership)
+    this.#rules = new RangeRules(context, controller, leadership)
     this.ranges = new RangeLeases(array, {
       context,
       leaseMs,
       jobs: controller.jobs,
       blocklist: controller.blocklist,
       readsLeaseTerms: (origin) => controller.readsLeaseTerms?.(origin) ?? true,
-      mayLease: (node) => !isFull(array.view) && !array.isUpdating && this.#rules.mayLease(array.view, node),
+      readsRunners: (origin) => controller.readsRunners?.(origin) ?? true,
+      mayLease: (node, request) =>
+        !isFull(array.view) && !array.isUpdating && this.#rules.mayLease(array.view, node, request),
+      activeCount: () => this.#active.size,
       take: (count) => this.#take(count),
       rewind: (element) => this.#rewind(element),
-      activate: async (element, events) => {
+      activate: async (element, placed) => {
+        const events = withUpdate(placed, array.view)
         await this.#log.append(element, events)
         this.#drive(this.#keep(element, events))
       },
@@ -105,7 +112,8 @@ export class ArrayRun {
     const { atOnce = Infinity } = this.#array.view.description.array!
     if (this.#active.size <= atOnce) return false
     const waiting = [...this.active].filter(({ view }) => view.placement !== 'placed')
-    return this.#active.size - waiting.length + waiting.indexOf(element) >= atOnce
+    const position = waiting.filter(({ isOverLimit }) => !isOverLimit).indexOf(element)
+    return this.#active.size - waiting.length + position >= atOnce
   }
 
   /** Cancels an active or waiting element. Returns undefined if it does not exist or has ended. */
@@ -137,6 +145,7 @@ export class ArrayRun {
     for (const element of this.#active.values()) this.#drive(element)
     this.ranges.review()
     while (!isFinal(this.#array.view.state)) {
+      this.#admitRetries()
       if (this.#array.view.cancelling) await this.#cancelActive()
       else if (!this.#array.view.held && !isFull(this.#array.view)) this.#beginSome(check)
       const hasEnded =
@@ -150,17 +159,36 @@ export class ArrayRun {
     return this.#array.view.array!
   }
 
+  /** The concurrency limit without the slots of range sessions. */
+  get #activeCountMax(): number {
+    const { atOnce } = this.#array.view.description.array!
+    return atOnce === undefined ? Infinity : atOnce - this.ranges.countSlots()
+  }
+
+  /** Lets adopted elements be placed again as the concurrency limit allows. A lost range brings many at once. */
+  #admitRetries(): void {
+    if (!this.#progress.hasLeased) return
+    const waiting = [...this.#active.values()].filter(
+      ({ isOverLimit, view }) => isOverLimit && view.placement !== 'placed',
+    )
+    const freeCount = this.#activeCountMax - (this.#active.size - waiting.length)
+    for (const element of waiting.slice(0, Math.max(0, freeCount))) {
+      element.isOverLimit = false
+      element.placing.wake()
+    }
+  }
+
   /** Starts as many elements as the concurrency limits allow. */
   #beginSome(check: ElementCheck | undefined): void {
-    const { atOnce = Infinity } = this.#array.view.description.array!
+    const activeCountMax = this.#activeCountMax
     const { nowMs } = this.#ports.context.runtime
     let [placingCount, overtakenCount] = [0, 0]
     for (const { view } of this.#active.values()) if (view.placement !== 'placed') placingCount++
     if (placingCount > 0) this.#scoutedMs = nowMs
     if (!this.ranges.isInUse) this.#scoutsCount = 0
-    else if (nowMs - this.#scoutedMs >= SCOUT_GAP_MS) this.#scoutsCount ||= 1
+    else if (nowMs - this.#scoutedMs >= this.#scoutGapMs) this.#scoutsCount ||= 1
     for (let position = this.#nextPosition; position < this.#progress.indexes.length; position++) {
-      if (placingCount >= ELEMENTS_PLACING_MAX || this.#active.size >= atOnce) return
+      if (placingCount >= ELEMENTS_PLACING_MAX || this.#active.size >= activeCountMax) return
       if ((this.ranges.isInUse && this.#scoutsCount === 0) || overtakenCount >= OVERTAKEN_COUNT_MAX) return
       if (this.#isWaiting(position)) {
         const element = this.#progress.indexes.at(position)
@@ -187,11 +215,13 @@ export class ArrayRun {
 
   #notePlacement(node: PeerId): void {
     this.#rules.placed(this.#array.view, node)
-    if (!this.ranges.isHeldBy(node)) this.#addScouts()
+    if (this.ranges.isHeldBy(node)) this.#scoutGapMs = FUTILE_SCOUT_GAP_MS
+    else this.#addScouts()
   }
 
   /** Allows two more placements, so that their number doubles while they find unused nodes. */
   #addScouts(): void {
+    this.#scoutGapMs = SCOUT_GAP_MS
     this.#scoutsCount = Math.min(ELEMENTS_PLACING_MAX, this.#scoutsCount + 2)
     this.#array.placing.wake()
   }
@@ -257,13 +287,15 @@ export class ArrayRun {
       if (type === 'ended') this.#active.delete(id)
       if (type === 'ended' && this.#array.view.update?.changes.atOnce)
         for (const other of this.active) if (other.view.placement === 'none') other.placing.wake()
-      if (type === 'ended' || type === 'placed') this.#array.placing.wake()
+      if (type === 'ended' || type === 'placed' || record.isOverLimit) this.#array.placing.wake()
     }
     const store = { append: (_id: JobId, appended: readonly JobEvent[]) => this.#log.append(element, appended) }
     const atMs = events[0]?.atMs ?? Math.floor(runtime.wallMs)
     const submitted = submissionOf(this.#first, { element, atMs })
-    const record = new ControlledJob([submitted, ...events], { store, runtime, sleep, onEvent })
+    const record: ControlledJob = new ControlledJob([submitted, ...events], { store, runtime, sleep, onEvent })
     record.array = this.#array
+    const hasSlots = this.#progress.hasLeased === true && this.#array.view.description.array?.atOnce !== undefined
+    record.isOverLimit = hasSlots && events.length > 0
     this.#active.set(id, record)
     return record
   }
@@ -273,6 +305,15 @@ type Cancelling = NonNullable<JobView['cancelling']>
 
 function cancelled(view: JobView, { by, reason }: Cancelling): JobEventPayload | undefined {
   return isFinal(view.state) || view.cancelling ? undefined : { type: 'cancelling', by, reason }
+}
+
+/** Puts an array's update before the first events of an adopted element. No range outlasts an update. */
+function withUpdate(events: readonly JobEvent[], { update }: JobView): readonly JobEvent[] {
+  const [first] = events
+  if (!update || !first) return events
+  const { type, revision, changes, by, wish } = update
+  const updated = { type, revision, changes, by, wish, number: first.number, atMs: first.atMs }
+  return [updated, ...events.map((event) => ({ ...event, number: event.number + 1 }))]
 }
 
 /** Returns the events of each element that has been started and has not ended. */

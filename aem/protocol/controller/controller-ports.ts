@@ -31,6 +31,7 @@ export interface ControllerPorts
       | 'quotas'
       | 'readsRanges'
       | 'folderWorkersOf'
+      | 'readsRunners'
       | 'readsLeaseTerms'
       | 'replicasWithoutUpdates'
       | 'allNodes'

@@ -1,4 +1,4 @@
-import { Mutex, asRoostError, type PeerId } from '../../../overlay/index.ts'
+import { Mutex, asRoostError, shape, type PeerId } from '../../../overlay/index.ts'
 import {
   elementIdOf,
   GRACE_MS,
@@ -21,6 +21,8 @@ import {
   placedInRange,
   rangeWith,
   SESSION_RANGES_MAX,
+  resultsIn,
+  SYNCED_COUNT_MAX,
   type ElementResult,
   type JobEvent,
   type JobEventPayload,
@@ -41,7 +43,7 @@ const STEAL_MS = 500
 /** Ranges shrink towards the end of an array, but not below this. */
 const RANGE_COUNT_MIN = 8
 
-type Sync = JobRequest & { readonly type: 'range-sync' }
+export type Sync = JobRequest & { readonly type: 'range-sync' }
 type Session = Pick<LeasedRange, 'node' | 'session'>
 
 interface Holder extends Session {
@@ -51,14 +53,21 @@ interface Holder extends Session {
   /** About how many of its elements have not started. */
   pendingCount: number
   isLeaving: boolean
+  /** How many elements it may be running at once. Slots are not logged, so a new controller assumes the worst. */
+  slotsCount: number
   /** What its worker has promised, which adopted elements inherit. */
   terms?: LeaseTerms
 }
 
-export interface RangeLeasesPorts extends Pick<ControllerPorts, 'jobs' | 'blocklist' | 'readsLeaseTerms'> {
+export interface RangeLeasesPorts extends Pick<
+  ControllerPorts,
+  'jobs' | 'blocklist' | 'readsLeaseTerms' | 'readsRunners'
+> {
   readonly context: JobContext
   readonly leaseMs: number
-  mayLease(node: PeerId): boolean
+  mayLease(node: PeerId, request: Sync): boolean
+  /** Counts the unfinished elements that have events of their own. */
+  activeCount(): number
   /** Takes up to `count` waiting elements, in index order. */
   take(count: number): number[]
   /** Makes `take` consider this element and later ones again. */
@@ -100,6 +109,12 @@ export class RangeLeases {
     return this.#holders.size > 0
   }
 
+  /** Counts the slots of an array with a concurrency limit that sessions may be using, apart from one session's. */
+  countSlots(except?: Holder): number {
+    for (const range of this.#ranges) this.#holderOf(range)
+    return [...this.#holders.values()].reduce((sum, holder) => (holder === except ? sum : sum + holder.slotsCount), 0)
+  }
+
   has(element: number): boolean {
     return this.#moving.has(element) || rangeWith(this.#ranges, element) !== undefined
   }
@@ -115,10 +130,12 @@ export class RangeLeases {
 
   /** Commits a worker's results and its next range in one write, and renews its leases. */
   async sync(node: PeerId, request: Sync): Promise<JobReply> {
-    const { context, jobs, blocklist, leaseMs, mayLease } = this.#ports
+    const { context, jobs, blocklist, leaseMs } = this.#ports
     const { session, pendingCount, wantedCount, isLast, frozenMsMax } = request
     const own = { node, session }
-    if (pendingCount === 0 && wantedCount > 0 && this.#unleasedCount < RANGE_COUNT_MIN && mayLease(node))
+    const mayLease = (): boolean => this.#ports.mayLease(node, request)
+    const hasSlots = this.#atOnce === undefined || Boolean(request.slots?.heldCount)
+    if (pendingCount === 0 && wantedCount > 0 && this.#unleasedCount < RANGE_COUNT_MIN && hasSlots && mayLease())
       await this.#stealFor(node)
     return this.#mutex.run(async () => {
       const { results, unrecorded } = this.#sortResults(node, request)
@@ -132,8 +149,9 @@ export class RangeLeases {
         })
       for (const { element, code, ranMs } of results)
         blocklist.note(node, elementIdOf(this.#array.id, element), { exit: { kind: 'exited', code }, ranMs })
-      const hasMore = mayLease(node) && (this.#holders.has(keyOf(own)) || this.#holders.size < HOLDERS_COUNT_MAX)
-      const granted = hasMore ? this.#take(own, wantedCount) : []
+      const hasMore = mayLease() && (this.#holders.has(keyOf(own)) || this.#holders.size < HOLDERS_COUNT_MAX)
+      const slotsCount = this.#grantSlots(own, request, hasMore)
+      const granted = hasMore && slotsCount !== 0 ? this.#take(own, wantedCount) : []
       if (granted.length > 0) payloads.push({ type: 'range-leased', ...own, leaseMs, indexes: indexesText(granted) })
       // A write proves leadership too. Without that proof, a renewal could outlast the time that a successor waits.
       if (!(await this.#move(granted, () => this.#append(payloads)))) await jobs.requireLeader?.()
@@ -151,7 +169,15 @@ export class RangeLeases {
         leaseMs: range.leaseMs,
         indexes: indexesText(range.elements),
       }))
-      return { type: 'ranges', ranges, unrecorded, hasMore }
+      const readsPacked = this.#ports.readsRunners?.(request.home) ?? true
+      return {
+        type: 'ranges',
+        ranges,
+        unrecorded,
+        hasMore,
+        readsPacked,
+        ...(slotsCount !== undefined && { slotsCount }),
+      }
     })
   }
 
@@ -174,6 +200,23 @@ export class RangeLeases {
     return this.#array.view.array!.ranges
   }
 
+  get #atOnce(): number | undefined {
+    return this.#array.view.description.array?.atOnce
+  }
+
+  /** Returns a session's part of the concurrency limit. One that gets none still slows down ordinary placement. */
+  #grantSlots(own: Session, { slots }: Sync, hasMore: boolean): number | undefined {
+    const atOnce = this.#atOnce
+    if (atOnce === undefined || !slots) return undefined
+    if (!hasMore && !this.#holders.has(keyOf(own))) return 0
+    const holder = this.#holderOf(own)
+    const freeCount = atOnce - this.#ports.activeCount() - this.countSlots(holder)
+    const count = Math.max(0, Math.min(slots.wantedCount, freeCount))
+    // The reply may be lost, so a reduction counts only once the worker has confirmed it.
+    holder.slotsCount = Math.max(count, slots.heldCount)
+    return count
+  }
+
   get #unleasedCount(): number {
     return this.#ranges.reduce(
       (count, { elements }) => count - elements.length,
@@ -186,12 +229,14 @@ export class RangeLeases {
   }
 
   /** Separates the results that end a leased element from those that need an ordinary report. */
-  #sortResults(node: PeerId, { results, atMs }: Sync): { results: ElementResult[]; unrecorded: UnitId[] } {
+  #sortResults(node: PeerId, { results, packed = [], atMs }: Sync): { results: ElementResult[]; unrecorded: UnitId[] } {
     const { retries } = this.#array.view.description
     const isRetried = (code: number): boolean =>
       code !== 0 && retries.exit > 0 && (retries.codes?.includes(code) ?? true)
     const [final, unrecorded] = [new Map<number, ElementResult>(), [] as UnitId[]]
-    for (const { record, empty = [] } of results) {
+    const expanded = [...results, ...packed.flatMap(resultsIn)]
+    if (expanded.length > SYNCED_COUNT_MAX) throw shape.malformed('results', `at most ${SYNCED_COUNT_MAX} elements`)
+    for (const { record, empty = [] } of expanded) {
       const { unitId, exit, usage, startedAtMs, endedAtMs } = record
       const { arrayId, element = -1 } = firstAttemptOf(unitId) ?? {}
       const isLeased = arrayId === this.#array.id && rangeWith(this.#ranges, element)?.node === node
@@ -290,7 +335,15 @@ export class RangeLeases {
     if (known) return known
     const { context } = this.#ports
     const waker = new Waker(context.sleep)
-    const holder = { node, session, waker, renewedMs: context.runtime.nowMs, pendingCount: 0, isLeaving: false }
+    const holder = {
+      node,
+      session,
+      waker,
+      renewedMs: context.runtime.nowMs,
+      pendingCount: 0,
+      isLeaving: false,
+      slotsCount: this.#atOnce ?? 0,
+    }
     this.#holders.set(keyOf(holder), holder)
     inBackground(context, this.#array.id, this.#watch(holder))
     return holder

@@ -4,6 +4,7 @@ import { countOf, type JobView } from '../model/index.ts'
 import { asksForLive, asksSensors } from '../placement/index.ts'
 import type { JobContext, Leadership } from '../ports/index.ts'
 import type { ControllerPorts } from './controller-ports.ts'
+import type { Sync } from './range-leases.ts'
 
 /** With fewer waiting elements, an array ends before ranges pay off. */
 const WAITING_COUNT_MIN = 64
@@ -14,14 +15,16 @@ const PERMIT_MS = 60_000
 export class RangeRules {
   readonly #context: JobContext
   readonly #ports: ControllerPorts
-  readonly #isEligible: boolean
-  /** When each node's permit ends. */
-  readonly #permits = new Map<PeerId, number>()
+  readonly #isInterim: boolean
+  /** The verdict on the latest description, which an update can change. */
+  #checked: { readonly description: JobDescription; readonly isEligible: boolean } | undefined
+  /** When each node's permit ends, and the revision of the array for which it was given. */
+  readonly #permits = new Map<PeerId, { readonly untilMs: number; readonly revision: number | undefined }>()
 
-  constructor(description: JobDescription, context: JobContext, ports: ControllerPorts, { isInterim }: Leadership) {
+  constructor(context: JobContext, ports: ControllerPorts, { isInterim }: Leadership) {
     this.#context = context
     this.#ports = ports
-    this.#isEligible = !isInterim && isEligible(description)
+    this.#isInterim = isInterim === true
   }
 
   /** Returns whether to invite the worker of the next element. */
@@ -31,22 +34,37 @@ export class RangeRules {
 
   /** Notes that ordinary placement has chosen a node. */
   placed({ description }: JobView, id: PeerId): void {
-    if (!this.#isEligible || asksSensors(description, [{ attributes: this.#ports.nodes.get(id)?.attributes ?? {} }]))
+    if (
+      !this.#isEligible(description) ||
+      asksSensors(description, [{ attributes: this.#ports.nodes.get(id)?.attributes ?? {} }])
+    )
       return
-    this.#permits.set(id, this.#context.runtime.nowMs + PERMIT_MS)
+    this.#permits.set(id, { untilMs: this.#context.runtime.nowMs + PERMIT_MS, revision: description.revision })
   }
 
-  mayLease(view: JobView, node: PeerId): boolean {
-    const isPermitted = this.#context.runtime.nowMs < (this.#permits.get(node) ?? -Infinity)
+  /** Returns whether a session may get a range. It must know the array's latest update, and slots if they are needed. */
+  mayLease(view: JobView, node: PeerId, { slots, revision }: Pick<Sync, 'slots' | 'revision'>): boolean {
+    if (revision !== view.description.revision || (!slots && this.#needsSlots(view))) return false
+    const permit = this.#permits.get(node)
+    const isPermitted =
+      permit !== undefined && permit.revision === revision && this.#context.runtime.nowMs < permit.untilMs
     return isPermitted && this.#isOpen(view) && !this.#ports.blocklist.avoided.has(node)
   }
 
-  #isOpen({ held, cancelling, owner, controller, update }: JobView): boolean {
-    const { quotas, readsRanges } = this.#ports
-    // A range runs the submitted description.
-    if (update) return false
-    if (!this.#isEligible || held || cancelling || quotas?.rules.computeAccounts(owner).length) return false
-    return readsRanges?.(controller) ?? true
+  #isOpen(view: JobView): boolean {
+    const { readsRanges, readsRunners } = this.#ports
+    if (!this.#isEligible(view.description) || view.held || view.cancelling) return false
+    if (this.#needsSlots(view) && readsRunners?.(view.controller) === false) return false
+    return readsRanges?.(view.controller) ?? true
+  }
+
+  #isEligible(description: JobDescription): boolean {
+    if (this.#checked?.description !== description) this.#checked = { description, isEligible: isEligible(description) }
+    return !this.#isInterim && this.#checked.isEligible
+  }
+
+  #needsSlots({ description, owner }: JobView): boolean {
+    return description.array?.atOnce !== undefined || Boolean(this.#ports.quotas?.rules.computeAccounts(owner).length)
   }
 }
 
@@ -54,7 +72,6 @@ function isEligible(job: JobDescription): boolean {
   // If a node is lost, any element of its ranges may have started.
   const mayRunAgain = job.onNodeLoss === 'rerun' && job.retries.nodeLoss > 0
   const needsOwnDecision =
-    job.array?.atOnce !== undefined ||
     job.parent?.cores !== undefined ||
     job.queueTimeoutMs !== undefined ||
     job.deadlineMs !== undefined ||

@@ -64,6 +64,7 @@ export class WaitQueue {
   }
 
   #tryWithinQuota(job: ControlledJob): Promise<string | undefined> {
+    if (job.isOverLimit) return Promise.resolve('the array is at its concurrency limit')
     const { quota } = this.#placer
     if (!quota?.applies(job)) return this.#tryPlacing(job)
     // The ledger is asked outside the semaphore, so that its outage cannot delay the jobs of members without a quota.
@@ -109,7 +110,7 @@ export class WaitQueue {
       this.#placer.leaveQueues(job)
       return Math.min(QUEUE_REFRESH_MS, untilMs - this.#context.runtime.nowMs)
     }
-    if (this.#placer.quota?.reasonOf(job) !== undefined)
+    if (job.isOverLimit || this.#placer.quota?.reasonOf(job) !== undefined)
       return untilMs === Infinity ? undefined : untilMs - this.#context.runtime.nowMs
     const refreshMs = Math.max(
       isGang(job.view) ? GANG_QUEUE_REFRESH_MS : QUEUE_REFRESH_MS,

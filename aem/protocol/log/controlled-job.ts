@@ -41,6 +41,8 @@ export class ControlledJob {
   isUpdating = false
   /** The number of placements in progress for the job or its elements. An update waits for them. */
   placingCount = 0
+  /** Set while an element that has left a range must wait for room under its array's concurrency limit. */
+  isOverLimit = false
   /** Wakes the placement loop. */
   readonly placing: Waker
   /** Wakes the checkpoint loop. */

@@ -2,6 +2,7 @@ import { Mutex } from '../../../overlay/index.ts'
 import { parseElementId, type JobId } from '../base/index.ts'
 import { exitCodesIn, viewOf, jobNotFound, type JobEvent, type JobView } from '../model/index.ts'
 import { elementEvents, submissionOf } from './element-log.ts'
+import { amend } from '../jobspec/index.ts'
 
 /** How many neighbouring indexes share a list of log entries. */
 const BUCKET_COUNT = 64
@@ -13,6 +14,7 @@ const BUCKET_COUNT = 64
 export class InactiveElements {
   readonly #mutex = new Mutex()
   readonly #buckets = new Map<number, JobEvent[]>()
+  #updates: (JobEvent & { readonly type: 'updated' })[] = []
   #first: JobEvent | undefined
   #last: JobEvent | undefined
 
@@ -29,7 +31,7 @@ export class InactiveElements {
       const entries = this.#buckets.get(Math.floor(element / BUCKET_COUNT)) ?? []
       const end = this.#last?.type === 'ended' ? [this.#last] : []
       const view = viewOf(elementEvents([first, ...entries, ...end], element))
-      if (view) return view
+      if (view) return this.#withUpdate(view, element, entries)
       const waiting = viewOf([submissionOf(first, { element, atMs: first.atMs })])!
       return {
         ...waiting,
@@ -40,11 +42,23 @@ export class InactiveElements {
     })
   }
 
+  /** Applies the update with which an element ran in a range. Other elements log their updates themselves. */
+  #withUpdate(view: JobView, element: number, entries: readonly JobEvent[]): JobView {
+    if (this.#updates.length === 0) return view
+    const finish = entries.find(
+      (entry) => entry.type === 'range-finished' && exitCodesIn(entry.results).some((one) => one.element === element),
+    )
+    const update = finish && this.#updates.findLast(({ number }) => number < finish.number)
+    return update ? { ...view, description: amend(view.description, update) } : view
+  }
+
   #add(entry: JobEvent): void {
     if (entry.type === 'submitted') {
       this.#first = entry
       this.#buckets.clear()
+      this.#updates = []
     }
+    if (entry.type === 'updated') this.#updates.push(entry)
     this.#last = entry
     if (entry.type !== 'elements' && entry.type !== 'range-finished') return
     for (const { element } of entry.type === 'elements' ? entry.events : exitCodesIn(entry.results)) {

@@ -9,7 +9,7 @@ import {
 } from '../../../overlay/index.ts'
 import type { JobId } from '../base/index.ts'
 import { UPDATE_FORMAT, type JobDescription } from '../jobspec/index.ts'
-import { isFinal, RANGES_FORMAT, type JobEvent, type JobView } from '../model/index.ts'
+import { isFinal, RANGES_FORMAT, RUNNERS_FORMAT, type JobEvent, type JobView } from '../model/index.ts'
 import type { JobStore } from '../ports/index.ts'
 import { LOG_GROUP_KIND, membersOf, type LogHost, type ControllerHost, type LogGroupClient } from './group.ts'
 import { InputCopier, type InputReplicator } from './input-copier.ts'
@@ -263,9 +263,18 @@ export class LogGroups extends LocalReplicas {
   /** Returns whether every replica of an origin's log can read range leases. Until it has a group, any node may become one. */
   readsRanges(origin: PeerId): boolean {
     if (this.logs.get(this.nameOf(origin))?.hasRanges) return true
+    return this.#allRead(origin, RANGES_FORMAT)
+  }
+
+  /** Returns whether every replica of an origin's log knows packed usage records and slots. */
+  readsRunners(origin: PeerId): boolean {
+    return this.#allRead(origin, RUNNERS_FORMAT)
+  }
+
+  #allRead(origin: PeerId, format: number): boolean {
     const group = this.groupOf(origin)
-    if (group) return membersOf(group).every((peer) => this.#formats.reads(peer, RANGES_FORMAT))
-    return this.isReadEverywhere(RANGES_FORMAT)
+    if (group) return membersOf(group).every((peer) => this.#formats.reads(peer, format))
+    return this.isReadEverywhere(format)
   }
 
   /** Returns whether no known node, up or not, is too old for a job format. */

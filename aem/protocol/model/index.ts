@@ -86,8 +86,15 @@ export {
   type UnitEventPayload,
   type UnitStatus,
 } from './unit-log.ts'
-export { type InputFile, type PeerList, type UnitOrder, principalOf, inputFiles } from './unit-order.ts'
-export { isAuthenticRecord, KEPT_COUNT_MAX, recordOf, usageRecord, type UsageRecord } from './usage-record.ts'
+export { elementOrderOf, principalOf, inputFiles, type InputFile, type PeerList, type UnitOrder } from './unit-order.ts'
+export {
+  isAuthenticRecord,
+  KEPT_COUNT_MAX,
+  recordOf,
+  usageRecord,
+  signRecord,
+  type UsageRecord,
+} from './usage-record.ts'
 export { VerifiedSubmission } from './verified-submission.ts'
 export {
   awaitsEligibility,
@@ -112,7 +119,9 @@ export {
   SESSION_RANGES_MAX,
   SYNCED_COUNT_MAX,
   exitCodesIn,
+  RUNNERS_FORMAT,
   type ElementResult,
   type LeasedRange,
 } from './ranges.ts'
 export { earlierFilesOf, startOverWarning, unsavedAttemptOf, warningsIn, lastSavedAtMs } from './saved-files.ts'
+export { expandRecord, resultsIn, PACKED_SPAN_MS, packedRecordsOf, type JournaledOutcome } from './range-usage.ts'

@@ -234,10 +234,16 @@ const request = shape.union({
     ...ofSession,
     atMs: wallMs,
     results: shape.list(shape.record({ record: usageRecord, empty: unitEndFields.empty }), SYNCED_COUNT_MAX),
+    /** Further results, in packed usage records. They count only if the reply has `readsPacked`. */
+    packed: shape.optional(shape.list(usageRecord, SYNCED_COUNT_MAX)),
     pendingCount: shape.integer(),
     wantedCount: shape.integer(0, RANGE_COUNT_MAX),
     isLast: shape.boolean,
     frozenMsMax: leaseTermsFields.frozenMsMax,
+    /** The revision with which the session runs an updated array. */
+    revision: shape.optional(shape.integer(1)),
+    /** How many elements the session may be running at once, and would like to. Sent from job format 5 on. */
+    slots: shape.optional(shape.record({ heldCount: shape.integer(), wantedCount: shape.integer() })),
   }),
   /** Forbids a worker to start these elements of a range from now on. Replies `recalled`. */
   'range-recall': shape.record({ ...ofSession, range: eventNumber, indexes: rangeIndexes }),
@@ -287,6 +293,10 @@ const reply = shape.union({
     ranges: shape.list(shape.record({ id: eventNumber, leaseMs, indexes: rangeIndexes }), SESSION_RANGES_MAX),
     unrecorded: shape.list(unitId, SYNCED_COUNT_MAX),
     hasMore: shape.boolean,
+    /** Whether results may come in packed usage records. */
+    readsPacked: shape.optional(shape.boolean),
+    /** The session's part of the array's concurrency limit. */
+    slotsCount: shape.optional(shape.integer()),
   }),
   /** Lists the recalled elements that have started already, and those among them whose process is running. */
   recalled: shape.record({ started: elements, running: elements }),

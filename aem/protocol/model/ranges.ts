@@ -4,6 +4,8 @@ import { elementCountOf, readArray } from '../jobspec/index.ts'
 
 /** The job format that a replica must read to store the events in this file. */
 export const RANGES_FORMAT = 3
+/** The job format that a replica must read to verify packed usage records, and to count slots as a controller. */
+export const RUNNERS_FORMAT = 5
 /** The most elements in one range. A larger range saves requests, but more elements wait if its node fails. */
 export const RANGE_COUNT_MAX = 512
 /** The most open ranges of one session. */
@@ -110,15 +112,18 @@ export const rangeIndexes: Shape<string> = (value, path) => {
   return array.indexes
 }
 
-const results: Shape<string> = (value, path) => {
-  const rows = typeof value === 'string' ? value.split(';', PACKED_COUNT_MAX + 1) : ['']
-  if (rows.length > PACKED_COUNT_MAX || !rows.every((row) => PACKED_ROW.test(row)))
-    throw shape.malformed(path, 'the results of array elements')
-  return rows.join(';')
+/** Returns the shape of at most `countMax` results from `packResults`. */
+export function packedResults(countMax: number): Shape<string> {
+  return (value, path) => {
+    const rows = typeof value === 'string' ? value.split(';', countMax + 1) : ['']
+    if (rows.length > countMax || !rows.every((row) => PACKED_ROW.test(row)))
+      throw shape.malformed(path, 'the results of array elements')
+    return rows.join(';')
+  }
 }
 
 export const rangeEventFields = {
   leased: { node: shape.peerId, session: shape.integer(), leaseMs, indexes: rangeIndexes },
   returned: { indexes: rangeIndexes },
-  finished: { node: shape.peerId, leaseMs, results },
+  finished: { node: shape.peerId, leaseMs, results: packedResults(PACKED_COUNT_MAX) },
 } as const

@@ -12,7 +12,6 @@ import {
   jobId,
   leaseMs,
   leaseTermsFields,
-  type LeaseTerms,
   NODES_MAX,
   placedJobId,
   publishedTo,
@@ -20,6 +19,10 @@ import {
   unitId,
   unitIndex,
   sha256,
+  elementIdOf,
+  submittedIdOf,
+  unitIdOf,
+  type LeaseTerms,
   type JobId,
   type UnitId,
 } from '../base/index.ts'
@@ -190,6 +193,18 @@ export interface UnitOrder extends SupervisionOrder, LeaseTerms {
  */
 export function principalOf({ owner, writtenBy }: Pick<UnitOrder, 'owner' | 'writtenBy'>): string {
   return writtenBy === undefined ? owner : `${owner}-${writtenBy}`
+}
+
+/** Returns the order of another element's first attempt. The array must have no transfers, whose URLs can name a unit. */
+export function elementOrderOf(order: UnitOrder, index: number): UnitOrder {
+  const id = elementIdOf(submittedIdOf(order.jobId), index)
+  return {
+    ...order,
+    unitId: unitIdOf(id, 1, 0),
+    jobId: id,
+    attempt: 1,
+    array: { index, count: order.array?.count ?? 1 },
+  }
 }
 
 /** A file that is staged before a unit starts. `name` is a relative path, and `sha256` is 64 hexadecimal digits. */

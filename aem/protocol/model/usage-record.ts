@@ -4,6 +4,7 @@ import { CORES_MAX, NAME_CHARS_MAX, GPUS_MAX } from '../jobspec/index.ts'
 import { fractionOf } from './unit-gpu.ts'
 import type { UnitEvent } from './unit-log.ts'
 import type { UnitOrder } from './unit-order.ts'
+import { packedResults, SYNCED_COUNT_MAX } from './ranges.ts'
 
 /**
  * The usage of one unit, signed by the node that ran it. It is derived from the unit's log alone, so a resent record is
@@ -33,6 +34,8 @@ const fields = {
   endedAtMs: wallMs,
   exit: unitExit,
   usage: unitUsage,
+  /** Set in a record that covers several array elements (`range-usage.ts`). */
+  elements: shape.optional(packedResults(SYNCED_COUNT_MAX)),
 } as const
 
 const signedFields = shape.record(fields)
@@ -43,19 +46,19 @@ export const usageRecord = shape.record({ ...fields, signature: shape.bytes(SIGN
 export function recordOf(
   order: UnitOrder,
   log: readonly Omit<UnitEvent, 'order'>[],
-  { self, crypto }: { readonly self: PeerId; readonly crypto: Pick<Crypto, 'sign'> },
+  signer: Signer,
 ): UsageRecord | undefined {
   const find = <Type extends UnitEvent['type']>(type: Type) =>
     log.find((event) => event.type === type) as Extract<UnitEvent, { type: Type }> | undefined
   const exited = find('exited')
   if (!exited || order.reserved) return undefined
   const { unitId: id, name, owner, controller: origin, cores, memoryBytes } = order
-  const signed = signedFields(
+  return signRecord(
     {
       unitId: id,
       name,
       owner,
-      node: self,
+      node: signer.self,
       home: origin,
       cores,
       memoryBytes,
@@ -65,8 +68,18 @@ export function recordOf(
       exit: withoutOptionalReason(exited.exit),
       usage: exited.usage ?? {},
     },
-    'record',
+    signer,
   )
+}
+
+export interface Signer {
+  readonly self: PeerId
+  readonly crypto: Pick<Crypto, 'sign'>
+}
+
+/** Validates and signs the fields of a record. */
+export function signRecord(record: object, { crypto }: Pick<Signer, 'crypto'>): UsageRecord {
+  const signed = signedFields(record, 'record')
   return { ...signed, signature: crypto.sign(CONTEXT, signed as Plain) }
 }
 

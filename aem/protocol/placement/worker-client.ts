@@ -162,7 +162,7 @@ export class WorkerClient {
       ...(isAwaited && { isAwaited }),
       ...(saved !== undefined && { saved }),
       ...(earlierFiles && { earlierFiles }),
-      ...(job.offersRanges && { offersRanges: true }),
+      ...(job.offersRanges && !job.view.update?.statement && { offersRanges: true }),
     }
     let isLeased = false
     let promised: LeaseTerms = {}

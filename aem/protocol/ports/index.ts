@@ -17,3 +17,4 @@ export type {
   OfferedGpu,
 } from './ports.ts'
 export type { ControllerEntry, ControllerStore, JobArchive, JobStore, LedgerStore, UnitStore } from './stores.ts'
+export type { RangeJournal, RecoveredJournal } from './range-journal.ts'

@@ -1,5 +1,6 @@
 import type { OutputStream, UnitExit, UnitId, UnitUsage } from '../base/index.ts'
 import type { PeerList, SavedState, UnitOrder } from '../model/index.ts'
+import type { RangeJournal, RecoveredJournal } from './range-journal.ts'
 
 /** The interfaces through which the scheduler runs processes. */
 
@@ -57,6 +58,10 @@ export interface Launcher {
    * construction. Unloaded units may be omitted.
    */
   recover(isUnloaded?: (unitId: UnitId) => boolean): Promise<readonly RecoveredUnit[]>
+  /** Creates a journal for elements like `order`. Resolves to undefined if runners cannot serve them. */
+  openJournal?(id: UnitId, order: UnitOrder): Promise<RangeJournal | undefined>
+  /** Returns the journals of earlier daemon runs. Call it once, before `recover`. */
+  recoverJournals?(): Promise<readonly RecoveredJournal[]>
   /** Drops an ended unit's exit and usage from memory, but keeps its files. */
   unload?(unitId: UnitId): void
   /**

@@ -57,6 +57,8 @@ export interface JobPorts {
   readonly replicasOf?: (origin: PeerId) => readonly PeerId[]
   /** Returns whether all replicas of an origin's job log can store range leases. Default: they can. */
   readonly readsRanges?: (origin: PeerId) => boolean
+  /** Returns whether all replicas of an origin's job log know packed usage records and slots. Default: they do. */
+  readonly readsRunners?: (origin: PeerId) => boolean
   /** Returns whether all replicas of an origin's job log can store lease terms. Default: they can. */
   readonly readsLeaseTerms?: (origin: PeerId) => boolean
   /** Returns the nodes that were sent a job's folder ahead of its submission. */
@@ -106,6 +108,8 @@ export interface JobPorts {
     reply: Promise<JobReply>,
     unit: () => UnitOrder | undefined,
   ) => void
+  /** Is shown each range whose elements are about to start in runners, which `observe` does not see. Must not throw. */
+  readonly onRangeClaimed?: (from: PeerId, order: UnitOrder, range: { id: number; indexes: string }) => void
   /** Receives errors for the host to log, such as store failures and orphaned processes. Must not throw. */
   readonly onError?: (onError: BackgroundError) => void
 }

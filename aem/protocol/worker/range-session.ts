@@ -1,5 +1,5 @@
 import { asRoostError, type PeerId } from '../../../overlay/index.ts'
-import { elementIdOf, submittedIdOf, Waker } from '../base/index.ts'
+import { elementIdOf, submittedIdOf, Waker, unitIdOf, type UnitId } from '../base/index.ts'
 import { indexesOf, hasElement } from '../jobspec/index.ts'
 import {
   orderOf,
@@ -8,15 +8,25 @@ import {
   SYNCED_COUNT_MAX,
   VerifiedSubmission,
   SESSION_RANGES_MAX,
+  packedRecordsOf,
+  elementOrderOf,
   type Assignment,
   type JobReply,
   type UnitOrder,
 } from '../model/index.ts'
 import { authorizeOrder } from '../policy/index.ts'
-import { unlessStopping, inBackground, type JobContext, type JobPorts } from '../ports/index.ts'
+import {
+  unlessStopping,
+  inBackground,
+  retryForever,
+  type JobContext,
+  type JobPorts,
+  type RangeJournal,
+} from '../ports/index.ts'
 import type { RequestOf } from './replies.ts'
 import type { UnitRecord } from './unit-record.ts'
-import { freezingOf } from './verify-order.ts'
+import { freezingOf, amended } from './verify-order.ts'
+import { RangeSlots, type Slot, type SlotHost } from './range-slots.ts'
 
 /** How long results wait for others. A longer time saves commits, but users see progress later. */
 const SYNC_MS = 500
@@ -37,16 +47,29 @@ const START_SHARE = 0.25
 /** A session ends after this many failures in a row, which may be the node's fault. */
 const FAILURES_COUNT_MAX = 16
 
-export interface RangeHost {
+interface StartTerms extends Slot {
+  readonly askedMs: number
+  readonly waitedMs: number
+  readonly journal: RangeJournal | undefined
+}
+
+export interface RangeHost extends SlotHost {
   controllerOf(origin: PeerId): PeerId
   /**
    * Starts a unit whose lease counts from `askedMs`, if it is its turn. `waitedMs` ranks it in the node's queue. The
    * promise resolves to undefined if this node cannot run it.
    */
-  start(order: UnitOrder, times: { askedMs: number; waitedMs: number }): 'busy' | Promise<UnitRecord | undefined>
+  start(order: UnitOrder, terms: StartTerms): 'busy' | Promise<UnitRecord | undefined>
   /** Hands a unit over to ordinary reporting, which also settles it. */
   report(unit: UnitRecord): void
+  /** Removes a settled unit that is only in a journal from memory. */
+  drop(unit: UnitRecord): void
+  /** Starts the retention period of a journal. */
+  keep(journal: RangeJournal): void
 }
+
+type RangesReply = JobReply & { readonly type: 'ranges' }
+type Results = Pick<RequestOf<'range-sync'>, 'results' | 'packed'>
 
 interface HeldRange {
   readonly sinceMs: number
@@ -54,11 +77,14 @@ interface HeldRange {
   readonly spent: Set<number>
   pending: number[]
   leaseMs: number
+  /** The journal in which the range is claimed. */
+  journal?: RangeJournal
 }
 
 /**
- * Runs the elements of one array that are leased to this node (`controller/range-leases.ts`). Each is an ordinary unit
- * that takes its turn in the node's queue; only its placement and its report are shared with others.
+ * Runs the elements of one array that are leased to this node (`controller/range-leases.ts`). Each is a unit that takes
+ * its turn in the node's queue, but shares its placement and its report with others. If the launcher can serve the array
+ * with runners, they also share one journal instead of having logs, and one usage record for each request.
  *
  * A session is not persisted, and ends on any failure. Its units then report by themselves, as they do after a restart,
  * and the controller recalls the rest.
@@ -74,7 +100,13 @@ export class RangeSession {
   /** The units that have not ended, with their start times. */
   readonly #running = new Map<UnitRecord, number>()
   readonly #finished: UnitRecord[] = []
-  #verified: VerifiedSubmission
+  #verified: Pick<VerifiedSubmission, 'owner' | 'submission'>
+  /** The order that those of the elements are derived from. */
+  #order: UnitOrder
+  readonly #slots: RangeSlots
+  #journal: RangeJournal | undefined
+  /** The writes that give units logs of their own. The journal stays open until they are done. */
+  readonly #flushes = new Set<Promise<void>>()
   /** When the last successful request was sent, by `Launcher.uptimeMs`. */
   #askedMs = -Infinity
   #recentStartsMs: number[] = []
@@ -96,7 +128,10 @@ export class RangeSession {
     this.#assignment = assignment
     this.#waker = new Waker(context.sleep)
     this.#activeMs = context.runtime.nowMs
-    this.#verified = VerifiedSubmission.verify(assignment.statement, ports.check)
+    this.#verified = this.#verify()
+    this.#order = this.#orderOf(this.#assignment)
+    const isLimited = this.#verified.submission.description.array?.atOnce !== undefined
+    this.#slots = new RangeSlots(isLimited ? 0 : Infinity, context.runtime, host)
   }
 
   get origin(): PeerId {
@@ -109,11 +144,11 @@ export class RangeSession {
     return { owner, priority: submission.description.priority ?? 0, activeMs: this.#activeMs }
   }
 
-  /** Exchanges results for ranges until the session ends. Calls `fill` whenever it may have elements to start. */
-  async run(fill: () => void): Promise<void> {
+  /** Exchanges results for ranges until the session ends. */
+  async run(): Promise<void> {
     try {
       while (await this.#sync()) {
-        fill()
+        this.#host.fill()
         if (this.#finished.length < SYNCED_COUNT_MAX) await this.#waker.wait(this.#syncMs)
         this.#review()
       }
@@ -124,6 +159,14 @@ export class RangeSession {
       this.#isOver = true
     }
     for (const unit of [...this.#finished.splice(0), ...this.#running.keys()]) this.#handOver(unit)
+    this.#slots.close()
+    if (this.#journal) inBackground(this.#context, this.#journal.id, this.#close(this.#journal))
+  }
+
+  async #close(journal: RangeJournal): Promise<void> {
+    do await Promise.all(this.#flushes)
+    while (this.#flushes.size > 0)
+    await journal.close().finally(() => this.#host.keep(journal))
   }
 
   /** Starts the next element. Returns false if there is none, or it has to wait. */
@@ -132,18 +175,27 @@ export class RangeSession {
     const element = range?.pending[0]
     if (this.#isOver || !range || element === undefined) return false
     const { leaseMs } = range
+    const journal = range.journal?.isWorthwhile ? range.journal : undefined
     if (this.#ports.launcher.uptimeMs > this.#askedMs + START_SHARE * leaseMs) return false
     const { nowMs } = this.#context.runtime
     const jobId = elementIdOf(submittedIdOf(this.#assignment.jobId), element)
-    const order = this.#orderOf({ ...this.#assignment, jobId, attempt: 1, leaseMs })
-    const starting = this.#host.start(order, { askedMs: this.#askedMs, waitedMs: Math.floor(nowMs - this.#activeMs) })
-    if (starting === 'busy') return false
+    const order = journal
+      ? { ...elementOrderOf(this.#order, element), leaseMs }
+      : this.#orderOf({ ...this.#assignment, jobId, attempt: 1, leaseMs })
+    const slot = this.#slots.take(order)
+    if (!slot) return false
+    const waitedMs = Math.floor(nowMs - this.#activeMs)
+    const starting = this.#host.start(order, { ...slot, askedMs: this.#askedMs, waitedMs, journal })
+    if (starting === 'busy') {
+      this.#slots.putBack(slot)
+      return false
+    }
     range.pending.shift()
     range.spent.add(element)
     this.#recentStartsMs.push((this.#activeMs = nowMs))
     this.startedCount++
     this.#admittingCount++
-    void starting.then((unit) => this.#track(unit))
+    void starting.then((unit) => this.#track(unit, slot))
     if (this.#pendingCount === 0) this.#waker.wake()
     return true
   }
@@ -152,6 +204,7 @@ export class RangeSession {
   ended(unit: UnitRecord): void {
     this.#endedMs = this.#context.runtime.nowMs
     if (!this.#running.delete(unit)) return
+    this.#slots.putBack({ grant: unit.slotGrant })
     const { exit } = unit.status
     if (exit?.kind === 'exited') this.#finished.push(unit)
     else this.#handOver(unit)
@@ -183,8 +236,9 @@ export class RangeSession {
     return this.#running.size + this.#admittingCount + this.#pendingCount === 0
   }
 
-  #track(unit: UnitRecord | undefined): void {
+  #track(unit: UnitRecord | undefined, slot: Slot): void {
     this.#admittingCount--
+    if (!unit || unit.hasEnded) this.#slots.putBack(slot)
     if (!unit) this.#isOver = true
     else if (this.#isOver || unit.hasEnded) this.#handOver(unit)
     else this.#running.set(unit, this.#context.runtime.nowMs)
@@ -192,10 +246,15 @@ export class RangeSession {
 
   #review(): void {
     const { nowMs } = this.#context.runtime
-    for (const [unit, sinceMs] of this.#running) if (nowMs - sinceMs > BATCHED_MS_MAX) this.#handOver(unit)
+    for (const [unit, sinceMs] of this.#running) {
+      // The time for preparing a runner says nothing about its first element.
+      if (unit.journal && unit.status.phase === 'starting') this.#running.set(unit, nowMs)
+      else if (nowMs - sinceMs > BATCHED_MS_MAX) this.#handOver(unit)
+    }
     this.#recentStartsMs = this.#recentStartsMs.filter((atMs) => nowMs - atMs < STOCK_SYNCS_COUNT * this.#syncMs)
     this.#isOver ||=
       nowMs - Math.max(this.#activeMs, this.#endedMs) > IDLE_MS_MAX ||
+      this.#journal?.isFull === true ||
       (!this.#hasMore && this.#isDrained) ||
       [...this.#ranges.values()].some(({ pending, sinceMs }) => pending.length > 0 && nowMs - sinceMs > RANGE_MS_MAX)
   }
@@ -204,28 +263,74 @@ export class RangeSession {
   async #sync(): Promise<boolean> {
     const { runtime } = this.#context
     // The owner's certificate and the policies can change while an array runs.
-    this.#verified = VerifiedSubmission.verify(this.#assignment.statement, this.#ports.check)
-    await authorizeOrder(this.#orderOf(this.#assignment), runtime.self, this.#ports)
-    const request = this.#nextRequest()
+    this.#verified = this.#verify()
+    this.#order = this.#orderOf(this.#assignment)
+    await authorizeOrder(this.#order, runtime.self, this.#ports)
+    const sent = this.#finished.slice(0, SYNCED_COUNT_MAX)
+    const results = await this.#storeResults(sent)
+    const request = this.#nextRequest(results, sent.length)
     const [askedMs, knownIds] = [this.#ports.launcher.uptimeMs, [...this.#ranges.keys()]]
     const reply = await this.#context.ask(this.#host.controllerOf(this.origin), request)
     if (reply.type !== 'ranges') return false
-    for (const unit of this.#finished.splice(0, request.results.length)) {
-      if (!reply.unrecorded.includes(unit.id)) unit.reportedNumber = unit.status.lastNumber
-      this.#handOver(unit)
-    }
+    // A controller that cannot store packed records has ignored them.
+    if (this.#journal && !reply.readsPacked) return false
+    this.#acknowledge(this.#finished.splice(0, sent.length), reply.unrecorded)
+    if (reply.slotsCount !== undefined) this.#slots.limit = reply.slotsCount
     for (const id of knownIds) if (!reply.ranges.some((range) => range.id === id)) this.#ranges.delete(id)
+    if (reply.readsPacked && !this.#isOver) await this.#claim(reply.ranges)
     this.#accept(reply)
     this.#askedMs = askedMs
     return !request.isLast
   }
 
-  #nextRequest(): RequestOf<'range-sync'> {
+  /** Makes the outcomes of ended units durable on this node, and returns their signed records. */
+  async #storeResults(units: readonly UnitRecord[]): Promise<Results> {
     const { runtime } = this.#context
-    const results = this.#finished.slice(0, SYNCED_COUNT_MAX).map((unit) => {
-      const empty = unit.unitEvents.find((event) => event.type === 'exited')?.empty
-      return { record: (unit.usageRecord ??= recordOf(unit.order, unit.unitEvents, runtime)!), ...(empty && { empty }) }
-    })
+    const single = units
+      .filter(({ journal }) => !journal)
+      .map((unit) => {
+        const empty = unit.unitEvents.find((event) => event.type === 'exited')?.empty
+        return {
+          record: (unit.usageRecord ??= recordOf(unit.order, unit.unitEvents, runtime)!),
+          ...(empty && { empty }),
+        }
+      })
+    const journaled = units.flatMap(({ id, order, journal }) =>
+      journal ? { order, outcome: journal.outcomeOf(id)! } : [],
+    )
+    const packed = packedRecordsOf(journaled, runtime)
+    if (packed.length > 0) await Promise.all([this.#journal?.sync(), this.#ports.ledger.put(packed)])
+    return { results: single, packed }
+  }
+
+  #acknowledge(units: readonly UnitRecord[], unrecorded: readonly UnitId[]): void {
+    const settled: UnitId[] = []
+    for (const unit of units) {
+      const isRecorded = !unrecorded.includes(unit.id)
+      if (isRecorded) unit.reportedNumber = unit.status.lastNumber
+      if (isRecorded && unit.journal) {
+        settled.push(unit.id)
+        this.#host.drop(unit)
+      } else this.#handOver(unit)
+    }
+    this.#journal?.settle(settled)
+  }
+
+  /** Claims new ranges in the journal, if runners can serve the array. */
+  async #claim(ranges: RangesReply['ranges']): Promise<void> {
+    const { launcher, onRangeClaimed } = this.#ports
+    for (const { id, indexes } of ranges) {
+      if (this.#rangeOf(id).leaseMs > 0) continue
+      this.#journal ??= await launcher.openJournal?.(unitIdOf(submittedIdOf(this.#order.jobId), 1, id), this.#order)
+      if (!this.#journal) return
+      await this.#journal.claim(id, [...indexesOf({ indexes })])
+      this.#rangeOf(id).journal = this.#journal
+      onRangeClaimed?.(this.#host.controllerOf(this.origin), this.#order, { id, indexes })
+    }
+  }
+
+  #nextRequest(results: Results, resultsCount: number): RequestOf<'range-sync'> {
+    const { runtime } = this.#context
     const pendingCount = this.#pendingCount
     const stockCount = Math.max(STOCK_COUNT_MIN, this.#recentStartsMs.length)
     const isLow = !this.#isOver && pendingCount < stockCount
@@ -235,15 +340,17 @@ export class RangeSession {
       jobId: submittedIdOf(this.#assignment.jobId),
       session: this.id,
       atMs: Math.floor(runtime.wallMs),
-      results,
+      ...results,
+      ...(this.#order.revision !== undefined && { revision: this.#order.revision }),
+      slots: this.#slots.review(this.#order),
       pendingCount,
       wantedCount: isLow ? Math.min(RANGE_COUNT_MAX, 2 * stockCount - pendingCount) : 0,
       ...freezingOf(this.#ports),
-      isLast: this.#isOver && results.length === this.#finished.length,
+      isLast: this.#isOver && resultsCount === this.#finished.length,
     }
   }
 
-  #accept({ ranges, hasMore }: JobReply & { readonly type: 'ranges' }): void {
+  #accept({ ranges, hasMore }: RangesReply): void {
     const { array } = this.#verified.submission.description
     for (const { id, leaseMs, indexes } of ranges) {
       const range = this.#rangeOf(id)
@@ -266,6 +373,11 @@ export class RangeSession {
     return range
   }
 
+  #verify(): Pick<VerifiedSubmission, 'owner' | 'submission'> {
+    const { owner, submission } = VerifiedSubmission.verify(this.#assignment.statement, this.#ports.check)
+    return { owner, submission: amended(submission, owner, this.#assignment, this.#ports) }
+  }
+
   #orderOf(assignment: Assignment): UnitOrder {
     return { ...orderOf(this.#verified.submission, this.#verified.owner, assignment), ...freezingOf(this.#ports) }
   }
@@ -273,7 +385,16 @@ export class RangeSession {
   #handOver(unit: UnitRecord): void {
     this.#running.delete(unit)
     unit.isBatched = false
-    if (!unit.hasEnded) inBackground(this.#context, unit.id, unit.flush())
-    this.#host.report(unit)
+    if (!unit.hasEnded) this.#slots.handOver(unit)
+    if (!unit.journal) {
+      if (!unit.hasEnded) inBackground(this.#context, unit.id, unit.flush())
+      return this.#host.report(unit)
+    }
+    const flushing = retryForever(this.#context, unit.id, () => unit.flush()).then(() => {
+      this.#flushes.delete(flushing)
+      this.#host.report(unit)
+    })
+    this.#flushes.add(flushing)
+    inBackground(this.#context, unit.id, flushing)
   }
 }

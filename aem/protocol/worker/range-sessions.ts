@@ -59,7 +59,7 @@ export class RangeSessions {
   async #run(arrayId: JobId, assignment: Assignment): Promise<void> {
     const session = new RangeSession(assignment, this.#context, this.#ports, this.#host)
     this.#sessions.set(arrayId, session)
-    await session.run(() => this.fill())
+    await session.run()
     if (session.startedCount < USEFUL_COUNT_MIN) await this.#context.sleep(REST_MS)
     this.#sessions.delete(arrayId)
   }

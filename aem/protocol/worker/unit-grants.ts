@@ -6,10 +6,10 @@ import {
   type Quotas,
   LAST_SLICE_MS,
 } from '../../../overlay/index.ts'
-import { LEASE_RENEWALS, shorten, Waker, type UnitExit, type UnitId } from '../base/index.ts'
+import { LEASE_RENEWALS, shorten, Waker, unitIdOf, type UnitExit, type UnitId } from '../base/index.ts'
 import type { JobReply, UnitOrder } from '../model/index.ts'
 import { inBackground, retryForever, type JobContext, type JobPorts } from '../ports/index.ts'
-import { claimOfUnit, GrantChannel, type GrantHolder } from '../quota/index.ts'
+import { claimOfUnit, GrantChannel, SlotGrant, type GrantHolder } from '../quota/index.ts'
 import { startOf, type UnitRecord } from './unit-record.ts'
 
 /** How long before its grant ends a unit gets TERM. KILL follows at the end. */
@@ -53,6 +53,8 @@ export class UnitGrants {
   readonly #grants = new Map<UnitRecord, Grant>()
   /** The first grants of the units whose confirmation is being written. */
   readonly #acquired = new Map<UnitId, { readonly grant: ComputeGrant; readonly askedMs: number }>()
+  #ruleChangesCount = 0
+  #slotsCount = 0
 
   constructor(parts: UnitGrantsDependencies) {
     this.#parts = parts
@@ -67,6 +69,7 @@ export class UnitGrants {
       if (this.applies(unit.order) || unit.order.hasQuotaLease) unit.grantedUntilMs = undefined
     if (quotas.rules.ledger) this.#channel.wake()
     quotas.watch(() => {
+      this.#ruleChangesCount++
       for (const unit of units.values()) this.track(unit)
       this.#channel.refresh()
     })
@@ -95,6 +98,43 @@ export class UnitGrants {
     return refuse(typeof obstacle === 'string' ? obstacle : quotas.describe(obstacle))
   }
 
+  /** Requests a grant under which elements like `order` can start for the next `forMs`. */
+  requestSlot(order: UnitOrder, forMs: number, onAnswer: () => void): SlotGrant {
+    const { runtime } = this.#parts.context
+    const changesCount = this.#ruleChangesCount
+    const { limitMs, ...claim } = this.#claimOf(order, false)
+    // The id names the job to other members, and differs from that of the element, which may need a grant of its own.
+    const id = unitIdOf(order.jobId, 1, 1 + (this.#slotsCount++ % 1_000_000))
+    return new SlotGrant(
+      { ...claim, id, ...(limitMs !== undefined && { limitMs: limitMs + forMs }) },
+      {
+        channel: this.#channel,
+        uptimeMs: () => this.#uptimeMs,
+        wallMs: () => runtime.wallMs,
+        isCurrent: () => changesCount === this.#ruleChangesCount,
+        onAnswer,
+      },
+    )
+  }
+
+  /** Whether new claims must wait, because a limit has only just arrived. */
+  get isSettling(): boolean {
+    return this.#parts.quotas.settlingMs > 0
+  }
+
+  /** Replaces the slot that a unit runs in with a grant of its own, in one command to the ledger. */
+  takeOverSlot(unit: UnitRecord): void {
+    const { slotGrant } = unit
+    if (!slotGrant?.granted) return
+    unit.slotGrant = undefined
+    if (unit.isEnding) return slotGrant.release()
+    this.#acquired.set(unit.id, slotGrant.granted)
+    this.track(unit)
+    const grant = this.#grants.get(unit)
+    if (grant) grant.dueMs = 0
+    slotGrant.release(startOf(unit))
+  }
+
   /** Hides the GPUs that a unit would see without an allocation, if its owner has a quota for them. */
   restrict(order: UnitOrder): UnitOrder {
     const { quotas, ports } = this.#parts
@@ -111,7 +151,7 @@ export class UnitGrants {
 
   /** Starts or stops renewing a unit's grant, as the current rules require. */
   track(unit: UnitRecord): void {
-    if (unit.hasEnded || unit.isEnding) return
+    if (unit.hasEnded || unit.isEnding || unit.slotGrant) return
     if (this.applies(unit.order)) return void (this.#grants.has(unit) || this.#keep(unit))
     this.abort(unit.id)
     this.#drop(unit)

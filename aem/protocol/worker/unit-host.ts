@@ -9,13 +9,15 @@ import { isWithheld, visibleEvents } from './eviction.ts'
 import { NodeResources } from './node-resources.ts'
 import { Reclaimer } from './reclaimer.ts'
 import { confirmed, refused, type RequestOf } from './replies.ts'
-import { steadyMs, UnitRecord } from './unit-record.ts'
+import { steadyMs, UnitRecord, leasedEventsOf } from './unit-record.ts'
 import { UnitRetention } from './unit-retention.ts'
 import { UnitRunner } from './unit-runner.ts'
 import { matchesClaim, verifyOrder } from './verify-order.ts'
 import { indexesOf } from '../jobspec/index.ts'
 import { RangeSessions } from './range-sessions.ts'
 import type { RangeHost } from './range-session.ts'
+import { RecoveredJournals } from './recovered-journals.ts'
+import type { Slot } from './range-slots.ts'
 
 /** The maximum number of units in memory, including recently finished ones. At the limit, no more are confirmed. */
 const UNITS_COUNT_MAX = 10_000
@@ -46,11 +48,13 @@ export class UnitHost {
   readonly #kept: UnitRetention
   /** Confirmations that are being written. Other requests for these units wait for them. */
   readonly #confirming = new Map<UnitId, Promise<JobReply>>()
+  readonly #journals: RecoveredJournals
 
   constructor(direct: JobContext, ports: JobPorts) {
     const context = (this.#context = routingInterimUnits(direct, this.#units))
     this.#ports = ports
     this.#kept = new UnitRetention(context, ports, (unitId) => this.#units.delete(unitId))
+    this.#journals = new RecoveredJournals(context, ports, this.#kept)
     this.#registry = new ControllerRegistry(ports.registry, context.runtime.crypto, (origin) =>
       this.#hasUnitsOf(origin),
     )
@@ -74,7 +78,18 @@ export class UnitHost {
       controllerOf: (origin) => this.controllerOf(origin),
       shareOf: (owner) => this.resources.shareOf(owner),
       start: this.#startLeased,
-      report: (unit) => this.#runner.report(unit),
+      report: (unit) => {
+        if (!unit.hasEnded) this.#runner.leases.keep(unit)
+        this.#runner.report(unit)
+      },
+      drop: (unit) => this.#units.delete(unit.id),
+      keep: (journal) => this.#kept.add(journal.id),
+      grants: this.#runner.grants,
+      roomFor: ({ cores, memoryBytes }) => {
+        const { free } = this.resources
+        return Math.floor(Math.min(free.cores / cores, memoryBytes ? free.memoryBytes / memoryBytes : Infinity))
+      },
+      fill: () => this.#ranges.fill(),
     })
     if (ports.lending)
       this.#reclaimer = new Reclaimer(context, {
@@ -108,10 +123,12 @@ export class UnitHost {
         if (unit.status.isSettled) this.#kept.restore(unit.id, steadyMs(this.#context.runtime, lastEventMs(unit)))
       }
     }
+    await this.#journals.recover(this.#units)
     this.resources.restoreUsage()
     const recovered = await this.#ports.launcher.recover((unitId) => this.#isUnloaded(unitId))
     const found = new Map(recovered.map((unit) => [unit.order.unitId, unit]))
     this.#kept.resume()
+    this.#journals.resume()
     this.#runner.grants?.start()
     for (const unit of this.#units.values()) {
       if (!unit.hasEnded) this.resources.restore(unit.order)
@@ -203,10 +220,10 @@ export class UnitHost {
   }
 
   /** Holds, confirms and starts an element of a range in one step, under the same checks as any other unit. */
-  readonly #startLeased: RangeHost['start'] = (order, { askedMs, waitedMs }) => {
+  readonly #startLeased: RangeHost['start'] = (order, { askedMs, waitedMs, journal, grant }) => {
     const { unitId, cores, memoryBytes = 0, owner, priority = 0, limits } = order
     const isKnown = this.#units.has(unitId) || this.#confirming.has(unitId) || this.#kept.has(unitId)
-    if (isKnown || order.reservation || this.#runner.grants?.applies(order)) return Promise.resolve(undefined)
+    if (isKnown || order.reservation) return Promise.resolve(undefined)
     if (this.#units.size >= UNITS_COUNT_MAX) return 'busy'
     const from = this.controllerOf(order.controller)
     const claim = { owner, priority, waitedMs, ...(limits.timeMs !== undefined && { limitMs: limits.timeMs }) }
@@ -217,11 +234,22 @@ export class UnitHost {
       this.resources.release(unitId)
       return Promise.resolve(undefined)
     }
-    const starting = this.#admit(allocated, askedMs, { isBatched: true })
+    const restricted = this.#runner.grants?.restrict(allocated) ?? allocated
+    const launch = (unit: UnitRecord): void => {
+      this.resources.claims.started(unitId)
+      this.#runner.launch(unit)
+      this.#reclaimer?.watch()
+    }
+    if (journal) {
+      const events = leasedEventsOf(restricted, Math.floor(this.#context.runtime.wallMs))
+      const unit = this.#add(events, askedMs, { grant })
+      unit.defer(events, journal)
+      launch(unit)
+      return Promise.resolve(unit)
+    }
+    const starting = this.#admit(restricted, askedMs, { grant })
       .then((): JobReply => {
-        this.resources.claims.started(unitId)
-        this.#runner.launch(this.#units.get(unitId)!)
-        this.#reclaimer?.watch()
+        launch(this.#units.get(unitId)!)
         return { type: 'noted' }
       })
       .finally(() => this.#confirming.delete(unitId))
@@ -239,11 +267,14 @@ export class UnitHost {
     this.#registry.require(request.home, from)
     this.#ranges.recall(request)
     const [started, running] = [[] as number[], [] as number[]]
+    const inDoubt = this.#journals.inDoubt(request.jobId, request.range)
     for (const element of indexesOf(request)) {
       const unitId = unitIdOf(elementIdOf(request.jobId, element), 1, 0)
       await this.#confirming.get(unitId)?.catch(() => undefined)
       const phase = this.#units.get(unitId)?.status.phase
-      if (phase === 'starting' || phase === 'running' || phase === 'exited') started.push(element)
+      // The controller adopts an element that is in doubt, finds no unit here, and declares it lost.
+      if (phase === 'starting' || phase === 'running' || phase === 'exited' || inDoubt.includes(element))
+        started.push(element)
       if (phase === 'running') running.push(element)
     }
     return { type: 'recalled', started, running }
@@ -342,6 +373,7 @@ export class UnitHost {
         `${this.#context.nameOf(this.#context.runtime.self)} has no unit ${unitId}`,
       )
     this.#require(unit, from)
+    if (unit.journal) await unit.flush()
     return unit
   }
 
@@ -381,11 +413,9 @@ export class UnitHost {
     })
   }
 
-  async #admit(order: UnitOrder, askedMs: number, { isBatched = false } = {}): Promise<JobReply> {
-    const { runtime, sleep } = this.#context
-    const atMs = Math.floor(runtime.wallMs)
-    const events: UnitEvent[] = [{ type: 'confirmed', order, number: 1, atMs }]
-    if (isBatched) events.push({ type: 'starting', number: 2, atMs })
+  async #admit(order: UnitOrder, askedMs: number, leased?: Slot): Promise<JobReply> {
+    const atMs = Math.floor(this.#context.runtime.wallMs)
+    const events: UnitEvent[] = leased ? leasedEventsOf(order, atMs) : [{ type: 'confirmed', order, number: 1, atMs }]
     try {
       await this.#ports.units.append(order.unitId, events)
     } catch (thrown) {
@@ -395,14 +425,21 @@ export class UnitHost {
       this.#runner.grants?.abort(order.unitId)
       throw thrown
     }
+    this.#add(events, askedMs, leased)
+    return confirmed(order, this.#ports)
+  }
+
+  #add(events: readonly UnitEvent[], askedMs: number, leased?: Slot): UnitRecord {
     this.resources.countUse()
-    const unit = new UnitRecord(events, this.#ports.units, runtime, sleep)
-    unit.isBatched = isBatched
-    unit.leasedUntilMs = askedMs + (order.leaseMs ?? 0)
-    this.#units.set(order.unitId, unit)
+    const unit = new UnitRecord(events, this.#ports.units, this.#context.runtime, this.#context.sleep)
+    unit.isBatched = leased !== undefined
+    unit.leasedUntilMs = askedMs + (unit.order.leaseMs ?? 0)
+    unit.slotGrant = leased?.grant
+    if (leased?.grant) unit.grantedUntilMs = leased.grant.untilMs
+    this.#units.set(unit.id, unit)
     this.#runner.grants?.track(unit)
     this.#runner.report(unit)
-    return confirmed(order, this.#ports)
+    return unit
   }
 
   #require(unit: UnitRecord, from: PeerId): void {

@@ -12,8 +12,10 @@ import {
   type UnitStatus,
   type UsageRecord,
   type Assignment,
+  type JournaledOutcome,
 } from '../model/index.ts'
-import type { UnitStore } from '../ports/index.ts'
+import type { UnitStore, RangeJournal } from '../ports/index.ts'
+import type { SlotGrant } from '../quota/index.ts'
 
 /** An uptime of 30 years. A shim that was started with a deadline always needs one. */
 const NEVER_MS = 1e12
@@ -25,7 +27,9 @@ export class UnitRecord {
   readonly #runtime: Runtime
   readonly #mutex = new Mutex()
   #status: UnitStatus
-  #deferred: UnitEvent | undefined
+  /** The events that have taken effect but are not in the store. */
+  #deferred: UnitEvent[] = []
+  #journal: RangeJournal | undefined
   /** The unit's log without the order, which leaves a few small events. */
   readonly unitEvents: ReportedEvent[]
   /** The number of the last event that the controller has acknowledged. */
@@ -35,6 +39,8 @@ export class UnitRecord {
   isReporting = false
   /** Whether a range session reports for this unit. */
   isBatched = false
+  /** The quota grant that the unit shares with other elements of its session. */
+  slotGrant: SlotGrant | undefined
   /** The unit's assignment, if it came with an invitation to lease ranges. */
   invitation: Assignment | undefined
   /** The signed usage record, cached until the controller has acknowledged it. */
@@ -110,12 +116,44 @@ export class UnitRecord {
     return hasEnded(this.#status)
   }
 
-  /** Writes the event that `append` has deferred, if there is one. */
+  /** The journal that stands in for the unit's log, until `flush`. */
+  get journal(): RangeJournal | undefined {
+    return this.#journal
+  }
+
+  /** Notes that the events given to the constructor are not in the store. With a journal, later ones stay out too. */
+  defer(events: readonly UnitEvent[], journal?: RangeJournal): void {
+    this.#deferred = [...events]
+    this.#journal = journal
+  }
+
+  /** Writes the deferred events, which makes a journaled unit an ordinary one. */
   flush(): Promise<void> {
+    return this.#mutex.run(() => this.#write([]))
+  }
+
+  /** Ends a unit that is still journaled. It takes the journal's times, so that recovery derives the same usage record. */
+  endAs(outcome: JournaledOutcome): Promise<void> {
     return this.#mutex.run(async () => {
-      if (this.#deferred) await this.#store.append(this.id, [this.#deferred])
-      this.#deferred = undefined
+      if (!this.#journal) return
+      this.#deferred = leasedEventsOf(this.order, outcome.startedAtMs, outcome)
+      this.#status = this.#deferred.reduce(applyUnitEvent, this.#status)
+      this.unitEvents.splice(
+        0,
+        Infinity,
+        ...this.#deferred.filter((event) => event.type !== 'retimed').map(toReportedEvent),
+      )
     })
+  }
+
+  async #write(added: readonly UnitEvent[]): Promise<void> {
+    const events = [...this.#deferred, ...added]
+    this.#journal?.detach(this.id)
+    if (events.length > 0) await this.#store.append(this.id, events)
+    // The unit may have been launched during the write.
+    this.#journal?.detach(this.id)
+    this.#journal?.settle([this.id])
+    this.defer([])
   }
 
   /**
@@ -132,15 +170,30 @@ export class UnitRecord {
         atMs: Math.floor(this.#runtime.wallMs),
       }
       // A batched unit's start is usually written with its exit. Recovery needs only `starting`.
-      const isDeferred = this.isBatched && event.type === 'started'
-      if (!isDeferred) await this.#store.append(this.id, this.#deferred ? [this.#deferred, event] : [event])
-      this.#deferred = isDeferred ? event : undefined
+      if (this.isBatched && event.type === 'started') this.#deferred.push(event)
+      else await this.#write([event])
       this.#status = applyUnitEvent(this.#status, event)
       if (event.type !== 'retimed') this.unitEvents.push(toReportedEvent(event))
       this.reporting.wake()
       return true
     })
   }
+}
+
+/** Returns the log of a leased element up to its launch or, with `outcome`, up to its exit. */
+export function leasedEventsOf(order: UnitOrder, atMs: number, outcome?: JournaledOutcome): UnitEvent[] {
+  const events: UnitEvent[] = [
+    { type: 'confirmed', order, number: 1, atMs },
+    { type: 'starting', number: 2, atMs },
+  ]
+  if (!outcome) return events
+  const { code, usage, empty, startedAtMs, endedAtMs } = outcome
+  const end = { exit: { kind: 'exited', code }, usage, ...(empty.length > 0 && { empty }) } as const
+  return [
+    ...events,
+    { type: 'started', number: 3, atMs: startedAtMs },
+    { type: 'exited', ...end, number: 4, atMs: endedAtMs },
+  ]
 }
 
 /** Returns whether a unit has ended, but its last files have yet to leave this node. */

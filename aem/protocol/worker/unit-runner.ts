@@ -108,6 +108,7 @@ export class UnitRunner {
     await this.leases.ready(unit)
     const { stopping } = unit.status
     if (stopping !== undefined) throw new RoostError('UNIT_FAILED', `stopped before it started: ${stopping}`)
+    if (unit.journal) return unit.journal.start(unit.order, unit.deadlineMs)
     this.leases.keep(unit)
     await this.#ports.launcher.start(unit.order, unit.deadlineMs)
   }
@@ -151,7 +152,10 @@ export class UnitRunner {
     if (unit.order.publishTo !== undefined || unit.order.uploads) this.leases.keep(unit)
     const outcome = await publishOutputs(this.#context, unit, exit, this.#ports)
     if (this.#ports.keepResults) await this.#ports.keepResults(unit.order)
-    await this.noteExit(unit, outcome)
+    const journaled = unit.journal?.outcomeOf(unit.id)
+    if (journaled) await unit.endAs(journaled)
+    if (journaled && unit.hasEnded) this.#cleanUp(unit)
+    else await this.noteExit(unit, outcome)
   }
 
   async noteExit(unit: UnitRecord, exit: UnitExit): Promise<void> {
@@ -253,8 +257,9 @@ export class UnitRunner {
   }
 }
 
-/** Returns whether a unit's lease needs renewing. */
-function isLeased({ order, status, isEvicted }: UnitRecord): boolean {
+/** Returns whether a unit's lease needs renewing. A renewal would make the controller adopt a journaled element. */
+function isLeased({ order, status, isEvicted, isBatched, journal }: UnitRecord): boolean {
+  if (isBatched && journal) return false
   const { phase, stopping } = status
   const needsTime = stopping === undefined || (order.graceMs !== undefined && !isEvicted)
   return order.leaseMs !== undefined && needsTime && (phase === 'starting' || phase === 'running')

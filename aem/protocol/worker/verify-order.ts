@@ -47,7 +47,7 @@ export function verifyOrder(
 }
 
 /** Verifies the update in an assignment, if it has one, and applies it to the submission. */
-function amended(
+export function amended(
   submission: Submission,
   owner: string,
   { jobId, update }: Assignment,

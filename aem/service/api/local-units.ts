@@ -43,6 +43,8 @@ export class LocalUnitApi {
     const { launcher } = this.#dependencies
     const { signal } = call
     this.#requireReader(unitId, call)
+    const rest = launcher.journals?.find(unitId)?.logs[query.stream].subarray(query.from)
+    if (rest && rest.length <= (query.backlog ?? Infinity)) return ReadableStream.from(rest.length > 0 ? [rest] : [])
     const [directory, order] = [launcher.directoryOf(unitId), launcher.orderOf(unitId)]
     const file = directory.stream(query.stream)
     if (order && query.backlog !== undefined)

@@ -9,7 +9,7 @@ import {
   type GridNames,
   type RecordFormat,
 } from '../../accounting/index.ts'
-import { isAuthenticRecord, type UsageRecord } from '../../protocol/index.ts'
+import { isAuthenticRecord, expandRecord, signRecord, type UsageRecord } from '../../protocol/index.ts'
 import type { UsageLedger } from '../../store/index.ts'
 import { boundedLines, type UsageQuery, type UsageSums, type UsageTotalsQuery } from '../http/index.ts'
 import { unreachedNode, type ControllerClient, type Coverage } from '../peers/index.ts'
@@ -26,9 +26,15 @@ const AT_ONCE_COUNT = 50
 export interface UsageDependencies {
   readonly ledger: UsageLedger
   readonly controllers: Pick<ControllerClient, 'everyNode' | 'askEach' | 'nodeCoverage'>
-  readonly crypto: Pick<Crypto, 'verify'>
-  readonly host: Pick<Host, 'trust' | 'grid'>
+  readonly crypto: Pick<Crypto, 'verify' | 'sign'>
+  readonly host: Pick<Host, 'self' | 'trust' | 'grid'>
 }
+
+/**
+ * How to yield a packed record: as it is, or as one record for each element. `signed` also gives the elements that ran here
+ * signatures of their own, without which older daemons would drop them.
+ */
+type Form = 'packed' | 'expanded' | 'signed'
 
 type Unreached = UsageSums['unreached']
 type NodeResponse = { readonly node: PeerId; readonly response: Response }
@@ -46,7 +52,7 @@ export class UsageAccounts {
   }
 
   async sums({ by, ...query }: UsageTotalsQuery, call: ApiRequest): Promise<UsageSums> {
-    const { records, unreached } = await this.#ask(query, call)
+    const { records, unreached } = await this.#ask(query, call, 'expanded')
     const totals = new Totals(by)
     for await (const record of records) totals.add(record)
     return { totals: totals.list(), ...this.#dependencies.controllers.nodeCoverage(unreached) }
@@ -54,11 +60,13 @@ export class UsageAccounts {
 
   /** Streams individual records in the given format. For a request from a peer, returns only local records. */
   async records(
-    query: UsageQuery,
+    { packed, ...query }: UsageQuery & { readonly packed?: string | undefined },
     format: FormatName,
     call: ApiRequest,
   ): Promise<{ type: string; body: ReadableStream<Uint8Array> } & Coverage> {
-    const { records, unreached } = await this.#ask(query, call, { probesFirst: true })
+    const jsonForm = packed === 'true' ? 'packed' : 'signed'
+    const form = format === 'json' ? jsonForm : 'expanded'
+    const { records, unreached } = await this.#ask(query, call, form, { probesFirst: true })
     const written = pipe(
       records,
       (source) => requireComplete(source, unreached),
@@ -76,10 +84,11 @@ export class UsageAccounts {
   async #ask(
     query: UsageQuery,
     { caller, signal }: ApiRequest,
+    form: Form,
     { probesFirst = false } = {},
   ): Promise<{ records: AsyncGenerator<UsageRecord, void, void>; unreached: Unreached }> {
     const { controllers, host } = this.#dependencies
-    const parameters = new URLSearchParams({ format: 'json' })
+    const parameters = new URLSearchParams({ format: 'json', packed: 'true' })
     for (const [name, value] of Object.entries(query)) if (value !== undefined) parameters.set(name, String(value))
     const path = `/usage/records?${parameters}`
     const unreached: Unreached = []
@@ -114,7 +123,7 @@ export class UsageAccounts {
       yield* first
       while (waiting.length > 0) yield* await openBatch()
     }
-    return { records: this.#once(query, responses(await openBatch()), unreached), unreached }
+    return { records: this.#once(query, responses(await openBatch()), unreached, form), unreached }
   }
 
   /** Yields local and then remote records, without duplicates. Adds a node to `unreached` if its response fails. */
@@ -122,22 +131,25 @@ export class UsageAccounts {
     query: UsageQuery,
     responses: AsyncIterable<NodeResponse>,
     unreached: Unreached,
+    form: Form,
   ): AsyncGenerator<UsageRecord, void, void> {
+    const { ledger, crypto, host } = this.#dependencies
     const seen = new Set<string>()
-    for await (const record of this.#dependencies.ledger.read(query)) {
-      if (!isSelected(record, query)) continue
-      seen.add(record.unitId)
-      yield record
+    const take = (record: UsageRecord, isLocal: boolean): UsageRecord[] => {
+      const fresh = expandRecord(record).filter((one) => !seen.has(one.unitId) && isSelected(one, query))
+      // Accept a relayed record only with the signature of the node that ran the unit.
+      if (fresh.length === 0 || !(isLocal || isAuthenticRecord(record, crypto))) return []
+      for (const { unitId } of fresh) seen.add(unitId)
+      if (form === 'packed' || record.elements === undefined) return [record]
+      return form === 'signed' && record.node === host.self ? fresh.map((one) => signRecord(one, { crypto })) : fresh
+    }
+    for await (const record of ledger.readSigned(query)) {
+      yield* take(record, true)
+      if (record.elements !== undefined) await new Promise((resolve) => setImmediate(resolve))
     }
     for await (const { node, response } of responses)
       try {
-        for await (const record of recordsIn(response)) {
-          // Accept a relayed record only with the signature of the node that ran the unit.
-          const isNew = !seen.has(record.unitId) && isSelected(record, query)
-          if (!isNew || !isAuthenticRecord(record, this.#dependencies.crypto)) continue
-          seen.add(record.unitId)
-          yield record
-        }
+        for await (const record of recordsIn(response)) yield* take(record, false)
       } catch (thrown) {
         unreached.push(unreachedNode(node, thrown))
       }

@@ -72,6 +72,8 @@ export interface Bugs extends MachineBugs, LogBugs {
   readonly stealsUnasked?: boolean
   /** Workers take their ranges' leases to be 100 times as long. */
   readonly stretchesRanges?: boolean
+  /** Workers use one more slot of a concurrency limit than they were granted. */
+  readonly exceedsSlots?: boolean
   /** Controllers renew the leases of units that they have abandoned. */
   readonly renewsAbandoned?: boolean
   /** Controllers see every node as alive. */
@@ -577,6 +579,8 @@ export class JobGrid {
       const reply = await env.call(to, sent, options)
       if (startsBeforeAdded && sent.type === 'confirm' && sent.absent && reply.type === 'confirmed')
         await env.call(to, { type: 'start', unitId: unitIdOf(sent.jobId, sent.attempt, sent.index) }, options)
+      if (this.#bugs.exceedsSlots && reply.type === 'ranges' && reply.slotsCount)
+        return { ...reply, slotsCount: reply.slotsCount + 1 }
       if (this.#bugs.stretchesRanges && reply.type === 'ranges')
         return { ...reply, ranges: reply.ranges.map((range) => ({ ...range, leaseMs: 100 * range.leaseMs })) }
       if (this.#bugs.renewsAbandoned && reply.type === 'renewed') return { ...reply, unwanted: [] }

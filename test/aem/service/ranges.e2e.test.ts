@@ -1,4 +1,4 @@
-import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs'
+import { existsSync, mkdirSync, readFileSync, writeFileSync, readdirSync } from 'node:fs'
 import { join } from 'node:path'
 import { afterAll, beforeAll, expect, test } from 'vitest'
 import { until, type Machine } from '../../support/machine.ts'
@@ -52,6 +52,25 @@ test('leased elements get their folder and item, and keep their output, files, u
   await expect.poll(async () => (await home.ask(`/aem/usage?by=job&job=${id}`)).totals[0].unitsCount).toBe(count)
   writeFileSync(join(cwd, 'work.sh'), 'echo fixed $1')
   expect(await home.runWith({ cwd }, 'rerun', id, '--failed')).toMatchObject({ status: 0, stdout: 'fixed 80\n' })
+})
+
+test('isolated elements that share a runner find their inputs restored, and call the API as themselves', async () => {
+  const [cwd, count] = [join(home.home, 'inputs'), 150]
+  mkdirSync(join(cwd, 'in'), { recursive: true })
+  for (const item of numbers(count)) writeFileSync(join(cwd, 'in', String(item)), 'old')
+  const script = [
+    `[ "$(cat in/*)" = ${'old'.repeat(count)} ] || exit 9`,
+    'echo $ROOST_SANDBOX >$1',
+    `[ $ROOST_ARRAY_INDEX != 140 ] || curl -fsS --unix-socket "$ROOST_SOCKET" --json '{"name":"hello"}' http://roost/aem/events`,
+  ]
+  writeFileSync(join(cwd, 'work.sh'), script.join('\n'))
+  const ran = await home.runWith({ cwd }, 'run', '--isolate', '--each', 'in/*', '--', 'sh', 'work.sh', '{}')
+  expect(ran).toMatchObject({ status: 0 })
+  const sandboxes = new Set(readdirSync(join(cwd, 'in')).map((name) => readFileSync(join(cwd, 'in', name), 'utf8')))
+  expect(sandboxes).not.toContain('old')
+  expect(sandboxes.size).toBeLessThan(count)
+  const { id } = await home.json('show', '@last')
+  expect((await home.run('events', `${id}_140`)).stdout).toContain('hello')
 })
 
 test('every element runs exactly once although the controller is killed', async () => {

@@ -28,6 +28,22 @@ test('records are deduplicated across restarts, and periods are half-open', asyn
   expect(await read(reopened, 2_000, 3_000)).toEqual([ended(2)])
 })
 
+test('the elements of a packed record count once each, in their own periods', async () => {
+  const database = await openDatabase(join(temporaryDirectory(), 'database'))
+  onTestFinished(() => database.close())
+  const ledger = await UsageLedger.open(database)
+  const unitId = `${JOB}_1.1.0`
+  const packed = {
+    ...usageRecordOf({ unitId, endedAtMs: 3_000 }),
+    elements: '1,0,3,0,5,5,,,,,,;2,7,3,2000,5,5,10,,,,,',
+  }
+  await ledger.put([packed, usageRecordOf({ unitId, endedAtMs: 3_000 })])
+  expect(await read(ledger)).toHaveLength(2)
+  expect(await read(ledger, 0, 2_000)).toMatchObject([
+    { unitId: `${JOB}_2.1.0`, exit: { code: 7 }, usage: { userMs: 10 } },
+  ])
+})
+
 test('a full ledger evicts the oldest records', async () => {
   const database = await openDatabase(join(temporaryDirectory(), 'database'))
   onTestFinished(() => database.close())

@@ -27,6 +27,11 @@ export interface FolderAccess {
   ): Promise<Disposable & { readonly manifest: Manifest; readonly read: (sha256: string) => Uint8Array }>
 }
 
+/** Puts back the files of a folder that an array element has changed or deleted, for the next one. */
+export interface InputRestorer extends Disposable {
+  restore(name: string, path: string): Promise<void>
+}
+
 /** A folder below both limits is copied in a few milliseconds, so its copy is not worth reusing. */
 const REUSED_BYTES_MIN = 1024 ** 2
 const REUSED_ENTRIES_MIN = 100
@@ -99,6 +104,21 @@ export class UnitFolders {
       Boolean(outputs?.matches(path) || uploads?.some((name) => name.startsWith(`${path}/`)))
     const isWanted = outputs || uploads || results.length > 0 ? isOutput : undefined
     await this.#spares.put(reuseKey(unit), unit.directory!.work, copy, isWanted)
+  }
+
+  /** Keeps a unit's snapshot open for restoring single files. Throws if it has none. */
+  async openRestorer(unit: Unit): Promise<InputRestorer> {
+    const { order, confinement, preparation } = unit
+    const [copy, snapshot] = [this.#copies.get(unit), order.folder?.snapshot]
+    if (!copy || !snapshot) throw new Error('the job has no folder')
+    const stored = await this.#access.open(order, snapshot, { signal: preparation.signal, onProgress: () => {} })
+    return {
+      async restore(name, path) {
+        if (order.inputs.some((input) => input.name === name)) throw new Error(`${name} was staged separately`)
+        await copy.restore(name, path, { read: stored.read, user: confinement?.user })
+      },
+      [Symbol.dispose]: () => stored[Symbol.dispose](),
+    }
   }
 
   clearSpares(): Promise<void> {

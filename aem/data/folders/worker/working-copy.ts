@@ -55,19 +55,12 @@ export class WorkingCopy {
 
   /** Makes `root` an exact copy of a snapshot, writing only the files that it lacks. */
   static async checkOut(root: string, manifest: Manifest, options: CheckoutOptions): Promise<WorkingCopy> {
-    const { user, signal, previous } = options
+    const { signal, previous } = options
     const [copy, slice] = [new WorkingCopy(manifest), new TimeSlice(signal)]
     const present = previous ? await copy.#adopt(root, previous, slice) : new Set<number>()
     for (const [at, entry] of manifest.entries.entries()) {
       if (present.has(at)) continue
-      // Every call fails if the name exists, so names that a file system treats as equal cannot redirect a write.
-      const path = diskPath(`${root}/${entry.path}`)
-      if (entry.type === 'file') await writeFile(path, entry, options.read, slice)
-      else if (entry.type === 'link') symlinkSync(diskPath(entry.target), path)
-      else mkdirSync(path, 0o700)
-      if (user) lchownSync(path, user.uid, user.gid)
-      if (entry.type !== 'directory') setTime(path, entry)
-      copy.#stamp(at, lstatSync(path))
+      await copy.#write(at, diskPath(`${root}/${entry.path}`), options, slice)
       if (slice.isOver) await slice.next()
     }
     for (const entry of manifest.entries) {
@@ -78,6 +71,24 @@ export class WorkingCopy {
       if (slice.isOver) await slice.next()
     }
     return copy
+  }
+
+  /** Writes one entry again, at a path where nothing is. Throws if the snapshot does not have it. */
+  async restore(name: string, path: string, options: CheckoutOptions): Promise<void> {
+    const at = this.manifest.positions.get(name)
+    if (at === undefined) throw new Error(`${name} is not in the job's folder`)
+    await this.#write(at, diskPath(path), options, new TimeSlice())
+  }
+
+  async #write(at: number, path: string | Buffer, { read, user }: CheckoutOptions, slice: TimeSlice): Promise<void> {
+    const entry = this.manifest.entries[at]!
+    // Every call fails if the name exists, so names that a file system treats as equal cannot redirect a write.
+    if (entry.type === 'file') await writeFile(path, entry, read, slice)
+    else if (entry.type === 'link') symlinkSync(diskPath(entry.target), path)
+    else mkdirSync(path, 0o700)
+    if (user) lchownSync(path, user.uid, user.gid)
+    if (entry.type !== 'directory') setTime(path, entry)
+    this.#stamp(at, lstatSync(path))
   }
 
   /**

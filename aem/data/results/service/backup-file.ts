@@ -1,7 +1,15 @@
 import { closeSync, openSync } from 'node:fs'
 import { buffer } from 'node:stream/consumers'
 import { RoostError, shape, type ShapeOf } from '../../../../overlay/index.ts'
-import { keptFrom, SandboxResults, UnitLog, type UnitDirectory, type UnitResults } from '../../../execution/index.ts'
+import {
+  keptFrom,
+  SandboxResults,
+  UnitLog,
+  type UnitDirectory,
+  type UnitResults,
+  type BackEnd,
+  type JournaledElement,
+} from '../../../execution/index.ts'
 import { TimeSlice } from '../../folders/index.ts'
 import { OUTPUT_STREAMS, type OutputStream, type UnitOrder } from '../../../protocol/index.ts'
 import {
@@ -51,13 +59,60 @@ export interface PackedBackup {
   chunks(): AsyncIterable<Uint8Array>
 }
 
-/** Chooses what fits into `bytesMax`: the end of each log, with at least a quarter each, and the smallest files. */
+/** The logs and results of an ended unit. */
+interface BackupSource {
+  readonly logs: Record<OutputStream, { from: number; readonly to: number }>
+  results(): UnitResults
+  readLog(stream: OutputStream, from: number, to: number): AsyncIterable<Uint8Array> | Iterable<Uint8Array>
+}
+
+/** Packs an ended unit from its journal or its directory. */
+export async function packUnit(
+  order: UnitOrder,
+  launcher: Pick<BackEnd, 'directoryOf' | 'journals'>,
+  bytesMax: number,
+): Promise<PackedBackup> {
+  const logBytes = launcher.journals?.find(order.unitId)?.record.logBytes
+  if (!logBytes) return packBackup(order, launcher.directoryOf(order.unitId), bytesMax)
+  // Thousands of backups may wait, so they do not keep their data in memory.
+  const results = (): JournaledElement => {
+    const element = launcher.journals?.find(order.unitId)
+    if (element) return element
+    throw new RoostError('UNIT_NOT_FOUND', `the files of unit ${order.unitId} have been deleted`)
+  }
+  const logs = { stdout: { from: 0, to: logBytes[0] }, stderr: { from: 0, to: logBytes[1] } }
+  return pack(
+    order,
+    { logs, results, readLog: (stream, from, to) => [results().logs[stream].subarray(from, to)] },
+    bytesMax,
+  )
+}
+
 export async function packBackup(order: UnitOrder, directory: UnitDirectory, bytesMax: number): Promise<PackedBackup> {
-  const results = new SandboxResults(order, directory)
-  const logs = { stdout: await rangeOf(order, directory, 'stdout'), stderr: await rangeOf(order, directory, 'stderr') }
+  const source: BackupSource = {
+    logs: { stdout: await rangeOf(order, directory, 'stdout'), stderr: await rangeOf(order, directory, 'stderr') },
+    results: () => new SandboxResults(order, directory),
+    async *readLog(stream, from, to) {
+      const log = new UnitLog(order, directory, stream)
+      try {
+        yield* log.read(from, to)
+      } finally {
+        log.close()
+      }
+    },
+  }
+  return pack(order, source, bytesMax)
+}
+
+/** Chooses what fits into `bytesMax`: the end of each log, with at least a quarter each, and the smallest files. */
+async function pack(
+  order: UnitOrder,
+  { logs, results, readLog }: BackupSource,
+  bytesMax: number,
+): Promise<PackedBackup> {
   const shareOf = (stream: OutputStream): number =>
     Math.min(logs[stream].to - logs[stream].from, Math.floor(bytesMax / 4))
-  const entries = await fitFiles(results, bytesMax - shareOf('stdout') - shareOf('stderr'))
+  const entries = await fitFiles(results(), bytesMax - shareOf('stdout') - shareOf('stderr'))
   const files = storedFiles(entries)
   let left = files.reduce((rest, { bytes }) => rest - bytes, bytesMax - shareOf('stdout') - shareOf('stderr'))
   let isComplete = !entries.some(
@@ -79,15 +134,9 @@ export async function packBackup(order: UnitOrder, directory: UnitDirectory, byt
     isComplete,
     async *chunks() {
       yield head
-      for (const stream of OUTPUT_STREAMS.filter((name) => logs[name].to > 0)) {
-        const log = new UnitLog(order, directory, stream)
-        try {
-          yield* log.read(logs[stream].from, logs[stream].to)
-        } finally {
-          log.close()
-        }
-      }
-      for (const { name, bytes } of files) yield* results.read(name, bytes)
+      for (const stream of OUTPUT_STREAMS.filter((name) => logs[name].to > 0))
+        yield* readLog(stream, logs[stream].from, logs[stream].to)
+      for (const { name, bytes } of files) yield* results().read(name, bytes)
     },
   }
 }
@@ -205,7 +254,8 @@ export function describeJob(order: UnitOrder): Pick<BackupIndex, 'owner' | 'job'
     outputs: order.outputs,
     unitsCount: order.tasks ? 1 : order.count,
     elementsCount: order.array?.count ?? 1,
-    endedAtMs: Date.now(),
+    // Whole seconds make the backups of elements that wrote nothing equal, so that they can share a file.
+    endedAtMs: order.array ? 1_000 * Math.floor(Date.now() / 1_000) : Date.now(),
   }
   return { owner: order.owner, job }
 }

@@ -33,6 +33,7 @@ export const backupBatch = shape.record({
 })
 
 export type BackupBatch = ShapeOf<typeof backupBatch>
+type Part = BackupBatch['parts'][number]
 
 export interface StoredBackup {
   readonly node: PeerId
@@ -72,7 +73,9 @@ export class BackupStore {
     await this.#load()
     try {
       fs.mkdirSync(join(this.#root, node), { recursive: true, mode: 0o700 })
-      for (const part of parts) this.#append(node, part, Math.min(keepMs, this.#options.keepMs))
+      for (const [at, part] of parts.entries())
+        if (!this.#linkToEqual(node, part, parts[at - 1]))
+          this.#append(node, part, Math.min(keepMs, this.#options.keepMs))
     } catch (thrown) {
       throw diskError(thrown, 'cannot store the backup', 'STORE_FAILED')
     }
@@ -91,7 +94,7 @@ export class BackupStore {
   }
 
   pathOf({ node, unitId, receipt, bytes, untilMs, isPartial }: StoredBackup): string {
-    return join(this.#root, node, [unitId, bytes, untilMs, receipt, ...(isPartial ? ['part'] : [])].join('-'))
+    return `${this.#root}/${node}/${unitId}-${bytes}-${untilMs}-${receipt}${isPartial ? '-part' : ''}`
   }
 
   /** Removes expired backups and abandoned uploads. */
@@ -114,7 +117,24 @@ export class BackupStore {
       if ((bytes += costOf(backup)) > this.#options.bytesMax) this.#remove(backup)
   }
 
-  #append(node: PeerId, part: BackupBatch['parts'][number], keepMs: number): void {
+  /** Stores a new backup as a hard link if it equals the previous one, which saves an inode and a block. */
+  #linkToEqual(node: PeerId, { unitId, offset, totalBytes, data, receipt }: Part, previous: Part | undefined): boolean {
+    const backups = this.#senders.get(node)?.backups
+    const equal = previous && Buffer.compare(data, previous.data) === 0 && backups?.get(previous.unitId)
+    const isWhole = offset === 0 && data.length === totalBytes
+    if (!equal || !isWhole || equal.bytes !== totalBytes || backups?.has(unitId) || !parseUnitId(unitId)) return false
+    const backup = { ...equal, unitId, receipt: Buffer.from(receipt).toString('hex') }
+    this.#makeRoom(backup, Infinity)
+    try {
+      fs.linkSync(this.pathOf(equal), this.pathOf(backup))
+    } catch {
+      return false
+    }
+    this.#add(backup)
+    return true
+  }
+
+  #append(node: PeerId, part: Part, keepMs: number): void {
     const { unitId, offset, data, totalBytes: bytes } = part
     if (!parseUnitId(unitId)) throw new RoostError('MESSAGE_MALFORMED', 'the backup has an invalid unit id')
     const nowMs = Math.floor(this.#options.wallMs())
@@ -124,7 +144,8 @@ export class BackupStore {
       if (backup && bytes <= this.#options.bytesMax) this.#remove(backup)
       const receipt = Buffer.from(part.receipt).toString('hex')
       backup = { node, unitId, receipt, bytes, untilMs: nowMs + PARTIAL_MS_MAX, isPartial: true }
-      this.#makeRoom(backup)
+      const { bavail, bsize } = fs.statfsSync(this.#root)
+      this.#makeRoom(backup, bavail * bsize)
       this.#add(backup)
     }
     const end = offset + data.length
@@ -137,11 +158,10 @@ export class BackupStore {
     this.#senders.get(node)?.backups.set(unitId, complete)
   }
 
-  #makeRoom(backup: StoredBackup): void {
-    const { bavail, bsize } = fs.statfsSync(this.#root)
+  #makeRoom(backup: StoredBackup, freeBytes: number): void {
     const full = (): RoostError => new RoostError('DISK_FULL', `not enough space for a backup of ${backup.bytes} bytes`)
     const cost = costOf(backup)
-    if (cost > Math.min(this.#options.bytesMax, bavail * bsize - FREE_BYTES_MIN)) throw full()
+    if (cost > Math.min(this.#options.bytesMax, freeBytes - FREE_BYTES_MIN)) throw full()
     const own = this.#senders.get(backup.node)
     const senders = [...this.#senders.values()]
     while (senders.reduce((sum, { bytes }) => sum + bytes, cost) > this.#options.bytesMax) {

@@ -26,7 +26,7 @@ export interface ResultCall extends Reading {
 
 export interface HeldResultsDependencies {
   readonly self: PeerId
-  readonly launcher: Pick<BackEnd, 'orderOf' | 'directoryOf'>
+  readonly launcher: Pick<BackEnd, 'orderOf' | 'directoryOf' | 'journals'>
   readonly store: BackupStore
   readonly readers: ReadAccess
   readonly check: CheckStatement
@@ -95,6 +95,11 @@ export class HeldResults {
   async #open(node: PeerId, unitId: UnitId, call: ResultCall): Promise<UnitResults> {
     const { self, launcher } = this.#dependencies
     if (node !== self) return this.backup(node, unitId, call)
+    const element = launcher.journals?.find(unitId)
+    if (element) {
+      this.#requireReader(unitId, element.owner, call)
+      return element
+    }
     const [directory, order] = [launcher.directoryOf(unitId), launcher.orderOf(unitId)!]
     this.#requireReader(unitId, order.owner, call)
     return new SandboxResults(order, directory)

@@ -3,7 +3,7 @@ import type { Host, MovedResults } from '../../../../overlay/contract/index.ts'
 import { asRoostError, RoostError, Semaphore } from '../../../../overlay/index.ts'
 import { UnitDirectory, type BackEnd } from '../../../execution/index.ts'
 import { submittedIdOf, type UnitId } from '../../../protocol/index.ts'
-import { packBackup } from './backup-file.ts'
+import { packUnit } from './backup-file.ts'
 import type { BackupFinder } from './backup-finder.ts'
 import type { BackupSender } from './backup-sender.ts'
 import type { BackupStore } from './backup-store.ts'
@@ -15,7 +15,7 @@ const WHOLE_BYTES = 2 ** 50
 
 interface ResultMoverDependencies {
   readonly host: Pick<Host, 'self' | 'dataDir' | 'groups'>
-  readonly launcher: Pick<BackEnd, 'orderOf' | 'directoryOf'>
+  readonly launcher: Pick<BackEnd, 'orderOf' | 'directoryOf' | 'journals'>
   readonly sender: BackupSender
   readonly finder: BackupFinder
   readonly store: BackupStore
@@ -61,10 +61,11 @@ export class ResultMover {
       ['units', 'batch'].map((name) => UnitDirectory.list(join(host.dataDir, name)).catch(() => [])),
     )
     const unfinished = new Set(running())
-    return listed
-      .flat()
-      .map(({ unitId }) => unitId)
-      .filter((unitId) => !unfinished.has(unitId) && launcher.orderOf(unitId))
+    const unitsIn = (id: UnitId): Iterable<UnitId> =>
+      launcher.journals?.unitsIn(id) ?? (launcher.orderOf(id) ? [id] : [])
+    return [...new Set(listed.flat().flatMap(({ unitId }) => [...unitsIn(unitId)]))].filter(
+      (unitId) => !unfinished.has(unitId),
+    )
   }
 
   async #copyAll(units: readonly UnitId[]): Promise<void> {
@@ -93,7 +94,7 @@ export class ResultMover {
     const { launcher, sender } = this.#dependencies
     const order = launcher.orderOf(unitId)
     if (!order || (sender.isBackedUp(unitId) && (await this.#hasCopy(unitId)))) return
-    const backup = await packBackup(order, launcher.directoryOf(unitId), WHOLE_BYTES)
+    const backup = await packUnit(order, launcher, WHOLE_BYTES)
     await sender.sendNow(order, backup)
   }
 

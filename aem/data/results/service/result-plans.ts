@@ -38,7 +38,7 @@ export interface ResultPlansDependencies extends Pick<
   readonly store: BackupStore
   readonly stale: Pick<StaleJobs, 'events'>
   /** Lists the units that this node has run. */
-  localUnitIds(): Promise<readonly UnitId[]>
+  localUnitIds(arrayId: JobId): Promise<readonly UnitId[]>
 }
 
 type StartedUnit = Pick<ResultUnit, 'unitId' | 'node' | 'hasExited'>
@@ -159,7 +159,10 @@ export class ResultPlans {
     const { owner, job } = index
     const running = new Set(ran.flatMap(({ unitId, hasExited }) => (hasExited ? [] : unitId)))
     call.markStale?.()
-    const own = (await localUnitIds()).map((unitId): { unitId: UnitId; node: PeerId } => ({ unitId, node: self }))
+    const own = (await localUnitIds(submittedIdOf(id))).map((unitId): { unitId: UnitId; node: PeerId } => ({
+      unitId,
+      node: self,
+    }))
     const known = [...backups, ...own].map(({ unitId, node }) => ({ unitId, node, hasExited: !running.has(unitId) }))
     const units = chooseUnits(id, known, attempt).filter(({ index }) => index < job.unitsCount)
     const folder = job.hasFolder && { folder: { isShared: false, isLocal: false } }

@@ -7,7 +7,7 @@ import { discardBaseline, hasBaseline, sealResults, type UnitDirectory } from '.
 import { KEEP_MS, submittedIdOf, type JobId, type UnitId, type UnitOrder } from '../../../protocol/index.ts'
 import type { ApiDependencies, ApiRequest } from '../../../service/api/index.ts'
 import { backupStatusSchema, boundedJson } from '../../../service/http/index.ts'
-import { packBackup } from './backup-file.ts'
+import { packUnit } from './backup-file.ts'
 import { BackupFinder } from './backup-finder.ts'
 import { BackupSender } from './backup-sender.ts'
 import { backupBatch, BackupStore } from './backup-store.ts'
@@ -17,6 +17,7 @@ import { ResultMover } from './result-mover.ts'
 import { ResultPlans, type ResultPlansDependencies } from './result-plans.ts'
 import { ResultRouter } from './result-router.ts'
 import type { ResultSettings } from './settings.ts'
+import { TimeSlice } from '../../folders/index.ts'
 
 /** The largest share of the lent disk space that other nodes' backups may take. */
 const LENT_DISK_SHARE = 0.1
@@ -67,7 +68,7 @@ export class ResultService {
       host,
       controllers,
       keepMs,
-      pack: (order) => packBackup(order, launcher.directoryOf(order.unitId), backupBytes),
+      pack: (order) => packUnit(order, launcher, backupBytes),
     })
     this.plans = new ResultPlans({ ...dependencies, store })
     this.held = new HeldResults({ ...dependencies, store })
@@ -81,7 +82,9 @@ export class ResultService {
   }
 
   isBackedUp(unitId: UnitId): boolean {
-    return this.#sender.isBackedUp(unitId)
+    for (const id of this.#dependencies.launcher.journals?.unitsIn(unitId) ?? [unitId])
+      if (!this.#sender.isBackedUp(id)) return false
+    return true
   }
 
   /** Lists the jobs of which this node holds backups. */
@@ -102,8 +105,8 @@ export class ResultService {
   async keep(order: UnitOrder): Promise<void> {
     const { host, launcher, backupBytes } = this.#dependencies
     try {
-      const directory = launcher.directoryOf(order.unitId)
-      if (hasBaseline(directory)) {
+      const directory = launcher.journals?.find(order.unitId) ? undefined : launcher.directoryOf(order.unitId)
+      if (directory && hasBaseline(directory)) {
         await sealResults(directory)
         if (!order.checkpoint) discardBaseline(directory)
       }
@@ -117,8 +120,12 @@ export class ResultService {
   async backUpAgain(unitId: UnitId): Promise<void> {
     const { host, launcher, backupBytes } = this.#dependencies
     try {
-      const order = launcher.orderOf(unitId)
-      if (order && backupBytes > 0 && !this.isBackedUp(unitId)) await this.#sender.send(order, { isRepeat: true })
+      const slice = new TimeSlice()
+      for (const id of launcher.journals?.unitsIn(unitId) ?? [unitId]) {
+        const order = launcher.orderOf(id)
+        if (order && backupBytes > 0 && !this.isBackedUp(id)) await this.#sender.send(order, { isRepeat: true })
+        if (slice.isOver) await slice.next()
+      }
     } catch (error) {
       host.log.warn({ unit: unitId, error }, 'failed to back up the results of a unit')
     }

@@ -1,4 +1,4 @@
-import { existsSync, lstatSync, rmSync, type Stats } from 'node:fs'
+import { existsSync, lstatSync, rmSync, appendFileSync, readFileSync, type Stats } from 'node:fs'
 import { open, readFile, rm } from 'node:fs/promises'
 import { dirname, join, relative } from 'node:path'
 import { setTimeout } from 'node:timers/promises'
@@ -38,7 +38,7 @@ const CARRIED_BYTES_MAX = 128 * 1024 ** 2
 /** The resolution of file times on Linux, at worst. */
 export const CLOCK_TICK_MS = 10
 
-type Stamp = readonly [bytes: number, mtimeMs: number, mode: number, inode: number, target?: string]
+export type Stamp = readonly [bytes: number, mtimeMs: number, mode: number, inode: number, target?: string]
 /** The position of the inode in a stamp. It is 0 if the file has moved to another node. */
 const INODE_AT = 3
 type Sandbox = Pick<UnitDirectory, 'path' | 'work'>
@@ -62,6 +62,22 @@ export async function recordBaseline({ path, work }: Sandbox): Promise<void> {
   if (stamps.length > 0) store(join(path, 'baseline'), stamps)
   // A write within the same tick would leave the file's time unchanged.
   if (isRecent) await setTimeout(CLOCK_TICK_MS)
+}
+
+/** Updates the baseline for an input that was written again, without rewriting all of it. */
+export function amendBaseline({ path }: Sandbox, name: string, stamp: Stamp): void {
+  appendFileSync(join(path, 'baseline-amendments'), `${JSON.stringify([name, stamp])}\n`, { mode: 0o600 })
+}
+
+function readAmendments(path: string): [string, Stamp][] {
+  const file = join(path, 'baseline-amendments')
+  const lines = existsSync(file) ? readFileSync(file, 'utf8').split('\n').slice(0, -1) : []
+  return lines.map((line) => JSON.parse(line) as [string, Stamp])
+}
+
+/** Stores the changes of a sandbox that holds nothing else. */
+export function storeResults({ path }: Sandbox, entries: readonly ResultEntry[]): void {
+  if (entries.length > 0) store(join(path, 'results'), entries)
 }
 
 /** Stores and returns the changes of a unit that has ended. Afterwards, its unchanged inputs may be removed. */
@@ -137,6 +153,7 @@ export async function differenceOf({ path, work }: Sandbox): Promise<Difference>
   const known = await sealed()
   if (known) return known
   const unseen = new Map(await load<[string, Stamp][]>(join(path, 'baseline')))
+  for (const [name, stamp] of readAmendments(path)) if (unseen.has(name)) unseen.set(name, stamp)
   const entries = await compare(work, '', unseen)
   const removedDirectories = [...unseen].filter(([, stamp]) => isDirectory(stamp)).map(([name]) => name)
   // If the unit was sealed during the walk, its inputs may have been taken away.
@@ -162,12 +179,15 @@ async function compare(work: string, start: string, baseline: Map<string, Stamp>
     if (slice.isOver) await slice.next()
   }
   for (const [name, stamp] of baseline)
-    if (!isDirectory(stamp) && entries.length < ENTRIES_COUNT_MAX)
-      entries.push({ type: 'deleted', name, base: baseOf(stamp) })
+    if (!isDirectory(stamp) && entries.length < ENTRIES_COUNT_MAX) entries.push(deletionOf(name, stamp))
   return entries
 }
 
-function changeOf(work: string, found: Found, before: Stamp | undefined): ResultEntry | undefined {
+export function deletionOf(name: string, before: Stamp): ResultEntry {
+  return { type: 'deleted', name, base: baseOf(before) }
+}
+
+export function changeOf(work: string, found: Found, before: Stamp | undefined): ResultEntry | undefined {
   const { name, stats, target, isPruned } = found
   const mode = stats.mode & 0o777
   if (isPruned && stats.isDirectory()) return { type: 'cache', name }
@@ -183,7 +203,7 @@ function changeOf(work: string, found: Found, before: Stamp | undefined): Result
   return { type: 'link', name, target: portable, ...base }
 }
 
-interface Found {
+export interface Found {
   readonly name: string
   readonly stats: Stats
   readonly target: string | undefined
@@ -221,7 +241,7 @@ function unreadable(name: string, thrown: unknown): Visit[] {
 }
 
 /** Replaces a change that cannot be fetched under its name. Untouched inputs may have any name. */
-function withValidName(entry: ResultEntry): ResultEntry {
+export function withValidName(entry: ResultEntry): ResultEntry {
   const { name, type } = entry
   if (type === 'cache') return entry
   if (name.length > NAME_CHARS_MAX)
@@ -234,7 +254,7 @@ function skipped(name: string, reason: string): ResultEntry {
   return { type: 'skipped', name, reason, isError: true }
 }
 
-function stampOf({ stats: { size, mtimeMs, mode, ino }, target }: Found): Stamp {
+export function stampOf({ stats: { size, mtimeMs, mode, ino }, target }: Found): Stamp {
   return target === undefined ? [size, mtimeMs, mode, ino] : [size, mtimeMs, mode, ino, target]
 }
 

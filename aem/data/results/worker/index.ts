@@ -8,9 +8,18 @@ export {
   cacheContents,
   CLOCK_TICK_MS,
   differenceOf,
+  amendBaseline,
+  changeOf,
+  deletionOf,
+  isCache,
+  stampOf,
+  storeResults,
+  withValidName,
+  type Found,
+  type Stamp,
 } from './changes.ts'
-export { SandboxResults, type UnitResults } from './sandbox-results.ts'
+export { SandboxResults, withDeclared, type UnitResults } from './sandbox-results.ts'
 export { Selector } from './selector.ts'
 export { redirectVariables, UnitLog } from './unit-log.ts'
 export { holdsMergedElements, MergedElements } from './merged-elements.ts'
-export { openWithin } from './open-within.ts'
+export { openWithin, openDirectoryWithin } from './open-within.ts'

@@ -69,8 +69,10 @@ export function holdsMergedElements(unitId: UnitId, path: string): boolean {
 export function currentPath(path: string, work: string): string {
   const directory = dirname(work)
   if (basename(dirname(directory)) !== MERGED) return path
-  const [original, name] = /^\/(?:.*?\/)?([^/]+_\d+\.\d+\.\d+)\.[0-9a-f]{8}(?=\/)/.exec(path) ?? []
-  return original && name === basename(directory) ? directory + path.slice(original.length) : path
+  const [original, name] = /^\/(?:.*?\/)?([^/]+_\d+\.\d+\.\d+|runner)\.[0-9a-f]{8}(?=\/)/.exec(path) ?? []
+  return original && (name === 'runner' || name === basename(directory))
+    ? directory + path.slice(original.length)
+    : path
 }
 
 function isBlank(directory: UnitDirectory): boolean {

@@ -36,10 +36,7 @@ export class SandboxResults implements UnitResults {
       const isNamed = entry.type === 'cache' && selector?.names(entry.name)
       groups.push(isNamed ? await cacheContents(this.#directory, entry.name) : entry)
     }
-    const declared = await this.#declared()
-    // The owner of a folder already has its unchanged files, so `stage.out` only adds what the caches would hide.
-    const isFolder = Boolean(this.#order.folder?.here)
-    return [...groups.flat(), ...declared.filter(({ name }) => !isFolder || name.split('/').some(isCache))]
+    return withDeclared(this.#order, groups.flat(), await this.#declared())
   }
 
   async *read(name: string, bytes: number): AsyncGenerator<Uint8Array, void, void> {
@@ -64,4 +61,14 @@ export class SandboxResults implements UnitResults {
       ...skipped.map((entry): ResultEntry => ({ ...entry, type: 'skipped', isDeclared: true })),
     ]
   }
+}
+
+/** Appends a unit's declared outputs to its changes. */
+export function withDeclared(
+  { folder }: UnitOrder,
+  changes: readonly ResultEntry[],
+  declared: readonly ResultEntry[],
+): ResultEntry[] {
+  // The owner of a folder already has its unchanged files, so `stage.out` only adds what the caches would hide.
+  return [...changes, ...declared.filter(({ name }) => !folder?.here || name.split('/').some(isCache))]
 }

@@ -32,8 +32,15 @@ export class ItemLists {
     const index = order.array?.index ?? 0
     const item = list[index - 1]
     if (item === undefined) throw new RoostError('UNIT_FAILED', `there is no item ${index}; the job has ${list.length}`)
-    const { run, env } = commandForItem(order.run, { item, index }, argumentsCount)
-    return { ...order, run, env: { ...order.env, ...env } }
+    return withItem(order, item, argumentsCount)
+  }
+
+  /** Returns the order with its item, if it needs one. Returns undefined if the item is not in the cache. */
+  fillInCached(order: UnitOrder): UnitOrder | undefined {
+    const { items, owner, array } = order
+    if (!items) return order
+    const item = this.#lists.get(`${owner} ${items.input.sha256}`)?.[(array?.index ?? 0) - 1]
+    return item === undefined ? undefined : withItem(order, item, items.argumentsCount)
   }
 
   async #fetch(order: UnitOrder, input: ItemsOrder['input'], signal: AbortSignal): Promise<readonly string[]> {
@@ -50,4 +57,9 @@ export class ItemLists {
       throw new RoostError('UNIT_FAILED', 'the list of items differs from what was submitted')
     return bytes.toString().split(ITEM_SEPARATOR)
   }
+}
+
+function withItem(order: UnitOrder, item: string, argumentsCount: number | undefined): UnitOrder {
+  const { run, env } = commandForItem(order.run, { item, index: order.array?.index ?? 0 }, argumentsCount)
+  return { ...order, run, env: { ...order.env, ...env } }
 }

@@ -21,6 +21,10 @@ const usageQuerySchema = z.object({
 export const usageTotalsQuerySchema = usageQuerySchema.extend({ by: z.enum(GROUPINGS).default('user') })
 export const usageRecordsQuerySchema = usageQuerySchema.extend({
   format: z.enum(FORMAT_NAMES).default('json').openapi({ description: 'JSON lines, CSV, or OGF Usage Record 2.0.' }),
+  packed: z.enum(['true', 'false']).optional().openapi({
+    description:
+      'Leaves the JSON records that cover several array elements as they were signed. They can reach beyond the filters.',
+  }),
 })
 
 export const usageSumsSchema = z

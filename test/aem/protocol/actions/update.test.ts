@@ -141,6 +141,21 @@ describe('an array', () => {
     })
   })
 
+  test('goes back to ranges, with its new throttle and terms', SLOW, async () => {
+    const grid = await UpdateGrid.start({ machineCount: 2, cores: 4 })
+    const id = await grid.add(0, { run: 'exit 0 in 50, every 290 exit 0 in 4000', array: '1-300%1' })
+    expect(await grid.sim.until(() => grid.view(id)!.array!.ranges.length > 0, 9_000)).toBe(true)
+    await update(grid, id, { atOnce: 3, memoryBytes: 4096 })
+    await grid.wait(40)
+    const machines = [...grid.machines.values()]
+    const started = machines.flatMap((machine) => machine.started)
+    const runningAt = (atMs: number) => started.filter(({ beganMs, endedMs }) => beganMs <= atMs && atMs < endedMs)
+    expect([grid.view(id)!.state, started.length]).toEqual(['done', 300])
+    expect(Math.max(...started.map(({ beganMs }) => runningAt(beganMs).length))).toBe(3)
+    expect(started.filter(({ order }) => order.array!.index > 100 && order.memoryBytes !== 4096)).toEqual([])
+    expect(machines.reduce((sum, { unitLogs }) => sum + unitLogs.size, 0)).toBeLessThan(150)
+  })
+
   test('starts no leased element with the old terms', SLOW, async () => {
     const grid = await UpdateGrid.start({ machineCount: 2 })
     const id = await grid.add(0.05, { array: '1-200' })

@@ -54,6 +54,10 @@ class Run {
     return [...this.grid.machines.values()].flatMap(({ started }) => started)
   }
 
+  get loggedCount(): number {
+    return [...this.grid.machines.values()].reduce((sum, { unitLogs }) => sum + unitLogs.size, 0)
+  }
+
   get groups(): Record<string, string> {
     return Object.fromEntries(groupsOf(this.view.array!).map(({ state, indexes }) => [state, indexes]))
   }
@@ -199,13 +203,55 @@ test.each([
 })
 
 test.each([
-  ['a concurrency limit', { array: '1-100%4' }, {}],
+  [
+    'a concurrency limit and a replica of format 4',
+    { array: '1-100%4' },
+    { portsOf: () => ({ readsRunners: () => false }) },
+  ],
   ['no retry after the loss of a node', { retry: { 'node-loss': 0 } }, {}],
   ['an outdated replica', {}, { portsOf: () => ({ readsRanges: () => false }) }],
 ])('an array with %s is placed element by element', async (_what, job, options) => {
   const run = await Run.start({ array: '1-100', ...job }, options)
   await run.until(() => run.view.state === 'done')
   expect(run.view.array!.hasLeased).toBeUndefined()
+})
+
+test.each([true, false])(
+  'elements need no logs of their own if the replicas read format 5: %s',
+  SLOW,
+  async (reads) => {
+    const run = await Run.start({}, { portsOf: () => ({ readsRunners: () => reads }) })
+    await run.end()
+    expect(run.loggedCount < 60).toBe(reads)
+  },
+)
+
+test.each([1, 3])('an array with a limit of %i runs in ranges', async (limit) => {
+  const run = await Run.start({ array: `1-150%${limit}` })
+  await run.end()
+  expect(run.groups).toEqual({ done: '1-150' })
+  expect(run.loggedCount).toBeLessThan(30)
+  const order = run.started.sort((one, other) => one.beganMs - other.beganMs).map(({ order }) => order.array!.index)
+  if (limit === 1) expect(order).toEqual(order.toSorted((one, other) => one - other))
+})
+
+/** Stops a worker in the middle of a range, and starts it again. */
+async function interrupted(fault: 'crash' | 'powerLoss', options: Partial<GridOptions>, array = '1-200'): Promise<Run> {
+  const run = await Run.start({ array }, options)
+  const { node } = await run.range()
+  await run.grid.sim.run(100)
+  run.grid[fault](node)
+  await run.grid.sim.run(2_000)
+  run.grid.restart(node)
+  await run.grid.sim.run(20_000)
+  return run
+}
+
+test('after a power loss, claimed elements are retried as lost, within the concurrency limit', SLOW, async () => {
+  const run = await interrupted('powerLoss', {}, '1-200%4')
+  await run.end()
+  expect(run.groups).toEqual({ done: '1-200' })
+  expect(run.started.filter(({ order }) => order.attempt === 2).length).toBeGreaterThan(4)
 })
 
 test.each(['worker', 'controller'])(
@@ -244,6 +290,20 @@ test('the ranges of an unreachable node run elsewhere once their leases have exp
 })
 
 describe('the invariants detect', () => {
+  test.each([
+    ['claims that are not durable', 'powerLoss', { losesClaims: true }],
+    ['a recovery that skips the journals', 'crash', { skipsJournals: true }],
+  ] as const)('%s', SLOW, async (_what, fault, bugs) => {
+    const { grid } = await interrupted(fault, { bugs })
+    expect(ALWAYS['no unit runs twice']!(grid)).toMatch(/started again/)
+  })
+
+  test('a worker that takes more slots than it was granted', SLOW, async () => {
+    const run = await Run.start({ array: '1-100%1' }, { bugs: { exceedsSlots: true } })
+    await run.until(() => isFinal(run.view.state))
+    expect(ALWAYS['an array keeps to its concurrency limit']!(run.grid)).toMatch(/ran at once/)
+  })
+
   test('a worker that outstays its lease', async () => {
     const { grid } = await partitioned({ bugs: { stretchesRanges: true } })
     expect(ALWAYS['attempts of a job never overlap']!(grid)).toMatch(/ran at the same time/)
@@ -275,10 +335,15 @@ describe.each(sweep([true], [false, true]))(
     test.each(seedsFrom(2_000, 1, 40))('seed %i satisfies all invariants', SLOW, async (seed) => {
       const grid = faultyGrid(seed, { isReplicated, cores: 2, lossShare: 0.01 })
       const { rng } = grid.sim
+      grid.machines.get(grid.ids[1]!)!.hasRunners = false
       for (const [turn, at] of grid.ids.slice(0, 3).entries())
         grid.sim.act(3_000 + 10_000 * turn, () => {
           const run = 'exit 0 after 400, every 47 exit 0 after 20000, every 13 exit 3 after 100'
-          const id = grid.submit(at, { run, array: '1-130', retry: { exit: rng.below(2) } }, { watched: true })
+          const id = grid.submit(
+            at,
+            { run, array: turn === 1 ? '1-130%4' : '1-130', retry: { exit: rng.below(2) } },
+            { watched: true },
+          )
           grid.sim.act(rng.below(8_000), () =>
             grid.cancel(rng.below(4) === 0 ? id : elementIdOf(id, 40 + rng.below(90)), at),
           )

@@ -71,6 +71,29 @@ test.each(seedsFrom(1, 2, 100))('quotas are never oversold and never leak: seed 
   await expect(simulate(seed)).resolves.toBeUndefined()
 })
 
+test('short elements share grants, keep to the quota, and let other jobs have it', async () => {
+  const lab = await QuotaGrid.start({ cores: 3, coreHours: 10 }, { seed: 1, machineCount: 3 })
+  const { grid, quotas } = lab
+  const machines = [...grid.machines.values()]
+  for (const machine of machines) machine.diskFaultShare = 0
+  grid.sim.invariant('never oversold', () => (lab.running(BOB).length > 3 ? 'over 3 cores' : undefined), {
+    everyMs: 20,
+  })
+  const array = await lab.submit(
+    0,
+    { run: 'exit 0 in 100, every 150 exit 0 in 4000', array: '1-700' },
+    { user: BOB, at: 0 },
+  )
+  await lab.wait(6)
+  const other = await lab.submit(1, {}, { user: BOB, at: 1 })
+  await lab.wait(14)
+  expect([grid.view(array)?.state, grid.view(other)?.state]).toEqual(['running', 'done'])
+  await lab.wait(40)
+  expect(grid.view(array)?.state).toBe('done')
+  expect(machines.reduce((sum, { unitLogs }) => sum + unitLogs.size, 0)).toBeLessThan(200)
+  expect(await quotas.use(BOB)).toMatchObject({ cores: 0, prepaid: 0 })
+})
+
 const { execute, read } = Quotas.prototype
 const { expire } = ComputeBook.prototype
 const { remove } = GrantChannel.prototype

@@ -52,6 +52,16 @@ test('a backup counts only once all its parts have arrived in order', async () =
   expect(await stored()).toEqual(['A0'])
 })
 
+test('equal backups are replaced independently', async () => {
+  const part = { totalBytes: 1, offset: 0, data: Buffer.from('x'), receipt: new Uint8Array(64) }
+  await store.put('A', {
+    keepMs: 500,
+    parts: [0, 1, 2].map((at) => ({ ...part, unitId: `${'a'.repeat(26)}.1.${at}` })),
+  })
+  await put('A', 1, { data: Buffer.from('y') })
+  expect(Object.values(treeOf(root)).sort()).toEqual(['x', 'x', 'y'])
+})
+
 test('refuses a unit id that is a path, and a limit that is not a size', async () => {
   await expect(put('A', 0, { unitId: '../x' })).rejects.toMatchObject({ code: 'MESSAGE_MALFORMED' })
   expect(() => resultSettingsOf({ config: { resultBackup: 'lots' } })).toThrow('plugins.aem.resultBackup')

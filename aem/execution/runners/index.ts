@@ -1,0 +1,2 @@
+export type { JournaledElement } from './journaled-element.ts'
+export { Journals } from './journals.ts'

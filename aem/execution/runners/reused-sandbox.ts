@@ -1,0 +1,81 @@
+import { closeSync, fstatSync, ftruncateSync, openSync } from 'node:fs'
+import type { InputRestorer, UnitFolders } from '../../data/folders/worker/index.ts'
+import { amendBaseline } from '../../data/results/worker/index.ts'
+import { listOutputs } from '../../data/staging/worker/index.ts'
+import { HOME_NAME } from '../environment.ts'
+import { warnOfHomeFiles } from '../home-files.ts'
+import type { Unit } from '../unit.ts'
+import { readAt, type ExitRecord } from './journal-file.ts'
+import { ReusedTree } from './reused-tree.ts'
+
+/** The most output and results of one element that are copied into a journal. A larger one keeps its sandbox. */
+const ELEMENT_BYTES_MAX = 1024 ** 2
+
+/** All that an element has left behind. */
+export interface Collected extends Pick<ExitRecord, 'logBytes' | 'changes' | 'declared'> {
+  readonly data: readonly Uint8Array[]
+  /** Makes the sandbox as it was before the element. */
+  reset(): Promise<void>
+}
+
+/** Collects the output and results of each element of a runner, and then removes its traces. */
+export class ReusedSandbox {
+  readonly work: ReusedTree
+  readonly #tmp: ReusedTree
+  readonly #unit: Unit
+  readonly #folders: UnitFolders
+  readonly #logs: readonly [stdout: number, stderr: number]
+  #restorer: InputRestorer | undefined
+
+  private constructor(unit: Unit, folders: UnitFolders, work: ReusedTree, tmp: ReusedTree) {
+    this.#unit = unit
+    this.#folders = folders
+    this.work = work
+    this.#tmp = tmp
+    this.#logs = [openSync(unit.directory!.stream('stdout'), 'r+'), openSync(unit.directory!.stream('stderr'), 'r+')]
+  }
+
+  /** Records the state to return to. Call it once the isolator has made its mount points. */
+  static async scan(unit: Unit, folders: UnitFolders): Promise<ReusedSandbox> {
+    const { work, tmp } = unit.directory!
+    return new ReusedSandbox(unit, folders, await ReusedTree.scan(work), await ReusedTree.scan(tmp))
+  }
+
+  /** Reads what the last element has left. Throws if it has to keep the sandbox. */
+  async collect(touched: readonly string[] | undefined): Promise<Collected> {
+    const [work, tmp] = [this.work.findChanges(touched), this.#tmp.findChanges()]
+    if (tmp.inputs.length > 0) throw new Error('the temporary directory has lost an entry')
+    if (tmp.found.some(({ name }) => name.startsWith(HOME_NAME)) && warnOfHomeFiles(this.#unit))
+      throw new Error('the home directory has files')
+    const logBytes = [fstatSync(this.#logs[0]).size, fstatSync(this.#logs[1]).size] as const
+    const { entries, contents } = this.work.read(work, ELEMENT_BYTES_MAX - logBytes[0] - logBytes[1])
+    const written = this.#logs.map((fd, at) => ({ fd, bytes: logBytes[at]! })).filter(({ bytes }) => bytes > 0)
+    const data = [...written.map(({ fd, bytes }) => readAt(fd, bytes, 0)), ...contents]
+    const reset = async (): Promise<void> => {
+      for (const { fd } of written) ftruncateSync(fd)
+      this.#tmp.remove(tmp)
+      this.work.remove(work)
+      for (const name of work.inputs) await this.#restore(name)
+    }
+    return { logBytes, changes: entries, declared: await this.#listDeclared(entries), data, reset }
+  }
+
+  close(): void {
+    for (const fd of this.#logs) closeSync(fd)
+    this.#restorer?.[Symbol.dispose]()
+  }
+
+  async #listDeclared(changes: ExitRecord['changes']): Promise<string[]> {
+    const { order, directory } = this.#unit
+    const { files, skipped, isWhole } = await listOutputs(directory!.work, order.outputs)
+    const names = files.map(({ name }) => name)
+    const isWritten = (name: string): boolean => changes.some((entry) => entry.type === 'file' && entry.name === name)
+    if (skipped || !isWhole || !names.every(isWritten)) throw new Error('`stage.out` matches more than new files')
+    return names
+  }
+
+  async #restore(name: string): Promise<void> {
+    const restorer = (this.#restorer ??= await this.#folders.openRestorer(this.#unit))
+    amendBaseline(this.#unit.directory!, name, await this.work.restore(name, (path) => restorer.restore(name, path)))
+  }
+}
