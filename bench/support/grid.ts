@@ -25,6 +25,7 @@ export async function withGrid(
   count: number,
   run: (grid: BenchGrid) => Promise<void>,
   settings: Readonly<Record<string, unknown>> = {},
+  membersCount = 1,
 ): Promise<void> {
   const dir = mkdtempSync(join(tmpdir(), 'roost-bench-'))
   const tools = {
@@ -35,7 +36,7 @@ export async function withGrid(
     progress: (text: string) => process.stderr.write(`  ${text}\n`),
   }
   try {
-    const { daemons } = await startGrid(dir, count, tools)
+    const { daemons } = await startGrid(dir, count, tools, membersCount)
     // Clean up on signals too. The daemons are detached and would otherwise distort later measurements.
     const interrupted = Promise.withResolvers<never>()
     const onSignal = (signal: string): void => interrupted.reject(new Error(`interrupted by ${signal}`))
