@@ -61,7 +61,7 @@ export class BlockEncoder {
     this.#backoffBytes = pays ? 0 : Math.min(2 * this.#backoffBytes + plain.length, SKIPPED_BYTES_MAX)
     this.#skipBytes = this.#backoffBytes
     const payload = pays ? Buffer.from(packed) : plain
-    freeOutput(packed, plain.length)
+    freeOutput(packed)
     return payload
   }
 }
@@ -98,8 +98,8 @@ async function decompress(payload: Buffer, bytes: number): Promise<Buffer> {
 }
 
 /** Frees a compressor's output buffer unless it is pooled. Otherwise only a full garbage collection would. */
-function freeOutput({ buffer }: Buffer, allocatedBytes: number): void {
-  if (allocatedBytes >= Buffer.poolSize) free(new Uint8Array(buffer))
+function freeOutput({ buffer }: Buffer): void {
+  if (buffer.byteLength > 2 * Buffer.poolSize) free(new Uint8Array(buffer))
 }
 
 async function* asBuffers(source: AsyncIterable<Uint8Array> | Iterable<Uint8Array>): AsyncGenerator<Buffer> {

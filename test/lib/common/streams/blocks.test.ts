@@ -28,3 +28,9 @@ test.each<[string, number[], Buffer, string]>([
   numbers.forEach((number, at) => header.writeUInt32BE(number, 4 * at))
   await expect(Array.fromAsync(readBlocks([header, payload]))).rejects.toThrow(message)
 })
+
+test('encodes a large block that compresses to a few bytes', async () => {
+  const zeros = Buffer.alloc(200_000)
+  const { value } = await readBlocks(await new BlockEncoder().encode([zeros])).next()
+  expect(value?.parts[0]?.equals(zeros)).toBe(true)
+})
