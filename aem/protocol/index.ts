@@ -146,7 +146,14 @@ export {
   type Submission,
   type JournaledOutcome,
 } from './model/index.ts'
-export { asksForLive, asksSensors, attributeWarnings, hasLargeFolder, whereOf } from './placement/index.ts'
+export {
+  asksForLive,
+  asksSensors,
+  attributeWarnings,
+  firstSearchOf,
+  hasLargeFolder,
+  whereOf,
+} from './placement/index.ts'
 export type {
   Capacity,
   ControllerEntry,

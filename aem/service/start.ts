@@ -61,6 +61,7 @@ import {
 import { lendingHoursOf, offerAttributes, offerOf } from './attribute-offer.ts'
 import { auditedCheck, auditedWorker, auditedRanges } from './auditing.ts'
 import { openBackEnd } from './back-end.ts'
+import { EarlySearch } from './early-search.ts'
 import { evacuationOf } from './evacuation.ts'
 import { allNodesOf, FitCheck } from './fit-check.ts'
 import { FolderService } from '../data/folders/service/index.ts'
@@ -261,8 +262,9 @@ export async function startJobs(host: Host): Promise<RunningPlugin> {
   const fitCheck = new FitCheck(host)
   const misfitOf: JobPorts['misfitOf'] = (description) => fitCheck.misfitOf(description)
   const placement = host.policy.placement && withOwnerOnlyNodes(host.policy.placement)
+  const earlySearch = new EarlySearch(host.nodes, host.runtime)
   const ports: JobPorts = {
-    nodes: host.nodes,
+    nodes: { ...host.nodes, find: earlySearch.find },
     policy: placement && {
       ...placement,
       // A cordoned node drains itself, but not if it runs an older release or has only just woken up.
@@ -458,7 +460,7 @@ export async function startJobs(host: Host): Promise<RunningPlugin> {
   const usageSync = new UsageSync({ self, ledger, controllers, crypto, runtime, log, kept: () => logGroups.kept })
   const accounts = new UsageAccounts({ ledger, controllers, crypto, host })
   const explainer = new JobExplainer({ ...api, runtime, jobs, localUnits })
-  const submissions = new SubmitApi({ ...api, audit: host.audit, folders })
+  const submissions = new SubmitApi({ ...api, audit: host.audit, folders, earlySearch })
   const dispatch = async (request: Request, caller: Caller): Promise<Response> =>
     running.routes.app.fetch(request, { caller })
   const running = {

@@ -10,8 +10,16 @@ import {
   type JobContext,
   type Leadership,
   type JobPorts,
+  type NodesPort,
 } from '../ports/index.ts'
-import { allocatedBytes, arranged, unarrangedText, volumeInputsOf, environmentRank } from '../jobspec/index.ts'
+import {
+  allocatedBytes,
+  arranged,
+  unarrangedText,
+  volumeInputsOf,
+  environmentRank,
+  type JobDescription,
+} from '../jobspec/index.ts'
 import { AllowedNodes, JobPolicy, subjectOf } from '../policy/index.ts'
 import { findMisfit } from '../why/index.ts'
 import { CandidateCache } from './candidate-cache.ts'
@@ -28,6 +36,7 @@ import {
   shortageOf,
   shuffleBySize,
   eligibleWhere,
+  hasNoPreference,
   takesAnyNode,
   whereOf,
 } from './node-query.ts'
@@ -63,6 +72,12 @@ export interface PlacerPorts
     Pick<JobPorts, 'misfitOf' | 'quotas' | 'allNodes' | 'readsLeaseTerms' | 'folderWorkersOf'> {
   readonly blocklist: Pick<NodeBlocklist, 'avoided'>
   readonly inputs?: JobInputs | undefined
+}
+
+/** Returns the search with which placement starts, if the job has one unit and takes any matching node. */
+export function firstSearchOf(description: JobDescription): Parameters<NodesPort['find']> | undefined {
+  if (description.nodes !== 1 || description.array || !hasNoPreference(description)) return undefined
+  return [{ where: whereOf(description), count: 1 + SPARE_COUNT }, { timeoutMs: FIND_MS }]
 }
 
 /** Finds and orders candidate nodes for a job. It allocates nothing. */

@@ -40,17 +40,16 @@ export function largeEnough(where: string, description: JobDescription): string 
 
 /** Returns whether this is the first attempt of a single-unit job with no preference among matching nodes. */
 export function takesAnyNode({ attempt, units, description }: JobView): boolean {
+  return attempt === 0 && units.length === 1 && hasNoPreference(description)
+}
+
+/** Returns whether all matching nodes suit a job equally. */
+export function hasNoPreference(description: JobDescription): boolean {
   const { rank, arrangement, attached, reserve, reservation, envFrom } = description
   const isParticular = [rank, arrangement, attached, reserve, reservation, envFrom].some(
     (constraint) => constraint !== undefined,
   )
-  return (
-    attempt === 0 &&
-    units.length === 1 &&
-    !isParticular &&
-    volumeInputsOf(description).length === 0 &&
-    !hasLargeFolder(description)
-  )
+  return !isParticular && volumeInputsOf(description).length === 0 && !hasLargeFolder(description)
 }
 
 /** Returns whether the job's requirements depend on dynamic values. */

@@ -6,6 +6,9 @@ import { discoverController, type ControllerLookup } from './controller-search.t
 import type { UnitRecord } from './unit-record.ts'
 import { announceEviction, isWithheld } from './eviction.ts'
 
+/** How long a start report waits if the process has exited already. It covers the round trip of a small backup. */
+const ENDING_REPORT_DELAY_MS = 250
+
 /**
  * Reports unit events until the controller acknowledges them, however long it is down. For a confirmed unit that has
  * not started, the report also asks whether it is still wanted, which cleans up after aborted placements.
@@ -66,8 +69,12 @@ export class UnitReporter {
   /** Waits briefly, so that a short unit's start and exit go into one report. */
   async #linger(unit: UnitRecord): Promise<void> {
     const { runtime } = this.#context
-    const untilMs = runtime.nowMs + START_REPORT_DELAY_MS
-    while (!unit.hasEnded && runtime.nowMs < untilMs) await unit.reporting.wait(untilMs - runtime.nowMs)
+    const sinceMs = runtime.nowMs
+    while (!unit.hasEnded) {
+      const leftMs = sinceMs + (unit.isEnding ? ENDING_REPORT_DELAY_MS : START_REPORT_DELAY_MS) - runtime.nowMs
+      if (leftMs <= 0) return
+      await unit.reporting.wait(leftMs)
+    }
   }
 
   /** Sends one report, and returns whether the controller replied. */

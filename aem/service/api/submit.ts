@@ -31,10 +31,10 @@ const OFFERED_COUNT_MAX = 1_000
 
 const NO_MAIL = 'this node is not set up to send mail; see `plugins.aem.mail` in docs/reference/configuration.md'
 
-type Dependencies = SubmitDependencies & { readonly audit?: Audit | undefined } & Pick<
-    ApiDependencies,
-    'sendsMail' | 'nodes' | 'misfitOf'
-  >
+type Dependencies = SubmitDependencies & {
+  readonly audit?: Audit | undefined
+  readonly earlySearch?: { start(description: JobDescription): void }
+} & Pick<ApiDependencies, 'sendsMail' | 'nodes' | 'misfitOf'>
 
 /** Receives submissions, and forwards them if another node leads the job log. */
 export class SubmitApi {
@@ -83,6 +83,7 @@ export class SubmitApi {
         if (isInterim)
           return { ...(await submitted(await submitJob(form, verified, this.#dependencies, { isInterim }))), isInterim }
         this.#offered.add(jobId)
+        if (leader === self) this.#dependencies.earlySearch?.start(description)
         if (leader === self) return submitted(await submitJob(form, verified, this.#dependencies))
         // The leader may have an older policy, or run a release that has none for jobs.
         this.#dependencies.policyOf({ owner: verified.owner, description: verified.submission.description }).require()
