@@ -52,7 +52,18 @@ const PARTS: Readonly<Record<string, readonly Comparison[]>> = {
     { name: 'folder, new CSV file', before: `${TABLE} >p/table.csv`, ...inFolder('p', 'true') },
     { name: 'folder, line inserted', before: "sed -i '1i id,day,place,value' p/table.csv", ...inFolder('p', 'true') },
   ],
-  results: [{ name: 'result back', before: 'cp -r tree q', ...inFolder('q', `${NOISE} >result`, 'rm -f result') }],
+  results: [
+    { name: 'result back', before: 'cp -r tree q', ...inFolder('q', `${NOISE} >result`, 'rm -f result') },
+    {
+      name: 'result, CSV file',
+      ...inFolder('q', `seq -f %.0f,station,2026-01-01 ${mib * 40_000} >table.csv`, 'rm -f result table.csv'),
+    },
+    {
+      name: 'result, line inserted',
+      before: `cd q; ${THERE} --here --yes true`,
+      ...inFolder('q', 'sed -i 1iid,place,day table.csv'),
+    },
+  ],
   files: [
     {
       name: 'put a large file',
@@ -130,6 +141,16 @@ async function measureMemory({ on }: SlowGrid): Promise<void> {
     const peaksMib = await Promise.all([1, 2, 3].map(peakMibAt))
     row(`peak memory of a daemon, folder of ${size} MiB`, peaksMib, 'MiB', firstMib)
     firstMib ??= summary(peaksMib).median
+    await on(
+      1,
+      `mkdir back-${size}; cd back-${size}; touch a; ${THERE} --here --yes '${noise} >a; ${noise}' >/dev/null`,
+    )
+    row(
+      `peak memory of a daemon, after ${size} MiB of results and output`,
+      await Promise.all([1, 2, 3].map(peakMibAt)),
+      'MiB',
+      firstMib,
+    )
   }
 }
 

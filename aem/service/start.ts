@@ -390,6 +390,7 @@ export async function startJobs(host: Host): Promise<RunningPlugin> {
     remoteJobs,
     readers,
     check,
+    folders,
     ...resultSettings,
     ...keep,
     jobs: { show: (prefix, call) => jobs.show(prefix, call) },

@@ -11,27 +11,33 @@ const [DATA, END, FAILED] = [0, 1, 2]
 const HEADER_BYTES = 5
 const MESSAGE_BYTES_MAX = 16 * 1024
 
-/** Encodes files as frames. Small files share a chunk, and an unreadable file does not affect the others. */
-export async function* encodeFiles<File>(
+/**
+ * Encodes files as frames. Small files share a chunk, and an unreadable file does not affect the others. A `Reference`
+ * stands for that many bytes of a file, and is passed on in their place.
+ */
+export async function* encodeFiles<File, Reference extends { readonly length: number } = never>(
   files: Iterable<File>,
-  read: (file: File) => AsyncIterable<Uint8Array>,
-): AsyncGenerator<Uint8Array, void, void> {
+  read: (file: File) => AsyncIterable<Uint8Array | NoInfer<Reference>>,
+): AsyncGenerator<Uint8Array | Reference, void, void> {
   const slice = new TimeSlice()
   const pending: Uint8Array[] = []
   let pendingBytes = 0
-  const add = (type: number, payload: Uint8Array): void => {
+  const add = (type: number, payload: Uint8Array | Reference): void => {
     const header = Buffer.allocUnsafe(HEADER_BYTES)
     header.writeUInt32BE(payload.length, header.writeUInt8(type))
-    pending.push(header, payload)
+    pending.push(header)
+    if (payload instanceof Uint8Array) pending.push(payload)
     pendingBytes += HEADER_BYTES + payload.length
   }
   for (const file of files) {
     try {
       for await (const chunk of read(file)) {
         add(DATA, chunk)
-        if (pendingBytes < CHUNK_BYTES) continue
+        const isData = chunk instanceof Uint8Array
+        if (isData && pendingBytes < CHUNK_BYTES) continue
         pendingBytes = 0
         yield Buffer.concat(pending.splice(0))
+        if (!isData) yield chunk
       }
       add(END, new Uint8Array())
     } catch (thrown) {
@@ -64,16 +70,21 @@ export class FileDecoder {
     }
   }
 
-  /** Yields the only file in the stream, and closes it. Throws `RESULTS_UNAVAILABLE` if the sender could not read it. */
+  /** Yields the next file. Throws `RESULTS_UNAVAILABLE` if the sender could not read it. */
+  async *file(bytesMax: number): AsyncGenerator<Uint8Array, void, void> {
+    for (let left = bytesMax; ;) {
+      const frame = await this.#nextFrame(left)
+      if (frame === undefined) return
+      if (typeof frame === 'string') throw new RoostError('RESULTS_UNAVAILABLE', `cannot read the file: ${frame}`)
+      left -= frame
+      for (let at = 0; at < frame; at += CHUNK_BYTES) yield await this.#take(Math.min(CHUNK_BYTES, frame - at))
+    }
+  }
+
+  /** Yields the only file in the stream, and closes it. */
   async *single(bytesMax: number): AsyncGenerator<Uint8Array, void, void> {
     try {
-      for (let left = bytesMax; ;) {
-        const frame = await this.#nextFrame(left)
-        if (frame === undefined) return
-        if (typeof frame === 'string') throw new RoostError('RESULTS_UNAVAILABLE', `cannot read the file: ${frame}`)
-        left -= frame
-        for (let at = 0; at < frame; at += CHUNK_BYTES) yield await this.#take(Math.min(CHUNK_BYTES, frame - at))
-      }
+      yield* this.file(bytesMax)
     } finally {
       await this.close()
     }

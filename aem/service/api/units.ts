@@ -32,13 +32,13 @@ export interface UnitAt {
   readonly attempt?: number | undefined
 }
 
-/** Falls back to a unit's backup if `direct` cannot reach its node. */
+/** Reads output from a unit's node or its backup. It calls `local` for this node's units and for peers. */
 interface OutputBackups {
   output(
     unit: { readonly node: PeerId; readonly unitId: UnitId },
     query: OutputQuery,
     call: ApiRequest & { readonly jobId: string },
-    direct: () => Promise<ReadableStream<Uint8Array>>,
+    local: () => Promise<ReadableStream<Uint8Array>>,
   ): Promise<ReadableStream<Uint8Array>>
 }
 
@@ -65,8 +65,6 @@ export class UnitApi {
     query: OutputQuery,
     call: ApiRequest,
   ): Promise<ReadableStream<Uint8Array>> {
-    const backlog = query.backlog === undefined ? '' : `&backlog=${query.backlog}`
-    const path = `/output?stream=${query.stream}&from=${query.from}&follow=${query.follow}${backlog}`
     const { node, attempt } = query
     const named = unitIdOf(prefix, attempt ?? 0, index)
     const unit =
@@ -75,7 +73,7 @@ export class UnitApi {
         : await this.#locate(await this.#jobs.show(prefix, call), { index, attempt }, call)
     const here: LocalHandler = (unitId) => this.#local.unitOutput(unitId, query, call)
     return this.#dependencies.backups.output(unit, query, { ...call, jobId: submittedIdOf(unit.unitId) }, () =>
-      this.#atNode(unit.node, unit.unitId, call, { path }, here),
+      this.#atNode(unit.node, unit.unitId, call, { path: '/output' }, here),
     )
   }
 

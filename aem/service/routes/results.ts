@@ -3,6 +3,7 @@ import { createRouter, json, jsonBody, route } from '../../../lib/http/routes/in
 import { LOCAL_OR_PEER, RoostError } from '../../../overlay/index.ts'
 import { isJobId, submittedIdOf, type JobId } from '../../protocol/index.ts'
 import { FileDecoder } from '../../data/results/index.ts'
+import { encodePieces, HOLDS_HEADER, PIECES_TYPE, type Piece } from '../../data/results/service/index.ts'
 import {
   attemptQuerySchema,
   backupListSchema,
@@ -66,6 +67,17 @@ export const routes = {
     access: { callers: ['peer'] },
     responses: json(z.object({}), 'Stored'),
   }),
+  offerBackup: route('POST /result-backups/offer', {
+    summary: 'Make this node fetch the backup of a unit that the calling node ran (peers only)',
+    access: { callers: ['peer'] },
+    responses: json(z.object({}), 'Verified and on disk'),
+  }),
+  readBackup: route('POST /result-backups/read', {
+    summary: 'Stream a backup (only for the node that it is being offered to)',
+    access: { callers: ['peer'] },
+    audit: { when: 'refused' },
+    responses: bytes(PIECES_TYPE, 'Blocks of data, and references to what the caller has'),
+  }),
   backups: route('GET /result-backups/{id}', {
     summary: 'List the units of a job whose backups are on this node',
     access: { callers: LOCAL_OR_PEER },
@@ -102,7 +114,13 @@ export function resultRoutes({ results }: RouteHandlers) {
       const { submission, ...request } = context.req.valid('json')
       const call = { ...requestOf(context), submission, jobId: fullId(context.req.valid('param')) }
       results.held.requireSigned(call)
-      return stream(context, OCTETS, ReadableStream.from(await results.router.read(request, call)))
+      if (call.caller.via !== 'peer' || context.req.header('accept') !== PIECES_TYPE)
+        return stream(context, OCTETS, ReadableStream.from(await results.router.read(request, call)))
+      const hasInputs = context.req.header(HOLDS_HEADER) === 'inputs'
+      const pieces: AsyncIterable<Piece> = hasInputs
+        ? results.held.readChanges(request, call)
+        : results.held.read(request, call)
+      return stream(context, PIECES_TYPE, encodePieces(ReadableStream.from(pieces)))
     })
     .openapi(routes.file, async (context) => {
       const { node, replica, ...file } = context.req.valid('json')
@@ -115,8 +133,16 @@ export function resultRoutes({ results }: RouteHandlers) {
       context.json({ pendingCount: await results.flush(fullId(context.req.valid('param')), requestOf(context)) }, 200),
     )
     .openapi(routes.store, async (context) => {
-      await results.receive(new Uint8Array(await context.req.arrayBuffer()), context.env.caller)
+      await results.receive(context.req.raw, context.env.caller)
       return context.json({}, 200)
+    })
+    .openapi(routes.offerBackup, async (context) => {
+      await results.accept(context.req.raw, context.env.caller)
+      return context.json({}, 200)
+    })
+    .openapi(routes.readBackup, async (context) => {
+      const pieces = await results.readOffered(context.req.raw, context.env.caller)
+      return stream(context, PIECES_TYPE, encodePieces(ReadableStream.from(pieces)))
     })
     .openapi(routes.backups, async (context) => {
       const { node } = context.req.valid('query')

@@ -1,6 +1,7 @@
 import { z } from '@hono/zod-openapi'
 import { createRouter, json, jsonBody, route } from '../../../lib/http/routes/index.ts'
 import { LOCAL_OR_PEER } from '../../../overlay/index.ts'
+import { encodePieces, HOLDS_HEADER, PIECES_TYPE } from '../../data/results/service/index.ts'
 import {
   attemptQuerySchema,
   execInputSchema,
@@ -123,7 +124,7 @@ export const routes = {
 }
 
 /** Returns the routes that serve units' output, files and exec sessions. */
-export function unitRoutes({ units, localUnits }: RouteHandlers) {
+export function unitRoutes({ units, localUnits, results }: RouteHandlers) {
   return createRouter()
     .openapi(routes.output, async (context) => {
       const { id, index } = context.req.valid('param')
@@ -165,11 +166,10 @@ export function unitRoutes({ units, localUnits }: RouteHandlers) {
     })
     .openapi(routes.unitOutput, async (context) => {
       const unitId = requireUnitId(context.req.valid('param').unitId)
-      return stream(
-        context,
-        OCTETS,
-        await localUnits.unitOutput(unitId, context.req.valid('query'), requestOf(context)),
-      )
+      const output = await localUnits.unitOutput(unitId, context.req.valid('query'), requestOf(context))
+      if (context.req.header('accept') !== PIECES_TYPE) return stream(context, OCTETS, output)
+      if (context.req.header(HOLDS_HEADER) === 'backup') results.noteFollower(unitId, context.env.caller)
+      return stream(context, PIECES_TYPE, encodePieces(output))
     })
     .openapi(routes.unitFiles, async (context) =>
       context.json(

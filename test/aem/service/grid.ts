@@ -44,6 +44,9 @@ export class Grid {
   settings: Readonly<Record<string, unknown>> = {}
   /** While false, pub/sub drops every message. */
   hasPubSub = true
+  /** Stands between nodes, to observe or break their HTTP requests. */
+  intercept = (_from: MemberNode, request: Request, send: (request: Request) => Promise<Response>): Promise<Response> =>
+    send(request)
 
   async add(number: number, dataDir = temporaryDirectory()): Promise<MemberNode> {
     const node = new MemberNode(peerIdOf(number), dataDir)
@@ -131,7 +134,9 @@ export class Grid {
         return this.#callEnv(node, runtime, wire)
       },
       peerFetch: (peer) => async (input, init) =>
-        this.#member(peer).surface(new Request(input, init), { via: 'peer', peer: node.id }),
+        this.intercept(node, new Request(input, init), (request) =>
+          this.#member(peer).surface(request, { via: 'peer', peer: node.id }),
+        ),
       service: <Wanted>() => undefined as Wanted,
       metrics: { counter: () => ({ add() {} }), gauge() {} },
     }

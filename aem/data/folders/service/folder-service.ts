@@ -13,6 +13,8 @@ import {
   type JobId,
   type JobView,
   type LogGroups,
+  type Snapshot,
+  submittedIdOf,
 } from '../../../protocol/index.ts'
 import { folderNotStored, FolderStore, snapshotKey } from '../../store/index.ts'
 import { boundedJson, decodeStatement } from '../../../service/http/index.ts'
@@ -20,6 +22,7 @@ import type { ControllerClient } from '../../../service/peers/index.ts'
 import { readChunkMessage, type ChunkMessage } from './chunk-message.ts'
 import { FolderFetcher } from './fetcher.ts'
 import { plannedJobOf, verifyPermit, type Permit } from './permit.ts'
+import { openInputChunks, type InputChunks } from './input-chunks.ts'
 import { FolderPrefetch, type PrefetchDependencies } from './prefetch.ts'
 import { CHAIN_FORMAT, SnapshotRelay, type WantedChunks } from './relay.ts'
 import { FolderReplication } from './replication.ts'
@@ -208,6 +211,23 @@ export class FolderService implements FolderAccess {
     const { snapshot } = submission.description.stage
     if (snapshot === undefined) throw folderNotStored()
     return this.relay.serve(caller.peer, this.#fetcher.shared({ owner, sha256: snapshot.sha256 }), wanted)
+  }
+
+  /** Opens the large files of a snapshot, if they can be read here. */
+  async inputsOf(owner: string, snapshot: Snapshot | undefined): Promise<InputChunks | undefined> {
+    if (!snapshot || snapshot.bytes <= UNCUT_BYTES_MAX) return undefined
+    return openInputChunks(this.#store, { owner, sha256: snapshot.sha256 }).catch(() => undefined)
+  }
+
+  /** Opens the large files of a job that this node controls or replicates, if the caller is allowed to use them. */
+  async inputsOfJob(jobId: JobId, isAllowed: (job: JobView) => boolean): Promise<InputChunks | undefined> {
+    const { view, submissionOf } = this.#dependencies
+    const job = view(jobId) ?? view(submittedIdOf(jobId))
+    if (!job || (job.description.stage.snapshot?.bytes ?? 0) <= UNCUT_BYTES_MAX || !isAllowed(job)) return undefined
+    const signed = await submissionOf(jobId).catch(() => undefined)
+    return signed?.owner === job.owner
+      ? this.inputsOf(job.owner, signed.submission.description.stage.snapshot)
+      : undefined
   }
 
   /** Tells a local client whether a directory is on a shared file system. */

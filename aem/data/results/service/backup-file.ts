@@ -31,7 +31,7 @@ const INDEX_BYTES_MAX = 64 * 1024 ** 2
 /** Changes, declared outputs and the reports of what was skipped. */
 export const INDEX_ENTRIES_MAX = 2 * ENTRIES_COUNT_MAX + 1_000
 
-const logRange = shape.record({ from: shape.integer(), to: shape.integer() })
+export const logRange = shape.record({ from: shape.integer(), to: shape.integer() })
 
 const backupIndex = shape.record({
   owner: shape.peerId,
@@ -52,6 +52,10 @@ type BackupIndex = ShapeOf<typeof backupIndex>
 
 export interface PackedBackup {
   readonly bytes: number
+  /** Where the logs start in the backup, and what it has of each. */
+  readonly logs: Pick<BackupIndex, OutputStream> & { readonly offset: number }
+  /** The files whose contents follow the logs. */
+  readonly files: readonly FileEntry[]
   /** Whether the unit wrote neither output nor files. */
   readonly isEmpty: boolean
   /** Whether all files and both logs fit. */
@@ -130,6 +134,8 @@ async function pack(
   head.writeUInt32BE(head.length - LENGTH_BYTES)
   return {
     bytes: head.length + bytesMax - left,
+    logs: { offset: head.length, ...logs },
+    files,
     isEmpty: entries.length === 0 && left === bytesMax,
     isComplete,
     async *chunks() {
@@ -181,20 +187,23 @@ function storedFiles(entries: readonly ResultEntry[]): FileEntry[] {
   return [...new Map(files.map((file) => [file.name, file])).values()]
 }
 
+/** Yields exactly this range of a backup, or throws. */
+export type ReadBackup = (offset: number, bytes: number) => AsyncIterable<Uint8Array>
+
 /** Reads a backup that another node sent. */
 export class BackupFile implements UnitResults {
   readonly owner: string
   readonly job: BackupIndex['job']
-  readonly #path: string
+  readonly #read: ReadBackup
   readonly #index: BackupIndex
   readonly #logOffsets: Readonly<Record<OutputStream, number>>
   readonly #files = new Map<string, { readonly offset: number; readonly bytes: number }>()
 
-  private constructor(path: string, index: BackupIndex, start: number) {
+  private constructor(read: ReadBackup, index: BackupIndex, start: number) {
     const { owner, job, stdout, stderr, entries } = index
     this.owner = owner
     this.job = job
-    this.#path = path
+    this.#read = read
     this.#index = index
     this.#logOffsets = { stdout: start, stderr: start + stdout.to - stdout.from }
     let offset = this.#logOffsets.stderr + stderr.to - stderr.from
@@ -204,11 +213,13 @@ export class BackupFile implements UnitResults {
     }
   }
 
-  static async open(path: string): Promise<BackupFile> {
+  /** Opens a file by its path, or a backup that may still be arriving. */
+  static async open(source: string | ReadBackup): Promise<BackupFile> {
+    const read: ReadBackup = typeof source === 'string' ? (offset, bytes) => readExactly(source, offset, bytes) : source
     try {
-      const length = (await buffer(readExactly(path, 0, LENGTH_BYTES))).readUInt32BE()
-      const text = await buffer(readExactly(path, LENGTH_BYTES, Math.min(length, INDEX_BYTES_MAX)))
-      return new BackupFile(path, backupIndex(JSON.parse(text.toString()), 'backup'), LENGTH_BYTES + length)
+      const length = (await buffer(read(0, LENGTH_BYTES))).readUInt32BE()
+      const text = await buffer(read(LENGTH_BYTES, Math.min(length, INDEX_BYTES_MAX)))
+      return new BackupFile(read, backupIndex(JSON.parse(text.toString()), 'backup'), LENGTH_BYTES + length)
     } catch (cause) {
       throw new RoostError('RESULTS_UNAVAILABLE', 'the backup of the unit is damaged', { cause })
     }
@@ -218,16 +229,21 @@ export class BackupFile implements UnitResults {
     return this.#index.entries
   }
 
+  /** Returns the size of a file, if its contents are stored. */
+  sizeOf(name: string): number | undefined {
+    return this.#files.get(name)?.bytes
+  }
+
   read(name: string, bytes: number): AsyncIterable<Uint8Array> {
     const file = this.#files.get(name)
     if (!file) throw new RoostError('RESULTS_UNAVAILABLE', `${JSON.stringify(name)} is not in the backup`)
-    return readExactly(this.#path, file.offset, Math.min(bytes, file.bytes))
+    return this.#read(file.offset, Math.min(bytes, file.bytes))
   }
 
   /** Yields a log from an offset. If that part did not fit, the error's `data.from` is the first stored offset. */
   log(stream: OutputStream, offset: number): AsyncIterable<Uint8Array> {
     const { from, to } = this.#index[stream]
-    if (offset >= from) return readExactly(this.#path, this.#logOffsets[stream] + offset - from, to - offset)
+    if (offset >= from) return this.#read(this.#logOffsets[stream] + offset - from, to - offset)
     const message = `the unit's node is unavailable or has deleted its files, and ${stream} was too large for the backup`
     throw new RoostError('RESULTS_UNAVAILABLE', `${message}: its first ${from} bytes are missing`, { data: { from } })
   }

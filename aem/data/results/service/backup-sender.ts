@@ -1,16 +1,32 @@
-import { encode } from 'cborg'
+import { crc32 } from 'node:zlib'
+import { collect } from '../../../../lib/common/streams/index.ts'
 import type { Host } from '../../../../overlay/contract/index.ts'
-import { RoostError, Semaphore, type PeerId } from '../../../../overlay/index.ts'
+import {
+  asRoostError,
+  availabilityOf,
+  BoundedMap,
+  RoostError,
+  Semaphore,
+  type PeerId,
+} from '../../../../overlay/index.ts'
 import { submittedIdOf, type JobId, type UnitId, type UnitOrder } from '../../../protocol/index.ts'
 import type { ControllerClient } from '../../../service/peers/index.ts'
+import { formsChains, type FolderService } from '../../folders/service/index.ts'
 import type { PackedBackup } from './backup-file.ts'
+import {
+  backupPieces,
+  cborRequest,
+  SMALL_BYTES_MAX,
+  STALLED_MS,
+  type BackupOffer,
+  type BackupRead,
+} from './backup-offer.ts'
 import { BATCH_BYTES_MAX, BATCH_PARTS_MAX, type BackupBatch } from './backup-store.ts'
+import type { Piece } from './pieces.ts'
 
 /** The signature context of a receipt, which signs `[job, replica]`. */
 export const RECEIPT_CONTEXT = 'roost/result-backup/1'
 
-/** Array elements with less than this share a request, instead of delaying their exits. */
-const SMALL_BYTES_MAX = 64 * 1024
 /** How long small backups wait for others, and how long empty ones do. */
 const [SMALL_DELAY_MS, EMPTY_DELAY_MS] = [200, 2_000]
 /** A backup may delay a unit's exit for this long, plus its size at `HOLD_BYTES_PER_MS`. Then it continues alone. */
@@ -27,10 +43,12 @@ const PENDING_COUNT_MAX = 10_000
 const STORED_COUNT_MAX = 20_000
 const UPLOADS_COUNT_MAX = 4
 const REPLICAS_TRIED_MAX = 3
+const FOLLOWERS_COUNT_MAX = 1_000
 
 export interface BackupSenderDependencies {
   readonly host: Pick<Host, 'self' | 'nodes' | 'runtime' | 'log'> & Partial<Pick<Host, 'groups'>>
   readonly controllers: Pick<ControllerClient, 'ask'>
+  readonly folders: Pick<FolderService, 'inputsOf'>
   readonly keepMs: number
   pack(order: UnitOrder): Promise<PackedBackup>
 }
@@ -42,16 +60,19 @@ interface Pending {
   dueMs: number
   /** Set while the backup is being sent. */
   sending?: Promise<void> | undefined
+  /** Set while a node may read the backup. The timer ends the offer if it stops reading. */
+  offer?: { readonly replica: PeerId; readonly stalled: NodeJS.Timeout } | undefined
 }
 
 /**
- * Backs up each finished unit on one other node: the submit node if possible, or else a replica of the job's log, which
- * has the job's inputs anyway, or else any node.
+ * Backs up each finished unit on one other node: one that follows its output and stays up, or else the submit node, a
+ * replica of the job's log, which has the job's inputs anyway, or any node.
  */
 export class BackupSender {
   readonly #dependencies: BackupSenderDependencies
   readonly #pending = new Set<Pending>()
   readonly #stored = new Set<UnitId>()
+  readonly #followers = new BoundedMap<UnitId, PeerId>(FOLLOWERS_COUNT_MAX)
   readonly #uploads = new Semaphore(UPLOADS_COUNT_MAX)
   readonly #stopped = new AbortController()
   #timer: NodeJS.Timeout | undefined
@@ -73,7 +94,7 @@ export class BackupSender {
     const pending: Pending = { order, backup, triesCount: 0, dueMs }
     this.#pending.add(pending)
     this.#timer ??= setInterval(() => this.#sendDue(), SMALL_DELAY_MS).unref()
-    if (backup.isEmpty || (order.array && backup.bytes < SMALL_BYTES_MAX)) return
+    if (isBatched(pending)) return
     await waitAtMost(this.#start([pending]), HOLD_MS + backup.bytes / HOLD_BYTES_PER_MS)
   }
 
@@ -92,6 +113,32 @@ export class BackupSender {
     const wasRead = this.#pending.delete(pending)
     await delivery
     if (!wasRead) throw new RoostError('RESULTS_UNAVAILABLE', 'a file could not be read')
+  }
+
+  /** Notes that a node that can hold a unit's backup follows its output. The submit node has precedence. */
+  noteFollower({ unitId, controller }: UnitOrder, node: PeerId): void {
+    const staysUp = availabilityOf(this.#dependencies.host.nodes.get(node))?.kind === 'always'
+    if (node === controller || (staysUp && !this.#followers.has(unitId))) this.#followers.set(unitId, node)
+  }
+
+  /** Streams a backup to the node that it is being offered to. */
+  async read(peer: PeerId, held: BackupRead): Promise<AsyncIterable<Piece>> {
+    const pending = [...this.#pending].find(
+      ({ order, offer }) => order.unitId === held.unitId && offer?.replica === peer,
+    )
+    if (!pending?.offer)
+      throw new RoostError('DENIED', `the backup of unit ${held.unitId} was not offered to this node`)
+    const { order, backup, offer } = pending
+    const inputs = held.hasInputs
+      ? await this.#dependencies.folders.inputsOf(order.owner, order.folder?.snapshot)
+      : undefined
+    return (async function* () {
+      for await (const piece of backupPieces(backup, held, inputs)) {
+        if (pending.offer !== offer) return
+        offer.stalled.refresh()
+        yield piece
+      }
+    })()
   }
 
   /** Sends a job's waiting backups now. Returns how many of them are still not stored after `limitMs`. */
@@ -160,14 +207,18 @@ export class BackupSender {
   async #deliver(group: readonly Pending[]): Promise<void> {
     const { self, nodes, groups } = this.#dependencies.host
     const preferred = group.flatMap(({ order }) => [order.controller, ...(order.holders ?? [])])
-    const replicas = [...new Set([...preferred, ...nodes.list().map(({ id }) => id)])].filter(
+    const single = group.length === 1 ? group.find((one) => !isBatched(one)) : undefined
+    const follower = single && this.#followers.get(single.order.unitId)
+    const extra = follower === undefined || follower === preferred[0] ? [] : [follower]
+    const replicas = [...new Set([...extra, ...preferred, ...nodes.list().map(({ id }) => id)])].filter(
       (node) =>
         node !== self && !groups?.recovery?.retiring.has(node) && (nodes.get(node)?.state ?? 'alive') === 'alive',
     )
     let failure: unknown = new RoostError('PEER_UNREACHABLE', 'no other node is up')
-    for (const replica of replicas.slice(0, REPLICAS_TRIED_MAX))
+    for (const replica of replicas.slice(0, REPLICAS_TRIED_MAX + extra.length))
       try {
-        await this.#upload(replica, group)
+        const isStored = single && formsChains({ nodes }, replica) && (await this.#offer(replica, single))
+        if (!isStored) await this.#upload(replica, group)
         return this.#noteStored(group)
       } catch (thrown) {
         failure = thrown
@@ -184,6 +235,40 @@ export class BackupSender {
     }
   }
 
+  /** Has a node fetch and store a backup. Returns false if it could not read it, but may still take plain parts. */
+  async #offer(replica: PeerId, pending: Pending): Promise<boolean> {
+    const { host, controllers, keepMs } = this.#dependencies
+    const { order, backup } = pending
+    const isSmall = backup.bytes < SMALL_BYTES_MAX
+    const data = isSmall ? await collect(backup.chunks()).catch(() => undefined) : undefined
+    if (isSmall && data?.length !== backup.bytes) return false
+    const offer: BackupOffer = {
+      unitId: order.unitId,
+      owner: order.owner,
+      bytes: backup.bytes,
+      keepMs: Math.floor(keepMs),
+      receipt: host.runtime.crypto.sign(RECEIPT_CONTEXT, [submittedIdOf(order.jobId), replica]),
+      isComplete: backup.isComplete,
+      // A backup only names a log that was redirected into a volume.
+      ...(!order.mounts && { logs: backup.logs }),
+      ...(data && { whole: { data, crc: crc32(data) } }),
+    }
+    const late = new AbortController()
+    using stalled = setTimeout(() => late.abort(), isSmall ? REQUEST_MS : STALLED_MS)
+    pending.offer = { replica, stalled }
+    try {
+      const request = cborRequest(offer, AbortSignal.any([late.signal, this.#stopped.signal]))
+      await (await controllers.ask(replica, '/result-backups/offer', request)).body?.cancel()
+      return true
+    } catch (thrown) {
+      if (['TRANSFER_FAILED', 'ROUTE_NOT_FOUND'].includes(asRoostError(thrown).code)) return false
+      throw thrown
+    } finally {
+      pending.offer = undefined
+    }
+  }
+
+  /** Pushes backups as plain parts: in batches, and to daemons before job format 5. */
   async #upload(replica: PeerId, group: readonly Pending[]): Promise<void> {
     const { host, controllers, keepMs } = this.#dependencies
     const receipts = new Map<JobId, Uint8Array>()
@@ -191,13 +276,10 @@ export class BackupSender {
     let bytes = 0
     const post = async (): Promise<void> => {
       const late = AbortSignal.timeout(Math.ceil(REQUEST_MS + bytes / SLOW_BYTES_PER_MS))
-      const body = encode({ keepMs: Math.floor(keepMs), parts: parts.splice(0) }) as Uint8Array<ArrayBuffer>
+      const batch = { keepMs: Math.floor(keepMs), parts: parts.splice(0) }
       bytes = 0
-      const signal = AbortSignal.any([late, this.#stopped.signal])
-      const headers = { 'content-type': 'application/cbor' }
-      await (
-        await controllers.ask(replica, '/result-backups', { method: 'POST', headers, body, signal })
-      ).body?.cancel()
+      const request = cborRequest(batch, AbortSignal.any([late, this.#stopped.signal]))
+      await (await controllers.ask(replica, '/result-backups', request)).body?.cancel()
     }
     for (const pending of group) {
       const { unitId, jobId } = pending.order
@@ -232,6 +314,11 @@ export class BackupSender {
       this.#abandon(pending, error)
     }
   }
+}
+
+/** Returns whether a backup shares a request with others, instead of delaying its unit's exit. */
+function isBatched({ order, backup }: Pending): boolean {
+  return backup.isEmpty || (order.array !== undefined && backup.bytes < SMALL_BYTES_MAX)
 }
 
 async function waitAtMost(work: Promise<void>, limitMs: number): Promise<void> {

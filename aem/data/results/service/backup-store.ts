@@ -1,5 +1,7 @@
 import * as fs from 'node:fs'
-import { join } from 'node:path'
+import { dirname, join } from 'node:path'
+import { promisify } from 'node:util'
+import { syncDirectory } from '../../../../lib/common/disk/index.ts'
 import { RoostError, shape, type PeerId, type ShapeOf } from '../../../../overlay/index.ts'
 import { diskError } from '../../disk/index.ts'
 import { TimeSlice } from '../../folders/index.ts'
@@ -79,6 +81,34 @@ export class BackupStore {
     } catch (thrown) {
       throw diskError(thrown, 'cannot store the backup', 'STORE_FAILED')
     }
+  }
+
+  /** Makes what has been stored of a backup durable. If that fails, removes the backup and throws. */
+  async sync(node: PeerId, unitId: UnitId): Promise<void> {
+    const backup = this.#senders.get(node)?.backups.get(unitId)
+    if (!backup) throw new RoostError('DISK_FULL', `the backup of unit ${unitId} was removed to make room`)
+    try {
+      const fd = fs.openSync(this.pathOf(backup), 'r')
+      const directories = backup.isPartial ? [] : [join(this.#root, node), this.#root]
+      await Promise.all([promisify(fs.fsync)(fd).finally(() => fs.closeSync(fd)), ...directories.map(syncDirectory)])
+    } catch (thrown) {
+      this.#remove(this.#senders.get(node)?.backups.get(unitId) ?? backup)
+      throw diskError(thrown, 'cannot store the backup', 'STORE_FAILED')
+    }
+  }
+
+  /** Returns the file of a backup that `put` has written, in whole or in part. */
+  currentPath(node: PeerId, unitId: UnitId): string | undefined {
+    const backup = this.#senders.get(node)?.backups.get(unitId)
+    return backup && backup.untilMs > this.#options.wallMs() ? this.pathOf(backup) : undefined
+  }
+
+  /** Returns whether this much would fit without removing a backup. */
+  hasRoomFor(bytes: number): boolean {
+    void this.#load()
+    const { bavail, bsize } = fs.statfsSync(dirname(this.#root))
+    const usedBytes = [...this.#senders.values()].reduce((sum, sender) => sum + sender.bytes, 0)
+    return bytes <= Math.min(this.#options.bytesMax - usedBytes, bavail * bsize - FREE_BYTES_MIN)
   }
 
   /** Returns the complete backups whose unit ids pass a test. */

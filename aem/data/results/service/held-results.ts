@@ -1,6 +1,7 @@
 import { asRoostError, RoostError, type PeerId } from '../../../../overlay/index.ts'
 import { SandboxResults, Selector, type BackEnd, type UnitResults } from '../../../execution/index.ts'
 import { TimeSlice } from '../../folders/index.ts'
+import type { FolderService } from '../../folders/service/index.ts'
 import {
   parseUnitId,
   READ_ACTION,
@@ -13,8 +14,9 @@ import {
 } from '../../../protocol/index.ts'
 import { encodeFiles, sha256Of, type FileRequest, type ListLine, type ListRequest } from '../../results/index.ts'
 import { decodeStatement, type ReadAccess, type Reading } from '../../../service/http/index.ts'
-import { BackupFile, withHash } from './backup-file.ts'
+import { BackupFile, withHash, type ReadBackup } from './backup-file.ts'
 import type { BackupStore } from './backup-store.ts'
+import { referToInputs, type Piece, type Reference } from './pieces.ts'
 
 /** A request for the results of one job, with the owner's signed read request or the submission of a later job. */
 export interface ResultCall extends Reading {
@@ -24,10 +26,13 @@ export interface ResultCall extends Reading {
   readonly submission?: string | undefined
 }
 
+type WantedFile = FileRequest['files'][number]
+
 export interface HeldResultsDependencies {
   readonly self: PeerId
   readonly launcher: Pick<BackEnd, 'orderOf' | 'directoryOf' | 'journals'>
   readonly store: BackupStore
+  readonly folders: Pick<FolderService, 'inputsOf'>
   readonly readers: ReadAccess
   readonly check: CheckStatement
 }
@@ -74,12 +79,26 @@ export class HeldResults {
   }
 
   read({ node, files }: FileRequest, call: ResultCall): AsyncIterable<Uint8Array> {
+    return encodeFiles(files, this.#fileReader(node, call))
+  }
+
+  /** Reads files for a node that has the job's inputs, with references in place of their chunks. */
+  async *readChanges({ node, files }: FileRequest, call: ResultCall): AsyncGenerator<Piece, void, void> {
+    const { launcher, folders } = this.#dependencies
+    const order = files[0] && launcher.orderOf(files[0].unitId)
+    const isOfJob = order && submittedIdOf(order.jobId) === submittedIdOf(call.jobId)
+    const inputs = isOfJob ? await folders.inputsOf(order.owner, order.folder?.snapshot) : undefined
+    const read = this.#fileReader(node, call)
+    yield* encodeFiles<WantedFile, Reference>(files, (file) => referToInputs(read(file), file.bytes, inputs))
+  }
+
+  #fileReader(node: PeerId, call: ResultCall): (file: WantedFile) => AsyncIterable<Uint8Array> {
     let last: { readonly unitId: UnitId; readonly results: Promise<UnitResults> } | undefined
     const open = (unitId: UnitId): Promise<UnitResults> => this.#open(node, unitId, call)
-    return encodeFiles(files, async function* ({ unitId, name, bytes }) {
+    return async function* ({ unitId, name, bytes }) {
       if (last?.unitId !== unitId) last = { unitId, results: open(unitId) }
       yield* (await last.results).read(name, bytes)
-    })
+    }
   }
 
   /** Opens the backup that `node` sent. Throws `UNIT_NOT_FOUND` or `DENIED`. */
@@ -88,6 +107,13 @@ export class HeldResults {
     const stored = await store.get(node, unitId)
     if (!stored) throw new RoostError('UNIT_NOT_FOUND', `this node has no backup of unit ${unitId}`)
     const backup = await BackupFile.open(store.pathOf(stored))
+    this.#requireReader(unitId, backup.owner, call)
+    return backup
+  }
+
+  /** Opens a backup that may still be arriving. Throws `DENIED`. */
+  async arriving(unitId: UnitId, read: ReadBackup, call: ResultCall): Promise<BackupFile> {
+    const backup = await BackupFile.open(read)
     this.#requireReader(unitId, backup.owner, call)
     return backup
   }

@@ -8,6 +8,7 @@ import type { ControllerClient } from '../../../service/peers/index.ts'
 import { INDEX_ENTRIES_MAX } from './backup-file.ts'
 import type { BackupFinder } from './backup-finder.ts'
 import type { HeldResults, ResultCall } from './held-results.ts'
+import type { RemoteResults } from './remote-results.ts'
 
 /** The errors after which a unit's backup is used. */
 const GONE_CODES: ReadonlySet<string> = new Set([
@@ -22,6 +23,7 @@ export interface ResultRouterDependencies {
   readonly host: Pick<Host, 'self' | 'nodes'>
   readonly controllers: Pick<ControllerClient, 'ask'>
   readonly held: HeldResults
+  readonly remote: RemoteResults
   readonly finder: BackupFinder
 }
 
@@ -60,24 +62,25 @@ export class ResultRouter {
   }
 
   async read(request: FileRequest, call: ResultCall): Promise<AsyncIterable<Uint8Array>> {
-    const { host, held } = this.#dependencies
+    const { host, held, remote } = this.#dependencies
     if (request.replica === host.self || call.caller.via === 'peer') return held.read(request, call)
-    return bodyOf(await this.#post(request.replica, 'files', request, call))
+    return remote.read(request, call)
   }
 
-  /** Returns the output that `direct` gets from a unit's node, or else the output in its backup. */
+  /** Returns the output from a unit's node, or else from its backup. `local` answers from this node alone. */
   async output(
     { node, unitId }: { readonly node: PeerId; readonly unitId: UnitId },
-    { stream, from }: OutputQuery,
+    query: OutputQuery,
     call: ResultCall,
-    direct: () => Promise<ReadableStream<Uint8Array>>,
+    local: () => Promise<ReadableStream<Uint8Array>>,
   ): Promise<ReadableStream<Uint8Array>> {
-    const { host, held, finder, controllers } = this.#dependencies
-    if (call.caller.via === 'peer') return direct()
+    const { host, held, finder, controllers, remote } = this.#dependencies
+    const { stream, from } = query
+    if (call.caller.via === 'peer') return local()
     let replica = await this.#replicaIfDead(node, unitId)
     if (replica === undefined)
       try {
-        return await direct()
+        return await (node === host.self ? local() : remote.output({ node, unitId, stream }, query, call))
       } catch (thrown) {
         const error = asRoostError(thrown)
         if (!GONE_CODES.has(error.code)) throw thrown
@@ -122,18 +125,10 @@ export class ResultRouter {
   }
 
   async *#linesFrom(replica: PeerId, request: ListRequest, call: ResultCall): AsyncGenerator<ListLine, void, void> {
-    const { host, held } = this.#dependencies
-    if (replica === host.self) return yield* held.list(request, call)
-    for await (const line of boundedLines(await this.#post(replica, 'list', request, call)))
+    const { host, held, remote } = this.#dependencies
+    if (replica === host.self || remote.canListLocally(request)) return yield* held.list(request, call)
+    for await (const line of boundedLines(await remote.list(replica, request, call)))
       yield listLine(JSON.parse(line), 'list')
-  }
-
-  #post(replica: PeerId, route: string, request: object, call: ResultCall): Promise<Response> {
-    const headers = new Headers(forwardedInit(call).headers)
-    headers.set('content-type', 'application/json')
-    const body = JSON.stringify({ ...request, submission: call.submission })
-    const init = { method: 'POST', headers, body, signal: call.signal }
-    return this.#dependencies.controllers.ask(replica, `/jobs/${call.jobId}/results/${route}`, init)
   }
 }
 

@@ -7,12 +7,18 @@ import { discardBaseline, hasBaseline, sealResults, type UnitDirectory } from '.
 import { KEEP_MS, submittedIdOf, type JobId, type UnitId, type UnitOrder } from '../../../protocol/index.ts'
 import type { ApiDependencies, ApiRequest } from '../../../service/api/index.ts'
 import { backupStatusSchema, boundedJson } from '../../../service/http/index.ts'
+import type { FolderService } from '../../folders/service/index.ts'
 import { packUnit } from './backup-file.ts'
 import { BackupFinder } from './backup-finder.ts'
+import { backupOffer, backupRead } from './backup-offer.ts'
+import { BackupReceiver } from './backup-receiver.ts'
 import { BackupSender } from './backup-sender.ts'
 import { backupBatch, BackupStore } from './backup-store.ts'
 import { HeldResults } from './held-results.ts'
 import { inheritResults } from './inherited-results.ts'
+import { OutputCopies } from './output-copies.ts'
+import type { Piece } from './pieces.ts'
+import { RemoteResults } from './remote-results.ts'
 import { ResultMover } from './result-mover.ts'
 import { ResultPlans, type ResultPlansDependencies } from './result-plans.ts'
 import { ResultRouter } from './result-router.ts'
@@ -33,6 +39,7 @@ export interface ResultServiceDependencies
     Pick<ApiDependencies, 'launcher' | 'controllers' | 'check'>,
     ResultSettings {
   readonly host: Host
+  readonly folders: Pick<FolderService, 'inputsOf' | 'inputsOfJob'>
   readonly keepMs?: number
 }
 
@@ -46,10 +53,12 @@ export class ResultService {
   readonly #dependencies: ResultServiceDependencies
   readonly #store: BackupStore
   readonly #sender: BackupSender
+  readonly #receiver: BackupReceiver
+  readonly #copies: OutputCopies
   readonly #sweeper: NodeJS.Timeout
 
   constructor(dependencies: ResultServiceDependencies) {
-    const { host, launcher, controllers, logGroups, storeBytes, backupBytes, keepMs = KEEP_MS } = dependencies
+    const { host, launcher, controllers, folders, logGroups, storeBytes, backupBytes, keepMs = KEEP_MS } = dependencies
     const wallMs = (): number => host.runtime.wallMs
     const store = new BackupStore(join(host.dataDir, 'backups'), {
       get bytesMax() {
@@ -65,6 +74,7 @@ export class ResultService {
     this.#dependencies = dependencies
     this.#store = store
     this.#sender = new BackupSender({
+      folders,
       host,
       controllers,
       keepMs,
@@ -73,10 +83,16 @@ export class ResultService {
     this.plans = new ResultPlans({ ...dependencies, store })
     this.held = new HeldResults({ ...dependencies, store })
     this.finder = new BackupFinder({ host, controllers, store, likelyHolders })
-    this.router = new ResultRouter({ host, controllers, held: this.held, finder: this.finder })
+    const hasRoomFor = (bytes: number): boolean => store.hasRoomFor(bytes)
+    const copies = (this.#copies = new OutputCopies({ directory: host.dataDir, bytesMax: backupBytes, hasRoomFor }))
+    const receiver = (this.#receiver = new BackupReceiver({ store, copies, controllers, folders }))
+    const holdsBackups = !host.isClient && storeBytes > 0
+    const remote = new RemoteResults({ ...dependencies, held: this.held, receiver, copies, holdsBackups })
+    this.router = new ResultRouter({ host, controllers, remote, held: this.held, finder: this.finder })
     const running = (): UnitId[] => dependencies.agent.running().map(({ order }) => order.unitId)
     this.mover = new ResultMover({ host, launcher, store, running, sender: this.#sender, finder: this.finder })
     this.#sweeper = setInterval(() => {
+      copies.sweep()
       store.sweep().catch((error: unknown) => host.log.warn({ error }, 'failed to remove expired backups'))
     }, SWEEP_MS).unref()
   }
@@ -98,6 +114,7 @@ export class ResultService {
 
   /** Applies a lowered disk limit to the stored backups. */
   trim(): Promise<void> {
+    this.#copies.sweep(Infinity)
     return this.#store.trim()
   }
 
@@ -141,15 +158,24 @@ export class ResultService {
   }
 
   /** Stores a CBOR-encoded batch of backups under the name of the peer that sent it. */
-  async receive(body: Uint8Array, { peer }: Caller): Promise<void> {
-    if (peer === undefined) throw new RoostError('DENIED', 'only other nodes may store backups here')
-    let value: unknown
-    try {
-      value = decode(body)
-    } catch (cause) {
-      throw new RoostError('MESSAGE_MALFORMED', 'the body is not valid CBOR', { cause })
-    }
-    await this.#store.put(peer, backupBatch(value, 'backups'))
+  async receive(request: Request, caller: Caller): Promise<void> {
+    await this.#receiver.put(requirePeer(caller), backupBatch(await readCbor(request), 'backups'))
+  }
+
+  /** Fetches and stores the backup that a peer offers. */
+  async accept(request: Request, caller: Caller): Promise<void> {
+    await this.#receiver.accept(requirePeer(caller), backupOffer(await readCbor(request), 'offer'), request.signal)
+  }
+
+  /** Streams a backup that this node is offering to the caller. */
+  async readOffered(request: Request, caller: Caller): Promise<AsyncIterable<Piece>> {
+    return this.#sender.read(requirePeer(caller), backupRead(await readCbor(request), 'request'))
+  }
+
+  /** Notes that a unit's owner follows its output through a node that can hold its backup. */
+  noteFollower(unitId: UnitId, { peer }: Caller): void {
+    const order = this.#dependencies.launcher.orderOf(unitId)
+    if (order && peer !== undefined) this.#sender.noteFollower(order, peer)
   }
 
   /** Makes a job's nodes send their waiting backups. Returns how many units are known to have none yet. */
@@ -171,6 +197,22 @@ export class ResultService {
 
   async stop(): Promise<void> {
     clearInterval(this.#sweeper)
+    this.#receiver.stop()
+    this.#copies.sweep(Infinity)
     await this.#sender.stop()
+  }
+}
+
+function requirePeer({ peer }: Caller): PeerId {
+  if (peer === undefined) throw new RoostError('DENIED', 'only other nodes may exchange backups with this one')
+  return peer
+}
+
+async function readCbor(request: Request): Promise<unknown> {
+  const body = new Uint8Array(await request.arrayBuffer())
+  try {
+    return decode(body)
+  } catch (cause) {
+    throw new RoostError('MESSAGE_MALFORMED', 'the body is not valid CBOR', { cause })
   }
 }
