@@ -20,11 +20,12 @@ import {
   isRegistryImage,
   canResume,
   resumeOf,
+  GRANT_ACTION,
+  grantBodyOf,
+  SERVE_ACTION,
   type InputFile,
   type JobDescription,
   type JobFields,
-  GRANT_ACTION,
-  grantBodyOf,
 } from '../protocol/index.ts'
 import type { Submitted } from '../service/index.ts'
 import { requestJson } from './job-api.ts'
@@ -139,8 +140,12 @@ export async function signJob(
   // The signature binds the job to the node that will control it.
   const controller = await (context.submitNode ?? context.node)()
   const grant = description.children && (await context.sign(GRANT_ACTION, grantBodyOf(description, controller)))
+  const { service } = description
   const body = {
     controller,
+    ...(service && {
+      serviceGrant: (await context.sign(SERVE_ACTION, { controller, name: service.name })) as unknown as Plain,
+    }),
     description: raw,
     inputs: files.map(({ name, bytes, sha256 }) => ({ name, bytes: bytes.length, sha256 })),
     ...(key !== undefined && { key }),

@@ -49,6 +49,10 @@ export interface JobOptions {
   readonly reservation?: string
   readonly children?: number
   readonly childrenCores?: number
+  readonly service?: string
+  readonly standby?: true
+  readonly healthPath?: string
+  readonly healthCmd?: string
   readonly sample?: string
   readonly name?: string
   readonly here?: true
@@ -279,6 +283,20 @@ const JOB_OPTIONS: Readonly<Record<string, readonly JobOption[]>> = {
       help: 'enable checkpoints and take one at this interval',
       field: 'checkpoint.every',
     },
+  ],
+  Services: [
+    {
+      flags: '--service <name>',
+      help: 'keep --nodes copies of a server that listens on $PORT running under this application name',
+      field: 'service.name',
+    },
+    { flags: '--standby', help: 'run one copy at a time, and keep the others ready', field: 'service.standby' },
+    {
+      flags: '--health-path <path>',
+      help: 'check each copy with an HTTP request (default: a TCP connection)',
+      field: 'service.health.path',
+    },
+    { flags: '--health-cmd <command>', help: 'check each copy with a shell command', field: 'service.health.command' },
   ],
   Monitoring: [
     { flags: '--name <name>', help: 'job name', field: 'name' },

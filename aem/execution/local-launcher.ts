@@ -122,6 +122,18 @@ export class LocalLauncher implements BackEnd {
    */
   readonly holdsLeases = existsSync(UPTIME_FILE)
 
+  readonly copies: NonNullable<BackEnd['copies']> = {
+    isPaused: (unitId) => this.isSuspended(unitId) || this.isFrozen(unitId),
+    check: async (unitId) => {
+      const unit = this.#units.get(unitId)
+      return unit ? (await import('./service-copy.ts')).checkCopy(unit, () => this.runningUnit(unitId)) : 'it has ended'
+    },
+    setPublished: async (unitId, isPublished) => {
+      const unit = this.#units.get(unitId)
+      if (unit) await (await import('./service-copy.ts')).setPublished(unit, isPublished)
+    },
+  }
+
   get capabilities(): BackEnd['capabilities'] {
     return this.#dependencies.capabilities
   }
@@ -134,7 +146,8 @@ export class LocalLauncher implements BackEnd {
     const unit = this.#units.get(unitId)
     if (unit === undefined || unit.state === 'ended') return
     unit.leasedUntilMs = untilMs
-    if (unit.state === 'running') unit.directory!.lease(untilMs, unit.order.frozenMsMax)
+    // The mounts of a standby service read the lease before its command starts.
+    if (unit.state === 'running' || unit.mayStart?.()) unit.directory?.lease(untilMs, unit.order.frozenMsMax)
   }
 
   setTimeLimit({ unitId, limits }: UnitOrder): string | undefined {
@@ -154,10 +167,11 @@ export class LocalLauncher implements BackEnd {
     return this.#setup.refusalFor(order)
   }
 
-  async start(order: UnitOrder, leasedUntilMs?: number): Promise<void> {
+  async start(order: UnitOrder, leasedUntilMs?: number, mayStart?: () => boolean): Promise<void> {
     if (this.#units.has(order.unitId) || this.#unloaded.directoryOf(order.unitId)) return
     const unit = newUnit(order, 'preparing')
     unit.leasedUntilMs = leasedUntilMs
+    unit.mayStart = mayStart
     const { attached } = order
     if (attached) await this.#startOrAbandon(unit, () => this.#attach(unit, attached))
     else this.#follow(unit, await this.#launch(unit))

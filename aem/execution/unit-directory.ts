@@ -193,6 +193,11 @@ export class UnitDirectory {
     closeSync(openSync(this.#file('entered'), 'w', PRIVATE.mode))
   }
 
+  /** The files from which a mount learns that the unit's lease, or the unit, has ended. */
+  get fence(): { readonly leaseFile: string; readonly endFiles: readonly string[] } {
+    return { leaseFile: this.#file('lease'), endFiles: ['unleased', 'exit', 'verdict'].map((name) => this.#file(name)) }
+  }
+
   /** Sets the lease's expiry, as time since boot. The record has a fixed length, so renewals need no disk space. */
   lease(untilMs: number, frozenMsMax?: number): void {
     const bound = frozenMsMax ? ` ${Math.ceil(frozenMsMax / 1_000)}` : ''

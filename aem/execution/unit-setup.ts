@@ -192,6 +192,7 @@ export class UnitSetup {
       await this.#dependencies.restoreFiles?.({ order, directory }, order.earlierFiles, preparation.signal)
       unit.activity = undefined
     }
+    if (order.service) await (await import('./service-copy.ts')).prepareCopy(unit, directory)
     // Mount points are checked once no more files arrive, and are not results.
     if (order.mounts) await this.mounts.mount(unit, directory)
     if (!order.earlierFiles) await (isRestored ? restoreBaseline(directory) : recordBaseline(directory))

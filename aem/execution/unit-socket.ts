@@ -41,6 +41,11 @@ export class UnitSocket {
     return new UnitSocket(path, await serve(path))
   }
 
+  /** Calls the API as the unit. It bypasses the socket file, which the unit could replace. */
+  get call(): JobSocket['call'] {
+    return this.#served.call
+  }
+
   /** Changes the owner, so that the unit's user can connect. */
   async changeOwner({ uid, gid }: { readonly uid: number; readonly gid: number }): Promise<void> {
     await chown(dirname(this.path), uid, gid)

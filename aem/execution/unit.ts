@@ -49,6 +49,8 @@ export interface Unit {
   cleared: Promise<void>
   readonly ended: PromiseWithResolvers<void>
   leasedUntilMs: number | undefined
+  /** For a copy of a standby service: returns whether it is the active one. */
+  mayStart?: (() => boolean) | undefined
   /** Set if the unit's sandbox serves one array element after another. `order` is that of the latest. */
   runner?: RunnerHooks | undefined
   /** What the unit's runner had used before the unit started. */

@@ -105,6 +105,8 @@ export {
   shortfallOf,
   signDelegation,
   STATE_NAMES,
+  provesClaim,
+  SERVE_ACTION,
   SUBMIT_ACTION,
   usageRecord,
   ownsJobsOf,

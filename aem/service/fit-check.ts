@@ -30,6 +30,8 @@ export class FitCheck {
 
   /** Explains why a job can never start. Resolves to undefined if it can, or if that is uncertain. */
   async misfitOf(description: JobDescription): Promise<string | undefined> {
+    // The copies of a service are placed separately, and can share a node.
+    if (description.service && description.nodes > 1) return this.misfitOf({ ...description, nodes: 1 })
     const { nodes, runtime } = this.#host
     const known = nodes.list().filter((node) => node.state !== 'left' || isAway(node))
     if (findMisfit(description, known, runtime) === undefined) return this.#missingSoftware(description, known)

@@ -20,6 +20,7 @@ import {
   JOB_FORMAT_ATTRIBUTE,
   VOLUMES_ATTRIBUTE,
   submittedIdOf,
+  provesClaim,
   type JobId,
   type JobPorts,
   type VerifiedSubmission,
@@ -102,6 +103,9 @@ import { LocalUnitMeters } from './unit-meters.ts'
 import { UsageSync } from './usage-sync.ts'
 import { ClientJobs } from './client-jobs.ts'
 import { LazySavedFiles } from '../data/resume/service/index.ts'
+
+/** How long a lookup waits for the proof of a service's copy. */
+const PERMIT_MS = 3_000
 
 /** Starts the job plugin by connecting `aem/protocol` to this machine's disks, processes and network. */
 export async function startJobs(host: Host): Promise<RunningPlugin> {
@@ -338,6 +342,13 @@ export async function startJobs(host: Host): Promise<RunningPlugin> {
   })
   const records = new DirectoryPublisher(host, agent, controllers)
   const env: CallEnv<JobRequest, JobReply> = host.serve(jobWire, client ?? agent)
+  host.directory.verifyCopiesWith?.(async (claim) => {
+    const request = { type: 'show-permit', unitId: claim.unitId } as const
+    const reply = await (claim.node === self
+      ? agent.answer(self, request)
+      : env.call(claim.node, request, { timeoutMs: PERMIT_MS }))
+    return reply.type === 'permit' && provesClaim(reply.permit, claim, checkWith(host), host.runtime)
+  })
   const remoteJobs = new RemoteJobs({ agent, controllers, env, hints: host.events })
   const logGroups: LogGroups = new LogGroups({
     host,

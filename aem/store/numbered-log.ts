@@ -6,6 +6,8 @@ import { storeError, type Database, type Range } from './database.ts'
 interface Numbered {
   /** The entry's number in its log. Numbers are consecutive, starting at 1. */
   readonly number: number
+  /** Marks a snapshot, which may follow a gap. Appending it deletes the entries between the first and this number. */
+  readonly keptFrom?: number
 }
 
 /**
@@ -28,7 +30,7 @@ export class NumberedLogs<Entry extends Numbered> {
   async append(id: string, entries: readonly Entry[]): Promise<void> {
     assert(!id.includes('!'), 'an id must not contain the separator')
     assert(
-      entries.every((entry, index) => entry.number === entries[0]!.number + index),
+      entries.every((entry, index) => follows(entry, entries[index - 1])),
       'entries must be numbered without gaps',
     )
     const puts = entries.map((entry) => ({
@@ -43,7 +45,9 @@ export class NumberedLogs<Entry extends Numbered> {
       key: this.#key(id, last + 1 + index),
     }))
     try {
-      await this.#database.write([...puts, ...dels])
+      const keptFrom = entries.findLast((entry) => entry.keptFrom)?.keptFrom
+      const old = keptFrom ? await this.#database.keys({ gt: this.#key(id, 1), lt: this.#key(id, keptFrom) }) : []
+      await this.#database.write([...puts, ...dels, ...old.map((key) => ({ type: 'del' as const, key }))])
       this.#unsure.delete(id)
     } catch (thrown) {
       this.#unsure.set(id, Math.max(unsure, last))
@@ -54,11 +58,12 @@ export class NumberedLogs<Entry extends Numbered> {
   /** Reads entries starting at `fromNumber`. Throws `STORE_FAILED` if one is corrupt or the log has a gap. */
   async read(id: string, fromNumber: number, limit = Infinity): Promise<readonly Entry[]> {
     const rows = await this.#rows({ gte: this.#key(id, fromNumber), lt: this.#end(id), limit })
-    return rows.map(([key, value], index) => {
+    let previous: Entry | undefined
+    return rows.map(([key, value]) => {
       const entry = this.#decode(key, value)
-      const first = Number(rows[0]![0].slice(-NUMBER_DIGITS))
-      if (entry.number !== first + index || key !== this.#key(id, entry.number))
+      if (!follows(entry, previous) || key !== this.#key(id, entry.number))
         throw new RoostError('STORE_FAILED', `the log of ${id} has a gap before ${key}`)
+      previous = entry
       return entry
     })
   }
@@ -117,6 +122,10 @@ export class NumberedLogs<Entry extends Numbered> {
   #end(id: string): string {
     return `${this.#prefix}!${id}"`
   }
+}
+
+function follows({ number, keptFrom }: Numbered, previous: Numbered | undefined): boolean {
+  return !previous || number === previous.number + 1 || (previous.number === 1 && keptFrom !== undefined)
 }
 
 /** Number of keys per read when listing. Most logs are short, and the remainder of a long one is skipped. */

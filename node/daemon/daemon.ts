@@ -246,7 +246,7 @@ async function start(
     policy: policies.applications,
     published: () => applications.published(),
     connectorOf: (record) => applications.connectorOf(record),
-    resolve: (name, options) => applications.resolve(name, { ...options, mustAnswer: true }),
+    resolve: (name, options) => applications.resolveWithCopies(name, { ...options, mustAnswer: true }),
   })
   cleanups.push(() => tunnels.stop())
   const served = Promise.withResolvers<Surface>()

@@ -105,7 +105,13 @@ export async function leaseHost(
       offer: (source, read) => track(nodes.offer(source, read)),
     },
     grid: dependencies.grid,
-    directory: directoryOf(network, applications.of({ type: 'plugin', plugin: plugin.name })),
+    directory: {
+      ...directoryOf(network, applications.of({ type: 'plugin', plugin: plugin.name })),
+      verifyCopiesWith(verify) {
+        applications.copies.verify = verify
+        track(() => (applications.copies.verify = undefined))
+      },
+    },
     groups: groups.for(track),
     events: {
       publish: (key, event) => network.events.publish(key, event),
@@ -139,6 +145,7 @@ export async function leaseHost(
       const socket = await dependencies.serveJob(...given)
       const close = track(() => void socket.close())
       return {
+        call: socket.call,
         async end() {
           close()
           await socket.end()

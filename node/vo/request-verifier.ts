@@ -20,6 +20,7 @@ const DAY_MS = 86_400_000
  */
 const STORED_REQUEST_MS: ReadonlyMap<string, number> = new Map([
   ['job.submit', 366 * DAY_MS],
+  ['job.serve', 366 * DAY_MS],
   ['job.children', 366 * DAY_MS],
   ['job.modify', 366 * DAY_MS],
   ['job.update', 366 * DAY_MS],

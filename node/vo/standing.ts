@@ -90,6 +90,7 @@ export function notAdminError({ founding, admins, members }: RosterView): RoostE
  */
 const LASTING_ACTIONS: ReadonlyMap<string, number> = new Map([
   ['job.submit', STATEMENT_AHEAD_MS_MAX],
+  ['job.serve', STATEMENT_AHEAD_MS_MAX],
   ['job.children', STATEMENT_AHEAD_MS_MAX],
   ['job.modify', STATEMENT_AHEAD_MS_MAX],
   ['job.update', STATEMENT_AHEAD_MS_MAX],

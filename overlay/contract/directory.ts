@@ -93,7 +93,17 @@ export interface ApplicationDirectory {
   ): Promise<{ readonly applications: readonly Application[]; readonly isComplete: boolean }>
 }
 
+/** Returns whether a node can prove that its unit is a copy of a member's service. */
+export type VerifyCopy = (claim: {
+  readonly owner: string
+  readonly name: string
+  readonly node: PeerId
+  readonly unitId: string
+}) => Promise<boolean>
+
 /** The directories of a grid. */
 export interface Directory extends JobDirectory {
   readonly applications: ApplicationDirectory
+  /** Sets how this node verifies the copies of services. The job plugin calls it. */
+  verifyCopiesWith?(verify: VerifyCopy): void
 }

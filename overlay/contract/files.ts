@@ -35,6 +35,11 @@ export interface MountRequest {
   /** An empty local directory. It is created if it is missing. */
   readonly directory: string
   readonly isReadOnly?: boolean | undefined
+  /**
+   * Suspends the mount whenever the time in `leaseFile`, in seconds since boot, has passed. If one of `endFiles` exists
+   * then, its unsaved writes are discarded.
+   */
+  readonly fence?: { readonly leaseFile: string; readonly endFiles: readonly string[] } | undefined
   /** The owner of the files, if not the daemon's user. Any user who can reach `directory` can then enter the mount. */
   readonly account?: { readonly uid: number; readonly gid: number } | undefined
 }

@@ -1,5 +1,13 @@
 export type { CommandContext, CommandModule, ConsoleAction, Keyring, MemberContext, Output } from './command.ts'
-export type { Application, ApplicationDirectory, Directory, JobDirectory, JobRecord, Publication } from './directory.ts'
+export type {
+  Application,
+  ApplicationDirectory,
+  VerifyCopy,
+  Directory,
+  JobDirectory,
+  JobRecord,
+  Publication,
+} from './directory.ts'
 export type { AccessTable, CallerKind, RouteAccess, TokenScope } from '../vo/index.ts'
 export type { AlertConditions, AlertVerdict, MailSetting, VolumeStatus } from './alert-sources.ts'
 export type { Events } from './events.ts'

@@ -233,6 +233,8 @@ export type ConnectInUnit = (
 export type AnswerJob = (request: Request) => Promise<Response | undefined>
 
 export interface JobSocket {
+  /** Calls the API as the unit would. */
+  readonly call?: Fetch | undefined
   /** Removes the socket and withdraws the unit's applications. Call it when the unit has ended. */
   end(): Promise<void>
 }

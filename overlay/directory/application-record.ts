@@ -202,6 +202,15 @@ export function ownerOf({
   return member ?? job ?? publisher
 }
 
+/** The attribute with which a job's record claims to be a copy of a member's service. */
+export const SERVICE_OWNER_ATTRIBUTE = 'ServiceOwner'
+
+/** Returns the member whose service a record claims to be a copy of. The record alone does not prove it. */
+export function claimedOwnerOf({ record, statement }: SignedApplicationRecord): string | undefined {
+  const owner = record.attributes[SERVICE_OWNER_ATTRIBUTE]
+  return record.job !== undefined && !statement && typeof owner === 'string' ? owner : undefined
+}
+
 /** Returns the key under which versions of a record replace each other. Keys sort by name, then owner. */
 export function identityOf(record: ApplicationRecordFields): string {
   return `${identityPrefix(record.name, ownerOf(record))}${record.publisher}\n${record.instance}`

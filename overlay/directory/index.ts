@@ -31,6 +31,8 @@ export {
   identityOf,
   isWithdrawal,
   ownerOf,
+  claimedOwnerOf,
+  SERVICE_OWNER_ATTRIBUTE,
   publicationBody,
   queriedAttributes,
   signApplicationRecord,

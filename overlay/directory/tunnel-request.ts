@@ -6,6 +6,7 @@ import {
   INSTANCE_CHARS_MAX,
   OWNER_CHARS_MAX,
   ownerOf,
+  claimedOwnerOf,
 } from './application-record.ts'
 import type { SignedApplicationRecord } from './application-record.ts'
 
@@ -32,9 +33,11 @@ export interface TunnelTarget {
 
 /** Returns a target for every endpoint of these records. */
 export function tunnelTargets(records: readonly SignedApplicationRecord[]): TunnelTarget[] {
-  return records.flatMap(({ record }) => {
+  return records.flatMap((signed) => {
+    const { record } = signed
     const { name, publisher, instance, endpoints } = record
-    const owner = ownerOf(record)
+    // The publisher knows a copy of a service by its job.
+    const owner = (claimedOwnerOf(signed) && record.job) || ownerOf(record)
     return endpoints.map((_, endpoint) => ({ publisher, request: { name, instance, owner, endpoint } }))
   })
 }

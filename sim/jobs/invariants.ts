@@ -54,16 +54,29 @@ export const ALWAYS: Readonly<Record<string, Check>> = {
   'attempts of a job never overlap': checkEachStart(() => {
     const byJob = new Map<JobId, Process[]>()
     return (process) => {
-      const { jobId, unitId, attempt } = process.order
-      const before = byJob.get(jobId) ?? []
+      const { jobId, unitId, attempt, service, index } = process.order
+      // Each slot of a service has its own attempts.
+      const key = service ? `${jobId}.${index}` : jobId
+      const before = byJob.get(key) ?? []
       const other = before.find((one) =>
         one.order.attempt < attempt
           ? ranAfterStartOf(one, process)
           : one.order.attempt > attempt && ranAfterStartOf(process, one),
       )
       before.push(process)
-      byJob.set(jobId, before)
+      byJob.set(key, before)
       return other && `${unitId} and ${other.order.unitId} ran at the same time`
+    }
+  }, 'continued'),
+  'a standby service has at most one active copy': checkEachStart(() => {
+    const copies = new Set<Process>()
+    return (process) => {
+      const { jobId, unitId, service } = process.order
+      if (!service?.standby) return undefined
+      const other = [...copies.add(process)]
+        .filter((one) => one !== process && one.order.jobId === jobId)
+        .find((one) => (one.beganMs <= process.beganMs ? ranAfterStartOf(one, process) : ranAfterStartOf(process, one)))
+      return other && `${unitId} and ${other.order.unitId} were both active`
     }
   }, 'continued'),
   'an idempotency key runs only one job': checkEachStart((grid) => {
@@ -160,7 +173,7 @@ export const ALWAYS: Readonly<Record<string, Check>> = {
       const confirmedMs = grid.machines.get(peer)!.confirmedMs.get(`${order.jobId}.${order.attempt}.${index}`)
       return !(confirmedMs! <= beganMs)
     })
-    if (missing === -1 || missing >= gangSize(grid, order)) return undefined
+    if (order.service || missing === -1 || missing >= gangSize(grid, order)) return undefined
     return `${order.unitId} was started before unit ${missing} was confirmed`
   }),
   'added units start only after joining their job': checkEachStart((grid) => ({ order }) => {

@@ -50,6 +50,8 @@ export interface MachineBugs {
   readonly slowClocks?: boolean
   /** Machines acknowledge checkpoints without storing them. */
   readonly forgetfulSavers?: boolean
+  /** The copies of a standby service start without being activated. */
+  readonly startsStandbys?: boolean
   /** A restarted daemon does not learn which GPUs its units have. */
   readonly forgetsGpus?: boolean
   /** Units keep the time limit with which they started. */
@@ -118,6 +120,10 @@ export class Machine {
   readonly suspended = new Map<UnitId, UnitExit | undefined>()
   /** The non-terminating signals delivered so far. */
   readonly signals: { readonly unitId: UnitId; readonly signal: string }[] = []
+  /** The copies of services that fail their health checks. */
+  readonly unhealthy = new Set<UnitId>()
+  /** The copies of services that the daemon publishes. */
+  readonly published = new Set<UnitId>()
   readonly work = new SavedWork()
   readonly journals: Journals
   /** Whether runners can serve leased elements here. */
@@ -169,6 +175,7 @@ export class Machine {
     saver: Saver
   } {
     const incarnation = ++this.#incarnation
+    this.published.clear()
     this.#onExit = (unitId, exit) => {
       if (this.#incarnation === incarnation) onExit(unitId, exit)
     }
@@ -338,7 +345,12 @@ export class Machine {
         return undefined
       },
       isFrozen: (unitId) => this.#isUnleased(unitId),
-      start: async (order, leasedUntilMs) => {
+      copies: {
+        check: async (unitId) => (this.unhealthy.has(unitId) ? 'it does not answer' : undefined),
+        isPaused: (unitId) => this.suspended.has(unitId),
+        setPublished: async (unitId, isPublished) => void this.published[isPublished ? 'add' : 'delete'](unitId),
+      },
+      start: async (order, leasedUntilMs, mayStart) => {
         if (leasedUntilMs !== undefined) this.#lease(order.unitId, leasedUntilMs)
         await env.sleep(env.rng.below(30))
         // With the `forgetfulSavers` bug, the restored sandbox is empty.
@@ -349,6 +361,10 @@ export class Machine {
           doneMs = Math.round(this.#doneMs(earlierFiles.unitId))
         else if (earlierFiles && !this.#bugs.forgetfulSavers)
           doneMs = await fetchEarlierWork(order, earlierFiles, { env, reach })
+        while (mayStart?.() === false && !this.#bugs.startsStandbys) {
+          await env.sleep(200)
+          if (stopped.has(order.unitId)) throw new RoostError('CANCELLED', 'the unit was stopped before it started')
+        }
         const expiredMs = (): number => this.uptimeMs - (this.#leases.get(order.unitId) ?? Infinity)
         while (expiredMs() > 0 && expiredMs() < (order.frozenMsMax ?? 0) && !stopped.has(order.unitId))
           await env.sleep(1_000)

@@ -272,56 +272,57 @@ const room = {
   reserved,
   reservation: jobId,
 }
-const jobRequest: Examples<Exclude<JobRequest, { type: `range-${string}` | `${string}-limit` }>> = {
-  hold: { type: 'hold', unitId, ...room },
-  'when-free': { type: 'when-free', jobId, cores: 2, memoryBytes: 1_073_741_824, owner: other, reserved },
-  wait: {
-    type: 'wait',
-    jobId,
-    cores: 2,
-    memoryBytes: 1_073_741_824,
-    claim: jobClaim,
-    forMs: 1_800_000,
-    notBeforeInMs: 60_000,
-  },
-  leave: { type: 'leave', jobId },
-  'unit-event': { type: 'unit-event', unitId, home: peer, name: 'step', data: '3', wish: jobId },
-  offer: { type: 'offer', jobId },
-  confirm: {
-    type: 'confirm',
-    jobId,
-    attempt: 1,
-    index: 0,
-    peers: [peer, other],
-    absent: [1],
-    controller: other,
-    holders: [peer, other],
-    statement,
-    modified: statement,
-    leaseMs: 45_000,
-    saved,
-    room,
-  },
-  save: { type: 'save', unitId, checkpoint: 4, place: 0, keepers: [peer, other] },
-  'unit-move': { type: 'unit-move', unitId, home: peer, reason: 'its node drains' },
-  'could-preempt': { type: 'could-preempt', jobId },
-  'unit-preempt': { type: 'unit-preempt', unitId, home: peer, reason },
-  regroup: { type: 'regroup', unitId, asOf: 9, peers: [peer, other], absent: [1] },
-  'unit-resize': { type: 'unit-resize', unitId, home: peer, size: { change: -2 }, wish: jobId },
-  start: { type: 'start', unitId },
-  stop: { type: 'stop', unitId, reason, isOnlyHeld: false },
-  suspend: { type: 'suspend', unitId, isOn: true },
-  signal: { type: 'signal', unitId, signal: 'USR1', wish: jobId },
-  'unit-events': { type: 'unit-events', unitId, from: 3 },
-  'unit-report': { type: 'unit-report', unitId, home: peer, events: news, record },
-  'unit-sample': { type: 'unit-sample', unitId, home: peer, usage },
-  'keep-usage': { type: 'keep-usage', mandate, records: [record] },
-  govern: { type: 'govern', home: peer, epoch: 7, mandate },
-  renew: { type: 'renew', home: peer, units: [unitId] },
-  'who-controls': { type: 'who-controls', home: peer },
-  'who-has': { type: 'who-has', jobId },
-}
-const jobReply: Examples<Exclude<JobReply, { type: 'ranges' | 'limit' | 'recalled' }>> = {
+const jobRequest: Examples<Exclude<JobRequest, { type: `range-${string}` | `${string}-limit` | `${string}-permit` }>> =
+  {
+    hold: { type: 'hold', unitId, ...room },
+    'when-free': { type: 'when-free', jobId, cores: 2, memoryBytes: 1_073_741_824, owner: other, reserved },
+    wait: {
+      type: 'wait',
+      jobId,
+      cores: 2,
+      memoryBytes: 1_073_741_824,
+      claim: jobClaim,
+      forMs: 1_800_000,
+      notBeforeInMs: 60_000,
+    },
+    leave: { type: 'leave', jobId },
+    'unit-event': { type: 'unit-event', unitId, home: peer, name: 'step', data: '3', wish: jobId },
+    offer: { type: 'offer', jobId },
+    confirm: {
+      type: 'confirm',
+      jobId,
+      attempt: 1,
+      index: 0,
+      peers: [peer, other],
+      absent: [1],
+      controller: other,
+      holders: [peer, other],
+      statement,
+      modified: statement,
+      leaseMs: 45_000,
+      saved,
+      room,
+    },
+    save: { type: 'save', unitId, checkpoint: 4, place: 0, keepers: [peer, other] },
+    'unit-move': { type: 'unit-move', unitId, home: peer, reason: 'its node drains' },
+    'could-preempt': { type: 'could-preempt', jobId },
+    'unit-preempt': { type: 'unit-preempt', unitId, home: peer, reason },
+    regroup: { type: 'regroup', unitId, asOf: 9, peers: [peer, other], absent: [1] },
+    'unit-resize': { type: 'unit-resize', unitId, home: peer, size: { change: -2 }, wish: jobId },
+    start: { type: 'start', unitId },
+    stop: { type: 'stop', unitId, reason, isOnlyHeld: false },
+    suspend: { type: 'suspend', unitId, isOn: true },
+    signal: { type: 'signal', unitId, signal: 'USR1', wish: jobId },
+    'unit-events': { type: 'unit-events', unitId, from: 3 },
+    'unit-report': { type: 'unit-report', unitId, home: peer, events: news, record },
+    'unit-sample': { type: 'unit-sample', unitId, home: peer, usage },
+    'keep-usage': { type: 'keep-usage', mandate, records: [record] },
+    govern: { type: 'govern', home: peer, epoch: 7, mandate },
+    renew: { type: 'renew', home: peer, units: [unitId] },
+    'who-controls': { type: 'who-controls', home: peer },
+    'who-has': { type: 'who-has', jobId },
+  }
+const jobReply: Examples<Exclude<JobReply, { type: 'ranges' | 'limit' | 'permit' | 'recalled' }>> = {
   has: { type: 'has', isController: true },
   held: { type: 'held' },
   waiting: {
@@ -341,7 +342,9 @@ const jobReply: Examples<Exclude<JobReply, { type: 'ranges' | 'limit' | 'recalle
   holders: { type: 'holders', holders: [peer, other] },
   renewed: { type: 'renewed', unwanted: [unitId] },
 }
-const jobEvent: Examples<Exclude<JobEvent, { type: 'eligible' | 'updated' | `range-${string}` }>> = {
+const jobEvent: Examples<
+  Exclude<JobEvent, { type: 'eligible' | 'updated' | 'activated' | 'compacted' | `range-${string}` }>
+> = {
   submitted: { ...base, type: 'submitted', jobId, owner: other, controller: peer, body: { run: 'true' }, statement },
   queued: { ...base, type: 'queued', reason: 'no nodes' },
   matched: { ...base, type: 'matched', attempt: 1, nodes: [peer] },
@@ -394,6 +397,26 @@ const limitRequest: Examples<Extract<JobRequest, { type: `${string}-limit` }>> =
   'prepare-limit': { type: 'prepare-limit', unitId, update: { signer: peer } },
   'settle-limit': { type: 'settle-limit', unitId },
   'unit-limit': { type: 'unit-limit', unitId, home: peer },
+}
+const permitRequest: Examples<Extract<JobRequest, { type: `${string}-permit` }>> = {
+  'sign-permit': { type: 'sign-permit', unitId, home: peer },
+  'show-permit': { type: 'show-permit', unitId },
+}
+const permit = { grant: { signer: peer }, signer: peer, untilMs: 1, signature: new Uint8Array(64) }
+const serviceEvent: Examples<Extract<JobEvent, { type: 'activated' | 'compacted' | 'joining' }>> = {
+  joining: { type: 'joining', ...base, attempt: 4, nodes: [peer], slot: 1 },
+  activated: { type: 'activated', ...base, slot: 1 },
+  compacted: {
+    type: 'compacted',
+    ...base,
+    keptFrom: 2,
+    snapshot: {
+      attempt: 4,
+      size: 1,
+      activeUnit: 0,
+      units: [{ index: 0, state: 'running', reason: '', node: peer, unitId }],
+    },
+  },
 }
 const changes = { timeMs: 0, memoryBytes: 2 ** 33, cores: 4, where: 'true', priority: -1, atOnce: 5 }
 const updated: JobEvent = {
@@ -788,6 +811,9 @@ export const goldenProtocols: readonly GoldenProtocol[] = [
   { name: 'aem-1-limit-request', parse: jobWire.parseRequest, examples: limitRequest },
   { name: 'aem-1-limit-reply', parse: jobWire.parseReply, examples: { limit: { type: 'limit', timeMs: 60_000 } } },
   { name: 'job-events-5-update', parse: parseJobEvent, examples: { updated } },
+  { name: 'aem-1-permit-request', parse: jobWire.parseRequest, examples: permitRequest },
+  { name: 'aem-1-permit-reply', parse: jobWire.parseReply, examples: { permit: { type: 'permit', permit } } },
+  { name: 'job-events-5-service', parse: parseJobEvent, examples: serviceEvent },
   { name: 'unit-events-5', parse: parseUnitEvent, examples: { retimed } },
   { name: 'sampling-1', parse: samplingWire.parse, examples: sampling },
   { name: 'membership-1', parse: membershipWire.parse, examples: membership },

@@ -14,6 +14,7 @@ import {
   requireSaved,
   startMountProcess,
   syncMount,
+  passFence,
   type MountOrder,
 } from '../mount/control/index.ts'
 import { GridFiles } from './grid-files.ts'
@@ -160,7 +161,9 @@ async function serve(
     ...target,
     fetch: context.fetch,
     headers: async (isStale) =>
-      order.headers ?? (files = isStale ? new GridFiles(context) : files).headers(target.volume),
+      order.headers
+        ? { ...order.headers, ...(order.fence && (await passFence(order.fence))) }
+        : (files = isStale ? new GridFiles(context) : files).headers(target.volume),
     timeoutMs: timeoutOf(options),
     isReadOnly: options.readOnly === true || options.stale === true,
     isSyncClose: options.syncClose === true,

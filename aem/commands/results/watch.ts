@@ -75,6 +75,9 @@ class UnitFollowers {
       output.progress(`retrying after attempt ${event.attempt}${whose}: ${event.reason}`)
     }
     if (event.type === 'delayed' && event.silent) output.progress(event.reason)
+    // The start of a service's copy may no longer be in the log.
+    for (const { index, attempt, state } of event.type === 'compacted' ? event.snapshot.units : [])
+      if (state === 'running') this.#unitOf({ id, index, attempt, element })?.follow()
     if (!('unit' in event)) return
     const about = { id, index: event.unit, attempt: event.attempt, element }
     const unit = this.#unitOf(about)

@@ -48,6 +48,7 @@ export async function mountVolumes(unit: Unit, directory: UnitDirectory, service
         directory: join(root, String(index)),
         isReadOnly,
         account: confinement?.user,
+        fence: unit.order.service?.standby ? directory.fence : undefined,
       })
     } catch (cause) {
       throw new RoostError('UNIT_FAILED', `cannot mount ${volume}:${path}: ${asRoostError(cause).message}`, { cause })

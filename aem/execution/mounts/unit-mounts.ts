@@ -74,6 +74,8 @@ export class UnitMounts {
     if (!record || record.losses) return record?.losses ?? []
     const losses = await (await import('./mounting.ts')).unmountVolumes(record, files?.mounts)
     try {
+      // A fenced mount must not go on trying to save once the exit is reported.
+      if (losses.length > 0 && directory.readOrder()?.order.service?.standby) directory.lease(0)
       writeMountRecord(directory, { ...record, losses })
     } catch (cause) {
       log.debug({ cause }, 'failed to record that the volumes of a unit are unmounted')

@@ -1,6 +1,6 @@
 import { RoostError } from '../../../overlay/index.ts'
 import { RETRIES_COUNT_MAX } from '../jobspec/index.ts'
-import { isActive, type JobEventPayload, type JobView } from '../model/index.ts'
+import { isActive, replaced, type JobEventPayload, type JobView } from '../model/index.ts'
 
 /**
  * Returns the event that stops a job and queues it again, or undefined if it is already stopping. It is logged as a
@@ -8,6 +8,7 @@ import { isActive, type JobEventPayload, type JobView } from '../model/index.ts'
  */
 export function requeued(view: JobView, reason: string): JobEventPayload | undefined {
   if (!isActive(view)) return undefined
+  if (view.description.service) return replaced(view, reason, () => true)
   const obstacle = obstacleIn(view)
   if (obstacle) throw new RoostError('CONFLICT', `job ${view.id} cannot be requeued: ${obstacle}`)
   return { type: 'retrying', attempt: view.attempt, cause: 'preemption', reason }

@@ -9,6 +9,7 @@ import {
   type Size,
   type UnitView,
 } from '../model/index.ts'
+import { COPIES_MAX } from '../jobspec/index.ts'
 
 /** The user or unit that requested a resize. `wish` is the request id. */
 export type Requester = { readonly wish: JobId } & ({ readonly by: string } | { readonly fromUnit: number })
@@ -26,14 +27,20 @@ export function resized(view: JobView, size: Size, requester: Requester): JobEve
     )
   if (view.description.attached) throw refusal('an attached process cannot be resized', HINT)
   if (view.description.tasks) throw refusal('a job with tasks cannot be resized', 'submit it again with other `nodes`')
-  const running = runningUnits(view)
-  if (running.length === 0) throw refusal(`job ${view.id} is finishing: all of its units have ended`, HINT)
+  // The active copy of a service is the last to go.
+  const running = runningUnits(view).toSorted(
+    (one, other) => Number(other.index === view.activeUnit) - Number(one.index === view.activeUnit),
+  )
+  const { service } = view.description
+  if (running.length === 0 && !service) throw refusal(`job ${view.id} is finishing: all of its units have ended`, HINT)
   const missingBefore = view.growth?.count ?? 0
   const { missing, surplus } =
     'units' in size
       ? { missing: missingBefore, surplus: namedUnits(view, size.units) }
       : changeOf(running, 'count' in size ? size.count : running.length + missingBefore + size.change)
-  if (surplus.length === running.length)
+  if (service && running.length + missing > COPIES_MAX)
+    throw refusal(`a service can have at most ${COPIES_MAX} copies`, 'submit a second job with the same service name')
+  if (surplus.length === running.length && !(service && missing > 0))
     throw refusal('a running job must keep at least one unit', 'use `roost cancel` to stop the whole job')
   if (view.units.length + missing > NODES_MAX)
     throw refusal(`a job can have at most ${NODES_MAX} units, including removed ones`, 'submit a second job')

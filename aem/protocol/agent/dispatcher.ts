@@ -79,6 +79,14 @@ export class RequestDispatcher {
       case 'unit-report':
         // A node that is not the leader throws an error rather than telling the worker to stop the unit.
         return this.#applyReport(from, request)
+      case 'sign-permit': {
+        const { controller, leadership } = this.#controllers.requireFor(request.home, request.unitId)
+        return controller.requests.signPermit(from, request.unitId, leadership, this.#context.runtime)
+      }
+      case 'show-permit': {
+        const permit = host.get(request.unitId)?.permit
+        return permit ? { type: 'permit', permit } : { type: 'refused', reason: 'this node does not run that copy' }
+      }
       case 'unit-sample':
         return this.#controllers.requireFor(request.home, request.unitId).controller.requests.unitSample(from, request)
       case 'keep-usage':

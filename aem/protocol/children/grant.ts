@@ -60,6 +60,7 @@ function excessOf(child: JobDescription, grant: Grant): string | undefined {
   const { priority = 0, reservation = grant.reservation, parent } = child
   if (child.children) return 'have children of its own'
   if (child.reserve) return 'be a reservation'
+  if (child.service) return 'be a service'
   if (child.attached) return 'attach a process'
   if (child.interactive) return 'be interactive'
   if (priority > grant.priority) return `have a higher priority than its parent (${grant.priority})`

@@ -31,6 +31,7 @@ export const MAY_STILL_RUN = 'it may still be running: '
  */
 export function afterUnits(view: JobView): JobEventPayload | undefined {
   if (view.placement !== 'placed' || isFinal(view.state)) return undefined
+  if (view.description.service && !view.cancelling) return undefined
   const retry = retryOf(view)
   if (retry) return { type: 'retrying', attempt: view.attempt, ...retry }
   if (!view.units.every(isUnitOver)) return undefined

@@ -27,6 +27,7 @@ import { FileSaver } from './file-saver.ts'
 import { resumeOf } from '../jobspec/index.ts'
 import { inheritUpdate } from './job-updater.ts'
 import { cancelWithParent } from './job-changes.ts'
+import { ServiceKeeper } from './service-keeper.ts'
 
 interface JobLifecycleDependencies {
   readonly context: JobContext
@@ -46,6 +47,7 @@ interface JobLifecycleDependencies {
  */
 export class JobLifecycle {
   readonly #context: JobContext
+  readonly #nodes: ControllerPorts['nodes']
   readonly #leadership: Leadership
   readonly #table: JobTable
   readonly #placer: Placer
@@ -58,6 +60,7 @@ export class JobLifecycle {
 
   constructor({ context, ports, leadership, table, placer, queue, reports, graceMs }: JobLifecycleDependencies) {
     this.#context = context
+    this.#nodes = ports.nodes
     this.#leadership = leadership
     this.#table = table
     this.#placer = placer
@@ -116,6 +119,7 @@ export class JobLifecycle {
     const { runtime } = this.#context
     for (; ; loggedMs = -Infinity) {
       if ((await this.#place(job, loggedMs)) === 'parked') return
+      if (job.view.description.service) return this.#keepService(job)
       const beganMs = runtime.nowMs
       await Promise.all([
         this.#run(job),
@@ -131,6 +135,17 @@ export class JobLifecycle {
         : backoff.next()
       await this.#waitBeforeRetry(job, restMs)
     }
+  }
+
+  #keepService(job: ControlledJob): Promise<void> {
+    return new ServiceKeeper(job, {
+      context: this.#context,
+      nodes: this.#nodes,
+      placer: this.#placer,
+      queue: this.#queue,
+      reports: this.#reports,
+      monitor: this.#monitor,
+    }).run()
   }
 
   /** Waits between two attempts. Returns early if the job is cancelled. */

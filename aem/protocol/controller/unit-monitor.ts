@@ -66,6 +66,7 @@ export class UnitMonitor {
       const unit = job.view.units[index]
       if (isFinal(job.view.state) || !unit || unit.unitId !== unitId || unit.state === 'exited') return
       if (unit.state === 'lost') {
+        if (job.view.description.service) return
         await waker.wait(FOLLOW_MS)
         continue
       }
@@ -180,6 +181,9 @@ export class UnitMonitor {
       if (ending && !acknowledged.stop) {
         await this.#context.ask(node, { type: 'stop', unitId, reason: ending.reason })
         acknowledged.stop = true
+      } else if (!ending && unit.state === 'starting' && job.view.activeUnit === unit.index) {
+        // This is repeated until the copy runs, because a worker that restarts forgets it.
+        await this.#context.ask(node, { type: 'start', unitId, isActive: true })
       } else if (unit.state === 'starting' && !acknowledged.start) {
         const reply = await this.#context.ask(node, { type: 'start', unitId })
         if (reply.type === 'refused')

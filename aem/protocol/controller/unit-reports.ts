@@ -106,6 +106,8 @@ export class UnitReports {
     if (isEnded && (isNew || isCurrent)) return { type: 'noted' }
     if (!isCurrent) return { type: 'given-up', reason: 'this placement attempt was aborted' }
     if (isFinal(job.view.state)) return { type: 'given-up', reason: `the job has ended: ${job.view.state}` }
+    if (unit.state === 'lost' && job.view.description.service)
+      return { type: 'given-up', reason: 'the copy was given up as lost' }
     if (unit.isGivenBack) return { type: 'given-up', reason: 'the unit was removed from the job' }
     return { type: 'noted' }
   }
@@ -130,8 +132,8 @@ export class UnitReports {
    * an event, so the job's tasks and the waiting jobs are woken first.
    */
   async advance(job: ControlledJob, isFurther = false): Promise<void> {
-    // In a job with tasks, the end of one unit stops the others.
-    if (job.view.description.tasks) job.wakeMonitors()
+    // In a job with tasks, the end of one unit stops the others. In a service, it frees a slot.
+    if (job.view.description.tasks || job.view.description.service) job.wakeMonitors()
     for (let isOn = isFurther; ; isOn = true) {
       if (isOn) {
         job.wakeAll()
@@ -166,7 +168,7 @@ function toJobEvent(
   const unit = view.units[index]
   if (view.placement !== 'placed' || isFinal(view.state) || !unit || unit.unitId !== unitId) return undefined
   const about = { unit: index, node: unit.node!, attempt: unit.attempt! }
-  if (unit.state === 'lost' && hasRun(event))
+  if (unit.state === 'lost' && hasRun(event) && !view.description.service)
     return { type: 'unit-found', ...about, reason: 'its node is reachable again' }
   if (unit.state === 'starting' && event.type === 'started') return { type: 'unit-started', ...about }
   if (unit.state !== 'starting' && unit.state !== 'running') return undefined

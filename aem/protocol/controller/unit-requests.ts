@@ -1,6 +1,6 @@
-import { asRoostError, type PeerId } from '../../../overlay/index.ts'
+import { asRoostError, type PeerId, type Runtime } from '../../../overlay/index.ts'
 import { nextCheckpoint, requeued } from '../actions/index.ts'
-import { parseUnitId, shorten } from '../base/index.ts'
+import { parseUnitId, shorten, LEASE_MS } from '../base/index.ts'
 import { RETRIES_COUNT_MAX } from '../jobspec/index.ts'
 import type { ControlledJob, Decision } from '../log/index.ts'
 import {
@@ -8,6 +8,12 @@ import {
   isFinal,
   isRunning,
   isUnitWanted,
+  isOnStandby,
+  PERMIT_CONTEXT,
+  permitBody,
+  replaced,
+  serviceGrantOf,
+  SUBMIT_ACTION,
   type JobEventPayload,
   type JobReply,
   type JobRequest,
@@ -18,6 +24,7 @@ import type { ControllerPorts } from './controller-ports.ts'
 import { appendSentEvent, resizeJob } from './job-changes.ts'
 import type { JobTable } from './job-table.ts'
 import { canMove, LONG_WAIT_MS } from './patience.ts'
+import type { Leadership } from '../ports/index.ts'
 
 /** The maximum number of usage samples in one job log. */
 const SAMPLES_COUNT_MAX = 10_000
@@ -63,6 +70,27 @@ export class UnitRequests {
     return job ? { type: 'limit', timeMs } : { type: 'given-up', reason: 'this placement attempt was aborted' }
   }
 
+  /** Vouches, for the length of a lease, that the sender runs a copy of a service. */
+  signPermit(from: PeerId, unitId: string, { delegation }: Leadership, { self, crypto, wallMs }: Runtime): JobReply {
+    const job = this.#table.withUnit(unitId, from)
+    const unit = job?.view.units.find((one) => one.unitId === unitId)
+    const name = job?.view.description.service?.name
+    if (!job || !unit || !name || !isUnitWanted(job.view, unit) || isOnStandby(job.view, unit)) return NO_SUCH_UNIT
+    const { owner, body } = this.#ports.check(job.statement, SUBMIT_ACTION, { fresh: false })
+    const untilMs = Math.floor(wallMs) + Math.max(LEASE_MS, unit.leaseMs ?? 0)
+    const signature = crypto.sign(PERMIT_CONTEXT, permitBody({ owner, name, node: from, unitId }, untilMs))
+    return {
+      type: 'permit',
+      permit: {
+        grant: serviceGrantOf(body)!,
+        ...(delegation && { mandate: delegation }),
+        signer: self,
+        untilMs,
+        signature,
+      },
+    }
+  }
+
   /** Resizes a job at the request of one of its programs. */
   async unitResize(
     from: PeerId,
@@ -97,7 +125,10 @@ export class UnitRequests {
       view.units.some((unit) => unit.unitId === unitId && isUnitWanted(view, unit))
     if (pause && isWanted(job.view) && !(await this.#gainsByLeaving(job, from, pause)))
       return { type: 'refused', reason: 'the job is better off waiting for the pause to end' }
-    const stop: Decision = (view) => (isRequeue ? requeued(view, reason) : preempted(view, { by: from, reason }))
+    const stop: Decision = (view) => {
+      if (view.description.service) return replaced(view, reason, (unit) => unit.unitId === unitId)
+      return isRequeue ? requeued(view, reason) : preempted(view, { by: from, reason })
+    }
     return this.#replyTo(async () => {
       if (await job.append((view) => (isWanted(view) ? stop(view) : undefined))) job.wakeAll()
     })
@@ -111,7 +142,7 @@ export class UnitRequests {
   ): Promise<boolean> {
     const { view } = job
     if (view.checkpoints?.making?.sequel !== undefined) return true
-    if (preempted(view, { by: node, reason: '' })?.type === 'cancelling') return false
+    if (!view.description.service && preempted(view, { by: node, reason: '' })?.type === 'cancelling') return false
     return (waitMs >= LONG_WAIT_MS && workMs < KEPT_WORK_MS_MIN) || canMove(this.#placer, job, waitMs)
   }
 

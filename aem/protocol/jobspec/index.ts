@@ -145,3 +145,4 @@ export {
   type Amendment,
   type JobChanges,
 } from './changes.ts'
+export { COPIES_MAX, serviceShape, type HealthCheck, type ServiceDescription } from './service.ts'

@@ -55,6 +55,7 @@ import { readMounts, readOpenVolumes } from './staging/index.ts'
 import { readAfterMode, readDeadline, readInstant } from './start-conditions.ts'
 import { readResume } from './resume.ts'
 import { CHILDREN_MAX, readChildren, readParent } from './children.ts'
+import { HEALTH_RETRIES_MAX, PORT_MAX, readService } from './service.ts'
 
 /** One field of a parsed job description. */
 export interface JobField {
@@ -567,6 +568,54 @@ export const JOB_FIELDS = {
       'input',
       'terminal',
       'ports',
+    ),
+  },
+  /** Set if the units are copies of a server, which run until the job is cancelled. */
+  service: {
+    format: 5,
+    file: {
+      service: doc(
+        either(
+          verbatim,
+          table(
+            {
+              name: doc(verbatim, 'The application name under which healthy copies are published.'),
+              port: doc(count(PORT_MAX), 'The port on which the program listens. Default: a free one, in $PORT.'),
+              standby: doc(boolean, 'Run one copy at a time, and keep the others ready.'),
+              health: table({
+                path: doc(verbatim, 'An HTTP path that must answer with a status below 400.'),
+                command: doc(verbatim, 'A shell command that must exit with 0.'),
+                interval: duration('Time between checks'),
+                timeout: duration('Time limit of a check'),
+                retries: doc(
+                  count(HEALTH_RETRIES_MAX),
+                  'Failed checks in a row after which a copy is replaced. Default: 3.',
+                ),
+                'start-period': duration('Time for a new copy to pass its first check'),
+              }),
+            },
+            'name',
+          ),
+        ),
+        'Keep `nodes` copies running under one application name.',
+      ),
+    },
+    read: readService,
+    parsed: table(
+      {
+        name: text,
+        port: integer,
+        standby: boolean,
+        health: table(
+          { path: text, command: text, intervalMs: number, timeoutMs: number, retries: integer, startPeriodMs: number },
+          'intervalMs',
+          'timeoutMs',
+          'retries',
+          'startPeriodMs',
+        ),
+      },
+      'name',
+      'health',
     ),
   },
   /** The earliest start, in Unix milliseconds. */

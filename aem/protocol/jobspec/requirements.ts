@@ -21,7 +21,16 @@ type RequirementFields = Supervision &
   Partial<Pick<JobDescription, 'nodes'>> &
   Pick<
     JobDescription,
-    'isolate' | 'container' | 'envFrom' | 'stage' | 'mounts' | 'reserve' | 'checkpoint' | 'children' | 'parent'
+    | 'isolate'
+    | 'container'
+    | 'envFrom'
+    | 'stage'
+    | 'mounts'
+    | 'reserve'
+    | 'service'
+    | 'checkpoint'
+    | 'children'
+    | 'parent'
   >
 
 /** A requirement implied by a field other than `where`: the field as written, and the equivalent node expression. */
@@ -69,6 +78,7 @@ export function needsOf(description: RequirementFields): Need[] {
     const expression = `${ISOLATION_ATTRIBUTE} == true && ${OWNER_ONLY_ATTRIBUTE} =?= undefined`
     needs.push({ text: 'isolation (for a job that a job submitted)', expression })
   }
+  if (description.service) needs.push({ text: 'service', expression: 'BatchSystem =?= undefined' })
   return needs
 }
 

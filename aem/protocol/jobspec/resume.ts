@@ -39,7 +39,7 @@ function parseInterval(text: unknown): number | undefined {
 
 /** The fields of a description that decide whether it resumes. */
 interface ResumeFields extends Partial<
-  Record<'checkpoint' | 'reserve' | 'attached' | 'interactive' | 'tasks', object>
+  Record<'checkpoint' | 'reserve' | 'attached' | 'interactive' | 'tasks' | 'service', object>
 > {
   readonly resume?: Resume | false
   readonly nodes: number
@@ -58,7 +58,7 @@ export function resumeOf(job: ResumeFields): Resume | undefined {
 }
 
 /** Returns whether a job can have a second attempt that would otherwise lack the files of the first. */
-export function canResume({ checkpoint, reserve, attached, nodes, stage, retries }: ResumeFields): boolean {
-  if (checkpoint || reserve || attached || isInPlace(stage)) return false
+export function canResume({ checkpoint, reserve, attached, service, nodes, stage, retries }: ResumeFields): boolean {
+  if (checkpoint || reserve || attached || service || isInPlace(stage)) return false
   return nodes <= RESUMED_UNITS_MAX && retries.nodeLoss + retries.exit > 0
 }

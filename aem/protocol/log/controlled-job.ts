@@ -45,7 +45,7 @@ export class ControlledJob {
   isOverLimit = false
   /** Wakes the placement loop. */
   readonly placing: Waker
-  /** Wakes the checkpoint loop. */
+  /** Wakes the checkpoint loop, or a service's supervision. */
   readonly saving: Waker
   /** Deduplicates the events sent by units. */
   readonly sent = new RecentRequests()

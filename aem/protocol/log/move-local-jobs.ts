@@ -60,7 +60,8 @@ export async function moveLocalJobs(
 async function moveJob({ jobLogs, archive, host }: MoveDependencies, jobId: JobId, jobLog: JobStore): Promise<void> {
   const there = await jobLog.read(jobId, 1)
   try {
-    for (const events of inAppends(await jobLogs.read(jobId, there.length + 1))) await jobLog.append(jobId, events)
+    for (const events of inAppends(await jobLogs.read(jobId, (there.at(-1)?.number ?? 0) + 1)))
+      await jobLog.append(jobId, events)
   } catch (error) {
     if (asRoostError(error).code !== 'MESSAGE_TOO_LARGE') throw error
     host.log.warn(

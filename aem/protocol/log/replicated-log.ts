@@ -26,6 +26,8 @@ export class ReplicatedJobLog implements ReplicatedService<LogCommand, LogReply,
   readonly #listeners: LogListeners
   /** The length of each job's log. Rebuilt lazily after a snapshot is restored. */
   #lengths: Map<JobId, number> | undefined = new Map()
+  /** For each compacted log, the number of the event that follows the submission. Rebuilt with `#lengths`. */
+  readonly #keptFrom = new Map<JobId, number>()
   #hasRanges = false
   #hasUpdates = false
   /** The jobs that are hidden from readers. Commands apply to them as to any other, so that all replicas agree. */
@@ -59,10 +61,20 @@ export class ReplicatedJobLog implements ReplicatedService<LogCommand, LogReply,
   /** Returns up to `count` of a job's events, starting at number `from`. */
   log(id: JobId, from: number, count = Infinity): readonly JobEvent[] {
     const events: JobEvent[] = []
-    const length = Math.min(this.#lengthsNow().get(id) ?? 0, from + count - 1)
+    const length = this.#lengthsNow().get(id) ?? 0
     if (this.#forged.has(id)) return events
-    for (let number = from; number <= length; number++) events.push(this.#eventRow(id, number)!.event)
+    for (
+      let number = this.#after(id, from - 1);
+      number <= length && events.length < count;
+      number = this.#after(id, number)
+    )
+      events.push(this.#eventRow(id, number)!.event)
     return events
+  }
+
+  /** Returns the number of the stored event that follows `number`. */
+  #after(id: JobId, number: number): number {
+    return number === 0 ? 1 : Math.max(number + 1, this.#keptFrom.get(id) ?? 0)
   }
 
   admit(command: LogCommand, peer: PeerId): void {
@@ -141,13 +153,27 @@ export class ReplicatedJobLog implements ReplicatedService<LogCommand, LogReply,
       throw new RoostError('CONFLICT', 'stale append: the same leader has written a later one')
     const first = events[0]?.number ?? 0
     const isNext = events.every((event, at) => event.number === first + at)
-    if (!isNext || (first !== length + 1 && !(last?.epoch === epoch && first === this.#firstOfAppend(id, length))))
+    // A log that moves here from a local store may be compacted already.
+    const isAfterGap = length === 1 && first > 2 && events[0]?.type === 'compacted'
+    if (
+      !isNext ||
+      (first !== length + 1 && !isAfterGap && !(last?.epoch === epoch && first === this.#firstOfAppend(id, length)))
+    )
       throw new RoostError('CONFLICT', `event ${first} does not follow event ${length}`)
     for (const event of events) this.#setEvent(id, { epoch, serial, event })
     const newLength = events.at(-1)!.number
     for (let number = newLength + 1; number <= length; number++) this.#rows.delete(keyOf(id, number))
     lengths.set(id, newLength)
+    if (isAfterGap) this.#keptFrom.set(id, first)
+    for (const event of events) if (event.type === 'compacted') this.#compact(id, event.keptFrom)
     return this.read()
+  }
+
+  /** Deletes the events between a service's submission and one of its snapshots. */
+  #compact(id: JobId, keptFrom: number): void {
+    if (this.#eventRow(id, keptFrom)?.event.type !== 'compacted') return
+    for (let number = this.#after(id, 1); number < keptFrom; number++) this.#rows.delete(keyOf(id, number))
+    this.#keptFrom.set(id, keptFrom)
   }
 
   /** Returns the number of the first event in the same append as this one. */
@@ -166,8 +192,10 @@ export class ReplicatedJobLog implements ReplicatedService<LogCommand, LogReply,
     const lengths = this.#lengthsNow()
     for (const id of [first, ...others]) {
       const log = this.log(id, 1)
-      for (let number = lengths.get(id) ?? 0; number > 0; number--) this.#rows.delete(keyOf(id, number))
+      for (let number = 1; number <= (lengths.get(id) ?? 0); number = this.#after(id, number))
+        this.#rows.delete(keyOf(id, number))
       lengths.delete(id)
+      this.#keptFrom.delete(id)
       this.#forged.delete(id)
       if (log.length > 0) this.#listeners.onRemoved?.(id, log)
     }
@@ -207,11 +235,13 @@ export class ReplicatedJobLog implements ReplicatedService<LogCommand, LogReply,
     if (this.#lengths) return this.#lengths
     const lengths = new Map<JobId, number>()
     this.#forged.clear()
+    this.#keptFrom.clear()
     for (const [key, value] of this.#rows.entries()) {
       if (key === HEAD) continue
       const { event } = value as unknown as EventRow
       const id = key.slice(0, key.indexOf('!'))
       this.#inspect(id, event, key === keyOf(id, 1))
+      if (event.number > 2 && !this.#eventRow(id, event.number - 1)) this.#keptFrom.set(id, event.number)
       lengths.set(id, Math.max(event.number, lengths.get(id) ?? 0))
     }
     return (this.#lengths = lengths)
@@ -230,7 +260,10 @@ export function* inAppends(events: readonly JobEvent[]): Generator<readonly JobE
   let bytes = 0
   for (const event of events) {
     const more = plainBytes(event as unknown as Plain, APPEND_BYTES_MAX)
-    if (batch.length === APPENDED_COUNT_MAX || (batch.length > 0 && bytes + more > APPEND_BYTES_MAX)) {
+    if (
+      batch.length === APPENDED_COUNT_MAX ||
+      (batch.length > 0 && (bytes + more > APPEND_BYTES_MAX || event.type === 'compacted'))
+    ) {
       yield batch
       batch = []
       bytes = 0

@@ -21,6 +21,7 @@ import { commitOf, readSubmission } from './submission.ts'
 import { placedInRange, hasUpdate } from './public-event.ts'
 import { rangeWith } from './ranges.ts'
 import { afterCopy, unsavedAttemptOf, warningsIn } from './saved-files.ts'
+import { restored, serviceAfter } from './service-state.ts'
 
 /** Derives a job's state from its whole log. Returns undefined for an empty log. */
 export function viewOf(events: readonly JobEvent[]): JobView | undefined {
@@ -33,6 +34,11 @@ export function viewOf(events: readonly JobEvent[]): JobView | undefined {
 export function applyEvent(view: JobView | undefined, event: JobEvent): JobView {
   if (event.type === 'submitted') return firstView(event)
   if (view === undefined) throw new TypeError('a job log must start with a submission')
+  const next = viewAfter(view, event)
+  return view.description.service ? serviceAfter(next, event) : next
+}
+
+function viewAfter(view: JobView, event: Exclude<JobEvent, { type: 'submitted' }>): JobView {
   const next = { ...view, lastNumber: event.number }
   switch (event.type) {
     case 'queued': {
@@ -124,6 +130,10 @@ export function applyEvent(view: JobView | undefined, event: JobEvent): JobView 
         reason: event.reason,
       })
     }
+    case 'activated':
+      return withUnit({ ...next, activeUnit: event.slot }, { ...view.units[event.slot]!, reason: 'activated' })
+    case 'compacted':
+      return restored(next, event)
     case 'resized':
     case 'joining':
     case 'joined':
@@ -220,6 +230,8 @@ function firstView(event: JobEvent & { type: 'submitted' }): JobView {
     reason: 'accepted; looking for nodes',
     ...(held && { held, state: 'held', reason: held.reason }),
     units: Array.from({ length: array ? 0 : description.nodes }, (_, index) => unplaced(index)),
+    // A service starts with one copy, and adds the others separately.
+    ...(description.service && { units: [unplaced(0)], size: description.nodes }),
     ...(array && { array: firstProgress(array) }),
     ...(description.reserve && { reserved: spanOf(description.reserve) }),
     attempt: 0,

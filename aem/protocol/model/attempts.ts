@@ -45,6 +45,9 @@ export function attemptsOf(events: readonly JobEvent[]): Attempt[] {
     if (event.type === 'matched') {
       const units = event.nodes.map((node, unit) => ({ unit, node }))
       keep({ attempt: event.attempt, atMs: event.atMs, outcome: 'asking', units })
+    } else if (event.type === 'joining' && event.slot !== undefined) {
+      const { attempt, atMs, nodes, slot: unit } = event
+      keep({ attempt, atMs, outcome: 'placed', units: nodes.map((node) => ({ unit, node })) })
     } else if (current === undefined) continue
     else if (event.type === 'joining') {
       const joining = event.nodes.map((node, at) => ({ unit: current.units.length + at, node }))
@@ -57,16 +60,20 @@ export function attemptsOf(events: readonly JobEvent[]): Attempt[] {
       keep({ ...current, outcome: 'continued', reason: leaving })
     else if (event.type === 'queued' && current.outcome === 'asking')
       keep({ ...current, outcome: 'given-up', reason: event.reason })
-    else if ('unit' in event) keep({ ...current, units: current.units.with(event.unit, unitAfter(current, event)) })
+    else if ('unit' in event)
+      keep({
+        ...current,
+        units: current.units.map((unit) => (unit.unit === event.unit ? unitAfter(unit, event) : unit)),
+      })
   }
   return [...attempts.values()]
 }
 
 type UnitJobEvent = Extract<JobEvent, { readonly unit: number }>
 
-function unitAfter({ units }: Attempt, event: UnitJobEvent): AttemptUnit {
-  if (event.type === 'sampled') return units[event.unit]!
-  const { endedAtMs: _endedAtMs, end: _end, ...unit } = units[event.unit] ?? { unit: event.unit, node: event.node }
+function unitAfter(before: AttemptUnit, event: UnitJobEvent): AttemptUnit {
+  if (event.type === 'sampled') return before
+  const { endedAtMs: _endedAtMs, end: _end, ...unit } = before
   switch (event.type) {
     case 'unit-started':
       return { ...unit, startedAtMs: event.atMs }

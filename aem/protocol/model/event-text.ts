@@ -31,7 +31,13 @@ export function eventText(event: JobEvent, format: EventFormat): string {
     case 'unit-found':
       return `unit ${event.unit} on ${format.node(event.node)}: ${event.reason}`
     case 'resized':
-      return resizeText(event)
+      return event.reason === undefined
+        ? resizeText(event)
+        : `replacing unit ${event.units.join(', ')}: ${event.reason}`
+    case 'activated':
+      return `unit ${event.slot}`
+    case 'compacted':
+      return 'saved the state of the service, so that older events can be deleted'
     case 'joining':
       return `requested more units from ${event.nodes.map(format.node).join(' ')}`
     case 'joined':

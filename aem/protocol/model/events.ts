@@ -25,6 +25,7 @@ import {
 import { spanShape, changesShape, type Span, type JobChanges } from '../jobspec/index.ts'
 import { CHECKPOINT_SEQUELS, checkpointNumber, replicas, snapshots, type AfterCheckpoint } from './checkpoints.ts'
 import { rangeEventFields, isRangeEvent, type RangeEventPayload } from './ranges.ts'
+import { serviceSnapshot, type ServiceSnapshot } from './service-snapshot.ts'
 
 /**
  * An entry in a job's log. Every change to a job is logged durably before it takes effect, and the job's state is
@@ -38,7 +39,7 @@ import { rangeEventFields, isRangeEvent, type RangeEventPayload } from './ranges
  * A running job can be `resized`. New units go through similar steps: `joining`, then `joined` or `delayed`.
  */
 export type JobEvent = JobEventPayload & {
-  /** The sequence number, starting at 1, without gaps. */
+  /** The sequence number, starting at 1, without gaps except before a `compacted` event. */
   readonly number: number
   /** Unix milliseconds by the controller's clock. Not used to order events. */
   readonly atMs: number
@@ -145,13 +146,19 @@ export type JobEventPayload =
   | {
       readonly type: 'resized'
       readonly missing: number
+      /** Format 5: why these copies of a service are replaced. */
+      readonly reason?: string
       readonly units: readonly number[]
       readonly wish: JobId
       readonly by?: string
       readonly fromUnit?: number
     }
-  /** Nodes are asked to confirm additional units, which get the next indexes. */
-  | { readonly type: 'joining'; readonly attempt: number; readonly nodes: readonly PeerId[] }
+  /** Nodes are asked to confirm additional units, which get the next indexes. A service's copy gets `slot` instead. */
+  | { readonly type: 'joining'; readonly attempt: number; readonly nodes: readonly PeerId[]; readonly slot?: number }
+  /** Format 5: this copy of a standby service may start its command. Clients get a `sent` event instead. */
+  | { readonly type: 'activated'; readonly slot: number }
+  /** Format 5: the state of a service. Stores delete the events between the submission and `keptFrom`. */
+  | { readonly type: 'compacted'; readonly keptFrom: number; readonly snapshot: ServiceSnapshot }
   /** The listed joining units were confirmed and will start; the others are dropped. Leases work as in `placed`. */
   | {
       readonly type: 'joined'
@@ -330,12 +337,20 @@ const jobEvent = shape.union({
   resized: shape.record({
     ...base,
     missing: shape.integer(0, NODES_MAX),
+    reason: shape.optional(reason),
     units: shape.list(unitIndex, NODES_MAX),
     wish: jobId,
     by: shape.optional(shape.peerId),
     fromUnit: shape.optional(unitIndex),
   }),
-  joining: shape.record({ ...base, attempt: attemptNumber, nodes: shape.list(shape.peerId, NODES_MAX) }),
+  activated: shape.record({ ...base, slot: unitIndex }),
+  compacted: shape.record({ ...base, keptFrom: eventNumber, snapshot: serviceSnapshot }),
+  joining: shape.record({
+    ...base,
+    slot: shape.optional(unitIndex),
+    attempt: attemptNumber,
+    nodes: shape.list(shape.peerId, NODES_MAX),
+  }),
   joined: shape.record({
     ...base,
     attempt: attemptNumber,

@@ -67,6 +67,7 @@ export { STATE_NAMES, type StateNames } from './state-names.ts'
 export {
   orderOf,
   ownsJobsOf,
+  serviceGrantOf,
   SUBMIT_ACTION,
   usesUnallocatedGpus,
   type CheckedStatement,
@@ -125,3 +126,6 @@ export {
 } from './ranges.ts'
 export { earlierFilesOf, startOverWarning, unsavedAttemptOf, warningsIn, lastSavedAtMs } from './saved-files.ts'
 export { expandRecord, resultsIn, PACKED_SPAN_MS, packedRecordsOf, type JournaledOutcome } from './range-usage.ts'
+export { compacted, isOnStandby, replaced, vacanciesOf } from './service-state.ts'
+export { PERMIT_CONTEXT, permitBody, SERVE_ACTION, type CopyPermit } from './copy-permit.ts'
+export { provesClaim } from './verify-permit.ts'

@@ -35,6 +35,10 @@ export interface JobView extends Resizing {
   readonly array?: ArrayProgress
   /** For an array: set once an element has been updated. */
   readonly hasUpdatedElements?: true
+  /** For a standby service: the index of the only copy that may run. */
+  readonly activeUnit?: number
+  /** For a service: the number of the latest `compacted` event. */
+  readonly compactedNumber?: number
   /** For a reservation: its period. */
   readonly reserved?: Span
   /** The signed request that last changed the reservation's period, if any. */
@@ -103,6 +107,8 @@ export interface UnitView {
   readonly usage?: UnitUsage
   readonly startedAtMs?: number
   readonly endedAtMs?: number
+  /** For a service: how many copies with this index have ended in a row. */
+  readonly failuresCount?: number
   /** The unit was removed from the job or never joined it. It is stopped, and does not affect the outcome. */
   readonly isGivenBack?: true
 }

@@ -26,6 +26,7 @@ import { readSize } from './size.ts'
 import { assignmentFields, laterUnitEvents, peerListFields, type UnitEvent } from './unit-log.ts'
 import { KEPT_COUNT_MAX, usageRecord } from './usage-record.ts'
 import { RANGE_COUNT_MAX, rangeIndexes, SESSION_RANGES_MAX, SYNCED_COUNT_MAX } from './ranges.ts'
+import { copyPermit } from './copy-permit.ts'
 
 /**
  * The requests between controllers and workers. A controller asks a worker to `hold` resources (in memory, with a
@@ -161,8 +162,12 @@ const request = shape.union({
    * it on failure, and replies `given-up` if the unit has already ended.
    */
   confirm: shape.record({ ...assignmentFields, room: shape.optional(shape.record(holdFields)) }),
-  /** Starts a unit. Replies `noted`, or `refused` if it is not confirmed or was stopped. */
-  start: shape.record({ unitId }),
+  /** Starts a unit. Replies `noted`, or `refused` if it is not confirmed or was stopped. A standby needs `isActive` to run. */
+  start: shape.record({ unitId, isActive: shape.optional(shape.boolean) }),
+  /** Asks the controller to vouch for a copy of a service on the sender. Replies `permit` or `refused`. */
+  'sign-permit': shape.record({ unitId, home: shape.peerId }),
+  /** Asks a worker to prove that it runs a copy. Any node may ask. Replies `permit` or `refused`. */
+  'show-permit': shape.record({ unitId }),
   /**
    * Releases a held or confirmed unit, or stops a running one. Replies `noted`. With `isOnlyHeld`, a confirmed unit is
    * left alone, because the request is a late one from an earlier try.
@@ -260,6 +265,7 @@ const request = shape.union({
 
 const reply = shape.union({
   has: shape.record({ isController: shape.boolean }),
+  permit: shape.record({ permit: copyPermit }),
   held: shape.record({}),
   /** `isNew` means that the job was not queued before. `place` is absent until it has been estimated. */
   waiting: shape.record({ isNew: shape.boolean, place: shape.optional(queuePlace) }),

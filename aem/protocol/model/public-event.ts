@@ -10,6 +10,8 @@ import { updateText } from './event-text.ts'
  * For the same reason, an update appears as an event that the owner has sent.
  */
 export function publicEvent(event: JobEvent): JobEvent {
+  if (event.type === 'activated')
+    return { type: 'sent', name: 'activated', data: `unit ${event.slot}`, number: event.number, atMs: event.atMs }
   if (isRangeEvent(event))
     return { type: 'elements', events: elementEventsIn(event), number: event.number, atMs: event.atMs }
   if (event.type === 'updated')

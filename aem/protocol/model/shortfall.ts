@@ -3,6 +3,7 @@ import { NODES_MAX } from '../base/index.ts'
 import { isFinal } from './events.ts'
 import { isActive, type JobView } from './job-view.ts'
 import { runningUnits } from './size.ts'
+import { vacanciesOf } from './service-state.ts'
 
 /**
  * The nodes that a job still needs. A waiting job needs one per unit, all at once. A growing job adds units one by one
@@ -20,7 +21,8 @@ export interface Shortfall {
   readonly taken: ReadonlySet<PeerId>
 }
 
-export function shortfallOf({ placement, units, growth, waitingSinceMs }: JobView): Shortfall {
+export function shortfallOf(view: JobView): Shortfall {
+  const { placement, units, growth, waitingSinceMs } = view
   if (placement !== 'placed')
     return { first: 0, count: units.length, countMin: units.length, sinceMs: waitingSinceMs, taken: NONE }
   const busy = units.filter(({ state }) => state !== 'exited')
@@ -30,11 +32,17 @@ export function shortfallOf({ placement, units, growth, waitingSinceMs }: JobVie
     countMin: 1,
     sinceMs: growth?.sinceMs ?? waitingSinceMs,
     taken: new Set(busy.map(({ node }) => node!)),
+    ...(view.description.service && {
+      first: vacanciesOf(view)[0]?.index ?? units.length,
+      count: 1,
+      taken: new Set(runningUnits(view).map(({ node }) => node!)),
+    }),
   }
 }
 
 /** Returns whether an active job has units to add. A job must still have a running unit; a reservation need not. */
 export function isGrowing(view: JobView): boolean {
+  if (view.description.service) return isActive(view) && vacanciesOf(view).length > 0
   return view.growth !== undefined && isActive(view) && (view.reserved !== undefined || runningUnits(view).length > 0)
 }
 

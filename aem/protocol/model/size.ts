@@ -30,6 +30,12 @@ export function sizeAfter(view: JobView, event: SizeEvent): JobView {
       }
     }
     case 'joining':
+      if (event.slot !== undefined)
+        return {
+          ...view,
+          attempt: event.attempt,
+          units: view.units.toSpliced(event.slot, 1, ...joiningUnits(view, event)),
+        }
       return { ...view, units: [...view.units, ...joiningUnits(view, event)] }
     case 'joined': {
       const count = (growth?.count ?? 0) - event.units.length
@@ -63,7 +69,7 @@ export function sizeAfter(view: JobView, event: SizeEvent): JobView {
  */
 export function sizeForRetry(view: JobView, atMs: number): { readonly count: number; readonly growth?: Growth } {
   const { size, growth, description, units } = view
-  if (size === undefined) return { count: units.length }
+  if (size === undefined || description.service) return { count: units.length }
   const count = Math.min(size, description.nodes)
   return { count, ...growthTo(size - count, growth, atMs) }
 }
@@ -103,11 +109,20 @@ export function absentUnits({ units }: Pick<JobView, 'units'>): readonly number[
   return units.filter(({ isGivenBack }) => isGivenBack).map(({ index }) => index)
 }
 
-function joiningUnits({ id, units }: JobView, { attempt, nodes }: SizeEvent & { type: 'joining' }): UnitView[] {
+function joiningUnits({ id, units }: JobView, { attempt, nodes, slot }: SizeEvent & { type: 'joining' }): UnitView[] {
   return nodes.map((node, at) => {
-    const index = units.length + at
+    const index = (slot ?? units.length) + at
+    const { failuresCount } = units[index] ?? {}
     const unitId = unitIdOf(id, attempt, index)
-    return { index, state: 'waiting', reason: 'waiting for its node to confirm', node, attempt, unitId }
+    return {
+      index,
+      state: 'waiting',
+      reason: 'waiting for its node to confirm',
+      node,
+      attempt,
+      unitId,
+      ...(failuresCount && { failuresCount }),
+    }
   })
 }
 

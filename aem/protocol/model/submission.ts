@@ -34,6 +34,7 @@ import {
 } from '../jobspec/index.ts'
 import type { Assignment } from './unit-log.ts'
 import { inputFiles, type InputFile, type UnitOrder } from './unit-order.ts'
+import { SERVE_ACTION } from './copy-permit.ts'
 
 /**
  * The signed action that submits a job. Its body is `{ controller, description, inputs, key?, loans? }`, with the
@@ -92,6 +93,11 @@ export function commitOf(body: unknown): string | undefined {
   return typeof commit === 'string' && /^[0-9a-f]{40,64}(-dirty)?$/.test(commit) ? commit : undefined
 }
 
+/** Returns the signed `SERVE_ACTION` in a submission's body, without verifying it. */
+export function serviceGrantOf(body: unknown): NonNullable<Plain> | undefined {
+  return (body as { readonly serviceGrant?: Plain }).serviceGrant ?? undefined
+}
+
 const KEY_CHARS_MAX = 200
 
 const submissionBody = shape.record({
@@ -143,6 +149,8 @@ export function readSubmission(value: unknown): Submission {
     throw malformedJob(['stage'], `the job has no access grant for volume ${ungranted} (\`${VOLUME_GRANT_ACTION}\`)`)
   const grant = description.children && (value as { readonly grant?: Plain }).grant
   if (description.children && !grant) throw malformedJob(['children'], 'the job has no signed grant (`job.children`)')
+  if (description.service && serviceGrantOf(value) === undefined)
+    throw malformedJob(['service'], `the job has no grant for its name (\`${SERVE_ACTION}\`)`)
   const requestsOneCore = Number((raw as { readonly cores?: unknown }).cores) === 1
   return {
     controller,
@@ -230,6 +238,7 @@ export function orderOf(submission: Submission, owner: string, assignment: Assig
     ...(resumeOf(description) && { isResumable: true, ...(earlierFiles && { earlierFiles }) }),
     ...(description.resume && resumeOf(description) && { savesProgress: true }),
     ...(description.sampleMs !== undefined && { sampleMs: description.sampleMs }),
+    ...(description.service && { service: description.service }),
     ...(description.alerts && { alerts: description.alerts }),
     ...supervisionOrderOf(description),
   }

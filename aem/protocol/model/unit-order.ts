@@ -39,11 +39,8 @@ import {
   folderOrder,
   loginsShape,
   mountsShape,
-  type JobMount,
   overlayShape,
-  type Overlay,
   itemsOrder,
-  type ItemsOrder,
   NAME_CHARS_MAX,
   PATH_CHARS_MAX,
   PRIORITY_MAX,
@@ -55,6 +52,10 @@ import {
   VOLUMES_COUNT_MAX,
   gpuRequest,
   envFromShape,
+  serviceShape,
+  type JobMount,
+  type Overlay,
+  type ItemsOrder,
   type Alerts,
   type AttachedProcess,
   type CheckpointPlan,
@@ -67,6 +68,7 @@ import {
   type UnitLimits,
   type GpuRequest,
   type EnvFrom,
+  type ServiceDescription,
 } from '../jobspec/index.ts'
 import { savedState, earlierFiles, type SavedState, type EarlierFiles } from './checkpoints.ts'
 import { REPLICAS_COUNT_MAX } from './delegation.ts'
@@ -183,6 +185,8 @@ export interface UnitOrder extends SupervisionOrder, LeaseTerms {
   readonly earlierFiles?: EarlierFiles
   /** The interval between usage samples. Without it, usage is reported only at the end. */
   readonly sampleMs?: number
+  /** Set if the unit is a copy of a service. The launcher fills in the port. */
+  readonly service?: ServiceDescription
   /** The alerts to evaluate while the unit runs. */
   readonly alerts?: Alerts
 }
@@ -303,6 +307,7 @@ export const unitOrder: Shape<UnitOrder> = shape.record({
   savesProgress: shape.optional(shape.boolean),
   earlierFiles: shape.optional(earlierFiles),
   sampleMs: shape.optional(shape.integer(1)),
+  service: shape.optional(serviceShape),
   alerts: shape.optional(alertsShape),
   ...supervisionShapes,
 })

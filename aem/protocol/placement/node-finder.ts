@@ -1,7 +1,7 @@
 import { shuffle, type PeerId } from '../../../overlay/index.ts'
 import { AVOID_MS, FIND_MS } from '../base/index.ts'
 import type { ControlledJob } from '../log/index.ts'
-import { isFinal, shortfallOf } from '../model/index.ts'
+import { isFinal, shortfallOf, runningUnits } from '../model/index.ts'
 import {
   isStopping,
   reasonOf,
@@ -167,6 +167,16 @@ export class NodeFinder {
       // Fall back to blocklisted nodes and migration sources, but not if better nodes exist and are merely busy.
       if (bad.size > 0 && answer.candidates.length < countMin && !(await this.#hasEnoughNodes(job, countMin, except)))
         answer = await nodes.find(query, { timeoutMs: FIND_MS, except: unfit })
+      // Copies of a service share a node if they must, unless they would need the same port.
+      if (description.service && description.service.port === undefined && answer.candidates.length === 0) {
+        const { candidates } = await nodes.find(
+          { ...query, count: query.count + taken.size },
+          { timeoutMs: FIND_MS, except: unwilling },
+        )
+        const copiesOn = (id: PeerId): number => runningUnits(job.view).filter(({ node }) => node === id).length
+        const shared = this.#arranged(job, candidates, count).map(({ id }) => id)
+        if (shared.length > 0) return shared.sort((one, other) => copiesOn(one) - copiesOn(other))
+      }
       const counts = { takenCount: taken.size, unwillingCount: unwilling.size, badCount: bad.size }
       let shortage =
         answer.candidates.length < countMin
@@ -236,7 +246,8 @@ export class NodeFinder {
 
   /** Returns whether a job may wait for a silent node. The user of an interactive job has lost the session by then. */
   mayWait({ view: { description } }: ControlledJob): boolean {
-    if (description.onNodeLoss !== 'rerun' || description.interactive || description.reserve) return false
+    if (description.onNodeLoss !== 'rerun' || description.interactive || description.reserve || description.service)
+      return false
     return this.#ports.readsLeaseTerms?.(this.#leadership.origin) ?? true
   }
 
@@ -256,7 +267,8 @@ export class NodeFinder {
     job: ControlledJob,
     { mayBeBusy, count }: { readonly mayBeBusy: boolean; readonly count: number },
   ): Promise<boolean> {
-    const { description, units } = job.view
+    const { description } = job.view
+    const units = description.service ? runningUnits(job.view) : job.view.units
     const lends = `(JobCores >= ${description.cores} && JobMemory >= ${allocatedBytes(description)}) =!= false`
     const eligible = `${largeEnough(eligibleWhere(description), description)} && FreeCores >= 0 && ${lends}`
     const where = `${mayBeBusy ? eligible : whereOf(description)} && (FreeTime > 0) =!= false`

@@ -71,7 +71,8 @@ function termsOf({ terms }: Confirmed): { terms?: LeaseTerms } {
   return terms.length > 0 && frozenMsMax > 0 ? { terms: { frozenMsMax } } : {}
 }
 
-function leasesOf({ units, leased, leaseMs }: Confirmed): { leaseMs?: number; unleased?: readonly number[] } {
+/** Returns the fields with which `placed` and `joined` record leases. */
+export function leasesOf({ units, leased, leaseMs }: Confirmed): { leaseMs?: number; unleased?: readonly number[] } {
   const unleased = units.filter((index) => !leased.has(index))
   if (leaseMs === undefined || unleased.length === units.length) return {}
   return { leaseMs, ...(unleased.length > 0 && { unleased }) }

@@ -2,12 +2,12 @@ import type { PeerId } from '../../../overlay/index.ts'
 import type { Modification } from '../actions/index.ts'
 import { LEASE_MS, NODES_MAX, unitIdOf, type UnitId } from '../base/index.ts'
 import type { Decision, ControlledJob } from '../log/index.ts'
-import { isActive, isGrowing, shortfallOf, type QueuePlace } from '../model/index.ts'
+import { isActive, isGrowing, shortfallOf, vacanciesOf, type QueuePlace, type JobView } from '../model/index.ts'
 import { isStopping, retryForever, type JobContext, type Leadership } from '../ports/index.ts'
 import { QuotaGate } from '../quota/index.ts'
 import { NodeFinder, type PlacerPorts } from './node-finder.ts'
 import { asksForLive, takesAnyNode } from './node-query.ts'
-import { decided, joined, moved, rejected, type PlacementGroup } from './placement-events.ts'
+import { decided, joined, moved, rejected, leasesOf, type PlacementGroup } from './placement-events.ts'
 import { RemoteQueues } from './remote-queues.ts'
 import { isFound } from './reserved-nodes.ts'
 import { ONLY_HELD, WorkerClient } from './worker-client.ts'
@@ -36,10 +36,10 @@ export class Placer {
   readonly #queues: RemoteQueues
   readonly quota: QuotaGate | undefined
   /**
-   * For each single-unit job: the lowest unused attempt number, the current attempt, and the node that may have
+   * For each single-unit job: the lowest unused attempt number, the current unit, and the node that may have
    * confirmed it.
    */
-  readonly #singles = new WeakMap<ControlledJob, { next: number; readonly attempt: number; node: PeerId | undefined }>()
+  readonly #singles = new WeakMap<ControlledJob, { next: number; readonly unitId: UnitId; node: PeerId | undefined }>()
 
   constructor(
     context: JobContext,
@@ -74,7 +74,9 @@ export class Placer {
     const { placement: before, units, reserved } = job.view
     if (offers.length > 0) this.#queues.standDown(job)
     if (before !== 'placed' && (units.length > 1 || reserved)) return this.#placeAt(job, found)
-    const reason = await (before === 'placed' ? this.#addAt(job, found) : this.#placeSingle(job, found))
+    const reason = await (before === 'placed' && !job.view.description.service
+      ? this.#addAt(job, found)
+      : this.#placeSingle(job, found))
     if (before === 'placed' || job.view.placement !== 'placed') this.#queues.lose(job, offers)
     return reason
   }
@@ -103,36 +105,58 @@ export class Placer {
   }
 
   /**
-   * Places a single-unit job on the first node that accepts it. Two cases use up the attempt number. A node may already
+   * Places a single-unit job, or one copy of a service, on the first node that accepts it.
+   *
+   * Two cases use up the attempt number. A node may already
    * have confirmed it for a controller that crashed before logging that. Or a node was sent a stop, which could arrive
    * late and hit a repeat of the same attempt.
    */
   async #placeSingle(job: ControlledJob, found: readonly PeerId[]): Promise<string | undefined> {
     const earliest = this.#singles.get(job)?.next ?? 0
-    const group: PlacementGroup = { attempt: Math.max(job.view.attempt + 1, earliest), first: 0 }
-    const single = { next: group.attempt, attempt: group.attempt, node: undefined as PeerId | undefined }
+    const { first: index } = shortfallOf(job.view)
+    const group: PlacementGroup = { attempt: Math.max(job.view.attempt + 1, earliest), first: index }
+    const single = {
+      next: group.attempt,
+      unitId: unitIdOf(job.id, group.attempt, index),
+      node: undefined as PeerId | undefined,
+    }
     this.#singles.set(job, single)
     const refusals: string[] = []
     for (const node of found) {
       single.node = node
       const hold = this.#workers.holdRequestOf(job, group)
       const { refusal, isLeased, promised } = await this.#workers.confirm(job, group, {
-        index: 0,
+        index,
         node,
-        peers: [node],
+        peers: job.view.units.map((unit) => unit.node ?? node).toSpliced(index, 1, node),
         room: hold,
         isAwaited: this.#finder.hasNoOtherNode(job, [node]),
       })
       if (refusal === undefined) {
-        const confirmed = { units: [0], leased: new Set(isLeased ? [0] : []), leaseMs: this.#workers.leaseMsOf(job) }
+        const confirmed = {
+          units: [index],
+          terms: [promised],
+          reason: undefined,
+          leased: new Set(isLeased ? [index] : []),
+          leaseMs: this.#workers.leaseMsOf(job),
+        }
         const { attempt } = group
+        const isVacant = (view: JobView): boolean => vacanciesOf(view).some((slot) => slot.index === index)
+        const decisions: Decision[] =
+          job.view.placement === 'placed'
+            ? [
+                (view) => (isVacant(view) ? { type: 'joining', attempt, nodes: [node], slot: index } : undefined),
+                (view) =>
+                  view.attempt === attempt
+                    ? { type: 'joined', attempt, units: [index], ...leasesOf(confirmed) }
+                    : undefined,
+              ]
+            : [
+                (view) => (view.cancelling || view.held ? undefined : { type: 'matched', attempt, nodes: [node] }),
+                (view) => decided(view, confirmed),
+              ]
         // A write that seems to fail may have succeeded and would count after a restart, so keep the node and retry.
-        const isPlaced = await retryForever(this.#context, job.id, () =>
-          job.append(
-            (view) => (view.cancelling || view.held ? undefined : { type: 'matched', attempt, nodes: [node] }),
-            (view) => decided(view, { ...confirmed, terms: [promised], reason: undefined }),
-          ),
-        )
+        const isPlaced = await retryForever(this.#context, job.id, () => job.append(...decisions))
         single.node = undefined
         single.next = attempt + 1
         if (!isPlaced) this.#workers.release(job, group, [node], 'the job was cancelled or held')
@@ -150,7 +174,7 @@ export class Placer {
   /** Returns whether a node may have confirmed a unit that is not in the job log yet. */
   isConfirming(job: ControlledJob, unitId: UnitId, node: PeerId): boolean {
     const single = this.#singles.get(job)
-    return single?.node === node && unitIdOf(job.id, single.attempt, 0) === unitId
+    return single?.node === node && single.unitId === unitId
   }
 
   async #placeAt(job: ControlledJob, found: readonly PeerId[]): Promise<string | undefined> {

@@ -138,7 +138,7 @@ export class WorkerClient {
     const { node, isAwaited, ...asked } = unit
     const { statement: modified } = modification ?? job.view.modification ?? {}
     const update = job.view.update && (job.view.update.statement ?? job.array?.view.update?.statement)
-    const leaseMs = this.#needsNoLease(node) ? undefined : this.leaseMsOf(job)
+    const leaseMs = this.#needsNoLease(node) && !job.view.description.service ? undefined : this.leaseMsOf(job)
     const saved = savedStateOf(job.view, unit.index)
     const earlierFiles = earlierFilesOf(
       job.view,
@@ -151,7 +151,9 @@ export class WorkerClient {
       jobId: job.id,
       attempt,
       ...asked,
-      ...((job.view.size !== undefined || modification) && { absent: absentUnits(job.view) }),
+      ...((job.view.size !== undefined || modification) && {
+        absent: absentUnits(job.view).filter((index) => index !== unit.index),
+      }),
       controller: this.#leadership.origin,
       ...(this.#leadership.delegation && { holders: this.#leadership.delegation.holders }),
       ...(this.#leadership.isInterim && { isInterim: true }),

@@ -1,5 +1,14 @@
 export { inBackground, isStopping, reasonOf, retryForever, unlessStopping } from './background.ts'
-export type { Launcher, Publisher, RecoveredUnit, Saver, Saving, Suspender, SavedChanges } from './launcher.ts'
+export type {
+  Launcher,
+  Publisher,
+  RecoveredUnit,
+  ServiceCopies,
+  Saver,
+  Saving,
+  Suspender,
+  SavedChanges,
+} from './launcher.ts'
 export { LeaderContext, type Leadership } from './leadership.ts'
 export { pauseFor, type AfterPause, type LendingPort } from './lending.ts'
 export type {

@@ -33,9 +33,12 @@ export interface Launcher {
    * Prepares the sandbox and starts the process. Resolves once it runs; a rejection guarantees that this call starts
    * nothing. Starting a unit that has ever run does nothing, even across restarts. With `leasedUntilMs`, the unit stops
    * within `LEASE_STOP_MS` of that time unless `lease` extends it, even if the daemon dies. With
-   * `order.frozenMsMax` it is frozen, continues if `lease` extends the time, and is killed only after that long.
+   * `order.frozenMsMax` it is frozen, continues if `lease` extends the time, and is killed only after that long. A copy
+   * of a service is staged, and then waits until `mayStart` returns true or it is signalled.
    */
-  start(order: UnitOrder, leasedUntilMs?: number): Promise<void>
+  start(order: UnitOrder, leasedUntilMs?: number, mayStart?: () => boolean): Promise<void>
+  /** Absent if the launcher cannot run services. */
+  readonly copies?: ServiceCopies
   /** Extends a unit's lease. Ignores ended and unknown units. */
   lease(unitId: UnitId, untilMs: number): Promise<void>
   /**
@@ -71,6 +74,16 @@ export interface Launcher {
   merge?(unitId: UnitId, intoId: UnitId): boolean
   /** Deletes an ended unit's sandbox, output and exit record. */
   forget(unitId: UnitId): Promise<void>
+}
+
+/** Reaches the running copies of services. */
+export interface ServiceCopies {
+  /** Runs the health check once, and returns why it failed, if it did. Never rejects. */
+  check(unitId: UnitId): Promise<string | undefined>
+  /** Returns whether a copy is suspended or frozen. */
+  isPaused(unitId: UnitId): boolean
+  /** Adds a copy to the application directory, or withdraws it. It is idempotent. */
+  setPublished(unitId: UnitId, isPublished: boolean): Promise<void>
 }
 
 /** Copies the outputs of units to volumes. */

@@ -121,6 +121,7 @@ export class JobFeed {
       const events = await this.#source.read(Math.max(1, this.#next - 1))
       const before = this.#next
       for (const event of events) {
+        if (event.type === 'compacted') this.#skipTo(event.number)
         this.#keep(event)
         this.#give()
       }
@@ -138,6 +139,12 @@ export class JobFeed {
   #isPermanent(code: string): boolean {
     if (code === 'JOB_NOT_FOUND') return this.#next === 1 || ++this.#missingCount >= MISSING_COUNT_MAX
     return PERMANENT_CODES.has(code)
+  }
+
+  /** Stops waiting for the events that a service's log has deleted. */
+  #skipTo(number: number): void {
+    this.#next = Math.max(this.#next, number)
+    for (const buffered of this.#ahead.keys()) if (buffered < number) this.#ahead.delete(buffered)
   }
 
   #keep(event: JobEvent): void {

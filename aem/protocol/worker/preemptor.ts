@@ -118,5 +118,6 @@ export interface PreemptorPorts {
  * that is publishing its outputs has finished its work.
  */
 function isRestartable({ order, status, isEnding }: UnitRecord): boolean {
-  return status.phase === 'running' && !isEnding && !order.attached && order.reservation === undefined
+  const isOnStandby = status.phase === 'starting' && order.service?.standby === true
+  return (status.phase === 'running' || isOnStandby) && !isEnding && !order.attached && order.reservation === undefined
 }

@@ -9,3 +9,5 @@ export const UNITS_RECENT_COUNT = 1_000
 export const ELEMENTS_SEPARATE_COUNT = 4_000
 /** How many units are unloaded or deleted in one batch. */
 export const UNITS_FORGOTTEN_COUNT = 50
+/** How many ended copies of one service keep their files. */
+export const COPIES_KEPT_COUNT = 10

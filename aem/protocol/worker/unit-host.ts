@@ -207,11 +207,12 @@ export class UnitHost {
     }
   }
 
-  async start(from: PeerId, { unitId }: RequestOf<'start'>): Promise<JobReply> {
+  async start(from: PeerId, { unitId, isActive }: RequestOf<'start'>): Promise<JobReply> {
     await this.#confirming.get(unitId)?.catch(() => undefined)
     const unit = this.#units.get(unitId)
     if (!unit) return refused('the unit is not confirmed on this node')
     this.#require(unit, from)
+    if (isActive) unit.isActivated = true
     const isFirst = await unit.append(({ phase }) => (phase === 'confirmed' ? { type: 'starting' } : undefined))
     this.resources.claims.started(unitId)
     if (isFirst) this.#runner.launch(unit)

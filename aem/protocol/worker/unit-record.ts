@@ -13,6 +13,7 @@ import {
   type UsageRecord,
   type Assignment,
   type JournaledOutcome,
+  type CopyPermit,
 } from '../model/index.ts'
 import type { UnitStore, RangeJournal } from '../ports/index.ts'
 import type { SlotGrant } from '../quota/index.ts'
@@ -58,6 +59,10 @@ export class UnitRecord {
   isEvicted = false
   /** When the machine's owner cuts the unit's grace period short, in monotonic time. */
   killByMs: number | undefined
+  /** Whether the controller has told this daemon run that the copy of a standby service is the active one. */
+  isActivated = false
+  /** For a copy of a service: the latest proof that this node runs it. */
+  permit: CopyPermit | undefined
   isSampled = false
   isWatched = false
   /** Whether the process has exited and the exit is being handled. */

@@ -24,6 +24,8 @@ import { UnitReporter } from './unit-reporter.ts'
 import type { UnitRetention } from './unit-retention.ts'
 import { UnitSaver } from './unit-saver.ts'
 import { TimeLimits } from './time-limits.ts'
+import { CopyWatcher, UNHEALTHY } from './copy-watcher.ts'
+import { COPIES_KEPT_COUNT } from './retention-limits.ts'
 
 interface UnitRunnerDependencies {
   readonly context: JobContext
@@ -92,6 +94,7 @@ export class UnitRunner {
       const keeping = this.#noteStart(unit).then(() => this.#resources.reserved.keep(unit))
       return inBackground(this.#context, unit.id, keeping)
     }
+    this.#watchCopy(unit)
     const launching = this.#startProcess(unit).then(
       () => this.#noteStart(unit),
       (thrown: unknown) => {
@@ -110,7 +113,26 @@ export class UnitRunner {
     if (stopping !== undefined) throw new RoostError('UNIT_FAILED', `stopped before it started: ${stopping}`)
     if (unit.journal) return unit.journal.start(unit.order, unit.deadlineMs)
     this.leases.keep(unit)
-    await this.#ports.launcher.start(unit.order, unit.deadlineMs)
+    await this.#ports.launcher.start(
+      unit.order,
+      unit.deadlineMs,
+      unit.order.service?.standby ? () => unit.isActivated : undefined,
+    )
+  }
+
+  #watchCopy(unit: UnitRecord): void {
+    const { service } = unit.order
+    const { launcher } = this.#ports
+    if (!service || !launcher.copies) return
+    const watcher = new CopyWatcher(unit, {
+      context: this.#context,
+      launcher,
+      copies: launcher.copies,
+      controllerOf: (origin) => this.#registry.of(origin),
+      movesOut: () => Boolean(this.#resources.maintenance.movesOut),
+      end: (reason) => this.end(unit, reason),
+    })
+    inBackground(this.#context, unit.id, watcher.run(service.health))
   }
 
   async #noteStart(unit: UnitRecord): Promise<void> {
@@ -161,6 +183,9 @@ export class UnitRunner {
   async noteExit(unit: UnitRecord, exit: UnitExit): Promise<void> {
     const { launcher } = this.#ports
     const [usage, empty = []] = [launcher.usageOf?.(unit.id), launcher.emptyStreamsOf?.(unit.id)]
+    const { stopping } = unit.status
+    if (unit.order.service && stopping?.startsWith(UNHEALTHY))
+      exit = { kind: 'signalled', signal: exit.kind === 'signalled' ? exit.signal : 'TERM', reason: stopping }
     // Whatever an evicted program returns, it has neither finished nor failed.
     const reason = evictionOf(unit)
     const outcome: UnitExit = reason === undefined ? exit : { kind: 'vanished', reason }
@@ -242,6 +267,7 @@ export class UnitRunner {
     if (found?.state === 'running') {
       if (stopping !== undefined) inBackground(this.#context, unit.id, this.#kill(unit))
       this.leases.keep(unit)
+      this.#watchCopy(unit)
       return this.#noteStart(unit)
     }
     if (phase === 'running')
@@ -252,7 +278,15 @@ export class UnitRunner {
     return this.noteExit(unit, { kind: 'unstartable', reason: `stopped: ${stopping}` })
   }
 
+  /** Deletes a service's oldest ended copies, which would otherwise displace the results of other jobs. */
+  #discardOldCopies({ order: { jobId } }: UnitRecord): void {
+    const ended = [...this.#units.values()].filter(({ order, status }) => order.jobId === jobId && status.isSettled)
+    for (const { id } of ended.sort((one, other) => other.order.attempt - one.order.attempt).slice(COPIES_KEPT_COUNT))
+      inBackground(this.#context, id, this.#kept.discard(id))
+  }
+
   #keep(unit: UnitRecord): void {
+    if (unit.order.service) this.#discardOldCopies(unit)
     if (unit.status.isSettled && this.#units.has(unit.id)) this.#kept.add(unit.id, unit.order.array?.count)
   }
 }

@@ -36,6 +36,10 @@ export function verifyOrder(
   const { leaseMs, modified, ...unleased } = assignment
   const isAwaited = assignment.isAwaited === true && Boolean(ports.frozenMsMax) && !ports.isCluster
   const isLeased = leaseMs !== undefined && ports.launcher.holdsLeases && !isAwaited
+  const { service } = submission.description
+  if (service && !ports.launcher.copies) throw new RoostError('DENIED', 'this node cannot run services')
+  if (service?.standby && !isLeased)
+    throw new RoostError('DENIED', 'a standby service needs a lease, which this node cannot enforce')
   const order = {
     ...orderOf(amended(submission, owner, assignment, ports), owner, isLeased ? assignment : unleased),
     ...((isLeased || isAwaited) && freezingOf(ports)),

@@ -180,7 +180,8 @@ export class UnitApi {
       const events = await (isStale ? stale : remoteJobs).events(submittedIdOf(id), from, signal)
       for (const event of events.flatMap(read))
         if ((event.type === 'matched' || event.type === 'joining') && event.attempt === attempt)
-          nodes.push(...event.nodes)
+          if (event.type === 'matched' || event.slot === undefined) nodes.push(...event.nodes)
+          else nodes[event.slot] = event.nodes[0]!
       const node = nodes[index]
       if (node !== undefined) return node
       if (events.length === 0) throw new RoostError('UNIT_NOT_FOUND', `job ${id} has no attempt ${attempt}`)

@@ -22,6 +22,8 @@ import {
   asRoostError,
   checkPublication,
   ownerOf,
+  claimedOwnerOf,
+  SERVICE_OWNER_ATTRIBUTE,
   type Discovery,
   type PeerId,
   type Plain,
@@ -33,6 +35,7 @@ import type { DataDirectory } from '../../data/index.ts'
 import type { Network } from '../../net/index.ts'
 import { GROUP_ATTRIBUTE, parseGroupId } from '../../replica/index.ts'
 import { PublicationStore, type StoredPublication, type Owner } from './publications.ts'
+import { CopyVerifier } from './service-copies.ts'
 
 /** The maximum number of publications per unit or guest. Each unit of an array has its own allowance. */
 const PER_UNIT_COUNT_MAX = 16
@@ -65,6 +68,7 @@ export interface ApplicationParts {
  * socket reopens. Those of units that ended in the meantime are withdrawn.
  */
 export class DaemonApplications {
+  readonly copies = new CopyVerifier()
   readonly #parts: ApplicationParts
   readonly #directory: Applications
   readonly #store: PublicationStore
@@ -132,6 +136,21 @@ export class DaemonApplications {
     return this.#directory.resolve(name, { timeoutMs, ...options })
   }
 
+  /** Resolves a name like `resolve`, but counts the proven copies of a service as its member's. */
+  async resolveWithCopies(
+    name: string,
+    { owner, ...options }: Parameters<ApplicationDirectory['resolve']>[1] = {},
+  ): Promise<readonly SignedApplicationRecord[]> {
+    if (owner === undefined) return this.copies.attribute(await this.resolve(name, options))
+    const mayBeMember = owner.startsWith('12D3')
+    const [own, all] = await Promise.all([
+      this.resolve(name, { ...options, owner }),
+      mayBeMember ? this.resolve(name, options) : [],
+    ])
+    const copies = await this.copies.attribute(all.filter((signed) => claimedOwnerOf(signed) === owner))
+    return [...own, ...copies.filter(({ record }) => record.member === owner)]
+  }
+
   /**
    * Returns the directory as seen by `owner`, who can read all records but change only its own. The node's user can
    * change all of them.
@@ -140,10 +159,13 @@ export class DaemonApplications {
     return {
       publish: (publication) => this.#publish(publication, owner),
       remove: (name, options) => this.#remove(name, options?.instance, owner),
-      resolve: async (name, options) => (await this.resolve(name, options)).map(applicationOf),
+      resolve: async (name, options) => {
+        const resolving = owner.type === 'plugin' ? this.resolve(name, options) : this.resolveWithCopies(name, options)
+        return (await resolving).map(applicationOf)
+      },
       find: async (where, options) => {
         const { records, isComplete } = await this.#directory.find(where, options)
-        return { applications: records.map(applicationOf), isComplete }
+        return { applications: (await this.copies.attribute(records)).map(applicationOf), isComplete }
       },
     }
   }
@@ -263,6 +285,10 @@ export class DaemonApplications {
         hint: 'use `roost app find` to see which node publishes it, and name it with --node',
       })
     const own = named.filter((stored) => owner.type === 'node' || isSame(stored.owner, owner))
+    if (owner.type === 'node' && own.some(isCopy))
+      throw new RoostError('CONFLICT', `cannot remove ${name}: a job keeps it running as a service`, {
+        hint: 'end the job with `roost cancel JOB`; `roost ps` lists it',
+      })
     if (own.length === 0) throw new RoostError('DENIED', `cannot remove ${name}: it belongs to another owner`)
     await Promise.all(own.map((stored) => this.#withdraw(stored)))
   }
@@ -300,10 +326,10 @@ export class DaemonApplications {
     })
   }
 
-  /** Persists a publication that is still active. Plugins are skipped, because they publish again when they start. */
+  /** Persists a publication that is still active. Plugins and services publish again by themselves. */
   async #persist(stored: StoredPublication): Promise<void> {
     const isPublished = this.#publications.get(keyOf(stored.fields)) === stored
-    if (isPublished && stored.owner.type !== 'plugin') await this.#store.put(stored)
+    if (isPublished && stored.owner.type !== 'plugin' && !isCopy(stored)) await this.#store.put(stored)
   }
 
   #rollBack({ fields }: StoredPublication, replaced: StoredPublication | undefined): void {
@@ -329,6 +355,10 @@ function isGone(state: NodeState | undefined): boolean {
 export function applicationOf({ record }: SignedApplicationRecord): Application {
   const { vo: _, sequence: __, ...application } = record
   return { ...application, owner: ownerOf(record) }
+}
+
+function isCopy({ owner, fields }: StoredPublication): boolean {
+  return owner.type === 'unit' && SERVICE_OWNER_ATTRIBUTE in fields.attributes
 }
 
 function instanceOf(owner: Owner): string {

@@ -41,6 +41,7 @@ export class JobSockets {
     const close = (): Promise<void> => (closing ??= closeServer(server, () => isUsed))
     return {
       close,
+      call: async (input, init) => surface(new Request(input, init), { via: 'job', job }),
       end: async () => {
         await Promise.all([close(), this.#applications.end({ type: 'unit', unit: job.unit, job: job.id })])
       },

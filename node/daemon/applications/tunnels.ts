@@ -1,3 +1,4 @@
+import { setTimeout as sleep } from 'node:timers/promises'
 import { createServer, type AddressInfo, type Server, type Socket } from 'node:net'
 import type { Duplex } from 'node:stream'
 import type { Log } from '../../../overlay/contract/index.ts'
@@ -10,6 +11,7 @@ import {
   ambiguousOwnerError,
   shuffle,
   tunnelTargets,
+  claimedOwnerOf,
   type Plain,
   type SignedApplicationRecord,
   type TunnelTarget,
@@ -31,6 +33,10 @@ const CONNECT_MS_MAX = 15_000
 const RESOLVED_MS = 1_000
 /** How long a failed endpoint is tried last. */
 const AVOIDED_MS = 10_000
+/** How long a copy of a service may take to accept before the next one is tried too. A sleeping machine never refuses. */
+const HEDGE_MS = 1_000
+/** How often a connection looks again for a service that has no healthy copy. */
+const RETRY_MS = 250
 
 export interface TunnelParts extends Pick<Endpoints, 'connectorOf'> {
   readonly network: Network
@@ -91,6 +97,11 @@ export class Tunnels {
   }
 }
 
+interface Reached {
+  readonly target: TunnelTarget
+  readonly stream: Duplex
+}
+
 class Listener {
   readonly isSingleUse: boolean
   readonly #parts: TunnelParts
@@ -108,6 +119,8 @@ class Listener {
   readonly #ending = new AbortController()
   /** The time until which each failed endpoint is tried last, keyed by publisher, instance and endpoint index. */
   readonly #avoided = new Map<string, number>()
+  /** The last records that were found, if they are copies of a service. */
+  #copies: readonly SignedApplicationRecord[] | undefined
   #resolved: { readonly atMs: number; readonly records: Promise<readonly SignedApplicationRecord[]> } | undefined
 
   constructor(parts: TunnelParts, name: string, { owner, node, once, guest, onEvent }: Parameters<OpenTunnel>[1]) {
@@ -158,14 +171,14 @@ class Listener {
     const closed = new AbortController()
     socket.once('close', () => closed.abort())
     const signal = AbortSignal.any([closed.signal, this.#ending.signal, AbortSignal.timeout(CONNECT_MS_MAX)])
-    const { target, stream } = await this.#reach(signal)
+    const { target, stream } = await (this.#copies ? this.#reachService(signal) : this.#reach(signal))
     if (socket.destroyed) return void stream.destroy()
     this.#onEvent({ type: 'connected', node: target.publisher, instance: target.request.instance })
     joinStreams(socket, stream)
   }
 
   /** Connects to the first endpoint that accepts. */
-  async #reach(signal: AbortSignal): Promise<{ readonly target: TunnelTarget; readonly stream: Duplex }> {
+  async #reach(signal: AbortSignal): Promise<Reached> {
     const targets = this.#inOrder(tunnelTargets(await this.#records()))
     let failure: unknown = notPublished(this.#name)
     for (const target of targets) {
@@ -187,6 +200,39 @@ class Listener {
         cause: failure,
       },
     )
+  }
+
+  /** Connects to a copy of a service, and waits for one if there is none. */
+  async #reachService(signal: AbortSignal): Promise<Reached> {
+    while (this.#copies && !signal.aborted) {
+      // A dead replica slows the lookup down, so use the known copies meanwhile. A withdrawn one refuses.
+      this.#records().catch(() => {})
+      const reached = await this.#race(this.#inOrder(tunnelTargets(this.#copies)), signal)
+      if (reached) return reached
+      await sleep(RETRY_MS)
+    }
+    if (!this.#copies) return this.#reach(signal)
+    throw new RoostError('ENDPOINT_UNREACHABLE', `no healthy copy of ${this.#name} accepts connections`)
+  }
+
+  /** Tries each target once the previous one has failed or is slow, and returns the first that accepts. */
+  async #race(targets: readonly TunnelTarget[], signal: AbortSignal): Promise<Reached | undefined> {
+    const attempts: Promise<Reached>[] = []
+    const failures: unknown[] = []
+    const first = Promise.withResolvers<Reached>()
+    let winner: Reached | undefined
+    for (const target of targets) {
+      const attempt = this.#open(target, signal).then((stream) => ({ target, stream }))
+      attempts.push(attempt)
+      const settled = attempt.then(first.resolve, (thrown: unknown) => void failures.push(thrown))
+      const waitMs = target === targets.at(-1) ? CONNECT_MS_MAX / 3 : HEDGE_MS
+      winner = (await Promise.race([first.promise, settled, sleep(waitMs, undefined, { ref: false })])) ?? undefined
+      if (winner) break
+      this.#avoided.set(keyOf(target), performance.now() + AVOIDED_MS)
+    }
+    for (const attempt of attempts) attempt.then((one) => one === winner || one.stream.destroy()).catch(() => {})
+    if (!winner && failures.length === targets.length && failures.every(isPolicyDenial)) throw failures[0]
+    return winner
   }
 
   async #open({ publisher, request }: TunnelTarget, signal: AbortSignal): Promise<Duplex> {
@@ -216,9 +262,11 @@ class Listener {
   async #resolve(): Promise<readonly SignedApplicationRecord[]> {
     const isAny = this.#owner === undefined || this.#owner === ANY_OWNER
     const records = await this.#parts.resolve(this.#name, isAny ? {} : { owner: this.#owner! })
-    return records
+    const visible = records
       .filter(({ record }) => this.#node === undefined || record.publisher === this.#node)
       .filter(({ record }) => this.#parts.policy?.isVisible(record) ?? true)
+    if (visible.length > 0) this.#copies = visible.every(claimedOwnerOf) ? visible : undefined
+    return visible
   }
 }
 

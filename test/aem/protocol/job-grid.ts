@@ -19,6 +19,7 @@ import {
   publicEvent,
   SUBMIT_ACTION,
   unitIdOf,
+  SERVE_ACTION,
   type CheckStatement,
   type FeedSource,
   type FinalState,
@@ -255,7 +256,16 @@ export class JobGrid {
   /** Submits a job at a node and returns its future id. The job appears in `acknowledged` if it is accepted. */
   submit(at: PeerId, description: Plain, { watched = false, ...how }: Watching & { watched?: boolean } = {}): JobId {
     const loans = (description as { stage?: Plain }).stage && [GRANT]
-    const body = { controller: at, description, inputs: [], key: how.key, ...(loans && { loans }) }
+    const { service } = description as { service?: { name: string } }
+    const serviceGrant = service && this.statement(SERVE_ACTION, { controller: at, name: service.name }, how.user)
+    const body = {
+      controller: at,
+      description,
+      ...(serviceGrant && { serviceGrant }),
+      inputs: [],
+      key: how.key,
+      ...(loans && { loans }),
+    }
     const statement = this.statement(SUBMIT_ACTION, body, how.user)
     const jobId = jobIdOf(statement, this.#watcherEnv.crypto)
     this.#origins.set(jobId, at)

@@ -50,6 +50,14 @@ describe('a job store', () => {
     expect(await reopened.list()).toEqual([JOB, OTHER_JOB])
   })
 
+  test("deletes the events before a service's previous snapshot", async () => {
+    const store = openJobLogs((await open()).database)
+    const snapshot = { attempt: 1, size: 1, units: [] }
+    await store.append(JOB, [queued(1), queued(2), { type: 'compacted', number: 3, atMs: 3, keptFrom: 2, snapshot }])
+    await store.append(JOB, [queued(4), { type: 'compacted', number: 5, atMs: 5, keptFrom: 3, snapshot }])
+    expect((await store.read(JOB, 1)).map(({ number }) => number)).toEqual([1, 3, 4, 5])
+  })
+
   test('removes a job and its input files without affecting other jobs', async () => {
     const { database, inputs } = await open()
     const store = withInputs(openJobLogs(database), inputs)

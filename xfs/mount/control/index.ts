@@ -9,3 +9,4 @@ export {
   type MountOrder,
   type MountStatus,
 } from './mount-process.ts'
+export { LEASE_HEADER, leaseSignal, passFence } from './fence.ts'

@@ -1,4 +1,4 @@
-import { asRoostError, type VolumeGrant, type PeerId } from '../../../overlay/index.ts'
+import { asRoostError, type VolumeGrant, type PeerId, type AbortSignalLike } from '../../../overlay/index.ts'
 import { UNKNOWN_SIGNER, type Capability } from '../capability.ts'
 import {
   receiptsIn,
@@ -93,12 +93,13 @@ export class VolumeSession {
   execute<Type extends CatalogReply['type']>(
     type: Type,
     command: OmitFromEach<CatalogCommand, 'by' | 'atMs'>,
+    signal?: AbortSignalLike,
   ): Promise<ReplyOf<Type>> {
     const request = { ...command, by: this.#member.id, atMs: this.#atMs } as CatalogCommand
     if (receiptsIn(request).some((one) => 'extents' in one && one.extents.some(({ stores }) => stores.length === 1)))
       this.hasSingleCopy ||= this.#volume.keepsSeveralCopies
     return this.#withAuthorization(() =>
-      this.#volume.withRecall(this.#member.id, () => this.#volume.execute(type, request)),
+      this.#volume.withRecall(this.#member.id, () => this.#volume.execute(type, request, signal)),
     )
   }
 

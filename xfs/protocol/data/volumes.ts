@@ -11,6 +11,7 @@ import {
   type GroupState,
   type PeerId,
   type Rng,
+  type AbortSignalLike,
 } from '../../../overlay/index.ts'
 import { CAPABILITY_MS, type Capability } from '../capability.ts'
 import {
@@ -413,11 +414,16 @@ export class Volume {
   }
 
   /** Runs a command. When the promise resolves, the command has been applied exactly once. */
-  async execute<Type extends CatalogReply['type']>(type: Type, command: CatalogCommand): Promise<ReplyOf<Type>> {
+  async execute<Type extends CatalogReply['type']>(
+    type: Type,
+    command: CatalogCommand,
+    signal?: AbortSignalLike,
+  ): Promise<ReplyOf<Type>> {
     if (command.type !== 'upgrade' && !STORAGE_COMMANDS.has(command.type) && formatOf(command) > 1)
       await this.#upgradeFor(command)
     try {
-      const send = (sent: CatalogCommand): Promise<CatalogReply> => this.#catalog.execute(sent, { timeoutMs: ASK_MS })
+      const send = (sent: CatalogCommand): Promise<CatalogReply> =>
+        this.#catalog.execute(sent, { timeoutMs: ASK_MS, ...(signal && { signal }) })
       return expected(type, await this.#withCatalog(() => this.uploads.register(command, send)))
     } catch (thrown) {
       if (command.type === 'upgrade' && asRoostError(thrown).code === 'MESSAGE_MALFORMED')

@@ -31,6 +31,7 @@ import {
 import type { FilesDependencies } from '../files.ts'
 import type { Members } from '../members.ts'
 import type { JournalKeeper } from './journal-keeper.ts'
+import { LEASE_HEADER, leaseSignal } from '../../mount/control/index.ts'
 
 /** The header in which a job's mount presents its member and grant, as base64-encoded CBOR. */
 export const GRANT_HEADER = 'roost-grant'
@@ -77,7 +78,9 @@ export async function answerCall(
       return encoded(await volume.query('block', call))
     case 'mount-batch':
       return encoded(
-        await volume.execute('mount-outcomes', call).catch((thrown: unknown) => explainReclaimed(thrown, call.changes)),
+        await volume
+          .execute('mount-outcomes', call, leaseSignal(context.req.header(LEASE_HEADER)))
+          .catch((thrown: unknown) => explainReclaimed(thrown, call.changes)),
       )
     case 'release':
       await volume.capability('write')

@@ -13,7 +13,7 @@ const directories = new KeyedMutex()
 /** Starts a mount process that presents a job's grant. `dataDir` is the plugin's, inside the daemon's. */
 export function mountForJob(
   dataDir: string,
-  { member, grant, path, directory, isReadOnly, account }: MountRequest,
+  { member, grant, path, directory, isReadOnly, account, fence }: MountRequest,
 ): Promise<void> {
   return directories.run(directory, async () => {
     if ((await findMount(directory)) && (await syncMount(directory))) return
@@ -28,7 +28,7 @@ export function mountForJob(
       resolve(directory),
     ]
     const headers = { [GRANT_HEADER]: Buffer.from(encode({ member, grant })).toString('base64') }
-    await startMountProcess(args, { headers, account }, join(dataDir, 'mounts.log'))
+    await startMountProcess(args, { headers, account, fence }, join(dataDir, 'mounts.log'))
   })
 }
 

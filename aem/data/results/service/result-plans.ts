@@ -67,7 +67,7 @@ export class ResultPlans {
     const local = events?.length === 0 && (await this.#fromBackups(id, attempt, call))
     if (local) return local
     const runsOnce = description?.tasks !== undefined
-    const units = await this.unitsOf(id, call.signal, attempt, events)
+    const units = await this.unitsOf(id, call.signal, attempt, events, job.description?.service !== undefined)
     const { here, shared, mounted, directory, out = [], results = [] } = description?.stage ?? {}
     return {
       id,
@@ -85,11 +85,22 @@ export class ResultPlans {
   }
 
   /** Returns the started units of a job, array or element in one attempt. Default: the latest that started. */
-  async unitsOf(id: JobId, signal: AbortSignal, attempt?: number, stored?: readonly JobEvent[]): Promise<ResultUnit[]> {
+  async unitsOf(
+    id: JobId,
+    signal: AbortSignal,
+    attempt?: number,
+    stored?: readonly JobEvent[],
+    isService = false,
+  ): Promise<ResultUnit[]> {
     const started = new Map<UnitId, StartedUnit>()
     for await (const unit of this.#startsAndExits(id, signal, stored)) started.set(unit.unitId, unit)
     // A log without a quorum lacks what has happened here since.
     if (stored) for (const unit of this.#localUnits()) started.set(unit.unitId, unit)
+    // Each copy of a service has its own attempt.
+    if (isService)
+      return Object.values(Object.groupBy(started.values(), ({ unitId }) => parseUnitId(unitId)!.index)).flatMap(
+        (copies = []) => chooseUnits(id, copies, attempt),
+      )
     return chooseUnits(id, [...started.values()], attempt)
   }
 
@@ -118,6 +129,8 @@ export class ResultPlans {
   ): AsyncGenerator<StartedUnit, void, void> {
     const [submittedId, slice] = [submittedIdOf(id), new TimeSlice()]
     for await (const entry of stored ?? this.#dependencies.remoteJobs.log(submittedId, 1, signal)) {
+      for (const { unitId, node, startedAtMs, exit } of entry.type === 'compacted' ? entry.snapshot.units : [])
+        if (unitId && node && startedAtMs) yield { unitId, node, hasExited: exit !== undefined }
       for (const { element, event } of entry.type === 'elements' ? entry.events : [{ element: -1, event: entry }]) {
         const hasExited = event.type === 'unit-exited' && event.exit.kind !== 'unstartable'
         if (event.type !== 'unit-started' && !hasExited) continue

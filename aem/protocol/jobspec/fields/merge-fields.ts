@@ -8,6 +8,7 @@ const EXTENDED_LISTS: ReadonlySet<string> = new Set(['stage.in', 'stage.out', 's
 /** Fields whose scalar form is short for a mapping with this key. */
 const SHORT_FORMS: ReadonlyMap<string, string> = new Map([
   ['children', 'count'],
+  ['service', 'name'],
   ['gpus', 'count'],
   ['tasks', 'count'],
 ])

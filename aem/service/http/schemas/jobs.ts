@@ -81,6 +81,7 @@ export const jobSchema = z
       .openapi({ description: 'The outcomes of the dependencies that are no longer awaited.' }),
     isEligible: z.literal(true).optional().openapi({ description: 'A singleton or a job with `begin` may start.' }),
     held: z.object({ by: z.string(), reason: z.string() }).optional(),
+    activeUnit: z.int().optional().openapi({ description: 'For a standby service: the index of the active copy.' }),
     sampledCount: z.int().optional(),
     suspension: z.object({ isOn: z.boolean(), by: z.string() }).optional(),
     growth: z

@@ -45,6 +45,10 @@ export const unitSchema = z
     usage: unitUsageSchema.optional(),
     startedAtMs: z.number().optional(),
     endedAtMs: z.number().optional(),
+    failuresCount: z
+      .int()
+      .optional()
+      .openapi({ description: 'For a service: how many copies with this index have ended in a row.' }),
     isGivenBack: z
       .literal(true)
       .optional()

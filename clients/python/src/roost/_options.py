@@ -44,6 +44,7 @@ class JobOptions(TypedDict, total=False):
     limits: Mapping[str, Any]
     retry: Mapping[str, Any]
     resume: bool | Mapping[str, Any]
+    service: str | Mapping[str, Any]
     stage: Mapping[str, Any]
 
     # Short forms of the fields in `_NESTED`.

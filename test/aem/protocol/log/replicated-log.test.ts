@@ -136,3 +136,25 @@ test('removals are batched, and a job that is re-added in the meantime survives'
   expect(removalsCount).toBe(2)
   expect(jobLog.jobs().map((id) => jobLog.log(id, 1))).toEqual([[event(1, 'again')]])
 })
+
+test('a compacted log can be moved in, compacted again and restored', () => {
+  const { jobLog, apply } = createdLog()
+  const epoch = apply(ORIGIN, { type: 'lead' })
+  const snapshot = { attempt: 1, size: 1, units: [] }
+  const compacted = (number: number, keptFrom: number): JobEvent => ({
+    type: 'compacted',
+    number,
+    atMs: 1,
+    keptFrom,
+    snapshot,
+  })
+  const moved = [event(1), compacted(50, 20), event(51), compacted(52, 50), event(53), compacted(54, 52)]
+  for (const [at, events] of [...inAppends(moved)].entries()) apply(ORIGIN, append(epoch, at + 1, ...events))
+  const restored = jobLog.blank()
+  const take = restored.restore()
+  for (const chunk of jobLog.snapshot()) take(chunk)
+  for (const log of [jobLog, restored]) {
+    expect(log.log(JOB, 1).map(({ number }) => number)).toEqual([1, 52, 53, 54])
+    expect(log.log(JOB, 7, 2).map(({ number }) => number)).toEqual([52, 53])
+  }
+})

@@ -1,0 +1,37 @@
+import { shape, type PeerId } from '../../../overlay/index.ts'
+import { statement, wallMs } from '../base/index.ts'
+import { delegationShape } from './delegation.ts'
+
+/**
+ * The signed action that lets the controllers of a submit node choose who serves one of the signer's names. Its body is
+ * `{ controller, name }`. It is part of the signed job, which as a whole is private and may hold volume keys.
+ */
+export const SERVE_ACTION = 'job.serve'
+export const PERMIT_CONTEXT = 'service-copy'
+
+/**
+ * Proves that a node runs a copy of a member's service. The member's `grant` names the submit node, its `mandate` names
+ * the replicas, and one of those has signed for the copy until the Unix time `untilMs`.
+ */
+export const copyPermit = shape.record({
+  grant: statement,
+  mandate: shape.optional(delegationShape),
+  signer: shape.peerId,
+  untilMs: wallMs,
+  signature: shape.bytes(64),
+})
+
+export type CopyPermit = ReturnType<typeof copyPermit>
+
+/** What a permit vouches for. */
+export interface CopyClaim {
+  readonly owner: string
+  readonly name: string
+  readonly node: PeerId
+  readonly unitId: string
+}
+
+/** Returns the value that a permit's signature covers. */
+export function permitBody({ owner, name, node, unitId }: CopyClaim, untilMs: number): (string | number)[] {
+  return [owner, name, node, unitId, untilMs]
+}

@@ -1,0 +1,32 @@
+import { expect, test } from 'vitest'
+import { signDelegation } from '../../../../aem/protocol/model/delegation.ts'
+import { PERMIT_CONTEXT, permitBody, provesClaim } from '../../../../aem/protocol/model/index.ts'
+import { createRuntime, generateKey } from '../../../../node/keys/index.ts'
+
+test("only a controller of the owner's submit node can vouch for a copy", () => {
+  const node = () => createRuntime(generateKey())
+  const [origin, replica, other] = [node(), node(), node()]
+  const claim = { owner: 'ada', name: 'web', node: other.self, unitId: 'job.1.0' }
+  const grant = { controller: origin.self, name: 'web' }
+  const proves = (
+    { signer = replica, home = origin, holder = replica, signed = claim, untilMs = Date.now() },
+    shown = signed,
+  ): boolean => {
+    const mandate = signDelegation(home.self, [holder.self], home.crypto)
+    const signature = signer.crypto.sign(PERMIT_CONTEXT, permitBody(signed, untilMs))
+    return provesClaim(
+      { grant, mandate, signer: signer.self, untilMs, signature },
+      shown,
+      (body) => ({ owner: 'ada', body }),
+      origin,
+    )
+  }
+  expect(proves({})).toBe(true)
+  expect(proves({ signer: origin })).toBe(true)
+  expect(proves({ signer: other })).toBe(false)
+  expect(proves({ signer: other, home: other, holder: other })).toBe(false)
+  expect(proves({ signed: { ...claim, name: 'db' } })).toBe(false)
+  expect(proves({ signed: { ...claim, owner: 'bob' } })).toBe(false)
+  expect(proves({}, { ...claim, node: replica.self })).toBe(false)
+  expect(proves({ untilMs: Date.now() - 3_600_000 })).toBe(false)
+})
