@@ -36,3 +36,4 @@ export {
   refuseChild,
 } from './submission.ts'
 export { updateJob, withUpdates, type UpdateRequest } from './job-update.ts'
+export { fetchQueues, withQueue } from './queues.ts'

@@ -1,6 +1,13 @@
-import { RoostError, type Plain, loadMemberNames } from '../../overlay/index.ts'
-import type { CommandContext } from '../../overlay/contract/index.ts'
-import { isJobId } from '../protocol/index.ts'
+import {
+  RoostError,
+  loadMemberNames,
+  grantsAccess,
+  resolveAccessList,
+  resolveMemberId,
+  type Plain,
+} from '../../overlay/index.ts'
+import type { CommandContext, MemberProfile } from '../../overlay/contract/index.ts'
+import { isJobId, type JobFields } from '../protocol/index.ts'
 import type { Job, JobList } from '../service/index.ts'
 import { requireCoverage } from './coverage.ts'
 import { requestJson, showJob } from './job-api.ts'
@@ -18,13 +25,19 @@ export async function findReservation(context: CommandContext, text: string): Pr
   })
 }
 
-/** Finds a reservation to run a job in. Throws `DENIED` unless the user owns it. */
-async function findOwnReservation(context: CommandContext, text: string): Promise<Job> {
+/** Finds a reservation to run a job in. Throws `DENIED` unless it is the user's or shared with them. */
+async function findUsableReservation(context: CommandContext, text: string): Promise<Job> {
   const job = await findReservation(context, text)
   if (job.description) return job
+  if (job.allow) {
+    const [{ signer }, profiles] = await Promise.all([context.sign('job.list', {}), fetchProfiles(context)])
+    if (grantsAccess(job.allow, signer, profiles.find(({ id }) => id === signer)?.groups)) return job
+  }
   const members = await loadMemberNames(context)
   throw new RoostError('DENIED', `reservation ${shortId(job.id)} belongs to ${members.short(job.owner)}`, {
-    hint: 'only the owner of a reservation can run jobs in it',
+    hint: job.allow
+      ? `it is shared only with ${members.inText(job.allow.join(', '))}`
+      : 'to share a reservation, its owner creates it with --allow GROUP',
   })
 }
 
@@ -32,7 +45,22 @@ async function findOwnReservation(context: CommandContext, text: string): Promis
 export async function withReservation(context: CommandContext, raw: Plain): Promise<Plain> {
   const fields = raw as Readonly<Record<string, Plain>>
   if (typeof fields['reservation'] !== 'string') return raw
-  return { ...fields, reservation: (await findOwnReservation(context, fields['reservation'])).id }
+  return { ...fields, reservation: (await findUsableReservation(context, fields['reservation'])).id }
+}
+
+/** Resolves the names in a valid description's `allow`, if it has any. */
+export async function withAccessList(context: Pick<CommandContext, 'fetch'>, raw: Plain): Promise<Plain> {
+  const fields = raw as JobFields
+  if (!Array.isArray(fields['allow'])) return raw
+  const groups = (await fetchProfiles(context)).flatMap((member) => member.groups)
+  return {
+    ...fields,
+    allow: await resolveAccessList(fields['allow'], groups, (name) => resolveMemberId(context, name)),
+  }
+}
+
+async function fetchProfiles(context: Pick<CommandContext, 'fetch'>): Promise<readonly MemberProfile[]> {
+  return ((await (await context.fetch('http://roost/vo/members')).json()) as { members: MemberProfile[] }).members
 }
 
 /** Resolves a reservation name to an id. A name takes precedence over an id prefix. */

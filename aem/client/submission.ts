@@ -32,6 +32,8 @@ import { requestJson } from './job-api.ts'
 import { INPUT_BYTES_MAX, withFolder, type InputSource, type JobWithInputs } from './job-inputs.ts'
 import { encodeStatement } from './statement.ts'
 import { encodeSecrets, type JobSecrets, type RegistryLogin } from '../secrets/index.ts'
+import { withQueue } from './queues.ts'
+import { withAccessList } from './reservation-name.ts'
 
 type SubmitContext = Pick<CommandContext, 'fetch' | 'node' | 'submitNode' | 'resumesJobs' | 'sign' | 'keys'> &
   Partial<Pick<CommandContext, 'output' | 'signal'>>
@@ -71,7 +73,8 @@ export async function submitDescription(
 }
 
 /** Signs and sends a job with its input files and volume grants. Both the CLI and the client library submit through this. */
-async function submitJob(context: SubmitContext, job: Omit<Submittable, 'kind'>): Promise<Submitted> {
+async function submitJob(context: SubmitContext, given: Omit<Submittable, 'kind'>): Promise<Submitted> {
+  const job = { ...given, raw: await withAccessList(context, await withQueue(context, given.raw)) }
   const description = readDescription(job.raw)
   const { container, envFrom } = description
   refuseChild(description)

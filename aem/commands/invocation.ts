@@ -6,7 +6,7 @@ import type { Invocation } from '../description/index.ts'
 import { isFinal } from '../protocol/index.ts'
 import type { JobList } from '../service/index.ts'
 import { withoutSlurmCommands } from '../slurm/index.ts'
-import { requestJson, unreadable } from '../client/index.ts'
+import { requestJson, unreadable, fetchQueues } from '../client/index.ts'
 
 /** The size limit for a host list or a file of variables. */
 const SIDE_FILE_BYTES_MAX = 1024 * 1024
@@ -14,7 +14,7 @@ const STICKY_BIT = 0o1000
 
 /**
  * Parses a job file, by default in this process's directory and environment. If the result depends on the grid's
- * nodes or the user's jobs, fetches them and parses it again.
+ * nodes, its queues or the user's jobs, fetches them and parses it again.
  */
 export async function withInvocation<Result>(
   context: CommandContext,
@@ -23,34 +23,37 @@ export async function withInvocation<Result>(
 ): Promise<Result> {
   let needsNodes = false
   let needsJobs = false
+  let needsQueues = false
   const first = parse({
     ...invocation,
     jobs: () => void (needsJobs = true),
+    queues: () => void (needsQueues = true),
     nodes: () => {
       needsNodes = true
       return []
     },
   })
-  if (!needsNodes && !needsJobs) return first
+  if (!needsNodes && !needsJobs && !needsQueues) return first
   const answer = needsNodes
     ? await requestJson<{ nodes: Attributes[] }>(context, '/offers').catch(() => undefined)
     : undefined
   if (needsNodes && !answer)
     context.output.progress("cannot look up the nodes' sizes, so the job uses as few nodes as it can", 'warning')
-  const jobs = needsJobs ? await ownJobs(context) : undefined
-  return parse({ ...invocation, nodes: () => answer?.nodes ?? [], jobs: () => jobs })
+  const jobs = needsJobs ? await ownJobs(context).catch(ignoreNoDaemon) : undefined
+  const queues = needsQueues ? await fetchQueues(context).catch(ignoreNoDaemon) : undefined
+  return parse({ ...invocation, nodes: () => answer?.nodes ?? [], jobs: () => jobs, queues: () => queues })
+}
+
+async function ownJobs(context: CommandContext): Promise<ReturnType<NonNullable<Invocation['jobs']>>> {
+  const { signer } = await context.sign('job.list', {})
+  const { jobs } = await requestJson<JobList>(context, `/jobs?all=true&reserved=false&user=${signer}`)
+  return jobs.map(({ id, name, state }) => ({ id, name, hasEnded: isFinal(state) }))
 }
 
 /** Returns undefined if no daemon runs, which only a dry run gets past. */
-async function ownJobs(context: CommandContext): Promise<ReturnType<NonNullable<Invocation['jobs']>>> {
-  try {
-    const { signer } = await context.sign('job.list', {})
-    const { jobs } = await requestJson<JobList>(context, `/jobs?all=true&reserved=false&user=${signer}`)
-    return jobs.map(({ id, name, state }) => ({ id, name, hasEnded: isFinal(state) }))
-  } catch (thrown) {
-    if (thrown instanceof RoostError && ['DAEMON_UNREACHABLE', 'NOT_MEMBER'].includes(thrown.code)) return undefined
-    throw thrown
-  }
+function ignoreNoDaemon(thrown: unknown): undefined {
+  if (thrown instanceof RoostError && ['DAEMON_UNREACHABLE', 'NOT_MEMBER'].includes(thrown.code)) return undefined
+  throw thrown
 }
 
 function currentInvocation(): Invocation {

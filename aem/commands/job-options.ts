@@ -46,6 +46,7 @@ export interface JobOptions {
   readonly resumeEvery?: string
   readonly checkpoint?: true
   readonly checkpointEvery?: string
+  readonly queue?: string
   readonly reservation?: string
   readonly children?: number
   readonly childrenCores?: number
@@ -234,6 +235,7 @@ const JOB_OPTIONS: Readonly<Record<string, readonly JobOption[]>> = {
       parse: anyWholeNumber,
       field: 'priority',
     },
+    { flags: '--queue <name>', help: 'use the nodes, defaults and limits of this queue', field: 'queue' },
     { flags: '--queue-timeout <duration>', help: 'maximum time to wait for nodes', field: 'queue-timeout' },
     { flags: '--reservation <reservation>', help: 'run on the resources of this reservation', field: 'reservation' },
     { flags: '--children <count>', help: 'let the job submit this many jobs', parse: wholeNumber, field: 'children' },

@@ -1,4 +1,4 @@
-import type { Attributes } from '../../overlay/index.ts'
+import type { Attributes, NamedQueue } from '../../overlay/index.ts'
 
 /** The circumstances in which a script is submitted. A conversion has none, so its result depends on the file alone. */
 export interface Invocation {
@@ -17,6 +17,8 @@ export interface Invocation {
   readonly jobs?: () =>
     | readonly { readonly id: string; readonly name: string; readonly hasEnded: boolean }[]
     | undefined
+  /** Returns the grid's named queues, if they are known. It is called only if a script names one. */
+  readonly queues?: () => readonly NamedQueue[] | undefined
   readonly files?: LocalFiles
 }
 

@@ -328,7 +328,7 @@ export {
   type StartEstimate,
 } from './why/index.ts'
 export { isTransient } from './worker/index.ts'
-export { JobPolicy, subjectOf, withOwnerOnlyNodes } from './policy/index.ts'
+export { JobPolicy, subjectOf, withOwnerOnlyNodes, applyQueue, requireWithinQueue } from './policy/index.ts'
 export { OVERLAY_ROOT, overlayPathFault, type Overlay } from './jobspec/index.ts'
 export {
   CHILD_ACTIONS,

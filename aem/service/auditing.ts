@@ -18,6 +18,8 @@ const RECORDED_FIELDS = [
   'nodes',
   'cores',
   'priority',
+  'queue',
+  'reservation',
   'revision',
   'timeMs',
   'memoryBytes',
@@ -29,7 +31,11 @@ export function auditedCheck(check: CheckStatement, audit: Audit | undefined): C
   return (statement, action, options) => {
     const checked = check(statement, action, options)
     const body = fieldsOf(checked.body)
-    const fields = action === SUBMIT_ACTION ? fieldsOf(body['description']) : { ...body, ...fieldsOf(body['changes']) }
+    const job = fieldsOf(body['description'])
+    const fields: Record<string, unknown> =
+      action === SUBMIT_ACTION
+        ? { ...job, queue: fieldsOf(job['queue'])['name'] }
+        : { ...body, ...fieldsOf(body['changes']) }
     const shown = RECORDED_FIELDS.filter((name) => ['string', 'number'].includes(typeof fields[name]))
     audit?.describe(action, {
       member: checked.owner,

@@ -44,7 +44,7 @@ export class FitCheck {
   /** Checks the needs that descriptors do not cover, such as modules, by asking the nodes. */
   async #missingSoftware(description: JobDescription, known: readonly NodeInfo[]): Promise<string | undefined> {
     const needs = needsOf(description).filter(({ expression }) =>
-      asksSensors({ ...description, where: expression }, known),
+      asksSensors({ ...withoutConditions(description), where: expression }, known),
     )
     // A node that is away cannot be asked, and may have the software.
     if (needs.length === 0 || known.some(isAway)) return undefined
@@ -88,7 +88,12 @@ export function allNodesOf({ nodes, trust }: Pick<Host, 'nodes' | 'trust'>): rea
 /** Builds the query for nodes that could run a unit at some time. It omits a `where` that reads changing values. */
 function lastingQuery(description: JobDescription, known: readonly NodeInfo[]): string {
   const { cores, memoryBytes } = unitSizeOf(description)
-  const where = asksForLive(description) || asksSensors(description, known) ? 'true' : description.where
+  const lasting =
+    asksForLive(description) || asksSensors(description, known) ? withoutConditions(description) : description
   const sizes = `(Cores >= ${cores} || JobCores >= ${cores}) && (Memory >= ${memoryBytes} || JobMemory >= ${memoryBytes})`
-  return `(${requirementOf({ ...description, where })}\n) && ${sizes}`
+  return `(${requirementOf(lasting)}\n) && ${sizes}`
+}
+
+function withoutConditions({ queue, ...description }: JobDescription): JobDescription {
+  return { ...description, where: 'true', ...(queue && { queue: { name: queue.name } }) }
 }

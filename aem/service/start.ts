@@ -1,6 +1,6 @@
 import { join } from 'node:path'
 import type { Caller, GridFiles, Host, MemberJobs, RunningPlugin, Workload } from '../../overlay/contract/index.ts'
-import type { Attributes, CallEnv } from '../../overlay/index.ts'
+import type { Attributes, CallEnv, NamedQueue } from '../../overlay/index.ts'
 import { hostIn, JobTrials, ModuleCatalog, StepService, readSecrets } from '../execution/index.ts'
 import { Notifier, NoticeSender } from '../notices/index.ts'
 import {
@@ -21,6 +21,7 @@ import {
   VOLUMES_ATTRIBUTE,
   submittedIdOf,
   provesClaim,
+  requireWithinQueue,
   type JobId,
   type JobPorts,
   type VerifiedSubmission,
@@ -263,6 +264,7 @@ export async function startJobs(host: Host): Promise<RunningPlugin> {
       clearCaches: async () =>
         void (await Promise.all([launcher.clearCaches?.(), folders.clear(), savedFiles.sweep(), results.trim()])),
     })
+  const namedQueues = (): readonly NamedQueue[] => trust.members?.queues?.() ?? []
   const fitCheck = new FitCheck(host)
   const misfitOf: JobPorts['misfitOf'] = (description) => fitCheck.misfitOf(description)
   const placement = host.policy.placement && withOwnerOnlyNodes(host.policy.placement)
@@ -296,6 +298,8 @@ export async function startJobs(host: Host): Promise<RunningPlugin> {
     ledger,
     check,
     heirOf,
+    groupsOf: (member) => trust.members?.get(member)?.groups ?? [],
+    namedQueues,
     isAdmin: (member) => trust.members?.get(member)?.role === 'admin',
     keeps: (jobId) => logGroups.keeps(jobId),
     replicasOf: (origin) => logGroups.replicasOf(origin),
@@ -455,6 +459,7 @@ export async function startJobs(host: Host): Promise<RunningPlugin> {
     check,
     misfitOf,
     nodes: host.nodes,
+    requireWithinQueue: (owner, description) => requireWithinQueue(ports, owner, description),
     policyOf: (job) => new JobPolicy(ports, subjectOf(job)),
     sendsMail: mailCommand !== undefined,
     readers,
@@ -495,6 +500,7 @@ export async function startJobs(host: Host): Promise<RunningPlugin> {
     routes: asRoutes(
       jobRoutes({
         limits: { statementBytesMax },
+        namedQueues,
         submissions,
         children: async () =>
           new (await import('./children/index.ts')).ChildApi({ ...api, host, folders, submissions, dispatch }),

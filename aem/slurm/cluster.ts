@@ -4,7 +4,7 @@ import { expandHostList } from '../protocol/index.ts'
 /** The Slurm release whose behaviour is reproduced. MPI libraries and workflow engines choose their options by it. */
 export const SLURM_VERSION = '22.05.8'
 
-/** The name of the grid's only cluster, partition and account. */
+/** The name of the grid's only cluster and account, and the partition of jobs without a queue. */
 export const CLUSTER_NAME = 'roost'
 
 /** How the name of a directory made by `roost slurm env` starts. */

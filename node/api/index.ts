@@ -71,6 +71,8 @@ export {
   type PolicySurface,
   type PolicyTestReport,
   type PublishRequest,
+  type QueueChange,
+  type QueueSurface,
   type QuotaChange,
   type QuotaReport,
   type QuotaSurface,

@@ -18,6 +18,7 @@ import {
   lendingRoutes,
   machineRoutes,
   policyRoutes,
+  queueRoutes,
   quotaRoutes,
   recoveryRoutes,
   sessionRoutes,
@@ -31,6 +32,7 @@ import {
   type LendingSurface,
   type MachineSurface,
   type PolicySurface,
+  type QueueSurface,
   type QuotaSurface,
   type RecoverySurface,
   type TokenSurface,
@@ -53,6 +55,7 @@ export interface SurfaceDependencies {
   readonly vo: VoSurface
   /** Absent on a client. */
   readonly quotas: QuotaSurface
+  readonly queues: QueueSurface
   readonly audit: AuditSurface
   readonly lending?: LendingSurface | undefined
   readonly machines: () => Promise<MachineSurface>
@@ -79,6 +82,7 @@ export function createSurface({
   core,
   vo,
   quotas,
+  queues,
   lending,
   machines,
   recovery,
@@ -101,6 +105,7 @@ export function createSurface({
     healthRoutes(async () => (await machines()).health),
   )
   described.route('/', recoveryRoutes(recovery))
+  described.route('/', queueRoutes(queues))
   described.route('/', auditRoutes(audit))
   described.route('/', consoleRoutes(webConsole))
   described.route('/', tokenRoutes(tokens))

@@ -12,7 +12,7 @@ const ACTIONS: ReadonlyMap<string, string> = new Map([
 ])
 
 /** The fields that can name a statement's object, best first. */
-const OBJECTS = ['keys', 'member', 'group', 'node', 'machine', 'ticket']
+const OBJECTS = ['keys', 'member', 'group', 'node', 'machine', 'ticket', 'queue']
 const DETAILS = [
   'role',
   'group',
@@ -22,6 +22,7 @@ const DETAILS = [
   'ticket',
   'edition',
   'limits',
+  'settings',
   'heir',
   'volumes',
   'jobs',
@@ -50,7 +51,7 @@ export function rosterRecordOf(entry: RosterEntry, view: RosterView): AuditEntry
   const member = actorOf(entry, view)
   const isArrival = act?.type === 'admit' || act?.type === 'found' || act?.type === 'login'
   const from = isArrival ? act.node : view.nodes.get(statement.signer)?.id
-  const kind = act?.type === 'cordon' && !act.reason ? 'uncordon' : statement.kind
+  const kind = kindOf(entry)
   return {
     id,
     atMs: statement.atMs,
@@ -61,6 +62,11 @@ export function rosterRecordOf(entry: RosterEntry, view: RosterView): AuditEntry
     ...(detail && { detail }),
     ...(from && { from }),
   }
+}
+
+function kindOf({ act, statement }: RosterEntry): string {
+  if (act?.type === 'cordon' && !act.reason) return 'uncordon'
+  return act?.type === 'queue' && !act.settings ? 'queue.remove' : statement.kind
 }
 
 function actorOf(entry: RosterEntry, view: RosterView): PeerId | undefined {

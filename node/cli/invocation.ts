@@ -15,7 +15,7 @@ const PUBLIC = new RegExp(
   `^(${[
     'cancel|hold|release|suspend|resume|signal|resize|checkpoint|migrate|reserve|forgive|invite|down|app',
     'node (label|drain|undrain|offer|pause|resume|share|unshare|isolation|guests|account)',
-    'vo (revoke|role|group|tickets|policy|quota|handover|rename|logout|rotate)',
+    'vo (revoke|role|group|tickets|policy|quota|queue|handover|rename|logout|rotate)',
     'fs (?!lock|attr|key)[a-z-]+',
   ].join('|')})( |$)`,
 )

@@ -18,7 +18,7 @@ import { MachineLending } from '../lending/index.ts'
 import { machineMeter, measureDynamic } from '../measure/index.ts'
 import { Sensors } from '../sensors/index.ts'
 import { GridPolicy, startPolicies } from '../policy/index.ts'
-import { startQuotas } from '../quota/index.ts'
+import { startQuotas, QueueAdmin } from '../quota/index.ts'
 import { DaemonGroups, GroupDatabase, openTombstones } from '../replica/index.ts'
 import { ApiTokens, audited, createSurface, currentRequest, MetricsRegistry, type Surface } from '../api/index.ts'
 import { requireRole, type Vo } from '../vo/index.ts'
@@ -370,6 +370,7 @@ async function start(
     recovery,
     policies: policies.surface,
     quotas: quota.admin,
+    queues: new QueueAdmin(vo),
     applications: {
       directoryFor: (caller) => policies.applications.guard(applications.for(caller), caller),
       removeSigned: (signed, caller) => applications.removeSigned(signed, caller),

@@ -26,6 +26,7 @@ entity Job {
   image: String,
   priority: Long,
   arraySize: Long,
+  queue: String,
 };
 action "job.submit" appliesTo { principal: Member, resource: Job, context: { node: Node } };
 

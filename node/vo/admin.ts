@@ -159,9 +159,13 @@ export class VoAdmin {
     await this.#commit([{ type: 'policy', ...policy, replaces: currentIds(this.#view, { type: 'policy' }) }])
   }
 
-  /** Replaces a quota, the quota ledger or a cordon. */
+  /** Replaces a quota, the quota ledger, a cordon or a queue. */
   async set(
-    setting: Omit<ActOf<'quota'>, 'replaces'> | Omit<ActOf<'ledger'>, 'replaces'> | Omit<ActOf<'cordon'>, 'replaces'>,
+    setting:
+      | Omit<ActOf<'quota'>, 'replaces'>
+      | Omit<ActOf<'ledger'>, 'replaces'>
+      | Omit<ActOf<'cordon'>, 'replaces'>
+      | Omit<ActOf<'queue'>, 'replaces'>,
   ): Promise<void> {
     await this.#commit([{ ...setting, replaces: currentIds(this.#view, setting) }])
   }

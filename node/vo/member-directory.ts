@@ -1,4 +1,4 @@
-import { RoostError, type PeerId, type Roster, type RosterView } from '../../overlay/index.ts'
+import { RoostError, type PeerId, type Roster, type RosterView, type NamedQueue } from '../../overlay/index.ts'
 import type { Member, MemberProfile, Members } from '../../overlay/contract/index.ts'
 
 /** The shortest prefix or suffix that selects an id. */
@@ -39,6 +39,10 @@ export class MemberDirectory implements Members {
     return [...view.nodes.values()]
       .filter(({ id, isClient, hasLeft }) => !isClient && !hasLeft && view.standingOf('node', id) === 'active')
       .map(({ id, name = id }) => ({ id, name }))
+  }
+
+  queues(): NamedQueue[] {
+    return this.#roster.view.queues
   }
 
   /** Finds a member by id, part of an id, name, or `NAME@MACHINE`. */

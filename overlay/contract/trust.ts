@@ -1,6 +1,6 @@
 import type { PeerId, Plain } from '../env/index.ts'
 import type { Handover } from '../roster/index.ts'
-import type { KeyedVolumeGrant, TokenScope } from '../vo/index.ts'
+import type { KeyedVolumeGrant, TokenScope, NamedQueue } from '../vo/index.ts'
 
 /** The sender of a request and the listener on which it arrived. */
 export interface Caller {
@@ -74,6 +74,8 @@ export interface Members {
   sponsorOf(node: PeerId): string | undefined
   /** Returns the roster's current nodes, without clients, whether they are up or not. */
   nodes?(): readonly { readonly id: PeerId; readonly name: string }[]
+  /** Returns the roster's named queues. */
+  queues?(): readonly NamedQueue[]
   /** Finds one member by name, id or part of an id. Throws `MEMBER_NOT_FOUND` or `ID_AMBIGUOUS`. */
   resolve(nameOrId: string): MemberProfile
   /** Calls `listener` after each change to the roster. Returns a function that unsubscribes. */

@@ -10,6 +10,7 @@ import {
   TICKET_DEPUTIES_MAX,
   toBase64url,
   quotaLimitsShape,
+  queueSettingsShape,
 } from '../vo/index.ts'
 import { loginActs } from './logins.ts'
 
@@ -165,6 +166,12 @@ const actShape = shape.union({
   retire: shape.record({ machine: shape.peerId, isRetiring: shape.boolean, replaces: ids }),
   /** Stops placements on a node or, without a reason, allows them again. */
   cordon: shape.record({ machine: shape.peerId, reason: shape.optional(shape.text(120)), replaces: ids }),
+  /** Defines a named queue for jobs or, without settings, removes it. */
+  queue: shape.record({
+    queue: matching(isVoName, 'a queue name'),
+    settings: shape.optional(queueSettingsShape),
+    replaces: ids,
+  }),
   dissolve: shape.record({}),
   /** See `Handover`. */
   handover: shape.record({

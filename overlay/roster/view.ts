@@ -7,6 +7,7 @@ import { inLogOrder, type Logs } from './logs.ts'
 import { logOf, type Act, type ActOf, type RosterEntry } from './statement.ts'
 import { resolveHandovers, type Handover } from './handovers.ts'
 import { applyNodeLogs } from './node-log.ts'
+import type { NamedQueue } from '../vo/index.ts'
 
 export type MemberRole = 'admin' | 'member' | 'node'
 
@@ -42,7 +43,9 @@ export interface RosterTicket extends ActOf<'ticket'> {
 export type KeyStanding = 'active' | 'revoked' | 'void' | 'unknown'
 
 type Stated<Type extends Act['type']> = ActOf<Type> & { readonly id: string }
-type Setting = Stated<'handover' | 'rename' | 'role' | 'group' | 'policy' | 'quota' | 'ledger' | 'retire' | 'cordon'>
+type Setting = Stated<
+  'handover' | 'rename' | 'role' | 'group' | 'policy' | 'quota' | 'ledger' | 'retire' | 'cordon' | 'queue'
+>
 
 /** The membership that follows from a set of statements. It does not depend on any clock. */
 export class RosterView {
@@ -135,6 +138,13 @@ export class RosterView {
     return [...this.#settings.values()].flatMap(([act]) =>
       act?.type === 'quota' && Object.keys(act.limits).length > 0 ? [act] : [],
     )
+  }
+
+  /** The named queues, by name. */
+  get queues(): NamedQueue[] {
+    return [...this.#settings.values()]
+      .flatMap(([act]) => (act?.type === 'queue' && act.settings ? { name: act.queue, ...act.settings } : []))
+      .toSorted((one, other) => (one.name < other.name ? -1 : 1))
   }
 
   get ledger(): ActOf<'ledger'> | undefined {
@@ -435,8 +445,9 @@ export interface SettingName {
   readonly member?: PeerId
   readonly group?: string
   readonly machine?: PeerId
+  readonly queue?: string
 }
 
-function settingKey({ type, member, group, machine }: SettingName): string {
-  return [type, member, group, machine].join(' ')
+function settingKey({ type, member, group, machine, queue }: SettingName): string {
+  return [type, member, group, machine, queue].join(' ')
 }

@@ -17,7 +17,7 @@ const statements = [
   { kind: 'dissolve', signer: key, appointment: 'founder', after: [id], atMs, body: '{}', signature: bytes },
 ]
 
-const acts: { [Type in Exclude<Act['type'], 'cordon'>]: ActOf<Type> } = {
+const acts: { [Type in Exclude<Act['type'], 'cordon' | 'queue'>]: ActOf<Type> } = {
   found: { type: 'found', member: key, name: 'user', node: key, nodeName: 'n1', recovery: key },
   ticket: {
     type: 'ticket',
@@ -125,6 +125,32 @@ export const rosterProtocols = [
     name: 'roster-acts-1-cordon',
     parse: parseAct,
     examples: { cordon: { type: 'cordon', machine: key, reason: 'faulty GPU', replaces: [id] } },
+  },
+  {
+    name: 'roster-acts-1-queue',
+    parse: parseAct,
+    examples: {
+      queue: {
+        type: 'queue',
+        queue: 'gpu',
+        settings: {
+          where: 'Gpus > 0',
+          rank: 'Gpus',
+          priority: 5,
+          allow: [key, 'group:ml'],
+          defaultTimeMs: 1,
+          defaultCores: 2,
+          defaultMemoryBytes: 3,
+          defaultGpus: 4,
+          maxTimeMs: 5,
+          maxCores: 6,
+          maxMemoryBytes: 7,
+          maxGpus: 8,
+          maxNodes: 9,
+        },
+        replaces: [id],
+      },
+    },
   },
   {
     name: 'roster-acts-1-optional',

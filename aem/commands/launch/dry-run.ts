@@ -60,7 +60,9 @@ export async function matchesOf(
       )
   } catch (thrown) {
     const { code, message } = asRoostError(thrown)
-    if (code === 'CANCELLED') throw thrown
+    const isRefusedByQueue =
+      ['DENIED', 'RECORD_NOT_FOUND'].includes(code) && jobs.some(({ description }) => description.queue)
+    if (code === 'CANCELLED' || isRefusedByQueue) throw thrown
     context.output.progress(`cannot check for matching nodes: ${message}`, 'warning')
   }
   return jobs.map((job) => answers.get(searchKey(job)))

@@ -28,6 +28,7 @@ export function registerReservations(program: Command, context: CommandContext):
     .option('--exclusive', 'reserve whole nodes, with all their cores and GPUs')
     .option('--spread <attribute>', 'spread nodes across values of this attribute if possible, for example Site')
     .option('--pack <attribute>', 'choose nodes with the same value of this attribute if possible')
+    .option('--allow <names...>', 'the groups and members who may also run jobs in it')
     .option('--name <name>', 'reservation name')
     .action(async (options: ReserveOptions) => (await import('./reserve.ts')).createReservation(context, options))
   reserve

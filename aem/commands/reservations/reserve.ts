@@ -28,6 +28,7 @@ export interface ReserveOptions extends Pick<JobOptions, 'gpus' | 'gpuMemory' | 
   readonly spread?: string
   readonly pack?: string
   readonly name?: string
+  readonly allow?: readonly string[]
 }
 
 /**
@@ -35,10 +36,11 @@ export interface ReserveOptions extends Pick<JobOptions, 'gpus' | 'gpuMemory' | 
  * that period.
  */
 export async function createReservation(context: CommandContext, options: ReserveOptions): Promise<void> {
-  const { from = '0s', for: length, spread, pack, ...resources } = options
+  const { from = '0s', for: length, spread, pack, allow, ...resources } = options
   const fromMs = startOf(from)
   const reserve = { from: isoText(fromMs), for: inDays(length), ...(spread && { spread }), ...(pack && { pack }) }
-  const raw: Plain = { reserve, ...jobFieldsOf(resources) }
+  const names = allow?.flatMap((list) => list.split(',')).map((name) => name.trim())
+  const raw: Plain = { reserve, ...(names && { allow: names }), ...jobFieldsOf(resources) }
   readDescription(raw)
   const submitted = await submitDescription(context, { raw, inputs: [], kind: 'reservation' })
   const { id } = submitted
@@ -66,9 +68,20 @@ export async function listReservations(context: CommandContext, { all }: { reado
     from: timeText(one.reserved!.fromMs),
     until: timeText(one.reserved!.untilMs),
     owner: members.short(one.owner),
+    allow: members.inText(one.allow?.join(', ') ?? ''),
   }))
   if (rows.length === 0) reportEmpty(context, coverage, 'no reservations')
-  else output.table(rows, ['id', 'name', 'state', 'nodes', 'from', 'until', 'owner'])
+  else
+    output.table(rows, [
+      'id',
+      'name',
+      'state',
+      'nodes',
+      'from',
+      'until',
+      'owner',
+      ...(rows.some(({ allow }) => allow) ? ['allow'] : []),
+    ])
   requireCoverage(context, coverage, 'the reservation list')
 }
 

@@ -11,6 +11,7 @@ import {
 import type { Job, JobSummary } from '../../service/index.ts'
 import { findJob, readingHeaders, requestJson } from '../../client/index.ts'
 import { SLURM_STATES, type SlurmState } from './states.ts'
+import { CLUSTER_NAME } from '../../slurm/index.ts'
 
 /** What the rows of one listing share. */
 export interface Listing {
@@ -62,6 +63,10 @@ export class JobRow {
 
   get user(): string {
     return this.#listing.userName(this.listed.owner)
+  }
+
+  get partition(): string {
+    return this.listed.queue ?? CLUSTER_NAME
   }
 
   get hasEnded(): boolean {

@@ -2,8 +2,8 @@ import type { CommandContext } from '../../../overlay/contract/index.ts'
 import { asRoostError, resolveMemberId, RoostError } from '../../../overlay/index.ts'
 import { elementIdOf, expandHostList, indexesOf, isJobId, isJobNumber, splitElement } from '../../protocol/index.ts'
 import type { Job, JobList, JobSummary } from '../../service/index.ts'
-import { usageError, type Arguments } from '../../slurm/index.ts'
-import { findJob, loadNames, requestJson, requireCoverage, shortId } from '../../client/index.ts'
+import { usageError, CLUSTER_NAME, type Arguments } from '../../slurm/index.ts'
+import { findJob, loadNames, requestJson, requireCoverage, shortId, fetchQueues } from '../../client/index.ts'
 import { userName } from '../invocation.ts'
 import { JobRow, type Listing } from './job-row.ts'
 import { SLURM_STATES, type SlurmState } from './states.ts'
@@ -23,12 +23,13 @@ export interface Selection {
   readonly users?: readonly string[] | undefined
   readonly names?: readonly string[] | undefined
   readonly nodes?: readonly string[] | undefined
+  readonly partitions?: readonly string[] | undefined
   readonly states?: readonly SlurmState[] | undefined
   /** Without `ids`: adds the jobs that have ended since then. */
   readonly endedSinceMs?: number | undefined
   /** Whether an array is one row, or each element is. Default: pending elements and very large groups share a row. */
   readonly arrays?: 'whole' | 'expanded' | undefined
-  /** Refuses a number that several jobs have, instead of taking the likeliest. */
+  /** Refuses an undefined partition or a number that several jobs have, instead of guessing. */
   readonly isStrict?: boolean
 }
 
@@ -37,6 +38,7 @@ export function filtersOf(args: Arguments): Selection {
   const nodes = args.options.get('nodelist')
   return {
     users: args.options.has('me') ? [userName()] : listOf(args, 'users', 'uid'),
+    partitions: listOf(args, 'partition'),
     names: listOf(args, 'name', 'jobname'),
     nodes: nodes === undefined ? undefined : expandHostList(nodes),
   }
@@ -58,7 +60,9 @@ export async function selectJobs(
   const { jobs, unknown } = ids
     ? await findJobs(listing, ids, selection)
     : { jobs: await listJobs(context, selection, owners), unknown: [] }
+  const partitions = selection.partitions && (await resolvePartitions(context, selection.partitions, jobs, selection))
   const matching = jobs
+    .filter(({ queue = CLUSTER_NAME }) => partitions?.includes(queue) ?? true)
     .filter(({ owner, name }) => (owners?.includes(owner) ?? true) && (names?.includes(name) ?? true))
     .toSorted((one, other) => one.submittedAtMs - other.submittedAtMs)
   const rows = (await mapBatches(matching, (job) => rowsOf(listing, job, selection))).flat()
@@ -69,6 +73,25 @@ export async function selectJobs(
       (!nodes || (await row.nodes()).some((node) => nodes.includes(node))),
   )
   return { rows: rows.filter((_, index) => areSelected[index]), unknown }
+}
+
+/** Maps each name that is not a queue to the default partition, in which sbatch has put the jobs that asked for it. */
+async function resolvePartitions(
+  context: CommandContext,
+  names: readonly string[],
+  jobs: readonly Pick<Job, 'queue'>[],
+  { isStrict }: Selection,
+): Promise<string[]> {
+  // Jobs outlast a queue that is removed.
+  const known = new Set([
+    CLUSTER_NAME,
+    ...(await fetchQueues(context)).map(({ name }) => name),
+    ...jobs.map(({ queue }) => queue),
+  ])
+  const unknown = names.find((name) => !known.has(name))
+  if (isStrict && unknown !== undefined)
+    throw usageError(`there is no partition ${unknown}; select jobs by number, --name or --state`)
+  return names.map((name) => (known.has(name) ? name : CLUSTER_NAME))
 }
 
 /** Applies an action to every job, even if it fails for some, and then throws one error for all failures. */

@@ -1,6 +1,7 @@
 import type { CommandContext } from '../../../overlay/contract/index.ts'
-import type { Attributes } from '../../../overlay/index.ts'
-import { fetchNodes, requestJson } from '../../client/index.ts'
+import { evaluate, isTrue, parseExpression, scopeOf, type Attributes, type NamedQueue } from '../../../overlay/index.ts'
+import { fetchNodes, requestJson, fetchQueues } from '../../client/index.ts'
+import { CLUSTER_NAME } from '../../slurm/index.ts'
 
 /** Slurm's node states and their abbreviations. */
 export const NODE_STATES = { idle: 'idle', mixed: 'mix', allocated: 'alloc', drained: 'drain', down: 'down' } as const
@@ -16,10 +17,32 @@ export interface SlurmNode {
   readonly diskMib: number
   readonly gres: string
   readonly features: string
+  readonly attributes: Attributes
+}
+
+export type Partition = NamedQueue & { readonly nodes: readonly SlurmNode[] }
+
+/**
+ * Lists the default partition, which has all nodes, and then the named queues. In `names`, one that is not a queue
+ * selects the default partition, as it does in sbatch.
+ */
+export async function listPartitions(context: CommandContext, names?: readonly string[]): Promise<Partition[]> {
+  const [nodes, queues] = await Promise.all([listNodes(context), fetchQueues(context)])
+  const wanted = names?.map((name) => (queues.some((queue) => queue.name === name) ? name : CLUSTER_NAME))
+  const named = queues.map((queue) => {
+    const where = parseExpression(queue.where ?? 'true')
+    return {
+      ...queue,
+      nodes: nodes.filter(({ attributes }) =>
+        isTrue(evaluate(where, { my: scopeOf(attributes), target: scopeOf(attributes) })),
+      ),
+    }
+  })
+  return [{ name: CLUSTER_NAME, nodes }, ...named].filter(({ name }) => wanted?.includes(name) ?? true)
 }
 
 /** Lists the nodes that offer to run jobs, and those that are down or take none, by name. */
-export async function listNodes(context: CommandContext): Promise<SlurmNode[]> {
+async function listNodes(context: CommandContext): Promise<SlurmNode[]> {
   const [offers, known] = await Promise.all([
     requestJson<{ nodes: Attributes[] }>(context, '/offers'),
     fetchNodes(context),
@@ -51,5 +74,6 @@ function nodeOf(attributes: Attributes, unavailable?: 'drained' | 'down'): Slurm
     diskMib: mebibytes('Disk'),
     gres: number('Gpus') > 0 ? `gpu:${number('Gpus')}` : '(null)',
     features: String(attributes['Features'] ?? '(null)'),
+    attributes,
   }
 }

@@ -98,7 +98,7 @@ const FIELDS: ListFields<Line> = {
   NNodes: [8, ({ row }) => row.nodesCount()],
   NodeList: [15, async ({ row }) => (await row.nodes()).join(',') || 'None assigned'],
   NTasks: [8, ofStep(() => 1)],
-  Partition: [10, ofJob(() => CLUSTER_NAME)],
+  Partition: [10, ofJob((row) => row.partition)],
   QOS: [10, ofJob(() => 'normal')],
   Reason: [22, ofJob((row) => (row.isPending ? row.reason() : 'None'))],
   ReqCPUS: [8, cpus],

@@ -17,13 +17,13 @@ export const scancel: Tool = {
   ),
   async run(context, args) {
     const { options, operands } = args
-    const [filters, states, groups] = [filtersOf(args), listOf(args, 'state'), listOf(args, 'partition', 'account')]
+    const [filters, states, accounts] = [filtersOf(args), listOf(args, 'state'), listOf(args, 'account')]
     const ids = operands.length > 0 ? operands : undefined
-    if (![ids, states, groups, ...Object.values(filters)].some((list) => list?.length))
+    if (![ids, states, accounts, ...Object.values(filters)].some((list) => list?.length))
       throw usageError('No job identification provided')
     // Ignoring the filter, as squeue does, would cancel more jobs than the user means.
-    if (groups?.some((name) => name !== CLUSTER_NAME))
-      throw usageError(`every job's partition and account is ${CLUSTER_NAME}; select jobs by number, --name or --state`)
+    if (accounts?.some((name) => name !== CLUSTER_NAME))
+      throw usageError(`every job's account is ${CLUSTER_NAME}; select jobs by number, --name or --state`)
     const signal = signalNamed(options.get('signal') ?? 'KILL')
     const cancels = signal === 'KILL'
     const selection = {

@@ -7,7 +7,7 @@ import { fetchNode, sendJobAction } from '../../client/index.ts'
 import { userName } from '../invocation.ts'
 import type { JobRow } from './job-row.ts'
 import { actOnJobs, invalidJob, mapBatches, MIN_JOB_AGE_MS, selectJobs } from './job-selection.ts'
-import { listNodes, type SlurmNode } from './nodes.ts'
+import { listPartitions, type Partition, type SlurmNode } from './nodes.ts'
 import { longDuration, memoryText, timestamp } from './text.ts'
 import { printLines, type Tool } from './tool.ts'
 
@@ -108,14 +108,15 @@ async function entriesOf(
     if (rows.length === 0) context.output.line('No jobs in the system')
     return mapBatches(rows, jobEntry)
   }
-  if (/^part(itions?)?$/.test(subject)) return [partitionEntry(await listNodes(context))]
+  if (/^part(itions?)?$/.test(subject)) return (await listPartitions(context, name?.split(','))).map(partitionEntry)
   if (!/^nodes?$/.test(subject)) return undefined
-  const nodes = await listNodes(context)
-  if (name === undefined) return nodes.map(nodeEntry)
+  const partitions = await listPartitions(context)
+  const nodes = partitions[0]?.nodes ?? []
+  if (name === undefined) return nodes.map((node) => nodeEntry(node, partitions))
   return expandHostList(name).map((wanted) => {
     const node = nodes.find((one) => one.name === wanted)
     if (!node) throw usageError(`Node ${wanted} not found; see sinfo -N`)
-    return nodeEntry(node)
+    return nodeEntry(node, partitions)
   })
 }
 
@@ -136,7 +137,7 @@ async function jobEntry(row: JobRow): Promise<Entry> {
     { RunTime: longDuration(times.elapsedMs), TimeLimit: await row.timeLimit(longDuration) },
     { SubmitTime: timestamp(row.listed.submittedAtMs) },
     { StartTime: timestamp(await row.startMs()), EndTime: timestamp(times.endMs) },
-    { Partition: CLUSTER_NAME },
+    { Partition: row.partition },
     { NodeList: nodes.join(',') },
     { BatchHost: nodes[0] },
     {
@@ -152,17 +153,23 @@ async function jobEntry(row: JobRow): Promise<Entry> {
   ]
 }
 
-function partitionEntry(nodes: readonly SlurmNode[]): Entry {
+function partitionEntry({ nodes, defaultTimeMs, maxTimeMs, ...queue }: Partition): Entry {
   return [
-    { PartitionName: CLUSTER_NAME },
-    { Default: 'YES' },
-    { DefaultTime: 'NONE', MaxTime: 'UNLIMITED' },
+    { PartitionName: queue.name },
+    { Default: queue.name === CLUSTER_NAME ? 'YES' : 'NO', PriorityTier: queue.priority },
+    {
+      DefaultTime: defaultTimeMs ? longDuration(defaultTimeMs) : 'NONE',
+      MaxTime: maxTimeMs ? longDuration(maxTimeMs) : 'UNLIMITED',
+      MaxNodes: queue.maxNodes,
+      MaxCPUsPerNode: queue.maxCores,
+      MaxMemPerNode: queue.maxMemoryBytes && Math.floor(queue.maxMemoryBytes / 2 ** 20),
+    },
     { Nodes: nodes.map(({ name }) => name).join(',') },
     { State: 'UP', TotalCPUs: nodes.reduce((sum, { cpus }) => sum + cpus, 0), TotalNodes: nodes.length },
   ]
 }
 
-function nodeEntry(node: SlurmNode): Entry {
+function nodeEntry(node: SlurmNode, partitions: readonly Partition[]): Entry {
   return [
     { NodeName: node.name },
     { CPUAlloc: node.allocatedCpus, CPUTot: node.cpus, CPULoad: node.load.toFixed(2) },
@@ -170,6 +177,6 @@ function nodeEntry(node: SlurmNode): Entry {
     { Gres: node.gres },
     { RealMemory: node.memoryMib, FreeMem: node.freeMemoryMib },
     { State: node.state.toUpperCase(), TmpDisk: node.diskMib },
-    { Partitions: CLUSTER_NAME },
+    { Partitions: partitions.flatMap(({ name, nodes }) => (nodes.includes(node) ? name : [])).join(',') },
   ]
 }

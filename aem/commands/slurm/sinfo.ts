@@ -1,11 +1,12 @@
 import { expandHostList } from '../../protocol/index.ts'
 import { CLUSTER_NAME, optionsIn, usageError } from '../../slurm/index.ts'
-import { listNodes, NODE_STATES, type SlurmNode } from './nodes.ts'
+import { listPartitions, NODE_STATES, type Partition, type SlurmNode } from './nodes.ts'
 import { formatOf, printFormatted, type Fields, type Read } from './percent-format.ts'
 import { listOf, type Tool } from './tool.ts'
+import { shortDuration } from './text.ts'
 
-/** The nodes that share a line. */
-type Group = readonly SlurmNode[]
+/** A partition with only those nodes that share a line. */
+type Group = Partition
 
 export const sinfo: Tool = {
   program: 'sinfo',
@@ -17,18 +18,31 @@ export const sinfo: Tool = {
     const format = formatOf(args, FIELDS, defaultFormat(options))
     const names = options.has('nodes') ? expandHostList(options.get('nodes') ?? '') : undefined
     const states = listOf(args, 'states')?.flatMap(statesNamed)
-    const nodes = (await listNodes(context)).filter(
-      ({ name, state }) => (names?.includes(name) ?? true) && (states?.includes(state) ?? true),
-    )
+    const isSelected = ({ name, state }: SlurmNode): boolean =>
+      (names?.includes(name) ?? true) && (states?.includes(state) ?? true)
+    const partitions = await listPartitions(context, listOf(args, 'partition'))
     // Nodes share a line unless they differ in one of these fields. Sizes are otherwise shown as a minimum, as in `8+`.
     const separating = Array.from(options.has('exact') ? 'fGnTtcdemO' : 'fGnTt', (letter) => FIELDS[letter])
     const readers = format.flatMap((part) =>
       typeof part !== 'string' && separating.includes(part.field) ? [part.field[2]] : [],
     )
-    const groups = Map.groupBy(nodes, (node) =>
-      options.has('Node') ? node : JSON.stringify(readers.map((read) => read([node]))),
+    // Without a column that tells partitions apart, each node counts once.
+    const isByPartition = format.some(
+      (part) => typeof part !== 'string' && Array.from('PRLlp', (letter) => FIELDS[letter]).includes(part.field),
     )
-    await printFormatted(context, args, format, groups.size > 0 || options.has('Node') ? [...groups.values()] : [[]])
+    const shown = isByPartition
+      ? partitions
+      : [{ name: CLUSTER_NAME, nodes: [...new Set(partitions.flatMap(({ nodes }) => nodes))] }]
+    const lines = shown.flatMap((partition) => {
+      const groups = Map.groupBy(partition.nodes.filter(isSelected), (node) =>
+        options.has('Node') ? node : JSON.stringify(readers.map((read) => read({ ...partition, nodes: [node] }))),
+      )
+      return (groups.size > 0 || options.has('Node') ? [...groups.values()] : [[]]).map((nodes) => ({
+        ...partition,
+        nodes,
+      }))
+    })
+    await printFormatted(context, args, format, lines)
   },
 }
 
@@ -46,44 +60,44 @@ function statesNamed(name: string): string[] {
 }
 
 const FIELDS: Fields<Group> = {
-  A: ['NodeAI', 'NODES(A/I)', (nodes) => nodeCounts(nodes).slice(0, 2).join('/')],
+  A: ['NodeAI', 'NODES(A/I)', ({ nodes }) => nodeCounts(nodes).slice(0, 2).join('/')],
   a: ['Available', 'AVAIL', () => 'up'],
   C: ['CPUsState', 'CPUS(A/I/O/T)', cpuCounts],
   c: ['CPUs', 'CPUS', least('cpus')],
-  D: ['Nodes', 'NODES', (nodes) => nodes.length],
+  D: ['Nodes', 'NODES', ({ nodes }) => nodes.length],
   d: ['Disk', 'TMP_DISK', least('diskMib')],
   e: ['FreeMem', 'FREE_MEM', least('freeMemoryMib')],
-  F: ['NodeAIOT', 'NODES(A/I/O/T)', (nodes) => nodeCounts(nodes).join('/')],
-  f: ['Features', 'AVAIL_FEATURES', ([node]) => node?.features],
-  G: ['Gres', 'GRES', ([node]) => node?.gres],
-  L: ['DefaultTime', 'DEFAULTTIME', () => 'n/a'],
-  l: ['Time', 'TIMELIMIT', () => 'infinite'],
+  F: ['NodeAIOT', 'NODES(A/I/O/T)', ({ nodes }) => nodeCounts(nodes).join('/')],
+  f: ['Features', 'AVAIL_FEATURES', ({ nodes }) => nodes[0]?.features],
+  G: ['Gres', 'GRES', ({ nodes }) => nodes[0]?.gres],
+  L: ['DefaultTime', 'DEFAULTTIME', ({ defaultTimeMs }) => (defaultTimeMs ? shortDuration(defaultTimeMs) : 'n/a')],
+  l: ['Time', 'TIMELIMIT', ({ maxTimeMs }) => (maxTimeMs ? shortDuration(maxTimeMs) : 'infinite')],
   m: ['Memory', 'MEMORY', least('memoryMib')],
-  N: ['NodeList', 'NODELIST', (nodes) => nodes.map(({ name }) => name).join(',')],
-  n: ['NodeHost', 'HOSTNAMES', ([node]) => node?.name],
+  N: ['NodeList', 'NODELIST', ({ nodes }) => nodes.map(({ name }) => name).join(',')],
+  n: ['NodeHost', 'HOSTNAMES', ({ nodes }) => nodes[0]?.name],
   O: ['CPUsLoad', 'CPU_LOAD', least('load')],
-  P: ['Partition', 'PARTITION', () => `${CLUSTER_NAME}*`],
-  p: ['PriorityTier', 'PRIO_TIER', () => 1],
-  R: ['PartitionName', 'PARTITION', () => CLUSTER_NAME],
-  T: ['StateLong', 'STATE', ([node]) => node?.state ?? 'n/a'],
-  t: ['StateCompact', 'STATE', ([node]) => (node ? NODE_STATES[node.state] : 'n/a')],
+  P: ['Partition', 'PARTITION', ({ name }) => (name === CLUSTER_NAME ? `${name}*` : name)],
+  p: ['PriorityTier', 'PRIO_TIER', ({ priority = 1 }) => priority],
+  R: ['PartitionName', 'PARTITION', ({ name }) => name],
+  T: ['StateLong', 'STATE', ({ nodes }) => nodes[0]?.state ?? 'n/a'],
+  t: ['StateCompact', 'STATE', ({ nodes: [node] }) => (node ? NODE_STATES[node.state] : 'n/a')],
 }
 
 function least(name: 'cpus' | 'diskMib' | 'freeMemoryMib' | 'memoryMib' | 'load'): Read<Group> {
-  return (nodes) => {
+  return ({ nodes }) => {
     const values = new Set(nodes.map((node) => node[name]))
     return values.size === 0 ? 0 : `${Math.min(...values)}${values.size > 1 ? '+' : ''}`
   }
 }
 
 /** Counts allocated, idle, other and all nodes. */
-function nodeCounts(nodes: Group): number[] {
+function nodeCounts(nodes: readonly SlurmNode[]): number[] {
   const allocated = nodes.filter(({ allocatedCpus }) => allocatedCpus > 0).length
   const idle = nodes.filter(({ state }) => state === 'idle').length
   return [allocated, idle, nodes.length - allocated - idle, nodes.length]
 }
 
-function cpuCounts(nodes: Group): string {
+function cpuCounts({ nodes }: Group): string {
   const sum = (count: (node: SlurmNode) => number): number => nodes.reduce((total, node) => total + count(node), 0)
   const [all, allocated] = [sum(({ cpus }) => cpus), sum(({ allocatedCpus }) => allocatedCpus)]
   const idle = sum(({ state, cpus, allocatedCpus }) =>

@@ -62,7 +62,7 @@ const FIELDS: Fields<JobRow> = {
   M: ['TimeUsed', 'TIME', async (row) => shortDuration((await row.times()).elapsedMs)],
   m: ['MinMemory', 'MIN_MEMORY', (row) => row.request().then((request) => request && memoryText(request.memoryBytes))],
   N: ['NodeList', 'NODELIST', async (row) => (await row.nodes()).join(',')],
-  P: ['Partition', 'PARTITION', () => CLUSTER_NAME],
+  P: ['Partition', 'PARTITION', (row) => row.partition],
   Q: ['PriorityLong', 'PRIORITY', (row) => row.description().then((job) => job && (job.priority ?? 0))],
   q: ['QOS', 'QOS', () => 'normal'],
   R: ['ReasonList', 'NODELIST(REASON)', nodesOrReason],

@@ -110,6 +110,7 @@ function show({ output }: CommandContext, jobs: readonly JobSummary[], members: 
       id: shortId(job.id),
       name: job.name,
       state: job.state,
+      queue: job.queue ?? '',
       units: job.unitsCount,
       exit: job.exitCode ?? '',
       submitted: agoText(job.submittedAtMs),
@@ -121,6 +122,7 @@ function show({ output }: CommandContext, jobs: readonly JobSummary[], members: 
     [
       'id',
       'name',
+      ...(jobs.some(({ queue }) => queue) ? ['queue'] : []),
       'state',
       'units',
       'exit',

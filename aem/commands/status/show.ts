@@ -215,6 +215,8 @@ function summaryLines(job: Job & Pick<JobDetails, 'why'>, names: Names): string[
     ['checkpoints', job.checkpoints && checkpointsText(job.checkpoints)],
     ['reserved', job.reserved && `from ${timeText(job.reserved.fromMs)} until ${timeText(job.reserved.untilMs)}`],
     ['run', description && !job.reserved ? commandText(description.run) : undefined],
+    ['shared with', job.allow && names.members.inText(job.allow.join(', '))],
+    ['queue', job.queue],
     ['reservation', description?.reservation],
     ['gpus', description?.gpus && gpusText(description.gpus as GpuRequest)],
     ['exclusive', description?.exclusive ? 'each unit has a whole node' : undefined],

@@ -2,7 +2,7 @@ import { loadMemberNames, RoostError, type MemberNames, type Plain } from '../..
 import type { CommandContext } from '../../../overlay/contract/index.ts'
 import { printableLine } from '../../../lib/terminal/index.ts'
 import type { Why } from '../../service/index.ts'
-import { findJob, readingHeaders, requestJson, shortId } from '../../client/index.ts'
+import { findJob, readingHeaders, requestJson, shortId, withQueue } from '../../client/index.ts'
 import { describeEstimate } from '../../protocol/index.ts'
 
 /** The maximum number of nodes named for each reason. The rest are only counted. */
@@ -42,7 +42,7 @@ async function whyFile(context: CommandContext, file: string): Promise<Why> {
 
 /** Asks the daemon which nodes could run a description that has not been submitted. */
 export async function whyNot(context: CommandContext, description: Plain): Promise<Why> {
-  const body = JSON.stringify({ description })
+  const body = JSON.stringify({ description: await withQueue(context, description) })
   const why = await requestJson<Why>(context, '/why', {
     method: 'POST',
     headers: { 'content-type': 'application/json' },

@@ -71,7 +71,7 @@ export function readResources(resources: Element, { draft, sweep, files }: Conte
     ...Object.fromEntries(totals.map((name) => [name, keep])),
     TotalVirtualMemory: (element) => draft.note(element.origin, 'ignored; use `IndividualVirtualMemory`'),
     TotalDiskSpace: (element) => draft.note(element.origin, 'ignored; use `IndividualDiskSpace`'),
-    QueueName: (element) => draft.note(element.origin, 'ignored; there are no queues to choose from'),
+    QueueName: (element) => draft.note(element.origin, "ignored; choose one of this grid's queues with --queue"),
   })
   const least = (name: string, from = 1): number | undefined => {
     const found = ranges.get(name)

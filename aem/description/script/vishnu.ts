@@ -14,7 +14,7 @@ interface Line {
 /** Directives that are ignored, with their warnings. */
 const NOTES: Readonly<Record<string, string>> = {
   group: 'ignored; there are no groups, and a job belongs to the member who submits it',
-  queue: 'there are no queues, so this is ignored; select nodes with `#ROOST where: ...`',
+  queue: 'ignored; choose a queue with --queue, or nodes with `#ROOST where: ...`',
 }
 
 const KNOWN = [

@@ -27,7 +27,7 @@ export function allocationVariables(order: UnitOrder, coresPerNode: readonly num
   const isMemoryPerNode = !('SLURM_MEM_PER_CPU' in env || 'SLURM_MEM_PER_GPU' in env)
   return {
     SLURM_CLUSTER_NAME: 'roost',
-    SLURM_JOB_PARTITION: 'roost',
+    SLURM_JOB_PARTITION: order.queue?.name ?? 'roost',
     SLURM_JOB_ID: jobNumberOf(jobId),
     SLURM_JOBID: jobNumberOf(jobId),
     SLURM_JOB_RESERVATION: order.reservation,

@@ -102,6 +102,8 @@ export class JobAgent implements Service<JobRequest, JobReply> {
     this.#intake = new SubmissionIntake(env, this.#controllers, this.#archived, {
       ...this.#options,
       quotas: this.#ports.quotas,
+      namedQueues: this.#ports.namedQueues,
+      groupsOf: this.#ports.groupsOf,
     })
     const { frozenMsMax = FROZEN_MS_MAX } = this.#options
     const host = (this.#host = new UnitHost(context, { ...this.#ports, frozenMsMax }))
@@ -462,7 +464,7 @@ export class JobAgent implements Service<JobRequest, JobReply> {
         views: () => this.views(),
       }),
       blocklist: this.#blocklist!,
-      reservationOf: async (jobId: JobId) => this.view(jobId) ?? this.#remoteReservation(jobId),
+      reservationOf: (jobId: JobId) => this.#reservationOf(jobId),
     }
     const controller = new JobController(context, ports, leadership, this.#options)
     const held: HostedController = { leadership, context, controller, isReady: false }
@@ -470,7 +472,9 @@ export class JobAgent implements Service<JobRequest, JobReply> {
     return held
   }
 
-  async #remoteReservation(jobId: JobId): Promise<ReservationView> {
+  async #reservationOf(jobId: JobId): Promise<ReservationView> {
+    const view = this.view(jobId)
+    if (view) return { ...view, allow: view.description.allow }
     if (!this.#ports.remoteReservation) throw jobNotFound(jobId)
     return this.#ports.remoteReservation(jobId)
   }

@@ -12,8 +12,9 @@ import type { JobView, VerifiedSubmission } from '../model/index.ts'
 import type { JobPorts } from '../ports/index.ts'
 import { requireWithinQuota } from '../quota/index.ts'
 import type { ControllerSet } from './controller-set.ts'
+import { requireWithinQueue, type QueuePorts } from '../policy/index.ts'
 
-type IntakeOptions = JobOptions & Pick<JobPorts, 'quotas'>
+type IntakeOptions = JobOptions & QueuePorts & Pick<JobPorts, 'quotas'>
 
 /** Deduplicates verified submissions and hands new ones to the controller for their origin. */
 export class SubmissionIntake {
@@ -48,6 +49,7 @@ export class SubmissionIntake {
         ? this.#controllers.requireInterim()
         : this.#controllers.requireOrigin(submission.controller, this.#runtime.self)
     if (leadership.delegation || isInterim) requireSizeLimit(statement, REPLICATED_STATEMENT_BYTES_MAX)
+    requireWithinQueue(this.#options, verified.owner, submission.description)
     const { quotas } = this.#options
     if (quotas) requireWithinQuota(quotas, verified.owner, submission.description, this.#runtime.wallMs)
     if (!this.#retryable.has(jobId)) verified.consumeNonce()

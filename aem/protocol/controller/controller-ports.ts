@@ -29,6 +29,7 @@ export interface ControllerPorts
       | 'onJobEvent'
       | 'misfitOf'
       | 'quotas'
+      | 'namedQueues'
       | 'readsRanges'
       | 'folderWorkersOf'
       | 'readsRunners'

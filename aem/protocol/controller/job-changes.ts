@@ -2,7 +2,7 @@ import { RoostError } from '../../../overlay/index.ts'
 import { resized, type Requester } from '../actions/index.ts'
 import type { ControlledJob } from '../log/index.ts'
 import { isFinal, runningUnits, type JobEventPayload, type Size } from '../model/index.ts'
-import { JobPolicy, subjectOf } from '../policy/index.ts'
+import { JobPolicy, subjectOf, requireWithinQueue } from '../policy/index.ts'
 import type { ControllerPorts } from './controller-ports.ts'
 
 /** The maximum number of events that a job's owner and programs may send. The job log is never truncated. */
@@ -18,8 +18,13 @@ export async function resizeJob(
   if (job.view.description.array) throw new RoostError('CONFLICT', 'array elements cannot be resized')
   const isChanged = await job.append((view) => {
     const event = resized(view, size, requester)
-    if (event?.type === 'resized' && event.missing > (view.growth?.count ?? 0))
-      new JobPolicy(ports, subjectOf({ ...view, size: runningUnits(view).length + event.missing })).require()
+    if (event?.type === 'resized' && event.missing > (view.growth?.count ?? 0)) {
+      const { owner, description } = view
+      const runningCount = runningUnits(view).length
+      const nodes = runningCount + event.missing
+      new JobPolicy(ports, subjectOf({ ...view, size: nodes })).require()
+      requireWithinQueue(ports, owner, { ...description, nodes }, { ...description, nodes: runningCount })
+    }
     return event
   })
   if (isChanged) job.wakeAll()

@@ -2,7 +2,7 @@ import { policyDenied, RoostError } from '../../../overlay/index.ts'
 import { listText, spanText, utcText, type JobId } from '../base/index.ts'
 import { CHANGE_NAMES, tasksPerNode, type JobChanges, type JobDescription } from '../jobspec/index.ts'
 import { isActive, isFinal, latestStartMs, runningUnits, type JobView } from '../model/index.ts'
-import { JobPolicy, subjectOf } from '../policy/index.ts'
+import { JobPolicy, subjectOf, requireWithinQueue } from '../policy/index.ts'
 import type { JobContext } from '../ports/index.ts'
 import { requireWithinQuota } from '../quota/index.ts'
 import type { ControllerPorts } from './controller-ports.ts'
@@ -87,6 +87,7 @@ export async function requireAllowed(
   const amended = { ...view, description }
   const policy = new JobPolicy(ports, subjectOf(amended))
   policy.require()
+  requireWithinQueue(ports, owner, description, view.description)
   if (ports.quotas) requireWithinQuota(ports.quotas, owner, description, wallMs)
   await requireCoreTime(amended, running, ports, wallMs)
   if (isActive(amended)) return

@@ -45,6 +45,7 @@ export {
   CONTAINERS_ATTRIBUTE,
   IMAGES_ATTRIBUTE,
   ISOLATION_ATTRIBUTE,
+  effectiveWhere,
   needsOf,
   requirementOf,
   OWNER_ONLY_ATTRIBUTE,

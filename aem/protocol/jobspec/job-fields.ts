@@ -31,7 +31,7 @@ import {
   PROCESSES_MAX,
 } from './limits.ts'
 import { readNotify } from './notify.ts'
-import { readReserve, RESERVE_TRY_MS } from './reserve.ts'
+import { readReserve, RESERVE_TRY_MS, readAllow } from './reserve.ts'
 import {
   EXIT_CODE_MAX,
   NODE_LOSS_CHOICES,
@@ -56,6 +56,7 @@ import { readAfterMode, readDeadline, readInstant } from './start-conditions.ts'
 import { readResume } from './resume.ts'
 import { CHILDREN_MAX, readChildren, readParent } from './children.ts'
 import { HEALTH_RETRIES_MAX, PORT_MAX, readService } from './service.ts'
+import { readQueue } from './queue.ts'
 
 /** One field of a parsed job description. */
 export interface JobField {
@@ -318,6 +319,24 @@ export const JOB_FIELDS = {
     },
     read: readNotify,
     parsed: table({ mail: text, web: text, on: texts }, 'on'),
+  },
+  queue: {
+    format: 5,
+    file: {
+      queue: doc(
+        either(verbatim, table({ name: verbatim, where: verbatim }, 'name')),
+        'The name of a queue. roost adds its condition at submission.',
+      ),
+    },
+    read: readQueue,
+    parsed: table({ name: text, where: text }, 'name'),
+  },
+  /** For a reservation: who may use it besides its owner. The client resolves names to an `AccessList`. */
+  allow: {
+    format: 5,
+    file: { allow: doc(list(verbatim), 'The groups and members who may also run jobs in this reservation.') },
+    read: readAllow,
+    parsed: texts,
   },
   /** The id of the reservation to run in. A job file may use a prefix. */
   reservation: {

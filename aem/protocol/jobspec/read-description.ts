@@ -6,11 +6,6 @@ import { PATH_CHARS_MAX } from './limits.ts'
 
 const FIELDS = Object.entries<JobField>(JOB_FIELDS)
 
-/** Planned fields that this version does not support. They get a specific error. */
-const UNSUPPORTED: Readonly<Record<string, string>> = {
-  queue: 'queues',
-}
-
 /**
  * Validates a description parsed from YAML or JSON. Throws `JOB_MALFORMED`, or `JOB_FIELD_UNSUPPORTED` for a planned
  * field. `data.path` locates the error, as in `['limits', 'time']`, and is empty for the whole description. A syntax
@@ -20,7 +15,7 @@ export function readDescription(value: unknown): JobDescription {
   const job = FieldReader.of(value, [], 'a job description must be a mapping with at least `run: ...`')
   const description = readFields(job)
   const { run, reserve, attached, checkpoint, secrets } = description
-  job.refuseOthers(UNSUPPORTED)
+  job.refuseOthers({})
   // Check this after unknown fields, since one of them may be a misspelt `run`.
   if (run === '' && !reserve && !attached)
     throw malformedJob([], 'a job needs `run`: a shell command, or a list of a program and its arguments')

@@ -12,9 +12,17 @@ import { gpuExpressions } from './gpus.ts'
 import { JOB_FORMAT_ATTRIBUTE, jobFormatOf } from './job-format.ts'
 
 /** Returns the job's requirements other than capacity: `where`, plus what its other fields imply. */
-export function requirementOf(description: RequirementFields & Pick<JobDescription, 'where' | 'gpus'>): string {
+export function requirementOf(
+  description: RequirementFields & Pick<JobDescription, 'where' | 'gpus' | 'queue'>,
+): string {
   const implied = [...needsOf(description).map(({ expression }) => expression), ...gpuExpressions(description.gpus)]
-  return implied.reduce((requirement, expression) => `(${requirement}\n) && ${expression}`, description.where)
+  return implied.reduce((requirement, expression) => `(${requirement}\n) && ${expression}`, effectiveWhere(description))
+}
+
+/** Returns the job's `where`, together with the condition of its queue. */
+export function effectiveWhere({ where, queue }: Pick<JobDescription, 'where' | 'queue'>): string {
+  if (queue?.where === undefined) return where
+  return where === 'true' ? queue.where : `(${queue.where}\n) && (${where}\n)`
 }
 
 type RequirementFields = Supervision &

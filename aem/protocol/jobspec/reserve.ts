@@ -1,4 +1,4 @@
-import { parseDurationMs } from '../../../overlay/index.ts'
+import { parseDurationMs, ACCESS_LIST_BOUNDS } from '../../../overlay/index.ts'
 import { readArrangement, type Arrangement } from './arrangement.ts'
 import { malformedJob, type FieldReader } from './fields/index.ts'
 import { RESERVE_FOR_MS_MAX, type Span } from './span.ts'
@@ -16,7 +16,7 @@ export const RESERVE_TRY_MS = 15_000
 const PROGRAM_FIELDS = [
   ...['run', 'array', 'after', 'env', 'limits', 'isolate', 'stage', 'workdir', 'retry', 'on-node-loss'],
   ...['begin', 'deadline', 'hold', 'singleton', 'after-mode'],
-  ...['priority', 'queue-timeout', 'reservation', 'spread', 'pack'],
+  ...['priority', 'queue', 'queue-timeout', 'reservation', 'spread', 'pack'],
 ]
 
 /** Parses `reserve`. Returns undefined if it is not set. */
@@ -36,6 +36,14 @@ export function readReserve(job: FieldReader): Reserve | undefined {
   if (fromMs === undefined || forMs === undefined)
     throw malformedJob(['reserve'], 'a reservation needs a start and a duration: `{ from: ..., for: 2h }`')
   return { fromMs, untilMs: fromMs + forMs, ...arrangement }
+}
+
+/** Parses `allow`. Returns undefined if it names no one. */
+export function readAllow(job: FieldReader): readonly string[] | undefined {
+  const names = job.texts('allow', ACCESS_LIST_BOUNDS)
+  if (names.length === 0) return undefined
+  if (job.take('reserve') === undefined) throw malformedJob(['allow'], 'this field applies only to a reservation')
+  return names
 }
 
 function parseLength(value: unknown): number | undefined {

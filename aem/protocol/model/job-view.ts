@@ -1,4 +1,4 @@
-import { RoostError, type PeerId, type Plain } from '../../../overlay/index.ts'
+import { RoostError, type PeerId, type Plain, type AccessList } from '../../../overlay/index.ts'
 import {
   REASON_CHARS_MAX,
   type JobId,
@@ -163,6 +163,7 @@ export interface Resizing {
 
 /** The part of a reservation's state that is needed to place jobs in it. */
 export interface ReservationView extends Pick<JobView, 'owner' | 'state' | 'reserved'> {
+  readonly allow?: AccessList | undefined
   readonly units: readonly Pick<UnitView, 'state' | 'node' | 'isGivenBack'>[]
 }
 

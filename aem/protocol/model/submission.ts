@@ -232,6 +232,8 @@ export function orderOf(submission: Submission, owner: string, assignment: Assig
     ...(absent && { absent }),
     ...(description.reserve && { reserved: spanOf(description.reserve) }),
     ...(description.reservation !== undefined && { reservation: description.reservation }),
+    ...(description.allow && { allow: description.allow }),
+    ...(description.queue && { queue: { name: description.queue.name } }),
     ...(leaseMs !== undefined && { leaseMs }),
     ...(description.checkpoint !== undefined && { checkpoint: description.checkpoint }),
     ...(saved !== undefined && { saved }),

@@ -1,10 +1,12 @@
 import {
   keyedVolumeGrantShape,
   shape,
+  accessListShape,
   type KeyedVolumeGrant,
   type PeerId,
   type Plain,
   type Shape,
+  type AccessList,
 } from '../../../overlay/index.ts'
 import {
   attemptNumber,
@@ -169,6 +171,11 @@ export interface UnitOrder extends SupervisionOrder, LeaseTerms {
   readonly reserved?: Span
   /** The reservation whose resources the unit uses. The unit is stopped when the reservation ends. */
   readonly reservation?: JobId
+  /** The owner of `reservation`, if that is another member. The worker sets it at confirmation. */
+  readonly reservationOwner?: string
+  /** For a reservation: who may use it besides its owner. */
+  readonly allow?: AccessList
+  readonly queue?: { readonly name: string }
   /** The length of the unit's lease (`worker/leases.ts`). Without one, the unit runs until it exits. */
   readonly leaseMs?: number
   /** Whether the unit's quota grant is a lease, even without `leaseMs` (`worker/unit-grants.ts`). */
@@ -298,6 +305,9 @@ export const unitOrder: Shape<UnitOrder> = shape.record({
   absent: shape.optional(shape.list(unitIndex, NODES_MAX)),
   reserved: shape.optional(spanShape),
   reservation: shape.optional(jobId),
+  reservationOwner: shape.optional(shape.peerId),
+  allow: shape.optional(accessListShape),
+  queue: shape.optional(shape.record({ name: shape.text(200) })),
   leaseMs: shape.optional(leaseMs),
   ...leaseTermsFields,
   hasQuotaLease: shape.optional(shape.boolean),

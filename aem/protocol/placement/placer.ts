@@ -52,7 +52,7 @@ export class Placer {
     this.#leadership = leadership
     this.#queues = new RemoteQueues(context)
     this.#finder = new NodeFinder(context, ports, leadership, this.#queues, { looksAhead })
-    this.quota = ports.quotas && new QuotaGate(context, ports.quotas)
+    this.quota = ports.quotas && new QuotaGate(context, ports.quotas, (job) => this.#finder.reserved.ownerOf(job))
     this.#workers = new WorkerClient(context, leadership, this.#finder, { leaseMs, quota: this.quota })
   }
 

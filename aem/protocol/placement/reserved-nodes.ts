@@ -1,4 +1,4 @@
-import { Semaphore, shuffle, type PeerId } from '../../../overlay/index.ts'
+import { Semaphore, shuffle, grantsAccess, type PeerId } from '../../../overlay/index.ts'
 import { FIND_MS, REPLACE_MS, shorten, utcText, type JobId } from '../base/index.ts'
 import type { ControlledJob } from '../log/index.ts'
 import { isFinal, shortfallOf, runningUnits, type ReservationView } from '../model/index.ts'
@@ -17,7 +17,7 @@ import {
 import { conditionsOf, wantedOf } from '../why/index.ts'
 import { AllowedNodes, JobPolicy, subjectOf } from '../policy/index.ts'
 
-export interface ReservedNodesPorts extends Pick<JobPorts, 'heirOf' | 'policy'> {
+export interface ReservedNodesPorts extends Pick<JobPorts, 'heirOf' | 'groupsOf' | 'policy'> {
   readonly nodes: NodesPort
   /** Looks up a reservation. Rejects if its controller is unreachable. */
   readonly reservationOf: (jobId: JobId) => Promise<ReservationView>
@@ -54,6 +54,7 @@ export class ReservedNodes {
   readonly #ports: ReservedNodesPorts
   /** When each waiting job's reservation starts, in monotonic time. */
   readonly #beginMs = new WeakMap<ControlledJob, number>()
+  readonly #owners = new WeakMap<ControlledJob, { readonly owner: string; readonly untilMs: number }>()
 
   constructor(context: JobContext, ports: ReservedNodesPorts) {
     this.#context = context
@@ -115,10 +116,13 @@ export class ReservedNodes {
     const { reserved, state } = reservation
     if (!reserved) return refused(`${description.reservation} is a job, not a reservation`)
     const [holder, user] = [reservation.owner, owner].map((member) => this.#ports.heirOf?.(member) ?? member)
-    if (holder !== user) return refused('its reservation belongs to another member')
+    if (holder !== user && !grantsAccess(reservation.allow, owner, this.#ports.groupsOf?.(owner)))
+      return refused('its reservation belongs to another member')
     if (isFinal(state) || wallMs >= reserved.untilMs) return refused('its reservation has ended')
     this.#beginMs.set(job, nowMs + reserved.fromMs - wallMs)
     if (wallMs < reserved.fromMs) return `its reservation begins at ${utcText(reserved.fromMs)}`
+    if (holder !== user)
+      this.#owners.set(job, { owner: reservation.owner, untilMs: Math.min(reserved.untilMs, wallMs + REST_MS_MAX) })
     const { count, countMin, taken } = shortfallOf(job.view)
     const conditions = conditionsOf(wantedOf(description)).filter(({ isLive }) => !isLive)
     const isFit = (node: PeerId): boolean => {
@@ -145,6 +149,15 @@ export class ReservedNodes {
     if (job.view.reserved && job.view.placement === 'placed') return REPLACE_MS
     const leftMs = this.beginsInMs(job)
     return leftMs > 0 ? Math.min(leftMs, REST_MS_MAX) : undefined
+  }
+
+  /**
+   * Returns the other member in whose reservation a job was last to be placed. The answer expires, so that a job that
+   * waits for quota looks again whether the reservation has ended.
+   */
+  ownerOf(job: ControlledJob): string | undefined {
+    const known = this.#owners.get(job)
+    return known && this.#context.runtime.wallMs < known.untilMs ? known.owner : undefined
   }
 
   /** Returns the time until a waiting job's reservation begins, which is not positive if it has none or has begun. */

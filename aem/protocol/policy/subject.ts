@@ -62,7 +62,7 @@ export function requestOf(subject: PolicySubject, node: Attributes = {}): Policy
     return { member, action: 'job.reserve', resource: { type: 'Reservation', id: name, attributes } }
   }
   const timeLimitSeconds = limits.timeMs ? Math.ceil(limits.timeMs / 1_000) : NO_TIME_LIMIT_SECONDS
-  const attributes = { ...size, timeLimitSeconds, image, priority, arraySize }
+  const attributes = { ...size, timeLimitSeconds, image, priority, arraySize, queue: job.queue?.name ?? '' }
   return { member, action: 'job.submit', resource: { type: 'Job', id: name, attributes } }
 }
 

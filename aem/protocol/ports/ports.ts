@@ -7,6 +7,7 @@ import type {
   Runtime,
   GpuDevice,
   Quotas,
+  NamedQueue,
 } from '../../../overlay/index.ts'
 import type { JobId } from '../base/index.ts'
 import type { JobDescription } from '../jobspec/index.ts'
@@ -49,6 +50,10 @@ export interface JobPorts {
   readonly heirOf?: (member: string) => string | undefined
   /** Returns whether a member is an admin now. */
   readonly isAdmin?: (member: string) => boolean
+  /** Returns the groups that a member is in now. Default: none. */
+  readonly groupsOf?: ((member: string) => readonly string[]) | undefined
+  /** Returns the queues that admins have defined. Default: none. */
+  readonly namedQueues?: (() => readonly NamedQueue[]) | undefined
   /** Decides who may run what on which node. Default: nothing is forbidden. */
   readonly policy?: PlacementPolicy | undefined
   /** Returns whether this node stores a job's log, regardless of which node controls it. */

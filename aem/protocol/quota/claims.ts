@@ -14,6 +14,25 @@ export function claimOfUnit(order: UnitOrder): Omit<ComputeClaim, 'accounts' | '
   return { id, cores, gpus: total, unitsCount, ...durationOf(jobId, reserved, limits.timeMs) }
 }
 
+/** Returns the accounts of a job's owner, except those that already pay for the reservation that it runs in. */
+export function chargedAccounts(
+  { rules }: Quotas,
+  {
+    owner,
+    reservation,
+    reservationOwner = owner,
+  }: {
+    readonly owner: string
+    readonly reservation?: string | undefined
+    readonly reservationOwner?: string | undefined
+  },
+): ComputeClaim['accounts'] {
+  const accounts = rules.computeAccounts(owner)
+  if (reservation === undefined) return accounts
+  const paying = rules.computeAccounts(reservationOwner)
+  return accounts.filter(({ key }) => !paying.some((account) => account.key === key))
+}
+
 /** Returns the least that a unit can count as. Exclusive use and shares of a GPU depend on the node. */
 export function leastSizeOf({ cores, gpus }: JobDescription): QuotaSize {
   return { cores, gpus: (gpus?.count ?? 0) * (gpus?.memoryBytes ? 1 : QUOTA_SCALES.gpus) }

@@ -3,7 +3,7 @@ import { AVOID_MS, Waker } from '../base/index.ts'
 import type { ControlledJob } from '../log/index.ts'
 import { needsNodes, shortfallOf, inTurn } from '../model/index.ts'
 import { inBackground, reasonOf, unlessStopping, type JobContext } from '../ports/index.ts'
-import { durationOf, leastSizeOf, type QuotaSize } from './claims.ts'
+import { durationOf, leastSizeOf, chargedAccounts, type QuotaSize } from './claims.ts'
 
 /** How often a queue asks the ledger. The end of one of this controller's jobs restarts the backoff. */
 const POLL_BACKOFF = { firstMs: 50, lastMs: 1_000 } as const
@@ -36,6 +36,7 @@ interface Queue {
 export class QuotaGate {
   readonly #context: JobContext
   readonly #quotas: Quotas
+  readonly #reservationOwnerOf: (job: ControlledJob) => string | undefined
   readonly #queues = new Map<string, Queue>()
   readonly #checks = new Map<string, Promise<QuotaObstacle | undefined>>()
   readonly #queueOf = new WeakMap<ControlledJob, Queue>()
@@ -43,14 +44,15 @@ export class QuotaGate {
   readonly #sizes = new WeakMap<ControlledJob, QuotaSize & { readonly untilMs: number }>()
   readonly #refused = new WeakSet<ControlledJob>()
 
-  constructor(context: JobContext, quotas: Quotas) {
+  constructor(context: JobContext, quotas: Quotas, reservationOwnerOf: (job: ControlledJob) => string | undefined) {
+    this.#reservationOwnerOf = reservationOwnerOf
     this.#context = context
     this.#quotas = quotas
   }
 
-  /** Returns whether a job counts against a quota. A job in a reservation does not, because the reservation does. */
-  applies({ view }: ControlledJob): boolean {
-    return view.description.reservation === undefined && this.#quotas.rules.computeAccounts(view.owner).length > 0
+  /** Returns whether a job is known to count against a quota. */
+  applies(job: ControlledJob): boolean {
+    return this.#accountsOf(job).length > 0
   }
 
   /** Runs a placement if the quota allows it. Otherwise returns the obstacle, and wakes the job when that is gone. */
@@ -158,7 +160,7 @@ export class QuotaGate {
   async #check(job: ControlledJob): Promise<QuotaObstacle | undefined> {
     const { settlingMs } = this.#quotas
     if (settlingMs > 0) await this.#context.sleep(settlingMs)
-    const accounts = this.#quotas.rules.computeAccounts(job.view.owner)
+    const accounts = this.#accountsOf(job)
     if (accounts.length === 0) return undefined
     const claim = { id: job.id, accounts, unitsCount: 1, isLeased: true, isHeld: false, ...this.#demandOf(job) }
     try {
@@ -174,8 +176,17 @@ export class QuotaGate {
     }
   }
 
+  #accountsOf(job: ControlledJob): ComputeClaim['accounts'] {
+    const { owner, description } = job.view
+    return chargedAccounts(this.#quotas, {
+      owner,
+      reservation: description.reservation,
+      reservationOwner: this.#reservationOwnerOf(job),
+    })
+  }
+
   #keyOf(job: ControlledJob): string {
-    return JSON.stringify([job.view.owner, this.#demandOf(job)])
+    return JSON.stringify([job.view.owner, job.view.description.reservation, this.#demandOf(job)])
   }
 
   /** Returns the total of the units that the job needs at once. */

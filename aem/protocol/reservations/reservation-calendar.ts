@@ -1,4 +1,4 @@
-import type { Runtime } from '../../../overlay/index.ts'
+import type { Runtime, AccessList } from '../../../overlay/index.ts'
 import { utcText, type JobId, type UnitId } from '../base/index.ts'
 import {
   fits,
@@ -26,6 +26,8 @@ export interface Reserved extends Demand {
   readonly jobId: JobId
   readonly owner: string
   readonly span: Span
+  /** Who may use it besides its owner. A hold has none, because it is not signed. */
+  readonly allow?: AccessList | undefined
 }
 
 /** A unit with resources on this node. `within` is the reservation that it runs in. */
@@ -102,12 +104,12 @@ export class ReservationCalendar {
   }
 
   /** Confirms a hold. Returns the reason if it cannot. */
-  confirm(unitId: UnitId, { jobId, owner, span, ...needed }: Reserved): string | undefined {
+  confirm(unitId: UnitId, { jobId, owner, span, allow, ...needed }: Reserved): string | undefined {
     const held = this.get(unitId)
     if (!held) return 'the unit has no hold, or its hold has expired'
     const isHeld = fits(needed, held) && span.fromMs === held.span.fromMs && span.untilMs === held.span.untilMs
     if (!isHeld || owner !== held.owner) return 'the hold does not match the signed reservation'
-    this.restore(unitId, { ...resourcesOf(assignGpus(needed, held)), jobId, owner, span })
+    this.restore(unitId, { ...resourcesOf(assignGpus(needed, held)), jobId, owner, span, allow })
     return undefined
   }
 

@@ -1,6 +1,6 @@
 import type { Coverage, PeerId, Runtime } from '../../../overlay/index.ts'
 import type { Shortfall } from '../model/index.ts'
-import { needsOf, unitSizeOf, type JobDescription } from '../jobspec/index.ts'
+import { needsOf, unitSizeOf, effectiveWhere, type JobDescription } from '../jobspec/index.ts'
 import { conditionsOf, type Wanted } from './condition.ts'
 import { groupVerdicts, type Group } from './group.ts'
 import { headlineOf, isMatching, relaxationOf, talliesOf, type Relaxation, type Tally } from './headline.ts'
@@ -81,9 +81,9 @@ export function explain(
 }
 
 export function wantedOf(description: JobDescription): Wanted {
-  const { where, nodes, arrangement, reserve, limits } = description
+  const { nodes, arrangement, reserve, limits } = description
   return {
-    where,
+    where: effectiveWhere(description),
     needs: needsOf(description),
     nodes,
     arrangement: arrangement ?? reserve,

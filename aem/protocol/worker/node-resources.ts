@@ -1,8 +1,8 @@
-import { RoostError, type PeerId } from '../../../overlay/index.ts'
+import { RoostError, grantsAccess, type PeerId } from '../../../overlay/index.ts'
 import { parseUnitId, shorten, type JobId, type UnitId } from '../base/index.ts'
 import { HOLD_MS_MAX, allocatedTo, type Claim, type JobReply, type UnitOrder } from '../model/index.ts'
 import { pauseFor, type JobPorts, type JobContext } from '../ports/index.ts'
-import { RESERVED_COUNT_MAX, type Present } from '../reservations/index.ts'
+import { RESERVED_COUNT_MAX, type Present, type Reserved } from '../reservations/index.ts'
 import {
   fits,
   assignGpus,
@@ -129,7 +129,7 @@ export class NodeResources {
       ...(next && { next }),
       promises: allocations.map((unit) => allocationOf(unit.order, startOf(unit))),
       ...(reserved.length > 0 && {
-        reserved: reserved.map(({ span, jobId: _jobId, ...one }) => ({ ...one, ...span })),
+        reserved: reserved.map(({ span, jobId: _jobId, allow: _allow, ...one }) => ({ ...one, ...span })),
       }),
     }
   }
@@ -195,14 +195,17 @@ export class NodeResources {
     const need = this.inventory.demandOf({ memoryBytes: 0, ...order })
     const held = span ? this.reserved.calendar.get(unitId) : this.#allocations.get(unitId, nowMs)
     const reason = span
-      ? this.reserved.calendar.confirm(unitId, { ...need, jobId, owner, span })
+      ? this.reserved.calendar.confirm(unitId, { ...need, jobId, owner, span, allow: order.allow })
       : (this.#ports.launcher.refusalFor?.(order) ??
         this.#jobBlocker(jobId, owner) ??
         this.#lendingBlocker(need) ??
         this.#confirmBlocker(order) ??
         this.#allocations.confirm(unitId, need, nowMs, order.reservation))
-    if (reason === undefined) this.claims.confirmed(unitId)
-    return reason ?? this.inventory.completeOrder(order, assignGpus(need, held!))
+    if (reason !== undefined) return reason
+    this.claims.confirmed(unitId)
+    const complete = this.inventory.completeOrder(order, assignGpus(need, held!))
+    const foreign = this.#foreignReservation(order)
+    return foreign ? { ...complete, reservationOwner: foreign.owner } : complete
   }
 
   /** Returns why a unit may not keep its resources for a longer time limit, which may be infinite. */
@@ -313,14 +316,23 @@ export class NodeResources {
   }
 
   /** Repeats the start checks at confirmation, when the unit's owner has been verified. */
-  #confirmBlocker({ owner, limits, reservation }: UnitOrder): string | undefined {
+  #confirmBlocker(order: UnitOrder): string | undefined {
+    const { owner, limits, reservation } = order
     if (reservation === undefined) return this.maintenance.startBlocker({ limitMs: limits.timeMs })
-    const reserved = this.reserved.calendar.list.find(({ jobId }) => jobId === reservation)
-    if (reserved && reserved.owner !== owner && this.#ports.heirOf?.(reserved.owner) !== owner)
+    const foreign = this.#foreignReservation(order)
+    if (foreign && !grantsAccess(foreign.allow, owner, this.#ports.groupsOf?.(owner)))
       throw new RoostError('DENIED', `reservation ${reservation} belongs to another member`)
-    return reserved
+    return this.reserved.calendar.list.some(({ jobId }) => jobId === reservation)
       ? this.maintenance.startBlocker({ limitMs: 0 })
       : 'its reservation has ended or does not include this node'
+  }
+
+  /** Returns the reservation that a unit asks for, if it belongs to another member. */
+  #foreignReservation({ owner, reservation }: UnitOrder): Reserved | undefined {
+    if (reservation === undefined) return undefined
+    return this.reserved.calendar.list.find(
+      (one) => one.jobId === reservation && one.owner !== owner && this.#ports.heirOf?.(one.owner) !== owner,
+    )
   }
 
   #nodeState(): NodeState {

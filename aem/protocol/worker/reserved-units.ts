@@ -120,5 +120,5 @@ export interface ReservedUnitsNode extends ReservingNode {
 
 /** Returns the calendar entry for a reservation's unit. */
 export function reservedBy(order: UnitOrder): Reserved {
-  return { jobId: order.jobId, owner: order.owner, ...allocatedTo(order), span: order.reserved! }
+  return { jobId: order.jobId, owner: order.owner, ...allocatedTo(order), span: order.reserved!, allow: order.allow }
 }

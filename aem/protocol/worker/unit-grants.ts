@@ -9,7 +9,7 @@ import {
 import { LEASE_RENEWALS, shorten, Waker, unitIdOf, type UnitExit, type UnitId } from '../base/index.ts'
 import type { JobReply, UnitOrder } from '../model/index.ts'
 import { inBackground, retryForever, type JobContext, type JobPorts } from '../ports/index.ts'
-import { claimOfUnit, GrantChannel, SlotGrant, type GrantHolder } from '../quota/index.ts'
+import { chargedAccounts, claimOfUnit, GrantChannel, SlotGrant, type GrantHolder } from '../quota/index.ts'
 import { startOf, type UnitRecord } from './unit-record.ts'
 
 /** How long before its grant ends a unit gets TERM. KILL follows at the end. */
@@ -75,9 +75,9 @@ export class UnitGrants {
     })
   }
 
-  /** Returns whether a unit needs a grant. One that runs in a reservation is covered by the reservation's. */
-  applies({ owner, reservation }: UnitOrder): boolean {
-    return reservation === undefined && this.#parts.quotas.rules.computeAccounts(owner).length > 0
+  /** Returns whether a unit needs a grant. */
+  applies(order: UnitOrder): boolean {
+    return chargedAccounts(this.#parts.quotas, order).length > 0
   }
 
   /** Takes the grant for a new unit. Returns the order to confirm, or the refusal. Follow it with `track` or `abort`. */
@@ -177,7 +177,8 @@ export class UnitGrants {
   /** Returns the grant of a unit whose processes have ended. A reservation's grant lasts until its last job has. */
   release(unit: UnitRecord): void {
     const reservation = unit.order.reserved ? unit.order.jobId : unit.order.reservation
-    if (reservation === undefined) return this.#drop(unit)
+    if (!unit.order.reserved) this.#drop(unit)
+    if (reservation === undefined) return
     const parts = [...this.#grants.keys()].filter(({ order }) => order.jobId === reservation)
     const isInUse = (): boolean =>
       [...this.#parts.units.values()].some(({ order, hasEnded }) => order.reservation === reservation && !hasEnded)
@@ -317,7 +318,7 @@ export class UnitGrants {
   }
 
   #claimOf(order: UnitOrder, isHeld: boolean): ComputeClaim {
-    const accounts = this.#parts.quotas.rules.computeAccounts(order.owner)
+    const accounts = chargedAccounts(this.#parts.quotas, order)
     return { ...claimOfUnit(order), accounts, isLeased: this.#isLeased(order), isHeld }
   }
 
@@ -332,8 +333,8 @@ export class UnitGrants {
     return order.frozenMsMax !== undefined && this.#isLeased(order)
   }
 
-  #isMetered({ owner }: UnitOrder): boolean {
-    return this.#parts.quotas.rules.computeAccounts(owner).some(({ coreHours }) => coreHours !== undefined)
+  #isMetered(order: UnitOrder): boolean {
+    return chargedAccounts(this.#parts.quotas, order).some(({ coreHours }) => coreHours !== undefined)
   }
 
   #isLeased({ leaseMs, hasQuotaLease = false, reserved, attached }: UnitOrder): boolean {

@@ -1,7 +1,15 @@
 import type { Nodes } from '../../../overlay/contract/index.ts'
 import type { Crypto, PeerId } from '../../../overlay/index.ts'
 import type { BackEnd } from '../../execution/index.ts'
-import type { LogGroups, CheckStatement, JobAgent, JobPolicy, JobPorts, JobView } from '../../protocol/index.ts'
+import type {
+  LogGroups,
+  CheckStatement,
+  JobAgent,
+  JobPolicy,
+  JobPorts,
+  JobView,
+  JobDescription,
+} from '../../protocol/index.ts'
 import type { InputReplication } from '../../data/staging/service/index.ts'
 import type { InputFiles } from '../../data/store/index.ts'
 import type { DiskArchive } from '../../store/index.ts'
@@ -26,6 +34,8 @@ export interface ApiDependencies {
   readonly remoteJobs: RemoteJobs
   readonly sessions: ExecSessions
   readonly policyOf: (job: Pick<JobView, 'owner' | 'description'>) => JobPolicy
+  /** Throws unless the job's named queue admits it. */
+  readonly requireWithinQueue: (owner: string, description: JobDescription) => void
   readonly sendsMail: boolean
   readonly misfitOf: JobPorts['misfitOf']
   /** Whether this node can access volumes. */

@@ -260,6 +260,7 @@ export function summaryOf(view: JobView, nodes: ApiDependencies['nodes']): JobSu
   const { id, owner, state, controller, description, array, reserved } = view
   const reason = describePause(view, (node) => nodes.get(node)) ?? view.reason
   const { submittedAtMs, startedAtMs, endedAtMs, exitCode } = view
+  const { queue, allow } = description
   const volumes = endedAtMs === undefined ? volumesOf(description) : []
   return {
     id,
@@ -272,6 +273,8 @@ export function summaryOf(view: JobView, nodes: ApiDependencies['nodes']): JobSu
     controller,
     unitsCount: array ? array.indexes.length * description.nodes : unitsCountOf(view),
     ...(reserved && { reserved: { ...reserved } }),
+    ...(queue && { queue: queue.name }),
+    ...(allow && { allow: [...allow] }),
     ...(volumes.length > 0 && { volumes: [...volumes] }),
     submittedAtMs,
     ...(startedAtMs !== undefined && { startedAtMs }),

@@ -34,7 +34,7 @@ const NO_MAIL = 'this node is not set up to send mail; see `plugins.aem.mail` in
 type Dependencies = SubmitDependencies & {
   readonly audit?: Audit | undefined
   readonly earlySearch?: { start(description: JobDescription): void }
-} & Pick<ApiDependencies, 'sendsMail' | 'nodes' | 'misfitOf'>
+} & Pick<ApiDependencies, 'sendsMail' | 'nodes' | 'misfitOf' | 'remoteJobs'>
 
 /** Receives submissions, and forwards them if another node leads the job log. */
 export class SubmitApi {
@@ -71,6 +71,7 @@ export class SubmitApi {
       return submitted(view, view.controller)
     }
     logGroups.admit(verified.submission.description)
+    await this.#admitToReservation(verified)
     const late = AbortSignal.timeout(LEADER_WAIT_MS_MAX)
     const jobId = jobIdOf(form.statement, crypto)
     for (;;) {
@@ -123,6 +124,15 @@ export class SubmitApi {
       lacksOnlyModules && 'to run it without its modules, cancel it and submit with --ignore-modules',
     ]
     return warnings.filter(Boolean).join('\n')
+  }
+
+  /** Refuses a job in another member's reservation if an older replica, which would cancel it, could come to control it. */
+  async #admitToReservation({ owner, submission: { description } }: VerifiedSubmission): Promise<void> {
+    const { logGroups, self, remoteJobs } = this.#dependencies
+    if (description.reservation === undefined || logGroups.replicasWithoutUpdates(self).length === 0) return
+    // The controller reports a reservation that cannot be found.
+    const reservation = await remoteJobs.reservation(description.reservation).catch(() => undefined)
+    if (reservation?.allow && reservation.owner !== owner) logGroups.admit({ ...description, allow: reservation.allow })
   }
 
   /** Rejects a submission forwarded by a submit node that wrongly believes this node leads its job log. */

@@ -69,6 +69,7 @@ export interface WhyDependencies {
   readonly self: PeerId
   readonly readers: ApiDependencies['readers']
   readonly policyOf: ApiDependencies['policyOf']
+  readonly requireWithinQueue: ApiDependencies['requireWithinQueue']
   readonly nodes: Host['nodes']
   readonly runtime: Host['runtime']
   readonly agent: Pick<
@@ -166,6 +167,7 @@ export class JobExplainer {
   async ofDescription(raw: unknown, call: ApiRequest): Promise<Why> {
     if (call.caller.via === 'peer') throw new RoostError('DENIED', 'send this request to your local node')
     const [description, owner] = [readDescription(raw), call.caller.member?.id]
+    if (owner !== undefined) this.#dependencies.requireWithinQueue(owner, description)
     const policy = owner === undefined ? undefined : this.#dependencies.policyOf({ owner, description })
     const why = whyOf(await this.#explain(description, call, { policy }))
     const warnings = await attributeWarnings(description, this.#dependencies.nodes)

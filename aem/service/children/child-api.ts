@@ -2,7 +2,7 @@ import { randomBytes } from 'node:crypto'
 import { posix } from 'node:path'
 import { encode } from 'cborg'
 import type { Caller, Host, SignedStatement } from '../../../overlay/contract/index.ts'
-import { NONCE_BYTES, RoostError, type PeerId, type Plain } from '../../../overlay/index.ts'
+import { NONCE_BYTES, RoostError, type PeerId, type Plain, type NamedQueue } from '../../../overlay/index.ts'
 import { SEND_FOLDER_ACTION } from '../../data/folders/index.ts'
 import { readChunkMessage } from '../../data/folders/service/index.ts'
 import {
@@ -97,6 +97,8 @@ export class ChildApi {
       case 'GET /folders/shared':
         return Response.json(this.#locate(call))
       case 'GET /folders/chunking':
+      case 'GET /queues':
+        return Response.json({ queues: this.#queuesFor(call) })
       case 'GET /offers':
       case 'GET /limits':
       case 'POST /why':
@@ -145,6 +147,13 @@ export class ChildApi {
     const body = { sha256, controller: call.leadership.origin }
     const statement = encodeStatement(this.#sign(call, SEND_FOLDER_ACTION, body))
     return this.#dispatch(call, { asPeer: true, body: encode({ ...message, statement }) })
+  }
+
+  /** Lists the queues with their default priority lowered to the parent's, which a child may not exceed. */
+  #queuesFor({ submission: { description, controller } }: Call): NamedQueue[] {
+    const { priority } = grantBodyOf(description, controller)
+    const queues = this.#dependencies.host.trust.members?.queues?.() ?? []
+    return queues.map((queue) => ((queue.priority ?? 0) > priority ? { ...queue, priority } : queue))
   }
 
   /** Lets a child run in place below the directory in which its parent does. */

@@ -94,12 +94,14 @@ export function ownJob(view: JobView): Job {
     update,
     ...visible
   } = view
-  const { name, labels, parent } = view.description
+  const { name, labels, queue, allow, parent } = view.description
   return {
     ...(structuredClone(visible) as Omit<Job, 'name' | 'labels' | 'array'>),
     number: jobNumberOf(view.id),
     name,
     labels: { ...labels },
+    ...(queue && { queue: queue.name }),
+    ...(allow && { allow: [...allow] }),
     ...(update && { changes: { ...update.changes } }),
     ...(parent && { parent: parent.job }),
     ...(array && { array: { count: array.indexes.length, groups: [...groupsOf(array)] } }),

@@ -48,6 +48,14 @@ export const routes = {
     access: { callers: LOCAL_OR_PEER, scope: 'read' },
     responses: json(z.object({ statementBytesMax: z.int() }), 'The maximum size of a signed job'),
   }),
+  queues: route('GET /queues', {
+    summary: 'List the named queues, as the node that takes submissions knows them',
+    access: { callers: LOCAL_OR_PEER, scope: 'read' },
+    responses: json(
+      z.object({ queues: z.array(z.object({ name: z.string() })) }),
+      'The queues, with the settings that `GET /vo/queues` describes',
+    ),
+  }),
   avoided: route('GET /avoided', {
     summary: 'List the nodes that are blocklisted after repeated job failures',
     access: { callers: LOCAL_OR_PEER, scope: 'read' },
@@ -100,7 +108,7 @@ export const routes = {
 }
 
 /** Returns the routes that explain scheduling and report load and usage. */
-export function diagnosticRoutes({ explainer, accounts, watch, limits }: RouteHandlers) {
+export function diagnosticRoutes({ explainer, accounts, watch, limits, namedQueues }: RouteHandlers) {
   return createRouter()
     .openapi(routes.why, async (context) =>
       context.json(await explainer.ofJob(jobPrefix(context.req.valid('param').id), requestOf(context)), 200),
@@ -109,6 +117,7 @@ export function diagnosticRoutes({ explainer, accounts, watch, limits }: RouteHa
       context.json(await explainer.ofDescription(context.req.valid('json').description, requestOf(context)), 200),
     )
     .openapi(routes.offers, async (context) => context.json({ nodes: await explainer.offers(requestOf(context)) }, 200))
+    .openapi(routes.queues, (context) => context.json({ queues: [...namedQueues()] }, 200))
     .openapi(routes.limits, (context) => context.json(limits, 200))
     .openapi(routes.avoided, async (context) => context.json(await explainer.avoided(requestOf(context)), 200))
     .openapi(routes.forgive, async (context) =>

@@ -1,6 +1,6 @@
 import type { Context } from 'hono'
 import type { RouteBindings } from '../../../overlay/contract/index.ts'
-import { RoostError } from '../../../overlay/index.ts'
+import { RoostError, type NamedQueue } from '../../../overlay/index.ts'
 import type { StepService } from '../../execution/index.ts'
 import type { NoticeSender } from '../../notices/index.ts'
 import { isJobId, parseUnitId, splitElement } from '../../protocol/index.ts'
@@ -28,6 +28,7 @@ import type { LazySavedFiles } from '../../data/resume/service/index.ts'
 /** The services that handle the job routes. */
 export interface RouteHandlers {
   readonly limits: { readonly statementBytesMax: number }
+  readonly namedQueues: () => readonly NamedQueue[]
   readonly submissions: SubmitApi
   readonly jobs: JobApi
   readonly events: EventApi

@@ -80,6 +80,7 @@ export {
   type PolicySurface,
   type PolicyTestReport,
 } from './policy-routes.ts'
+export { queueRoutes, type QueueChange, type QueueSurface } from './queue-routes.ts'
 export { quotaRoutes, type QuotaChange, type QuotaReport, type QuotaSurface } from './quota-routes.ts'
 export {
   sessionRoutes,

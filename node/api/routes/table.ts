@@ -13,6 +13,7 @@ import { routes as health } from './health-routes.ts'
 import { routes as lending } from './lending-routes.ts'
 import { routes as machine } from './machine-routes.ts'
 import { routes as policy } from './policy-routes.ts'
+import { routes as queue } from './queue-routes.ts'
 import { routes as quota } from './quota-routes.ts'
 import { routes as recovery } from './recovery-routes.ts'
 import { routes as search } from './search-routes.ts'
@@ -53,6 +54,7 @@ export const CORE_ROUTES: RouteTable = routeTable(
   lending,
   machine,
   policy,
+  queue,
   quota,
   recovery,
   search,

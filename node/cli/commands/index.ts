@@ -67,6 +67,7 @@ export const actions = {
 
 export const loadPolicyActions = (): Promise<typeof import('./policy.ts')> => import('./policy.ts')
 export const loadAccountActions = (): Promise<typeof import('./accounts/index.ts')> => import('./accounts/index.ts')
+export const loadQueueActions = (): Promise<typeof import('./queue.ts')> => import('./queue.ts')
 export const loadQuotaActions = (): Promise<typeof import('./quota.ts')> => import('./quota.ts')
 export const loadVoActions = (): Promise<typeof import('./vo.ts')> => import('./vo.ts')
 export const loadContextActions = (): Promise<typeof import('./context.ts')> => import('./context.ts')

@@ -3,6 +3,7 @@ import type { Action } from '../action.ts'
 import { loadVoActions, actions } from '../commands/index.ts'
 import { withListing } from './listing.ts'
 import { addQuotaCommands } from './quota.ts'
+import { addQueueCommands } from './queue.ts'
 
 /** Declares the membership commands under `roost vo`. */
 export function addMembershipCommands(
@@ -68,6 +69,7 @@ export function addMembershipCommands(
     .argument('<members...>')
     .action(run('removeFromGroup'))
   addQuotaCommands(vo, lazily, examples)
+  addQueueCommands(vo, lazily, examples)
   withListing(vo.command('tickets'), run('tickets'), examples)
     .description('list open tickets, or cancel one')
     .addHelpText('after', examples('vo tickets --all'))

@@ -60,7 +60,7 @@ describe('reports errors with their position', () => {
     ['a bad value', 'run: date\nnodes: many', 'JOB_MALFORMED', 2, 8],
     ['a bad value in a list', 'run: date\nstage:\n  in:\n    - ok\n    - ../escape', 'JOB_MALFORMED', 5, 7],
     ['a table where text belongs', 'run: date\nname:\n  first: a', 'JOB_MALFORMED', 2, 1],
-    ['an unsupported field', 'run: date\nqueue: 3', 'JOB_FIELD_UNSUPPORTED', 2, 1],
+    ['an unsupported field', 'run: date\nlimits: { cpu: 3 }', 'JOB_FIELD_UNSUPPORTED', 2, 11],
     ['an array that names an index twice', 'run: date\narray: 1-9,5', 'JOB_MALFORMED', 2, 8],
     ['two documents', 'run: date\n---\nrun: again', 'JOB_MALFORMED', 3, 1],
     ['a tag of another schema', 'run: !!js/function x', 'JOB_MALFORMED', 1, 6],

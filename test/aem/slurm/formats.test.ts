@@ -40,7 +40,7 @@ test.each([
   ['--name=', scancel, 'No job identification provided'],
   ['', scancel, 'Invalid job id specified'],
   ['hold ', scontrol, 'Invalid job id specified'],
-  ['-p gpu', scancel, "every job's partition and account is roost"],
+  ['-A lab', scancel, "every job's account is roost"],
   ['-s USR3 1', scancel, 'unknown signal'],
   ['update JobId=1', scontrol, 'is not available'],
   ['--wrap=true job.sh', sbatch, 'either a script or --wrap'],

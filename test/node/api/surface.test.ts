@@ -58,6 +58,7 @@ beforeEach(() => {
     recovery: undefined as never,
     policies: {} as never,
     quotas: {} as never,
+    queues: {} as never,
     audit: {} as never,
     webConsole: {} as never,
     vo: {} as never,

@@ -70,7 +70,7 @@ function read(lines: readonly Line[], job: Translation): void {
     pe: (value) => readSlots(value, job),
     q: (queue) => {
       given.queue = queue
-      job.ignore()
+      job.selectQueue(queue)
     },
     r: (value) => job.toggle('no-requeue', !isYes(value)),
     S: (shell) => (job.shell = shell),

@@ -92,7 +92,10 @@ function read(lines: readonly Line[], job: Translation): void {
       job.set('exclusive')
     },
     P: remember('LSB_PROJECT_NAME'),
-    q: remember('LSB_QUEUE'),
+    q: (queue) => {
+      job.variables['LSB_QUEUE'] = quote(queue)
+      job.selectQueue(queue)
+    },
     R: (text) => readRequirement(text, job, gpus),
     'r rn': () => job.toggle('no-requeue', job.origin.name === '-rn'),
     U: (id) => job.set('reservation', id),

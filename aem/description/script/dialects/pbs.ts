@@ -58,7 +58,7 @@ function read(lines: readonly Line[], job: Translation): void {
     N: (name) => job.set('job-name', name),
     q: (queue) => {
       given.queue = queue
-      job.ignore()
+      job.selectQueue(queue)
     },
     r: (value) => job.toggle('no-requeue', !isYes(value)),
     S: (shells) => (job.shell = shells.split(/[@,]/)[0]),

@@ -103,6 +103,12 @@ export class Translation {
     this.ignored.push(this.origin)
   }
 
+  /** Selects a queue if the grid defines it, and ignores the directive otherwise. */
+  selectQueue(name: string): void {
+    if (this.invocation.queues?.()?.some((queue) => queue.name === name)) this.set('partition', name)
+    else this.ignore()
+  }
+
   /** Warns about a resource or feature that only the original cluster defines. */
   ignoreSelector(text: string): void {
     this.note(`\`${text}\` is ignored; to choose nodes, add \`#ROOST where: ...\``)

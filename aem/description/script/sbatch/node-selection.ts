@@ -22,11 +22,11 @@ export class NodeSelection {
   readonly #hostsOption: string
   readonly #hosts: readonly string[]
 
-  /** `where` is the job's own expression, if it has one. */
-  constructor(options: Options, invocation: ReadOptions, where: unknown) {
+  /** `conditions` are the expressions of the job and its queue, if they have any. */
+  constructor(options: Options, invocation: ReadOptions, conditions: readonly unknown[]) {
     this.#options = options
     this.#invocation = invocation
-    this.#conditions = typeof where === 'string' ? [where] : []
+    this.#conditions = conditions.filter((one) => typeof one === 'string')
     this.#hostsOption = options.has('nodefile') ? 'nodefile' : 'nodelist'
     this.#hosts = this.#readHosts(this.#hostsOption)
     this.#constraint = options.with('constraint', ({ value, origin }) => {

@@ -1,4 +1,4 @@
-import { parseBytes } from '../../../../overlay/index.ts'
+import { parseBytes, type NamedQueue } from '../../../../overlay/index.ts'
 import {
   mergeFields,
   PRIORITY_MAX,
@@ -60,6 +60,7 @@ export function readSbatch(
   for (const name of ['array', 'begin', 'deadline', 'reservation', 'signal'])
     if (name in overrides) options.delete(name)
   if ('after' in overrides) options.delete('dependency')
+  const queue = readPartition(options, invocation, given['queue'])
   noteUnused(options, translated)
   // VISHNU's directives come first, and stand unless an option replaces them.
   const [nodes, cores] = [draft.get(['nodes']), draft.get(['cores'])]
@@ -67,10 +68,13 @@ export function readSbatch(
     ...(nodes && !options.has('nodes') && { nodes }),
     ...(cores && !options.has('cpus-per-task') && { cores }),
   }
-  readGeometry(options, new NodeSelection(options, invocation, given['where']), { ...earlier, ...given })
+  readGeometry(options, new NodeSelection(options, invocation, [given['where'], queue?.where]), {
+    ...earlier,
+    ...given,
+  })
   if (earlier.cores) draft.setDefault(['cores'], earlier.cores)
   readTimes(options, invocation)
-  readScheduling(options)
+  readScheduling(options, queue?.priority)
   options.translate('job-name', ['name'])
   options.translate('comment', ['labels', 'comment'], (value) => value.slice(0, COMMENT_CHARS_MAX))
   options.translate('container', ['container'], (value) => {
@@ -121,6 +125,18 @@ function remainingOverrides(draft: Draft, { where, ...overrides }: JobFields): J
   }
 }
 
+/** Returns the job's queue: its own, or else the first partition that the grid defines. Otherwise the option is left unused. */
+function readPartition(options: Options, invocation: ReadOptions, own: unknown): NamedQueue | undefined {
+  const partition = options.get('partition')
+  const names = typeof own === 'string' ? [own] : (partition?.value.split(',') ?? [])
+  const [queue] = names.flatMap((name) => invocation.queues?.()?.find((one) => one.name === name) ?? [])
+  if (!queue || !partition) return queue
+  if (own === undefined) options.draft.set(['queue'], queue.name, partition.origin)
+  if (names.length > 1) options.draft.note(partition.origin, `a job has one queue, so it uses only ${queue.name}`)
+  options.delete('partition')
+  return queue
+}
+
 function noteUnused(options: Options, translated?: ReadonlyMap<string, OptionValue>): void {
   const ignored = [...options].filter(([name]) => SBATCH_OPTIONS.some((spec) => spec.name === name && spec.isIgnored))
   const [first] = ignored
@@ -161,15 +177,17 @@ function readTimes(options: Options, { nowMs = Date.now() }: ReadOptions): void 
   options.translate('signal', ['signal'])
 }
 
-function readScheduling(options: Options): void {
+function readScheduling(options: Options, queuePriority: number | undefined): void {
   options.translate('array', ['array'], (value) => sortIndexes(value.replaceAll(/[[\]\s]|,(?=%|$)|%0*$/g, '')))
   options.translate('no-requeue', ['retry', 'node-loss'], () => 0)
   options.translate('hold', ['hold'], () => true)
   options.translate('reservation', ['reservation'])
   for (const name of ['exclusive', 'core-spec', 'thread-spec']) options.translate(name, ['exclusive'], () => true)
-  options.translate('nice', ['priority'], (value) => priorityOf(-Number(value || NICE_DEFAULT)))
+  options.translate('nice', ['priority'], (value) =>
+    priorityOf((queuePriority ?? 0) - Number(value || NICE_DEFAULT), queuePriority),
+  )
   options.translate('priority', ['priority'], (value) =>
-    priorityOf(/^top$/i.test(value) ? PRIORITY_MAX : Number(value)),
+    priorityOf(/^top$/i.test(value) ? (queuePriority ?? PRIORITY_MAX) : Number(value), queuePriority),
   )
   options.with('dependency', ({ value, origin }) => options.draft.merge(dependencyFields(value), () => origin))
   options.with('distribution', ({ value }) => {
@@ -177,9 +195,9 @@ function readScheduling(options: Options): void {
   })
 }
 
-function priorityOf(number: number): number | undefined {
+function priorityOf(number: number, defaultPriority = 0): number | undefined {
   if (!Number.isInteger(number)) throw invalid('expected a whole number')
-  return Math.max(-PRIORITY_MAX, Math.min(PRIORITY_MAX, number)) || undefined
+  return number === defaultPriority ? undefined : Math.max(-PRIORITY_MAX, Math.min(PRIORITY_MAX, number))
 }
 
 function readStreams(options: Options, isArray: boolean): Batch {

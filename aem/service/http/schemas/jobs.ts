@@ -30,6 +30,11 @@ export const submittedSchema = z
   })
   .openapi('Submitted')
 
+const queue = z.string().optional().openapi({ description: 'The name of its queue.' })
+const allow = z
+  .array(z.string())
+  .optional()
+  .openapi({ description: 'For a shared reservation: member ids, and groups as `group:NAME`.' })
 const submittedBy = z.string().max(64).optional().openapi({ description: 'The former owner, after a handover.' })
 
 const parent = jobId.optional().openapi({ description: 'The job that submitted this one.' })
@@ -43,6 +48,8 @@ export const jobSchema = z
     labels: z.record(z.string(), z.string()).default({}),
     owner: z.string().max(64),
     submittedBy,
+    queue,
+    allow,
     parent,
     controller: peer,
     description: descriptionSchema.optional().openapi({ description: 'Visible only to the owner, like `inputs`.' }),
@@ -114,6 +121,8 @@ const jobSummarySchema = z
     labels: z.record(z.string(), z.string()).default({}),
     owner: z.string(),
     submittedBy,
+    queue,
+    allow,
     parent,
     volumes: z
       .array(z.string().max(64))

@@ -64,6 +64,10 @@ class Grid:
         reply = self.api.post("/find", where=where, rank=rank, count=count)
         return [Node(node["name"], node["id"], node["attributes"]) for node in reply["nodes"]]
 
+    def queues(self) -> list[dict[str, Any]]:
+        """Returns the named queues with their settings. A job selects one with `queue=NAME`."""
+        return list(self.api.get("/vo/queues")["queues"])
+
     def run(self, command: str | Sequence[str | os.PathLike[str]], **options: Unpack[JobOptions]) -> Job:
         """Submits a shell command, or a program with its arguments. Returns without waiting for it."""
         return self.submit({"run": command}, **options)

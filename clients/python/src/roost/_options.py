@@ -30,6 +30,7 @@ class JobOptions(TypedDict, total=False):
     exclusive: bool
     tasks: int | Mapping[str, Any]
     priority: int
+    queue: str
     reservation: str
     children: int | Mapping[str, int]
     queue_timeout: float | str | timedelta

@@ -231,8 +231,11 @@ describe('a description', () => {
     expect(readDescription({ run: 'a', container, stage }).container).toBe(read)
   })
 
-  test.each(['queue'])('rejects `%s` as unsupported', (name) => {
-    expect(fault({ run: 'a', [name]: 1 })).toMatchObject({ code: 'JOB_FIELD_UNSUPPORTED', path: [name] })
+  test.each([
+    ['queue', 'a,b'],
+    ['allow', ['students']],
+  ])('rejects a job with %s: %s', (name, value) => {
+    expect(fault({ run: 'a', [name]: value })).toMatchObject({ code: 'JOB_MALFORMED', path: [name] })
   })
 
   test('suggests the right name for a misspelled field', () => {
