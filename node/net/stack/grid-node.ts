@@ -169,8 +169,9 @@ export async function makeGridNode(
     streamMuxers: [
       patchMuxers(
         yamux({
-          // `Keepalive` pings only the connections that are quiet.
-          enableKeepAlive: false,
+          // `Keepalive` pings the connections that are quiet. Only yamux's first ping matters: without a round-trip
+          // time, it never grows a window beyond 256 KiB.
+          keepAliveInterval: 86_400_000,
           maxInboundStreams: INBOUND_STREAMS_COUNT_MAX,
           streamOptions: {
             maxStreamWindowSize: STREAM_WINDOW_BYTES_MAX,
