@@ -60,6 +60,7 @@ export {
   type PermissionsReport,
   type NetCheck,
   type NetConnection,
+  type NetLink,
   type NodePolicyChange,
   type NodePolicyReport,
   type NodeReport,

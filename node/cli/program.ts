@@ -106,7 +106,7 @@ export function createProgram(session: Session): Command {
   const net = program
     .command('net')
     .description('diagnose and restore network connectivity')
-    .addHelpText('after', examples('net check', 'net connect lab-2'))
+    .addHelpText('after', examples('net check', 'net links', 'net connect lab-2'))
   net
     .command('check')
     .description('check whether other nodes can reach this one, and suggest fixes')
@@ -118,6 +118,13 @@ export function createProgram(session: Session): Command {
     .argument('<address>', 'HOST, HOST:PORT or wss://HOST/PATH')
     .addHelpText('after', examples('net connect lab-2', 'net connect 192.0.2.7:7667'))
     .action(lazily(actions.connectNet))
+  net
+    .command('links')
+    .description('show the round trip and throughput to other nodes')
+    .argument('[nodes...]', 'names or ids (default: all)')
+    .option('--probe', 'measure now, with up to 3 s or 64 MiB of traffic each way')
+    .addHelpText('after', examples('net links', 'net links --probe lab-2'))
+    .action(lazily(actions.showLinks))
 
   program
     .command('join')

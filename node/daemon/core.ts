@@ -27,11 +27,19 @@ import type {
   MaintenanceWindows,
   NetCheck,
   NetConnection,
+  NetLink,
   NodeReport,
   PolicyReport,
   Status,
 } from '../api/index.ts'
-import { checkHealth, checkNetwork, describeReach, type HealthDependencies } from './health/index.ts'
+import {
+  checkHealth,
+  checkNetwork,
+  describeReach,
+  listLinks,
+  measureLink,
+  type HealthDependencies,
+} from './health/index.ts'
 import type { MaintenancePlan } from './maintenance.ts'
 import type { Departure, OwnAvailability } from './presence/index.ts'
 import type { SelfDescription } from './self-description.ts'
@@ -259,6 +267,14 @@ export class DaemonCore implements Core {
 
   netConnect(address: string): Promise<NetConnection> {
     return this.#parts.reconnection.connect(address)
+  }
+
+  netLinks(node?: string): Promise<NetLink[]> {
+    return listLinks(this.#parts, node)
+  }
+
+  netProbe(node: string, signal: AbortSignal): Promise<NetLink> {
+    return measureLink(this.#parts, node, signal)
   }
 
   block(peers: readonly string[]): void {

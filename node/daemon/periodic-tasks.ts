@@ -46,9 +46,10 @@ export function startPeriodicTasks(parts: PeriodicTaskParts): () => void {
     every(MAINTENANCE_MS, 'uptime', () => parts.availability.tick()),
     every(MAINTENANCE_MS, 'known nodes', () => parts.remembered.tick()),
     every(MAINTENANCE_MS, 'maintenance', () => {
+      self.bandwidth.update(network.links.list(), network.runtime.nowMs)
       const attributes = self.attributes()
       const hasChanged = (name: string): boolean => attributes[name] !== discovery.own().attributes[name]
-      if (['Maintenance', AVAILABILITY_ATTRIBUTE].some(hasChanged)) discovery.update({ attributes })
+      if (['Maintenance', 'Bandwidth', AVAILABILITY_ATTRIBUTE].some(hasChanged)) discovery.update({ attributes })
     }),
   ]
   // Advertise address changes immediately, for example when a laptop moves or a relay disappears.

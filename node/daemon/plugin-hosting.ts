@@ -105,6 +105,7 @@ export async function leaseHost(
       offer: (source, read) => track(nodes.offer(source, read)),
     },
     grid: dependencies.grid,
+    links: network.links,
     directory: {
       ...directoryOf(network, applications.of({ type: 'plugin', plugin: plugin.name })),
       verifyCopiesWith(verify) {

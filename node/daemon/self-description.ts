@@ -1,5 +1,5 @@
 import { ATTRIBUTE_SET_COUNT_MAX, Mutex, type Attributes, type AttributeValue } from '../../overlay/index.ts'
-import { measureStatic, withLabels, MachineGpus, SoftwareVersions } from '../measure/index.ts'
+import { Bandwidth, measureStatic, withLabels, MachineGpus, SoftwareVersions } from '../measure/index.ts'
 import type { NodeStateStore, LabelChanges } from './state-store.ts'
 import type { MaintenancePlan } from './maintenance.ts'
 import type { DaemonOptions } from './options.ts'
@@ -10,6 +10,7 @@ import type { DaemonOptions } from './options.ts'
  */
 export class SelfDescription {
   readonly gpus = new MachineGpus()
+  readonly bandwidth = new Bandwidth()
   // A failure here is not lost: the periodic measurement meets it again, and logs it.
   readonly #versions = new SoftwareVersions(
     () =>
@@ -87,7 +88,7 @@ export class SelfDescription {
   }
 
   get #measured(): Attributes {
-    return { ...this.#static, ...this.gpus.attributes() }
+    return { ...this.#static, ...this.gpus.attributes(), ...this.bandwidth.attributes() }
   }
 
   get #withSoftware(): Attributes {

@@ -42,6 +42,7 @@ export const DESCRIPTIONS: Readonly<Record<string, string>> = {
   BatchSystem: 'the batch system it represents',
   Partition: 'its batch partition or queue',
   Bandwidth: 'network speed in bit/s',
+  RoundTripMs: 'round trip from this machine',
   FreeCores: 'cores not allocated to jobs',
   RunningJobs: 'jobs running on it',
   QueuedJobs: 'jobs waiting for it',

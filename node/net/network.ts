@@ -46,6 +46,7 @@ import {
   MOVED_TIMEOUT_MS,
   SleepDetector,
 } from './connections/index.ts'
+import { LinkMonitor } from './links/index.ts'
 import { Driver, GRID_PROTOCOL } from './messaging/index.ts'
 import {
   answerPull,
@@ -151,6 +152,7 @@ class Libp2pNetwork implements Network {
   readonly runtime: Runtime
   readonly forwarding: Forwarding
   readonly roundTrips = new RoundTrips()
+  readonly links: LinkMonitor
   readonly #node: GridNode
   readonly #gate: Gate
   readonly #scorer: PeerScorer
@@ -218,6 +220,8 @@ class Libp2pNetwork implements Network {
       isHandshaking: (peer) => this.#isHandshaking(peer),
       penalize,
     })
+    this.links = new LinkMonitor(this.#driver, this.roundTrips)
+    libp2p.addEventListener('connection:open', ({ detail }) => this.links.watch(detail, () => gate.isAdmitted(detail)))
     this.#directory = new DhtDirectory({ self, crypto, vo, dht, records, counters, log })
     this.#events = new GossipEvents({ self, pubsub, counters, log, connect: (peer) => this.connect(peer), penalize })
     const guarding = { counters, penalize, nowMs: () => runtime.nowMs }

@@ -12,7 +12,15 @@ export {
   readAttributes,
 } from './read.ts'
 export { scopeOf } from './scope.ts'
-export { ATTRIBUTE_ALIASES, attributeAlias, KNOWN_ATTRIBUTES, knownAttribute, resolvedName } from './table.ts'
+export {
+  ATTRIBUTE_ALIASES,
+  attributeAlias,
+  KNOWN_ATTRIBUTES,
+  knownAttribute,
+  namesRoundTrip,
+  resolvedName,
+  ROUND_TRIP_ATTRIBUTE,
+} from './table.ts'
 export { attributeFromText } from './text.ts'
 export { parseDurationMs } from './duration.ts'
 export { findUnknownNames, unknownNames, unknownNameText, writtenNames } from './unknown-names.ts'

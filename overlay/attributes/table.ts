@@ -1,3 +1,4 @@
+import { referencedNames, type Expression } from '../classad/index.ts'
 import type { AttributeValue } from './attributes.ts'
 
 /** An attribute's type. A version is a string compared by component; a set is an unordered list of strings. */
@@ -21,6 +22,13 @@ export interface AttributeAlias {
 }
 
 const MIB = 1_048_576
+
+/** The round trip to a node. The node that searches measures it, so its value depends on where a query runs. */
+export const ROUND_TRIP_ATTRIBUTE = 'RoundTripMs'
+
+export function namesRoundTrip(expression: Expression): boolean {
+  return referencedNames(expression).has(ROUND_TRIP_ATTRIBUTE.toLowerCase())
+}
 
 function known(dynamic: boolean, kind: AttributeKind, unit: string | undefined, ...names: string[]): KnownAttribute[] {
   return names.map((name) => ({ name, kind, dynamic, ...(unit !== undefined && { unit }) }))
@@ -81,6 +89,7 @@ export const KNOWN_ATTRIBUTES: readonly KnownAttribute[] = [
   // The number of repair rules that have escalated. Absent on a node without rules.
   ...known(true, 'integer', undefined, 'FailedRepairs'),
   ...known(true, 'real', undefined, 'Load'),
+  ...known(true, 'real', 'ms', ROUND_TRIP_ATTRIBUTE),
   ...known(true, 'boolean', undefined, 'Production'),
 ]
 
@@ -143,6 +152,7 @@ const LATER_KEYS: ReadonlySet<string> = new Set([
   'lenttime',
   'pausedforothers',
   'roostavailability',
+  'roundtripms',
 ])
 
 /**

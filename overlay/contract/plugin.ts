@@ -10,6 +10,7 @@ import type { Events } from './events.ts'
 import type { Fetch } from './fetch.ts'
 import type { Gpus } from './gpus.ts'
 import type { Lending } from './lending.ts'
+import type { Links } from './links.ts'
 import type { Maintenance } from './maintenance.ts'
 import type { Management } from './management.ts'
 import type { MachineReading } from './measurements.ts'
@@ -179,6 +180,8 @@ export interface Host extends ProtocolHost {
   readonly gateway?: () => Promise<PeerId>
   readonly nodes: Nodes
   readonly grid: WholeGrid
+  /** This node's network links. Absent on hosts that do not measure them. */
+  readonly links?: Links
   readonly directory: Directory
   readonly groups: Groups
   readonly events: Events

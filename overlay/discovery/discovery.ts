@@ -214,6 +214,7 @@ class MountedDiscovery implements GossipDiscovery {
           expressions,
           callEnv: liveEnv,
           replyTimes,
+          roundTrips: dependencies.links?.roundTrips,
           source: new CellSource({
             selection: this.#selection,
             densityOf,

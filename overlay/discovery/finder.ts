@@ -1,3 +1,4 @@
+import { attributeOf, namesRoundTrip, ROUND_TRIP_ATTRIBUTE } from '../attributes/index.ts'
 import { Abort } from '../env/index.ts'
 import type { Descriptor } from '../descriptor/index.ts'
 import type { CallEnv, CallOptions, PeerId } from '../env/index.ts'
@@ -5,13 +6,16 @@ import { RoostError } from '../error/index.ts'
 import {
   LIVE_EXPRESSION_CHARS_MAX,
   LIVE_PACE,
+  matches,
   mergeAttributes,
+  rankOf,
   type ExpressionCache,
   type Live,
   type LiveReply,
   type LiveRequest,
 } from '../live/index.ts'
 import { planQuery, type Plan } from '../layout/index.ts'
+import type { RoundTrips } from '../neighbours/index.ts'
 import { RateLimit } from '../sampling/index.ts'
 import { LocalSource } from './local-source.ts'
 import type { Candidate, FindOptions, FindResult, Nodes, Query } from './nodes.ts'
@@ -32,6 +36,7 @@ export interface FinderDependencies {
   readonly callEnv: CallEnv<LiveRequest, LiveReply>
   readonly source: CandidateSource
   readonly replyTimes?: ReplyTimes | undefined
+  readonly roundTrips?: RoundTrips | undefined
   /** Returns the locally known descriptor of a node, which may be this one. */
   readonly descriptorOf: (peer: PeerId) => Descriptor | undefined
   /** Passes a peer's addresses to the driver before it is queried. */
@@ -158,7 +163,38 @@ export class Finder {
     return new LocalSource(descriptors, callEnv)
   }
 
-  async #ask({ peer, addresses }: Descriptor, request: LiveRequest, limits: CallOptions): Promise<LiveReply> {
+  /** Queries a node. Only this node knows the round trip, so it evaluates the queries that name it. */
+  #ask(node: Descriptor, request: LiveRequest, limits: CallOptions): Promise<LiveReply> {
+    const { expressions, roundTrips } = this.#dependencies
+    if (roundTrips === undefined) return this.#call(node, request, limits)
+    if ([request.where, request.rank].some((text) => text && namesRoundTrip(expressions.parse(text))))
+      return this.#evaluateHere(node, request, limits)
+    return this.#call(node, request, limits).then((reply) => this.#withRoundTrip(node.peer, reply))
+  }
+
+  async #evaluateHere(node: Descriptor, { where, rank }: LiveRequest, limits: CallOptions): Promise<LiveReply> {
+    const { callEnv, expressions, roundTrips } = this.#dependencies
+    // The first request may include a handshake.
+    if (!roundTrips?.isMeasured(node.peer)) await this.#call(node, { where: 'false' }, limits)
+    const reply = this.#withRoundTrip(node.peer, await this.#call(node, { where: 'true' }, limits))
+    if (reply.type === 'no-match') return reply
+    const all = mergeAttributes(reply.attributes, reply.dynamic)
+    if (!matches(expressions.parse(where), all, callEnv)) return { type: 'no-match' }
+    return { ...reply, rank: rank === undefined ? 0 : rankOf(expressions.parse(rank), all, callEnv) }
+  }
+
+  /** Adds the round trip to a match, unless the node has a label or a sensor of that name. */
+  #withRoundTrip(peer: PeerId, reply: LiveReply): LiveReply {
+    const { callEnv, roundTrips } = this.#dependencies
+    const leastMs = peer === callEnv.self ? 0 : roundTrips?.leastMs(peer)
+    if (reply.type === 'no-match' || leastMs === undefined) return reply
+    const isTaken = [reply.attributes, reply.dynamic].some(
+      (own) => attributeOf(own, ROUND_TRIP_ATTRIBUTE) !== undefined,
+    )
+    return isTaken ? reply : { ...reply, dynamic: { ...reply.dynamic, [ROUND_TRIP_ATTRIBUTE]: leastMs } }
+  }
+
+  async #call({ peer, addresses }: Descriptor, request: LiveRequest, limits: CallOptions): Promise<LiveReply> {
     const { callEnv, live, onAddress } = this.#dependencies
     if (peer === callEnv.self) return live.answer(peer, request)
     while (!limits.signal?.aborted && !this.#pace.allows(peer, callEnv.nowMs)) await callEnv.sleep(LIVE_PACE.intervalMs)

@@ -18,7 +18,9 @@ export class ReplyTimes {
     const tripCount = this.#tripCount(peer)
     const startMs = this.#runtime.nowMs
     return () => {
-      if (tripCount === 1 || !roundTrips.get(peer)) roundTrips.note(peer, (this.#runtime.nowMs - startMs) / tripCount)
+      const tookMs = this.#runtime.nowMs - startMs
+      if (tripCount === 1) roundTrips.note(peer, tookMs)
+      else roundTrips.guess(peer, tookMs / tripCount)
     }
   }
 

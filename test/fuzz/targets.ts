@@ -37,6 +37,7 @@ import { metricCopyWire } from '../../plugins/monitor/history/model/index.ts'
 import { alertsWire } from '../../plugins/monitor/alerts/protocol/index.ts'
 import { decode, encode } from '../../node/codec/index.ts'
 import { dialBackWire } from '../../node/net/dial-back.ts'
+import { linkWire } from '../../node/net/links/messages.ts'
 import { trimWire } from '../../node/net/trim.ts'
 import { CREDENTIALS_BYTES_MAX } from '../../node/net/admission/handshake.ts'
 import { validateJobValue } from '../../node/net/dht/directory.ts'
@@ -98,6 +99,7 @@ export const WIRES: readonly (Wire<any> | CallWire<any, any>)[] = [
   alertsWire,
   dialBackWire,
   trimWire,
+  linkWire,
   holePunchWire,
   scanWire,
   auditWire,

@@ -48,6 +48,7 @@ import { auditProtocols } from './audit-examples.ts'
 import { rosterProtocols } from './roster-examples.ts'
 import { sqlProtocols } from './sql-examples.ts'
 import { dialBackWire, type DialBackReply, type DialBackRequest } from '../../node/net/dial-back.ts'
+import { linkWire } from '../../node/net/links/messages.ts'
 import { trimWire } from '../../node/net/trim.ts'
 import type { SignedStatement } from '../../overlay/contract/index.ts'
 import {
@@ -823,6 +824,15 @@ export const goldenProtocols: readonly GoldenProtocol[] = [
   { name: 'selection-question-1-reply', parse: questionWire.parseReply, examples: answer },
   { name: 'dial-back-1-request', parse: dialBackWire.parseRequest, examples: { request: dialBackRequest } },
   { name: 'dial-back-1-reply', parse: dialBackWire.parseReply, examples: { reply: dialBackReply } },
+  {
+    name: 'link-1-request',
+    parse: linkWire.parseRequest,
+    examples: {
+      probe: { padding: new Uint8Array(2), wantedBytes: 2 },
+      report: { send: { bitsPerS: 9, isLowerBound: true }, receive: { bitsPerS: 7, isLowerBound: false } },
+    },
+  },
+  { name: 'link-1-reply', parse: linkWire.parseReply, examples: { reply: { padding: new Uint8Array(2) } } },
   { name: 'trim-1-request', parse: trimWire.parseRequest, examples: { request: { step: 'close' } } },
   { name: 'trim-1-reply', parse: trimWire.parseReply, examples: { reply: { agrees: true } } },
   {

@@ -30,7 +30,7 @@ interface Channel {
 }
 
 export interface ChannelsDependencies {
-  readonly host: Pick<Host, 'isBlocked' | 'nodes' | 'runtime'>
+  readonly host: Pick<Host, 'isBlocked' | 'links' | 'nodes' | 'runtime'>
   /** Asks a peer for the port and key of its listener. */
   readonly askInvitation: (peer: PeerId, signal: AbortSignal) => Promise<Invitation>
 }
@@ -123,7 +123,11 @@ export class Channels {
       .sort((one, other) => rank(one) - rank(other))
       .map((endpoint) => async () => ({
         endpoint,
-        connection: await Connection.open(endpoint.host, { ...invitation, port: endpoint.port }),
+        connection: await Connection.open(
+          endpoint.host,
+          { ...invitation, port: endpoint.port },
+          host.links?.meter(peer),
+        ),
       }))
     try {
       const { endpoint, connection } = await staggered(attempts, STAGGER_MS, (late) => late.connection.close())

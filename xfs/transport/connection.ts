@@ -1,4 +1,5 @@
 import { connect, type ConnectionOptions, type TLSSocket } from 'node:tls'
+import type { LinkMeter } from '../../overlay/contract/index.ts'
 import { RoostError } from '../../overlay/index.ts'
 import { SMALL_OBJECT_BYTES_MAX } from '../protocol/index.ts'
 import { asBatch } from './batch.ts'
@@ -22,8 +23,8 @@ export class Connection {
     this.#reader = reader
   }
 
-  static async open(host: string, { port, identity, key }: Invitation): Promise<Connection> {
-    const reader = new SocketReader(() => socket.resume())
+  static async open(host: string, { port, identity, key }: Invitation, meter?: LinkMeter): Promise<Connection> {
+    const reader = new SocketReader(() => socket.resume(), meter)
     // Read into one reused buffer. By default, TLS allocates a new one for every 16 KiB.
     const onread = {
       buffer: Buffer.alloc(READ_BYTES),

@@ -27,7 +27,7 @@ const CONNECTIONS_OF_PEER_MAX = 2 * CONNECTIONS_PER_PEER_MAX
 const IDLE_MS = 2 * REQUEST_MS
 
 export interface ListenerDependencies {
-  readonly host: Pick<Host, 'self' | 'runtime' | 'peerPort'> & Partial<Pick<Host, 'trust'>>
+  readonly host: Pick<Host, 'self' | 'runtime' | 'peerPort' | 'links'> & Partial<Pick<Host, 'trust'>>
   readonly own: LocalObjects
 }
 
@@ -116,7 +116,7 @@ export class Listener {
   /** Serves batches in sequence until the peer disconnects, sends an invalid frame, or its key expires. */
   async #serve(socket: TLSSocket): Promise<void> {
     const issued = this.#keyOf.get(socket)
-    const reader = new SocketReader(() => socket.resume())
+    const reader = new SocketReader(() => socket.resume(), issued && this.#dependencies.host.links?.meter(issued.peer))
     socket.on('data', (bytes: Buffer) => {
       if (!reader.take(bytes)) socket.pause()
       free(bytes)

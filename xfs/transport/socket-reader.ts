@@ -1,3 +1,4 @@
+import type { LinkMeter } from '../../overlay/contract/index.ts'
 import { RoostError } from '../../overlay/index.ts'
 
 /**
@@ -6,6 +7,7 @@ import { RoostError } from '../../overlay/index.ts'
  */
 export class SocketReader {
   readonly #resume: () => void
+  readonly #meter: LinkMeter | undefined
   #target: Uint8Array | undefined
   #filledBytes = 0
   #done: PromiseWithResolvers<void> | undefined
@@ -14,7 +16,8 @@ export class SocketReader {
   #ended: RoostError | undefined
 
   /** `resume` is called to resume the connection after `take` has returned false. */
-  constructor(resume: () => void) {
+  constructor(resume: () => void, meter?: LinkMeter) {
+    this.#meter = meter
     this.#resume = resume
   }
 
@@ -24,6 +27,7 @@ export class SocketReader {
   take(bytes: Uint8Array): boolean {
     const takenCount = this.#copy(bytes)
     if (takenCount < bytes.length) this.#ahead = Buffer.concat([this.#ahead, bytes.subarray(takenCount)])
+    this.#meter?.(bytes.length, this.#target !== undefined)
     return this.#ahead.length === 0
   }
 

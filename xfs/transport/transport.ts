@@ -20,7 +20,7 @@ import { PeerRoutes } from './peer-routes.ts'
 import { objectRoutes } from './routes.ts'
 
 export interface TransportDependencies {
-  readonly host: Pick<Host, 'self' | 'runtime' | 'peerFetch' | 'peerPort' | 'nodes'>
+  readonly host: Pick<Host, 'self' | 'runtime' | 'peerFetch' | 'peerPort' | 'nodes' | 'links'>
   readonly store: ObjectStore
   readonly check: CheckCapability
   readonly reclaimer?: Reclaimer

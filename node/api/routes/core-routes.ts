@@ -15,6 +15,7 @@ import {
   maintenanceSchema,
   netCheckSchema,
   netConnectionSchema,
+  netLinkSchema,
   nodeSchema,
   policyRequestSchema,
   policySchema,
@@ -30,6 +31,7 @@ import {
   type MaintenanceWindows,
   type NetCheck,
   type NetConnection,
+  type NetLink,
   type NodeReport,
   type PolicyReport,
   type Status,
@@ -70,6 +72,8 @@ export interface Core {
   /** Treats exactly these peers as unreachable until the daemon restarts. */
   block(peers: readonly string[]): void
   netConnect(address: string): Promise<NetConnection>
+  netLinks(node?: string): Promise<NetLink[]>
+  netProbe(node: string, signal: AbortSignal): Promise<NetLink>
   /** Stops the daemon after the response has been sent. Returns what other machines cannot use until it is back. */
   shutdown(): Promise<string[]>
   /** Stops the daemon and removes its grid membership, after the response has been sent. */
@@ -203,6 +207,19 @@ export const routes = {
     request: body(blockedSchema),
     responses: json(blockedSchema, 'The blocked peers'),
   }),
+  netLinks: route('GET /net/links', {
+    summary: 'List the round trip and throughput to other nodes',
+    access: { callers: ['owner'] },
+    request: { query: z.object({ node: z.string().min(1).max(256).optional() }) },
+    responses: json(z.object({ links: z.array(netLinkSchema) }), 'Links'),
+  }),
+  netProbe: route('POST /net/probe', {
+    summary: 'Measure the link to a node, with up to 3 s or 64 MiB of traffic each way',
+    access: { callers: ['owner'] },
+    audit: { action: 'net.probe', fields: ['node'] },
+    request: body(z.object({ node: z.string().min(1).max(256) })),
+    responses: json(netLinkSchema, 'The link'),
+  }),
   netConnect: route('POST /net/connect', {
     summary: 'Connect to a node of this grid at a given address',
     access: { callers: ['owner'] },
@@ -287,6 +304,12 @@ export function coreRoutes(core: Core) {
       core.block(peers)
       return context.json({ peers }, 200)
     })
+    .openapi(routes.netLinks, async (context) =>
+      context.json({ links: await core.netLinks(context.req.valid('query').node) }, 200),
+    )
+    .openapi(routes.netProbe, async (context) =>
+      context.json(await core.netProbe(context.req.valid('json').node, context.req.raw.signal), 200),
+    )
     .openapi(routes.netConnect, async (context) =>
       context.json(await core.netConnect(context.req.valid('json').address), 200),
     )

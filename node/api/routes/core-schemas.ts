@@ -274,11 +274,29 @@ export const netCheckSchema = z
   })
   .openapi('NetCheck')
 
+const linkRateSchema = z.object({
+  bitsPerS: z.number(),
+  isLowerBound: z.boolean().openapi({ description: 'Whether the traffic did not fill the link.' }),
+  atMs: z.number().openapi({ description: 'The time of the newest sample.' }),
+})
+
+export const netLinkSchema = z
+  .object({
+    peer: z.string(),
+    name: z.string(),
+    state: nodeSchema.shape.state,
+    roundTripMs: z.number().optional(),
+    send: linkRateSchema.optional(),
+    receive: linkRateSchema.optional(),
+  })
+  .openapi('NetLink', { description: 'The link to another node. Unknown figures are absent.' })
+
 export const netConnectionSchema = z
   .object({ id: z.string(), name: z.string(), address: z.string() })
   .openapi('NetConnection')
 
 export type AvailabilityReport = z.infer<typeof availabilityReportSchema>
+export type NetLink = z.infer<typeof netLinkSchema>
 export type NetConnection = z.infer<typeof netConnectionSchema>
 export type NetCheck = z.infer<typeof netCheckSchema>
 export type Status = z.infer<typeof statusSchema>

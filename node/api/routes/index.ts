@@ -37,6 +37,7 @@ export type {
   MaintenanceWindows,
   NetCheck,
   NetConnection,
+  NetLink,
   NodeReport,
   PolicyReport,
   Status,

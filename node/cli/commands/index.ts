@@ -47,6 +47,7 @@ export const actions = {
   find: async () => (await import('./find/index.ts')).find,
   listAttributes: async () => (await import('./find/index.ts')).listAttributes,
   connectNet: async () => (await import('./net.ts')).connectNet,
+  showLinks: async () => (await import('./net-links.ts')).showLinks,
   checkNet: async () => (await import('./net.ts')).checkNet,
   publishApplication: async () => (await import('./app.ts')).publishApplication,
   findApplications: async () => (await import('./app.ts')).findApplications,

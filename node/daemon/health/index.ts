@@ -1,2 +1,3 @@
 export { checkHealth, type HealthDependencies } from './health.ts'
 export { checkNetwork, describeReach } from './net-check.ts'
+export { listLinks, measureLink } from './links.ts'

@@ -1,7 +1,7 @@
 import type { IncomingMessage, ServerResponse } from 'node:http'
 import type { Duplex } from 'node:stream'
 import type { Level } from 'level'
-import type { Events, Fetch, JobDirectory, Log, PeerPort } from '../../../overlay/contract/index.ts'
+import type { Events, Fetch, JobDirectory, Links, Log, PeerPort } from '../../../overlay/contract/index.ts'
 import type {
   RoostError,
   Ban,
@@ -143,6 +143,7 @@ export interface Network extends ProtocolHost {
   readonly events: Events
   readonly peerPort: PeerPort
   readonly roundTrips: RoundTrips
+  readonly links: Links & { probe(peer: PeerId, signal: AbortSignal): Promise<void> }
   /** Returns the multiaddrs that peers can dial, each ending in `/p2p/<self>`. */
   addresses(): readonly string[]
   /** Calls `listener` when `addresses()` changes. Returns a function that unsubscribes. */

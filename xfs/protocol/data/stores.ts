@@ -4,6 +4,7 @@ import {
   findUnknownNames,
   isDeterministic,
   matches,
+  namesRoundTrip,
   parseExpression,
   RoostError,
   type PeerId,
@@ -82,6 +83,10 @@ export class Stores {
     if (!isDeterministic(expression))
       throw new RoostError('USAGE', `the placement \`${where}\` depends on time or chance`, {
         hint: 'use only attributes and labels of machines, or the data would keep moving',
+      })
+    if (namesRoundTrip(expression))
+      throw new RoostError('USAGE', `the placement \`${where}\` would select other machines for each writer`, {
+        hint: 'use a label such as Site instead of the round trip',
       })
     const [unknown] = await findUnknownNames(expression, nodes)
     if (unknown !== undefined) {

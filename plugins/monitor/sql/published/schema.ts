@@ -25,7 +25,7 @@ export const CATALOG: TableSchema = {
 
 /** Names that SQLite or roost gives a meaning, even on a node that lacks the plugin. */
 const RESERVED_TABLE =
-  /^(?:nodes|metrics|jobs|units|usage|volumes|applications|published_columns|dbstat|jsonb?_(?:each|tree)|(?:sqlite_|pragma_|fts\d).*)$/
+  /^(?:nodes|metrics|jobs|units|usage|volumes|applications|net_links|published_columns|dbstat|jsonb?_(?:each|tree)|(?:sqlite_|pragma_|fts\d).*)$/
 const RESERVED_COLUMN = /^(?:true|false|rowid|current_(?:date|time|timestamp))$/
 
 export function isTableName(name: unknown): name is string {

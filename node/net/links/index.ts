@@ -1,0 +1,1 @@
+export { LinkMonitor } from './link-monitor.ts'
