@@ -306,6 +306,7 @@ export async function startJobs(host: Host): Promise<RunningPlugin> {
     readsRanges: (origin) => logGroups.readsRanges(origin),
     readsRunners: (origin) => logGroups.readsRunners(origin),
     readsLeaseTerms: (origin) => logGroups.readsLeaseTerms(origin),
+    roundTripMsTo: (node) => host.links?.get(node).roundTripMs,
     folderWorkersOf: (job) => folders.prefetch.workersOf(job),
     replicasWithoutUpdates: (origin) => logGroups.replicasWithoutUpdates(origin),
     allNodes: () => allNodesOf(host),

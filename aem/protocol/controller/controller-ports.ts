@@ -33,6 +33,7 @@ export interface ControllerPorts
       | 'readsRanges'
       | 'folderWorkersOf'
       | 'readsRunners'
+      | 'roundTripMsTo'
       | 'readsLeaseTerms'
       | 'replicasWithoutUpdates'
       | 'allNodes'

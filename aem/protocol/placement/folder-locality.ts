@@ -4,7 +4,7 @@ import type { ControlledJob } from '../log/index.ts'
 import type { InputBytes, JobPorts } from '../ports/index.ts'
 
 /** A folder below both limits is fetched so quickly that any node will do. */
-const LARGE_BYTES_MIN = 16 * 1024 ** 2
+export const LARGE_BYTES_MIN = 16 * 1024 ** 2
 const LARGE_FILES_MIN = 500
 /** How many folders are remembered, and how many nodes for each. The oldest is forgotten first. */
 const FOLDERS_COUNT_MAX = 100

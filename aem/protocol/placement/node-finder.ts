@@ -6,6 +6,7 @@ import {
   isStopping,
   reasonOf,
   type FindAnswer,
+  type InputBytes,
   type JobInputs,
   type JobContext,
   type Leadership,
@@ -26,6 +27,7 @@ import { CandidateCache } from './candidate-cache.ts'
 import { hasLargeFolder } from './folder-locality.ts'
 import { InputLocality, nearestFirst, ranksByInput } from './input-locality.ts'
 import { LookAhead } from './look-ahead.ts'
+import { mainHolderOf, Nearness } from './nearness.ts'
 import type { NodeBlocklist } from './node-blocklist.ts'
 import {
   asksForLive,
@@ -52,6 +54,8 @@ const DRAWN_COUNT = 16
 const ARRANGED_COUNT = 200
 /** Extra candidates for a job that should be near its volume inputs, or whose best-ranked nodes may keep refusing. */
 const CHOSEN_COUNT = 50
+/** The time limit of the search for more candidates, if those of a gang span several sites. */
+const NEARER_MS = 250
 /** How many nodes with the same name are checked when looking for a migration target. */
 const SAME_NAME_COUNT_MAX = 16
 /** How long to avoid a node that denied a job against the forecast. Its copy of the policy may be a moment behind. */
@@ -69,7 +73,7 @@ interface ExpectedMove {
 export interface PlacerPorts
   extends
     ReservedNodesPorts,
-    Pick<JobPorts, 'misfitOf' | 'quotas' | 'allNodes' | 'readsLeaseTerms' | 'folderWorkersOf'> {
+    Pick<JobPorts, 'misfitOf' | 'quotas' | 'allNodes' | 'readsLeaseTerms' | 'folderWorkersOf' | 'roundTripMsTo'> {
   readonly blocklist: Pick<NodeBlocklist, 'avoided'>
   readonly inputs?: JobInputs | undefined
 }
@@ -87,6 +91,7 @@ export class NodeFinder {
   readonly #leadership: Leadership
   readonly #queues: RemoteQueues
   readonly #looksAhead: boolean
+  readonly #nearness: Nearness
   readonly reserved: ReservedNodes
   readonly inputs: InputLocality
   readonly candidates: CandidateCache
@@ -106,6 +111,7 @@ export class NodeFinder {
     this.#ports = ports
     this.#leadership = leadership
     this.#queues = queues
+    this.#nearness = new Nearness(context.runtime.self, ports.roundTripMsTo)
     this.reserved = new ReservedNodes(context, ports)
     this.inputs = new InputLocality(context, ports.inputs, ports.folderWorkersOf)
     this.candidates = new CandidateCache(context.runtime)
@@ -191,8 +197,16 @@ export class NodeFinder {
           shortage,
         )
       if (shortage !== undefined) return shortage
-      const ranked = countMin > 1 && rank === undefined ? emptiestFirst(answer.candidates) : answer.candidates
-      const nearest = nearestFirst(ahead.breakTies(ranked), await input, { rank, runtime: this.#context.runtime })
+      const available = [...answer.candidates]
+      const isSmallSample = spareCount < CHOSEN_COUNT && available.length === query.count
+      if (job.view.units.length > 1 && isSmallSample && this.#nearness.isScattered(available)) {
+        const limits = { timeoutMs: NEARER_MS, except: new Set([...except, ...available.map(({ id }) => id)]) }
+        available.push(...(await nodes.find({ ...query, count: CHOSEN_COUNT }, limits)).candidates)
+      }
+      const stored = await input
+      const roomiest = countMin > 1 && rank === undefined ? emptiestFirst(available) : available
+      const ranked = this.#nearness.around(this.#centreOf(job, available, stored), roomiest)
+      const nearest = nearestFirst(ahead.breakTies(ranked), stored, { rank, runtime: this.#context.runtime })
       const candidates = description.rank === undefined ? ahead.closingLast(nearest) : nearest
       const found = this.#arranged(job, candidates, count).map(({ id }) => id)
       if (found.length < countMin) {
@@ -206,6 +220,15 @@ export class NodeFinder {
       if (isStopping(thrown)) throw thrown
       return `node search failed: ${reasonOf(thrown)}`
     }
+  }
+
+  /** Returns the node that a job should be near: one of its gang, or the source of a large input. */
+  #centreOf({ view }: ControlledJob, available: FindAnswer['candidates'], input: InputBytes): PeerId | undefined {
+    const { self } = this.#context.runtime
+    const source = mainHolderOf(input) ?? (hasLargeFolder(view.description) ? self : undefined)
+    if (view.units.length === 1) return source
+    const { count, taken } = shortfallOf(view)
+    return [...taken][0] ?? this.#nearness.siteFor(count, available, source ?? self)
   }
 
   /** Returns matching nodes, busy or free, in the order in which the job should join their queues. */

@@ -68,6 +68,8 @@ export interface JobPorts {
   readonly readsLeaseTerms?: (origin: PeerId) => boolean
   /** Returns the nodes that were sent a job's folder ahead of its submission. */
   readonly folderWorkersOf?: (job: JobView) => readonly PeerId[]
+  /** Returns the round trip to another node, if it is known. */
+  readonly roundTripMsTo?: (node: PeerId) => number | undefined
   /** Returns the replicas of an origin's job log that cannot store updates. Default: none. */
   readonly replicasWithoutUpdates?: (origin: PeerId) => readonly PeerId[]
   /** Lists all nodes of the grid, up or not. Returns undefined if there may be others, which is the default. */
