@@ -1,7 +1,7 @@
 import { posix } from 'node:path'
 import type { CommandContext } from '../../overlay/contract/index.ts'
 import { RoostError } from '../../overlay/index.ts'
-import { readTextFile } from '../../lib/terminal/index.ts'
+import { copyTimeText, readTextFile, type CopyTime } from '../../lib/terminal/index.ts'
 import {
   compileFilter,
   displayName,
@@ -16,6 +16,7 @@ import {
   type TreeEntry,
 } from '../copy/index.ts'
 import { below, SNAPSHOTS_NAME, withoutSlash } from '../protocol/index.ts'
+import { CopyEstimate } from './copy-estimate.ts'
 import { countText, nameText, sizeText } from './format.ts'
 import { parseGridPath } from './grid-path.ts'
 import { Tally } from './tally.ts'
@@ -46,7 +47,8 @@ export async function sync(
   target: string,
   options: SyncOptions,
 ): Promise<void> {
-  const mirror = new Mirror(context, options)
+  const estimate = options.dryRun && new CopyEstimate(context)
+  const mirror = new Mirror(context, options, estimate)
   const isExcluded = compileFilter((await Promise.all((options.filters ?? []).map(rulesOf))).flat())
   const [from, to] = [sideOf(context, source), sideOf(context, target)]
   const copier = copierOf(from.tree, to.tree, mirror.rules.tally)
@@ -69,7 +71,7 @@ export async function sync(
     )
     parts?.removeFor(top.path)
   }
-  mirror.end()
+  mirror.end(await estimate?.time(from.tree, to.tree))
 }
 
 /** Implements `roost fs snap restore`. It moves no data. */
@@ -116,11 +118,13 @@ export async function restoreSnapshot(
 class Mirror {
   readonly rules: Omit<CopyRules, 'comparison'> & { readonly tally: Tally }
   readonly #output: CommandContext['output']
+  readonly #estimate: CopyEstimate | undefined
   readonly #listsChanges: boolean
   readonly #counts: Record<Change, number> = { create: 0, update: 0, metadata: 0, delete: 0 }
 
-  constructor({ output }: CommandContext, options: MirrorOptions) {
+  constructor({ output }: CommandContext, options: MirrorOptions, estimate?: CopyEstimate) {
     const tally = new Tally(output)
+    this.#estimate = estimate
     this.#output = output
     this.#listsChanges = options.verbose ?? options.dryRun ?? false
     this.rules = {
@@ -134,12 +138,14 @@ class Mirror {
     }
   }
 
-  end(): void {
+  end(time?: CopyTime): void {
+    const plannedBytes = this.#estimate?.bytes
     const { tally, failures, isDryRun } = this.rules
     const { create: createdCount, update, metadata, delete: deletedCount } = this.#counts
     const totals = { ...tally.totals, createdCount, updatedCount: update + metadata, deletedCount, isDryRun }
     tally.clear()
-    this.#output[this.#listsChanges ? 'record' : 'document'](totals)
+    this.#output[this.#listsChanges ? 'record' : 'document']({ ...totals, plannedBytes, estimatedMs: time?.ms })
+    if (plannedBytes) this.#output.progress(`would copy ${sizeText(plannedBytes)}: ${copyTimeText(time)}`)
     const changes = `${createdCount} created, ${totals.updatedCount} updated, ${deletedCount} deleted`
     const outcome = isDryRun
       ? ' (dry run: nothing was changed)'
@@ -150,7 +156,9 @@ class Mirror {
     failures.requireNone()
   }
 
-  #report(change: Change, relative: string, { type }: TreeEntry): void {
+  #report(change: Change, relative: string, entry: TreeEntry): void {
+    const { type } = entry
+    if (change === 'create' || change === 'update') this.#estimate?.add(entry)
     this.#counts[change]++
     if (!this.#listsChanges) return
     const path = displayName(relative) || '.'

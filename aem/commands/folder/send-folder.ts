@@ -4,7 +4,15 @@ import { dirname, join } from 'node:path'
 import { encode } from 'cborg'
 import type { Output } from '../../../overlay/contract/index.ts'
 import { asRoostError, free, RoostError } from '../../../overlay/index.ts'
-import { ask, barText, ProgressLine, sizeText } from '../../../lib/terminal/index.ts'
+import {
+  ask,
+  barText,
+  copyTimeText,
+  estimateCopy,
+  fetchLinks,
+  ProgressLine,
+  sizeText,
+} from '../../../lib/terminal/index.ts'
 import { isWithin } from '../../data/disk/index.ts'
 import {
   expandInputs,
@@ -72,6 +80,12 @@ export async function previewFolder(context: FolderContext, job: FolderJob): Pro
   if (await inPlaceFields(context, job).catch(() => undefined)) return undefined
   const selection = await selectFiles(inputs, { signal: context.signal })
   context.output?.progress(`would send ${subjectOf(job)}: ${contentsText(selection)}`)
+  const rates = (await fetchLinks(context.fetch).catch(() => [])).map(({ send }) => send)
+  const bytes = selection.entries.reduce((sum, entry) => sum + (entry.type === 'file' ? entry.size : 0), 0)
+  if (rates.length > 0)
+    context.output?.progress(
+      `a full, uncompressed copy to another machine: ${copyTimeText(estimateCopy(bytes, rates))}`,
+    )
   reportOmissions(context.output, selection)
   return undefined
 }
