@@ -57,6 +57,7 @@ export {
   type UnitUsage,
 } from './base/index.ts'
 export {
+  lacksFormat,
   archiveKeyOf,
   describeUnavailableLog,
   elementEvents,
@@ -301,7 +302,8 @@ export {
   type JobChanges,
 } from './jobspec/index.ts'
 export {
-  CONTROLLERS_ASKED_MAX,
+  askInStages,
+  type SearchStages,
   FEED_BUFFER_COUNT_MAX,
   INITIAL_CURSOR,
   JobFeed,

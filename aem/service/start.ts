@@ -345,7 +345,7 @@ export async function startJobs(host: Host): Promise<RunningPlugin> {
     launcher,
     show: (prefix, call) => jobs.show(prefix, call),
   })
-  const records = new DirectoryPublisher(host, agent, controllers)
+  const records = new DirectoryPublisher(host, agent)
   const env: CallEnv<JobRequest, JobReply> = host.serve(jobWire, client ?? agent)
   host.directory.verifyCopiesWith?.(async (claim) => {
     const request = { type: 'show-permit', unitId: claim.unitId } as const
@@ -366,6 +366,7 @@ export async function startJobs(host: Host): Promise<RunningPlugin> {
       spreadFolder: (statement, others) => folders.keep(statement, others),
       remove: (jobId) => inputs.remove(jobId),
     },
+    onReplica: () => records.announceNode(),
     hasUnsentResults: () => results.hasUnsentBackups || savedFiles.status().pendingCount > 0,
     matchesStatement: (event) => matchesStatement(event, host.runtime.crypto),
     archive: (jobId, events) => archive.put(jobId, events),
@@ -424,6 +425,7 @@ export async function startJobs(host: Host): Promise<RunningPlugin> {
   // jobs are not in the local list.
   if (logGroups.isEmpty && !localJobs.isClosed) await inputs.sweep(new Set(await jobLogs.list()))
   void records.refresh()
+  if ((await archive.ids('', 1)).length > 0) records.announceNode()
   void gpus?.refresh()
   void archive.trim()
   checkpoints.collectGarbage(env).catch(() => {})

@@ -36,7 +36,10 @@ export type DaemonSettings = {
   readonly managed?: ManagedConfiguration | undefined
   /** The number of connections that an idle node stays within. */
   readonly idleConnections?: number | undefined
-  readonly discovery?: CellSettings & { readonly fanOut?: number | undefined }
+  readonly discovery?: CellSettings & {
+    readonly fanOut?: number | undefined
+    readonly hasFallbacks?: boolean | undefined
+  }
   readonly logLevel: 'debug' | 'info' | 'warn' | 'error'
   /** The size in bytes at which `daemon.log` is rotated, and the number of older files to keep. */
   readonly logSize: number

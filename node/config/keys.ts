@@ -35,7 +35,7 @@ export const SETTING_KEYS = {
     flag: undefined,
     about: 'programs to advertise in `Software` if they are installed',
   },
-  discovery: { env: undefined, flag: undefined, about: 'cell size, layout interval and fan-out' },
+  discovery: { env: undefined, flag: undefined, about: 'cell size, layout interval, fan-out and fallbacks' },
   'log-level': { env: 'ROOST_LOG_LEVEL', flag: '--log-level', about: 'debug, info, warn or error' },
   'log-size': { env: 'ROOST_LOG_SIZE', flag: undefined, about: 'size at which the log is rotated' },
   'log-files': { env: 'ROOST_LOG_FILES', flag: undefined, about: 'number of rotated logs to keep' },

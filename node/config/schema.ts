@@ -96,6 +96,7 @@ export const layerSchema = z.strictObject({
     .strictObject({
       'cell-size': z.int('expected a whole number').min(8, 'must be at least 8').max(512, 'must be at most 512'),
       'layout-interval': duration('20s'),
+      fallbacks: z.boolean('expected true or false'),
       'fan-out': z.int('expected a whole number').min(1, 'must be at least 1').max(256, 'must be at most 256'),
     })
     .partial()

@@ -83,6 +83,7 @@ export async function loadSettings(sources: SettingsSources): Promise<Settings> 
         cellSize: discovery['cell-size'],
         layoutIntervalMs: discovery['layout-interval'],
         fanOut: discovery['fan-out'],
+        hasFallbacks: discovery.fallbacks,
       },
     }),
     logLevel: first('log-level') ?? 'info',

@@ -209,6 +209,10 @@ async function start(
   cleanups.push(startPeriodicTasks({ discovery, network, link, self, availability, remembered, log }))
 
   const policies = await startPolicies(policy, { wholeGrid: grid, vo, network, nodes: discovery, data, log })
+  network.providers.configure({
+    nodes: client ? { list: () => client.list(), hasSeveralCells: () => client.isListPartial } : discovery,
+    hasFallback: options.discovery?.hasFallbacks ?? true,
+  })
   const applications = await DaemonApplications.start({ isClient, data, network, discovery, trust: vo.trust, log })
   cleanups.push(() => applications.stop())
   const outdated = (): string[] => listOutdated(link, discovery)

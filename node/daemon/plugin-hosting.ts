@@ -107,7 +107,7 @@ export async function leaseHost(
     grid: dependencies.grid,
     links: network.links,
     directory: {
-      ...directoryOf(network, applications.of({ type: 'plugin', plugin: plugin.name })),
+      ...directoryOf(network, plugin.name, applications.of({ type: 'plugin', plugin: plugin.name })),
       verifyCopiesWith(verify) {
         applications.copies.verify = verify
         track(() => (applications.copies.verify = undefined))
@@ -179,13 +179,20 @@ async function openUser(userDir: string, surface: Promise<Surface>): ReturnType<
   return { sign: (action, body) => signAsUser(userDir, fetch, { action, body }), keys: keyringOf(userDir, fetch) }
 }
 
-function directoryOf(network: Network, applications: Directory['applications']): Directory {
-  const { directory } = network
+function directoryOf(network: Network, plugin: string, applications: Directory['applications']): Directory {
+  const { directory, providers } = network
+  const scoped = (key: string): string => `plugin ${plugin} ${key}`
   return {
     publishJob: (record) => directory.publishJob(record),
     findJob: (jobId) => directory.findJob(jobId),
     announceUser: (user) => directory.announceUser(user),
     findControllers: (user, options) => directory.findControllers(user, options),
     applications,
+    providers: {
+      hasFallback: providers.hasFallback,
+      provide: (key) => providers.provide(scoped(key)),
+      withdraw: (key) => providers.withdraw(scoped(key)),
+      find: (key) => providers.find(scoped(key)),
+    },
   }
 }

@@ -19,6 +19,7 @@ import type { Events, Fetch, JobDirectory, PeerPort } from '../../overlay/contra
 import {
   ClosestPeers,
   DhtDirectory,
+  DhtProviders,
   PeerPruner,
   prefersJobValue,
   RoutingUpkeep,
@@ -161,6 +162,7 @@ class Libp2pNetwork implements Network {
   readonly #dialer: Dialer
   readonly #driver: Driver
   readonly #directory: DhtDirectory
+  readonly providers: DhtProviders
   readonly #events: GossipEvents
   readonly #httpServer: HttpServer
   readonly #httpClient: HttpClient
@@ -251,6 +253,13 @@ class Libp2pNetwork implements Network {
       this.#httpClient.retire(peer)
     })
     this.#closest = new ClosestPeers(dht, () => runtime.nowMs)
+    this.providers = new DhtProviders({
+      libp2p,
+      dht,
+      closest: this.#closest,
+      vo,
+      connect: (peer) => this.connect(peer),
+    })
     this.#joinServer = new JoinServer({ admission, counters, log })
     this.#reachability = new Reachability({
       node,
@@ -267,6 +276,7 @@ class Libp2pNetwork implements Network {
     this.#pruner = new PeerPruner({
       store: libp2p.peerStore,
       log,
+      providers: () => records.providers(),
       isInUse: async (peer) =>
         libp2p.getConnections(peer).length > 0 || (await dht.routingTable.find(peer)) !== undefined,
       currentAddresses: (peer) => this.#dialer.addressesOf(peer.toString()),
@@ -561,6 +571,7 @@ class Libp2pNetwork implements Network {
     this.#trimmer.stop()
     this.#events.stop()
     this.#directory.stop()
+    this.providers.stop()
     this.#gate.stop()
     this.#httpServer.stop()
     this.#tunnels.stop()

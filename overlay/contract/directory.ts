@@ -1,5 +1,6 @@
 import type { AbortSignalLike, PeerId } from '../env/index.ts'
 import type { Attributes } from '../attributes/index.ts'
+import type { Providers } from '../directory/index.ts'
 import type { SignedStatement } from './trust.ts'
 
 /** A signed DHT record that names a job's controllers. The higher epoch wins, then the higher sequence. */
@@ -106,4 +107,6 @@ export interface Directory extends JobDirectory {
   readonly applications: ApplicationDirectory
   /** Sets how this node verifies the copies of services. The job plugin calls it. */
   verifyCopiesWith?(verify: VerifyCopy): void
+  /** Provider records under keys that are private to the plugin. Absent in older daemons. */
+  readonly providers?: Providers
 }

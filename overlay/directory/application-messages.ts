@@ -35,7 +35,10 @@ const cursor = shape.record({ shard: shardNumber, identity: shape.text(IDENTITY_
 const request = shape.union({
   /** The sender's own records. */
   put: shape.record({ records: shape.list(signedApplicationRecord, PUT_RECORDS_COUNT_MAX) }),
-  /** Reads a page from these shards, in order, optionally for one owner. A read by name includes withdrawals. */
+  /**
+   * Reads a page from these shards, in order, optionally for one owner. A read by name includes withdrawals. With a
+   * name and no shards, it reads the node's own publications.
+   */
   read: shape.record({
     shards: shape.list(shardNumber, SHARDS_COUNT),
     name: shape.optional(applicationName),

@@ -3,7 +3,7 @@ import { RoostError, asRoostError } from '../error/index.ts'
 import { backoffMs, BoundedMap } from '../util/index.ts'
 import { PUT_RECORDS_COUNT_MAX, shardKey, shardOf } from './application-messages.ts'
 import type { ApplicationReply } from './application-messages.ts'
-import { CALL_MS, SHARD_REPLICA_COUNT } from './application-ports.ts'
+import { CALL_MS, nameKey, SHARD_REPLICA_COUNT } from './application-ports.ts'
 import type { ApplicationEnv, ApplicationPorts } from './application-ports.ts'
 import {
   checkApplicationRecord,
@@ -86,7 +86,7 @@ export class ApplicationPublisher {
    * retrying. After `BUSY` or an error from `checkApplicationRecord`, nothing is published.
    */
   async publish(fields: PublicationFields, { job, statement }: PublishOptions): Promise<SignedApplicationRecord> {
-    const { vo } = this.#ports
+    const { vo, providers } = this.#ports
     const { self, crypto } = this.#env
     const record = {
       ...fields,
@@ -107,7 +107,9 @@ export class ApplicationPublisher {
         `this node has reached its limit of ${PUBLICATIONS_COUNT_MAX} published applications`,
       )
     const over = replaced.map((other) => this.#addWithdrawal(other))
+    const provided = providers?.provide(nameKey(fields.name))
     await this.#set(identity, signed, over)
+    if (providers?.hasFallback === false) await provided
     return signed
   }
 
@@ -116,6 +118,8 @@ export class ApplicationPublisher {
     const given = this.#addWithdrawal(publication)
     // The record has a different owner if the member's certificate expired in the meantime.
     const others = this.#active(publication).map((other) => this.#addWithdrawal(other))
+    if (this.list().every(({ record }) => record.name !== publication.name || isWithdrawal(record)))
+      this.#ports.providers?.withdraw(nameKey(publication.name))
     this.#run()
     await this.#replicate([given, ...others], { isNew: true })
   }

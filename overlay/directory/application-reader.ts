@@ -1,11 +1,11 @@
 import type { Expression } from '../classad/index.ts'
-import { shuffle } from '../env/index.ts'
+import { Semaphore, shuffle } from '../env/index.ts'
 import type { AbortSignalLike, PeerId } from '../env/index.ts'
 import { RoostError, asRoostError } from '../error/index.ts'
 import { matches } from '../live/index.ts'
 import { SHARDS_COUNT, shardKey, shardOf } from './application-messages.ts'
 import type { ApplicationRequest, Cursor } from './application-messages.ts'
-import { CALL_MS, SHARD_REPLICA_COUNT } from './application-ports.ts'
+import { CALL_MS, nameKey, SHARD_REPLICA_COUNT } from './application-ports.ts'
 import type { ApplicationEnv, ApplicationPorts } from './application-ports.ts'
 import {
   checkApplicationRecord,
@@ -27,6 +27,10 @@ import type { Page, PageRequest } from './application-store.ts'
 const ANSWERS_COUNT = 3
 /** The limit on pages read from one replica: 64,000 records, more than it can store. */
 const PAGES_COUNT_MAX = 1_000
+/** The number of a name's providers that are asked at a time. If the shard is read too, it stands in for the rest. */
+const PROVIDERS_COUNT_MAX = 16
+/** The minimum silence after which a lookup that has found a record stops waiting for other nodes. */
+const STRAGGLER_MS = 500
 
 export interface ResolveApplications {
   readonly timeoutMs: number
@@ -61,6 +65,8 @@ type Read = Pick<Extract<ApplicationRequest, { type: 'read' }>, 'name' | 'owner'
 
 interface ReadOptions {
   readonly take: (signed: SignedApplicationRecord, from: PeerId) => void
+  /** Called after each reply from another node. */
+  readonly onReply?: () => void
   /** Returns the number of replies currently wanted per shard. */
   readonly wantedCount: () => number
   /** The deadline in monotonic time. `isEnough` can end the read earlier. */
@@ -97,20 +103,43 @@ export class ApplicationReader {
     name: string,
     { timeoutMs, owner, mustAnswer }: ResolveApplications,
   ): Promise<readonly SignedApplicationRecord[]> {
-    const { vo } = this.#ports
+    const { vo, providers } = this.#ports
+    const env = this.#env
     const isAskedFor = (record: SignedApplicationRecord['record']): boolean =>
       record.name === name && (owner === undefined || ownerOf(record) === owner)
     const newest = new RecordMerger(this.#env, this.#ports, isAskedFor)
     newest.seed(this.#here.published())
-    const isAnswered = await this.#ask(
-      [shardOf(name, vo, this.#env.crypto)],
-      { name, ...(owner !== undefined && { owner }) },
-      {
-        take: (signed, from) => newest.take(signed, from),
-        wantedCount: () => (newest.count > 0 ? ANSWERS_COUNT : SHARD_REPLICA_COUNT),
-        endsMs: this.#env.nowMs + timeoutMs,
+    const startMs = env.nowMs
+    const found = Promise.withResolvers<void>()
+    let heardMs = startMs
+    let isOver = false
+    let isAnswered = false
+    const read = { name, ...(owner !== undefined && { owner }) }
+    const how: ReadOptions = {
+      take: (signed, from) => newest.take(signed, from),
+      onReply: () => {
+        heardMs = env.nowMs
+        if (newest.hasActive) found.resolve()
       },
-    )
+      wantedCount: () => (newest.count > 0 ? ANSWERS_COUNT : SHARD_REPLICA_COUNT),
+      endsMs: startMs + timeoutMs,
+      isEnough: () => isOver,
+    }
+    const confirmed = this.#askProviders(read, how)
+    // Released nodes and clients publish only to the shard, so the DHT alone cannot show that a name is unused.
+    const decisive =
+      providers?.hasFallback === false ? confirmed : this.#ask([shardOf(name, vo, env.crypto)], read, how)
+    const work = Promise.all([confirmed, decisive.then((result) => (isAnswered = result))])
+    const ended = Promise.allSettled([work]).then(() => {
+      isOver = true
+    })
+    await env.sleep(timeoutMs, Promise.race([ended, found.promise]))
+    const quietMs = Math.max(STRAGGLER_MS, 2 * (env.nowMs - startMs))
+    const leftMs = (): number => (isOver ? 0 : Math.min(heardMs + quietMs, how.endsMs) - env.nowMs)
+    for (let waitMs = leftMs(); waitMs >= 1; waitMs = leftMs()) await env.sleep(waitMs, ended)
+    isOver = true
+    // The shard's requests end at the deadline too, and earlier replies count.
+    if (!newest.hasActive && decisive !== confirmed) await decisive
     if (mustAnswer && !isAnswered && newest.count === 0)
       throw new RoostError('PEER_UNREACHABLE', `cannot look up ${name}: no replica of the directory answered in time`, {
         hint: 'see `roost nodes` for machines that are down, and try again',
@@ -142,6 +171,25 @@ export class ApplicationReader {
     if (signal?.aborted) throw new RoostError('CANCELLED', 'the search was cancelled')
     const records = newest.active()
     return { records: records.slice(0, count), isComplete: isComplete && records.length <= count }
+  }
+
+  /** Asks a name's providers in the DHT for their own records. Returns whether all that may be up have answered. */
+  async #askProviders(read: Read & { readonly name: string }, how: ReadOptions): Promise<boolean> {
+    const { providers, isGone } = this.#ports
+    const found = await providers?.find(nameKey(read.name)).catch(() => undefined)
+    if (found === undefined) return false
+    how.onReply?.()
+    const others = shuffle(
+      found.filter((id) => id !== this.#env.self),
+      this.#env.rng,
+    )
+    const asked = others.slice(0, providers?.hasFallback ? PROVIDERS_COUNT_MAX : Infinity).filter((id) => !isGone(id))
+    const take: ReadOptions['take'] = (signed, from) => {
+      if (signed.record.publisher === from) how.take(signed, from)
+    }
+    const permits = new Semaphore(PROVIDERS_COUNT_MAX)
+    const confirm = (id: PeerId): Promise<boolean> => this.#readAll(id, { ...read, shards: [] }, { ...how, take })
+    return (await Promise.all(asked.map((id) => permits.run(() => confirm(id))))).every(Boolean)
   }
 
   /** Queries replicas in rounds until each shard has enough replies. Returns whether each has at least one. */
@@ -180,6 +228,7 @@ export class ApplicationReader {
       for (let pagesCount = 0; pagesCount < PAGES_COUNT_MAX && !this.#isOver(how); pagesCount++) {
         const page = await this.#page(replica, { ...read, ...(after !== undefined && { after }) }, how)
         for (const signed of page.records) how.take(signed, replica)
+        if (replica !== this.#env.self) how.onReply?.()
         if (page.next === undefined) return true
         if (after !== undefined && !isAfter(page.next, after, read.shards)) return false
         after = page.next
@@ -263,6 +312,10 @@ class RecordMerger {
 
   get count(): number {
     return this.#records.size
+  }
+
+  get hasActive(): boolean {
+    return [...this.#records.values()].some(({ record }) => !isWithdrawal(record))
   }
 
   seed(published: readonly SignedApplicationRecord[]): void {

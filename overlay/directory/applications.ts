@@ -2,7 +2,7 @@ import type { PeerId, Service, Runtime } from '../env/index.ts'
 import { RoostError, asRoostError } from '../error/index.ts'
 import { ExpressionCache } from '../live/index.ts'
 import { RateLimit } from '../sampling/index.ts'
-import type { ApplicationReply, ApplicationRequest } from './application-messages.ts'
+import { shardOf, type ApplicationReply, type ApplicationRequest } from './application-messages.ts'
 import type { ApplicationEnv, ApplicationPorts } from './application-ports.ts'
 import { ApplicationPublisher } from './application-publisher.ts'
 import type { Publication, PublishOptions } from './application-publisher.ts'
@@ -11,13 +11,13 @@ import type { FoundApplications, ResolveApplications } from './application-reade
 import { checkApplicationRecord, isWithdrawal, refusalOf } from './application-record.ts'
 import type { PublicationFields, SignedApplicationRecord } from './application-record.ts'
 import { ApplicationStore, APPLICATION_STORE_LIMITS } from './application-store.ts'
-import type { ApplicationStoreLimits } from './application-store.ts'
+import type { ApplicationStoreLimits, Page, PageRequest } from './application-store.ts'
 
 /**
- * The VO's application directory. A signed record is stored on the nodes closest to its shard; the DHT is used only to
- * find them. They accept a record only from its publisher, keep it for its time to live, and answer queries by name or
- * expression. A record therefore lasts as long as its publisher renews it. It disappears immediately if it is withdrawn
- * or the publisher is known to be down.
+ * The VO's application directory. A name resolves to provider records in the DHT, and each provider is asked for its
+ * signed records. Those are also stored on the nodes closest to the name's shard, for searches by expression and for
+ * released nodes. A shard accepts a record only from its publisher and keeps it for its time to live. A record
+ * disappears immediately if it is withdrawn or the publisher is known to be down.
  */
 
 /**
@@ -26,6 +26,12 @@ import type { ApplicationStoreLimits } from './application-store.ts'
  */
 const REQUEST_BURST_COUNT = 400
 const REQUEST_MS = 20
+
+const NO_LIMITS: ApplicationStoreLimits = {
+  countMax: Infinity,
+  perPublisherCountMax: Infinity,
+  perNameCountMax: Infinity,
+}
 
 export class Applications implements Service<ApplicationRequest, ApplicationReply> {
   readonly #ports: ApplicationPorts
@@ -98,7 +104,15 @@ export class Applications implements Service<ApplicationRequest, ApplicationRepl
       return { type: 'taken', refusals: request.records.map((signed) => this.#take(from, signed)) }
     const { type: _, where, ...rest } = request
     const expression = where === undefined ? undefined : this.#expressions.parse(where)
-    return { type: 'page', ...this.#store.page({ ...rest, ...(expression !== undefined && { where: expression }) }) }
+    return { type: 'page', ...this.#page({ ...rest, ...(expression !== undefined && { where: expression }) }) }
+  }
+
+  #page(request: PageRequest): Page {
+    const { name, shards } = request
+    if (name === undefined || shards.length > 0) return this.#store.page(request)
+    const own = new ApplicationStore(this.#runtime, NO_LIMITS)
+    for (const signed of this.#publisher?.list() ?? []) if (signed.record.name === name) own.put(signed)
+    return own.page({ ...request, shards: [shardOf(name, this.#ports.vo, this.#runtime.crypto)] })
   }
 
   /** Verifies and stores a record. Returns an error code, or the empty string on success. */

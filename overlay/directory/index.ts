@@ -10,7 +10,7 @@ export { PAGE_RECORDS_COUNT_MAX, SHARDS_COUNT, applicationsWire, shardKey, shard
 export type { ApplicationReply, ApplicationRequest } from './application-messages.ts'
 export { ANY_OWNER, ambiguousOwnerError } from './application-owner.ts'
 export { SHARD_REPLICA_COUNT } from './application-ports.ts'
-export type { ApplicationPorts } from './application-ports.ts'
+export type { ApplicationPorts, Providers } from './application-ports.ts'
 export { PUBLICATIONS_COUNT_MAX } from './application-publisher.ts'
 export {
   APPLICATION_NAME_CHARS_MAX,

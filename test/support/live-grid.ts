@@ -40,7 +40,12 @@ export class LiveGrid {
   static async start(
     count: number,
     say: (line: string) => void,
-    options: { readonly notes?: boolean; readonly copies?: number; readonly members?: number } = {},
+    options: {
+      readonly notes?: boolean
+      readonly copies?: number
+      readonly members?: number
+      readonly discovery?: object
+    } = {},
   ): Promise<LiveGrid> {
     const home = mkdtempSync(join(tmpdir(), 'roost-live-'))
     if (options.notes) installNotes(home)
@@ -48,7 +53,10 @@ export class LiveGrid {
       ...(options.notes && { [NOTES_PACKAGE]: {} }),
       ...(options.copies !== undefined && { aem: { copies: options.copies } }),
     }
-    const grid = new LiveGrid(home, { settings: { plugins }, progress: say })
+    const grid = new LiveGrid(home, {
+      settings: { plugins, ...(options.discovery && { discovery: options.discovery }) },
+      progress: say,
+    })
     try {
       await startGrid(grid.dir, count, grid.#tools, Math.min(count, options.members ?? 2))
       return grid

@@ -52,6 +52,8 @@ export interface LogGroupsDependencies {
   readonly archive: (jobId: JobId, log: readonly JobEvent[]) => Promise<void>
   /** Returns whether results of local units or saved files have yet to be backed up. A retirement waits for them. */
   readonly hasUnsentResults?: () => boolean
+  /** Called when a replica opens on this node. */
+  readonly onReplica?: () => void
   /** Selects the finished jobs that are past their retention. */
   readonly expired: (ended: readonly JobView[]) => readonly JobId[]
 }
@@ -167,6 +169,7 @@ export class LogGroups extends LocalReplicas {
     }
     const make = (name: string): ReplicatedJobLog => {
       this.#startPolling()
+      this.#dependencies.onReplica?.()
       return new ReplicatedJobLog(this.#listenersOf(name))
     }
     await host.groups.register(LOG_GROUP_KIND, make, hooks)

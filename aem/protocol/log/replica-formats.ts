@@ -1,4 +1,4 @@
-import { RoostError, type PeerId } from '../../../overlay/index.ts'
+import { RoostError, type Attributes, type PeerId } from '../../../overlay/index.ts'
 import { JOB_FORMAT_ATTRIBUTE, jobFormatOf, JOB_FORMAT, type JobDescription } from '../jobspec/index.ts'
 import type { LogHost } from './group.ts'
 
@@ -61,11 +61,15 @@ export class ReplicaFormats {
 
   /** Returns whether a node is known to be unable to read a format. */
   isOutdated(peer: PeerId, format = 2): boolean {
-    const { attributes = {} } = this.#nodes.get(peer) ?? {}
-    const announced = attributes[JOB_FORMAT_ATTRIBUTE]
-    if (typeof announced === 'number') return announced < format
-    return format > 1 && PLUGIN_ATTRIBUTES.some((name) => name in attributes)
+    return lacksFormat(this.#nodes.get(peer)?.attributes ?? {}, format)
   }
+}
+
+/** Returns whether a node's attributes show that it cannot read a job format. */
+export function lacksFormat(attributes: Attributes, format: number): boolean {
+  const announced = attributes[JOB_FORMAT_ATTRIBUTE]
+  if (typeof announced === 'number') return announced < format
+  return format > 1 && PLUGIN_ATTRIBUTES.some((name) => name in attributes)
 }
 
 /** Returns the format that a job needs on its log's replicas. Before 4, host keys are nested too deeply for them. */

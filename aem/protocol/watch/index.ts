@@ -1,3 +1,3 @@
-export { CONTROLLERS_ASKED_MAX, findController, type SearchPorts } from './controller-search.ts'
+export { askInStages, findController, type SearchPorts, type SearchStages } from './controller-search.ts'
 export { FEED_BUFFER_COUNT_MAX, JobFeed, type FeedSource } from './feed.ts'
 export { INITIAL_CURSOR, noticesIn, type Notice, type NoticeCursor } from './notices.ts'

@@ -1,15 +1,18 @@
+import { setTimeout as pause } from 'node:timers/promises'
 import type { Host, AskLimits } from '../../../overlay/contract/index.ts'
-import { asRoostError, BoundedMap, errorFromRecord, RoostError, type PeerId } from '../../../overlay/index.ts'
+import { BoundedMap, errorFromRecord, isGone, RoostError, type PeerId } from '../../../overlay/index.ts'
 import {
-  CONTROLLERS_ASKED_MAX,
+  askInStages,
   isJobId,
   parseJobEvent,
   type JobEvent,
   type JobId,
   type JobLogStatus,
   type JobAgent,
+  type SearchStages,
 } from '../../protocol/index.ts'
 import { jobCoverage, nodeCoverage, type Coverage, type GridView, type UnreachedNode } from './coverage.ts'
+import { ANY_JOB_KEY, bucketKeyOf } from './directory-publisher.ts'
 import {
   boundedJson,
   jobListSchema,
@@ -21,8 +24,12 @@ import {
 
 /** Size of the cache of remote jobs' controllers. The oldest entry is evicted first. */
 const FOUND_COUNT_MAX = 1_000
+/** The length from which a prefix is taken to be unique. Among a million jobs, one in a million is not. */
+const UNIQUE_PREFIX_CHARS = 8
 /** Timeout for a request that is sent to many nodes in parallel. */
 const ASK_TIMEOUT_MS = 3_000
+/** Timeout for a node to confirm that it has a job. */
+const CONFIRM_TIMEOUT_MS = 5_000
 /** Size limit for a job list. Allows 1,000 jobs of about 600 bytes, with a margin for long names. */
 const LIST_BYTES_MAX = 4_194_304
 /** The limits for a list that is longer or more detailed than the default. */
@@ -36,7 +43,7 @@ const ERROR_BYTES_MAX = 65_536
 /** Timeout for fetching a log, so that a stalled controller does not block watchers forever. */
 const LOG_TIMEOUT_MS = 15_000
 
-type Reach = Pick<Host, 'self' | 'nodes' | 'grid' | 'directory' | 'peerFetch' | 'trust' | 'groups'>
+type Reach = Pick<Host, 'self' | 'isClient' | 'nodes' | 'grid' | 'directory' | 'peerFetch' | 'groups'>
 
 /** Locates the controllers of jobs and sends requests to them. */
 export class ControllerClient {
@@ -50,11 +57,6 @@ export class ControllerClient {
     this.#find = find
   }
 
-  /** Whether the grid is small enough to find a job by asking every node. */
-  get isSmallGrid(): boolean {
-    return this.#living().length <= CONTROLLERS_ASKED_MAX
-  }
-
   /** Returns a job's cached controller, if any. */
   known(jobId: JobId): PeerId | undefined {
     return this.#found.get(jobId)
@@ -66,7 +68,7 @@ export class ControllerClient {
   }
 
   /**
-   * Resolves an id or prefix to a job and its controller. A prefix is sent to all live nodes.
+   * Resolves an id or prefix to a job and its controller.
    * Jobs with a controller take precedence over jobs that are only stored, whether remotely or locally (`keptHere`).
    *
    * Throws `JOB_NOT_FOUND` or `ID_AMBIGUOUS`. Throws `GROUP_UNREACHABLE` if the job exists but no node takes it over in
@@ -74,7 +76,7 @@ export class ControllerClient {
    */
   async resolve(prefix: string, keptHere: readonly JobId[] = []): Promise<{ id: JobId; controller: PeerId }> {
     if (isJobId(prefix)) return { id: prefix, controller: await this.#controllerOf(prefix) }
-    const { answers, unreached } = await this.list({ prefix, all: true })
+    const { answers, unreached } = await this.#listMatches(prefix)
     // Filter again, because older versions ignore the prefix and list their newest jobs.
     const isSelected = (id: string): boolean => isJobId(id) && id.startsWith(prefix)
     const controlled = new Map(
@@ -91,38 +93,69 @@ export class ControllerClient {
     return { id, controller: controlled.get(id) ?? (await this.#controllerOf(id)) }
   }
 
+  /** Lists the jobs with an id prefix. A long prefix ends at the first node that has one. */
+  async #listMatches(prefix: string): Promise<JobLists> {
+    const query = { prefix, all: true }
+    const search = this.#searchFor(prefix)
+    if (prefix.length < UNIQUE_PREFIX_CHARS) return this.list(query, await search.stages.at(-1)?.())
+    const answers: JobLists['answers'] = []
+    const unreached = new Map<PeerId, UnreachedNode>()
+    const ask = async (node: PeerId): Promise<JobLists | undefined> => {
+      unreached.set(node, { node, reason: 'it did not answer' })
+      const [answer] = (await this.list(query, [node])).answers
+      if (answer === undefined) return undefined
+      unreached.delete(node)
+      answers.push(answer)
+      const ids = [...answer.list.jobs.map(({ id }) => id), ...(answer.list.kept ?? [])]
+      return ids.some((id) => id.startsWith(prefix)) ? { answers: [answer], unreached: [] } : undefined
+    }
+    const sleep = (ms: number, woken?: Promise<void>): Promise<void> =>
+      Promise.race([pause(ms), ...(woken ? [woken] : [])])
+    return (await askInStages(search, ask, { sleep })) ?? { answers, unreached: [...unreached.values()] }
+  }
+
   async #controllerOf(jobId: JobId): Promise<PeerId> {
     const known = this.#found.get(jobId)
     if (known !== undefined) return known
-    const pointers = (id: JobId): Promise<readonly PeerId[]> => this.#pointers(id)
-    const controller = await this.#find(jobId, { living: () => this.#living(), pointers }).catch(
-      async (thrown: unknown) => {
-        if (this.isSmallGrid || asRoostError(thrown).code !== 'JOB_NOT_FOUND') throw thrown
-        // Jobs that ended long ago are no longer in the directory.
-        const likeliest = await this.#likeliestFirst()
-        return this.#find(jobId, { living: () => likeliest, pointers: async () => [] })
-      },
-    )
-    this.#remember(jobId, controller)
+    const controller = await this.#find(jobId, { ...this.#searchFor(jobId), pointers: (id) => this.#pointers(id) })
+    this.#found.set(jobId, controller)
     return controller
   }
 
-  /** Returns the nodes to search. In a large grid, controllers of the local user's jobs come first. */
-  async #likeliestFirst(): Promise<readonly PeerId[]> {
-    const living = this.#living()
-    const { user } = this.#host.trust
-    return this.isSmallGrid || user === undefined ? living : [...new Set([...(await this.of(user)), ...living])]
+  /** Plans a search: the controllers of similar ids, then the nodes that store jobs, then all nodes as a fallback. */
+  #searchFor(prefix: string): SearchStages {
+    const { directory, grid } = this.#host
+    const stages = [bucketKeyOf(prefix), ANY_JOB_KEY].map((key) => () => this.#providersOf(key))
+    if (directory.providers?.hasFallback !== false) stages.push(() => this.everyNode())
+    return {
+      stages,
+      askEach: (nodes, request) =>
+        grid.ask(
+          nodes.map((id) => ({ id })),
+          ({ id }) => request(id),
+          { timeoutMs: CONFIRM_TIMEOUT_MS },
+        ),
+    }
   }
 
-  /**
-   * Returns the other nodes that may control jobs of `user`. In a small grid, the directory only adds controllers that
-   * are down, so that they can be reported as unreached.
-   */
+  /** Returns the other nodes that provide a key and are not known to be down. */
+  async #providersOf(key: string): Promise<readonly PeerId[]> {
+    const { directory, nodes, self, isClient } = this.#host
+    const found = (await directory.providers?.find(key)) ?? []
+    // `nodes.get` would start tracking the nodes of other cells.
+    const states = new Map(nodes.list().map(({ id, state }) => [id, state]))
+    const unlisted = isClient || nodes.hasSeveralCells?.() ? 'alive' : 'dead'
+    return found.filter((id) => id !== self && !isGone(states.get(id) ?? unlisted))
+  }
+
+  /** Returns the other nodes that may control jobs of `user`. */
   async of(user: string): Promise<readonly PeerId[]> {
     const { directory, self } = this.#host
-    const living = this.#living()
-    const found = await directory.findControllers(user, { timeoutMs: ASK_TIMEOUT_MS }).catch(() => living)
-    return [...new Set([...(this.isSmallGrid ? living : []), ...found])].filter((node) => node !== self)
+    const found = await Promise.all([
+      directory.findControllers(user, { timeoutMs: ASK_TIMEOUT_MS }),
+      this.#providersOf(ANY_JOB_KEY).catch(() => this.everyNode()),
+    ])
+    return [...new Set(found.flat())].filter((node) => node !== self)
   }
 
   /** Returns the other live nodes of all cells, and the controllers of `user` even if they are down. */
@@ -155,10 +188,7 @@ export class ControllerClient {
   }
 
   /** Fetches job lists, by default from every node, and reports the nodes that returned none. */
-  async list(
-    query: Partial<JobListQuery>,
-    nodes?: readonly PeerId[],
-  ): Promise<{ answers: { node: PeerId; list: JobList }[]; unreached: UnreachedNode[] }> {
+  async list(query: Partial<JobListQuery>, nodes?: readonly PeerId[]): Promise<JobLists> {
     const parameters = new URLSearchParams()
     for (const [name, value] of Object.entries(query)) if (value !== undefined) parameters.set(name, String(value))
     const isLong = query.details === true || (query.limit ?? 0) > JOBS_LISTED_DEFAULT
@@ -178,10 +208,7 @@ export class ControllerClient {
   }
 
   /** Returns what is missing from the result of `list`, given the job logs that this node replicates. */
-  jobCoverage(
-    { answers, unreached }: Awaited<ReturnType<ControllerClient['list']>>,
-    ownLogs: JobLogStatus[],
-  ): Coverage {
+  jobCoverage({ answers, unreached }: JobLists, ownLogs: JobLogStatus[]): Coverage {
     const reports = new Map(answers.map(({ node, list }) => [node, list.logs])).set(this.#host.self, ownLogs)
     return jobCoverage(reports, unreached, this.#view())
   }
@@ -249,10 +276,6 @@ export class ControllerClient {
     return { self, groups, nodes: { list: () => [...known.values()], get: (id) => known.get(id) ?? nodes.get(id) } }
   }
 
-  #remember(id: JobId, controller: PeerId): void {
-    this.#found.set(id, controller)
-  }
-
   async #pointers(id: JobId): Promise<readonly PeerId[]> {
     const record = await this.#host.directory.findJob(id).catch(() => undefined)
     return record?.controllers ?? []
@@ -260,16 +283,6 @@ export class ControllerClient {
 
   #nameOf(node: PeerId): string {
     return this.#host.nodes.get(node)?.name || node
-  }
-
-  /** Returns the other live nodes of the home cell, followed by the nodes of other cells, which may be down. */
-  #living(): readonly PeerId[] {
-    const { nodes, self, trust } = this.#host
-    const home = nodes.list()
-    const living = home.filter(({ id, state }) => state === 'alive' && id !== self).map(({ id }) => id)
-    if (!nodes.hasSeveralCells?.()) return living
-    const listed = new Set(home.map(({ id }) => id))
-    return [...living, ...(trust.members?.nodes?.() ?? []).flatMap(({ id }) => (listed.has(id) ? [] : id))]
   }
 }
 
@@ -285,6 +298,11 @@ function notFound(prefix: string, unsearchedCount: number): RoostError {
       hint: 'use the full id, or run the command on the node where the job was submitted',
     },
   )
+}
+
+export interface JobLists {
+  readonly answers: { node: PeerId; list: JobList }[]
+  readonly unreached: UnreachedNode[]
 }
 
 export interface EventPage {

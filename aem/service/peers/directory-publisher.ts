@@ -1,60 +1,71 @@
 import { setTimeout as pause } from 'node:timers/promises'
-import { isFinal, type JobId, type JobAgent, type JobView } from '../../protocol/index.ts'
+import { isFinal, lacksFormat, type JobId, type JobAgent, type JobView } from '../../protocol/index.ts'
 import type { Host } from '../../../overlay/contract/index.ts'
-import type { ControllerClient } from './controller-client.ts'
 
-/** Interval for republishing a record, well within the directory's expiry time of two days. */
+/** The provider key of every node that stores jobs. It covers new and old jobs, and failovers. */
+export const ANY_JOB_KEY = 'jobs'
+
+/** Returns the provider key shared by ids with the same first two characters. A controller has at most 1,024. */
+export function bucketKeyOf(id: string): string {
+  return `jobs/${id.slice(0, 2)}`
+}
+
+/** Interval for republishing a signed record, well within the directory's expiry time of two days. */
 const REPUBLISH_MS = 6 * 3_600_000
 /** Interval for checking which records are due, and the retry delay after a failed put. */
 const TICK_MS = 30_000
-/**
- * Pause between puts. A put takes about 20 requests, which costs the grid three times as much as running a short job. A
- * burst of 1,000 jobs therefore takes minutes to publish. Until then, jobs are found by asking nodes directly.
- */
-const PUT_GAP_MS = 250
-/** How long a finished job is republished. After that, it is found through the controllers of its user's jobs. */
-const ENDED_KEPT_MS = 2 * 24 * 3_600_000
+/** Pause between records. A bucket takes 6 messages, and a signed record up to 40. */
+const PUT_GAP_MS = 500
+/** How long a finished job's bucket is kept up. Its holders serve it for two more days. */
+const ENDED_KEPT_MS = 3_600_000
+/** The job format of the first daemons that look jobs up by provider records. */
+const PROVIDERS_FORMAT = 5
+
+type PublisherHost = Pick<Host, 'self' | 'nodes' | 'directory' | 'log' | 'runtime'> & Partial<Pick<Host, 'trust'>>
 
 /**
- * Publishes and refreshes the directory records of the jobs that this node controls. In a small grid, lookups ask every
- * node, so a record matters only if all replicas of a job are down. Only long-running jobs are published then, and the
- * rest follow if the grid grows.
+ * Publishes the jobs that this node controls, in the background. A job that outlasts a tick also gets a signed record,
+ * which names its replicas even if all of them are down. Older daemons read only those, so every job gets one for them.
  */
 export class DirectoryPublisher {
-  readonly #host: Pick<Host, 'self' | 'directory' | 'log' | 'runtime'> & Partial<Pick<Host, 'trust'>>
-  readonly #agent: Pick<JobAgent, 'views' | 'leaderships'>
-  readonly #grid: Pick<ControllerClient, 'isSmallGrid'>
+  readonly #host: PublisherHost
+  readonly #agent: Pick<JobAgent, 'views' | 'view' | 'leaderships'>
+  readonly #gapMs: number
   /** When each job's record must be republished. A job without an entry is due immediately. */
   readonly #dueMs = new Map<JobId, number>()
+  #buckets = new Set<string>()
   readonly #timer: NodeJS.Timeout
   readonly #ending = new AbortController()
   #isPutting = false
 
-  constructor(
-    host: Pick<Host, 'self' | 'directory' | 'log' | 'runtime'> & Partial<Pick<Host, 'trust'>>,
-    agent: Pick<JobAgent, 'views' | 'leaderships'>,
-    grid: Pick<ControllerClient, 'isSmallGrid'>,
-  ) {
-    this.#grid = grid
+  constructor(host: PublisherHost, agent: Pick<JobAgent, 'views' | 'view' | 'leaderships'>, gapMs = PUT_GAP_MS) {
     this.#host = host
     this.#agent = agent
+    this.#gapMs = gapMs
     this.#timer = setInterval(() => void this.refresh(), TICK_MS).unref()
   }
 
+  /** Makes a new job findable. Only a user's first job sends anything. */
   submitted({ owner }: JobView): void {
     this.#announce(owner)
-    if (!this.#grid.isSmallGrid) void this.refresh()
+  }
+
+  /** Announces that this node stores jobs, as a controller, as a replica or in its archive. */
+  announceNode(): void {
+    void this.#host.directory.providers?.provide(ANY_JOB_KEY)
   }
 
   /** Publishes all due records sequentially. */
   async refresh(): Promise<void> {
+    const views = this.#agent.views()
+    for (const owner of new Set(views.map((view) => view.owner))) this.#announce(owner)
     if (this.#isPutting) return
     this.#isPutting = true
     const { signal } = this.#ending
-    for (const owner of new Set(this.#agent.views().map((view) => view.owner))) this.#announce(owner)
-    for (let view = this.#nextDue(); view && !signal.aborted; view = this.#nextDue()) {
-      await this.#put(view)
-      await pause(PUT_GAP_MS, undefined, { signal, ref: false }).catch(() => {})
+    for (const put of this.#duePuts(views)) {
+      await put
+      await pause(this.#gapMs, undefined, { signal, ref: false }).catch(() => {})
+      if (signal.aborted) break
     }
     this.#isPutting = false
   }
@@ -64,25 +75,34 @@ export class DirectoryPublisher {
     this.#ending.abort()
   }
 
-  /** Returns the next job to publish, preferring active jobs to finished ones. */
-  #nextDue(): JobView | undefined {
+  /** Starts the next put each time it is advanced. Active jobs come first. */
+  *#duePuts(views: readonly JobView[]): Generator<Promise<void> | undefined> {
+    const { providers } = this.#host.directory
     const { nowMs, wallMs } = this.#host.runtime
-    const views = this.#agent
-      .views()
-      .filter((view) => !isFinal(view.state) || wallMs - (view.endedAtMs ?? wallMs) < ENDED_KEPT_MS)
-    if (this.#dueMs.size > views.length) {
-      const wanted = new Set(views.map((view) => view.id))
-      for (const id of this.#dueMs.keys()) if (!wanted.has(id)) this.#dueMs.delete(id)
+    const active = views.filter(({ state }) => !isFinal(state))
+    const recent = views.filter(({ endedAtMs = wallMs }) => wallMs - endedAtMs < ENDED_KEPT_MS)
+    const before = this.#buckets
+    this.#buckets = new Set([...active, ...recent].map(({ id }) => bucketKeyOf(id)))
+    for (const key of before) if (!this.#buckets.has(key)) providers?.withdraw(key)
+    for (const key of this.#buckets) if (!before.has(key)) yield providers?.provide(key)
+
+    const hasOlderNodes = this.#host.nodes
+      .list()
+      .some(({ state, attributes }) => state === 'alive' && lacksFormat(attributes, PROVIDERS_FORMAT))
+    const needsRecord = (view: JobView): boolean =>
+      hasOlderNodes || (!isFinal(view.state) && wallMs - view.submittedAtMs >= TICK_MS)
+    const wanted = new Set([...active, ...recent].filter(needsRecord).map(({ id }) => id))
+    for (const [id, dueMs] of this.#dueMs) if (!wanted.has(id) || nowMs >= dueMs) this.#dueMs.delete(id)
+    for (const id of wanted) {
+      const view = this.#dueMs.has(id) ? undefined : this.#agent.view(id)
+      if (view && needsRecord(view)) yield this.#put(view)
     }
-    const due = views.filter((view) => nowMs >= (this.#dueMs.get(view.id) ?? -Infinity))
-    const active = due.filter((view) => !isFinal(view.state))
-    if (this.#grid.isSmallGrid) return active.find((view) => wallMs - view.submittedAtMs >= TICK_MS)
-    return active[0] ?? due[0]
   }
 
   /** Announces this node as a controller for a user. The directory deduplicates and retries announcements. */
   #announce(user: string): void {
     const { directory, log, trust } = this.#host
+    this.announceNode()
     const heir = trust?.handovers?.().get(user)?.heir
     if (heir !== undefined) this.#announce(heir)
     directory

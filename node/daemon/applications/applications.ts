@@ -86,6 +86,7 @@ export class DaemonApplications {
     this.#directory = new Applications(
       {
         vo: trust.vo,
+        providers: network.providers,
         closest: (key, count) =>
           network.closest(key, {
             count,

@@ -9,6 +9,7 @@ import type {
   PeerId,
   Plain,
   ProtocolHost,
+  Providers,
   RoundTrips,
   Runtime,
 } from '../../../overlay/index.ts'
@@ -140,6 +141,7 @@ export interface NetworkDependencies {
 /** This node's network. No input from a peer can make these methods throw unexpectedly or crash the process. */
 export interface Network extends ProtocolHost {
   readonly directory: JobDirectory
+  readonly providers: NodeProviders
   readonly events: Events
   readonly peerPort: PeerPort
   readonly roundTrips: RoundTrips
@@ -248,4 +250,15 @@ export interface ClosestAmong {
   /** Whether `known` is only one cell of the grid. Default: guessed from its size. */
   readonly isPartial?: boolean | undefined
   readonly except: (peer: PeerId) => boolean
+}
+
+export interface NodeProviders extends Providers {
+  configure(settings: ProviderSettings): void
+}
+
+export interface ProviderSettings {
+  readonly nodes: Pick<Topology, 'list' | 'hasSeveralCells'>
+  readonly hasFallback: boolean
+  /** How often lost holders are replaced. Default: 5 s. */
+  readonly checkMs?: number
 }

@@ -9,6 +9,8 @@ export type {
   ProxySettings,
   ClosestAmong,
   Network,
+  NodeProviders,
+  ProviderSettings,
   NetworkDependencies,
   NetworkOptions,
   Reach,

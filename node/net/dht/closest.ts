@@ -3,6 +3,7 @@ import { peerIdFromString } from '@libp2p/peer-id'
 import { BoundedMap, type PeerId } from '../../../overlay/index.ts'
 import type { ClosestAmong } from '../base/index.ts'
 import type { Dht } from './kad.ts'
+import { withoutStragglers } from './stragglers.ts'
 
 /**
  * Finds the nodes closest to a key by the DHT's metric: the XOR of the SHA-256 hashes of the key and the peer id
@@ -76,17 +77,18 @@ export class ClosestPeers {
     const { promise, resolve } = Promise.withResolvers<void>()
     const lookup: Lookup = { atMs: this.#nowMs(), found, done: promise }
     this.#lookups.renew(name, lookup)
-    void this.#ask(key).then((peers) => {
+    void this.walk(key).then((peers) => {
       if (peers.length > 0) lookup.found = peers
       resolve()
     })
   }
 
-  async #ask(key: Uint8Array): Promise<PeerId[]> {
+  /** Runs a DHT lookup and returns the nodes that answered. Never rejects. */
+  async walk(key: Uint8Array): Promise<PeerId[]> {
     const peers: PeerId[] = []
     try {
       const signal = AbortSignal.any([AbortSignal.timeout(LOOKUP_MS), this.#ending.signal])
-      for await (const event of this.#dht.getClosestPeers(key, { signal }))
+      for await (const event of withoutStragglers((options) => this.#dht.getClosestPeers(key, options), signal))
         if (event.name === 'FINAL_PEER') peers.push(event.peer.id.toString())
         // Final peers are reported only if the lookup finishes, which one dead node can prevent.
         else if (event.name === 'PEER_RESPONSE') peers.push(event.from.toString())

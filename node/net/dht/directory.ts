@@ -1,7 +1,5 @@
-import { createHash } from 'node:crypto'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { CID } from 'multiformats/cid'
-import { create as createDigest } from 'multiformats/hashes/digest'
+import type { CID } from 'multiformats/cid'
 import { equals } from 'uint8arrays/equals'
 import { decode, encode } from '../../codec/index.ts'
 import {
@@ -14,9 +12,10 @@ import {
 import type { Crypto, PeerId, Plain, SignedJobRecord } from '../../../overlay/index.ts'
 import type { JobDirectory, JobRecord, Log } from '../../../overlay/contract/index.ts'
 import type { Counters } from '../base/index.ts'
-import { JOB_NAMESPACE } from './kad.ts'
+import { contentKey, JOB_NAMESPACE } from './kad.ts'
 import type { Dht } from './kad.ts'
 import type { RecordStore } from './record-store.ts'
+import { withoutStragglers } from './stragglers.ts'
 
 /**
  * The job directory in the DHT. It holds one signed record per job and, as provider records, the nodes that control
@@ -49,9 +48,6 @@ const FIND_MS = 10_000
  */
 const FIND_ANSWERS_COUNT = 4
 const SWEEP_MS = 3_600_000
-
-const SHA2_256 = 0x12
-const RAW_CODEC = 0x55
 
 export interface DirectoryDependencies {
   readonly self: PeerId
@@ -130,8 +126,9 @@ export class DhtDirectory implements JobDirectory {
     const found = new Set<PeerId>(this.#ownUsers.has(user) ? [this.#dependencies.self] : [])
     if (this.#isAlone) return [...found]
     try {
-      const options = { signal: this.#limit(timeoutMs) }
-      for await (const event of this.#dependencies.dht.findProviders(this.#userKey(user), options))
+      const { dht } = this.#dependencies
+      const key = this.#userKey(user)
+      for await (const event of withoutStragglers((options) => dht.findProviders(key, options), this.#limit(timeoutMs)))
         if (event.name === 'PROVIDER') for (const { id } of event.providers) found.add(id.toString())
     } catch {
       // The lookup timed out or had no peers to ask. Return the partial result.
@@ -193,6 +190,7 @@ export class DhtDirectory implements JobDirectory {
   async #search(jobId: string): Promise<SignedJobRecord | undefined> {
     let newest: SignedJobRecord | undefined
     let answersCount = 0
+    const { dht } = this.#dependencies
     const take = (value: Uint8Array): void => {
       const record = readJobValue(value, this.#dependencies.crypto)
       if (record?.record.jobId !== jobId || record.record.vo !== this.#dependencies.vo()) return
@@ -202,7 +200,7 @@ export class DhtDirectory implements JobDirectory {
     try {
       // Compare records here. kad-dht reports its own choice only after updating every stale node, and not at all if
       // one is down.
-      for await (const event of this.#dependencies.dht.get(jobKey(jobId), { signal: this.#limit(FIND_MS) })) {
+      for await (const event of withoutStragglers((options) => dht.get(jobKey(jobId), options), this.#limit(FIND_MS))) {
         if (event.name === 'VALUE') take(event.value)
         else if (event.name === 'PEER_RESPONSE' && event.record !== undefined) take(event.record.value)
         if (answersCount >= FIND_ANSWERS_COUNT) break
@@ -260,8 +258,7 @@ export class DhtDirectory implements JobDirectory {
   }
 
   #userKey(user: string): CID {
-    const digest = createHash('sha256').update(`roost-user\n${this.#dependencies.vo()}\n${user}`).digest()
-    return CID.createV1(RAW_CODEC, createDigest(SHA2_256, digest))
+    return contentKey(`roost-user\n${this.#dependencies.vo()}\n${user}`)
   }
 }
 

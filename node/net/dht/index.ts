@@ -1,5 +1,6 @@
 export { ClosestPeers } from './closest.ts'
 export { DhtDirectory, prefersJobValue, validateJobValue } from './directory.ts'
+export { DhtProviders } from './providers.ts'
 export { JOB_NAMESPACE, KAD_PROTOCOL, type Dht } from './kad.ts'
 export { cachePeers } from './peer-cache.ts'
 export { NO_PEER_EXPIRY, PeerPruner } from './peer-pruner.ts'

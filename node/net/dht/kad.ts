@@ -1,5 +1,8 @@
+import { createHash } from 'node:crypto'
 import type { PeerId } from '@libp2p/interface'
-import type { KadDHT, SingleKadDHT } from '@libp2p/kad-dht'
+import type { KadDHT, MessageType, QueryEvent, SingleKadDHT } from '@libp2p/kad-dht'
+import { CID } from 'multiformats/cid'
+import { create as createDigest } from 'multiformats/hashes/digest'
 
 export const KAD_PROTOCOL = '/roost/kad/1'
 /** The namespace of `/roost-job/<id>` keys, which kad-dht uses to select the validator and selector. */
@@ -7,6 +10,11 @@ export const JOB_NAMESPACE = 'roost-job'
 
 /** kad-dht, including the members that its types omit. */
 export type Dht = KadDHT & {
+  readonly providers: { getProviders(key: CID): Promise<PeerId[]> }
+  readonly network: Record<
+    'sendRequest' | 'sendMessage',
+    (to: PeerId, message: KadMessage, options: { signal: AbortSignal; path: object }) => AsyncIterable<QueryEvent>
+  >
   readonly routingTable: SingleKadDHT['routingTable'] & {
     find(peer: PeerId): Promise<PeerId | undefined>
     /** Tags the 20 closest peers, so that libp2p redials them. */
@@ -14,4 +22,18 @@ export type Dht = KadDHT & {
     add(peer: PeerId): Promise<void>
     remove(peer: PeerId): Promise<void>
   }
+}
+
+export interface KadMessage {
+  readonly type: MessageType
+  readonly key: Uint8Array
+  readonly providers?: readonly { readonly id: Uint8Array; readonly multiaddrs: readonly Uint8Array[] }[]
+}
+
+const SHA2_256 = 0x12
+const RAW_CODEC = 0x55
+
+/** Returns the key of a text's provider records. */
+export function contentKey(text: string): CID {
+  return CID.createV1(RAW_CODEC, createDigest(SHA2_256, createHash('sha256').update(text).digest()))
 }

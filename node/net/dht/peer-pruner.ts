@@ -17,6 +17,8 @@ export interface PeerPrunerDependencies {
   readonly log: Log
   /** Returns whether a peer is connected or in the DHT's routing table. */
   readonly isInUse: (peer: PeerId) => Promise<boolean>
+  /** Lists the peers with a provider record here. kad-dht fails a whole request if one is missing from the store. */
+  readonly providers?: () => Promise<ReadonlySet<string>>
   /** Returns the addresses in a peer's latest descriptor, if this node has one. */
   readonly currentAddresses: (peer: PeerId) => readonly Multiaddr[] | undefined
 }
@@ -44,8 +46,9 @@ export class PeerPruner {
   async sweep(): Promise<void> {
     const { store, isInUse, currentAddresses } = this.#dependencies
     const unused = new Set<string>()
+    const providers = await this.#dependencies.providers?.()
     for (const { id } of await store.all()) {
-      if (await isInUse(id)) {
+      if (providers?.has(id.toString()) || (await isInUse(id))) {
         const addresses = currentAddresses(id)
         if (addresses !== undefined) await store.patch(id, { multiaddrs: [...addresses] })
       } else if (this.#unused.has(id.toString())) await store.delete(id)

@@ -21,6 +21,7 @@ export const RECORDS_COUNT_MAX = 100_000
 const RECORD_AGE_MS_MAX = 48 * 3_600_000
 
 const RECORD_PREFIX = '/dht/record/'
+const PROVIDER_PREFIX = '/dht/provider/'
 
 /** Returns true if the new value should replace the stored one. Throws if either is unreadable. */
 export type Prefer = (keptValue: Uint8Array, newValue: Uint8Array) => boolean
@@ -55,6 +56,13 @@ export class RecordStore {
       else keptCount++
     }
     this.#recordsCount = keptCount
+  }
+
+  /** Returns the ids of the peers that have a provider record on this node. */
+  async providers(): Promise<Set<string>> {
+    const peers = new Set<string>()
+    for await (const key of this.#inner.queryKeys({ prefix: PROVIDER_PREFIX })) peers.add(key.baseNamespace())
+    return peers
   }
 
   async #put(key: Key, value: Uint8Array, options?: Parameters<Datastore['put']>[2]): Promise<Key> {

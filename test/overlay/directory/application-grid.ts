@@ -24,8 +24,16 @@ export class ApplicationGrid {
   readonly members = new Set<PeerId>()
   /** Handlers that replace the directory's replies on malicious nodes. */
   readonly attackers = new Map<PeerId, (request: ApplicationRequest) => ApplicationReply>()
+  /** The DHT's provider records. As in a real one, they outlive a withdrawal. */
+  readonly provided = new Map<string, Set<PeerId>>()
+  readonly #hasFallback: boolean
 
-  constructor({ count, ...options }: Partial<SimulationOptions> & { readonly count: number }) {
+  constructor({
+    count,
+    hasFallback = true,
+    ...options
+  }: Partial<SimulationOptions> & { readonly count: number; readonly hasFallback?: boolean }) {
+    this.#hasFallback = hasFallback
     this.simulation = new Simulation({ seed: 1, codecMode: 'strict', wallStartMs: WALL_START_MS, ...options })
     for (let index = 0; index < count; index++) this.add()
   }
@@ -83,6 +91,12 @@ export class ApplicationGrid {
   #portsOf(id: PeerId): ApplicationPorts {
     return {
       vo: VO,
+      providers: {
+        hasFallback: this.#hasFallback,
+        provide: async (key) => void this.provided.set(key, new Set(this.provided.get(key)).add(id)),
+        withdraw: () => {},
+        find: async (key) => [...(this.provided.get(key) ?? [])],
+      },
       closest: async (key, count) =>
         this.ids
           .filter((peer) => !this.gone.has(peer))

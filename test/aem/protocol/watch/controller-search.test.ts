@@ -1,37 +1,54 @@
+import { setImmediate as settle } from 'node:timers/promises'
 import { expect, test, vi } from 'vitest'
-import { CONTROLLERS_ASKED_MAX, findController, TAKEOVER_MS } from '../../../../aem/protocol/watch/controller-search.ts'
+import { findController, TAKEOVER_MS } from '../../../../aem/protocol/watch/controller-search.ts'
 import type { JobContext } from '../../../../aem/protocol/ports/ports.ts'
 
-type Part = 'controls' | 'keeps' | 'away' | undefined
+type Part = 'controls' | 'keeps' | 'away' | 'asleep' | undefined
 
 /** Runs a search from `self` with a clock that advances on each sleep. */
 function searchWhere(
   partOf: (node: string, nowMs: number) => Part,
-  { living = ['a', 'b'], pointed = [] as string[] } = {},
+  { living = ['a', 'b'], provided = [] as string[], pointed = [] as string[] } = {},
 ) {
   const runtime = { self: 'self', nowMs: 0 }
   const ask = vi.fn<JobContext['ask']>(async (node) => {
     const part = partOf(node, runtime.nowMs)
+    if (part === 'asleep') await new Promise(() => {})
     if (part === 'away') throw new Error('no answer')
     return part ? { type: 'has', isController: part === 'controls' } : { type: 'refused', reason: 'unknown' }
   })
-  const sleep = async (delayMs: number): Promise<void> => void (runtime.nowMs += delayMs)
-  const pointers = vi.fn(async () => pointed)
-  const found = findController('job', { runtime, ask, sleep } as never, { living: () => living, pointers })
-  return { found, ask, pointers, runtime }
+  const sleep = async (delayMs: number, woken = new Promise<void>(() => {})): Promise<void> => {
+    runtime.nowMs += (await Promise.race([woken, settle(delayMs)])) ?? 0
+  }
+  const found = findController('job', { runtime, ask, sleep } as never, {
+    stages: [async () => provided, async () => living],
+    askEach: (nodes, request) => Promise.allSettled(nodes.map(request)),
+    pointers: async () => pointed,
+  })
+  return { found, ask, runtime }
 }
 
-test('asks all nodes of a small grid without using the directory', async () => {
-  const { found, pointers } = searchWhere((node) => (node === 'b' ? 'controls' : 'keeps'))
-  expect(await found).toBe('b')
-  expect(pointers).not.toHaveBeenCalled()
+test.each([3, 2_000])('among %i nodes, asks only the providers and trusts only their replies', async (length) => {
+  const living = Array.from({ length }, (_, index) => `n${index}`)
+  const { found, ask } = searchWhere((node) => (node === 'n2' ? 'controls' : undefined), {
+    living,
+    provided: ['n1', 'n2'],
+  })
+  expect(await found).toBe('n2')
+  expect(ask.mock.calls.map(([node]) => node)).toEqual(['self', 'n1', 'n2'])
 })
 
-test('in a large grid, asks the nodes named by the directory and trusts only their replies', async () => {
-  const living = Array.from({ length: CONTROLLERS_ASKED_MAX + 1 }, (_, index) => `n${index}`)
-  const { found, ask } = searchWhere((node) => (node === 'y' ? 'controls' : undefined), { living, pointed: ['x', 'y'] })
-  expect(await found).toBe('y')
-  expect(ask).toHaveBeenCalledTimes(2)
+test('falls back to every node without waiting for a sleeping provider', async () => {
+  const living = Array.from({ length: 200 }, (_, index) => `n${index}`)
+  const parts: Record<string, Part> = { n0: 'asleep', n199: 'controls' }
+  expect(await searchWhere((node) => parts[node], { living, provided: ['n0'] }).found).toBe('n199')
+})
+
+test('waits for a controller that is down and named only by the signed record', async () => {
+  const { found } = searchWhere((node, nowMs) => (node === 'x' && nowMs > 5_000 ? 'controls' : 'away'), {
+    pointed: ['x'],
+  })
+  expect(await found).toBe('x')
 })
 
 test.each(['self', 'b'])('waits for %s to take over a job that is not in the directory yet', async (successor) => {

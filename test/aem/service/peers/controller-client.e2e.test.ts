@@ -64,6 +64,13 @@ test('a prefix finds a job among more nodes than are asked at a time', async () 
   expect(await among(...others, { jobs: ['ab'] }, { jobs: [] }).resolve('ab')).toMatchObject({ id: idOf('ab') })
 })
 
+test('a long prefix finds a job that has no provider record, and reports the nodes that it missed', async () => {
+  const prefix = idOf('ab').slice(0, 10)
+  expect(await among({}, { jobs: ['ab'], isOld: true }).resolve(prefix)).toEqual({ id: idOf('ab'), controller: IDS[1] })
+  expect(await among({ jobs: [], kept: ['ab'] }).resolve(prefix)).toMatchObject({ controller: SUCCESSOR })
+  await expect(among({}, { jobs: ['b'] }).resolve(prefix)).rejects.toMatchObject({ data: { unsearchedCount: 1 } })
+})
+
 test('a prefix finds a job during a takeover', async () => {
   const replica = { jobs: [], kept: ['ab', 'b'] }
   expect(await among({}, replica, replica).resolve('a')).toEqual({ id: idOf('ab'), controller: SUCCESSOR })
@@ -107,7 +114,7 @@ test('a remote log is read in pages, and the read ends although the log keeps gr
     if (++readsCount < 10) length++
     return new Response(Array.from({ length: length - from + 1 }, lineOf).join(''))
   }
-  const host = { self: 'self', nodes: { get: () => undefined }, peerFetch }
+  const host = { self: 'self', nodes: { get: () => undefined }, peerFetch, directory: {} }
   const controllers = new ControllerClient(host as never, async () => SUCCESSOR)
   const jobs = new RemoteJobs({ agent: { answersFor: async () => false }, controllers } as never)
   let count = 0

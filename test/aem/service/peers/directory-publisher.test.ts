@@ -1,79 +1,53 @@
-import { expect, onTestFinished, test } from 'vitest'
-import { DirectoryPublisher } from '../../../../aem/service/peers/directory-publisher.ts'
+import { expect, onTestFinished, test, vi } from 'vitest'
+import { JOB_FORMAT_ATTRIBUTE } from '../../../../aem/protocol/index.ts'
+import { ANY_JOB_KEY, DirectoryPublisher } from '../../../../aem/service/peers/directory-publisher.ts'
 
-test('a burst of jobs is published one at a time, unfinished jobs first', async () => {
-  const published: string[] = []
-  const announced = Promise.withResolvers<void>()
-  const directory = {
-    announceUser: async () => {},
-    publishJob: async ({ jobId }: { jobId: string }) => {
-      published.push(jobId)
-      if (published.length === 4) announced.resolve()
-    },
-  }
-  const views = [{ id: 'first', state: 'running' }]
-  const runtime = { nowMs: 0, wallMs: 0 }
-  const host = { self: 'self', directory, runtime, log: { debug: () => {} } }
-  const records = new DirectoryPublisher(host as never, { views: () => views, leaderships: [] } as never, {
-    isSmallGrid: false,
-  })
+function publisherOf(views: { id: string; state: string; submittedAtMs?: number; endedAtMs?: number }[]) {
+  const keys = new Set<string>()
+  const providers = { provide: async (key: string) => keys.add(key), withdraw: (key: string) => keys.delete(key) }
+  const publishJob = vi.fn(async (_record: { jobId: string }) => {})
+  const runtime = { nowMs: 0, wallMs: 60_000 }
+  const directory = { announceUser: async () => {}, publishJob, providers }
+  const agent = { views: () => views, view: (id: string) => views.find((view) => view.id === id), leaderships: [] }
+  const peers: object[] = []
+  const host = { nodes: { list: () => peers }, self: 'self', directory, runtime, log: { debug: () => {} } }
+  const records = new DirectoryPublisher(host as never, agent as never, 0)
   onTestFinished(() => records.stop())
-  void records.refresh()
-  for (const [id, state] of [
-    ['short', 'done'],
-    ['long', 'running'],
-    ['longer', 'running'],
-  ] as const) {
-    views.push({ id, state })
-    void records.refresh()
-  }
-  await announced.promise
-  expect(published).toEqual(['first', 'long', 'longer', 'short'])
+  return { records, peers, keys, publishJob, runtime }
+}
+
+test('a burst of jobs shares one record at once, and later one per bucket, unfinished jobs first', async () => {
+  const ended = Array.from({ length: 1_000 }, (_, index) => ({ id: `aa${index}`, state: 'done', endedAtMs: 0 }))
+  const { records, keys, runtime } = publisherOf([...ended, { id: 'bb0', state: 'running' }])
+  for (const view of ended) records.submitted(view as never)
+  expect([...keys]).toEqual([ANY_JOB_KEY])
+  await records.refresh()
+  expect([...keys]).toEqual([ANY_JOB_KEY, 'jobs/bb', 'jobs/aa'])
+  runtime.wallMs += 3_600_000
+  await records.refresh()
+  expect([...keys]).toEqual([ANY_JOB_KEY, 'jobs/bb'])
 })
 
 test('a failed publication is retried only after a delay', async () => {
-  let triesCount = 0
-  const directory = {
-    announceUser: async () => {},
-    publishJob: async () => {
-      triesCount++
-      throw new Error('unreachable')
-    },
-  }
-  const runtime = { nowMs: 0, wallMs: 0 }
-  const host = { self: 'self', directory, runtime, log: { debug: () => {} } }
-  const records = new DirectoryPublisher(
-    host as never,
-    { views: () => [{ id: 'a', state: 'running' }], leaderships: [] } as never,
-    { isSmallGrid: false },
-  )
-  onTestFinished(() => records.stop())
+  const { records, publishJob, runtime } = publisherOf([{ id: 'a', state: 'running', submittedAtMs: 0 }])
+  publishJob.mockRejectedValue(new Error('unreachable'))
   await records.refresh()
   await records.refresh()
-  expect(triesCount).toBe(1)
+  expect(publishJob).toHaveBeenCalledTimes(1)
   runtime.nowMs = 60_000
   await records.refresh()
-  expect(triesCount).toBe(2)
+  expect(publishJob).toHaveBeenCalledTimes(2)
 })
 
-test('a small grid publishes only long-running jobs, and the rest once it grows', async () => {
-  const published: string[] = []
-  const directory = {
-    announceUser: async () => {},
-    publishJob: async ({ jobId }: { jobId: string }) => void published.push(jobId),
-  }
-  const views = [
+test('only long-running jobs get a signed record, unless an older daemon is up', async () => {
+  const { records, publishJob, peers } = publisherOf([
     { id: 'over', state: 'done', submittedAtMs: 0 },
     { id: 'new', state: 'running', submittedAtMs: 59_000 },
     { id: 'lasting', state: 'running', submittedAtMs: 0 },
-  ]
-  const host = { self: 'self', directory, runtime: { nowMs: 0, wallMs: 60_000 } }
-  const grid = { isSmallGrid: true }
-  const records = new DirectoryPublisher(host as never, { views: () => views, leaderships: [] } as never, grid)
-  onTestFinished(() => records.stop())
+  ])
   await records.refresh()
-  expect(published).toEqual(['lasting'])
-  grid.isSmallGrid = false
+  expect(publishJob.mock.calls.map(([{ jobId }]) => jobId)).toEqual(['lasting'])
+  peers.push({ state: 'alive', attributes: { [JOB_FORMAT_ATTRIBUTE]: 4 } })
   await records.refresh()
-  expect(published).toEqual(['lasting', 'new', 'over'])
+  expect(publishJob.mock.calls.map(([{ jobId }]) => jobId)).toEqual(['lasting', 'new', 'over'])
 })

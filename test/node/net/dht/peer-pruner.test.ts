@@ -1,8 +1,14 @@
+import { kadDHT } from '@libp2p/kad-dht'
+import { identify } from '@libp2p/identify'
+import { ping } from '@libp2p/ping'
 import { peerIdFromString } from '@libp2p/peer-id'
 import { multiaddr } from '@multiformats/multiaddr'
 import { createLibp2p } from 'libp2p'
 import { afterEach, expect, test, vi } from 'vitest'
 import { createRuntime, generateKey } from '../../../../node/keys/index.ts'
+import { Counters } from '../../../../node/net/base/index.ts'
+import { contentKey } from '../../../../node/net/dht/kad.ts'
+import { RecordStore } from '../../../../node/net/dht/record-store.ts'
 import { CACHED_MS } from '../../../../node/net/dht/peer-cache.ts'
 import { NO_PEER_EXPIRY, PeerPruner } from '../../../../node/net/dht/peer-pruner.ts'
 import { MemoryLog, TestGrid, until, passwordAdmission, type TestNode } from '../grid.ts'
@@ -76,4 +82,29 @@ test('deletes a peer that is unused in two sweeps, and drops the former addresse
   await pruner.sweep()
   expect(await store.has(unused)).toBe(false)
   expect((await store.get(used)).addresses.map((address) => String(address.multiaddr))).toEqual([String(current)])
+})
+
+test('keeps an unused peer that has a provider record', async () => {
+  const { peerStore: store, services } = await createLibp2p({
+    start: false,
+    services: {
+      identify: identify(),
+      ping: ping(),
+      dht: kadDHT(),
+      records: ({ datastore }: any) => new RecordStore(datastore, () => true, new Counters()),
+    },
+  })
+  const peer = peerIdFromString(createRuntime(generateKey()).self)
+  await store.save(peer, {})
+  await (services.dht as any).providers.addProvider(contentKey('web'), peer)
+  const pruner = new PeerPruner({
+    store,
+    log: new MemoryLog(),
+    providers: () => services.records.providers(),
+    isInUse: async () => false,
+    currentAddresses: () => undefined,
+  })
+  await pruner.sweep()
+  await pruner.sweep()
+  expect(await store.has(peer)).toBe(true)
 })
