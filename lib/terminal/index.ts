@@ -1,5 +1,6 @@
 export { browserCommands, openBrowser, redirectPage } from './browser.ts'
 export { csvField, csvRecord } from './csv.ts'
+export { csvRows, type CsvDialect, type CsvRow } from './csv-rows.ts'
 export { agoText, clockText, durationText, sizeText, timeText } from './format.ts'
 export {
   durationFlagMs,

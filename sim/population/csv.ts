@@ -1,10 +1,7 @@
+import { csvRows, type CsvRow } from '../../lib/terminal/index.ts'
 import { RoostError } from '../../overlay/error/index.ts'
 
-/** A CSV row and the line on which it starts, counting from 1. */
-export interface CsvRow {
-  readonly line: number
-  readonly cells: readonly string[]
-}
+export type { CsvRow }
 
 export interface CsvTable {
   readonly header: readonly string[]
@@ -113,56 +110,12 @@ export function malformed(file: string, line: number, what: string): RoostError 
 
 function splitRecords(text: string, { file, separator }: Source): CsvRow[] {
   const records: CsvRow[] = []
-  let line = 1
-  let place = 0
-  while (place < text.length) {
-    const start = line
-    const cells: string[] = []
-    let ends = false
-    while (!ends) {
-      const cell = readCell(text, place, { file, separator }, line)
-      if (cell.text.length > CELL_CHARS_MAX)
-        throw malformed(file, line, `a cell has more than ${CELL_CHARS_MAX} characters`)
-      cells.push(cell.text)
-      line += cell.lineCount
-      place = cell.end
-      ends = text[place] !== separator
-      place++
-      if (ends && text[place - 1] === '\r') place++
-    }
-    line++
-    if (cells.length > 1 || cells[0] !== '') records.push({ line: start, cells })
-    if (records.length > ROW_COUNT_MAX + 1) throw malformed(file, line, `more than ${ROW_COUNT_MAX} rows`)
+  const fault = (line: number, problem: string): RoostError => malformed(file, line, problem)
+  for (const row of csvRows(text, { separator, isPadded: true, fault })) {
+    if (row.cells.some((cell) => cell.length > CELL_CHARS_MAX))
+      throw fault(row.line, `a cell has more than ${CELL_CHARS_MAX} characters`)
+    if (records.length > ROW_COUNT_MAX) throw fault(row.line, `more than ${ROW_COUNT_MAX} rows`)
+    records.push(row)
   }
   return records
-}
-
-/** Reads the cell at `start`. `end` is the position of the separator after it. */
-function readCell(
-  text: string,
-  start: number,
-  { file, separator }: Source,
-  line: number,
-): { readonly text: string; readonly end: number; readonly lineCount: number } {
-  if (text[start] !== '"') {
-    let end = start
-    while (end < text.length && text[end] !== separator && text[end] !== '\n' && !text.startsWith('\r\n', end)) end++
-    const cell = text.slice(start, end)
-    if (cell.includes('"')) throw malformed(file, line, 'unexpected quote in an unquoted cell')
-    return { text: cell.trim(), end, lineCount: 0 }
-  }
-  let cell = ''
-  let end = start + 1
-  for (;;) {
-    const quote = text.indexOf('"', end)
-    if (quote < 0) throw malformed(file, line, 'unterminated quote')
-    cell += text.slice(end, quote)
-    end = quote + 1
-    if (text[end] !== '"') break
-    cell += '"'
-    end++
-  }
-  if (end < text.length && !`${separator}\r\n`.includes(text[end]!))
-    throw malformed(file, line, 'unexpected text after a closing quote')
-  return { text: cell, end, lineCount: cell.split('\n').length - 1 }
 }
