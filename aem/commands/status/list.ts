@@ -1,4 +1,4 @@
-import { loadMemberNames, resolveMemberId, RoostError, type MemberNames } from '../../../overlay/index.ts'
+import { resolveMemberId, RoostError } from '../../../overlay/index.ts'
 import type { CommandContext } from '../../../overlay/contract/index.ts'
 import { isLabelName, JOB_STATES, LABEL_NAME_RULE } from '../../protocol/index.ts'
 import type { JobList, JobSummary } from '../../service/index.ts'
@@ -10,6 +10,9 @@ import {
   shortId,
   warnUnreached,
   findJob,
+  fetchNode,
+  loadNames,
+  type Names,
 } from '../../client/index.ts'
 import { agoText, pastMs, durationText } from '../../../lib/terminal/index.ts'
 import { Screen } from './screen.ts'
@@ -18,6 +21,7 @@ export interface ListOptions {
   readonly all?: true
   readonly state?: string
   readonly parent?: string
+  readonly node?: string
   readonly user?: string
   readonly label?: readonly string[]
   readonly since?: string
@@ -31,22 +35,20 @@ const WATCH_MS = 2_000
 export async function list(context: CommandContext, options: ListOptions): Promise<void> {
   const query = await queryOf(context, options)
   if (options.watch) return watchList(context, query, options)
-  const [reply, members] = await Promise.all([
-    requestJson<JobList>(context, `/jobs?${query}`),
-    loadMemberNames(context),
-  ])
+  const [reply, names] = await Promise.all([requestJson<JobList>(context, `/jobs?${query}`), loadNames(context)])
   context.output.document(reply)
-  showList(context, reply, members, options)
+  showList(context, reply, names, options)
   requireCoverage(context, reply, 'the job list')
 }
 
 async function queryOf(context: CommandContext, options: ListOptions): Promise<URLSearchParams> {
-  const query = new URLSearchParams({ reserved: 'false', estimates: 'true' })
+  const query = new URLSearchParams({ reserved: 'false', estimates: 'true', placedOn: 'true' })
   if (options.all) query.set('all', 'true')
   if (options.state !== undefined) query.set('state', states(options.state))
   if (options.label !== undefined) query.set('label', options.label.map(label).join(','))
   if (options.since !== undefined) query.set('sinceMs', String(pastMs('--since', options.since)))
   if (options.user !== undefined) query.set('user', await userIdOf(context, options.user))
+  if (options.node !== undefined) query.set('node', (await fetchNode(context, options.node)).id)
   if (options.parent !== undefined) query.set('parent', (await findJob(context, options.parent)).id)
   return query
 }
@@ -77,10 +79,7 @@ async function watchList(context: CommandContext, query: URLSearchParams, option
   let before: ReadonlyMap<string, string> | undefined
   let gapsBefore = '[]'
   for (;;) {
-    const [reply, members] = await Promise.all([
-      requestJson<JobList>(context, `/jobs?${query}`),
-      loadMemberNames(context),
-    ])
+    const [reply, names] = await Promise.all([requestJson<JobList>(context, `/jobs?${query}`), loadNames(context)])
     const gaps = JSON.stringify(reply.unreached)
     // A job that is missing from a degraded list may still exist, so it keeps its last known state.
     const now = new Map(reply.isDegraded ? before : undefined)
@@ -91,10 +90,10 @@ async function watchList(context: CommandContext, query: URLSearchParams, option
       context.output.record(reply)
     if (screen.isTerminal || before === undefined) {
       screen.begin()
-      showList(context, reply, members, options)
+      showList(context, reply, names, options)
     } else {
       if (changed.length > 0) screen.begin()
-      if (changed.length > 0) show(context, changed, members)
+      if (changed.length > 0) show(context, changed, names)
       for (const id of gone) context.output.line(`${shortId(id)} is no longer listed`)
     }
     if (screen.isTerminal || gaps !== gapsBefore) warnUnreached(context, reply)
@@ -104,7 +103,7 @@ async function watchList(context: CommandContext, query: URLSearchParams, option
   }
 }
 
-function show({ output }: CommandContext, jobs: readonly JobSummary[], members: MemberNames): void {
+function show({ output }: CommandContext, jobs: readonly JobSummary[], names: Names): void {
   output.table(
     jobs.map((job) => ({
       id: shortId(job.id),
@@ -114,8 +113,9 @@ function show({ output }: CommandContext, jobs: readonly JobSummary[], members: 
       units: job.unitsCount,
       exit: job.exitCode ?? '',
       submitted: agoText(job.submittedAtMs),
+      node: nodeText(job, names),
       start: startText(job),
-      user: members.short(job.owner),
+      user: names.members.short(job.owner),
       parent: job.parent ? shortId(job.parent) : '',
       reason: reasonText(job),
     })),
@@ -128,11 +128,19 @@ function show({ output }: CommandContext, jobs: readonly JobSummary[], members: 
       'exit',
       'submitted',
       ...(jobs.some(({ estimate }) => estimate) ? ['start'] : []),
-      ...(members.count > 1 ? ['user'] : []),
+      ...(names.members.count > 1 ? ['user'] : []),
       ...(jobs.some(({ parent }) => parent) ? ['parent'] : []),
+      'node',
       'reason',
     ],
   )
+}
+
+function nodeText({ placedOn, startedAtMs }: JobSummary, names: Names): string {
+  if (!placedOn) return startedAtMs === undefined ? '' : 'unknown'
+  const { nodes, count } = placedOn
+  const shown = nodes.map((id) => names.node(id))
+  return count > 2 ? `${shown[0]} +${count - 1}` : shown.join(',')
 }
 
 function startText({ estimate }: JobSummary): string {
@@ -145,15 +153,21 @@ function reasonText({ reason, estimate }: JobSummary): string {
   return estimate?.atMs === undefined ? reason : `${reason}; start estimated from ${estimate.basis}`
 }
 
-function emptyText({ all, state }: ListOptions): string {
+function emptyText({ all, state, node }: ListOptions): string {
+  if (node !== undefined) return `no ${all || state !== undefined ? '' : 'running '}jobs on ${node}`
   return all || state !== undefined
     ? 'no jobs'
     : 'no queued or running jobs; use `roost ps --all` to include finished jobs'
 }
 
-function showList(context: CommandContext, reply: JobList, members: MemberNames, options: ListOptions): void {
+function showList(context: CommandContext, reply: JobList, names: Names, options: ListOptions): void {
   if (reply.jobs.length === 0) reportEmpty(context, reply, emptyText(options))
-  else show(context, reply.jobs, members)
+  else show(context, reply.jobs, names)
+  if (options.node !== undefined && reply.jobs.some(({ placedOn }) => !placedOn))
+    context.output.progress(
+      'jobs whose node is unknown have an older controller; check them with `roost show`',
+      'warning',
+    )
   if (!reply.isWhole) context.output.progress('the list is truncated; showing the newest jobs', 'warning')
 }
 

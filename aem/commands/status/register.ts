@@ -14,6 +14,7 @@ export function registerStatus(program: Command, context: CommandContext): void 
     .addHelpText('after', examples('ps', 'ps --all --user me --since 2h'))
     .option('-a, --all', 'include finished jobs')
     .option('--state <states>', 'filter by state, for example queued,running')
+    .option('--node <node>', 'list the jobs on one machine, given by name or id')
     .option('--parent <job>', 'list the jobs that this job has submitted')
     .option('--user <id>', "filter by the owner's name or id, or `me`")
     .option('--label <name=value>', 'filter by label (repeatable)', collect)

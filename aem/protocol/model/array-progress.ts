@@ -1,3 +1,4 @@
+import type { PeerId } from '../../../overlay/index.ts'
 import {
   elementCountOf,
   ELEMENTS_COUNT_MAX,
@@ -23,6 +24,8 @@ export interface ArrayProgress {
   readonly pages: readonly Page[]
   /** The open ranges. Their elements count as queued. */
   readonly ranges: readonly LeasedRange[]
+  /** The nodes that have been chosen for an element, or have finished part of a range. Only job lists use this. */
+  readonly nodes?: readonly PeerId[]
   /** Whether the log has ever leased a range. */
   readonly hasLeased?: true
   /** Estimates the memory that the log takes on a replica. */
@@ -72,11 +75,26 @@ export function progressAfter(
       return { ...before, logBytes, ranges: rangesWithout(before.ranges, indexesOf(entry)) }
     case 'range-finished': {
       const ends = exitCodesIn(entry.results).map(({ element, code }) => ({ element, event: endOf(code) }))
-      return { ...withEvents(before, ends, hasInputs), logBytes: logBytes + entry.results.length }
+      const range = before.ranges.find(({ elements }) => elements.includes(ends[0]?.element ?? -1))
+      return {
+        ...withEvents(withNodes(before, range ? [range.node] : []), ends, hasInputs),
+        logBytes: logBytes + entry.results.length,
+      }
     }
-    case 'elements':
-      return { ...withEvents(before, entry.events, hasInputs), logBytes: logBytes + EVENT_BYTES * entry.events.length }
+    case 'elements': {
+      const nodes = entry.events.flatMap(({ event }) => (event.type === 'matched' ? event.nodes : []))
+      return {
+        ...withEvents(withNodes(before, nodes), entry.events, hasInputs),
+        logBytes: logBytes + EVENT_BYTES * entry.events.length,
+      }
+    }
   }
+}
+
+function withNodes(progress: ArrayProgress, added: readonly PeerId[]): ArrayProgress {
+  const { nodes = [] } = progress
+  if (added.every((node) => nodes.includes(node))) return progress
+  return { ...progress, nodes: [...new Set([...nodes, ...added])].sort() }
 }
 
 function withEvents(

@@ -1,4 +1,4 @@
-import { asRoostError, requireScope, RoostError } from '../../../overlay/index.ts'
+import { asRoostError, requireScope, resolveNode, RoostError } from '../../../overlay/index.ts'
 import {
   JOB_ACTIONS,
   JOB_STATES,
@@ -37,10 +37,11 @@ import type { ApiDependencies, ApiRequest } from './context.ts'
 import { storedWithNumber } from './job-numbers.ts'
 import type { JobResolver } from './job-resolver.ts'
 import type { StaleJobs } from './stale-jobs.ts'
+import { mayBeOn, NODES_LISTED_MAX, nodesOf, placedOn } from './job-nodes.ts'
 import { StartEstimates } from './start-estimates.ts'
 
-/** How many of a job's nodes a detailed list names. */
-const NODES_LISTED_MAX = 4
+/** A full id, which need not be that of a node in this cell. */
+const NODE_ID = /^12D3KooW\w{44}$/
 
 type Dependencies = Pick<
   ApiDependencies,
@@ -69,7 +70,8 @@ export class JobApi {
     this.#estimates = new StartEstimates(dependencies.agent)
   }
 
-  async list(query: JobListQuery, { caller, markStale }: ApiRequest): Promise<JobList> {
+  async list(asked: JobListQuery, { caller, markStale }: ApiRequest): Promise<JobList> {
+    const query = this.#withNodeId(asked)
     const { agent, controllers, archive, logGroups } = this.#dependencies
     await logGroups.waitForTakeover()
     const logs = logGroups.statuses()
@@ -83,15 +85,16 @@ export class JobApi {
       return this.#withHeir({
         ...summaryOf(view, this.#dependencies.nodes),
         ...(query.details && detailsOf(view)),
+        ...(query.placedOn && placedOn(nodesOf(view, agent), query.node)),
         ...(estimate && { estimate }),
       })
     })
     const isAsked = caller.via === 'peer'
     const nodes = isAsked ? [] : await controllers.everyNode(query.user)
     const { answers, unreached } = await controllers.list(query, nodes)
-    // Older versions ignore `parent`.
+    // Older versions ignore `parent` and `node`.
     const current = [...own, ...answers.flatMap(({ list }) => list.jobs)].filter(
-      ({ parent }) => parent === (query.parent ?? parent),
+      (job) => job.parent === (query.parent ?? job.parent) && mayBeOn(job, query.node),
     )
     const coverage = isAsked ? { unreached, logs } : controllers.jobCoverage({ answers, unreached }, logs)
     const stale = markStale && (await this.#listStale(query, current, coverage.unreached))
@@ -108,6 +111,13 @@ export class JobApi {
     }
   }
 
+  /** Resolves the `node` filter, and asks for the fields that it needs. Older controllers have only `details`. */
+  #withNodeId(query: JobListQuery): JobListQuery {
+    if (query.node === undefined) return query
+    const node = NODE_ID.test(query.node) ? query.node : resolveNode(query.node, this.#dependencies.nodes.list()).id
+    return { ...query, node, placedOn: true, details: true }
+  }
+
   /** Lists what this node has of the jobs of unreached nodes. Returns undefined if that adds nothing. */
   async #listStale(
     query: JobListQuery,
@@ -120,15 +130,29 @@ export class JobApi {
     const [matches, listed] = [filterJobs(query, heirOf), new Set(current.map(({ id }) => id))]
     const summaries = stored.flatMap((one): JobSummary[] => {
       if ('view' in one)
-        return matches(one.view) ? [{ ...summaryOf(one.view, nodes), ...(query.details && detailsOf(one.view)) }] : []
+        return matches(one.view)
+          ? [
+              {
+                ...summaryOf(one.view, nodes),
+                ...(query.details && detailsOf(one.view)),
+                ...(query.placedOn && placedOn(nodesOf(one.view), query.node)),
+              },
+            ]
+          : []
       const { job } = one
+      const placed =
+        query.placedOn &&
+        placedOn(
+          job.units.flatMap(({ node }) => node ?? []),
+          query.node,
+        )
       const details = query.details && { nodes: job.units.slice(0, NODES_LISTED_MAX).flatMap(({ node }) => node ?? []) }
       return matches({ ...job, description: { labels: job.labels } })
-        ? [jobListSchema.shape.jobs.element.parse({ ...job, ...details, unitsCount: job.units.length })]
+        ? [jobListSchema.shape.jobs.element.parse({ ...job, ...details, ...placed, unitsCount: job.units.length })]
         : []
     })
     const jobs = summaries
-      .filter(({ id }) => !listed.has(submittedIdOf(id)))
+      .filter((job) => !listed.has(submittedIdOf(job.id)) && mayBeOn(job, query.node))
       .map((job) => this.#withHeir({ ...job, isStale: true }))
     if (jobs.length === 0 && replicated.size === 0) return undefined
     return {

@@ -142,6 +142,12 @@ const jobSummarySchema = z
       .number()
       .optional()
       .openapi({ description: 'With `details`: when a queued job began to wait for nodes.' }),
+    placedOn: z
+      .object({ nodes: z.array(peer).max(NODES_MAX), count })
+      .optional()
+      .openapi({
+        description: 'With `placedOn`: how many nodes the job occupies or, if it has ended, ran on, and some of them.',
+      }),
     estimate: estimateSchema.optional(),
     elements: z
       .partialRecord(z.enum(JOB_STATES), count)
@@ -219,6 +225,11 @@ export const jobListQuerySchema = z.object({
     description: 'List only jobs with dependencies, and those of their dependencies that have the same controller.',
   }),
   details: z.stringbool().optional().openapi({ description: 'Add `elements`, `after` and `nodes` to each job.' }),
+  placedOn: z.stringbool().optional().openapi({ description: 'Add `placedOn` to each job.' }),
+  node: z.string().max(256).optional().openapi({
+    description:
+      "Filter by a node's name or id. A listed job without `placedOn` has an older controller, and may be elsewhere.",
+  }),
   estimates: z.stringbool().optional().openapi({ description: 'Add `estimate` to each waiting job.' }),
   limit: z.coerce
     .number()
