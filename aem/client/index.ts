@@ -1,7 +1,8 @@
 export { reportEmpty, requireCoverage, warnUnreached } from './coverage.ts'
 export { placedOf, unitName } from './elements.ts'
 export { after, shortId, usageText } from './format.ts'
-export { expandItems, listItems, type Expanded } from './items.ts'
+export type { ItemList } from './item-files.ts'
+export { expandItems, itemFileOf, itemLabels, listItems, type Expanded } from './items.ts'
 export { readActionRequest, sendJobAction, sendJobActionToAll } from './job-action.ts'
 export {
   allEvents,

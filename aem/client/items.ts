@@ -1,10 +1,10 @@
 import { existsSync, statSync } from 'node:fs'
-import { open } from 'node:fs/promises'
 import { relative, resolve } from 'node:path'
 import { RoostError } from '../../overlay/index.ts'
 import {
   ELEMENTS_COUNT_MAX,
-  encodingOf,
+  cellsOf,
+  eachField,
   indexesOf,
   indexesText,
   ITEM_SEPARATOR,
@@ -16,13 +16,11 @@ import {
   type JobFields,
 } from '../protocol/index.ts'
 import type { InputSource } from './job-inputs.ts'
-import { unreadable } from './submission.ts'
+import type { ItemList } from './item-files.ts'
 import { matchPaths } from '../data/disk/index.ts'
 
-/** Leaves room for other inputs in the request that submits the job. */
-const LINES_BYTES_MAX = 4 * 1024 * 1024
-/** Keeps an item well within Linux's limit for one argument or variable. */
-const ITEM_CHARS_MAX = 32 * 1024
+/** The longest label of a row or command. */
+const LABEL_CHARS_MAX = 60
 /** How many patterns a description records. A shell may have expanded one into thousands. */
 const PATTERNS_KEPT_MAX = 8
 
@@ -30,42 +28,75 @@ const PATTERNS_KEPT_MAX = 8
 export interface Expanded {
   readonly raw: JobFields
   readonly inputs: readonly InputSource[]
+  /** The items as they are shown. */
   readonly items?: readonly string[]
+  readonly notes?: readonly string[] | undefined
 }
 
 /** Expands `each`, whose paths are relative to `directory`. `known` replaces the items that it would find. */
-export async function expandItems(raw: JobFields, directory: string, known?: readonly string[]): Promise<Expanded> {
+export async function expandItems(raw: JobFields, directory: string, known?: ItemList): Promise<Expanded> {
+  const run = Object.hasOwn(Object(raw['each']), 'commands') ? undefined : 'true'
   const { each, array } =
-    raw['each'] === undefined ? {} : readDescription({ run: 'true', each: raw['each'], array: raw['array'] })
+    raw['each'] === undefined ? {} : readDescription({ run, each: raw['each'], array: raw['array'] })
   if (!each) return { raw, inputs: [] }
-  const items = known ?? (await listItems(each, directory))
-  const { files = [], lines, argumentsCount } = each
-  const source = lines === undefined ? { files: files.length > PATTERNS_KEPT_MAX ? [] : files } : { lines }
+  const { items, columns, notes } = known ?? (await listItems(each, directory))
+  if ((each.table === undefined) !== (columns === undefined))
+    throw new RoostError('USAGE', '`each.table` needs rows, and other kinds of `each` need plain items')
+  const { files, commands, ownInput } = each
+  const expanded = {
+    ...each,
+    ...(files && files.length > PATTERNS_KEPT_MAX && { files: [] }),
+    ...(columns && { columns }),
+  }
   const fields = {
-    each: { ...source, ...(argumentsCount !== undefined && { arguments: argumentsCount }) },
+    ...(commands !== undefined && { name: raw['name'] ?? 'commands' }),
+    each: eachField(expanded),
     array: arrayFor(items.length, array),
   }
+  const cells = commands === undefined ? items.flatMap((item) => cellsOf(item, columns)) : []
+  const present = [...new Set(cells.flatMap((cell) => nameIn(directory, cell) ?? []))]
+    .map((name) => ({ name, file: resolve(directory, name), isItem: true }))
+    .filter(({ file }) => existsSync(file))
+  if (ownInput && present.length === 0)
+    throw new RoostError('USAGE', `no item names a file in ${directory}, so no element has an input of its own`, {
+      hint: 'write paths relative to that folder, or leave out --own-input',
+    })
   // Files that are items are sent even if they are ignored.
-  const named = [...new Set(items.flatMap((item) => nameIn(directory, item) ?? []))]
-    .map((name) => ({ name, file: resolve(directory, name) }))
-    .filter(({ file }) => existsSync(file) && (lines === undefined || statSync(file).isFile()))
+  const named = present.filter(({ file }) => files || statSync(file).isFile())
   const list = { name: ITEMS_INPUT, file: 'the list of items', bytes: Buffer.from(items.join(ITEM_SEPARATOR)) }
   const stage = (raw['stage'] ?? {}) as JobFields
   return {
     raw: mergeFields(raw, { ...fields, stage: { directory, here: stage['here'] || true } }),
     inputs: [...named, list],
-    items,
+    items: itemLabels(items, expanded),
+    notes,
   }
 }
 
-/** Lists the matching files in natural order, or the lines that are not blank. */
-export async function listItems({ files = [], lines }: Each, directory: string): Promise<readonly string[]> {
-  const items =
-    lines === undefined
-      ? [...new Set(files.flatMap((pattern) => matchesOf(pattern, directory)))]
-      : await readLines(lines, directory)
-  if (items.length === 0)
-    throw new RoostError('USAGE', `there is nothing to run: ${labelOf(lines ?? '`each`')} is empty`)
+/** Returns the text by which each item is shown, such as `rate=0.1 seed=7` for a row. */
+export function itemLabels(items: readonly string[], { columns, commands }: Each = {}): readonly string[] {
+  if (!columns && commands === undefined) return items
+  return items.map((item) => {
+    const words = cellsOf(item, columns).map((cell, at) => (columns ? `${columns[at]}=${cell}` : cell))
+    const label = words.join(' ').replaceAll(/\s+/g, ' ')
+    return label.length > LABEL_CHARS_MAX ? `${label.slice(0, LABEL_CHARS_MAX - 3)}...` : label
+  })
+}
+
+/** Returns the file that lists the items, unless they are the matches of patterns. */
+export function itemFileOf({ lines, table, commands }: Each = {}): string | undefined {
+  return lines ?? table ?? commands
+}
+
+/** Lists the matching files in natural order, or the lines, commands or rows that are not blank. */
+export async function listItems(each: Each, directory: string): Promise<ItemList> {
+  const file = itemFileOf(each)
+  const list =
+    file === undefined
+      ? { items: [...new Set(each.files?.flatMap((pattern) => matchesOf(pattern, directory)))] }
+      : await (await import('./item-files.ts')).readItemFile(file, each, directory)
+  const { items } = list
+  if (items.length === 0) throw new RoostError('USAGE', 'there is nothing to run: `each` is empty')
   if (items.length > ELEMENTS_COUNT_MAX)
     throw new RoostError(
       'USAGE',
@@ -74,7 +105,7 @@ export async function listItems({ files = [], lines }: Each, directory: string):
         hint: 'split them over several jobs, or let each item be a directory or a batch of inputs',
       },
     )
-  return items
+  return list
 }
 
 /** Returns the array over all items, or over those that the user's own `array` selects. */
@@ -115,37 +146,4 @@ function matchesOf(pattern: string, directory: string): readonly string[] {
 function nameIn(directory: string, path: string): string | undefined {
   const name = relative(directory, resolve(directory, path))
   return name === '' || name.split('/')[0] === '..' ? undefined : name
-}
-
-async function readLines(file: string, directory: string): Promise<readonly string[]> {
-  const label = labelOf(file)
-  const refuse = (problem: string): RoostError =>
-    new RoostError('FILE_UNREADABLE', `${label}${problem}`, { hint: 'give a text file with one item on each line' })
-  const bytes = await readStart(file, directory).catch(unreadable(label))
-  if (bytes.length > LINES_BYTES_MAX) throw refuse(` is larger than ${LINES_BYTES_MAX} bytes`)
-  const lines = new TextDecoder(encodingOf(bytes)).decode(bytes).split(/\r\n|\r|\n/)
-  for (const [index, line] of lines.entries()) {
-    if (line.includes(ITEM_SEPARATOR) || line.includes('\uFFFD'))
-      throw refuse(`:${index + 1}: this line is not UTF-8 text`)
-    if (line.length > ITEM_CHARS_MAX)
-      throw refuse(`:${index + 1}: this line has more than ${ITEM_CHARS_MAX} characters`)
-  }
-  return lines.filter((line) => line.trim() !== '')
-}
-
-/** Reads a file or a pipe, but not much further than the limit. */
-async function readStart(file: string, directory: string): Promise<Buffer> {
-  const stream: AsyncIterable<Buffer> =
-    file === '-' ? process.stdin : (await open(resolve(directory, file))).createReadStream()
-  const chunks: Buffer[] = []
-  let bytesCount = 0
-  for await (const chunk of stream) {
-    chunks.push(chunk)
-    if ((bytesCount += chunk.length) > LINES_BYTES_MAX) break
-  }
-  return Buffer.concat(chunks)
-}
-
-function labelOf(file: string): string {
-  return file === '-' ? 'standard input' : file
 }

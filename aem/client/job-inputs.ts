@@ -29,6 +29,8 @@ export interface InputSource {
   readonly bytes?: Uint8Array
   /** Sends the file with the submission itself, even if the job has a folder. */
   readonly inline?: true
+  /** Whether an item of `each` names the file. */
+  readonly isItem?: boolean
 }
 
 export interface JobWithInputs {
@@ -42,6 +44,8 @@ export interface JobWithInputs {
   readonly commit?: string | undefined
   /** The command to check for local files and programs that are not sent. */
   readonly typed?: TypedCommand
+  /** Warnings to print before anything is sent. */
+  readonly notes?: readonly string[] | undefined
 }
 
 /**
@@ -53,6 +57,7 @@ export async function withFolder<Job extends JobWithInputs>(
   job: Job,
   { isDryRun = false } = {},
 ): Promise<Job> {
+  for (const note of job.notes ?? []) context.output?.progress(note, 'warning')
   const sent = await sendFiles(context, job, isDryRun)
   // A file that cannot be inspected must not stop the submission.
   for (const note of await notesFor(sent).catch(() => [])) context.output?.progress(note, 'warning')

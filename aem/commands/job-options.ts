@@ -16,6 +16,8 @@ export interface JobOptions {
   readonly array?: string
   readonly each?: readonly string[]
   readonly eachLine?: string
+  readonly eachRow?: string
+  readonly ownInput?: true
   readonly cores?: number
   readonly memory?: string
   readonly gpus?: string
@@ -203,12 +205,22 @@ const JOB_OPTIONS: Readonly<Record<string, readonly JobOption[]>> = {
       flags: '--each <pattern>',
       help: 'run once per matching file, which replaces {} in the command; implies --here (repeatable)',
       parse: collect,
-      field: 'each.files',
+      fields: eachFields,
     },
     {
       flags: '--each-line <file>',
       help: 'like --each, but once per line of this file; `-` reads standard input',
-      field: 'each.lines',
+      fields: eachFields,
+    },
+    {
+      flags: '--each-row <file>',
+      help: 'like --each, but once per row of this CSV or TSV table; {NAME} stands for the cell in column NAME',
+      fields: eachFields,
+    },
+    {
+      flags: '--own-input',
+      help: "send each element only its own item's files, besides those that no item names",
+      fields: eachFields,
     },
     {
       flags: '-a, --array <indexes>',
@@ -324,8 +336,6 @@ export function jobFieldsOf(options: JobOptions): JobFields {
   if (options.network && !options.isolate) throw new RoostError('USAGE', '--network requires --isolate')
   if (options.spread !== undefined && options.pack !== undefined)
     throw malformedJob(['pack'], '`spread` and `pack` cannot be combined')
-  if (options.each && options.eachLine !== undefined)
-    throw new RoostError('USAGE', '--each and --each-line cannot be combined')
   if (options.resume === false && options.resumeEvery !== undefined)
     throw new RoostError('USAGE', '--no-resume and --resume-every cannot be combined')
   let job: JobFields = {}
@@ -354,6 +364,21 @@ function longFlag({ flags }: JobOption): string {
 /** Returns the local files named by `--in`, whose paths are relative to the current directory. */
 export function localInputs(options: JobOptions): InputSource[] {
   return (options.in ?? []).filter((file) => !volumePathOf(file)).map(inputSource)
+}
+
+function eachFields({ each, eachLine, eachRow, ownInput }: JobOptions): JobFields {
+  const source = {
+    ...(each && { files: each }),
+    ...(eachLine !== undefined && { lines: eachLine }),
+    ...(eachRow !== undefined && { table: eachRow }),
+  }
+  const { length } = Object.keys(source)
+  if (length > 1) throw new RoostError('USAGE', '--each, --each-line and --each-row cannot be combined')
+  if (length === 0)
+    throw new RoostError('USAGE', '--own-input requires --each, --each-line or --each-row', {
+      hint: 'in a job file, write `each: { files: PATTERN, own-input: true }`',
+    })
+  return { each: { ...source, ...(ownInput && { 'own-input': true }) } }
 }
 
 function inputFields(options: JobOptions): JobFields {

@@ -1,4 +1,5 @@
 import {
+  eachField,
   malformedJob,
   mergeFields,
   readDescription,
@@ -25,7 +26,7 @@ export function withArguments(job: JobText, args: readonly string[] = []): JobTe
   const { run, each } = job.description
   const override = (fields: JobFields): JobText => withOverrides({ ...job, consumed: [] }, fields)
   // A script's reader has placed them already. Its text may contain `{}` for other reasons.
-  if (job.isScript) return each ? override({ each: { ...each, arguments: args.length } }) : job
+  if (job.isScript) return each ? override({ each: { ...eachField(each), arguments: args.length } }) : job
   if (args.length === 0 || job.hasUsedArguments) return job
   if (typeof run !== 'string') return override({ run: [...run, ...args] })
   const words = args.map(quote).join(' ')

@@ -117,7 +117,7 @@ export class UnitSetup {
     this.#dependencies = dependencies
     this.items = new ItemLists(dependencies.fetchInput)
     this.#graceMs = graceMs
-    this.folders = new UnitFolders(dependencies)
+    this.folders = new UnitFolders(dependencies, this.items)
     this.mounts = new UnitMounts(dependencies)
     this.caches =
       dependencies.caches && new MemberCaches(dependencies.caches, () => residents.units(), dependencies.log)

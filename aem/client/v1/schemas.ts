@@ -38,6 +38,13 @@ export const submitSchema = z
     secrets: z.record(text, text).optional().openapi({ description: 'Secret environment variables.' }),
     volumes: z.array(text.max(64)).optional().openapi({ description: 'Volumes that the job may read and write.' }),
     items: z.array(word).min(1).optional().openapi({ description: 'The items for `each`, one per array element.' }),
+    rows: z
+      .array(z.record(word.min(1), z.union([word, z.number(), z.boolean()])))
+      .min(1)
+      .optional()
+      .openapi({
+        description: 'A parameter table, with one row per array element. {NAME} in `run` stands for a cell.',
+      }),
     key: text.optional().openapi({ description: 'Makes a retry return the same job instead of creating another.' }),
     yes: z.boolean().optional().openapi({ description: 'Allows sending a home directory, or more than 1 GiB.' }),
   })

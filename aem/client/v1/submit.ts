@@ -10,20 +10,20 @@ import {
   type JobDescription,
   type JobFields,
 } from '../../protocol/index.ts'
-import { checkInputs, expandItems, inputsOf, unreadable } from '../index.ts'
+import { checkInputs, expandItems, inputsOf, itemFileOf, unreadable, type ItemList } from '../index.ts'
 import { submitLinked } from '../../commands/launch/index.ts'
 import type { SubmitReply, SubmitRequest } from './schemas.ts'
 
 /** Submits a job for a program. Nothing comes from this process's environment variables or current directory. */
 export async function submit(client: MemberContext, request: SubmitRequest): Promise<SubmitReply> {
-  const { files = {}, secrets = {}, items, key, yes } = request
+  const { files = {}, secrets = {}, key, yes } = request
   const fields = fieldsOf(request)
   const description = readDescription(fields)
   if (description.interactive) throw malformedJob(['interactive'], 'only `roost run` can start an interactive job')
   const unset = description.secrets?.find((name) => !Object.hasOwn(secrets, name))
   if (unset !== undefined) throw malformedJob(['secrets'], `give the value of ${unset} in the request's \`secrets\``)
   const directory = await directoryOf(description, request)
-  const expanded = await expandItems(fields, directory, items)
+  const expanded = await expandItems(fields, directory, itemsOf(request, description))
   const local = inputsOf(description, directory).filter(({ name }) => !Object.hasOwn(files, name))
   await checkInputs(local)
   const inline = Object.entries(files).map(([name, { text = '', base64 }]) => ({
@@ -33,6 +33,7 @@ export async function submit(client: MemberContext, request: SubmitRequest): Pro
   }))
   const id = await submitLinked(client, {
     raw: expanded.raw,
+    notes: expanded.notes,
     inputs: [...local, ...inline, ...expanded.inputs],
     directory,
     yes,
@@ -61,7 +62,7 @@ export function requireScopesFor(request: SubmitRequest, scopes: readonly TokenS
   if (volume !== undefined) requireScope(scopes, 'files', `a job that uses volume ${volume}`)
 }
 
-function fieldsOf({ job, files = {}, volumes = [], items }: SubmitRequest): JobFields {
+function fieldsOf({ job, files = {}, volumes = [], items, rows }: SubmitRequest): JobFields {
   const names = Object.keys(files)
   const odd = names.find((name) => name.split('/').some((part) => /^\.{0,2}$/.test(part)))
   if (odd !== undefined)
@@ -71,11 +72,30 @@ function fieldsOf({ job, files = {}, volumes = [], items }: SubmitRequest): JobF
   // Merging would replace it instead of reporting it.
   if (typeof (job['stage'] ?? {}) !== 'object' || Array.isArray(job['stage']))
     throw malformedJob(['stage'], 'expected a mapping')
-  const fields = { ...(items && { each: { lines: '-' } }), ...job } as JobFields
+  const each = job['each'] ?? {}
+  const lacksSource =
+    typeof each === 'object' && !Array.isArray(each) && Object.keys(each).every((name) => name === 'own-input')
+  const source = rows ? { table: '-' } : items && { lines: '-' }
+  const fields = { ...job, ...(source && lacksSource && { each: { ...each, ...source } }) } as JobFields
   return mergeFields(fields, {
     ...(names.length > 0 && { stage: { in: names } }),
     ...(volumes.length > 0 && { volumes }),
   })
+}
+
+/** Returns the items or rows that come with a request. */
+function itemsOf({ items, rows }: SubmitRequest, { each }: JobDescription): ItemList | undefined {
+  if (items && rows) throw new RoostError('USAGE', '`items` and `rows` cannot be combined')
+  if (!items && !rows && itemFileOf(each) === '-')
+    throw malformedJob(['each'], 'a request has no standard input; name a file, or send `items` or `rows`')
+  if (!rows) return items && { items }
+  const columns = [...new Set(rows.flatMap((row) => Object.keys(row)))]
+  const encoded = rows.map((row, at) => {
+    const missing = columns.find((name) => !Object.hasOwn(row, name))
+    if (missing !== undefined) throw new RoostError('USAGE', `rows: row ${at + 1} has no value for "${missing}"`)
+    return JSON.stringify(columns.map((name) => String(row[name])))
+  })
+  return { items: encoded, columns }
 }
 
 /** Returns the name of a field that refers to the submit directory, if there is one. */

@@ -12,7 +12,7 @@ export interface FolderJob {
   /** The absolute path of the submit directory. */
   readonly directory: string
   /** The files, directories and patterns to send in addition to `stage.here`. */
-  readonly inputs: readonly LocalInput[]
+  readonly inputs: readonly (LocalInput & { readonly isItem?: boolean })[]
   /** True if the user has agreed to send a home directory or a large folder. */
   readonly yes: boolean
 }

@@ -25,6 +25,7 @@ import {
 } from '../../data/folders/scan/index.ts'
 import {
   CONTENT_DEFINED_BYTES_MAX,
+  parentOf,
   remoteSink,
   SEND_FOLDER_ACTION,
   transfer,
@@ -37,6 +38,8 @@ import { inPlaceFields, mountedFields } from './in-place.ts'
 
 /** How much new content a submit directory may have before the user is asked. */
 const UNASKED_BYTES_MAX = 1024 ** 3
+/** How much of other elements' inputs an average element may get before `--own-input` is suggested. */
+const UNNEEDED_BYTES_MAX = 16 * 1024 ** 2
 /** How many names a note lists. */
 const NAMES_COUNT_MAX = 5
 
@@ -87,6 +90,7 @@ export async function previewFolder(context: FolderContext, job: FolderJob): Pro
       `a full, uncompressed copy to another machine: ${copyTimeText(estimateCopy(bytes, rates))}`,
     )
   reportOmissions(context.output, selection)
+  suggestOwnInput(context.output, job, selection)
   return undefined
 }
 
@@ -177,6 +181,7 @@ class Upload {
     const newContent = this.#sentBytes === 0 ? 'nothing' : sizeText(this.#sentBytes)
     output?.progress(`sent ${subjectOf(this.#job)}: ${contentsText(selection)} (${newContent} new)`)
     reportOmissions(output, selection, local.growing)
+    suggestOwnInput(output, this.#job, selection)
     return snapshot
   }
 
@@ -267,6 +272,19 @@ function reportOmissions(output: Output | undefined, selection: Selection, growi
     const more = names.length > shown.length ? ` and ${names.length - shown.length} more` : ''
     if (names.length > 0) output?.progress(`${label}: ${shown.sort().join(', ')}${more}`, 'warning')
   }
+}
+
+function suggestOwnInput(output: Output | undefined, { description, inputs }: FolderJob, { entries }: Selection): void {
+  const items = new Set(inputs.filter(({ isItem }) => isItem).map(({ name }) => name))
+  if (items.size < 2 || description.each?.ownInput) return
+  const isInItem = (path: string): boolean => path !== '' && (items.has(path) || isInItem(parentOf(path)))
+  let bytes = 0
+  for (const entry of entries) if (entry.type === 'file' && isInItem(entry.path)) bytes += entry.size
+  if (bytes - bytes / items.size > UNNEEDED_BYTES_MAX)
+    output?.progress(
+      `every element gets all ${items.size} inputs (${sizeText(bytes)}); if each reads only its own, add --own-input`,
+      'warning',
+    )
 }
 
 /** Summarises a selection: `12 files, 3.4 MiB`. */

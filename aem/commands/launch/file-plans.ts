@@ -11,7 +11,7 @@ import {
   STAGE_COUNT_MAX,
   type JobFields,
 } from '../../protocol/index.ts'
-import { checkEnvironment, checkInputs, expandItems, inputsOf } from '../../client/index.ts'
+import { checkEnvironment, checkInputs, expandItems, inputsOf, type ItemList } from '../../client/index.ts'
 import { readSubmittedJobs } from '../job-file.ts'
 import { jobFieldsOf, localInputs, type JobOptions } from '../job-options.ts'
 import { checked, type Plan } from './plan.ts'
@@ -34,10 +34,10 @@ export async function planFile(
   context: CommandContext,
   file: string,
   options: FileOptions,
-  known?: readonly string[],
+  known?: ItemList,
 ): Promise<ReadonlyMap<JobText, Plan>> {
-  if (file === '-' && options.eachLine === '-')
-    throw new RoostError('USAGE', 'the job file and --each-line cannot both be standard input')
+  if (file === '-' && (options.eachLine ?? options.eachRow) === '-')
+    throw new RoostError('USAGE', 'the job file and its items cannot both be standard input')
   // Expand --each first, because a script's output file names depend on whether it is an array.
   const overrides = await expandItems(
     { ...jobFieldsOf(options), ...startFieldsOf(options), ...options.foreground },
@@ -75,6 +75,7 @@ export async function planFile(
       raw,
       inputs: added,
       items,
+      notes,
     } = overrides.items ? { ...overrides, raw: fields } : await expandItems(fields, directory, known)
     const listed = inputsOf(job.description, directory)
       .map((input) => given.find(({ name }) => name === input.name) ?? input)
@@ -83,6 +84,7 @@ export async function planFile(
       raw,
       inputs: [...listed, ...added],
       items,
+      notes,
       yes: options.yes,
       secrets: job.secrets,
       typed: job.script

@@ -6,7 +6,7 @@ import type { Output } from '../../../overlay/contract/index.ts'
 import type { JobOptions } from '../job-options.ts'
 
 /** Options of `run` that many programs have too. After the program's name, they were probably meant for it. */
-const AMBIGUOUS = /^(?:-[it]+|-[it]*p.*|--(?:port|tty|interactive)(?:=.*)?)$/
+const AMBIGUOUS = /^(?:-[dit]+|-[dit]*p.*|--(?:detach|commands|port|tty|interactive)(?:=.*)?)$/
 /** sbatch's options that many scripts have too. After the file, they go to the script. */
 const SCRIPT_FLAGS: ReadonlySet<string> = new Set(['--output', '-o', '-b', '-d', '-H'])
 const HELP_FLAGS: ReadonlySet<string> = new Set(['-h', '--help'])

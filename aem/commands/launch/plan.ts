@@ -4,6 +4,7 @@ import type { Plain } from '../../../overlay/index.ts'
 import type { CommandContext } from '../../../overlay/contract/index.ts'
 import {
   commandForItem,
+  commandForRow,
   readDescription,
   withoutSecrets,
   type InputFile,
@@ -19,7 +20,7 @@ import type { StagingOptions } from './staging-options.ts'
 /** A job that is ready to be submitted. */
 export interface Plan extends Submittable {
   readonly raw: JobFields
-  /** The items of `each`. */
+  /** The items of `each`, as they are shown. */
   readonly items?: readonly string[] | undefined
   /** Set if the job was made from local files. */
   readonly recipe?: Recipe | undefined
@@ -42,7 +43,9 @@ export interface Recipe {
 /** Returns the plan if it describes a valid job, and throws otherwise. */
 export function checked(plan: Plan): Plan {
   const { run, each } = readDescription(plan.raw)
-  if (each) commandForItem(run, { item: '', index: 1 }, each.argumentsCount)
+  const columns = each?.columns
+  if (columns) commandForRow(run, { columns, cells: columns.map(() => '0'), index: 1 }, each.argumentsCount)
+  else if (each) commandForItem(run, { item: '', index: 1 }, each.argumentsCount)
   return plan
 }
 
@@ -53,6 +56,13 @@ export async function submitPlan(context: CommandContext, plan: Plan): Promise<S
   })
   warnIfUnderReplicated(context, submitted)
   return submitted
+}
+
+/** Submits a job and prints its id, without waiting for it. */
+export async function submitDetached(context: CommandContext, plan: Plan): Promise<void> {
+  const submitted = await submitPlan(context, plan)
+  context.output.document(submitted)
+  context.output.line(submitted.id)
 }
 
 /** Submits a job, and notes what `roost rerun` needs: its recipe, or else a digest of what was signed. */

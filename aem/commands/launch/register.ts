@@ -82,11 +82,14 @@ export function registerRun(program: Command, context: CommandContext): void {
         'run -- hostname',
         "run -n 4 --where 'Memory >= 16GiB' --in data.csv -- wc -l data.csv",
         "run --each 'data/*.csv' -- python3 fit.py {}",
+        'run --detach --each-row params.csv -- ./simulate --rate {rate}',
         'run -it bash',
         'run --here --open -- jupyter lab',
       ),
     )
-    .argument('<command...>', 'a program and its arguments; a single argument is run by the shell')
+    .argument('[command...]', 'a program and its arguments; a single argument is run by the shell')
+    .option('-d, --detach', "print the job's id instead of waiting for it")
+    .option('--commands <file>', 'run each line of this file as a shell command, in parallel; `-` reads standard input')
     .option('-i, --interactive', 'forward standard input to the command')
     .option('-t, --tty', 'run the command on a terminal; use -it for a shell')
     .option(
@@ -96,7 +99,13 @@ export function registerRun(program: Command, context: CommandContext): void {
     )
     .option('--open', "open the job's web server, such as JupyterLab, in your browser")
     .option('--label', 'prefix each output line with its unit, even if output is redirected')
-    .action(async (words: string[], options: RunOptions) => (await import('./run.ts')).run(context, words, options))
+    .action(async (words: string[], options: RunOptions, command: Command) => {
+      const { commands, each, eachLine, eachRow } = options
+      if (commands === undefined && words.length === 0) command.error("missing required argument 'command'")
+      if (commands !== undefined && (words[0] ?? each ?? eachLine ?? eachRow) !== undefined)
+        command.error('--commands cannot be combined with a command, --each, --each-line or --each-row')
+      await (await import('./run.ts')).run(context, words, options)
+    })
   addJobOptions(run)
   guardCommandWords(run)
 }

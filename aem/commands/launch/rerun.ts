@@ -11,13 +11,13 @@ import {
   volumePathOf,
   type JobFields,
 } from '../../protocol/index.ts'
-import { findReservation, listItems, shortId } from '../../client/index.ts'
+import { findReservation, itemFileOf, itemLabels, listItems, shortId, type ItemList } from '../../client/index.ts'
 import { jobFieldsOf, type JobOptions } from '../job-options.ts'
 import { withEarlierResults } from '../results/index.ts'
 import { modifiedMsOf, planFile } from './file-plans.ts'
 import { runInForeground } from './follow.ts'
 import { elementsToRepeat, fetchInputs, fetchItems, fetchPastJob, type PastJob } from './past-job.ts'
-import { checked, recipeOf, submitPlan, wasSignedHere, type Plan, type Recipe } from './plan.ts'
+import { checked, recipeOf, submitDetached, wasSignedHere, type Plan, type Recipe } from './plan.ts'
 import { dependenciesFor, linkedFilesFor, withoutStaleResults } from './rerun-links.ts'
 import { planCommand } from './run.ts'
 import { withLogins } from './staging-options.ts'
@@ -54,9 +54,7 @@ export async function rerun(context: CommandContext, name: string, options: Reru
   // Without a local record, only the job's controller vouches for what the user is about to sign.
   if (confirm || (!options.yes && !isRecorded)) await confirmCommand(JSON.stringify(plan.raw), context.signal)
   if (!detach) return runInForeground(context, plan, options)
-  const submitted = await submitPlan(context, plan)
-  output.document(submitted)
-  output.line(submitted.id)
+  await submitDetached(context, plan)
 }
 
 interface PlannedRerun {
@@ -125,35 +123,43 @@ async function currentItems(
   context: CommandContext,
   past: PastJob,
   elements: readonly number[] | undefined,
-): Promise<{ readonly items: readonly string[] | undefined; readonly elements: readonly number[] | undefined }> {
+): Promise<{ readonly items: ItemList | undefined; readonly elements: readonly number[] | undefined }> {
   const {
     each,
     stage: { directory = '' },
   } = past.description
-  const canList =
-    each?.lines === undefined || (each.lines !== '-' && modifiedMsOf(resolve(directory, each.lines)) !== undefined)
+  const file = itemFileOf(each)
+  const canList = file === undefined || (file !== '-' && modifiedMsOf(resolve(directory, file)) !== undefined)
   const items = each && (elements || !canList) ? await fetchItems(context, past) : undefined
-  if (!each || !items || !elements || !canList) return { items, elements }
-  const lines = each.lines === undefined ? undefined : await listItems(each, directory)
-  const chosen = new Set(elements)
+  const original = items && { items, columns: each?.columns }
+  if (!each || !items || !elements || !canList) return { items: original, elements }
+  const current = file === undefined ? undefined : await listItems(each, directory)
+  if (JSON.stringify(current?.columns) !== JSON.stringify(each.columns))
+    throw new RoostError('CONFLICT', `the columns of ${file} have changed`, {
+      hint: 'rerun the whole job, or add --same to use the original table',
+    })
+  const [lines, chosen] = [current?.items, new Set(elements)]
   if (lines?.length === items.length && lines.every((line, at) => chosen.has(at + 1) || line === items[at]))
-    return { items: lines, elements }
+    return { items: current, elements }
   const listed = lines && new Set(lines)
   const remaining = elements.filter((index) => {
     const item = items[index - 1] ?? ''
     const exists = listed?.has(item) ?? existsSync(resolve(directory, item))
     if (!exists)
-      context.output.progress(`skipping ${item}, which is no longer in ${each.lines ?? directory}`, 'warning')
+      context.output.progress(
+        `skipping ${itemLabels([item], each)[0]}, which is no longer in ${file ?? directory}`,
+        'warning',
+      )
     return exists
   })
-  return { items, elements: remaining }
+  return { items: original, elements: remaining }
 }
 
 async function planFromFiles(
   context: CommandContext,
   past: PastJob,
   { directory, source, options }: Recipe,
-  items: readonly string[] | undefined,
+  items: ItemList | undefined,
 ): Promise<Plan> {
   if (directory !== process.cwd()) context.output.progress(`using the files in ${directory}`)
   process.chdir(directory)
@@ -179,11 +185,12 @@ async function planFromGrid(context: CommandContext, past: PastJob, overrides: J
     throw new RoostError('USAGE', "--in and --env-from cannot change a job's stored files", {
       hint: 'start a new job with `roost run` or `roost submit`',
     })
+  const items = await fetchItems(context, past)
   return {
     raw: mergeFields(past.raw, jobFieldsOf(overrides)),
     commit: past.job.commit,
     inputs: await fetchInputs(context, past),
-    items: await fetchItems(context, past),
+    items: items && itemLabels(items, past.description.each),
     recipe: recipeOf(context, past.id),
   }
 }

@@ -1,16 +1,20 @@
 import { fstatSync } from 'node:fs'
 import { basename } from 'node:path'
 import type { CommandContext } from '../../../overlay/contract/index.ts'
+import { RoostError } from '../../../overlay/index.ts'
 import { mergeFields, type JobFields } from '../../protocol/index.ts'
-import { expandItems } from '../../client/index.ts'
+import { expandItems, type ItemList } from '../../client/index.ts'
 import { loadWebApp } from '../interactive/index.ts'
 import { jobFieldsOf, localInputs, type JobOptions } from '../job-options.ts'
 import { runInForeground } from './follow.ts'
-import { checked, type Plan } from './plan.ts'
+import { checked, submitDetached, type Plan } from './plan.ts'
 import { withImpliedFolder } from './implied-folder.ts'
 
 export interface RunOptions extends JobOptions {
   readonly label?: true
+  readonly detach?: true
+  /** A file of commands, which replaces the command. */
+  readonly commands?: string
   readonly interactive?: true
   readonly tty?: true
   readonly port?: readonly string[]
@@ -23,20 +27,22 @@ const JUPYTER = /(?:^|[ /])jupyter[ -](?:lab|notebook)(?: |$)/
 
 /** `roost run [options] -- CMD...`: streams the job's output and exits with its status. */
 export async function run(context: CommandContext, words: readonly string[], options: RunOptions): Promise<void> {
+  if (options.detach && (options.interactive || options.tty || options.port || options.open || options.label))
+    throw new RoostError('USAGE', '--detach cannot be combined with -i, -t, --port, --open or --label', {
+      hint: 'leave those out, and reach the job later with `roost exec` or `roost logs`',
+    })
   const plan = await planCommand(words, options)
   const note = inputNote(words, options)
   if (note !== undefined) context.output.progress(note, 'warning')
   if (!options.open && !options.port && JUPYTER.test(words.join(' ')))
     context.output.progress('to use Jupyter in your browser, start it with `roost run --open`', 'warning')
-  await runInForeground(context, plan, options)
+  if (!options.detach) return runInForeground(context, plan, options)
+  await submitDetached(context, plan)
+  if (plan.raw['stage']) context.output.progress('when the job has ended, fetch its results with `roost get @last`')
 }
 
 /** Builds the job for a command line. `known` replaces the items of `--each`. */
-export async function planCommand(
-  words: readonly string[],
-  options: RunOptions,
-  known?: readonly string[],
-): Promise<Plan> {
+export async function planCommand(words: readonly string[], options: RunOptions, known?: ItemList): Promise<Plan> {
   const fields = withImpliedFolder(descriptionFrom(words, options))
   const { raw, ...app } = options.open ? await (await loadWebApp()).planWebApp(fields) : { raw: fields }
   const typed = words.length === 1 ? { code: words[0] } : { words }
@@ -57,12 +63,12 @@ export async function planCommand(
 
 /** Converts command-line options into a job description. Options that were not given are omitted. */
 export function descriptionFrom(words: readonly string[], options: RunOptions): JobFields {
-  const { interactive: input = false, tty: terminal = false, port: ports = [] } = options
+  const { interactive: input = false, tty: terminal = false, port: ports = [], commands } = options
   const [first = ''] = words
   // On a terminal, a shell around the program would receive its Ctrl-C too.
   const needsShell = words.length === 1 && !(terminal && /^[\w./-]+$/.test(first))
   const fields = {
-    run: needsShell ? first : words,
+    ...(commands === undefined ? { run: needsShell ? first : words } : { each: { commands } }),
     ...((input || terminal || ports.length > 0) && { interactive: { input, terminal, ports } }),
     ...(terminal && { env: { TERM: process.env['TERM'] ?? 'xterm' } }),
   }
@@ -70,8 +76,11 @@ export function descriptionFrom(words: readonly string[], options: RunOptions): 
 }
 
 /** Returns a note if the user seems to expect the job to read this command's input. */
-function inputNote(words: readonly string[], { interactive, eachLine, each, array }: RunOptions): string | undefined {
-  if (interactive || eachLine !== undefined) return undefined
+function inputNote(
+  words: readonly string[],
+  { interactive, eachLine, eachRow, commands, each, array }: RunOptions,
+): string | undefined {
+  if (interactive || (eachLine ?? eachRow ?? commands) !== undefined) return undefined
   const input = fstatSync(0)
   if (input.isFIFO() || (input.isFile() && input.size > 0))
     return `standard input is not sent to the job; ${each || array ? 'pass files with --in' : 'use -i to forward it'}`

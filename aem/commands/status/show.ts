@@ -179,8 +179,15 @@ function arrayText({ indexes, atOnce }: NonNullable<NonNullable<Job['description
   return atOnce === undefined ? indexes : `${indexes}, at most ${atOnce} at once`
 }
 
-function eachText({ files = [], lines }: NonNullable<NonNullable<Job['description']>['each']>): string {
-  return lines === undefined ? files.join(' ') || 'listed file' : `line of ${lines}`
+function eachText({
+  files = [],
+  lines,
+  table,
+  commands,
+  ownInput,
+}: NonNullable<NonNullable<Job['description']>['each']>): string {
+  const source = (table && `row of ${table}`) ?? (commands && `command in ${commands}`) ?? (lines && `line of ${lines}`)
+  return `${source ?? (files.join(' ') || 'listed file')}${ownInput ? ', with only its own input' : ''}`
 }
 
 function interactiveText({ input, terminal, ports }: Interactive): string {

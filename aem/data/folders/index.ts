@@ -23,6 +23,7 @@ export {
   type Entry,
   type FileEntry,
   type Manifest,
+  type SnapshotPart,
 } from './manifest.ts'
 export { TimeSlice } from './time-slice.ts'
 export {

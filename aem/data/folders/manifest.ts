@@ -55,6 +55,13 @@ export interface Manifest {
   readonly bytes: number
 }
 
+/** Some entries of a snapshot, which a node fetches without the rest. */
+export interface SnapshotPart {
+  /** Fetches of the same part take turns. */
+  readonly name: string
+  select(manifest: Manifest): readonly Entry[]
+}
+
 export function sha256Of(data: Uint8Array | string): string {
   return hash('sha256', data)
 }

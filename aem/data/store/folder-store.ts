@@ -18,6 +18,7 @@ import {
   type ChunkSink,
   type Manifest,
   type Missing,
+  type SnapshotPart,
 } from '../folders/index.ts'
 import { bytesText, type JobId } from '../../protocol/index.ts'
 import { ChunkFiles, unlessMissing } from './chunk-files.ts'
@@ -98,6 +99,24 @@ export class FolderStore {
     const missing = await this.#mutex.run(() => this.#findMissing(name))
     await this.#requireSpace(missing.bytes)
     return missing
+  }
+
+  /** Returns the chunks to store next for part of a snapshot. A part is only a cache, and is not made durable. */
+  async missingIn(name: SnapshotName, part: SnapshotPart): Promise<Missing> {
+    this.keepInUse(name)
+    const found = await this.#mutex.run(() => this.#load(name))
+    if (Array.isArray(found)) return { chunks: found.filter(({ sha256 }) => !this.has(name, sha256)), bytes: 0 }
+    this.#remember(name, found)
+    const [files, missing, slice] = [this.#chunksOf(name.owner), new Map<string, Chunk>(), new TimeSlice()]
+    for (const entry of found.isComplete ? [] : part.select(found.manifest)) {
+      for (const chunk of entry.type === 'file' ? chunksOf(entry) : [])
+        if (files.sizeOf(chunk.sha256) !== chunk.bytes) missing.set(chunk.sha256, chunk)
+      if (slice.isOver) await slice.next()
+    }
+    const chunks = [...missing.values()]
+    const bytes = sizeOfChunks(chunks)
+    await this.#requireSpace(bytes)
+    return { chunks: chunks.slice(0, MISSING_COUNT_MAX), bytes }
   }
 
   async #requireSpace(bytes: number): Promise<void> {

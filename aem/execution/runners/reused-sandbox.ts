@@ -1,6 +1,6 @@
 import { closeSync, fstatSync, ftruncateSync, openSync } from 'node:fs'
 import type { InputRestorer, UnitFolders } from '../../data/folders/worker/index.ts'
-import { amendBaseline } from '../../data/results/worker/index.ts'
+import { amendBaseline, renewBaseline } from '../../data/results/worker/index.ts'
 import { listOutputs } from '../../data/staging/worker/index.ts'
 import { HOME_NAME } from '../environment.ts'
 import { warnOfHomeFiles } from '../home-files.ts'
@@ -58,6 +58,14 @@ export class ReusedSandbox {
       for (const name of work.inputs) await this.#restore(name)
     }
     return { logBytes, changes: entries, declared: await this.#listDeclared(entries), data, reset }
+  }
+
+  /** Replaces the last element's own inputs with those of the next. */
+  async replaceOwnInputs(next: Unit): Promise<void> {
+    this.#restorer?.[Symbol.dispose]()
+    this.#restorer = undefined
+    await this.#folders.replaceOwnInputs(this.#unit, next, this.work)
+    await renewBaseline(this.#unit.directory!)
   }
 
   close(): void {

@@ -101,6 +101,12 @@ export class ReusedTree {
       this.#at(name, (path) => (stats.isDirectory() ? rmdirSync : unlinkSync)(diskPath(path)))
   }
 
+  /** Removes an input for good. A directory must be empty. */
+  removeInput(name: string): void {
+    this.#at(name, (path) => (this.#inputs.get(name)?.isDirectory ? rmdirSync : unlinkSync)(diskPath(path)))
+    this.#inputs.delete(name)
+  }
+
   /** Has `write` put a removed input back at the path that it is given. Returns the input's new stamp. */
   async restore(name: string, write: (path: string) => Promise<void>): Promise<Stamp> {
     using parent = openDirectoryWithin(this.#root, parentOf(name))

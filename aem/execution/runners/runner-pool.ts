@@ -62,7 +62,8 @@ export class RunnerPool implements RangeJournal, RunnerOwner {
   }
 
   start(order: UnitOrder, leasedUntilMs: number | undefined): Promise<void> {
-    if (this.#reuse(order, leasedUntilMs)) return Promise.resolve()
+    if (order.items?.ownInput && order.folder?.snapshot) return this.#startWithOwnInputs(order, leasedUntilMs)
+    if (this.#reuse(this.#takeIdle(), order, leasedUntilMs)) return Promise.resolve()
     const runner = new Runner(order, this.#host, this)
     this.#runners.add(runner)
     return runner.start(leasedUntilMs)
@@ -123,11 +124,32 @@ export class RunnerPool implements RangeJournal, RunnerOwner {
     this.#wastedCount++
   }
 
-  /** Starts an element in the runner that was last used. Returns false if none can take it. */
-  #reuse(order: UnitOrder, leasedUntilMs: number | undefined): boolean {
+  /**
+   * Stages an element's inputs in an idle runner. Meanwhile a new runner stands in for the element, and so receives its
+   * leases and signals. That one is started only if the element is acted on, or the staging fails or is slow.
+   */
+  async #startWithOwnInputs(order: UnitOrder, leasedUntilMs: number | undefined): Promise<void> {
+    const [idle, fresh, beganMs] = [this.#takeIdle(), new Runner(order, this.#host, this), performance.now()]
+    const { unit } = fresh
+    unit.leasedUntilMs = leasedUntilMs
+    this.#runners.add(fresh)
+    this.#host.units.set(order.unitId, unit)
+    await idle?.stage(unit)
+    const isUndisturbed = this.#runners.has(fresh) && !unit.preparation.signal.aborted
+    if (!isUndisturbed || performance.now() - beganMs >= IDLE_MS) idle?.retire()
+    if (this.#reuse(idle, order, unit.leasedUntilMs)) this.#runners.delete(fresh)
+    else await fresh.start(unit.leasedUntilMs)
+  }
+
+  /** Takes the idle runner that was last used. */
+  #takeIdle(): Runner | undefined {
     this.#retireIdle()
+    return this.#idle.pop()?.runner
+  }
+
+  /** Starts an element in an idle runner, or else retires that and returns false. */
+  #reuse(runner: Runner | undefined, order: UnitOrder, leasedUntilMs: number | undefined): boolean {
     const filled = this.#host.setup.items.fillInCached(order)
-    const runner = filled && this.#idle.pop()?.runner
     try {
       if (filled && runner?.canRun(order)) {
         runner.next(filled, leasedUntilMs)

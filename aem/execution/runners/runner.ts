@@ -107,6 +107,12 @@ export class Runner implements RunnerHooks {
     await scanning.catch(() => {})
   }
 
+  /** Gives an idle runner the own inputs of its next element. If that fails, the runner retires. */
+  stage(next: Unit): Promise<void> {
+    this.#serve(this.#parts!.sandbox.replaceOwnInputs(next))
+    return this.#serving
+  }
+
   /** Starts an element, whose item is filled in, in an idle runner. If this throws, the element does not start. */
   next(order: UnitOrder, leasedUntilMs: number | undefined): void {
     const { unit } = this
@@ -183,9 +189,10 @@ export class Runner implements RunnerHooks {
 
   async #runElement(): Promise<void> {
     const { sandbox, meter } = this.#parts!
-    const { unitId, array } = this.unit.order
+    const { unitId, array, items } = this.unit.order
     const [startedAtMs, beganMs] = [Date.now(), performance.now()]
-    const startsWatching = this.#reusedCount === 0 && shouldWatch(sandbox.work.size)
+    // The runner would not watch inputs that arrive later.
+    const startsWatching = this.#reusedCount === 0 && !items?.ownInput && shouldWatch(sandbox.work.size)
     const { code, usage: reported, touched } = await this.#link!.run({ startsWatching })
     const wallMs = Math.round(performance.now() - beganMs)
     const usage = { wallMs, ...meter.measure(reported) }

@@ -1,7 +1,7 @@
 // Reads the job fields that have no module of their own.
 
 import { parseBytes, parseDurationMs } from '../../../overlay/index.ts'
-import { readArray, type ArrayDescription } from './arrays/index.ts'
+import { impliedRun, readArray, type ArrayDescription } from './arrays/index.ts'
 import { FieldReader, malformedJob } from './fields/index.ts'
 import {
   ARGUMENTS_COUNT_MAX,
@@ -64,6 +64,8 @@ export function isStaged(name: string, stage: Stage): boolean {
 }
 
 export function readRun(job: FieldReader): string | readonly string[] {
+  const implied = impliedRun(job)
+  if (implied !== undefined) return implied
   const value = job.take('run')
   if (value === undefined) return ''
   if (Array.isArray(value)) {

@@ -19,6 +19,11 @@ export {
   type Each,
   type ItemsOrder,
   commandForItem,
+  commandForRow,
+  cellsOf,
+  COLUMN_CHARS_MAX,
+  COLUMNS_COUNT_MAX,
+  eachField,
   takesMoreWords,
   usesParameters,
 } from './arrays/index.ts'

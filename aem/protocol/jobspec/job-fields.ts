@@ -556,17 +556,37 @@ export const JOB_FIELDS = {
     read: (job) => readOverlay(job).overlay,
     parsed: { ...table({ directories: texts, files: texts }, 'directories', 'files'), isOpen: true },
   },
-  /** Set if each element works on one file or line. */
+  /** Set if each element works on one file, line or row. */
   each: {
     format: 2,
     file: {
       each: doc(
-        either(text, texts, table({ files: either(text, texts), lines: text, arguments: natural })),
-        'Run once per matching file, or per line of a file. {} in `run` stands for the item.',
+        either(
+          text,
+          texts,
+          table({
+            files: either(text, texts),
+            lines: text,
+            commands: text,
+            table: text,
+            columns: texts,
+            'own-input': boolean,
+            arguments: natural,
+          }),
+        ),
+        'Run once per matching file, line, command or table row. In `run`, {} stands for the item and {NAME} for a cell.',
       ),
     },
     read: (job) => readEach(job).each,
-    parsed: table({ files: frozenList(text), lines: text, argumentsCount: integer }),
+    parsed: table({
+      files: frozenList(text),
+      lines: text,
+      commands: text,
+      table: text,
+      columns: frozenList(text),
+      ownInput: boolean,
+      argumentsCount: integer,
+    }),
   },
   /** Set if the submitting client provides input, a terminal or forwarded ports. */
   interactive: {

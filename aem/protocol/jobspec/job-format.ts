@@ -1,7 +1,7 @@
 import { parseElementId } from '../base/index.ts'
 import { JOB_FIELDS } from './job-fields.ts'
 import { sandboxFileOf, type RemoteFile, WEB_URL, volumePathOf } from './staging/index.ts'
-import { elementCountOf, LISTED_COUNT_MAX, type ArrayDescription } from './arrays/index.ts'
+import { elementCountOf, LISTED_COUNT_MAX, type ArrayDescription, type Each } from './arrays/index.ts'
 
 /**
  * A daemon refuses a description with a field that it does not know. During a rolling upgrade, jobs that use newer
@@ -18,11 +18,14 @@ const STAGE_FIELDS = new Set(['in', 'from', 'out', 'to'])
 const REMOTE_FILE_FIELDS = new Set(['name', 'url', 'sha256'])
 const DEPENDENCY_FIELDS = new Set(['job', 'on'])
 const DEPENDENCY_OUTCOMES = new Set(['done', 'failed', 'any'])
+/** The fields of `each` before format 5. */
+const EACH_FIELDS = new Set(['files', 'lines', 'argumentsCount'])
 
 /** The fields of a description that later formats give new kinds of value. */
 interface ExtendedFields {
   readonly array?: ArrayDescription
   readonly wholeArray?: ArrayDescription
+  readonly each?: Each
   readonly container?: string
   readonly after?: readonly { readonly job: string; readonly on: string }[]
   readonly stage: {
@@ -39,6 +42,7 @@ export function jobFormatOf(description: ExtendedFields): number {
     ...Object.keys(description).map((name) => FORMATS.get(name) ?? 2),
     hasFormat2Values(description) ? 2 : 1,
     array && elementCountOf(array) > LISTED_COUNT_MAX ? 3 : 1,
+    hasOtherFields(description.each ?? {}, EACH_FIELDS) ? 5 : 1,
     description.stage.snapshot?.version === undefined ? 1 : 5,
   )
 }

@@ -95,3 +95,11 @@ def test_uses_the_loopback_port_and_never_pickles_its_token(grid):
     assert token.encode() not in pickle.dumps(by_port)
     with pytest.raises(roost.RoostError):
         roost.connect(url=url, token="wrong").find()
+
+
+def test_runs_once_per_row_and_lists_the_job_by_machine(grid, tmp_path):
+    rows = [{"out": "a b", "seed": 2**63 + 1}, {"out": "c", "seed": 1.0}]
+    job = grid.run("printf %s {seed} >{out}", rows=rows, directory=tmp_path, where="Gpus >= 1")
+    assert job.wait().exit_code == 0
+    assert [(tmp_path / name).read_text() for name in ("a b", "c")] == ["9223372036854775809", "1.0"]
+    assert job.id in [one.id for one in grid.list_jobs(all=True, node="alice-pc")]

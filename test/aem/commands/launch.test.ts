@@ -9,7 +9,15 @@ import { mpint } from '../../../aem/commands/interactive/ssh/transport.ts'
 import { showJobs } from '../../../aem/commands/launch/dry-run.ts'
 import { registerLaunch } from '../../../aem/commands/launch/index.ts'
 import { parseJobText, parseJobTexts } from '../../../aem/description/index.ts'
-import { commandForItem, indexesOf, mergeFields, readDescription, subsetText } from '../../../aem/protocol/index.ts'
+import {
+  commandForItem,
+  commandForRow,
+  requirementOf,
+  indexesOf,
+  mergeFields,
+  readDescription,
+  subsetText,
+} from '../../../aem/protocol/index.ts'
 import type { CommandContext } from '../../../overlay/contract/index.ts'
 import { RoostError } from '../../../overlay/index.ts'
 
@@ -63,10 +71,92 @@ describe('placeholders', () => {
   })
 })
 
+describe('column placeholders', () => {
+  const cell = 'a  \'b\' "c" $(echo d) `echo e`;\n* \\ $& {seed}'
+  const row = { columns: ['step size (µm)', 'seed', 'file'], cells: [cell, '7', 'in/a.csv'], index: 3 }
+
+  test.each([
+    ['printf %s {step size (µm)}', cell],
+    ['printf %s "{step size (µm)}"', cell],
+    ["printf %s '{step size (µm)}'", cell],
+    ['printf %s "$ROOST_ITEM_STEP_SIZE_M"', cell],
+    [['sh', '-c', 'printf %s {step size (µm)}'], cell],
+    [['printf', '%s', '{step size (µm)}'], cell],
+    ['printf %s', `${cell}7in/a.csv`],
+    [['printf', '%s'], `${cell}7in/a.csv`],
+    ['echo {file/.} {file//} $(({seed} + {#})) "$((({seed}) * 2))" {{x}} | awk \'{print}\'', 'a in 10 14 {x}\n'],
+  ])('keep cells as text in %j', (run, expected) => {
+    expect(outputOf(commandForRow(run, row))).toBe(expected)
+  })
+
+  test.each([
+    ['echo {sead}', 'did you mean {seed}?'],
+    ['echo {}', 'it has {step'],
+    ['fit | tee log', 'write a placeholder'],
+    [['bash', '-c', 'echo $(({step size (µm)}))'], 'not a whole number in row 3'],
+    [['sh', '-c'], 'cannot be shell code'],
+  ])('are refused in %j', (run, message) => {
+    expect(() => commandForRow(run, row)).toThrow(message)
+  })
+})
+
+describe('files of items', () => {
+  const read = (content: string | Uint8Array, kind = 'table') => listItems({ [kind]: 'f' }, folderWith({ f: content }))
+
+  test.each([
+    'id,text\n007,"é€, a\nb"\n',
+    '\uFEFFid;text;;\r\n;;;\r\n007;"é€, a\r\nb";;\r\n\r\n',
+    'sep=|\rid|text\r007|"é€, a\rb"',
+    'My runs,\n\nid,text\n007,"é€, a\nb"',
+    'id, text\n007, "é€, a\nb"',
+    ',id,text\n0,007,"é€, a\nb"',
+    Buffer.from('\uFEFFid\ttext\r\n007\t"é€, a\nb"', 'utf16le'),
+    Buffer.from('id;text\n007;"\xE9\x80, a\nb"', 'latin1'),
+  ])('give the same row in dialect %#', async (content) => {
+    expect(await read(content)).toMatchObject({ columns: ['id', 'text'], items: [JSON.stringify(['007', 'é€, a\nb'])] })
+  })
+
+  test.each([
+    ['PK\x03\x04', 'is a workbook'],
+    ['a,a\n1,2', 'f:1: two columns are named "a"'],
+    ['1,2\n3,4', 'f:1: expected column names'],
+    ['a,b\n"1\n",2\n3', 'f:4: expected 2 cells'],
+    ['rate\n0,5', 'f:2: found 2 cells'],
+    ['a,b\n1,"2', 'f:2: unterminated quote'],
+    ['a,b\n', 'only a header'],
+  ])('are refused as %j', async (content, message) => {
+    await expect(read(content)).rejects.toThrow(message)
+  })
+
+  test('keep stray spaces and decimal commas, and point them out', async () => {
+    expect(await read('a\n\nb \n c', 'lines')).toMatchObject({
+      items: ['a', 'b ', ' c'],
+      notes: [expect.stringContaining('f:3 (and 1 more): "b " starts or ends with a space')],
+    })
+    expect(await read('a;b\nx ;0,5')).toMatchObject({
+      items: ['["x ","0,5"]'],
+      notes: [expect.stringContaining('"x "'), expect.stringContaining('"0,5"')],
+    })
+  })
+
+  test('can be commands with comments and continued lines', async () => {
+    expect((await read('# all\r\na \\\r\n b\r\n\r\nc', 'commands')).items).toEqual(['a \\\n b', 'c'])
+  })
+
+  test.each([
+    [{ run: 'x', each: { lines: 'f' } }, 2],
+    [{ run: 'x', each: { lines: 'f', 'own-input': true } }, 5],
+    [{ run: 'x', each: { table: 'f' } }, 5],
+    [{ each: { commands: 'f' } }, 5],
+  ])('keep %j on nodes of format %i', (job, format) => {
+    expect(requirementOf(readDescription(job))).toContain(`JobFormat >= ${format}`)
+  })
+})
+
 describe('items', () => {
   test('are matching files in natural order', async () => {
     const folder = folderWith({ '10.csv': '', '9.csv': '', '-x.csv': '', '[9].txt': '' })
-    expect(await listItems({ files: ['*.csv', '[9].txt', join(folder, '9.csv')] }, folder)).toEqual([
+    expect((await listItems({ files: ['*.csv', '[9].txt', join(folder, '9.csv')] }, folder)).items).toEqual([
       './-x.csv',
       '9.csv',
       '10.csv',
@@ -78,7 +168,7 @@ describe('items', () => {
 
   test.each(['utf8', 'utf16le'] as const)('are lines saved on Windows as %s', async (encoding) => {
     const folder = folderWith({ list: Buffer.from('\uFEFF007\r\n\r\né b', encoding) })
-    expect(await listItems({ lines: 'list' }, folder)).toEqual(['007', 'é b'])
+    expect((await listItems({ lines: 'list' }, folder)).items).toEqual(['007', 'é b'])
   })
 
   test.each([

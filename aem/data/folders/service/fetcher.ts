@@ -1,7 +1,7 @@
 import { addAbortListener } from 'node:events'
 import { setTimeout as pause } from 'node:timers/promises'
 import { BoundedMap, KeyedMutex, RoostError, type PeerId } from '../../../../overlay/index.ts'
-import { completeSnapshot, NO_PROGRESS, type TransferProgress } from '../../folders/index.ts'
+import { completeSnapshot, NO_PROGRESS, type SnapshotPart, type TransferProgress } from '../../folders/index.ts'
 import type { JobId } from '../../../protocol/index.ts'
 import { snapshotKey, type FolderStore, type SnapshotName } from '../../store/index.ts'
 import type { ControllerClient } from '../../../service/peers/index.ts'
@@ -20,6 +20,8 @@ const PUSHED_COUNT_MAX = 1_000
 const BLOCKS_COUNT_MAX = 32
 
 interface TransferOptions {
+  /** Default: the whole snapshot. */
+  readonly part?: SnapshotPart | undefined
   readonly signal: AbortSignal
   readonly onProgress: (progress: TransferProgress) => void
 }
@@ -112,7 +114,7 @@ export class FolderFetcher {
     name: SnapshotName,
     download: Download,
     places: Map<PeerId, ChainPlace | undefined>,
-    { jobId, isSaved, mayRelay = true, signal }: FetchOptions,
+    { jobId, isSaved, mayRelay = true, part, signal }: FetchOptions,
   ): Promise<void> {
     const request = (chunks: readonly string[], join?: true): Promise<Response> =>
       this.#controllers.ask(node, `/jobs/${jobId}/folder`, {
@@ -121,6 +123,8 @@ export class FolderFetcher {
         body: JSON.stringify({ chunks, join, ...(isSaved && { saved: name.sha256 }) }),
         signal: AbortSignal.any([signal, AbortSignal.timeout(BATCH_MS_MAX)]),
       })
+    // The members of a chain expect each other to have everything.
+    if (part) return download.fromBatches(request)
     if (!places.get(node)) {
       // An older daemon ignores `join`, and answers without a place in a chain.
       const { chain, chunks } = await readChunkMessage(await request([], true))
@@ -135,10 +139,11 @@ export class FolderFetcher {
   /** Runs `receive` for each list of missing chunks. Callers take turns, so the next continues a cancelled one's work. */
   async #complete(
     name: SnapshotName,
-    { signal, onProgress }: TransferOptions,
+    { part, signal, onProgress }: TransferOptions,
     receive: (download: Download) => Promise<void>,
   ): Promise<void> {
-    const [key, store, controllers] = [snapshotKey(name), this.#store, this.#controllers]
+    const [store, controllers] = [this.#store, this.#controllers]
+    const key = part ? `${snapshotKey(name)} ${part.name}` : snapshotKey(name)
     const state: Fetching = this.#fetching.get(key) ?? {
       callersCount: 0,
       progress: NO_PROGRESS,
@@ -149,7 +154,7 @@ export class FolderFetcher {
     const fetching = this.#mutex.run(key, async () => {
       while (this.#wasPushed(key, PUSHED_MS.fetch)) await pause(PUSHED_POLL_MS, undefined, { signal })
       await completeSnapshot(
-        () => store.missing(name),
+        () => (part ? store.missingIn(name, part) : store.missing(name)),
         async (chunks, onStored) => {
           const { Download } = await import('./download.ts')
           await receive(new Download(chunks, { store, name, controllers, signal, blocks: state.blocks, onStored }))

@@ -51,6 +51,7 @@ export class FolderPrefetch {
     const { host, policyOf } = this.#dependencies
     const { description } = job
     const { nodes, cores, array, rank, arrangement, hold, after, beginMs, reservation } = description
+    if (description.each?.ownInput) return []
     // Nothing can be said about the nodes of a job that starts later, or that follows its environment.
     if (!hasLargeFolder(description) || hold || after?.length || beginMs || reservation || description.envFrom)
       return []

@@ -3,13 +3,14 @@ import { join } from 'node:path'
 import type { Log } from '../../../../overlay/contract/index.ts'
 import { RoostError } from '../../../../overlay/index.ts'
 import { diskError } from '../../disk/index.ts'
-import type { Manifest, TransferProgress } from '../../folders/index.ts'
+import { TimeSlice, type Entry, type Manifest, type SnapshotPart, type TransferProgress } from '../../folders/index.ts'
 import { bytesText, type Snapshot, type UnitOrder, principalOf } from '../../../protocol/index.ts'
 import { HOME_NAME } from '../../../execution/environment.ts'
 import { sealResults } from '../../results/worker/index.ts'
-import { Patterns } from '../../staging/worker/index.ts'
+import { Patterns, type ItemLists } from '../../staging/worker/index.ts'
 import { Remover } from '../../../execution/system/index.ts'
 import { requireNotCancelled, type Unit } from '../../../execution/unit.ts'
+import { OwnInputs } from './own-inputs.ts'
 import type { SharedFileSystems } from './shared-file-systems.ts'
 import { SpareCopies } from './spare-copies.ts'
 import { WorkingCopy } from './working-copy.ts'
@@ -23,8 +24,24 @@ export interface FolderAccess {
   open(
     order: UnitOrder,
     snapshot: Snapshot,
-    options: { readonly signal: AbortSignal; readonly onProgress: (progress: TransferProgress) => void },
-  ): Promise<Disposable & { readonly manifest: Manifest; readonly read: (sha256: string) => Uint8Array }>
+    options: OpenOptions & { readonly part?: SnapshotPart },
+  ): Promise<OpenFolder>
+}
+
+interface OpenOptions {
+  readonly signal: AbortSignal
+  readonly onProgress: (progress: TransferProgress) => void
+}
+
+interface OpenFolder extends Disposable {
+  readonly manifest: Manifest
+  readonly read: (sha256: string) => Uint8Array
+}
+
+/** A sandbox that array elements use in turn. */
+interface ReusedInputs {
+  removeInput(name: string): void
+  restore(name: string, write: (path: string) => Promise<void>): Promise<unknown>
 }
 
 /** Puts back the files of a folder that an array element has changed or deleted, for the next one. */
@@ -47,10 +64,14 @@ interface Dependencies {
 /** Puts a job's folder into each unit's sandbox, and takes the untouched files back when the unit ends. */
 export class UnitFolders {
   readonly #dependencies: Dependencies
+  readonly #items: ItemLists
   readonly #spares: SpareCopies
   readonly #copies = new WeakMap<Unit, WorkingCopy>()
+  /** The divided folders of each cached list of items, by their stored manifests. */
+  readonly #ownInputs = new WeakMap<readonly string[], WeakMap<Manifest, OwnInputs>>()
 
-  constructor(dependencies: Dependencies) {
+  constructor(dependencies: Dependencies, items: ItemLists) {
+    this.#items = items
     const { root, log, folders } = (this.#dependencies = dependencies)
     this.#spares = new SpareCopies(join(root, 'spare'), folders?.bytesMax ?? 0, (cause) =>
       log.debug({ cause }, 'failed to reuse the copy of a folder'),
@@ -68,11 +89,9 @@ export class UnitFolders {
 
   /** Fills the unit's empty sandbox from its snapshot, if it has one. */
   async checkOut(unit: Unit): Promise<void> {
-    const { folder, limits } = unit.order
+    const { folder, items } = unit.order
     if (!folder?.snapshot) return
-    const bytesMax = Math.min(limits.diskBytes ?? Infinity, this.#dependencies.diskBytesMax ?? Infinity)
-    if (folder.snapshot.bytes > bytesMax)
-      throw new RoostError('UNIT_FAILED', `the job's folder exceeds the disk limit of ${bytesText(bytesMax)}`)
+    if (!items?.ownInput) this.#requireRoom(unit.order, folder.snapshot.bytes)
     try {
       await this.#fill(unit, folder.snapshot, { reuses: true })
     } catch (thrown) {
@@ -111,7 +130,7 @@ export class UnitFolders {
     const { order, confinement, preparation } = unit
     const [copy, snapshot] = [this.#copies.get(unit), order.folder?.snapshot]
     if (!copy || !snapshot) throw new Error('the job has no folder')
-    const stored = await this.#access.open(order, snapshot, { signal: preparation.signal, onProgress: () => {} })
+    const stored = await this.#open(order, snapshot, { signal: preparation.signal, onProgress: () => {} })
     return {
       async restore(name, path) {
         if (order.inputs.some((input) => input.name === name)) throw new Error(`${name} was staged separately`)
@@ -119,6 +138,29 @@ export class UnitFolders {
       },
       [Symbol.dispose]: () => stored[Symbol.dispose](),
     }
+  }
+
+  /** Replaces the own inputs in an idle runner's sandbox with those of its next element. */
+  async replaceOwnInputs(unit: Unit, next: Unit, sandbox: ReusedInputs): Promise<void> {
+    const { order, preparation } = next
+    const [previous, snapshot] = [this.#copies.get(unit), order.folder?.snapshot]
+    if (!previous || !snapshot) throw new Error('the job has no folder')
+    using stored = await this.#open(order, snapshot, { signal: preparation.signal, onProgress: () => {} })
+    const [before, after] = [previous.manifest.positions, stored.manifest.positions]
+    this.#copies.delete(unit)
+    for (const name of [...before.keys()].filter((path) => !after.has(path)).reverse()) {
+      if (name === order.workdir || order.inputs.some((input) => input.name === name))
+        throw new Error(`every element needs ${name}`)
+      sandbox.removeInput(name)
+    }
+    const copy = previous.withManifest(stored.manifest)
+    const options = { read: stored.read, user: unit.confinement?.user }
+    const slice = new TimeSlice(preparation.signal)
+    for (const name of after.keys().filter((path) => !before.has(path))) {
+      await sandbox.restore(name, (path) => copy.restore(name, path, options))
+      if (slice.isOver) await slice.next()
+    }
+    this.#copies.set(unit, copy)
   }
 
   clearSpares(): Promise<void> {
@@ -130,12 +172,56 @@ export class UnitFolders {
     const { signal } = unit.preparation
     staging?.reportFolder(0)
     const onProgress = ({ sentBytes }: TransferProgress): void => staging?.reportFolder(sentBytes)
-    using stored = await this.#access.open(order, snapshot, { signal, onProgress })
-    if (stored.manifest.bytes !== snapshot.bytes)
-      throw new RoostError('UNIT_FAILED', "the size of the job's folder differs from the size that was signed")
+    using stored = await this.#open(order, snapshot, { signal, onProgress })
     const previous = reuses ? this.#spares.take(reuseKey(unit), directory!.work) : undefined
     const options = { read: stored.read, user: confinement?.user, signal, previous }
     this.#copies.set(unit, await WorkingCopy.checkOut(directory!.work, stored.manifest, options))
+  }
+
+  /** Fetches as much of a snapshot as a unit needs. The result's manifest lists only that. */
+  async #open(order: UnitOrder, snapshot: Snapshot, options: OpenOptions): Promise<OpenFolder> {
+    const { items, array } = order
+    if (!items?.ownInput || !array) return this.#openPart(order, snapshot, options)
+    const list = await this.#items.listOf(order, items, options.signal)
+    const divide = (whole: Manifest): OwnInputs => this.#divide(whole, list, items.columns)
+    const fitting = (whole: Manifest): Manifest => {
+      const manifest = divide(whole).manifestOf(array.index)
+      this.#requireRoom(order, manifest.bytes)
+      return manifest
+    }
+    const selectShared = (whole: Manifest): readonly Entry[] => {
+      fitting(whole)
+      return divide(whole).shared
+    }
+    using shared = await this.#openPart(order, snapshot, options, { name: 'shared', select: selectShared })
+    const [manifest, own] = [fitting(shared.manifest), divide(shared.manifest).entriesOf(array.index)]
+    const part = { name: `/${own[0]?.path ?? ''}`, select: () => own }
+    return { ...(await this.#openPart(order, snapshot, options, part)), manifest }
+  }
+
+  async #openPart(
+    order: UnitOrder,
+    snapshot: Snapshot,
+    options: OpenOptions,
+    part?: SnapshotPart,
+  ): Promise<OpenFolder> {
+    const stored = await this.#access.open(order, snapshot, { ...options, ...(part && { part }) })
+    if (stored.manifest.bytes === snapshot.bytes) return stored
+    stored[Symbol.dispose]()
+    throw new RoostError('UNIT_FAILED', "the size of the job's folder differs from the size that was signed")
+  }
+
+  #divide(whole: Manifest, list: readonly string[], columns: readonly string[] | undefined): OwnInputs {
+    const known = this.#ownInputs.get(list) ?? new WeakMap<Manifest, OwnInputs>()
+    const divided = known.get(whole) ?? new OwnInputs(whole, list, columns)
+    this.#ownInputs.set(list, known.set(whole, divided))
+    return divided
+  }
+
+  #requireRoom({ limits }: UnitOrder, bytes: number): void {
+    const bytesMax = Math.min(limits.diskBytes ?? Infinity, this.#dependencies.diskBytesMax ?? Infinity)
+    if (bytes > bytesMax)
+      throw new RoostError('UNIT_FAILED', `the job's folder exceeds the disk limit of ${bytesText(bytesMax)}`)
   }
 
   get #access(): FolderAccess {

@@ -73,6 +73,16 @@ export class WorkingCopy {
     return copy
   }
 
+  /** Returns this copy with another manifest. The caller removes and restores the entries in which they differ. */
+  withManifest(manifest: Manifest): WorkingCopy {
+    const [copy, { length }] = [new WorkingCopy(manifest), STAMP_FIELDS]
+    for (const [path, at] of manifest.positions) {
+      const from = this.manifest.positions.get(path)
+      if (from !== undefined) copy.#stamps.set(this.#stamps.subarray(from * length, (from + 1) * length), at * length)
+    }
+    return copy
+  }
+
   /** Writes one entry again, at a path where nothing is. Throws if the snapshot does not have it. */
   async restore(name: string, path: string, options: CheckoutOptions): Promise<void> {
     const at = this.manifest.positions.get(name)
@@ -85,7 +95,7 @@ export class WorkingCopy {
     // Every call fails if the name exists, so names that a file system treats as equal cannot redirect a write.
     if (entry.type === 'file') await writeFile(path, entry, read, slice)
     else if (entry.type === 'link') symlinkSync(diskPath(entry.target), path)
-    else mkdirSync(path, 0o700)
+    else mkdirSync(path, entry.mode | 0o700)
     if (user) lchownSync(path, user.uid, user.gid)
     if (entry.type !== 'directory') setTime(path, entry)
     this.#stamp(at, lstatSync(path))

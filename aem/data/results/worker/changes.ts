@@ -64,6 +64,12 @@ export async function recordBaseline({ path, work }: Sandbox): Promise<void> {
   if (isRecent) await setTimeout(CLOCK_TICK_MS)
 }
 
+/** Records the state of a reused sandbox that now has other inputs. */
+export async function renewBaseline(sandbox: Sandbox): Promise<void> {
+  for (const name of ['baseline', 'baseline-amendments']) rmSync(join(sandbox.path, name), { force: true })
+  await recordBaseline(sandbox)
+}
+
 /** Updates the baseline for an input that was written again, without rewriting all of it. */
 export function amendBaseline({ path }: Sandbox, name: string, stamp: Stamp): void {
   appendFileSync(join(path, 'baseline-amendments'), `${JSON.stringify([name, stamp])}\n`, { mode: 0o600 })

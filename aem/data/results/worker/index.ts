@@ -2,6 +2,7 @@ export {
   discardBaseline,
   hasBaseline,
   recordBaseline,
+  renewBaseline,
   restoreBaseline,
   sealResults,
   withBaselineInside,

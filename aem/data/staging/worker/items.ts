@@ -1,7 +1,9 @@
 import { hash } from 'node:crypto'
 import { RoostError } from '../../../../overlay/index.ts'
 import {
+  cellsOf,
   commandForItem,
+  commandForRow,
   ITEM_SEPARATOR,
   type ItemsOrder,
   type UnitOrder,
@@ -24,23 +26,34 @@ export class ItemLists {
   }
 
   /** Returns the order with its item in the command and the environment. */
-  async fillIn(order: UnitOrder, { input, argumentsCount }: ItemsOrder, signal: AbortSignal): Promise<UnitOrder> {
+  async fillIn(order: UnitOrder, items: ItemsOrder, signal: AbortSignal): Promise<UnitOrder> {
+    const list = await this.listOf(order, items, signal)
+    const index = order.array?.index ?? 0
+    const item = list[index - 1]
+    if (item === undefined) throw new RoostError('UNIT_FAILED', `there is no item ${index}; the job has ${list.length}`)
+    return withItem(order, item, items)
+  }
+
+  /** Returns the order with its item, if it needs one. Returns undefined if the item is not cached or is invalid. */
+  fillInCached(order: UnitOrder): UnitOrder | undefined {
+    const { items, array } = order
+    if (!items) return order
+    const item = this.#lists.get(`${principalOf(order)} ${items.input.sha256}`)?.[(array?.index ?? 0) - 1]
+    try {
+      return item === undefined ? undefined : withItem(order, item, items)
+    } catch {
+      // `fillIn` reports the error.
+      return undefined
+    }
+  }
+
+  /** Returns the items of all elements. */
+  async listOf(order: UnitOrder, { input }: ItemsOrder, signal: AbortSignal): Promise<readonly string[]> {
     const key = `${principalOf(order)} ${input.sha256}`
     const list = this.#lists.get(key) ?? (await this.#fetch(order, input, signal))
     this.#lists.set(key, list)
     for (const old of [...this.#lists.keys()].slice(0, -LISTS_COUNT_MAX)) this.#lists.delete(old)
-    const index = order.array?.index ?? 0
-    const item = list[index - 1]
-    if (item === undefined) throw new RoostError('UNIT_FAILED', `there is no item ${index}; the job has ${list.length}`)
-    return withItem(order, item, argumentsCount)
-  }
-
-  /** Returns the order with its item, if it needs one. Returns undefined if the item is not in the cache. */
-  fillInCached(order: UnitOrder): UnitOrder | undefined {
-    const { items, owner, array } = order
-    if (!items) return order
-    const item = this.#lists.get(`${owner} ${items.input.sha256}`)?.[(array?.index ?? 0) - 1]
-    return item === undefined ? undefined : withItem(order, item, items.argumentsCount)
+    return list
   }
 
   async #fetch(order: UnitOrder, input: ItemsOrder['input'], signal: AbortSignal): Promise<readonly string[]> {
@@ -59,7 +72,10 @@ export class ItemLists {
   }
 }
 
-function withItem(order: UnitOrder, item: string, argumentsCount: number | undefined): UnitOrder {
-  const { run, env } = commandForItem(order.run, { item, index: order.array?.index ?? 0 }, argumentsCount)
+function withItem(order: UnitOrder, item: string, { argumentsCount, columns }: ItemsOrder): UnitOrder {
+  const index = order.array?.index ?? 0
+  const { run, env } = columns
+    ? commandForRow(order.run, { columns, cells: cellsOf(item, columns), index }, argumentsCount)
+    : commandForItem(order.run, { item, index }, argumentsCount)
   return { ...order, run, env: { ...order.env, ...env } }
 }

@@ -78,16 +78,19 @@ class Grid:
         reply = self.api.post("/jobs", **body)
         for warning in reply["warnings"]:
             log.warning("roost: %s", warning)
-        return Job(self.api, reply["id"], is_here=bool(body["job"].get("stage", {}).get("here")))
+        has_items = any(options.get(name) for name in ("each", "items", "rows"))
+        return Job(self.api, reply["id"], is_here=has_items or bool(body["job"].get("stage", {}).get("here")))
 
     def job(self, id: str | int) -> Job:
         """Looks up a job by its id, a prefix of it, or its number."""
         return Job(self.api, self.api.get(f"/jobs/{segment(str(id))}")["id"])
 
-    def list_jobs(self, *, all: bool = False, labels: Mapping[str, str] | None = None) -> list[JobStatus]:
-        """Lists unfinished jobs or, with `all`, finished ones too."""
+    def list_jobs(
+        self, *, all: bool = False, labels: Mapping[str, str] | None = None, node: str | None = None
+    ) -> list[JobStatus]:
+        """Lists unfinished jobs or, with `all`, finished ones too. `node` is a machine's name or id."""
         label = ",".join(f"{name}={quote(value, safe='')}" for name, value in (labels or {}).items())
-        reply = self.api.get("/jobs", all=all, label=label or None)
+        reply = self.api.get("/jobs", all=all, label=label or None, node=node, placedOn=True)
         if reply["unreached"] or reply.get("isDegraded") or not reply["isWhole"]:
             log.warning("roost: the list of jobs may be incomplete; `roost ps` says why")
         return [status_from(job) for job in reply["jobs"]]

@@ -35,6 +35,7 @@ class JobOptions(TypedDict, total=False):
     children: int | Mapping[str, int]
     queue_timeout: float | str | timedelta
     array: str | Sequence[int]
+    each: str | Sequence[str] | Mapping[str, Any]
     after: Job | str | Sequence[Job | str | Mapping[str, Any]]
     hold: bool
     isolate: bool | Mapping[str, Any]
@@ -59,6 +60,8 @@ class JobOptions(TypedDict, total=False):
     files: Mapping[str, str | bytes]
     secrets: Mapping[str, str]
     volumes: Sequence[str]
+    items: Sequence[str | os.PathLike[str]]
+    rows: Sequence[Mapping[str, str | float | os.PathLike[str]]]
     key: str
     yes: bool
 
@@ -79,7 +82,10 @@ def submission(description: Mapping[str, Any], options: Mapping[str, Any]) -> di
         raise TypeError(f"unknown job option {name!r}; {hint}")
 
     given = _to_json(without_none(options))
-    body = {name: given.pop(name) for name in ("secrets", "volumes", "key", "yes") if name in given}
+    body = {name: given.pop(name) for name in ("secrets", "volumes", "items", "rows", "key", "yes") if name in given}
+    for row in body.get("rows", ()):
+        # JSON would turn 1.0 into 1, and round a 64-bit seed.
+        row.update({name: str(cell) for name, cell in row.items() if cell is not None})
     body["directory"] = os.path.abspath(given.pop("directory", "."))
     body["files"] = {name: inline_file(content) for name, content in given.pop("files", {}).items()}
     job = _to_json(description) | {k.replace("_", "-"): v for k, v in given.items() if k not in _NESTED}
