@@ -32,6 +32,7 @@ export const plugin: Plugin = {
     'isolation',
     'keep',
     'lease',
+    'ledger',
     'mail',
     'memoryBytes',
     'mounts',

@@ -182,6 +182,8 @@ export type {
   SavedChanges,
   RangeJournal,
   RecoveredJournal,
+  GridClaims,
+  MachineLedger,
 } from './ports/index.ts'
 export { pauseFor } from './ports/index.ts'
 export {

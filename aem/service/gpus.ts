@@ -1,13 +1,21 @@
 import type { Host } from '../../overlay/contract/index.ts'
 import { RoostError, type GpuDevice } from '../../overlay/index.ts'
 import { GpuMonitor, type GpuSettings, type GpuTester } from '../execution/index.ts'
-import type { UnitOrder } from '../protocol/index.ts'
+import type { GridClaims, UnitOrder } from '../protocol/index.ts'
 
 /** Starts tracking this machine's GPUs. Returns undefined if a batch system runs the units. */
 export function monitorGpus(
   { gpus: machine, config, nodes, self }: Host,
   running: () => readonly { readonly order: UnitOrder }[],
-  { isUpgraded, tester }: { readonly isUpgraded: boolean; readonly tester: GpuTester | undefined },
+  {
+    isUpgraded,
+    tester,
+    otherGrids,
+  }: {
+    readonly otherGrids: () => readonly GridClaims[]
+    readonly isUpgraded: boolean
+    readonly tester: GpuTester | undefined
+  },
 ): GpuMonitor | undefined {
   // Jobs written for the first release use GPUs without requesting them.
   const settings = readGpuSettings({ hideGpus: !isUpgraded, ...config }, process.env)
@@ -17,6 +25,7 @@ export function monitorGpus(
     machine,
     tester,
     attributes: () => nodes.get(self)?.attributes ?? {},
+    isAllocatedElsewhere: (id) => otherGrids().some(({ units }) => units.some(({ gpus }) => gpus?.[id])),
     allocated: () => running().flatMap(({ order }) => order.devices ?? []),
   })
 }

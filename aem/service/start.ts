@@ -104,6 +104,7 @@ import { LocalUnitMeters } from './unit-meters.ts'
 import { UsageSync } from './usage-sync.ts'
 import { ClientJobs } from './client-jobs.ts'
 import { LazySavedFiles } from '../data/resume/service/index.ts'
+import { MachineSharing } from './machine/index.ts'
 
 /** How long a lookup waits for the proof of a service's copy. */
 const PERMIT_MS = 3_000
@@ -173,7 +174,8 @@ export async function startJobs(host: Host): Promise<RunningPlugin> {
     sandboxBytesMax: diskOf(host),
   })
   const steps: StepService = new StepService(stepSender(controllers), (unitId) => agent.requeueFrom(unitId), log)
-  const processLimits = new ProcessLimits(host)
+  const sharing = new MachineSharing()
+  const processLimits = new ProcessLimits(host, () => sharing.ledger?.pinnedCount ?? 0)
   const launcher = await openBackEnd(host, isolation, {
     processLimits,
     folders,
@@ -204,6 +206,7 @@ export async function startJobs(host: Host): Promise<RunningPlugin> {
       agent.unitExited(unitId, exit)
     },
   })
+  await sharing.start(host, launcher)
   const checkpointFiles = new CheckpointFiles(
     join(dataDir, 'inputs'),
     checkpointBytesOf(host),
@@ -250,7 +253,11 @@ export async function startJobs(host: Host): Promise<RunningPlugin> {
   })
   const { capabilities } = launcher
   const trials = capabilities && new JobTrials({ self, log, capabilities, root: join(dataDir, 'trials') })
-  const gpus = monitorGpus(host, () => agent.running(), { isUpgraded, tester: host.isClient ? undefined : trials })
+  const gpus = monitorGpus(host, () => agent.running(), {
+    isUpgraded,
+    tester: host.isClient ? undefined : trials,
+    otherGrids: () => sharing.ledger?.others ?? [],
+  })
   const capacity = capacityOf(host, launcher)
   const lending: JobLending | undefined =
     host.lending &&
@@ -316,6 +323,7 @@ export async function startJobs(host: Host): Promise<RunningPlugin> {
     remoteJobsOf: (owner) => remoteJobs.unfinishedOf(owner),
     remoteReservation: (jobId) => remoteJobs.reservation(jobId),
     capacity: lending ?? capacity,
+    whenShared: sharing.whenShared,
     lending,
     gpus,
     isCluster: host.config['batch'] !== undefined,
@@ -529,7 +537,12 @@ export async function startJobs(host: Host): Promise<RunningPlugin> {
         sandboxFiles,
       }),
     ),
-    checks: () => [...launcher.checks(), ...(gpus?.checks() ?? []), ...isolation.checks()],
+    checks: () => [
+      ...launcher.checks(),
+      ...(gpus?.checks() ?? []),
+      ...isolation.checks(),
+      ...(sharing.ledger ? [sharing.ledger.check()] : []),
+    ],
     drain: () => agent.drain(),
     async stop() {
       stopSweeping()
@@ -544,6 +557,7 @@ export async function startJobs(host: Host): Promise<RunningPlugin> {
       await lending?.stop()
       gpus?.stop()
       agent.stop()
+      sharing.stop()
       launcher.close()
       await results.stop()
       steps.close()

@@ -17,3 +17,4 @@ export {
 } from './contexts.ts'
 export { parsePeerAddress } from './announce.ts'
 export { DEFAULT_PORT } from './defaults.ts'
+export { siblingsOf } from './siblings.ts'

@@ -23,6 +23,7 @@ import type { Network } from '../net/index.ts'
 import type { DaemonGroups } from '../replica/index.ts'
 import type { MetricsRegistry, Surface } from '../api/index.ts'
 import type { DaemonApplications } from './applications/index.ts'
+import { siblingsOf } from '../config/index.ts'
 
 export interface PluginHostingDependencies {
   readonly dataDir: string
@@ -90,6 +91,7 @@ export async function leaseHost(
     dataDir,
     restored: dependencies.restored,
     privateDirs: dependencies.privateDirs ?? [dependencies.dataDir],
+    siblings: () => siblingsOf(dependencies.dataDir, process.env),
     config,
     log: dependencies.log.child({ plugin: plugin.name }),
     runtime: network.runtime,

@@ -84,6 +84,7 @@ export type {
   RouteBindings,
   Routes,
   RunningPlugin,
+  Siblings,
 } from './plugin.ts'
 export type { Caller, JobCaller, Member, MemberProfile, Members, SignedStatement, Statement, Trust } from './trust.ts'
 export type { Policy, PolicyRequest } from '../vo/index.ts'

@@ -169,6 +169,8 @@ export interface Host extends ProtocolHost {
   readonly restored?: RestoreProgress | undefined
   /** The directories with the keys and data of the daemon and its user, which jobs must not see. */
   readonly privateDirs?: readonly string[]
+  /** Resolves to undefined unless this daemon is one of a user's contexts. */
+  readonly siblings?: () => Promise<Siblings | undefined>
   /** The settings under `plugins.<name>` or under the package's name. Default: `{}`. */
   readonly config: Readonly<Record<string, unknown>>
   readonly log: Log
@@ -257,4 +259,12 @@ export interface PeerPort {
    * must authenticate and limit them. Throws if another plugin serves them. Returns a function that stops it.
    */
   serveTls(accept: (socket: object) => void): () => void
+}
+
+/** What the daemons of one user's contexts share on a machine. */
+export interface Siblings {
+  /** A machine-local path below a world-writable directory. It may not exist, so create it and check its owner. */
+  readonly directory: string
+  /** Whether this is the first context, which may be the only one. */
+  readonly isFirst: boolean
 }

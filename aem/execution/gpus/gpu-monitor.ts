@@ -32,6 +32,8 @@ interface MonitorDependencies extends GpuSettings {
   readonly attributes: () => Attributes
   /** Returns the GPUs of the running units. */
   readonly allocated: () => readonly UnitGpu[]
+  /** Returns whether a unit of another grid has a share of a device. */
+  readonly isAllocatedElsewhere?: (id: string) => boolean
 }
 
 /** How long a sample is reused, so that a burst of jobs shares it. */
@@ -179,12 +181,17 @@ export class GpuMonitor implements GpusPort {
   }
 
   #isIdle({ id }: GpuDevice): boolean {
+    if (this.#dependencies.isAllocatedElsewhere?.(id)) return false
     return !this.#busy.has(id) && !this.#dependencies.allocated().some((device) => device.id === id)
   }
 
   /** Returns the GPUs of units and of tests. */
   #inUse(): UnitGpu[] {
-    return [...this.#dependencies.allocated(), ...this.#devices().filter(({ id }) => this.#health?.isTesting(id))]
+    const { allocated, isAllocatedElsewhere } = this.#dependencies
+    return [
+      ...allocated(),
+      ...this.#devices().filter(({ id }) => this.#health?.isTesting(id) || isAllocatedElsewhere?.(id)),
+    ]
   }
 
   #offered(devices: readonly GpuDevice[]): readonly GpuDevice[] {

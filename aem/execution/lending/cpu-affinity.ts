@@ -13,10 +13,13 @@ const PIN_THREADS = 'cpus=$1; shift; for thread; do "$0" -pc "$cpus" "$thread"; 
  */
 export class CpuAffinity {
   readonly #cores: () => number | undefined
+  readonly #pinnedElsewhere: () => number
   /** The processor lists that jobs were given since the last `pin`. */
   readonly #given = new Set<string>()
 
-  constructor(cores: () => number | undefined) {
+  /** `pinnedElsewhere` returns how many of the last processors to leave to other grids, as far as there are enough. */
+  constructor(cores: () => number | undefined, pinnedElsewhere: () => number = () => 0) {
+    this.#pinnedElsewhere = pinnedElsewhere
     this.#cores = cores
   }
 
@@ -55,7 +58,10 @@ export class CpuAffinity {
 
   /** Returns the last of the daemon's processors. Units that are leaving a machine that lends none still need one. */
   #lent(): number[] {
-    return cpusOf(process.pid).slice(-Math.max(1, this.#cores() ?? Infinity))
+    const count = Math.max(1, this.#cores() ?? Infinity)
+    return cpusOf(process.pid)
+      .slice(-count - this.#pinnedElsewhere())
+      .slice(0, count)
   }
 }
 

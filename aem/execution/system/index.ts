@@ -1,4 +1,4 @@
-export { isFlushingInExec, isRunning, readMark, signalGroup, type ProcessMark } from './process.ts'
+export { isFlushingInExec, isRunning, markOf, readMark, signalGroup, type ProcessMark } from './process.ts'
 export { findProgram, helperPath, isExecutable, quoted } from './programs.ts'
 export { Remover } from './remover.ts'
 export { spawnClean } from './spawn-clean.ts'

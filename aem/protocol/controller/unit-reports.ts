@@ -7,6 +7,7 @@ import {
   isUnitOver,
   isUnitWanted,
   CONTROLLER_TIMEOUT_REASON,
+  DISPLACED_REASON,
   outcomeOf,
   ownUnits,
   type JobEventPayload,
@@ -177,8 +178,9 @@ function toJobEvent(
     return { type: 'unit-exited', ...about, exit, ...(usage && { usage }), ...(empty && { empty }) }
   }
   if (event.type !== 'released') return undefined
-  // The worker timed out waiting for the controller. This is not the job's fault, so it counts as a lost node.
-  if (event.reason === CONTROLLER_TIMEOUT_REASON) return { type: 'unit-lost', ...about, reason: event.reason }
+  // These reasons are not the job's fault, so they count as a lost node.
+  if (event.reason === CONTROLLER_TIMEOUT_REASON || event.reason === DISPLACED_REASON)
+    return { type: 'unit-lost', ...about, reason: event.reason }
   return { type: 'unit-exited', ...about, exit: { kind: 'unstartable', reason: event.reason } }
 }
 

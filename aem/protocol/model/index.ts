@@ -80,6 +80,7 @@ export { fractionOf, type UnitGpu } from './unit-gpu.ts'
 export {
   applyUnitEvent,
   CONTROLLER_TIMEOUT_REASON,
+  DISPLACED_REASON,
   hasEnded,
   parseUnitEvent,
   type Assignment,

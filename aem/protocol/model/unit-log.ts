@@ -152,6 +152,9 @@ export interface UnitStatus {
  */
 export const CONTROLLER_TIMEOUT_REASON = 'its controller has not answered for an hour'
 
+/** Why a worker on a shared machine gives up a unit that it had not started before a restart. */
+export const DISPLACED_REASON = 'another grid took its resources while the daemon was down'
+
 /** Returns the status after one more event. Events must be applied in order. */
 export function applyUnitEvent(status: UnitStatus | undefined, event: UnitEvent): UnitStatus {
   if (event.type === 'confirmed')

@@ -27,3 +27,4 @@ export type {
 } from './ports.ts'
 export type { ControllerEntry, ControllerStore, JobArchive, JobStore, LedgerStore, UnitStore } from './stores.ts'
 export type { RangeJournal, RecoveredJournal } from './range-journal.ts'
+export type { GridClaims, MachineLedger, UnitClaim, WaitingClaim } from './machine-ledger.ts'

@@ -25,6 +25,7 @@ import type {
 import type { Launcher, Publisher, Saver, Suspender } from './launcher.ts'
 import type { ControllerStore, JobArchive, JobStore, LedgerStore, UnitStore } from './stores.ts'
 import type { LendingPort } from './lending.ts'
+import type { MachineLedger } from './machine-ledger.ts'
 
 /** Everything that the scheduler needs from its host, apart from `CallEnv`. */
 export interface JobPorts {
@@ -106,6 +107,8 @@ export interface JobPorts {
   readonly maintenance?: () => readonly MaintenanceWindow[]
   /** The owner's limits and pauses. Default: none. */
   readonly lending?: LendingPort | undefined
+  /** Calls the listener once if the machine lends to other grids too: at once, or when it begins to. */
+  readonly whenShared?: (listener: (ledger: MachineLedger) => void) => void
   /** Called for each event once it is durable, in order within a job, as a hint for watchers. Must not throw. */
   readonly onJobEvent?: (event: JobEvent, view: JobView) => void
   /** Is shown each request with its pending reply, and the local unit that it names. Must not throw. */

@@ -4,5 +4,7 @@ export {
   type Present,
   type Reserved,
   type ReservingNode,
+  type TakenElsewhere,
+  CLEARANCE_MS,
 } from './reservation-calendar.ts'
-export { inTheWayText } from './text.ts'
+export { inTheWayText, elsewhereText } from './text.ts'

@@ -19,7 +19,7 @@ import {
   type Limited,
 } from '../scheduling/index.ts'
 import { spanFault, type Span } from '../jobspec/index.ts'
-import { inTheWayText, reservedText } from './text.ts'
+import { elsewhereText, inTheWayText, reservedText } from './text.ts'
 
 /** Resources of one node that are reserved for a member for a period. */
 export interface Reserved extends Demand {
@@ -43,6 +43,14 @@ export interface ReservingNode {
   present(): readonly Present[]
   /** Returns the maintenance windows. */
   closures(): readonly Closure[]
+  elsewhere?(): TakenElsewhere | undefined
+}
+
+/** What other grids have of the node's machine, in Unix time. */
+export interface TakenElsewhere {
+  readonly reserved: readonly Span[]
+  /** Returns what their units and reservations take of this node's capacity. */
+  taken(): readonly Taken[]
 }
 
 /** The maximum number of reservations on one node. */
@@ -142,6 +150,11 @@ export class ReservationCalendar {
       .toSorted((one, other) => one.span.fromMs - other.span.fromMs)
   }
 
+  /** The held and confirmed reservations. */
+  get taken(): readonly Taken[] {
+    return this.#all().map(takenBy)
+  }
+
   /** The reserved periods in order, with the resources that remain for other units. */
   get closures(): readonly Closure[] {
     const { nowMs, wallMs } = this.#runtime
@@ -170,9 +183,9 @@ export class ReservationCalendar {
     if (openFrom(unit, wallMs, closures) === wallMs) return undefined
     const untilMs = wallMs + (unit.limitMs ?? Infinity) + CLEARANCE_MS
     const reserved = this.list.find(({ span }) => span.fromMs < untilMs && wallMs < span.untilMs)
-    return reserved
-      ? inTheWayText(reserved, unit.limitMs, wallMs)
-      : 'the resources are being reserved by another request'
+    if (reserved) return inTheWayText(reserved, unit.limitMs, wallMs)
+    const elsewhere = this.#node.elsewhere?.()?.reserved.find((span) => overlaps(span, { fromMs: wallMs, untilMs }))
+    return elsewhere ? elsewhereText(elsewhere) : 'the resources are being reserved by another request'
   }
 
   /** Returns why a reservation prevents a running unit from continuing until a Unix time, if one does. */
@@ -211,9 +224,10 @@ export class ReservationCalendar {
 
   /** Returns the intervals that have a reservation, with the spare resources in each. */
   #timeline(exceptId?: UnitId): readonly Required<Closure>[] {
-    const reserved = this.#all().map(takenBy)
+    const { taken } = this
+    const reserved = [...taken, ...(this.#node.elsewhere?.()?.reserved ?? [])]
     if (reserved.length === 0) return []
-    const intervals = spareTimeline([...reserved, ...this.#present(exceptId)], this.#node.capacity)
+    const intervals = spareTimeline([...taken, ...this.#present(exceptId)], this.#node.capacity)
     return intervals.filter((interval) => reserved.some((one) => overlaps(interval, one)))
   }
 
@@ -263,6 +277,9 @@ export class ReservationCalendar {
         gpuShortage(needed, left, 'not used by units without a time limit') ??
         `${capacity.cores - left.cores} of ${capacity.cores} cores are used by units without a time limit`
       )
+    const elsewhere = this.#node.elsewhere?.()?.taken() ?? []
+    if (elsewhere.some((taken) => overlaps(taken, span) && !fits(needed, minus(left, taken))))
+      return 'another grid uses or has reserved the machine at that time'
     const [, reserved] = others.find(([, other]) => overlaps(other.span, span)) ?? []
     return reserved
       ? reservedText(reserved, this.#runtime.wallMs)
@@ -289,14 +306,15 @@ export class ReservationCalendar {
     return spanFault(span, this.#runtime.wallMs)
   }
 
-  /** Returns the periods occupied by current units outside reservations. */
+  /** Returns the periods occupied by current units outside reservations, and by other grids. */
   #present(exceptId?: UnitId): Taken[] {
     const { nowMs } = this.#runtime
     const present = this.#node.present().filter(({ unitId, within }) => within === undefined && unitId !== exceptId)
-    return present.map(({ cores, memoryBytes, gpus, startedAtMs, endsByMs = Infinity }) => {
+    const own = present.map(({ cores, memoryBytes, gpus, startedAtMs, endsByMs = Infinity }) => {
       const untilMs = Math.max(endsByMs, nowMs) + CLEARANCE_MS
       return { cores, memoryBytes, gpus, ...this.#inUnixTime({ fromMs: startedAtMs, untilMs }) }
     })
+    return [...own, ...(this.#node.elsewhere?.()?.taken() ?? [])]
   }
 
   #inUnixTime({ fromMs, untilMs }: Span): Span {

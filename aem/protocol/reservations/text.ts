@@ -29,3 +29,7 @@ export function inTheWayText(
 
 /** The length to which the CLI also shortens key ids. */
 const OWNER_CHARS_SHOWN = 14
+
+export function elsewhereText({ fromMs, untilMs }: Span): string {
+  return `another grid has reserved the machine from ${utcText(fromMs)} to ${utcText(untilMs)}`
+}

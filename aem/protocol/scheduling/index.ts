@@ -1,5 +1,5 @@
 export type { NodeState, Plan } from './backfill.ts'
-export { GUESS_MS_MAX } from './backfill.ts'
+export { endsOf, GUESS_MS_MAX } from './backfill.ts'
 export { openFrom, UNLIMITED_MS, narrowGpusFrom, type Closure, type Limited } from './closures.ts'
 export type { Forecast } from './estimate.ts'
 export { FairShare } from './fair-share.ts'

@@ -84,6 +84,11 @@ export class UnitQueue {
     return this.#planOf(newcomer ? [...this.#waiting.values(), newcomer] : [...this.#waiting.values()], node)
   }
 
+  /** Returns the first unit in scheduling order that passes a test. */
+  first(node: NodeState, passes: (request: UnitRequest) => boolean): UnitRequest | undefined {
+    return this.#orderOf([...this.#waiting.values()].filter(passes), node).next()
+  }
+
   /** Plans as if every gang's other nodes were ready. Returns undefined if no gang is waiting for them. */
   planIfReady(node: NodeState): Plan | undefined {
     let isWaitedFor = false

@@ -20,6 +20,15 @@ export interface CapacityReport {
   readonly devices?: readonly ReportedGpu[]
   /** Whether a batch system assigns GPUs and whole hosts. */
   readonly isCluster?: boolean
+  /** Present if the machine lends to other grids too. */
+  readonly otherGrids?: OtherGridsReport
+}
+
+export interface OtherGridsReport {
+  readonly used: Resources
+  readonly reserved: readonly (Resources & Span)[]
+  /** Whether one of them has waited longer than this grid. */
+  readonly goFirst: boolean
 }
 
 export type ReportedGpu = Pick<OfferedGpu, 'id' | 'model' | 'memoryBytes' | 'isBusy'>
@@ -61,6 +70,13 @@ const report = shape.record({
   ),
   devices: shape.optional(shape.list(device, GPUS_MAX)),
   isCluster: shape.optional(shape.boolean),
+  otherGrids: shape.optional(
+    shape.record({
+      used: shape.record(capacity),
+      reserved: shape.list(shape.record({ ...capacity, fromMs: wallMs, untilMs: wallMs }), RESERVED_COUNT_MAX),
+      goFirst: shape.boolean,
+    }),
+  ),
   next: shape.optional(shape.record({ startInMs: shape.integer(), spare: shape.record(capacity) })),
 })
 

@@ -5,6 +5,7 @@ export {
   reportedGpu,
   type BackfillWindow,
   type CapacityReport,
+  type OtherGridsReport,
 } from './capacity-report.ts'
 export { conditionsOf } from './condition.ts'
 export { explain, wantedOf, type Explained } from './explain.ts'

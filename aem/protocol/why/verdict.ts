@@ -10,9 +10,9 @@ import {
 } from '../../../overlay/index.ts'
 import { bytesText, countText, spanText } from '../base/index.ts'
 import { gpusText } from '../jobspec/index.ts'
-import { inTheWayText } from '../reservations/index.ts'
+import { elsewhereText, inTheWayText } from '../reservations/index.ts'
 import { fits, UNLIMITED_MS, gpuShortage, minus } from '../scheduling/index.ts'
-import { availableAtMs, demandIn, type CapacityReport } from './capacity-report.ts'
+import { availableAtMs, demandIn, type CapacityReport, type OtherGridsReport } from './capacity-report.ts'
 import { type Wanted } from './condition.ts'
 import { pauseOf } from './pause.ts'
 
@@ -121,7 +121,7 @@ export function verdictOf(
   const reserved = node.report && reservedInTheWay(node.report, wanted, runtime.wallMs)
   if (reserved !== undefined) return { ...about, kind: 'reserved', text: reserved }
   if (node.queued !== undefined) {
-    const place = queueText(node.queued, node.attributes)
+    const place = queueText(node.queued, node.attributes) + otherGridsText(node)
     return {
       ...about,
       kind: 'busy',
@@ -129,7 +129,8 @@ export function verdictOf(
       text: gpuShortfall === undefined ? place : `${gpuShortfall}; ${place}`,
     }
   }
-  if (shortfall !== undefined) return { ...about, gpuShortfall, ...busy(shortfall, node, wanted, runtime.wallMs) }
+  if (shortfall !== undefined)
+    return { ...about, gpuShortfall, ...busy(shortfall + otherGridsText(node), node, wanted, runtime.wallMs) }
   const kept = node.report && keptForNext(node.report, wanted)
   if (kept !== undefined) return { ...about, kind: 'busy', text: kept }
   if (node.refusal !== undefined) {
@@ -201,9 +202,11 @@ function gpuShortfallOf({ attributes, report }: NodeFacts, wanted: Wanted): stri
 function reservedInTheWay(report: CapacityReport, wanted: Wanted, wallMs: number): string | undefined {
   const { limitMs = Infinity } = wanted
   const needed = demandIn(report, wanted)
-  const one = report.reserved?.find(
-    (each) => each.fromMs < wallMs + limitMs && !fits(needed, minus(report.capacity, each)),
-  )
+  const isInTheWay = (each: OtherGridsReport['reserved'][number]): boolean =>
+    each.fromMs < wallMs + limitMs && !fits(needed, minus(report.capacity, each))
+  const elsewhere = report.otherGrids?.reserved.find(isInTheWay)
+  if (elsewhere) return elsewhereText(elsewhere)
+  const one = report.reserved?.find(isInTheWay)
   return one && inTheWayText({ ...one, span: one }, wanted.limitMs, wallMs)
 }
 
@@ -214,6 +217,20 @@ function keptForNext(report: CapacityReport, wanted: Wanted): string | undefined
     return undefined
   const start = `free resources are reserved for the next job in its queue, which starts in about ${spanText(next.startInMs)}`
   return `${start}; another job can start now only if it ends by then or ranks higher`
+}
+
+/** Returns a clause about the machine's other grids, or nothing if they are not in the way. */
+function otherGridsText({ report }: NodeFacts): string {
+  if (!report?.otherGrids) return ''
+  const { used, goFirst } = report.otherGrids
+  const gpusCount = Object.values(used.gpus ?? {}).filter((share) => share > 0).length
+  const amounts = [
+    used.cores > 0 && countText(used.cores, 'core'),
+    used.memoryBytes > 0 && `${bytesText(used.memoryBytes)} of memory`,
+    gpusCount > 0 && countText(gpusCount, 'GPU'),
+  ].filter(Boolean)
+  if (amounts.length > 0) return `; other grids use ${amounts.join(', ')}`
+  return goFirst ? '; a job of another grid has waited longer' : ''
 }
 
 function queueText(place: NonNullable<NodeFacts['queued']>, attributes: Attributes): string {

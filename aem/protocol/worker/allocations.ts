@@ -10,8 +10,11 @@ import { assignGpus, fits, gpuShortage, minus, resourcesOf, type Demand, type Re
 export class Allocations {
   readonly #capacity: Resources
   readonly #allocations = new Map<UnitId, Allocation>()
+  readonly #usedElsewhere: () => Resources | undefined
 
-  constructor(capacity: Resources) {
+  /** `usedElsewhere` returns the part of the capacity that other grids have. */
+  constructor(capacity: Resources, usedElsewhere: () => Resources | undefined = () => undefined) {
+    this.#usedElsewhere = usedElsewhere
     this.#capacity = capacity
   }
 
@@ -81,7 +84,8 @@ export class Allocations {
   /** Returns the unallocated resources. A GPU's share is negative if it became unusable while allocated. */
   free(nowMs: number): Resources {
     this.#expire(nowMs)
-    let free = resourcesOf(this.#capacity)
+    const elsewhere = this.#usedElsewhere()
+    let free = elsewhere ? minus(this.#capacity, elsewhere) : resourcesOf(this.#capacity)
     for (const allocation of this.#allocations.values()) free = minus(free, allocation)
     return { ...free, cores: Math.max(0, free.cores), memoryBytes: Math.max(0, free.memoryBytes) }
   }

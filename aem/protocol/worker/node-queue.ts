@@ -65,6 +65,7 @@ export class NodeQueue {
   #estimates: { readonly madeMs: number; readonly byId: ReadonlyMap<string, Forecast> } | undefined
   /** The last job that would have fitted, but was refused because of the queue. It may poll instead of queueing. */
   #turnedAway: { readonly sponsor: string; readonly atMs: number } | undefined
+  #first: { readonly foundMs: number; readonly request: UnitRequest } | undefined
   #isPolling = false
   #isToSettle = false
 
@@ -97,6 +98,21 @@ export class NodeQueue {
         spare: leastOf(reserved.spare, this.#node.capacity),
       }
     )
+  }
+
+  /** Returns the first unit that is ready to start and passes a test. The search scans the queue, so it is cached. */
+  first(passes: (request: UnitRequest) => boolean): UnitRequest | undefined {
+    if (this.#queue.count === 0) return undefined
+    const { nowMs } = this.#context.runtime
+    const known = this.#first
+    if (known && this.#queue.get(known.request.unitId) && nowMs - known.foundMs < ESTIMATE_REUSED_MS_MAX)
+      return known.request
+    const demoted = this.#claims.demotions()
+    const isReady = ({ isStandby, notBeforeMs = nowMs, owner, sponsor = owner }: UnitRequest): boolean =>
+      !isStandby && notBeforeMs <= nowMs && !demoted.has(sponsor)
+    const request = this.#queue.first(this.#node.state(), (one) => isReady(one) && passes(one))
+    this.#first = request && { foundMs: nowMs, request }
+    return request
   }
 
   wait(from: PeerId, asked: JobRequest & { type: 'wait' }, demand: Demand): JobReply {

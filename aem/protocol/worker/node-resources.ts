@@ -1,8 +1,8 @@
 import { RoostError, grantsAccess, type PeerId } from '../../../overlay/index.ts'
 import { parseUnitId, shorten, type JobId, type UnitId } from '../base/index.ts'
 import { HOLD_MS_MAX, allocatedTo, type Claim, type JobReply, type UnitOrder } from '../model/index.ts'
-import { pauseFor, type JobPorts, type JobContext } from '../ports/index.ts'
 import { RESERVED_COUNT_MAX, type Present, type Reserved } from '../reservations/index.ts'
+import { pauseFor, type JobPorts, type JobContext, type MachineLedger } from '../ports/index.ts'
 import {
   fits,
   assignGpus,
@@ -12,6 +12,10 @@ import {
   type NodeState,
   type Demand,
   type Resources,
+  minus,
+  narrowGpusFrom,
+  openFrom,
+  type Closure,
 } from '../scheduling/index.ts'
 import { allocationOf, REPORTED_ALLOCATIONS_MAX, reportedGpu, type CapacityReport } from '../why/index.ts'
 import { Allocations } from './allocations.ts'
@@ -25,6 +29,7 @@ import { refused, type RequestOf } from './replies.ts'
 import { reservedBy, ReservedUnits, type ReservedUnitsNode } from './reserved-units.ts'
 import { startOf, steadyMs, type UnitRecord } from './unit-record.ts'
 import { hasSameTerms } from './queue-entry.ts'
+import { OtherGrids } from './other-grids.ts'
 
 /** The operations on units that resource management needs. */
 interface UnitControl extends Pick<ReservedUnitsNode, 'ask' | 'end' | 'exited'> {
@@ -48,6 +53,8 @@ export class NodeResources {
   readonly claims: IdleClaims
   /** Present only if the node's owner has enabled preemption. */
   readonly #preemptor: Preemptor | undefined
+  /** Present only if the machine lends to other grids too. */
+  #otherGrids: OtherGrids | undefined
   #usage: RecentUsage
   #isDraining = false
 
@@ -57,13 +64,14 @@ export class NodeResources {
     this.#units = units
     const { controllerOf, ask, end, exited } = control
     this.inventory = new NodeInventory(ports)
-    this.#allocations = new Allocations(this.inventory.usable)
+    this.#allocations = new Allocations(this.inventory.usable, () => this.#otherGrids?.used)
     this.maintenance = new Maintenance(context.runtime, ports.maintenance)
     this.reserved = new ReservedUnits(context, {
       capacity: this.inventory.total,
       usable: this.inventory.usable,
       present: () => this.#present(),
       closures: () => this.maintenance.closures,
+      elsewhere: () => this.#otherGrids?.calendar,
       closedDuring: (span) => this.maintenance.closedDuring(span),
       lending: ports.lending,
       units: () => this.#units.values(),
@@ -84,7 +92,10 @@ export class NodeResources {
           this.#lendingBlocker(request) ??
           this.maintenance.queueBlocker(request),
         demotions: () => this.claims.demotions(),
-        onWaiting: () => this.#preemptor?.look(),
+        onWaiting: () => {
+          this.#preemptor?.look()
+          this.#otherGrids?.publish()
+        },
       },
       this.claims,
     )
@@ -95,6 +106,44 @@ export class NodeResources {
         plan: (preemptible) => this.#queue.preemptions(preemptible),
         controllerOf,
       })
+  }
+
+  /** Starts to share the machine with other grids. Call it after the allocations have been restored. */
+  share(ledger: MachineLedger, onChange: () => void): void {
+    const others = (this.#otherGrids = new OtherGrids(this.#context.runtime, ledger, {
+      capacity: this.inventory.total,
+      present: () => this.#present(),
+      reservations: () => this.reserved.calendar.taken,
+      firstWaiting: () => {
+        const [{ nowMs }, closures, usable] = [
+          this.#context.runtime,
+          this.#closures(),
+          resourcesOf(this.inventory.usable),
+        ]
+        return this.#queue.first((request) => fits(request, usable) && openFrom(request, nowMs, closures) === nowMs)
+      },
+    }))
+    // Restored units are entered even if the lock is not available.
+    if (others.claim(() => undefined) !== undefined) others.publish()
+    ledger.watch((hasChanged) => {
+      others.publish()
+      if (!hasChanged) return
+      this.#queue.settle()
+      onChange()
+    })
+  }
+
+  /** Makes a decision that takes resources, which no other grid can take meanwhile. Returns any refusal. */
+  exclusively(decide: () => string | undefined): string | undefined {
+    return this.#otherGrids ? this.#otherGrids.claim(decide) : decide()
+  }
+
+  /** Returns whether other grids have taken a restored unit's resources while this daemon was down. */
+  isDisplaced({ id, order }: UnitRecord): boolean {
+    const elsewhere = this.#otherGrids?.running ?? []
+    if (elsewhere.length === 0 || order.reserved) return false
+    const beside = [...elsewhere, ...this.#present().filter(({ unitId }) => unitId !== id)]
+    return !fits(allocatedTo(order), beside.reduce<Resources>(minus, this.inventory.total))
   }
 
   /** The resources available to a new job: not allocated, reserved or offered. Zero while the node drains. */
@@ -127,6 +176,7 @@ export class NodeResources {
       ...(this.#ports.isCluster && { isCluster: true }),
       free: this.free,
       ...(next && { next }),
+      ...(this.#otherGrids && { otherGrids: this.#otherGrids.report }),
       promises: allocations.map((unit) => allocationOf(unit.order, startOf(unit))),
       ...(reserved.length > 0 && {
         reserved: reserved.map(({ span, jobId: _jobId, allow: _allow, ...one }) => ({ ...one, ...span })),
@@ -147,6 +197,19 @@ export class NodeResources {
 
   /** Takes a hold. Queued jobs go before new ones, but a job in its own reservation bypasses the queue. */
   hold(from: PeerId, asked: RequestOf<'hold'>): JobReply {
+    let isHeld = false
+    const reason = this.exclusively(() => {
+      const reply = this.#hold(from, asked)
+      isHeld = reply.type === 'held'
+      return reply.type === 'refused' ? reply.reason : undefined
+    })
+    if (reason === undefined) return { type: 'held' }
+    // The hold could not be published.
+    if (isHeld) this.release(asked.unitId)
+    return refused(reason)
+  }
+
+  #hold(from: PeerId, asked: RequestOf<'hold'>): JobReply {
     const { unitId, holdMs, claim, reservation } = asked
     const need = this.inventory.demandOf(asked)
     if (this.#isDraining) return refused('the node is shutting down')
@@ -158,6 +221,8 @@ export class NodeResources {
     if (unwelcome !== undefined) return refused(unwelcome)
     const reply = (reason: string | undefined): JobReply => {
       if (reason !== undefined) return refused(reason)
+      const granted = this.#otherGrids && this.#allocations.get(unitId, nowMs)
+      if (granted) this.#otherGrids?.noteGrant(granted)
       this.claims.held(unitId, this.claims.sponsorOf(from), untilMs)
       this.#queue.settle()
       return { type: 'held' }
@@ -183,8 +248,11 @@ export class NodeResources {
     const unit = { ...need, limitMs: claim?.limitMs }
     const closed = this.#startBlocker({ ...unit, reservation })
     if (closed !== undefined) return closed
-    const open = this.reserved.calendar.narrowGpus(unit, reservation)
-    const isQueueAsked = reservation === undefined && fits(open, this.#allocations.free(this.#context.runtime.nowMs))
+    const { nowMs } = this.#context.runtime
+    const turns = reservation === undefined ? this.#otherGrids?.turns : undefined
+    if (turns && openFrom(unit, nowMs, turns) > nowMs) return 'a job of another grid goes first'
+    const open = narrowGpusFrom(this.reserved.calendar.narrowGpus(unit, reservation), nowMs, turns)
+    const isQueueAsked = reservation === undefined && fits(open, this.#allocations.free(nowMs))
     return isQueueAsked ? this.#queue.admit(from, open, unitId, claim) : open
   }
 
@@ -268,6 +336,7 @@ export class NodeResources {
     this.claims.abandoned(unitId)
     this.#allocations.release(unitId)
     this.reserved.calendar.release(unitId)
+    this.#otherGrids?.publish()
     this.#queue.settle()
   }
 
@@ -338,13 +407,17 @@ export class NodeResources {
   #nodeState(): NodeState {
     const { nowMs } = this.#context.runtime
     this.countUse()
-    const closures = [...this.maintenance.closures, ...this.reserved.calendar.closures]
     return {
       nowMs,
       free: this.#allocations.free(nowMs),
-      running: this.#present(),
-      closures: closures.toSorted((one, other) => one.fromMs - other.fromMs),
+      running: this.#otherGrids ? [...this.#present(), ...this.#otherGrids.running] : this.#present(),
+      closures: this.#closures(this.#otherGrids?.turns),
     }
+  }
+
+  #closures(turns: readonly Closure[] = []): Closure[] {
+    const closures = [...this.maintenance.closures, ...this.reserved.calendar.closures, ...turns]
+    return closures.toSorted((one, other) => one.fromMs - other.fromMs)
   }
 
   /** Returns the units that have resources now, with their latest end times. */

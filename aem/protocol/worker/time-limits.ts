@@ -80,9 +80,15 @@ export class TimeLimits {
       return 'an earlier update is still being settled; try again in a few seconds'
     const timeMs = retimed?.timeMs ?? order.limits.timeMs ?? 0
     if ((tentativeMs || Infinity) > (order.limits.timeMs ?? Infinity)) {
-      const blocker = this.#resources.extensionBlocker(unit, tentativeMs || Infinity)
-      if (blocker !== undefined) return blocker
-      unit.extendingMs = tentativeMs
+      const refusal = this.#resources.exclusively(() => {
+        const blocker = this.#resources.extensionBlocker(unit, tentativeMs || Infinity)
+        if (blocker === undefined) unit.extendingMs = tentativeMs
+        return blocker
+      })
+      if (refusal !== undefined) {
+        unit.extendingMs = undefined
+        return refusal
+      }
     }
     try {
       await unit.append(() => (unit.hasEnded ? undefined : { type: 'retimed', timeMs, tentativeMs }))

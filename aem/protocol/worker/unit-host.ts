@@ -130,8 +130,9 @@ export class UnitHost {
     this.#kept.resume()
     this.#journals.resume()
     this.#runner.grants?.start()
+    for (const unit of this.#units.values()) if (!unit.hasEnded) this.resources.restore(unit.order)
+    this.#ports.whenShared?.((ledger) => this.resources.share(ledger, () => this.#ranges.fill()))
     for (const unit of this.#units.values()) {
-      if (!unit.hasEnded) this.resources.restore(unit.order)
       if (!unit.hasEnded) inBackground(this.#context, unit.id, this.#runner.resume(unit, found.get(unit.id)))
       if (!unit.status.isSettled) this.#runner.report(unit)
     }

@@ -11,6 +11,7 @@ import {
   type Launcher,
   type RecoveredUnit,
 } from '../ports/index.ts'
+import { DISPLACED_REASON } from '../model/index.ts'
 import { watchAlerts } from './alert-watching.ts'
 import type { ControllerRegistry } from './controller-registry.ts'
 import type { RegisterController } from './controller-search.ts'
@@ -261,7 +262,7 @@ export class UnitRunner {
   /** Reconciles a unit's log with its processes after a restart. */
   async resume(unit: UnitRecord, found: RecoveredUnit | undefined): Promise<void> {
     const { phase, stopping } = unit.status
-    if (phase === 'confirmed') return
+    if (phase === 'confirmed') return this.#resources.isDisplaced(unit) ? this.end(unit, DISPLACED_REASON) : undefined
     if (unit.order.reserved) return this.launch(unit)
     if (found?.state === 'exited' && found.exit) return this.finish(unit, found.exit)
     if (found?.state === 'running') {
@@ -272,6 +273,8 @@ export class UnitRunner {
     }
     if (phase === 'running')
       return this.noteExit(unit, { kind: 'vanished', reason: 'its process was not found after a restart' })
+    if (stopping === undefined && this.#resources.isDisplaced(unit))
+      return this.noteExit(unit, { kind: 'vanished', reason: DISPLACED_REASON })
     if (stopping === undefined) return this.launch(unit)
     // The unit may still be queued in a batch system.
     await this.#ports.launcher.signal(unit.id, 'KILL')

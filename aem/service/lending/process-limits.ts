@@ -8,6 +8,7 @@ type LimitsHost = Pick<Host, 'self' | 'log' | 'lending' | 'config' | 'trust'>
 /** Has the kernel hold all local jobs together to the lent cores and memory, as far as it allows. */
 export class ProcessLimits {
   readonly #host: LimitsHost
+  readonly #pinnedElsewhere: (() => number) | undefined
   #affinity: CpuAffinity | undefined
   #pool: CgroupPool | undefined
   /** The limits that the cgroup has. */
@@ -16,7 +17,8 @@ export class ProcessLimits {
   #outer: OuterGroup | undefined
   priority: GuestPriority | undefined
 
-  constructor(host: LimitsHost) {
+  constructor(host: LimitsHost, pinnedElsewhere?: () => number) {
+    this.#pinnedElsewhere = pinnedElsewhere
     this.#host = host
   }
 
@@ -26,7 +28,7 @@ export class ProcessLimits {
     const isShared = !isDedicated(this.#host)
     this.#outer = OuterGroup.find()
     this.priority = new GuestPriority((member) => isShared && member !== trust.user, this.#outer)
-    this.#affinity = new CpuAffinity(() => lending?.limits.cores)
+    this.#affinity = new CpuAffinity(() => lending?.limits.cores, this.#pinnedElsewhere)
     this.#pool = capabilities.cgroups && new CgroupPool(capabilities.cgroups, `lent-${self}`)
     await this.#limitPool(0)
     return { ...capabilities, cgroups: this.#pool, affinity: this.#affinity, priority: this.priority }

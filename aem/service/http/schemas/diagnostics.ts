@@ -88,6 +88,14 @@ export const capacityReportSchema = z
       .array(capacitySchema.extend({ fromMs: z.number(), untilMs: z.number(), owner: peer }))
       .optional()
       .openapi({ description: 'Current and future reservations, with their owners.' }),
+    otherGrids: z
+      .object({
+        used: capacitySchema,
+        reserved: z.array(capacitySchema.extend({ fromMs: z.number(), untilMs: z.number() })),
+        goFirst: z.boolean(),
+      })
+      .optional()
+      .openapi({ description: 'What other grids have of the capacity, and whether it is their turn.' }),
     next: z
       .object({ startInMs: z.number(), spare: capacitySchema })
       .optional()

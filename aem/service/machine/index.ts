@@ -1,0 +1,1 @@
+export { MachineSharing } from './sharing.ts'
