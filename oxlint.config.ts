@@ -21,7 +21,7 @@ const SCHEDULER_LAYERS = {
   '{base,scheduling}': '',
   jobspec: 'base',
   model: 'base scheduling jobspec',
-  '{actions,ports}': 'base jobspec model',
+  '{actions,ports}': 'base scheduling jobspec model',
   '{accounting,log,reservations,watch}': 'base scheduling jobspec model ports',
   policy: 'base jobspec model ports',
   quota: 'base jobspec model ports log',

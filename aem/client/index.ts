@@ -38,3 +38,5 @@ export {
 } from './submission.ts'
 export { updateJob, withUpdates, type UpdateRequest } from './job-update.ts'
 export { fetchQueues, withQueue } from './queues.ts'
+export { estimateJob } from './estimate.ts'
+export { findJobs, gridOfJob, withSameLast } from './job-grid.ts'

@@ -3,7 +3,8 @@ import type { CommandContext } from '../../overlay/contract/index.ts'
 import { RoostError } from '../../overlay/index.ts'
 import { signedNameOf, type JobAction, type Span, type JobChanges } from '../protocol/index.ts'
 import type { Job } from '../service/index.ts'
-import { requestJson, findJob } from './job-api.ts'
+import { requestJson } from './job-api.ts'
+import { findJobs } from './job-grid.ts'
 import { encodeStatement } from './statement.ts'
 
 /** The parameters of a job action, which are signed together with the job id. */
@@ -46,13 +47,19 @@ export async function sendJobActionToAll(
     names,
     describe,
     ...parameters
-  }: { names: readonly string[]; describe: (job: Job) => string | Promise<string> } & JobActionParameters,
+  }: {
+    names: readonly string[]
+    describe: (job: Job, grid: CommandContext) => string | Promise<string>
+  } & JobActionParameters,
 ): Promise<void> {
-  const found = await Promise.all(names.map((name) => findJob(context, name)))
+  const found = await findJobs(context, names)
   const jobs: { id: string; state: string }[] = []
-  for (const { id } of found) {
-    const job = await sendJobAction(context, action, { id, ...parameters })
-    context.output.line(await describe(job))
+  for (const {
+    grid,
+    job: { id },
+  } of found) {
+    const job = await sendJobAction(grid, action, { id, ...parameters })
+    context.output.line(await describe(job, grid))
     jobs.push({ id, state: job.state })
   }
   context.output.document({ jobs })

@@ -1,3 +1,4 @@
+import type { Command } from 'commander'
 import type { CommandContext } from '../../overlay/contract/index.ts'
 
 export const JOB = 'job id, id prefix or @last (append _7 for array element 7)'
@@ -24,4 +25,14 @@ export async function forViewing(context: CommandContext): Promise<CommandContex
   const { acceptingStale } = await import('../../lib/terminal/index.ts')
   const warning = "a job's controller cannot be reached; showing what this machine has, which may be out of date"
   return acceptingStale(context, { plugin: 'aem', warning })
+}
+
+/** Returns a context that moves to another of the user's grids if the command's `JOB` argument names a job there. */
+export function followingJob(program: Command, home: CommandContext): CommandContext {
+  let current = home
+  program.hook('preAction', async (_program, { registeredArguments: [first], processedArgs: [job] }) => {
+    if (!first?.description.startsWith(JOB) || typeof job !== 'string' || !home.grids?.others().length) return
+    current = await (await import('../client/index.ts')).gridOfJob(home, job)
+  })
+  return new Proxy(home, { get: (_home, key) => Reflect.get(current, key) })
 }

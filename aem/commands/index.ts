@@ -1,4 +1,5 @@
 import type { CommandModule, ConsoleAction } from '../../overlay/contract/index.ts'
+import { followingJob } from './arguments.ts'
 import { registerControl } from './control/index.ts'
 import { registerInteractive } from './interactive/index.ts'
 import { launchActions, registerLaunch, registerRun } from './launch/index.ts'
@@ -12,10 +13,11 @@ export { submitFromDirectory } from '../client/index.ts'
 
 /** Declares the job commands. Each implementation is loaded on first use. */
 export const commands: CommandModule = {
-  register(program, context, word) {
+  register(program, given, word) {
     // Declaring all commands takes several per cent of the time of a short job.
-    if (word === 'run') return registerRun(program, context)
-    if (word === 'slurm') return registerSlurm(program, context)
+    if (word === 'run') return registerRun(program, given)
+    if (word === 'slurm') return registerSlurm(program, given)
+    const context = followingJob(program, given)
     registerLaunch(program, context)
     registerStatus(program, context)
     registerResults(program, context)

@@ -148,6 +148,8 @@ export {
   readSubmission,
   type Submission,
   type JournaledOutcome,
+  queuePlace,
+  type QueuePlace,
 } from './model/index.ts'
 export {
   asksForLive,
@@ -335,6 +337,7 @@ export {
   describePause,
   describeEstimate,
   type StartEstimate,
+  estimateFromQueues,
 } from './why/index.ts'
 export { isTransient } from './worker/index.ts'
 export { JobPolicy, subjectOf, withOwnerOnlyNodes, applyQueue, requireWithinQueue } from './policy/index.ts'
@@ -350,3 +353,4 @@ export {
   withCountersignatures,
   type ChainPorts,
 } from './children/index.ts'
+export { quotaShortageOf, requireWithinQuota } from './quota/index.ts'

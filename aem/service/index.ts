@@ -10,6 +10,7 @@ export type {
   Top,
   UsageSums,
   Why,
+  Prospect,
 } from './http/index.ts'
 export type { Coverage } from './peers/index.ts'
 export type { JobApp } from './routes/index.ts'

@@ -59,6 +59,7 @@ import {
   UnitApi,
   UsageAccounts,
   type ApiDependencies,
+  Prospects,
 } from './api/index.ts'
 import { lendingHoursOf, offerAttributes, offerOf } from './attribute-offer.ts'
 import { auditedCheck, auditedWorker, auditedRanges } from './auditing.ts'
@@ -523,6 +524,7 @@ export async function startJobs(host: Host): Promise<RunningPlugin> {
         localUnits,
         results,
         explainer,
+        prospects: new Prospects({ ...api, host, explainer }),
         isolation,
         trials,
         gpus,

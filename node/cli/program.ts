@@ -201,6 +201,7 @@ export function createProgram(session: Session): Command {
     .command('nodes')
     .description('list the nodes known to this one')
     .option('--format <format>', 'table, or glue2 for GLUE 2.0 in LDIF', 'table')
+    .option('--grids <names>', 'cover several grids: `all`, or a comma-separated list of contexts')
     .addHelpText('after', examples('nodes', 'nodes --format glue2 >grid.ldif'))
     .action(lazily(actions.nodes))
   addNodeCommands(program, lazily, examples)

@@ -9,6 +9,7 @@ import {
   type Environment,
   type Settings,
   type SettingTexts,
+  readContexts,
   selectContext,
   type Context,
 } from '../config/index.ts'
@@ -126,8 +127,18 @@ export function createSession(
     location,
     inContext(name) {
       const { data: _data, ...others } = globals
-      return createSession(host, { ...others, context: name }, warnings)
+      return createSession(host, { ...others, context: name }, warnings, args)
     },
+    ...(!parentJob && {
+      grids: {
+        select: async (names) => (await import('./grids.ts')).sessionsFor<Session>(session, names),
+        others() {
+          const own = globals.context || globals.data || host.env['ROOST_DATA'] ? undefined : context()
+          const others = own ? readContexts(host.env).contexts.filter(({ id }) => id !== own.id) : []
+          return others.map(({ name }) => ({ name, context: session.inContext(name) }))
+        },
+      },
+    }),
     async fetch(input, init) {
       const response = await (await daemonFetch())(input, init)
       const { SocketResponse } = await import('../client/index.ts')

@@ -39,10 +39,23 @@ export interface CommandContext {
   readonly last: { get(kind: string): string | undefined; set(kind: string, id: string): void }
   /** The directory for the user's own state between commands. It may not exist yet. */
   readonly stateDir?: string
+  /** The user's grids. Only a user's command line has it, so that a token, a console session or a job stays in one grid. */
+  readonly grids?: {
+    /** Resolves `all` or a comma-separated list of contexts. Throws `CONTEXT_NOT_FOUND`. */
+    select(names: string): Promise<readonly NamedGrid[]>
+    /** Returns the other contexts, or none if a flag has selected this one. */
+    others(): readonly NamedGrid[]
+  }
   /** Aborts on Ctrl-C. It cancels all requests except those that pass their own signal. */
   readonly signal: AbortSignal
   /** Ends the command with this exit status, typically a job's, after flushing the output. */
   exit(status: number): never
+}
+
+/** One of the user's grids, by the name of its context. */
+export interface NamedGrid<Context extends CommandContext = CommandContext> {
+  readonly name: string
+  readonly context: Context
 }
 
 /** A command's context for one HTTP request. Of its output, only the warnings are kept. */

@@ -1,4 +1,3 @@
-export type { CommandContext, CommandModule, ConsoleAction, Keyring, MemberContext, Output } from './command.ts'
 export type {
   Application,
   ApplicationDirectory,
@@ -8,6 +7,15 @@ export type {
   JobRecord,
   Publication,
 } from './directory.ts'
+export type {
+  CommandContext,
+  CommandModule,
+  ConsoleAction,
+  Keyring,
+  MemberContext,
+  Output,
+  NamedGrid,
+} from './command.ts'
 export type { AccessTable, CallerKind, RouteAccess, TokenScope } from '../vo/index.ts'
 export type { AlertConditions, AlertVerdict, MailSetting, VolumeStatus } from './alert-sources.ts'
 export type { Events } from './events.ts'

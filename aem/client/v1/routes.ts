@@ -4,7 +4,7 @@ import { asRoostError, requireScope, RoostError } from '../../../overlay/index.t
 import { loadLogs, watchJob } from '../../commands/results/index.ts'
 import { jobFileSchema } from '../../description/schema/index.ts'
 import { JOB_ACTIONS, READ_ACTION, type JobAction } from '../../protocol/index.ts'
-import { jobListQuerySchema, jobListSchema, jobSchema, whySchema } from '../../service/http/index.ts'
+import { jobListQuerySchema, jobListSchema, jobSchema, whySchema, prospectSchema } from '../../service/http/index.ts'
 import type { Job } from '../../service/index.ts'
 import { findJob, readingHeaders, requestJson, sendJobAction, showJob, signalNamed, updateJob } from '../index.ts'
 import { download, listFiles, readFile } from './files.ts'
@@ -12,9 +12,10 @@ import { ReplyStream } from './reply-stream.ts'
 import { PlainRouter } from './router.ts'
 import * as schemas from './schemas.ts'
 import type { LogsQuery } from './schemas.ts'
-import { requireScopesFor, submit, usesLocalFiles } from './submit.ts'
+import { requireScopesFor, submit, usesLocalFiles, fieldsOf } from './submit.ts'
 import { openTunnel } from './tunnel.ts'
 import { ownJob, waitFor } from './wait.ts'
+import { estimateLinked } from '../../commands/launch/index.ts'
 
 const BYTES = { type: 'application/octet-stream', reply: z.string().openapi({ format: 'binary' }) }
 
@@ -57,6 +58,21 @@ function addJobRoutes(router: PlainRouter): void {
     ({ client, offload, scopes, body }) => {
       if (scopes) requireScopesFor(body, scopes)
       return offload && usesLocalFiles(body) ? offload(body) : submit(client, body)
+    },
+  )
+  router.add(
+    'POST /jobs/estimate',
+    {
+      operationId: 'estimateJob',
+      scope: 'jobs',
+      summary: "Estimate a job's start without submitting it",
+      description: 'Fails if this grid would refuse the job, or lacks its nodes, volumes or dependencies.',
+      body: schemas.submitSchema,
+      reply: prospectSchema,
+    },
+    ({ client, scopes, body }) => {
+      if (scopes) requireScopesFor(body, scopes)
+      return estimateLinked(client, fieldsOf(body))
     },
   )
   router.add(

@@ -62,7 +62,8 @@ export function requireScopesFor(request: SubmitRequest, scopes: readonly TokenS
   if (volume !== undefined) requireScope(scopes, 'files', `a job that uses volume ${volume}`)
 }
 
-function fieldsOf({ job, files = {}, volumes = [], items, rows }: SubmitRequest): JobFields {
+/** Returns the fields of the job that a request describes. */
+export function fieldsOf({ job, files = {}, volumes = [], items, rows }: SubmitRequest): JobFields {
   const names = Object.keys(files)
   const odd = names.find((name) => name.split('/').some((part) => /^\.{0,2}$/.test(part)))
   if (odd !== undefined)

@@ -6,6 +6,7 @@ import type { Job } from '../../service/index.ts'
 import {
   fetchNode,
   findJob,
+  findJobs,
   jobEvents,
   readingHeaders,
   requestJson,
@@ -26,12 +27,15 @@ export async function checkpoint(
   names: readonly string[],
   { reason }: { readonly reason?: string },
 ): Promise<void> {
-  const found = await Promise.all(names.map((name) => findJob(context, name)))
+  const found = await findJobs(context, names)
   const jobs: { id: string; checkpoint?: number }[] = []
-  for (const { id } of found) {
-    const job = await sendJobAction(context, 'checkpoint', { id, reason })
+  for (const {
+    grid,
+    job: { id },
+  } of found) {
+    const job = await sendJobAction(grid, 'checkpoint', { id, reason })
     if (job.array) context.output.line(`checkpointing the running elements of ${shortId(id)}`)
-    jobs.push(job.array ? { id } : { id, checkpoint: await waitForCheckpoint(context, job) })
+    jobs.push(job.array ? { id } : { id, checkpoint: await waitForCheckpoint(grid, job) })
   }
   context.output.document({ jobs })
 }

@@ -14,8 +14,8 @@ export async function suspend(
 export async function resume(context: CommandContext, names: readonly string[]): Promise<void> {
   await sendJobActionToAll(context, 'resume', {
     names,
-    describe: async (job) => {
-      const pause = await fetchPause(context, job)
+    describe: async (job, grid) => {
+      const pause = await fetchPause(grid, job)
       return `${shortId(job.id)} ${pause === undefined ? `is resumed: ${job.state}` : `cannot continue yet: ${pause}`}`
     },
   })

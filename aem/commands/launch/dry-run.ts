@@ -69,7 +69,7 @@ export async function matchesOf(
 }
 
 /** Returns the same text for jobs that differ only in what they run. */
-function searchKey({ description }: JobText): string {
+export function searchKey({ description }: JobText): string {
   const {
     name: _name,
     run: _run,

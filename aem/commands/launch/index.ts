@@ -1,5 +1,5 @@
 export { launchActions, registerLaunch, registerRun } from './register.ts'
 export type { RerunReply } from './web-rerun.ts'
 export type { SubmitReply } from './web-submit.ts'
-export { submitLinked } from './linked.ts'
+export { submitLinked, estimateLinked } from './linked.ts'
 export { loadForeground, loadSubmit } from './lazy.ts'

@@ -15,6 +15,11 @@ const MAP_URI = [
   collect,
 ] as const
 
+const GRIDS = [
+  '--grids <names>',
+  'use the grid that can start the job soonest, of `all` or a comma-separated list of contexts',
+] as const
+
 /** Declares the commands that start jobs. */
 export function registerLaunch(program: Command, context: CommandContext): void {
   registerSubmit(program, context)
@@ -40,6 +45,7 @@ function registerSubmit(program: Command, context: CommandContext): void {
       'log in to a staging server with the password or SSH key in this variable',
       collect,
     )
+    .option(...GRIDS)
     .option('-W, --wait', 'wait for the job, fetch its results and exit with its status')
     .option('--dry-run', 'show the job and the nodes it would match, without submitting it')
     .action(async (file: string | undefined, args: string[], options: SubmitOptions, command: Command) => {
@@ -97,6 +103,7 @@ export function registerRun(program: Command, context: CommandContext): void {
       'forward a port on 127.0.0.1 to the job, as PORT or LOCAL:REMOTE (repeatable)',
       collect,
     )
+    .option(...GRIDS)
     .option('--open', "open the job's web server, such as JupyterLab, in your browser")
     .option('--label', 'prefix each output line with its unit, even if output is redirected')
     .action(async (words: string[], options: RunOptions, command: Command) => {

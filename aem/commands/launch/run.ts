@@ -3,7 +3,7 @@ import { basename } from 'node:path'
 import type { CommandContext } from '../../../overlay/contract/index.ts'
 import { RoostError } from '../../../overlay/index.ts'
 import { mergeFields, type JobFields } from '../../protocol/index.ts'
-import { expandItems, type ItemList } from '../../client/index.ts'
+import { estimateJob, expandItems, type ItemList } from '../../client/index.ts'
 import { loadWebApp } from '../interactive/index.ts'
 import { jobFieldsOf, localInputs, type JobOptions } from '../job-options.ts'
 import { runInForeground } from './follow.ts'
@@ -19,6 +19,7 @@ export interface RunOptions extends JobOptions {
   readonly tty?: true
   readonly port?: readonly string[]
   readonly open?: true
+  readonly grids?: string
 }
 
 /** Programs that wait for commands if they are started without arguments. */
@@ -26,12 +27,19 @@ const PROMPTS = /^(?:(?:ba|da|z|k|c|tc|fi)?sh|i?python[\d.]*|R|julia|node|irb|oc
 const JUPYTER = /(?:^|[ /])jupyter[ -](?:lab|notebook)(?: |$)/
 
 /** `roost run [options] -- CMD...`: streams the job's output and exits with its status. */
-export async function run(context: CommandContext, words: readonly string[], options: RunOptions): Promise<void> {
+export async function run(home: CommandContext, words: readonly string[], options: RunOptions): Promise<void> {
   if (options.detach && (options.interactive || options.tty || options.port || options.open || options.label))
     throw new RoostError('USAGE', '--detach cannot be combined with -i, -t, --port, --open or --label', {
       hint: 'leave those out, and reach the job later with `roost exec` or `roost logs`',
     })
   const plan = await planCommand(words, options)
+  const { grids } = options
+  const context =
+    grids === undefined
+      ? home
+      : await (
+          await import('./grid-choice.ts')
+        ).chooseGrid(home, { grids }, async (grid) => [await estimateJob(grid, plan.raw)])
   const note = inputNote(words, options)
   if (note !== undefined) context.output.progress(note, 'warning')
   if (!options.open && !options.port && JUPYTER.test(words.join(' ')))

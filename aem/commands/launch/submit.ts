@@ -1,9 +1,9 @@
 import { hash } from 'node:crypto'
-import { readFileSync, statSync } from 'node:fs'
-import { asRoostError, type Plain } from '../../../overlay/index.ts'
+import { existsSync, readFileSync, statSync } from 'node:fs'
+import { asRoostError, type Plain, RoostError } from '../../../overlay/index.ts'
 import type { CommandContext } from '../../../overlay/contract/index.ts'
 import { orderJobs, type JobText, type Link, type OrderedJob } from '../../description/index.ts'
-import { JOB_ID_CHARS, jobNumberOf, malformedJob, sandboxUrl, type JobFields } from '../../protocol/index.ts'
+import { JOB_ID_CHARS, jobNumberOf, malformedJob, sandboxUrl, type JobFields, volumesOf } from '../../protocol/index.ts'
 import {
   findJob,
   INPUT_BYTES_MAX,
@@ -12,13 +12,14 @@ import {
   warnIfUnderReplicated,
   withReservation,
   type InputSource,
+  estimateJob,
 } from '../../client/index.ts'
 import { finishJob, withEarlierResults } from '../results/index.ts'
-import { checkSizes, showJobs } from './dry-run.ts'
+import { checkSizes, showJobs, searchKey } from './dry-run.ts'
 import { planFile, type FileOptions } from './file-plans.ts'
 import { submitAndRemember, type Plan } from './plan.ts'
 import { warnAboutLogins, withLogins } from './staging-options.ts'
-import type { Submitted } from '../../service/index.ts'
+import type { Submitted, Prospect } from '../../service/index.ts'
 
 /** Stands in for the id of another job when a dry run measures a submission. */
 const PLACEHOLDER_ID = 'a'.repeat(JOB_ID_CHARS)
@@ -27,6 +28,7 @@ export interface SubmitOptions extends FileOptions {
   readonly key?: string
   readonly dryRun?: true
   readonly wait?: true
+  readonly grids?: string
 }
 
 /** Prints the id of an accepted job. The options include those of the script's directives. */
@@ -38,12 +40,12 @@ type Announce = (id: string, options: NonNullable<JobText['flags']>) => void | P
  * only shows the jobs.
  */
 export async function submit(
-  context: CommandContext,
+  home: CommandContext,
   file: string,
   flags: SubmitOptions = {},
-  announce: Announce = (id, { parsable }) => context.output.line(parsable ? String(jobNumberOf(id)) : id),
+  announce: Announce = (id, { parsable }) => home.output.line(parsable ? String(jobNumberOf(id)) : id),
 ): Promise<void> {
-  const planned = await planFile(context, file, flags)
+  const { context, planned } = await planInGrid(home, file, flags)
   const jobs = [...planned.keys()]
   const options = { ...jobs[0]?.flags, ...flags }
   const { key, dryRun } = options
@@ -83,6 +85,51 @@ export async function submit(
   const [first] = jobs
   context.output.document(jobs.length === 1 ? accepted.get(first!)! : { jobs: submitted })
   if (status !== 0) context.exit(status)
+}
+
+/** Reads a job file for the grid that will get its jobs. */
+async function planInGrid(
+  home: CommandContext,
+  file: string,
+  { grids, ...flags }: SubmitOptions,
+): Promise<{ context: CommandContext; planned: ReadonlyMap<JobText, Plan> }> {
+  if (grids === undefined) return { context: home, planned: await planFile(home, file, flags) }
+  const { chooseGrid } = await import('./grid-choice.ts')
+  // A batch script is sized for each grid's nodes, but a pipe can be read only once.
+  const sources = [flags.wrap === undefined && file, ...Object.values(flags)]
+  const isPiped = sources.some((source) => typeof source === 'string' && isPipe(source))
+  const fixed = isPiped ? await planFile(home, file, flags) : undefined
+  const planIn = async (grid: CommandContext): ReturnType<typeof planFile> => fixed ?? planFile(grid, file, flags)
+  const context = await chooseGrid(home, { ...flags, grids }, async (grid) => {
+    const jobs = [...(await planIn(grid)).keys()]
+    if (jobs.some(({ description }) => description.singleton))
+      throw new RoostError('USAGE', 'a singleton is unique only within one grid', {
+        hint: 'use --context instead of --grids',
+      })
+    return estimateAll(grid, orderJobs(jobs))
+  })
+  return { context, planned: await planIn(context) }
+}
+
+function isPipe(path: string): boolean {
+  return path === '-' || (existsSync(path) && (path.startsWith('/dev/') || statSync(path).isFIFO()))
+}
+
+/** Estimates each distinct job as if its dependencies were met. Throws if the grid lacks one, or would refuse a job. */
+export async function estimateAll(context: CommandContext, ordered: readonly OrderedJob[]): Promise<Prospect[]> {
+  await findOthers(context, ordered, { dependency: '' })
+  const distinct = new Map(
+    ordered.map((job) => [`${searchKey(job.text)} ${volumesOf(job.text.description).join()}`, job]),
+  )
+  const prospects: Prospect[] = []
+  for (const job of distinct.values())
+    prospects.push(
+      await estimateJob(
+        context,
+        withLinks(job.text.raw, job, () => PLACEHOLDER_ID),
+      ),
+    )
+  return prospects
 }
 
 interface Submitting extends Pick<SubmitOptions, 'key' | 'dependency'> {
@@ -132,7 +179,7 @@ export async function submitInOrder(
 async function findOthers(
   context: CommandContext,
   jobs: readonly OrderedJob[],
-  { dependency }: Submitting,
+  { dependency }: Pick<Submitting, 'dependency'>,
 ): Promise<ReadonlyMap<string, string>> {
   const ids = new Map<string, string>()
   for (const { after, files, text } of jobs)

@@ -14,8 +14,9 @@ import {
   loadNames,
   type Names,
 } from '../../client/index.ts'
-import { agoText, pastMs, durationText } from '../../../lib/terminal/index.ts'
+import { agoText, pastMs, durationText, loadGrids } from '../../../lib/terminal/index.ts'
 import { Screen } from './screen.ts'
+import { forViewing } from '../arguments.ts'
 
 export interface ListOptions {
   readonly all?: true
@@ -26,6 +27,7 @@ export interface ListOptions {
   readonly label?: readonly string[]
   readonly since?: string
   readonly watch?: true
+  readonly grids?: string
 }
 
 /** The refresh interval of `--watch`. Each refresh queries every node that has jobs. */
@@ -39,6 +41,16 @@ export async function list(context: CommandContext, options: ListOptions): Promi
   context.output.document(reply)
   showList(context, reply, names, options)
   requireCoverage(context, reply, 'the job list')
+}
+
+/** `roost ps --grids NAMES`: lists the jobs of several grids in one table. */
+export async function listGrids(context: CommandContext, names: string, options: ListOptions): Promise<void> {
+  if (options.watch)
+    throw new RoostError('USAGE', '--watch follows one grid', { hint: `use \`watch roost ps --grids ${names}\`` })
+  const { listAcrossGrids, selectGrids } = await loadGrids()
+  await listAcrossGrids(context, await selectGrids(context, names), 'jobs', async (grid) =>
+    list(await forViewing(grid), options),
+  )
 }
 
 async function queryOf(context: CommandContext, options: ListOptions): Promise<URLSearchParams> {

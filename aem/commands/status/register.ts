@@ -19,8 +19,14 @@ export function registerStatus(program: Command, context: CommandContext): void 
     .option('--user <id>', "filter by the owner's name or id, or `me`")
     .option('--label <name=value>', 'filter by label (repeatable)', collect)
     .option('--since <time>', 'show jobs submitted since this time, for example 2h or 2026-11-22T08:00')
+    .option('--grids <names>', 'cover several grids: `all`, or a comma-separated list of contexts')
     .option('--watch', 'refresh every 2 s until interrupted')
-    .action(async (options: ListOptions) => (await import('./list.ts')).list(await forViewing(context), options))
+    .action(async (options: ListOptions) => {
+      const { list, listGrids } = await import('./list.ts')
+      await (options.grids === undefined
+        ? list(await forViewing(context), options)
+        : listGrids(context, options.grids, options))
+    })
   program
     .command('show')
     .description("show a job's units, attempts and events")

@@ -425,6 +425,11 @@ export class JobAgent implements Service<JobRequest, JobReply> {
     return this.#blocklist?.clear(node) === true
   }
 
+  /** Returns the place that a unit would get in this node's queue. Throws `MESSAGE_MALFORMED`. */
+  placeFor(query: unknown): QueuePlace {
+    return this.#openHost().resources.placeFor(query)
+  }
+
   /** Returns this node's capacity and allocations. */
   capacityReport(): CapacityReport {
     return this.#openHost().resources.capacityReport

@@ -59,6 +59,8 @@ export {
   type JobRequest,
   type QueuePlace,
   type ReportedEvent,
+  placeQuery,
+  queuePlace,
 } from './messages.ts'
 export { EXIT_CODES, exitCodeOf, isLost, outcomeOf } from './outcome.ts'
 export { isGrowing, isUnplaced, needsNodes, inTurn, shortfallOf, type Shortfall } from './shortfall.ts'

@@ -82,7 +82,7 @@ const claim = shape.record({
 export type Claim = ReturnType<typeof claim>
 
 /** A position in a node's queue, with estimates of when resources will be free and when the unit will start. */
-const queuePlace = shape.record({
+export const queuePlace = shape.record({
   aheadCount: shape.integer(),
   startInMs: shape.optional(shape.integer()),
   roomInMs: shape.optional(shape.integer()),
@@ -316,3 +316,6 @@ export const jobWire: CallWire<JobRequest, JobReply> = {
   parseRequest: (value) => request(value, 'request'),
   parseReply: (value) => reply(value, 'reply'),
 }
+
+/** Asks a node which place a unit would get in its queue. */
+export const placeQuery = shape.record({ ...need, claim })

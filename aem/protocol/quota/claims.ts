@@ -69,3 +69,19 @@ export function requireWithinQuota(quotas: Quotas, owner: string, description: J
     }
   }
 }
+
+/** Asks the ledger why a new job would have to wait for quota. Returns undefined if it would not. */
+export async function quotaShortageOf(
+  quotas: Quotas,
+  owner: string,
+  description: JobDescription,
+  wallMs: number,
+): Promise<string | undefined> {
+  const accounts = quotas.rules.computeAccounts(owner)
+  if (accounts.length === 0) return undefined
+  const [id, { nodes, limits }, { cores, gpus }] = ['estimate', description, leastSizeOf(description)]
+  const demand = { cores: nodes * cores, gpus: nodes * gpus, ...durationOf(id, undefined, limits.timeMs) }
+  const claim = { id, accounts, unitsCount: 1, isLeased: true, isHeld: false, ...demand }
+  const { shortage } = await quotas.read({ type: 'check', claim, wallMs: Math.floor(wallMs) })
+  return shortage && quotas.describe(shortage)
+}

@@ -72,8 +72,10 @@ export class UnitQueue {
   }
 
   /** Returns the waiting units in scheduling order. */
-  order(nowMs: number): readonly UnitRequest[] {
-    return inOrder(this.#demoted([...this.#waiting.values()]), (owner) => this.#node.factorOf(owner, nowMs))
+  order(nowMs: number, newcomer?: UnitRequest): readonly UnitRequest[] {
+    return inOrder(this.#demoted([...this.#waiting.values()].concat(newcomer ?? [])), (owner) =>
+      this.#node.factorOf(owner, nowMs),
+    )
   }
 
   /**
@@ -106,9 +108,9 @@ export class UnitQueue {
   }
 
   /** Estimates each unit's start, in queue order. Omits standby entries, most of which start elsewhere. */
-  estimate(node: NodeState, chanceOf: (unitId: string) => number = () => 100): Forecast[] {
+  estimate(node: NodeState, chanceOf: (unitId: string) => number = () => 100, newcomer?: UnitRequest): Forecast[] {
     return forecastStarts(
-      this.order(node.nowMs).filter(({ isStandby }) => !isStandby),
+      this.order(node.nowMs, newcomer).filter(({ isStandby }) => !isStandby),
       node,
       chanceOf,
     )

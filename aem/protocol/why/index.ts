@@ -15,4 +15,10 @@ export { closureOf, describePause } from './pause.ts'
 export { Refusals, type Refusal } from './refusals.ts'
 export { closingText, VERDICT_KINDS, type NodeFacts } from './verdict.ts'
 export { longestOf, waitText, type UnitWait } from './wait.ts'
-export { describeEstimate, estimateStart, type Outlook, type StartEstimate } from './start-estimate.ts'
+export {
+  describeEstimate,
+  estimateStart,
+  type Outlook,
+  type StartEstimate,
+  estimateFromQueues,
+} from './start-estimate.ts'

@@ -47,7 +47,7 @@ export function estimateStart(view: JobView, outlook: Outlook): StartEstimate | 
   if (outlook.awaitsQuota) return { basis: 'it is waiting for quota' }
   if (reservedInMs > 0) return { atMs: Math.round(wallMs + reservedInMs), basis: 'the start of its reservation' }
   if (view.array && runningCountOf(view.array) >= atOnce) return fromThrottle(atOnce, outlook)
-  return fromQueues(view.units.length || view.description.nodes, outlook)
+  return estimateFromQueues(view.units.length || view.description.nodes, outlook)
 }
 
 /** Describes an estimate in one sentence, without a capital or a full stop. */
@@ -65,8 +65,11 @@ function fromThrottle(atOnce: number, { elements, wallMs }: Outlook): StartEstim
   return { atMs: Math.round(atMs), basis: "the time limits of the array's running elements" }
 }
 
-/** A job starts when the last of the nodes that it needs is free. */
-function fromQueues(nodesCount: number, { queues = [], nameOf }: Outlook): StartEstimate {
+/** Estimates when the last of the nodes that a job needs is free. */
+export function estimateFromQueues(
+  nodesCount: number,
+  { queues = [], nameOf }: Pick<Outlook, 'queues' | 'nameOf'>,
+): StartEstimate {
   if (queues.length < nodesCount) return { basis: 'it is not in the queues of enough nodes' }
   const known = queues.flatMap(({ likelyInMs, roomInMs, isGuess, ...queue }) => {
     // Nodes before job format 5 count every job ahead.

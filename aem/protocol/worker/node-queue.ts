@@ -156,6 +156,22 @@ export class NodeQueue {
     return { type: 'waiting', isNew: !entry, ...(place && { place }) }
   }
 
+  /** Returns the place that a new unit would get, without queueing it. */
+  placeFor(demand: Demand, claim: Claim): QueuePlace {
+    const node = this.#node.state()
+    const request = { ...this.#requestOf(claim.owner, { ...demand, jobId: 'new' }, claim), sponsor: claim.owner }
+    const { aheadCount, isGuess, likelyAtMs } = this.#queue
+      .estimate(node, this.#chanceOf, request)
+      .find(({ unitId }) => unitId === request.unitId)!
+    return {
+      aheadCount,
+      isGuess,
+      ...(likelyAtMs !== undefined && { likelyInMs: Math.max(0, Math.ceil(likelyAtMs - node.nowMs)) }),
+    }
+  }
+
+  readonly #chanceOf = (unitId: string): number => this.#entries.get(unitId)?.chancePercent ?? 100
+
   leave(from: PeerId, jobId: JobId): void {
     const entry = this.#entries.get(idOf(from, jobId))
     if (!entry) return
@@ -407,10 +423,7 @@ export class NodeQueue {
   #placeOf(id: string): QueuePlace | undefined {
     const { nowMs } = this.#context.runtime
     if (!this.#estimates || nowMs - this.#estimates.madeMs >= Math.min(this.#queue.count, ESTIMATE_REUSED_MS_MAX)) {
-      const estimates = this.#queue.estimate(
-        this.#node.state(),
-        (unitId) => this.#entries.get(unitId)?.chancePercent ?? 100,
-      )
+      const estimates = this.#queue.estimate(this.#node.state(), this.#chanceOf)
       this.#estimates = { madeMs: nowMs, byId: new Map(estimates.map((estimate) => [estimate.unitId, estimate])) }
     }
     const estimate = this.#estimates.byId.get(id)

@@ -1,7 +1,15 @@
 import { RoostError, grantsAccess, type PeerId } from '../../../overlay/index.ts'
 import { parseUnitId, shorten, type JobId, type UnitId } from '../base/index.ts'
-import { HOLD_MS_MAX, allocatedTo, type Claim, type JobReply, type UnitOrder } from '../model/index.ts'
 import { RESERVED_COUNT_MAX, type Present, type Reserved } from '../reservations/index.ts'
+import {
+  HOLD_MS_MAX,
+  allocatedTo,
+  type Claim,
+  type JobReply,
+  type UnitOrder,
+  placeQuery,
+  type QueuePlace,
+} from '../model/index.ts'
 import { pauseFor, type JobPorts, type JobContext, type MachineLedger } from '../ports/index.ts'
 import {
   fits,
@@ -319,6 +327,11 @@ export class NodeResources {
     return this.#isDraining
       ? refused('the node is shutting down')
       : this.#queue.wait(from, asked, this.inventory.demandOf(asked))
+  }
+
+  placeFor(query: unknown): QueuePlace {
+    const { claim, ...size } = placeQuery(query, 'query')
+    return this.#queue.placeFor(this.inventory.demandOf(size), claim)
   }
 
   leave(from: PeerId, { jobId }: RequestOf<'leave'>): JobReply {

@@ -15,6 +15,7 @@ import {
   usageTotalsQuerySchema,
   whyBodySchema,
   whySchema,
+  prospectSchema,
 } from '../http/index.ts'
 import { requestOf, jobPrefix, push, stream, type RouteHandlers } from './handlers.ts'
 import { AS_READER, bytes, PUSHED } from './openapi.ts'
@@ -34,6 +35,23 @@ export const routes = {
     audit: { when: 'refused' },
     request: { body: jsonBody(whyBodySchema) },
     responses: json(whySchema, 'A summary, and details by reason and by node'),
+  }),
+  estimate: route('POST /estimate', {
+    summary: "Estimate a job's start without submitting it",
+    access: { callers: LOCAL, scope: 'read' },
+    audit: { when: 'refused' },
+    request: { body: jsonBody(whyBodySchema) },
+    responses: json(prospectSchema, 'The estimate'),
+  }),
+  place: route('POST /room/place', {
+    summary: "Show the place that a unit would get in this node's queue",
+    access: { callers: LOCAL_OR_PEER, scope: 'read' },
+    audit: { when: 'refused' },
+    request: { body: jsonBody(z.looseObject({ cores: z.int(), memoryBytes: z.int() })) },
+    responses: json(
+      z.object({ aheadCount: z.int(), isGuess: z.boolean(), likelyInMs: z.int().optional() }),
+      'The number of units ahead, and the likely wait',
+    ),
   }),
   offers: route('GET /offers', {
     summary: 'List the nodes that run jobs, to choose the size of a job (local callers only)',
@@ -108,7 +126,7 @@ export const routes = {
 }
 
 /** Returns the routes that explain scheduling and report load and usage. */
-export function diagnosticRoutes({ explainer, accounts, watch, limits, namedQueues }: RouteHandlers) {
+export function diagnosticRoutes({ explainer, prospects, accounts, watch, limits, namedQueues }: RouteHandlers) {
   return createRouter()
     .openapi(routes.why, async (context) =>
       context.json(await explainer.ofJob(jobPrefix(context.req.valid('param').id), requestOf(context)), 200),
@@ -116,6 +134,10 @@ export function diagnosticRoutes({ explainer, accounts, watch, limits, namedQueu
     .openapi(routes.explainer, async (context) =>
       context.json(await explainer.ofDescription(context.req.valid('json').description, requestOf(context)), 200),
     )
+    .openapi(routes.estimate, async (context) =>
+      context.json(await prospects.of(context.req.valid('json').description, requestOf(context)), 200),
+    )
+    .openapi(routes.place, (context) => context.json(prospects.placeFor(context.req.valid('json')), 200))
     .openapi(routes.offers, async (context) => context.json({ nodes: await explainer.offers(requestOf(context)) }, 200))
     .openapi(routes.queues, (context) => context.json({ queues: [...namedQueues()] }, 200))
     .openapi(routes.limits, (context) => context.json(limits, 200))

@@ -15,6 +15,7 @@ import type {
   UsageAccounts,
   TopSampler,
   JobExplainer,
+  Prospects,
 } from '../api/index.ts'
 import type { FolderService } from '../../data/folders/service/index.ts'
 import { pushed, STATEMENT_HEADER } from '../http/index.ts'
@@ -42,6 +43,7 @@ export interface RouteHandlers {
   readonly trials: JobTrials | undefined
   readonly gpus: GpuMonitor | undefined
   readonly explainer: JobExplainer
+  readonly prospects: Prospects
   readonly accounts: UsageAccounts
   readonly watch: TopSampler
   readonly submitterFiles: SubmitterFiles

@@ -1,19 +1,27 @@
 import { RoostError, type Attributes, type UnreachedNode } from '../../../overlay/index.ts'
-import { durationText, sizeText, timeText, warnMissingNodes } from '../../../lib/terminal/index.ts'
+import { durationText, sizeText, timeText, warnMissingNodes, loadGrids } from '../../../lib/terminal/index.ts'
 import { formatLdif, type LdapEntry } from '../../glue/index.ts'
 import type { Flags } from '../action.ts'
 import type { NodeReport } from '../../api/index.ts'
 import { get } from '../request.ts'
 import type { Session } from '../session.ts'
 import { shortIds } from '../short-id.ts'
+import { sessionsFor } from '../grids.ts'
 
 /** Implements `roost nodes`. */
-export async function nodes(session: Session, _args: readonly string[], { format }: Flags): Promise<void> {
+export async function nodes(session: Session, _args: readonly string[], { format, grids }: Flags): Promise<void> {
+  if (format === 'glue2' && grids !== undefined)
+    throw new RoostError('USAGE', '--format glue2 describes one grid', { hint: 'use --context instead of --grids' })
   if (format === 'glue2') return printGlue(session)
   if (format !== 'table')
     throw new RoostError('USAGE', `--format: unknown format "${String(format)}"`, {
       hint: 'use table or glue2, or --json',
     })
+  if (typeof grids !== 'string') return listNodes(session)
+  await (await loadGrids()).listAcrossGrids(session, await sessionsFor(session, grids), 'nodes', listNodes)
+}
+
+async function listNodes(session: Session): Promise<void> {
   const reply = await get<{ nodes: readonly NodeReport[]; unreached?: UnreachedNode[] }>(session, '/nodes')
   session.output.document(reply)
   const short = shortIds(reply.nodes.map((node) => node.id))

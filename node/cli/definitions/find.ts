@@ -58,6 +58,13 @@ export function addFindCommands(
     )
     .option('--explain', 'show the search plan and statistics')
     .option('--stream', 'with --json, print one line per node as it responds, then a summary')
+    .addOption(
+      new Option('--grids <names>', 'cover several grids: `all`, or a comma-separated list of contexts').conflicts([
+        'watch',
+        'summary',
+        'stream',
+      ]),
+    )
     .action(lazily(actions.find))
   program
     .command('attributes')

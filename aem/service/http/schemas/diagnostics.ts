@@ -49,6 +49,15 @@ export const whyBodySchema = z.object({
   description: z.record(z.string(), z.unknown()).openapi({ description: 'A job description in the job file format.' }),
 })
 
+export const prospectSchema = z
+  .object({
+    ...estimateSchema.shape,
+    isBlocked: z
+      .boolean()
+      .openapi({ description: 'Whether the job would wait for quota, or for nodes that are down or paused.' }),
+  })
+  .openapi('Prospect', { description: 'When a job would start if it were submitted now, apart from its dependencies.' })
+
 export const forgivenSchema = z.object({ wasAvoided: z.boolean() })
 
 export const avoidedSchema = z
@@ -117,4 +126,5 @@ export const waitSchema = z
   .openapi('UnitWait')
 export type AvoidedNodes = z.infer<typeof avoidedSchema>
 export type NodeCapacity = z.infer<typeof capacityReportSchema>
+export type Prospect = z.infer<typeof prospectSchema>
 export type Why = z.infer<typeof whySchema>

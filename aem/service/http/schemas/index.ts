@@ -11,6 +11,8 @@ export {
   type AvoidedNodes,
   type NodeCapacity,
   type Why,
+  prospectSchema,
+  type Prospect,
 } from './diagnostics.ts'
 export { sentEventSchema, sentQuerySchema, sizeSchema, type SentEvent, type SentQuery } from './in-job.ts'
 export {

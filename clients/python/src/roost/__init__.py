@@ -2,6 +2,7 @@
 
 from ._errors import JobFailedError, PlacementError, RemoteError, RoostError, WorkerLostError
 from ._grid import Grid, Node, connect
+from ._grids import Grids
 from ._job import Job, JobFile, JobStatus, StartEstimate
 from ._objects import Objects, SharedObject, Transaction
 from ._options import JobOptions
@@ -11,6 +12,7 @@ from ._tunnel import Tunnel
 __all__ = [
     "Change",
     "Grid",
+    "Grids",
     "Job",
     "JobFailedError",
     "JobFile",

@@ -7,6 +7,7 @@ import os
 import shutil
 import subprocess
 from pathlib import Path
+from typing import Any
 
 from ._errors import RoostError, error_from
 from ._http import Api
@@ -41,15 +42,28 @@ def locate(context: str | None, data_dir: str | os.PathLike[str] | None) -> Api:
     return Api(str(Path(env.get("XDG_DATA_HOME") or Path.home() / ".local/share", "roost", _SOCKET_NAME)))
 
 
+def context_names() -> list[str]:
+    """Returns the contexts that are in a grid, the current one first."""
+    command = shutil.which("roost")
+    if not command:
+        raise RoostError("CONTEXT_NOT_FOUND", "cannot list contexts without the `roost` command", "add it to the PATH")
+    joined = [context for context in _run(command, "context", "list")["contexts"] if context.get("grid")]
+    if not joined:
+        raise RoostError("NOT_JOINED", "none of your contexts is in a grid", "run `roost join TICKET`")
+    return [context["name"] for context in sorted(joined, key=lambda context: not context["isCurrent"])]
+
+
 def _ask(command: str, *flags: str) -> Api:
     """Asks the CLI, which knows about contexts, the configuration file, development grids and shared daemons."""
-    result = subprocess.run(
-        [command, *flags, "--json", "api", "env"], stdin=subprocess.DEVNULL, capture_output=True, text=True
-    )
+    return Api(_run(command, *flags, "api", "env")["socket"])
+
+
+def _run(command: str, *args: str) -> Any:
+    result = subprocess.run([command, "--json", *args], stdin=subprocess.DEVNULL, capture_output=True, text=True)
     if result.returncode == 0:
-        return Api(json.loads(result.stdout)["socket"])
+        return json.loads(result.stdout)
     try:
         error = error_from(json.loads(result.stdout or result.stderr)["error"])
     except (ValueError, KeyError):
-        error = RoostError("DAEMON_UNREACHABLE", f"`roost api env` failed: {result.stderr.strip()}")
+        error = RoostError("DAEMON_UNREACHABLE", f"`roost {' '.join(args)}` failed: {result.stderr.strip()}")
     raise error

@@ -1,7 +1,7 @@
 import type { Command } from 'commander'
 import type { Output } from '../../../../overlay/contract/index.ts'
 import { asRoostError, explainSearch, functionNames, listText, suggestExpression } from '../../../../overlay/index.ts'
-import { attributeText, parseCount, sizeText, unitDurationFlagMs } from '../../../../lib/terminal/index.ts'
+import { attributeText, parseCount, sizeText, unitDurationFlagMs, loadGrids } from '../../../../lib/terminal/index.ts'
 import { findStream } from '../../../client/index.ts'
 import type {
   AttributeSummary,
@@ -21,6 +21,7 @@ import { formatTable } from '../../table.ts'
 import { checkAttributeNames, Columns, OWN_COLUMNS, warnOfUnknownNames } from './columns.ts'
 import { namesIn, whereOf } from './query.ts'
 import { watch } from './watch.ts'
+import { sessionsFor } from '../../grids.ts'
 
 const COUNT_MAX = 100_000
 const TIMEOUT_MS_MAX = 600_000
@@ -45,6 +46,11 @@ export async function find(session: Session, words: readonly string[], flags: Fl
     wantsAll && isDefault('timeout')
       ? LIST_ALL_MS
       : Math.min(unitDurationFlagMs('--timeout', String(flags['timeout'])), TIMEOUT_MS_MAX)
+  const { grids, ...others } = flags
+  if (typeof grids === 'string')
+    return (await loadGrids()).listAcrossGrids(session, await sessionsFor(session, grids), 'nodes', (grid) =>
+      find(grid, words, others, program),
+    )
   if (typeof summary === 'string') return summarize(session, { where, attribute: summary, timeoutMs })
   const picked = namesIn(flags['columns'], '--columns')
   const attributes = picked.filter((name) => !OWN_COLUMNS.includes(name.toLowerCase()))

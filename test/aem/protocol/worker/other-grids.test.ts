@@ -27,8 +27,8 @@ async function sharedMachine({ cores = 2, hardwareCores = cores, omits }: Option
       publish: (own) => void entries.set(index, { ...own, ...omits }),
       watch: (listener) => void listeners.set(index, listener),
     }
-    const gpus = { list: () => [gpu(0), gpu(1)], hidesDevices: true }
-    grids.push(await UpdateGrid.start({ cores, wrapPorts: () => ({ gpus, whenShared: (share) => share(ledger) }) }))
+    const gpus = [gpu(0), gpu(1)]
+    grids.push(await UpdateGrid.start({ cores, gpus, wrapPorts: () => ({ whenShared: (share) => share(ledger) }) }))
   }
   const wait = async (seconds: number): Promise<void> => {
     for (let step = 0; step < 2 * seconds; step++)
