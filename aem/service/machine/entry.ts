@@ -2,7 +2,7 @@ import { existsSync, readdirSync } from 'node:fs'
 import { join } from 'node:path'
 import { StateFile } from '../../../lib/common/disk/index.ts'
 import { shape, type ShapeOf } from '../../../overlay/index.ts'
-import { BOOT_ID, isRunning, UnitDirectory, type ProcessMark } from '../../execution/index.ts'
+import { BOOT_ID, isRunning, RUNNER_NAME, UnitDirectory, type ProcessMark } from '../../execution/index.ts'
 
 const COUNT_MAX = 10_000
 const CHARS_MAX = 4_096
@@ -82,7 +82,8 @@ export function processesOf({ shim, group }: UnitDirectory): ProcessMark[] {
 function findProcesses(dataDir: string, unitId: string): ProcessMark[] | undefined {
   const root = join(dataDir, 'units')
   try {
-    const names = readdirSync(root).filter((name) => name.startsWith(`${unitId}.`))
+    // An array element may be in any of the runners.
+    const names = readdirSync(root).filter((name) => name.startsWith(`${unitId}.`) || name.startsWith(RUNNER_NAME))
     return names.flatMap((name) => processesOf(new UnitDirectory(join(root, name))))
   } catch (error) {
     return (error as NodeJS.ErrnoException).code === 'ENOENT' ? [] : undefined

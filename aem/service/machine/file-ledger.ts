@@ -42,7 +42,7 @@ export interface LedgerOptions {
   readonly name: string
   readonly dataDir: string
   readonly log: Pick<Log, 'warn'>
-  readonly launcher: Pick<BackEnd, 'capacity' | 'orderOf' | 'directoryOf'>
+  readonly launcher: Pick<BackEnd, 'capacity' | 'orderOf' | 'directoryOf' | 'journals'>
 }
 
 /**
@@ -223,6 +223,8 @@ export class FileLedger implements MachineLedger {
 
   #processesOf(unitId: string): ProcessMark[] {
     const { launcher } = this.#options
+    // Asking for the directory of an element that has ended in a runner would create one.
+    if (launcher.journals?.find(unitId)) return []
     try {
       return launcher.orderOf(unitId) ? processesOf(launcher.directoryOf(unitId)) : []
     } catch {
