@@ -133,6 +133,8 @@ test('ps encodes its filters as query parameters', async () => {
   const query = new URLSearchParams(asked[0]!.split('?')[1])
   expect(Object.fromEntries(query)).toEqual({
     reserved: 'false',
+    estimates: 'true',
+    placedOn: 'true',
     stale: 'true',
     state: 'queued,held',
     label: 'team=a%2Cb,take=7',
