@@ -96,9 +96,9 @@ export class ChildApi {
         return Response.json({ isComplete: true, sentBytes: 0, totalBytes: 0 })
       case 'GET /folders/shared':
         return Response.json(this.#locate(call))
-      case 'GET /folders/chunking':
       case 'GET /queues':
         return Response.json({ queues: this.#queuesFor(call) })
+      case 'GET /folders/chunking':
       case 'GET /offers':
       case 'GET /limits':
       case 'POST /why':
