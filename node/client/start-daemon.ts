@@ -94,7 +94,7 @@ export async function startDaemon(options: StartOptions): Promise<StartedDaemon>
 export function describeFailedPlugins({ plugins }: Status): string[] {
   return plugins
     .filter(({ state }) => state === 'failed')
-    .map(({ name, error }) => `plugin ${name} failed to start: ${error}`)
+    .map(({ name, error, hint }) => `plugin ${name} failed to start: ${error}${hint ? `; ${hint}` : ''}`)
 }
 
 /** Polls until the daemon responds. If it fails to start, `roost up` sends the error over the IPC channel. */

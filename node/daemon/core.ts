@@ -125,7 +125,9 @@ export class DaemonCore implements Core {
       maintenance: [...maintenance.windows()],
       ...(lending.refusal !== undefined && { pause: { reason: lending.refusal } }),
       ...(lending.pause && { pause: lending.pause }),
-      plugins: plugins.states().map(({ error, ...state }) => ({ ...state, ...(error && { error: error.message }) })),
+      plugins: plugins
+        .states()
+        .map(({ error, ...state }) => ({ ...state, ...(error && { error: error.message, hint: error.hint }) })),
     }
   }
 

@@ -142,6 +142,7 @@ export const statusSchema = z
         version: z.string(),
         state: z.enum(['running', 'failed', 'stopped']),
         error: z.string().optional(),
+        hint: z.string().optional().openapi({ description: 'What to do about `error`.' }),
         warnings: z.array(z.string()).optional(),
       }),
     ),
