@@ -128,6 +128,8 @@ export class Machine {
   readonly journals: Journals
   /** Whether runners can serve leased elements here. */
   hasRunners = true
+  /** How much longer than usual some units take to get their inputs, by job. */
+  readonly stagingMs = new Map<JobId, number>()
   /** The number of appends to all logs. */
   writeCount = 0
   /** The share of writes that fail. The same share succeeds but reports failure. */
@@ -352,7 +354,7 @@ export class Machine {
       },
       start: async (order, leasedUntilMs, mayStart) => {
         if (leasedUntilMs !== undefined) this.#lease(order.unitId, leasedUntilMs)
-        await env.sleep(env.rng.below(30))
+        await env.sleep(env.rng.below(30) + (this.stagingMs.get(order.jobId) ?? 0))
         // With the `forgetfulSavers` bug, the restored sandbox is empty.
         const isSaved = order.saved && !this.#bugs.forgetfulSavers
         let doneMs = isSaved ? await fetchWork(order, order.saved!, { env, reach }) : 0

@@ -35,6 +35,8 @@ const STEADY_SYNC_MS = 1_000
 const STEADY_COUNT_MIN = 200
 /** An element that runs for longer is reported by itself, so that users can see it. */
 const BATCHED_MS_MAX = 1_500
+/** How much of its preparation is not counted. Until it leaves, its lease and its quota deadline are not extended. */
+const PREPARE_MS_MAX = 4_000
 /** A session ends if no element of its array starts or ends here for this long, so that other nodes can have its elements. */
 const IDLE_MS_MAX = 3_000
 /** It also ends if a range lasts this long, because its elements have become slow. */
@@ -248,7 +250,7 @@ export class RangeSession {
     const { nowMs } = this.#context.runtime
     for (const [unit, sinceMs] of this.#running) {
       // The time for preparing a runner says nothing about its first element.
-      if (unit.journal && unit.status.phase === 'starting') this.#running.set(unit, nowMs)
+      if (this.#isNewlyPreparing(unit)) this.#running.set(unit, nowMs)
       else if (nowMs - sinceMs > BATCHED_MS_MAX) this.#handOver(unit)
     }
     this.#recentStartsMs = this.#recentStartsMs.filter((atMs) => nowMs - atMs < STOCK_SYNCS_COUNT * this.#syncMs)
@@ -257,6 +259,12 @@ export class RangeSession {
       this.#journal?.isFull === true ||
       (!this.#hasMore && this.#isDrained) ||
       [...this.#ranges.values()].some(({ pending, sinceMs }) => pending.length > 0 && nowMs - sinceMs > RANGE_MS_MAX)
+  }
+
+  #isNewlyPreparing({ journal, status, order, unitEvents }: UnitRecord): boolean {
+    if (!journal || status.phase !== 'starting') return false
+    const ageMs = Math.abs(this.#context.runtime.wallMs - (unitEvents[0]?.atMs ?? 0))
+    return ageMs < Math.min(PREPARE_MS_MAX, START_SHARE * (order.leaseMs ?? 0))
   }
 
   /** Sends one request, and returns whether the session continues. */

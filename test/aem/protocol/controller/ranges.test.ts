@@ -140,6 +140,17 @@ test.each([
   expect(countOf(run.view.array!, 'done')).toBe(run.started.length)
 })
 
+test('an element whose inputs take longer than its lease starts while its session continues', async () => {
+  const run = await Run.start({ run: 'exit 0 in 300', array: '1-1000' }, { machineCount: 1, leaseMs: 10_000 })
+  await run.until(() => run.view.array!.ranges.length > 0)
+  const id = elementIdOf(run.id, run.view.array!.ranges[0]!.elements.at(-1)!)
+  run.grid.machines.get(run.origin)!.stagingMs.set(id, 12_000)
+  await run.grid.sim.run(22_000)
+  expect(run.started.filter(({ order }) => order.jobId === id)).toMatchObject([
+    { order: { attempt: 1 }, exit: { code: 0 } },
+  ])
+})
+
 test('idle nodes steal from a node whose elements have become slow', async () => {
   const run = await Run.start({ run: 'exit 0 in 1, from 261 exit 0 in 1, from 231 exit 0 in 700', array: '1-300' })
   await run.end()
