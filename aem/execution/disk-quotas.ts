@@ -29,8 +29,10 @@ export class DiskQuotas {
       for (const unit of running) {
         const quotaBytes = Math.min(unit.order.limits.diskBytes ?? Infinity, this.#nodeBytesMax)
         if (quotaBytes === Infinity || unit.order.attached || !this.#isDue(unit)) continue
+        // A runner may have moved on to another element by the end of the measurement.
+        const { unitId } = unit.order
         const looking = this.#isOverQuota(unit, quotaBytes).then(
-          (isOverQuota) => isOverQuota && onOverQuota(unit, quotaBytes),
+          (isOverQuota) => isOverQuota && unit.order.unitId === unitId && onOverQuota(unit, quotaBytes),
         )
         await Promise.race([looking, pause(this.#turnMs, undefined, { ref: false })])
       }

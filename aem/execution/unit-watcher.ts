@@ -108,7 +108,7 @@ export class UnitWatcher {
 
   /** Kills a unit without a grace period, in which it would keep writing. */
   #killOverQuota({ order, state, directory }: Unit, quotaBytes: number): void {
-    if (state !== 'running' || this.#isClosed) return
+    if (state !== 'running' || this.#isClosed || !this.#units.has(order.unitId)) return
     try {
       directory!.markOverQuota(quotaBytes)
     } finally {
