@@ -23,7 +23,7 @@ export function parseTable(source: string, label: string, notes: string[]): Tabl
   const [directive = '', declared] = /^"?sep=(.)"?[,;\t]*(?=\n)/i.exec(source) ?? []
   const text = source.slice(directive.length)
   const dialect = detectDialect(text, declared === undefined ? SEPARATORS : [declared], fault)
-  const all = [...csvRows(text, dialect).filter((row) => filledCount(row) > 0)]
+  const all = [...csvRows(text, dialect)].filter((row) => filledCount(row) > 0)
   const headerAt = headerIndex(all)
   const [header, ...body] = all.slice(headerAt)
   if (!header) throw fault(1, 'the table is empty')
@@ -79,10 +79,10 @@ function detectDialect(text: string, separators: readonly string[], fault: CsvDi
 function sampleOf(text: string, dialect: CsvDialect): CsvRow[] {
   const rows: CsvRow[] = []
   try {
-    for (const row of csvRows(text, dialect)
-      .filter((one) => filledCount(one) > 0)
-      .take(SAMPLE_COUNT))
-      rows.push(row)
+    for (const row of csvRows(text, dialect)) {
+      if (filledCount(row) > 0) rows.push(row)
+      if (rows.length === SAMPLE_COUNT) break
+    }
   } catch {
     // The separator is wrong, or the error recurs when the whole table is read.
   }

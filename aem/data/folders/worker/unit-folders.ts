@@ -156,7 +156,7 @@ export class UnitFolders {
     const copy = previous.withManifest(stored.manifest)
     const options = { read: stored.read, user: unit.confinement?.user }
     const slice = new TimeSlice(preparation.signal)
-    for (const name of after.keys().filter((path) => !before.has(path))) {
+    for (const name of [...after.keys()].filter((path) => !before.has(path))) {
       await sandbox.restore(name, (path) => copy.restore(name, path, options))
       if (slice.isOver) await slice.next()
     }
