@@ -212,7 +212,11 @@ export class SamplingBatch implements BatchedProtocol<SamplingMessage, SamplingT
     if (words[row + ROW.isPassiveDirty] !== 0) this.passiveViews.store(batchIndex, env)
     if (words[row + ROW.count] === 0) return this.bootstrap.start(batchIndex, env)
     const members = this.#wholeGrids.get(batchIndex)?.()
-    const isResting = members ? cycle % WHOLE_GRID_REST_CYCLES !== 0 : this.#isResting(batchIndex, cycle)
+    // A missing peer may be on the other side of a partition, and it takes shuffles to merge the two.
+    const isSettled =
+      members !== undefined &&
+      this.passiveViews.numbers(batchIndex).every((number) => members.isWatched(this.peerTable.peerAt(number)))
+    const isResting = isSettled ? cycle % WHOLE_GRID_REST_CYCLES !== 0 : this.#isResting(batchIndex, cycle)
     if (!isResting) this.#shuffleWithOldest(batchIndex, retryCount, env)
     // Randomised, so that nodes that started together do not all do this in the same cycle.
     if (this.#isStranded(row) || env.rng.below(passiveCycleCount) === 0)
@@ -312,7 +316,7 @@ export class SamplingBatch implements BatchedProtocol<SamplingMessage, SamplingT
 const SPARE_COUNT = 2 * ENTRY_COUNT_MAX
 /** A node with a secure sample still shuffles at this interval, in cycles, so that partitions heal. */
 const REST_CYCLES = 6
-/** The interval for a node that monitors the whole grid. Each shuffle may cost it a new connection. */
+/** The interval for a node that monitors the whole grid and misses nobody. Each shuffle may cost it a new connection. */
 const WHOLE_GRID_REST_CYCLES = 48
 /** The view size up to which a node suspects that it is in a small group cut off from the grid. */
 const ISLAND_COUNT_MAX = 4
