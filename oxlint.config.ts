@@ -22,6 +22,7 @@ const SCHEDULER_LAYERS = {
   jobspec: 'base',
   model: 'base scheduling jobspec',
   '{actions,ports}': 'base scheduling jobspec model',
+  children: 'base jobspec model actions',
   '{accounting,log,reservations,watch}': 'base scheduling jobspec model ports',
   policy: 'base jobspec model ports',
   quota: 'base jobspec model ports log',

@@ -35,6 +35,7 @@ export const SETTING_KEYS = {
     flag: undefined,
     about: 'programs to advertise in `Software` if they are installed',
   },
+  'idle-connections': { env: undefined, flag: undefined, about: 'number of connections that an idle node keeps' },
   discovery: { env: undefined, flag: undefined, about: 'cell size, layout interval, fan-out and fallbacks' },
   'log-level': { env: 'ROOST_LOG_LEVEL', flag: '--log-level', about: 'debug, info, warn or error' },
   'log-size': { env: 'ROOST_LOG_SIZE', flag: undefined, about: 'size at which the log is rotated' },

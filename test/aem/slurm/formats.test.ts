@@ -32,7 +32,7 @@ test("leaves everything after sbatch's script to the script", () => {
 
 test.each([
   ['--formt=%i', squeue, 'did you mean --format?'],
-  ['-o %i%Y', squeue, 'the field %Y is not available'],
+  ['-o %i%X', squeue, 'the field %X is not available'],
   ['-t RUNING', squeue, 'Invalid job state specified: RUNING'],
   ['123', squeue, 'unexpected argument 123'],
   ['-o JobID,Stat%x', sacct, 'Invalid field requested: "Stat%x"'],
@@ -42,7 +42,8 @@ test.each([
   ['hold ', scontrol, 'Invalid job id specified'],
   ['-A lab', scancel, "every job's account is roost"],
   ['-s USR3 1', scancel, 'unknown signal'],
-  ['update JobId=1', scontrol, 'is not available'],
+  ['update JobId=1', scontrol, 'no changes specified'],
+  ['reconfigure', scontrol, 'is not available'],
   ['--wrap=true job.sh', sbatch, 'either a script or --wrap'],
   ['--prolog=x true', srun, '--prolog is not supported'],
 ])('refuses `%s` before it calls the daemon', async (line, tool, message) => {

@@ -144,7 +144,7 @@ async function prepareMount(volume: VolumeSession, keeper: JournalKeeper): Promi
 }
 
 function retryUpgrade(volume: VolumeSession, info: VolumeInfo, nowMs: number): void {
-  if (nowMs - (retriedMs.get(info.id) ?? -Infinity) < UPGRADE.intervalMs) return
+  if ((info.format ?? 0) >= 5 || nowMs - (retriedMs.get(info.id) ?? -Infinity) < UPGRADE.intervalMs) return
   retriedMs.renew(info.id, nowMs)
   void upgrade(volume, info)
 }
