@@ -1,7 +1,7 @@
 import { z } from '@hono/zod-openapi'
 import { body, createRouter, json, route, unreachedSchema } from '../../../lib/http/routes/index.ts'
 import type { Caller, Nodes, UnreachedNode } from '../../../overlay/contract/index.ts'
-import { LOCAL_OR_PEER } from '../../../overlay/index.ts'
+import { LOCAL_OR_PEER, RoostError } from '../../../overlay/index.ts'
 import {
   availabilityReportSchema,
   availabilityRequestSchema,
@@ -100,11 +100,15 @@ export const routes = {
   nodes: route('GET /nodes', {
     summary: 'List the nodes of the grid',
     access: { callers: LOCAL_OR_PEER, scope: 'read' },
-    request: {
-      query: z.object({
-        scope: z.enum(['grid', 'cell']).optional().openapi({ description: 'Default: `grid`; for a peer, `cell`.' }),
-      }),
-    },
+    // In `request`, it would make the typed client's argument mandatory.
+    parameters: [
+      {
+        in: 'query',
+        name: 'scope',
+        description: 'Default: `grid`; for a peer, `cell`.',
+        schema: { type: 'string', enum: ['grid', 'cell'] },
+      },
+    ],
     responses: json(
       z.object({ nodes: z.array(nodeSchema), unreached: z.array(unreachedSchema).optional() }),
       'The nodes, and those of them whose state could not be confirmed',
@@ -260,7 +264,8 @@ export function coreRoutes(core: Core) {
   return createRouter()
     .openapi(routes.status, (context) => context.json(core.status(), 200))
     .openapi(routes.nodes, async (context) => {
-      const { scope = context.env.caller.via === 'peer' ? 'cell' : 'grid' } = context.req.valid('query')
+      const { scope = context.env.caller.via === 'peer' ? 'cell' : 'grid' } = context.req.query()
+      if (scope !== 'grid' && scope !== 'cell') throw new RoostError('USAGE', 'query.scope: expected grid or cell')
       return context.json(scope === 'grid' ? await core.allNodes() : { nodes: [...core.nodes()] }, 200)
     })
     .openapi(routes.members, (context) => context.json({ members: core.members() }, 200))
