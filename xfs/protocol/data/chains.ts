@@ -8,7 +8,7 @@ import type { DataHost } from './data-host.ts'
  */
 
 /** The limit on uploads to first stores. More would share the uplink, and so reach the second stores later. */
-const UPLOADS_COUNT_MAX = 8
+const UPLOADS_COUNT_MAX = 6
 /** The limit on fetches that one store is asked for. It leaves that store connections for the data itself. */
 const FETCHES_COUNT_MAX = 5
 /** How long a step may take, as a multiple of a typical upload. */

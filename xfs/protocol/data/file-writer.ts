@@ -15,7 +15,7 @@ import type { VolumeSession } from './volume-session.ts'
 /**
  * The limit on concurrent object uploads from this node, which also bounds their memory in MiB for files of any size.
  */
-const IN_FLIGHT_COUNT_MAX = 24
+const IN_FLIGHT_COUNT_MAX = 16
 /** The limit on concurrent uploads of small objects, which are counted separately from large ones. */
 const SMALL_IN_FLIGHT_COUNT_MAX = 64
 /** The timeout for uploading one object to a store, after which the next store is tried. */
