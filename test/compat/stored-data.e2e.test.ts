@@ -69,8 +69,11 @@ async function readState(grid: Grid, jobs: Jobs): Promise<Record<string, unknown
   for (const node of grid) {
     const status = await node.ask('/status')
     const { schema, ...policy } = await node.json('vo', 'policy', 'show')
-    // The schema is not stored data and may grow. Each of its declarations must remain, though it may gain parents.
-    const declarations = schema.split(/(?: in \[[^\]]*\])?;/).map((text: string) => [text.trim(), true])
+    // The schema is not stored data and may grow. Each declaration must remain, but may gain parents and attributes.
+    const declarations = schema.split(/(?: in \[[^\]]*\])?;/).flatMap((text: string) => {
+      const [head, ...attributes] = text.trim().split('\n')
+      return [head, ...attributes.map((line) => `${head}${line}`)].map((entry) => [entry, true])
+    })
     state[node.name] = [status.id, status.grid.fingerprint, policy, Object.fromEntries(declarations)]
   }
   return state

@@ -103,7 +103,7 @@ export class DiscoveryRun extends QueryRun<DiscoveryGrid> {
       () =>
         outcomes.length > 0 &&
         isLocal &&
-        `${isOneCell ? 'The grid fits in one cell' : 'Local tables answered every query'}, so routing was not measured. Use more --nodes, or smaller cells as in --protocol roost:cellSize=32.`,
+        `${isOneCell ? 'The grid fits in one cell' : 'Local tables answered every query'}, so routing was not measured. Use more --nodes, or set a smaller cell size with --protocol.`,
     )
   }
 

@@ -61,7 +61,7 @@ function plantInStores(change: (disk: ObjectDisk) => object): void {
 const READ = 'opening a file shows the last write'
 
 /** The first seed catches most bugs. Some violate a different invariant first and need more seeds. */
-const SEEDS_COUNT_MAX = 8
+const SEEDS_COUNT_MAX = 32
 
 /** Planted bugs, each with the invariant that must catch it. */
 const FAULTS: readonly (readonly [fault: string, broken: string, plant: () => void])[] = [
