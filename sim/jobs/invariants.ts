@@ -114,10 +114,14 @@ export const ALWAYS: Readonly<Record<string, Check>> = {
       if (view) limits.set(id, view.description.array?.atOnce ?? Infinity)
       const limit = limits.get(id) ?? Infinity
       if (limit === Infinity || order.revision !== undefined) return undefined
-      const { length } = startedOn(grid)
+      const units = startedOn(grid)
         .filter((other) => other.order.jobId.startsWith(id))
-        .flatMap(runsOf)
-        .filter(({ fromMs, untilMs }) => fromMs <= beganMs && beganMs < untilMs)
+        .filter((other) => runsOf(other).some(({ fromMs, untilMs }) => fromMs <= beganMs && beganMs < untilMs))
+        .map((other) => other.order)
+      // The units of a parallel element share one slot. A second attempt, or a second copy of a unit, takes another.
+      const attempts = new Set(units.map(({ jobId, attempt }) => `${jobId}.${attempt}`))
+      const copiesCount = units.length - new Set(units.map(({ unitId }) => unitId)).size
+      const length = attempts.size + copiesCount
       return length > limit ? `${length} elements ran at once with ${order.unitId}, and ${limit} may` : undefined
     }
   }),
