@@ -41,10 +41,11 @@ test.each([false, true])(
 )
 
 test.each([false, true])(
-  'all units of a large array stay on disk, but only recent ones in memory (restart: %s)',
+  'without runners, all units of a large array stay on disk, but only recent ones in memory (restart: %s)',
   SLOW,
   async (isRestarted) => {
     const { grid, node, unitLogs, perhapsRestart } = await oneNode(isRestarted)
+    grid.machines.get(node)!.hasRunners = false
     const count = UNITS_RECENT_COUNT + 2 * UNITS_FORGOTTEN_COUNT
     grid.submit(node, { run: 'exit 0 after 10', array: `1-${count}` })
     await grid.sim.run(200_000)
@@ -58,6 +59,22 @@ test.each([false, true])(
     expect(await service.answer(node, hold)).toEqual({ type: 'refused', reason: 'the unit has ended' })
     await grid.sim.run(HOUR_MS + EXPIRY_GAP_MS)
     expect(unitLogs.size).toBe(0)
+  },
+)
+
+test.each([false, true])(
+  'settled elements of a journal do not stay in memory (restart: %s)',
+  SLOW,
+  async (isRestarted) => {
+    const { grid, node, unitLogs, perhapsRestart } = await oneNode(isRestarted)
+    const id = grid.submit(node, { run: 'exit 0 after 10', array: '1-300' })
+    await grid.sim.run(200_000)
+    await perhapsRestart()
+    const unitIds = grid.machines.get(node)!.started.map(({ order }) => order.unitId)
+    expect([grid.view(id)!.state, unitIds.length]).toEqual(['done', 300])
+    const journaled = unitIds.filter((unitId) => !unitLogs.has(unitId))
+    expect(journaled.length).toBeGreaterThan(200)
+    expect(journaled.filter((unitId) => grid.services.get(node)!.unit(unitId))).toEqual([])
   },
 )
 
