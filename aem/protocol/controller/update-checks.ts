@@ -95,8 +95,14 @@ export async function requireAllowed(
   if (denial !== undefined) throw policyDenied(denial)
   const misfit = await ports.misfitOf?.(description)
   // A job that already waits for the grid to change may go on waiting for the same thing.
-  if (misfit !== undefined && misfit !== (await ports.misfitOf?.(view.description)))
-    throw refusal(id, `it could never start: ${misfit}`)
+  if (misfit === undefined || misfit === (await ports.misfitOf?.(view.description))) return
+  const { revision: _revision, ...asSubmitted } = description
+  if ((await ports.misfitOf?.(asSubmitted)) !== undefined) throw refusal(id, `it could never start: ${misfit}`)
+  throw refusal(
+    id,
+    'that needs a newer version of roost on the machines that can run it',
+    'upgrade them, or cancel the job and submit it again',
+  )
 }
 
 /** Throws unless the owner's quotas can pay for the added time. The old limit is paid for, and the cores are granted. */
