@@ -26,7 +26,8 @@ const CLOSEST_COUNT = 20
 /** The delay after the first peer, in which nodes that start together enter its table. */
 const FIRST_MS = 1_000
 const CHECK_MS = 5_000
-const REFRESH_MS = 300_000
+/** The interval between refreshes grows, because the first can come before the peers have filled their own tables. */
+const REFRESH = { msMin: 3_000, msMax: 300_000, factor: 3 } as const
 const LOOKUP_MS = 30_000
 
 export interface RoutingUpkeepDependencies {
@@ -40,7 +41,8 @@ export interface RoutingUpkeepDependencies {
 export class RoutingUpkeep {
   readonly #parts: RoutingUpkeepDependencies
   #checks: Repeating | undefined
-  #refreshedMs = -Infinity
+  #dueMs = 0
+  #intervalMs: number = REFRESH.msMin
 
   constructor(parts: RoutingUpkeepDependencies) {
     this.#parts = parts
@@ -106,8 +108,9 @@ export class RoutingUpkeep {
     // The neighbours keep this node connected.
     if (topology()?.partners?.()) dht.routingTable.closestPeerTagger?.stop()
     if (topology()?.hasSeveralCells?.() === false || dht.routingTable.size === 0) return
-    if (performance.now() - this.#refreshedMs < REFRESH_MS) return
-    this.#refreshedMs = performance.now()
+    if (performance.now() < this.#dueMs) return
+    this.#dueMs = performance.now() + this.#intervalMs
+    this.#intervalMs = Math.min(REFRESH.msMax, REFRESH.factor * this.#intervalMs)
     // Even a lookup that times out adds the nodes that it has met.
     for (const key of [self.toMultihash().bytes, randomBytes(32)]) this.#lookUp(key).catch(() => {})
   }
