@@ -28,8 +28,8 @@ test('a node fetches the folder once, and every unit of an array starts from a c
   const requests = vi.spyOn(origin, 'surface')
   const run = 'test "$(cat a)" = clean && test ! -e new && echo dirty >a && touch new'
   await runIn(origin, folderWith({ a: 'clean', big: BIG }), { run, nodes: 2, array: '1-8' })
-  // One request each for the root, the manifest and the content.
-  expect(requests.mock.calls.filter(([{ url }]) => url.endsWith('/folder'))).toHaveLength(3)
+  // One request brings the root and the manifest, and a place in the chain for the content.
+  expect(requests.mock.calls.filter(([{ url }]) => url.endsWith('/folder'))).toHaveLength(1)
 })
 
 test('a retry starts from a clean copy', async () => {
