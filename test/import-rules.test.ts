@@ -92,7 +92,19 @@ const PERMITTED = {
 
 /** The folders of aem/protocol, lowest first. */
 const LAYERS = [
-  ...['base', 'scheduling', 'jobspec', 'model', 'actions', 'children', 'ports', 'accounting', 'log', 'reservations', 'watch'],
+  ...[
+    'base',
+    'scheduling',
+    'jobspec',
+    'model',
+    'actions',
+    'children',
+    'ports',
+    'accounting',
+    'log',
+    'reservations',
+    'watch',
+  ],
   ...['policy', 'quota', 'why', 'worker', 'placement', 'controller', 'agent'],
 ]
 
