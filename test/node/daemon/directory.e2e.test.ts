@@ -1,11 +1,12 @@
 import { expect, onTestFinished, test } from 'vitest'
 import { LiveGrid } from '../../support/live-grid.ts'
+import { until } from '../../support/machine.ts'
 
 test('without fallbacks, names and jobs are found while a machine sleeps and after a failover', async () => {
   const grid = await LiveGrid.start(5, () => {}, { discovery: { fallbacks: false } })
   onTestFinished(() => grid.end())
   const daemons = await grid.daemons()
-  const get = async (number: number, path: string): Promise<unknown> => (await grid.fetchOf(number)(path)).json()
+  const get = async (number: number, path: string): Promise<any> => (await grid.fetchOf(number)(path)).json()
   const body = JSON.stringify({ name: 'web', endpoints: ['tcp://127.0.0.1:8080'] })
   await grid.fetchOf(2)('/applications', { method: 'POST', headers: { 'content-type': 'application/json' }, body })
   const expectFound = async (number: number, id: string, text = id): Promise<void> => {
@@ -19,6 +20,8 @@ test('without fallbacks, names and jobs are found while a machine sleeps and aft
   await expect(get(3, `/aem/jobs/${'z'.repeat(10)}`)).rejects.toMatchObject({ code: 'JOB_NOT_FOUND' })
   await expect(get(3, '/applications/wbe')).rejects.toMatchObject({ code: 'APPLICATION_NOT_FOUND' })
   await grid.ended(1, first)
+  // A first job does not wait for its log's replicas, and a failover needs them.
+  await until('the log has three replicas', async () => (await get(1, `/aem/jobs/${first}`)).copies === 3)
 
   const second = await grid.submit(1)
   const { pid } = daemons[4]!.process
