@@ -14,6 +14,8 @@ test('without fallbacks, names and jobs are found while a machine sleeps and aft
     expect(await get(number, '/applications/web')).toMatchObject({ applications: [{ publisher: daemons[1]!.id }] })
   }
 
+  // Nobody looks this job up before the failover. Its replicas report it only once they have applied it.
+  const unseen = await grid.submit(1)
   const first = await grid.submit(1)
   for (const number of [2, 3, 4, 5]) await expectFound(number, first)
   await expect(get(3, `/aem/jobs/${'z'.repeat(26)}`)).rejects.toMatchObject({ code: 'JOB_NOT_FOUND' })
@@ -32,8 +34,6 @@ test('without fallbacks, names and jobs are found while a machine sleeps and aft
     process.kill(pid, 'SIGCONT')
   }
 
-  const third = await grid.submit(1)
-  await grid.ended(1, third)
   await grid.kill(1)
-  for (const number of [2, 3, 4, 5]) await expectFound(number, third)
+  for (const number of [2, 3, 4, 5]) await expectFound(number, unseen)
 }, 180_000)
