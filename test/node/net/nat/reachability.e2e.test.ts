@@ -116,6 +116,8 @@ describe('a node that only dials out', () => {
 
   test('upgrades a relayed connection if the peer can be dialed', async () => {
     const { hidden } = await relayedNode()
+    // This stops DHT refreshes, which could dial the caller directly before it has called.
+    hidden.network.useTopology({ list: () => [], hasSeveralCells: () => false })
     const caller = await grid.add()
     caller.network.know(hidden.network.self, hidden.network.addresses())
     await caller.network.connect(hidden.network.self)
