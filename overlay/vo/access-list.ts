@@ -1,7 +1,7 @@
 import { shape, type Shape } from '../env/index.ts'
 import { nearest, RoostError } from '../error/index.ts'
 
-/** Who may use a queue or a reservation: member ids, and groups as `group:NAME`. */
+/** The allowed users of a queue or a reservation: member ids, and groups as `group:NAME`. */
 export type AccessList = readonly string[]
 
 export const ACCESS_LIST_BOUNDS = { countMax: 100, charsMax: 128 }

@@ -26,7 +26,7 @@ export interface Reserved extends Demand {
   readonly jobId: JobId
   readonly owner: string
   readonly span: Span
-  /** Who may use it besides its owner. A hold has none, because it is not signed. */
+  /** The other members and groups that may use it. A hold has none, because it is not signed. */
   readonly allow?: AccessList | undefined
 }
 
