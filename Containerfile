@@ -1,4 +1,4 @@
-# Run `npm run package` first. See docs/operations/install.md.
+# Run `npm run package` first. See docs/install.md.
 ARG BASE=docker.io/library/debian:12-slim
 FROM ${BASE}
 

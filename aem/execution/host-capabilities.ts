@@ -126,7 +126,7 @@ export function checkCapabilities(capabilities: HostCapabilities): readonly Plug
     warn(
       'containers',
       `container jobs cannot run here: ${containersProblem}`,
-      'fix that and restart the daemon; see docs/operations/isolation.md',
+      'fix that and restart the daemon; see docs/operations/lending.md#if-a-node-cannot-isolate',
     )
   return checks
 }

@@ -1,5 +1,5 @@
 # Installs or upgrades roost on the Debian or Ubuntu hosts of the group `roost`, and adds them to a grid.
-# See docs/operations/install.md. A repeated run changes nothing, even if the ticket has expired.
+# See docs/install.md. A repeated run changes nothing, even if the ticket has expired.
 - name: Run roost
   hosts: roost
   become: true

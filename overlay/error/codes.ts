@@ -68,12 +68,12 @@ export const ERROR_CODES = {
   PROFILE_INVALID: {
     exit: EXIT.usage,
     meaning: 'a fleet profile does not parse, has an invalid value or conflicts with another',
-    hint: 'nothing was changed; see docs/operations/profiles.md for the format',
+    hint: 'nothing was changed; see docs/reference/configuration.md#fleet-profiles for the format',
   },
   POLICY_INVALID: {
     exit: EXIT.usage,
     meaning: 'the policy has a syntax error or refers to an unknown action, type or attribute',
-    hint: 'list the available names with `roost vo policy show --schema`; see docs/operations/policies.md for examples',
+    hint: 'list the available names with `roost vo policy show --schema`; see docs/operations/members.md#policies for examples',
   },
   MESSAGE_MALFORMED: {
     exit: EXIT.failed,

@@ -18,7 +18,7 @@ export interface LedgerNode {
 /**
  * The quota ledger: one replicated state machine from which workers and catalogs take a share of a quota before they
  * give out the resource. This is escrow (O'Neil, "The Escrow Transactional Method", 1986): a holder can use its share
- * while it is cut off, and the ledger gives that share to no one else. See docs/design/quotas.md.
+ * while it is cut off, and the ledger gives that share to no one else. See docs/design/replication.md#quotas.
  *
  * Commands carry the limits that apply to them. Replicas learn of a change to the roster at different times, so they
  * would diverge if they read the limits from it.

@@ -4,7 +4,7 @@ import { fromBase64url } from '../vo/index.ts'
 /**
  * The statements with which a member gets more keys. A session registers a `credential`: an SSH key, or the key that a
  * login ticket's secret derives. The credential signs a new machine's key, and a node, the witness, records that as a
- * `login`. No private key or secret ever reaches the witness. See docs/design/logins.md.
+ * `login`. No private key or secret ever reaches the witness. See docs/design/trust.md#logins.
  */
 
 /** The context in which a credential agrees to belong to a member. */

@@ -16,7 +16,7 @@ import { loginActs } from './logins.ts'
 
 /**
  * The permanent format of the roster: the signed statements that say who is in a grid. The envelope never changes. A
- * later version adds kinds, or optional fields that are safe to ignore. See docs/design/membership.md.
+ * later version adds kinds, or optional fields that are safe to ignore. See docs/design/trust.md.
  */
 
 export const ROSTER_CONTEXT = 'roost/roster/1'

@@ -44,7 +44,7 @@ async function shell(user: 'root' | 'roost-user', script: string): Promise<strin
 
 /** Returns the first block of commands under a heading. */
 function documented(page: string, heading: string): string {
-  return /```sh\n([^]*?)```/.exec(readPage(`operations/${page}.md`).split(`# ${heading}\n`)[1]!)![1]!
+  return /```sh\n([^]*?)```/.exec(readPage(`${page}.md`).split(`# ${heading}\n`)[1]!)![1]!
 }
 
 describe.skipIf(whyUnavailable(['apt', 'man', 'nsenter', 'ip', 'fusermount3']))('the packages', () => {
@@ -76,7 +76,7 @@ describe.skipIf(whyUnavailable(['apt', 'man', 'nsenter', 'ip', 'fusermount3']))(
   })
 
   test('the daemon reloads its configuration, and notices an upgrade', async () => {
-    await shell('roost-user', documented('service', 'Reload the configuration'))
+    await shell('roost-user', documented('reference/configuration', 'Reload the configuration'))
     await expect.poll(() => shell('roost-user', '~/.local/bin/roost node show $HOSTNAME')).toContain('lyon')
     const script = 'echo >>~/.local/lib/roost/dist/roost.js; ~/.local/bin/roost doctor || true; ~/.local/bin/roost down'
     expect(await shell('roost-user', script)).toContain('roost was upgraded')
@@ -95,8 +95,8 @@ describe.skipIf(whyUnavailable(['apt', 'man', 'nsenter', 'ip', 'fusermount3']))(
       until [ -e starts ]; do sleep 0.1; done`,
     )
     for (const step of ['1. Install the new version', '2. Restart the daemon'])
-      await shell('root', documented('upgrade', step))
-    await expect.poll(() => shell('root', documented('upgrade', '3. Check the node'))).toContain('alive')
+      await shell('root', documented('operations/upgrade', step))
+    await expect.poll(() => shell('root', documented('operations/upgrade', '3. Check the node'))).toContain('alive')
     expect(await shell('root', 'touch gate; roost wait @last >&2; cat starts')).toBe('once\n')
   })
 

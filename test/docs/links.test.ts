@@ -31,15 +31,19 @@ test('every source folder, script and benchmark that the manual names exists', (
   expect(manual.flatMap((page) => brokenTargets(page, pathsIn(page), '.'))).toEqual([])
 })
 
-test('the README links to every page of the manual', () => {
-  const linked = linksIn(read('README.md'))
+test('the table of contents links to every page of the manual', () => {
+  const linked = ['README.md', ...linksIn(read('docs/README.md'))].map((target) => join('docs', target))
+  expect(linksIn(read('README.md'))).toContain('docs/README.md')
   expect(pages.filter((page) => page.startsWith('docs/') && !linked.includes(page))).toEqual([])
 })
 
 test('detects missing files and headings, and ignores code and external links', () => {
   const text = '[a](#main-limits) [`b`](#gone) [c](https://example.org) `[d](code)`\n[e]: gone.md\n```\n[f](code)\n```'
   expect(brokenTargets('README.md', linksIn(text))).toEqual(['README.md: #gone', 'README.md: gone.md'])
-  expect(mentionsIn('See docs/limits.md#volumes, or docs/design.')).toEqual(['docs/limits.md#volumes', 'docs/design'])
+  expect(mentionsIn('See docs/reference/limits.md#volumes, or docs/design.')).toEqual([
+    'docs/reference/limits.md#volumes',
+    'docs/design',
+  ])
   expect(anchorsIn('# A `b`, c\n```\n# comment\n```\n## A b c')).toEqual(['a-b-c', 'a-b-c-1'])
 })
 

@@ -52,7 +52,7 @@ test('only an admin removes a machine, and not the one with the recovery key', a
     status: 7,
     stdout: expect.stringContaining("only copy of the grid's recovery key"),
   })
-  await follow('Replace and recover machines')
+  await follow('Save the recovery file')
 })
 
 test('replace a machine', { timeout: TEST_MS }, async () => {

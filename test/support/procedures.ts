@@ -4,9 +4,9 @@ import { until, type Machine } from './machine.ts'
 
 export const WAIT_MS = 120_000
 
-/** Returns the commands in a section of docs/operations/recover.md, each with the machine that its comment names. */
+/** Returns the commands in a section of docs/operations/upgrade.md, each with the machine that its comment names. */
 export function documentedSteps(heading: string): { readonly line: string; readonly on: string }[] {
-  const page = readFileSync(join(import.meta.dirname, '../../docs/operations/recover.md'), 'utf8')
+  const page = readFileSync(join(import.meta.dirname, '../../docs/operations/upgrade.md'), 'utf8')
   const section = page.split(/^#+ /m).find((text) => text.startsWith(`${heading}\n`)) ?? ''
   const steps = Array.from(section.matchAll(/^roost (.*?) +# on (\w+)$/gm), ([, line = '', on = '']) => ({ line, on }))
   if (steps.length === 0) throw new Error(`the section "${heading}" has no commands`)

@@ -230,7 +230,7 @@ export class NodeIsolation implements OwnerRules {
         key === this.#host.trust.user ? "the owner's jobs run as the daemon's user" : this.#userNamed(account)
       if (typeof user === 'string')
         throw new RoostError('USAGE', `cannot run the jobs of ${member} as ${account}: ${user}`, {
-          hint: 'see docs/operations/isolation.md',
+          hint: 'see docs/operations/lending.md#local-accounts',
         })
     }
     return this.#withEntry('accounts', key, account)

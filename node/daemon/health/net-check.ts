@@ -30,7 +30,7 @@ export async function checkNetwork(parts: NetCheckDependencies & { readonly plug
           name: 'url',
           state: 'warning',
           detail: `${url} fails from this machine: ${problem}`,
-          hint: 'check the reverse proxy; see docs/operations/networks.md',
+          hint: 'check the reverse proxy; see docs/operations/deploy.md#networks',
         },
   )
   return {

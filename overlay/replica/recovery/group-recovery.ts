@@ -34,7 +34,7 @@ export interface RecoveryHost {
  * Carries out the orders to rebuild groups that have lost their quorum. Like etcd's `--force-new-cluster`, a rebuild
  * makes one surviving replica the only voter. Unlike it, the result is a group with a new id, so the old replicas can
  * neither vote in it nor be overwritten by it. A node that knows the order opens no other generation and sends no request
- * to one. Its own old replica is set aside: it stays on disk, closed. See docs/design/recovery.md.
+ * to one. Its own old replica is set aside: it stays on disk, closed. See docs/design/replication.md#recovery.
  */
 export class GroupRecovery implements RecoveryView {
   readonly #host: RecoveryHost

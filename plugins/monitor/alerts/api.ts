@@ -146,7 +146,9 @@ export class AlertApi {
         ? `only ${only.name} can send it, so it waits while that machine is down`
         : 'no running machine can send it'
       if (!only || (!other && alerting.machines.participants.length > 1))
-        warnings.push(`${targetText(recipient)}: ${risk}; see plugins.monitor.${key} in docs/operations/alerts.md`)
+        warnings.push(
+          `${targetText(recipient)}: ${risk}; see plugins.monitor.${key} in docs/reference/configuration.md`,
+        )
     }
     return warnings
   }
@@ -170,7 +172,7 @@ function readChange(statement: SignedStatement): SignedChange {
     return signedChangeShape(statement, 'change')
   } catch (cause) {
     const problem = asRoostError(cause).message.replace(/^change\.(rule\.)?/, '')
-    throw new RoostError('USAGE', problem, { cause, hint: 'see `roost help alerts` and docs/limits.md' })
+    throw new RoostError('USAGE', problem, { cause, hint: 'see `roost help alerts` and docs/reference/limits.md' })
   }
 }
 

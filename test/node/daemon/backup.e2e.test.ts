@@ -5,7 +5,7 @@ import { Machine, until } from '../../support/machine.ts'
 import { gridOf, stablePort, type Member } from '../../support/machines.ts'
 import { untilCaughtUp } from '../../support/procedures.ts'
 
-/** Follows the procedures of docs/operations/backup.md. The tests of each grid build on each other. */
+/** Follows the procedures of docs/operations/upgrade.md. The tests of each grid build on each other. */
 
 const machines: Machine[] = []
 const endAll = (): Promise<unknown> => Promise.all(machines.splice(0).map((machine) => machine.end()))

@@ -11,7 +11,7 @@ import { whyUnavailable } from '../../support/test-cluster.ts'
 import { socketFetch } from '../../../node/client/index.ts'
 import { SOCKET_NAME } from '../../../node/data/index.ts'
 
-const MANUAL = readFileSync(join(import.meta.dirname, '../../../docs/operations/networks.md'), 'utf8')
+const MANUAL = readFileSync(join(import.meta.dirname, '../../../docs/operations/deploy.md'), 'utf8')
 const whyNot = whyNoNamespaces() ?? whyUnavailable(['nginx', 'tinyproxy', 'openssl'])
 
 describe.skipIf(whyNot !== undefined)('a grid', { timeout: 240_000 }, () => {

@@ -75,7 +75,7 @@ describe('docs/reference/expressions.md', () => {
       patternBounds.PATTERN_DEPTH_MAX,
       patternBounds.PATTERN_COUNT_MAX,
     ]
-    const limits = readFileSync(resolve(import.meta.dirname, '../../../docs/limits.md'), 'utf8')
+    const limits = readFileSync(resolve(import.meta.dirname, '../../../docs/reference/limits.md'), 'utf8')
     const written = limits.slice(limits.indexOf('## Expressions'), limits.indexOf('## Nodes')).match(/[0-9][0-9,]*/g)!
     expect(written.map((number) => Number(number.replaceAll(',', '')))).toEqual(bounds)
   })

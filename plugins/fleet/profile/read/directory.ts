@@ -27,7 +27,9 @@ export async function readDirectory(root: string): Promise<ParsedProfiles> {
     if (YAML.test(file)) texts[file] = await readTextFile(join(root, file), FILE_BYTES_MAX)
     else if (MISNAMED.test(file)) skipped.push({ file, line: 1, message: 'skipped; rename it to end in .yaml' })
   if (Object.keys(texts).length === 0)
-    throw new RoostError('USAGE', `${root} has no .yaml or .yml files`, { hint: 'see docs/operations/profiles.md' })
+    throw new RoostError('USAGE', `${root} has no .yaml or .yml files`, {
+      hint: 'see docs/reference/configuration.md#fleet-profiles',
+    })
   const { profiles, warnings } = parseProfiles(texts)
   return { profiles, warnings: [...skipped, ...warnings] }
 }

@@ -1,7 +1,7 @@
 /**
  * Alerting without a leader or a quorum, because an alert matters most when machines are missing. Every node keeps the
  * same ledger of rules, alerts and notifications. It evaluates the rules on itself and on the machines that it sees as
- * down, and nodes exchange messages only when the ledger or the membership changes. See docs/design/monitoring.md.
+ * down, and nodes exchange messages only when the ledger or the membership changes. See docs/design/management.md.
  */
 import { Mutex, shape, type CallEnv, type ProtocolHost, type ShapeOf } from '../../../../overlay/index.ts'
 import { Dispatcher } from './dispatcher.ts'
