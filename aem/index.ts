@@ -53,7 +53,7 @@ export const plugin: Plugin = {
   commands: {
     words: {
       submit: 'submit a job file without waiting for it',
-      job: 'update jobs and convert job files',
+      job: 'hold, suspend, change or checkpoint jobs',
       run: 'run a command on the grid',
       rerun: 'run a job again, or only its failed elements',
       ps: 'list jobs',

@@ -76,7 +76,7 @@ export function tokenFetch(url: string | undefined, token: string | undefined, s
   const base = URL.parse(url ?? '')
   if (base?.protocol !== 'http:' || !token)
     throw new RoostError('USAGE', 'connecting with a token needs both an http: `url` and the `token`', {
-      hint: '`roost api token create` prints both',
+      hint: '`roost serve api token create` prints both',
     })
   const fetch = socketFetch(
     { host: base.hostname.replaceAll(/[[\]]/g, ''), port: Number(base.port || 80) },

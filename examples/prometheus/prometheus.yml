@@ -1,5 +1,5 @@
 # Scrapes a whole grid through one node. Open its endpoint and save the token next to this file:
-#   (umask 077; roost prometheus on --json | jq -r .token > roost.token)
+#   (umask 077; roost serve prometheus on --json | jq -r .token > roost.token)
 scrape_configs:
   - job_name: roost
     scrape_interval: 15s

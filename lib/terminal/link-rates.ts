@@ -34,7 +34,7 @@ export function estimateCopy(bytes: number, rates: readonly (Throughput | undefi
 
 /** Formats the result of `estimateCopy`. */
 export function copyTimeText(time: CopyTime | undefined): string {
-  if (!time) return 'time unknown (`roost net links --probe` measures the links)'
+  if (!time) return 'time unknown (`roost node net links --probe` measures the links)'
   if (time.ms < 1_000) return 'under 1 s on the network'
   return `${time.isUpperBound ? 'up to' : 'about'} ${durationText(time.ms)} on the network`
 }

@@ -106,7 +106,7 @@ export function bearerCaller(token: string, scoped?: Pick<ApiTokens, 'admit'>): 
     if (scoped && authorization.startsWith(`Bearer ${TOKEN_PREFIX}`))
       return { via: 'loopback', scopes: scoped.admit(authorization.slice('Bearer '.length), response) }
     throw new RoostError('DENIED', 'the bearer token is missing or wrong', {
-      hint: `send \`Authorization: Bearer TOKEN\`, with a token from \`roost api ${scoped ? 'token create' : 'env'}\``,
+      hint: `send \`Authorization: Bearer TOKEN\`, with a token from \`roost serve api ${scoped ? 'token create' : 'env'}\``,
     })
   }
 }

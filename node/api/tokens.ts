@@ -8,7 +8,7 @@ import { tokenSchema, type ApiToken, type TokenRequest, type TokenSurface } from
 const TOKENS_COUNT_MAX = 256
 /** How long a response can stay open after its token has expired. */
 const EXPIRY_CHECK_MS = 1_000
-const CREATE_HINT = 'create another with `roost api token create`'
+const CREATE_HINT = 'create another with `roost serve api token create`'
 
 type StoredToken = ApiToken & { readonly sha256: string }
 
@@ -44,7 +44,7 @@ export class ApiTokens implements TokenSurface {
     const created = { id, name, scopes: [...new Set(scopes)], createdAtMs, expiresAtMs: createdAtMs + ttlMs }
     await this.#file.update((state) => {
       const valid = state?.tokens.filter((one) => !isExpired(one)) ?? []
-      const hint = 'see `roost api token ls`, and `roost api token revoke`'
+      const hint = 'see `roost serve api token ls`, and `roost serve api token revoke`'
       if (name !== undefined && find(valid, name))
         throw new RoostError('CONFLICT', `token ${name} already exists`, { hint })
       if (valid.length >= TOKENS_COUNT_MAX)

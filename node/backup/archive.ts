@@ -118,7 +118,7 @@ export async function readArchive(
     if (syscall)
       throw new RoostError('USAGE', `cannot read ${path} (${code})`, {
         cause,
-        hint: 'name a file that `roost backup` wrote',
+        hint: 'name a file that `roost node backup` wrote',
       })
     throw new RoostError(
       'BACKUP_INVALID',

@@ -55,7 +55,7 @@ export async function requireStopped(dataDir: string): Promise<void> {
   } catch (thrown) {
     if (asRoostError(thrown).code === 'DAEMON_RUNNING')
       throw new RoostError('DAEMON_RUNNING', `a daemon is running in ${dataDir}`, {
-        hint: 'stop it with `roost down`; a lost user key needs only `roost restore FILE --user-only`',
+        hint: 'stop it with `roost down`; a lost user key needs only `roost node restore FILE --user-only`',
       })
   }
 }

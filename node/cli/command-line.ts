@@ -1,19 +1,21 @@
 import type { Command, CommanderError } from 'commander'
 import type { Plugin } from '../../overlay/contract/index.ts'
-import { ERROR_CODES, EXIT, nearest, RoostError } from '../../overlay/index.ts'
+import { ERROR_CODES, EXIT, RoostError } from '../../overlay/index.ts'
 import { printableJson } from '../../lib/terminal/index.ts'
+import { childOf, moveUnderNouns, nounOf, NOUNS, wordsOf } from './command-tree.ts'
 import { fromCommander, QuietExit, reportFailure } from './failure.ts'
 import { scanGlobals, type Globals, type Scan } from './globals.ts'
 import { groupByTask } from './help-groups.ts'
 import { withNames } from './named-keys.ts'
 import {
+  addAllPluginCommands,
   addPluginCommands,
   addPluginSummaries,
   LATER_COMMANDS,
   packageProviding,
   registerPlugin,
 } from './plugin-commands.ts'
-import { createProgram, hasCommand } from './program.ts'
+import { createProgram } from './program.ts'
 import { createSession, type CommandLineHost, type Session } from './session.ts'
 import { Warnings } from './warnings.ts'
 
@@ -53,36 +55,49 @@ async function findOverridingPackage(args: readonly string[], host: CommandLineH
   return mayClash ? packageProviding(word, createSession(host, globals)) : undefined
 }
 
-async function run(
-  args: readonly string[],
-  { word, words, rest }: Scan,
-  session: Session,
-  plugin?: Plugin,
-): Promise<void> {
+async function run(args: readonly string[], scan: Scan, session: Session, plugin?: Plugin): Promise<void> {
+  const { word, rest } = scan
+  const isHelp = scan.words[0] === 'help'
+  const words = scan.words.slice(isHelp ? 1 : 0)
   const program = createProgram(session)
-  const isRootHelp = word === undefined || word === 'help'
-  if (isRootHelp) await addPluginSummaries(program, session)
-  else if (plugin) await registerPlugin(program, session, plugin, word)
-  else if (!hasCommand(program, word)) await addPluginCommands(program, session, word)
-  if (isRootHelp) groupByTask(program)
-  if (word === undefined && !args.some((arg) => arg.startsWith('-'))) {
-    program.outputHelp()
-    return
-  }
-  if (words[0] === 'help' && words.length > 1) {
-    explain(program, words.slice(1))
-    return
-  }
+  moveUnderNouns(program, word)
+  if (word === undefined || word === 'help') {
+    const showsAll = rest.includes('--all') || rest.includes('-a')
+    await (showsAll ? addAllPluginCommands : addPluginSummaries)(program, session)
+    groupByTask(program, { showsAll })
+    if (isHelp || showsAll || args.length === 0) return program.outputHelp()
+  } else if (plugin) await registerPlugin(program, session, { plugin, isPackage: true }, word)
+  else await addCommandsFor(words, program, session)
+
+  const { command, next } = invokedCommand(program, words)
+  if (isHelp && next !== undefined) throw await explainUnknown(session, command, next)
+  if (isHelp) return command.outputHelp()
   if (plugin) presetGlobals(program, session.globals)
   try {
     await program.parseAsync(plugin ? rest : args, { from: 'user' })
   } catch (error) {
-    const { command, path } = invokedCommand(program, words)
+    const path = wordsOf(command).join(' ')
+    if (!isCommanderError(error)) throw withHelpOf(path, error)
     // A command with both an action and subcommands takes a mistyped subcommand for an argument.
-    if (isCommanderError(error) && error.code === 'commander.excessArguments' && command.commands.length > 0)
-      throw unknownCommand(command, command.args[0] ?? '', `see \`roost help ${path}\``)
-    throw isCommanderError(error) ? fromCommander(error, path) : withHelpOf(path, error)
+    const isExcess = error.code === 'commander.excessArguments' && command.commands.length > 0
+    if (isExcess || error.code === 'commander.unknownCommand')
+      throw await explainUnknown(session, command, command.args[0] ?? '')
+    throw fromCommander(error, path)
   }
+}
+
+/** Adds the plugin commands that a command line needs. A built-in command loads no plugin. */
+async function addCommandsFor(
+  [word = '', next = '']: readonly string[],
+  program: Command,
+  session: Session,
+): Promise<void> {
+  const builtIn = childOf(program, word)
+  if (!builtIn) return addPluginCommands(program, session, word)
+  if (!Object.hasOwn(NOUNS, word) || childOf(builtIn, next)) return
+  if (nounOf(next) === word) await addPluginCommands(program, session, next)
+  // The noun's own help is still useful if the settings are invalid.
+  else await addAllPluginCommands(program, session).catch(() => {})
 }
 
 /** Sets the global flags directly, and makes Commander leave `--context` to the command. */
@@ -91,40 +106,21 @@ function presetGlobals(program: Command, globals: Globals): void {
   for (const [name, value] of Object.entries(globals)) if (value) program.setOptionValue(name, value)
 }
 
-/** Implements `roost help COMMAND...`. */
-function explain(program: Command, words: readonly string[]): void {
-  let command = program
-  for (const word of words) {
-    const next = childOf(command, word)
-    if (!next) throw unknownCommand(command, word, 'see `roost help`')
-    command = next
-  }
-  command.outputHelp()
+/** Returns the error for an unknown command, with suggestions from all the commands that can be loaded. */
+async function explainUnknown(session: Session, parent: Command, word: string): Promise<RoostError> {
+  const { unknownCommand } = await import('./unknown-command.ts')
+  const program = createProgram(session)
+  await addAllPluginCommands(program, session).catch(() => {})
+  return unknownCommand(program, parent.parent ? parent : program, word)
 }
 
-function unknownCommand(parent: Command, word: string, fallbackHint: string): RoostError {
-  const guess = nearest(
-    word,
-    parent.commands.map((child) => child.name()),
-  )
-  return new RoostError('USAGE', `unknown command '${word}'`, {
-    hint: guess === undefined ? fallbackHint : `did you mean ${guess}?`,
-  })
-}
-
-/** Returns the invoked command and its full name, such as `node label`. */
-function invokedCommand(program: Command, words: readonly string[]): { command: Command; path: string } {
-  const path: string[] = []
-  for (let command = program; ;) {
-    const next = childOf(command, words[path.length] ?? '')
-    if (!next) return { command, path: path.join(' ') }
-    path.push(next.name())
-    command = next
-  }
-}
-
-function childOf(command: Command, word: string): Command | undefined {
-  return command.commands.find((child) => child.name() === word || child.aliases().includes(word))
+/** Returns the command that the leading words name, and the word after them. */
+function invokedCommand(
+  command: Command,
+  [next, ...rest]: readonly string[],
+): { command: Command; next: string | undefined } {
+  const child = childOf(command, next ?? '')
+  return child ? invokedCommand(child, rest) : { command, next }
 }
 
 /** Replaces the generic hint of a usage error with a pointer to the command's own help. */

@@ -1,54 +1,40 @@
 import type { Command } from 'commander'
+import { childOf, documentedChildren, PACKAGE_COMMANDS } from './command-tree.ts'
 
-/** The heading of the last section of `roost --help`, which includes the commands of third-party plugins. */
-export const OTHER_COMMANDS = 'Other commands:'
-
-/** The sections of `roost --help`, with the most used first. The commands of a disabled plugin are left out. */
-const GROUPS: Readonly<Record<string, readonly string[]>> = {
-  'Jobs:': ['run', 'submit', 'ps', 'logs', 'show', 'why', 'wait', 'get', 'cancel', 'rerun', 'exec', 'ssh', 'slurm'],
-  'Files:': ['fs'],
-  'Machines:': ['nodes', 'find', 'attributes', 'top', 'node', 'fleet'],
-  'Monitoring:': ['ui', 'metrics', 'sql', 'alerts', 'prometheus'],
-  'Setup and administration:': [
-    'up',
-    'down',
-    'service',
-    'status',
-    'doctor',
-    'recover',
-    'invite',
-    'join',
-    'deploy',
-    'leave',
-    'backup',
-    'restore',
-    'context',
-    'net',
-    'vo',
-  ],
-  'Job control:': [
-    'hold',
-    'release',
-    'suspend',
-    'resume',
-    'requeue',
-    'signal',
-    'resize',
-    'checkpoint',
-    'migrate',
-    'restart',
-    'attach',
-  ],
-  'Scheduling and accounting:': ['reserve', 'usage', 'history', 'forgive'],
-  'Services and events:': ['app', 'topic', 'object', 'space', 'events', 'event'],
-  'Tools:': ['api', 'sdk', 'dev', 'sim', 'expr', 'job', 'tes', 'completion'],
+/** The sections of the help. `roost --help` shows the daily commands, and `roost help --all` also the rest. */
+const GROUPS: Readonly<Record<string, { readonly daily: readonly string[]; readonly rest: readonly string[] }>> = {
+  'Jobs:': {
+    daily: ['run', 'submit', 'ps', 'logs', 'show', 'why', 'get', 'cancel', 'job'],
+    rest: ['wait', 'rerun', 'exec', 'ssh', 'reserve', 'slurm'],
+  },
+  'Files and machines:': { daily: ['fs', 'nodes', 'find', 'top', 'node', 'ui'], rest: ['fleet'] },
+  'Setup:': {
+    daily: ['up', 'down', 'invite', 'join', 'status', 'doctor'],
+    rest: ['leave', 'deploy', 'recover', 'service', 'context', 'vo'],
+  },
+  'Monitoring:': { daily: [], rest: ['metrics', 'usage', 'history', 'sql', 'alerts'] },
+  'Services:': { daily: [], rest: ['app', 'space', 'serve'] },
+  'Tools:': { daily: [], rest: ['dev', 'sim', 'sdk', 'completion'] },
 }
 
-/** Sorts the top-level commands into the sections of `roost --help`. */
-export function groupByTask(program: Command): void {
-  const grouped = Object.entries(GROUPS).flatMap(([heading, names]) =>
-    names.flatMap((name) => program.commands.find((command) => command.name() === name)?.helpGroup(heading) ?? []),
+/** Sorts the top-level commands into sections, and chooses those that the help shows. */
+export function groupByTask(program: Command, { showsAll }: { readonly showsAll: boolean }): void {
+  const packaged = program.commands.filter((command) => command.helpGroup() === PACKAGE_COMMANDS)
+  const builtIn = Object.entries(GROUPS).flatMap(([heading, { daily, rest }]) =>
+    [...daily, ...(showsAll ? rest : [])].flatMap((name) => {
+      const command = childOf(program, name)
+      return command && !packaged.includes(command) ? command.helpGroup(heading) : []
+    }),
   )
   // Commander prints sections and commands in the order of this array.
-  Object.assign(program.commands, [...new Set([...grouped, ...program.commands])])
+  Object.assign(program, { commands: [...builtIn, ...packaged] })
+  program.helpCommand(false)
+  if (showsAll) program.configureHelp({ ...program.configureHelp(), subcommandDescription: withSubcommands })
+  else program.addHelpText('after', 'Run `roost help --all` for all commands.')
+}
+
+function withSubcommands(command: Command): string {
+  const summary = command.summary() || command.description()
+  const names = documentedChildren(command).map((child) => child.name())
+  return names.length > 0 ? `${summary}:\n${names.join(', ')}` : summary
 }

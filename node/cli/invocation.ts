@@ -13,8 +13,9 @@ const CREDENTIAL = /roost\d-[\w-]{60}|:\/\/[^/\s:]*:[^/\s]*@/
 /** Commands that take no program, variable or credential. Only their arguments go into the grid's audit log. */
 const PUBLIC = new RegExp(
   `^(${[
-    'cancel|hold|release|suspend|resume|signal|resize|checkpoint|migrate|reserve|forgive|invite|down|app',
-    'node (label|drain|undrain|offer|pause|resume|share|unshare|isolation|guests|account)',
+    '(job )?(hold|release|suspend|resume|requeue|signal|resize|checkpoint|migrate)',
+    'cancel|reserve|forgive|invite|down|app',
+    'node (label|drain|undrain|offer|pause|resume|share|unshare|isolation|guests|account|forgive)',
     'vo (revoke|role|group|tickets|policy|quota|queue|handover|rename|logout|rotate)',
     'fs (?!lock|attr|key)[a-z-]+',
   ].join('|')})( |$)`,

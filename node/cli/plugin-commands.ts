@@ -2,10 +2,17 @@ import type { Command } from 'commander'
 import type { Plugin } from '../../overlay/contract/index.ts'
 import { asRoostError, RoostError } from '../../overlay/index.ts'
 import { UNCONFIGURED } from '../config/index.ts'
+import { childOf, moveUnderNouns, PACKAGE_COMMANDS } from './command-tree.ts'
 import type { Session } from './session.ts'
 
+interface Provider {
+  readonly plugin: Plugin
+  /** False for a built-in plugin. */
+  readonly isPackage: boolean
+}
+
 /** A loaded plugin or its load error. One broken plugin must not disable the others' commands. */
-type Loaded = { readonly name: string; readonly plugin: Plugin } | { readonly name: string; readonly error: RoostError }
+type Loaded = { readonly name: string } & (Provider | { readonly error: RoostError })
 
 /** The built-in commands that the first release lacks. A plugin package that uses one of these names keeps it. */
 export const LATER_COMMANDS: ReadonlySet<string> = new Set([
@@ -25,6 +32,7 @@ export const LATER_COMMANDS: ReadonlySet<string> = new Set([
   'rerun',
   'restore',
   'sdk',
+  'serve',
   'service',
   'slurm',
   'space',
@@ -38,25 +46,23 @@ export const LATER_COMMANDS: ReadonlySet<string> = new Set([
 /** Adds every plugin's command names for `roost help`, without loading the command modules. */
 export async function addPluginSummaries(program: Command, session: Session): Promise<void> {
   for (const loaded of await loadPlugins(session))
-    if ('plugin' in loaded) addSummaries(program, loaded.plugin)
+    if ('plugin' in loaded) addSummaries(program, loaded)
     else session.output.progress(`plugin ${loaded.name}: ${loaded.error.message}`, 'warning')
 }
 
 /** Loads and registers every plugin's commands, including their flags. */
 export async function addAllPluginCommands(program: Command, session: Session): Promise<void> {
+  moveUnderNouns(program)
   for (const loaded of await loadPlugins(session))
-    if ('plugin' in loaded) await registerPlugin(program, session, loaded.plugin)
+    if ('plugin' in loaded) await registerPlugin(program, session, loaded)
     else session.output.progress(`plugin ${loaded.name}: ${loaded.error.message}`, 'warning')
 }
 
-/**
- * Registers the commands of the plugin that provides `word`. If none does, adds all command names so that a similar one
- * can be suggested.
- */
+/** Registers the commands of the plugin that provides `word`, if there is one. */
 export async function addPluginCommands(program: Command, session: Session, word: string): Promise<void> {
   const all = await loadPlugins(session)
   const owner = all.find((loaded) => provides(loaded, word))
-  if (owner && 'plugin' in owner) return registerPlugin(program, session, owner.plugin, word)
+  if (owner && 'plugin' in owner) return registerPlugin(program, session, owner, word)
   const broken = all.find((loaded) => 'error' in loaded)
   if (broken && 'error' in broken)
     throw new RoostError(
@@ -67,7 +73,6 @@ export async function addPluginCommands(program: Command, session: Session, word
         hint: broken.error.hint,
       },
     )
-  await addPluginSummaries(program, session)
 }
 
 /** Returns the plugin package that provides a command, if any. Errors in the settings are left to the command. */
@@ -76,16 +81,31 @@ export async function packageProviding(word: string, session: Session): Promise<
   const { LATER_PLUGINS } = await import('../host/index.ts')
   const mayBePackage = (name: string): boolean => LATER_PLUGINS.has(name) || !Object.hasOwn(builtInPlugins, name)
   for (const loaded of await loadPlugins(session, mayBePackage).catch(() => []))
-    if ('plugin' in loaded && provides(loaded, word) && loaded.plugin !== (await builtInPlugins[loaded.name]?.()))
-      return loaded.plugin
+    if ('plugin' in loaded && provides(loaded, word) && loaded.isPackage) return loaded.plugin
   return undefined
 }
 
 /** Registers a plugin's commands. With `word`, the plugin may leave out the others. */
-export async function registerPlugin(program: Command, session: Session, plugin: Plugin, word?: string): Promise<void> {
+export async function registerPlugin(
+  program: Command,
+  session: Session,
+  provider: Provider,
+  word?: string,
+): Promise<void> {
+  const { plugin } = provider
   removeReplaced(program, plugin)
   const module = await plugin.commands?.load()
   module?.register(program, session, word)
+  place(program, provider, word)
+}
+
+/** Gives a plugin's commands their summaries and their places in the help. */
+function place(program: Command, { plugin, isPackage }: Provider, typed?: string): void {
+  for (const [word, summary] of Object.entries(plugin.commands?.words ?? {})) {
+    const command = childOf(program, word)?.summary(summary)
+    if (isPackage) command?.helpGroup(PACKAGE_COMMANDS)
+  }
+  moveUnderNouns(program, typed)
 }
 
 function provides(loaded: Loaded, word: string): boolean {
@@ -110,14 +130,13 @@ async function loadPlugins(
       .filter(isWanted)
       .map(async (name): Promise<Loaded> => {
         try {
-          return {
-            name,
-            plugin: await loadPlugin(name, {
-              builtIn: host.builtInPlugins,
-              searchDirs: [dataDir, process.cwd()],
-              isConfigured: plugins[name] !== UNCONFIGURED,
-            }),
-          }
+          const plugin = await loadPlugin(name, {
+            builtIn: host.builtInPlugins,
+            searchDirs: [dataDir, process.cwd()],
+            isConfigured: plugins[name] !== UNCONFIGURED,
+          })
+          const builtIn = Object.hasOwn(host.builtInPlugins, name) ? await host.builtInPlugins[name]?.() : undefined
+          return { name, plugin, isPackage: plugin !== builtIn }
         } catch (error) {
           return { name, error: asRoostError(error) }
         }
@@ -126,8 +145,8 @@ async function loadPlugins(
   return loaded.filter(({ name }) => !isDisplaced(name, loaded))
 }
 
-function addSummaries(program: Command, plugin: Plugin): void {
-  removeReplaced(program, plugin)
-  for (const [word, description] of Object.entries(plugin.commands?.words ?? {}))
-    program.command(word).description(description)
+function addSummaries(program: Command, provider: Provider): void {
+  removeReplaced(program, provider.plugin)
+  for (const word of Object.keys(provider.plugin.commands?.words ?? {})) program.command(word)
+  place(program, provider)
 }

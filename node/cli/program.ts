@@ -15,13 +15,8 @@ import {
   addUiCommand,
 } from './definitions/index.ts'
 import { actions } from './commands/index.ts'
-import { OTHER_COMMANDS } from './help-groups.ts'
+import { wordsOf } from './command-tree.ts'
 import type { Session } from './session.ts'
-
-/** Returns whether a top-level command with this name is registered. */
-export function hasCommand(program: Command, word: string): boolean {
-  return program.commands.some((command) => command.name() === word)
-}
 
 /** Declares the built-in commands and their help. The implementations are in `commands/`. */
 export function createProgram(session: Session): Command {
@@ -30,7 +25,6 @@ export function createProgram(session: Session): Command {
     .usage('COMMAND [ARGUMENTS] [FLAGS]')
     .version(session.host.version, '--version', 'print the version')
     .helpOption('-h, --help', 'show help for a command')
-    .commandsGroup(OTHER_COMMANDS)
     .helpCommand('help [COMMAND]', 'show help for a command')
     .option('--json', 'print one JSON document instead of text')
     .option('--verbose', 'print stack traces for errors')
@@ -42,9 +36,9 @@ export function createProgram(session: Session): Command {
       writeErr: (text) => session.host.stderr.write(text),
       outputError: () => {},
     })
-    .configureHelp({ showGlobalOptions: false, subcommandTerm: termOf })
-    .addHelpText('after', examples('dev up -n 3', 'nodes', 'run -- hostname'))
-    .addHelpText('after', '\nRun `roost help COMMAND` for the flags and examples of a command.')
+    .configureHelp({ showGlobalOptions: false, subcommandTerm: termOf, commandUsage: usageOf })
+    .addHelpText('after', '\nTo try roost, run `roost dev up -n 3` and then `roost run -- hostname`.')
+    .addHelpText('after', 'Run `roost help COMMAND` for the flags and examples of a command.')
     .exitOverride()
 
   const lazily =
@@ -59,6 +53,7 @@ export function createProgram(session: Session): Command {
 
   program
     .command('up')
+    .summary('start the daemon, and create a grid if necessary')
     .description('start the daemon, creating a grid if this machine is not in one')
     .addHelpText('after', examples('up --detach', 'up --grid lab --name lab-1'))
     .addOption(new Option('--join <ticket>', 'join a grid with this ticket (`env` reads $ROOST_TICKET)'))
@@ -106,24 +101,24 @@ export function createProgram(session: Session): Command {
   const net = program
     .command('net')
     .description('diagnose and restore network connectivity')
-    .addHelpText('after', examples('net check', 'net links', 'net connect lab-2'))
+    .addHelpText('after', examples('node net check', 'node net links', 'node net connect lab-2'))
   net
     .command('check')
     .description('check whether other nodes can reach this one, and suggest fixes')
-    .addHelpText('after', examples('net check'))
+    .addHelpText('after', examples('node net check'))
     .action(lazily(actions.checkNet))
   net
     .command('connect')
     .description('connect to a node of this grid whose address has changed')
     .argument('<address>', 'HOST, HOST:PORT or wss://HOST/PATH')
-    .addHelpText('after', examples('net connect lab-2', 'net connect 192.0.2.7:7667'))
+    .addHelpText('after', examples('node net connect lab-2', 'node net connect 192.0.2.7:7667'))
     .action(lazily(actions.connectNet))
   net
     .command('links')
     .description('show the round trip and throughput to other nodes')
     .argument('[nodes...]', 'names or ids (default: all)')
     .option('--probe', 'measure now, with up to 3 s or 64 MiB of traffic each way')
-    .addHelpText('after', examples('net links', 'net links --probe lab-2'))
+    .addHelpText('after', examples('node net links', 'node net links --probe lab-2'))
     .action(lazily(actions.showLinks))
 
   program
@@ -187,6 +182,10 @@ export function createProgram(session: Session): Command {
     .action(lazily(actions.leave))
   addServiceCommands(program, lazily, examples)
   addUiCommand(program, lazily, examples)
+  program
+    .command('serve')
+    .description('open the grid to other programs')
+    .addHelpText('after', examples('serve api env', 'serve prometheus on', 'serve tes'))
   addApiCommands(program, lazily, examples)
   addContextCommands(program, lazily, examples)
   const vo = program
@@ -209,7 +208,7 @@ export function createProgram(session: Session): Command {
   program
     .command('expr')
     .description('evaluate an expression, for example to test a query')
-    .addHelpText('after', examples("expr '2GiB / 4'", "expr 'Cores >= 8' --ad machine.json"))
+    .addHelpText('after', examples("dev expr '2GiB / 4'", "dev expr 'Cores >= 8' --ad machine.json"))
     .argument('<expression>', 'a ClassAd expression')
     .option('--ad <file>', 'attributes to evaluate against (`-` reads standard input)')
     .option('--target <file>', 'attributes for `TARGET` references')
@@ -239,6 +238,7 @@ export function createProgram(session: Session): Command {
     .action(lazily(actions.findApplications))
   app
     .command('rm')
+    .alias('remove')
     .description('unpublish an application from this machine')
     .addHelpText('after', examples('app rm web', 'app rm web --node lab-2'))
     .option('--node <node>', 'unpublish your application from another machine instead')
@@ -254,7 +254,7 @@ export function createProgram(session: Session): Command {
 
   const dev = program
     .command('dev')
-    .description('run a test grid of real daemons on this machine')
+    .description('run a test grid on this machine, or try an expression')
     .addHelpText('after', examples('dev up -n 3', 'dev demo'))
   dev
     .command('up')
@@ -337,6 +337,11 @@ function termOf(command: Command): string {
     return arg.required ? `<${name}>` : `[${name}]`
   })
   return [command.name(), ...terms].join(' ')
+}
+
+/** Formats a command's usage line without its aliases. */
+function usageOf(command: Command): string {
+  return ['roost', ...wordsOf(command), command.usage()].join(' ')
 }
 
 /** Collects the values of a repeatable flag. */

@@ -56,7 +56,7 @@ function markerFile<Of extends Name>(dataDir: string, name: Of): StateFile<Marke
     path: join(dataDir, name),
     parse: (value) => MARKERS[name](value, name) as Marker<Of>,
     version: VERSION,
-    onDamage: { type: 'refuse', remedy: 'delete it and run `roost restore --in-place`' },
+    onDamage: { type: 'refuse', remedy: 'delete it and run `roost node restore --in-place`' },
     encode: (marker) => `${JSON.stringify(marker)}\n`,
   })
 }

@@ -228,7 +228,7 @@ function explainFailure(cause: unknown): RoostError {
         certain: true,
         hint: isTooOld
           ? 'upgrade roost on the machine that invited you'
-          : "check this machine's network, and that at least one node is up; if all have moved, run `roost net connect HOST[:PORT]`",
+          : "check this machine's network, and that at least one node is up; if all have moved, run `roost node net connect HOST[:PORT]`",
       },
     )
   )

@@ -50,7 +50,7 @@ function checkUserKey({ dataDir, userDir, vo }: Subject): Check[] {
       name: 'user keys',
       state: 'failed',
       detail,
-      hint: 'run `roost restore FILE --user-only`; without a backup, log in with `roost vo login`, or have an admin run `roost vo handover`',
+      hint: 'run `roost node restore FILE --user-only`; without a backup, log in with `roost vo login`, or have an admin run `roost vo handover`',
     },
   ]
   try {
@@ -67,10 +67,10 @@ function checkUserKey({ dataDir, userDir, vo }: Subject): Check[] {
 function checkBackup({ dataDir }: Subject): Check {
   const last = readMarker(dataDir, 'last-backup.json')
   if (!last)
-    return { name: 'backup', state: 'ok', detail: 'none yet; `roost backup FILE` saves this node and your key' }
+    return { name: 'backup', state: 'ok', detail: 'none yet; `roost node backup FILE` saves this node and your key' }
   const ageMs = Math.max(0, Date.now() - last.atMs)
   const detail = `${durationText(ageMs)} ago, to ${last.file}`
   return ageMs < BACKUP_OLD_MS
     ? { name: 'backup', state: 'ok', detail }
-    : { name: 'backup', state: 'warning', detail, hint: 'run `roost backup FILE` again' }
+    : { name: 'backup', state: 'warning', detail, hint: 'run `roost node backup FILE` again' }
 }

@@ -1,4 +1,4 @@
-/** What each built-in attribute means, for `roost attributes`. */
+/** What each built-in attribute means, for `roost node attributes`. */
 export const DESCRIPTIONS: Readonly<Record<string, string>> = {
   Cores: 'logical CPUs',
   CpuSpeed: 'clock speed in MHz',

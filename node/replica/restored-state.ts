@@ -109,7 +109,7 @@ export class RestoredState implements RestoreProgress {
         name: 'restore',
         state: 'failed',
         detail: `${listText([...this.#unconfirmed.keys()].map(nameOf))} cannot be used until ${listText(awaited.map(([, name]) => name))} can be asked for a newer state`,
-        hint: 'start those machines, or reach them with `roost net connect ADDRESS`; remove one that is lost for good with `roost node rm NAME --force`',
+        hint: 'start those machines, or reach them with `roost node net connect ADDRESS`; remove one that is lost for good with `roost node rm NAME --force`',
       },
     ]
   }

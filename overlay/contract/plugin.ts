@@ -86,7 +86,7 @@ export interface RunningPlugin {
   checks?(): readonly PluginCheck[]
   /** Returns the health checks that need to ask other nodes. It should take at most a few seconds. */
   gridChecks?(): Promise<readonly PluginCheck[]>
-  /** Tests the connections that the plugin opens by itself, for `roost net check`. */
+  /** Tests the connections that the plugin opens by itself, for `roost node net check`. */
   checkNetwork?(): Promise<readonly PluginCheck[]>
   /** Stops accepting new work before shutdown. Work in progress has a few seconds until `stop` is called. */
   drain?(): void

@@ -28,7 +28,7 @@ export const ERROR_CODES = {
   EXPRESSION_MALFORMED: {
     exit: EXIT.usage,
     meaning: 'a query or expression has a syntax error',
-    hint: 'test the expression with `roost expr`; see docs/reference/expressions.md for the syntax',
+    hint: 'test the expression with `roost dev expr`; see docs/reference/expressions.md for the syntax',
   },
   EXPRESSION_TOO_LARGE: {
     exit: EXIT.usage,
@@ -256,7 +256,7 @@ export const ERROR_CODES = {
     // A service manager does not retry after this status.
     exit: EXIT.usage,
     meaning: "another daemon was already running with this node's key",
-    hint: 'give this machine its own identity with `roost node reset-identity`; to replace the other machine instead, stop that one for good and run `roost restore --in-place` here',
+    hint: 'give this machine its own identity with `roost node reset-identity`; to replace the other machine instead, stop that one for good and run `roost node restore --in-place` here',
   },
   BACKUP_INVALID: {
     exit: EXIT.usage,
@@ -338,7 +338,7 @@ export const ERROR_CODES = {
   CONTEXT_NOT_FOUND: {
     exit: EXIT.notFound,
     meaning: 'no context has this name',
-    hint: 'list contexts with `roost context list`',
+    hint: 'list contexts with `roost context ls`',
   },
   SESSION_NOT_FOUND: {
     exit: EXIT.notFound,
@@ -591,7 +591,7 @@ export const ERROR_CODES = {
   VOLUME_NOT_FOUND: {
     exit: EXIT.notFound,
     meaning: 'the volume does not exist',
-    hint: 'list volumes with `roost fs ls`, or create one with `roost fs mk`',
+    hint: 'list volumes with `roost fs ls`, or create one with `roost fs create`',
   },
   HOST_UNREACHABLE: {
     exit: EXIT.unreachable,
@@ -611,7 +611,7 @@ export const ERROR_CODES = {
   ROLLOUT_NOT_FOUND: {
     exit: EXIT.notFound,
     meaning: 'no rollout has this number',
-    hint: 'list the rollouts with `roost fleet rollout list`',
+    hint: 'list the rollouts with `roost fleet rollout ls`',
   },
   NOT_ENROLLED: {
     exit: EXIT.denied,
@@ -651,7 +651,7 @@ export const ERROR_CODES = {
   KEY_NOT_FOUND: {
     exit: EXIT.notFound,
     meaning: 'no shared object has this key',
-    hint: 'it may have expired; list the objects with `roost object ls`',
+    hint: 'it may have expired; list the objects with `roost space object ls`',
   },
   VERSION_MISMATCH: {
     exit: EXIT.conflict,
@@ -676,7 +676,7 @@ export const ERROR_CODES = {
   TOKEN_NOT_FOUND: {
     exit: EXIT.notFound,
     meaning: 'no API token has this id or name',
-    hint: 'list the tokens with `roost api token ls`',
+    hint: 'list the tokens with `roost serve api token ls`',
   },
   TRANSFER_NOT_FOUND: {
     exit: EXIT.notFound,

@@ -42,6 +42,6 @@ export const LOCAL_OR_PEER: readonly CallerKind[] = ['owner', 'guest', 'peer']
 export function requireScope(held: readonly TokenScope[] | undefined, needed: TokenScope, what: string): void {
   if (held === undefined || needed === 'read' || held.includes(needed) || held.includes('admin')) return
   throw new RoostError('DENIED', `${what} needs the scope ${needed}, but the API token has only ${held.join(', ')}`, {
-    hint: `create another with \`roost api token create --scope ${[...held, needed].join(',')}\``,
+    hint: `create another with \`roost serve api token create --scope ${[...held, needed].join(',')}\``,
   })
 }

@@ -11,7 +11,7 @@ export const plugin: Plugin = {
     words: {
       topic: 'publish and subscribe to messages',
       object: 'read, change and watch shared objects',
-      space: 'manage the spaces that hold topics and shared objects',
+      space: 'share messages and objects between programs',
     },
     load: async () => (await import('./commands/index.ts')).commands,
   },

@@ -3,7 +3,7 @@ import { devNull } from 'node:os'
 import { join } from 'node:path'
 import { PassThrough } from 'node:stream'
 import { text } from 'node:stream/consumers'
-import type { Command } from 'commander'
+import { descendants, type ListedCommand } from '../../node/cli/command-tree.ts'
 import { runCommandLine, type CommandLineHost } from '../../node/cli/index.ts'
 import { addAllPluginCommands } from '../../node/cli/plugin-commands.ts'
 import { createProgram } from '../../node/cli/program.ts'
@@ -12,12 +12,6 @@ import { builtInPlugins } from '../../node/main.ts'
 import { ROOT, withGeneratedPart } from './pages.ts'
 
 const ENTRY = join(ROOT, 'roost.ts')
-
-/** A command and the words that follow `roost` to invoke it. */
-export interface ListedCommand {
-  readonly words: readonly string[]
-  readonly command: Command
-}
 
 export interface CommandHelp {
   readonly words: readonly string[]
@@ -34,7 +28,7 @@ export async function allHelp(): Promise<CommandHelp[]> {
   const all: CommandHelp[] = []
   for (const { words } of await listCommands()) {
     if (words[0] === 'sim') all.push(...simulatorSections(words))
-    else all.push({ words, help: await helpOf(words) })
+    else all.push({ words, help: await helpOf(words.length > 0 ? words : ['--all']) })
   }
   return all
 }
@@ -44,12 +38,7 @@ export async function listCommands(): Promise<ListedCommand[]> {
   const session = createSession(helpHost(new PassThrough()), { json: false, verbose: false, config: devNull })
   const program = createProgram(session)
   await addAllPluginCommands(program, session)
-  return descendants(program, [])
-}
-
-function descendants(command: Command, words: readonly string[]): ListedCommand[] {
-  const children = command.commands.toSorted((a, b) => (a.name() < b.name() ? -1 : 1))
-  return [{ words, command }, ...children.flatMap((child) => descendants(child, [...words, child.name()]))]
+  return descendants(program).toSorted((a, b) => (a.words.join(' ') < b.words.join(' ') ? -1 : 1))
 }
 
 /** Runs `--help` in this process, ignoring the machine's configuration. A process per command would be too slow. */

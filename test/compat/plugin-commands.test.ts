@@ -12,7 +12,7 @@ const filesOf = (packageName: string, name: string, configured = packageName): R
   '.config/roost/config.yaml': `plugins: { ${configured}: {} }`,
   [`${MODULES}/${packageName}/package.json`]: '{ "type": "module" }',
   [`${MODULES}/${packageName}/index.js`]: `
-    const words = { history: 'list old notes', ssh: 'edit remote notes', grep: 'search notes', metrics: 'count notes', ui: 'browse notes' }
+    const words = { history: 'list old notes', ssh: 'edit remote notes', grep: 'search notes', metrics: 'count notes', ui: 'browse notes', backup: 'save notes', topic: 'tag notes', serve: 'serve notes' }
     const register = (program, { output }) => {
       for (const word in words)
         program.command(word).option('--context [lines]').action(({ context = 0 }) => output.line(word + ' ' + context))
@@ -25,6 +25,11 @@ test.each([
   ['history', 'history 0'],
   ['metrics', 'metrics 0'],
   ['ssh', 'ssh 0'],
+  ['backup', 'backup 0'],
+  ['serve', 'serve 0'],
+  ['node backup --help', '--skip-files'],
+  ['api env --help', 'JSON API'],
+  ['help', 'save notes'],
   ['grep', 'grep 0'],
   ['grep --context 3 --verbose', 'grep 3'],
   ['grep --context', 'grep true'],
@@ -37,14 +42,14 @@ test.each([
 })
 
 test.each(['roost-monitor', 'monitor'])('the package %s keeps the plugin name `monitor`', async (packageName) => {
-  const [, help] = await run('help', filesOf(packageName, 'monitor'))
+  const [, help] = await run('help --all', filesOf(packageName, 'monitor'))
   expect(await run('ui', filesOf(packageName, 'monitor'))).toEqual([0, 'ui 0\n'])
   expect(help).toContain('count notes')
   expect(help).not.toContain(monitor.commands!.words['sql'])
 })
 
 test('a package named `monitor` is not loaded unless it is configured', async () => {
-  const [, help] = await run('help', filesOf('monitor', 'monitor', 'aem'))
+  const [, help] = await run('help --all', filesOf('monitor', 'monitor', 'aem'))
   expect(help).toContain(monitor.commands!.words['metrics'])
 })
 

@@ -13,7 +13,7 @@ test('the CLI reference matches the help (update it with `npm run docs`)', async
   expect(page).toBe(await cliReference())
 })
 
-test.each(['up', 'run', 'reserve create', 'fs snap make', 'sim run', 'sim list'])('documents roost %s', (words) => {
+test.each(['up', 'run', 'reserve create', 'fs snap create', 'sim run', 'sim list'])('documents roost %s', (words) => {
   expect(sectionOf(`roost ${words}`)).toContain(`Usage: roost ${words}`)
 })
 
@@ -24,7 +24,8 @@ test('every command has an example', () => {
 
 test('every flag is documented under its command', () => {
   for (const { name, command } of commands)
-    for (const { flags } of command.options) expect(sectionOf(name), name).toContain(flags)
+    for (const { flags } of command.options.filter(({ hidden }) => !hidden))
+      expect(sectionOf(name), name).toContain(flags)
 })
 
 test('every exit status is documented', () => {

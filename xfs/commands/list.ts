@@ -34,7 +34,7 @@ export async function list(
     reportUnreachable(output, listing)
     // Dead nodes are eventually forgotten, so an empty listing never proves that no volume exists.
     if (listing.volumes.length === 0)
-      output.progress('found no volumes on the reachable nodes; create one with `roost fs mk NAME`')
+      output.progress('found no volumes on the reachable nodes; create one with `roost fs create NAME`')
     return
   }
   const locations = await expand(grid, [path])

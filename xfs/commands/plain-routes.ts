@@ -29,7 +29,7 @@ export function plainRoutes(): PlainRoutes {
     path: '/volumes',
     operationId: 'createVolume',
     'x-roost-access': { callers: LOCAL, scope: 'files' },
-    summary: 'Create a volume, like `roost fs mk`',
+    summary: 'Create a volume, like `roost fs create`',
     request: { body: { required: true, content: { 'application/json': { schema: newVolume } } } },
     responses: { 200: { description: 'Created', content: { 'application/json': { schema: created } } } },
   })

@@ -11,7 +11,7 @@ export interface ScheduleOptions {
   readonly keep?: number
 }
 
-/** Implements `roost fs snap make`. */
+/** Implements `roost fs snap create`. */
 export async function makeSnapshot(context: CommandContext, volume: string, name: string): Promise<void> {
   await new GridFiles(context).send(volume, 'POST', `/volumes/${volume}/snapshots`, { name })
   context.output.document({ volume, name, path: pathOf(volume, name) })
@@ -23,7 +23,7 @@ export async function listSnapshots(context: CommandContext, volume: string): Pr
   const { output } = context
   const { snapshots } = await new GridFiles(context).get<SnapshotList>(`/volumes/${volume}/snapshots`)
   output.document({ snapshots })
-  if (snapshots.length === 0) output.progress(`no snapshots; create one with \`roost fs snap make ${volume} NAME\``)
+  if (snapshots.length === 0) output.progress(`no snapshots; create one with \`roost fs snap create ${volume} NAME\``)
   else
     output.table(
       snapshots.map(({ name, atMs, usedBytes, inodesCount }) => ({

@@ -25,7 +25,7 @@ export interface NewVolumeOptions extends PolicyOptions {
   readonly encrypted?: true
 }
 
-/** Implements `roost fs mk`. */
+/** Implements `roost fs create`. */
 export async function makeVolume(context: CommandContext, name: string, options: NewVolumeOptions): Promise<void> {
   if (URL_SCHEMES.has(name))
     throw new RoostError('USAGE', `a volume cannot be named ${name}, because ${name}: is a URL scheme`, {

@@ -8,7 +8,7 @@ export interface AttachOptions {
 }
 
 /**
- * `roost attach PID`: turns a local process into a job. The daemon identifies the process that currently has this id.
+ * `roost job attach PID`: turns a local process into a job. The daemon identifies the process that currently has this id.
  */
 export async function attach(context: CommandContext, pid: number, options: AttachOptions): Promise<void> {
   const { name, ...process } = await requestJson<Attachable>(context, `/processes/${pid}`)

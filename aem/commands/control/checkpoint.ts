@@ -19,7 +19,7 @@ import {
 } from '../../client/index.ts'
 
 /**
- * `roost checkpoint JOB...`: returns once all checkpoints are stored. If one fails, the command fails and the job keeps
+ * `roost job checkpoint JOB...`: returns once all checkpoints are stored. If one fails, the command fails and the job keeps
  * running.
  */
 export async function checkpoint(
@@ -40,7 +40,7 @@ export async function checkpoint(
   context.output.document({ jobs })
 }
 
-/** `roost migrate JOB [--to NODE]`: returns once the checkpoint is stored and the job is leaving its nodes. */
+/** `roost job migrate JOB [--to NODE]`: returns once the checkpoint is stored and the job is leaving its nodes. */
 export async function migrate(
   context: CommandContext,
   name: string,
@@ -55,7 +55,7 @@ export async function migrate(
 }
 
 /**
- * `roost restart JOB [--from CHECKPOINT]`: restarts from a checkpoint. A finished job is resubmitted, and the new id is
+ * `roost job restart JOB [--from CHECKPOINT]`: restarts from a checkpoint. A finished job is resubmitted, and the new id is
  * printed.
  */
 export async function restart(

@@ -1,7 +1,7 @@
 import type { CommandContext } from '../../../overlay/contract/index.ts'
 import { sendJobActionToAll, shortId } from '../../client/index.ts'
 
-/** `roost event JOB NAME [DATA]`: appends an event to the job log, from which the job's programs receive it. */
+/** `roost job event JOB NAME [DATA]`: appends an event to the job log, from which the job's programs receive it. */
 export async function event(
   context: CommandContext,
   job: string,

@@ -4,7 +4,7 @@ import type { AvoidedNodes } from '../../service/index.ts'
 import { fetchNode, requestJson, shortId } from '../../client/index.ts'
 
 /**
- * `roost forgive NODE...`: removes nodes from this machine's blocklist of nodes on which jobs have failed. Without
+ * `roost node forgive NODE...`: removes nodes from this machine's blocklist of nodes on which jobs have failed. Without
  * arguments, prints the blocklist.
  */
 export async function forgive(context: CommandContext, names: readonly string[]): Promise<void> {

@@ -1,7 +1,7 @@
 import type { CommandContext } from '../../../overlay/contract/index.ts'
 import { sendJobActionToAll, shortId } from '../../client/index.ts'
 
-/** `roost hold JOB...`: prevents queued jobs from being scheduled. */
+/** `roost job hold JOB...`: prevents queued jobs from being scheduled. */
 export async function hold(
   context: CommandContext,
   names: readonly string[],
@@ -10,7 +10,7 @@ export async function hold(
   await sendJobActionToAll(context, 'hold', { names, reason, describe: ({ id }) => `${shortId(id)} is held` })
 }
 
-/** Implements `roost release JOB...`. */
+/** Implements `roost job release JOB...`. */
 export async function release(context: CommandContext, names: readonly string[]): Promise<void> {
   await sendJobActionToAll(context, 'release', {
     names,
@@ -18,7 +18,7 @@ export async function release(context: CommandContext, names: readonly string[])
   })
 }
 
-/** Implements `roost requeue JOB...`. */
+/** Implements `roost job requeue JOB...`. */
 export async function requeue(context: CommandContext, names: readonly string[]): Promise<void> {
   await sendJobActionToAll(context, 'requeue', { names, describe: ({ id, reason }) => `${shortId(id)}: ${reason}` })
 }

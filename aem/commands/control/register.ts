@@ -18,7 +18,7 @@ export function registerControl(program: Command, context: CommandContext): void
   program
     .command('hold')
     .description('prevent queued jobs from starting')
-    .addHelpText('after', examples('hold @last'))
+    .addHelpText('after', examples('job hold @last'))
     .argument('<jobs...>', JOB)
     .option('--reason <text>', 'a reason to record in the job log')
     .action(async (jobs: string[], options: { reason?: string }) =>
@@ -27,13 +27,13 @@ export function registerControl(program: Command, context: CommandContext): void
   program
     .command('release')
     .description('allow held jobs to start')
-    .addHelpText('after', examples('release @last'))
+    .addHelpText('after', examples('job release @last'))
     .argument('<jobs...>', JOB)
     .action(async (jobs: string[]) => (await import('./hold.ts')).release(context, jobs))
   program
     .command('suspend')
     .description('suspend running jobs; they keep their memory, and their time limits are paused')
-    .addHelpText('after', examples('suspend @last'))
+    .addHelpText('after', examples('job suspend @last'))
     .argument('<jobs...>', JOB)
     .option('--reason <text>', 'a reason to record in the job log')
     .action(async (jobs: string[], options: { reason?: string }) =>
@@ -42,20 +42,20 @@ export function registerControl(program: Command, context: CommandContext): void
   program
     .command('resume')
     .description('resume suspended jobs')
-    .addHelpText('after', examples('resume @last'))
+    .addHelpText('after', examples('job resume @last'))
     .argument('<jobs...>', JOB)
     .action(async (jobs: string[]) => (await import('./suspend.ts')).resume(context, jobs))
   program
     .command('requeue')
     .description('stop running jobs and queue them again')
     .addHelpText('after', '\nThis uses no retry, and does not wait for a silent machine.')
-    .addHelpText('after', examples('requeue @last'))
+    .addHelpText('after', examples('job requeue @last'))
     .argument('<jobs...>', JOB)
     .action(async (jobs: string[]) => (await import('./hold.ts')).requeue(context, jobs))
   program
     .command('signal')
     .description('send a signal to a running job')
-    .addHelpText('after', examples('signal @last USR1 --unit 0'))
+    .addHelpText('after', examples('job signal @last USR1 --unit 0'))
     .argument('<job>', JOB)
     .argument('<signal>', 'signal name or number, for example USR1, TERM or 10')
     .option('--unit <index>', 'signal only this unit (repeatable)', (value, before: number[] = []) => [
@@ -68,7 +68,7 @@ export function registerControl(program: Command, context: CommandContext): void
   program
     .command('event')
     .description('send a custom event to a job')
-    .addHelpText('after', examples('event @last reload settings.json'))
+    .addHelpText('after', examples('job event @last reload settings.json'))
     .argument('<job>', JOB)
     .argument('<name>', 'event name')
     .argument('[data]', 'text to send with the event')
@@ -78,14 +78,14 @@ export function registerControl(program: Command, context: CommandContext): void
   program
     .command('resize')
     .description('add units to a running job or remove some')
-    .addHelpText('after', examples('resize @last +2'))
+    .addHelpText('after', examples('job resize @last +2'))
     .argument('<job>', JOB)
     .argument('<size>', 'the new number of units (4), or a change (+2, -1)')
     .action(async (job: string, size: string) => (await import('./resize.ts')).resize(context, job, size))
   program
     .command('checkpoint')
     .description('checkpoint running jobs without stopping them')
-    .addHelpText('after', examples('checkpoint @last'))
+    .addHelpText('after', examples('job checkpoint @last'))
     .argument('<jobs...>', JOB)
     .option('--reason <text>', 'a reason to record in the job log')
     .action(async (jobs: string[], options: { reason?: string }) =>
@@ -94,7 +94,7 @@ export function registerControl(program: Command, context: CommandContext): void
   program
     .command('migrate')
     .description('checkpoint a job and resume it on other nodes')
-    .addHelpText('after', examples('migrate @last --to lab-3'))
+    .addHelpText('after', examples('job migrate @last --to lab-3'))
     .argument('<job>', JOB)
     .option('--to <node>', 'prefer this node if it has capacity (name, id or id prefix)')
     .option('--reason <text>', 'a reason to record in the job log')
@@ -104,7 +104,7 @@ export function registerControl(program: Command, context: CommandContext): void
   program
     .command('restart')
     .description('restart a job from a checkpoint; a finished job is resubmitted as a new one')
-    .addHelpText('after', examples('restart @last --from 2'))
+    .addHelpText('after', examples('job restart @last --from 2'))
     .argument('<job>', JOB)
     .option('--from <checkpoint>', 'checkpoint number (default: the latest)', wholeNumber)
     .action(async (job: string, options: { from?: number }) =>
@@ -113,7 +113,7 @@ export function registerControl(program: Command, context: CommandContext): void
   program
     .command('attach')
     .description('manage a local process as a job; it can then be monitored, suspended and cancelled')
-    .addHelpText('after', examples('attach 4711 --name render'))
+    .addHelpText('after', examples('job attach 4711 --name render'))
     .argument('<pid>', 'process id', wholeNumber)
     .option('--name <name>', "job name (default: the program's name)")
     .option('-c, --cores <count>', 'cores to allocate to the process', wholeNumber)
@@ -121,7 +121,7 @@ export function registerControl(program: Command, context: CommandContext): void
   program
     .command('forgive')
     .description('show or clear the node blocklist; nodes are blocked after jobs fail on them')
-    .addHelpText('after', examples('forgive', 'forgive lab-3'))
+    .addHelpText('after', examples('node forgive', 'node forgive lab-3'))
     .argument('[nodes...]', 'node names, ids or id prefixes; omit to print the blocklist')
     .action(async (nodes: string[]) => (await import('./forgive.ts')).forgive(context, nodes))
 }

@@ -4,7 +4,7 @@ import type { Job } from '../../service/index.ts'
 import { sendJobActionToAll, shortId } from '../../client/index.ts'
 
 /**
- * `roost resize JOB COUNT|+N|-N`: records the new size in the job log. Units are added as capacity becomes available.
+ * `roost job resize JOB COUNT|+N|-N`: records the new size in the job log. Units are added as capacity becomes available.
  */
 export async function resize(context: CommandContext, job: string, size: string): Promise<void> {
   await sendJobActionToAll(context, 'resize', { names: [job], ...sizeOf(size), describe })

@@ -2,7 +2,7 @@ import { RoostError } from '../../../overlay/index.ts'
 import type { CommandContext } from '../../../overlay/contract/index.ts'
 import { sendJobActionToAll, shortId, signalNamed } from '../../client/index.ts'
 
-/** `roost signal JOB NAME`: signals all running units, or those selected with `--unit`. */
+/** `roost job signal JOB NAME`: signals all running units, or those selected with `--unit`. */
 export async function signal(
   context: CommandContext,
   name: string,

@@ -1,7 +1,7 @@
 import type { CommandContext } from '../../../overlay/contract/index.ts'
 import { fetchPause, sendJobActionToAll, shortId } from '../../client/index.ts'
 
-/** `roost suspend JOB...`: pauses running jobs. They keep their memory. */
+/** `roost job suspend JOB...`: pauses running jobs. They keep their memory. */
 export async function suspend(
   context: CommandContext,
   names: readonly string[],
@@ -10,7 +10,7 @@ export async function suspend(
   await sendJobActionToAll(context, 'suspend', { names, reason, describe: ({ id }) => `${shortId(id)} is suspended` })
 }
 
-/** Implements `roost resume JOB...`. */
+/** Implements `roost job resume JOB...`. */
 export async function resume(context: CommandContext, names: readonly string[]): Promise<void> {
   await sendJobActionToAll(context, 'resume', {
     names,

@@ -62,8 +62,8 @@ function registerSubmit(program: Command, context: CommandContext): void {
 function registerJob(program: Command, context: CommandContext): void {
   const job = program
     .command('job')
-    .description('update jobs and convert job files')
-    .addHelpText('after', examples('job update @last --time 12h', 'job convert job.jdl --to yaml'))
+    .description('hold, suspend, change or checkpoint jobs')
+    .addHelpText('after', examples('job hold @last', 'job update @last --time 12h', 'job convert job.jdl --to yaml'))
   registerUpdate(job, context)
   job
     .command('convert')

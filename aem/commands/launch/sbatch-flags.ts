@@ -16,7 +16,7 @@ const FOR_ANY_JOB = {
   '-d, --dependency <list>': 'wait for other jobs, for example afterok:JOB, aftercorr:JOB or singleton',
   '-b, --begin <time>': 'earliest start, for example 16:00 or now+1hour',
   '--deadline <time>': 'do not start unless the time limit ends by then',
-  '-H, --hold': 'wait for `roost release`',
+  '-H, --hold': 'wait for `roost job release`',
   '--parsable': "print the job's number, which is its SLURM_JOB_ID, instead of its id",
   '--wrap <command>': 'submit a shell command as a Slurm script, without a file',
 }

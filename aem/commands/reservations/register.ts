@@ -33,6 +33,7 @@ export function registerReservations(program: Command, context: CommandContext):
     .action(async (options: ReserveOptions) => (await import('./reserve.ts')).createReservation(context, options))
   reserve
     .command('ls')
+    .alias('list')
     .description("list all users' reservations")
     .addHelpText('after', examples('reserve ls --all'))
     .option('-a, --all', 'include reservations that have ended')
@@ -56,6 +57,7 @@ export function registerReservations(program: Command, context: CommandContext):
     )
   reserve
     .command('cancel')
+    .aliases(['rm', 'remove'])
     .description('cancel reservations and the jobs running in them')
     .addHelpText('after', examples('reserve cancel class'))
     .argument('<reservations...>', RESERVATION)

@@ -15,7 +15,7 @@ export interface EventsOptions {
   readonly exec?: string
 }
 
-/** `roost events JOB`: prints one line per event. With `--json`, each line is the event as recorded in the job log. */
+/** `roost job events JOB`: prints one line per event. With `--json`, each line is the event as recorded in the job log. */
 export async function events(context: CommandContext, job: string, options: EventsOptions): Promise<void> {
   const { follow, from, name, exec } = options
   if (!(from >= 1)) throw new RoostError('USAGE', '--from must be a whole number of at least 1')

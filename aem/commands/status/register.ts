@@ -67,7 +67,7 @@ export function registerStatus(program: Command, context: CommandContext): void 
   program
     .command('events')
     .description("print a job's events")
-    .addHelpText('after', examples('events -f @last'))
+    .addHelpText('after', examples('job events -f @last'))
     .argument('<job>', JOB)
     .option('-f, --follow', 'stream events until the job ends')
     .option('--from <number>', 'the first event to print', wholeNumber, 1)

@@ -60,7 +60,7 @@ export async function show(
 
 async function fetchDetails(context: CommandContext, name: string): Promise<JobDetails> {
   const job = await showJob(context, name)
-  // An array has too many events to show here; `roost events` prints them.
+  // An array has too many events to show here; `roost job events` prints them.
   const events = job.array ? [] : await allEvents(context, job.id)
   // A matched job may still be waiting on one of its nodes.
   const why =

@@ -28,7 +28,7 @@ export class LocalFiles {
     const real = realPathOf(resolve(path))
     if (!this.roots.some((root) => isWithin(real, root)))
       throw new RoostError('DENIED', `${path} is outside the directories that this server may use`, {
-        hint: 'name its directory, and that of any link target, with `roost tes serve --allow DIR`',
+        hint: 'name its directory, and that of any link target, with `roost serve tes --allow DIR`',
       })
     for (let above = real; above !== '/'; above = dirname(above))
       if (above === this.#stateDirectory || isPrivate(above))

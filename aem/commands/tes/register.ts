@@ -2,15 +2,19 @@ import type { Command } from 'commander'
 import type { CommandContext } from '../../../overlay/contract/index.ts'
 import type { ServeOptions } from './serve.ts'
 
-const EXAMPLES = '\nExamples:\n  roost tes serve\n  roost tes serve --allow ~/workflows --allow /data --port 8000'
+const EXAMPLES = '\nExamples:\n  roost serve tes\n  roost serve tes --allow ~/workflows --allow /data --port 8000'
 
 export function registerTes(program: Command, context: CommandContext): void {
-  program
-    .command('tes')
-    .description('serve the GA4GH Task Execution Service API to workflow engines')
-    .addHelpText('after', EXAMPLES)
-    .command('serve')
-    .description('accept TES 1.1 tasks and run them as your jobs, until interrupted')
+  const serve = async (): Promise<void> => (await import('./serve.ts')).serveTes(context, tes.opts<ServeOptions>())
+  const tes: Command = withServerOptions(program.command('tes'))
+    .description('serve the GA4GH Task Execution Service API to workflow engines; tasks run as your jobs')
+    // Without the word `serve`, the command line does not ask for a server.
+    .action(() => (program.args[0] === 'tes' ? tes.help({ error: true }) : serve()))
+  withServerOptions(tes.command('serve', { hidden: true })).action(serve)
+}
+
+function withServerOptions(command: Command): Command {
+  return command
     .option(
       '--allow <directory>',
       'let tasks read and write local files below it (repeatable; default: the current directory)',
@@ -22,5 +26,4 @@ export function registerTes(program: Command, context: CommandContext): void {
     .option('--tls-key <file>', 'private key in PEM')
     .option('--state <directory>', "where to keep the tasks and the token (default: roost's state directory)")
     .addHelpText('after', EXAMPLES)
-    .action(async (options: ServeOptions) => (await import('./serve.ts')).serveTes(context, options))
 }

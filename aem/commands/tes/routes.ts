@@ -138,7 +138,7 @@ function requireToken(authorization: string, token: string): void {
       : value
   if (!timingSafeEqual(hash('sha256', given, 'buffer'), hash('sha256', token, 'buffer')))
     throw new RoostError('LOGIN_REQUIRED', 'the token is missing or wrong', {
-      hint: '`roost tes serve` names its file; send it as a bearer token or a password',
+      hint: '`roost serve tes` names its file; send it as a bearer token or a password',
     })
 }
 

@@ -44,7 +44,7 @@ export class TaskStore {
     } catch (cause) {
       const hint = 'to start a separate server, pass another directory with --state'
       if ((cause as { errcode?: number }).errcode === SQLITE_BUSY)
-        throw new RoostError('CONFLICT', `another \`roost tes serve\` is using ${directory}`, { hint })
+        throw new RoostError('CONFLICT', `another \`roost serve tes\` is using ${directory}`, { hint })
       throw new RoostError('STORE_FAILED', `cannot open ${file}: ${(cause as Error).message}`, { cause, hint })
     }
   }

@@ -127,7 +127,7 @@ function reportUnused(origin: Origin, draft: Draft): void {
   const name = origin.name.toLowerCase()
   const guess = nearest(name, COMMON)
   if (REFUSED.test(name)) draft.report(draft.unsupported(origin, 'this command is not supported'))
-  else if (name === 'log') draft.note(origin, 'no event log is written; use `roost events`')
+  else if (name === 'log') draft.note(origin, 'no event log is written; use `roost job events`')
   else if (!IMPLIED.test(name))
     draft.note(origin, guess && guess !== name ? `ignored; did you mean \`${guess}\`?` : 'ignored')
 }

@@ -39,7 +39,7 @@ export function nextCheckpoint(view: JobView, { reason, ...request }: Checkpoint
   if (making === undefined) return checkpointing(view, { reason, ...request })
   if (request.sequel === undefined || making.sequel === 'elsewhere') return undefined
   throw new RoostError('CONFLICT', `checkpoint ${lastNumber} of job ${view.id} is in progress`, {
-    hint: 'try again when it has finished; watch it with `roost events -f JOB`',
+    hint: 'try again when it has finished; watch it with `roost job events -f JOB`',
   })
 }
 
@@ -74,7 +74,7 @@ export function restarted(view: JobView, checkpoint: number | undefined): JobEve
       numbers.length === 0
         ? `job ${view.id} has no checkpoint yet`
         : `job ${view.id} has no checkpoint ${chosen}; available: ${numbers.join(', ')}`,
-      { hint: 'create one with `roost checkpoint JOB`' },
+      { hint: 'create one with `roost job checkpoint JOB`' },
     )
   const reason = `the owner requested a restart from checkpoint ${chosen}`
   return { type: 'retrying', attempt: view.attempt, cause: 'checkpoint', reason, checkpoint: chosen }

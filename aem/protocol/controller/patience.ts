@@ -58,7 +58,9 @@ export function describeWait({ id, description }: JobView, name: string, sinceMs
   const plan = [
     `the job stays frozen there until ${utcText(sinceMs + loseAfterMs)} at most`,
     moveAfterMs < loseAfterMs && `it moves from ${utcText(sinceMs + moveAfterMs)} if another node can take it`,
-    description.retries.nodeLoss > 0 ? `\`roost requeue ${id}\` moves it now` : `\`roost cancel ${id}\` ends it now`,
+    description.retries.nodeLoss > 0
+      ? `\`roost job requeue ${id}\` moves it now`
+      : `\`roost cancel ${id}\` ends it now`,
   ]
   return shorten([waiting, ...plan.filter(Boolean)].join('; '))
 }

@@ -37,6 +37,6 @@ export function readAttached(job: FieldReader): AttachedProcess | undefined {
   const begun = table.text('begun', BEGUN_CHARS_MAX)
   table.refuseOthers({})
   if (pid === undefined || begun === undefined)
-    throw malformedJob(['attach'], 'expected `{ pid, begun }`; `roost attach PID` fills in both')
+    throw malformedJob(['attach'], 'expected `{ pid, begun }`; `roost job attach PID` fills in both')
   return { pid, begun }
 }

@@ -88,6 +88,6 @@ function readPast(text: string | undefined): PastCheckpoint | undefined {
   if (isJobId(job) && Number(number) > 0) return { job, checkpoint: Number(number) }
   throw malformedJob(
     ['checkpoint', 'from'],
-    'expected a full job id and a checkpoint number, as in `ID/3`; `roost restart` fills in both',
+    'expected a full job id and a checkpoint number, as in `ID/3`; `roost job restart` fills in both',
   )
 }

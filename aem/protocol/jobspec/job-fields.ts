@@ -119,7 +119,7 @@ export const JOB_FIELDS = {
     file: {
       attach: doc(
         table({ pid: count(PROCESSES_MAX), begun: verbatim }, 'pid', 'begun'),
-        'Adopt a running process. `roost attach` sets this field.',
+        'Adopt a running process. `roost job attach` sets this field.',
       ),
     },
     read: readAttached,

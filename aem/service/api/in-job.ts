@@ -34,6 +34,6 @@ export class InJobApi {
 export function jobOf({ job }: Caller): JobCaller {
   if (job) return job
   throw new RoostError('DENIED', 'this route is only available inside a job', {
-    hint: 'outside a job, use `roost event`, `roost events -f` or `roost resize`',
+    hint: 'outside a job, use `roost job event`, `roost job events -f` or `roost job resize`',
   })
 }

@@ -28,7 +28,7 @@ export class LocalUnitApi {
     await this.#dependencies.sessions.write(session, input)
   }
 
-  /** Describes a local process for `roost attach`. Requests from peers are denied. */
+  /** Describes a local process for `roost job attach`. Requests from peers are denied. */
   attachable(pid: number, { caller }: ApiRequest): Attachable {
     if (caller.via === 'peer') throw new RoostError('DENIED', 'a process can only be attached from its own machine')
     return this.#dependencies.launcher.attachable(pid)

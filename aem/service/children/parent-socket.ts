@@ -50,7 +50,7 @@ export class ParentSocket {
       return Response.json({ members: [{ id: order.owner, name: trust.members?.get(order.owner)?.name ?? '' }] })
     if (/^\/jobs(\/|$)/.test(pathname))
       throw new RoostError('DENIED', '/v1/jobs is not served on $ROOST_SOCKET', {
-        hint: 'run `eval "$(roost api env)"` in the job, and use $ROOST_API_SOCKET',
+        hint: 'run `eval "$(roost serve api env)"` in the job, and use $ROOST_API_SOCKET',
       })
     return undefined
   }

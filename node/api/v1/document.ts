@@ -64,7 +64,7 @@ export function plainDocument(
         token: {
           type: 'http',
           scheme: 'bearer',
-          description: 'From `roost api token create`. A Unix socket needs none.',
+          description: 'From `roost serve api token create`. A Unix socket needs none.',
         },
       },
     },

@@ -7,7 +7,7 @@ import type { Session } from '../session.ts'
 
 const NAME = /^\w[\w.-]{0,39}$/
 
-/** `roost api token create`: prints the variables with which the SDKs use the new token. */
+/** `roost serve api token create`: prints the variables with which the SDKs use the new token. */
 export async function createToken(
   session: Session,
   _args: readonly string[],
@@ -42,11 +42,11 @@ export async function createToken(
     )
 }
 
-/** `roost api token ls`. */
+/** `roost serve api token ls`. */
 export async function listTokens(session: Session): Promise<void> {
   const { tokens } = await get<{ tokens: ApiToken[] }>(session, '/node/tokens')
   session.output.document({ tokens })
-  if (tokens.length === 0) return session.output.progress('no tokens; create one with `roost api token create`')
+  if (tokens.length === 0) return session.output.progress('no tokens; create one with `roost serve api token create`')
   const rows = tokens.map(({ id, name = '-', scopes, createdAtMs, expiresAtMs }) => ({
     id,
     name,
@@ -57,11 +57,11 @@ export async function listTokens(session: Session): Promise<void> {
   session.output.table(rows, ['id', 'name', 'scopes', 'created', 'expires'])
 }
 
-/** `roost api token revoke ID`. */
+/** `roost serve api token revoke ID`. */
 export async function revokeToken(session: Session, [id = '']: readonly string[]): Promise<void> {
   // A secret is longer, and must not reach the audit log.
   if (!NAME.test(id))
-    throw new RoostError('USAGE', 'expected the id or name of a token', { hint: 'see `roost api token ls`' })
+    throw new RoostError('USAGE', 'expected the id or name of a token', { hint: 'see `roost serve api token ls`' })
   const token = await send<ApiToken>(session, 'DELETE', `/node/tokens/${id}`)
   session.output.document(token)
   session.output.line(`revoked token ${token.name ?? token.id}`)

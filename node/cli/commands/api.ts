@@ -17,7 +17,7 @@ import type { Flags } from '../action.ts'
 import { get } from '../request.ts'
 import { type Session, isInParentJob, jobStateDir } from '../session.ts'
 
-/** `roost api env`: prints where the plain API is. For a guest or a job, it first starts the process that serves it. */
+/** `roost serve api env`: prints where the plain API is. For a guest or a job, it first starts the process that serves it. */
 export async function apiEnv(session: Session): Promise<void> {
   const dataDir = await directoryOf(session)
   const endpoint = await (isInJob(session) || chosenDaemonIn(dataDir) ? processEndpoint : ownEndpoint)(session, dataDir)
@@ -26,7 +26,7 @@ export async function apiEnv(session: Session): Promise<void> {
     session.output.line(`export ROOST_API_${name.toUpperCase()}='${endpoint[name].replaceAll("'", "'\\''")}'`)
 }
 
-/** `roost api stop`. */
+/** `roost serve api stop`. */
 export async function apiStop(session: Session): Promise<void> {
   if (!isInJob(session)) requireGuest((await session.location()).dataDir)
   const wasRunning = (await askProcess(session, 'DELETE')) !== undefined
@@ -34,7 +34,7 @@ export async function apiStop(session: Session): Promise<void> {
   session.output.line(wasRunning ? 'stopped the API process' : 'the API process is not running')
 }
 
-/** `roost api serve`: serves a guest until they leave, or the parent daemon until it disconnects. */
+/** `roost serve api serve`: serves a guest until they leave, or the parent daemon until it disconnects. */
 export async function apiServe(session: Session, _args: readonly string[], { forDaemon }: Flags): Promise<void> {
   if (isInJob(session)) return serveJob(session)
   const { host, stateDir } = session
@@ -154,6 +154,6 @@ async function askProcess(session: Session, method: string): Promise<ApiEndpoint
 function requireGuest(dataDir: string): void {
   if (chosenDaemonIn(dataDir)) return
   throw new RoostError('USAGE', 'only a guest of a shared daemon has an API process', {
-    hint: 'your own daemon serves the API while it runs; see `roost api env`',
+    hint: 'your own daemon serves the API while it runs; see `roost serve api env`',
   })
 }

@@ -15,7 +15,7 @@ import type { Session } from '../session.ts'
 import { join } from './join.ts'
 import { ownDaemonStatus } from './own-daemon.ts'
 
-/** Implements `roost backup`. */
+/** Implements `roost node backup`. */
 export async function backup(session: Session, [destination = '.']: readonly string[], flags: Flags): Promise<void> {
   if (destination === '-' || destination === '')
     throw new RoostError('USAGE', 'a backup needs a file, so that it can be verified', {
@@ -30,7 +30,7 @@ export async function backup(session: Session, [destination = '.']: readonly str
   session.output.progress('the file holds private keys and is not encrypted; keep it safe, away from this machine')
 }
 
-/** Implements `roost restore`. */
+/** Implements `roost node restore`. */
 export async function restore(session: Session, [file]: readonly string[], flags: Flags): Promise<void> {
   const { output, signal } = session
   if ((file === undefined) !== (flags['inPlace'] === true))

@@ -1,5 +1,6 @@
 import type { Command } from 'commander'
 import { RoostError } from '../../../overlay/index.ts'
+import { documentedChildren } from '../command-tree.ts'
 import { addAllPluginCommands } from '../plugin-commands.ts'
 import type { Flags } from '../action.ts'
 import type { Session } from '../session.ts'
@@ -37,13 +38,13 @@ function collect(command: Command, path: readonly string[]): Completions[] {
   const own: Completions = {
     path,
     commands: [
-      ...command.commands.map((child) => ({ name: child.name(), about: child.description() })),
+      ...documentedChildren(command).map((child) => ({ name: child.name(), about: child.description() })),
       ...(path.length === 0 ? [{ name: 'help', about: 'show help for a command' }] : []),
       ...command.registeredArguments.flatMap((argument) => WORDS_OF_ARGUMENTS[argument.name()] ?? []),
     ],
-    flags: [...new Set([...command.options.flatMap((option) => option.long ?? []), ...globals])],
+    flags: [...new Set([...command.options.flatMap(({ hidden, long }) => (hidden ? [] : (long ?? []))), ...globals])],
   }
-  return [own, ...command.commands.flatMap((child) => collect(child, [...path, child.name()]))]
+  return [own, ...documentedChildren(command).flatMap((child) => collect(child, [...path, child.name()]))]
 }
 
 const LAST = { name: '@last', about: 'the most recently submitted job' }

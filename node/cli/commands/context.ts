@@ -77,7 +77,7 @@ export async function rename({ host, output }: Session, [given = '', name = '']:
   output.line(`renamed context ${oldName} to ${name}`)
 }
 
-/** `roost context remove`: keeps the data directory, which may hold the last copy of a file or of a grid's keys. */
+/** `roost context rm`: keeps the data directory, which may hold the last copy of a file or of a grid's keys. */
 export async function remove(session: Session, [given = '']: readonly string[]): Promise<void> {
   const { host, output } = session
   const { name, id } = requireContext(given, host.env)

@@ -5,7 +5,7 @@ import { checkExpression } from '../expression.ts'
 import type { Session } from '../session.ts'
 import { plainValue } from '../value-json.ts'
 
-/** `roost expr EXPR`: prints the value, or `{ value, type }` with `--json`. An error value also has a reason. */
+/** `roost dev expr EXPR`: prints the value, or `{ value, type }` with `--json`. An error value also has a reason. */
 export async function evaluateExpression({ output }: Session, [text]: readonly string[], flags: Flags): Promise<void> {
   const expression = checkExpression(text!)
   const my = typeof flags['ad'] === 'string' ? await readAdFile(flags['ad']) : undefined

@@ -93,6 +93,6 @@ async function depart(session: Session, warnings: readonly string[]): Promise<vo
       'warning',
     )
   const { context } = await session.settings()
-  if (context) session.output.progress(`remove its context with \`roost context remove ${context}\``)
+  if (context) session.output.progress(`remove its context with \`roost context rm ${context}\``)
   else session.output.progress('join a grid with `roost join TICKET`, or create one with `roost up`')
 }

@@ -9,7 +9,7 @@ import type { Session } from '../session.ts'
 /** The most nodes that are probed without being named. Each takes about 6 s. */
 const UNNAMED_COUNT_MAX = 16
 
-/** Implements `roost net links`. If a probe fails, it still tries the other nodes, and then exits with that status. */
+/** Implements `roost node net links`. If a probe fails, it still tries the other nodes, and then exits with that status. */
 export async function showLinks(session: Session, names: readonly string[], flags: Flags): Promise<void> {
   const { output } = session
   const queries = names.length === 0 ? [''] : names.map((name) => `?node=${encodeURIComponent(name)}`)
@@ -18,14 +18,14 @@ export async function showLinks(session: Session, names: readonly string[], flag
     links.push(...(await get<{ links: NetLink[] }>(session, `/net/links${query}`)).links)
   if (flags['probe'] && names.length === 0 && links.length > UNNAMED_COUNT_MAX)
     throw new RoostError('USAGE', `probing all ${links.length} links would load the network for minutes`, {
-      hint: 'name the nodes: `roost net links --probe NODE...`',
+      hint: 'name the nodes: `roost node net links --probe NODE...`',
     })
   const status = flags['probe'] ? await probeAll(session, links) : 0
   output.document({ links })
   if (links.length === 0) return output.progress('this grid has no other node')
   output.table(links.map(rowOf), ['node', 'state', 'round trip', 'send', 'receive', 'measured'])
   if (!flags['probe'] && links.some((link) => !link.send || !link.receive))
-    output.progress('rates are learned from large transfers; `roost net links --probe NODE` measures them now')
+    output.progress('rates are learned from large transfers; `roost node net links --probe NODE` measures them now')
   if (status !== 0) throw new QuietExit(status)
 }
 

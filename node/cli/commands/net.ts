@@ -6,7 +6,7 @@ import { QuietExit } from '../failure.ts'
 import type { Session } from '../session.ts'
 import { send } from '../request.ts'
 
-/** `roost net check`: asks peers to dial this node. Exits with the unreachable status if the node is cut off. */
+/** `roost node net check`: asks peers to dial this node. Exits with the unreachable status if the node is cut off. */
 export async function checkNet(session: Session): Promise<void> {
   const { output } = session
   const response = await session.fetch('/net/check', { method: 'POST' })
@@ -36,7 +36,7 @@ export async function checkNet(session: Session): Promise<void> {
   if (report.state === 'cut-off') throw new QuietExit(EXIT.unreachable)
 }
 
-/** Implements `roost net connect`. */
+/** Implements `roost node net connect`. */
 export async function connectNet(session: Session, [address]: readonly string[]): Promise<void> {
   const node = await send<NetConnection>(session, 'POST', '/net/connect', { address })
   session.output.document(node)

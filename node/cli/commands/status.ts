@@ -25,10 +25,10 @@ export async function status(session: Session): Promise<void> {
   output.line(`nodes    ${counts.join(', ')}${away.length > 0 ? `, ${away.length} away` : ''}`)
   for (const { name, lastSeenAtMs } of away.slice(0, AWAY_SHOWN_MAX))
     output.line(`away     ${printableLine(name)}, last seen ${timeText(lastSeenAtMs)}`)
-  output.line(`reach    ${report.reach}${report.reach === 'cut-off' ? '; run `roost net check` for advice' : ''}`)
+  output.line(`reach    ${report.reach}${report.reach === 'cut-off' ? '; run `roost node net check` for advice' : ''}`)
   if (report.unreachedPeers)
     output.line(
-      `warning  cannot reach any other node (${report.unreachedPeers.join(', ')}); if they have moved, run \`roost net connect HOST[:PORT]\``,
+      `warning  cannot reach any other node (${report.unreachedPeers.join(', ')}); if they have moved, run \`roost node net connect HOST[:PORT]\``,
     )
   if (report.isClient) output.line(`gateway  ${report.gateway ?? 'none: this client is offline'}`)
   else printAddresses(output, report.addresses, 9)

@@ -2,7 +2,7 @@ import { Option, type Command } from 'commander'
 import type { Action } from '../action.ts'
 import { actions } from '../commands/index.ts'
 
-/** Declares `roost backup`, `roost restore` and `roost node reset-identity`. */
+/** Declares `roost node backup`, `roost node restore` and `roost node reset-identity`. */
 export function addBackupCommands(
   { program, node }: { readonly program: Command; readonly node: Command },
   lazily: (load: () => Promise<Action>) => (...given: unknown[]) => Promise<void>,
@@ -11,7 +11,7 @@ export function addBackupCommands(
   program
     .command('backup')
     .description("save this node's identity and state, and your keys, while it runs")
-    .addHelpText('after', examples('backup lab-1.tar.gz', 'backup /mnt/backups --skip-files'))
+    .addHelpText('after', examples('node backup lab-1.tar.gz', 'node backup /mnt/backups --skip-files'))
     .argument('[file]', 'the file to write, or a directory for a dated file', '.')
     .option('--skip-files', "leave out the volumes' file data, for a grid with copies on other nodes")
     .option('--user-only', 'save only your keys and configuration')
@@ -22,9 +22,13 @@ export function addBackupCommands(
     .description('restore a node, or your keys, from a backup')
     .addHelpText(
       'after',
-      examples('restore lab-1.tar.gz', 'restore lab-1.tar.gz --user-only', 'restore lab-1.tar.gz --check'),
+      examples(
+        'node restore lab-1.tar.gz',
+        'node restore lab-1.tar.gz --user-only',
+        'node restore lab-1.tar.gz --check',
+      ),
     )
-    .argument('[file]', 'a file written by `roost backup`')
+    .argument('[file]', 'a file written by `roost node backup`')
     .option('--check', 'verify and describe the backup, and change nothing')
     .option('--user-only', 'restore only your keys and configuration; the daemon may be running')
     .option('-f, --force', 'set an existing node or user key aside')

@@ -13,12 +13,12 @@ export function addContextCommands(
   const context = program
     .command('context')
     .description('switch between the grids that this machine is in')
-    .addHelpText('after', examples('context list', 'context use lab'))
+    .addHelpText('after', examples('context ls', 'context use lab'))
   context
-    .command('list')
-    .alias('ls')
+    .command('ls')
+    .alias('list')
     .description('list contexts with their grids and daemons')
-    .addHelpText('after', examples('context list'))
+    .addHelpText('after', examples('context ls'))
     .action(run('list'))
   context
     .command('current')
@@ -39,10 +39,10 @@ export function addContextCommands(
     .argument('<new-name>')
     .action(run('rename'))
   context
-    .command('remove')
-    .alias('rm')
+    .command('rm')
+    .alias('remove')
     .description('remove a context that has left its grid')
-    .addHelpText('after', examples('context remove lab'))
+    .addHelpText('after', examples('context rm lab'))
     .argument('<name>')
     .action(run('remove'))
 }

@@ -2,7 +2,7 @@ import { Option, type Command } from 'commander'
 import type { Action } from '../action.ts'
 import { actions } from '../commands/index.ts'
 
-/** Declares `roost find` and `roost attributes`. */
+/** Declares `roost find` and `roost node attributes`. */
 export function addFindCommands(
   program: Command,
   lazily: (load: () => Promise<Action>) => (...given: unknown[]) => Promise<void>,
@@ -27,7 +27,11 @@ export function addFindCommands(
     .option('--memory <size>', 'at least this much memory, such as 16GiB')
     .option('--gpus <count>', 'at least this many GPUs, such as 2 or a100:2')
     .option('--software <names>', 'all of these programs, such as python3,gcc/12 (repeatable)', append)
-    .option('--columns <attributes>', 'show these attributes, such as Site,FreeCores (see `roost attributes`)', append)
+    .option(
+      '--columns <attributes>',
+      'show these attributes, such as Site,FreeCores (see `roost node attributes`)',
+      append,
+    )
     .addOption(
       new Option('--summary <attribute>', "show this attribute's distribution over all matches").conflicts([
         'watch',
@@ -69,7 +73,7 @@ export function addFindCommands(
   program
     .command('attributes')
     .description('list the attributes that machines can be searched by')
-    .addHelpText('after', examples('attributes', 'attributes gpu'))
+    .addHelpText('after', examples('node attributes', 'node attributes gpu'))
     .argument('[text]', 'only the attributes with this in their name')
     .action(lazily(actions.listAttributes))
 }

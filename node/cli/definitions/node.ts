@@ -131,6 +131,7 @@ function addRecoveryCommands(
     .action(lazily(actions.recover))
   node
     .command('rm')
+    .alias('remove')
     .description('move the replicas off a machine, alive or dead, and remove it for good (admins only)')
     .addHelpText('after', examples('node rm lab-2 --dry-run', 'node rm lab-2'))
     .argument('<node>', 'node name, id or id prefix')

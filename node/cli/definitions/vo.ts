@@ -75,6 +75,7 @@ export function addMembershipCommands(
     .addHelpText('after', examples('vo tickets --all'))
     .option('--all', 'include used, expired and cancelled tickets')
     .command('cancel')
+    .aliases(['rm', 'remove'])
     .description('cancel a ticket; machines that have used it stay in the grid')
     .addHelpText('after', examples('vo tickets cancel 3f9a1c0b7d2e4a65'))
     .argument('<id>', 'the id shown by `roost vo tickets`, or the ticket itself')

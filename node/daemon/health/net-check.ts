@@ -15,7 +15,7 @@ export interface NetCheckDependencies {
   readonly client?: ClientDiscovery | undefined
 }
 
-/** Tests the peer port, the announced URLs and the plugins' own connections, for `roost net check`. */
+/** Tests the peer port, the announced URLs and the plugins' own connections, for `roost node net check`. */
 export async function checkNetwork(parts: NetCheckDependencies & { readonly plugins: PluginHost }): Promise<NetCheck> {
   const { network, plugins, reconnection } = parts
   const [reach, urls, ...ofPlugins] = await Promise.all([
@@ -113,7 +113,7 @@ function describeState(
       return isLost
         ? {
             detail: 'no other node is connected',
-            hint: "check this machine's network and its outbound firewall rules; if the other nodes have moved, run `roost net connect HOST[:PORT]`",
+            hint: "check this machine's network and its outbound firewall rules; if the other nodes have moved, run `roost node net connect HOST[:PORT]`",
           }
         : {
             detail: 'other nodes cannot dial this node, and no relay is available',

@@ -70,7 +70,7 @@ export async function issueWithDeputies(
     'ADDRESS_UNAVAILABLE',
     'cannot create a ticket: this node has no address, and reaches no node that has',
     {
-      hint: 'see `roost nodes`; or set `listen` or `announce`, then run `roost net check`',
+      hint: 'see `roost nodes`; or set `listen` or `announce`, then run `roost node net check`',
     },
   )
 }

@@ -9,7 +9,7 @@ import type { AddressBook } from '../membership/index.ts'
 import type { DaemonOptions } from '../options.ts'
 
 export const RECONNECT_HINT =
-  "check that they are up and that this machine's network works; if their addresses have changed, run `roost net connect HOST[:PORT]`"
+  "check that they are up and that this machine's network works; if their addresses have changed, run `roost node net connect HOST[:PORT]`"
 
 const CHECK_MS = 5_000
 /** The number of checks in a row without a peer before the first warning, and between warnings (one hour). */

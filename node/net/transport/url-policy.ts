@@ -26,7 +26,7 @@ export class UrlPolicy {
   refusal(url: string, host: string = new URL(url).hostname.replace(/[[\]]/g, '')): Error | undefined {
     const scope = /(^|\.)localhost\.?$/.test(host) ? 'loopback' : localScopeOf(host)
     if (scope === undefined || this.#trusted.has(url) || (scope === 'loopback' && this.#isOnLoopback)) return undefined
-    return new Error(`${host} is a ${scope} address; to use this URL, run \`roost net connect ${url}\``)
+    return new Error(`${host} is a ${scope} address; to use this URL, run \`roost node net connect ${url}\``)
   }
 
   /** Returns a resolver for the socket itself, so that a name cannot change between the check and the connection. */

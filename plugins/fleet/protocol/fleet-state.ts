@@ -230,6 +230,6 @@ export class FleetState {
 
 function overtaken(): RoostError {
   return new RoostError('CONFLICT', 'another request has changed the fleet in the meantime', {
-    hint: 'check `roost fleet history` and `roost fleet rollout list`, and try again',
+    hint: 'check `roost fleet history` and `roost fleet rollout ls`, and try again',
   })
 }

@@ -55,7 +55,7 @@ export class ScrapeEndpoint {
       path: parts.file,
       parse: (value) => storedSchema.parse(value),
       version: 1,
-      onDamage: { type: 'refuse', remedy: 'run `roost prometheus on`' },
+      onDamage: { type: 'refuse', remedy: 'run `roost serve prometheus on`' },
     })
   }
 
@@ -68,7 +68,7 @@ export class ScrapeEndpoint {
 
   checks(): PluginCheck[] {
     const { endpoint, problem } = this.report()
-    const hint = 'run `roost prometheus on`, with other flags if necessary, or `roost prometheus off`'
+    const hint = 'run `roost serve prometheus on`, with other flags if necessary, or `roost serve prometheus off`'
     if (problem) return [{ name: 'prometheus', state: 'warning', detail: `not listening: ${problem}`, hint }]
     return endpoint ? [{ name: 'prometheus', state: 'ok', detail: `serving ${endpoint.url}` }] : []
   }
@@ -78,7 +78,7 @@ export class ScrapeEndpoint {
     return this.#mutex.run(async () => {
       if (this.#isNewer)
         throw new RoostError('CONFLICT', `${this.#parts.file} is from a newer version of roost`, {
-          hint: 'upgrade roost, or discard that endpoint and its token with `roost prometheus off`',
+          hint: 'upgrade roost, or discard that endpoint and its token with `roost serve prometheus off`',
         })
       const listener = given ?? this.#stored?.listener ?? listenerSchema.parse({})
       const token = (!rotate && this.#stored?.token) || randomBytes(32).toString('hex')
@@ -155,7 +155,7 @@ export class ScrapeEndpoint {
     const digest = (text = ''): Buffer => hash('sha256', text, 'buffer')
     const given = /^Bearer (.+)$/i.exec(headers.authorization ?? '')?.[1]
     if (!this.#stored || !timingSafeEqual(digest(given), digest(this.#stored.token)))
-      return reply(401, 'send `Authorization: Bearer TOKEN`; `roost prometheus` prints the token\n', {
+      return reply(401, 'send `Authorization: Bearer TOKEN`; `roost serve prometheus` prints the token\n', {
         'www-authenticate': 'Bearer',
       })
     if (url.split('?')[0] !== '/metrics') return reply(404, 'this port serves only /metrics\n')

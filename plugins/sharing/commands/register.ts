@@ -29,7 +29,7 @@ export const commands: CommandModule = {
       context,
     )
     registerSpaces(
-      declare(program, 'space', 'manage the spaces that hold topics and shared objects', 'create lab', 'ls'),
+      declare(program, 'space', 'share messages and objects between programs', 'create lab', 'ls'),
       context,
     )
   },
@@ -73,10 +73,12 @@ function registerObjects(object: Command, context: CommandContext): void {
     .option(...IF_VERSION)
     .action(putObject.bind(undefined, context))
   inSpace(object, 'rm', 'delete an object', 'best', 'leader --if-version 12')
+    .alias('remove')
     .argument('<key>', 'object key')
     .option(...IF_VERSION)
     .action(removeObject.bind(undefined, context))
   inSpace(object, 'ls', 'list objects', '', 'workers/')
+    .alias('list')
     .argument('[prefix]', 'list only the keys that start with this')
     .action(listObjects.bind(undefined, context))
   inSpace(object, 'renew', "restart an object's lifetime, keeping its version", 'leader --ttl 30s --if-version 12')
@@ -104,19 +106,22 @@ function registerSpaces(space: Command, context: CommandContext): void {
     .option('--others <access>', `${OTHERS} (default: none)`)
     .option('--force', 'create it even if machines that are down may have it; for admins')
     .action(createSpace.bind(undefined, context))
-  declare(space, 'ls', 'list the spaces', '').action(() => listSpaces(context))
+  declare(space, 'ls', 'list the spaces', '')
+    .alias('list')
+    .action(() => listSpaces(context))
   declare(space, 'set', 'set who may use a space', 'lab --others write')
     .argument('<name>', 'space name')
     .requiredOption('--others <access>', OTHERS)
     .action(configureSpace.bind(undefined, context))
   declare(space, 'rm', 'remove a space and its messages', 'lab --force')
+    .alias('remove')
     .argument('<name>', 'space name')
     .option('--force', 'also delete its objects')
     .action(removeSpace.bind(undefined, context))
 }
 
 function declare(parent: Command, name: string, description: string, ...examples: readonly string[]): Command {
-  const words = parent.parent ? `${parent.name()} ${name}` : name
+  const words = [...new Set(['space', ...(parent.parent ? [parent.name()] : []), name])].join(' ')
   const lines = examples.map((example) => `  roost ${words} ${example}`.trimEnd())
   return parent
     .command(name)

@@ -78,7 +78,10 @@ describe('invalid input', () => {
   })
 
   test('a missing argument points to the help', async () => {
-    expect(await run(['expr'])).toMatchObject({ status: 2, stderr: expect.stringContaining('see `roost help expr`') })
+    expect(await run(['expr'])).toMatchObject({
+      status: 2,
+      stderr: expect.stringContaining('see `roost help dev expr`'),
+    })
   })
 
   test('an expression error is reported locally, with a caret under the column', async () => {
@@ -235,7 +238,7 @@ describe('help and completion', () => {
   test('help lists commands of roost and of its plugins', async () => {
     const { status, stdout } = await run(['help'])
     expect(status).toBe(0)
-    for (const word of ['up', 'find', 'nodes', 'dev', 'submit', 'run'])
+    for (const word of ['up', 'find', 'nodes', 'job', 'submit', 'run'])
       expect(stdout).toMatch(new RegExp(`^  ${word}\\b`, 'm'))
     expect((await run([])).stdout).toBe(stdout)
   })
@@ -256,7 +259,7 @@ describe('help and completion', () => {
     expect(completed('fi')).toEqual(['find'])
     expect(completed('--json', 'no')).toEqual(['nodes', 'node'])
     expect(completed('node', '')).toEqual(
-      'show policy label availability isolation share unshare account drain undrain cordon uncordon rm reset-identity guests offer pause resume jobs evict'.split(
+      'show policy label availability isolation share unshare account drain undrain cordon uncordon rm reset-identity guests offer pause resume jobs evict net backup restore attributes forgive'.split(
         ' ',
       ),
     )

@@ -1,6 +1,7 @@
 import { PassThrough } from 'node:stream'
 import type { Command } from 'commander'
 import { expect, test } from 'vitest'
+import { descendants, NOUNS } from '../../../node/cli/command-tree.ts'
 import { runCommandLine, type CommandLineHost } from '../../../node/cli/index.ts'
 import { addAllPluginCommands } from '../../../node/cli/plugin-commands.ts'
 import { createProgram } from '../../../node/cli/program.ts'
@@ -33,11 +34,10 @@ async function loadProgram(): Promise<Command> {
   return program
 }
 
-function subcommands(parent: Command, prefix = ''): [string, Command][] {
-  return parent.commands.flatMap((command): [string, Command][] => [
-    [prefix + command.name(), command],
-    ...subcommands(command, `${prefix}${command.name()} `),
-  ])
+function subcommands(program: Command): [string, Command][] {
+  return descendants(program)
+    .slice(1)
+    .map(({ words, command }) => [words.join(' '), command])
 }
 
 /** Parses an example without running it, and returns the path of the command that it invokes. */
@@ -52,11 +52,29 @@ async function parse(example: string): Promise<string | undefined> {
   return invoked
 }
 
-test('groups commands by task, with the daily ones first', async () => {
+test('shows the daily commands on one screen', async () => {
   const text = await help()
-  expect(text.match(/^[A-Z].*:$/gm)!.slice(1, 4)).toEqual(['Jobs:', 'Files:', 'Machines:'])
+  expect(text.split('\n').length).toBeLessThanOrEqual(45)
+  expect(text.match(/^ {2}\w+/gm)).toHaveLength(21)
   expect(text).toMatch(/^Jobs:\n {2}run .*\n {2}submit /m)
-  expect(text).toMatch(/^Other commands:\n {2}help .*\n\n/m)
+  expect(text).toContain('roost help --all')
+})
+
+test('`help --all` shows every command once, with its subcommands', async () => {
+  const text = await help('help', '--all')
+  const names = (await loadProgram()).commands.map((command) => command.name())
+  expect(text.match(/(?<=^ {2})\w+/gm)!.sort()).toEqual(names.sort())
+  expect(text).toMatch(/^ {2}serve .*\n +api, tes, prometheus$/m)
+})
+
+test.each(Object.entries(NOUNS))('the commands under `%s` also work without it', async (noun, names) => {
+  const listing = await help(noun)
+  for (const name of names) {
+    const text = await help(noun, name)
+    expect(listing).toContain(`\n  ${name} `)
+    expect(text).toContain(`Usage: roost ${noun} ${name} `)
+    expect(await help(name)).toBe(text)
+  }
 })
 
 test('distinguishes optional from required arguments', async () => {
@@ -66,9 +84,23 @@ test('distinguishes optional from required arguments', async () => {
 })
 
 test.each([
+  ['jobs', 'did you mean `roost ps`?'],
+  ['pause', 'did you mean `roost node pause`?'],
+  ['members', 'did you mean `roost vo members`?'],
+  ['version', 'did you mean `roost --version`?'],
+  ['node list', 'did you mean `roost nodes`?'],
+  ['fleet drain', 'did you mean `roost node cordon`?'],
+  ['job logs', 'did you mean `roost logs`?'],
+  ['suspnd', 'did you mean `roost job suspend`?'],
+  ['node forgiv', 'did you mean forgive?'],
+  ['hold', 'see `roost help job hold`'],
+  ['xyzzy', 'see `roost help --all`'],
+  ['tes', 'Usage: roost serve tes'],
+  ['serve tes --port x', '--port'],
+  ['tes serve --port x', '--port'],
   ['vo quota sett bob', 'did you mean set?'],
   ['vo group create ml', "unknown command 'create'"],
-  ['vo tickets ls extra', 'see `roost help vo tickets list`'],
+  ['vo tickets ls extra', 'see `roost help vo tickets ls`'],
   ['vo revoke bob --undo', "unknown option '--undo'"],
   ['join /dev/null', '--ticket-file /dev/null'],
 ])('explains the mistake in `roost %s`', async (line, advice) => {

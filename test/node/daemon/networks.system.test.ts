@@ -150,7 +150,9 @@ describe.skipIf(whyNot !== undefined)('a grid', { timeout: 240_000 }, () => {
     for (const here of [one, two]) await here.untilAlive(2)
     expect(runOn(hosts[2]!, 'ss', '-Hlun')).toBe('')
     expect((await three.run('status')).stdout).toContain('warning  cannot reach any other node (n1, n2)')
-    expect((await three.run('doctor')).stdout).toMatch(/(warning|failed) +peers +cannot reach[^]*roost net connect/)
+    expect((await three.run('doctor')).stdout).toMatch(
+      /(warning|failed) +peers +cannot reach[^]*roost node net connect/,
+    )
     await until('it logs a warning', () => log.includes('cannot reach any other node'))
 
     expect(await one.json('net', 'connect', addresses[2]!)).toMatchObject({

@@ -15,6 +15,7 @@ export function registerChanging(fs: Command, context: CommandContext): void {
       (await import('../change.ts')).makeDirectories(context, paths, options),
     )
   fs.command('rm')
+    .alias('remove')
     .description('remove files')
     .argument('<paths...>', PATH)
     .option('-r, --recursive', 'remove directories and their contents')

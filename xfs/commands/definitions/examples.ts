@@ -2,8 +2,8 @@ import type { Command } from 'commander'
 
 /** Example command lines, without the leading `roost fs`. Each appears in the help of the command that it runs. */
 const EXAMPLES: readonly string[] = [
-  'mk home',
-  'mk vault --copies 2 --quota 100GiB --encrypted',
+  'create home',
+  'create vault --copies 2 --quota 100GiB --encrypted',
   'policy home',
   'policy home --copies 3 --quorum 2',
   'key vault > vault.key',
@@ -19,7 +19,7 @@ const EXAMPLES: readonly string[] = [
   'disks --replaced /mnt/b/roost',
   'replica add home:/data.csv lab-3',
   'replica rm home:/data.csv lab-3',
-  'snap make home monday',
+  'snap create home monday',
   'snap schedule home --every 1h --keep 48',
   'snap ls home',
   'snap restore home monday /results',
@@ -90,7 +90,7 @@ const EXAMPLES: readonly string[] = [
   'unmount ~/grid',
 ]
 
-const OVERVIEW: readonly string[] = ['mk home', 'put data.csv home:/', 'ls home:/', 'get home:/data.csv copy.csv']
+const OVERVIEW: readonly string[] = ['create home', 'put data.csv home:/', 'ls home:/', 'get home:/data.csv copy.csv']
 
 /** Adds examples to the help of `roost fs` and of every command below it. `prefix` is the path to a subcommand. */
 export function addExamples(command: Command, prefix = ''): void {

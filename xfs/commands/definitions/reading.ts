@@ -6,6 +6,7 @@ import { PATH, wholeNumber } from './arguments.ts'
 
 export function registerReading(fs: Command, context: CommandContext): void {
   fs.command('ls')
+    .alias('list')
     .description('list a directory, or list all volumes if no path is given')
     .argument('[path]', PATH)
     .option('-l, --long', 'show mode, owner, size and modification time')

@@ -8,7 +8,8 @@ import type { NewVolumeOptions, PolicyOptions } from '../volumes.ts'
 import { PATH, wholeNumber, withMirroring } from './arguments.ts'
 
 export function registerVolumes(fs: Command, context: CommandContext): void {
-  withTuning(fs.command('mk'))
+  withTuning(fs.command('create'))
+    .alias('mk')
     .description('create a volume')
     .argument('<volume>', 'volume name: 1 to 24 characters from a-z, 0-9 and "-"')
     .option('--copies <count>', 'copies of each file (default: 3; a smaller grid adds them as it grows)', wholeNumber)
@@ -85,6 +86,7 @@ export function registerVolumes(fs: Command, context: CommandContext): void {
   ] as const)
     replica
       .command(word)
+      .aliases(word === 'rm' ? ['remove'] : [])
       .description(word === 'add' ? 'store an extra copy of files on a node' : "remove a node's copy of files")
       .argument('<path>', PATH)
       .argument('<node>', 'node name, id or id prefix')
@@ -108,7 +110,8 @@ function withTuning(command: Command): Command {
 export function registerSnapshots(fs: Command, context: CommandContext): void {
   const snap = fs.command('snap').description('manage read-only snapshots of a volume')
   snap
-    .command('make')
+    .command('create')
+    .alias('make')
     .description('create a snapshot, readable at VOLUME:/.snap/NAME')
     .argument('<volume>', 'volume name')
     .argument('<name>', 'snapshot name, for example monday or 2026-12-21')
@@ -126,6 +129,7 @@ export function registerSnapshots(fs: Command, context: CommandContext): void {
     )
   snap
     .command('ls')
+    .alias('list')
     .description('list the snapshots of a volume')
     .argument('<volume>', 'volume name')
     .action(async (volume: string) => (await import('../snapshots.ts')).listSnapshots(context, volumeName(volume)))
@@ -139,6 +143,7 @@ export function registerSnapshots(fs: Command, context: CommandContext): void {
     )
   snap
     .command('rm')
+    .alias('remove')
     .description('delete a snapshot and any data that only it refers to')
     .argument('<volume>', 'volume name')
     .argument('<name>', 'snapshot name')

@@ -92,7 +92,9 @@ export class Stores {
     if (unknown !== undefined) {
       const { name, guess } = unknown
       throw new RoostError('USAGE', `the placement \`${where}\` names the attribute ${name}, which no machine has`, {
-        hint: guess ? `did you mean ${guess}?` : 'put text in double quotes; `roost attributes` lists the attributes',
+        hint: guess
+          ? `did you mean ${guess}?`
+          : 'put text in double quotes; `roost node attributes` lists the attributes',
       })
     }
     const selection = this.matching(where)

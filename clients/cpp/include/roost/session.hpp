@@ -10,7 +10,7 @@ using json = nlohmann::json;
 /// Timeouts are in seconds, as in SAGA. A negative one never expires.
 inline constexpr double wait_forever = -1.0;
 
-/// Where the API is, as `roost api env` prints it: a Unix socket, or else a URL with its token.
+/// Where the API is, as `roost serve api env` prints it: a Unix socket, or else a URL with its token.
 struct endpoint {
   std::string socket;
   std::string url;

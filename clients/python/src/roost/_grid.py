@@ -29,7 +29,7 @@ def connect(
 ) -> Grid:
     """Finds the daemon that the `roost` command uses or, inside a job, the job's socket.
 
-    `context` or `data_dir` selects another daemon. `url` and `token` come from `roost api token create`.
+    `context` or `data_dir` selects another daemon. `url` and `token` come from `roost serve api token create`.
     """
     if url is not None and not url.startswith("http://"):
         raise ValueError(f"url must look like http://127.0.0.1:PORT/v1, not {url!r}")

@@ -75,7 +75,7 @@ export function VolumeList(): JSX.Element {
                     icon="database"
                     title={downNodes || isIncomplete ? 'No volumes found' : 'No volumes yet'}
                     action={create('Create a volume')}
-                    command="roost fs mk home"
+                    command="roost fs create home"
                   >
                     A volume is a folder that every machine and job in the grid can reach.
                   </Empty>

@@ -32,7 +32,7 @@ export async function inviteSelf(session: Session, ttlMs: number): Promise<void>
     throw new RoostError(
       'ADDRESS_UNAVAILABLE',
       'cannot create a ticket: this machine has no address and reaches no node',
-      { hint: 'run `roost net check`' },
+      { hint: 'run `roost node net check`' },
     )
   const secret = Uint8Array.from(randomBytes(TICKET_SECRET_BYTES))
   const expiresAtMs = Math.floor((Date.now() + ttlMs) / 1_000) * 1_000

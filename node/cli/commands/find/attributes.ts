@@ -5,7 +5,7 @@ import type { Session } from '../../session.ts'
 
 const EXAMPLES_CHARS_MAX = 36
 
-/** `roost attributes [TEXT]`: lists what expressions can use, with the attributes that machines have first. */
+/** `roost node attributes [TEXT]`: lists what expressions can use, with the attributes that machines have first. */
 export async function listAttributes(session: Session, [text = '']: readonly string[]): Promise<void> {
   const { output } = session
   const vocabulary = await get<QueryVocabulary>(session, '/machine-attributes')
@@ -21,7 +21,7 @@ export async function listAttributes(session: Session, [text = '']: readonly str
       vocabulary.attributes.map(({ name }) => name),
     )
     throw new RoostError('USAGE', `no attribute has "${text}" in its name`, {
-      hint: guess ? `did you mean ${guess}?` : '`roost attributes` lists them all',
+      hint: guess ? `did you mean ${guess}?` : '`roost node attributes` lists them all',
     })
   }
   output.document({ ...vocabulary, attributes })

@@ -86,7 +86,7 @@ export async function checkAttributeNames(
     )
     if (guess?.toLowerCase() === name.toLowerCase()) continue
     const message = `${flag}: no machine has the attribute ${name}`
-    const hint = guess ? `did you mean ${guess}?` : '`roost attributes` lists the attributes'
+    const hint = guess ? `did you mean ${guess}?` : '`roost node attributes` lists the attributes'
     if (!isWatching) throw new RoostError('USAGE', message, { hint })
     session.output.progress(`${message}; ${hint}`, 'warning')
   }

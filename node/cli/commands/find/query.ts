@@ -30,7 +30,7 @@ export function namesIn(value: Flags[string], flag: string): string[] {
     .filter(Boolean)
   if (names.length === 0)
     throw new RoostError('USAGE', `${flag} needs at least one name`, {
-      hint: '`roost attributes` lists what the machines have',
+      hint: '`roost node attributes` lists what the machines have',
     })
   return [...new Set(names)]
 }

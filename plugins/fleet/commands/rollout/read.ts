@@ -10,6 +10,6 @@ export async function getRollouts(context: CommandContext): Promise<RolloutView[
 export function getRollout(context: CommandContext, id = 'latest'): Promise<RolloutDetails> {
   if (/^(latest|\d+)$/.test(id)) return request(context, 'GET', `/rollouts/${id}`)
   throw new RoostError('USAGE', `expected the number of a rollout, not ${JSON.stringify(id)}`, {
-    hint: 'list the rollouts with `roost fleet rollout list`',
+    hint: 'list the rollouts with `roost fleet rollout ls`',
   })
 }

@@ -48,7 +48,9 @@ export async function findTargets({ nodes, grid, trust, runtime }: Host, where: 
     .map((one) => `${unknownNameText(one)}; `)
     .join('')
   throw new RoostError('NODE_NOT_FOUND', `no machine matches ${where}`, {
-    hint: suggestion ? `did you mean \`${suggestion}\`?` : unknown + '`roost attributes` lists what you can select by',
+    hint: suggestion
+      ? `did you mean \`${suggestion}\`?`
+      : unknown + '`roost node attributes` lists what you can select by',
   })
 }
 

@@ -4,7 +4,7 @@ import { fetchReport } from './requests.ts'
 
 export const NOTIFY_HINT = '`roost alerts notify --mail ADDRESS`, `--webhook URL` or `--command COMMAND`'
 
-/** Implements `roost alerts list`. */
+/** Implements `roost alerts ls`. */
 export async function list(context: CommandContext, { all }: { readonly all?: true }): Promise<void> {
   const { output } = context
   const report = await fetchReport(context)

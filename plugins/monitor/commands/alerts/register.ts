@@ -14,14 +14,14 @@ export function registerAlerts(program: Command, context: CommandContext): void 
   const alerts = program
     .command('alerts')
     .description('list, define and silence alerts')
-    .addHelpText('after', examples('', 'notify --mail ops@example.org', "add busy 'Load > 2 * Cores' --for 15m"))
+    .addHelpText('after', examples('', 'notify --mail ops@example.org', "create busy 'Load > 2 * Cores' --for 15m"))
   const command = (usage: string, description: string, ...lines: string[]): Command =>
     alerts
       .command(usage)
       .description(description)
       .addHelpText('after', examples(...lines))
 
-  const list = command('list', 'list firing and pending alerts, and silences (default)', 'list --all').alias('ls')
+  const list = command('ls', 'list firing and pending alerts, and silences (default)', 'ls --all').alias('list')
   for (const one of [alerts, list])
     one
       .option('-a, --all', 'include the alerts that were resolved in the last day')
@@ -34,11 +34,13 @@ export function registerAlerts(program: Command, context: CommandContext): void 
   )
 
   const add = command(
-    'add <name> [condition]',
-    'add a rule for the whole grid, or restore a built-in one',
-    "add busy 'Load > 2 * Cores' --for 15m --clear 'Load < Cores' --cooldown 1h --mail ops@example.org",
-    "add big --on volume 'Size > 500GiB'",
-  ).option('--on <kind>', 'what the condition is about: machine (default) or volume')
+    'create <name> [condition]',
+    'create a rule for the whole grid, or restore a built-in one',
+    "create busy 'Load > 2 * Cores' --for 15m --clear 'Load < Cores' --cooldown 1h --mail ops@example.org",
+    "create big --on volume 'Size > 500GiB'",
+  )
+    .alias('add')
+    .option('--on <kind>', 'what the condition is about: machine (default) or volume')
   withTargets(withRule(add)).action(async (name, when, flags) => (await rules()).add(context, name, when, flags))
   withRule(command('edit <rule>', 'change parts of a rule', 'edit machine-gone --for 30m')).action(
     async (name, flags) => (await rules()).edit(context, name, flags),

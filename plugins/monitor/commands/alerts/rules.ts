@@ -11,14 +11,14 @@ type RuleFlags = Partial<Record<'on' | 'when' | 'for' | 'clear' | 'cooldown' | '
   readonly force?: true
 }
 
-/** Implements `roost alerts add`. */
+/** Implements `roost alerts create`. */
 export async function add(
   context: CommandContext,
   name: string,
   condition: string | undefined,
   flags: RuleFlags & TargetFlags,
 ): Promise<void> {
-  const hint = "write `roost alerts add NAME 'CONDITION'`"
+  const hint = "write `roost alerts create NAME 'CONDITION'`"
   if (!RULE_NAME.test(name))
     throw new RoostError('USAGE', `invalid rule name "${name}": use up to 63 letters, digits, ".", "_" and "-"`, {
       hint,
@@ -56,7 +56,7 @@ export async function remove(context: CommandContext, name: string): Promise<voi
   await applyChanges(context, [removalOf(rule), await notifyChange(context, rule.id, {})])
   context.output.document({ removed: rule })
   context.output.line(`removed rule ${rule.name}`)
-  if (rule.ownerId === undefined) context.output.progress(`to restore it, run \`roost alerts add ${rule.name}\``)
+  if (rule.ownerId === undefined) context.output.progress(`to restore it, run \`roost alerts create ${rule.name}\``)
 }
 
 function removalOf({ name, ownerId }: RuleReport): Extract<Change, { readonly type: 'rule' }> {

@@ -19,7 +19,7 @@ export async function show(context: CommandContext): Promise<void> {
   print(context, await request(context, 'GET'))
 }
 
-/** `roost prometheus on`. Whatever the flags leave out keeps its current value. */
+/** `roost serve prometheus on`. Whatever the flags leave out keeps its current value. */
 export async function open(
   context: CommandContext,
   { port, listen, tlsCert, tlsKey, rotate }: OpenFlags,
@@ -54,10 +54,10 @@ export async function scrape({ fetch, output }: CommandContext): Promise<void> {
 function print({ output }: CommandContext, { endpoint, problem }: EndpointReport): void {
   if (problem)
     throw new RoostError('CONFLICT', `the Prometheus endpoint is not listening: ${problem}`, {
-      hint: 'run `roost prometheus on`, with other flags if necessary',
+      hint: 'run `roost serve prometheus on`, with other flags if necessary',
     })
   output.document({ isOn: endpoint !== undefined, ...endpoint })
-  if (!endpoint) return output.progress('the Prometheus endpoint is off; open it with `roost prometheus on`')
+  if (!endpoint) return output.progress('the Prometheus endpoint is off; open it with `roost serve prometheus on`')
   const { protocol, hostname } = new URL(endpoint.url)
   const lines = [
     'scrape_configs:',

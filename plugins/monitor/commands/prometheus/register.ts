@@ -3,10 +3,10 @@ import type { CommandContext } from '../../../../overlay/contract/index.ts'
 import { examplesFor } from '../examples.ts'
 import type { OpenFlags } from './prometheus.ts'
 
-const examples = examplesFor('prometheus')
+const examples = examplesFor('serve prometheus')
 const load = (): Promise<typeof import('./prometheus.ts')> => import('./prometheus.ts')
 
-/** Declares `roost prometheus`. */
+/** Declares `roost serve prometheus`. */
 export function registerPrometheus(program: Command, context: CommandContext): void {
   const prometheus = program
     .command('prometheus')

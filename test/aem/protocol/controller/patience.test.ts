@@ -58,7 +58,7 @@ test.each([1, 2])(
     const { grid, id, process, view, wait, finish } = await silence({ machineCount: 4, job: { nodes } })
     await wait(5)
     expect(isFrozen(process)).toBe(true)
-    expect(view().reason).toMatch(new RegExp(`^waiting for .* silent since .* it moves from .*roost requeue ${id}`))
+    expect(view().reason).toMatch(new RegExp(`^waiting for .* silent since .* it moves from .*roost job requeue ${id}`))
     grid.heal()
     await wait(1)
     expect(view().reason).toContain(`${nodes} running`)

@@ -9,7 +9,7 @@ import java.nio.file.Path;
 public record Endpoint(String socket, String url, String token) {
   public Endpoint {
     if (socket == null && (url == null || token == null)) {
-      throw new IllegalArgumentException("the API needs a socket, or a URL and a token; see `roost api env`");
+      throw new IllegalArgumentException("the API needs a socket, or a URL and a token; see `roost serve api env`");
     }
   }
 
