@@ -7,7 +7,7 @@ import { shape, type Shape } from '../overlay/env/index.ts'
 import { nearest, RoostError } from '../overlay/error/index.ts'
 import { requireNode } from './old-node.ts'
 
-const GUIDE_HINT = 'see docs/guides/experiments.md and examples/sim/ in the roost-grid package'
+const GUIDE_HINT = 'see docs/guides/simulator.md and examples/sim/ in the roost-grid package'
 const IS_BUILT = import.meta.url.endsWith('.js')
 const LIBRARY_URL = new URL(IS_BUILT ? 'sim.js' : 'library.ts', import.meta.url).href
 /** The folders of roost's own code, as they appear in stack traces. */

@@ -107,7 +107,7 @@ export function checkCapabilities(capabilities: HostCapabilities): readonly Plug
     warn(
       'limits',
       `some job limits are not enforced: ${cgroupsProblem}`,
-      'see docs/guides/containers.md for how limits are enforced',
+      'see docs/reference/jobs.md#enforcement-of-limits for how limits are enforced',
     )
   if (!forkServer) warn('strays', 'no subreaper: background processes may outlive their unit', 'install Perl')
   if (!isolator && users)

@@ -1,4 +1,4 @@
-"""Starts Ray on all nodes of a roost job, and runs a command on the first. See docs/guides/dask.md."""
+"""Starts Ray on all nodes of a roost job, and runs a command on the first. See docs/guides/python.md."""
 
 import os
 import socket

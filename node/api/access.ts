@@ -89,7 +89,7 @@ export function matchRoute({ app, access = {} }: GuardedRoutes, method: string, 
 export function unknownRoute({ via }: Caller, method: string, path: string): RoostError {
   if (via !== 'job') return routeNotFound(method, path)
   return new RoostError('DENIED', `${method} ${path} is not available to jobs`, {
-    hint: 'see docs/guides/services.md for the routes that jobs can use',
+    hint: 'see docs/reference/api.md#job-socket for the routes that jobs can use',
   })
 }
 

@@ -39,7 +39,7 @@ export function readContexts(env: Environment): ContextList {
     throw new RoostError('CONFIG_MALFORMED', `cannot read ${file}: ${message}`, {
       cause,
       file,
-      hint: 'repair it; docs/guides/laptops.md shows its format',
+      hint: 'repair it; docs/reference/jobs.md#contexts shows its format',
     })
   }
 }

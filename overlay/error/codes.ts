@@ -38,7 +38,7 @@ export const ERROR_CODES = {
   SQL_INVALID: {
     exit: EXIT.usage,
     meaning: 'a SQL query is invalid, fails or is not read-only',
-    hint: 'see `roost sql tables` for the tables, and docs/guides/sql.md for examples',
+    hint: 'see `roost sql tables` for the tables, and docs/reference/sql.md for examples',
   },
   SQL_LIMIT: {
     exit: EXIT.usage,
@@ -103,7 +103,7 @@ export const ERROR_CODES = {
   APPLICATION_INVALID: {
     exit: EXIT.usage,
     meaning: 'an application has an invalid name, endpoint, attribute or time to live',
-    hint: 'see docs/guides/services.md for the allowed values',
+    hint: 'see docs/reference/api.md#service-records for the allowed values',
   },
   // trust
   TICKET_USED: {

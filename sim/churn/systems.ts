@@ -135,5 +135,8 @@ function isSame(one: string, other: string): boolean {
 }
 
 function fault(file: string, what: string): RoostError {
-  return new RoostError('USAGE', `${file}: ${what}`, { file, hint: 'see docs/guides/simulator.md for the file format' })
+  return new RoostError('USAGE', `${file}: ${what}`, {
+    file,
+    hint: 'see docs/reference/simulator.md for the file format',
+  })
 }

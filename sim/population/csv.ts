@@ -104,7 +104,7 @@ export function malformed(file: string, line: number, what: string): RoostError 
   return new RoostError('USAGE', `${file}, line ${line}: ${what}`, {
     file,
     line,
-    hint: 'fix the file; docs/guides/simulator.md describes the format',
+    hint: 'fix the file; docs/reference/simulator.md describes the format',
   })
 }
 

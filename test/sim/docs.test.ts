@@ -10,19 +10,20 @@ import { readSettings, SETTING_NAMES } from '../../sim/settings.ts'
 const read = (name: string): string => readFileSync(join(import.meta.dirname, '../../docs', name), 'utf8')
 const cli = read('reference/cli.md')
 const simulator = read('guides/simulator.md')
+const reference = read('reference/simulator.md')
 
 test('docs/reference/cli.md has every flag of a run', () => {
   for (const name of [...SETTING_NAMES, 'nodes', 'seed', 'strict', 'codec', 'json', 'report'])
     expect(cli).toContain(`--${name}`)
 })
 
-test('docs/guides/simulator.md has every scenario, every system and every attack', () => {
+test('the manual has every scenario, every system and every attack', () => {
   for (const name of SCENARIOS.keys()) expect(simulator).toMatch(new RegExp(`^\\| \`${name}\` \\|`, 'm'))
-  for (const name of SYSTEM_NAMES) expect(simulator).toContain(`\`${name}\``)
-  for (const name of SAMPLING_ATTACKS) expect(simulator).toContain(`\`${name}\``)
+  for (const name of SYSTEM_NAMES) expect(reference).toContain(`\`${name}\``)
+  for (const name of SAMPLING_ATTACKS) expect(reference).toContain(`\`${name}\``)
 })
 
-test('docs/guides/simulator.md says what each figure is', async () => {
+test('docs/reference/simulator.md says what each figure is', async () => {
   const given = { cycles: '1', queries: '1', share: '0.5' }
   const { sections } = await play(SCENARIOS.get('churn')!, {
     nodesCount: 6,
@@ -32,11 +33,12 @@ test('docs/guides/simulator.md says what each figure is', async () => {
     progress: () => {},
   })
   for (const section of Object.values(sections))
-    for (const figure of Object.keys(section)) expect(simulator, figure).toContain(`\`${figure}\``)
+    for (const figure of Object.keys(section)) expect(reference, figure).toContain(`\`${figure}\``)
 })
 
 const readme = readFileSync(join(import.meta.dirname, '../../sim/README.md'), 'utf8')
-const commands = [cli, simulator, readme].flatMap((text) => text.match(/^ *(\$ )?roost sim run .*$/gm) ?? [])
+// library.test.ts runs the examples that need a module file.
+const commands = [cli, simulator, readme].flatMap((text) => text.match(/^ *(\$ )?roost sim run (?!.*\.mjs).*$/gm) ?? [])
 
 test.each(commands)('%s is a valid command', (line) => {
   const [name, ...flags] = line

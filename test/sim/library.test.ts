@@ -39,14 +39,15 @@ test('the example scenario runs with any protocol, and its replay command names 
   expect(replay).toContain(`roost sim run ${file} --nodes 20`)
 })
 
-test("the guide's protocol runs, and the guide explains each of its costs", async () => {
-  const guide = readFileSync(join(import.meta.dirname, '../../docs/guides/experiments.md'), 'utf8')
+test("the guide's protocol runs, and the reference explains each of its costs", async () => {
+  const guide = readFileSync(join(import.meta.dirname, '../../docs/guides/simulator.md'), 'utf8')
+  const reference = readFileSync(join(import.meta.dirname, '../../docs/reference/simulator.md'), 'utf8')
   const { sections } = await simulate('selection', {
     ...SMALL,
     protocol: moduleWith(/```js\n(.*?)```/s.exec(guide)![1]!),
   })
   expect(sections['selection']!['recall']).toBeGreaterThan(0)
-  for (const field of Object.keys(sections['cost']!)) expect(guide).toContain(`\`${field}\``)
+  for (const field of Object.keys(sections['cost']!)) expect(reference).toContain(`\`${field}\``)
 })
 
 test('loads TypeScript with a byte order mark and CRLF', async () => {

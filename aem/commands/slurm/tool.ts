@@ -35,7 +35,7 @@ export async function runTool(context: CommandContext, tool: Tool, words: readon
     if (args.options.has('help') || args.options.has('usage'))
       return printLines(context, [
         `Usage: ${tool.program} [OPTION...] ${tool.operands ?? ''}`,
-        `This is roost's ${tool.program}; docs/guides/slurm-commands.md lists the differences from Slurm's. It accepts:`,
+        `This is roost's ${tool.program}; docs/reference/formats.md#slurms-commands lists the differences from Slurm's. It accepts:`,
         ...optionLines(options),
       ])
     if (tool.operands === undefined && args.operands.length > 0)

@@ -158,7 +158,7 @@ export function containerPath(given: string): string {
 }
 
 export function invalidTask(field: string, problem: string): RoostError {
-  return new RoostError('USAGE', `${field}: ${problem}`, { hint: 'see docs/guides/tes.md' })
+  return new RoostError('USAGE', `${field}: ${problem}`, { hint: 'see docs/reference/formats.md#tes' })
 }
 
 /** Generated clients send null for a field that is not set. */

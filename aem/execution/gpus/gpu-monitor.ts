@@ -45,7 +45,7 @@ const WAIT_MS = 2_000
 /** How often a busy GPU is sampled. Idle ones are sampled only on demand, so that they can stay in a low-power state. */
 const BUSY_POLL_MS = 3_000
 
-const FAULT_HINT = 'reboot if the driver was updated, then run `roost doctor --jobs`; see docs/guides/gpus.md'
+const FAULT_HINT = 'reboot if the driver was updated, then run `roost doctor --jobs`; see docs/guides/environments.md'
 
 /** Tracks the GPUs that a node offers, and which of them are faulty or busy outside roost. */
 export class GpuMonitor implements GpusPort {

@@ -8,7 +8,7 @@ import { seccompFilter } from './seccomp-filter.ts'
 
 /**
  * The guard wraps the isolator for another member's unit. It installs a seccomp filter and, for a unit with a private
- * network, relays connections to and from other machines. docs/design/isolation.md explains the design.
+ * network, relays connections to and from other machines. docs/design/jobs.md explains the design.
  */
 
 /** What a unit's relay may reach on this machine, apart from the name servers. */

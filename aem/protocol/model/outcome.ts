@@ -6,7 +6,7 @@ import type { JobView, UnitView } from './job-view.ts'
 import { ownUnits } from './size.ts'
 
 /**
- * A job's final state and exit code (docs/guides/jobs.md). The code is 0 if every unit exited with 0, and otherwise
+ * A job's final state and exit code (docs/reference/job-file.md). The code is 0 if every unit exited with 0, and otherwise
  * that of the failed unit with the lowest index. One lost unit makes the job `lost`.
  */
 export interface Outcome {

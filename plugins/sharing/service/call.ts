@@ -56,7 +56,7 @@ function validate<Schema extends z.ZodType>(schema: Schema, value: unknown): z.o
 
 function invalid(message: string): RoostError {
   return new RoostError('USAGE', message, {
-    hint: 'see docs/guides/sharing.md for the names and fields that are allowed',
+    hint: 'see docs/reference/api.md#spaces for the names and fields that are allowed',
   })
 }
 

@@ -2,7 +2,7 @@
  * Our re-implementation of XtreemOS's resource selection (Costa, Napper, Pierre and van Steen, "Autonomous Resource
  * Selection for Decentralized Utility Computing", ICDCS 2009). Each machine is a point in a space of nested cells and
  * answers only for itself. It has neighbours for each level and dimension, which Vicinity selects from Cyclon's random
- * samples, and a query walks the cells that it overlaps depth first. docs/guides/experiments.md lists our own choices.
+ * samples, and a query walks the cells that it overlaps depth first. docs/reference/simulator.md lists our own choices.
  */
 import { ignoreEvents } from '../../engine/index.ts'
 import { Cyclon, CYCLON_PARAMETERS, cyclonWire } from '../cyclon.ts'

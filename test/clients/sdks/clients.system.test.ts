@@ -73,7 +73,8 @@ describe.skipIf(isUnavailable)('programs in other languages', { timeout: 400_000
       console.log(...(await Promise.allSettled(attempts)).map(({ reason }) => reason?.code))`,
     )
     expect((await runAs(guest, 'node guest.mjs')).stdout).toBe('DENIED DENIED DENIED FILE_UNREADABLE\n')
-    const [, commands] = /```sh\n(.*?)```/s.exec(readFileSync(join(ROOT, 'docs/guides/api.md'), 'utf8'))!
+    const guide = readFileSync(join(ROOT, 'docs/guides/python.md'), 'utf8')
+    const [, commands] = /## The JSON API\n.*?```sh\n(.*?)```/s.exec(guide)!
     expect((await runAs(laptop, commands!)).stdout).toBe('hello\nhello\n')
     expect((await runAs(guest, commands!.replace(/token create[^)]*/, 'env'))).stdout).toBe('hello\nhello\n')
   })

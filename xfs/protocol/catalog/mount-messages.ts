@@ -3,7 +3,7 @@ import { located, PATH_CHARS_MAX, placed } from './message-parts.ts'
 import { ATTRIBUTE_NAME_CHARS_MAX, attributes, ATTRIBUTES_COUNT_MAX, TARGET_CHARS_MAX } from './rows.ts'
 import { MOUNT_CHANGES_COUNT_MAX, outcomes } from './mount-sessions.ts'
 
-/** The messages that mounts exchange with a catalog. See docs/design/mount.md. */
+/** The messages that mounts exchange with a catalog. See docs/design/storage.md. */
 
 /** The file type bits of a mode, as in stat(2). */
 export const FILE_TYPE = { mask: 0o170000, file: 0o100000, directory: 0o040000, link: 0o120000 } as const

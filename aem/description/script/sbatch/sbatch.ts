@@ -91,7 +91,7 @@ export function readSbatch(
     chdir: options.get('chdir'),
     exported: readExport(options, invocation),
   }
-  draft.requireValid('script', translated ? undefined : 'docs/guides/slurm.md')
+  draft.requireValid('script', translated ? undefined : 'docs/reference/formats.md#slurm')
   setSlurmVariables(options, invocation)
   const flags = {
     ...(options.has('wait') && { wait: true as const }),

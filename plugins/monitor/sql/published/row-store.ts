@@ -248,7 +248,7 @@ function invalidName(subject: string, name: string): RoostError {
     `${subject} name ${JSON.stringify(name.slice(0, 80))} is ${isReserved ? 'reserved' : 'not valid'}`,
     {
       hint: isReserved
-        ? 'choose another name; see docs/reference/tables.md'
+        ? 'choose another name; see docs/reference/sql.md'
         : 'use up to 63 ASCII letters, digits and underscores, starting with a letter',
     },
   )

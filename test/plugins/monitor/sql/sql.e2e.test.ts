@@ -76,9 +76,7 @@ test('aggregates over all nodes', async () => {
 })
 
 test('every built-in column is documented', async () => {
-  const sections = readFileSync(join(import.meta.dirname, '../../../../docs/reference/tables.md'), 'utf8').split(
-    '\n## ',
-  )
+  const sections = readFileSync(join(import.meta.dirname, '../../../../docs/reference/sql.md'), 'utf8').split('\n## ')
   const { tables }: TableList = await first.machine.json('sql', 'tables')
   for (const { name, columns } of tables.filter(({ isPublished }) => !isPublished)) {
     const section = sections.find((text) => text.startsWith(`${name}\n`))
