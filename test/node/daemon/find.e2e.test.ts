@@ -16,10 +16,7 @@ import { until } from '../../support/machine.ts'
 
 /** Tests searches end to end on loopback daemons. Unresponsive nodes are paused with SIGSTOP. */
 
-const DAEMON_COUNT = 20
-
-/** Starting 20 daemons takes 30 s on two idle cores, and longer under load. */
-const START_MS_MAX = 400_000
+const DAEMON_COUNT = 14
 
 let home: string
 let grid: DevGrid
@@ -30,7 +27,7 @@ beforeAll(async () => {
   tools = { entry: ENTRY, env: { PATH: process.env['PATH'], HOME: home }, signal, progress: () => {} }
   grid = await startGrid(join(home, 'dev'), DAEMON_COUNT, tools)
   await settled()
-}, START_MS_MAX)
+})
 let cancelledBefore: number
 beforeEach(async () => {
   cancelledBefore = await metric('cancelled_live_calls')
@@ -156,31 +153,31 @@ async function hangOnConnect(numbers: readonly number[]): Promise<string> {
 
 describe('a search over the socket', () => {
   test('streams each node as it responds, followed by a summary', async () => {
-    hang(from(13, 20))
-    const { events, atMs, end } = await searched({ where: 'Cores >= 1', count: 20, timeoutMs: 20_000 })
-    expect(nodeNames(events)).toEqual(namesOf(from(1, 12)))
+    hang(from(7, 14))
+    const { events, atMs, end } = await searched({ where: 'Cores >= 1', count: 14, timeoutMs: 20_000 })
+    expect(nodeNames(events)).toEqual(namesOf(from(1, 6)))
     expect(atMs.at(-1)! - atMs[0]!).toBeGreaterThan(400)
     expect(end.rejected).toEqual({ static: 0, dynamic: 0, silent: 8 })
-    expect(end.explanation).toMatchObject({ reason: 'nobody-left', confirmedCount: 12, silentCount: 8 })
+    expect(end.explanation).toMatchObject({ reason: 'nobody-left', confirmedCount: 6, silentCount: 8 })
   })
 
   test('meets its deadline despite unresponsive nodes', async () => {
-    hang(from(2, 20))
-    const { end, atMs } = await searched({ where: 'true', count: 20, timeoutMs: 700 })
-    expect(end.explanation).toMatchObject({ reason: 'deadline', complete: false, confirmedCount: 1, silentCount: 19 })
+    hang(from(2, 14))
+    const { end, atMs } = await searched({ where: 'true', count: 14, timeoutMs: 700 })
+    expect(end.explanation).toMatchObject({ reason: 'deadline', complete: false, confirmedCount: 1, silentCount: 13 })
     expect(end.explanation.elapsedMs).toBeGreaterThanOrEqual(700)
     expect(atMs.at(-1)!).toBeGreaterThanOrEqual(700)
   })
 
   test('finds a node by its name', async () => {
-    const { events } = await searched({ where: 'Name == "dev-7"', count: 20, timeoutMs: 20_000 })
+    const { events } = await searched({ where: 'Name == "dev-7"', count: 14, timeoutMs: 20_000 })
     expect(nodeNames(events)).toEqual(['dev-7'])
   })
 
   test('replaces unresponsive nodes if there are enough others', async () => {
-    hang(from(11, 20))
-    const { events, end } = await searched({ where: 'true', count: 10, timeoutMs: 20_000 })
-    expect(nodeNames(events)).toEqual(namesOf(from(1, 10)))
+    hang(from(8, 14))
+    const { events, end } = await searched({ where: 'true', count: 7, timeoutMs: 20_000 })
+    expect(nodeNames(events)).toEqual(namesOf(from(1, 7)))
     expect(end.explanation.reason).toBe('enough')
   })
 
@@ -188,7 +185,7 @@ describe('a search over the socket', () => {
     ['lines', 'application/x-ndjson'],
     ['one document', 'application/json'],
   ])('for %s is cancelled in the daemon when the client disconnects', async (_, accept) => {
-    hang(from(4, 20))
+    hang(from(4, 14))
     const gone = new AbortController()
     const search = fetchOf(daemon(1))('/find', {
       method: 'POST',
@@ -207,8 +204,8 @@ describe('a search over the socket', () => {
   })
 
   test('is cancelled when the reader stops reading', async () => {
-    hang(from(4, 20))
-    for await (const line of findStream(fetchOf(daemon(1)), { where: 'true', count: 20, timeoutMs: 60_000 }))
+    hang(from(4, 14))
+    for await (const line of findStream(fetchOf(daemon(1)), { where: 'true', count: 14, timeoutMs: 60_000 }))
       if (line.type === 'node') break
     await expectCallsCancelled()
   })
@@ -231,12 +228,12 @@ describe('a label', () => {
   test('is found soon after it is set on another node, and not after it is removed', async () => {
     const put = async (set: object, remove: readonly string[]): Promise<void> => {
       const headers = { 'content-type': 'application/json' }
-      await fetchOf(daemon(17))('/labels', { method: 'PUT', headers, body: JSON.stringify({ set, remove }) })
+      await fetchOf(daemon(11))('/labels', { method: 'PUT', headers, body: JSON.stringify({ set, remove }) })
     }
     const painted = async (): Promise<string[]> => nodeNames((await searched({ where: 'colour == "teal"' })).events)
     expect(await painted()).toEqual([])
     await put({ colour: 'teal' }, [])
-    await until('the label is found', async () => (await painted()).join() === 'dev-17')
+    await until('the label is found', async () => (await painted()).join() === 'dev-11')
     await put({}, ['colour'])
     await until('it is found no longer', async () => (await painted()).length === 0)
   })
@@ -244,12 +241,12 @@ describe('a label', () => {
 
 describe('the command', () => {
   test('shows the first nodes while others are still being asked', async () => {
-    const data = await hangOnConnect(from(13, 20))
-    const find = new Running('--data', data, 'find', 'Cores >= 1', '-n', '20', '--timeout', '20s')
+    const data = await hangOnConnect(from(7, 14))
+    const find = new Running('--data', data, 'find', 'Cores >= 1', '-n', '14', '--timeout', '20s')
     expect(await find.ended).toBe(0)
-    expect(find.names).toEqual(namesOf(from(1, 12)))
+    expect(find.names).toEqual(namesOf(from(1, 6)))
     expect(find.endMs - find.firstMs!).toBeGreaterThan(500)
-    expect(find.stderr).toContain('12 found')
+    expect(find.stderr).toContain('6 found')
     expect(find.stderr).toMatch(/8 did not answer \(dev-\d+, .* 3 more\)/)
   })
 
@@ -261,7 +258,7 @@ describe('the command', () => {
       .split('\n')
       .slice(0, -1)
       .map((line) => JSON.parse(line) as FindEvent)
-    expect(nodeNames(events)).toEqual(namesOf(from(1, 20)))
+    expect(nodeNames(events)).toEqual(namesOf(from(1, 14)))
     expect(events.at(-1)).toMatchObject({ type: 'end', explanation: { complete: true, reason: 'nobody-left' } })
     const document = JSON.parse(whole.stdout)
     expect(document).toMatchObject({ rejected: { silent: 0 }, explanation: { confirmedCount: DAEMON_COUNT } })
@@ -276,18 +273,18 @@ describe('the command', () => {
     expect(output['grouping']).toContain('partitioned by id')
     expect(output['cells']).toMatch(/^1\b/)
     expect(output['contacts']).toMatch(/^0\b/)
-    expect(output['examined']).toContain('20 nodes')
-    expect(output['asked']).toContain('20 confirmed')
+    expect(output['examined']).toContain('14 nodes')
+    expect(output['asked']).toContain('14 confirmed')
     expect(output['ended']).toContain('every node that may match was asked')
   })
 
   test('cancels the search on ctrl-c and keeps its output', async () => {
-    const data = await hangOnConnect(from(13, 20))
-    const find = new Running('--data', data, 'find', 'true', '-n', '20', '--timeout', '60s')
-    await until('nodes are shown', () => find.names.length === 12)
+    const data = await hangOnConnect(from(7, 14))
+    const find = new Running('--data', data, 'find', 'true', '-n', '14', '--timeout', '60s')
+    await until('nodes are shown', () => find.names.length === 6)
     find.child.kill('SIGINT')
     expect(await find.ended).toBe(130)
-    expect(find.names).toEqual(namesOf(from(1, 12)))
+    expect(find.names).toEqual(namesOf(from(1, 6)))
     await expectCallsCancelled()
   })
 })
