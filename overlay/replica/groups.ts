@@ -56,7 +56,7 @@ export interface Groups {
   /** Frees the replicas of groups that have ended. */
   readonly dissolution?: Pick<GroupDissolution, 'sweep' | 'isConfirmedBy'>
   /** Reads that need no quorum, and may be out of date. */
-  readonly stale?: Pick<StaleReads, 'read' | 'serviceOf'>
+  readonly stale?: Pick<StaleReads, 'read' | 'serviceOf' | 'unappliedOf'>
 }
 
 /**

@@ -67,6 +67,22 @@ export class StaleReads {
     return { index: result.index, reply: reply(result.reply, 'reply') }
   }
 
+  /** Returns the commands that the local replica has stored but not applied. The leader may have acknowledged them. */
+  unappliedOf(kind: string, name: string): DefinedValue[] {
+    const core = this.#replicaOf(`${kind}.${name}`)?.core
+    if (!core) return []
+    const commands: DefinedValue[] = []
+    for (
+      let index = Math.max(core.machine.appliedIndex, core.log.baseIndex) + 1;
+      index <= core.log.lastIndex;
+      index++
+    ) {
+      const entry = core.log.at(index)
+      if (entry?.type === 'command') commands.push(entry.command)
+    }
+    return commands
+  }
+
   async answer(from: PeerId, { group, query }: ReplicaRequest & { readonly type: 'read' }): Promise<ReplicaReply> {
     const machine = this.#replicaOf(group)?.core.machine.service.readStale && (await this.#machineOf(group))
     return machine ? machine.readStale(query, from) : { type: 'no-member' }

@@ -1,5 +1,5 @@
 import { replicasOf, splitGroupId, type GroupState, type PeerId } from '../../../overlay/index.ts'
-import { parseElementId, submittedIdOf, type JobId } from '../base/index.ts'
+import { isJobId, parseElementId, submittedIdOf, type JobId } from '../base/index.ts'
 import { viewOf, applyEvent, leasedViewOf, type JobEvent, type JobView, type Delegation } from '../model/index.ts'
 import { elementEvents } from './element-log.ts'
 import { logGroupNameOf, LOG_GROUP_KIND, type LogHost } from './group.ts'
@@ -66,7 +66,18 @@ export class LocalReplicas {
 
   /** Returns the job ids with this prefix in this node's replicas. */
   ids(prefix: string): readonly JobId[] {
-    return [...this.logs.values()].flatMap((jobLog) => jobLog.jobs().filter((id) => id.startsWith(prefix)))
+    const applied = [...this.logs.values()].flatMap((jobLog) => jobLog.jobs())
+    return [...new Set([...applied, ...this.unappliedIds()].filter((id) => id.startsWith(prefix)))]
+  }
+
+  /** Returns the jobs in entries that are not applied yet. If a leader fails just after a submission, it is only there. */
+  protected unappliedIds(): JobId[] {
+    const { stale } = this.#host.groups
+    const commands = [...this.logs.keys()].flatMap((name) => stale?.unappliedOf(LOG_GROUP_KIND, name) ?? [])
+    return commands.flatMap((command) => {
+      const jobId = (command as { jobId?: unknown } | null)?.jobId
+      return typeof jobId === 'string' && isJobId(jobId) ? [jobId] : []
+    })
   }
 
   /** Whether this node has no job log replica at all. */

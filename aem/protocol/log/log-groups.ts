@@ -390,6 +390,7 @@ export class LogGroups extends LocalReplicas {
     const { localJobs, jobLogs } = this.#dependencies
     const isMoving = localJobs.isClosed && !this.#ownGroup.isShared
     if (isMoving && (await jobLogs.read(jobId, 1)).length > 0) return true
+    if (this.unappliedIds().includes(jobId)) return true
     return [...this.logs.values()].some((jobLog) => jobLog.log(jobId, 1, 1).length > 0)
   }
 

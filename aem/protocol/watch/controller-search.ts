@@ -35,8 +35,11 @@ export async function findController(jobId: JobId, context: JobContext, ports: S
   const withoutJob = new Set<PeerId>()
   const confirm = async (node: PeerId): Promise<PeerId | undefined> => {
     const reply = await context.ask(node, { type: 'who-has', jobId })
-    if (reply.type !== 'has') withoutJob.add(node)
-    else if (reply.isController) return node
+    if (reply.type !== 'has') {
+      // A new leader may discard a submission that was never acknowledged.
+      replicas.delete(node)
+      withoutJob.add(node)
+    } else if (reply.isController) return node
     else replicas.add(node)
     return undefined
   }

@@ -14,8 +14,6 @@ test('without fallbacks, names and jobs are found while a machine sleeps and aft
     expect(await get(number, '/applications/web')).toMatchObject({ applications: [{ publisher: daemons[1]!.id }] })
   }
 
-  // Nobody looks this job up before the failover. Its replicas report it only once they have applied it.
-  const unseen = await grid.submit(1)
   const first = await grid.submit(1)
   for (const number of [2, 3, 4, 5]) await expectFound(number, first)
   await expect(get(3, `/aem/jobs/${'z'.repeat(26)}`)).rejects.toMatchObject({ code: 'JOB_NOT_FOUND' })
@@ -34,6 +32,8 @@ test('without fallbacks, names and jobs are found while a machine sleeps and aft
     process.kill(pid, 'SIGCONT')
   }
 
+  // The replicas have stored this job, but may not know yet that it is committed.
+  const third = await grid.submit(1)
   await grid.kill(1)
-  for (const number of [2, 3, 4, 5]) await expectFound(number, unseen)
+  await Promise.all([2, 3, 4, 5].map((number) => expectFound(number, third, number % 2 ? third : third.slice(0, 10))))
 }, 180_000)
