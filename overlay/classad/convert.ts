@@ -63,8 +63,9 @@ export function asText(value: Value): string | undefined | ErrorValue {
       return formatReal(value)
   }
   if (value instanceof ErrorValue) return value
-  if (value instanceof AbsoluteTime) return formatAbsoluteTime(value)
-  if (value instanceof RelativeTime) return formatRelativeTime(value)
+  // HTCondor writes UTC with a minus sign, and drops the fraction of a duration.
+  if (value instanceof AbsoluteTime) return formatAbsoluteTime(value).replace('+00:00', '-00:00')
+  if (value instanceof RelativeTime) return formatRelativeTime(value).replace(/\.[0-9]+$/, '')
   return writtenOrError(() => formatValue(value))
 }
 

@@ -57,9 +57,9 @@ export function formatRelativeTime(time: RelativeTime): string {
   const minutes = Math.trunc(whole / 60) % 60
   const seconds = whole % 60
   if (days > 0) return `${sign}${days}+${two(hours)}:${two(minutes)}:${two(seconds)}${fraction}`
-  if (hours > 0) return `${sign}${hours}:${two(minutes)}:${two(seconds)}${fraction}`
-  if (minutes > 0) return `${sign}${minutes}:${two(seconds)}${fraction}`
-  return `${sign}${seconds}${fraction}`
+  if (hours > 0) return `${sign}${two(hours)}:${two(minutes)}:${two(seconds)}${fraction}`
+  if (minutes > 0) return `${sign}${two(minutes)}:${two(seconds)}${fraction}`
+  return `${sign}${two(seconds)}${fraction}`
 }
 
 export interface TimeFields {

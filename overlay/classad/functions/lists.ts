@@ -1,4 +1,5 @@
 import { LIST_ITEMS_MAX } from '../bounds.ts'
+import { asInteger, asReal } from '../convert.ts'
 import { OUT_OF_STEPS, type Run } from '../frame.ts'
 import { Ad } from '../ad.ts'
 import { BINARY } from '../operators.ts'
@@ -11,16 +12,8 @@ export const LIST_FUNCTIONS: FunctionTable = {
   identicalMember: membership('identicalMember', '=?='),
   anyCompare: comparing('anyCompare', true),
   allCompare: comparing('allCompare', false),
-  sum: overNumbers('sum', (numbers) => numbers.reduce<Value>((total, item) => BINARY['+'](total, item), 0n)),
-  avg: overNumbers(
-    'avg',
-    (numbers) =>
-      BINARY['/'](
-        numbers.reduce<Value>((total, item) => BINARY['+'](total, item), 0n),
-        numbers.length,
-      ),
-    0n,
-  ),
+  sum: overNumbers('sum', sum),
+  avg: overNumbers('avg', (numbers) => BINARY['/'](sum(numbers), numbers.length), 0n),
   min: overNumbers('min', (numbers) => extreme(numbers, '<')),
   max: overNumbers('max', (numbers) => extreme(numbers, '>')),
   concatenateLists: strict(0, ANY_COUNT, (lists, run) => {
@@ -87,19 +80,27 @@ function comparing(name: string, wanted: boolean) {
 }
 
 /** Defines a numeric aggregate. It skips undefined items and returns `ofNone` if none remain. */
-function overNumbers(name: string, reduce: (numbers: readonly (bigint | number)[]) => Value, ofNone?: Value) {
+function overNumbers(name: string, reduce: (numbers: readonly Value[]) => Value, ofNone?: Value) {
   return strict(1, 1, ([list], run) => {
     if (!isList(list)) return argumentError(name, 'a list')
     if (!run.charge(list.length)) return OUT_OF_STEPS
-    const numbers: (bigint | number)[] = []
+    const numbers: Value[] = []
     for (const item of list) {
-      if (typeof item === 'bigint' || typeof item === 'number') numbers.push(item)
+      if (typeof item === 'bigint' || typeof item === 'number' || typeof item === 'boolean') numbers.push(item)
       else if (item !== undefined) return argumentError(name, 'a list of numbers')
     }
     return numbers.length === 0 ? ofNone : reduce(numbers)
   })
 }
 
-function extreme(numbers: readonly (bigint | number)[], operator: '<' | '>'): Value {
-  return numbers.reduce<Value>((best, item) => (BINARY[operator](item, best) === true ? item : best), numbers[0])
+function sum(numbers: readonly Value[]): Value {
+  return numbers.reduce((total, item) => BINARY['+'](total, item))
+}
+
+/** Returns the least or greatest item. As in arithmetic, one real makes the result real. */
+function extreme(numbers: readonly Value[], operator: '<' | '>'): Value {
+  return numbers.reduce((best, item) => {
+    const winner = BINARY[operator](item, best) === true ? item : best
+    return typeof best === 'number' || typeof item === 'number' ? asReal(winner) : asInteger(winner)
+  })
 }

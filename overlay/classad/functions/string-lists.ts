@@ -88,8 +88,8 @@ function overNumbers(
       /^[-+]?(?:[0-9]+(?:\.[0-9]*)?|\.[0-9]+)(?:e[-+]?[0-9]+)?$/i.test(item) ? Number(item) : NaN,
     )
     if (numbers.includes(NaN)) return argumentError(name, 'a list of numbers')
-    const result = numbers.length === 0 ? ofNone : reduce(numbers)
-    if (result === undefined) return undefined
+    if (numbers.length === 0) return ofNone
+    const result = reduce(numbers)
     const isInteger =
       kind === 'alike' && items.every((item) => /^[-+]?[0-9]+$/.test(item)) && Number.isSafeInteger(result)
     return isInteger ? BigInt(result) : result

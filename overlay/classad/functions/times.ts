@@ -1,7 +1,8 @@
 import { Ad } from '../ad.ts'
 import { asInteger, asReal } from '../convert.ts'
 import { frameIn, type Run } from '../frame.ts'
-import { daysFromCivil, fieldsOf, parseAbsoluteTime, parseRelativeTime, two, type TimeFields } from '../time-text.ts'
+import { dayOfWeek, dayOfYear, formatTime } from '../strftime.ts'
+import { fieldsOf, parseAbsoluteTime, parseRelativeTime, two, type TimeFields } from '../time-text.ts'
 import { AbsoluteTime, ErrorValue, momentAt, RelativeTime, spanOf, type LiteralValue, type Value } from '../value.ts'
 import { strict, takes, argumentError, type FunctionTable } from './function.ts'
 import { chargeString } from './text.ts'
@@ -152,64 +153,4 @@ function interval(total: bigint): string {
   if (days! > 0) return `${sign}${days}+${two(hours!)}:${two(minutes!)}:${two(seconds!)}`
   if (hours! > 0) return `${sign}${hours}:${two(minutes!)}:${two(seconds!)}`
   return minutes! > 0 ? `${sign}${minutes}:${two(seconds!)}` : `${sign}${seconds}`
-}
-
-function dayOfYear({ year, month, day }: TimeFields): number {
-  return daysFromCivil(year, month, day) - daysFromCivil(year, 1, 1)
-}
-
-/** Returns the weekday, with Sunday as 0. */
-function dayOfWeek({ year, month, day }: TimeFields): number {
-  return (((daysFromCivil(year, month, day) + 4) % 7) + 7) % 7
-}
-
-const WEEKDAYS = ['Sunday', 'Monday', 'Tuesday', 'Wednesday', 'Thursday', 'Friday', 'Saturday']
-const MONTHS = [
-  ...['January', 'February', 'March', 'April', 'May', 'June', 'July'],
-  ...['August', 'September', 'October', 'November', 'December'],
-]
-
-/** Implements `strftime` for the C locale. Unknown directives are copied unchanged. */
-function formatTime(fields: TimeFields, format: string, offsetS: number): string {
-  return format.replace(/%([A-Za-z%])/g, (whole, letter: string) => FORMATS[letter]?.(fields, offsetS) ?? whole)
-}
-
-const FORMATS: Readonly<Record<string, (fields: TimeFields, offsetS: number) => string>> = {
-  '%': () => '%',
-  a: (fields) => (WEEKDAYS[dayOfWeek(fields)] ?? '?').slice(0, 3),
-  A: (fields) => WEEKDAYS[dayOfWeek(fields)] ?? '?',
-  b: ({ month }) => (MONTHS[month - 1] ?? '?').slice(0, 3),
-  B: ({ month }) => MONTHS[month - 1] ?? '?',
-  c: (fields) => formatTime(fields, '%a %b %e %H:%M:%S %Y', 0),
-  d: ({ day }) => two(day),
-  D: (fields) => formatTime(fields, '%m/%d/%y', 0),
-  e: ({ day }) => String(day).padStart(2),
-  F: (fields) => formatTime(fields, '%Y-%m-%d', 0),
-  h: (fields) => formatTime(fields, '%b', 0),
-  H: ({ hour }) => two(hour),
-  I: ({ hour }) => two(hour % 12 || 12),
-  j: (fields) => String(dayOfYear(fields) + 1).padStart(3, '0'),
-  m: ({ month }) => two(month),
-  M: ({ minute }) => two(minute),
-  n: () => '\n',
-  p: ({ hour }) => (hour < 12 ? 'AM' : 'PM'),
-  R: (fields) => formatTime(fields, '%H:%M', 0),
-  S: ({ second }) => two(second),
-  t: () => '\t',
-  T: (fields) => formatTime(fields, '%H:%M:%S', 0),
-  u: (fields) => String(dayOfWeek(fields) || 7),
-  U: (fields) => two(Math.floor((dayOfYear(fields) + 7 - dayOfWeek(fields)) / 7)),
-  w: (fields) => String(dayOfWeek(fields)),
-  W: (fields) => two(Math.floor((dayOfYear(fields) + 7 - ((dayOfWeek(fields) + 6) % 7)) / 7)),
-  x: (fields) => formatTime(fields, '%m/%d/%y', 0),
-  X: (fields) => formatTime(fields, '%H:%M:%S', 0),
-  y: ({ year }) => two(((year % 100) + 100) % 100),
-  Y: ({ year }) => String(year),
-  z: (_, offsetS) => zoneOf(offsetS),
-  Z: (_, offsetS) => (offsetS === 0 ? 'UTC' : zoneOf(offsetS)),
-}
-
-function zoneOf(offsetS: number): string {
-  const minutes = Math.trunc(Math.abs(offsetS) / 60)
-  return `${offsetS < 0 ? '-' : '+'}${two(Math.trunc(minutes / 60))}${two(minutes % 60)}`
 }
