@@ -45,7 +45,7 @@ export class Locations {
       const prefix = /^[^:]*:(\/\/[^/]*\/?)?/.exec(uri.replace(/\/\/[^/]*@/, '//'))?.[0] ?? 'FROM'
       throw this.#draft.unsupported(
         origin,
-        `cannot stage \`${url}\`: expected an https:, http:, sftp:, file:/// or lfn:/VOLUME/ URI`,
+        `cannot stage \`${url}\`: expected an https:, http:, sftp:, ftp:, file:/// or lfn:/VOLUME/ URI`,
         `add \`--map-uri ${prefix}=TO\`, where TO is such a URI, VOLUME:/path or a local directory`,
       )
     }

@@ -242,6 +242,8 @@ export {
   USER_IDS_ATTRIBUTE,
   FILE_URL,
   indexesText,
+  FTP_URL,
+  isFileServerUrl,
   isStagingUrl,
   publicUrl,
   serverOf,

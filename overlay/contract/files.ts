@@ -6,8 +6,8 @@ export interface GridFiles {
   /** Opens a volume with a member's grant. The member's permissions apply, and errors use POSIX codes. */
   borrow(member: PeerId, grant: KeyedVolumeGrant): BorrowedVolume
   /**
-   * Connects to the server of an `sftp:`, `https:` or `http:` URL. Uses only the credentials in `access`, and never the
-   * daemon's SSH keys, agent or configuration.
+   * Connects to the server of an `sftp:`, `ftp:`, `https:` or `http:` URL. Uses only the credentials in `access`, and
+   * never the daemon's SSH keys, agent or configuration.
    */
   connect?(url: string, access: ServerAccess): Promise<FileServer>
   /** Writes the file of a `file:` URL as the daemon's user. The caller must check that this user asked for it. */

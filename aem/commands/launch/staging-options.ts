@@ -6,6 +6,7 @@ import type { CommandContext } from '../../../overlay/contract/index.ts'
 import { asRoostError, RoostError, type Plain } from '../../../overlay/index.ts'
 import type { UriMap } from '../../description/index.ts'
 import {
+  FTP_URL,
   mergeFields,
   readDescription,
   serverOf,
@@ -55,10 +56,11 @@ export function withLogins(raw: Plain, { login: flags = [] }: StagingOptions): P
   const logins = new Map(Object.entries(description.stage.logins ?? {}))
   for (const [server, url] of new Map(stagingUrlsOf(description).map((one) => [serverOf(one), one]))) {
     const login = logins.get(server)
-    if (!login && !SFTP_URL.test(url)) continue
+    const needsLogin = SFTP_URL.test(url) || (FTP_URL.test(url) && /^ftp:\/\/(?!(anonymous|ftp)@)[^/]*@/i.test(url))
+    if (!login && !needsLogin) continue
     if (!login || (login.user === undefined && !/\/\/[^/]*@/.test(url)))
       throw new RoostError('USAGE', `the job needs ${login ? 'a user name' : 'its own login'} for ${server}`, {
-        hint: `export a private key or password as KEY, and add \`--login USER@${server}=KEY\``,
+        hint: `export a ${SFTP_URL.test(url) ? 'private key or ' : ''}password as KEY, and add \`--login USER@${server}=KEY\``,
       })
     fields = mergeFields(fields, { secrets: [login.secret] })
     if (SFTP_URL.test(url) && !login.hostKeys) add(server, { ...login, 'host-keys': knownHostKeys(server) })

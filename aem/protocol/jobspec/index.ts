@@ -82,6 +82,8 @@ export {
   mountsShape,
   type JobMount,
   FILE_URL,
+  FTP_URL,
+  isFileServerUrl,
   isStagingUrl,
   publicUrl,
   serverOf,

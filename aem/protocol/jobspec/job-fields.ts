@@ -363,7 +363,7 @@ export const JOB_FIELDS = {
         in: doc(list(verbatim), 'Local files, directories and patterns to copy into each sandbox.'),
         from: doc(
           map(either(text, table({ url: text, sha256: verbatim }, 'url'))),
-          'Files that each node fetches: an https:, sftp: or file: URL, VOLUME:/PATH or job:JOB/PATH.',
+          'Files that each node fetches: an https:, sftp:, ftp: or file: URL, VOLUME:/PATH or job:JOB/PATH.',
         ),
         out: doc(list(verbatim), 'Patterns of the files that `roost get` fetches by default.'),
         results: doc(

@@ -1,6 +1,6 @@
 import { parseElementId } from '../base/index.ts'
 import { JOB_FIELDS } from './job-fields.ts'
-import { sandboxFileOf, type RemoteFile, WEB_URL, volumePathOf } from './staging/index.ts'
+import { FTP_URL, sandboxFileOf, stagingUrlsOf, type RemoteFile, WEB_URL, volumePathOf } from './staging/index.ts'
 import { elementCountOf, LISTED_COUNT_MAX, type ArrayDescription, type Each } from './arrays/index.ts'
 
 /**
@@ -30,6 +30,7 @@ interface ExtendedFields {
   readonly after?: readonly { readonly job: string; readonly on: string }[]
   readonly stage: {
     readonly from?: readonly RemoteFile[]
+    readonly upload?: readonly RemoteFile[]
     readonly to?: string
     readonly snapshot?: { readonly version?: number }
   }
@@ -43,6 +44,7 @@ export function jobFormatOf(description: ExtendedFields): number {
     hasFormat2Values(description) ? 2 : 1,
     array && elementCountOf(array) > LISTED_COUNT_MAX ? 3 : 1,
     hasOtherFields(description.each ?? {}, EACH_FIELDS) ? 5 : 1,
+    stagingUrlsOf(description).some((url) => FTP_URL.test(url)) ? 5 : 1,
     description.stage.snapshot?.version === undefined ? 1 : 5,
   )
 }

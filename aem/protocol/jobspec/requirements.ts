@@ -7,7 +7,7 @@ import {
   supervisionNeeds,
   type Supervision,
 } from './runtime/index.ts'
-import { MOUNTS_ATTRIBUTE, sharedNeed, SFTP_URL, volumesOf } from './staging/index.ts'
+import { MOUNTS_ATTRIBUTE, sharedNeed, isFileServerUrl, volumesOf } from './staging/index.ts'
 import { gpuExpressions } from './gpus.ts'
 import { JOB_FORMAT_ATTRIBUTE, jobFormatOf } from './job-format.ts'
 
@@ -76,7 +76,7 @@ export function needsOf(description: RequirementFields): Need[] {
     needs.push({ text: 'mounts (fuse3, bubblewrap and plugins.aem.mounts)', expression: `${MOUNTS_ATTRIBUTE} == true` })
   const [volume] = volumesOf({ stage })
   if (volume !== undefined) needs.push({ text: `stage: ${volume}:/`, expression: `${VOLUMES_ATTRIBUTE} == true` })
-  else if (stage.upload || stage.to !== undefined || stage.from?.some(({ url }) => SFTP_URL.test(url)))
+  else if (stage.upload || stage.to !== undefined || stage.from?.some(({ url }) => isFileServerUrl(url)))
     needs.push({ text: 'stage: the file plugin', expression: `${VOLUMES_ATTRIBUTE} == true` })
   // A batch system gives its cluster to other users too, so roost cannot reserve it.
   if (reserve !== undefined) needs.push({ text: 'reserve', expression: 'BatchSystem =?= undefined' })

@@ -129,13 +129,13 @@ describe('JDL', () => {
   })
 
   test('errors do not reveal URL passwords', async () => {
-    const text = 'Executable = "a"; InputSandbox = "ftp://me:s3cr@t@files.invalid/a";'
+    const text = 'Executable = "a"; InputSandbox = "gsiftp://me:s3cr@t@files.invalid/a";'
     const error = inspect(
       await Promise.resolve(text)
         .then(read)
         .catch((thrown: unknown) => thrown),
     )
-    expect(error).toContain('ftp://me:******@files.invalid/a')
+    expect(error).toContain('gsiftp://me:******@files.invalid/a')
     expect(error).not.toContain('s3cr')
   })
 

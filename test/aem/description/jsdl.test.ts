@@ -294,7 +294,7 @@ describe('reports errors with their position', () => {
     ],
     [
       'an unsupported target',
-      `${TRUE}\n<DataStaging><FileName>a</FileName><Target><URI>ftp://a/b</URI></Target></DataStaging>`,
+      `${TRUE}\n<DataStaging><FileName>a</FileName><Target><URI>srm://a/b</URI></Target></DataStaging>`,
       'JOB_FIELD_UNSUPPORTED',
       3,
       44,

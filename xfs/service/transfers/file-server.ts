@@ -10,6 +10,7 @@ import { DiskSite, openSiteWith, requireOrdinary, type Site } from './sites/inde
 
 /** Offers the site of a URL to other plugins, which use it to stage the files of jobs. */
 export async function connectToServer(url: string, access: ServerAccess): Promise<FileServer> {
+  if (/^ftp:/i.test(url)) return new (await import('./ftp-connection.ts')).FtpConnection(url, access)
   const site = await openSiteWith(url, access)
   const isWeb = schemeOf({ url }) === 'web'
   return {

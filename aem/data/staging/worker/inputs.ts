@@ -9,7 +9,7 @@ import { isSafeName } from '../../disk/index.ts'
 import {
   FILE_URL,
   sandboxFileOf,
-  SFTP_URL,
+  isFileServerUrl,
   volumePathOf,
   type InputFile,
   type RemoteFile,
@@ -115,7 +115,7 @@ export async function fetchRemoteInputs(
   const preparePath = (name: string): Promise<string> => staging.preparePath(name)
   for (const remote of order.remoteInputs ?? []) {
     const { url } = remote
-    if (SFTP_URL.test(url)) {
+    if (isFileServerUrl(url)) {
       warnings.push(
         ...(await fetchFromServer(
           files,

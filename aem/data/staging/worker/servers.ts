@@ -24,7 +24,7 @@ export async function connectTo(url: string, access: ServerAccess, files: GridFi
   return files.connect(url, access)
 }
 
-/** Fetches a file or directory over SFTP. Returns a warning for each entry that was skipped. */
+/** Fetches a file or directory over SFTP or FTP. Returns a warning for each entry that was skipped. */
 export async function fetchFromServer(
   files: GridFiles | undefined,
   access: ServerAccess,

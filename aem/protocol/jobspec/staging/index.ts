@@ -15,6 +15,8 @@ export { isSystemDirectory, MOUNTS_ATTRIBUTE, pathsOverlap, mountsShape, readMou
 export { readRemoteFiles, sandboxFileOf, sandboxUrl, type RemoteFile, type SandboxFile } from './remote-files.ts'
 export {
   FILE_URL,
+  FTP_URL,
+  isFileServerUrl,
   isStagingUrl,
   publicUrl,
   serverOf,

@@ -7,13 +7,20 @@ export const URL_CHARS_MAX = 2_048
 export const WEB_URL = /^https?:\/\/[^\s/?#@\\]+([/?#]\S*)?$/i
 /** Matches an SFTP URL without a password. */
 export const SFTP_URL = /^sftp:\/\/([^\s/?#@:\\]+@)?[^\s/?#@\\]+\/[^?#\t\r\n]*$/i
+/** Matches an FTP URL without a password, and without characters that would end a command. */
+export const FTP_URL = /^(?!.*%0[0ad])ftp:\/\/([^\s/?#@:\\]+@)?[^\s/?#@\\]+\/[^?#\\\t\r\n]*$/is
 /** Matches the URL of a file on the submit node. */
 export const FILE_URL = /^file:\/\/\/[^?#\\\t\r\n]*$/i
 
-export const EXPECTED_URL = 'an https:, http:, sftp: or file:/// URL without credentials (see `stage.logins`)'
+export const EXPECTED_URL = 'an https:, http:, sftp:, ftp: or file:/// URL without credentials (see `stage.logins`)'
 
 export function isStagingUrl(url: string): boolean {
-  return WEB_URL.test(url) || SFTP_URL.test(url) || FILE_URL.test(url)
+  return WEB_URL.test(url) || isFileServerUrl(url) || FILE_URL.test(url)
+}
+
+/** Checks whether a URL names a server with directories, which a worker reaches through the file plugin. */
+export function isFileServerUrl(url: string): boolean {
+  return SFTP_URL.test(url) || FTP_URL.test(url)
 }
 
 /** Returns `HOST` or `HOST:PORT` in lower case, or an empty string if the URL names no server. */

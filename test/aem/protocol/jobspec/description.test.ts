@@ -132,7 +132,7 @@ describe('a description', () => {
     [{ run: 'a', stage: { from: ['http://a/b'] } }, ['stage', 'from']],
     [{ run: 'a', stage: { from: { '../b': 'http://a/b' } } }, ['stage', 'from', '../b']],
     [{ run: 'a', stage: { from: { b: null } } }, ['stage', 'from', 'b']],
-    [{ run: 'a', stage: { from: { b: 'ftp://a/b' } } }, ['stage', 'from', 'b']],
+    [{ run: 'a', stage: { from: { b: 'gsiftp://a/b' } } }, ['stage', 'from', 'b']],
     [{ run: 'a', stage: { from: { b: 'http://user:word@a/b' } } }, ['stage', 'from', 'b']],
     [{ run: 'a', stage: { from: { b: 'http://a/b c' } } }, ['stage', 'from', 'b']],
     [{ run: 'a', stage: { from: { b: 'job:7m2k' } } }, ['stage', 'from', 'b']],

@@ -1,11 +1,10 @@
 import { spawn } from 'node:child_process'
-import { lookup } from 'node:dns/promises'
 import { mkdtempSync, rm, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { isLocalEndpoint } from '../../../../../lib/http/index.ts'
 import type { ServerAccess } from '../../../../../overlay/contract/index.ts'
 import { RoostError } from '../../../../../overlay/index.ts'
+import { outsideAddressOf } from '../outside-address.ts'
 import { sshArguments, type Account, type SshProcess } from './ssh.ts'
 
 const PRINT_SECRET = `printf '%s\\n' "$ROOST_SSH_SECRET"`
@@ -48,13 +47,4 @@ export async function sshWithLogin(account: Account, access: ServerAccess): Prom
     const ssh = spawn(isKey ? 'ssh-agent' : 'ssh', [...agent, ...words], { env, detached: true })
     return ssh.once('close', () => rm(directory, { recursive: true, force: true }, () => {}))
   }
-}
-
-/** Resolves a host name once, so that the address that was checked is the one that is used. */
-async function outsideAddressOf(host: string): Promise<string> {
-  const { address } = await lookup(host).catch((cause: unknown) => {
-    throw new RoostError('HOST_UNREACHABLE', `cannot resolve ${host}`, { cause })
-  })
-  if (!isLocalEndpoint({ remoteAddress: address })) return address
-  throw new RoostError('DENIED', `${host} is this machine; an isolated unit cannot use it`)
 }
