@@ -14,6 +14,7 @@ export const plugin: Plugin = {
   provides: ['roost.mail', 'roost.job-tables', 'roost.unit-meters', 'roost.workload', 'roost.member-jobs'],
   settings: [
     'accounts',
+    'applications',
     'batch',
     'caches',
     'checkpoints',
@@ -40,6 +41,7 @@ export const plugin: Plugin = {
     'resultBackup',
     'resultStore',
     'shared',
+    'uris',
     'users',
   ],
   data: {

@@ -32,6 +32,7 @@ import { requestJson } from './job-api.ts'
 import { INPUT_BYTES_MAX, withFolder, type InputSource, type JobWithInputs } from './job-inputs.ts'
 import { encodeStatement } from './statement.ts'
 import { encodeSecrets, type JobSecrets, type RegistryLogin } from '../secrets/index.ts'
+import { mapForSite } from './mappings.ts'
 import { withQueue } from './queues.ts'
 import { withAccessList } from './reservation-name.ts'
 
@@ -122,9 +123,11 @@ export async function submitFromDirectory(
   context: SubmitContext,
   job: Omit<Submittable, 'kind' | 'inputs'>,
 ): Promise<Submitted> {
-  const description = readDescription(job.raw)
+  const raw = await mapForSite(context, job.raw)
+  const description = readDescription(raw)
   return submitJob(context, {
     ...job,
+    raw,
     inputs: inputsOf(description, description.stage.directory ?? job.directory ?? '.'),
   })
 }

@@ -6,7 +6,7 @@ import type { Invocation } from '../description/index.ts'
 import { isFinal } from '../protocol/index.ts'
 import type { JobList } from '../service/index.ts'
 import { withoutSlurmCommands } from '../slurm/index.ts'
-import { requestJson, unreadable, fetchQueues } from '../client/index.ts'
+import { requestJson, unreadable, fetchQueues, withMappings } from '../client/index.ts'
 
 /** The size limit for a host list or a file of variables. */
 const SIDE_FILE_BYTES_MAX = 1024 * 1024
@@ -14,12 +14,20 @@ const STICKY_BIT = 0o1000
 
 /**
  * Parses a job file, by default in this process's directory and environment. If the result depends on the grid's
- * nodes, its queues or the user's jobs, fetches them and parses it again.
+ * nodes, its queues, the site's mappings or the user's jobs, fetches them and parses it again.
  */
-export async function withInvocation<Result>(
+export function withInvocation<Result>(
   context: CommandContext,
   parse: (invocation: Invocation) => Result,
   invocation: Invocation = currentInvocation(),
+): Promise<Result> {
+  return withMappings(context, (mappings) => parseForGrid(context, parse, { ...invocation, ...mappings }))
+}
+
+async function parseForGrid<Result>(
+  context: CommandContext,
+  parse: (invocation: Invocation) => Result,
+  invocation: Invocation,
 ): Promise<Result> {
   let needsNodes = false
   let needsJobs = false

@@ -15,7 +15,7 @@ import {
   type ReadOptions,
 } from '../description/index.ts'
 import { encodingOf } from '../protocol/index.ts'
-import { unreadable } from '../client/index.ts'
+import { unreadable, withMappings } from '../client/index.ts'
 import { withInvocation } from './invocation.ts'
 
 /** Reads a file that contains one job. `-` is standard input. */
@@ -25,8 +25,15 @@ export async function readJob(file: string, context: CommandContext): Promise<Jo
 }
 
 /** Reads a file that contains one or more jobs. `-` is standard input. */
-export async function readJobs(file: string, options?: ReadOptions): Promise<readonly JobText[]> {
-  return parseJobTexts(await readText(file), nameOf(file), readerBeside(file), options)
+export async function readJobs(
+  file: string,
+  context: CommandContext,
+  options?: ReadOptions,
+): Promise<readonly JobText[]> {
+  const text = await readText(file)
+  return withMappings(context, (mappings) =>
+    parseJobTexts(text, nameOf(file), readerBeside(file), { ...mappings, ...options }),
+  )
 }
 
 /** Reads the jobs that `submit` is given: those in a file, or a command to `wrap` in a Slurm script. */

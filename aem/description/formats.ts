@@ -66,7 +66,7 @@ function parseByFormat(
       `${flag.replace(/=[^]*/, '')} applies only to scripts, and ${file} does not start with \`#!\``,
       { hint: 'see `roost help submit` for the options of other job files' },
     )
-  if (isJdl(text)) return parseJdlJobs(text, file, include, options.uriMap)
-  if (isXml(text)) return parseJsdl(text, file, options.uriMap)
-  return parseNative(text, file, options.uriMap).map(withWarnings)
+  if (isJdl(text)) return parseJdlJobs(text, file, include, options)
+  if (isXml(text)) return parseJsdl(text, file, options)
+  return parseNative(text, file, options).map(withWarnings)
 }

@@ -13,5 +13,4 @@ export {
 export { parseSlurmTime, TIME_EXAMPLES } from './start-time.ts'
 export type { Invocation, LocalFiles } from './invocation.ts'
 export { slurmSeconds } from './batch-time.ts'
-export type { UriMap } from './uri.ts'
 export { quote } from './shell.ts'

@@ -1,7 +1,8 @@
 import type { Attributes, NamedQueue } from '../../overlay/index.ts'
+import type { Mappings } from '../protocol/index.ts'
 
 /** The circumstances in which a script is submitted. A conversion has none, so its result depends on the file alone. */
-export interface Invocation {
+export interface Invocation extends Mappings {
   /** The absolute path of the submit directory. */
   readonly directory?: string
   /** The submitter's environment variables. */

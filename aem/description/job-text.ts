@@ -2,7 +2,6 @@ import { RoostError, type Plain } from '../../overlay/index.ts'
 import type { JobDescription, JobFields } from '../protocol/index.ts'
 import type { Invocation } from './invocation.ts'
 import type { Position } from './position.ts'
-import type { UriMap } from './uri.ts'
 
 /** Real job files are a page or two. The limit guards against mistakes and abuse. */
 export const JOB_TEXT_BYTES_MAX = 96 * 1024
@@ -49,7 +48,6 @@ export interface ReadOptions extends Invocation {
   readonly overrides?: JobFields
   /** Arguments for the job's script or program. */
   readonly args?: readonly string[]
-  readonly uriMap?: UriMap
 }
 
 /** Reads a file that a job file refers to by relative path. Returns its display name and contents. */

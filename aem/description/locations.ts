@@ -1,7 +1,7 @@
 import { pathToFileURL } from 'node:url'
-import { isStagingUrl, serverOf, volumePathOf } from '../protocol/index.ts'
+import { decoded, isStagingUrl, mapUri, serverOf, volumePathOf, type Mappings } from '../protocol/index.ts'
 import type { Draft, Origin } from './draft.ts'
-import { decoded, hasScheme, mapUri, type UriMap } from './uri.ts'
+import { hasScheme } from './uri.ts'
 
 export interface Credential {
   readonly user: string
@@ -14,12 +14,12 @@ export type PerElement = readonly string[]
 /** Translates the sources and destinations in a foreign job file into the job's `stage`. */
 export class Locations {
   readonly #draft: Draft
-  readonly #map: UriMap
+  readonly #map: Mappings
   readonly #credentials = new Map<string, Credential>()
   /** The names of the parameters, by their values as JSON. */
   readonly #parameters = new Map<string, string>()
 
-  constructor(draft: Draft, map: UriMap = []) {
+  constructor(draft: Draft, map: Mappings = {}) {
     this.#draft = draft
     this.#map = map
   }
@@ -46,7 +46,7 @@ export class Locations {
       throw this.#draft.unsupported(
         origin,
         `cannot stage \`${url}\`: expected an https:, http:, sftp:, ftp:, file:/// or lfn:/VOLUME/ URI`,
-        `add \`--map-uri ${prefix}=TO\`, where TO is such a URI, VOLUME:/path or a local directory`,
+        `add \`--map-uri ${prefix}=TO\`, or \`"${prefix}": TO\` to the setting \`plugins.aem.uris\`, where TO is such a URI, VOLUME:/path or a local directory`,
       )
     }
     if (user !== undefined && password !== undefined) this.#logIn(serverOf(url), { user, password }, origin)

@@ -2,12 +2,11 @@ import { LineCounter, parseAllDocuments, parseDocument, type Document, type YAML
 import { NESTED_TOO_DEEPLY, resolveTrees } from '../../lib/common/yaml/index.ts'
 import { inDays } from '../../lib/terminal/index.ts'
 import { asRoostError, RoostError, type Plain } from '../../overlay/index.ts'
-import { malformedJob, readDescription, type FieldPath } from '../protocol/index.ts'
+import { malformedJob, mapJob, readDescription, type FieldPath, type Mappings } from '../protocol/index.ts'
 import { slurmSeconds } from './batch-time.ts'
 import { where, type JobText } from './job-text.ts'
 import { positionIn, positionOf, type Position } from './position.ts'
 import { keepTypedText } from './typed-text.ts'
-import { mapStagingUris, type UriMap } from './uri.ts'
 
 const COUNTS = [
   ...['nodes', 'cores', 'priority', 'limits.processes', 'retry.node-loss', 'retry.exit', 'retry.codes', 'attach.pid'],
@@ -33,11 +32,19 @@ const DURATIONS = [
  * under `jobs`. Throws like `readDescription`, adding file, line and column. Duplicate keys, foreign tags and alias
  * bombs are `JOB_MALFORMED`.
  */
-export function parseNative(text: string, file: string, uriMap: UriMap = []): readonly JobText[] {
+export function parseNative(text: string, file: string, mappings: Mappings = {}): readonly JobText[] {
   // A lone CR is a line break in YAML, but not to this parser: a comment would swallow the rest of the file.
   return parsePlain(text.replaceAll(/\r(?!\n)/g, '\n'), file).flatMap(({ raw, source }) =>
-    jobsIn(mapStagingUris(raw, uriMap), source),
+    jobsIn(mapped(raw, mappings, source), source),
   )
+}
+
+function mapped(raw: Plain, mappings: Mappings, source: Source): Plain {
+  try {
+    return mapJob(raw, mappings)
+  } catch (thrown) {
+    throw placed(asRoostError(thrown), [], source)
+  }
 }
 
 export interface PlacedFields {
@@ -46,10 +53,11 @@ export interface PlacedFields {
 }
 
 /** Parses the fields of a job whose `run` is supplied separately. Throws like `parseNative`. */
-export function parseFields(text: string, file: string): PlacedFields {
-  const [{ raw, source }, another] = parsePlain(text, file) as [Parsed, ...Parsed[]]
+export function parseFields(text: string, file: string, mappings: Mappings = {}): PlacedFields {
+  const [{ raw: written, source }, another] = parsePlain(text, file) as [Parsed, ...Parsed[]]
   if (another)
     throw placed(malformedJob([], 'expected one YAML document, but a second one starts here'), [], another.source)
+  const raw = mapped(written, mappings, source)
   const isTable = typeof raw === 'object' && raw !== null && !Array.isArray(raw)
   if (isTable && Object.hasOwn(raw, 'run'))
     throw placed(malformedJob(['run'], 'not allowed in a script; the job runs the script itself'), [], source)

@@ -1,5 +1,7 @@
 import { posix } from 'node:path'
-import { REDIRECT_VARIABLE } from '../protocol/index.ts'
+import { quote, REDIRECT_VARIABLE } from '../protocol/index.ts'
+
+export { quote }
 
 /**
  * Builds `/bin/sh` commands. Redirections and placeholders in foreign formats become part of the native `run` field.
@@ -7,11 +9,6 @@ import { REDIRECT_VARIABLE } from '../protocol/index.ts'
 
 /** A string with parts that are known only at run time, such as `['out-', { variable: 'ROOST_JOB' }]`. */
 export type Template = readonly (string | { readonly variable: string })[]
-
-/** Quotes `text` as one literal shell word. */
-export function quote(text: string): string {
-  return /^[\w@%+=:,./-]+$/.test(text) ? text : `'${text.replaceAll("'", `'\\''`)}'`
-}
 
 /** Returns one shell word that expands the template's variables. */
 export function shellWord(template: Template): string {

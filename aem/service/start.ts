@@ -18,6 +18,7 @@ import {
   LocalJobStore,
   JOB_FORMAT,
   JOB_FORMAT_ATTRIBUTE,
+  readSiteMappings,
   VOLUMES_ATTRIBUTE,
   submittedIdOf,
   provesClaim,
@@ -116,6 +117,7 @@ export async function startJobs(host: Host): Promise<RunningPlugin> {
   const copiesCount = copiesOf(host)
   const keep = keepOf(host)
   const graceMsMax = graceLimitOf(host)
+  const mappings = readSiteMappings(host.config)
   const resultSettings = resultSettingsOf(host)
   const files = host.service<GridFiles | undefined>('files')
   const isUpgraded = await isFromFirstRelease(dataDir)
@@ -512,6 +514,7 @@ export async function startJobs(host: Host): Promise<RunningPlugin> {
     routes: asRoutes(
       jobRoutes({
         limits: { statementBytesMax },
+        mappings,
         namedQueues,
         submissions,
         children: async () =>

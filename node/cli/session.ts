@@ -151,6 +151,7 @@ export function createSession(
     submitNode: once(async () =>
       (await import('../client/index.ts')).fetchSubmitNode(await daemonFetch(), await status()),
     ),
+    pluginSettings: async (plugin) => (await settings()).plugins[plugin] || {},
     resumesJobs: async () => (await settings()).resume === true,
     sign: async (action, body) => (await signer())({ action, body }),
     ...(parentJob && {

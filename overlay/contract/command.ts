@@ -31,6 +31,8 @@ export interface CommandContext {
   readonly submitNode?: () => Promise<PeerId>
   /** Returns whether the user's settings make jobs resume by default. */
   readonly resumesJobs?: () => Promise<boolean>
+  /** Returns a plugin's settings in the configuration files, for commands that work without a daemon. */
+  readonly pluginSettings?: (plugin: string) => Promise<Readonly<Record<string, unknown>>>
   /** Signs a request as the user. Throws `NOT_MEMBER` if the user has no key or certificate for this grid. */
   sign(action: string, body: Plain): Promise<SignedStatement>
   readonly keys: Keyring

@@ -12,7 +12,7 @@ import { ReplyStream } from './reply-stream.ts'
 import { PlainRouter } from './router.ts'
 import * as schemas from './schemas.ts'
 import type { LogsQuery } from './schemas.ts'
-import { requireScopesFor, submit, usesLocalFiles, fieldsOf } from './submit.ts'
+import { prepareRequest, submit, usesLocalFiles, fieldsOf } from './submit.ts'
 import { openTunnel } from './tunnel.ts'
 import { ownJob, waitFor } from './wait.ts'
 import { estimateLinked } from '../../commands/launch/index.ts'
@@ -55,9 +55,10 @@ function addJobRoutes(router: PlainRouter): void {
       body: schemas.submitSchema,
       reply: schemas.submitReplySchema,
     },
-    ({ client, offload, scopes, body }) => {
-      if (scopes) requireScopesFor(body, scopes)
-      return offload && usesLocalFiles(body) ? offload(body) : submit(client, body)
+    async ({ client, offload, scopes, body }) => {
+      const request = await prepareRequest(client, body, scopes)
+      // The other process runs this route again, so it gets the unmapped job.
+      return offload && usesLocalFiles(request) ? offload(body) : submit(client, request)
     },
   )
   router.add(
@@ -70,10 +71,7 @@ function addJobRoutes(router: PlainRouter): void {
       body: schemas.submitSchema,
       reply: prospectSchema,
     },
-    ({ client, scopes, body }) => {
-      if (scopes) requireScopesFor(body, scopes)
-      return estimateLinked(client, fieldsOf(body))
-    },
+    async ({ client, scopes, body }) => estimateLinked(client, fieldsOf(await prepareRequest(client, body, scopes))),
   )
   router.add(
     'GET /jobs',

@@ -10,9 +10,20 @@ import {
   type JobDescription,
   type JobFields,
 } from '../../protocol/index.ts'
-import { checkInputs, expandItems, inputsOf, itemFileOf, unreadable, type ItemList } from '../index.ts'
+import { checkInputs, expandItems, inputsOf, itemFileOf, mapForSite, unreadable, type ItemList } from '../index.ts'
 import { submitLinked } from '../../commands/launch/index.ts'
 import type { SubmitReply, SubmitRequest } from './schemas.ts'
+
+/** Applies the site's mappings, and checks the result against an API token's scopes. */
+export async function prepareRequest(
+  client: MemberContext,
+  body: SubmitRequest,
+  scopes: readonly TokenScope[] | undefined,
+): Promise<SubmitRequest> {
+  const request = { ...body, job: await mapForSite(client, body.job) }
+  if (scopes) requireScopesFor(request, scopes)
+  return request
+}
 
 /** Submits a job for a program. Nothing comes from this process's environment variables or current directory. */
 export async function submit(client: MemberContext, request: SubmitRequest): Promise<SubmitReply> {
@@ -51,7 +62,7 @@ export function usesLocalFiles(request: SubmitRequest): boolean {
 }
 
 /** Throws `DENIED` if a job reaches beyond an API token's scopes: into volumes, or to this machine's files or processes. */
-export function requireScopesFor(request: SubmitRequest, scopes: readonly TokenScope[]): void {
+function requireScopesFor(request: SubmitRequest, scopes: readonly TokenScope[]): void {
   const description = readDescription(fieldsOf(request))
   const { stage, attached } = description
   const field = attached ? 'attach' : localFieldOf(description, request)

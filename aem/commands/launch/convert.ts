@@ -12,7 +12,7 @@ export async function convert(
 ): Promise<void> {
   const format = JOB_FORMATS.find((one) => one === to)
   if (!format) throw new RoostError('USAGE', `--to ${to}: expected one of ${JOB_FORMATS.join(', ')}`)
-  const jobs = await readJobs(file, { uriMap: uriMapOf(options) })
+  const jobs = await readJobs(file, context, { uriMap: uriMapOf(options) })
   orderJobs(jobs)
   const { text, beyond } = formatJobs(jobs, format)
   const { output } = context

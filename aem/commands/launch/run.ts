@@ -3,7 +3,7 @@ import { basename } from 'node:path'
 import type { CommandContext } from '../../../overlay/contract/index.ts'
 import { RoostError } from '../../../overlay/index.ts'
 import { mergeFields, type JobFields } from '../../protocol/index.ts'
-import { estimateJob, expandItems, type ItemList } from '../../client/index.ts'
+import { estimateJob, expandItems, mapForSite, type ItemList } from '../../client/index.ts'
 import { loadWebApp } from '../interactive/index.ts'
 import { jobFieldsOf, localInputs, type JobOptions } from '../job-options.ts'
 import { runInForeground } from './follow.ts'
@@ -32,7 +32,8 @@ export async function run(home: CommandContext, words: readonly string[], option
     throw new RoostError('USAGE', '--detach cannot be combined with -i, -t, --port, --open or --label', {
       hint: 'leave those out, and reach the job later with `roost exec` or `roost logs`',
     })
-  const plan = await planCommand(words, options)
+  const mapped = await mapForSite(home, { run: words.length === 1 ? words.join('') : words })
+  const plan = await planCommand([mapped.run].flat(), options)
   const { grids } = options
   const context =
     grids === undefined

@@ -4,7 +4,6 @@ import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import type { CommandContext } from '../../../overlay/contract/index.ts'
 import { asRoostError, RoostError, type Plain } from '../../../overlay/index.ts'
-import type { UriMap } from '../../description/index.ts'
 import {
   FTP_URL,
   mergeFields,
@@ -12,7 +11,9 @@ import {
   serverOf,
   SFTP_URL,
   stagingUrlsOf,
+  uriMapping,
   type JobFields,
+  type UriMap,
 } from '../../protocol/index.ts'
 
 export interface StagingOptions {
@@ -29,9 +30,7 @@ export function uriMapOf({ mapUri = [] }: StagingOptions): UriMap {
       throw new RoostError('USAGE', '--map-uri expects FROM=TO', {
         hint: 'for example, `--map-uri gsiftp://old.example/data/=home:/data/`',
       })
-    const prefix = /[:/]/.test(from) ? from : `${from}:`
-    if (/^(https?|sftp)$/.test(to)) return [prefix, `${to}:`]
-    return [prefix, /^[\w+.-]+:/.test(to) ? to : pathToFileURL(to.replace(/^~(?=\/|$)/, homedir())).href]
+    return uriMapping(from, to, (directory) => pathToFileURL(directory.replace(/^~(?=\/|$)/, homedir())).href)
   })
 }
 

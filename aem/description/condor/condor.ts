@@ -168,7 +168,7 @@ function selectedVariables(value: string, { env = {} }: ReadOptions): Parameters
   return { all: /^(true|yes|t|1|\*)$/i.test(value), names: value === '*' ? [] : names, values: {} }
 }
 
-function stageFiles(launches: readonly Launch[], draft: Draft, { uriMap, directory = '.' }: ReadOptions): void {
+function stageFiles(launches: readonly Launch[], draft: Draft, { directory = '.', ...mappings }: ReadOptions): void {
   // Naming the inputs checks that they exist, and sends them even if .gitignore lists them.
   let inputs = new Map(launches.flatMap((launch) => launch.inputs.map(({ value, origin }) => [value, origin] as const)))
   while (inputs.size > NAMED_INPUTS_MAX) {
@@ -178,7 +178,7 @@ function stageFiles(launches: readonly Launch[], draft: Draft, { uriMap, directo
     inputs = new Map([...inputs].map(([path, origin]) => [widen(path), origin]))
   }
   for (const [path, origin] of inputs) draft.addInput({ name: path, file: posix.join(directory, path) }, origin)
-  const locations = new Locations(draft, uriMap)
+  const locations = new Locations(draft, mappings)
   for (const [list, method] of [
     ['downloads', 'fetch'],
     ['uploads', 'upload'],

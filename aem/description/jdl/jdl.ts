@@ -1,7 +1,7 @@
 import type { Expression } from '../../../overlay/index.ts'
+import type { Mappings } from '../../protocol/index.ts'
 import { Draft } from '../draft.ts'
 import type { JobText, ReadIncluded } from '../job-text.ts'
-import type { UriMap } from '../uri.ts'
 import { JobAd, readAd, skipComments, type JdlSource } from './job-ad.ts'
 import { noteIgnored, readJob } from './job.ts'
 import { readNodes } from './nodes.ts'
@@ -15,13 +15,18 @@ export function isJdl(text: string): boolean {
  * Parses the Job Description Language of the European DataGrid and gLite (EGEE-JRA1-TEC-590869). Returns a single job,
  * or the jobs of a collection or DAG in file order.
  */
-export function parseJdlJobs(text: string, file: string, include?: ReadIncluded, uriMap?: UriMap): readonly JobText[] {
+export function parseJdlJobs(
+  text: string,
+  file: string,
+  include?: ReadIncluded,
+  mappings?: Mappings,
+): readonly JobText[] {
   const source: JdlSource = { file, text, offsets: new WeakMap<Expression, number>() }
   const draft = new Draft(source)
   const ad = new JobAd(readAd(source), { draft, source })
   const type = (ad.text('Type') ?? 'job').toLowerCase()
   if (type === 'job') {
-    readJob(ad, draft, uriMap)
+    readJob(ad, draft, mappings)
     noteIgnored(ad, draft)
     return [draft.finish(ad.origin('Executable'))]
   }
@@ -30,7 +35,7 @@ export function parseJdlJobs(text: string, file: string, include?: ReadIncluded,
   const jobs = readNodes(ad, { draft, source, include }).map((node) => {
     const own = new Draft(source)
     const job = new JobAd(node.ad, { draft: own, source: node.source, parent: ad })
-    readJob(job, own, uriMap, node.name)
+    readJob(job, own, mappings, node.name)
     noteIgnored(job, own)
     if (node.wrapper) noteIgnored(node.wrapper, own)
     for (const name of node.after) own.append(['after'], name, ad.origin('Dependencies'))

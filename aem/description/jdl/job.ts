@@ -8,11 +8,11 @@ import {
   referencedNames,
   resolvedName,
 } from '../../../overlay/index.ts'
+import type { Mappings } from '../../protocol/index.ts'
 import { EXTENSION_ATTRIBUTE, readExtensionFields } from '../extension-fields.ts'
 import type { Draft, Origin } from '../draft.ts'
 import { Locations } from '../locations.ts'
 import { allocateProcesses, type Processes } from '../mpi.ts'
-import type { UriMap } from '../uri.ts'
 import { readCommand, readOutputs } from './command.ts'
 import { readData, readDestinations } from './data.ts'
 import type { JobAd } from './job-ad.ts'
@@ -54,8 +54,8 @@ const KNOWN = [
 const JOB_TYPES = ['normal', 'parametric', 'mpich', 'mpi', 'interactive']
 
 /** Translates one job. `name` is its node name in a DAG. */
-export function readJob(ad: JobAd, draft: Draft, uriMap?: UriMap, name?: string): void {
-  const locations = new Locations(draft, uriMap)
+export function readJob(ad: JobAd, draft: Draft, mappings?: Mappings, name?: string): void {
+  const locations = new Locations(draft, mappings)
   const types = readTypes(ad, draft)
   const parameters = types.has('parametric') ? Parameters.read(ad, draft) : Parameters.NONE
   const given = name ?? ad.text('NodeName') ?? ad.text('JobName')

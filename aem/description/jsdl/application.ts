@@ -1,12 +1,12 @@
 import type { Draft } from '../draft.ts'
 import type { Processes } from '../mpi.ts'
-import { prepareStreams, redirections, shellWord, type Streams, type Template } from '../shell.ts'
+import { prepareStreams, quote, redirections, shellWord, type Streams, type Template } from '../shell.ts'
 import type { Files } from './files.ts'
 import { child, countIn, GRIDSAM_MPI, hasFlag, HPC, IGNORE, POSIX, readChildren, SPMD } from './names.ts'
 import type { Sweep } from './sweep.ts'
 import type { Element } from './xml.ts'
 
-interface ApplicationContext {
+export interface ApplicationContext {
   readonly draft: Draft
   readonly sweep: Sweep
   readonly files: Files
@@ -45,13 +45,18 @@ export function isApplication(element: Element): boolean {
 
 /**
  * Reads a `POSIXApplication`, its subset `HPCProfileApplication`, or an `SPMDApplication`, which extends that subset.
+ * `mapped` is the command that stands in for a missing `Executable`.
  */
-export function readApplication(application: Element, { draft, sweep, files }: ApplicationContext): Application {
-  const words: string[] = []
+export function readApplication(
+  application: Element,
+  { draft, sweep, files }: ApplicationContext,
+  mapped: readonly string[],
+): Application {
+  const words = mapped.slice(1).map(quote)
   const before: string[] = []
   const streams: { -readonly [Name in keyof Streams]: Streams[Name] } = {}
   const isParallel = [SPMD, GRIDSAM_MPI].includes(application.namespace)
-  let program: Template | undefined
+  let program: Template = mapped.slice(0, 1)
   const limitReaders = Object.entries(SHELL_LIMITS).map(([name, [letter, unit]]) => [
     name,
     (element: Element) => void before.push(`ulimit -${letter} ${Math.ceil(countIn(element, draft) / unit)}`),
@@ -80,14 +85,14 @@ export function readApplication(application: Element, { draft, sweep, files }: A
       NumberOfProcesses: IGNORE,
       ProcessesPerHost: IGNORE,
       ThreadsPerProcess: IGNORE,
-      SPMDVariation: IGNORE,
+      SPMDVariation: (element: Element) => {
+        if (!/\b(Open)?MPI$/i.test(element.text.trim()))
+          draft.note(element.origin, "ignored; the job is started with the node's `mpirun`")
+      },
     }),
   })
-  if (program === undefined || program.length === 0)
-    throw draft.unsupported(
-      application.origin,
-      'nothing to run; add an `Executable`, because application names are not mapped to programs',
-    )
+  if (program.length === 0)
+    throw draft.unsupported(application.origin, 'nothing to run; add an `Executable` or an `ApplicationName`')
   const command = [shellWord(program), ...words].join(' ') + redirections(streams)
   const made = prepareStreams(streams)
   if (!isParallel) return { before, command: `${made}exec ${command}` }

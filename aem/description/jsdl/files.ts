@@ -1,9 +1,8 @@
 import { posix } from 'node:path'
-import { volumePathOf } from '../../protocol/index.ts'
+import { decoded, volumePathOf } from '../../protocol/index.ts'
 import type { Draft, Origin } from '../draft.ts'
 import { isRelative, type Credential, type Locations, type PerElement } from '../locations.ts'
 import { patternOf, shellWord, type Template } from '../shell.ts'
-import { decoded } from '../uri.ts'
 import { child, isTrue, readChildren, IGNORE } from './names.ts'
 import type { Sweep } from './sweep.ts'
 import type { Element } from './xml.ts'
@@ -121,7 +120,8 @@ export class Files {
     const file = child(staging, 'FileName')
     if (!file) throw this.#draft.fault(staging.origin, 'expected a `FileName`')
     const credential = credentialOf(staging)
-    const children = staging.children.filter(({ name }) => !(credential && name === 'Credential'))
+    const inline = child(staging, 'InlineData')
+    const children = staging.children.filter((one) => one !== inline && !(credential && one.name === 'Credential'))
     let [source, target, flag]: (Element | undefined)[] = []
     let isKept = false
     readChildren({ ...staging, children }, this.#draft, {
@@ -145,7 +145,8 @@ export class Files {
       Source: (element) => void (source = element),
       Target: (element) => void (target = element),
     })
-    if (source) this.#stageInput(file, child(source, 'URI'), credential)
+    if (inline) this.#writeInput(file, inline)
+    else if (source) this.#stageInput(file, child(source, 'URI'), credential)
     if (isKept || target) this.#draft.append(['stage', 'out'], patternOf(this.#sweep.name(file)), file.origin)
     const uri = target && child(target, 'URI')
     if (!uri) return
@@ -156,6 +157,14 @@ export class Files {
       this.#targets.push({ names, urls, flag, origin, isMapped: uris.some((one) => this.#locations.isMapped(one)) })
     } else if (uris[0] && uris[0] !== names[0])
       this.#draft.note(origin, `\`roost get\` fetches the file as \`${names[0]}\`; use a file: URI to rename it`)
+  }
+
+  /** Creates a file from UNICORE's `InlineData`. Like any staged input, it is executable. */
+  #writeInput(file: Element, data: Element): void {
+    for (const name of this.#sweep.texts(file)) this.#staged.add(posix.normalize(name))
+    const to = shellWord(['./', ...this.#sweep.name(file)])
+    const content = shellWord(this.#sweep.template(data))
+    this.#moves.push(`mkdir -p "$(dirname ${to})" && printf %s ${content} >${to} && chmod u+x ${to} || exit`)
   }
 
   #stageInput(file: Element, uri: Element | undefined, credential: Credential | undefined): void {

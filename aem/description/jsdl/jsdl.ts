@@ -1,11 +1,11 @@
 import { posix } from 'node:path'
+import { describeUnknownApplication, findApplication, type Mappings } from '../../protocol/index.ts'
 import { readExtensionFields } from '../extension-fields.ts'
 import { Draft } from '../draft.ts'
-import type { JobText } from '../job-text.ts'
+import type { JobText, ReadOptions } from '../job-text.ts'
 import { Locations } from '../locations.ts'
 import { allocateProcesses } from '../mpi.ts'
-import type { UriMap } from '../uri.ts'
-import { isApplication, readApplication, type Application } from './application.ts'
+import { isApplication, readApplication, type Application, type ApplicationContext } from './application.ts'
 import { Files } from './files.ts'
 import { child, IGNORE, JSDL, readChildren } from './names.ts'
 import { readResources } from './resources.ts'
@@ -21,14 +21,14 @@ export function isXml(text: string): boolean {
  * Parses the Job Submission Description Language 1.0 (GFD.136), with POSIX, HPC Profile (GFD.111) and SPMD (GFD.115)
  * applications and parameter sweeps (GFD.149). Elements may appear in any order.
  */
-export function parseJsdl(text: string, file: string, uriMap?: UriMap): readonly JobText[] {
+export function parseJsdl(text: string, file: string, options: ReadOptions = {}): readonly JobText[] {
   const draft = new Draft({ file, text })
   const root = parseDocument(text.replace(/^\uFEFF/, ''), file)
   const description = child(root, 'JobDescription')
   if (root.namespace !== JSDL || root.name !== 'JobDefinition' || !description)
     throw draft.fault(root.origin, `expected a \`JobDefinition\` in the namespace ${JSDL}, with a \`JobDescription\``)
   const sweep = new Sweep(root, draft)
-  const files = new Files({ draft, sweep, locations: new Locations(draft, uriMap) })
+  const files = new Files({ draft, sweep, locations: new Locations(draft, options) })
   const stagings: Element[] = []
   let limits: readonly string[] = []
   let application: Element | undefined
@@ -40,7 +40,7 @@ export function parseJsdl(text: string, file: string, uriMap?: UriMap): readonly
       application = element
     },
     Resources: (element) => {
-      limits = readResources(element, { draft, sweep, files })
+      limits = readResources(element, { draft, sweep, files }, options)
     },
     DataStaging: (element) => void stagings.push(element),
     Fields: (element) => {
@@ -48,7 +48,7 @@ export function parseJsdl(text: string, file: string, uriMap?: UriMap): readonly
     },
   })
   files.stageAll(stagings)
-  const { before, command, processes } = readProgram(application ?? description, { draft, sweep, files })
+  const { before, command, processes } = readProgram(application ?? description, { draft, sweep, files }, options)
   sweep.refuseOthers()
   const run = [...sweep.before, ...files.before, ...limits, ...before, command].join('\n')
   const origin = (application ?? description).origin
@@ -71,20 +71,45 @@ function readIdentification(identification: Element, draft: Draft, sweep: Sweep)
   })
 }
 
-function readProgram(application: Element, context: { draft: Draft; sweep: Sweep; files: Files }): Application {
-  const { draft, files } = context
+function readProgram(application: Element, context: ApplicationContext, mappings: Mappings): Application {
+  const { draft } = context
   const program = application.children.find(isApplication)
-  if (!program)
+  const name = child(application, 'ApplicationName')
+  if (!program && !name)
     throw draft.unsupported(
       application.origin,
-      'nothing to run; add a `POSIXApplication`, `HPCProfileApplication` or `SPMDApplication`',
+      'nothing to run; add an `ApplicationName`, `POSIXApplication`, `HPCProfileApplication` or `SPMDApplication`',
     )
-  readChildren({ ...application, children: application.children.filter((one) => one !== program) }, draft, {
-    ApplicationName: (element) => draft.note(element.origin, 'ignored; the job runs its `Executable`'),
+  const others = application.children.filter((one) => one !== program)
+  const unknown = others.find((one) => one.name.endsWith('Application'))
+  if (unknown && !program)
+    throw draft.unsupported(unknown.origin, 'unknown application type; check its name and namespace')
+  readChildren({ ...application, children: others }, draft, {
+    ApplicationName: IGNORE,
     ApplicationVersion: IGNORE,
     Description: IGNORE,
   })
-  const executable = child(program, 'Executable')
-  if (executable && !draft.has('name')) draft.set(['name'], posix.basename(executable.text.trim()), executable.origin)
-  return readApplication(program, { ...context, files })
+  const executable = program && child(program, 'Executable')
+  if (executable && name) draft.note(name.origin, 'ignored; the job runs its `Executable`')
+  const title = executable ?? name
+  if (title && !draft.has('name')) draft.set(['name'], posix.basename(title.text.trim()), title.origin)
+  const command = name && !executable ? commandOf(name, child(application, 'ApplicationVersion'), draft, mappings) : []
+  return readApplication(program ?? { ...application, children: [] }, context, command)
+}
+
+/** Looks up an application in the site's settings, preferring the entry for its version. */
+function commandOf(
+  element: Element,
+  version: Element | undefined,
+  draft: Draft,
+  mappings: Mappings,
+): readonly string[] {
+  const name = element.text.trim()
+  const fullName = version ? `${name}/${version.text.trim()}` : name
+  const exact = findApplication(fullName, mappings)
+  const command = exact ?? findApplication(name, mappings)
+  if (!command) throw draft.unsupported(element.origin, describeUnknownApplication(fullName, mappings))
+  if (version && !exact)
+    draft.note(version.origin, `not checked; \`plugins.aem.applications\` has ${name}, but not ${fullName}`)
+  return command
 }

@@ -1,5 +1,6 @@
 import { formatValue } from '../../../overlay/index.ts'
 import type { Draft } from '../draft.ts'
+import type { Invocation } from '../invocation.ts'
 import type { Files } from './files.ts'
 import { child, IGNORE, isTrue, readChildren } from './names.ts'
 import { Range } from './range.ts'
@@ -25,7 +26,11 @@ const CONDITIONS = [
  * range, on machines that may have more. Everything else becomes a condition on nodes. Returns shell commands that
  * limit CPU time.
  */
-export function readResources(resources: Element, { draft, sweep, files }: Context): readonly string[] {
+export function readResources(
+  resources: Element,
+  { draft, sweep, files }: Context,
+  { queues }: Invocation,
+): readonly string[] {
   const before: string[] = []
   const ranges = new Map<string, { range: Range; element: Element }>()
   const keep = (element: Element): void => void ranges.set(element.name, { range: new Range(element, draft), element })
@@ -48,6 +53,8 @@ export function readResources(resources: Element, { draft, sweep, files }: Conte
     },
     FileSystem: (element) => {
       files.addFileSystem(element)
+      const source = child(element, 'MountSource')
+      if (source) draft.note(source.origin, 'ignored; the file system must already be mounted on the node')
       const space = child(element, 'DiskSpace')
       if (space) draft.require(new Range(space, draft).condition('IndividualDiskSpace'), space.origin)
     },
@@ -71,7 +78,11 @@ export function readResources(resources: Element, { draft, sweep, files }: Conte
     ...Object.fromEntries(totals.map((name) => [name, keep])),
     TotalVirtualMemory: (element) => draft.note(element.origin, 'ignored; use `IndividualVirtualMemory`'),
     TotalDiskSpace: (element) => draft.note(element.origin, 'ignored; use `IndividualDiskSpace`'),
-    QueueName: (element) => draft.note(element.origin, "ignored; choose one of this grid's queues with --queue"),
+    QueueName: (element) => {
+      const name = sweep.text(element)
+      if (queues?.()?.some((queue) => queue.name === name)) draft.set(['queue'], name, element.origin)
+      else draft.note(element.origin, "ignored; choose one of this grid's queues with --queue")
+    },
   })
   const least = (name: string, from = 1): number | undefined => {
     const found = ranges.get(name)

@@ -24,7 +24,7 @@ const WHOLE: Origin = { line: 1, column: 1, name: 'script' }
 export function parseScript(source: string, file: string, invocation: ReadOptions = {}): readonly JobText[] {
   const { above } = directivesIn(source)
   const own = above.filter(({ kind }) => kind === 'ROOST')
-  const native = own.length > 0 ? parseDirectives(own, { file, text: source }) : undefined
+  const native = own.length > 0 ? parseDirectives(own, { file, text: source }, invocation) : undefined
   const script = { source, file, invocation, native }
   const batch = String(native?.fields['batch'] ?? '')
   if (!['', 'true', 'false'].includes(batch))
@@ -160,11 +160,12 @@ function offerSlurmEnvironment(text: string, draft: Draft, { overrides }: ReadOp
 function parseDirectives(
   directives: readonly Directive[],
   { file, text }: { file: string; text: string },
+  options: ReadOptions,
 ): PlacedFields {
   const lines: string[] = []
   for (const { text: fields, origin } of directives) lines[origin.line - 1] = ' '.repeat(origin.column - 1) + fields
   try {
-    return parseFields(Array.from(lines, (line) => line ?? '').join('\n'), file)
+    return parseFields(Array.from(lines, (line) => line ?? '').join('\n'), file, options)
   } catch (thrown) {
     const error = asRoostError(thrown)
     throw new RoostError(error.code, error.message, { ...error, cause: error, data: { source: text } })

@@ -154,3 +154,16 @@ export {
   type JobChanges,
 } from './changes.ts'
 export { COPIES_MAX, serviceShape, type HealthCheck, type ServiceDescription } from './service.ts'
+export {
+  decoded,
+  describeUnknownApplication,
+  findApplication,
+  mapJob,
+  mapUri,
+  quote,
+  readSiteMappings,
+  uriMapping,
+  type Mappings,
+  type SiteMappings,
+  type UriMap,
+} from './mappings.ts'

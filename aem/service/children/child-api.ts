@@ -101,6 +101,7 @@ export class ChildApi {
       case 'GET /folders/chunking':
       case 'GET /offers':
       case 'GET /limits':
+      case 'GET /mappings':
       case 'POST /why':
         return this.#dispatch(call)
       default:

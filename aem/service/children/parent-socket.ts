@@ -40,7 +40,7 @@ export class ParentSocket {
     const { nodes, trust } = this.#dependencies.host
     const { pathname, search } = new URL(request.url)
     const route = `${request.method} ${pathname}`
-    if (/^\/aem\/(jobs|folders|offers|limits|queues|why)(\/|$)/.test(pathname))
+    if (/^\/aem\/(jobs|folders|offers|limits|mappings|queues|why)(\/|$)/.test(pathname))
       return this.#forward(order, pathname.slice('/aem'.length) + search, request)
     if (route === 'GET /nodes')
       return Response.json({

@@ -66,6 +66,14 @@ export const routes = {
     access: { callers: LOCAL_OR_PEER, scope: 'read' },
     responses: json(z.object({ statementBytesMax: z.int() }), 'The maximum size of a signed job'),
   }),
+  mappings: route('GET /mappings', {
+    summary: "Show this node's mappings of URI prefixes and application names",
+    access: { callers: LOCAL_OR_PEER, scope: 'read' },
+    responses: json(
+      z.object({ uris: z.record(z.string(), z.string()), applications: z.record(z.string(), z.array(z.string())) }),
+      'The mappings, which a client applies before it signs a job',
+    ),
+  }),
   queues: route('GET /queues', {
     summary: 'List the named queues, as the node that takes submissions knows them',
     access: { callers: LOCAL_OR_PEER, scope: 'read' },
@@ -126,7 +134,15 @@ export const routes = {
 }
 
 /** Returns the routes that explain scheduling and report load and usage. */
-export function diagnosticRoutes({ explainer, prospects, accounts, watch, limits, namedQueues }: RouteHandlers) {
+export function diagnosticRoutes({
+  explainer,
+  prospects,
+  accounts,
+  watch,
+  limits,
+  mappings,
+  namedQueues,
+}: RouteHandlers) {
   return createRouter()
     .openapi(routes.why, async (context) =>
       context.json(await explainer.ofJob(jobPrefix(context.req.valid('param').id), requestOf(context)), 200),
@@ -139,6 +155,7 @@ export function diagnosticRoutes({ explainer, prospects, accounts, watch, limits
     )
     .openapi(routes.place, (context) => context.json(prospects.placeFor(context.req.valid('json')), 200))
     .openapi(routes.offers, async (context) => context.json({ nodes: await explainer.offers(requestOf(context)) }, 200))
+    .openapi(routes.mappings, (context) => context.json(mappings, 200))
     .openapi(routes.queues, (context) => context.json({ queues: [...namedQueues()] }, 200))
     .openapi(routes.limits, (context) => context.json(limits, 200))
     .openapi(routes.avoided, async (context) => context.json(await explainer.avoided(requestOf(context)), 200))

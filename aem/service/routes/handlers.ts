@@ -3,7 +3,7 @@ import type { RouteBindings } from '../../../overlay/contract/index.ts'
 import { RoostError, type NamedQueue } from '../../../overlay/index.ts'
 import type { StepService } from '../../execution/index.ts'
 import type { NoticeSender } from '../../notices/index.ts'
-import { isJobId, parseUnitId, splitElement } from '../../protocol/index.ts'
+import { isJobId, parseUnitId, splitElement, type SiteMappings } from '../../protocol/index.ts'
 import type {
   ApiRequest,
   EventApi,
@@ -29,6 +29,7 @@ import type { LazySavedFiles } from '../../data/resume/service/index.ts'
 /** The services that handle the job routes. */
 export interface RouteHandlers {
   readonly limits: { readonly statementBytesMax: number }
+  readonly mappings: SiteMappings
   readonly namedQueues: () => readonly NamedQueue[]
   readonly submissions: SubmitApi
   readonly jobs: JobApi

@@ -147,7 +147,7 @@ describe('JDL', () => {
       join(directory, 'all.jdl'),
       `Type = "collection"; Arguments = "-u"; Nodes = { [ File = "${path}"; NodeName = "n" ] }`,
     )
-    return readJobs(join(directory, 'all.jdl'))
+    return readJobs(join(directory, 'all.jdl'), {} as never)
   }
 
   test('a node is read from its File and inherits attributes', async () => {

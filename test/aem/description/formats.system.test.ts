@@ -2,13 +2,14 @@ import { spawnSync } from 'node:child_process'
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
-import { JSDL, SPMD } from '../../../aem/description/jsdl/names.ts'
+import { JSDL, POSIX, SPMD } from '../../../aem/description/jsdl/names.ts'
+import { FTP_PASSWORD, hasFtpd, startFtpd, type FtpHost } from '../../support/ftpd.ts'
 import { hasSshd, startSshd, type SshHost } from '../../support/sshd.ts'
 import { writeTree } from '../execution/layout.ts'
 import { TwoNodes } from './two-nodes.ts'
 
 const grid = new TwoNodes()
-beforeAll(() => grid.start())
+beforeAll(() => grid.start({ uris: { gsiftp: 'ftp', rns: grid.folder }, applications: { Copy: 'cp -R' } }))
 afterAll(() => grid.end())
 
 describe.skipIf(!hasSshd)('staging over SFTP', () => {
@@ -39,6 +40,49 @@ describe.skipIf(!hasSshd)('staging over SFTP', () => {
     expect((await grid.run(job({}), login('WRONG_KEY'), 126)).reason).toContain('Permission denied')
     const logins = { [new URL(sshd.url).host]: { secret: 'KEY', 'host-keys': [keyFile('user.pub').trim()] } }
     expect((await grid.run(job({ logins }), [], 126)).reason).toContain('Host key verification failed')
+  })
+})
+
+describe.skipIf(!hasFtpd)("staging over FTP, with the site's mappings", () => {
+  let ftpd: FtpHost
+  const where = 'Name == "there"'
+  beforeAll(async () => {
+    writeTree(grid.folder, { 'pub/deep/a b': 'over ftp' })
+    ftpd = await startFtpd(grid.folder)
+  })
+  afterAll(() => ftpd.end())
+
+  test('runs a JSDL application, and shows its password nowhere', async () => {
+    const server = `ada:${FTP_PASSWORD}@${ftpd.host}`
+    const { id } = await grid.run(
+      `<JobDefinition xmlns="${JSDL}"><JobDescription><Application><ApplicationName>Copy</ApplicationName>
+      <POSIXApplication xmlns="${POSIX}"><Argument>in/deep/a b</Argument><Argument>out</Argument></POSIXApplication></Application>
+      <DataStaging><FileName>in</FileName><Source><URI>gsiftp://${server}/pub/</URI></Source></DataStaging>
+      <DataStaging><FileName>out</FileName><Target><URI>ftp://${server}/made/by/jsdl</URI></Target></DataStaging>
+      </JobDescription></JobDefinition>`,
+      ['--where', where],
+    )
+    expect(grid.read('made/by/jsdl')).toBe('over ftp')
+    expect(JSON.stringify(await grid.here.json('show', id))).not.toContain(FTP_PASSWORD)
+    const directories = [grid.here.dataDir, grid.there.dataDir]
+    expect(spawnSync('grep', ['-rl', '--include=*.log', FTP_PASSWORD, ...directories]).status).toBe(1)
+  })
+
+  test('maps a job from Python, which uses the JSON API', () => {
+    const stage = { from: { in: `gsiftp://${ftpd.host}/pub/deep/a%20b` }, upload: { out: 'rns:by-python' } }
+    const code = `import roost; roost.connect().submit(${JSON.stringify({ run: 'app:Copy in out', where, stage })}).wait()`
+    const env = { ...grid.here.env, PYTHONPATH: join(import.meta.dirname, '../../../clients/python/src') }
+    const { status, stderr } = spawnSync('/usr/bin/python3', ['-Bc', code], { env, timeout: 60_000 })
+    expect(status, String(stderr)).toBe(0)
+    expect(grid.read('by-python')).toBe('over ftp')
+  })
+
+  test('fails a job that may not reach the server or write to it', async () => {
+    const url = `ftp://${ftpd.host}/pub/a`
+    const fetching = { run: 'true', where, isolate: { network: false }, stage: { from: { a: url } } }
+    expect((await grid.run(JSON.stringify(fetching), [], 126)).reason).toContain('is this machine')
+    const sending = { run: 'touch a', where, stage: { upload: { a: url } } }
+    expect((await grid.run(JSON.stringify(sending), [], 73)).reason).toContain('the server answered 550')
   })
 })
 

@@ -6,6 +6,7 @@ import { parseJobText, type JobText } from '../../../aem/description/index.ts'
 import { Draft } from '../../../aem/description/draft.ts'
 import { Range } from '../../../aem/description/jsdl/range.ts'
 import { parseDocument } from '../../../aem/description/jsdl/xml.ts'
+import { readSiteMappings } from '../../../aem/protocol/index.ts'
 import { asRoostError, evaluate, parseExpression, scopeOf, type RoostError } from '../../../overlay/index.ts'
 import { caseFiles, readCase } from './cases.ts'
 import { runText } from './run-text.ts'
@@ -127,6 +128,39 @@ describe('JSDL', () => {
     })
     expect(Object.values(job.secrets ?? {})).toEqual(['p@ss'])
     expect(JSON.stringify(job.raw)).not.toMatch(/p(@|%40)ss/)
+  })
+
+  test.each([
+    ['2', 'version two', []],
+    ['3', 'any', [expect.stringContaining('has Echo, but not Echo/3')]],
+  ])('runs version %s of a mapped application', (version, words, notes) => {
+    const site = readSiteMappings({ applications: { echo: 'echo any', 'Echo/2': ['echo', 'version two'] } })
+    const name = `<ApplicationName>Echo</ApplicationName><ApplicationVersion>${version}</ApplicationVersion>`
+    const text = document(application('<p:Argument>$a</p:Argument>').replace('>', `>${name}`))
+    const job = parseJobText(text, 'job.jsdl', undefined, { site: () => site })
+    expect([runText(job).stdout, job.notes]).toEqual([`${words} $a\n`, notes])
+  })
+
+  test('creates a file from inline data', () => {
+    const data = `<InlineData xmlns="http://www.unicore.eu/unicore/jsdl-extensions">#!/bin/sh\necho '%s $a'</InlineData>`
+    const staging = `<DataStaging><FileName>a b</FileName><Source><URI>inline://x</URI></Source>${data}</DataStaging>`
+    expect(runText(read(document(application('<p:Executable>a b</p:Executable>') + staging))).stdout).toBe('%s $a\n')
+  })
+
+  test('selects a queue that the grid defines', () => {
+    const text = document(`${TRUE}<Resources><QueueName>short</QueueName></Resources>`)
+    expect(parseJobText(text, 'job.jsdl', undefined, { queues: () => [{ name: 'short' }] }).raw).toMatchObject({
+      queue: 'short',
+    })
+  })
+
+  test('warns about requirements that it cannot check', () => {
+    const elements = '<p:Executable>a</p:Executable><m:SPMDVariation>urn:PVM</m:SPMDVariation>'
+    const { notes } = read(
+      document(`<Application><m:SPMDApplication>${elements}</m:SPMDApplication></Application>
+      <Resources><FileSystem name="HOME"><MountSource>nfs:/home</MountSource></FileSystem></Resources>`),
+    )
+    expect(notes.join()).toMatch(/MountSource: ignored.*SPMDVariation: ignored/)
   })
 
   test('can ask for whole nodes', () => {
@@ -326,26 +360,50 @@ describe('reports errors with their position', () => {
   })
 })
 
-/** The case files that are rejected, and why. See also docs/reference/formats.md. */
-const REFUSED: readonly (readonly [pattern: RegExp, code: string, words: string])[] = [
+type Reasons = readonly (readonly [pattern: RegExp, code: string, words: string])[]
+
+/** The case files that are rejected even with mappings, and why. */
+const REFUSED: Reasons = [
+  // The schema rejects these too.
   [/ls-malformed/, 'JOB_MALFORMED', 'end tag'],
   [/date-stage-out/, 'JOB_MALFORMED', 'a job description'],
   [/ems_big/, 'JOB_MALFORMED', 'at most'],
   [/range2/, 'JOB_MALFORMED', 'a `JobDefinition`'],
   [/staging_3/, 'JOB_MALFORMED', 'a `FileName`'],
-  [/DryRun|with_resources|testConditional/, 'JOB_FIELD_UNSUPPORTED', 'nothing to run'],
+  [/DryRun/, 'JOB_FIELD_UNSUPPORTED', 'nothing to run'],
+  // Templates, in which a script must replace PLENGTH with a number.
   [/mv-files|sweep-mpi/, 'JOB_FIELD_UNSUPPORTED', 'must be numbers'],
-  [/invalid-input|stagein_problem|inline/, 'JOB_FIELD_UNSUPPORTED', 'cannot stage'],
+  // Their authors made up a scheme to test a failure.
+  [/invalid-input|stagein_problem/, 'JOB_FIELD_UNSUPPORTED', 'cannot stage'],
 ]
 
-const uriMap = ['ftp:', 'gsiftp:', 'rns:', 'test:'].map((scheme) => [scheme, 'home:/'] as const)
+/** The case files that need the mappings in `SITE`. */
+const UNMAPPED: Reasons = [
+  [/core-fault|singularity|Tests_stage-|queueF.*hostname|code-hess/, 'JOB_FIELD_UNSUPPORTED', 'cannot stage `rns:'],
+  [/gridftp/, 'JOB_FIELD_UNSUPPORTED', 'cannot stage `gsiftp:'],
+  [/with-stage-ins/, 'JOB_FIELD_UNSUPPORTED', 'cannot stage `test:'],
+  [/with_resources|inline|testConditional/, 'JOB_FIELD_UNSUPPORTED', '`plugins.aem.applications`'],
+]
+
+const SITE = readSiteMappings({
+  uris: { gsiftp: 'sftp', rns: 'home:/', test: 'home:/' },
+  applications: { Date: '/bin/date', 'TestConditionalArgs/1.0': '/usr/bin/env' },
+})
 const files = caseFiles('jsdl')
 describe.skipIf(files.length === 0)('real documents from four grids (../shared/cases/jsdl, or ROOST_CASES)', () => {
-  test.each(files)('$file', ({ file }) => {
-    const { jobs, error } = readCase('jsdl', file, { uriMap })
-    const [, code, words] = REFUSED.find(([pattern]) => pattern.test(file)) ?? []
-    if (code === undefined) expect({ error, count: jobs.length }).toEqual({ error: undefined, count: 1 })
-    else expect(error).toMatchObject({ code, message: expect.stringContaining(words!) })
+  test.each([
+    ['as they are', undefined, [...REFUSED, ...UNMAPPED], { all: 20, valid: 16 }],
+    ['with mappings', SITE, REFUSED, { all: 32, valid: 27 }],
+  ])('are accepted %s, or refused for a known reason', (_how, site, reasons, counts) => {
+    const results = files.map((one) => ({ ...one, ...readCase('jsdl', one.file, { site: () => site }) }))
+    for (const { file, error } of results) {
+      const [, code, words = ''] = reasons.find(([pattern]) => pattern.test(file)) ?? []
+      if (code === undefined) expect(error, file).toBeUndefined()
+      else expect(error, file).toMatchObject({ code, message: expect.stringContaining(words) })
+    }
+    const accepted = results.filter(({ jobs }) => jobs.length === 1)
+    const valid = accepted.filter(({ expected }) => expected.includes('XSD: valid'))
+    expect({ all: accepted.length, valid: valid.length }).toEqual(counts)
   })
 
   test('have the expected limits, variables and sweeps', () => {

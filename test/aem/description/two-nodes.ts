@@ -11,9 +11,11 @@ export class TwoNodes {
   readonly here = new Machine({ ROOST_NAME: 'here' }, ['env', '-C', this.folder])
   readonly there = new Machine({ ROOST_NAME: 'there' })
 
-  async start(): Promise<void> {
+  /** Starts both nodes, with further settings for the job plugin. */
+  async start(settings: object = {}): Promise<void> {
     const { here, there } = this
-    for (const machine of [here, there]) machine.configure('plugins: { aem: { users: false } }')
+    for (const machine of [here, there])
+      machine.configure(JSON.stringify({ plugins: { aem: { users: false, ...settings } } }))
     await here.up()
     await there.up('--join', (await here.json('invite')).ticket)
     await until('both machines are up', async () => (await here.ask('/status')).nodes.alive === 2)

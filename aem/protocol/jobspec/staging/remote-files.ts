@@ -1,5 +1,5 @@
 import { malformedJob, type FieldReader } from '../fields/index.ts'
-import { EXPECTED_URL, isStagingUrl, URL_CHARS_MAX } from './staging-urls.ts'
+import { EXPECTED_URL, isStagingUrl, OTHER_SCHEMES, URL_CHARS_MAX } from './staging-urls.ts'
 import { volumePathOf } from './volume-files.ts'
 
 /** A file that each node fetches before a unit starts. `name` is a relative path. */
@@ -59,7 +59,7 @@ function readUrl(fields: FieldReader, name: string, path: readonly string[]): st
   const inSandbox = url === undefined ? undefined : sandboxFileOf(url)
   const isKnown = (text: string): boolean => isStagingUrl(text) || volumePathOf(text) !== undefined
   if (url !== undefined && (inSandbox ? isInside(inSandbox.path) : isKnown(url))) return url
-  throw malformedJob(path, `expected ${EXPECTED_URL}, \`VOLUME:/path\` or \`job:ID/path\``)
+  throw malformedJob(path, `expected ${EXPECTED_URL}, \`VOLUME:/path\` or \`job:ID/path\`; ${OTHER_SCHEMES}`)
 }
 
 function isInside(path: string): boolean {

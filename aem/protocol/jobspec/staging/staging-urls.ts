@@ -13,6 +13,7 @@ export const FTP_URL = /^(?!.*%0[0ad])ftp:\/\/([^\s/?#@:\\]+@)?[^\s/?#@\\]+\/[^?
 export const FILE_URL = /^file:\/\/\/[^?#\\\t\r\n]*$/i
 
 export const EXPECTED_URL = 'an https:, http:, sftp:, ftp: or file:/// URL without credentials (see `stage.logins`)'
+export const OTHER_SCHEMES = 'map other schemes in the setting `plugins.aem.uris`'
 
 export function isStagingUrl(url: string): boolean {
   return WEB_URL.test(url) || isFileServerUrl(url) || FILE_URL.test(url)

@@ -3,7 +3,7 @@ import { parseElementId, parseUnitId, type UnitId } from '../../base/index.ts'
 import { elementCountOf, LISTED_COUNT_MAX, IndexSet, type ArrayDescription } from '../arrays/index.ts'
 import { malformedJob, type FieldReader } from '../fields/index.ts'
 import type { RemoteFile } from './remote-files.ts'
-import { EXPECTED_URL, isStagingUrl, URL_CHARS_MAX, urlBelow } from './staging-urls.ts'
+import { EXPECTED_URL, isStagingUrl, OTHER_SCHEMES, URL_CHARS_MAX, urlBelow } from './staging-urls.ts'
 import { checkPlaceholders, destinationOf, volumePathOf } from './volume-files.ts'
 
 /** The fields of `stage` that exchange single files with servers, volumes and the submit node. */
@@ -72,7 +72,7 @@ function readUploads(table: FieldReader, { countMax, charsMax }: Bounds, paramet
       : [table.text(written, URL_CHARS_MAX) ?? '']
     return urls.map((url) => {
       if (!isStagingUrl(url) && !volumePathOf(url))
-        throw table.fault([written], `expected ${EXPECTED_URL}, or \`VOLUME:/path\``)
+        throw table.fault([written], `expected ${EXPECTED_URL}, or \`VOLUME:/path\`; ${OTHER_SCHEMES}`)
       checkPlaceholders(url, ['stage', 'upload', written], parameters)
       return { name, url }
     })

@@ -1,7 +1,7 @@
 import { parseUnitId, submittedIdOf, type UnitId } from '../../base/index.ts'
 import type { ArrayDescription } from '../arrays/index.ts'
 import { malformedJob, type FieldPath, type FieldReader } from '../fields/index.ts'
-import { isStagingUrl } from './staging-urls.ts'
+import { isStagingUrl, OTHER_SCHEMES } from './staging-urls.ts'
 
 /** A file or directory tree in a volume, such as `home:/data/words.txt`. */
 export interface VolumePath {
@@ -47,7 +47,7 @@ export function readDestination(stage: FieldReader, charsMax: number): string | 
   if (path === undefined || path.split('/').some((part) => part === '..' || part === '.') || /^\/+$/.test(path))
     throw malformedJob(
       ['stage', 'to'],
-      'expected a directory in a volume, such as `home:/results/{job}`, or a URL without credentials or a query',
+      `expected a directory in a volume, such as \`home:/results/{job}\`, or a URL without credentials or a query; ${OTHER_SCHEMES}`,
     )
   checkPlaceholders(to, ['stage', 'to'])
   return to

@@ -132,6 +132,8 @@ describe('a description', () => {
     [{ run: 'a', stage: { from: ['http://a/b'] } }, ['stage', 'from']],
     [{ run: 'a', stage: { from: { '../b': 'http://a/b' } } }, ['stage', 'from', '../b']],
     [{ run: 'a', stage: { from: { b: null } } }, ['stage', 'from', 'b']],
+    [{ run: 'a', stage: { from: { b: 'ftp://ada:secret@a/b' } } }, ['stage', 'from', 'b']],
+    [{ run: 'a', stage: { from: { b: 'ftp://a/b%0D%0ANOOP' } } }, ['stage', 'from', 'b']],
     [{ run: 'a', stage: { from: { b: 'gsiftp://a/b' } } }, ['stage', 'from', 'b']],
     [{ run: 'a', stage: { from: { b: 'http://user:word@a/b' } } }, ['stage', 'from', 'b']],
     [{ run: 'a', stage: { from: { b: 'http://a/b c' } } }, ['stage', 'from', 'b']],
