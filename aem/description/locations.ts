@@ -46,7 +46,7 @@ export class Locations {
       throw this.#draft.unsupported(
         origin,
         `cannot stage \`${url}\`: expected an https:, http:, sftp:, ftp:, file:/// or lfn:/VOLUME/ URI`,
-        `add \`--map-uri ${prefix}=TO\`, or \`"${prefix}": TO\` to the setting \`plugins.aem.uris\`, where TO is such a URI, VOLUME:/path or a local directory`,
+        `pass \`--map-uri ${prefix}=TO\`, or add \`"${prefix}": TO\` to the setting \`plugins.aem.uris\`, where TO is such a URI, VOLUME:/path or a local directory`,
       )
     }
     if (user !== undefined && password !== undefined) this.#logIn(serverOf(url), { user, password }, origin)

@@ -108,7 +108,12 @@ function commandOf(
   const fullName = version ? `${name}/${version.text.trim()}` : name
   const exact = findApplication(fullName, mappings)
   const command = exact ?? findApplication(name, mappings)
-  if (!command) throw draft.unsupported(element.origin, describeUnknownApplication(fullName, mappings))
+  if (!command)
+    throw draft.unsupported(
+      element.origin,
+      describeUnknownApplication(fullName, mappings),
+      'then restart the daemon; see docs/reference/formats.md#site-mappings',
+    )
   if (version && !exact)
     draft.note(version.origin, `not checked; \`plugins.aem.applications\` has ${name}, but not ${fullName}`)
   return command
