@@ -48,6 +48,8 @@ export interface JobOptions {
   readonly resumeEvery?: string
   readonly checkpoint?: true
   readonly checkpointEvery?: string
+  readonly checkpointSignal?: string
+  readonly checkpointWithin?: string
   readonly queue?: string
   readonly reservation?: string
   readonly children?: number
@@ -296,6 +298,16 @@ const JOB_OPTIONS: Readonly<Record<string, readonly JobOption[]>> = {
       flags: '--checkpoint-every <duration>',
       help: 'enable checkpoints and take one at this interval',
       field: 'checkpoint.every',
+    },
+    {
+      flags: '--checkpoint-signal <name>',
+      help: 'enable checkpoints and ask the program or its ranks to save with this signal',
+      field: 'checkpoint.signal',
+    },
+    {
+      flags: '--checkpoint-within <duration>',
+      help: 'time allowed for saving after the signal (default: 10s)',
+      field: 'checkpoint.within',
     },
   ],
   Services: [

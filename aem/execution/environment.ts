@@ -81,6 +81,7 @@ export function unitEnvironment(
     }),
     ROOST_ATTEMPT: String(order.attempt),
     ...(saved !== undefined && { ROOST_CHECKPOINT: String(saved) }),
+    ...(order.checkpoint && { ROOST_SAVED: `${confinement ? '/tmp' : directory.tmp}/${SAVED_NAME}` }),
     ROOST_CORES: String(order.cores),
     ROOST_NODE: node,
     ROOST_NODES: order.peers.filter((_, index) => !order.absent?.includes(index)).join(' '),
@@ -111,6 +112,9 @@ function threadVariables({ cores, requestsOneCore, tasks, count }: UnitOrder): R
 export function folderOf({ folder }: UnitOrder, { work }: Pick<UnitDirectory, 'work'>): string {
   return (isInPlace(folder) && folder?.directory) || work
 }
+
+/** The file in a unit's temporary directory to which each rank may append a line once it has saved its state. */
+export const SAVED_NAME = '.roost-saved'
 
 /** The home directory of a unit that runs in the user's folder, relative to its temporary directory. */
 export const HOME_NAME = '.home'

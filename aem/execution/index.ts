@@ -54,7 +54,14 @@ export {
   withBaselineInside,
   type UnitResults,
 } from '../data/results/worker/index.ts'
-export { ModuleCatalog, stepMessageSchema, StepService, SandboxReplica, type SendToUnit } from './tasks/index.ts'
+export {
+  ModuleCatalog,
+  stepMessageSchema,
+  StepService,
+  withSyncStateInside,
+  SandboxReplica,
+  type SendToUnit,
+} from './tasks/index.ts'
 export { CgroupPool, OuterGroup } from './cgroup/index.ts'
 export { MemoryGauge } from './metering/index.ts'
 export { sizesBelow } from './disk-quotas.ts'
@@ -65,3 +72,4 @@ export { traceOf } from './suspension.ts'
 export { findProcesses } from './unit-processes.ts'
 export { type SetupDependencies } from './unit-setup.ts'
 export type { JournaledElement } from './runners/index.ts'
+export { SAVED_NAME } from './environment.ts'

@@ -278,6 +278,9 @@ export class LocalLauncher implements BackEnd {
       return unlessEnded(unit, endProcesses(unit.directory!, unit.cgroup))
     }
     const name = `SIG${signal}` as NodeJS.Signals
+    // Ranks are outside the process group, and must not run past the checkpoint that they were frozen for.
+    if (signal === 'KILL' && unit.order.checkpoint && this.isSuspended(unitId))
+      await unlessEnded(unit, endProcesses(unit.directory!, unit.cgroup))
     // An attached process may share its process group with unrelated processes.
     if (unit.order.attached) for (const { pid } of findProcesses(traceOf(unit.directory!))) send(pid, name)
     else signalGroup(group, name)

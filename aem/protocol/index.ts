@@ -103,6 +103,7 @@ export {
   REPLICAS_COUNT_MAX,
   RETRY_CAUSES,
   savedUnits,
+  spansNodes,
   shortfallOf,
   signDelegation,
   STATE_NAMES,

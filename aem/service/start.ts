@@ -249,6 +249,7 @@ export async function startJobs(host: Host): Promise<RunningPlugin> {
   })
   const sandboxCopies = new SandboxCopies({
     self,
+    steps,
     launcher,
     controllers,
     saveChanges: async (unitId, saving) => (await savedFiles.load()).save(unitId, saving),

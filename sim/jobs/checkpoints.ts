@@ -1,5 +1,14 @@
 import { RoostError, asRoostError, type CallEnv, type PeerId } from '../../overlay/index.ts'
-import type { JobId, Saver, SavedState, UnitId, EarlierFiles, UnitOrder } from '../../aem/protocol/index.ts'
+import type {
+  JobId,
+  Saver,
+  SavedState,
+  UnitId,
+  EarlierFiles,
+  UnitOrder,
+  Launcher,
+  Suspender,
+} from '../../aem/protocol/index.ts'
 
 /** A machine's checkpoint store. A simulated checkpoint is just the amount of work done. */
 export class SavedWork {
@@ -7,6 +16,14 @@ export class SavedWork {
   readonly kept = new Map<string, number>()
   /** The least work that this machine acknowledged for each checkpoint of its own units. */
   readonly saved = new Map<string, number>()
+  /** When the sandbox in each uploaded checkpoint of its own units was captured, in virtual time. */
+  readonly captures: { readonly key: string; readonly unitId: UnitId; readonly atMs: number }[] = []
+  /** The periods in which its units were frozen for a gang's checkpoint. */
+  readonly freezes: { readonly unitId: UnitId; readonly fromMs: number; untilMs: number }[] = []
+  /** The units that are suspended only for a checkpoint. */
+  readonly frozen = new Set<UnitId>()
+  /** The last round that each unit has joined. */
+  readonly rounds = new Map<UnitId, number>()
 }
 
 /** Returns a machine if it is reachable now. */
@@ -26,11 +43,28 @@ export interface SavingMachine {
   jobOf(unitId: UnitId): JobId
   /** A planted bug: acknowledge checkpoints without storing them. */
   readonly isForgetful: boolean
+  /** A planted bug: thaw each unit as soon as its own sandbox is captured. */
+  readonly thawsEarly: boolean
+  readonly launcher: Pick<Launcher, 'signal'> & Suspender
+  isSuspended(unitId: UnitId): boolean
+  nowMs(): number
 }
 
-export function saverOf(env: Time, { work, reach, doneMs, jobOf, isForgetful }: SavingMachine): Saver {
-  const packed = new Map<UnitId, number>()
+export function saverOf(env: Time, machine: SavingMachine): Saver {
+  const { work, reach, doneMs, jobOf, isForgetful, launcher, nowMs } = machine
+  const packed = new Map<UnitId, { readonly done: number; readonly atMs: number }>()
   const saver: Saver = {
+    signal: (unitId, signal) => launcher.signal(unitId, signal).then(() => true),
+    recordRound: (unitId, checkpoint) => void work.rounds.set(unitId, checkpoint),
+    lastRoundOf: (unitId) => work.rounds.get(unitId) ?? 0,
+    freeze: async (unitId) => {
+      if (!machine.isSuspended(unitId)) work.frozen.add(unitId)
+      await launcher.suspend(unitId)
+      work.freezes.push({ unitId, fromMs: nowMs(), untilMs: Infinity })
+    },
+    thaw: async (unitId) => {
+      if (work.frozen.has(unitId)) await launcher.resume(unitId)
+    },
     saveChanges: async (unitId, saving) => {
       const bytes = await saver.pack(unitId, saving.checkpoint)
       await saver.give(unitId, saving)
@@ -39,12 +73,14 @@ export function saverOf(env: Time, { work, reach, doneMs, jobOf, isForgetful }: 
     pack: async (unitId) => {
       await env.sleep(env.rng.below(100))
       const done = Math.round(doneMs(unitId))
-      packed.set(unitId, done)
+      packed.set(unitId, { done, atMs: nowMs() })
+      if (machine.thawsEarly) await saver.thaw(unitId)
       return done
     },
     give: async (unitId, { checkpoint, place, keepers: replicas }) => {
       const key = workKey(jobOf(unitId), checkpoint, place)
-      const done = packed.get(unitId)!
+      const { done, atMs } = packed.get(unitId)!
+      work.captures.push({ key, unitId, atMs })
       let copiesCount = 0
       for (const replica of replicas) {
         await env.sleep(env.rng.below(200))

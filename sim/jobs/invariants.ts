@@ -310,11 +310,25 @@ export const FINALLY: Readonly<Record<string, Check>> = {
     for (const { order, doneMs } of startedOn(grid)) {
       const before = order.checkpoint || order.isResumable ? lastCheckpoint(grid, order) : undefined
       if (before === undefined || order.index >= before.unitsCount) continue
-      const key = workKey(order.jobId, before.checkpoint, order.tasks ? 0 : order.index)
+      const key = workKey(order.jobId, before.checkpoint, order.tasks && !order.checkpoint ? 0 : order.index)
       const saved = [...grid.machines.values()].map(({ work }) => work.saved.get(key) ?? Infinity)
       const savedMs = Math.min(...saved)
       if (!(doneMs >= savedMs))
         return `${order.unitId} began with ${doneMs} ms of its work, and ${savedMs} ms were saved`
+    }
+    return undefined
+  },
+  'no attempt starts from mixed rounds or from a cut taken while another unit ran': (grid) => {
+    const orders = startedOn(grid).map(({ order }) => order)
+    for (const order of orders.filter(({ checkpoint }) => checkpoint)) {
+      const { jobId, attempt, unitId, index, saved } = order
+      const first = orders.find((other) => other.jobId === jobId && other.attempt === attempt && other.saved)
+      const number = first?.saved?.checkpoint
+      const event = logOf(grid, jobId).find((one) => one.type === 'checkpointed' && one.checkpoint === number)
+      if (event?.type !== 'checkpointed' || (index >= event.unitsCount && !order.tasks)) continue
+      if (saved?.checkpoint !== number) return `${unitId} did not start from checkpoint ${number} like its peers`
+      const runner = event.unitsCount > 1 ? findUnitRunningInCut(grid, jobId, event) : undefined
+      if (runner !== undefined) return `${unitId} started from checkpoint ${number}, captured while ${runner} ran`
     }
     return undefined
   },
@@ -412,6 +426,26 @@ function lastCheckpoint(grid: JobsGrid, { jobId, attempt }: UnitOrder): Checkpoi
   const log = logOf(grid, jobId)
   const matched = log.findIndex((event) => event.type === 'matched' && event.attempt === attempt)
   return log.slice(0, matched).findLast((event) => event.type === 'checkpointed')
+}
+
+/** Returns a unit that ran between the first and the last capture of a checkpoint, if there is one. */
+function findUnitRunningInCut(grid: JobsGrid, jobId: JobId, event: CheckpointedEvent): string | undefined {
+  const keys = Array.from({ length: event.unitsCount }, (_, place) => workKey(jobId, event.checkpoint, place))
+  const works = [...grid.machines.values()].map(({ work }) => work)
+  const captures = works.flatMap((work) => work.captures).filter(({ key }) => keys.includes(key))
+  const times = captures.map(({ atMs }) => atMs)
+  const firstMs = Math.min(...times)
+  const freezes = works.flatMap((work) => work.freezes)
+  const processes = startedOn(grid)
+  const endOf = (unitId: string): number => processes.find(({ order }) => order.unitId === unitId)?.endedMs ?? 0
+  // The sandbox of a unit that had ended before is the same whenever it is captured.
+  const live = captures.filter(({ unitId }) => endOf(unitId) > firstMs)
+  const lastMs = Math.max(...live.map(({ atMs }) => atMs))
+  const isStill = (unitId: string): boolean =>
+    freezes.some(
+      (one) => one.unitId === unitId && one.fromMs <= firstMs && one.untilMs >= Math.min(lastMs, endOf(unitId)),
+    )
+  return live.find(({ unitId }) => !isStill(unitId))?.unitId
 }
 
 type CheckpointedEvent = Extract<JobEvent, { readonly type: 'checkpointed' }>

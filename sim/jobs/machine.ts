@@ -50,6 +50,8 @@ export interface MachineBugs {
   readonly slowClocks?: boolean
   /** Machines acknowledge checkpoints without storing them. */
   readonly forgetfulSavers?: boolean
+  /** The units of a gang thaw before all sandboxes are captured. */
+  readonly thawsEarly?: boolean
   /** The copies of a standby service start without being activated. */
   readonly startsStandbys?: boolean
   /** A restarted daemon does not learn which GPUs its units have. */
@@ -177,10 +179,12 @@ export class Machine {
     saver: Saver
   } {
     const incarnation = ++this.#incarnation
+    for (const unitId of this.work.frozen) this.#resume(unitId)
     this.published.clear()
     this.#onExit = (unitId, exit) => {
       if (this.#incarnation === incarnation) onExit(unitId, exit)
     }
+    const launcher = this.#launcher(env, reach)
     return {
       jobs: this.#store(env, this.jobLogs, { isLying: this.#bugs.lyingDisk === true }),
       units: this.#store(env, this.unitLogs, {
@@ -188,13 +192,17 @@ export class Machine {
         onBegun: (unitId) => this.#noteConfirmed(unitId),
       }),
       registry: this.#controllerStore(env),
-      launcher: this.#launcher(env, reach),
+      launcher,
       saver: saverOf(env, {
         work: this.work,
         reach,
         doneMs: (unitId) => this.#doneMs(unitId),
         jobOf: (unitId) => this.processes.get(unitId)!.order.jobId,
         isForgetful: this.#bugs.forgetfulSavers === true,
+        thawsEarly: this.#bugs.thawsEarly === true,
+        launcher,
+        isSuspended: (unitId) => this.suspended.has(unitId),
+        nowMs: () => this.#sim.nowMs,
       }),
       ledger: this.#ledgerStore(env),
     }
@@ -402,9 +410,7 @@ export class Machine {
       },
       resume: async (unitId) => {
         await env.sleep(1)
-        const exit = this.suspended.get(unitId)
-        this.suspended.delete(unitId)
-        if (exit) this.#end(unitId, exit)
+        this.#resume(unitId)
       },
       recover: async () => {
         await env.sleep(1)
@@ -419,6 +425,15 @@ export class Machine {
       },
     }
     return launcher
+  }
+
+  #resume(unitId: UnitId): void {
+    const exit = this.suspended.get(unitId)
+    this.suspended.delete(unitId)
+    this.work.frozen.delete(unitId)
+    for (const freeze of this.work.freezes)
+      if (freeze.unitId === unitId) freeze.untilMs = Math.min(freeze.untilMs, this.#sim.nowMs)
+    if (exit) this.#end(unitId, exit)
   }
 
   /** Enforces a lease as the shim does: independently of the daemon, and with a small delay. */

@@ -114,10 +114,15 @@ export class OwnersGrid {
     for (const owner of this.running()) await until(`${what} (asking ${owner.name})`, () => holds(owner))
   }
 
+  /** Kills an owner's daemon and all of its jobs. */
+  async cutPower(owner: Owner): Promise<void> {
+    // A process can fork between the scan and the signal.
+    await until(`${owner.name} has no processes`, () => killProcessesOf(owner.uid) === 0)
+  }
+
   async end(): Promise<void> {
     for (const owner of this.owners) {
-      // A process can fork between the scan and the signal.
-      await until(`${owner.name} has no processes`, () => killProcessesOf(owner.uid) === 0)
+      await this.cutPower(owner)
       await owner.end()
     }
     rmSync(this.installed, { recursive: true, force: true })

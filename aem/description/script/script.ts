@@ -35,6 +35,9 @@ export function parseScript(source: string, file: string, invocation: ReadOption
   return [batch === 'true' || isSlurm(script) ? parseBatchJob(script) : parsePlainJob(script)]
 }
 
+/** Matches a line that names a launcher outside a comment. */
+const LAUNCHER_CALL = /^[^#\n]*\b(srun|mpirun|mpiexec)\b/m
+
 interface Script {
   readonly source: string
   readonly file: string
@@ -70,11 +73,12 @@ function parseBatchJob(script: Script, dialectJob?: DialectJob): JobText {
   const translated = dialectJob && readDialect(dialectJob, { text, native: fields }, draft, invocation)
   const slurm = translated ?? readSbatch(reading.sbatch, draft, invocation, fields)
   draft.merge(fields, (path) => originOf(script, path))
-  // Tasks on several nodes cannot be checkpointed, but the first release ran such scripts.
-  if (fields['checkpoint'] && Number(draft.get(['nodes'])) > 1 && !fields['tasks'] && !script.native?.fields['batch']) {
+  // The first release ran a checkpointed script on every node. One that starts no tasks still relies on that.
+  const startsTasks = Boolean(fields['tasks']) || LAUNCHER_CALL.test(script.source)
+  if (fields['checkpoint'] && Number(draft.get(['nodes'])) > 1 && !startsTasks && !script.native?.fields['batch']) {
     const job = parsePlainJob(script)
     const note =
-      'checkpoint: on several nodes this implies `batch: false`, so the script runs on every node, without your folder or srun'
+      'checkpoint: the script calls neither srun nor mpirun, so it runs on every node, without your folder; to run it once, add `#ROOST batch: true`'
     return { ...job, notes: [...job.notes, where(script.file, originOf(script, ['checkpoint']), note)] }
   }
   setBatchJob(

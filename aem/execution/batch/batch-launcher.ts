@@ -124,6 +124,8 @@ export class BatchLauncher implements BackEnd {
     const { queue } = this.#dependencies
     if (order.tasks && queue.spreads(order.cores) && !(queue.name === 'slurm' && order.tasks.count === order.cores))
       return 'the tasks do not fit on one batch host, and only Slurm can spread them, with one core each'
+    if (order.tasks && order.count > 1 && order.checkpoint?.signal)
+      return `the checkpoint signal cannot reach ranks in ${queue.name}`
     if (order.console && !queue.join) return `${queue.name} cannot run interactive jobs`
     return this.#setup.refusalFor(order)
   }

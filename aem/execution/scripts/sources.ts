@@ -32,6 +32,7 @@ const NAMES = [
   'tasks/hold.sh',
   'tasks/module.sh',
   'tasks/mpi.sh',
+  'tasks/rank.sh',
   'tasks/spool.sh',
   'tasks/srun.sh',
   'tasks/step.sh',

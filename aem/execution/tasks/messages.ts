@@ -11,7 +11,7 @@ const size = z.int().min(0)
 const data = z.string().describe('Base 64')
 
 /** A file, directory or link. `version` changes whenever it does, and has a meaning only on its own node. */
-const entrySchema = z.object({
+export const entrySchema = z.object({
   kind: z.enum(['file', 'directory', 'link', 'absent']),
   version: z.string().max(100),
   bytes: size,

@@ -4,12 +4,13 @@ import { join } from 'node:path'
 import type { Log } from '../../../overlay/contract/index.ts'
 import { RoostError, type PeerId } from '../../../overlay/index.ts'
 import { unitIdOf, type UnitOrder } from '../../protocol/index.ts'
+import { savedNumberOf } from '../environment.ts'
 import type { UnitDirectory } from '../unit-directory.ts'
 import type { SendToUnit, StepMessage } from './messages.ts'
 import { gpuCountOf } from './slurm-variables.ts'
 import { Spool } from './spool.ts'
 import { StepQueue } from './step-queue.ts'
-import { SandboxReplica } from './sync/index.ts'
+import { restoreSyncState, SandboxReplica } from './sync/index.ts'
 import { CALL_BYTES_MAX } from './tool-call.ts'
 import { ToolServer } from './tool-server.ts'
 import { UnitLink } from './unit-link.ts'
@@ -58,7 +59,7 @@ export class StepAgent {
     this.#dependencies = dependencies
     this.#spool = new Spool(spoolPath)
     this.#queue = new StepQueue(join(directory.path, 'steps'))
-    this.#sandbox = new SandboxReplica(directory)
+    this.#sandbox = new SandboxReplica(directory, { isMovable: order.checkpoint !== undefined })
     this.#tools = new ToolServer({
       order,
       directory,
@@ -69,8 +70,13 @@ export class StepAgent {
     })
   }
 
+  get isCopyingFiles(): boolean {
+    return this.#tools.isCopyingFiles
+  }
+
   async start(): Promise<void> {
-    const { order, ended } = this.#dependencies
+    const { order, directory, ended } = this.#dependencies
+    if (savedNumberOf(order) !== undefined) restoreSyncState(directory, order.count)
     if (order.count > 1) await this.#sandbox.recordInitial()
     if (ended.aborted) return
     setMaxListeners(0, ended)

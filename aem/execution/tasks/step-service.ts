@@ -1,8 +1,10 @@
 import type { Log } from '../../../overlay/contract/index.ts'
 import { RoostError, type PeerId } from '../../../overlay/index.ts'
-import type { UnitId } from '../../protocol/index.ts'
+import type { UnitId, UnitOrder } from '../../protocol/index.ts'
+import type { UnitDirectory } from '../unit-directory.ts'
 import { unitNotFound, type Unit } from '../unit.ts'
 import type { SendToUnit, StepMessage } from './messages.ts'
+import type { Ranks } from './ranks.ts'
 import { spoolPathsOf } from './spool-paths.ts'
 import type { StepAgent } from './step-agent.ts'
 
@@ -45,6 +47,16 @@ export class StepService {
     return agent.receive(peer, message).catch((cause: Error) => {
       throw cause instanceof RoostError ? cause : new RoostError('UNIT_FAILED', cause.message, { cause })
     })
+  }
+
+  /** Returns whether a unit's daemon is copying files to or from the job's other nodes. */
+  isCopyingFiles(unitId: UnitId): boolean {
+    return this.#agents.get(unitId)?.isCopyingFiles ?? false
+  }
+
+  /** Finds the ranks that run in a unit, and their handlers for a signal. */
+  async findRanks(order: UnitOrder, directory: UnitDirectory, signal: string): Promise<Ranks> {
+    return new (await import('./ranks.ts')).Ranks(order, directory, signal)
   }
 
   close(): void {

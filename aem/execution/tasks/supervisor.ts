@@ -42,6 +42,8 @@ const SKIPPED = 'seff sacct sprio sreport sshare sstat'.split(' ')
 const CREATE_PROFILES = `[ ! "$HOME" -ef "$TMPDIR/${HOME_NAME}" ] ||
   for _name in .bashrc .bash_profile .profile; do true >>"$HOME/$_name"; done`
 const SESSION_PROGRAM = 'session'
+/** How long the other ranks have after one has exited with 85, in a job without `checkpoint.within`. */
+const LINGER_MS = 5_000
 
 /** Returns the changes to a unit's launch. Call it after the peer files are written. */
 export function supervise(unit: Unit, launch: Launch, options: SupervisorOptions): Partial<Launch> {
@@ -183,6 +185,11 @@ function taskSetup(order: UnitOrder, directory: UnitDirectory, tools: Tools, opt
   ]
   if (options.batch === 'slurm') return [...common, atStart('srun printenv SLURMD_NODENAME | sort >"$ROOST_TASKFILE"')]
   installSlurmTools(tools, count)
+  if (order.checkpoint && count > 1) {
+    const linger = `_linger_ms=${order.checkpoint.withinMs ?? LINGER_MS}`
+    tools.writeProgram('bin/roost-rank', [linger, SCRIPTS['tasks/rank.sh']], ['../slurm/roost-rank', '../saved-rank'])
+    common.push(defaults({ OMPI_MCA_orte_fork_agent: 'roost-rank' }))
+  }
   // The names are safe in double quotes. In a batch system, only the unit knows its host.
   const names = count > 1 ? nodeNamesOf(order.peers.map((node) => options.hostOf?.(node))) : ['${_host%%.*}']
   const taskHosts = tasksPerNode(tasks, count).map((tasksCount, index) => ` "${names[index]}"`.repeat(tasksCount))

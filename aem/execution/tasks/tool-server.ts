@@ -1,5 +1,4 @@
 import { realpathSync } from 'node:fs'
-import { join } from 'node:path'
 import { Mutex, RoostError } from '../../../overlay/index.ts'
 import type { UnitOrder } from '../../protocol/index.ts'
 import type { UnitDirectory } from '../unit-directory.ts'
@@ -10,7 +9,7 @@ import { gpuCountOf } from './slurm-variables.ts'
 import type { Spool } from './spool.ts'
 import { readStep, StepScripts, type NodeResources, type Step } from './srun/index.ts'
 import type { StepQueue } from './step-queue.ts'
-import { SandboxSync } from './sync/index.ts'
+import { agreementsPathOf, SandboxSync } from './sync/index.ts'
 import { CALL_BYTES_MAX, parseEnvironment, parseToolCall, type Environment, type ToolCall } from './tool-call.ts'
 import { shortTmpOf } from '../short-tmp.ts'
 
@@ -37,6 +36,10 @@ export class ToolServer {
 
   constructor(dependencies: ToolServerDependencies) {
     this.#dependencies = dependencies
+  }
+
+  get isCopyingFiles(): boolean {
+    return this.#syncs.values().some(({ isBusy }) => isBusy)
   }
 
   async answer(id: string, request: Buffer): Promise<string> {
@@ -107,7 +110,7 @@ export class ToolServer {
     const { directory, unitAt } = this.#dependencies
     const units = { first: unitAt(0), other: unitAt(index) }
     const sync =
-      this.#syncs.get(index) ?? new SandboxSync({ units, index, statePath: join(directory.path, `synced-${index}`) })
+      this.#syncs.get(index) ?? new SandboxSync({ units, index, statePath: agreementsPathOf(directory.path, index) })
     this.#syncs.set(index, sync)
     return sync
   }

@@ -155,7 +155,13 @@ export const REPLACE_MS = 60_000
 /** The backoff for polling a unit's checkpoint, which takes from milliseconds to minutes. */
 export const SAVE_BACKOFF = { firstMs: 100, lastMs: 5_000 } as const
 
-/** How long a worker may be silent during a checkpoint. It covers a daemon restart. */
+/** The backoff for polling a step of a gang's checkpoint. It is short, because the other units may be frozen. */
+export const STEP_BACKOFF = { firstMs: 50, lastMs: 1_000 } as const
+
+/** How often a worker searches a unit's processes for ranks that can take the checkpoint signal. */
+export const RANKS_LOOK_MS = 500
+
+/** How long a worker, or a gang's controller, may be silent during a checkpoint. It covers a daemon restart. */
 export const SAVE_SILENCE_MS = 60_000
 
 /** How long a departing worker waits for the next request for a stopped unit's files. It exceeds `SAVE_BACKOFF`. */

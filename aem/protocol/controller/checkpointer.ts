@@ -1,26 +1,45 @@
 import { asRoostError, Backoff, type PeerId } from '../../../overlay/index.ts'
 import { checkpointGapMs, awaitsFinalCheckpoint, nextCheckpoint } from '../actions/index.ts'
-import { FOLLOW_MS, SAVE_BACKOFF, SAVE_SILENCE_MS, shorten } from '../base/index.ts'
-import type { ControlledJob } from '../log/index.ts'
+import { FOLLOW_MS, SAVE_BACKOFF, SAVE_SILENCE_MS, shorten, STEP_BACKOFF } from '../base/index.ts'
+import { ROUNDS_FORMAT } from '../jobspec/index.ts'
+import { lacksFormat, type ControlledJob } from '../log/index.ts'
 import {
   isActive,
   isRunning,
   isUnitOver,
   outcomeOf,
   ownUnits,
+  ROUND_STEPS,
   savedUnits,
+  type RoundStep,
   type JobEventPayload,
   type JobView,
   type UnitView,
   type JobReply,
   type JobRequest,
 } from '../model/index.ts'
-import { isStopping, reasonOf, retryForever, type JobContext, type Leadership } from '../ports/index.ts'
+import {
+  inBackground,
+  isStopping,
+  reasonOf,
+  retryForever,
+  unlessStopping,
+  type JobContext,
+  type Leadership,
+  type NodesPort,
+} from '../ports/index.ts'
+
+type SaveRequest = JobRequest & { readonly type: 'save' }
+
+const KEEP_ALIVE_MS = SAVE_SILENCE_MS / 6
 
 /**
  * Coordinates the checkpoints of one origin's jobs. The intent is logged first. Each unit's worker is then asked to
  * save its sandbox, and polled until it has. The checkpoint is recorded only when all have succeeded, so a new
  * controller simply repeats the requests.
+ *
+ * A gang is saved in steps with a barrier after each (`worker/checkpoint-round.ts`): all units become ready for the
+ * signal, get it and save, are frozen, and are captured. Only then do they thaw, unless the job moves, and upload.
  *
  * This is coordinated checkpointing (Elnozahy, Alvisi, Wang and Johnson, ACM Computing Surveys 34(3), 2002, section
  * 2.2), except that programs must handle in-flight messages themselves. A job resumes from a checkpoint only in a new
@@ -29,8 +48,10 @@ import { isStopping, reasonOf, retryForever, type JobContext, type Leadership } 
 export class Checkpointer {
   readonly #context: JobContext
   readonly #leadership: Leadership
+  readonly #nodes: NodesPort
 
-  constructor(context: JobContext, leadership: Leadership) {
+  constructor(context: JobContext, leadership: Leadership, nodes: NodesPort) {
+    this.#nodes = nodes
     this.#context = context
     this.#leadership = leadership
   }
@@ -42,7 +63,7 @@ export class Checkpointer {
       const { view } = job
       if (!isActive(view)) return
       if (view.checkpoints?.making) await this.#make(job, view.checkpoints.lastNumber)
-      else if (ownUnits(view).every(isUnitOver)) return
+      else if (view.units.every(isUnitOver) && !awaitsFinalCheckpoint(view)) return
       else if (this.#dueInMs(view) > 0) await job.saving.wait(Math.min(FOLLOW_MS, this.#dueInMs(view)))
       else await retryForever(this.#context, job.id, () => job.append(due))
     }
@@ -52,44 +73,79 @@ export class Checkpointer {
     const { wallMs } = this.#context.runtime
     const everyMs = Math.max(view.description.checkpoint!.everyMs ?? Infinity, checkpointGapMs(view, wallMs))
     if (!isRunning(view) || everyMs === Infinity || view.silences?.length) return Infinity
+    if (ownUnits(view).every(isUnitOver)) return Infinity
     const lastAtMs = Math.max(view.startedAtMs!, view.checkpoints?.lastAtMs ?? 0)
     // Cap the wait, so that a timestamp from a wrong clock cannot postpone the checkpoint.
     return Math.min(everyMs, lastAtMs + everyMs - wallMs)
   }
 
   async #make(job: ControlledJob, checkpoint: number): Promise<void> {
-    const round: Round = {
-      checkpoint,
-      keepers: checkpointReplicasOf(this.#leadership),
-      failure: undefined,
-    }
     const units = savedUnits(job.view)
-    const bytes = await Promise.all(units.map((unit, place) => this.#save(job, unit, { place, round })))
+    const keepers = checkpointReplicasOf(this.#leadership)
+    const round: Round = { job, checkpoint, units, keepers, failure: undefined }
+    const hasSteps = this.#hasSteps(round)
+    // If the units exit with `CHECKPOINTED_CODE` during a round that fails, another one can still save them.
+    const isLastChance = !hasSteps || units.every(isUnitOver)
+    const bytes = await (hasSteps ? this.#saveInSteps(round) : this.#askAll(round))
     await retryForever(this.#context, job.id, () =>
       job.append((view) => {
         if (!isPendingCheckpoint(view, checkpoint)) return undefined
-        if (round.failure !== undefined) return failed(view, round.failure)
-        const { keepers: replicas } = round
-        const sum = bytes.reduce((one, other) => one + other, 0)
-        return { type: 'checkpointed', checkpoint, unitsCount: units.length, bytes: sum, keepers: replicas }
+        if (round.failure !== undefined) return failed(view, round.failure, isLastChance)
+        return { type: 'checkpointed', checkpoint, unitsCount: units.length, bytes, keepers }
       }),
     )
+    if (hasSteps && job.view.checkpoints?.kept.at(-1)?.number !== checkpoint) this.#tellAll(round, 'abort')
     job.wakeAll()
   }
 
-  /** Saves one unit and returns its size in bytes. A failure is recorded in the round, which stops the other saves. */
-  async #save(
-    job: ControlledJob,
-    { index, unitId, node }: UnitView,
-    { place, round }: { readonly place: number; readonly round: Round },
-  ): Promise<number> {
-    const { checkpoint, keepers } = round
-    const request = { type: 'save', unitId: unitId!, checkpoint, place, keepers } as const
-    const isWanted = (): boolean => round.failure === undefined && isPendingCheckpoint(job.view, checkpoint)
-    const reply = await askToSave(this.#context, node!, request, { isWanted })
-    if (reply?.type === 'refused') round.failure ??= `unit ${index}: ${reply.reason}`
-    return reply?.type === 'saved' ? reply.bytes : 0
+  /** Returns whether a round has barriers. Older daemons save the units of a gang without tasks independently. */
+  #hasSteps({ job, units, keepers }: Round): boolean {
+    if (units.length < 2) return false
+    const isOutdated = (node: PeerId): boolean => lacksFormat(this.#nodes.get(node)?.attributes ?? {}, ROUNDS_FORMAT)
+    return job.view.description.tasks !== undefined || ![...keepers, ...units.map(({ node }) => node!)].some(isOutdated)
   }
+
+  async #saveInSteps(round: Round): Promise<number> {
+    inBackground(this.#context, round.job.id, this.#keepAlive(round))
+    let bytes = 0
+    for (const step of ROUND_STEPS) bytes = await this.#askAll(round, step)
+    return bytes
+  }
+
+  /** Keeps repeating the first request, so that workers that wait for a slower one do not give up. */
+  async #keepAlive(round: Round): Promise<void> {
+    for (;;) {
+      await this.#context.sleep(KEEP_ALIVE_MS)
+      if (!isOpen(round)) return
+      this.#tellAll(round, 'prepare')
+    }
+  }
+
+  /** Polls all workers until they are done, and returns the total size in bytes. A failure is recorded in the round. */
+  async #askAll(round: Round, step?: RoundStep): Promise<number> {
+    const options = { isWanted: () => isOpen(round) }
+    const sizes = await Promise.all(
+      round.units.map(async ({ index, node }, place) => {
+        const reply = await askToSave(this.#context, node!, requestFor(round, place, step), options)
+        if (reply?.type === 'refused') round.failure ??= `unit ${index}: ${reply.reason}`
+        return reply?.type === 'saved' ? reply.bytes : 0
+      }),
+    )
+    return sizes.reduce((one, other) => one + other, 0)
+  }
+
+  /** Sends each worker a request once, without waiting. */
+  #tellAll(round: Round, step: SaveRequest['step']): void {
+    for (const [place, { node }] of round.units.entries()) {
+      const asking = this.#context.ask(node!, requestFor(round, place, step))
+      inBackground(this.#context, round.job.id, asking.catch(unlessStopping))
+    }
+  }
+}
+
+function requestFor({ job, units, checkpoint, keepers }: Round, place: number, step: SaveRequest['step']): SaveRequest {
+  const staysFrozen = job.view.checkpoints?.making?.sequel !== undefined
+  return { type: 'save', unitId: units[place]!.unitId!, checkpoint, place, keepers, ...(step && { step, staysFrozen }) }
 }
 
 /**
@@ -99,11 +155,11 @@ export class Checkpointer {
 export async function askToSave(
   context: JobContext,
   node: PeerId,
-  request: JobRequest & { readonly type: 'save' },
+  request: SaveRequest,
   { isWanted, isDoubtful = false }: { readonly isWanted: () => boolean; readonly isDoubtful?: boolean },
 ): Promise<(JobReply & { readonly type: 'saved' | 'refused' }) | undefined> {
   const { runtime } = context
-  const backoff = new Backoff(runtime.rng, SAVE_BACKOFF)
+  const backoff = new Backoff(runtime.rng, request.step ? STEP_BACKOFF : SAVE_BACKOFF)
   let heardMs = isDoubtful ? -Infinity : runtime.nowMs
   while (isWanted()) {
     try {
@@ -126,10 +182,16 @@ export function checkpointReplicasOf({ origin, delegation, replicas }: Leadershi
 }
 
 interface Round {
+  readonly job: ControlledJob
+  readonly units: readonly UnitView[]
   readonly checkpoint: number
   readonly keepers: readonly PeerId[]
   /** The reason why the checkpoint failed. */
   failure: string | undefined
+}
+
+function isOpen({ job, checkpoint, failure }: Round): boolean {
+  return failure === undefined && isPendingCheckpoint(job.view, checkpoint)
 }
 
 function isPendingCheckpoint(view: JobView, checkpoint: number): boolean {
@@ -144,9 +206,9 @@ function due(view: JobView): JobEventPayload | undefined {
  * Returns the event for a failed checkpoint. Running units continue. If all had already exited, their state is lost,
  * and the job retries from its previous checkpoint if it may.
  */
-function failed(view: JobView, reason: string): JobEventPayload {
+function failed(view: JobView, reason: string, isLastChance: boolean): JobEventPayload {
   const words = shorten(`checkpoint failed: ${reason}`)
-  if (!awaitsFinalCheckpoint(view))
+  if (!isLastChance || !awaitsFinalCheckpoint(view))
     return { type: 'checkpoint-failed', checkpoint: view.checkpoints!.lastNumber, reason: shorten(reason) }
   if (view.retried.nodeLoss < view.description.retries.nodeLoss)
     return { type: 'retrying', attempt: view.attempt, cause: 'node-loss', reason: words }

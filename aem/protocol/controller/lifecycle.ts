@@ -67,7 +67,7 @@ export class JobLifecycle {
     this.#queue = queue
     this.#reports = reports
     this.#dependencyWaiter = new DependencyWaiter(context, ports)
-    this.#checkpointer = new Checkpointer(context, leadership)
+    this.#checkpointer = new Checkpointer(context, leadership, ports.nodes)
     this.#fileSaver = new FileSaver(context, leadership, ports.nodes)
     this.#monitor = new UnitMonitor(
       {

@@ -100,7 +100,7 @@ export {
   SAME_ELEMENT,
 } from './staging/index.ts'
 export { gpuExpressions, gpuRequest, GPUS_MAX, gpusText, isSuitableGpu, type GpuRequest } from './gpus.ts'
-export { JOB_FORMAT, JOB_FORMAT_ATTRIBUTE, jobFormatOf } from './job-format.ts'
+export { JOB_FORMAT, JOB_FORMAT_ATTRIBUTE, jobFormatOf, ROUNDS_FORMAT } from './job-format.ts'
 export type { Notify } from './notify.ts'
 export { RETRIES_COUNT_MAX, RETRIES_DEFAULT, type RetryCounts } from './retry.ts'
 export { spanFault, spanOf, spanShape, timesText, type Span } from './span.ts'

@@ -10,6 +10,8 @@ import { elementCountOf, LISTED_COUNT_MAX, type ArrayDescription, type Each } fr
  */
 export const JOB_FORMAT = 5
 export const JOB_FORMAT_ATTRIBUTE = 'JobFormat'
+/** The job format of the nodes that checkpoint a gang in steps. */
+export const ROUNDS_FORMAT = 5
 
 const FORMATS = new Map(Object.entries(JOB_FIELDS).map(([name, { format }]) => [name, format]))
 
@@ -25,6 +27,9 @@ const EACH_FIELDS = new Set(['files', 'lines', 'argumentsCount'])
 interface ExtendedFields {
   readonly array?: ArrayDescription
   readonly wholeArray?: ArrayDescription
+  readonly nodes?: number
+  readonly tasks?: object
+  readonly checkpoint?: object
   readonly each?: Each
   readonly container?: string
   readonly after?: readonly { readonly job: string; readonly on: string }[]
@@ -43,6 +48,7 @@ export function jobFormatOf(description: ExtendedFields): number {
     ...Object.keys(description).map((name) => FORMATS.get(name) ?? 2),
     hasFormat2Values(description) ? 2 : 1,
     array && elementCountOf(array) > LISTED_COUNT_MAX ? 3 : 1,
+    description.checkpoint && description.tasks && (description.nodes ?? 1) > 1 ? ROUNDS_FORMAT : 1,
     hasOtherFields(description.each ?? {}, EACH_FIELDS) ? 5 : 1,
     stagingUrlsOf(description).some((url) => FTP_URL.test(url)) ? 5 : 1,
     description.stage.snapshot?.version === undefined ? 1 : 5,

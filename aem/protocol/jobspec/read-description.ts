@@ -26,6 +26,11 @@ export function readDescription(value: unknown): JobDescription {
       ['mounts'],
       `${checkpoint.tool} cannot restore files in a mount; use \`checkpoint: true\` instead`,
     )
+  if (description.tasks && description.nodes > 1 && checkpoint?.tool !== undefined)
+    throw malformedJob(
+      ['checkpoint', 'with'],
+      `${checkpoint.tool} cannot save tasks on several nodes; let the ranks save on \`checkpoint.signal\` instead`,
+    )
   if (secrets && checkpoint?.tool !== undefined)
     throw malformedJob(
       ['secrets'],

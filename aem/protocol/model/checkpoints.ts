@@ -27,6 +27,10 @@ export interface Checkpoint {
 export const CHECKPOINT_SEQUELS = ['anew', 'elsewhere'] as const
 export type AfterCheckpoint = (typeof CHECKPOINT_SEQUELS)[number]
 
+/** The steps of a gang's checkpoint, in order. Every unit finishes one before any unit starts the next. */
+export const ROUND_STEPS = ['prepare', 'signal', 'freeze', 'capture', 'store'] as const
+export type RoundStep = (typeof ROUND_STEPS)[number]
+
 /** The checkpoint state of a job. */
 export interface Checkpoints {
   /** The number of the last checkpoint that was started. `lastAtMs` is its start time. */

@@ -14,6 +14,8 @@ export { attemptsOf, type Attempt } from './attempts.ts'
 export { hasSavedItself, savedStateOf } from './checkpoint-events.ts'
 export {
   checkpointNumber,
+  ROUND_STEPS,
+  type RoundStep,
   type AfterCheckpoint,
   type SavedState,
   type EarlierFiles,
@@ -90,7 +92,15 @@ export {
   type UnitEventPayload,
   type UnitStatus,
 } from './unit-log.ts'
-export { elementOrderOf, principalOf, inputFiles, type InputFile, type PeerList, type UnitOrder } from './unit-order.ts'
+export {
+  spansNodes,
+  elementOrderOf,
+  principalOf,
+  inputFiles,
+  type InputFile,
+  type PeerList,
+  type UnitOrder,
+} from './unit-order.ts'
 export {
   isAuthenticRecord,
   KEPT_COUNT_MAX,

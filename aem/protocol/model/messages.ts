@@ -20,7 +20,7 @@ import {
   statement,
 } from '../base/index.ts'
 import { CORES_MAX, PRIORITY_MAX, spanShape, TIME_LIMIT_MS_MAX, gpuRequest, changedLimit } from '../jobspec/index.ts'
-import { checkpointNumber, replicas } from './checkpoints.ts'
+import { checkpointNumber, ROUND_STEPS, replicas } from './checkpoints.ts'
 import { REPLICAS_COUNT_MAX, delegationShape } from './delegation.ts'
 import { readSize } from './size.ts'
 import { assignmentFields, laterUnitEvents, peerListFields, type UnitEvent } from './unit-log.ts'
@@ -188,7 +188,8 @@ const request = shape.union({
   /**
    * Saves a running or exited unit's sandbox to `keepers`, for the future unit with index `place`. Replies `saving`
    * until a majority has it, then `saved`, or `refused` on failure. With `changes`, which needs job format 4, only the
-   * files that the unit wrote are saved, during its attempt (`periodic`) or after it (`final`).
+   * files that the unit wrote are saved, during its attempt (`periodic`) or after it (`final`). With `step`, which
+   * needs format 5, `saved` means that this step of a gang's checkpoint is done, and `abort` gives the checkpoint up.
    */
   save: shape.record({
     unitId,
@@ -196,6 +197,9 @@ const request = shape.union({
     place: unitIndex,
     keepers: replicas,
     changes: shape.optional(shape.oneOf('periodic', 'final')),
+    step: shape.optional(shape.oneOf(...ROUND_STEPS, 'abort')),
+    /** Whether the attempt ends with this checkpoint, so that `store` does not thaw the unit. */
+    staysFrozen: shape.optional(shape.boolean),
   }),
   /** Reads a unit's log. Replies `events`, or fails with `UNIT_NOT_FOUND`. */
   'unit-events': shape.record({ unitId, from: eventNumber }),

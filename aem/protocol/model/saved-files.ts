@@ -43,7 +43,7 @@ export function afterCopy(view: JobView, event: CopyEvent): JobView {
 export function unsavedAttemptOf(view: JobView): UnsavedAttempt | undefined {
   if (!resumeOf(view.description)) return undefined
   // The units that only run tasks are released when the command ends, but may still have files.
-  const all = view.description.tasks ? view.units : savedUnits(view)
+  const all = savedUnits(view)
   const units = all.flatMap((unit) =>
     unit.unitId && unit.node && hasRun(unit) ? [{ unitId: unit.unitId, node: unit.node }] : [],
   )

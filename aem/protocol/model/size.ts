@@ -87,8 +87,10 @@ export function ownUnits({ units }: Pick<JobView, 'units'>): readonly UnitView[]
 
 /**
  * Returns the units that a checkpoint contains, in order. Joining units are left out, and start empty after a restart.
+ * The units of a job with tasks still have their ranks' files after the command has released them.
  */
-export function savedUnits(view: Pick<JobView, 'units'>): readonly UnitView[] {
+export function savedUnits(view: Pick<JobView, 'units' | 'description'>): readonly UnitView[] {
+  if (view.description.tasks) return view.units
   return ownUnits(view).filter(({ state }) => state !== 'waiting')
 }
 

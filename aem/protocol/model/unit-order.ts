@@ -321,3 +321,8 @@ export const unitOrder: Shape<UnitOrder> = shape.record({
   alerts: shape.optional(alertsShape),
   ...supervisionShapes,
 })
+
+/** Returns whether a unit belongs to a job with tasks on several nodes. */
+export function spansNodes({ tasks, count }: UnitOrder): boolean {
+  return tasks !== undefined && count > 1
+}

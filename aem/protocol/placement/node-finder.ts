@@ -208,7 +208,11 @@ export class NodeFinder {
       const ranked = this.#nearness.around(this.#centreOf(job, available, stored), roomiest)
       const nearest = nearestFirst(ahead.breakTies(ranked), stored, { rank, runtime: this.#context.runtime })
       const candidates = description.rank === undefined ? ahead.closingLast(nearest) : nearest
-      const found = this.#arranged(job, candidates, count).map(({ id }) => id)
+      // A migrating gang returns to as few of its nodes as it can.
+      const newFirst = candidates.toSorted(
+        (one, other) => Number(left.includes(one.id)) - Number(left.includes(other.id)),
+      )
+      const found = this.#arranged(job, newFirst, count).map(({ id }) => id)
       if (found.length < countMin) {
         const free = `${count} nodes requested, ${answer.candidates.length} available`
         return `${free}; ${unarrangedText(answer.candidates, countMin, arrangement!)}`

@@ -96,6 +96,23 @@ export interface Publisher {
 
 /** Copies sandboxes to other nodes as checkpoints. */
 export interface Saver {
+  /** Names a rank of a job with tasks on several nodes that the checkpoint signal would kill, if there is one. */
+  findUnreadyRank?(unitId: UnitId, signal: string): Promise<string | undefined>
+  /** Sends the checkpoint signal to a unit's ranks or command. Returns false if it has no ranks to take it yet. */
+  signal(unitId: UnitId, signal: string): Promise<boolean>
+  /** Returns whether the processes that got the last signal are known to have saved their state. */
+  hasSaved?(unitId: UnitId): boolean
+  /** Records that a unit takes part in a gang's checkpoint. The record survives a daemon restart. */
+  recordRound(unitId: UnitId, checkpoint: number): void
+  /** Returns the number that was last recorded, or 0. */
+  lastRoundOf(unitId: UnitId): number
+  /** Suspends a unit until `thaw` or a daemon restart. Neither resumes a unit that was suspended before. */
+  freeze(unitId: UnitId): Promise<void>
+  thaw(unitId: UnitId): Promise<void>
+  /** Returns whether the daemon is copying files between this unit's sandbox and the job's others. */
+  isCopyingFiles?(unitId: UnitId): boolean
+  /** Deletes an archive that `give` has not been called for. */
+  discard?(unitId: UnitId, checkpoint: number): Promise<void>
   /** Returns whether the process checkpoint tool has failed since the last call. */
   hasToolFailed?(unitId: UnitId): Promise<boolean>
   /**

@@ -1,4 +1,4 @@
-import type { PeerId } from '../../../overlay/index.ts'
+import { RoostError, type PeerId } from '../../../overlay/index.ts'
 import type { JobReply, ReportedEvent } from '../model/index.ts'
 import type { JobContext } from '../ports/index.ts'
 import type { UnitRecord } from './unit-record.ts'
@@ -18,6 +18,12 @@ const WITHHOLD_MS_MAX = 120_000
 /** Returns why a unit was evicted, if it was. */
 export function evictionOf({ status: { stopping } }: UnitRecord): string | undefined {
   return stopping?.startsWith(EVICTED) ? stopping : undefined
+}
+
+/** Throws if the unit was killed, perhaps while it was writing its state. The previous checkpoint is then safer. */
+export function requireNotEvicted(unit: UnitRecord): void {
+  const eviction = evictionOf(unit)
+  if (eviction !== undefined) throw new RoostError('UNIT_FAILED', eviction)
 }
 
 /** Returns the events that the unit's controller may see now. */

@@ -315,7 +315,9 @@ export class UnitHost {
 
   /** Deletes a finished unit's files early. Returns false if they may still be needed. */
   async discard(unitId: UnitId): Promise<boolean> {
-    const saving = this.#units.get(unitId)?.saving
+    const unit = this.#units.get(unitId)
+    if (unit && this.#runner.saver.roundOf(unit)?.isOpen) return false
+    const saving = unit?.saving
     return (!saving || saving.outcome !== undefined) && this.#kept.discard(unitId)
   }
 
@@ -348,6 +350,7 @@ export class UnitHost {
     const unit = await this.#find(unitId, from)
     if (unit.status.phase !== 'running') return refused('the unit is not running')
     if (signal === 'CONT' && this.#reclaimer?.has(unit)) return refused("the machine's owner has suspended the unit")
+    if (signal === 'CONT' && unit.isBeingPacked) return refused('the unit is being checkpointed')
     if (unit.signalled.isNew(requestId)) await this.#ports.launcher.signal(unitId, signal)
     return { type: 'noted' }
   }
@@ -355,7 +358,8 @@ export class UnitHost {
   async save(from: PeerId, request: RequestOf<'save'>): Promise<JobReply> {
     const unit = await this.#find(request.unitId, from)
     // A frozen program cannot write its state, and its attempt may have been abandoned.
-    return this.#ports.launcher.isFrozen?.(unit.id) ? { type: 'saving' } : this.#runner.saver.save(unit, request)
+    const mustWait = request.step !== 'abort' && this.#ports.launcher.isFrozen?.(unit.id)
+    return mustWait ? { type: 'saving' } : this.#runner.saver.save(unit, request)
   }
 
   async events(from: PeerId, request: RequestOf<'unit-events'>): Promise<JobReply> {

@@ -82,7 +82,6 @@ export class UnitRunner {
     })
     this.grants = ports.quotas && new UnitGrants({ context, ports, quotas: ports.quotas, units, end: giveUp })
     this.saver = new UnitSaver(context, {
-      launcher: ports.launcher,
       saver: ports.saver,
       units: () => this.#units.values(),
       controllerOf,
@@ -224,7 +223,10 @@ export class UnitRunner {
     if (unit.isKilling) return
     unit.isKilling = true
     this.#ports.publisher?.stop(unit.id)
-    for (let signal = 'TERM'; !unit.hasEnded; signal = 'KILL') {
+    const round = this.saver.roundOf(unit)
+    const skipsGrace = round?.mustStayFrozen
+    if (!skipsGrace) round?.noteStop()
+    for (let signal = skipsGrace ? 'KILL' : 'TERM'; !unit.hasEnded; signal = 'KILL') {
       inBackground(this.#context, unit.id, this.#signalAndResume(unit.id, signal))
       let leftMs = signal === 'TERM' ? (unit.order.graceMs ?? KILL_AFTER_MS) : KILL_AFTER_MS
       do {

@@ -1,20 +1,17 @@
-import { RoostError, type PeerId } from '../../../overlay/index.ts'
-import { FINAL_COPY_MS, MOVE_AGAIN_MS, MOVE_LOOK_MS, shorten, WRITTEN_LOOK_MS } from '../base/index.ts'
-import type { JobReply, JobRequest } from '../model/index.ts'
-import {
-  inBackground,
-  isStopping,
-  reasonOf,
-  type JobContext,
-  type Launcher,
-  type Saver,
-  type Saving,
-} from '../ports/index.ts'
+import type { PeerId } from '../../../overlay/index.ts'
+import { FINAL_COPY_MS, MOVE_AGAIN_MS, MOVE_LOOK_MS, shorten } from '../base/index.ts'
+import type { JobReply, JobRequest, RoundStep } from '../model/index.ts'
+import { inBackground, isStopping, reasonOf, type JobContext, type Saver, type Saving } from '../ports/index.ts'
 import type { UnitRecord } from './unit-record.ts'
-import { evictionOf } from './eviction.ts'
+import { CheckpointRound } from './checkpoint-round.ts'
+import { requireNotEvicted } from './eviction.ts'
+import { awaitStateWrite, prepareStateWrite } from './state-write.ts'
 
 /** How long a departing worker stays after a final copy, so that its reply is sent and logged. */
 const REPLY_MS = 250
+
+/** The reply if only one of two successive controllers takes a checkpoint in steps. */
+const CONTROLLER_CHANGED: JobReply = { type: 'refused', reason: 'another controller began the checkpoint' }
 
 /**
  * The worker's side of checkpoints. It saves units on request, and asks controllers to migrate them when the node
@@ -23,6 +20,7 @@ const REPLY_MS = 250
 export class UnitSaver {
   readonly #context: JobContext
   readonly #ports: UnitSaverPorts
+  readonly #rounds = new WeakMap<UnitRecord, CheckpointRound>()
   #isMovingOut = false
 
   constructor(context: JobContext, ports: UnitSaverPorts) {
@@ -33,8 +31,39 @@ export class UnitSaver {
   /** Starts saving a unit, or reports the progress. An earlier save must finish first, even if it was abandoned. */
   save(unit: UnitRecord, asked: JobRequest & { readonly type: 'save' }): JobReply {
     const { phase } = unit.status
+    const round = this.roundOf(unit)
+    if (asked.step === 'abort') {
+      if (round?.checkpoint === asked.checkpoint) round.abandon('the checkpoint was given up')
+      return { type: 'noted' }
+    }
+    if (asked.step && (phase === 'confirmed' || phase === 'starting')) return { type: 'saving' }
     if (phase !== 'running' && phase !== 'exited') return { type: 'refused', reason: 'the unit has not started yet' }
     if (asked.changes && !unit.order.isResumable) return { type: 'refused', reason: 'the unit does not resume' }
+    if (round && asked.checkpoint < round.checkpoint) return { type: 'refused', reason: 'a later checkpoint has begun' }
+    if (round?.checkpoint === asked.checkpoint && !round.isRepeatable) {
+      if (asked.step) return round.answer(asked, asked.step)
+      round.abandon('the controller has changed')
+      return CONTROLLER_CHANGED
+    }
+    round?.abandon('a later checkpoint has begun')
+    if (round?.isOpen) return { type: 'saving' }
+    return asked.step ? this.#joinRound(unit, asked, asked.step) : this.#saveAlone(unit, asked)
+  }
+
+  /** Returns a unit's part in its gang's last checkpoint. */
+  roundOf(unit: UnitRecord): CheckpointRound | undefined {
+    return this.#rounds.get(unit)
+  }
+
+  #joinRound(unit: UnitRecord, asked: JobRequest & { readonly type: 'save' }, step: RoundStep): JobReply {
+    if (unit.saving?.checkpoint === asked.checkpoint) return CONTROLLER_CHANGED
+    if (unit.saving && !unit.saving.outcome) return { type: 'saving' }
+    const round = new CheckpointRound(this.#context, this.#ports.saver, unit, asked)
+    this.#rounds.set(unit, round)
+    return round.answer(asked, step)
+  }
+
+  #saveAlone(unit: UnitRecord, asked: JobRequest & { readonly type: 'save' }): JobReply {
     const { checkpoint, outcome } = unit.saving ?? {}
     // A final copy takes the number of a periodic one that was abandoned.
     const isFinal = asked.changes === 'final'
@@ -84,22 +113,9 @@ export class UnitSaver {
     }
   }
 
-  /** Sends the checkpoint signal, if any, and waits until the program exits or its time is up. */
   async #waitForStateWrite(unit: UnitRecord): Promise<void> {
-    const { signal, withinMs = 0, tool } = unit.order.checkpoint ?? {}
-    if (signal === undefined || unit.hasEnded) return
-    const { runtime, sleep } = this.#context
-    unit.isWritingState = true
-    while (unit.isPaused && !unit.hasEnded) await sleep(WRITTEN_LOOK_MS)
-    await this.#ports.launcher.signal(unit.id, signal)
-    for (let untilMs = runtime.nowMs + withinMs; !unit.hasEnded && runtime.nowMs < untilMs;) {
-      if (tool !== undefined && (await this.#ports.saver.hasToolFailed?.(unit.id)))
-        throw new RoostError('UNIT_FAILED', `${tool} could not save the processes; see the unit's stderr`)
-      await sleep(Math.min(WRITTEN_LOOK_MS, untilMs - runtime.nowMs))
-      if (unit.isPaused) untilMs = runtime.nowMs + withinMs
-    }
-    // Without the saved processes, the job could not resume from this sandbox.
-    if (tool !== undefined && !unit.hasEnded) throw new RoostError('UNIT_FAILED', 'timed out saving the processes')
+    await prepareStateWrite(this.#context, this.#ports.saver, unit)
+    await awaitStateWrite(this.#context, this.#ports.saver, unit)
   }
 
   /** Starts polling for a drain that requires migration, for as long as any unit could migrate. */
@@ -138,19 +154,12 @@ export class UnitSaver {
 }
 
 export interface UnitSaverPorts {
-  readonly launcher: Pick<Launcher, 'signal'>
   readonly saver: Saver
   /** Returns all units in the worker's memory. */
   units(): Iterable<UnitRecord>
   controllerOf(origin: PeerId): PeerId
   /** Returns the reason why units must migrate away, if they must. */
   movesOut(): string | undefined
-}
-
-/** Throws if the unit was killed, perhaps while it was writing its state. The previous checkpoint is then safer. */
-function requireNotEvicted(unit: UnitRecord): void {
-  const eviction = evictionOf(unit)
-  if (eviction !== undefined) throw new RoostError('UNIT_FAILED', eviction)
 }
 
 function isMovable({ order, status }: UnitRecord): boolean {

@@ -33,6 +33,11 @@ test('`batch: false` sets the SLURM_ variables and file names of the first relea
   expect(readFileSync(join(sandbox, 'k3x_5-k3x-5-node'), 'utf8')).toBe('k3x_5 k3x 5 4 4\n2 8 1 job.sh 0\n')
 })
 
+test.each(['srun ./a', 'time mpirun ./a'])('a checkpointed script with %j runs once, on upgraded nodes', (line) => {
+  const { description } = read('#SBATCH -N 2', '#ROOST checkpoint: true', line)
+  expect([description.tasks !== undefined, jobFormatOf(description)]).toEqual([true, 5])
+})
+
 test.each(['#SBATCH -N 2', '#PBS -N a\n#ROOST nodes: 2'])('a checkpointed script runs on every node: %j', (lines) => {
   const { description, notes } = read(lines, '#ROOST checkpoint: true')
   expect([description.nodes, jobFormatOf(description) > 1]).toEqual([2, false])

@@ -1,8 +1,17 @@
 import { constants, copyFile, open, rm, unlink } from 'node:fs/promises'
 import { join } from 'node:path'
-import { RoostError, type PeerId } from '../../../../overlay/index.ts'
-import { NOT_SAVED_NAME, packSandbox, withBaselineInside, type BackEnd } from '../../../execution/index.ts'
-import type { JobId, Saver, Saving, UnitId } from '../../../protocol/index.ts'
+import { StateFile } from '../../../../lib/common/disk/index.ts'
+import { shape, RoostError, type PeerId } from '../../../../overlay/index.ts'
+import {
+  NOT_SAVED_NAME,
+  packSandbox,
+  SAVED_NAME,
+  withBaselineInside,
+  withSyncStateInside,
+  type BackEnd,
+  type StepService,
+} from '../../../execution/index.ts'
+import { spansNodes, type JobId, type Saver, type Saving, type UnitId } from '../../../protocol/index.ts'
 import type { SavedSandbox } from '../../../service/http/index.ts'
 import { fileAnswer, type ControllerClient, type WantedPart } from '../../../service/peers/index.ts'
 import { toMajority } from '../../store/index.ts'
@@ -10,6 +19,7 @@ import { toMajority } from '../../store/index.ts'
 export interface SandboxCopiesDependencies {
   readonly self: PeerId
   readonly launcher: BackEnd
+  readonly steps: Pick<StepService, 'findRanks' | 'isCopyingFiles'>
   readonly controllers: Pick<ControllerClient, 'ask'>
   readonly saveChanges: Saver['saveChanges']
   /** Stores an archive on this node. `write` must create it at the given path. */
@@ -28,12 +38,79 @@ interface Offer {
 export class SandboxCopies implements Saver {
   readonly #dependencies: SandboxCopiesDependencies
   readonly #offers = new Map<string, Offer>()
+  /** The processes that got each unit's last checkpoint signal, by its directory. */
+  readonly #signalled = new WeakMap<object, { haveSaved(): boolean }>()
 
   constructor(dependencies: SandboxCopiesDependencies) {
     this.#dependencies = dependencies
   }
 
   readonly saveChanges: Saver['saveChanges'] = (unitId, saving) => this.#dependencies.saveChanges(unitId, saving)
+
+  async findUnreadyRank(unitId: UnitId, signal: string): Promise<string | undefined> {
+    const { launcher, steps } = this.#dependencies
+    const order = launcher.orderOf(unitId)
+    if (!order || !spansNodes(order)) return undefined
+    return (await steps.findRanks(order, launcher.directoryOf(unitId), signal)).unready
+  }
+
+  async signal(unitId: UnitId, signal: string): Promise<boolean> {
+    const { launcher, steps } = this.#dependencies
+    const order = launcher.orderOf(unitId)
+    // The processes of a unit in a batch system are on another host.
+    if (order && order.checkpoint?.tool === undefined && launcher.capabilities) {
+      const directory = launcher.directoryOf(unitId)
+      const ranks = await steps.findRanks(order, directory, signal)
+      this.#signalled.set(directory, ranks)
+      const isSent = ranks.signal()
+      if (isSent || spansNodes(order)) return isSent
+    }
+    await launcher.signal(unitId, signal)
+    return true
+  }
+
+  hasSaved(unitId: UnitId): boolean {
+    return this.#signalled.get(this.#dependencies.launcher.directoryOf(unitId))?.haveSaved() ?? false
+  }
+
+  recordRound(unitId: UnitId, checkpoint: number): void {
+    this.#roundFileOf(unitId).writeSync({ checkpoint })
+  }
+
+  lastRoundOf(unitId: UnitId): number {
+    return this.#roundFileOf(unitId).read()?.checkpoint ?? 0
+  }
+
+  #roundFileOf(unitId: UnitId): StateFile<{ readonly checkpoint: number }> {
+    return new StateFile({
+      path: join(this.#dependencies.launcher.directoryOf(unitId).path, 'round'),
+      version: 1,
+      parse: (value) => shape.record({ checkpoint: shape.integer(1) })(value, 'round'),
+      onDamage: { type: 'refuse', remedy: 'restart the job' },
+    })
+  }
+
+  async freeze(unitId: UnitId): Promise<void> {
+    const { launcher } = this.#dependencies
+    const directory = launcher.directoryOf(unitId)
+    if (directory.suspendedAtS !== undefined) return
+    directory.isBeingPacked = true
+    await launcher.suspend(unitId)
+  }
+
+  async thaw(unitId: UnitId): Promise<void> {
+    const { launcher } = this.#dependencies
+    const directory = launcher.directoryOf(unitId)
+    // This releases the ranks that have exited with 85. If it fails, they time out.
+    await unlink(join(directory.tmp, SAVED_NAME)).catch(() => {})
+    if (!directory.isBeingPacked) return
+    await launcher.resume(unitId)
+    directory.isBeingPacked = false
+  }
+
+  isCopyingFiles(unitId: UnitId): boolean {
+    return this.#dependencies.steps.isCopyingFiles(unitId)
+  }
 
   async hasToolFailed(unitId: UnitId): Promise<boolean> {
     const { work } = this.#dependencies.launcher.directoryOf(unitId)
@@ -49,24 +126,27 @@ export class SandboxCopies implements Saver {
     const path = directory.archive(checkpoint)
     const isHeld = directory.suspendedAtS !== undefined
     try {
-      if (!isHeld) {
-        directory.isBeingPacked = true
-        await launcher.suspend(unitId)
-      }
-      const pack = (): ReturnType<typeof packSandbox> =>
+      await this.freeze(unitId)
+      const order = launcher.orderOf(unitId)
+      const packFiles = (): ReturnType<typeof packSandbox> =>
         packSandbox(directory.work, path, directory.readConfinement()?.user)
-      const archive = await (launcher.orderOf(unitId)?.folder ? withBaselineInside(directory, pack) : pack())
+      const pack = order && spansNodes(order) ? () => withSyncStateInside(directory, order.count, packFiles) : packFiles
+      const archive = await (order?.folder ? withBaselineInside(directory, pack) : pack())
       this.#offers.set(keyOf(unitId, checkpoint), { path, ...archive, keepers: [] })
       return archive.bytes
     } catch (thrown) {
       await rm(path, { force: true })
       throw thrown
     } finally {
-      if (!isHeld) {
-        await launcher.resume(unitId)
-        directory.isBeingPacked = false
-      }
+      if (!isHeld) await this.thaw(unitId)
     }
+  }
+
+  async discard(unitId: UnitId, checkpoint: number): Promise<void> {
+    const offer = this.#offers.get(keyOf(unitId, checkpoint))
+    if (!offer || offer.keepers.length > 0) return
+    this.#offers.delete(keyOf(unitId, checkpoint))
+    await rm(offer.path, { force: true })
   }
 
   async give(unitId: UnitId, { checkpoint, place, keepers: replicas }: Saving): Promise<void> {

@@ -21,6 +21,10 @@ const SLICE_COUNT = 500
 const COMMITS_COUNT_MAX = 64
 /** The prefix of files that are being received. They are in the sandbox, so that they count towards its quota. */
 const UPLOAD = '.roost-upload-'
+/** The list of the files that a unit started with, in its directory. */
+export const INITIAL_NAME = 'initial-files'
+/** The file that is in the sandbox while it is archived (`carried-state.ts`). */
+export const CARRIED_NAME = '.roost-sync'
 
 /** Reads and changes a running unit's sandbox for `SandboxSync`. No path can lead out of the sandbox. */
 export class SandboxReplica {
@@ -29,10 +33,13 @@ export class SandboxReplica {
   /** Lists the versions of files that have been sent or received, one per line. */
   readonly #exchangedPath: string
   readonly #commits = new Map<string, Promise<string>>()
+  /** Whether versions must survive a checkpoint, which changes every inode. */
+  readonly #isMovable: boolean
 
-  constructor({ path, work }: { readonly path: string; readonly work: string }) {
+  constructor({ path, work }: { readonly path: string; readonly work: string }, { isMovable = false } = {}) {
+    this.#isMovable = isMovable
     this.#root = work
-    this.#initialPath = join(path, 'initial-files')
+    this.#initialPath = join(path, INITIAL_NAME)
     this.#exchangedPath = join(path, 'exchanged-files')
   }
 
@@ -123,7 +130,12 @@ export class SandboxReplica {
     if (stats === undefined) return ABSENT
     if (stats.isDirectory()) return { ...ABSENT, kind: 'directory', version: 'directory' }
     const { ino, size, mtimeMs, mode } = stats
-    const common = { version: `${ino} ${size} ${mtimeMs} ${mode}`, bytes: size, mode: mode & 0o777, mtimeMs }
+    const common = {
+      version: `${this.#isMovable ? 0 : ino} ${size} ${mtimeMs} ${mode}`,
+      bytes: size,
+      mode: mode & 0o777,
+      mtimeMs,
+    }
     if (stats.isFile()) return { ...common, kind: 'file' }
     const target = stats.isSymbolicLink() ? unlessGone(() => fs.readlinkSync(location, 'latin1')) : undefined
     if (target === undefined) return ABSENT
@@ -207,7 +219,7 @@ export class SandboxReplica {
 
 /** Python's caches contain the sandbox's path, so they would conflict on every node. */
 function isShared(name: string): boolean {
-  return name !== '__pycache__' && !name.startsWith(UPLOAD)
+  return name !== '__pycache__' && name !== CARRIED_NAME && !name.startsWith(UPLOAD)
 }
 
 /** Removes an entry. A directory stays if it has files that the other node never saw. */

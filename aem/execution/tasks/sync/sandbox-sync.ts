@@ -1,4 +1,5 @@
 import { randomUUID } from 'node:crypto'
+import { join } from 'node:path'
 import { Mutex, RoostError } from '../../../../overlay/index.ts'
 import { CHUNK_BYTES, type AskUnit, type Change, type Entry } from '../messages.ts'
 import { unitStateFile } from '../state-file.ts'
@@ -46,10 +47,15 @@ export class SandboxSync {
   readonly #options: SyncOptions
   readonly #agreed: Map<string, Agreement>
   readonly #mutex = new Mutex()
+  #runsCount = 0
 
   constructor(options: SyncOptions) {
     this.#options = options
     this.#agreed = new Map(unitStateFile<[string, Agreement][]>(options.statePath).read())
+  }
+
+  get isBusy(): boolean {
+    return this.#runsCount > 0
   }
 
   async push(): Promise<void> {
@@ -71,7 +77,8 @@ export class SandboxSync {
   }
 
   #reconcile(from: Side, apply: (difference: Difference) => Promise<void>): Promise<void> {
-    return this.#mutex.run(async () => {
+    this.#runsCount++
+    const running = this.#mutex.run(async () => {
       const all = await this.#differences(from)
       const ofKind = (...kinds: Entry['kind'][]): Difference[] =>
         all.filter(({ source }) => kinds.includes(source.kind))
@@ -87,6 +94,7 @@ export class SandboxSync {
       if (failures.length > 0)
         throw new RoostError('UNIT_FAILED', `cannot copy between nodes 0 and ${this.#options.index}: ${failures[0]}`)
     })
+    return running.finally(() => this.#runsCount--)
   }
 
   /** Lists what has changed on one side, with directories before their contents. */
@@ -165,6 +173,16 @@ export class SandboxSync {
     const appends = offset !== undefined
     return { ...(await receiver({ type: 'commit', upload, path: name, entry: source, appends })), bytes }
   }
+}
+
+/** Returns where the first unit's directory keeps its agreements with another node. */
+export function agreementsPathOf(directory: string, index: number): string {
+  return join(directory, `synced-${index}`)
+}
+
+/** Makes a path that both nodes wrote a conflict again, so that the next push leaves each node its own file. */
+export function reopenConflict(agreed: Agreement): Agreement {
+  return agreed.first === OUTDATED && agreed.mergedBytes === undefined ? { ...agreed, other: OUTDATED } : agreed
 }
 
 function opposite(side: Side): Side {

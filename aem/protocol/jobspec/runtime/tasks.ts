@@ -37,8 +37,6 @@ export function readTasks(job: FieldReader): { tasks: Tasks; nodes: number; core
   const cores = job.count('cores', TASKS_MAX) ?? most * (tasks.cores ?? 1)
   if (cores > TASKS_MAX || taskCountOf(tasks, nodes) > TASKS_MAX)
     throw malformedJob(['tasks'], `a job can have at most ${TASKS_MAX} tasks, and as many cores on each node`)
-  if (nodes > 1 && job.take('checkpoint'))
-    throw malformedJob(['checkpoint'], 'a job with tasks on several nodes cannot be checkpointed')
   return { tasks, nodes, cores }
 }
 

@@ -154,6 +154,32 @@ class Job:
         """Sends a signal, such as `"USR1"`, to every process of the job."""
         self._api.post(f"{self._route}/signal", signal=name)
 
+    def checkpoint(self) -> int:
+        """Saves the running job, and returns the checkpoint's number once it is stored. An array returns 0 at once."""
+        return self._await_checkpoint(self._api.post(f"{self._route}/checkpoint"))
+
+    def migrate(self, to: str | None = None) -> int:
+        """Like `checkpoint`, but the job then continues on other nodes. `to` is the id of a node to prefer."""
+        return self._await_checkpoint(self._api.post(f"{self._route}/migrate", to=to))
+
+    def restart(self, checkpoint: int | None = None) -> None:
+        """Takes the running job back to a checkpoint, by default the newest."""
+        self._api.post(f"{self._route}/restart", checkpoint=checkpoint)
+
+    def _await_checkpoint(self, job: Mapping[str, Any]) -> int:
+        if "array" in job:
+            return 0
+        number = int(job["checkpoints"]["lastNumber"])
+        reason, has_begun = "the event stream ended", False
+        for event in self.events():
+            has_begun = has_begun or (event["type"] == "checkpointing" and event["checkpoint"] == number)
+            if has_begun and event["type"] == "checkpointed":
+                return number
+            if has_begun and event["type"] in ("checkpoint-failed", "retrying", "ended"):
+                reason = event["reason"]
+                break
+        raise RoostError("UNIT_FAILED", f"checkpoint of job {self.id} failed: {reason}", f"see `roost show {self.id}`")
+
     def resize(self, count: int) -> None:
         """Changes the number of units."""
         self._api.post(f"{self._route}/resize", count=count)

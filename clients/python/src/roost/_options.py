@@ -46,6 +46,7 @@ class JobOptions(TypedDict, total=False):
     limits: Mapping[str, Any]
     retry: Mapping[str, Any]
     resume: bool | Mapping[str, Any]
+    checkpoint: bool | Mapping[str, Any]
     service: str | Mapping[str, Any]
     stage: Mapping[str, Any]
 

@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest'
 import type { JobId } from '../../../../aem/protocol/index.ts'
 import type { Process } from '../../../../sim/jobs/index.ts'
-import { faultyGrid, runFaults } from '../faults.ts'
+import { assertInvariants, faultyGrid, runFaults } from '../faults.ts'
 import { JobGrid, type Bugs } from '../job-grid.ts'
 import { seedsFrom } from '../../../support/seed.ts'
 import { SLOW } from '../../../support/long-test.ts'
@@ -160,6 +160,70 @@ test('a job that has not enabled checkpoints cannot be checkpointed', async () =
   expect(grid.view(id)?.exitCode).toBe(85)
 })
 
+describe('a job with tasks on several nodes', () => {
+  const GANG = { run: 'exit 0 in 300000', nodes: 2, tasks: 2, checkpoint: { signal: 'USR1', within: '5s' } }
+  const frozenCount = (grid: JobGrid): number => [...grid.machines.values()].filter((one) => one.suspended.size).length
+  const signalsCount = (grid: JobGrid): number => [...grid.machines.values()].flatMap(({ signals }) => signals).length
+  const hasFailed = (grid: JobGrid, id: JobId): boolean =>
+    grid.logOf(id)!.some(({ type }) => type === 'checkpoint-failed')
+
+  /** Starts a checkpoint, and returns as soon as all units are frozen. */
+  async function frozen(): ReturnType<typeof running> {
+    const started = await running(11, { ...GANG, nodes: 3, tasks: 3, 'on-node-loss': 'wait' })
+    const { grid, id, home } = started
+    grid.sign('checkpoint', id, home)
+    await grid.sim.run(5_000)
+    for (let waitedMs = 0; frozenCount(grid) < 3 && waitedMs < 5_000; waitedMs += 5) await grid.sim.run(5)
+    expect(frozenCount(grid)).toBe(3)
+    return started
+  }
+
+  test('is saved on all nodes when its command exits with 85', async () => {
+    const { grid, id } = await running(11, { ...GANG, run: 'exit 0 in 10000 by 6000' })
+    await until(grid, () => grid.view(id)?.state === 'done')
+    expect(startsOf(grid, id).map(({ order }) => order.saved?.checkpoint)).toEqual([undefined, undefined, 1, 1])
+  })
+
+  test('leaves a draining node as a whole, without running on', async () => {
+    const { grid, id } = await running(11, GANG)
+    grid.drain(grid.view(id)!.units[1]!.node!, { movesOut: true })
+    await until(grid, () => startsOf(grid, id).length === 4)
+    const [killed, restored] = [{ exit: { signal: 'KILL' } }, { order: { saved: { checkpoint: 1 } } }]
+    expect(startsOf(grid, id)).toMatchObject([killed, killed, restored, restored])
+    expect(signalsCount(grid)).toBe(2)
+  })
+
+  test('moves to the only spare node', async () => {
+    const { grid, id, home } = await running(11, { ...GANG, nodes: 3, tasks: 3 })
+    grid.sign('migrate', id, home)
+    await until(grid, () => startsOf(grid, id).length === 6)
+    expect([...grid.machines.values()].filter(({ started }) => started.length === 0)).toHaveLength(0)
+  })
+
+  test('thaws if its controller falls silent, which fails the round', async () => {
+    const { grid, id, home } = await frozen()
+    grid.partition([[home], grid.ids.filter((node) => node !== home)])
+    await until(grid, () => frozenCount(grid) === 0)
+    grid.heal()
+    await until(grid, () => hasFailed(grid, id))
+    expect(grid.view(id)).toMatchObject({ state: 'running', attempt: 1, checkpoints: { kept: [] } })
+  })
+
+  test('is not signalled again after its workers and its controller restart', async () => {
+    const { grid, id, home } = await frozen()
+    for (const node of grid.ids) grid.crash(node)
+    for (const node of grid.ids) grid.restart(node)
+    await until(grid, () => hasFailed(grid, id))
+    expect([signalsCount(grid), frozenCount(grid)]).toEqual([3, 0])
+    await grid.sim.run(1_000)
+    grid.sign('migrate', id, home)
+    await until(grid, () => grid.view(id)?.state === 'done', 400_000)
+    await grid.sim.run(10_000)
+    expect(grid.view(id)).toMatchObject({ attempt: 2, checkpoints: { kept: [{ number: 2, unitsCount: 3 }] } })
+    assertInvariants(grid, 11)
+  })
+})
+
 describe.each([
   ['with a local log', { isReplicated: false }],
   ['with a replicated log', { isReplicated: true }],
@@ -180,6 +244,29 @@ test('the invariants detect replicas that discard checkpoints', async () => {
   await expect(broken).rejects.toThrow('checkpointed work is not repeated')
 })
 
+test.each(seedsFrom(2_000, 2, 6))('seed %i restarts gangs only from consistent cuts', SLOW, async (seed) => {
+  expect(await gangRun(seed)).toBeGreaterThan(0)
+})
+
+test('the invariants detect units that thaw before all are captured', SLOW, async () => {
+  await expect(gangRun(2_000, { thawsEarly: true })).rejects.toThrow('a cut taken while another unit ran')
+})
+
+/** Checkpoints, moves and restarts long-running gangs during and after faults. Returns how many units were restored. */
+async function gangRun(seed: number, bugs: Bugs = {}): Promise<number> {
+  const grid = faultyGrid(seed, { bugs, isReplicated: true })
+  const checkpoint = { every: '8s', signal: 'USR1', within: '1s' }
+  const gang = { run: 'exit 0 in 60000', nodes: 2, checkpoint, retry: { 'node-loss': 100 } }
+  for (const [job, at] of grid.ids.entries())
+    grid.sim.act(1_000 + job * 1_000, () => {
+      const id = grid.submit(at, { ...gang, ...(job % 2 === 0 && { tasks: 2 }) })
+      for (const action of ['migrate', 'restart', 'migrate', 'restart'] as const)
+        grid.sim.act(grid.sim.rng.below(90_000), () => grid.sign(action, id, at))
+    })
+  await runFaults(grid, seed)
+  return [...grid.acknowledged.keys()].flatMap((id) => startsOf(grid, id)).filter(({ order }) => order.saved).length
+}
+
 /** Runs a minute of faults while jobs checkpoint themselves and are checkpointed, migrated and restarted. */
 async function faultRun(seed: number, options: { bugs?: Bugs; isReplicated?: boolean } = {}): Promise<JobGrid> {
   const grid = faultyGrid(seed, options)
@@ -194,6 +281,7 @@ async function faultRun(seed: number, options: { bugs?: Bugs; isReplicated?: boo
         cores: 1 + rng.below(2),
         checkpoint: rng.below(2) === 0 ? true : { every: '4s' },
         retry: { 'node-loss': 100 },
+        ...(job % 3 === 0 && { tasks: { 'per-node': 1 } }),
       }
       const jobId = grid.submit(at, description)
       for (const action of ['checkpoint', 'migrate', 'restart'] as const)

@@ -21,7 +21,7 @@ test.each([
 
 test.each([
   [{ tasks: 1, nodes: 2 }, 'at least 2 tasks'],
-  [{ tasks: 2, nodes: 2, checkpoint: true }, 'cannot be checkpointed'],
+  [{ tasks: 2, nodes: 2, checkpoint: { with: 'dmtcp' } }, 'cannot save tasks on several nodes'],
   [{ grace: '1h' }, 'at most 15 minutes'],
   [{ signal: 'USR3' }, 'not a signal'],
   [{ modules: ['a" || true'] }, 'not a module name'],

@@ -177,6 +177,20 @@ describe('a long pause', () => {
     expect(grid.view(id)).toMatchObject({ state: 'running', retried: NO_RETRIES })
   })
 
+  test('saves all units of a job with tasks before it leaves', async () => {
+    const { grid, origin, machine, start, pause, resume, run } = await lendingGrid()
+    grid.undrain(origin)
+    await run(10)
+    const id = await start({ nodes: 2, tasks: 2, checkpoint: { signal: 'USR1', within: '5s' } })
+    await pause(1_000)
+    await run(20_000)
+    expect([machine.running.length, machine.signals.length]).toEqual([0, 1])
+    await resume()
+    await run(90_000)
+    expect(machine.running).toMatchObject([{ saved: { checkpoint: 1 } }])
+    expect(grid.view(id)).toMatchObject({ state: 'running', retried: NO_RETRIES })
+  })
+
   test.each([
     ['a job', {}, VACATE_MS.plain],
     ['a job with checkpoints', { checkpoint: true }, 45_000],

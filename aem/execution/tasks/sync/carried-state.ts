@@ -1,0 +1,69 @@
+import { existsSync, lstatSync, readFileSync, rmSync } from 'node:fs'
+import { open, rm } from 'node:fs/promises'
+import { join } from 'node:path'
+import { z } from 'zod'
+import { RoostError } from '../../../../overlay/index.ts'
+import { entrySchema } from '../messages.ts'
+import { unitStateFile } from '../state-file.ts'
+import { CARRIED_NAME, INITIAL_NAME } from './sandbox-replica.ts'
+import { agreementsPathOf, reopenConflict } from './sandbox-sync.ts'
+
+/**
+ * Carries the state of `SandboxSync` through a checkpoint. The restored sandboxes differ, and without it the files that
+ * tasks wrote before the checkpoint would never reach the first node.
+ */
+
+interface Sandbox {
+  readonly path: string
+  readonly work: string
+}
+
+const CARRIED_BYTES_MAX = 256 * 1024 ** 2
+
+const size = z.int().min(0).exactOptional()
+const agreement = z.object({ first: z.string(), other: z.string(), commonBytes: size, mergedBytes: size })
+const carriedSchema = z.object({
+  version: z.literal(1),
+  initial: z.array(z.tuple([z.string(), entrySchema])),
+  /** By the index of the other node. */
+  agreed: z.array(z.array(z.tuple([z.string(), agreement]))),
+})
+
+/** Puts the state into the sandbox while `pack` runs. */
+export async function withSyncStateInside<Result>(
+  { path, work }: Sandbox,
+  nodesCount: number,
+  pack: () => Promise<Result>,
+): Promise<Result> {
+  const initial = unitStateFile(join(path, INITIAL_NAME)).read() ?? []
+  const agreed = Array.from(
+    { length: nodesCount },
+    (_, index) => unitStateFile(agreementsPathOf(path, index)).read() ?? [],
+  )
+  const text = Buffer.from(JSON.stringify({ version: 1, initial, agreed }))
+  if (text.length > CARRIED_BYTES_MAX) throw new RoostError('UNIT_FAILED', 'the sandbox has too many files')
+  const carried = join(work, CARRIED_NAME)
+  await rm(carried, { force: true })
+  await using file = await open(carried, 'wx')
+  try {
+    // tar runs as the unit's user.
+    await file.chmod(0o644)
+    await file.writeFile(text)
+    return await pack()
+  } finally {
+    await rm(carried, { force: true })
+  }
+}
+
+/** Takes the state out of a restored sandbox. Does nothing once the unit has started. */
+export function restoreSyncState({ path, work }: Sandbox, nodesCount: number): void {
+  const carried = join(work, CARRIED_NAME)
+  const stats = lstatSync(carried, { throwIfNoEntry: false })
+  if (existsSync(join(path, INITIAL_NAME)) || !stats?.isFile() || stats.size > CARRIED_BYTES_MAX) return
+  const { initial, agreed } = carriedSchema.parse(JSON.parse(readFileSync(carried, 'utf8')))
+  for (const [index, entries] of agreed.slice(0, nodesCount).entries())
+    if (entries.length > 0)
+      unitStateFile(agreementsPathOf(path, index)).writeSync(entries.map(([name, one]) => [name, reopenConflict(one)]))
+  unitStateFile(join(path, INITIAL_NAME)).writeSync(initial)
+  rmSync(carried)
+}
