@@ -163,9 +163,12 @@ function noteSiteAssumptions(
     const name = pattern.exec(lines[index] ?? '')?.[1]
     if (name) draft.note({ line: index + 1, column: 1, name }, text)
   }
+  const mounts = [overrides['mounts'] ?? []].flat()
+  const mounted = mounts.flatMap((one) => (typeof one === 'string' && /=(\/.*?)\/?(?::r[ow])?$/.exec(one)?.[1]) || [])
   noteFirst(PERSONAL_PATH, 'files outside the submit directory are not sent with the job', (line) => {
     const path = PERSONAL_PATH.exec(line)![1]!.replace(/^[^/]+/, () => env?.['HOME'] ?? '~')
     if (script.activates?.includes(`:${path}`)) return true
+    if (mounted.some((directory) => `${path}/`.startsWith(`${directory}/`))) return true
     // The user's own files are checked at submission, when it is known whether the job runs in place.
     const isOwn = files?.isOwnDirectory(files.isFile(path) ? posix.dirname(path) : path) === true
     return (isOwn && !path.endsWith('/.bashrc')) || /^\s*(mkdir|rm) |\bactivate\b/.test(line)

@@ -97,6 +97,12 @@ test('lists the options without effect in one note', () => {
   ])
 })
 
+test('warns about a cluster path unless a volume is mounted there', () => {
+  const notes = (mount) => read('-t 1', { overrides: { mounts: [mount] } }, 'wc /scratch/sets/a').notes
+  expect(notes('sets:/=/scratch/sets:ro')).toEqual([])
+  expect(notes('sets:/=/scratch/set')).toEqual([expect.stringContaining('not sent')])
+})
+
 test('variables override directives, and the command line overrides both', () => {
   const env = { SBATCH_JOB_NAME: 'b', SBATCH_MEM_PER_NODE: '9G' }
   const job = read('-J a -c 2 -t 1', { env, sbatch: ['--mem-per-cpu=1G'], overrides: { limits: { time: '10' } } })
