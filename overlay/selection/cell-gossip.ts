@@ -72,8 +72,8 @@ export class CellGossip {
   /** When a contact was last checked, and when a member was last asked for contacts. */
   #checkedAtMs = Number.NEGATIVE_INFINITY
   #refreshedAtMs = Number.NEGATIVE_INFINITY
-  /** The last node announced as the sole member of its cell, and the time before which no other is announced. */
-  #lastSoleMember: { readonly hash: number; readonly untilMs: number } | undefined
+  /** The nodes last announced as the sole members of their cells, and the time before which no other is announced. */
+  #soleMembers: { readonly hashes: readonly number[]; readonly untilMs: number } | undefined
   /**
    * The cell depth at which this node knows both halves of the cell, having learned the other half from one of that
    * half's members.
@@ -185,7 +185,9 @@ export class CellGossip {
     // A node that catches up after a merge has lost many neighbours, and probably many contacts too.
     const intervalMs = Math.min(this.#pace.usualMs, this.hasCaughtUp(env) ? (delayMs ?? Infinity) : Infinity)
     if (env.nowMs - this.#checkedAtMs >= CHECK_INTERVALS * intervalMs) this.#askContact(env)
-    if (this.grouping.isAlone) this.announceSoleMember(this.#dependencies.own(), env)
+    // With a tiny cell size, a few members are a normal cell.
+    const { isAlone, isSmall, cell } = this.grouping
+    if (isAlone && (isSmall || cell.count === 1)) this.announceSoleMember(this.#dependencies.own(), env)
     // Every cell looks small to a new node. Merging too early would make it advertise a nonexistent cell to later ones.
     const mayGrow = this.isReady(env.nowMs) || this.grouping.isAlone
     if (mayGrow && this.grouping.grow(this.#dependencies.cycle(env))) this.#onMerged()
@@ -500,13 +502,12 @@ export class CellGossip {
   announceSoleMember(soleMember: Descriptor, env: SelectionEnv): void {
     const { contacts, keyOf, ownKey } = this.grouping
     const hash = hashOf(soleMember)
-    if (
-      !isYoung(soleMember, env.wallMs) ||
-      hash === this.#lastSoleMember?.hash ||
-      env.nowMs < (this.#lastSoleMember?.untilMs ?? 0)
-    )
-      return
-    this.#lastSoleMember = { hash, untilMs: env.nowMs + SOLE_MEMBER_INTERVAL_MS }
+    const { hashes = [], untilMs = 0 } = this.#soleMembers ?? {}
+    if (!isYoung(soleMember, env.wallMs) || hashes.includes(hash) || env.nowMs < untilMs) return
+    this.#soleMembers = {
+      hashes: [...hashes, hash].slice(-SOLE_MEMBER_COUNT_MAX),
+      untilMs: env.nowMs + SOLE_MEMBER_INTERVAL_MS,
+    }
     const recipients =
       soleMember.peer === env.self
         ? contacts.nearest(2 * SOLE_MEMBER_RUMOUR_COUNT).map(({ peer }) => peer)
@@ -613,6 +614,8 @@ const SOLE_MEMBER_RUMOUR_COUNT = 5
  * cells.
  */
 const SOLE_MEMBER_INTERVAL_MS = 1_000
+/** Enough to remember each such rumour for as long as its node is young. A forgotten one would circulate again. */
+const SOLE_MEMBER_COUNT_MAX = 64
 /** The number of members asked to announce a departure, or an arrival whose first announcement failed. */
 const ANNOUNCER_COUNT = 2
 /**

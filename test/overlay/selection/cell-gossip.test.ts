@@ -331,6 +331,7 @@ test('a lone node is announced once, only while it is new, and at most one is an
     isAnnounced(other!, 500),
     isAnnounced(one!, 2_000),
     isAnnounced(other!, 2_000),
-  ]).toEqual([true, false, false, true])
+    isAnnounced(one!, 4_000),
+  ]).toEqual([true, false, false, true, false])
   expect(isAnnounced(third!, 61_000)).toBe(false)
 })
