@@ -18,6 +18,8 @@ function startNode(init: ResourceDiscoveryInit) {
     streamMuxers: [yamux()],
     // By default, libp2p accepts only 5 connections a second from one host.
     connectionManager: { inboundConnectionThreshold: 1_000, maxIncomingPendingConnections: 100 },
+    // The monitor would open 90 streams a second on this one thread, and close every connection once they are late.
+    connectionMonitor: { enabled: false },
     services: { resources: resourceDiscovery({ cellSize: 8, admit: async (id) => !refused.has(`${id}`), ...init }) },
   })
 }
