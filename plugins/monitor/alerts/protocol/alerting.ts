@@ -4,6 +4,7 @@
  * down, and nodes exchange messages only when the ledger or the membership changes. See docs/design/management.md.
  */
 import { Mutex, shape, type CallEnv, type ProtocolHost, type ShapeOf } from '../../../../overlay/index.ts'
+import { BUILT_IN_RULES } from './built-in.ts'
 import { Dispatcher } from './dispatcher.ts'
 import { alertsWire, BATCH_COUNT_MAX, entryShape, type Entry, type SyncReply, type SyncRequest } from './entries.ts'
 import { Evaluator } from './evaluator.ts'
@@ -167,8 +168,11 @@ export class Alerting {
     return Math.max(0, Math.max(this.#evaluateAtMs, this.#restUntilMs) - this.#env.nowMs)
   }
 
+  /** Unchanged built-in rules never shorten the interval, because every idle node would pay for that. */
   #intervalMs(): number {
-    const durations = Array.from(this.ledger.settings.rules.values(), ({ definition }) => definition.forMs / 4)
+    const durations = [...this.ledger.settings.rules.values()]
+      .filter(({ name, definition }) => definition !== BUILT_IN_RULES.get(name))
+      .map(({ definition }) => definition.forMs / 4)
     return Math.max(EVALUATE_MS_MIN, Math.min(EVALUATE_MS_MAX, ...durations))
   }
 

@@ -13,6 +13,19 @@ test('a grid without alerts sends no message at all', async () => {
   expect(grid.bytesSent).toBe(0)
 })
 
+test('the built-in rules measure a node only every 15 s', async () => {
+  const grid = await AlertGrid.start(1, { isQuiet: true })
+  let count = 0
+  grid.readings[0] = {
+    get Load() {
+      return ++count
+    },
+  }
+  await grid.run(5)
+  expect(count).toBeGreaterThan(15)
+  expect(count).toBeLessThan(25)
+})
+
 describe('a rule', () => {
   test('fires after an unbroken duration, and resolves only by its clear condition', async () => {
     const grid = await AlertGrid.start(3)
