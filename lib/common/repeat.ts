@@ -7,9 +7,7 @@ const TICK_MS = 1_000
 export function repeat(run: () => void, intervalMs: number): Repeating {
   let timer: NodeJS.Timeout
   const schedule = (): void => {
-    const nowMs = performance.now()
-    const dueMs = Math.round((nowMs + Math.max(intervalMs, TICK_MS)) / TICK_MS) * TICK_MS
-    timer = setTimeout(fire, Math.ceil(dueMs - nowMs)).unref()
+    timer = setTimeout(fire, alignToTick(Math.max(intervalMs, TICK_MS))).unref()
   }
   const fire = (): void => {
     schedule()
@@ -17,6 +15,12 @@ export function repeat(run: () => void, intervalMs: number): Repeating {
   }
   schedule()
   return { stop: () => clearTimeout(timer) }
+}
+
+/** Returns the nearest delay that ends on a tick of `repeat`. A delay of under a second stays as it is. */
+export function alignToTick(delayMs: number): number {
+  const nowMs = performance.now()
+  return delayMs < TICK_MS ? delayMs : Math.ceil(Math.round((nowMs + delayMs) / TICK_MS) * TICK_MS - nowMs)
 }
 
 export interface Repeating {

@@ -1,3 +1,4 @@
+import { repeat, type Repeating } from '../../lib/common/index.ts'
 import { AVAILABILITY_ATTRIBUTE, type Discovery } from '../../overlay/index.ts'
 import type { Log } from '../../overlay/contract/index.ts'
 import type { Network } from '../net/index.ts'
@@ -25,12 +26,12 @@ export interface PeriodicTaskParts {
 /** Starts certificate renewal and descriptor updates. Returns a function that stops them. */
 export function startPeriodicTasks(parts: PeriodicTaskParts): () => void {
   const { discovery, network, link, self, log } = parts
-  const every = (delayMs: number, what: string, action: () => void | Promise<void>): NodeJS.Timeout =>
-    setInterval(() => {
+  const every = (delayMs: number, what: string, action: () => void | Promise<void>): Repeating =>
+    repeat(() => {
       Promise.resolve()
         .then(action)
         .catch((error: unknown) => log.warn({ error, what }, 'periodic task failed; will retry'))
-    }, delayMs).unref()
+    }, delayMs)
   let renewedAtMs = Date.now()
   const timers = [
     // Timers stop during a suspend, so the interval is measured on the wall clock.
@@ -59,6 +60,6 @@ export function startPeriodicTasks(parts: PeriodicTaskParts): () => void {
   void link.renew()
   return () => {
     stopAddresses()
-    timers.forEach((timer) => clearInterval(timer))
+    timers.forEach((timer) => timer.stop())
   }
 }

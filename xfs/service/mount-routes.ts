@@ -55,9 +55,18 @@ export async function serveMounts(
   return { app, checks: () => keeper?.checks() ?? [] }
 }
 
+/** How long a machine that can mount is not checked again. The check searches PATH, and every query needs its result. */
+const MOUNTABLE_MS = 60_000
+
 export function grantedMounts(dataDir: string): GrantedMounts {
+  let mountableUntilMs = 0
   return {
-    problem: () => mountProblem()?.message,
+    problem() {
+      if (performance.now() < mountableUntilMs) return undefined
+      const problem = mountProblem()
+      if (!problem) mountableUntilMs = performance.now() + MOUNTABLE_MS
+      return problem?.message
+    },
     mount: async (request) => (await load()).mountForJob(dataDir, request),
     release: async (directory) => (await load()).releaseJobMount(directory),
   }

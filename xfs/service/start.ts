@@ -1,5 +1,5 @@
 import { join } from 'node:path'
-import { repeat } from '../../lib/common/index.ts'
+import { alignToTick, repeat } from '../../lib/common/index.ts'
 import { StateTable } from '../../lib/common/disk/index.ts'
 import type { Host, PluginCheck, RunningPlugin, VolumeOwners, VolumeStatus } from '../../overlay/contract/index.ts'
 import { LEARNERS_MAX, replicasOf, RoostError, shape, VOTERS_MAX, type Attributes } from '../../overlay/index.ts'
@@ -68,7 +68,8 @@ export async function startFiles(pluginHost: Host): Promise<RunningPlugin> {
   const host = { ...dataHost(pluginHost, stopping.signal), createCatalogElsewhere: catalogCreatorOf(pluginHost) }
   pluginHost.policy.declare(FILES_POLICY_SCHEMA)
   const volumes: Volumes = new Volumes(host, () => transport.objects)
-  const dissolver = new Dissolver(host, volumes, { keptCount: emptyCatalogsOf(pluginHost) })
+  const pollingHost = { ...host, sleep: (delayMs: number) => host.sleep(alignToTick(delayMs)) }
+  const dissolver = new Dissolver(pollingHost, volumes, { keptCount: emptyCatalogsOf(pluginHost) })
   const losses = new Losses(volumes)
   const compare = (): void => void collector.compareAll().catch(() => {})
   const { disks, capacityBytes } = await openDisks(pluginHost, losses, compare)
@@ -92,7 +93,7 @@ export async function startFiles(pluginHost: Host): Promise<RunningPlugin> {
   const handles = new FileHandles({ ...fileAccess, stores })
   const repair = new Repair(parts)
   const copies = new Copies(parts)
-  const repairLoop = new RepairLoop({ host, volumes, repair, copies, stores })
+  const repairLoop = new RepairLoop({ host: pollingHost, volumes, repair, copies, stores })
   await volumes.keep(
     {
       health: (volume) => repair.health(volume),

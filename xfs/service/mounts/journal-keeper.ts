@@ -1,5 +1,6 @@
 import { readdirSync } from 'node:fs'
 import { join } from 'node:path'
+import { alignToTick } from '../../../lib/common/index.ts'
 import type { PluginCheck } from '../../../overlay/contract/index.ts'
 import { asRoostError, backoffMs, KeyedMutex } from '../../../overlay/index.ts'
 import { replayJournal, type ReplayTarget } from '../../mount/journal/index.ts'
@@ -62,7 +63,7 @@ export class JournalKeeper {
   }
 
   async #run(): Promise<void> {
-    for (; ; await this.#dependencies.host.sleep(CHECK_MS))
+    for (; ; await this.#dependencies.host.sleep(alignToTick(CHECK_MS)))
       for (const name of this.#names('.journal'))
         if (performance.now() >= (this.#failures.get(name)?.retryMs ?? 0)) await this.#replay(name)
   }
