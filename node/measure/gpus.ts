@@ -15,9 +15,11 @@ export interface GpuOptions {
   readonly timeoutMs: number
   /** The delay before a failed detection is repeated. The driver may load after the daemon has started. */
   readonly retryMs: number
+  /** How long nvidia-smi may keep timing out before the driver counts as hung instead of slow. */
+  readonly hungMs: number
 }
 
-const DEFAULTS = { root: '/', waitMs: 3_000, timeoutMs: 20_000, retryMs: 30_000 }
+const DEFAULTS = { root: '/', waitMs: 3_000, timeoutMs: 20_000, retryMs: 30_000, hungMs: 600_000 }
 
 /** Detects and samples this machine's NVIDIA and AMD GPUs. */
 export class MachineGpus implements Gpus {
@@ -28,6 +30,7 @@ export class MachineGpus implements Gpus {
   #amd: readonly AmdCard[] = []
   #select: Parameters<Gpus['advertise']>[0] = (devices) => groupGpus(devices.filter((device) => !this.faultOf(device)))
   #nvidiaFault: string | undefined
+  #silentSinceMs: number | undefined
   #published: Attributes = {}
   #onChange: (() => void) | undefined
   #detecting: Promise<void> | undefined
@@ -57,7 +60,7 @@ export class MachineGpus implements Gpus {
     this.#publish()
   }
 
-  /** Updates the list of devices. If nvidia-smi fails, the cards that it reported earlier are kept, as faulty. */
+  /** Updates the list of devices. If nvidia-smi fails, the cards that it reported earlier are kept, as faulty. If it is only slow, they stay as they were. */
   async detect(): Promise<void> {
     this.#detecting ??= this.#detect().finally(() => (this.#detecting = undefined))
     await Promise.race([this.#detecting, sleep(this.#options.waitMs, undefined, { ref: false })])
@@ -81,17 +84,22 @@ export class MachineGpus implements Gpus {
   }
 
   async #detect(): Promise<void> {
-    const { root, retryMs } = this.#options
+    const { root, retryMs, hungMs } = this.#options
     const { signal } = this.#stopping
     clearTimeout(this.#retry)
     this.#smi = NvidiaSmi.find({ ...this.#options, signal }) ?? this.#smi
     this.problem = this.#smi && 'nvidia-smi has not answered yet'
     const listed = await this.#smi?.list()
     if (signal.aborted) return
-    this.#nvidiaFault = listed ? undefined : this.#smi?.failure
-    this.problem = this.#nvidiaFault
+    const isSlow = this.#smi?.hasTimedOut === true
+    const nowMs = performance.now()
+    this.#silentSinceMs = isSlow && !listed ? (this.#silentSinceMs ?? nowMs) : undefined
+    const isHung = nowMs - (this.#silentSinceMs ?? Infinity) >= hungMs
+    const keepsCards = isSlow && !isHung && this.#nvidia.length > 0 && this.#nvidiaFault === undefined
+    this.problem = listed && !isSlow ? undefined : this.#smi?.failure
+    this.#nvidiaFault = listed || keepsCards ? undefined : this.problem
     if (this.problem !== undefined) this.#retry = setTimeout(() => void this.detect(), retryMs).unref()
-    this.#nvidia = listed ?? (this.#nvidia.length > 0 ? this.#nvidia : readNvidiaDriver(root))
+    if (!keepsCards) this.#nvidia = listed ?? (this.#nvidia.length > 0 ? this.#nvidia : readNvidiaDriver(root))
     this.#amd = readAmdCards(root)
     this.devices = [...this.#nvidia, ...this.#amd.map(({ device }) => device)]
     this.#publish()

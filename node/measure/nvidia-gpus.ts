@@ -32,6 +32,8 @@ export class NvidiaSmi {
   readonly #options: SmiOptions
   /** Describes why `list` found no card. */
   failure = 'nvidia-smi lists no GPU'
+  /** Whether a query has timed out since `list` began, so that its result may lack cards or details. */
+  hasTimedOut = false
 
   private constructor(program: string, options: SmiOptions) {
     this.#program = program
@@ -46,6 +48,7 @@ export class NvidiaSmi {
 
   /** Lists the devices, with a partitioned card's MIG instances in its place. Returns undefined if no card is found. */
   async list(): Promise<GpuDevice[] | undefined> {
+    this.hasTimedOut = false
     const [queried, listing] = await Promise.all([this.#queryCards(), this.#run('-L')])
     const listed = parseListing(listing)
     const found = queried.length > 0 ? queried : listed
@@ -119,6 +122,7 @@ export class NvidiaSmi {
     const options = { ...this.#options, cwd: '/', awaitsKill: true }
     const { failure, stdout, stderr } = await runProgram(this.#program, words, options)
     if (failure === undefined) return stdout + stderr
+    if (failure.startsWith('timed out')) this.hasTimedOut = true
     const message = /\S.{0,160}/.exec(stdout + stderr)?.[0]
     this.failure = message ? `nvidia-smi fails: ${message}` : `nvidia-smi ${failure}`
     return ''

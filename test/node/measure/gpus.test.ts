@@ -2,6 +2,7 @@ import { expect, onTestFinished, test } from 'vitest'
 import { MachineGpus, type GpuOptions } from '../../../node/measure/gpus.ts'
 import { temporaryDirectory } from '../../aem/execution/fixture.ts'
 import { CARDS, GIB, LOADS, nvidiaSmi, PROCESSES, writeTree } from '../../support/gpus.ts'
+import { SLOW } from '../../support/long-test.ts'
 
 /** The outputs and files in these tests are stand-ins. None was recorded from a real GPU. */
 async function detect(
@@ -66,6 +67,18 @@ test('finds cards once nvidia-smi works, and advertises none while it fails', as
   await gpus.sample()
   expect([gpus.devices.length, gpus.problem]).toEqual([2, 'nvidia-smi fails: not a valid field to query'])
   expect(gpus.attributes()).toEqual({ Gpus: 0 })
+})
+
+test.each([
+  ['keeps the cards while nvidia-smi is slow', '', 600_000, 40 * GIB],
+  ['keeps the details that a slow query omits', '[ $1 = -L ] && exec echo "GPU 0: T400 (UUID: GPU-a)"', 0, 40 * GIB],
+  ['withholds the cards of a driver that stays hung', '', 0, undefined],
+])('%s', SLOW, async (_name, answer, hungMs, memoryBytes) => {
+  const { gpus, root } = await detect({ 'nvidia-smi': nvidiaSmi(MIXED) }, { timeoutMs: 500, hungMs })
+  while (gpus.problem) await gpus.detect()
+  writeTree(root, { 'nvidia-smi': `#!/bin/sh\n${answer}\nexec sleep 600` })
+  await gpus.detect()
+  expect([gpus.attributes()['GpuMemory'], gpus.problem]).toEqual([memoryBytes, 'nvidia-smi timed out after 0.5 s'])
 })
 
 test('lists MIG instances instead of their card', async () => {
