@@ -8,6 +8,7 @@ import { ruleOf } from '../../repair/index.ts'
 import type { Fleet } from '../part.ts'
 import { askNode } from '../peers.ts'
 import type { AgentApi } from '../running-parts.ts'
+import { EnrolledCount } from './enrolled-count.ts'
 import { ruleNamesSchema } from './operations.ts'
 
 /** Precedes a rule's name in the origin of its actions and in the key of its drain. */
@@ -23,6 +24,7 @@ export async function repairPorts(fleet: Fleet, save: RepairPorts['save'], wake:
     fleet.part('rollout'),
   ])
   const namesSchema = ruleNamesSchema()
+  const enrolled = new EnrolledCount(host)
   const submit = async (handle: string, rule: string, action: string): Promise<Action> => {
     const current = profiles.current()
     if (!current) throw new RoostError('NOT_ENROLLED', 'the machine has no profile')
@@ -31,7 +33,7 @@ export async function repairPorts(fleet: Fleet, save: RepairPorts['save'], wake:
     return queued
   }
   return {
-    rules: () => rulesOf(host, agent, agent.enrollment() && profiles.current()),
+    rules: () => rulesOf(host, agent, agent.enrollment() && profiles.current(), enrolled),
     async observe(trigger) {
       const alerts = host.service<AlertConditions | undefined>('roost.alert-conditions')
       if (!alerts) return { verdict: 'unknown', detail: 'the monitor plugin is turned off' }
@@ -59,7 +61,11 @@ export async function repairPorts(fleet: Fleet, save: RepairPorts['save'], wake:
       if (!isDryRun && (type === 'escalated' || type === 'resolved'))
         host.audit?.record({ action: `fleet.repair.${type}`, object: host.self, detail: `${rule}: ${detail}` })
     },
-    request: (wanted) => group.repair(wanted),
+    async request(wanted) {
+      const reply = await group.repair(wanted)
+      if (reply.refusals.length > 0) enrolled.countOtherCells().catch(() => {})
+      return reply
+    },
     records: () => group.repairs(),
     async failuresOf(node) {
       return namesSchema.parse(await askNode(host, node, '/repairs/failures', {}, AbortSignal.timeout(CONFIRM_MS_MAX)))
@@ -73,11 +79,14 @@ export function nameOf({ nodes, trust }: Host, node: PeerId): string {
   return (nodes.get(node) ?? trust.members?.nodes?.().find(({ id }) => id === node))?.name ?? node
 }
 
-function rulesOf({ nodes, trust }: Host, agent: AgentApi, current: NodeProfile | undefined): RepairRule[] {
+function rulesOf(
+  { trust }: Host,
+  agent: AgentApi,
+  current: NodeProfile | undefined,
+  enrolled: EnrolledCount,
+): RepairRule[] {
   if (!current?.profile.rules) return []
-  const enrolledCount = nodes
-    .list()
-    .filter(({ state, attributes }) => state === 'alive' && attributes['Enrolled'] === true).length
+  const enrolledCount = enrolled.get()
   const isByAdmin = trust.members?.get(current.by)?.role === 'admin' && !trust.removed?.().has(current.by)
   return Object.entries(current.profile.rules).map(([name, entry]) => {
     const work = entry.run === undefined ? undefined : submissionOf(current, name, entry.run, '')
