@@ -40,6 +40,10 @@ export function readTrace(text: string, file: string, offsetMs = 0, warn?: (text
   })
   const lookalike = findLookalike(entries)
   if (lookalike !== undefined) warn?.(`${file}, ${lookalike}`)
+  if (all.some(({ startMs }) => startMs % 1_000 !== 0) && all.every(({ startMs }) => isSpreadsheetDay(startMs / 1_000)))
+    warn?.(
+      `The times in ${file} are read as seconds. If they are a spreadsheet's day numbers, export them as ISO 8601.`,
+    )
   // A prober records a node that answered only once as a session without length.
   const lasting = all.filter(({ startMs, endMs }) => endMs > startMs)
   const zeroMs = offsetMs + lasting.reduce((first, { startMs }) => Math.min(first, startMs), Infinity)
@@ -62,6 +66,11 @@ export function readTrace(text: string, file: string, offsetMs = 0, warn?: (text
   return active
 }
 
+/** Returns whether a spreadsheet would show this number as a date from 1995 to 2050. */
+function isSpreadsheetDay(value: number): boolean {
+  return value >= 34_700 && value < 55_154
+}
+
 /** Describes the first name that may be another spelling of an earlier one. Ids can be case-sensitive, so both stay. */
 function findLookalike(entries: readonly Entry[]): string | undefined {
   const spellings = new Map<string, string>()
@@ -77,7 +86,7 @@ function findLookalike(entries: readonly Entry[]): string | undefined {
 
 /** Reads a table with a row per session. Rows whose `event_type` is 0 describe downtime, and are skipped. */
 function tableEntries(text: string, file: string): Entry[] {
-  const { header, headerLine, rows } = parseCsv(text.replace(/^# *(?=\w+\t)/, ''), file)
+  const { header, headerLine, rows } = parseCsv(normalizeTable(text), file)
   const names = header.map((name) => name.toLowerCase().replaceAll(/[ -]/g, '_'))
   const places = Object.entries(COLUMNS).map(([name, pattern]) => {
     const place = names.includes(name) ? names.indexOf(name) : names.findIndex((one) => pattern.test(one))
@@ -98,6 +107,14 @@ function tableEntries(text: string, file: string): Entry[] {
       const [node, start, end] = places.map((place) => cells[place]!) as [string, string, string]
       return { line, node, start, end }
     })
+}
+
+/** Uncomments the header, and converts columns that are aligned with spaces, as in the Failure Trace Archive, to tabs. */
+function normalizeTable(text: string): string {
+  const words = /^#?([\w ]+)\r?\n/.exec(text)?.[1]?.toLowerCase().split(' ') ?? []
+  const isAligned = Object.values(COLUMNS).every((pattern) => words.some((word) => pattern.test(word)))
+  const table = isAligned ? text.replaceAll(/.+/g, (line) => line.trim().replaceAll(/\s+/g, '\t')) : text
+  return table.replace(/^#[ \t]*(?=\w+\t)/, '')
 }
 
 /** Reads the AVT format, in which a line has a node, its number of sessions, and the start and end of each. */

@@ -112,6 +112,7 @@ describe('sessions', () => {
       'event_trace.tab',
       '# node_id\tevent_type\tevent_start_time\tevent_end_time\n1\t1\t100\t160\n1\t0\t160\t190\n2\t1\t130\t190\n',
     ],
+    ['aligned.tab', 'node_id  event_start_time   event_stop_time\n  1\t  \t\t100\t \t160\n  2\t  \t\t130\t \t190\n'],
     ['hosts.avt', '# comment\na 1\t0 60\nb 2\t5 5\t30 90\nc 0\n'],
   ])('are read from %s', (file, text) => {
     expect(readTrace(text, file)).toEqual([[{ startMs: 0, endMs: 60_000 }], [{ startMs: 30_000, endMs: 90_000 }]])
@@ -119,6 +120,12 @@ describe('sessions', () => {
       kind: 'trace',
       nodes: [[{ startMs: 0, endMs: 3_000 }]],
     })
+  })
+
+  test("warn about a spreadsheet's day numbers", () => {
+    const warnings: string[] = []
+    readTrace('node,start,end\na,46082.33,46082.5\n', 'days.csv', 0, (text) => warnings.push(text))
+    expect(warnings).toEqual([expect.stringContaining('read as seconds')])
   })
 
   test('follow a Pareto distribution, also when observed partway', () => {
