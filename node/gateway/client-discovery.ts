@@ -29,6 +29,8 @@ export interface ClientDiscoveryDependencies {
   readonly search: (gateway: PeerId, search: GatewaySearch, signal: FindOptions['signal']) => Promise<FindResult>
   readonly onAddress: (peer: PeerId, addresses: readonly string[]) => void
   readonly store: (kept: Plain) => void
+  /** Lists the roster's nodes, without clients. */
+  readonly enrolled: () => readonly { readonly id: PeerId }[]
   /** Ranks a node as a gateway. Lower is better. */
   readonly rankOf: (peer: PeerId) => number
 }
@@ -49,6 +51,8 @@ export interface ClientDiscoveryOptions {
 export class ClientDiscovery implements Discovery {
   /** Whether the gateway's list is only one of several cells. */
   isListPartial = false
+  /** Whether the gateway can list the other cells, which one of 94b8468a cannot. */
+  hasGatewayCensus = false
   readonly #parts: ClientDiscoveryDependencies
   readonly #plugins: readonly string[]
   readonly #owner: DescriptorOwner
@@ -164,7 +168,8 @@ export class ClientDiscovery implements Discovery {
     const { runtime, onAddress, store } = this.#parts
     const attempts = this.#candidates().map((one) => () => this.#ask(one))
     const { peer, view } = await staggered(attempts.slice(0, ASKED_COUNT_MAX), STAGGER_MS)
-    this.isListPartial = view.hasSeveralCells === true
+    this.hasGatewayCensus = view.hasSeveralCells !== undefined
+    this.isListPartial = view.hasSeveralCells ?? (await this.#findsUnlisted(peer, view))
     const nodes = view.nodes.filter(({ id }) => id !== runtime.self)
     for (const { id, addresses } of nodes) onAddress(id, addresses)
     this.#setNodes(nodes.map((node) => ({ ...node, sinceMs: runtime.nowMs - node.sinceMs })))
@@ -173,6 +178,15 @@ export class ClientDiscovery implements Discovery {
     this.#setContacts([...nodes.map(({ id, addresses }) => ({ peer: id, addresses })), ...this.#contacts])
     if (JSON.stringify(this.kept()) !== before) store(this.kept())
     return peer
+  }
+
+  /** Returns whether a gateway's list lacks a live node of the roster, or may do so. */
+  async #findsUnlisted(gateway: PeerId, { nodes }: GatewayView): Promise<boolean> {
+    const listed = new Set(nodes.map(({ id }) => id))
+    if (this.#parts.enrolled().every(({ id }) => listed.has(id))) return false
+    const search = { where: 'true', count: 1, timeoutMs: STAGGER_MS, except: [...listed] }
+    const result = await this.#parts.search(gateway, search, undefined).catch(() => undefined)
+    return !result?.explanation.complete || result.candidates.length > 0
   }
 
   async #ask(peer: PeerId): Promise<{ peer: PeerId; view: GatewayView }> {

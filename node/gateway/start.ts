@@ -42,6 +42,7 @@ export function startClientDiscovery(
       },
       onAddress: (peer, addresses) => network.know(peer, addresses),
       store,
+      enrolled: () => vo.members.nodes(),
       rankOf: (peer) => rankOf(peer, vo),
     },
     options,

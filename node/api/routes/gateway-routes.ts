@@ -51,7 +51,7 @@ export function gatewayRoutes(core: Core) {
     .openapi(routes.nodes, (context) => {
       const status = core.status()
       const plugins = status.plugins.flatMap(({ name, state }) => (state === 'running' ? name : []))
-      return context.json({ nodes: [...core.nodes()], plugins, hasSeveralCells: status.hasSeveralCells }, 200)
+      return context.json({ nodes: [...core.nodes()], plugins, hasSeveralCells: status.hasSeveralCells ?? false }, 200)
     })
     .openapi(routes.search, async (context) => {
       const { where, rank, count, timeoutMs, among, except } = context.req.valid('json')

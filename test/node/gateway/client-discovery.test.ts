@@ -12,7 +12,7 @@ type Fault = 'silent' | 'no plugins' | RoostError['code']
 beforeEach(() => void vi.useFakeTimers())
 afterEach(() => void vi.useRealTimers())
 
-function start(faults = new Map<string, Fault>(), kept?: unknown): ClientDiscovery {
+function start(faults = new Map<string, Fault>(), kept?: unknown, parts: object = {}): ClientDiscovery {
   const nodes = NODES.map((id) => ({
     id,
     name: id,
@@ -42,9 +42,11 @@ function start(faults = new Map<string, Fault>(), kept?: unknown): ClientDiscove
         return { nodes, plugins: fault ? [] : ['aem'] }
       },
       search: () => Promise.reject(new Error('unused')),
+      enrolled: () => nodes,
       onAddress: () => {},
       store: () => {},
       rankOf: (peer) => NODES.indexOf(peer),
+      ...parts,
     },
     { name: 'laptop', seeds: [{ peer: inviter, addresses: [] }], kept, plugins: ['aem'] },
   )
@@ -54,6 +56,16 @@ test('moves from the inviter to the preferred node, and never lists itself', asy
   const client = start()
   expect(await client.gateway()).toBe(own)
   expect(client.list().map(({ id }) => id)).toEqual(NODES)
+})
+
+test.each([
+  ['is in another cell', { candidates: [{ id: 'far' }], explanation: { complete: true } }, true],
+  ['may be in a cell that is silent', { candidates: [], explanation: { complete: false } }, true],
+  ['is gone', { candidates: [], explanation: { complete: true } }, false],
+])('learns from a released gateway that an unlisted node %s', async (_where, result, isPartial) => {
+  const client = start(undefined, undefined, { enrolled: () => [{ id: 'far' }], search: async () => result })
+  await client.gateway()
+  expect([client.isListPartial, client.hasGatewayCensus]).toEqual([isPartial, false])
 })
 
 test.each<Fault>(['silent', 'no plugins', 'PEER_UNREACHABLE'])(
