@@ -1,8 +1,8 @@
 import { durationText, printableLine } from '../../../lib/terminal/index.ts'
-import type { CommandContext } from '../../../overlay/contract/index.ts'
+import type { Candidate, CommandContext } from '../../../overlay/contract/index.ts'
 import { shortId, updateJob, type UpdateRequest } from '../../client/index.ts'
 import { slurmSeconds } from '../../description/index.ts'
-import { bytesText, countText } from '../../protocol/index.ts'
+import { attributeWarnings, bytesText, countText } from '../../protocol/index.ts'
 
 /** `roost job update JOB`: changes a job, and prints the values that it now has. */
 export async function update(context: CommandContext, name: string, request: UpdateRequest): Promise<void> {
@@ -28,4 +28,19 @@ export async function update(context: CommandContext, name: string, request: Upd
   context.output.line(printableLine(`${shortId(job.id)} updated: ${values.filter(Boolean).join(', ')}`))
   if (resources.length > 0 && job.array && job.startedAtMs !== undefined)
     context.output.progress('elements that have already started keep their nodes, cores, memory and priority')
+  if (request.where !== undefined) await warnOfUnknownNames(context, where)
+}
+
+async function warnOfUnknownNames({ fetch, output }: CommandContext, where: string): Promise<void> {
+  const find = async (query: object, limits: object): Promise<{ candidates: Candidate[] }> => {
+    const body = JSON.stringify({ ...query, ...limits })
+    const response = await fetch('http://roost/find', {
+      method: 'POST',
+      headers: { 'content-type': 'application/json' },
+      body,
+    })
+    return { candidates: ((await response.json()) as { nodes: Candidate[] }).nodes }
+  }
+  for (const warning of await attributeWarnings({ where }, { list: () => [], find }))
+    output.progress(warning, 'warning')
 }

@@ -3,6 +3,7 @@ import { loadMemberNames, RoostError, type NamedQueue, type QueueSettings } from
 import type { Flags } from '../action.ts'
 import { get, send } from '../request.ts'
 import type { Session } from '../session.ts'
+import { warnOfUnknownNames } from './find/index.ts'
 
 /** The parser of each setting. Its flag is its name without the unit. */
 const PARSERS: Readonly<Record<keyof QueueSettings, (flag: string, text: string) => unknown>> = {
@@ -65,13 +66,16 @@ function wholeNumber(flag: string, text: string): number {
   })
 }
 
-/** Prints a changed queue, and warns if its condition looks like a mistake. */
+/** Prints a changed queue, and warns if an expression looks like a mistake. */
 async function report(session: Session, queue: NamedQueue): Promise<void> {
   session.output.document(queue)
   await print(session, [queue])
-  if (queue.where === undefined) return
-  const query = { where: queue.where, count: 1 }
   // The change is stored, so a failed search must not fail the command.
+  if (queue.rank !== undefined)
+    await warnOfUnknownNames(session, queue.rank, '--rank: ', ['InputBytes']).catch(() => {})
+  if (queue.where === undefined) return
+  await warnOfUnknownNames(session, queue.where, '--where: ').catch(() => {})
+  const query = { where: queue.where, count: 1 }
   const found = await send<{ nodes: unknown[] }>(session, 'POST', '/find', query).catch(() => undefined)
   if (found?.nodes.length === 0)
     session.output.progress('no node matches the condition now; check it with `roost find`', 'warning')

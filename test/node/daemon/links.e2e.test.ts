@@ -57,6 +57,32 @@ test('a probe informs both ends, SQL, dry runs and Bandwidth, unless the owner h
   expect(await bandwidthOf('n2')).toBe(5)
 })
 
+test('a search names the machine that did not answer', async () => {
+  const findWhileFrozen = async (...flags: string[]) => {
+    await expect.poll(async () => (await here.ask('/nodes/n2')).attributes.FreeCores, WAIT).toBeDefined()
+    other.daemon.kill('SIGSTOP')
+    return here.run('find', ...flags).finally(() => other.daemon.kill('SIGCONT'))
+  }
+  expect((await findWhileFrozen()).stderr).toContain('1 found; 1 did not answer (n2)')
+  for (const flags of [['--json'], ['--json', '--stream']]) {
+    const { stdout } = await findWhileFrozen(...flags)
+    const reply = JSON.parse(flags.includes('--stream') ? stdout.trim().split('\n').at(-1)! : stdout)
+    expect(reply.unanswered).toEqual([{ id: other.id, name: 'n2' }])
+  }
+})
+
+test('queues, updates and reservations name a misspelt attribute', async () => {
+  const warningOf = async (...words: string[]) => (await here.run(...words)).stderr
+  const where = ['--where', 'RoundTripMss > 0']
+  expect(await warningOf('vo', 'queue', 'create', 'near', '--rank', 'RoundTripMss', ...where)).toMatch(
+    /rank: .*RoundTripMss.*\n.*where: .*RoundTripMss/,
+  )
+  writeFileSync(join(here.home, 'waits.yaml'), 'run: echo hi\nwhere: FreeCores < 0')
+  const { id } = await here.json('submit', 'waits.yaml')
+  expect(await warningOf('job', 'update', id, '--where', 'true || RoundTripMss > 0')).toMatch(/where: .*RoundTripMss/)
+  expect(await warningOf('reserve', 'create', '--for', '1m', '--rank', 'RoundTripMss')).toMatch(/rank: .*RoundTripMss/)
+})
+
 test('names a node that is mistyped, this one, or down', async () => {
   expect((await here.run('net', 'links', 'nowhere')).stderr).toContain('NODE_NOT_FOUND')
   expect((await here.run('net', 'links', '--probe', 'n1')).stderr).toContain('n1 is this machine')

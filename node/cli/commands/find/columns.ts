@@ -93,7 +93,12 @@ export async function checkAttributeNames(
 }
 
 /** Warns about the attributes in an expression that no machine has. */
-export async function warnOfUnknownNames(session: Session, text: string, prefix = ''): Promise<void> {
+export async function warnOfUnknownNames(
+  session: Session,
+  text: string,
+  prefix = '',
+  extraNames: readonly string[] = [],
+): Promise<void> {
   const expression = parseExpression(text)
   if (unknownNames(expression, []).length === 0) return
   // Not every caller that may search may also list the attributes, which only improve the suggestion.
@@ -106,7 +111,7 @@ export async function warnOfUnknownNames(session: Session, text: string, prefix 
         candidates: (await send<FindReply>(session, 'POST', '/find', { ...query, ...limits })).nodes,
       }),
     },
-    { names: vocabulary?.attributes.map(({ name }) => name) ?? [] },
+    { names: [...extraNames, ...(vocabulary?.attributes.map(({ name }) => name) ?? [])] },
   )
   for (const one of unknown) session.output.progress(prefix + unknownNameText(one), 'warning')
 }

@@ -1,2 +1,3 @@
 export { listAttributes } from './attributes.ts'
+export { warnOfUnknownNames } from './columns.ts'
 export { find } from './find.ts'
