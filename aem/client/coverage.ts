@@ -28,7 +28,10 @@ export function requireCoverage(
   const { unreached, isDegraded } = coverage
   const isCovered = coverage.isStale && unreached.every((one) => one.hasLocalCopy || one.code !== 'GROUP_UNREACHABLE')
   if (!isDegraded || isCovered) return warnUnreached(context, coverage)
-  const options = { certain: true, hint: 'start the machines that are down (see `roost nodes`), then try again' }
+  const options = {
+    certain: true,
+    hint: 'start the machines that are down (see `roost nodes`); if they are revoked or lost, see `roost recover`',
+  }
   const logs = unreached.filter(({ code }) => code === 'GROUP_UNREACHABLE').map(({ reason }) => reason)
   if (logs.length > 0)
     throw new RoostError('GROUP_UNREACHABLE', `${subject} is incomplete: ${abbreviate(logs, '; ')}`, options)

@@ -262,5 +262,7 @@ export async function jobEnd(
     if (event.type === 'ended') return event
     if (event.number > lastNumber) for (const text of warningsIn(event)) warn?.(text)
   }
-  throw new RoostError('CANCELLED', `stopped waiting before job ${id} ended`)
+  throw new RoostError('CANCELLED', `stopped waiting before job ${id} ended`, {
+    hint: `the job continues; see \`roost show ${id}\``,
+  })
 }

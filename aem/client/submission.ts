@@ -200,7 +200,7 @@ function grantVolumes(
 
 /** Warns if the grid is too small, or too much of it is down, to replicate the job fully. */
 export function warnIfUnderReplicated(
-  { output }: CommandContext,
+  { output, last }: CommandContext,
   { copies, copiesWanted, isInterim, gateway = 'this machine' }: Submitted,
 ): void {
   if (isInterim)
@@ -209,11 +209,14 @@ export function warnIfUnderReplicated(
       'warning',
     )
   if (copies >= copiesWanted) return
-  const now =
-    copies === 1
-      ? `the job log is stored only on ${gateway}; if it goes down, the job waits and units on other machines are frozen`
-      : `the job log is stored on ${copies} machines`
-  output.progress(`${now} (${copiesWanted} replicas once enough machines are up)`, 'warning')
+  // In a small grid this is the normal state, so people are told once a day.
+  const notice = `${copies} ${new Date().toDateString()}`
+  if (!output.json) {
+    if (last.get('replicas') === notice) return
+    last.set('replicas', notice)
+  }
+  const where = copies === 1 ? `only on ${gateway}` : `on ${copies} machines`
+  output.progress(`the job log is stored ${where} (${copiesWanted} replicas once enough machines are up)`, 'warning')
 }
 
 /** Resolves a description's input files against `directory`. */

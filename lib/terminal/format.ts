@@ -37,6 +37,14 @@ export function timeText(atMs: number): string {
   return `${clockText(atMs)} ${aheadMs === 0 ? 'UTC' : offset}`
 }
 
+/** Rewrites the times in a daemon's text, which are in UTC because every machine may read them, as `timeText` does. */
+export function inLocalTime(text: string): string {
+  return text.replaceAll(/(\d{4}-\d\d-\d\d) (\d\d:\d\d:\d\d) UTC/g, (written, day: string, time: string) => {
+    const atMs = Date.parse(`${day}T${time}Z`)
+    return Number.isNaN(atMs) ? written : timeText(atMs)
+  })
+}
+
 /** Formats a local time without its zone, for listings and charts: `2026-11-22 08:00:00`. */
 export function clockText(atMs: number, { hasSeconds = true } = {}): string {
   const date = new Date(atMs)

@@ -77,7 +77,7 @@ async function run(args: readonly string[], scan: Scan, session: Session, plugin
     await program.parseAsync(plugin ? rest : args, { from: 'user' })
   } catch (error) {
     const path = wordsOf(command).join(' ')
-    if (!isCommanderError(error)) throw withHelpOf(path, error)
+    if (!isCommanderError(error)) throw withHelpOf(path, withFlagName(command, error))
     // A command with both an action and subcommands takes a mistyped subcommand for an argument.
     const isExcess = error.code === 'commander.excessArguments' && command.commands.length > 0
     if (isExcess || error.code === 'commander.unknownCommand')
@@ -121,6 +121,14 @@ function invokedCommand(
 ): { command: Command; next: string | undefined } {
   const child = childOf(command, next ?? '')
   return child ? invokedCommand(child, rest) : { command, next }
+}
+
+/** Rewrites the daemon's complaint about a field of a request as one about the flag that set it. */
+function withFlagName(command: Command, error: unknown): unknown {
+  const { requestField, problem } = (error instanceof RoostError && error.data) || {}
+  if (typeof requestField !== 'string') return error
+  const flag = command.options.find((option) => option.attributeName() === requestField.replace(/(Ms|Bytes)$/, ''))
+  return new RoostError('USAGE', `${flag?.long ?? requestField}: ${String(problem)}`, { cause: error })
 }
 
 /** Replaces the generic hint of a usage error with a pointer to the command's own help. */

@@ -120,11 +120,11 @@ function removeReplaced(program: Command, { commands }: Plugin): void {
 
 /** Imports the configured plugins, built-in ones first. The plugin contract requires this to be cheap. */
 async function loadPlugins(
-  { host, settings }: Session,
+  { host, clientSettings }: Session,
   isWanted: (name: string) => boolean = () => true,
 ): Promise<Loaded[]> {
   const { isDisplaced, loadPlugin } = await import('../host/index.ts')
-  const { plugins, dataDir } = await settings()
+  const { plugins, dataDir } = await clientSettings()
   const loaded = await Promise.all(
     Object.keys(plugins)
       .filter(isWanted)

@@ -68,7 +68,7 @@ export function createProgram(session: Session): Command {
     .addOption(setting('api-port', '<number>'))
     .addOption(setting('log-level', '<level>'))
     .option('--forget <flags>', 'drop flags that earlier starts left, such as `announce,mdns`, or `all`')
-    .option('--detach', 'run in the background, and return once the daemon is ready')
+    .option('-d, --detach', 'run in the background, and return once the daemon is ready')
     .addOption(
       new Option('--service', 'for supervisors: repeat the last manual start, and never create a grid').conflicts([
         'detach',
@@ -199,7 +199,8 @@ export function createProgram(session: Session): Command {
   program
     .command('nodes')
     .description('list the nodes known to this one')
-    .option('--format <format>', 'table, or glue2 for GLUE 2.0 in LDIF', 'table')
+    .option('--format <format>', 'table, csv, json, or glue2 for GLUE 2.0 in LDIF', 'table')
+    .option('--csv', 'same as --format csv')
     .option('--grids <names>', 'cover several grids: `all`, or a comma-separated list of contexts')
     .addHelpText('after', examples('nodes', 'nodes --format glue2 >grid.ldif'))
     .action(lazily(actions.nodes))

@@ -2,7 +2,7 @@ import { existsSync } from 'node:fs'
 import { homedir } from 'node:os'
 import { dirname, isAbsolute, join } from 'node:path'
 import type { CommandContext, Fetch, Keyring, Output } from '../../overlay/contract/index.ts'
-import { COMMAND_HEADER, SINGLE_COPY_HEADER } from '../../overlay/index.ts'
+import { asRoostError, COMMAND_HEADER, SINGLE_COPY_HEADER } from '../../overlay/index.ts'
 import type { DaemonOptions } from '../daemon/index.ts'
 import {
   loadSettings,
@@ -43,6 +43,8 @@ export interface Session extends CommandContext {
   readonly globals: Globals
   /** Loads the settings from flags, environment variables and configuration files. */
   settings(flags?: SettingTexts, managed?: Settings['managed']): Promise<Settings>
+  /** Loads the settings needed to reach the daemon. While it runs, an invalid file causes only a warning. */
+  clientSettings(): Promise<Settings>
   /** Locates the daemon that commands use. */
   location(): Promise<DaemonLocation>
   /** Returns a session for another context. */
@@ -62,8 +64,7 @@ export function createSession(
   const context = (): Context | undefined => (selected ??= selectContext(globals, host.env))
   const settingsWith = async (
     flags: SettingTexts,
-    warn?: (text: string) => void,
-    managed?: Settings['managed'],
+    more?: Pick<Parameters<typeof loadSettings>[0], 'warn' | 'managed' | 'salvages'>,
   ): Promise<Settings> =>
     loadSettings({
       flags: { ...flags, ...(globals.data !== undefined && { data: globals.data }) },
@@ -71,12 +72,19 @@ export function createSession(
       context: context(),
       configFile: globals.config,
       pluginNames: Object.keys(host.builtInPlugins),
-      warn,
-      managed,
+      ...more,
     })
   const settings = once(() => settingsWith({}))
+  const clientSettings = once(() =>
+    settings().catch(async (error: unknown) => {
+      const salvaged = await settingsWith({}, { salvages: true }).catch(() => undefined)
+      if (!salvaged || globals.config || !existsSync(join(salvaged.dataDir, SOCKET_NAME))) throw error
+      output.progress(`warning: ${asRoostError(error).message}; fix this before the daemon restarts`, 'warning')
+      return salvaged
+    }),
+  )
   const location = once(async () =>
-    locateDaemon(await settings(), {
+    locateDaemon(await clientSettings(), {
       env: host.env,
       isExplicit: isDataExplicit(globals, host.env) || context()?.id !== undefined,
       output,
@@ -123,7 +131,8 @@ export function createSession(
     output,
     // Only the commands that start a daemon pass flags, so the others do not repeat the warnings.
     settings: (flags, managed) =>
-      flags ? settingsWith(flags, (text) => output.progress(text, 'warning'), managed) : settings(),
+      flags ? settingsWith(flags, { warn: (text) => output.progress(text, 'warning'), managed }) : settings(),
+    clientSettings,
     location,
     inContext(name) {
       const { data: _data, ...others } = globals

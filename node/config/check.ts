@@ -29,6 +29,8 @@ function faultOf(issue: z.core.$ZodIssue): Fault {
   }
   if (issue.code === 'invalid_union' && path[0] === 'plugins')
     return { path, message: `${path.join('.')}: expected a map of settings, or false` }
+  if (issue.code === 'invalid_union' && path[0] === 'labels')
+    return { path, message: `${path.join('.')}: expected text, a number, true, false or a list of texts` }
   const { message } = issue.code === 'invalid_key' ? issue.issues[0]! : issue
   return { path, message: `${path.join('.') || 'the file'}: ${message.replace(/^Invalid (input|option): /, '')}` }
 }

@@ -20,11 +20,12 @@ const DEPTH_MAX = 3
 
 /**
  * Reads and validates a configuration file. Returns undefined if it is missing and `optional`. Throws
- * `FILE_UNREADABLE`, or `CONFIG_MALFORMED` with a line and column.
+ * `FILE_UNREADABLE`, or `CONFIG_MALFORMED` with a line and column. With `salvages`, an invalid file yields its
+ * directories, if there is no doubt about them.
  */
 export async function readConfigFile(
   file: string,
-  options: { readonly optional: boolean; readonly warn?: Warn | undefined },
+  options: { readonly optional: boolean; readonly salvages?: boolean | undefined; readonly warn?: Warn | undefined },
 ): Promise<Layer | undefined> {
   let text: string
   try {
@@ -37,7 +38,14 @@ export async function readConfigFile(
   if (text.length > FILE_BYTES_MAX)
     throw new RoostError('CONFIG_MALFORMED', `${file} is longer than ${FILE_BYTES_MAX} bytes`, { file })
   // The parser does not treat a lone CR as a line break, so a comment would swallow the rest of the file.
-  return parseConfig(text.replaceAll(/\r(?!\n)/g, '\n'), file, options.warn)
+  text = text.replaceAll(/\r(?!\n)/g, '\n')
+  try {
+    return parseConfig(text, file, options.warn)
+  } catch (error) {
+    const lines: readonly string[] = text.match(/^[^#\n]*(?<![\w/-])(data|user)["']?[ \t]*[:=].*/gm) ?? []
+    if (!options.salvages || !lines.every((line) => /^(data|user):/.test(line))) throw error
+    return parseConfig(lines.join('\n'), file, undefined)
+  }
 }
 
 /** Parses and validates the contents of a configuration file. */

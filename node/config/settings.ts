@@ -29,6 +29,8 @@ export interface SettingsSources {
   /** The plugins that run unless a configuration file disables them. */
   readonly pluginNames: readonly string[]
   readonly managed?: Settings['managed']
+  /** Takes only the directories from an invalid file, instead of failing. */
+  readonly salvages?: boolean
   /** Receives warnings about values that are valid but probably not what was meant. */
   readonly warn?: Warn | undefined
 }
@@ -47,7 +49,7 @@ export async function loadSettings(sources: SettingsSources): Promise<Settings> 
   const flags = await layerFromTexts(sources.flags, sources.warn)
   const shared = [
     await layerFromTexts(Object.fromEntries(variables), sources.warn),
-    ...(await readFiles(files, sources.configFile === undefined, sources.warn)),
+    ...(await readFiles(files, sources.configFile === undefined, sources)),
   ]
   const context = sources.context?.id === undefined ? undefined : sources.context
   const own = [flags, ...(context ? await contextLayers(context, shared, sources) : shared)]
@@ -93,13 +95,9 @@ export async function loadSettings(sources: SettingsSources): Promise<Settings> 
 }
 
 /** Puts a context's own settings before the shared ones, without those that two daemons cannot share. */
-async function contextLayers(
-  context: Context,
-  shared: readonly Layer[],
-  { env, warn }: SettingsSources,
-): Promise<Layer[]> {
-  const data = contextDataDir(context, env)
-  const own = await readFiles([resolve(data, 'config.yaml')].filter(existsSync), true, warn)
+async function contextLayers(context: Context, shared: readonly Layer[], sources: SettingsSources): Promise<Layer[]> {
+  const data = contextDataDir(context, sources.env)
+  const own = await readFiles([resolve(data, 'config.yaml')].filter(existsSync), true, sources)
   const inherited = shared.map(({ plugins = {}, ui: _ui, ...layer }) => ({
     ...layer,
     plugins: plugins['xfs'] ? { ...plugins, xfs: { ...plugins['xfs'], port: 0 } } : plugins,
@@ -107,10 +105,14 @@ async function contextLayers(
   return [{ data }, ...own, { port: context.port ?? 0, 'api-port': 0, announce: [] }, ...inherited]
 }
 
-async function readFiles(files: readonly string[], optional: boolean, warn?: Warn): Promise<Layer[]> {
+async function readFiles(
+  files: readonly string[],
+  optional: boolean,
+  { warn, salvages }: SettingsSources,
+): Promise<Layer[]> {
   if (files.length === 0) return []
   const { readConfigFile } = await import('./file.ts')
-  const layers = await Promise.all(files.map((file) => readConfigFile(file, { optional, warn })))
+  const layers = await Promise.all(files.map((file) => readConfigFile(file, { optional, warn, salvages })))
   return layers.filter((layer) => layer !== undefined)
 }
 

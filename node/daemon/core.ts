@@ -149,7 +149,11 @@ export class DaemonCore implements Core {
         one.name.localeCompare(other.name, 'en', { numeric: true }) ||
         (one.id < other.id ? -1 : 1),
     )
-    return sorted.map((node) => report(node))
+    return sorted.map((node) => this.#withStanding(report(node)))
+  }
+
+  #withStanding(node: NodeReport): NodeReport {
+    return this.#parts.vo.roster.view.standingOf('node', node.id) === 'revoked' ? { ...node, isRevoked: true } : node
   }
 
   async gateway(): Promise<string> {
@@ -164,7 +168,7 @@ export class DaemonCore implements Core {
       { where: 'true', count: 1 },
       { timeoutMs: LIVE_MS_MAX, among: new Set([node.id]) },
     )
-    return report(node, candidates[0]?.attributes)
+    return this.#withStanding(report(node, candidates[0]?.attributes))
   }
 
   async find(request: FindRequest, signal: AbortSignal, onNode?: (node: FoundNode) => void): Promise<FindReply> {

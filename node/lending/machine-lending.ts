@@ -238,6 +238,7 @@ export class MachineLending implements Lending {
       resources,
       storeBytes: Math.min(store?.capacityBytes ?? 0, Math.floor(diskBytes * STORE_SHARE)),
       ...(pause && { pause }),
+      ...(!pause && this.refusal !== undefined && { refusal: this.refusal }),
       guestPriority: jobs?.guestPriority,
       suspendedCount: jobs?.suspendedCount ?? 0,
       readings: this.#watch?.readings ?? {},

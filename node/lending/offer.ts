@@ -43,6 +43,8 @@ export interface LendingReport {
   /** The most that the file store may hold. */
   readonly storeBytes: number
   readonly pause?: Pause
+  /** Why the machine accepts no jobs, although it is not paused. */
+  readonly refusal?: string
   readonly guestPriority?: string | undefined
   readonly suspendedCount: number
   /** The latest values of the names in the condition. */

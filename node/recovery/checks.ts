@@ -18,7 +18,7 @@ export async function checkRecovery(parts: RecoveryDependencies): Promise<Plugin
     ({ group, hasQuorum }) => !hasQuorum && (isSmall || local.some(({ id }) => id.startsWith(`${group}.`))),
   )
   const missing = new Set(lost.flatMap((one) => one.missing))
-  const down = survey.namesOfDown(missing).join(', ')
+  const down = survey.namesToStart(missing).join(', ')
   const checks: PluginCheck[] = []
   const add = (
     name: string,
@@ -36,7 +36,7 @@ export async function checkRecovery(parts: RecoveryDependencies): Promise<Plugin
     `no quorum without the replicas on ${survey.namesOf(missing).join(', ')}`,
     down
       ? `start ${down}; if machines or their disks are lost for good, run \`roost recover\``
-      : 'those machines are up, but their replicas cannot vote, as after a restore; run `roost recover`',
+      : 'those replicas cannot vote, as after a restore or a revocation; run `roost recover`',
   )
   add(
     'set-aside replicas',

@@ -141,7 +141,7 @@ export class Retirement {
     const { id } = this.#node
     const list = (nodes: readonly PeerId[]): string => survey.namesOf(nodes).join(', ')
     if (!hasQuorum) {
-      const names = survey.namesOfDown(missing).join(', ')
+      const names = survey.namesToStart(missing).join(', ')
       return `it has no quorum; ${names && `start ${names}, or `}run \`roost recover\``
     }
     const [staying, down] = [

@@ -155,6 +155,11 @@ export class GridSurvey {
     return this.namesOf([...nodes].filter((id) => !this.isUp(id)))
   }
 
+  /** Names the nodes that it would help to start: those that are down and not revoked. */
+  namesToStart(nodes: Iterable<PeerId>): string[] {
+    return this.namesOfDown([...nodes].filter((id) => this.#parts.vo.roster.view.standingOf('node', id) !== 'revoked'))
+  }
+
   namesOf(nodes: Iterable<PeerId>): string[] {
     return Array.from(nodes, (id) => this.names.get(id) ?? id).sort()
   }

@@ -31,6 +31,8 @@ export function parseUserExpression(text: string, options?: ParseOptions): Expre
 /** Returns what a faulty expression probably means. With `machines`, it also corrects names and comparisons of labels. */
 export function suggestExpression(text: string, machines: readonly Attributes[] = []): string | undefined {
   if (text.length > TEXT_CHARS_MAX) return undefined
+  const byName = selectByName(text, machines)
+  if (byName) return byName
   const isValid = tryParse(text) !== undefined
   const strings = new Strings()
   let masked = strings.mask(isValid ? text : text.replace(/[“”„]/g, '"').replace(/[‘’`]/g, "'"))
@@ -44,6 +46,17 @@ export function suggestExpression(text: string, machines: readonly Attributes[] 
   }
   const suggestion = strings.unmask(masked).trim()
   return suggestion !== text.trim() && tryParse(suggestion, { functions: functionNames() }) ? suggestion : undefined
+}
+
+/** Returns the condition for text that only lists machines, such as `lab-1,lab-2`. It tolerates typos. */
+function selectByName(text: string, machines: readonly Attributes[]): string | undefined {
+  if (!/^[\w.,\s-]+$/.test(text) || kindOf(text.trim(), machines)) return undefined
+  const known = machines.flatMap(({ Name }) => (typeof Name === 'string' ? [Name] : []))
+  const names = text
+    .split(',')
+    .map((word) => word.trim())
+    .map((word) => (known.includes(word) || word.includes('-') ? nearest(word, known) : undefined))
+  return names.includes(undefined) ? undefined : names.map((name) => `Name == ${JSON.stringify(name)}`).join(' || ')
 }
 
 const SYNONYMS: ReadonlyMap<string, string> = new Map(

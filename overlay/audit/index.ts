@@ -3,7 +3,7 @@ export { CHAIN_NAME, partsOfChain } from './batch.ts'
 export { auditCommandText, mergeForwarded } from './display.ts'
 export { AUDIT_ACTION, auditWire } from './messages.ts'
 export type { AuditDisk, AuditLimits, AuditReader, AuditSegment } from './ports.ts'
-export { AUDIT_COUNT_MAX, AUDIT_TEXT_CHARS_MAX, auditQueryShape, isRefusal } from './record.ts'
+export { auditActionText, AUDIT_COUNT_MAX, AUDIT_TEXT_CHARS_MAX, auditQueryShape, isRefusal } from './record.ts'
 export type { Audit, AuditEntry, AuditEvent, AuditQuery } from './record.ts'
 export { clipAuditText, type RequestEvent } from './recorder.ts'
 export {

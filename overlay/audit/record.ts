@@ -91,7 +91,8 @@ export function matchesAudit(entry: AuditEntry, query: AuditQuery, withNames: (t
     entry.atMs <= untilMs &&
     (member === undefined || entry.member === member) &&
     (node === undefined || entry.node === node || entry.from === node) &&
-    (action === undefined || `.${entry.action}.`.includes(`.${action}.`)) &&
+    (action === undefined ||
+      [entry.action, auditActionText(entry.action)].some((name) => `.${name}.`.includes(`.${action}.`))) &&
     (!query.isDirect || (entry.via !== undefined && entry.via !== 'job')) &&
     hasResult(entry, query.result) &&
     contains(query.object, () => entry.object ?? '') &&
@@ -111,4 +112,12 @@ function hasResult({ result }: AuditEntry, wanted: string | undefined): boolean 
 /** Returns a key that is equal for records of the same event. It covers the content, so no record can hide another. */
 export function eventKeyOf({ id, member, action, object, detail, result }: AuditRecord): string {
   return JSON.stringify([id, member, action, object, detail, result])
+}
+
+/** Formats an action. A route that declares none is recorded as `POST /fleet/targets`, and shown as `fleet.targets`. */
+export function auditActionText(action: string): string {
+  const [, method = '', path] = /^([A-Z]+) \/(.+)$/.exec(action) ?? []
+  if (path === undefined) return action
+  const verb = method === 'GET' || method === 'POST' ? [] : [method.toLowerCase()]
+  return [...path.split('/').filter((part) => /^\w/.test(part)), ...verb].join('.')
 }

@@ -27,7 +27,7 @@ export interface MemberNames {
   full(id: PeerId): string
   /** Returns the name, if it is known. */
   nameOf(id: PeerId): string | undefined
-  /** Replaces each known id in a message as `short` does. */
+  /** Replaces each known id in a message as `short` does, unless its name is beside it. */
   inText(text: string): string
 }
 
@@ -70,9 +70,11 @@ export function memberNames(members: readonly NamedMember[]): MemberNames {
     short,
     nameOf: (id) => names.get(id),
     inText: (text) =>
-      text.replaceAll(KEY, (key) => {
+      text.replaceAll(KEY, (key, at: number) => {
         const [only, other] = members.filter(({ id }) => id.startsWith(key))
-        return only?.name && !other ? short(only.id) : key
+        if (!only?.name || other) return key
+        const isNamed = text.endsWith(`${only.name} (`, at) || text.startsWith(` (${only.name})`, at + key.length)
+        return isNamed ? key : short(only.id)
       }),
     full: (id) => (names.has(id) ? `${id} (${names.get(id)})` : id),
   }

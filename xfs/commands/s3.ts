@@ -1,6 +1,7 @@
 import { resolve } from 'node:path'
 import { encode } from 'cborg'
 import type { CommandContext } from '../../overlay/contract/index.ts'
+import { timeText } from '../../lib/terminal/index.ts'
 import { RoostError, VOLUME_GRANT_ACTION, volumeGrantOf } from '../../overlay/index.ts'
 import type { S3Key, S3Report, S3Status } from '../service/index.ts'
 import { GridFiles } from './grid-files.ts'
@@ -60,7 +61,7 @@ export async function key(context: CommandContext, name: string, options: KeyOpt
     context.output.progress(`this key covers only these volumes: ${issued.volumes.join(', ') || 'none'}`)
   if (issued.expiresMs !== undefined)
     context.output.progress(
-      `valid until ${dayOf(issued.expiresMs)}; run this again to renew the key or to cover new volumes`,
+      `valid until ${timeText(issued.expiresMs)}; run this again to renew the key or to cover new volumes`,
     )
 }
 
@@ -73,8 +74,8 @@ export async function listKeys(context: CommandContext): Promise<void> {
     id: accessKeyId,
     member: memberName,
     access: isReadOnly ? 'read' : 'read,write',
-    created: dayOf(createdMs),
-    expires: expiresMs === undefined ? '-' : dayOf(expiresMs),
+    created: timeText(createdMs),
+    expires: expiresMs === undefined ? '-' : timeText(expiresMs),
     volumes: volumes?.join(',') ?? '*',
   }))
   context.output.table(rows, ['name', 'id', 'member', 'access', 'created', 'expires', 'volumes'])
@@ -112,10 +113,6 @@ function configuration(
   return format === 'aws'
     ? ['[profile roost]', `endpoint_url = ${endpoint}`, `region = ${REGION}`, ...secrets.map((line) => `aws_${line}`)]
     : ['[roost]', 'type = s3', 'provider = Other', `endpoint = ${endpoint}`, `region = ${REGION}`, ...secrets]
-}
-
-function dayOf(timeMs: number): string {
-  return new Date(timeMs).toISOString().slice(0, 10)
 }
 
 async function send<Reply>({ fetch }: CommandContext, method: string, path: string, body?: object): Promise<Reply> {

@@ -44,7 +44,9 @@ export async function watchJob(context: CommandContext, id: string, options: Wat
     await followers.done()
     return event
   }
-  throw new RoostError('CANCELLED', `stopped waiting before job ${id} ended`)
+  throw new RoostError('CANCELLED', `stopped waiting before job ${id} ended`, {
+    hint: `the job continues; see \`roost show ${id}\``,
+  })
 }
 
 /**

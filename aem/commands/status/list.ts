@@ -14,7 +14,7 @@ import {
   loadNames,
   type Names,
 } from '../../client/index.ts'
-import { agoText, pastMs, durationText, loadGrids } from '../../../lib/terminal/index.ts'
+import { durationFlagMs, agoText, pastMs, durationText, loadGrids } from '../../../lib/terminal/index.ts'
 import { Screen } from './screen.ts'
 import { forViewing } from '../arguments.ts'
 
@@ -23,20 +23,21 @@ export interface ListOptions {
   readonly state?: string
   readonly parent?: string
   readonly node?: string
-  readonly user?: string
+  readonly member?: string
   readonly label?: readonly string[]
   readonly since?: string
   readonly watch?: true
+  readonly every?: string
   readonly grids?: string
 }
 
-/** The refresh interval of `--watch`. Each refresh queries every node that has jobs. */
+/** The default interval of `--watch`. Each refresh queries every node that has jobs. */
 const WATCH_MS = 2_000
 
 /** `roost ps`: lists the jobs of all reachable nodes, newest first. */
 export async function list(context: CommandContext, options: ListOptions): Promise<void> {
   const query = await queryOf(context, options)
-  if (options.watch) return watchList(context, query, options)
+  if (options.watch || options.every !== undefined) return watchList(context, query, options)
   const [reply, names] = await Promise.all([requestJson<JobList>(context, `/jobs?${query}`), loadNames(context)])
   context.output.document(reply)
   showList(context, reply, names, options)
@@ -45,7 +46,7 @@ export async function list(context: CommandContext, options: ListOptions): Promi
 
 /** `roost ps --grids NAMES`: lists the jobs of several grids in one table. */
 export async function listGrids(context: CommandContext, names: string, options: ListOptions): Promise<void> {
-  if (options.watch)
+  if (options.watch || options.every !== undefined)
     throw new RoostError('USAGE', '--watch follows one grid', { hint: `use \`watch roost ps --grids ${names}\`` })
   const { listAcrossGrids, selectGrids } = await loadGrids()
   await listAcrossGrids(context, await selectGrids(context, names), 'jobs', async (grid) =>
@@ -59,7 +60,7 @@ async function queryOf(context: CommandContext, options: ListOptions): Promise<U
   if (options.state !== undefined) query.set('state', states(options.state))
   if (options.label !== undefined) query.set('label', options.label.map(label).join(','))
   if (options.since !== undefined) query.set('sinceMs', String(pastMs('--since', options.since)))
-  if (options.user !== undefined) query.set('user', await userIdOf(context, options.user))
+  if (options.member !== undefined) query.set('user', await userIdOf(context, options.member))
   if (options.node !== undefined) query.set('node', (await fetchNode(context, options.node)).id)
   if (options.parent !== undefined) query.set('parent', (await findJob(context, options.parent)).id)
   return query
@@ -87,6 +88,7 @@ function label(text: string): string {
 
 /** Refreshes the job list until interrupted. If output is not a terminal, prints only the changes. */
 async function watchList(context: CommandContext, query: URLSearchParams, options: ListOptions): Promise<void> {
+  const everyMs = options.every === undefined ? WATCH_MS : durationFlagMs('--every', options.every, '1s', '1d')
   const screen = new Screen(context.output)
   let before: ReadonlyMap<string, string> | undefined
   let gapsBefore = '[]'
@@ -111,7 +113,7 @@ async function watchList(context: CommandContext, query: URLSearchParams, option
     if (screen.isTerminal || gaps !== gapsBefore) warnUnreached(context, reply)
     gapsBefore = gaps
     before = now
-    await pause(WATCH_MS, context.signal)
+    await pause(everyMs, context.signal)
   }
 }
 
@@ -183,7 +185,7 @@ function showList(context: CommandContext, reply: JobList, names: Names, options
   if (!reply.isWhole) context.output.progress('the list is truncated; showing the newest jobs', 'warning')
 }
 
-/** Resolves the value of `--user`. For `me`, it signs a request that is never sent. */
+/** Resolves the value of `--member`. For `me`, it signs a request that is never sent. */
 export async function userIdOf(context: CommandContext, text: string): Promise<string> {
   return text === 'me' ? (await context.sign('job.list', {})).signer : resolveMemberId(context, text)
 }

@@ -1,5 +1,6 @@
 import type { Command } from 'commander'
 import type { CommandContext } from '../../../overlay/contract/index.ts'
+import { withFlagAlias } from '../../../lib/terminal/index.ts'
 import { collect, examples, forViewing, JOB, wholeNumber } from '../arguments.ts'
 import type { EventsOptions } from './events.ts'
 import type { ListOptions } from './list.ts'
@@ -8,19 +9,19 @@ import type { UsageOptions } from './usage.ts'
 
 /** Declares the commands that report on jobs and their resource usage. */
 export function registerStatus(program: Command, context: CommandContext): void {
-  program
-    .command('ps')
+  withFlagAlias(program.command('ps'), '--user <id>', 'member')
     .description('list jobs')
-    .addHelpText('after', examples('ps', 'ps --all --user me --since 2h'))
+    .addHelpText('after', examples('ps', 'ps --all --member me --since 2h'))
     .option('-a, --all', 'include finished jobs')
     .option('--state <states>', 'filter by state, for example queued,running')
     .option('--node <node>', 'list the jobs on one machine, given by name or id')
     .option('--parent <job>', 'list the jobs that this job has submitted')
-    .option('--user <id>', "filter by the owner's name or id, or `me`")
+    .option('--member <name>', "filter by the owner's name or id, or `me`")
     .option('--label <name=value>', 'filter by label (repeatable)', collect)
     .option('--since <time>', 'show jobs submitted since this time, for example 2h or 2026-11-22T08:00')
     .option('--grids <names>', 'cover several grids: `all`, or a comma-separated list of contexts')
-    .option('--watch', 'refresh every 2 s until interrupted')
+    .option('-w, --watch', 'refresh until interrupted')
+    .option('--every <duration>', 'watch at this interval (default: 2s)')
     .action(async (options: ListOptions) => {
       const { list, listGrids } = await import('./list.ts')
       await (options.grids === undefined
@@ -32,7 +33,7 @@ export function registerStatus(program: Command, context: CommandContext): void 
     .description("show a job's units, attempts and events")
     .addHelpText('after', examples('show @last'))
     .argument('<job>', JOB)
-    .option('--watch', 'refresh until the job ends')
+    .option('-w, --watch', 'refresh until the job ends')
     .action(async (job: string, options: { watch?: true }) =>
       (await import('./show.ts')).show(await forViewing(context), job, options),
     )
@@ -49,19 +50,21 @@ export function registerStatus(program: Command, context: CommandContext): void 
     .command('top')
     .description('show the current load of machines and units')
     .addHelpText('after', examples('top --every 5s'))
-    .option('--every <duration>', 'refresh at this interval until interrupted (default on a terminal: 2s)')
+    .option('-w, --watch', 'refresh until interrupted (the default on a terminal)')
+    .option('--every <duration>', 'watch at this interval (default: 2s)')
     .option('--once', 'print once and exit')
     .action(async (options: TopOptions) => (await import('./top.ts')).top(context, options))
-  program
-    .command('usage')
+  withFlagAlias(program.command('usage'), '--user <id>', 'member')
     .description('report the resources used by finished units')
-    .addHelpText('after', examples('usage --by job --since 30d', 'usage --records csv'))
-    .option('--by <what>', 'group by user, job, node, day or month (default: user)')
-    .option('--user <id>', "filter by the owner's name or id, or `me`")
+    .addHelpText('after', examples('usage --by job --since 30d', 'usage --csv', 'usage --records xml'))
+    .option('--by <what>', 'group by member, job, node, day or month (default: member)')
+    .option('--member <name>', "filter by the owner's name or id, or `me`")
     .option('--job <job>', `filter by ${JOB}`)
     .option('--node <node>', 'filter by node name, id or id prefix')
     .option('--since <time>', 'count units that ended since this time, for example 30d or 2026-11-01')
     .option('--until <time>', 'count units that ended before this time')
+    .option('--format <format>', 'table, csv or json (default: table)')
+    .option('--csv', 'same as --format csv')
     .option('--records <format>', 'export the signed records as json (one per line), csv or xml (OGF Usage Record 2.0)')
     .action(async (options: UsageOptions) => (await import('./usage.ts')).usage(context, options))
   program

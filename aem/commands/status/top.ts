@@ -8,17 +8,18 @@ import { Screen } from './screen.ts'
 
 export interface TopOptions {
   readonly every?: string
+  readonly watch?: true
   readonly once?: true
 }
 
-/** `roost top`: shows the current resource usage of machines and units. Refreshes on a terminal or with `--every`. */
-export async function top(context: CommandContext, { every, once }: TopOptions): Promise<void> {
+/** `roost top`: shows the current resource usage of machines and units. Refreshes on a terminal or with `--watch`. */
+export async function top(context: CommandContext, { every, watch, once }: TopOptions): Promise<void> {
   const { output } = context
   const everyMs = every === undefined ? EVERY_MS : parseLongDurationMs(every)
   if (everyMs === undefined || everyMs < 1_000)
     throw new RoostError('USAGE', `--every ${every}: expected a duration of at least 1s`)
   const screen = new Screen(output)
-  if (once || (!screen.isTerminal && every === undefined)) {
+  if (once || (!screen.isTerminal && !watch && every === undefined)) {
     const seen = await requestJson<Top>(context, '/top')
     output.document(seen)
     show(context, seen, await loadMemberNames(context))
@@ -71,7 +72,7 @@ function show({ output }: CommandContext, { nodes }: Top, members: MemberNames):
       processes: reading?.processesCount ?? '',
       read: usage.readBytes === undefined ? '' : sizeText(usage.readBytes),
       written: usage.writtenBytes === undefined ? '' : sizeText(usage.writtenBytes),
-      'cpu time': `${((cpuMsOf(usage) ?? 0) / 1_000).toFixed(1)}s`,
+      'cpu time': durationText(cpuMsOf(usage) ?? 0),
       time: startedAtMs === undefined ? '' : durationText(Date.now() - startedAtMs),
     }),
   )

@@ -11,12 +11,21 @@ import {
   requireCoverage,
   shortId,
 } from '../../client/index.ts'
-import { linesOf, pastMs, sizeText, writeExport } from '../../../lib/terminal/index.ts'
+import {
+  chooseFormat,
+  durationText,
+  outputAs,
+  type FormatFlags,
+  linesOf,
+  pastMs,
+  sizeText,
+  writeExport,
+} from '../../../lib/terminal/index.ts'
 import { userIdOf } from './list.ts'
 
-export interface UsageOptions {
+export interface UsageOptions extends FormatFlags {
   readonly by?: string
-  readonly user?: string
+  readonly member?: string
   readonly job?: string
   readonly node?: string
   readonly since?: string
@@ -25,15 +34,20 @@ export interface UsageOptions {
 }
 
 /** `roost usage`: reports the resources used by finished units, as totals or as individual records. */
-export async function usage(context: CommandContext, options: UsageOptions): Promise<void> {
+export async function usage(given: CommandContext, options: UsageOptions): Promise<void> {
+  if (options.records !== undefined && (options.csv || options.format !== undefined))
+    throw new RoostError('USAGE', '--csv and --format apply to totals, not to --records', { hint: 'use --records csv' })
+  const format = chooseFormat(given.output, options)
+  const context = format === 'table' ? given : { ...given, output: outputAs(given.output, format) }
   const { output } = context
   const query = await queryOf(context, options)
   if (options.records !== undefined)
     return writeRecords(context, oneOf('--records', options.records, FORMAT_NAMES), query)
-  const by = oneOf('--by', options.by ?? 'user', GROUPINGS)
+  const by = oneOf('--by', options.by === 'member' ? 'user' : (options.by ?? 'user'), GROUPINGS)
   const sums = await requestJson<UsageSums>(context, `/usage?by=${by}&${query}`)
   output.document(sums)
-  if (sums.totals.length === 0) reportEmpty(context, sums, 'no matching units have finished')
+  const show = format === 'csv' ? showExact : showRounded
+  if (sums.totals.length === 0 && format !== 'csv') reportEmpty(context, sums, 'no matching units have finished')
   else if (by === 'user') show(context, by, sums.totals, (await loadMemberNames(context)).short)
   else show(context, by, sums.totals, by === 'node' ? await loadNodeNamer(context) : shortId)
   requireCoverage(context, sums, 'the usage report')
@@ -41,10 +55,10 @@ export async function usage(context: CommandContext, options: UsageOptions): Pro
 
 async function queryOf(
   context: CommandContext,
-  { user, job, node, since, until }: UsageOptions,
+  { member, job, node, since, until }: UsageOptions,
 ): Promise<URLSearchParams> {
   const query = new URLSearchParams()
-  if (user !== undefined) query.set('user', await userIdOf(context, user))
+  if (member !== undefined) query.set('user', await userIdOf(context, member))
   if (job !== undefined) query.set('job', decodeURIComponent(jobName(context, job)))
   if (node !== undefined) query.set('node', (await fetchNode(context, node)).id)
   if (since !== undefined) query.set('fromMs', String(pastMs('--since', since)))
@@ -74,7 +88,34 @@ async function writeRecords(context: CommandContext, format: string, query: URLS
   requireCoverage(context, { unreached, isDegraded: response.headers.has('roost-degraded') }, 'the usage report')
 }
 
-function show(
+const EXACT_COLUMNS = [
+  'jobsCount',
+  'unitsCount',
+  'failedCount',
+  'coreMs',
+  'gpuMs',
+  'cpuMs',
+  'memoryBytes',
+  'readBytes',
+  'writtenBytes',
+] as const
+
+/** Prints the totals for a spreadsheet, with the names and units that they have in JSON. */
+function showExact(
+  { output }: CommandContext,
+  by: string,
+  totals: UsageSums['totals'],
+  nameOf: (id: string) => string,
+): void {
+  const rows = totals.map((total) => ({
+    [by]: total.key,
+    name: total.name ?? (by === 'user' || by === 'node' ? nameOf(total.key) : ''),
+    ...Object.fromEntries(EXACT_COLUMNS.map((column) => [column, total[column] ?? 0])),
+  }))
+  output.table(rows, [by, 'name', ...EXACT_COLUMNS])
+}
+
+function showRounded(
   { output }: CommandContext,
   by: string,
   totals: UsageSums['totals'],
@@ -100,16 +141,10 @@ function show(
   output.table(rows, [by, ...names, ...sums])
 }
 
-/**
- * Formats a duration as `12.34s`, `5m08s` or `117h03m`. Hours are the largest unit, because usage is billed in hours.
- */
+/** Formats a duration with hours as the largest unit, because usage is billed in hours: `117 h 3 min`. */
 function billedText(ms: number): string {
-  const seconds = ms / 1_000
-  if (seconds < 60) return `${seconds.toFixed(2)}s`
-  const two = (value: number): string => String(Math.floor(value)).padStart(2, '0')
-  return seconds < 3_600
-    ? `${Math.floor(seconds / 60)}m${two(seconds % 60)}s`
-    : `${Math.floor(seconds / 3_600)}h${two((seconds / 60) % 60)}m`
+  const minutes = Math.round(ms / 60_000)
+  return minutes < 24 * 60 ? durationText(ms) : `${Math.floor(minutes / 60)} h ${minutes % 60} min`
 }
 
 /** Returns a node's name, or its short id if the daemon no longer knows the node. */

@@ -63,5 +63,6 @@ export function invalidRequest({ issues: [issue] }: z.ZodError, target: string):
   const where = [target, ...(issue?.path ?? []).map(String)].join('.')
   return new RoostError('USAGE', `${where}: ${issue?.message ?? 'not valid'}`, {
     hint: 'see GET /openapi.json for the parameters of each route',
+    ...(issue && issue.path.length > 0 && { data: { requestField: issue.path.join('.'), problem: issue.message } }),
   })
 }

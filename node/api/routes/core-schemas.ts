@@ -156,6 +156,7 @@ export const nodeSchema = z
     state: z.enum(['alive', 'suspect', 'dead', 'left']),
     sinceMs: z.number().openapi({ description: 'Milliseconds since the node was first seen in this state.' }),
     availability: availabilitySchema.optional(),
+    isRevoked: z.boolean().optional().openapi({ description: 'True if the node was revoked.' }),
     isAway: z.boolean().optional().openapi({ description: 'True if the node is down and expected back.' }),
     lastSeenAtMs: z.number().optional().openapi({ description: 'When a node that is down was last up, as Unix time.' }),
     sequence: z.number(),

@@ -53,6 +53,7 @@ export const lendingReportSchema = z
     storeBytes: z.number().openapi({ description: 'The most that the file store may hold.' }),
     pause: pauseSchema.optional(),
     guestPriority: z.string().optional().openapi({ description: "The priority of other members' jobs." }),
+    refusal: z.string().optional(),
     suspendedCount: z.int(),
     readings: z.record(z.string(), z.union([z.number(), z.boolean()])),
     warnings: z.array(z.string()),

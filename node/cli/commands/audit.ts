@@ -1,6 +1,7 @@
 import {
   AUDIT_ACTION,
   AUDIT_COUNT_MAX,
+  auditActionText,
   auditCommandText,
   ERROR_CODES,
   EXIT,
@@ -41,7 +42,7 @@ export async function audit(session: Session, words: readonly string[], flags: F
     ({ atMs, member, action, object, result, from, nodes, detail, args }) => ({
       time: timeText(atMs),
       member: member && people.nameOf(member.id) ? people.short(member.id) : member?.name,
-      action,
+      action: auditActionText(action),
       object,
       result,
       from: from?.name,

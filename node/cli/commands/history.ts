@@ -2,7 +2,7 @@ import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { existsSync } from 'node:fs'
 import { resolve } from 'node:path'
-import { AUDIT_COUNT_MAX, EXIT, RoostError } from '../../../overlay/index.ts'
+import { AUDIT_COUNT_MAX, auditActionText, EXIT, RoostError } from '../../../overlay/index.ts'
 import { confirmCommand, oneLine, timeText } from '../../../lib/terminal/index.ts'
 import type { AuditReport } from '../../api/index.ts'
 import type { Flags } from '../action.ts'
@@ -72,7 +72,7 @@ function rowOf({
     id,
     time: timeText(atMs),
     from: from?.name,
-    action,
+    action: auditActionText(action),
     object,
     result,
     command: args ? commandText(args) : detail,

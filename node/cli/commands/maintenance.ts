@@ -1,5 +1,5 @@
 import { RoostError } from '../../../overlay/index.ts'
-import { futureMs, printableLine, timeText, unitDurationFlagMs } from '../../../lib/terminal/index.ts'
+import { inLocalTime, futureMs, printableLine, timeText, unitDurationFlagMs } from '../../../lib/terminal/index.ts'
 import type { MaintenanceWindows, NodeReport, RecoverySurface, Status } from '../../api/index.ts'
 import type { Flags } from '../action.ts'
 import { get, send } from '../request.ts'
@@ -66,8 +66,8 @@ export function printMaintenance(
   pause: Status['pause'],
 ): void {
   const nowMs = Date.now()
-  if (pause) output.line(`work     ${pause.reason}; see \`roost node offer\``)
-  else if (!windows.some(({ fromMs }) => fromMs <= nowMs)) output.line('work     production')
+  if (pause) output.line(`work     ${inLocalTime(pause.reason)}; see \`roost node offer\``)
+  else if (!windows.some(({ fromMs }) => fromMs <= nowMs)) output.line('work     accepting jobs')
   for (const { fromMs, untilMs, reason } of windows.toSorted((one, other) => one.fromMs - other.fromMs)) {
     const until = untilMs === undefined ? '' : ` until ${timeText(untilMs)}`
     const when = fromMs <= nowMs ? `work     draining${until}` : `planned  draining from ${timeText(fromMs)}${until}`

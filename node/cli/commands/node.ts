@@ -1,4 +1,5 @@
 import {
+  attributeOf,
   isAttributeName,
   RoostError,
   type Availability,
@@ -11,6 +12,7 @@ import type { AvailabilityReport, NodeReport } from '../../api/index.ts'
 import { printAddresses } from '../addresses.ts'
 import { get, send } from '../request.ts'
 import type { Session } from '../session.ts'
+import { stateText } from './nodes.ts'
 
 /** Implements `roost node show ID`. */
 export async function showNode(session: Session, [id]: readonly string[]): Promise<void> {
@@ -33,7 +35,10 @@ export async function labelNode(session: Session, labels: readonly string[]): Pr
     }
   const node = await send<NodeReport>(session, 'PUT', '/labels', { set, remove })
   session.output.document(node)
-  printNode(session, node)
+  for (const name of [...Object.keys(set), ...remove]) {
+    const value = attributeOf(node.attributes, name)
+    session.output.line(value === undefined ? `${name} is not set` : `${name} = ${JSON.stringify(value)}`)
+  }
 }
 
 /** Implements `roost node availability [KIND]`. */
@@ -60,8 +65,9 @@ function removedName(label: string): string {
 function printNode({ output }: Session, node: NodeReport): void {
   output.line(`id         ${node.id}`)
   output.line(`name       ${printableLine(node.name)}`)
-  if (node.isAway && node.lastSeenAtMs) output.line(`state      away, last seen ${timeText(node.lastSeenAtMs)}`)
-  else output.line(`state      ${node.state}, for ${durationText(node.sinceMs)}`)
+  if (stateText(node) === 'away' && node.lastSeenAtMs)
+    output.line(`state      away, last seen ${timeText(node.lastSeenAtMs)}`)
+  else output.line(`state      ${stateText(node)}, for ${durationText(node.sinceMs)}`)
   if (node.availability) output.line(`available  ${describeAvailability(node.availability)}`)
   output.line(`sequence   ${node.sequence}`)
   printAddresses(output, node.addresses, 11)

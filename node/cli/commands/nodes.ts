@@ -1,5 +1,14 @@
 import { RoostError, type Attributes, type UnreachedNode } from '../../../overlay/index.ts'
-import { durationText, sizeText, timeText, warnMissingNodes, loadGrids } from '../../../lib/terminal/index.ts'
+import {
+  chooseFormat,
+  inLocalTime,
+  outputAs,
+  durationText,
+  sizeText,
+  timeText,
+  warnMissingNodes,
+  loadGrids,
+} from '../../../lib/terminal/index.ts'
 import { formatLdif, type LdapEntry } from '../../glue/index.ts'
 import type { Flags } from '../action.ts'
 import type { NodeReport } from '../../api/index.ts'
@@ -9,40 +18,47 @@ import { shortIds } from '../short-id.ts'
 import { sessionsFor } from '../grids.ts'
 
 /** Implements `roost nodes`. */
-export async function nodes(session: Session, _args: readonly string[], { format, grids }: Flags): Promise<void> {
+export async function nodes(session: Session, _args: readonly string[], { format, csv, grids }: Flags): Promise<void> {
   if (format === 'glue2' && grids !== undefined)
     throw new RoostError('USAGE', '--format glue2 describes one grid', { hint: 'use --context instead of --grids' })
-  if (format === 'glue2') return printGlue(session)
-  if (format !== 'table')
-    throw new RoostError('USAGE', `--format: unknown format "${String(format)}"`, {
-      hint: 'use table or glue2, or --json',
-    })
-  if (typeof grids !== 'string') return listNodes(session)
-  await (await loadGrids()).listAcrossGrids(session, await sessionsFor(session, grids), 'nodes', listNodes)
+  if (format === 'glue2' && !csv) return printGlue(session)
+  const flags = { format: format === 'table' ? undefined : String(format), csv: csv === true }
+  const chosen = chooseFormat(session.output, flags, ['glue2'])
+  const formatted = { ...session, output: outputAs(session.output, chosen) }
+  const list = (grid: Session): Promise<void> => listNodes(grid, { isExact: chosen === 'csv' })
+  if (typeof grids !== 'string') return list(formatted)
+  await (await loadGrids()).listAcrossGrids(formatted, await sessionsFor(session, grids), 'nodes', list)
 }
 
-async function listNodes(session: Session): Promise<void> {
+async function listNodes(session: Session, { isExact }: { readonly isExact: boolean }): Promise<void> {
   const reply = await get<{ nodes: readonly NodeReport[]; unreached?: UnreachedNode[] }>(session, '/nodes')
   session.output.document(reply)
   const short = shortIds(reply.nodes.map((node) => node.id))
   const rows = reply.nodes.map((node) => ({
     id: short.get(node.id)!,
     name: node.name,
-    state: node.isAway ? 'away' : node.state,
-    for: durationText(node.sinceMs),
-    ...machineCells(node.attributes),
+    state: stateText(node),
+    for: isExact ? Math.round(node.sinceMs / 1_000) : durationText(node.sinceMs),
+    ...machineCells(node.attributes, isExact ? String : sizeText),
     availability: node.availability?.kind ?? 'unknown',
     'last seen': node.isAway && node.lastSeenAtMs ? timeText(node.lastSeenAtMs) : '',
     lends: lendsText(node.attributes),
-    maintenance: String(node.attributes['Maintenance'] ?? ''),
+    maintenance: inLocalTime(String(node.attributes['Maintenance'] ?? '')),
   }))
   const columns = ['id', 'name', 'state', 'for', 'cores', 'memory', 'disk', 'os', 'arch']
-  if (rows.some(({ availability }) => availability !== 'unknown')) columns.push('availability')
-  if (rows.some(({ state }) => state === 'away')) columns.push('last seen')
-  if (rows.some(({ lends }) => lends !== '')) columns.push('lends')
-  if (rows.some(({ maintenance }) => maintenance !== '')) columns.push('maintenance')
+  if (isExact || rows.some(({ availability }) => availability !== 'unknown')) columns.push('availability')
+  if (isExact || rows.some(({ state }) => state === 'away')) columns.push('last seen')
+  if (isExact || rows.some(({ lends }) => lends !== 'all')) columns.push('lends')
+  if (isExact || rows.some(({ maintenance }) => maintenance !== '')) columns.push('maintenance')
   session.output.table(rows, columns)
   warnMissingNodes(session.output, reply.unreached)
+}
+
+/** Names a node's state. In JSON, a node that has shut down is `left`, and a revoked one `dead` or `left`. */
+export function stateText({ state, isAway, isRevoked }: Pick<NodeReport, 'state' | 'isAway' | 'isRevoked'>): string {
+  if (isRevoked) return 'revoked'
+  if (isAway) return 'away'
+  return state === 'left' ? 'stopped' : state
 }
 
 async function printGlue(session: Session): Promise<void> {
@@ -56,13 +72,16 @@ async function printGlue(session: Session): Promise<void> {
 
 function lendsText({ JobCores: cores, JobMemory: bytes }: Attributes): string {
   const coresText = typeof cores === 'number' && `${cores} ${cores === 1 ? 'core' : 'cores'}`
-  return [coresText, typeof bytes === 'number' && sizeText(bytes)].filter(Boolean).join(', ')
+  return [coresText, typeof bytes === 'number' && sizeText(bytes)].filter(Boolean).join(', ') || 'all'
 }
 
 /** Returns the table cells that summarise a machine's hardware and operating system. */
-export function machineCells(attributes: Attributes): Record<string, string | number> {
+export function machineCells(
+  attributes: Attributes,
+  formatSize: (bytes: number) => string = sizeText,
+): Record<string, string | number> {
   const text = (name: string): string => (attributes[name] === undefined ? '' : String(attributes[name]))
-  const bytes = (name: string): string => (typeof attributes[name] === 'number' ? sizeText(attributes[name]) : '')
+  const bytes = (name: string): string => (typeof attributes[name] === 'number' ? formatSize(attributes[name]) : '')
   return {
     cores: typeof attributes['Cores'] === 'number' ? attributes['Cores'] : '',
     memory: bytes('Memory'),

@@ -1,4 +1,4 @@
-import { durationText, sizeText, unitDurationFlagMs } from '../../../lib/terminal/index.ts'
+import { inLocalTime, durationText, sizeText, unitDurationFlagMs } from '../../../lib/terminal/index.ts'
 import { RoostError } from '../../../overlay/index.ts'
 import type { LendingReport } from '../../lending/index.ts'
 import type { Flags } from '../action.ts'
@@ -60,7 +60,7 @@ export function describeOffer({ offer, resources, storeBytes, pause }: LendingRe
     disk?.enforcedBy ? `${sizeText(disk.lent)} of disk` : `any free disk (${sizeText(storeBytes)} for files)`,
     offer.when === undefined ? 'at all times' : `when ${offer.when}`,
   ]
-  return `${parts.filter(Boolean).join(', ')}${pause ? `; now ${pause.reason}` : ''}`
+  return `${parts.filter(Boolean).join(', ')}${pause ? `; now ${inLocalTime(pause.reason)}` : ''}`
 }
 
 function printState({ output }: Session, report: LendingReport): void {
@@ -70,7 +70,8 @@ function printState({ output }: Session, report: LendingReport): void {
   if (offer.when !== undefined)
     output.line(`when     ${offer.when}${report.exemptsOwner ? ' (for other members only)' : ''}`)
   if (readings.length > 0) output.line(`now      ${readings.join(', ')}`)
-  output.line(`state    ${pause?.reason ?? 'lending'}`)
+  const state = pause?.reason ?? (report.refusal === undefined ? 'lending' : 'not accepting jobs')
+  output.line(`state    ${inLocalTime(state)}`)
   if (suspendedCount === 0) return
   if (pause?.isFlexible) {
     output.line(`jobs     ${suspendedCount} suspended, to be moved only if that costs less than waiting`)

@@ -8,7 +8,7 @@ import type { Session } from '../session.ts'
 import { printableLine, readTextFile } from '../../../lib/terminal/index.ts'
 
 const FILE_BYTES_MAX = 4 * POLICY_CHARS_MAX
-const APPLIED = 'policy applied; other nodes receive it within seconds, or when they come back online'
+const SPREADS = 'other nodes follow within seconds, or when they come back online'
 const DECISIONS = { allow: 'allowed', deny: 'denied', depends: 'depends on the node' }
 const OUTCOMES = {
   forbids: 'forbids',
@@ -26,12 +26,12 @@ export async function showPolicy(session: Session, _args: readonly string[], fla
 
 export async function setPolicy(session: Session, [file]: readonly string[]): Promise<void> {
   printReport(session, await withPolicy(file, (text) => send<PolicyReport>(session, 'PUT', '/vo/policy', { text })))
-  session.output.progress(APPLIED)
+  session.output.progress(`policy applied; ${SPREADS}`)
 }
 
 export async function clearPolicy(session: Session): Promise<void> {
   printReport(session, await send<PolicyReport>(session, 'PUT', '/vo/policy', { text: '' }))
-  session.output.progress(APPLIED)
+  session.output.progress(`policy cleared; ${SPREADS}`)
 }
 
 /** `roost vo policy test`: prints the cases that fail, and exits with 1 if there are any. */

@@ -1,44 +1,72 @@
 import { durationText, printableLine, timeText } from '../../../lib/terminal/index.ts'
-import type { NodeReport, Status } from '../../api/index.ts'
+import type { NodeReport, SessionsReport, Status } from '../../api/index.ts'
 import { printAddresses } from '../addresses.ts'
 import { get } from '../request.ts'
 import type { Session } from '../session.ts'
 import { printMaintenance } from './maintenance.ts'
+import { stateText } from './nodes.ts'
 
 /** `roost nodes` lists them all. */
 const AWAY_SHOWN_MAX = 5
+/** How long the status may wait for details that it can do without. */
+const DETAILS_MS = 2_000
 
 /** Implements `roost status`. */
 export async function status(session: Session): Promise<void> {
   const { output } = session
   const report = await withAllCells(session, await get<Status>(session, '/status'))
   output.document(report)
+  if (output.json) return
   const { grid, nodes, away = [] } = report
+  const [account, own, listed] = await Promise.all([
+    tryGet<SessionsReport>(session, '/vo/sessions'),
+    report.isClient ? undefined : tryGet<NodeReport>(session, `/nodes/${report.id}`),
+    nodes.dead + nodes.left > 0 ? tryGet<{ nodes: NodeReport[] }>(session, '/nodes') : undefined,
+  ])
   const role = grid.isAuthority ? '; this node holds its authority' : ''
   output.line(`node     ${report.name} (${report.id})`)
   output.line(`grid     ${grid.name} (${grid.fingerprint.slice(0, 16)})${role}`)
   if (grid.isRevoked) output.line('member   no longer; see `roost doctor`')
-  else output.line(`member   until ${timeText(grid.certificateNotAfterMs)}`)
-  const counts = (['alive', 'suspect', 'dead', 'left'] as const).map(
-    (state) => `${nodes[state] - away.filter((node) => node.state === state).length} ${state}`,
-  )
-  output.line(`nodes    ${counts.join(', ')}${away.length > 0 ? `, ${away.length} away` : ''}`)
+  else if (account) output.line(`member   ${printableLine(account.member.name)}`)
+  output.line(`nodes    ${countsText(report, listed?.nodes ?? [])}`)
   for (const { name, lastSeenAtMs } of away.slice(0, AWAY_SHOWN_MAX))
     output.line(`away     ${printableLine(name)}, last seen ${timeText(lastSeenAtMs)}`)
   output.line(`reach    ${report.reach}${report.reach === 'cut-off' ? '; run `roost node net check` for advice' : ''}`)
+  const haveStopped = nodes.left > 0 && nodes.dead + nodes.suspect === 0
+  const cause = haveStopped ? 'they have shut down' : 'if they have moved, run `roost node net connect HOST[:PORT]`'
   if (report.unreachedPeers)
-    output.line(
-      `warning  cannot reach any other node (${report.unreachedPeers.join(', ')}); if they have moved, run \`roost node net connect HOST[:PORT]\``,
-    )
+    output.line(`warning  cannot reach any other node (${report.unreachedPeers.join(', ')}); ${cause}`)
   if (report.isClient) output.line(`gateway  ${report.gateway ?? 'none: this client is offline'}`)
   else printAddresses(output, report.addresses, 9)
-  if (!report.isClient) printMaintenance(session, report.maintenance, report.pause)
+  if (grid.isRevoked) output.line('work     none: this machine is no longer in the grid')
+  else if (!report.isClient) printMaintenance(session, report.maintenance, report.pause)
+  const running = own?.attributes['RunningJobs']
+  if (running !== undefined) output.line(`jobs     ${running} running here${running ? '; see `roost node jobs`' : ''}`)
   output.line(
     `daemon   ${report.version}, process ${report.pid}, up for ${durationText(Date.now() - report.startedAtMs)}`,
   )
   output.line(`data     ${report.dataDir}`)
   for (const plugin of report.plugins)
     output.line(`plugin   ${plugin.name} ${plugin.state}${plugin.error ? `: ${plugin.error}` : ''}`)
+}
+
+async function tryGet<Reply>(session: Session, path: string): Promise<Reply | undefined> {
+  try {
+    return (await (await session.fetch(path, { signal: AbortSignal.timeout(DETAILS_MS) })).json()) as Reply
+  } catch {
+    return undefined
+  }
+}
+
+/** Counts the nodes by the states that `roost nodes` shows. */
+function countsText({ nodes, away = [] }: Status, listed: readonly NodeReport[]): string {
+  const revoked = listed.filter(({ isRevoked, isAway }) => isRevoked && !isAway)
+  const counts = (['alive', 'suspect', 'dead', 'left'] as const).map((state) => {
+    const apartCount = [...away, ...revoked].filter((node) => node.state === state).length
+    return `${Math.max(0, nodes[state] - apartCount)} ${stateText({ state })}`
+  })
+  for (const [name, { length }] of Object.entries({ away, revoked })) if (length > 0) counts.push(`${length} ${name}`)
+  return counts.join(', ')
 }
 
 /** Counts the nodes of all cells. The daemon's status must not wait for the network, so it covers only one. */

@@ -41,7 +41,7 @@ export function addAccountCommands(vo: Command, lazily: Lazily, examples: Exampl
   withListing(vo.command('sessions'), run('sessions'), examples)
     .description('list the machines on which you are logged in')
     .addHelpText('after', examples('vo sessions', 'vo sessions --all --member bob'))
-    .option('--all', 'include sessions that have ended or expired')
+    .option('-a, --all', 'include sessions that have ended or expired')
     .option('--member <name>', "list another member's sessions")
     .command('grant')
     .description('give your admin rights to another of your sessions too')

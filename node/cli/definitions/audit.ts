@@ -32,7 +32,7 @@ function withFilters(command: Command, count: number): Command {
     .argument('[text...]', 'text to look for')
     .option('--action <action>', 'such as job.cancel, or a part of one such as job, fs or revoke')
     .option('--object <text>', 'part of a job id, path or name')
-    .option('--node <name>', 'the node that the action came from or was recorded at')
+    .option('--node <node>', 'the node that the action came from or was recorded at')
     .option('--result <result>', 'ok, failed, denied or an error code')
     .option('--since <time>', 'a time such as 2026-11-22T08:00, or how long ago, such as 2h')
     .option('--until <time>', 'the end of the period, written like --since')

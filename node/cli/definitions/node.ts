@@ -83,7 +83,7 @@ export function addNodeCommands(
     .option('--at <time>', 'start time, for example 2h (from now) or 2026-11-22T08:00 (default: now)')
     .option('--for <duration>', 'how long to drain, for example 90m or 7d (default: until `roost node undrain`)')
     .option('--checkpoint', 'migrate jobs that support checkpoints')
-    .option('--reason <words>', 'a reason, visible to all members')
+    .option('--reason <text>', 'a reason, visible to all members')
     .action(lazily(actions.drainNode))
   node
     .command('undrain')
@@ -96,7 +96,7 @@ export function addNodeCommands(
     .description('stop placing jobs on any machine, even one that is down (admins only)')
     .addHelpText('after', examples("node cordon lab-2 --reason 'faulty GPU'"))
     .argument('<node>', 'node name, id or id prefix')
-    .option('--reason <words>', 'a reason, visible to all members')
+    .option('--reason <text>', 'a reason, visible to all members')
     .action(lazily(actions.cordonNode))
   node
     .command('uncordon')

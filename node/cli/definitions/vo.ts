@@ -73,7 +73,7 @@ export function addMembershipCommands(
   withListing(vo.command('tickets'), run('tickets'), examples)
     .description('list open tickets, or cancel one')
     .addHelpText('after', examples('vo tickets --all'))
-    .option('--all', 'include used, expired and cancelled tickets')
+    .option('-a, --all', 'include used, expired and cancelled tickets')
     .command('cancel')
     .aliases(['rm', 'remove'])
     .description('cancel a ticket; machines that have used it stay in the grid')

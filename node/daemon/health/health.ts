@@ -213,9 +213,10 @@ function checkPeers({ discovery, network, reconnection }: NetCheckDependencies):
       name,
       state: others.length > 0 ? 'failed' : 'warning',
       detail: `cannot reach any other node of the grid: ${unreached.join(', ')}`,
-      hint: RECONNECT_HINT,
+      hint: reconnection.shutdownHint() ?? RECONNECT_HINT,
     }
-  if (reconnection.others().length > 0) return { name, state: 'warning', detail, hint: RECONNECT_HINT }
+  if (reconnection.others().length > 0)
+    return { name, state: 'warning', detail, hint: reconnection.shutdownHint() ?? RECONNECT_HINT }
   return {
     name,
     state: 'ok',

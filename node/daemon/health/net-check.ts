@@ -55,9 +55,11 @@ export function describeReach(reach: Reach, { network, client, reconnection }: N
   // A node that knows of peers but has no connection is cut off, even if it has never reached any.
   const isLost = reconnection.unreached().length > 0
   const state = isLost ? 'cut-off' : network.connected().length === 0 ? 'unknown' : reach.state
+  const hint = isLost ? reconnection.shutdownHint() : undefined
   return {
     state,
     ...describeState({ ...reach, state }, isLost, relays.map(nameOf)),
+    ...(hint !== undefined && { hint }),
     addresses: [...addresses],
     relays: relays.map((id) => ({ id, name: nameOf(id) })),
     relayedPeersCount,

@@ -78,6 +78,14 @@ export class Reconnection {
     return this.others().filter((id) => !away.has(id))
   }
 
+  /** Returns advice if every expected node has announced its shutdown, so that the network is not to blame. */
+  shutdownHint(): string | undefined {
+    const expected = this.expected()
+    if (expected.length === 0 || expected.some((id) => this.#parts.discovery.get(id)?.state !== 'left'))
+      return undefined
+    return `${this.#namesOf(expected).join(', ')} shut down; run \`roost up\` there, or after a move, \`roost node net connect HOST[:PORT]\` here`
+  }
+
   /** Connects to the node at an address as the user typed it. Throws `USAGE` or the errors of `Network.connectAt`. */
   async connect(text: string): Promise<NetConnection> {
     const { options, discovery } = this.#parts

@@ -3,7 +3,7 @@ import { RoostError } from '../../../overlay/index.ts'
 import type { LocalHistory } from '../history/index.ts'
 import { PublishedTables } from './published/index.ts'
 import { ScanServer } from './scan/index.ts'
-import { applicationsTable, linksTable, metricsTable, nodesTable } from './tables/index.ts'
+import { applicationsTable, linksTable, metricsTable, nodesTable, nodeStatesTable } from './tables/index.ts'
 
 export interface LocalTables {
   readonly builtIn: readonly Table[]
@@ -28,6 +28,7 @@ export function openLocalTables(host: Host, history: LocalHistory, path: string)
     ...supplied,
     applicationsTable(host),
     linksTable(host),
+    nodeStatesTable(host),
     published.catalog,
   ]
   const server = new ScanServer((name, from) => {

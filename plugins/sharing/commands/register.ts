@@ -136,5 +136,5 @@ function inSpace(...args: Parameters<typeof declare>): Command {
 function asStream(command: Command): Command {
   return command
     .option('--after <revision>', 'start after this revision; 0 replays all that is retained (default: start now)')
-    .option('-n, --count <count>', 'exit after this many messages or transactions')
+    .option('-n, --count <number>', 'exit after this many messages or transactions')
 }

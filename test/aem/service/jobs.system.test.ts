@@ -189,21 +189,21 @@ describe('reading a job from any node', () => {
 
   test('the job is listed once, and only if it matches the filters', async () => {
     const lists = terminalAt(nodes[2]!)
-    await list(lists.context, { all: true, user: 'me' })
+    await list(lists.context, { all: true, member: 'me' })
     expect((only(lists.documents) as JobList).jobs).toMatchObject([{ id, name: 'far', state: 'failed', exitCode: 4 }])
     const waiting = terminalAt(nodes[2]!)
     await list(waiting.context, {})
     expect(only(waiting.documents)).toMatchObject({ jobs: [], unreached: [] })
     expect(only(waiting.lines)).toContain('no queued or running jobs')
     const others = terminalAt(nodes[2]!)
-    await list(others.context, { all: true, user: OUTSIDER })
+    await list(others.context, { all: true, member: OUTSIDER })
     expect((only(others.documents) as JobList).jobs).toEqual([])
   })
 
   test('a listing names the unreachable nodes', async () => {
     await grid.remove(nodes[0]!)
     const terminal = terminalAt(nodes[1]!)
-    await list(terminal.context, { all: true, user: USER })
+    await list(terminal.context, { all: true, member: USER })
     expect(only(terminal.documents)).toMatchObject({ jobs: [], unreached: [{ node: peerIdOf(0) }] })
   })
 

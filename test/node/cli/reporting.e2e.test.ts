@@ -87,10 +87,61 @@ test('shows another member by name in text, and by id in JSON', async () => {
   expect((await m1.run('fs', 'stat', 'home:/owned')).stdout).toContain(`${owner} (admin)`)
 })
 
+const text = async (machine: Machine, line: string): Promise<string> => {
+  const { stdout, stderr } = await machine.run(...line.split(' '))
+  return stdout + stderr
+}
+
+test.each([
+  ['status', /^member +guest\n[^]*^work +accepting jobs\njobs +0 running here$/m],
+  ['node label rack=7 -old', /^rack = 7\nold is not set\n$/],
+  ['node drain --reason two\nlines', /--reason: expected one line.*\nsee `roost help node drain`/],
+  ['nodes --csv', /^id,name,state,for,cores,memory,.*\r\n\w+,m2,alive,\d+,\d+,\d+,/],
+  ['usage --member admin --format csv', /^user,name,jobsCount,.*\r\n12D3\w+,admin(,[\d.]+)+\r\n$/],
+  ['ps --all --user me', /^no jobs\n$/],
+])('`roost %s` prints %s', async (line, expected) => {
+  expect(await text(m2, line)).toMatch(expected)
+})
+
+test('names the action of a refused request', async () => {
+  expect(await text(m2, 'fleet status --all')).toContain('DENIED')
+  await expect.poll(() => text(m2, 'vo audit --action fleet.targets')).toMatch(/guest +fleet\.targets /)
+})
+
+test('warns of a small grid only once', async () => {
+  expect(await text(m1, 'run -d -- true')).toContain('the job log is stored')
+  expect(await text(m1, 'run -d -- true')).not.toContain('the job log is stored')
+})
+
+test("an invalid configuration does not block commands, unless it leaves the daemon's directory in doubt", async () => {
+  m2.configure('labels:\n\track: 7')
+  expect(await text(m2, 'node pause')).toMatch(/paused by its owner[^]*warning: .*config.yaml:\d+:1/)
+  m2.configure('labels:\n  rack:')
+  expect(await text(m2, 'node resume')).toMatch(/lending[^]*labels.rack: expected text/)
+  m2.configure('name: a\n\tdata: /elsewhere')
+  expect(await text(m2, 'node pause')).toContain('CONFIG_MALFORMED')
+  m2.configure('plugins: { aem: { copies: 1 } }')
+})
+
 test("fs ls fails when a volume's only catalog replica is down", async () => {
   await m1.kill(firstDaemon)
   await until('m2 notices the failure', async () => (await m2.ask('/status')).nodes.alive === 1)
   const { status, stderr } = await m2.run('fs', 'ls')
   expect(stderr).toContain('m1 is down (GROUP_UNREACHABLE')
   expect(status).not.toBe(0)
+})
+
+test('tells a machine that has shut down from a network fault, and from a revoked one', async () => {
+  await m1.up()
+  await until('both machines are up', async () => (await m1.ask('/status')).nodes.alive === 2)
+  await m2.json('down')
+  await until('m1 notices', async () => (await m1.ask('/status')).nodes.left === 1)
+  expect(await text(m1, 'nodes')).toMatch(/m2 +stopped/)
+  expect((await m1.run('sql', 'SELECT name, state FROM node_states')).stdout).toMatch(/m2 +stopped/)
+  const advice = await text(m1, 'doctor')
+  expect(advice).toContain('m2 shut down')
+  expect(advice).not.toContain('firewall')
+  await m1.json('vo', 'revoke', 'm2', '--force')
+  expect(await text(m1, 'nodes')).toMatch(/m2 +revoked/)
+  expect(await text(m1, 'status')).toContain('0 stopped, 1 revoked')
 })

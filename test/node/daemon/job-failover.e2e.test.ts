@@ -97,12 +97,12 @@ test('a job and its files are replicated once the grid grows to three nodes, and
   const file = join(first.machine.home, 'job.yaml')
   writeFileSync(join(first.machine.home, 'words'), 'one two three')
   writeFileSync(file, 'run: test $(wc -w < words) = 3\nwhere: worker == "n4"\nstage: { in: [words] }\n')
-  const submitted = await first.machine.run('submit', file)
-  expect(submitted).toMatchObject({
-    status: 0,
-    stderr: expect.stringMatching(/^the job log is stored (on 2 machines|only on this machine)[^\n]+\n$/),
-  })
-  const id = submitted.stdout.trim()
+  const submitted = await first.machine.run('--json', 'submit', file)
+  expect(submitted.status).toBe(0)
+  expect(JSON.parse(submitted.stderr).warnings).toEqual([
+    expect.stringMatching(/^the job log is stored (on 2 machines|only on this machine)/),
+  ])
+  const { id } = JSON.parse(submitted.stdout)
   await until('both have it', async () => (await first.machine.ask(`/aem/jobs/${id}`)).copies === 2)
   third.daemon = await third.machine.up()
   await second.machine.untilReplicated(id)

@@ -116,7 +116,7 @@ describe('a drained node', () => {
     await second.up()
     expect((await second.run('status')).stdout).toContain('work     draining: new disks\n')
     expect((await first.ask(`/aem/jobs/${id}`)).state).toBe('queued')
-    expect(await second.run('node', 'undrain')).toMatchObject({ status: 0, stdout: 'work     production\n' })
+    expect(await second.run('node', 'undrain')).toMatchObject({ status: 0, stdout: 'work     accepting jobs\n' })
     expect(await first.run('wait', id)).toMatchObject({ status: 0 })
   })
 })

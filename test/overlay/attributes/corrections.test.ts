@@ -64,3 +64,11 @@ test('puts the correction into the hint of a syntax error', () => {
   expect(() => new ExpressionCache().parse('Hour = 3')).toThrow(error)
   expect(() => parseCondition('Hour = 3')).toThrow(error)
 })
+
+test.each([
+  ['lab-desk', 'Name == "lab-desk"'],
+  ['lab-dsk', 'Name == "lab-desk"'],
+  ['lab-desk, gpu4', 'Name == "lab-desk" || Name == "gpu4"'],
+])('reads %s as the names of machines', (text, expected) => {
+  expect(suggestExpression(text, [{ Name: 'lab-desk', Disk: 1 }, { Name: 'gpu4' }])).toBe(expected)
+})

@@ -49,7 +49,7 @@ export function registerRetention(fs: Command, context: CommandContext): void {
   fs.command('unpin')
     .description('remove your pins from files')
     .argument('<paths...>', PATH)
-    .option('--all', "remove all members' pins (file owner only)")
+    .option('-a, --all', "remove all members' pins (file owner only)")
     .action(async (paths: string[], options: { all?: true }) =>
       (await import('../retention.ts')).unpin(context, paths, options),
     )
@@ -71,7 +71,7 @@ export function registerRetention(fs: Command, context: CommandContext): void {
   fs.command('unreserve')
     .description('release the unused part of your reservation')
     .argument('<volume>', 'volume name')
-    .option('--all', "release all members' reservations (volume owner only)")
+    .option('-a, --all', "release all members' reservations (volume owner only)")
     .action(async (volume: string, options: { all?: true }) =>
       (await import('../retention.ts')).unreserve(context, volumeName(volume), options),
     )

@@ -47,7 +47,7 @@ export function registerVolumes(fs: Command, context: CommandContext): void {
   fs.command('rm-volume')
     .description('delete a volume and all its files')
     .argument('<volume>', 'volume name')
-    .option('--yes', 'do not ask for confirmation')
+    .option('-y, --yes', 'do not ask for confirmation')
     .action(async (name: string, options: { yes?: true }) =>
       (await import('../volumes.ts')).removeVolume(context, volumeName(name), options),
     )
@@ -101,7 +101,7 @@ function withTuning(command: Command): Command {
       '--consistency <kind>',
       'close-to-open (default), strict (writes are visible immediately) or sealed (files are immutable)',
     )
-    .option('--where <expr>', 'store the data only on matching machines, as in `roost find`; "" for all')
+    .option('-w, --where <expression>', 'store the data only on matching machines, as in `roost find`; "" for all')
     .option('--trash <duration>', 'how long `undelete` can bring files back, or off (default for a new volume: 1d)')
     .option('--stripe <count>', 'number of stores to stripe each copy of a file across; 0 for all', wholeNumber)
     .option('--spare <count>', 'extra copies allowed on nodes where queued jobs need the file', wholeNumber)

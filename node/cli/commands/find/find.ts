@@ -207,7 +207,8 @@ function showSummary(
   const most = all.reduce((high, { count }) => Math.max(high, count), 1)
   const header = attribute.toUpperCase()
   const rows = all.map(({ label, count }) => ({
-    [header]: label,
+    // The daemon writes sizes as queries do, without a space.
+    [header]: statistics ? label.replaceAll(/(?<=\d)(?=([KMGTP]i)?B\b)/g, ' ') : label,
     machines: count,
     share: `${Math.round((100 * count) / machineCount)}%`,
     '': '#'.repeat(Math.ceil((BAR_CHARS * count) / most)),

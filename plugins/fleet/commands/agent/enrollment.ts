@@ -1,9 +1,11 @@
 import type { CommandContext } from '../../../../overlay/contract/index.ts'
 import { RoostError } from '../../../../overlay/index.ts'
-import { ask, oneLine } from '../../../../lib/terminal/index.ts'
+import { timeText, ask, oneLine } from '../../../../lib/terminal/index.ts'
 import { KINDS, type Kind } from '../../agent/index.ts'
 import type { EnrollmentPreview, FleetStatus } from '../../service/agent/index.ts'
 import { request } from '../requests.ts'
+import { readMachines } from '../sources.ts'
+import { selectTargets } from './fan-out.ts'
 
 const MEANINGS: Readonly<Record<Kind, string>> = {
   packages: 'install and remove software',
@@ -43,19 +45,38 @@ export async function leave(context: CommandContext): Promise<void> {
   context.output.line('this machine is no longer managed; its packages, files and services stay as they are')
 }
 
-export async function showStatus(context: CommandContext): Promise<void> {
+export async function showStatus(
+  context: CommandContext,
+  { where, all }: { where?: string; all?: boolean },
+): Promise<void> {
+  if (all || where !== undefined) return listMachines(context, where)
   const { output } = context
   const status = await request<FleetStatus>(context, 'GET', '/enrollment')
   output.document(status)
+  output.progress('showing this machine; admins can add --all')
   if (!status.enrollment) return output.line('not enrolled; `roost fleet enroll` lets admins manage this machine')
   const { atMs, limit } = status.enrollment
   const row = (label: string, text: string): void => output.line(label.padEnd(10) + oneLine(text))
-  row('enrolled', `since ${new Date(atMs).toLocaleDateString('sv')}, as the Unix user ${status.user}`)
+  row('enrolled', `since ${timeText(atMs)}, as the Unix user ${status.user}`)
   if (limit?.kinds.length !== 0) row('allows', limit?.kinds.join(', ') ?? 'everything')
   for (const [name, command] of Object.entries(limit?.actions ?? {})) row('allows', `${name}: ${command}`)
   row('profile', status.version === undefined ? 'none yet' : `version ${status.version}`)
   for (const reason of status.drains) row('drained', reason)
   for (const { handle, name, state, reason } of status.actions) row('action', `${handle} (${name}): ${reason ?? state}`)
+}
+
+async function listMachines(context: CommandContext, where: string | undefined): Promise<void> {
+  const machines = await readMachines(context, await selectTargets(context, where))
+  context.output.document({
+    nodes: machines.map(({ id, name, state, version, error }) => ({ id, name, state, version, error })),
+  })
+  const rows = machines.map(({ name, state, version, error, attributes }) => ({
+    node: name,
+    state,
+    profile: version > 0 ? `version ${version}` : '',
+    note: error ?? String(attributes?.['Maintenance'] ?? ''),
+  }))
+  context.output.table(rows, ['node', 'state', 'profile', 'note'])
 }
 
 function termsOf({ user, admins, limit }: EnrollmentPreview): string[] {

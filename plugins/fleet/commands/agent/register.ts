@@ -18,9 +18,9 @@ export function registerEnrollment(fleet: Command, context: CommandContext): voi
     .option('-y, --yes', 'do not ask for confirmation')
     .action(enroll.bind(undefined, context))
   declare(fleet, 'leave', 'stop being managed; the machine stays in the grid', '').action(() => leave(context))
-  declare(fleet, 'status', 'show what admins may do, and are doing, on this machine', '').action(() =>
-    showStatus(context),
-  )
+  withScope(
+    declare(fleet, 'status', 'show what admins may do, and are doing, here; or list the fleet', '', '--all'),
+  ).action(showStatus.bind(undefined, context))
 }
 
 export function registerActions(fleet: Command, context: CommandContext): void {
@@ -40,7 +40,7 @@ export function registerActions(fleet: Command, context: CommandContext): void {
     .argument('<handle>', 'the action to cancel')
     .action(cancelAction.bind(undefined, context))
   declare(fleet, 'undrain', 'return machines to service after a rollout failed on them', `--where 'Name == "gpu4"'`)
-    .requiredOption('--where <expression>', 'select machines')
+    .requiredOption('-w, --where <expression>', 'select machines')
     .action(undrain.bind(undefined, context))
 }
 
@@ -55,15 +55,15 @@ function requireSeparator({ args, parent }: Command): void {
 
 function withRunOptions(command: Command, timeout: string): Command {
   return command
-    .option('--where <expression>', 'select machines (default: all enrolled machines)')
+    .option('-w, --where <expression>', 'select machines (default: all enrolled machines)')
     .option('--fanout <count>', `how many machines run it at once (default: ${FANOUT_DEFAULT})`)
     .option('--timeout <duration>', `the time limit on each machine (default: ${timeout})`)
     .option('--urgent', "go to the front of each machine's queue")
-    .option('--detach', 'queue it on all machines at once, print its handle and exit')
+    .option('-d, --detach', 'queue it on all machines at once, print its handle and exit')
 }
 
 export function withScope(command: Command): Command {
   return command
-    .option('--where <expression>', 'select machines; for admins (default: this machine)')
+    .option('-w, --where <expression>', 'select machines; for admins (default: this machine)')
     .option('-a, --all', 'select all enrolled machines; for admins')
 }

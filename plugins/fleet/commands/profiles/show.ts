@@ -18,7 +18,7 @@ import {
 import { readDirectory } from '../../profile/read/index.ts'
 import type { CachedReply } from '../../service/profiles/index.ts'
 import { request } from '../requests.ts'
-import { listTargets, readMachines, readVersion } from './sources.ts'
+import { listTargets, readMachines, readVersion } from '../sources.ts'
 
 const VALUE_CHARS_MAX = 80
 const ID_PART_CHARS_MIN = 6

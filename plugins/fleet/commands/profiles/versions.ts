@@ -1,5 +1,6 @@
 import type { CommandContext } from '../../../../overlay/contract/index.ts'
-import { RoostError, utcMinuteText } from '../../../../overlay/index.ts'
+import { timeText } from '../../../../lib/terminal/index.ts'
+import { RoostError } from '../../../../overlay/index.ts'
 import {
   APPLY_ACTION,
   encodeContent,
@@ -17,11 +18,13 @@ import {
 import { readDirectory } from '../../profile/read/index.ts'
 import type { VersionReport } from '../../service/profiles/index.ts'
 import { signedText } from '../../signing/index.ts'
+import { lineDiff } from '../line-diff.ts'
 import { request } from '../requests.ts'
+import { printDrift } from '../resources/index.ts'
 import { describeCommit } from './git.ts'
-import { listTargets, readMachines, readVersion } from './sources.ts'
+import { listTargets, readMachines, readVersion } from '../sources.ts'
 
-const OUTCOMES = { enrolled: 'no change', 'not-enrolled': 'not enrolled', unreachable: 'did not answer' }
+const OUTCOMES = { enrolled: 'same profile', 'not-enrolled': 'not enrolled', unreachable: 'did not answer' }
 
 interface StoreOptions {
   readonly message?: string
@@ -30,7 +33,13 @@ interface StoreOptions {
 export async function plan(context: CommandContext, dir: string, options: { offline?: boolean }): Promise<void> {
   const profiles = await readProfiles(context, dir)
   const summary = { hash: hashContent(encodeContent(profiles)), profilesCount: profiles.length }
-  if (!options.offline) return context.output.document({ ...summary, nodes: await printPlan(context, profiles) })
+  if (!options.offline) {
+    const nodes = await printPlan(context, profiles)
+    context.output.document({ ...summary, nodes })
+    const deployed = nodes.filter(({ state, version }) => state === 'enrolled' && version > 0)
+    if (!context.output.json) await printDrift(context, deployed)
+    return
+  }
   context.output.document(summary)
   context.output.line('the files are valid; without --offline, their merge is checked for each machine too')
 }
@@ -57,7 +66,7 @@ export async function history(context: CommandContext): Promise<void> {
   if (versions.length === 0) return output.progress('no profiles are stored; run `roost fleet apply DIR`')
   const rows = versions.map(({ version, atMs, by, hash, message, problem }) => ({
     version,
-    stored: utcMinuteText(atMs),
+    stored: timeText(atMs),
     by,
     hash: hash.slice(0, 8),
     message: `${message.replaceAll('\n', ' ')}${problem ? ` (no longer accepted: ${problem})` : ''}`,
@@ -85,6 +94,8 @@ async function printPlan(context: CommandContext, profiles: readonly Profile[]):
   for (const { name, error } of machines)
     if (error) output.progress(`the changes on ${name} are unknown: ${error}`, 'warning')
   for (const line of planLines(nodes)) output.line(line)
+  if (nodes.some(({ changes }) => changes.some(({ path, before }) => path[0] === 'files' && before === undefined)))
+    output.line('a new entry in files replaces any file at its path; the original returns when the entry is removed')
   return nodes
 }
 
@@ -106,7 +117,7 @@ async function store(
   const body = { signed, content: content.toString('base64') }
   const stored = await request<VersionReport>(context, 'POST', '/versions', body)
   output.document({ ...stored, isNew: true, nodes })
-  output.line(`stored version ${stored.version}; deploy it with \`roost fleet rollout\``)
+  output.line(`stored version ${stored.version}; no machine changes until you run \`roost fleet rollout\``)
 }
 
 /** Describes a plan, grouping the machines that would change in the same way. */
@@ -129,18 +140,4 @@ function changeLines({ path, before, after }: Change): string[] {
   if (values.every((value) => typeof value === 'string') && values.some((text) => text.trimEnd().includes('\n')))
     return [head, ...lineDiff(String(before ?? ''), String(after ?? ''))]
   return [`${head} ${values.map((value) => JSON.stringify(value)).join(' -> ')}`]
-}
-
-/** Shows the lines from the first difference to the last. */
-function lineDiff(before: string, after: string): string[] {
-  const [old, next] = [linesOf(before), linesOf(after)]
-  for (let end = 0; end < 2; end++) {
-    while (old.length > 0 && old.at(-1) === next.at(-1)) for (const lines of [old, next]) lines.pop()
-    for (const lines of [old, next]) lines.reverse()
-  }
-  return [...old.map((line) => `      - ${line.trimEnd()}`), ...next.map((line) => `      + ${line.trimEnd()}`)]
-}
-
-function linesOf(text: string): string[] {
-  return text.split(/(?<=\n)/).filter(Boolean)
 }

@@ -1,1 +1,2 @@
 export { registerResources } from './register.ts'
+export { printDrift } from './verify.ts'

@@ -12,7 +12,7 @@ export function registerResources(fleet: Command, context: CommandContext): void
     '',
     "--where 'Gpus > 0'",
   )
-    .option('--where <expression>', 'select machines (default: all enrolled machines)')
+    .option('-w, --where <expression>', 'select machines (default: all enrolled machines)')
     .addOption(fleet.createOption('--local', 'check only this machine; for its owner').conflicts('where'))
     .action(verify.bind(undefined, context))
   const example = '--format cloud-init --package https://files.example.org/roost.deb --sha256 "$SUM" --label Role=gpu'

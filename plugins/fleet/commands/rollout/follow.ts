@@ -66,8 +66,10 @@ async function next(context: CommandContext, { id, nodesCount }: RolloutDetails)
       const { code, message } = asRoostError(thrown)
       const isOutage = /UNREACHABLE|TIMEOUT|CONNECTION_LOST|BUSY|CANCELLED/.test(code)
       if (signal.aborted || !isOutage || performance.now() > untilMs) {
-        output.progress(`rollout ${id} continues; see \`roost fleet rollout status\`, or \`pause\` it`, 'warning')
-        throw signal.aborted ? new RoostError('CANCELLED', 'stopped following the rollout') : thrown
+        const hint = `rollout ${id} continues; see \`roost fleet rollout status\`, or \`pause\` it`
+        if (signal.aborted) throw new RoostError('CANCELLED', 'stopped following the rollout', { hint })
+        output.progress(hint, 'warning')
+        throw thrown
       }
       if (isFirst) output.progress(`${message}; trying again`)
     }

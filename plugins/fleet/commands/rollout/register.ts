@@ -13,7 +13,7 @@ const DETACH = ['-d, --detach', 'do not wait for the end'] as const
 export function registerRollouts(fleet: Command, context: CommandContext): void {
   const examples = [`--where 'Gpus > 0' --batch 10% --min-available 8`, '--action reboot --check gpu-ok', 'status']
   const rollout = declare(fleet, 'rollout', 'deploy the latest profiles, a few machines at a time', ...examples)
-    .option('--where <expression>', 'select machines (default: all enrolled machines)')
+    .option('-w, --where <expression>', 'select machines (default: all enrolled machines)')
     .option('--batch <count>', 'how many machines to take at once, as a number or a percentage (default: 1)')
     .option('--min-available <count>', 'how many of the selected machines must stay in service (default: 0)')
     .option('--action <name>', 'run a named action, or reboot, instead of deploying profiles')
@@ -24,6 +24,10 @@ export function registerRollouts(fleet: Command, context: CommandContext): void 
     .option(...DETACH)
     .hook('preSubcommand', passOptions)
     .action(startRollout.bind(undefined, context))
+  // A parent takes its flags first, but after `status`, -w means --watch.
+  const parseOptions = rollout.parseOptions.bind(rollout)
+  rollout.parseOptions = (args) =>
+    parseOptions(fleet.args[1] === 'status' ? args.map((arg) => (arg === '-w' ? '--watch' : arg)) : args)
   declare(rollout, 'status', 'show the progress of a rollout, and what it is waiting for', '', '3 --watch')
     .argument(...ID)
     .option('-w, --watch', 'follow it to the end')

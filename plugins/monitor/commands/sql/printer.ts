@@ -1,6 +1,13 @@
 import type { Output } from '../../../../overlay/contract/index.ts'
 import { RoostError } from '../../../../overlay/index.ts'
-import { csvRecord, printableJson, printableLine, widthOf, writeExport } from '../../../../lib/terminal/index.ts'
+import {
+  chooseFormat,
+  csvRecord,
+  printableJson,
+  printableLine,
+  widthOf,
+  writeExport,
+} from '../../../../lib/terminal/index.ts'
 import type { SqlResult } from '../../sql/index.ts'
 
 export interface PrintOptions {
@@ -23,12 +30,7 @@ export class Printer {
   #widths: number[] = []
 
   constructor(output: Output, { format, csv, allowPartial }: PrintOptions) {
-    const chosen = [...new Set([format ?? [], csv ? 'csv' : [], output.json ? 'json' : []].flat())]
-    this.format = chosen[0] ?? 'table'
-    if (chosen.length > 1 || !['table', 'csv', 'json'].includes(this.format))
-      throw new RoostError('USAGE', `cannot print as ${chosen.join(' and ')}`, {
-        hint: 'choose one of table, csv and json',
-      })
+    this.format = chooseFormat(output, { format, csv })
     this.#output = output
     this.#allowsPartial = allowPartial ?? false
   }

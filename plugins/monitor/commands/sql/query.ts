@@ -10,7 +10,7 @@ const PROGRESS_MS = 250
 
 export interface QueryOptions extends PrintOptions {
   readonly follow?: true
-  readonly interval?: string
+  readonly every?: string
   readonly explain?: true
   readonly timeout?: string
 }
@@ -19,9 +19,8 @@ export async function runSql(context: CommandContext, words: readonly string[], 
   const printer = new Printer(context.output, options)
   const timeoutMs =
     options.timeout === undefined ? undefined : durationFlagMs('--timeout', options.timeout, '100ms', '10m')
-  const everyMs =
-    options.interval === undefined ? undefined : durationFlagMs('--interval', options.interval, '100ms', '1d')
-  if (everyMs !== undefined && !options.follow) throw usage('--interval needs --follow')
+  const everyMs = options.every === undefined ? undefined : durationFlagMs('--every', options.every, '100ms', '1d')
+  if (everyMs !== undefined && !options.follow) throw usage('--every needs --follow')
   if (options.explain && (options.follow || printer.format === 'csv'))
     throw usage('--explain cannot be combined with --follow or CSV')
   if (words.length > 1) throw usage('the query must be one argument, in quotes')

@@ -1,5 +1,6 @@
 import type { Command } from 'commander'
 import type { CommandContext } from '../../../../overlay/contract/index.ts'
+import { withFlagAlias } from '../../../../lib/terminal/index.ts'
 import { examplesFor } from '../examples.ts'
 import type { PublishOptions } from './publish.ts'
 import type { QueryOptions } from './query.ts'
@@ -8,14 +9,13 @@ const examples = examplesFor('sql')
 
 /** Declares `roost sql` and its subcommands. */
 export function registerSql(program: Command, context: CommandContext): void {
-  const sql = program
-    .command('sql')
+  const sql = withFlagAlias(program.command('sql'), '--interval <duration>', 'every')
     .description('query nodes, metrics, jobs and more with SQL')
     .argument('[query...]', 'a SQLite SELECT statement in quotes, or - to read it from stdin')
     .option('--format <format>', 'table, csv or json (default: table)')
     .option('--csv', 'same as --format csv')
     .option('-f, --follow', 'keep printing new rows')
-    .option('--interval <duration>', 'how often --follow checks for new rows (default: 2s)')
+    .option('--every <duration>', 'how often --follow checks for new rows (default: 2s)')
     .option('--explain', 'show what would run at the nodes, without running it')
     .option('--timeout <duration>', 'time limit, at most 10m (default: 30s)')
     .option('--allow-partial', 'exit with 0 even if some nodes do not answer')
@@ -51,7 +51,7 @@ export function registerSql(program: Command, context: CommandContext): void {
     .command('unpublish')
     .description('remove the rows that you and your jobs published at this node')
     .argument('<table>', 'table name')
-    .option('--all', "remove every member's rows; for the machine's owner")
+    .option('-a, --all', "remove every member's rows; for the machine's owner")
     .addHelpText('after', examples('unpublish runs'))
     .action(async (table: string, options: { all?: true }) =>
       (await import('./publish.ts')).unpublishRows(context, table, options),

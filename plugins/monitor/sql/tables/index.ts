@@ -1,4 +1,4 @@
 export { applicationsTable } from './applications.ts'
 export { linksTable } from './links.ts'
 export { metricsTable } from './metrics.ts'
-export { nodesTable } from './nodes.ts'
+export { nodesTable, nodeStatesTable } from './nodes.ts'

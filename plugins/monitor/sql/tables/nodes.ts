@@ -1,5 +1,6 @@
 import type { Host, Table } from '../../../../overlay/contract/index.ts'
-import { attributeOf, RoostError, tableColumns } from '../../../../overlay/index.ts'
+import { attributeOf, isAway, RoostError, tableColumns } from '../../../../overlay/index.ts'
+import { gridNodes } from '../../shared/index.ts'
 
 const MEASURE_MS = 5_000
 
@@ -46,6 +47,23 @@ export function nodesTable(host: Host): Table {
       const values = COLUMNS.map((column) => [column.name, attributeOf(attributes, column.name.replaceAll('_', ''))])
       const owner = trust.members?.get(trust.members.sponsorOf(id) ?? '')?.name
       yield { ...Object.fromEntries(values), id, name, owner, attributes }
+    },
+  }
+}
+
+export function nodeStatesTable(host: Host): Table {
+  return {
+    name: 'node_states',
+    description: "The grid's nodes, including those that are down",
+    isGridWide: true,
+    columns: tableColumns({
+      name: ['TEXT', 'Node name'],
+      id: ['TEXT', 'Node id'],
+      state: ['TEXT', '`alive`, `suspect`, `dead`, `stopped` or `away`'],
+    }),
+    async *rows() {
+      for (const node of await gridNodes(host))
+        yield { name: node.name, id: node.id, state: isAway(node) ? 'away' : node.state.replace('left', 'stopped') }
     },
   }
 }

@@ -53,7 +53,7 @@ describe('job usage', () => {
     expect(terminal.documents.at(-1)).toMatchObject({ units: [{ usage: { writtenBytes: expect.any(Number) } }] })
     await usage(terminal.context, { by: 'job', job: '@last', since: '1h' })
     expect(terminal.rows.at(-1)).toMatchObject({ name: 'head', units: 1, failed: 1, written: '2.9 MiB' })
-    await usage(terminal.context, { user: 'me', records: 'csv' })
+    await usage(terminal.context, { member: 'me', records: 'csv' })
     expect(terminal.stdout().split('\r\n')).toEqual([
       expect.stringMatching(/^job,/),
       expect.stringMatching(/,4,exited,/),

@@ -108,7 +108,7 @@ test('groups machines with the same changes, and shows the changed lines of a te
       - y
       + Y
 
-no change: c
+same profile: c
 2 of 3 machines would change`)
 })
 

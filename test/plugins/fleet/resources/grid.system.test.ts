@@ -18,6 +18,8 @@ describe.skipIf(whyUnavailable(['bwrap']))('a machine without an owner', () => {
   useFleet([admin], [])
   afterAll(() => worker.end())
 
+  let profiles: string
+
   test('joins with the ticket of a bootstrap script', async () => {
     expect((await admin.run('fleet', 'bootstrap', '--package', '/roost.deb')).stderr).toContain('--sha256')
     const from = `/it's $HOME/roost.deb`
@@ -47,7 +49,11 @@ describe.skipIf(whyUnavailable(['bwrap']))('a machine without an owner', () => {
       labels: { Site: lyon, Rack: 4 }
       sensors: { Answer: { run: echo 42 } }
       settings: { plugins: { aem: { cores: 7, keep: 9d } } }`
-    await admin.json('fleet', 'apply', admin.directoryOf({ 'grid.yaml': profile }))
+    profiles = admin.directoryOf({ 'grid.yaml': profile })
+    expect(await admin.run('fleet', 'apply', profiles)).toMatchObject({
+      status: 0,
+      stdout: expect.stringContaining('replaces any file'),
+    })
     expect((await admin.json('fleet', 'rollout')).nodes).toMatchObject([
       { state: 'done', detail: 'left to its owner: labels.Site, settings.plugins.aem.keep' },
     ])
@@ -72,7 +78,11 @@ describe.skipIf(whyUnavailable(['bwrap']))('a machine without an owner', () => {
     writeFileSync(motd, 'edited')
     const drifted = { status: 1, stdout: expect.stringContaining('drifted from version 1\n  files ~/motd') }
     expect(await admin.run('fleet', 'verify')).toMatchObject(drifted)
-    expect(await worker.run('fleet', 'verify', '--local')).toMatchObject(drifted)
+    const local = await worker.run('fleet', 'verify', '--local')
+    expect(local).toMatchObject(drifted)
+    expect(local.stdout).toMatch(/- welcome\n +\+ edited\n/)
+    expect((await admin.run('fleet', 'plan', profiles)).stdout).toEqual(drifted.stdout)
+    expect((await admin.run('fleet', 'status', '--all')).stdout).toMatch(/^worker +enrolled +version 1 /m)
     expect(readFileSync(motd, 'utf8')).toBe('edited')
     await admin.json('fleet', 'rollout')
     expect(readFileSync(motd, 'utf8')).toBe('welcome')

@@ -1,7 +1,7 @@
-import type { CommandContext } from '../../../../overlay/contract/index.ts'
-import type { Machine, Profile } from '../../profile/index.ts'
-import type { Target } from '../../service/agent/index.ts'
-import { request, signedRequest } from '../requests.ts'
+import type { CommandContext } from '../../../overlay/contract/index.ts'
+import type { Machine, Profile } from '../profile/index.ts'
+import type { Target } from '../service/agent/index.ts'
+import { request, signedRequest } from './requests.ts'
 
 /** The most that one request may name. */
 const BATCH_COUNT = 32
