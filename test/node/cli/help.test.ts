@@ -67,7 +67,7 @@ test('`help --all` shows every command once, with its subcommands', async () => 
   expect(text).toMatch(/^ {2}serve .*\n +api, tes, prometheus$/m)
 })
 
-test.each(Object.entries(NOUNS))('the commands under `%s` also work without it', async (noun, names) => {
+test.each(Object.entries(NOUNS))('the commands under `%s` also work without it', SLOW, async (noun, names) => {
   const listing = await help(noun)
   for (const name of names) {
     const text = await help(noun, name)
@@ -94,6 +94,10 @@ test.each([
   ['suspnd', 'did you mean `roost job suspend`?'],
   ['node forgiv', 'did you mean forgive?'],
   ['hold', 'see `roost help job hold`'],
+  ['fleet rollout status -w --nope', "unknown option '--nope'"],
+  ['sql --interval 1s x', '--every needs --follow'],
+  ['nodes --csv --format glue2', 'cannot print as glue2 and csv'],
+  ['ps --every 1ms', '--every must be a duration'],
   ['xyzzy', 'see `roost help --all`'],
   ['tes', 'Usage: roost serve tes'],
   ['serve tes --port x', '--port'],

@@ -78,7 +78,7 @@ describe.skipIf(whyUnavailable(['bwrap']))('a machine without an owner', () => {
     writeFileSync(motd, 'edited')
     const drifted = { status: 1, stdout: expect.stringContaining('drifted from version 1\n  files ~/motd') }
     expect(await admin.run('fleet', 'verify')).toMatchObject(drifted)
-    const local = await worker.run('fleet', 'verify', '--local')
+    const local = await worker.runWith({}, 'fleet', 'verify', '--local')
     expect(local).toMatchObject(drifted)
     expect(local.stdout).toMatch(/- welcome\n +\+ edited\n/)
     expect((await admin.run('fleet', 'plan', profiles)).stdout).toEqual(drifted.stdout)
