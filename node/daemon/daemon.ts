@@ -154,7 +154,8 @@ async function start(
     vo.roster.view.standingOf('node', id) === 'active' && !vo.roster.view.nodes.get(id)?.isClient
   const remembered = new KnownNodes({ path: data.file('known-nodes.json'), runtime, log, isInGrid })
   cleanups.push(() => remembered.save())
-  const self = new SelfDescription(stateStore, options, {
+  const described = { ...options, version: dependencies.version }
+  const self = new SelfDescription(stateStore, described, {
     attributes: () => ({
       ...maintenance.attributes(),
       ...lending.attributes(),

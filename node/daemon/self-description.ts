@@ -4,6 +4,10 @@ import type { NodeStateStore, LabelChanges } from './state-store.ts'
 import type { MaintenancePlan } from './maintenance.ts'
 import type { DaemonOptions } from './options.ts'
 
+type Options = Pick<DaemonOptions, 'name' | 'dataDir' | 'software' | 'labels' | 'managed'> & {
+  readonly version: string
+}
+
 /**
  * This node's static attributes. In increasing precedence: measurements, the fleet profile's labels, configured labels,
  * labels set at run time, and the maintenance state.
@@ -20,17 +24,13 @@ export class SelfDescription {
   )
   #onChange: (() => void) | undefined
   readonly #stateStore: NodeStateStore
-  #options: Pick<DaemonOptions, 'name' | 'dataDir' | 'software' | 'labels' | 'managed'>
+  #options: Options
   readonly #maintenance: Pick<MaintenancePlan, 'attributes'>
   #static: Attributes = {}
   #changes: LabelChanges = { set: {}, removed: [] }
   readonly #mutex = new Mutex()
 
-  constructor(
-    stateStore: NodeStateStore,
-    options: Pick<DaemonOptions, 'name' | 'dataDir' | 'software' | 'labels' | 'managed'>,
-    maintenance: Pick<MaintenancePlan, 'attributes'>,
-  ) {
+  constructor(stateStore: NodeStateStore, options: Options, maintenance: Pick<MaintenancePlan, 'attributes'>) {
     this.#stateStore = stateStore
     this.#options = options
     this.#maintenance = maintenance
@@ -88,7 +88,12 @@ export class SelfDescription {
   }
 
   get #measured(): Attributes {
-    return { ...this.#static, ...this.gpus.attributes(), ...this.bandwidth.attributes() }
+    return {
+      ...this.#static,
+      RoostVersion: this.#options.version,
+      ...this.gpus.attributes(),
+      ...this.bandwidth.attributes(),
+    }
   }
 
   get #withSoftware(): Attributes {

@@ -23,6 +23,7 @@ export const DESCRIPTIONS: Readonly<Record<string, string>> = {
   JobCores: 'cores lent to jobs, if limited',
   JobMemory: 'memory lent to jobs, if limited',
   OsVersion: 'operating system release',
+  RoostVersion: 'version of its daemon',
   Kernel: 'kernel version',
   Software: 'programs, as NAME and NAME/VERSION',
   Isolation: 'can isolate jobs',

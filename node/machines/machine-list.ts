@@ -73,6 +73,7 @@ export class MachineList {
       ...machine,
       availability: availabilityOf({ attributes }),
       owner: owner && view.members.get(owner)?.name,
+      version: attributeOf(attributes, 'RoostVersion')?.toString(),
       site: attributeOf(attributes, 'Site')?.toString(),
       maintenance: attributeOf(attributes, 'Maintenance')?.toString(),
       cores: number('JobCores') ?? number('Cores') ?? 0,

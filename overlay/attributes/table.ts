@@ -49,7 +49,7 @@ export const KNOWN_ATTRIBUTES: readonly KnownAttribute[] = [
   // The resources offered to jobs, if the node's owner has set them.
   ...known(false, 'integer', undefined, 'JobCores'),
   ...known(false, 'integer', 'bytes', 'JobMemory'),
-  ...known(false, 'version', undefined, 'OsVersion', 'Kernel'),
+  ...known(false, 'version', undefined, 'OsVersion', 'Kernel', 'RoostVersion'),
   ...known(false, 'set', undefined, 'Software'),
   // The features available to jobs, and the container images on the node.
   ...known(false, 'boolean', undefined, 'Isolation', 'Containers', 'UserIds', 'Volumes', 'Mounts'),

@@ -1,6 +1,7 @@
 import type { ChildProcess } from 'node:child_process'
 import type { Locator, Page } from 'playwright-core'
 import { afterAll, afterEach, beforeAll, describe, expect, test } from 'vitest'
+import manifest from '../../../package.json' with { type: 'json' }
 import { CARDS, LOADS, nvidiaSmi, writeTree } from '../../support/gpus.ts'
 import { Machine, until } from '../../support/machine.ts'
 import { hasChromium, HOSTILE, openConsole, type ConsoleBrowser } from './browser.ts'
@@ -97,6 +98,7 @@ describe.skipIf(!hasChromium)('the Overview and Machines pages', { timeout: 240_
     await offers('"lyon"')
     await box.press('Tab')
     await lists('rig')
+    for (const text of [/^now$/, manifest.version]) await shows(text, table('Machines'))
     await shows('1 of 3 match', list('Conditions'))
     await ui.checkAccessibility()
     await page.reload()

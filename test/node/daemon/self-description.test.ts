@@ -23,7 +23,7 @@ afterEach(async () => {
 })
 
 async function describeSelf(labels: Record<string, string | number> = {}): Promise<SelfDescription> {
-  const options = { name: 'attic-3', dataDir: path, software: [], labels }
+  const options = { name: 'attic-3', version: '1.2.3', dataDir: path, software: [], labels }
   const self = new SelfDescription(new NodeStateStore(data, log), options, { attributes: () => ({}) })
   await self.load()
   return self
@@ -32,7 +32,7 @@ async function describeSelf(labels: Record<string, string | number> = {}): Promi
 describe('labels', () => {
   test('override measurements case-insensitively, and run-time labels override configured ones', async () => {
     const self = await describeSelf({ site: 'lab', Cores: 1 })
-    expect(self.attributes()).toMatchObject({ site: 'lab', Cores: 1, Name: 'attic-3' })
+    expect(self.attributes()).toMatchObject({ site: 'lab', Cores: 1, Name: 'attic-3', RoostVersion: '1.2.3' })
     await self.change({ set: { SITE: 'attic' }, removed: ['cores'] })
     expect(self.attributes()).toMatchObject({ SITE: 'attic' })
     expect(self.attributes()).not.toHaveProperty('site')

@@ -36,7 +36,7 @@ export function About({
   machine: MachineDetail
   change: Control['change'] | undefined
 }): JSX.Element {
-  const { id, owner, attributes, availability } = machine
+  const { id, owner, attributes, availability, state, lastSeenAtMs, version } = machine
   const all = Object.entries(attributes).map(([name, value]): Fact => {
     const isSize = typeof value === 'number' && knownAttribute(name)?.unit === 'bytes'
     return [name, isSize ? formatBytes(value) : [value].flat().join(', ')]
@@ -44,6 +44,8 @@ export function About({
   const joined = (...names: string[]): string => names.flatMap((name) => attributeOf(attributes, name) ?? []).join(', ')
   const summary: Fact[] = [
     ['Owner', owner ?? 'None'],
+    ['Last seen', state === 'alive' ? 'Now' : formatTime(lastSeenAtMs)],
+    ['Version', version ? `roost ${version}` : 'Not reported'],
     ['Availability', availability?.kind ?? ''],
     ['Location', joined('Site', 'Zone', 'Country')],
     ['System', joined('Os', 'OsVersion', 'Arch')],

@@ -5,7 +5,7 @@ import { formatBytes, formatCount, href, plural, useDebounced, useParam, useQuer
 import { Button, Card, Empty, Loaded, Notice, Page, Select, Table, type Column } from '../../ui/index.ts'
 import { Explanation, QueryError } from './explanation.tsx'
 import { QueryBox } from './query-box.tsx'
-import { StatusBadge } from './status-badge.tsx'
+import { LastSeen, StatusBadge } from './status-badge.tsx'
 import { STATUSES, statusOf } from './status.ts'
 
 const ERROR_ID = 'machines-query-error'
@@ -17,6 +17,22 @@ const STATUS_OPTIONS = [
 const COLUMNS: Column<MachineRow>[] = [
   { id: 'name', header: 'Name', cell: (row) => row.name, sort: (row) => row.name, grow: 1.5 },
   { id: 'state', header: 'State', cell: (row) => <StatusBadge machine={row} />, sort: statusOf, width: 130 },
+  {
+    id: 'seen',
+    header: 'Last seen',
+    cell: (row) => <LastSeen machine={row} />,
+    sort: (row) => (row.state === 'alive' ? Number.MAX_SAFE_INTEGER : row.lastSeenAtMs),
+    width: 92,
+    optional: true,
+  },
+  {
+    id: 'version',
+    header: 'Version',
+    cell: (row) => row.version ?? '–',
+    sort: (row) => row.version,
+    width: 74,
+    optional: true,
+  },
   {
     id: 'owner',
     header: 'Owner',
@@ -32,7 +48,7 @@ const COLUMNS: Column<MachineRow>[] = [
     cell: (row) => freeOf(row.freeCores, row.cores),
     sort: (row) => row.freeCores,
     align: 'right',
-    width: 105,
+    width: 96,
   },
   {
     id: 'memory',
@@ -40,7 +56,7 @@ const COLUMNS: Column<MachineRow>[] = [
     cell: (row) => freeOf(row.freeMemoryBytes, row.memoryBytes, formatBytes),
     sort: (row) => row.freeMemoryBytes,
     align: 'right',
-    width: 165,
+    width: 156,
     optional: true,
   },
   {
@@ -49,7 +65,7 @@ const COLUMNS: Column<MachineRow>[] = [
     cell: (row) => freeOf(row.freeGpus, row.gpus),
     sort: (row) => row.freeGpus,
     align: 'right',
-    width: 105,
+    width: 96,
     optional: true,
   },
   {
@@ -58,10 +74,10 @@ const COLUMNS: Column<MachineRow>[] = [
     cell: (row) => row.load?.toFixed(1) ?? '–',
     sort: (row) => row.load,
     align: 'right',
-    width: 70,
+    width: 62,
     optional: true,
   },
-  { id: 'labels', header: 'Labels', cell: labelsOf, grow: 2, optional: true },
+  { id: 'labels', header: 'Labels', cell: labelsOf, grow: 1.5, minWidth: 80, optional: true },
 ]
 
 export function MachineListPage(): JSX.Element {

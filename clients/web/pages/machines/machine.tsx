@@ -64,8 +64,8 @@ function Machine({ machine }: { machine: MachineDetail }): JSX.Element {
       description={refusal && <Message text={refusal} />}
       actions={actions}
     >
-      <Labels machine={machine} />
       {settings && <OwnerControls settings={settings} change={change} onEdit={open(OfferDialog)} />}
+      <Labels machine={machine} />
       <StateNotice machine={machine} />
       {machine.cordon && (state !== 'alive' || machine.cordon !== machine.maintenance) && (
         <Notice tone="warning" title="No jobs are placed on this machine">

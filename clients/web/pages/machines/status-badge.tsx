@@ -1,6 +1,6 @@
 import type { JSX } from 'preact'
 import type { MachineRow } from '../../../../node/api/index.ts'
-import { Badge } from '../../ui/index.ts'
+import { Badge, Time } from '../../ui/index.ts'
 import { STATUSES, statusOf } from './status.ts'
 
 export function StatusBadge({ machine }: { machine: MachineRow }): JSX.Element {
@@ -10,4 +10,8 @@ export function StatusBadge({ machine }: { machine: MachineRow }): JSX.Element {
       {label}
     </Badge>
   )
+}
+
+export function LastSeen({ machine: { state, lastSeenAtMs } }: { machine: MachineRow }): JSX.Element {
+  return state === 'alive' ? <>now</> : <Time ms={lastSeenAtMs} />
 }
