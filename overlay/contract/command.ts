@@ -11,7 +11,8 @@ export interface CommandModule {
 
 /**
  * Does for the web console what takes a command's client code, such as signing a submission. It may run inside the
- * daemon, so it must not prompt, or read local files or variables for the page. Its result is sent as JSON.
+ * daemon, so it must not prompt, or read local files or variables for the page. Its result is sent as JSON,
+ * unless it is a `Response`, which is streamed.
  */
 export type ConsoleAction = (context: CommandContext, request: Request) => Promise<object>
 

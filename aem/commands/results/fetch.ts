@@ -16,7 +16,7 @@ import {
 } from '../../data/results/index.ts'
 import type { ResultPlan } from '../../service/index.ts'
 import { shortId } from '../../client/index.ts'
-import { findPlan } from './plan.ts'
+import { findPlan, unitDirectory } from './plan.ts'
 import { FetchReport, filesText } from './report.ts'
 import { warnOfScriptErrors } from './script-errors.ts'
 import { resultSource } from './source.ts'
@@ -115,8 +115,7 @@ export async function fetchResults(
     suffix: isMerged || updates ? `.roost-${shortId(plan.id)}` : undefined,
     followsLinks: !isMerged && selection?.outputs !== undefined,
   })
-  const directoryOf = ({ element, index }: ResultUnit): string =>
-    isMerged ? '' : [element ?? [], plan.unitsCount > 1 ? index : []].flat().join('/')
+  const directoryOf = (unit: ResultUnit): string => (isMerged ? '' : unitDirectory(plan, unit))
   let line: ProgressLine | undefined
   const onProgress = (doneBytes: number, totalBytes: number): void => {
     const { tookMs } = (line ??= new ProgressLine(context.output))

@@ -2,6 +2,7 @@ import { resolve } from 'node:path'
 import { asRoostError, RoostError } from '../../../overlay/index.ts'
 import type { CommandContext } from '../../../overlay/contract/index.ts'
 import { isFinal, isJobId, submittedIdOf, unitIdOf } from '../../protocol/index.ts'
+import type { ResultUnit } from '../../data/results/index.ts'
 import type { ResultPlan } from '../../service/index.ts'
 import { jobName, placedOf, readingHeaders, requestJson, showJob } from '../../client/index.ts'
 
@@ -64,4 +65,9 @@ export function missingUnitsError({ missingCount, id }: ResultPlan): RoostError 
     `the log of job ${id} is unavailable, and this node has no backup of ${missingCount} of its units`,
     { hint: 'start the node at which the job was submitted, and try again' },
   )
+}
+
+/** Returns the subdirectory that keeps a unit's results apart from the others'. It is empty for a job's only unit. */
+export function unitDirectory({ unitsCount }: ResultPlan, { element, index }: ResultUnit): string {
+  return [element ?? [], unitsCount > 1 ? index : []].flat().join('/')
 }

@@ -46,7 +46,8 @@ export function registerResults(program: Command, context: CommandContext): void
     })
 }
 
-/** The web console's counterpart of `get --list`. */
+/** The web console's counterparts of `get --list` and `get --all`. */
 export const resultActions: Readonly<Record<string, ConsoleAction>> = {
   results: async (context, request) => (await import('./web-results.ts')).listForPage(context, request),
+  archive: async (context, request) => (await import('./web-archive.ts')).archiveForPage(context, request),
 }

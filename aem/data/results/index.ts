@@ -1,4 +1,4 @@
-export { Destination, isUnchangedInput, type Placement, type ReplacePolicy } from './destination.ts'
+export { Destination, isUnchangedInput, staysInside, type Placement, type ReplacePolicy } from './destination.ts'
 export { download, type Download, type DownloadOptions } from './download.ts'
 export {
   ENTRIES_COUNT_MAX,

@@ -125,15 +125,6 @@ function upload(
   })
 }
 
-/** Streams a response to disk through a one-time URL. With `json`, the daemon receives a POST request. */
-async function download(path: string, filename: string, { query, json, signal }: RequestOptions = {}): Promise<void> {
-  const { url } = await fetchJson<{ url: string }>('/console/downloads', {
-    json: { path: withQuery(path, query), filename, json },
-    signal,
-  })
-  saveUrl(filename, url)
-}
-
 /** Saves content as a file. Its type is never one that a browser would display on the console's origin. */
 export function saveFile(filename: string, content: BlobPart): void {
   const url = URL.createObjectURL(new Blob([content], { type: 'application/octet-stream' }))
@@ -141,7 +132,7 @@ export function saveFile(filename: string, content: BlobPart): void {
   setTimeout(() => URL.revokeObjectURL(url), 60_000)
 }
 
-function saveUrl(filename: string, url: string): void {
+export function saveUrl(filename: string, url: string): void {
   Object.assign(document.createElement('a'), { href: url, download: filename }).click()
 }
 
@@ -155,5 +146,4 @@ export const api = {
   delete: withMethod('DELETE'),
   lines,
   upload,
-  download,
 }

@@ -1,4 +1,4 @@
-export { api, connection, saveFile } from './api.ts'
+export { api, connection, saveFile, saveUrl } from './api.ts'
 export { ApiError, asApiError } from './api-error.ts'
 export * from './format.ts'
 export { refreshAll, useQuery, type Query, type QueryOptions } from './live.ts'

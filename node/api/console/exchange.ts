@@ -8,6 +8,8 @@ import { headersForPage } from './headers.ts'
 /** The size limit for JSON that the console itself reads. */
 const JSON_BYTES_MAX = 65_536
 
+type StreamedResponse = Pick<Response, 'status' | 'headers'> & { readonly body: AsyncIterable<Uint8Array> | null }
+
 /** One request of a browser, and its response. */
 export class Exchange {
   readonly request: IncomingMessage
@@ -61,7 +63,7 @@ export class Exchange {
   }
 
   /** Streams a daemon's response. A failure closes the connection, so that no partial download looks complete. */
-  async relay({ status, headers, body }: Response, filename?: string): Promise<void> {
+  async relay({ status, headers, body }: StreamedResponse, filename?: string): Promise<void> {
     const { response } = this
     response.writeHead(status, headersForPage(headers, filename))
     if (!headers.has('content-length')) response.flushHeaders()

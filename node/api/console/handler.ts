@@ -1,24 +1,22 @@
 import type { IncomingMessage, ServerResponse } from 'node:http'
 import { isOwnUser } from '../../../lib/http/index.ts'
-import type { CommandContext, Log } from '../../../overlay/contract/index.ts'
+import type { CommandContext, ConsoleAction, Log } from '../../../overlay/contract/index.ts'
 import { asRoostError, RoostError } from '../../../overlay/index.ts'
 import type { BuiltInPlugins } from '../../host/index.ts'
 import { RequestSigner } from '../v1/index.ts'
 import { httpStatus, type ConsoleIdentity } from '../index.ts'
 import { sendAsset } from './assets.ts'
+import { Downloads } from './downloads.ts'
 import { Exchange } from './exchange.ts'
 import { BASE_HEADERS, headersForDaemon } from './headers.ts'
 import { contextFor, type MemberClient } from './member-client.ts'
 import { requireOwnSite, requireSameOrigin, type Site } from './origin.ts'
-import { Secrets } from './secrets.ts'
 import type { BrowserSession, Sessions } from './sessions.ts'
 
 /** The size limit for the request of a plugin's console action, which is held in memory. */
 const ACTION_BYTES_MAX = 16 * 1024 * 1024
 /** How long a request without a session may take to arrive. Uploads of a session have no limit. */
 const ANONYMOUS_MS_MAX = 30_000
-/** How long a prepared download waits for the browser, and how many can wait. A further one ends the oldest. */
-const DOWNLOAD_LIMITS = { lifeMs: 60_000, countMax: 32 } as const
 const DOWNLOADS = '/console/downloads/'
 
 export interface HandlerDependencies {
@@ -30,19 +28,11 @@ export interface HandlerDependencies {
   readonly log: Pick<Log, 'error'>
 }
 
-/** A daemon's response that waits for the browser's download manager, which cannot send a session's token. */
-interface Download {
-  readonly session: BrowserSession
-  readonly response: Response
-  readonly filename: string
-  readonly lifetime: AbortController
-}
-
 /** Answers browsers: it serves the page, logs them in, and passes `/api` on to the daemon as their member. */
 export class ConsoleHandler {
   readonly #parts: HandlerDependencies
   readonly #signer: RequestSigner
-  readonly #downloads = new Secrets<Download>({ ...DOWNLOAD_LIMITS, onDrop: ({ lifetime }) => lifetime.abort() })
+  readonly #downloads = new Downloads()
 
   constructor(parts: HandlerDependencies) {
     this.#parts = parts
@@ -79,7 +69,7 @@ export class ConsoleHandler {
       return sendAsset(pageDirectory, pathname, response)
     requireSameOrigin(headers)
     if (method === 'GET' && pathname.startsWith(DOWNLOADS))
-      return this.#download(exchange, pathname.slice(DOWNLOADS.length))
+      return this.#downloads.send(exchange, pathname.slice(DOWNLOADS.length))
     if (method === 'POST' && pathname === '/console/login') {
       const { code } = await exchange.json()
       const token = await sessions.logIn(typeof code === 'string' ? code : '', () => isOwnUser(socket))
@@ -101,16 +91,26 @@ export class ConsoleHandler {
     session.track(exchange.lifetime)
     if (route === 'GET /console/session') return exchange.reply(identity)
     if (route === 'POST /console/downloads') return this.#prepareDownload(exchange, session, identity)
+    if (route.startsWith(`GET ${DOWNLOADS}`))
+      return exchange.reply(this.#downloads.status(url.pathname.slice(DOWNLOADS.length)))
     const context = contextFor(this.#parts.client, identity, exchange.lifetime.signal)
-    const [, plugin, action] = /^POST \/console\/actions\/([a-z-]+)\/([\w-]+)$/.exec(route) ?? []
-    if (!plugin || !action) return exchange.relay(await forward(exchange, this.#signer, context, url))
-    const actions = (await (await ownValue(this.#parts.plugins, plugin)?.())?.consoleActions?.()) ?? {}
-    const run = ownValue(actions, action)
-    if (!run) throw new RoostError('ROUTE_NOT_FOUND', `no such route: ${route}`)
+    const run = await this.#findAction(route)
+    if (!run) return exchange.relay(await forward(exchange, this.#signer, context, url))
     const headers = headersForDaemon(exchange.request.headers)
     const body = await exchange.bytes(ACTION_BYTES_MAX)
     const result = await run(context, new Request(url, { method: 'POST', headers, body }))
+    if (result instanceof Response) return exchange.relay(result)
     exchange.reply({ warnings: context.warnings, ...result })
+  }
+
+  /** Returns the plugin's action that a route names, or undefined for a route of the daemon. */
+  async #findAction(route: string): Promise<ConsoleAction | undefined> {
+    const [, plugin, action] = /^POST \/console\/actions\/([a-z-]+)\/([\w-]+)$/.exec(route) ?? []
+    if (!plugin || !action) return undefined
+    const actions = (await (await ownValue(this.#parts.plugins, plugin)?.())?.consoleActions?.()) ?? {}
+    const run = ownValue(actions, action)
+    if (!run) throw new RoostError('ROUTE_NOT_FOUND', `no such route: ${route}`)
+    return run
   }
 
   /** Starts the daemon's response at once, so that the page can show an error instead of saving it. */
@@ -128,24 +128,16 @@ export class ConsoleHandler {
     const { headers } = await this.#signer.sign(context, `${method} ${url.pathname}`, () =>
       Promise.reject(new RoostError('USAGE', `${url.pathname} cannot be downloaded`)),
     )
-    const response = await context.fetch(url, {
+    const init = {
       method,
       headers: { ...headers, ...(json !== undefined && { 'content-type': 'application/json' }) },
       body: json === undefined ? null : Buffer.from(JSON.stringify(json)),
-    })
+    }
+    const run = await this.#findAction(`${method} ${url.pathname}`)
+    const response = run ? asResponse(await run(context, new Request(url, init))) : await context.fetch(url, init)
     exchange.lifetime.signal.removeEventListener('abort', abandon)
-    exchange.reply({ url: DOWNLOADS + this.#downloads.add({ session, response, filename, lifetime }) })
-  }
-
-  async #download(exchange: Exchange, secret: string): Promise<void> {
-    const download = this.#downloads.take(secret)
-    if (!download)
-      throw new RoostError('DENIED', 'this download has expired or has already been started', {
-        hint: 'start it again in the console',
-      })
-    exchange.lifetime.signal.addEventListener('abort', () => download.lifetime.abort())
-    await download.session.check()
-    await exchange.relay(download.response, download.filename)
+    const { secret, id } = this.#downloads.add({ session, response, filename, lifetime, warnings: context.warnings })
+    exchange.reply({ url: DOWNLOADS + secret, id })
   }
 }
 
@@ -172,6 +164,10 @@ async function forward(
     body: isStreamed ? ReadableStream.from(exchange.body()) : (signed.body ?? null),
     duplex: 'half',
   })
+}
+
+function asResponse(result: object): Response {
+  return result instanceof Response ? result : Response.json(result)
 }
 
 function parsePath(path = ''): URL {

@@ -27,6 +27,9 @@ export const HOSTILE = `"'><img src=x onerror=alert(1)>&amp;`
 export const DESKTOP = { width: 1360, height: 860 }
 export const PHONE = { width: 390, height: 844 }
 
+/** A directory for screenshots of each page whose accessibility is checked. */
+const SCREENSHOTS = process.env['ROOST_TEST_SCREENSHOTS']
+
 /** Catches a hang. No test asserts how fast a page is. */
 const HANG_MS = 90_000
 
@@ -146,7 +149,9 @@ async function inEachView(page: Page, visit: (view: 'light' | 'dark' | 'phone') 
 async function checkAccessibility(page: Page): Promise<void> {
   await page.waitForFunction(() => document.querySelector('h1') && !document.querySelector('.loading'))
   if (!(await page.evaluate(() => 'axe' in window))) await page.evaluate(UNINTERRUPTED_AXE)
+  const name = `${Date.now()}-${new URL(page.url()).pathname.split('/')[1]}`
   await inEachView(page, async (view) => {
+    if (SCREENSHOTS) await page.screenshot({ path: join(SCREENSHOTS, `${name}-${view}.png`) })
     if (view === 'phone') {
       const width = await page.evaluate(() => document.documentElement.scrollWidth)
       return assert(width <= PHONE.width, `${page.url()} is ${width} px wide on a phone`)

@@ -122,6 +122,7 @@ describe.skipIf(NO_OWNERS || !hasChromium)('the Files and People pages', () => {
   })
 
   test('lists a member who joins while the page is open', async () => {
+    await ui.goto('/people')
     bob = await grid.add('bob')
     await row('bob-pc', 'Active').waitFor()
     await grid.untilAll('only the two running machines offer storage', async (each) => {
@@ -169,6 +170,9 @@ describe.skipIf(NO_OWNERS || !hasChromium)('the Files and People pages', () => {
   test.each(Object.entries(ACTIVE_FILES))(
     "never runs an uploaded %s on the console's origin",
     async (name, content) => {
+      await page.getByRole('link', { name }).click()
+      expect(await dialog().getByRole('group', { name: 'Preview' }).textContent()).toBe(content)
+      await submit('Close')
       const path = `/xfs/files/home/${name}`
       const { url } = await call('POST', '/console/downloads', { path, filename: name })
       // Unlike the Download button, this navigates, so only the response's headers keep the file from being displayed.

@@ -1,3 +1,4 @@
+import { execFileSync } from 'node:child_process'
 import { existsSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import type { Locator, Page } from 'playwright-core'
@@ -132,11 +133,13 @@ describe.skipIf(!hasChromium)('the Jobs page', () => {
     await page.getByLabel('Search files').fill(HOSTILE)
     expect(await downloaded(HOSTILE)).toBe(HOSTILE)
     await ui.checkAccessibility()
+    await page.getByRole('table').getByRole('link', { name: HOSTILE }).click()
+    expect(await page.getByRole('group', { name: 'Preview' }).textContent()).toBe(HOSTILE)
   })
 
   test('points to the error in an uploaded Slurm script, shows the array as a bar and reruns what failed', async () => {
     const script = (range: string): string =>
-      `#!/bin/sh\r\n#SBATCH -w n1\r\n#SBATCH --array=${range}\r\necho task $SLURM_ARRAY_TASK_ID\r\n[ $SLURM_ARRAY_TASK_ID != 2 ]\r\n`
+      `#!/bin/sh\r\n#SBATCH -w n1\r\n#SBATCH --array=${range}\r\necho task $SLURM_ARRAY_TASK_ID | tee out\r\n[ $SLURM_ARRAY_TASK_ID != 2 ]\r\n`
     await ui.goto('/jobs/new?tab=file')
     await page
       .getByLabel('Open file')
@@ -153,6 +156,9 @@ describe.skipIf(!hasChromium)('the Jobs page', () => {
     await see('task 2', stdout())
     await page.getByLabel('Element', { exact: true }).fill('3')
     await see('task 3', stdout())
+    await tab('Results')
+    const input = await downloaded('all')
+    expect(String(execFileSync('tar', ['-xO', '--wildcards', '*/[13]/out'], { input }))).toBe('task 1\ntask 3\n')
     await button('Rerun').click()
     await see('only:', page.getByRole('dialog'))
     await ui.checkAccessibility()

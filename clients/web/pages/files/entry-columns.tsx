@@ -1,5 +1,5 @@
 import { api, formatBytes } from '../../lib/index.ts'
-import { confirm, Icon, IconButton, Time, type Column } from '../../ui/index.ts'
+import { confirm, download, Icon, IconButton, Time, type Column } from '../../ui/index.ts'
 import type { Entry } from './listing.ts'
 import { displayName, fileRoute, joinPath, volumeRoute, type Location } from './paths.ts'
 
@@ -61,7 +61,7 @@ export function entryColumns(
             <IconButton
               icon="download"
               label={`Download ${displayName(name)}`}
-              onClick={() => api.download(fileRoute({ volume, path: joinPath(path, name) }), name)}
+              onClick={() => download(name, fileRoute({ volume, path: joinPath(path, name) }))}
             />
           )}
           {!refusal && (

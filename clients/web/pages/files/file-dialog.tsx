@@ -1,13 +1,13 @@
 import type { JSX } from 'preact'
 import type { FileChunks, FileEntry } from '../../../../xfs/service/index.ts'
 import { api, formatBytes, formatTime, href, useQuery, useRoster, withQuery } from '../../lib/index.ts'
-import { Button, Code, Dialog, Facts, Loaded } from '../../ui/index.ts'
+import { Button, Code, Dialog, download, Facts, Loaded, Preview } from '../../ui/index.ts'
 import { displayName, fileRoute, namesOf, volumeRoute, type Location } from './paths.ts'
 
 /** The largest file whose machines are looked up. The reply has about 250 bytes for each MiB. */
 const LOCATED_BYTES_MAX = 16 * 2 ** 30
 
-/** Describes a file, or the target of a link. Never shows the contents, which could be active markup. */
+/** Previews and describes a file, or the target of a link. */
 export function FileDialog({ volume, path, onClose }: Location & { readonly onClose: () => void }): JSX.Element {
   const name = namesOf(path).at(-1) ?? volume
   const { nameOf } = useRoster()
@@ -19,6 +19,12 @@ export function FileDialog({ volume, path, onClose }: Location & { readonly onCl
     everyMs: 0,
   })
   const machines = [...new Set(where.data?.pieces.flatMap(({ stores }) => stores))].map(nameOf).sort()
+  // An empty file satisfies no range.
+  const open = (bytesMax: number, signal: AbortSignal): Promise<Response> =>
+    api.fetch(fileRoute({ volume, path }), {
+      headers: query.data?.sizeBytes ? { range: `bytes=0-${bytesMax - 1}` } : {},
+      signal,
+    })
   const action =
     query.data?.type === 'directory' ? (
       <Button variant="primary" icon="folder" href={href(['files', volume], { path })}>
@@ -29,13 +35,16 @@ export function FileDialog({ volume, path, onClose }: Location & { readonly onCl
         variant="primary"
         icon="download"
         disabled={!query.data}
-        onClick={() => api.download(fileRoute({ volume, path }), name)}
+        onClick={() => download(name, fileRoute({ volume, path }))}
       >
         Download
       </Button>
     )
   return (
-    <Dialog title={displayName(name)} onClose={onClose} footer={action}>
+    <Dialog wide title={displayName(name)} onClose={onClose} footer={action}>
+      {query.data?.type === 'file' && (
+        <Preview key={path} id={`${query.data.modifiedMs} ${query.data.sizeBytes}`} open={open} />
+      )}
       <Code copy>{`${volume}:${path}`}</Code>
       {target && (
         <p>

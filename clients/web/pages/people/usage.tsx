@@ -1,7 +1,6 @@
 import type { JSX } from 'preact'
 import type { UsageSums } from '../../../../aem/service/index.ts'
 import {
-  api,
   formatBytes,
   formatCount,
   formatNumber,
@@ -14,6 +13,7 @@ import {
 import {
   Button,
   Card,
+  download,
   Empty,
   Loaded,
   Meter,
@@ -71,15 +71,15 @@ export function Usage({ nameOf }: PanelProps): JSX.Element {
     numberColumn('Failed units', ({ failedCount }) => failedCount, formatCount),
     numberColumn('Peak memory', ({ memoryBytes }) => memoryBytes, formatBytes),
   ]
-  const download = (): Promise<void> =>
-    api.download(`/aem/usage/records?format=csv&fromMs=${periodStartMs(period) ?? 0}`, 'usage.csv')
+  const exportRecords = (): Promise<void> =>
+    download('usage.csv', `/aem/usage/records?format=csv&fromMs=${periodStartMs(period) ?? 0}`)
   return (
     <>
       <div class="toolbar">
         <Segmented label="Group by" value={by} onChange={setBy} options={GROUPINGS} />
         <Select hideLabel label="Period" value={period} onChange={setPeriod} options={PERIOD_OPTIONS} />
         <span class="spacer" />
-        <Button icon="download" onClick={download}>
+        <Button icon="download" onClick={exportRecords}>
           Export CSV
         </Button>
       </div>

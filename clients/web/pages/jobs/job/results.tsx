@@ -3,8 +3,22 @@ import { useMemo } from 'preact/hooks'
 import type { ListedFile, ResultsReply } from '../../../../../aem/commands/results/index.ts'
 import { isFinal, parseUnitId } from '../../../../../aem/protocol/index.ts'
 import type { Job } from '../../../../../aem/service/index.ts'
-import { api, ApiError, formatBytes, plural, useParam, useQuery } from '../../../lib/index.ts'
-import { Card, Empty, IconButton, Loaded, SearchBox, Table, Time, type Column } from '../../../ui/index.ts'
+import { api, ApiError, formatBytes, plural, useParam, useQuery, withQuery } from '../../../lib/index.ts'
+import {
+  Button,
+  Card,
+  Dialog,
+  download,
+  Empty,
+  IconButton,
+  Loaded,
+  Preview,
+  SearchBox,
+  Table,
+  Time,
+  type Column,
+  type Requester,
+} from '../../../ui/index.ts'
 import { runJobAction, shortJobId, Warnings } from '../common/index.ts'
 
 const COLUMNS: Column<ListedFile>[] = [
@@ -16,11 +30,11 @@ const COLUMNS: Column<ListedFile>[] = [
     cell: ({ name }) => <span title={name}>{name}</span>,
     sort: ({ name }) => name,
   },
-  { id: 'unit', header: 'From', minWidth: 100, cell: ({ unit }) => unit },
+  { id: 'unit', header: 'From', minWidth: 84, cell: ({ unit }) => unit },
   {
     id: 'size',
     header: 'Size',
-    width: 96,
+    width: 80,
     align: 'right',
     cell: ({ bytes }) => formatBytes(bytes),
     sort: ({ bytes }) => bytes,
@@ -37,13 +51,14 @@ const COLUMNS: Column<ListedFile>[] = [
   {
     id: 'download',
     header: '',
-    width: 60,
-    cell: (file) => <IconButton icon="download" label={`Download ${file.name}`} onClick={() => download(file)} />,
+    width: 48,
+    cell: (file) => <IconButton icon="download" label={`Download ${file.name}`} onClick={() => downloadFile(file)} />,
   },
 ]
 
 export function Results({ job: { id, state } }: { readonly job: Job }): JSX.Element {
   const [search, setSearch] = useParam('file')
+  const [previewed, setPreviewed] = useParam('preview')
   const query = useQuery(`results ${id} ${state}`, {
     load: (signal) => runJobAction<ResultsReply>('results', { id }, signal),
     everyMs: isFinal(state) ? 0 : 10_000,
@@ -53,6 +68,7 @@ export function Results({ job: { id, state } }: { readonly job: Job }): JSX.Elem
     () => query.data?.files.filter(({ name }) => name.toLowerCase().includes(search.toLowerCase())) ?? [],
     [query.data, search],
   )
+  const shown = query.data?.files.find((file) => keyOf(file) === previewed)
   const empty = search ? (
     <Empty icon="search" title="No files match" />
   ) : (
@@ -62,7 +78,7 @@ export function Results({ job: { id, state } }: { readonly job: Job }): JSX.Elem
   )
   return (
     <Loaded query={query}>
-      {({ omissions }) => (
+      {({ files, omissions }) => (
         <div class="stack">
           <Warnings title="Not listed" lines={omissions} />
           <div class="toolbar">
@@ -70,39 +86,77 @@ export function Results({ job: { id, state } }: { readonly job: Job }): JSX.Elem
             <span class="muted">
               {plural(rows.length, 'file')}, {formatBytes(rows.reduce((sum, { bytes }) => sum + bytes, 0))}
             </span>
+            <Button icon="download" disabled={files.length === 0} onClick={() => downloadAll(id)}>
+              Download all
+            </Button>
           </div>
           <Card flush>
             <Table
               label="Result files"
               rows={rows}
-              rowKey={({ unitId, name }) => `${unitId}/${name}`}
+              rowKey={keyOf}
+              rowHref={previewLink}
               columns={COLUMNS}
               empty={empty}
             />
           </Card>
           <p class="small muted">
-            To fetch everything, run <code>roost get --all {shortJobId(id)}</code>.
+            To fetch them from a terminal, run <code>roost get --all {shortJobId(id)}</code>.
           </p>
+          {shown && <ResultDialog file={shown} onClose={() => setPreviewed('')} />}
         </div>
       )}
     </Loaded>
   )
 }
 
-async function download({ node, replica, unitId, name }: ListedFile): Promise<void> {
+function ResultDialog({ file, onClose }: { readonly file: ListedFile; readonly onClose: () => void }): JSX.Element {
+  const open = (bytesMax: number, signal: AbortSignal): Promise<Response> =>
+    requestFile((path, options) => api.fetch(path, { ...options, signal }), file, bytesMax)
+  const action = (
+    <Button variant="primary" icon="download" onClick={() => downloadFile(file)}>
+      Download
+    </Button>
+  )
+  return (
+    <Dialog wide title={file.name} onClose={onClose} footer={action}>
+      <Preview key={keyOf(file)} id={`${file.mtimeMs} ${file.bytes}`} open={open} />
+    </Dialog>
+  )
+}
+
+function keyOf({ unitId, name }: ListedFile): string {
+  return `${unitId}/${name}`
+}
+
+function previewLink(file: ListedFile): string {
+  return withQuery(location.pathname, {
+    ...Object.fromEntries(new URLSearchParams(location.search)),
+    preview: keyOf(file),
+  })
+}
+
+function downloadAll(id: string): Promise<void> {
+  return download(`${shortJobId(id)}.tar`, (request) => request('/console/actions/aem/archive', { json: { id } }))
+}
+
+function downloadFile(file: ListedFile): Promise<void> {
+  const filename = file.name.slice(file.name.lastIndexOf('/') + 1).toWellFormed()
+  // The file may have grown since it was listed.
+  return download(filename, (request) => requestFile(request, file, Number.MAX_SAFE_INTEGER))
+}
+
+async function requestFile<Reply>(
+  request: Requester<Reply>,
+  { node, replica, unitId, name }: ListedFile,
+  bytes: number,
+): Promise<Reply> {
   const { jobId, index, attempt } = parseUnitId(unitId)!
-  const filename = name.slice(name.lastIndexOf('/') + 1).toWellFormed()
   try {
-    // The file may have grown since it was listed.
-    await api.download(`/aem/jobs/${jobId}/results/file`, filename, {
-      json: { node, replica, unitId, name, bytes: Number.MAX_SAFE_INTEGER },
-    })
+    return await request(`/aem/jobs/${jobId}/results/file`, { json: { node, replica, unitId, name, bytes } })
   } catch (thrown) {
     if (!(thrown instanceof ApiError) || thrown.code !== 'ROUTE_NOT_FOUND') throw thrown
     // A node of the first release has only this route.
-    await api.download(
-      `/aem/jobs/${jobId}/units/${index}/files/${encodeURIComponent(name)}?attempt=${attempt}`,
-      filename,
-    )
+    return request(`/aem/jobs/${jobId}/units/${index}/files/${encodeURIComponent(name)}?attempt=${attempt}`)
   }
 }

@@ -2,8 +2,8 @@ import type { JSX } from 'preact'
 import { useLayoutEffect, useRef, useState } from 'preact/hooks'
 import { OUTPUT_STREAMS, type Attempt, type OutputStream } from '../../../../../aem/protocol/index.ts'
 import type { Job } from '../../../../../aem/service/index.ts'
-import { api, formatBytes, sentence, useParam, useQuery } from '../../../lib/index.ts'
-import { Badge, Button, Card, Empty, ErrorNotice, Select, toast } from '../../../ui/index.ts'
+import { formatBytes, sentence, useParam, useQuery } from '../../../lib/index.ts'
+import { Badge, Button, Card, download, Empty, ErrorNotice, Select, toast, type Requester } from '../../../ui/index.ts'
 import { shortJobId, type Names } from '../common/index.ts'
 import type { Line } from './log-buffer.ts'
 import { firstKeptOffset, LogReader } from './log-reader.ts'
@@ -117,7 +117,7 @@ function LogPane({ path, stream, filename, hasEnded }: LogPaneProps): JSX.Elemen
           </Badge>
         )
       )}
-      <Button small icon="download" onClick={() => download(path, filename)}>
+      <Button small icon="download" onClick={() => download(filename, (request) => requestLog(request, path))}>
         Download<span class="sr-only"> {stream}</span>
       </Button>
     </>
@@ -153,13 +153,13 @@ function LogPane({ path, stream, filename, hasEnded }: LogPaneProps): JSX.Elemen
   )
 }
 
-async function download(path: string, filename: string): Promise<void> {
+async function requestLog<Reply>(request: Requester<Reply>, path: string): Promise<Reply> {
   try {
-    await api.download(path, filename)
+    return await request(path)
   } catch (thrown) {
     const from = firstKeptOffset(thrown)
-    await api.download(`${path}&from=${from}`, filename)
     toast(`The first ${formatBytes(from)} of the log are no longer stored.`, 'warning')
+    return request(`${path}&from=${from}`)
   }
 }
 
