@@ -1,5 +1,5 @@
 import type { Runtime, AccessList } from '../../../overlay/index.ts'
-import { utcText, type JobId, type UnitId } from '../base/index.ts'
+import { bytesText, countText, utcText, type JobId, type UnitId } from '../base/index.ts'
 import {
   fits,
   minus,
@@ -75,6 +75,8 @@ export const CLEARANCE_MS = 30_000
  * A node's advance reservations. Reserved resources are never given to a unit that could still be running when they are
  * needed. A unit with a time limit must end in time or fit alongside; one without a limit must fit alongside. For the
  * same reason, resources in use without a time limit cannot be reserved.
+ *
+ * A reservation that names no memory leaves its units to take theirs as any other unit does.
  *
  * Times are whole Unix milliseconds, so one reservation can start exactly when another ends.
  */
@@ -194,19 +196,35 @@ export class ReservationCalendar {
     if (within === undefined) return this.startBlocker({ ...used, limitMs }, unitId)
     const endMs = this.list.findLast(({ jobId }) => jobId === within)?.span.untilMs
     if (endMs === undefined) return 'its reservation has ended'
-    return limitMs !== undefined && untilMs > endMs ? `its reservation ends at ${utcText(endMs)}` : undefined
+    if (limitMs !== undefined && untilMs > endMs) return `its reservation ends at ${utcText(endMs)}`
+    const unreserved = this.#unreservedOf({ ...used, within })
+    return unreserved && this.startBlocker({ ...unreserved, limitMs }, unitId)
   }
 
   /** Returns why a unit of this size cannot start in its reservation now, if it cannot. */
-  reservationBlocker(jobId: JobId, needed: Demand): string | undefined {
+  reservationBlocker(jobId: JobId, needed: Demand & Limited): string | undefined {
     const { wallMs } = this.#runtime
     const reserved = this.list.find((one) => one.jobId === jobId && wallMs < one.span.untilMs)
     if (!reserved) return 'its reservation has ended or does not include this node'
     if (wallMs < reserved.span.fromMs) return `its reservation begins at ${utcText(reserved.span.fromMs)}`
     const left = this.#unitsIn(jobId).reduce<Resources>(minus, reserved)
-    if (fits(needed, left)) return undefined
+    if (fits(needed, reserved.memoryBytes === 0 ? { ...left, memoryBytes: Infinity } : left)) {
+      const unreserved = this.#unreservedOf({ ...needed, within: jobId })
+      return unreserved && this.startBlocker({ ...unreserved, limitMs: needed.limitMs })
+    }
     const state = 'left in its reservation'
-    return gpuShortage(needed, left, state) ?? `${needed.cores} cores requested, ${left.cores} ${state}`
+    const shortage =
+      needed.cores > left.cores
+        ? `${countText(needed.cores, 'core')} requested, ${left.cores}`
+        : `${bytesText(needed.memoryBytes)} of memory requested, ${bytesText(left.memoryBytes)}`
+    return gpuShortage(needed, left, state) ?? `${shortage} ${state}`
+  }
+
+  /** Returns the part of a unit's resources that no reservation covers, if there is any. */
+  #unreservedOf({ cores, memoryBytes, gpus, within }: Resources & Pick<Present, 'within'>): Resources | undefined {
+    if (within === undefined) return { cores, memoryBytes, gpus }
+    const isUncovered = memoryBytes > 0 && this.list.some((one) => one.jobId === within && one.memoryBytes === 0)
+    return isUncovered ? { cores: 0, memoryBytes } : undefined
   }
 
   /** Restricts a starting unit to the GPUs left in its reservation, or else to those that no reservation needs. */
@@ -309,10 +327,12 @@ export class ReservationCalendar {
   /** Returns the periods occupied by current units outside reservations, and by other grids. */
   #present(exceptId?: UnitId): Taken[] {
     const { nowMs } = this.#runtime
-    const present = this.#node.present().filter(({ unitId, within }) => within === undefined && unitId !== exceptId)
-    const own = present.map(({ cores, memoryBytes, gpus, startedAtMs, endsByMs = Infinity }) => {
+    const present = this.#node.present().filter(({ unitId }) => unitId !== exceptId)
+    const own = present.flatMap((unit) => {
+      const { startedAtMs, endsByMs = Infinity } = unit
+      const unreserved = this.#unreservedOf(unit)
       const untilMs = Math.max(endsByMs, nowMs) + CLEARANCE_MS
-      return { cores, memoryBytes, gpus, ...this.#inUnixTime({ fromMs: startedAtMs, untilMs }) }
+      return unreserved ? { ...unreserved, ...this.#inUnixTime({ fromMs: startedAtMs, untilMs }) } : []
     })
     return [...own, ...(this.#node.elsewhere?.()?.taken() ?? [])]
   }

@@ -124,3 +124,15 @@ describe('ReservationCalendar', () => {
     )
   })
 })
+
+test("a unit in a reservation without memory takes spare memory, but never another reservation's", () => {
+  const running = { unitId: 'u', cores: 1, memoryBytes: 300, startedAtMs: 0, within: 'course' }
+  const node = { capacity: { cores: 8, memoryBytes: 1_000 }, present: () => [running], closures: () => [] }
+  const calendar = new ReservationCalendar({ nowMs: 0, wallMs: 0 }, node)
+  const terms = { owner: 'ada', cores: 2, span: { fromMs: 0, untilMs: 600_000 } }
+  calendar.restore('a', { ...terms, jobId: 'course', memoryBytes: 0 })
+  calendar.restore('b', { ...terms, jobId: 'exam', memoryBytes: 500 })
+  expect(calendar.reservationBlocker('course', { cores: 1, memoryBytes: 200 })).toBeUndefined()
+  expect(calendar.reservationBlocker('course', { cores: 1, memoryBytes: 201 })).toMatch(/reserved/)
+  expect(calendar.reservationBlocker('exam', { cores: 1, memoryBytes: 501 })).toMatch(/501 .* of memory requested, 500/)
+})
