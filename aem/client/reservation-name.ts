@@ -1,4 +1,5 @@
 import {
+  asRoostError,
   RoostError,
   loadMemberNames,
   grantsAccess,
@@ -18,7 +19,13 @@ export async function findReservation(context: CommandContext, text: string): Pr
   const last = text === '@last' ? context.last.get('reservation') : text
   if (last === undefined)
     throw new RoostError('JOB_NOT_FOUND', '@last is not set: you have not made a reservation from this machine')
-  const job = await showJob(context, await idOf(context, last))
+  const job = await showJob(context, await idOf(context, last)).catch((cause: unknown) => {
+    if (asRoostError(cause).code !== 'JOB_NOT_FOUND') throw cause
+    throw new RoostError('JOB_NOT_FOUND', `no reservation matches ${last}`, {
+      cause,
+      hint: 'list them with `roost reserve ls`; a job sees only the one that it runs in',
+    })
+  })
   if (job.reserved) return job
   throw new RoostError('USAGE', `${shortId(job.id)} is a job, not a reservation`, {
     hint: 'list reservations with `roost reserve ls`',
@@ -29,8 +36,11 @@ export async function findReservation(context: CommandContext, text: string): Pr
 async function findUsableReservation(context: CommandContext, text: string): Promise<Job> {
   const job = await findReservation(context, text)
   if (job.description) return job
+  const { signer } = await context.sign('job.list', {})
+  // A job cannot read the description of its owner's reservation.
+  if (signer === job.owner) return job
   if (job.allow) {
-    const [{ signer }, profiles] = await Promise.all([context.sign('job.list', {}), fetchProfiles(context)])
+    const profiles = await fetchProfiles(context)
     if (grantsAccess(job.allow, signer, profiles.find(({ id }) => id === signer)?.groups)) return job
   }
   const members = await loadMemberNames(context)
@@ -72,7 +82,8 @@ async function idOf(context: CommandContext, text: string): Promise<string> {
     throw new RoostError('ID_AMBIGUOUS', `several reservations are named ${text}`, {
       hint: 'use the id from `roost reserve ls`',
     })
-  if (named === undefined && !jobs.some(({ id }) => id.startsWith(text)))
-    requireCoverage(context, coverage, 'the reservation list')
-  return named?.id ?? text
+  if (named) return named.id
+  const [prefixed, ambiguous] = jobs.filter(({ id }) => id.startsWith(text))
+  if (!prefixed) requireCoverage(context, coverage, 'the reservation list')
+  return prefixed && !ambiguous && text !== '' ? prefixed.id : text
 }

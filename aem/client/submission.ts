@@ -150,7 +150,11 @@ export async function signJob(
   const body = {
     controller,
     ...(service && {
-      serviceGrant: (await context.sign(SERVE_ACTION, { controller, name: service.name })) as unknown as Plain,
+      serviceGrant: (await context.sign(SERVE_ACTION, {
+        controller,
+        name: service.name,
+        volumes: grants.map(({ volume }) => volume),
+      })) as unknown as Plain,
     }),
     description: raw,
     inputs: files.map(({ name, bytes, sha256 }) => ({ name, bytes: bytes.length, sha256 })),

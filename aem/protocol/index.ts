@@ -55,6 +55,8 @@ export {
   type UnitExit,
   type UnitId,
   type UnitUsage,
+  spanText,
+  utcText,
 } from './base/index.ts'
 export {
   lacksFormat,
@@ -107,7 +109,10 @@ export {
   shortfallOf,
   signDelegation,
   STATE_NAMES,
+  copyPermit,
+  type CopyClaim,
   provesClaim,
+  volumeClaimName,
   SERVE_ACTION,
   SUBMIT_ACTION,
   usageRecord,
@@ -133,6 +138,7 @@ export {
   type JobState,
   type JobView,
   type PeerList,
+  reservedSizeOf,
   type ReservationView,
   type SavedState,
   type Shortfall,

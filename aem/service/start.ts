@@ -21,7 +21,6 @@ import {
   readSiteMappings,
   VOLUMES_ATTRIBUTE,
   submittedIdOf,
-  provesClaim,
   requireWithinQueue,
   type JobId,
   type JobPorts,
@@ -30,6 +29,7 @@ import {
   type JobRequest,
 } from '../protocol/index.ts'
 import { DiskCipher } from '../secrets/index.ts'
+import { CopyPermits } from './copy-permits.ts'
 import {
   DiskArchive,
   JOB_RETENTION,
@@ -107,9 +107,6 @@ import { UsageSync } from './usage-sync.ts'
 import { ClientJobs } from './client-jobs.ts'
 import { LazySavedFiles } from '../data/resume/service/index.ts'
 import { MachineSharing } from './machine/index.ts'
-
-/** How long a lookup waits for the proof of a service's copy. */
-const PERMIT_MS = 3_000
 
 /** Starts the job plugin by connecting `aem/protocol` to this machine's disks, processes and network. */
 export async function startJobs(host: Host): Promise<RunningPlugin> {
@@ -359,13 +356,9 @@ export async function startJobs(host: Host): Promise<RunningPlugin> {
   })
   const records = new DirectoryPublisher(host, agent)
   const env: CallEnv<JobRequest, JobReply> = host.serve(jobWire, client ?? agent)
-  host.directory.verifyCopiesWith?.(async (claim) => {
-    const request = { type: 'show-permit', unitId: claim.unitId } as const
-    const reply = await (claim.node === self
-      ? agent.answer(self, request)
-      : env.call(claim.node, request, { timeoutMs: PERMIT_MS }))
-    return reply.type === 'permit' && provesClaim(reply.permit, claim, checkWith(host), host.runtime)
-  })
+  const permits = new CopyPermits({ agent, env, check: checkWith(host), runtime: host.runtime })
+  host.directory.verifyCopiesWith?.((claim) => permits.verifyCopy(claim))
+  files?.renewGrantsWith?.(permits)
   const remoteJobs = new RemoteJobs({ agent, controllers, env, hints: host.events })
   const logGroups: LogGroups = new LogGroups({
     host,
@@ -476,6 +469,7 @@ export async function startJobs(host: Host): Promise<RunningPlugin> {
     nodes: host.nodes,
     requireWithinQueue: (owner, description) => requireWithinQueue(ports, owner, description),
     policyOf: (job) => new JobPolicy(ports, subjectOf(job)),
+    trust: host.trust,
     sendsMail: mailCommand !== undefined,
     readers,
     crypto: host.runtime.crypto,

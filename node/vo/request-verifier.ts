@@ -1,9 +1,11 @@
 import {
+  CERTIFICATE_MS,
   NonceCache,
   RoostError,
   STATEMENT_AHEAD_MS_MAX,
   STATEMENT_CONTEXT,
   VOLUME_GRANT_ACTION,
+  VOLUME_GRANT_MS,
   parseSignedStatement,
   statementToSign,
 } from '../../overlay/index.ts'
@@ -24,7 +26,7 @@ const STORED_REQUEST_MS: ReadonlyMap<string, number> = new Map([
   ['job.children', 366 * DAY_MS],
   ['job.modify', 366 * DAY_MS],
   ['job.update', 366 * DAY_MS],
-  [VOLUME_GRANT_ACTION, 30 * DAY_MS],
+  [VOLUME_GRANT_ACTION, VOLUME_GRANT_MS],
 ])
 
 export interface RequestVerifierDependencies {
@@ -73,6 +75,14 @@ export class RequestVerifier {
     this.#requireSignature(value, signed, action, name)
     if (isFresh) this.#nonces.take(signer, statement, wallMs)
     return key === signer ? { id, name } : { id, name, login: key }
+  }
+
+  /** Implements `Trust.expiryOf`. */
+  expiryOf({ statement, signer, login = signer }: SignedStatement): number {
+    const { view } = this.#parts.roster
+    const session = view.sessionOf(signer, login)
+    const untilMs = statement.atMs + (STORED_REQUEST_MS.get(statement.action) ?? 0)
+    return session ? Math.min(untilMs, view.endMsOf(session) + CERTIFICATE_MS) : untilMs
   }
 
   /** Implements `Trust.checkLasting`. */

@@ -176,6 +176,7 @@ export class Vo {
       },
       requireSession: (member, key, stored) => requireSession(roster.view, { member, key, wallMs: wallMs() }, stored),
       check: (signed, action, { fresh, job }) => requests.check(signed, action, fresh, job),
+      expiryOf: (signed) => requests.expiryOf(signed),
       checkLasting: (signed, action) => requests.checkLasting(signed, action),
       isAdminKey: (member, key) => roster.view.admins.some((one) => one.member === member && one.key === key),
       removed: () => roster.view.removed,

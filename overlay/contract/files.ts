@@ -1,5 +1,5 @@
 import type { PeerId } from '../env/index.ts'
-import type { KeyedVolumeGrant } from '../vo/index.ts'
+import type { GrantRenewer, KeyedVolumeGrant } from '../vo/index.ts'
 
 /** The `files` service, which lets plugins access volumes on behalf of members. */
 export interface GridFiles {
@@ -13,6 +13,8 @@ export interface GridFiles {
   /** Writes the file of a `file:` URL as the daemon's user. The caller must check that this user asked for it. */
   writeLocal?(url: string, file: SentFile): Promise<void>
   readonly mounts?: GrantedMounts
+  /** Lets the job plugin renew expired grants. */
+  renewGrantsWith?(renewer: GrantRenewer): void
 }
 
 /**

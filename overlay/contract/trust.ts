@@ -110,6 +110,8 @@ export interface Trust {
    * earlier. If a job needs it, it stays valid after a logout.
    */
   requireSession?(member: string, key: string, stored?: Pick<Statement, 'action' | 'atMs'>): void
+  /** Returns the Unix time at which a job's verified request expires, unless its signer logs out or is removed first. */
+  expiryOf?(signed: SignedStatement): number
   /**
    * Returns the members who may no longer use the grid, for whom `check` throws `CREDENTIAL_REVOKED` or `DENIED`. Each
    * has the Unix time until which their running jobs may continue.

@@ -14,11 +14,12 @@ export type { PolicyGossipEnv, PolicyGossipEvent } from './policy-gossip.ts'
 export {
   verifyVolumeGrant,
   VOLUME_GRANT_ACTION,
+  VOLUME_GRANT_MS,
   keyedVolumeGrantShape,
   volumeGrantOf,
   volumeGrantShape,
 } from './volume-grant.ts'
-export type { KeyedVolumeGrant, VolumeGrant } from './volume-grant.ts'
+export type { GrantRenewer, GrantUse, KeyedVolumeGrant, VolumeGrant } from './volume-grant.ts'
 export {
   JOIN_PROTOCOL,
   POSSESSION_CONTEXT,

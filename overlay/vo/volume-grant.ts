@@ -41,3 +41,21 @@ export function verifyVolumeGrant(
   const signed = statementToSign(vo, { action: VOLUME_GRANT_ACTION, body: { volume }, ...fields })
   return crypto.verify(login, STATEMENT_CONTEXT, signed, signature)
 }
+
+/** How long a grant is valid without a renewal. It has to cover a job's time in the queue as well as its run time. */
+export const VOLUME_GRANT_MS = 30 * 86_400_000
+
+/** A node's use of a volume on a member's behalf. */
+export interface GrantUse {
+  readonly member: PeerId
+  readonly volume: string
+  readonly node: PeerId
+}
+
+/** Renews the expired grants of services. A renewal proves that one node still runs a copy, and is opaque to volumes. */
+export interface GrantRenewer {
+  /** Resolves to undefined if this node runs no service of that member with that volume. */
+  renew(use: GrantUse): Promise<Uint8Array | undefined>
+  /** Returns whether a renewal is valid now. Throws if the member's signature no longer counts. */
+  verify(renewal: Uint8Array, use: GrantUse): boolean
+}

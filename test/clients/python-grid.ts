@@ -25,6 +25,7 @@ export class PythonGrid {
     alice.env['PATH'] += `:${alice.home}/bin`
     await this.owners.start(alice)
     await alice.json('fs', 'mk', 'suite', '--copies', '1')
+    await alice.json('vo', 'queue', 'create', 'short', '--default-time', '10m', '--max-time', '1h')
     const carol = await this.owners.add('carol', { ...node, ...this.#internet.publicHost() })
     const laptop = await this.owners.user('bob', this.#internet.hiddenHost({ isSymmetric: true }))
     await laptop.json('join', '--client', (await alice.json('invite')).ticket)

@@ -36,6 +36,9 @@ export function gridFiles(dependencies: GrantedVolumeDependencies): GridFiles {
   return {
     connect: connectToServer,
     writeLocal: writeLocalFile,
+    renewGrantsWith(renewer) {
+      volumes.renewer = renewer
+    },
     borrow(id, { key, ...loan }) {
       const member = { id, loan, ...(key && { key }) }
       return new GrantedVolume(new VolumeSession(volumes.of(loan.volume), member, host), dependencies)

@@ -163,7 +163,8 @@ function startText({ estimate }: JobSummary): string {
   return leftMs < 1_000 ? 'soon' : `in ${durationText(leftMs, { unitsCount: leftMs < 3_600_000 ? 1 : 2 })}`
 }
 
-function reasonText({ reason, estimate }: JobSummary): string {
+function reasonText({ reason, estimate, expiresAtMs = 0 }: JobSummary): string {
+  if (expiresAtMs > Date.now()) return `${reason}; expires in ${durationText(expiresAtMs - Date.now())}`
   return estimate?.atMs === undefined ? reason : `${reason}; start estimated from ${estimate.basis}`
 }
 

@@ -122,7 +122,7 @@ function print({ output }: CommandContext, details: JobDetails, names: Names): v
   output.table(
     details.units.map((unit) => ({
       unit: unit.index,
-      state: unit.state,
+      state: unit.health ?? unit.state,
       node: unit.node === undefined ? '' : names.node(unit.node),
       time: unit.startedAtMs === undefined ? '' : durationText((unit.endedAtMs ?? Date.now()) - unit.startedAtMs),
       used: unit.usage ? usageText(unit.usage) : '',
@@ -223,6 +223,8 @@ function summaryLines(job: Job & Pick<JobDetails, 'why'>, names: Names): string[
     ['reserved', job.reserved && `from ${timeText(job.reserved.fromMs)} until ${timeText(job.reserved.untilMs)}`],
     ['run', description && !job.reserved ? commandText(description.run) : undefined],
     ['shared with', job.allow && names.members.inText(job.allow.join(', '))],
+    ['service', description?.service?.name],
+    ['time limit', description?.limits.timeMs === undefined ? undefined : durationText(description.limits.timeMs)],
     ['queue', job.queue],
     ['reservation', description?.reservation],
     ['gpus', description?.gpus && gpusText(description.gpus as GpuRequest)],
@@ -242,6 +244,7 @@ function summaryLines(job: Job & Pick<JobDetails, 'why'>, names: Names): string[
     ['begin', description?.beginMs === undefined ? undefined : timeText(description.beginMs)],
     ['deadline', description?.deadlineMs === undefined ? undefined : timeText(description.deadlineMs)],
     ['started', job.startedAtMs === undefined ? undefined : timeText(job.startedAtMs)],
+    ['expires', job.expiresAtMs === undefined ? undefined : timeText(job.expiresAtMs)],
     ['ended', job.endedAtMs === undefined ? undefined : timeText(job.endedAtMs)],
     ['results of', description?.stage.results?.join(' ')],
     ['uploads', description?.stage.upload?.map(({ name, url }) => `${name} to ${publicUrl(url)}`).join(', ')],

@@ -81,7 +81,7 @@ export class RequestDispatcher {
         return this.#applyReport(from, request)
       case 'sign-permit': {
         const { controller, leadership } = this.#controllers.requireFor(request.home, request.unitId)
-        return controller.requests.signPermit(from, request.unitId, leadership, this.#context.runtime)
+        return controller.requests.signPermit(from, request, leadership, this.#context.runtime)
       }
       case 'show-permit': {
         const permit = host.get(request.unitId)?.permit

@@ -25,11 +25,13 @@ import {
   jobNotFound,
   VerifiedSubmission,
   leasedViewOf,
+  withHealth,
   type JobEvent,
   type JobReply,
   type JobRequest,
   type JobView,
   type QueuePlace,
+  reservedSizeOf,
   type ReservationView,
   type Size,
   type UnitOrder,
@@ -410,6 +412,18 @@ export class JobAgent implements Service<JobRequest, JobReply> {
     return this.#findController(view.id)?.queue.estimate(view)
   }
 
+  /** Returns a controlled service with the health of its copies, and its signed submission. */
+  service(jobId: JobId): { readonly view: JobView; readonly statement: Plain } | undefined {
+    const job = this.#findController(jobId)?.jobs.record(jobId)
+    if (!job?.view.description.service) return undefined
+    return { view: job.health ? withHealth(job.view, job.health) : job.view, statement: job.statement }
+  }
+
+  /** Returns the copies of services on this node that have not ended. */
+  copies(): UnitOrder[] {
+    return (this.#host?.all() ?? []).filter((unit) => !unit.hasEnded && unit.order.service).map(({ order }) => order)
+  }
+
   /** Returns why a job is waiting for its owner's quota, if it is. */
   quotaWait(jobId: JobId): string | undefined {
     return this.#findController(jobId)?.queue.quotaWait(jobId)
@@ -479,7 +493,7 @@ export class JobAgent implements Service<JobRequest, JobReply> {
 
   async #reservationOf(jobId: JobId): Promise<ReservationView> {
     const view = this.view(jobId)
-    if (view) return { ...view, allow: view.description.allow }
+    if (view) return { ...view, allow: view.description.allow, reservedSize: reservedSizeOf(view) }
     if (!this.#ports.remoteReservation) throw jobNotFound(jobId)
     return this.#ports.remoteReservation(jobId)
   }

@@ -84,7 +84,7 @@ export class JobUpdater {
     await this.#ports.jobs.requireLeader?.()
     await this.#prepare(
       jobId,
-      running.flatMap(({ units }) => units.filter(mayRun)),
+      running.flatMap((one) => one.units.filter((unit) => mayRun(one, unit))),
       update,
       prepared,
     )
@@ -165,7 +165,8 @@ async function forEach(units: readonly UnitView[], work: (unit: UnitView) => Pro
   await Promise.allSettled(units.map((unit) => semaphore.run(() => work(unit))))
 }
 
-/** A lost unit counts, because its node may return with it. */
-function mayRun({ state, isGivenBack }: UnitView): boolean {
+/** A lost unit counts, because its node may return with it. A service's lost copy is never taken back. */
+function mayRun({ description }: JobView, { state, isGivenBack }: UnitView): boolean {
+  if (state === 'lost' && description.service) return false
   return state !== 'exited' && state !== 'waiting' && !isGivenBack
 }

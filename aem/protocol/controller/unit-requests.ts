@@ -7,6 +7,7 @@ import {
   isActive,
   isFinal,
   isRunning,
+  isUnitOver,
   isUnitWanted,
   isOnStandby,
   PERMIT_CONTEXT,
@@ -14,6 +15,7 @@ import {
   replaced,
   serviceGrantOf,
   SUBMIT_ACTION,
+  volumeClaimName,
   type JobEventPayload,
   type JobReply,
   type JobRequest,
@@ -70,12 +72,25 @@ export class UnitRequests {
     return job ? { type: 'limit', timeMs } : { type: 'given-up', reason: 'this placement attempt was aborted' }
   }
 
-  /** Vouches, for the length of a lease, that the sender runs a copy of a service. */
-  signPermit(from: PeerId, unitId: string, { delegation }: Leadership, { self, crypto, wallMs }: Runtime): JobReply {
+  /** Vouches, for the length of a lease, that the sender runs a copy of a service, and notes its health. */
+  signPermit(
+    from: PeerId,
+    { unitId, volume, health }: JobRequest & { type: 'sign-permit' },
+    { delegation }: Leadership,
+    { self, crypto, wallMs }: Runtime,
+  ): JobReply {
     const job = this.#table.withUnit(unitId, from)
     const unit = job?.view.units.find((one) => one.unitId === unitId)
-    const name = job?.view.description.service?.name
-    if (!job || !unit || !name || !isUnitWanted(job.view, unit) || isOnStandby(job.view, unit)) return NO_SUCH_UNIT
+    const service = job?.view.description.service
+    if (!job || !unit || !service) return NO_SUCH_UNIT
+    // A copy also needs its volumes while it is on standby or saves its files.
+    const isEntitled =
+      volume === undefined
+        ? isUnitWanted(job.view, unit) && !isOnStandby(job.view, unit)
+        : !isUnitOver(unit) && !isFinal(job.view.state)
+    if (!isEntitled) return NO_SUCH_UNIT
+    if (health) (job.health ??= new Map()).set(unit.index, { ...health, unitId })
+    const name = volume === undefined ? service.name : volumeClaimName(volume)
     const { owner, body } = this.#ports.check(job.statement, SUBMIT_ACTION, { fresh: false })
     const untilMs = Math.floor(wallMs) + Math.max(LEASE_MS, unit.leaseMs ?? 0)
     const signature = crypto.sign(PERMIT_CONTEXT, permitBody({ owner, name, node: from, unitId }, untilMs))

@@ -1,6 +1,6 @@
 import { policyDenied, RoostError } from '../../../overlay/index.ts'
-import { listText, spanText, utcText, type JobId } from '../base/index.ts'
-import { CHANGE_NAMES, tasksPerNode, type JobChanges, type JobDescription } from '../jobspec/index.ts'
+import { bytesText, countText, listText, spanText, utcText, type JobId } from '../base/index.ts'
+import { allocatedBytes, CHANGE_NAMES, tasksPerNode, type JobChanges, type JobDescription } from '../jobspec/index.ts'
 import { isActive, isFinal, latestStartMs, runningUnits, type JobView } from '../model/index.ts'
 import { JobPolicy, subjectOf, requireWithinQueue } from '../policy/index.ts'
 import type { JobContext } from '../ports/index.ts'
@@ -44,6 +44,9 @@ export function requireApplicable(
   const [tasksCount = 1] = tasks ? tasksPerNode(tasks, nodes) : []
   if (fields.includes('cores') && cores < tasksCount)
     throw refusal(id, `its ${tasksCount} tasks on a node need at least ${tasksCount} cores`)
+  const { cores: coresMax = Infinity } = description.parent ?? {}
+  if (fields.includes('cores') && nodes * cores > coresMax)
+    throw refusal(id, `its parent's children may use only ${countText(coresMax, 'core')} at once`)
   const startMs = isActive(view) ? (view.startedAtMs ?? wallMs) : Math.max(wallMs, description.beginMs ?? 0)
   if (fields.includes('timeMs') && startMs >= latestStartMs(description))
     throw refusal(id, `that time limit would end after its deadline, ${utcText(deadlineMs)}`)
@@ -91,6 +94,7 @@ export async function requireAllowed(
   if (ports.quotas) requireWithinQuota(ports.quotas, owner, description, wallMs)
   await requireCoreTime(amended, running, ports, wallMs)
   if (isActive(amended)) return
+  await requireWithinReservation(view, description, ports, wallMs)
   const denial = policy.denialOnAll(ports.allNodes?.() ?? [])
   if (denial !== undefined) throw policyDenied(denial)
   const misfit = await ports.misfitOf?.(description)
@@ -103,6 +107,27 @@ export async function requireAllowed(
     'that needs a newer version of roost on the machines that can run it',
     'upgrade them, or cancel the job and submit it again',
   )
+}
+
+/** Throws if a waiting job would outgrow its reservation. The nodes of a running job check for themselves. */
+async function requireWithinReservation(
+  { id, description: before }: JobView,
+  job: JobDescription,
+  ports: ControllerPorts,
+  wallMs: number,
+): Promise<void> {
+  const { reservation, beginMs = 0 } = job
+  const { timeMs = 0 } = job.limits
+  const isLarger = job.cores > before.cores || allocatedBytes(job) > allocatedBytes(before)
+  const isLonger = timeMs > (before.limits.timeMs ?? 0)
+  if (reservation === undefined || !(isLarger || isLonger)) return
+  const { reserved, reservedSize } = await ports.reservationOf(reservation)
+  const { cores = Infinity, memoryBytes = 0 } = reservedSize ?? {}
+  if (job.cores > cores) throw refusal(id, `its reservation has ${countText(cores, 'core')} on each node`)
+  if (memoryBytes > 0 && allocatedBytes(job) > memoryBytes)
+    throw refusal(id, `its reservation has ${bytesText(memoryBytes)} of memory on each node`)
+  if (isLonger && reserved && Math.max(wallMs, beginMs, reserved.fromMs) + timeMs > reserved.untilMs)
+    throw refusal(id, `its reservation ends at ${utcText(reserved.untilMs)}`)
 }
 
 /** Throws unless the owner's quotas can pay for the added time. The old limit is paid for, and the cores are granted. */

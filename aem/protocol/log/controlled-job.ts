@@ -12,6 +12,7 @@ import {
   applyEvent,
   mayHoldLease,
   viewOf,
+  type CopyHealth,
   type JobEvent,
   type JobEventPayload,
   type JobView,
@@ -43,6 +44,8 @@ export class ControlledJob {
   placingCount = 0
   /** Set while an element that has left a range must wait for room under its array's concurrency limit. */
   isOverLimit = false
+  /** For a service: the last reported health in each slot. */
+  health: Map<number, CopyHealth & { readonly unitId: UnitId }> | undefined
   /** Wakes the placement loop. */
   readonly placing: Waker
   /** Wakes the checkpoint loop, or a service's supervision. */

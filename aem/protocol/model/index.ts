@@ -47,6 +47,7 @@ export {
   jobNotFound,
   type JobUpdate,
   type JobView,
+  reservedSizeOf,
   type ReservationView,
   type UnitView,
 } from './job-view.ts'
@@ -139,6 +140,15 @@ export {
 } from './ranges.ts'
 export { earlierFilesOf, startOverWarning, unsavedAttemptOf, warningsIn, lastSavedAtMs } from './saved-files.ts'
 export { expandRecord, resultsIn, PACKED_SPAN_MS, packedRecordsOf, type JournaledOutcome } from './range-usage.ts'
-export { compacted, isOnStandby, replaced, vacanciesOf } from './service-state.ts'
-export { PERMIT_CONTEXT, permitBody, SERVE_ACTION, type CopyPermit } from './copy-permit.ts'
+export { compacted, isOnStandby, replaced, vacanciesOf, withHealth } from './service-state.ts'
+export {
+  copyPermit,
+  PERMIT_CONTEXT,
+  permitBody,
+  SERVE_ACTION,
+  volumeClaimName,
+  type CopyClaim,
+  type CopyHealth,
+  type CopyPermit,
+} from './copy-permit.ts'
 export { provesClaim } from './verify-permit.ts'

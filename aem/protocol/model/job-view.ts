@@ -109,6 +109,8 @@ export interface UnitView {
   readonly endedAtMs?: number
   /** For a service: how many copies with this index have ended in a row. */
   readonly failuresCount?: number
+  /** For a running copy of a service. Only `withHealth` sets it, since it is not in the log. */
+  readonly health?: 'starting' | 'healthy' | 'unhealthy'
   /** The unit was removed from the job or never joined it. It is stopped, and does not affect the outcome. */
   readonly isGivenBack?: true
 }
@@ -164,7 +166,23 @@ export interface Resizing {
 /** The part of a reservation's state that is needed to place jobs in it. */
 export interface ReservationView extends Pick<JobView, 'owner' | 'state' | 'reserved'> {
   readonly allow?: AccessList | undefined
+  /** What it has on each node. Absent for whole nodes, and from older controllers. */
+  readonly reservedSize?: ReservedSize | undefined
   readonly units: readonly Pick<UnitView, 'state' | 'node' | 'isGivenBack'>[]
+}
+
+/** `memoryBytes` is 0 if the reservation names no memory. */
+interface ReservedSize {
+  readonly cores: number
+  readonly memoryBytes: number
+}
+
+/** Returns what a reservation has on each node, or undefined for whole nodes and for other jobs. */
+export function reservedSizeOf({
+  reserved,
+  description: { cores, memoryBytes = 0, exclusive },
+}: JobView): ReservedSize | undefined {
+  return reserved && !exclusive ? { cores, memoryBytes } : undefined
 }
 
 export function jobNotFound(id: string): RoostError {

@@ -26,7 +26,7 @@ import { readSize } from './size.ts'
 import { assignmentFields, laterUnitEvents, peerListFields, type UnitEvent } from './unit-log.ts'
 import { KEPT_COUNT_MAX, usageRecord } from './usage-record.ts'
 import { RANGE_COUNT_MAX, rangeIndexes, SESSION_RANGES_MAX, SYNCED_COUNT_MAX } from './ranges.ts'
-import { copyPermit } from './copy-permit.ts'
+import { copyHealth, copyPermit } from './copy-permit.ts'
 
 /**
  * The requests between controllers and workers. A controller asks a worker to `hold` resources (in memory, with a
@@ -164,8 +164,13 @@ const request = shape.union({
   confirm: shape.record({ ...assignmentFields, room: shape.optional(shape.record(holdFields)) }),
   /** Starts a unit. Replies `noted`, or `refused` if it is not confirmed or was stopped. A standby needs `isActive` to run. */
   start: shape.record({ unitId, isActive: shape.optional(shape.boolean) }),
-  /** Asks the controller to vouch for a copy of a service on the sender. Replies `permit` or `refused`. */
-  'sign-permit': shape.record({ unitId, home: shape.peerId }),
+  /** Asks the controller to vouch for a copy on the sender, or for its use of `volume`. Replies `permit` or `refused`. */
+  'sign-permit': shape.record({
+    unitId,
+    home: shape.peerId,
+    volume: shape.optional(shape.text(64)),
+    health: shape.optional(copyHealth),
+  }),
   /** Asks a worker to prove that it runs a copy. Any node may ask. Replies `permit` or `refused`. */
   'show-permit': shape.record({ unitId }),
   /**

@@ -1,5 +1,6 @@
 import { backoffMs } from '../../../overlay/index.ts'
 import { shorten } from '../base/index.ts'
+import type { CopyHealth } from './copy-permit.ts'
 import type { JobEvent, JobEventPayload } from './events.ts'
 import { isActive, isUnitOver, type JobView, type UnitView } from './job-view.ts'
 import { serviceSnapshot } from './service-snapshot.ts'
@@ -53,14 +54,38 @@ export function isOnStandby({ description, activeUnit }: JobView, { index, state
   return description.service?.standby === true && state === 'starting' && !isGivenBack && index !== activeUnit
 }
 
+/** Adds the health that workers have reported for each slot to a service's units and reasons. */
+export function withHealth(
+  view: JobView,
+  reports: ReadonlyMap<number, CopyHealth & { readonly unitId: string }>,
+): JobView {
+  if (!isActive(view) || view.suspension?.isOn) return view
+  const units = view.units.map((unit): UnitView => {
+    const report = reports.get(unit.index)
+    if (!report || report.unitId !== unit.unitId || unit.state !== 'running' || unit.isGivenBack) return unit
+    const { hasPassed, failure } = report
+    if (!hasPassed)
+      return { ...unit, health: 'starting', reason: `no check has passed yet${failure ? `: ${failure}` : ''}` }
+    return failure === undefined
+      ? { ...unit, health: 'healthy' }
+      : { ...unit, health: 'unhealthy', reason: `unhealthy: ${failure}` }
+  })
+  return { ...view, units, reason: describeService({ ...view, units }) }
+}
+
 function describeService(view: JobView): string {
   const { units, size, growth } = view
-  const runningCount = runningUnits(view).filter(({ state }) => state === 'running').length
-  const standbyCount = units.filter((unit) => isOnStandby(view, unit)).length
+  const countOf = (wanted: UnitView['health']): number =>
+    runningUnits(view).filter(({ state, health = 'healthy' }) => state === 'running' && health === wanted).length
+  const others = Object.entries({
+    unhealthy: countOf('unhealthy'),
+    'not healthy yet': countOf('starting'),
+    'on standby': units.filter((unit) => isOnStandby(view, unit)).length,
+  }).map(([label, count]) => (count > 0 ? `, ${count} ${label}` : ''))
   const ended = growth && units.find((unit) => isUnitOver(unit) && !unit.isGivenBack)
   const delayMs = ended ? delayOf(ended) : 0
   const parts = [
-    `${runningCount} of ${size} ${size === 1 ? 'copy' : 'copies'} running${standbyCount > 0 ? `, ${standbyCount} on standby` : ''}`,
+    `${countOf('healthy')} of ${size} ${size === 1 ? 'copy' : 'copies'} running${others.join('')}`,
     ended && `replacing unit ${ended.index}${delayMs > 0 ? ` after ${delayMs / 1_000} s` : ''} (${ended.reason})`,
     growth?.reason,
   ]

@@ -51,7 +51,8 @@ export function explain(
   },
 ): Explained {
   const { count = description.nodes, taken } = shortfall ?? {}
-  const nodes = allNodes.filter(({ id }) => !taken?.has(id))
+  const sharesNodes = description.service !== undefined && description.service.port === undefined
+  const nodes = allNodes.filter(({ id }) => sharesNodes || !taken?.has(id))
   const beside = allNodes.filter(({ id }) => taken?.has(id))
   const wanted = { ...wantedOf(description), nodes: count, beside }
   const conditions = conditionsOf(wanted)

@@ -47,6 +47,7 @@ export function estimateStart(view: JobView, outlook: Outlook): StartEstimate | 
   if (outlook.awaitsQuota) return { basis: 'it is waiting for quota' }
   if (reservedInMs > 0) return { atMs: Math.round(wallMs + reservedInMs), basis: 'the start of its reservation' }
   if (view.array && runningCountOf(view.array) >= atOnce) return fromThrottle(atOnce, outlook)
+  if (view.description.reservation !== undefined) return { basis: 'it is waiting for room in its reservation' }
   return estimateFromQueues(view.units.length || view.description.nodes, outlook)
 }
 

@@ -1,5 +1,7 @@
 import { asRoostError, type PeerId } from '../../../overlay/index.ts'
+import { shorten, Waker } from '../base/index.ts'
 import type { HealthCheck } from '../jobspec/index.ts'
+import type { CopyHealth } from '../model/index.ts'
 import {
   isStopping,
   reasonOf,
@@ -34,16 +36,23 @@ interface CopyWatcherDependencies {
 export class CopyWatcher {
   readonly #unit: UnitRecord
   readonly #dependencies: CopyWatcherDependencies
-  #isHealthy = false
+  /** Wakes the loop that reports to the controller. */
+  readonly #changed: Waker
+  #health: CopyHealth = { hasPassed: false }
 
   constructor(unit: UnitRecord, dependencies: CopyWatcherDependencies) {
     this.#unit = unit
     this.#dependencies = dependencies
+    this.#changed = new Waker(dependencies.context.sleep)
   }
 
   /** Resolves once the copy is stopping. The loops are separate, so that a slow check cannot delay a withdrawal. */
   async run(health: HealthCheck): Promise<void> {
     await Promise.all([this.#checkHealth(health), this.#publish(), this.#askController()])
+  }
+
+  get #isHealthy(): boolean {
+    return this.#health.hasPassed && this.#health.failure === undefined
   }
 
   get #isWanted(): boolean {
@@ -68,14 +77,20 @@ export class CopyWatcher {
       if (!this.#isLive) continue
       const failure = await copies.check(this.#unit.id)
       if (!this.#isLive) continue
-      this.#isHealthy = failure === undefined
-      hasPassed ||= this.#isHealthy
+      hasPassed ||= failure === undefined
+      this.#setHealth({ hasPassed, ...(failure !== undefined && { failure: shorten(failure) }) })
       failedCount = this.#isHealthy ? 0 : failedCount + 1
       startingMs += context.runtime.nowMs - sinceMs
       if (hasPassed && failedCount >= retries) return this.#stop(`${failure}`)
       if (!hasPassed && startingMs >= startPeriodMs)
         return this.#stop(`no check passed within ${startPeriodMs / 1_000} s: ${failure}`)
     }
+  }
+
+  #setHealth(health: CopyHealth): void {
+    if (health.hasPassed === this.#health.hasPassed && health.failure === this.#health.failure) return
+    this.#health = health
+    this.#changed.wake()
   }
 
   async #publish(): Promise<void> {
@@ -105,7 +120,7 @@ export class CopyWatcher {
     while (this.#isWanted) {
       if (this.#isLive) {
         const reply = await context
-          .ask(controllerOf(home), { type: 'sign-permit', unitId: unit.id, home })
+          .ask(controllerOf(home), { type: 'sign-permit', unitId: unit.id, home, health: this.#health })
           .catch(unlessStopping)
         if (reply?.type === 'permit') unit.permit = reply.permit
       }
@@ -121,7 +136,7 @@ export class CopyWatcher {
           pause,
         ).catch(unlessStopping)
       }
-      await context.sleep(unit.permit ? ASK_MS : TICK_MS)
+      await this.#changed.wait(unit.permit ? ASK_MS : TICK_MS)
     }
   }
 

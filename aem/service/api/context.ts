@@ -1,4 +1,4 @@
-import type { Nodes } from '../../../overlay/contract/index.ts'
+import type { Host, Nodes } from '../../../overlay/contract/index.ts'
 import type { Crypto, PeerId } from '../../../overlay/index.ts'
 import type { BackEnd } from '../../execution/index.ts'
 import type {
@@ -36,6 +36,7 @@ export interface ApiDependencies {
   readonly policyOf: (job: Pick<JobView, 'owner' | 'description'>) => JobPolicy
   /** Throws unless the job's named queue admits it. */
   readonly requireWithinQueue: (owner: string, description: JobDescription) => void
+  readonly trust: Pick<Host['trust'], 'expiryOf'>
   readonly sendsMail: boolean
   readonly misfitOf: JobPorts['misfitOf']
   /** Whether this node can access volumes. */

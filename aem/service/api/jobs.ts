@@ -34,6 +34,7 @@ import {
   type JobSummary,
 } from '../http/index.ts'
 import type { ApiDependencies, ApiRequest } from './context.ts'
+import { withServiceStatus } from './expiry.ts'
 import { storedWithNumber } from './job-numbers.ts'
 import type { JobResolver } from './job-resolver.ts'
 import type { StaleJobs } from './stale-jobs.ts'
@@ -46,6 +47,7 @@ const NODE_ID = /^12D3KooW\w{44}$/
 type Dependencies = Pick<
   ApiDependencies,
   | 'nodes'
+  | 'trust'
   | 'agent'
   | 'check'
   | 'inputs'
@@ -80,13 +82,15 @@ export class JobApi {
       filterJobs(query, this.#dependencies.heirOf),
     )
     const estimates = query.estimates ? await this.#estimates.of(views.slice(-limit)) : undefined
-    const own = views.map((view) => {
+    const own = views.map((logged) => {
+      const view = withServiceStatus(logged, this.#dependencies)
       const estimate = estimates?.get(view.id)
       return this.#withHeir({
         ...summaryOf(view, this.#dependencies.nodes),
         ...(query.details && detailsOf(view)),
         ...(query.placedOn && placedOn(nodesOf(view, agent), query.node)),
         ...(estimate && { estimate }),
+        ...(view.expiresAtMs !== undefined && { expiresAtMs: view.expiresAtMs }),
       })
     })
     const isAsked = caller.via === 'peer'
@@ -168,7 +172,7 @@ export class JobApi {
     if (stored) return { ...this.#withHeir('view' in stored ? visible(stored.view) : stored.job), isStale: true }
     const location = await this.#resolver.resolve(prefix, call)
     if (location.controller === undefined) {
-      const view = await agent.find(location.id)
+      const view = withServiceStatus(await agent.find(location.id), this.#dependencies)
       return { ...this.#withHeir(visible(view)), copies: logGroups.copiesOf(view.controller) }
     }
     const response = await this.#dependencies.remoteJobs.ask(location.id, `/jobs/${location.id}`, forwardedInit(call))

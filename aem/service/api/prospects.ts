@@ -21,7 +21,7 @@ const PLACE_BYTES_MAX = 4_096
 
 interface Dependencies extends Pick<
   ApiDependencies,
-  'agent' | 'controllers' | 'logGroups' | 'policyOf' | 'remoteJobs'
+  'agent' | 'controllers' | 'logGroups' | 'policyOf' | 'remoteJobs' | 'requireWithinQueue'
 > {
   readonly host: Pick<Host, 'self' | 'runtime' | 'quotas' | 'isClient'>
   readonly explainer: Pick<JobExplainer, 'ofDescription'>
@@ -52,6 +52,7 @@ export class Prospects {
     if (quotas) requireWithinQuota(quotas, owner, description, runtime.wallMs)
     const { reservation, beginMs = 0 } = description
     if (reservation !== undefined) {
+      this.#dependencies.requireWithinQueue(owner, description)
       const { reserved } = await remoteJobs.look(reservation)
       return {
         atMs: Math.max(reserved?.fromMs ?? 0, beginMs, runtime.wallMs),

@@ -10,6 +10,7 @@ import {
 } from '../../protocol/index.ts'
 import { boundedJson, formOf, JOB_BYTES_MAX, readForm, type Submitted } from '../http/index.ts'
 import type { ApiDependencies, ApiRequest } from './context.ts'
+import { expiryWarning } from './expiry.ts'
 import { copyInputs, submitJob, type SubmitDependencies } from './submission.ts'
 
 /** How long to retry a submission while the leader of this node's job log changes. */
@@ -34,7 +35,7 @@ const NO_MAIL = 'this node is not set up to send mail; see `plugins.aem.mail` in
 type Dependencies = SubmitDependencies & {
   readonly audit?: Audit | undefined
   readonly earlySearch?: { start(description: JobDescription): void }
-} & Pick<ApiDependencies, 'sendsMail' | 'nodes' | 'misfitOf' | 'remoteJobs'>
+} & Pick<ApiDependencies, 'trust' | 'sendsMail' | 'nodes' | 'misfitOf' | 'remoteJobs'>
 
 /** Receives submissions, and forwards them if another node leads the job log. */
 export class SubmitApi {
@@ -56,7 +57,7 @@ export class SubmitApi {
       origin = self,
     ): Promise<Submitted> => {
       this.#dependencies.audit?.describe(SUBMIT_ACTION, { object: job.id })
-      const lacks = job.description ? await this.warningFor(job.description, verified.owner) : job.lacks
+      const lacks = job.description ? await this.warningFor(job.description, verified) : job.lacks
       return {
         id: job.id,
         copies: logGroups.copiesOf(origin),
@@ -103,8 +104,8 @@ export class SubmitApi {
   }
 
   /** Returns a line for each thing that a job needs and the grid lacks. */
-  async warningFor(description: JobDescription, owner: string): Promise<string> {
-    const { sendsMail, misfitOf } = this.#dependencies
+  async warningFor(description: JobDescription, { owner, statement }: VerifiedSubmission): Promise<string> {
+    const { sendsMail, misfitOf, trust } = this.#dependencies
     // A reservation does not wait: it is refused with its own reason.
     const misfit = description.reserve ? undefined : await misfitOf?.(description)
     const { modules, ...withoutModules } = description
@@ -120,6 +121,7 @@ export class SubmitApi {
       denial && `no known node may run the job: ${denial}`,
       description.notify?.mail !== undefined && !sendsMail && NO_MAIL,
       description.signal && !description.limits.timeMs && 'the job has no time limit, so its `signal` is never sent',
+      expiryWarning(description, statement, trust),
       misfit && `the job cannot start until the grid changes: ${misfit}`,
       lacksOnlyModules && 'to run it without its modules, cancel it and submit with --ignore-modules',
     ]

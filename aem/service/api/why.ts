@@ -80,6 +80,7 @@ export interface WhyDependencies {
     | 'refusals'
     | 'places'
     | 'estimate'
+    | 'service'
     | 'quotaWait'
     | 'capacityReport'
     | 'avoided'
@@ -127,7 +128,7 @@ export class JobExplainer {
       const response = await controllers.ask(controller, `/jobs/${id}/why`, forwardedInit(call))
       return whySchema.parse(await boundedJson(response, WHY_BYTES_MAX))
     }
-    const view = await agent.find(id)
+    const view = agent.service(id)?.view ?? (await agent.find(id))
     const why = await this.#ofView(view, call)
     const estimate = agent.estimate(view)
     return { ...why, ...(estimate && { estimate }) }
@@ -169,7 +170,9 @@ export class JobExplainer {
     const [description, owner] = [readDescription(raw), call.caller.member?.id]
     if (owner !== undefined) this.#dependencies.requireWithinQueue(owner, description)
     const policy = owner === undefined ? undefined : this.#dependencies.policyOf({ owner, description })
-    const why = whyOf(await this.#explain(description, call, { policy }))
+    // A service starts with its first copy, and the others can share that node.
+    const placed = description.service ? { ...description, nodes: 1 } : description
+    const why = whyOf(await this.#explain(placed, call, { policy }))
     const warnings = await attributeWarnings(description, this.#dependencies.nodes)
     return { ...why, ...(warnings.length > 0 && { warnings }) }
   }

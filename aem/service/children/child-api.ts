@@ -26,11 +26,12 @@ import {
   type Submission,
   type UnitId,
 } from '../../protocol/index.ts'
-import { submitJob, type SubmitApi, type SubmitDependencies } from '../api/index.ts'
+import { submitJob, type ApiDependencies, type SubmitApi, type SubmitDependencies } from '../api/index.ts'
 import {
   chainPortsOf,
   decodeStatement,
   encodeStatement,
+  jobListSchema,
   JOBS_LISTED_DEFAULT,
   readForm,
   STATEMENT_HEADER,
@@ -43,7 +44,7 @@ import { relayedHeaders, STATUS_HEADER } from './parent-socket.ts'
 const READS =
   /^(GET (|\/(description|events|why|results|inputs\/[^/]+|units\/\d+\/(output|files|files\/[^/]+)))|POST \/results\/(list|files|file|backup))$/
 
-interface Dependencies extends SubmitDependencies {
+interface Dependencies extends SubmitDependencies, Pick<ApiDependencies, 'remoteJobs'> {
   readonly host: Pick<Host, 'trust' | 'runtime' | 'audit'>
   readonly submissions: Pick<SubmitApi, 'warningFor'>
   /** Calls one of this node's job routes, without its access rules. */
@@ -87,7 +88,7 @@ export class ChildApi {
           throw new RoostError('DENIED', "the job's owner may no longer use the grid")
         return Response.json(await this.#submit(call))
       case 'GET /jobs':
-        return this.#list(call)
+        return url.searchParams.get('reserved') === 'true' ? this.#listReservation(call) : this.#list(call)
       case 'POST /folders/missing':
       case 'POST /folders/chunks':
         return this.#receiveFolder(call)
@@ -118,11 +119,11 @@ export class ChildApi {
     const statement = this.#sign(call, SUBMIT_ACTION, body, jobsReadBy(readSubmission(body).description))
     const verified = VerifiedSubmission.verify(statement, check)
     const isInterim = leadership.isInterim === true
-    const { id, description, owner } = await submitJob({ statement, files }, verified, this.#dependencies, {
+    const { id, description } = await submitJob({ statement, files }, verified, this.#dependencies, {
       isInterim,
     })
     this.#record(call, SUBMIT_ACTION, id)
-    const lacks = await submissions.warningFor(description, owner)
+    const lacks = await submissions.warningFor(description, verified)
     return {
       id,
       copies: logGroups.copiesOf(leadership.origin),
@@ -140,6 +141,17 @@ export class ChildApi {
     const own = new Set(call.children.map(({ id }) => id))
     const isWhole = jobs.length < Number(searchParams.get('limit') ?? JOBS_LISTED_DEFAULT) || jobs.length === own.size
     return Response.json({ jobs: jobs.filter(({ id }) => own.has(id)), unreached: [], isWhole } satisfies JobList)
+  }
+
+  /** Lists the parent's reservation, which is the only one that its children may use. */
+  async #listReservation({
+    submission: {
+      description: { reservation },
+    },
+  }: Call): Promise<Response> {
+    const found = reservation === undefined ? [] : [await this.#dependencies.remoteJobs.look(reservation)]
+    const jobs = found.map((job) => ({ ...job, unitsCount: job.units.length }))
+    return Response.json(jobListSchema.parse({ jobs, unreached: [], isWhole: true }))
   }
 
   async #receiveFolder(call: Call): Promise<Response> {
@@ -173,6 +185,8 @@ export class ChildApi {
       throw new RoostError('DENIED', `${method} /aem${url.pathname} is not available to jobs`, {
         hint: `a job can submit and read its children, and use these actions: ${CHILD_ACTIONS.join(', ')}`,
       })
+    if (rest === '' && name === call.submission.description.reservation)
+      return Response.json(await this.#dependencies.remoteJobs.look(name))
     const id = resolveIn(call, name)
     url.pathname = `/jobs/${id}${rest}`
     if (action) return this.#perform(call, action, id)

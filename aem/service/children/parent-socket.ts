@@ -46,8 +46,10 @@ export class ParentSocket {
       return Response.json({
         nodes: nodes.list().map(({ id, name, state, attributes }) => ({ id, name, state, attributes })),
       })
-    if (route === 'GET /members')
-      return Response.json({ members: [{ id: order.owner, name: trust.members?.get(order.owner)?.name ?? '' }] })
+    if (route === 'GET /members' || route === 'GET /vo/members') {
+      const { name = '', groups = [] } = trust.members?.get(order.owner) ?? {}
+      return Response.json({ members: [{ id: order.owner, name, groups }] })
+    }
     if (/^\/jobs(\/|$)/.test(pathname))
       throw new RoostError('DENIED', '/v1/jobs is not served on $ROOST_SOCKET', {
         hint: 'run `eval "$(roost serve api env)"` in the job, and use $ROOST_API_SOCKET',

@@ -11,6 +11,7 @@ import {
   jobNumberOf,
   READ_ACTION,
   readReading,
+  reservedSizeOf,
   submittedIdOf,
   type CheckStatement,
   type JobId,
@@ -95,6 +96,7 @@ export function ownJob(view: JobView): Job {
     ...visible
   } = view
   const { name, labels, queue, allow, parent } = view.description
+  const reservedSize = reservedSizeOf(view)
   return {
     ...(structuredClone(visible) as Omit<Job, 'name' | 'labels' | 'array'>),
     number: jobNumberOf(view.id),
@@ -102,6 +104,7 @@ export function ownJob(view: JobView): Job {
     labels: { ...labels },
     ...(queue && { queue: queue.name }),
     ...(allow && { allow: [...allow] }),
+    ...(reservedSize && { reservedSize }),
     ...(update && { changes: { ...update.changes } }),
     ...(parent && { parent: parent.job }),
     ...(array && { array: { count: array.indexes.length, groups: [...groupsOf(array)] } }),

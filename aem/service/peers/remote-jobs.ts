@@ -111,11 +111,12 @@ export class RemoteJobs {
   }
 
   async reservation(id: JobId): Promise<ReservationView> {
-    const { owner, state, reserved, allow, units } = await this.look(id)
+    const { owner, state, reserved, reservedSize, allow, units } = await this.look(id)
     return {
       owner,
       state,
       ...(reserved && { reserved }),
+      reservedSize,
       allow,
       units: units.map(({ state: unitState, node, isGivenBack }) => ({
         state: unitState,

@@ -2,6 +2,7 @@ import os
 import pickle
 import socket
 import sys
+import time
 from pathlib import Path
 
 import pytest
@@ -54,6 +55,18 @@ def test_lists_and_cancels_a_waiting_job(grid):
     first.cancel()
     status = second.wait(check=False)
     assert (status.state, status.details["array"]["count"]) == ("cancelled", 3)
+
+
+def test_extends_a_service_within_its_queue(grid):
+    job = grid.run("sleep 600", queue="short", service={"name": "idle", "health": {"command": "true"}})
+    while job.status().details["units"][0].get("health") != "healthy":
+        time.sleep(0.2)
+    with pytest.raises(roost.RoostError, match="queue short limits time"):
+        job.update(time="2h")
+    job.update(time="+5m")
+    details = job.status().details
+    assert details["expiresAtMs"] - details["startedAtMs"] == 900_000
+    job.cancel()
 
 
 def test_tunnels_to_a_job_and_signals_it(grid):

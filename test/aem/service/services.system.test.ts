@@ -103,8 +103,9 @@ describe.skipIf(whyUnavailable(['fusermount3', 'bwrap', 'python3']))('services',
       'all are healthy',
       async () => (await copiesOf('web')).length === 2 && (await copiesOf('db')).length === 1,
     )
-    const { owner: member, reason } = await show(jobs.db)
+    const { owner: member, reason, expiresAtMs, submittedAtMs } = await show(jobs.db)
     expect(reason).toBe('1 of 2 copies running, 1 on standby')
+    expect((expiresAtMs - submittedAtMs) / 86_400_000).toBeCloseTo(366)
     const copies = await copiesOf('web', members[1]!.machine)
     expect(copies).toMatchObject([{ owner: member }, { owner: member }])
     expect(copies[0].publisher).not.toBe(copies[1].publisher)

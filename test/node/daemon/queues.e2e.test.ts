@@ -43,6 +43,9 @@ test("a student runs a job in the course's reservation, but cannot cancel it or 
   await expect.poll(() => text(student, 'reserve ls')).toMatch(/course +active .* group:students/)
   const { id } = await student.json('run', '--reservation', 'course', '--nodes', '2', '--', 'true')
   expect(await teacher.ask(`/aem/jobs/${id}`)).toMatchObject({ owner: studentId, state: 'done' })
+  const parent = 'run --reservation course --children 1 -- roost run --reservation'
+  expect(await text(student, `${parent} course echo child`)).toBe('child')
+  await expectRefusal(student, `${parent} exam true`, 'no reservation matches exam')
   await expectRefusal(student, 'run --reservation exam true', 'shared only with group:staff')
   await expectRefusal(student, 'reserve cancel course', 'DENIED')
   await text(teacher, 'reserve cancel course exam')

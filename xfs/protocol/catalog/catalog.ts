@@ -174,9 +174,18 @@ export class Catalog implements ReplicatedService<CatalogCommand, CatalogReply, 
     if ('word' in command) this.#requireSession(command, command.word.login)
     if ('loan' in command)
       this.#requireSession(command, command.loan.login, { action: VOLUME_GRANT_ACTION, atMs: command.loan.atMs })
+    if (command.type === 'borrow' && command.renewal) this.#admitRenewal(command.renewal, command.by, peer)
     const requests =
       command.type === 'found' ? [creationRequest(command)] : policyRequestsOf(command, this.#state.policyResource())
     for (const request of requests) this.#state.host.policy.authorize(request)
+  }
+
+  #admitRenewal(renewal: Uint8Array, member: PeerId, node: PeerId | undefined): void {
+    const volume = volumeNameOf(this.#state.requireVolume().id)
+    if (node === undefined || !this.#state.host.verifyRenewal?.(renewal, { member, volume, node }))
+      throw new RoostError('DENIED', `the catalog of volume ${volume} cannot verify the renewal of an expired grant`, {
+        hint: "enable the job plugin on the catalog's replicas, or submit the service again",
+      })
   }
 
   #admitDissolution(removedCount: number, peer: PeerId | undefined): void {

@@ -40,6 +40,7 @@ export function formatOf(command: CatalogCommand): number {
   if (command.type === 'undelete' || 'trashMs' in command || 'schedule' in command || 'isAutomatic' in command)
     return HISTORY_FORMAT
   if (command.type === 'dissolve') return DISSOLVE_FORMAT
+  if (command.type === 'borrow' && command.renewal) return 5
   if ('isQuorumAuto' in command) return 4
   if (command.type === 'set-policy' && (command.where ?? command.bucket) !== undefined) return 4
   if (command.type === 'put-key' && command.note.parts !== undefined) return 4

@@ -120,8 +120,8 @@ export const catalogCommand = shape.union({
   revoke: shape.record(by),
   /** Authorises the sending node to act for `by`, who has signed the request. */
   vouch: shape.record({ ...by, word: signedAuthorizationShape }),
-  /** Authorises the sending node to act for `by`, based on a volume grant. */
-  borrow: shape.record({ ...by, loan: volumeGrantShape }),
+  /** Authorises the sending node to act for `by`, based on a volume grant. An expired one needs a `renewal`. */
+  borrow: shape.record({ ...by, loan: volumeGrantShape, renewal: shape.optional(shape.bytes(16_384)) }),
   ...treeCommands(by),
   ...historyCommands,
   /** Like `remove`, but the path must lead to a file with this version, or for 0 to no file. */

@@ -1,6 +1,7 @@
 import {
   verifyVolumeGrant,
   RoostError,
+  VOLUME_GRANT_MS,
   type Crypto,
   type VolumeGrant,
   type PeerId,
@@ -9,12 +10,16 @@ import {
 import { AUTHORIZATION_MS, type Authorization } from './node-authorizations.ts'
 
 const DAY_MS = 24 * 3_600_000
-/**
- * How long a volume grant is valid, in group time. It has to cover a job's time in the queue as well as its run time.
- */
-const GRANT_MS = 30 * DAY_MS
 /** The maximum number of distinct signing days among one member's valid grants. */
 const DAYS_COUNT_MAX = 64
+
+interface Presentation {
+  readonly by: PeerId
+  readonly to: PeerId
+  readonly atMs: number
+  /** Whether the leader has verified a renewal for the node `to`. */
+  readonly isRenewed: boolean
+}
 
 export interface GrantContext {
   /** The name of the volume. */
@@ -26,8 +31,8 @@ export interface GrantContext {
 /**
  * Accepts volume grants, which let a job use a volume on its owner's behalf. Any node that has the grant may present it
  * repeatedly, because the member is not available to sign when the job runs. Grants must still expire, but the group
- * has no wall clock. All grants signed on the same day therefore expire together, `GRANT_MS` after the group saw the
- * first of them. The group remembers the last expired day and rejects new grants from that day or earlier.
+ * has no wall clock. All grants signed on the same day therefore expire together, `VOLUME_GRANT_MS` after the group saw
+ * the first of them. The group remembers the last expired day and rejects new grants from that day or earlier.
  */
 export class VolumeGrants {
   readonly #rows: SortedTable<Authorization>
@@ -37,17 +42,13 @@ export class VolumeGrants {
     this.#rows = rows
   }
 
-  take(
-    loan: VolumeGrant,
-    { by, to, atMs }: { readonly by: PeerId; readonly to: PeerId; readonly atMs: number },
-    ports: GrantContext,
-  ): void {
+  take(loan: VolumeGrant, { by, to, atMs, isRenewed }: Presentation, ports: GrantContext): void {
     if (loan.volume !== ports.name || !verifyVolumeGrant(by, loan, ports))
       throw new RoostError('SIGNATURE_INVALID', `member ${by} has not granted access to volume ${ports.name}`)
-    const grantUntilMs = this.#untilMs(by, Math.floor(loan.atMs / DAY_MS), atMs)
+    const grantUntilMs = isRenewed ? Infinity : this.#untilMs(by, Math.floor(loan.atMs / DAY_MS), atMs)
     if (atMs >= grantUntilMs)
       throw new RoostError('STATEMENT_STALE', `the grant from member ${by} for volume ${ports.name} has expired`, {
-        hint: `a job may use volumes for ${GRANT_MS / DAY_MS} days; submit it again`,
+        hint: `a job may use volumes for ${VOLUME_GRANT_MS / DAY_MS} days; submit it again`,
       })
     const { untilMs, saidMs } = this.#rows.get(`${to}/${by}`) ?? { untilMs: 0, saidMs: 0 }
     const nextMs = Math.min(atMs + AUTHORIZATION_MS, grantUntilMs)
@@ -69,8 +70,8 @@ export class VolumeGrants {
     if (day <= lastOver) return 0
     if (daysCount >= DAYS_COUNT_MAX)
       throw new RoostError('BUSY', `member ${by} has too many active grants for this volume`)
-    this.#rows.set(prefix + day, { untilMs: atMs + GRANT_MS, saidMs: day })
-    return atMs + GRANT_MS
+    this.#rows.set(prefix + day, { untilMs: atMs + VOLUME_GRANT_MS, saidMs: day })
+    return atMs + VOLUME_GRANT_MS
   }
 
   *#daysOf(prefix: string): Generator<[string, Authorization], void, void> {

@@ -140,9 +140,13 @@ export class VolumeSession {
       const { id: by, word, loan } = this.#member
       if (asRoostError(thrown).code !== 'SIGNATURE_REQUIRED' || !(word ?? loan) || this.isStale) throw thrown
       const request = word ? ({ type: 'vouch', word } as const) : ({ type: 'borrow', loan: loan! } as const)
-      await this.#volume.execute('done', { ...request, by, atMs: this.#atMs }).catch((refused: unknown) => {
+      await this.#volume.execute('done', { ...request, by, atMs: this.#atMs }).catch(async (refused: unknown) => {
+        if (asRoostError(refused).code !== 'STATEMENT_STALE') throw refused
         // A concurrent request has already presented the authorisation.
-        if (asRoostError(refused).code !== 'STATEMENT_STALE' || !word) throw refused
+        if (request.type === 'vouch') return
+        const renewal = await this.#volume.renewalFor(by)
+        if (!renewal) throw refused
+        await this.#volume.execute('done', { ...request, renewal, by, atMs: this.#atMs })
       })
       return send()
     }

@@ -12,6 +12,7 @@ import {
   type PeerId,
   type Rng,
   type AbortSignalLike,
+  type GrantRenewer,
 } from '../../../overlay/index.ts'
 import { CAPABILITY_MS, type Capability } from '../capability.ts'
 import {
@@ -109,6 +110,8 @@ export class Volumes {
   readonly #host: DataHost
   readonly #known = new BoundedMap<string, Volume>(KNOWN_COUNT_MAX)
   /** This node's current and former catalog replicas. Reopening a replica creates a new instance. */
+  /** Set if the job plugin runs. */
+  renewer: GrantRenewer | undefined
   #catalogs: Catalog[] = []
   #dissolvedNames: string[] = []
   readonly #objects: (() => Objects) | undefined
@@ -157,6 +160,7 @@ export class Volumes {
         renewReceipts: (command, id, fence) => renewals.take(command, id, fence),
         completeQuorum: (command, id, authorize) => autoQuorum?.complete(command, id, authorize),
         requireSession: trust.requireSession,
+        verifyRenewal: (renewal, use) => this.renewer?.verify(renewal, use) ?? false,
         policy,
         members,
         allowances,
@@ -208,7 +212,8 @@ export class Volumes {
   }
 
   of(name: string): Volume {
-    const known = this.#known.get(name) ?? new Volume(name, this.#host, this.#objects)
+    const known =
+      this.#known.get(name) ?? new Volume(name, this.#host, { objects: this.#objects, renewer: () => this.renewer })
     this.#known.set(name, known)
     return known
   }
@@ -353,6 +358,12 @@ export class Volumes {
   }
 }
 
+interface VolumeParts {
+  readonly objects?: (() => Objects) | undefined
+  readonly stale?: StaleCatalog
+  readonly renewer?: () => GrantRenewer | undefined
+}
+
 /** A client for one volume's catalog, wherever its replicas are. */
 export class Volume {
   readonly name: string
@@ -366,6 +377,7 @@ export class Volume {
     string,
     { readonly given: Promise<Capability>; readonly atMs: number; readonly wallMs: number }
   >(CAPABILITIES_COUNT_MAX)
+  readonly #renewer: VolumeParts['renewer']
   #info: VolumeInfo | undefined
   #infoMs = 0
   #successor: string | undefined
@@ -375,7 +387,8 @@ export class Volume {
   #isFound = false
   #wasSeen = false
 
-  constructor(name: string, host: DataHost, objects?: () => Objects, stale?: StaleCatalog) {
+  constructor(name: string, host: DataHost, { objects, stale, renewer }: VolumeParts) {
+    this.#renewer = renewer
     this.name = name
     this.uploads = new Uploads(host, this, objects)
     this.recentChunks = new RecentChunks(host)
@@ -388,12 +401,14 @@ export class Volume {
 
   /** A read-only client that needs no quorum. It shares no cache with this one, so ordinary reads stay current. */
   get stale(): Volume {
-    return (this.#stale ??= new Volume(
-      this.name,
-      this.#host,
-      undefined,
-      new StaleCatalog(this.#host, VOLUMES_KIND, this.name),
-    ))
+    return (this.#stale ??= new Volume(this.name, this.#host, {
+      stale: new StaleCatalog(this.#host, VOLUMES_KIND, this.name),
+    }))
+  }
+
+  /** Returns a renewal of a member's expired grant, if this node is entitled to one. */
+  async renewalFor(member: PeerId): Promise<Uint8Array | undefined> {
+    return this.#renewer?.()?.renew({ member, volume: this.name, node: this.#host.self })
   }
 
   /** Returns the client that serves a member's request. */
@@ -419,8 +434,9 @@ export class Volume {
     command: CatalogCommand,
     signal?: AbortSignalLike,
   ): Promise<ReplyOf<Type>> {
-    if (command.type !== 'upgrade' && !STORAGE_COMMANDS.has(command.type) && formatOf(command) > 1)
-      await this.#upgradeFor(command)
+    // The sender of a `borrow` may not upgrade yet. An older leader drops its renewal, and finds the grant expired.
+    const raisesFormat = command.type === 'upgrade' || command.type === 'borrow' || STORAGE_COMMANDS.has(command.type)
+    if (!raisesFormat && formatOf(command) > 1) await this.#upgradeFor(command)
     try {
       const send = (sent: CatalogCommand): Promise<CatalogReply> =>
         this.#catalog.execute(sent, { timeoutMs: ASK_MS, ...(signal && { signal }) })

@@ -37,6 +37,11 @@ const allow = z
   .openapi({ description: 'For a shared reservation: member ids, and groups as `group:NAME`.' })
 const submittedBy = z.string().max(64).optional().openapi({ description: 'The former owner, after a handover.' })
 
+const expiresAtMs = z
+  .number()
+  .optional()
+  .openapi({ description: "For a service: when it reaches its time limit, or its owner's signature expires." })
+
 const parent = jobId.optional().openapi({ description: 'The job that submitted this one.' })
 
 export const jobSchema = z
@@ -51,6 +56,7 @@ export const jobSchema = z
     queue,
     allow,
     parent,
+    expiresAtMs,
     controller: peer,
     description: descriptionSchema.optional().openapi({ description: 'Visible only to the owner, like `inputs`.' }),
     changes: z
@@ -76,6 +82,10 @@ export const jobSchema = z
       .optional()
       .openapi({ description: 'For an array: its elements grouped by state, with indexes such as `1-80,95`.' }),
     reserved: reservedSchema.optional().openapi({ description: 'Present only for reservations.' }),
+    reservedSize: z
+      .object({ cores: count, memoryBytes: count })
+      .optional()
+      .openapi({ description: 'What a reservation has on each node, unless it has whole nodes.' }),
     hasUpdatedElements: z
       .literal(true)
       .optional()
@@ -124,6 +134,7 @@ const jobSummarySchema = z
     queue,
     allow,
     parent,
+    expiresAtMs,
     volumes: z
       .array(z.string().max(64))
       .optional()

@@ -49,6 +49,10 @@ export const unitSchema = z
       .int()
       .optional()
       .openapi({ description: 'For a service: how many copies with this index have ended in a row.' }),
+    health: z
+      .enum(['starting', 'healthy', 'unhealthy'])
+      .optional()
+      .openapi({ description: 'For a running copy of a service: the outcome of its checks.' }),
     isGivenBack: z
       .literal(true)
       .optional()

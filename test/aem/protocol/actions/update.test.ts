@@ -71,6 +71,18 @@ describe('a running job', () => {
 })
 
 describe('a queued job', () => {
+  test('cannot outgrow its reservation', async () => {
+    const grid = await UpdateGrid.start({ cores: 4 })
+    const reservation = grid.reserve(grid.ids[0]!, { inMs: 20_000, forMs: 120_000, cores: 2 })
+    await grid.wait(1)
+    const id = await grid.add(9, { reservation, ...MINUTE })
+    await expect(update(grid, id, { cores: 3 })).rejects.toThrow('its reservation has 2 cores')
+    await expect(update(grid, id, { timeMs: 121_000 })).rejects.toThrow('its reservation ends at')
+    await update(grid, id, { cores: 2, memoryBytes: 1_024, timeMs: 120_000 })
+    await grid.wait(35)
+    expect(grid.view(id)!.state).toBe('done')
+  })
+
   test('keeps its position and earlier changes, and moves up with its priority', async () => {
     const grid = await UpdateGrid.start({ cores: 2 })
     await grid.add(20, { cores: 2 })

@@ -14,6 +14,7 @@ import {
 } from '../../../../aem/protocol/index.ts'
 import type { PeerId, Plain, Runtime } from '../../../../overlay/index.ts'
 import { SLOW } from '../../../support/long-test.ts'
+import { update } from '../actions/update-grid.ts'
 import { JobGrid, USER } from '../job-grid.ts'
 
 const LOAN = { volume: 'home', atMs: 0, nonce: new Uint8Array(16), signature: new Uint8Array(64) }
@@ -122,6 +123,12 @@ test('a child gets no more than its parent, and a countersignature opens no othe
 })
 
 describe('in a simulated grid', SLOW, () => {
+  test('an update cannot give a child more cores than it could ever get', async () => {
+    const { grid, bodyOf, submit } = await startParent({ children: { count: 1, cores: 2 } })
+    const [id] = await submit(bodyOf({ hold: true }))
+    await expect(update(grid, id!, { cores: 3 })).rejects.toThrow('may use only 2 cores at once')
+  })
+
   test('the count holds for concurrent requests, and after expiry, a failover and a new attempt', async () => {
     const { grid, origin, id, agent, unit, bodyOf, submit } = await startParent({ children: 5 })
     const [first, ...others] = await submit(

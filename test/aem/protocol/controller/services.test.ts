@@ -3,6 +3,7 @@ import { readDescription, viewOf, type JobView, type UnitOrder } from '../../../
 import type { Plain } from '../../../../overlay/index.ts'
 import { ALWAYS } from '../../../../sim/jobs/invariants.ts'
 import { SLOW } from '../../../support/long-test.ts'
+import { update } from '../actions/update-grid.ts'
 import { JobGrid, type GridOptions } from '../job-grid.ts'
 
 const ONE_ACTIVE = 'a standby service has at most one active copy'
@@ -42,17 +43,36 @@ test.each([
 })
 
 test('withdraws and replaces an unhealthy copy, and leaves the others alone', async () => {
-  const { grid, id, view, published } = await serve({})
+  const { grid, id, origin, view, published } = await serve({})
   const [first, sick, third] = view().units
   expect(new Set(view().units.map(({ node }) => node)).size).toBe(3)
   grid.machines.get(sick!.node!)!.unhealthy.add(sick!.unitId!)
   await grid.sim.run(6_000)
   expect(published().sort()).toEqual([first!.unitId, third!.unitId])
+  expect(grid.services.get(origin)!.service(id)!.view).toMatchObject({
+    reason: '2 of 3 copies running, 1 unhealthy',
+    units: [
+      { health: 'healthy' },
+      { health: 'unhealthy', reason: 'unhealthy: it does not answer' },
+      { health: 'healthy' },
+    ],
+  })
   await grid.sim.run(15_000)
   expect(published().sort()).toEqual([first!.unitId, third!.unitId, `${id}.4.1`])
   expect(grid.logOf(id)!.filter(({ type }) => type === 'unit-exited')).toMatchObject([
     { unit: 1, exit: { reason: 'unhealthy: it does not answer' } },
   ])
+})
+
+test('vouches for the use of a volume only by the node of a copy, and only until the service ends', async () => {
+  const { grid, id, origin, view } = await serve({ service: STANDBY })
+  const [active, standby] = view().units
+  const request = { type: 'sign-permit', unitId: standby!.unitId!, home: origin, volume: 'state' } as const
+  const ask = async (from: string) => (await grid.services.get(origin)!.answer(from, request)).type
+  expect([await ask(standby!.node!), await ask(active!.node!)]).toEqual(['permit', 'refused'])
+  grid.cancel(id, origin)
+  await grid.sim.run(20_000)
+  expect(await ask(standby!.node!)).toBe('refused')
 })
 
 test('shares nodes if it must, resizes, and ends at its time limit', async () => {
@@ -72,6 +92,15 @@ test('shares nodes if it must, resizes, and ends at its time limit', async () =>
 })
 
 describe('under faults', SLOW, () => {
+  test('can be extended while a lost copy has no replacement', async () => {
+    const { grid, id, view } = await serve({ cores: 4, limits: { time: '200s' } }, { machineCount: 3 })
+    grid.powerLoss(grid.ids[2]!)
+    await grid.sim.run(90_000)
+    await update(grid, id, { timeMs: 600_000 })
+    await grid.sim.run(150_000)
+    expect(view().reason).toMatch(/^2 of 3 copies running/)
+  })
+
   test('spreads out when a node returns, and leaves one that drains', async () => {
     const { grid, view, running } = await serve({}, { machineCount: 3 })
     const nodesCount = (): number => new Set(running().map(({ peers, index }) => peers[index])).size

@@ -1,13 +1,13 @@
 import { expect, test } from 'vitest'
 import { signDelegation } from '../../../../aem/protocol/model/delegation.ts'
-import { PERMIT_CONTEXT, permitBody, provesClaim } from '../../../../aem/protocol/model/index.ts'
+import { PERMIT_CONTEXT, permitBody, provesClaim, volumeClaimName } from '../../../../aem/protocol/model/index.ts'
 import { createRuntime, generateKey } from '../../../../node/keys/index.ts'
 
 test("only a controller of the owner's submit node can vouch for a copy", () => {
   const node = () => createRuntime(generateKey())
   const [origin, replica, other] = [node(), node(), node()]
   const claim = { owner: 'ada', name: 'web', node: other.self, unitId: 'job.1.0' }
-  const grant = { controller: origin.self, name: 'web' }
+  const grant = { controller: origin.self, name: 'web', volumes: ['state'] }
   const proves = (
     { signer = replica, home = origin, holder = replica, signed = claim, untilMs = Date.now() },
     shown = signed,
@@ -22,6 +22,9 @@ test("only a controller of the owner's submit node can vouch for a copy", () => 
     )
   }
   expect(proves({})).toBe(true)
+  expect(proves({ signed: { ...claim, name: volumeClaimName('state') } })).toBe(true)
+  expect(proves({ signed: { ...claim, name: volumeClaimName('home') } })).toBe(false)
+  expect(proves({}, { ...claim, name: volumeClaimName('state') })).toBe(false)
   expect(proves({ signer: origin })).toBe(true)
   expect(proves({ signer: other })).toBe(false)
   expect(proves({ signer: other, home: other, holder: other })).toBe(false)

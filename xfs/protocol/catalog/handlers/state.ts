@@ -5,6 +5,7 @@ import {
   type PeerId,
   type Policy,
   type Runtime,
+  type GrantRenewer,
 } from '../../../../overlay/index.ts'
 import { volumeNameOf, type VolumeId } from '../../objects.ts'
 import { ChangedMaps } from '../changed-maps.ts'
@@ -47,6 +48,7 @@ export interface CatalogHost {
   readonly requireSession?:
     | ((member: PeerId, key: PeerId, stored?: { readonly action: string; readonly atMs: number }) => void)
     | undefined
+  readonly verifyRenewal?: GrantRenewer['verify']
   readonly handovers?: (() => ReadonlyMap<PeerId, { readonly heir: PeerId }>) | undefined
   /** Returns whether a replica runs the first release, which would skip newer commands and diverge. */
   hasOutdatedReplica?(volume: VolumeId): boolean

@@ -242,12 +242,16 @@ export function authorizeNode(
 
 export function acceptGrant(
   state: CatalogState,
-  { by, loan }: CommandOf<'borrow'>,
+  { by, loan, renewal }: CommandOf<'borrow'>,
   { peer: to, atMs }: Pick<ApplyContext, 'peer' | 'atMs'>,
 ): CatalogReply {
   const { vo, runtime } = state.host
   const { crypto } = runtime
-  state.grants.take(loan, { by, to, atMs }, { name: volumeNameOf(state.requireVolume().id), vo, crypto })
+  state.grants.take(
+    loan,
+    { by, to, atMs, isRenewed: renewal !== undefined },
+    { name: volumeNameOf(state.requireVolume().id), vo, crypto },
+  )
   return { type: 'done' }
 }
 
