@@ -254,6 +254,8 @@ async function requireConsent(context: FolderContext, concern: string): Promise<
 function homeConcern(path: string): string | undefined {
   const real = realpathSync.native(path)
   const home = existsSync(homedir()) ? realpathSync.native(homedir()) : homedir()
+  // An isolated job's home is its sandbox, from which it submits its children.
+  if (home === real && homedir() === process.env['ROOST_SANDBOX']) return undefined
   if (isWithin(home, real)) return `${path} ${home === real ? 'is' : 'contains'} your home directory`
   return ['/home', '/Users'].includes(dirname(real)) ? `${path} is a home directory` : undefined
 }

@@ -56,10 +56,10 @@ describe.skipIf(whyUnavailable(['snakemake', 'fusermount3', 'bwrap']))('jobs tha
       'n2',
       [
         probe(),
-        'cd project; python3 main.py',
+        '(cd project; python3 main.py)',
         'id=$(sbatch --parsable --hold -J held --wrap true)',
         'squeue -h -o %j; scancel $id; roost wait $id >&2 || sacct -nXP -j $id -o State',
-        `! roost cancel ${other.id} 2>../errors; ! roost run true 2>>../errors; grep -o '([A-Z_]*)' ../errors`,
+        `! roost cancel ${other.id} 2>errors; ! roost run true 2>>errors; grep -o '([A-Z_]*)' errors`,
       ],
       ...['--children', '4', '--children-cores', '2', '--in', folder],
     )
