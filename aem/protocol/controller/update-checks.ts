@@ -91,7 +91,7 @@ export async function requireAllowed(
   const policy = new JobPolicy(ports, subjectOf(amended))
   policy.require()
   requireWithinQueue(ports, owner, description, view.description)
-  if (ports.quotas) requireWithinQuota(ports.quotas, owner, description, wallMs)
+  if (ports.quotas) requireWithinQuota(ports.quotas, owner, description, wallMs, `cannot update job ${id}`)
   await requireCoreTime(amended, running, ports, wallMs)
   if (isActive(amended)) return
   await requireWithinReservation(view, description, ports, wallMs)

@@ -48,7 +48,13 @@ export function durationOf(
 }
 
 /** Throws `QUOTA_EXCEEDED` if a job would exceed one of its owner's quotas all by itself. It needs no ledger. */
-export function requireWithinQuota(quotas: Quotas, owner: string, description: JobDescription, wallMs: number): void {
+export function requireWithinQuota(
+  quotas: Quotas,
+  owner: string,
+  description: JobDescription,
+  wallMs: number,
+  failure = 'the job can never start',
+): void {
   if (description.reservation !== undefined) return
   for (const account of quotas.rules.computeAccounts(owner)) {
     const { nodes, limits } = description
@@ -65,7 +71,7 @@ export function requireWithinQuota(quotas: Quotas, owner: string, description: J
         used: 0,
         wanted: limit > 0 ? wanted : 0,
       })
-      throw new RoostError('QUOTA_EXCEEDED', `the job can never start, because ${figures}`)
+      throw new RoostError('QUOTA_EXCEEDED', `${failure}, because ${figures}`)
     }
   }
 }
