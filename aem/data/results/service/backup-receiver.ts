@@ -70,9 +70,11 @@ export class BackupReceiver {
     }
   }
 
-  /** Stores plain parts. Small backups come by the hundred, and are left to the file system's own flush. */
+  /** Verifies and stores plain parts. Small backups come by the hundred, and are left to the file system's own flush. */
   async put(node: PeerId, batch: BackupBatch): Promise<void> {
     const { store } = this.#dependencies
+    const damaged = batch.parts.find(({ data, crc }) => crc !== undefined && crc32(data) !== crc)
+    if (damaged) throw new RoostError('TRANSFER_FAILED', `the backup of unit ${damaged.unitId} has a wrong checksum`)
     for (const { unitId } of batch.parts) this.#forget(node, unitId)
     await store.put(node, batch)
     for (const { unitId, offset, data, totalBytes } of batch.parts)

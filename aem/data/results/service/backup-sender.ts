@@ -288,7 +288,7 @@ export class BackupSender {
       receipts.set(id, receipt)
       for await (const { offset, data } of this.#partsOf(pending)) {
         if (bytes + data.length > BATCH_BYTES_MAX || parts.length === BATCH_PARTS_MAX) await post()
-        parts.push({ unitId, totalBytes: pending.backup.bytes, offset, data, receipt })
+        parts.push({ unitId, totalBytes: pending.backup.bytes, offset, data, crc: crc32(data), receipt })
         bytes += data.length
       }
     }

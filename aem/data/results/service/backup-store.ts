@@ -27,6 +27,8 @@ export const backupBatch = shape.record({
       totalBytes: shape.integer(),
       offset: shape.integer(),
       data: shape.bytes(BATCH_BYTES_MAX),
+      /** The CRC-32 of `data`. Daemons before job format 5 send none. */
+      crc: shape.optional(shape.integer()),
       /** The sender's signature that it chose this node for the job's backups. */
       receipt: shape.bytes(64),
     }),

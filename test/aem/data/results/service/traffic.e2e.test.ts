@@ -157,6 +157,51 @@ test('a backup is read while it arrives, but not by a node that it was not offer
   expect(job.sent()).toBeLessThan(1.1)
 })
 
+test.each(['files', 'output'])('a reader of %s continues from the worker if the backup breaks off', async (kind) => {
+  const job = await start(kind === 'files' ? 'gate; cp $NOISE a; printf 1 >z' : 'gate; cat $NOISE')
+  const [halfway, broken] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()]
+  job.link.onBackupData = async () => {
+    if (job.sent() < 0.5) return
+    halfway.resolve()
+    await broken.promise
+    throw new Error('the link is down')
+  }
+  job.open()
+  await halfway.promise
+  let readsCount = 0
+  const fetch: MemberNode['fetch'] = async (url, init) => {
+    const response = await job.origin.fetch(url, init)
+    if (!String(url).includes(`/${kind}`)) return response
+    readsCount++
+    const breaker = new TransformStream({
+      transform(data, rest) {
+        broken.resolve()
+        rest.enqueue(data)
+      },
+    })
+    return new Response(response.body!.pipeThrough(breaker), response)
+  }
+  const reader = { fetch } as MemberNode
+  if (kind === 'files') expect(await job.fetch(reader, 'a', 'z')).toEqual([NOISE, '1'].map(sha256Of))
+  else expect(sha256Of(await collect(job.output(reader, false)))).toBe(HASH)
+  expect(readsCount).toBe(1)
+})
+
+test('a pushed backup that is damaged on its way is refused, and goes to another node', async () => {
+  const job = await start('gate; echo intact', { format: 3 })
+  job.grid.intercept = async (_, request, send) => {
+    if (!request.url.endsWith('/result-backups')) return send(request)
+    job.grid.intercept = (_, next, send) => send(next)
+    const body = Buffer.from(await request.bytes())
+    body.write('broken', body.indexOf('intact'))
+    return send(new Request(request.url, { method: 'POST', headers: request.headers, body }))
+  }
+  job.open()
+  await job.end()
+  await job.grid.remove(job.worker)
+  expect([job.holders(), String(await collect(job.output(job.origin, false)))]).toEqual([[false, true], 'intact\n'])
+})
+
 test('the submit node gets the backup if the follower goes away halfway', async () => {
   const job = await start('echo hi; gate; cp $NOISE a')
   job.third.attributes = { JobFormat: 5, ...availabilityAttributes({ kind: 'always', share: 1, isStated: true }) }
