@@ -1,5 +1,6 @@
 import { asRoostError, BoundedMap, Semaphore, type PeerId } from '../../../overlay/index.ts'
 import type { DataHost } from './data-host.ts'
+import { isFullError } from './reclaimer.ts'
 
 /**
  * A writer sends an object to one store, and has each further store fetch it from the one before. Its own uplink then
@@ -64,7 +65,9 @@ export class Chains {
     return fetches.run(async () => {
       if (this.#isAvoided(source) || this.#isAvoided(store)) return undefined
       return send({ source, timeoutMs: this.patienceMs }).catch((thrown: unknown) => {
-        if (asRoostError(thrown).code === 'CANCELLED') throw thrown
+        const error = asRoostError(thrown)
+        // A full store would refuse an upload too, and its source is not to blame.
+        if (error.code === 'CANCELLED' || isFullError(error)) throw thrown
         this.#avoid(source)
         return undefined
       })
