@@ -47,13 +47,19 @@ export class MemoryLimit {
     return performance.now() >= this.#dueMs
   }
 
-  /** Measures the unit, and kills it if it is over its limit. `table` must be fresh. */
-  async enforce(table: readonly ProcessRow[] = readProcesses()): Promise<void> {
+  /**
+   * Measures the unit, and kills it if it is over its limit. `table` must be fresh. A runner is retired before the
+   * deciding measurement, because it might otherwise start its next element, which would then be killed instead.
+   */
+  async enforce(table: readonly ProcessRow[] = readProcesses(), runner?: { retire(): void }): Promise<void> {
     const beganMs = performance.now()
     this.#dueMs = Infinity
     let usedBytes = await this.#measure(table)
-    // Measure twice, because a child of vfork(2) briefly shows all of its parent's memory as its own.
-    if (usedBytes > this.#limitBytes) usedBytes = await this.#measure(readProcesses())
+    if (usedBytes > this.#limitBytes) {
+      runner?.retire()
+      // Measure twice, because a child of vfork(2) briefly shows all of its parent's memory as its own.
+      usedBytes = await this.#measure(readProcesses())
+    }
     if (usedBytes > this.#limitBytes) return this.#kill(usedBytes)
     const nowMs = performance.now()
     const fullInMs = (this.#limitBytes - usedBytes) / TOUCHED_BYTES_PER_MS

@@ -96,14 +96,16 @@ export class UnitWatcher {
   #limitMemory(running: readonly Unit[]): void {
     const { cgroups, log } = this.#dependencies
     for (const unit of running) unit.memoryLimit ??= MemoryLimit.of(unit, cgroups)
-    const due = running.flatMap((unit) => unit.memoryLimit ?? []).filter(({ isDue }) => isDue)
+    const due = running.filter(({ memoryLimit }) => memoryLimit?.isDue)
     if (due.length === 0 || performance.now() < this.#memoryDueMs) return
     const before = process.threadCpuUsage()
     const table = readProcesses()
     const { user, system } = process.threadCpuUsage(before)
     this.#memoryDueMs = performance.now() + (user + system) / 1_000 / LISTING_SHARE_MAX
-    for (const limit of due)
-      limit.enforce(table).catch((cause: unknown) => log.warn({ cause }, 'failed to enforce a memory limit'))
+    for (const { memoryLimit, runner } of due)
+      memoryLimit
+        ?.enforce(table, runner)
+        .catch((cause: unknown) => log.warn({ cause }, 'failed to enforce a memory limit'))
   }
 
   /** Kills a unit without a grace period, in which it would keep writing. */

@@ -2,8 +2,9 @@ import { appendFileSync, mkdirSync, readdirSync, readFileSync, writeFileSync } f
 import { hash } from 'node:crypto'
 import { join } from 'node:path'
 import { text as textOf } from 'node:stream/consumers'
-import { describe, expect, test } from 'vitest'
+import { describe, expect, test, vi } from 'vitest'
 import { probeHost, SandboxResults, type LauncherDependencies } from '../../../aem/execution/index.ts'
+import { MemoryGauge } from '../../../aem/execution/metering/index.ts'
 import { JournalFile } from '../../../aem/execution/runners/journal-file.ts'
 import { elementOrderOf, type UnitOrder } from '../../../aem/protocol/index.ts'
 import { orderFor, quiet, startLauncher, temporaryDirectory, text } from './fixture.ts'
@@ -12,13 +13,13 @@ import { until } from './processes.ts'
 
 describe.each([{ name: 'no isolation', isolator: undefined }, ...isolators])('runners with $name', ({ isolator }) => {
   /** Opens a journal for an array in which element N runs the Nth command. */
-  async function open(commands: readonly string[], changes: Partial<UnitOrder> = {}) {
+  async function open(commands: readonly string[], changes: Partial<UnitOrder> = {}, host: object = {}) {
     const place = temporaryDirectory()
     const root = join(place, 'units')
     const probed = await probeHost({ root, images: join(place, 'images') }, quiet)
     const dependencies: Partial<LauncherDependencies> = {
       root,
-      capabilities: { ...probed, ...(isolator && { isolator }) },
+      capabilities: { ...probed, ...host, ...(isolator && { isolator }) },
       fetchInput: async () => new Blob(['input']).stream(),
     }
     const started = startLauncher(dependencies, { outputBytesMax: 1024 ** 3 })
@@ -104,6 +105,36 @@ describe.each([{ name: 'no isolation', isolator: undefined }, ...isolators])('ru
       expect(launcher.usageOf(id(2))!.wallMs).toBeGreaterThan(4_900)
       if (launcher.capabilities?.cgroups)
         expect([await run(3), await run(4)]).toMatchObject([{ code: 0 }, { kind: 'oom' }])
+    })
+
+  if (!isolator)
+    test('without cgroups, an element is not killed for the memory of the one before it', async () => {
+      const gate = join(temporaryDirectory(), 'go')
+      const hog = `perl -e '$_ = "x" x shift; select undef, undef, undef, 0.05 until -e "${gate}$ENV{ROOST_ARRAY_INDEX}"' 100000000`
+      const limits = { memoryBytes: 64 * 1024 ** 2 }
+      const { started, id, start, run } = await open([hog, 'sleep 0.3', hog], { limits }, { cgroups: undefined })
+      // Delays the measurement that decides on the kill until the next element runs.
+      const [measured, resumed] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()]
+      const { measure } = MemoryGauge.prototype
+      let excessesCount = 0
+      using _spy = vi.spyOn(MemoryGauge.prototype, 'measure').mockImplementation(async function (
+        this: MemoryGauge,
+        pids,
+        limitBytes,
+      ) {
+        const bytes = await measure.call(this, pids, limitBytes)
+        if (bytes > limitBytes) excessesCount++
+        if (excessesCount < 2 || bytes <= limitBytes) return bytes
+        measured.resolve()
+        return resumed.promise.then(() => bytes)
+      })
+      await start(1)
+      await measured.promise
+      writeFileSync(`${gate}1`, '')
+      await started.exitOf(id(1))
+      await start(2)
+      resumed.resolve()
+      expect([await started.exitOf(id(2)), await run(3)]).toMatchObject([{ code: 0 }, { kind: 'oom' }])
     })
 
   test('a restart loses neither an ended nor a running element, and ignores a torn record', async () => {
