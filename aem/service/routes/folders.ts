@@ -16,6 +16,10 @@ const wantedChunks = z.object({
     .boolean()
     .optional()
     .openapi({ description: 'Asks for a place in the chain of nodes that pass the snapshot on.' }),
+  compress: z
+    .boolean()
+    .optional()
+    .openapi({ description: 'Asks for the chunks as one block, compressed if that pays.' }),
   saved: z
     .string()
     .regex(/^[0-9a-f]{64}$/)

@@ -60,7 +60,7 @@ export class Download {
     return this.#store(chunks, chunks.map(sha256Of))
   }
 
-  /** Reads uncompressed batches, as daemons before job format 5 send them. */
+  /** Reads batches from one node: for part of a snapshot, and from daemons before job format 5. */
   fromBatches(request: (hashes: readonly string[]) => Promise<Response>): Promise<void> {
     return sendBatches([...this.#wanted.values()], async (batch) => {
       const { chunks } = await readChunkMessage(await request(batch.map(({ sha256 }) => sha256)))

@@ -120,7 +120,7 @@ export class FolderFetcher {
       this.#controllers.ask(node, `/jobs/${jobId}/folder`, {
         method: 'POST',
         headers: { 'content-type': 'application/json' },
-        body: JSON.stringify({ chunks, join, ...(isSaved && { saved: name.sha256 }) }),
+        body: JSON.stringify({ chunks, join, compress: true, ...(isSaved && { saved: name.sha256 }) }),
         signal: AbortSignal.any([signal, AbortSignal.timeout(BATCH_MS_MAX)]),
       })
     // The members of a chain expect each other to have everything.

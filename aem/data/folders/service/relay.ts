@@ -47,6 +47,7 @@ export interface SharedSnapshot {
 export interface WantedChunks {
   readonly chunks: readonly string[]
   readonly join?: boolean | undefined
+  readonly compress?: boolean | undefined
 }
 
 export interface ReadRequest {
@@ -82,12 +83,12 @@ export class SnapshotRelay {
   async serve(
     node: PeerId,
     snapshot: SharedSnapshot,
-    { chunks, join }: WantedChunks,
+    { chunks, join, compress }: WantedChunks,
   ): Promise<Uint8Array<ArrayBuffer>> {
     const { store, name } = snapshot
-    const message = join
-      ? { ...(await packChunks(await store.readHead(name))), chain: this.admit(node, snapshot) }
-      : { chunks: await store.readBatch(name, chunks) }
+    const data = await (join ? store.readHead(name) : store.readBatch(name, chunks))
+    const batch = join || compress ? await packChunks(data) : { chunks: data }
+    const message = { ...batch, ...(join && { chain: this.admit(node, snapshot) }) }
     return encode(message) as Uint8Array<ArrayBuffer>
   }
 

@@ -3,7 +3,14 @@ import { join } from 'node:path'
 import type { Log } from '../../../../overlay/contract/index.ts'
 import { RoostError } from '../../../../overlay/index.ts'
 import { diskError } from '../../disk/index.ts'
-import { TimeSlice, type Entry, type Manifest, type SnapshotPart, type TransferProgress } from '../../folders/index.ts'
+import {
+  parentOf,
+  TimeSlice,
+  type Entry,
+  type Manifest,
+  type SnapshotPart,
+  type TransferProgress,
+} from '../../folders/index.ts'
 import { bytesText, type Snapshot, type UnitOrder, principalOf } from '../../../protocol/index.ts'
 import { HOME_NAME } from '../../../execution/environment.ts'
 import { sealResults } from '../../results/worker/index.ts'
@@ -148,7 +155,9 @@ export class UnitFolders {
     using stored = await this.#open(order, snapshot, { signal: preparation.signal, onProgress: () => {} })
     const [before, after] = [previous.manifest.positions, stored.manifest.positions]
     this.#copies.delete(unit)
-    for (const name of [...before.keys()].filter((path) => !after.has(path)).reverse()) {
+    const removed = [...before.keys()].filter((path) => !after.has(path)).reverse()
+    const added = [...after.keys()].filter((path) => !before.has(path))
+    for (const name of removed) {
       if (name === order.workdir || order.inputs.some((input) => input.name === name))
         throw new Error(`every element needs ${name}`)
       sandbox.removeInput(name)
@@ -156,8 +165,13 @@ export class UnitFolders {
     const copy = previous.withManifest(stored.manifest)
     const options = { read: stored.read, user: unit.confinement?.user }
     const slice = new TimeSlice(preparation.signal)
-    for (const name of [...after.keys()].filter((path) => !before.has(path))) {
+    for (const name of added) {
       await sandbox.restore(name, (path) => copy.restore(name, path, options))
+      if (slice.isOver) await slice.next()
+    }
+    for (const name of new Set([...added, ...[...removed, ...added].map(parentOf)])) {
+      if (stored.manifest.entries[after.get(name) ?? -1]?.type !== 'directory') continue
+      await sandbox.restore(name, async (path) => copy.restoreTime(name, path))
       if (slice.isOver) await slice.next()
     }
     this.#copies.set(unit, copy)

@@ -88,6 +88,14 @@ export class WorkingCopy {
     const at = this.manifest.positions.get(name)
     if (at === undefined) throw new Error(`${name} is not in the job's folder`)
     await this.#write(at, diskPath(path), options, new TimeSlice())
+    const entry = this.manifest.entries[at]
+    if (entry?.type === 'directory') chmodSync(diskPath(path), entry.mode | 0o700)
+  }
+
+  /** Gives a directory its modification time again, after its contents have been written. */
+  restoreTime(name: string, path: string): void {
+    const entry = this.#entryAt(name)
+    if (entry && entry.mtimeMs !== 0) setTime(diskPath(path), entry)
   }
 
   async #write(at: number, path: string | Buffer, { read, user }: CheckoutOptions, slice: TimeSlice): Promise<void> {

@@ -3,7 +3,13 @@ import { once } from 'node:events'
 import { join } from 'node:path'
 import { encode } from 'cborg'
 import { expect, onTestFinished, test } from 'vitest'
-import { remoteSink, SEND_FOLDER_ACTION, sha256Of, transfer } from '../../../../../aem/data/folders/index.ts'
+import {
+  remoteSink,
+  SEND_FOLDER_ACTION,
+  sha256Of,
+  transfer,
+  type SnapshotPart,
+} from '../../../../../aem/data/folders/index.ts'
 import { HashCache, LocalSnapshot, selectFiles } from '../../../../../aem/data/folders/scan/index.ts'
 import { FolderService } from '../../../../../aem/data/folders/service/index.ts'
 import { JobPolicy, subjectOf } from '../../../../../aem/protocol/index.ts'
@@ -35,6 +41,7 @@ async function start(
   const name = { owner: 'owner', sha256: snapshot.sha256 }
   const replicas = IDS.slice(0, replicasCount)
   const [sentBytes, directories, requests] = [IDS.map(() => 0), IDS.map(() => folderWith({})), [] as string[]]
+  const batchSizes: number[] = []
   const faultAt = (at: number): Trait['fault'] => (at === 1 ? trait.fault : undefined)
 
   async function* carry(at: number, stream: ReadableStream<Uint8Array>): AsyncGenerator<Uint8Array> {
@@ -60,9 +67,9 @@ async function start(
     if (path === '/folders/offer') return new Response(await service.accept(request, caller))
     const body = JSON.parse(init.body as string)
     if (path === '/folders/read') return new Response(ReadableStream.from(carry(to, await service.relay.read(body))))
-    return new Response(
-      await service.serve('job', faultAt(to) === 'is a release' ? { chunks: body.chunks } : body, caller),
-    )
+    const batch = await service.serve('job', faultAt(to) === 'is a release' ? { chunks: body.chunks } : body, caller)
+    batchSizes.push(batch.length)
+    return new Response(batch)
   }
 
   const infos = IDS.map((id, at) => ({
@@ -125,7 +132,7 @@ async function start(
   }
   const stores = () => directories.map((directory) => openStore({}, join(directory, 'folders')))
   return {
-    ...{ ask, sign, name, requests, stores },
+    ...{ ask, sign, name, requests, stores, batchSizes },
     sentMib: () => sentBytes.map((bytes) => Math.round(bytes / MIB)),
     holders: async () =>
       (await Promise.all(stores().map((store) => store.missing(name)))).flatMap(({ chunks }, at) =>
@@ -136,11 +143,12 @@ async function start(
       await transfer((chunks) => beforeBatch().then(() => chunks.map((chunk) => local.read(chunk))), sink)
       while (!(await sink.replicate()).isComplete);
     },
-    async stage(at: number, controller = 0) {
+    async stage(at: number, controller = 0, part?: SnapshotPart) {
       const order = { owner: 'owner', jobId: 'job', controller: IDS[controller] } as never
       using _folder = await services[at]!.open(order, snapshot, {
         signal: new AbortController().signal,
         onProgress() {},
+        ...(part && { part }),
       })
     },
   }
@@ -219,4 +227,12 @@ test('only a replica hands out tickets, and a ticket opens only its snapshot', a
   await expect(read('listed')).rejects.toMatchObject({ code: 'DENIED' })
   await (await ask(0, 1, '/folders/offer', offer)).text()
   expect([await read('listed'), await read('other')]).toEqual([expect.stringContaining('listed'), ''])
+})
+
+test("an element's own inputs arrive compressed", async () => {
+  const grid = await start(1, {}, { a: '1,2,3\n'.repeat(10_000) })
+  await grid.send()
+  await grid.stage(1, 0, { name: '/a', select: ({ entries }) => entries })
+  expect(await grid.holders()).toEqual([0, 1])
+  expect(Math.max(...grid.batchSizes)).toBeLessThan(1_000)
 })

@@ -1,8 +1,9 @@
-import { existsSync, readFileSync, symlinkSync } from 'node:fs'
+import { chmodSync, existsSync, readFileSync, statSync, symlinkSync, utimesSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, test } from 'vitest'
 import { UnitFolders } from '../../../../../aem/data/folders/worker/index.ts'
 import { recordBaseline } from '../../../../../aem/data/results/worker/index.ts'
+import { ReusedTree } from '../../../../../aem/execution/runners/reused-tree.ts'
 import { UnitDirectory } from '../../../../../aem/execution/unit-directory.ts'
 import { newUnit } from '../../../../../aem/execution/unit.ts'
 import { folderWith, openStore, upload } from '../../folders/fixture.ts'
@@ -28,4 +29,32 @@ test.each([
   await folders.release(unit)
   expect(readFileSync(join(directory.work, name), 'utf8')).toBe('up to date')
   expect(existsSync(join(directory.work, 'large'))).toBe(!isReused)
+})
+
+test("the directories of a runner's next element have their modes and times", async () => {
+  const source = folderWith({ 'in/a/x': '1', 'in/b/sub/x': '2' })
+  const names = ['in', 'in/b', 'in/b/sub']
+  for (const name of names) {
+    chmodSync(join(source, name), 0o777)
+    utimesSync(join(source, name), 1_000, 1_000)
+  }
+  const store = openStore()
+  const stored = await upload(store, source)
+  const manifest = await store.manifest(stored)
+  const opened = { manifest, read: (chunk: string) => store.read(stored, chunk), [Symbol.dispose]() {} }
+  const directory = new UnitDirectory(folderWith({ 'work/': '' }))
+  const dependencies = { root: directory.path, folders: { bytesMax: Infinity, open: async () => opened } }
+  const folders = new UnitFolders(dependencies as never, { listOf: async () => ['in/a', 'in/b'] } as never)
+  const order = { folder: { snapshot: { bytes: manifest.bytes } }, limits: {}, inputs: [], items: { ownInput: true } }
+  const [first, next] = [1, 2].map((index) => ({
+    ...newUnit({ ...order, array: { index } } as never, 'preparing'),
+    directory,
+  }))
+
+  await folders.checkOut(first!)
+  const tree = await ReusedTree.scan(directory.work)
+  await folders.replaceOwnInputs(first!, next!, tree)
+  for (const name of names)
+    expect(statSync(join(directory.work, name))).toMatchObject({ mode: 0o40777, mtime: new Date(1e6) })
+  expect(tree.findChanges()).toEqual({ found: [], inputs: [] })
 })
