@@ -22,7 +22,11 @@ export function evacuationOf(
     async moveResults(options) {
       const results = await mover.move(options)
       const saved = savedFiles.status(options)
-      return { pendingCount: results.pendingCount + saved.pendingCount, losses: [...results.losses, ...saved.losses] }
+      return {
+        ...results,
+        pendingCount: results.pendingCount + saved.pendingCount,
+        losses: [...results.losses, ...saved.losses],
+      }
     },
   }
 }

@@ -5,7 +5,7 @@ import { GridSurvey, reportReplicas, type RecoveryDependencies } from './survey.
 
 /**
  * Retires this machine for `roost leave`. It needs no admin, because the machine marks itself in its own log of the
- * roster. Unlike `roost node rm`, it also moves running jobs and their results.
+ * roster. Unlike `roost node rm`, it also moves running jobs.
  */
 export class Leaving {
   readonly #parts: RecoveryDependencies
@@ -30,10 +30,13 @@ export class Leaving {
     // Counted first, so that the results of a unit that ends meanwhile are not missed.
     const runningCount = evacuation?.unitsCount() ?? 0
     const report = { ...(await retirement.status()), runningCount }
-    const { pendingCount = 0, losses = [] } =
-      (await evacuation?.moveResults({ isDryRun: report.state === 'active' })) ?? {}
+    const {
+      pendingCount = 0,
+      losses = [],
+      orphans = [],
+    } = (await evacuation?.moveResults({ isDryRun: report.state === 'active' })) ?? {}
     if (pendingCount > 0) report.moving.push(`the results of finished units: ${pendingCount}`)
-    report.obstacles.push(...losses)
+    report.obstacles.push(...losses, ...orphans)
     return report
   }
 

@@ -36,7 +36,7 @@ export class Retirement {
       : resolveMachine(parts, nameOrId)
   }
 
-  /** Reports what has yet to move, and what stands in the way. It changes nothing. */
+  /** Reports what has yet to move, and what stands in the way. While the machine is retiring, this keeps results moving. */
   async status(): Promise<RetirementReport> {
     const { id, name } = this.#node
     const report = this.emptyReport()
@@ -90,17 +90,21 @@ export class Retirement {
     const isRevoked = vo.roster.view.standingOf('node', id) === 'revoked'
     if (!isRevoked) vo.admin.previewRevocation([id], {})
     const { obstacles, moving, runningCount } = report
-    if (obstacles.length > 0 && !force)
+    if (obstacles.length > 0 && !force) {
+      // The next attempt then repeats the transfers that have failed.
+      if (this.#seenUp.has(id)) await new GridSurvey(this.#parts).workloadOn(id, 'reset')
       throw new RoostError('CONFLICT', `cannot remove ${name}: ${obstacles.join('. ')}`, {
         data: { obstacles },
         hint: `fix that and repeat the command, or add --force to accept the loss${report.state === 'retiring' ? '; --cancel keeps the machine' : ''}`,
       })
+    }
     if (report.state === 'active') await vo.admin.setRetiring(id, true)
     if (!force && (report.state === 'active' || moving.length + runningCount > 0))
       return { ...report, state: 'retiring' }
     const { warnings = [] } = isRevoked ? {} : await membership.revoke({ targets: [id], force: true })
     this.#seenUp.delete(id)
-    return { ...report, state: 'removed', warnings: [...obstacles, ...report.warnings, ...warnings] }
+    const unmoved = moving.length > 0 ? [`--force did not wait for ${moving.join('; ')}`] : []
+    return { ...report, state: 'removed', warnings: [...obstacles, ...unmoved, ...report.warnings, ...warnings] }
   }
 
   async cancel(): Promise<RetirementReport> {
@@ -165,9 +169,14 @@ export class Retirement {
     const own = survey.reports.get(id)
     if (this.#parts.outdated().includes(id))
       report.obstacles.push(`${name} runs an older roost, which cannot hand over its data; upgrade it or stop it`)
-    const runningCount = own && (await survey.runningCountOn(id))
+    const { runningCount, results } = (own && (await survey.workloadOn(id, this.#isOwn ? undefined : 'move'))) ?? {}
     report.runningCount = runningCount ?? 0
-    if (!this.#isOwn)
+    if (results) {
+      if (results.pendingCount > 0) report.moving.push(`the results of finished units: ${results.pendingCount}`)
+      report.obstacles.push(...results.losses)
+      // As an obstacle, this would need --force, which waits for nothing else to move.
+      report.warnings.push(...results.orphans.map((text) => `${name}: ${text}`))
+    } else if (!this.#isOwn)
       report.warnings.push(
         `job output is not moved; what ${name} stores stays available only if another machine has a copy`,
       )

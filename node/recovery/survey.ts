@@ -39,7 +39,8 @@ export interface RecoveryDependencies {
   readonly outdated: () => readonly PeerId[]
 }
 
-const text = shape.text(500)
+const TEXT_CHARS_MAX = 500
+const text = shape.text(TEXT_CHARS_MAX)
 const texts = shape.list(text, 16)
 const nodeReportShape = shape.record({
   replicas: shape.list(replicaReportShape, 2 * GROUP_COUNT_MAX),
@@ -52,13 +53,15 @@ const nodeReportShape = shape.record({
   hasSetAside: shape.boolean,
   /** The number of running units. Only the node that is about to leave reports it. */
   runningCount: shape.optional(shape.integer()),
+  /** What that node has yet to do about job results, if it was asked. Older daemons do not move them. */
+  results: shape.optional(shape.record({ pendingCount: shape.integer(), losses: texts, orphans: texts })),
 })
 type NodeReport = ShapeOf<typeof nodeReportShape>
 
 /** Describes this node's replicas, and the contents of those that the query names. It reveals no names of files or jobs. */
 export async function reportReplicas(
-  { groups: { recovery }, network, nodes }: RecoveryDependencies,
-  { describe = [], down = [], leaving }: ReplicasQuery,
+  { groups: { recovery }, network, nodes, workload }: RecoveryDependencies,
+  { describe = [], down = [], leaving, results }: ReplicasQuery,
 ): Promise<NodeReport> {
   const replicas = await recovery.reports()
   const contents = []
@@ -74,14 +77,26 @@ export async function reportReplicas(
     return kind !== LEDGER_KIND && recovery.mayHoldSetAside(kind, name, network.self)
   })
   const runningCount = leaving === network.self ? await countRunning(nodes, leaving) : undefined
+  const isRetiring = recovery.retiring.has(network.self)
+  // This follows the count, so that the results of a unit that ends meanwhile are not missed.
+  const moved = results && (await moveResults(workload(), { isDryRun: results === 'reset' || !isRetiring }))
   return {
+    ...(moved && { results: moved }),
     ...(runningCount !== undefined && { runningCount }),
     replicas,
     contents,
     hasSetAside,
     unreplicated: recovery.unreplicated(),
-    isRetiring: recovery.retiring.has(network.self),
+    isRetiring,
   }
+}
+
+async function moveResults(
+  workload: Workload | undefined,
+  options: { readonly isDryRun: boolean },
+): Promise<NodeReport['results']> {
+  const { pendingCount = 0, losses = [], orphans = [] } = (await workload?.evacuation?.moveResults(options)) ?? {}
+  return { pendingCount, losses: losses.map((loss) => loss.slice(0, TEXT_CHARS_MAX)), orphans }
 }
 
 async function countRunning(nodes: Nodes, self: PeerId): Promise<number | undefined> {
@@ -185,9 +200,9 @@ export class GridSurvey {
     return described
   }
 
-  /** Asks a machine how many units it runs. Unlike a search, this works across cells. Undefined without an answer. */
-  async runningCountOn(node: PeerId): Promise<number | undefined> {
-    return (await this.#ask(node, { leaving: node }, ASK_MS).catch(() => undefined))?.runningCount
+  /** Asks a machine about its units and results. Unlike a search, this works across cells. Empty without an answer. */
+  workloadOn(node: PeerId, results: ReplicasQuery['results']): Promise<Pick<NodeReport, 'runningCount' | 'results'>> {
+    return this.#ask(node, { leaving: node, results }, ASK_MS).catch(() => ({}))
   }
 
   async #visit(node: PeerId, timeoutMs: number): Promise<void> {

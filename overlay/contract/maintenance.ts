@@ -49,4 +49,6 @@ export interface MovedResults {
   readonly pendingCount: number
   /** Describes the results that cannot be copied. */
   readonly losses: readonly string[]
+  /** Describes the backups that are held for machines that have left. They can never be copied. */
+  readonly orphans?: readonly string[]
 }

@@ -1,4 +1,6 @@
+import { statSync } from 'node:fs'
 import { afterAll, beforeAll, expect, test } from 'vitest'
+import { temporaryDirectory } from '../aem/execution/fixture.ts'
 import { createGrid, GridNode, startGrid } from '../compat/grid.ts'
 import { CURRENT } from '../compat/release.ts'
 import { until } from '../support/machine.ts'
@@ -56,9 +58,15 @@ test('only an admin removes a machine, and not the one with the recovery key', a
 })
 
 test('replace a machine', { timeout: TEST_MS }, async () => {
+  // This result is too large for the backup that is made when its unit ends.
+  const large = await n1.submit({ run: 'truncate -s 101M big', where: 'Name == "n3"', stage: { out: ['big'] } })
+  await n1.waitForJob(large, 'done')
   expect(await follow('Replace a machine')).toContain('n3 has been removed from the grid')
   await n3.stop('SIGKILL')
   expect(await n1.json('node', 'rm', 'n3')).toMatchObject({ state: 'removed' })
+  const to = temporaryDirectory()
+  await n1.text(`get ${large} --to ${to}`)
+  expect(statSync(`${to}/big`).size).toBe(101 * 1024 ** 2)
   await n4.waitForJob(earlier, 'done')
   await untilVolumeIsWhole(n4, 'home')
 })

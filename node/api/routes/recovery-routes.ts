@@ -52,6 +52,8 @@ const replicasQuerySchema = z.object({
   describe: z.array(name).max(GROUP_COUNT_MAX).optional(),
   down: z.array(name).max(100_000).optional(),
   leaving: name.optional(),
+  /** Has the leaving node report on its job results: `move` copies them if it is retiring, and `reset` forgets failures. */
+  results: z.enum(['move', 'reset']).optional(),
 })
 
 export type RecoveryReport = z.infer<typeof recoverySchema>

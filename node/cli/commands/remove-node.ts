@@ -23,6 +23,8 @@ export async function removeNode(session: Session, [name = '']: readonly string[
     output.progress(
       `retiring ${report.node.name}; if you interrupt this, repeat the command to finish, or add --cancel`,
     )
+  const early = report.state === 'retiring' ? report.warnings : []
+  for (const warning of early) output.progress(`warning: ${warning}`)
   while (report.state === 'retiring') {
     await waitUntilMoved(session, pathOf(report.node.id), stallMs)
     report = await send<RetirementReport>(session, 'POST', pathOf(report.node.id), {})
@@ -33,7 +35,7 @@ export async function removeNode(session: Session, [name = '']: readonly string[
       ? `${report.node.name} has been removed from the grid`
       : `${report.node.name} stays in the grid`,
   )
-  for (const warning of report.warnings) output.progress(`warning: ${warning}`)
+  for (const warning of report.warnings) if (!early.includes(warning)) output.progress(`warning: ${warning}`)
 }
 
 /** Returns once nothing is left to move, or an obstacle has appeared in two polls in a row. */

@@ -42,17 +42,17 @@ export class ResultMover {
     // Only the node that ran a unit can sign the receipt that a new holder of its backup would need.
     const orphans = (await store.find(() => true)).filter(({ node }) => host.groups.recovery?.isGivenUp(node))
     const failed = [...this.#tried].filter(([, failure]) => failure !== undefined)
-    const losses = [
-      ...describeLoss(
+    return {
+      pendingCount: Math.max(pending.length, Number(this.#isMoving)),
+      losses: describeLoss(
         failed.map(([unitId]) => unitId),
         failed[0]?.[1],
       ),
-      ...describeLoss(
+      orphans: describeLoss(
         orphans.map(({ unitId }) => unitId),
         'the machine that produced them has left',
       ),
-    ]
-    return { pendingCount: Math.max(pending.length, Number(this.#isMoving)), losses }
+    }
   }
 
   async #listFinished(): Promise<UnitId[]> {
