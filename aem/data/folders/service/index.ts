@@ -3,3 +3,14 @@ export { packChunks, readChunkMessage } from './chunk-message.ts'
 export { FolderFetcher } from './fetcher.ts'
 export { CHAIN_FORMAT, formsChains, READ_COUNT_MAX, SnapshotRelay, type WantedChunks } from './relay.ts'
 export type { InputChunks } from './input-chunks.ts'
+export { SourceChoice } from './source-choice.ts'
+export {
+  decodeResponse,
+  encodePieces,
+  HOLDS_HEADER,
+  PIECE_BYTES,
+  PIECES_TYPE,
+  referToInputs,
+  type Piece,
+  type Reference,
+} from './pieces.ts'

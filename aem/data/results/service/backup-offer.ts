@@ -4,9 +4,8 @@ import { ByteReader } from '../../../../lib/common/streams/index.ts'
 import { shape, type ShapeOf } from '../../../../overlay/index.ts'
 import { OUTPUT_STREAMS } from '../../../protocol/index.ts'
 import { TimeSlice } from '../../folders/index.ts'
-import type { InputChunks } from '../../folders/service/index.ts'
+import { PIECE_BYTES, referToInputs, type InputChunks, type Piece } from '../../folders/service/index.ts'
 import { logRange, type PackedBackup } from './backup-file.ts'
-import { PIECE_BYTES, referToInputs, type Piece } from './pieces.ts'
 
 /**
  * A worker offers a backup, and the holder reads it, saying what it has already. The holder answers the offer once the

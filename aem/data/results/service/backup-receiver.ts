@@ -3,12 +3,11 @@ import { crc32 } from 'node:zlib'
 import { asRoostError, BoundedMap, RoostError, type PeerId } from '../../../../overlay/index.ts'
 import { parseUnitId, type UnitId } from '../../../protocol/index.ts'
 import type { ControllerClient } from '../../../service/peers/index.ts'
-import type { FolderService } from '../../folders/service/index.ts'
+import { decodeResponse, type FolderService } from '../../folders/service/index.ts'
 import { readRange } from '../../results/index.ts'
 import { cborRequest, SMALL_BYTES_MAX, STALLED_MS, type BackupOffer, type BackupRead } from './backup-offer.ts'
 import type { BackupBatch, BackupStore } from './backup-store.ts'
 import type { LogName, OutputCopies } from './output-copies.ts'
-import { decodeResponse } from './pieces.ts'
 
 /** How many verified backups are remembered. The results of older units are read from their workers. */
 const ARRIVALS_COUNT_MAX = 5_000

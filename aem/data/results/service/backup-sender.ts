@@ -11,7 +11,7 @@ import {
 } from '../../../../overlay/index.ts'
 import { submittedIdOf, type JobId, type UnitId, type UnitOrder } from '../../../protocol/index.ts'
 import type { ControllerClient } from '../../../service/peers/index.ts'
-import { formsChains, type FolderService } from '../../folders/service/index.ts'
+import { formsChains, type FolderService, type Piece } from '../../folders/service/index.ts'
 import type { PackedBackup } from './backup-file.ts'
 import {
   backupPieces,
@@ -22,7 +22,6 @@ import {
   type BackupRead,
 } from './backup-offer.ts'
 import { BATCH_BYTES_MAX, BATCH_PARTS_MAX, type BackupBatch } from './backup-store.ts'
-import type { Piece } from './pieces.ts'
 
 /** The signature context of a receipt, which signs `[job, replica]`. */
 export const RECEIPT_CONTEXT = 'roost/result-backup/1'

@@ -1,7 +1,7 @@
 import { asRoostError, RoostError, type PeerId } from '../../../../overlay/index.ts'
 import { SandboxResults, Selector, type BackEnd, type UnitResults } from '../../../execution/index.ts'
 import { TimeSlice } from '../../folders/index.ts'
-import type { FolderService } from '../../folders/service/index.ts'
+import { referToInputs, type FolderService, type Piece, type Reference } from '../../folders/service/index.ts'
 import {
   parseUnitId,
   READ_ACTION,
@@ -16,7 +16,6 @@ import { encodeFiles, sha256Of, type FileRequest, type ListLine, type ListReques
 import { decodeStatement, type ReadAccess, type Reading } from '../../../service/http/index.ts'
 import { BackupFile, withHash, type ReadBackup } from './backup-file.ts'
 import type { BackupStore } from './backup-store.ts'
-import { referToInputs, type Piece, type Reference } from './pieces.ts'
 
 /** A request for the results of one job, with the owner's signed read request or the submission of a later job. */
 export interface ResultCall extends Reading {

@@ -4,14 +4,13 @@ import type { UnitId } from '../../../protocol/index.ts'
 import { forwardedInit, type OutputQuery, type ReadAccess } from '../../../service/http/index.ts'
 import type { ControllerClient } from '../../../service/peers/index.ts'
 import { UNCUT_BYTES_MAX } from '../../folders/index.ts'
-import type { FolderService } from '../../folders/service/index.ts'
+import { decodeResponse, HOLDS_HEADER, PIECES_TYPE, type FolderService } from '../../folders/service/index.ts'
 import { encodeFiles, FileDecoder, type FileRequest, type ListRequest } from '../../results/index.ts'
 import type { BackupFile } from './backup-file.ts'
 import { SMALL_BYTES_MAX } from './backup-offer.ts'
 import type { BackupReceiver } from './backup-receiver.ts'
 import type { HeldResults, ResultCall } from './held-results.ts'
 import type { LogName, OutputCopies } from './output-copies.ts'
-import { decodeResponse, HOLDS_HEADER, PIECES_TYPE } from './pieces.ts'
 
 type WantedFile = FileRequest['files'][number]
 

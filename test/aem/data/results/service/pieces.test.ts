@@ -8,7 +8,7 @@ import {
   encodePieces,
   PIECES_TYPE,
   referToInputs,
-} from '../../../../../aem/data/results/service/pieces.ts'
+} from '../../../../../aem/data/folders/service/pieces.ts'
 import { collect } from '../../../../../lib/common/streams/index.ts'
 import { SLOW } from '../../../../support/long-test.ts'
 import { temporaryDirectory } from '../../../execution/fixture.ts'
