@@ -68,7 +68,7 @@ import { openBackEnd } from './back-end.ts'
 import { EarlySearch } from './early-search.ts'
 import { evacuationOf } from './evacuation.ts'
 import { allNodesOf, FitCheck } from './fit-check.ts'
-import { FolderService } from '../data/folders/service/index.ts'
+import { FolderService, formsChains } from '../data/folders/service/index.ts'
 import { expiredJobs, forgetOldJobs } from './forget-old-jobs.ts'
 import { monitorGpus } from './gpus.ts'
 import { checkWith, jobListQuerySchema, LogNotifier, ReadAccess } from './http/index.ts'
@@ -250,6 +250,7 @@ export async function startJobs(host: Host): Promise<RunningPlugin> {
     launcher,
     controllers,
     saveChanges: async (unitId, saving) => (await savedFiles.load()).save(unitId, saving),
+    canRelay: (node) => host.nodes.get(node)?.state === 'alive' && formsChains(host, node),
     keep: (jobId, saved, write) => checkpoints.keep(jobId, saved, write),
   })
   const { capabilities } = launcher

@@ -1,7 +1,7 @@
 export { ControllerClient } from './controller-client.ts'
 export { unreachedNode, type Coverage } from './coverage.ts'
 export { DirectoryPublisher } from './directory-publisher.ts'
-export { fileAnswer, peerFile, type WantedPart } from './peer-file.ts'
+export { fileAnswer, peerFile, rangeAnswer, type WantedPart } from './peer-file.ts'
 export { RemoteJobs } from './remote-jobs.ts'
 export { stepSender } from './step-sender.ts'
 export { noticeRelay } from './notice-relay.ts'

@@ -107,22 +107,28 @@ export interface WantedPart {
  * Serves a file, or its remainder if a range is requested and the file is unchanged (RFC 9110, sections 13.1.5 and 14).
  * `tag` is the ETag. By default, it is derived from the size and modification time.
  */
-export async function fileAnswer(
-  handle: FileHandle,
-  { range, 'if-range': before }: WantedPart,
-  tag?: string,
-): Promise<Response> {
+export async function fileAnswer(handle: FileHandle, part: WantedPart, tag?: string): Promise<Response> {
   const { size, mtimeNs } = await handle.stat({ bigint: true })
-  const etag = `"${tag ?? `${size}-${mtimeNs}`}"`
+  const read = (start: number) => Readable.toWeb(handle.createReadStream({ start })) as ReadableStream<Uint8Array>
+  return rangeAnswer(Number(size), tag ?? `${size}-${mtimeNs}`, part, read)
+}
+
+/** Serves `size` bytes like `fileAnswer`. `read` streams them from an offset. */
+export function rangeAnswer(
+  size: number,
+  tag: string,
+  { range, 'if-range': before }: WantedPart,
+  read: (start: number) => ReadableStream<Uint8Array>,
+): Response {
+  const etag = `"${tag}"`
   const wanted = before === etag ? Number(/^bytes=(\d+)-$/.exec(range ?? '')?.[1] ?? 0) : 0
   const isPart = wanted > 0 && wanted < size
   const start = isPart ? wanted : 0
   const headers = {
     'content-type': 'application/octet-stream',
-    'content-length': String(Number(size) - start),
+    'content-length': String(size - start),
     etag,
-    ...(isPart && { 'content-range': `bytes ${start}-${size - 1n}/${size}` }),
+    ...(isPart && { 'content-range': `bytes ${start}-${size - 1}/${size}` }),
   }
-  const body = Readable.toWeb(handle.createReadStream({ start })) as ReadableStream<Uint8Array>
-  return new Response(body, { status: isPart ? 206 : 200, headers })
+  return new Response(read(start), { status: isPart ? 206 : 200, headers })
 }

@@ -1,6 +1,7 @@
 import { z } from '@hono/zod-openapi'
 import { createRouter, json, jsonBody, route } from '../../../lib/http/routes/index.ts'
 import { LOCAL_OR_PEER } from '../../../overlay/index.ts'
+import { encodeArchive } from '../../data/staging/service/index.ts'
 import {
   checkpointParameter,
   jobParamsSchema,
@@ -38,7 +39,16 @@ export const routes = {
   unitCheckpoint: route('GET /units/{unitId}/checkpoints/{checkpoint}', {
     summary: 'Download a new checkpoint from the node that runs the unit (only for its replicas)',
     access: { callers: ['peer'] },
-    request: { headers: partHeadersSchema, params: z.object({ ...unitIdParameter, ...checkpointParameter }) },
+    request: {
+      headers: partHeadersSchema,
+      params: z.object({ ...unitIdParameter, ...checkpointParameter }),
+      query: z.object({
+        relayed: z
+          .literal('true')
+          .optional()
+          .openapi({ description: 'Set when asking the previous replica of a chain.' }),
+      }),
+    },
     responses: bytes('application/octet-stream', 'A tar archive of the sandbox'),
   }),
   sandboxFile: route('POST /units/{unitId}/sandbox/{name}', {
@@ -67,18 +77,24 @@ export function checkpointRoutes({ checkpoints, sandboxCopies, sandboxFiles, sav
     .openapi(routes.keptCheckpoint, async (context) => {
       const { id: jobId, checkpoint, index: place } = context.req.valid('param')
       const part = context.req.valid('header')
-      return (await checkpoints.kept({ jobId, checkpoint, place }, part, context.env.caller.peer)) as never
+      const response = await checkpoints.kept({ jobId, checkpoint, place }, part, context.env.caller.peer)
+      return encodeArchive(response, context.req.header('accept')) as never
     })
     .openapi(routes.pastCheckpoint, async (context) => {
       const { id: jobId, checkpoint, index: place } = context.req.valid('param')
       const statement = new Uint8Array(await context.req.arrayBuffer())
       const part = context.req.valid('header')
-      return (await checkpoints.past({ jobId, checkpoint, place }, statement, part)) as never
+      const response = await checkpoints.past({ jobId, checkpoint, place }, statement, part)
+      return encodeArchive(response, context.req.header('accept')) as never
     })
     .openapi(routes.unitCheckpoint, async (context) => {
       const { unitId, checkpoint } = context.req.valid('param')
       const part = context.req.valid('header')
-      return (await sandboxCopies.answer(requireUnitId(unitId), checkpoint, part, context.env.caller.peer)) as never
+      const wanted = [requireUnitId(unitId), checkpoint, part, context.env.caller.peer] as const
+      const response = await (context.req.valid('query').relayed
+        ? checkpoints.relay(...wanted)
+        : sandboxCopies.answer(...wanted))
+      return encodeArchive(response, context.req.header('accept')) as never
     })
     .openapi(routes.sandboxFile, async (context) => {
       const { unitId, name } = context.req.valid('param')

@@ -1,7 +1,8 @@
 import { open } from 'node:fs/promises'
+import { setTimeout as pause } from 'node:timers/promises'
 import type { Log } from '../../../../overlay/contract/index.ts'
-import { asRoostError, RoostError, type CallEnv, type PeerId } from '../../../../overlay/index.ts'
-import { DOWNLOAD_OPTIONS, downloadFrom, type FetchSaved } from '../../../execution/index.ts'
+import { asRoostError, BoundedMap, RoostError, type CallEnv, type PeerId } from '../../../../overlay/index.ts'
+import { downloadFrom, type FetchSaved, type FileSource } from '../../../execution/index.ts'
 import {
   savedUnits,
   VerifiedSubmission,
@@ -9,18 +10,14 @@ import {
   type JobId,
   type JobView,
   type SavedState,
+  type UnitId,
   type UnitOrder,
   ownsJobsOf,
 } from '../../../protocol/index.ts'
 import type { CheckpointFiles, SavedUnit } from '../../store/index.ts'
 import { decodeStatement, encodeStatement, type SavedSandbox } from '../../../service/http/index.ts'
-import {
-  fileAnswer,
-  peerFile,
-  type ControllerClient,
-  type RemoteJobs,
-  type WantedPart,
-} from '../../../service/peers/index.ts'
+import { fileAnswer, type ControllerClient, type RemoteJobs, type WantedPart } from '../../../service/peers/index.ts'
+import { downloadArchive, peerArchive, RELAY_POLL_MS, relayArchive, type RelayedArchive } from './archive-transfer.ts'
 
 /** How long a unit keeps trying to fetch its checkpoint, since the replicas may be restarting. */
 const FETCH_MS_MAX = 10 * 60_000
@@ -29,6 +26,10 @@ const FETCH_AGAIN_MS = 2_000
 const PAST_MS = 7 * 86_400_000
 /** Interval for garbage-collecting checkpoints. */
 const MAINTENANCE_MS = 60_000
+/** How long the next replica waits for the worker's request to reach this one too. */
+const RELAY_WAIT_MS = 1_500
+/** How many archives can be passed on. An older one is read from its worker. */
+const RELAYED_COUNT_MAX = 1_000
 
 /** Errors after which fetching another job's checkpoint can never succeed. */
 const PERMANENT_CODES: ReadonlySet<string> = new Set(['DENIED', 'JOB_NOT_FOUND', 'RECORD_NOT_FOUND'])
@@ -48,11 +49,12 @@ export interface CheckpointsDependencies {
 
 /**
  * Stores and serves checkpoints on the replicas of a job's log. A replica fetches each sandbox archive from the node
- * that runs the unit (see `sandbox-copies.ts`) and serves it to the node that runs the unit next. The job's log
+ * that runs the unit (see `archive-transfer.ts`) and serves it to the node that runs the unit next. The job's log
  * determines which nodes are authorised.
  */
 export class Checkpoints {
   readonly #dependencies: CheckpointsDependencies
+  readonly #relayed = new BoundedMap<string, RelayedArchive>(RELAYED_COUNT_MAX)
 
   constructor(dependencies: CheckpointsDependencies) {
     this.#dependencies = dependencies
@@ -60,18 +62,41 @@ export class Checkpoints {
 
   /** Fetches a sandbox archive from the node that runs the unit, and stores it. This node must have the job's log. */
   async take(jobId: JobId, unit: SavedSandbox, peer: PeerId | undefined): Promise<void> {
-    const { controllers } = this.#dependencies
+    const { controllers, files } = this.#dependencies
     const { node, unitId } = savedUnits(this.#requireView(jobId))[unit.place] ?? {}
     if (peer === undefined || node !== peer || unitId !== unit.unitId)
       throw new RoostError(
         'DENIED',
         `the caller does not run unit ${unit.unitId} at position ${unit.place} of job ${jobId}`,
       )
-    const path = `/units/${unit.unitId}/checkpoints/${unit.checkpoint}`
-    const label = `checkpoint ${unit.checkpoint} of unit ${unit.unitId}`
-    const source = peerFile({ label, name: label, sha256: unit.sha256 }, (init) => controllers.ask(peer, path, init))
-    const options = { ...DOWNLOAD_OPTIONS, bytesMax: unit.bytes }
-    await this.keep(jobId, unit, (file) => downloadFrom(source, file, AbortSignal.timeout(TAKE_MS_MAX), options))
+    const { checkpoint, bytes, sha256, relay, next } = unit
+    const route = `/units/${unitId}/checkpoints/${checkpoint}`
+    const label = `checkpoint ${checkpoint} of unit ${unitId}`
+    const sourceAt = (source: PeerId): FileSource =>
+      peerArchive({ label, name: label, sha256 }, (init) =>
+        controllers.ask(source, source === peer ? route : `${route}?relayed=true`, init),
+      )
+    const archive: RelayedArchive = { next, bytes, sha256, isArriving: true }
+    if (next !== undefined) this.#relayed.renew(`${unitId}/${checkpoint}`, archive)
+    try {
+      await this.keep(jobId, unit, (path) => {
+        archive.path = path
+        return downloadArchive({ worker: peer, relay, bytes, sourceAt }, path, AbortSignal.timeout(TAKE_MS_MAX))
+      })
+      if (next !== undefined) archive.path = (await files.find({ jobId, ...unit })).path
+    } finally {
+      archive.isArriving = false
+    }
+  }
+
+  /** Passes an archive on to the replica that its worker has named as the next. */
+  async relay(unitId: UnitId, checkpoint: number, part: WantedPart, peer: PeerId | undefined): Promise<Response> {
+    for (let waitedMs = 0; waitedMs < RELAY_WAIT_MS; waitedMs += RELAY_POLL_MS) {
+      const archive = this.#relayed.get(`${unitId}/${checkpoint}`)
+      if (archive && archive.next === peer) return relayArchive(archive, part)
+      await pause(RELAY_POLL_MS)
+    }
+    throw new RoostError('DENIED', `this node does not pass checkpoint ${checkpoint} of unit ${unitId} to the caller`)
   }
 
   /** Serves a stored sandbox archive to a node that currently runs the job. */
@@ -157,7 +182,7 @@ export class Checkpoints {
     const label = `checkpoint ${checkpoint} of job ${jobId}`
     const route = `/jobs/${jobId}/checkpoints/${checkpoint}/${place}`
     const body = saved ? undefined : encodeStatement(statement!)
-    const source = peerFile({ label, name: label, isTaggedByHash: true }, (init) => {
+    const source = peerArchive({ label, name: label, isTaggedByHash: true }, (init) => {
       if (replica !== self) return controllers.ask(replica, route, { ...init, ...(body && { method: 'POST', body }) })
       return body ? this.past(unit, body, init.headers) : this.#answer(unit, init.headers)
     })

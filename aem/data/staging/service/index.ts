@@ -1,3 +1,4 @@
+export { encodeArchive } from './archive-transfer.ts'
 export { Checkpoints } from './checkpoints.ts'
 export { InputReplication } from './input-replication.ts'
 export { jobInputs } from './job-inputs.ts'

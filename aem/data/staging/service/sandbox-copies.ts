@@ -22,9 +22,14 @@ export interface SandboxCopiesDependencies {
   readonly steps: Pick<StepService, 'findRanks' | 'isCopyingFiles'>
   readonly controllers: Pick<ControllerClient, 'ask'>
   readonly saveChanges: Saver['saveChanges']
+  /** Returns whether a node is up and can take part in a chain. */
+  canRelay(node: PeerId): boolean
   /** Stores an archive on this node. `write` must create it at the given path. */
   keep(jobId: JobId, saved: SavedSandbox, write: (path: string) => Promise<void>): Promise<void>
 }
+
+/** A smaller archive is sent to each replica directly, which saves round trips. */
+const CHAINED_BYTES_MIN = 256 * 1024
 
 /** A sandbox archive that the listed replicas may fetch. */
 interface Offer {
@@ -154,9 +159,13 @@ export class SandboxCopies implements Saver {
     const offer = this.#offers.get(key)!
     offer.keepers = replicas
     const { path, bytes, sha256 } = offer
-    const uploads = replicas.map((replica) =>
-      this.#uploadTo(replica, path, { unitId, checkpoint, place, bytes, sha256 }),
-    )
+    const { self, canRelay } = this.#dependencies
+    const chain = bytes < CHAINED_BYTES_MIN ? [] : replicas.filter((node) => node !== self && canRelay(node))
+    const uploads = replicas.map((replica) => {
+      const at = chain.indexOf(replica)
+      const neighbours = at >= 0 && { relay: chain[at - 1], next: chain[at + 1] }
+      return this.#uploadTo(replica, path, { unitId, checkpoint, place, bytes, sha256, ...neighbours })
+    })
     void Promise.allSettled(uploads).then(async () => {
       this.#offers.delete(key)
       await rm(path, { force: true })

@@ -10,6 +10,8 @@ export const savedSandboxSchema = z.object({
   place: z.int().min(0),
   bytes: z.int().min(0),
   sha256: z.string().regex(/^[0-9a-f]{64}$/),
+  relay: peer.optional().openapi({ description: 'The replica to fetch the archive from, if it can provide it.' }),
+  next: peer.optional().openapi({ description: 'The replica that may fetch the archive from this one.' }),
   isSnapshot: z
     .boolean()
     .optional()
