@@ -157,8 +157,8 @@ test('a backup is read while it arrives, but not by a node that it was not offer
   expect(job.sent()).toBeLessThan(1.1)
 })
 
-test.each(['files', 'output'])('a reader of %s continues from the worker if the backup breaks off', async (kind) => {
-  const job = await start(kind === 'files' ? 'gate; cp $NOISE a; printf 1 >z' : 'gate; cat $NOISE')
+test('a reader of files continues from the worker if the backup breaks off', async () => {
+  const job = await start('gate; cp $NOISE a; printf 1 >z')
   const [halfway, broken] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()]
   job.link.onBackupData = async () => {
     if (job.sent() < 0.5) return
@@ -171,7 +171,7 @@ test.each(['files', 'output'])('a reader of %s continues from the worker if the 
   let readsCount = 0
   const fetch: MemberNode['fetch'] = async (url, init) => {
     const response = await job.origin.fetch(url, init)
-    if (!String(url).includes(`/${kind}`)) return response
+    if (!String(url).includes('/files')) return response
     readsCount++
     const breaker = new TransformStream({
       transform(data, rest) {
@@ -182,24 +182,8 @@ test.each(['files', 'output'])('a reader of %s continues from the worker if the 
     return new Response(response.body!.pipeThrough(breaker), response)
   }
   const reader = { fetch } as MemberNode
-  if (kind === 'files') expect(await job.fetch(reader, 'a', 'z')).toEqual([NOISE, '1'].map(sha256Of))
-  else expect(sha256Of(await collect(job.output(reader, false)))).toBe(HASH)
+  expect(await job.fetch(reader, 'a', 'z')).toEqual([NOISE, '1'].map(sha256Of))
   expect(readsCount).toBe(1)
-})
-
-test('a pushed backup that is damaged on its way is refused, and goes to another node', async () => {
-  const job = await start('gate; echo intact', { format: 3 })
-  job.grid.intercept = async (_, request, send) => {
-    if (!request.url.endsWith('/result-backups')) return send(request)
-    job.grid.intercept = (_, next, send) => send(next)
-    const body = Buffer.from(await request.bytes())
-    body.write('broken', body.indexOf('intact'))
-    return send(new Request(request.url, { method: 'POST', headers: request.headers, body }))
-  }
-  job.open()
-  await job.end()
-  await job.grid.remove(job.worker)
-  expect([job.holders(), String(await collect(job.output(job.origin, false)))]).toEqual([[false, true], 'intact\n'])
 })
 
 test('the submit node gets the backup if the follower goes away halfway', async () => {

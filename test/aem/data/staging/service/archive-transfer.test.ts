@@ -53,7 +53,7 @@ async function replicate(fault: string) {
     canRelay: (node: string) => node !== IDS[1] || fault !== 'is a release',
   } as never)
   const stores = IDS.map((_, at) => new CheckpointFiles(folderWith({}), at === 1 && fault === 'is full' ? 0 : Infinity))
-  const view = () => ({ units: [{ node: IDS[0], unitId, state: 'running' }] })
+  const view = () => ({ description: {}, units: [{ node: IDS[0], unitId, state: 'running' }] })
   const routers = stores.map((files, at) => {
     const checkpoints = new Checkpoints({ self: IDS[at], files, view, controllers: controllersOf(at) } as never)
     return checkpointRoutes({ checkpoints, sandboxCopies } as never).onError((error) => Promise.reject(error))
