@@ -479,7 +479,7 @@ export async function startJobs(host: Host): Promise<RunningPlugin> {
     sessions: new ExecSessions(launcher, check, host.runtime.self),
   }
   const resolver = new JobResolver(api)
-  const jobs = new JobApi({ ...api, heirOf, stale }, resolver)
+  const jobs = new JobApi({ ...api, heirOf, stale, grid: host.grid }, resolver)
   const localUnits = new LocalUnitApi({ ...api, files })
   const { nodes, runtime } = host
   const watch = new TopSampler({ self, isClient: host.isClient, gpus, nodes, agent, launcher, controllers })

@@ -1,4 +1,5 @@
-import { asRoostError, requireScope, resolveNode, RoostError } from '../../../overlay/index.ts'
+import type { WholeGrid } from '../../../overlay/contract/index.ts'
+import { asRoostError, requireScope, RoostError } from '../../../overlay/index.ts'
 import {
   JOB_ACTIONS,
   JOB_STATES,
@@ -41,7 +42,7 @@ import type { StaleJobs } from './stale-jobs.ts'
 import { mayBeOn, NODES_LISTED_MAX, nodesOf, placedOn } from './job-nodes.ts'
 import { StartEstimates } from './start-estimates.ts'
 
-/** A full id, which need not be that of a node in this cell. */
+/** A full id, which need not be that of a listed node. */
 const NODE_ID = /^12D3KooW\w{44}$/
 
 type Dependencies = Pick<
@@ -58,7 +59,7 @@ type Dependencies = Pick<
   | 'readers'
   | 'remoteJobs'
 > &
-  Pick<JobPorts, 'heirOf'> & { readonly stale: StaleJobs }
+  Pick<JobPorts, 'heirOf'> & { readonly stale: StaleJobs; readonly grid: Pick<WholeGrid, 'resolve'> }
 
 /** Lists, shows and acts on jobs. A request about a job that another node controls is forwarded there. */
 export class JobApi {
@@ -73,7 +74,7 @@ export class JobApi {
   }
 
   async list(asked: JobListQuery, { caller, markStale }: ApiRequest): Promise<JobList> {
-    const query = this.#withNodeId(asked)
+    const query = await this.#withNodeId(asked)
     const { agent, controllers, archive, logGroups } = this.#dependencies
     await logGroups.waitForTakeover()
     const logs = logGroups.statuses()
@@ -116,9 +117,9 @@ export class JobApi {
   }
 
   /** Resolves the `node` filter, and asks for the fields that it needs. Older controllers have only `details`. */
-  #withNodeId(query: JobListQuery): JobListQuery {
+  async #withNodeId(query: JobListQuery): Promise<JobListQuery> {
     if (query.node === undefined) return query
-    const node = NODE_ID.test(query.node) ? query.node : resolveNode(query.node, this.#dependencies.nodes.list()).id
+    const node = NODE_ID.test(query.node) ? query.node : (await this.#dependencies.grid.resolve(query.node)).id
     return { ...query, node, placedOn: true, details: true }
   }
 

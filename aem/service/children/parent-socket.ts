@@ -22,7 +22,7 @@ const RETRYABLE_CODES: ReadonlySet<string> = new Set([
 const HEADERS = ['content-type', 'accept', 'last-event-id']
 
 interface Dependencies {
-  readonly host: Pick<Host, 'nodes' | 'trust'>
+  readonly host: Pick<Host, 'grid' | 'trust'>
   readonly agent: Pick<JobAgent, 'controllerFor'>
   readonly controllers: Pick<ControllerClient, 'ask'>
 }
@@ -37,14 +37,14 @@ export class ParentSocket {
 
   /** Returns undefined for a request that is left to the routes that every job has. */
   async answer(order: UnitOrder, request: Request): Promise<Response | undefined> {
-    const { nodes, trust } = this.#dependencies.host
+    const { grid, trust } = this.#dependencies.host
     const { pathname, search } = new URL(request.url)
     const route = `${request.method} ${pathname}`
     if (/^\/aem\/(jobs|folders|offers|limits|mappings|queues|why)(\/|$)/.test(pathname))
       return this.#forward(order, pathname.slice('/aem'.length) + search, request)
     if (route === 'GET /nodes')
       return Response.json({
-        nodes: nodes.list().map(({ id, name, state, attributes }) => ({ id, name, state, attributes })),
+        nodes: (await grid.census()).nodes.map(({ id, name, state, attributes }) => ({ id, name, state, attributes })),
       })
     if (route === 'GET /members' || route === 'GET /vo/members') {
       const { name = '', groups = [] } = trust.members?.get(order.owner) ?? {}

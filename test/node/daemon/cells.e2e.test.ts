@@ -55,6 +55,7 @@ test('runs a job in another cell, and lists it there', async () => {
   expect(await first.run('run', '--where', where, '--', 'echo', 'far')).toMatchObject({ status: 0, stdout: 'far\n' })
   const listed = async () => (await remote.machine.json('ps', '--all')).jobs
   await expect.poll(listed, { timeout: 30_000, interval: 500 }).toHaveLength(1)
+  expect((await first.json('ps', '--all', '--node', remote.name)).jobs).toHaveLength(1)
 })
 
 test('counts copies in other cells as available', async () => {
@@ -135,6 +136,15 @@ test('lists the alerts of all cells, also on a client', async () => {
       .sort()
   for (const machine of [first, laptop]) await expect.poll(() => subjects(machine), POLL).toEqual(NAMES)
   expect(namesOf((await laptop.json('nodes')).nodes)).toEqual(NAMES)
+})
+
+test('a client of a released gateway lists the nodes of all cells', async () => {
+  const laptop = new Machine()
+  machines.push(laptop)
+  await laptop.up('--client', '--join', (await machines[COUNT - 1]!.json('invite')).ticket)
+  const listed = await laptop.json('nodes')
+  expect((await laptop.ask('/gateway')).id).toBe((await machines[COUNT - 1]!.ask('/status')).id)
+  expect([namesOf(listed.nodes), listed.unreached]).toEqual([NAMES, undefined])
 })
 
 test('names a node of another cell that is down, and reads its results from a backup', async () => {
