@@ -1,5 +1,6 @@
 import type { ConsoleAction } from '../../overlay/contract/index.ts'
 import { RoostError, shape } from '../../overlay/index.ts'
+import { volumeOrPath } from './grid-path.ts'
 import { makeVolume } from './volumes.ts'
 
 const newVolume = shape.record({
@@ -7,18 +8,27 @@ const newVolume = shape.record({
   copies: shape.optional(shape.integer()),
   isEncrypted: shape.optional(shape.boolean),
 })
+const folder = shape.record({ volume: shape.text(64), path: shape.text(4_096) })
 
 /** What the web console cannot do through the daemon's routes, because it involves the member's volume keys. */
 export const consoleActions: Readonly<Record<string, ConsoleAction>> = {
   async 'create-volume'(context, request) {
-    const body: unknown = await request.json().catch((cause: unknown) => {
-      throw new RoostError('USAGE', 'the request body is not JSON', { cause })
-    })
-    const { name, copies, isEncrypted } = newVolume(body, 'volume')
+    const { name, copies, isEncrypted } = newVolume(await readJson(request), 'volume')
     await makeVolume(context, name, {
       ...(copies !== undefined && { copies }),
       ...(isEncrypted && { encrypted: true }),
     })
     return { name }
   },
+  async archive(context, request) {
+    const { volume, path } = folder(await readJson(request), 'folder')
+    const { streamArchive } = await import('./archive/index.ts')
+    return new Response(ReadableStream.from(await streamArchive(context, volumeOrPath(`${volume}:${path}`))))
+  },
+}
+
+function readJson(request: Request): Promise<unknown> {
+  return request.json().catch((cause: unknown) => {
+    throw new RoostError('USAGE', 'the request body is not JSON', { cause })
+  })
 }

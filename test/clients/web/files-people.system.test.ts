@@ -1,3 +1,4 @@
+import { execFileSync } from 'node:child_process'
 import { mkdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import type { Locator, Page } from 'playwright-core'
@@ -232,6 +233,28 @@ describe.skipIf(NO_OWNERS || !hasChromium)('the Files and People pages', () => {
     await button('Delete b.txt').click()
     await submit('Delete')
     await see('No matching names')
+  })
+
+  test('previews an image and the start of a long file, and downloads a whole volume', async () => {
+    await ui.goto('/files/home')
+    await upload({ 'plot.png': await page.screenshot(), 'long.csv': '12,0.25\n'.repeat(100_000) })
+    await page.getByRole('link', { name: 'plot.png' }).click()
+    await dialog()
+      .getByRole('img', { name: 'Preview' })
+      .evaluate((image: HTMLImageElement) => image.decode())
+    await ui.checkAccessibility()
+    await submit('Close')
+    await page.getByRole('link', { name: 'long.csv' }).click()
+    await see('Only the first 128 KiB')
+    await ui.checkAccessibility()
+    await submit('Close')
+    await page.getByRole('link', { name: 'two\\nlines' }).click()
+    await see('This file is empty')
+    await submit('Close')
+    execFileSync('tar', ['-xC', alice.home], { input: await download('Download all') })
+    const unpacked = (path: string): Buffer => readFileSync(join(alice.home, 'home', path))
+    expect(unpacked('large.bin').equals(Buffer.alloc(2_500_000, 'abcdefg'))).toBe(true)
+    expect([ODD_NAME, `in ${HOSTILE}/tree/deep/a.txt`].map(unpacked).join()).toBe('new,dropped')
   })
 
   test('shows the progress of an upload, and stores nothing if it is cancelled', async () => {

@@ -1,10 +1,11 @@
 import { createWriteStream } from 'node:fs'
+import { posix } from 'node:path'
 import { pipeline } from 'node:stream/promises'
 import type { CommandContext } from '../../../overlay/contract/index.ts'
 import { asRoostError, RoostError } from '../../../overlay/index.ts'
 import { Failures, type TreeEntry } from '../../copy/index.ts'
 import { HardLinks, OBJECT_BYTES_MAX } from '../../protocol/index.ts'
-import { parseGridPath, volumeOrPath } from '../grid-path.ts'
+import { parseGridPath, volumeOrPath, type GridPath } from '../grid-path.ts'
 import { writeError } from '../local-file.ts'
 import { Tally } from '../tally.ts'
 import { LocalTree, VolumeTree } from '../trees/index.ts'
@@ -42,6 +43,26 @@ export async function exportArchive(
   else await save(file, () => compressFor(file, bytes), force === true)
   tally.end()
   failures.requireNone()
+}
+
+/** Streams an archive that unpacks into one directory. Entries that cannot be read are left out, with a warning. */
+export async function streamArchive(
+  context: CommandContext,
+  { volume, path }: GridPath,
+): Promise<AsyncIterable<Uint8Array>> {
+  const [tree, tally] = [new VolumeTree(context, volume), new Tally(context.output)]
+  // Warnings are held in memory, so one summary stands for all failures.
+  const failures = new Failures({ warn: () => {} })
+  const top = await tree.require(path)
+  async function* bytes(): AsyncGenerator<Uint8Array, void, void> {
+    yield* new Export(tree, tally, failures).bytesOf(top, posix.basename(posix.resolve('/', path)) || volume)
+    try {
+      failures.requireNone()
+    } catch (thrown) {
+      tally.warn(asRoostError(thrown).message)
+    }
+  }
+  return bytes()
 }
 
 /** Writes an archive, which gets its name only once it is complete. It is private, because some of its files may be. */
@@ -87,14 +108,17 @@ class Export {
     this.#hardLinks = new HardLinks((error) => failures.add('', error))
   }
 
-  async *bytesOf(top: TreeEntry): AsyncGenerator<Uint8Array, void, void> {
+  async *bytesOf(
+    top: TreeEntry,
+    topPath: string = top.type === 'directory' ? '.' : top.name,
+  ): AsyncGenerator<Uint8Array, void, void> {
     const { grid, volume } = this.#tree
     for (const name of (await grid.get<{ groups: string[] }>(`/volumes/${volume}/groups`)).groups) {
       const { members } = await grid.get<{ members: string[] }>(`/volumes/${volume}/groups/${name}`)
       yield encodeRecords('g', groupRecords(name, members))
     }
     const queue: Queued[] = []
-    for await (const queued of this.#walk(top, top.type === 'directory' ? '.' : top.name)) {
+    for await (const queued of this.#walk(top, topPath)) {
       const first = queue.push(queued) > AHEAD_COUNT && queue.shift()
       if (first) yield* this.#encode(first)
     }

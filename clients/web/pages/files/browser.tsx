@@ -2,7 +2,7 @@ import type { JSX } from 'preact'
 import { useMemo, useRef, useState } from 'preact/hooks'
 import type { FileEntries, Writable } from '../../../../xfs/service/index.ts'
 import { api, href, navigate, plural, useDebounced, useParam, useQuery, useRoster, withQuery } from '../../lib/index.ts'
-import { Button, Card, Empty, Loaded, Message, Notice, SearchBox, Table, toastError } from '../../ui/index.ts'
+import { Button, Card, download, Empty, Loaded, Message, Notice, SearchBox, Table, toastError } from '../../ui/index.ts'
 import { useFileDrop } from './drop.ts'
 import { entryColumns } from './entry-columns.tsx'
 import { FileDialog } from './file-dialog.tsx'
@@ -54,6 +54,9 @@ export function Browser(location: Location): JSX.Element {
           value={typed}
           onChange={(text) => navigate(link({ prefix: text }), { replace: true })}
         />
+        <Button icon="download" disabled={!query.data} onClick={() => downloadFolder(location)}>
+          Download all
+        </Button>
         <AddButtons {...location} refusal={refusal} />
       </div>
       {refusal && query.data && (
@@ -101,6 +104,11 @@ export function Browser(location: Location): JSX.Element {
       {isDragging && <div class="files-drop">{refusal ?? `Drop to upload to ${volume}:${displayName(path)}`}</div>}
     </>
   )
+}
+
+function downloadFolder({ volume, path }: Location): Promise<void> {
+  const filename = `${namesOf(path).at(-1) ?? volume}.tar`
+  return download(filename, (request) => request('/console/actions/xfs/archive', { json: { volume, path } }))
 }
 
 function PathLinks({ volume, path }: Location): JSX.Element {
