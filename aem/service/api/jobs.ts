@@ -317,10 +317,11 @@ function detailsOf({
   units,
   state,
   waitingSinceMs,
-  description: { after },
-}: JobView): Pick<JobSummary, 'elements' | 'after' | 'nodes' | 'waitingSinceMs'> {
+  description: { after, cores, gpus },
+}: JobView): Pick<JobSummary, 'perUnit' | 'elements' | 'after' | 'nodes' | 'waitingSinceMs'> {
   const counts = array?.counts.flatMap((count, code) => (count > 0 ? [[JOB_STATES[code], count]] : []))
   return {
+    perUnit: { cores, gpus: gpus?.count ?? 0 },
     ...(counts && { elements: Object.fromEntries(counts) }),
     ...(state === 'queued' && { waitingSinceMs }),
     ...(after && { after: [...after] }),

@@ -160,6 +160,10 @@ const jobSummarySchema = z
         description: 'With `placedOn`: how many nodes the job occupies or, if it has ended, ran on, and some of them.',
       }),
     estimate: estimateSchema.optional(),
+    perUnit: z
+      .object({ cores: count, gpus: count })
+      .optional()
+      .openapi({ description: 'With `details`: what each unit requests.' }),
     elements: z
       .partialRecord(z.enum(JOB_STATES), count)
       .optional()
@@ -235,7 +239,10 @@ export const jobListQuerySchema = z.object({
   linked: z.stringbool().optional().openapi({
     description: 'List only jobs with dependencies, and those of their dependencies that have the same controller.',
   }),
-  details: z.stringbool().optional().openapi({ description: 'Add `elements`, `after` and `nodes` to each job.' }),
+  details: z
+    .stringbool()
+    .optional()
+    .openapi({ description: 'Add `perUnit`, `elements`, `after` and `nodes` to each job.' }),
   placedOn: z.stringbool().optional().openapi({ description: 'Add `placedOn` to each job.' }),
   node: z.string().max(256).optional().openapi({
     description:

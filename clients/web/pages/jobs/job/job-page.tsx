@@ -12,6 +12,7 @@ import { Dependencies } from './dependencies.tsx'
 import { Details, Units } from './details.tsx'
 import { Elements, OneElement } from './elements.tsx'
 import { WithHistory } from './history.tsx'
+import { LiveStats } from './live-stats.tsx'
 import { Results } from './results.tsx'
 import { JobTerminal } from './terminal.tsx'
 import { Timeline } from './timeline.tsx'
@@ -76,6 +77,7 @@ function JobView({ job, query }: { readonly job: Job; readonly query: Query<Job>
       return (
         <div class="stack">
           <SubmitWarnings id={job.id} />
+          {job.state === 'running' && <LiveStats job={job} />}
           <WhyItWaits job={job} names={names} />
           {job.array && <Elements id={job.id} array={job.array} />}
           <Dependencies job={job} />
@@ -113,6 +115,7 @@ function JobView({ job, query }: { readonly job: Job; readonly query: Query<Job>
           The job's controller cannot be reached, so this page shows what this machine has.
         </Notice>
       )}
+      {job.warning && <Notice tone="warning">{sentence(names.inText(job.warning.text))}</Notice>}
       <Tabs label="Job" value={tab} onChange={setTab} tabs={TABS}>
         <Loaded query={query}>{panel}</Loaded>
       </Tabs>

@@ -1,15 +1,24 @@
 import type { JSX } from 'preact'
 import { describeEstimate, isFinal, JOB_STATES } from '../../../../../aem/protocol/index.ts'
 import type { JobSummary } from '../../../../../aem/service/index.ts'
-import { formatCount } from '../../../lib/index.ts'
+import { formatCount, UNKNOWN } from '../../../lib/index.ts'
 import { Time, type Column } from '../../../ui/index.ts'
-import { ArrayBar, Elapsed, shortJobId, StateBadge, type Names } from '../common/index.ts'
+import { formatAmount } from '../../machines/usage.ts'
+import { ArrayBar, Elapsed, shortJobId, StateBadge, type LiveUse, type Names } from '../common/index.ts'
 
 /** Returns the list's columns. A narrow list has none for details, so a running array's bar replaces its state. */
-export function jobColumns(names: Names, isNarrow: boolean): Column<JobSummary>[] {
+export function jobColumns(names: Names, isNarrow: boolean, uses: ReadonlyMap<string, LiveUse>): Column<JobSummary>[] {
   const ownerOf = ({ owner }: JobSummary): string => names.member(owner)
+  const useOf = ({ id, state }: JobSummary): LiveUse | undefined => (state === 'running' ? uses.get(id) : undefined)
   return [
-    { id: 'name', header: 'Name', grow: 2, cell: ({ name, id }) => name.trim() || id, sort: ({ name }) => name },
+    {
+      id: 'name',
+      header: 'Name',
+      grow: 2,
+      minWidth: 150,
+      cell: ({ name, id }) => name.trim() || id,
+      sort: ({ name }) => name,
+    },
     {
       id: 'state',
       header: 'State',
@@ -26,17 +35,19 @@ export function jobColumns(names: Names, isNarrow: boolean): Column<JobSummary>[
     },
     { id: 'status', header: 'Details', grow: 3, optional: true, cell: (job) => statusOf(job, names) },
     { id: 'owner', header: 'Owner', minWidth: 80, optional: true, cell: ownerOf, sort: ownerOf },
+    resourceColumn('cores', 'Cores', useOf),
+    resourceColumn('gpus', 'GPUs', useOf),
     {
       id: 'id',
       header: 'ID',
-      width: 112,
+      width: 96,
       optional: true,
       cell: ({ id }) => <span class="mono muted">{shortJobId(id)}</span>,
     },
     {
       id: 'time',
       header: 'Run time',
-      width: 112,
+      width: 100,
       align: 'right',
       optional: true,
       cell: (job) => <Elapsed period={job} />,
@@ -45,13 +56,40 @@ export function jobColumns(names: Names, isNarrow: boolean): Column<JobSummary>[
     {
       id: 'submitted',
       header: 'Submitted',
-      width: 128,
+      width: 108,
       align: 'right',
       optional: true,
       cell: ({ submittedAtMs }) => <Time ms={submittedAtMs} />,
       sort: ({ submittedAtMs }) => submittedAtMs,
     },
   ]
+}
+
+/** Shows what a running job uses and has reserved, and what any other job requests. */
+function resourceColumn(
+  id: 'cores' | 'gpus',
+  header: string,
+  useOf: (job: JobSummary) => LiveUse | undefined,
+): Column<JobSummary> {
+  const amountOf = (job: JobSummary): number | undefined =>
+    useOf(job)?.[id].reserved || (job.perUnit && job.perUnit[id] * (job.elements ? 1 : job.unitsCount))
+  const cell = (job: JobSummary): JSX.Element | string => {
+    const [amount, use] = [amountOf(job), useOf(job)?.[id]]
+    if (!amount) return UNKNOWN
+    if (use?.used === undefined)
+      return (
+        <span class="muted" title="Requested">
+          {formatCount(amount)}
+          {job.elements && !use && ' each'}
+        </span>
+      )
+    return (
+      <span title={`${formatAmount(use.used)} in use, ${formatCount(amount)} reserved`}>
+        {formatAmount(use.used)} <span class="muted">/ {formatCount(amount)}</span>
+      </span>
+    )
+  }
+  return { id, header, cell, sort: amountOf, width: id === 'cores' ? 80 : 64, align: 'right', optional: true }
 }
 
 function statusOf(

@@ -1,6 +1,7 @@
 import type { JSX } from 'preact'
 import { useMemo, useRef, useState } from 'preact/hooks'
-import type { JobList, JobSummary } from '../../../../../aem/service/index.ts'
+import { submittedIdOf } from '../../../../../aem/protocol/index.ts'
+import type { JobList, JobSummary, Top } from '../../../../../aem/service/http/index.ts'
 import {
   api,
   formatCount,
@@ -28,7 +29,15 @@ import {
   Tabs,
   Unanswered,
 } from '../../../ui/index.ts'
-import { JOBS_PATH, JOBS_SHOWN_MAX, NO_MEMBER, shortJobId, useNames, type Names } from '../common/index.ts'
+import {
+  JOBS_PATH,
+  JOBS_SHOWN_MAX,
+  liveUseByJob,
+  NO_MEMBER,
+  shortJobId,
+  useNames,
+  type Names,
+} from '../common/index.ts'
 import { BulkActions } from './bulk-actions.tsx'
 import { jobColumns } from './columns.tsx'
 import { inStates, searchJobs, STATE_FILTERS, stateFilterOf, type StateFilter } from './filters.ts'
@@ -49,7 +58,12 @@ export function ListPage(): JSX.Element {
   const found = useMemo(() => searchJobs(query.data?.jobs ?? [], search, names), [query.data, search, names])
   const rows = useMemo(() => inStates(found, filter?.states), [found, filter])
   const isNarrow = useStore(isPhone)
-  const columns = useMemo(() => jobColumns(names, isNarrow), [names, isNarrow])
+  const top = useQuery<Top>(!isNarrow && rows.some((job) => job.state === 'running') ? '/aem/top' : undefined)
+  const samples = top.error ? undefined : top.data?.nodes
+  const columns = useMemo(
+    () => jobColumns(names, isNarrow, liveUseByJob(samples ?? [], submittedIdOf)),
+    [names, isNarrow, samples],
+  )
   const tabs = STATE_FILTERS.map(({ id, label, states }) => ({
     id,
     label,
