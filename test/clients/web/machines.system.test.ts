@@ -12,6 +12,7 @@ const CONFIG = 'plugins:\n  aem: { users: false, copies: 1, cores: 4 }\n  monito
 describe.skipIf(!hasChromium)('the Overview and Machines pages', { timeout: 240_000 }, () => {
   let desk: Machine, rig: Machine, foreign: Machine
   let foreignDaemon: ChildProcess
+  let gpuJob: string
   let ui: ConsoleBrowser
   let page: Page
 
@@ -34,10 +35,11 @@ describe.skipIf(!hasChromium)('the Overview and Machines pages', { timeout: 240_
     await (error ? shows(error, dialog.getByRole('alert')) : dialog.waitFor({ state: 'detached' }))
   }
 
-  async function runJob(job: object, state: string): Promise<void> {
+  async function runJob(job: object, state: string): Promise<string> {
     writeTree(desk.home, { 'job.yaml': JSON.stringify({ name: HOSTILE, ...job }) })
     const { id } = await desk.json('submit', 'job.yaml')
     await until(`the job is ${state}`, async () => (await desk.ask(`/aem/jobs/${id}`)).state === state)
+    return id
   }
 
   beforeAll(async () => {
@@ -73,7 +75,10 @@ describe.skipIf(!hasChromium)('the Overview and Machines pages', { timeout: 240_
       'desk finds the GPU',
       async () => (await desk.ask('/find', { where: 'FreeGpus == 1' })).nodes.length === 1,
     )
-    await runJob({ run: `while [ -d ${rig.home} ]; do sleep 1; done`, cores: 2, memory: '64MiB', gpus: 1 }, 'running')
+    gpuJob = await runJob(
+      { run: `while [ -d ${rig.home} ]; do sleep 1; done`, cores: 2, memory: '64MiB', gpus: 1, limits: { time: '2h' } },
+      'running',
+    )
     await runJob({ run: 'exit 3', where: 'Name == "desk"' }, 'failed')
     await desk.json('alerts', 'add', 'probe', 'Name == "desk"', '--summary', HOSTILE)
     await shows('3 of 3')
@@ -144,7 +149,46 @@ describe.skipIf(!hasChromium)('the Overview and Machines pages', { timeout: 240_
     await shows(/\/ 64(\.0)? MiB/, table('Running units'))
     for (const text of ['A10 <img', '7%', HOSTILE]) await shows(text, table('GPUs'))
     await page.getByRole('img', { name: 'GPU load over time' }).waitFor()
+    const top = page.locator('.page-header + .card')
+    await button('Pause', top).waitFor()
+    await shows(/^Hours$/, top)
+    await shows(`roost ${manifest.version}`)
     await ui.checkAccessibility()
+  })
+
+  test('show what a job uses, and when the next one is expected to start', async () => {
+    const next = await runJob({ name: 'next', run: 'true', cores: 3, gpus: 1 }, 'queued')
+    await ui.goto(`/jobs/${gpuJob}`)
+    for (const text of ['of 2 reserved', 'GPUs in use']) await shows(text)
+    await ui.checkAccessibility()
+    await ui.goto('/jobs')
+    for (const text of [/^[\d.]+ \/ 2$/, '0.1 / 1', /^3$/, 'expected to start in']) await shows(text, table('Jobs'))
+    await ui.checkAccessibility()
+    await table('Jobs').getByRole('link', { name: 'next' }).click()
+    await shows(/Expected to start in about .*, based on .*time limit/)
+    await desk.json('cancel', next)
+  })
+
+  test('list alerts with their rules and silences', async () => {
+    await page.getByRole('link', { name: 'Alerts' }).click()
+    const alert = table('Alerts')
+      .getByRole('row')
+      .filter({ hasText: `desk: ${HOSTILE}` })
+    await shows('firing', alert)
+    await ui.checkAccessibility()
+    await button('Silence', alert).click()
+    await submit('Silence', { Reason: HOSTILE })
+    await shows('silenced', alert)
+    await page.getByRole('tab', { name: 'Rules' }).click()
+    await shows('Name == "desk"', table('Rules'))
+    await page.getByRole('tab', { name: 'Silences' }).click()
+    await shows(HOSTILE, table('Silences'))
+    await button('Unsilence').click()
+    await shows('Nothing is silenced')
+    await desk.json('alerts', 'notify', '--command', 'true')
+    await desk.json('alerts', 'test')
+    await page.getByRole('tab', { name: 'Notifications' }).click()
+    await shows('sent', table('Notifications'))
   })
 
   test.each(['desk', 'rig'])('label, drain, limit and pause %s', async (name) => {
@@ -179,10 +223,14 @@ describe.skipIf(!hasChromium)('the Overview and Machines pages', { timeout: 240_
   })
 
   test('evict a job from another machine of the same owner', async () => {
+    await ui.goto('/machines/rig')
     await button('Evict', table('Running units')).click()
     await submit('Evict', {})
     await shows('Evicted until')
     await table('Running units').waitFor({ state: 'detached' })
+    await ui.goto(`/jobs/${gpuJob}`)
+    await shows('The job starts over after attempt 1', page.locator('.notice'))
+    await ui.checkAccessibility()
   })
 
   test('have the changed machine record who changed it', () =>
@@ -199,9 +247,14 @@ describe.skipIf(!hasChromium)('the Overview and Machines pages', { timeout: 240_
     await until('its history has a copy', async () =>
       /its last hour is copied to (desk|rig)/.test(JSON.stringify(await foreign.ask('/doctor'))),
     )
+    await desk.json('alerts', 'create', 'silent', 'State == "dead"')
     await foreign.kill(foreignDaemon)
     await shows('Down', list('Map of machines'))
     await shows('2 of 3')
+    const row = list('Needs attention').locator('> li', { hasText: `${HOSTILE} is down` })
+    await row.getByText('related problem').click()
+    await shows('Rule silent', row)
+    await ui.checkAccessibility()
     await list('Needs attention')
       .getByRole('link', { name: `${HOSTILE} is down` })
       .press('Enter')
@@ -215,5 +268,6 @@ describe.skipIf(!hasChromium)('the Overview and Machines pages', { timeout: 240_
     await button('Cordon').waitFor()
     await ui.goto('/machines?state=dead')
     await lists(HOSTILE)
+    await shows(/ ago$/, table('Machines'))
   })
 })

@@ -107,6 +107,37 @@ describe('what needs attention', () => {
     expect(titles({ machines: [...machines, { state: 'left' }] })).toEqual(['4 machines are down'])
   })
 
+  test('has one row for a dead machine and all its effects, and one for a full disk', () => {
+    const firing = (ruleId: string, subject: string) => ({
+      ruleId,
+      subject,
+      subjectId: subject,
+      state: 'firing',
+      summary: ruleId,
+      values: {},
+    })
+    const checks = [
+      { name: 'quorum', state: 'failed', detail: 'volume home: no quorum without the replicas on lab-1' },
+      { name: 'peers', state: 'failed', detail: 'cannot reach any other node' },
+      { name: 'volume home', state: 'warning', detail: '3 of 9 objects have fewer than 2 copies' },
+      { name: 'disk', state: 'failed', detail: 'full' },
+    ]
+    const sources = {
+      machines: [{ id: 'id-1', name: 'lab-1', state: 'dead' }],
+      alerts: { alerts: [firing('volume-copies', 'home'), firing('disk-full', 'desk')], deliveries: [] },
+      doctor: { machine: 'desk', checks },
+      jobs: [
+        { id: '1', state: 'lost', nodes: ['id-1'], endedAtMs: nowMs },
+        ...['2', '3'].map((id) => ({ id, state: 'queued', reason: 'lab-10 is busy', submittedAtMs: 0 })),
+      ],
+    }
+    expect(findingsOf(sources as never, nowMs)).toMatchObject([
+      { title: 'lab-1 is down', related: { length: 5 } },
+      { title: 'disk-full', tone: 'danger', related: { length: 1 } },
+      { detail: 'lab-10 is busy', related: { length: 1 } },
+    ])
+  })
+
   test('includes failed checks and undelivered notifications', () => {
     const doctor = { machine: 'a', checks: [{ state: 'ok' }, { name: 'disk', state: 'failed', detail: 'full' }] }
     const deliveries = ['sent', 'retrying', 'failed'].map((state) => ({ state, to: 'mail' }))

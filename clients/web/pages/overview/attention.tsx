@@ -3,10 +3,10 @@ import { useState } from 'preact/hooks'
 import type { JobList } from '../../../../aem/service/http/index.ts'
 import type { AlertReport } from '../../../../plugins/monitor/alerts/schemas.ts'
 import type { DoctorReply, MachineRow } from '../../../../node/api/index.ts'
-import { api, formatCount, formatTime, href, plural, useQuery, useSession, type Query } from '../../lib/index.ts'
-import { Badge, Button, Card, FormDialog, Message, Notice, Select, TextField, Time, toast } from '../../ui/index.ts'
-import { PERIODS } from '../machines/periods.ts'
-import { FAILED_STATES, findingsOf, type Alert, type Finding } from './findings.ts'
+import { formatCount, formatTime, href, plural, useQuery, useSession, type Query } from '../../lib/index.ts'
+import { Badge, Button, Card, Message, Notice, Time } from '../../ui/index.ts'
+import { Silence } from '../alerts/silence.tsx'
+import { FAILED_STATES, findingsOf, type Finding } from './findings.ts'
 
 /** How many findings are shown at first, and how many each click adds. */
 const FIRST_COUNT = 6
@@ -22,7 +22,9 @@ export function Attention({
   const { isOwner, node } = useSession()
   const alerts = useQuery<AlertReport>('/monitor/alerts')
   const doctor = useQuery<DoctorReply>(isOwner ? '/doctor' : undefined, { everyMs: 30_000 })
-  const failed = useQuery<JobList>(`/aem/jobs?reserved=false&state=${FAILED_STATES.join(',')}`, { everyMs: 15_000 })
+  const failed = useQuery<JobList>(`/aem/jobs?reserved=false&details=true&state=${FAILED_STATES.join(',')}`, {
+    everyMs: 15_000,
+  })
   const sources = Object.entries({
     alerts,
     'waiting jobs': active,
@@ -38,7 +40,8 @@ export function Attention({
     alert?.silencedUntilMs ? 'silenced' : 'open',
   )
   const unchecked = sources.filter(([, { error }]) => error)
-  const unreached = alerts.data?.unreached ?? []
+  const down = new Set(machines.filter(({ state }) => state !== 'alive').map(({ name }) => name))
+  const unreached = alerts.data?.unreached?.filter(({ name }) => !down.has(name)) ?? []
   return (
     <Card title="Needs attention">
       <div class="stack">
@@ -71,7 +74,7 @@ function Findings({ label, findings }: { label: string; findings: readonly Findi
   const [count, setCount] = useState(FIRST_COUNT)
   return (
     <ul class="overview-findings" aria-label={label}>
-      {findings.slice(0, count).map(({ key, kind, tone, title, detail, link, sinceMs, alert }) => (
+      {findings.slice(0, count).map(({ key, kind, tone, title, detail, link, sinceMs, alert, related = [] }) => (
         <li key={key}>
           <span class="overview-kind">
             <Badge tone={tone} dot>
@@ -87,6 +90,12 @@ function Findings({ label, findings }: { label: string; findings: readonly Findi
                 <Message text={detail} />
               )}
             </div>
+            {related.length > 0 && (
+              <details class="overview-related">
+                <summary class="small">{plural(related.length, 'related problem')}</summary>
+                <Findings label={`Related to ${title}`} findings={related} />
+              </details>
+            )}
           </div>
           {alert?.canSilence && <Silence alert={alert} />}
           {sinceMs !== undefined && (
@@ -104,41 +113,5 @@ function Findings({ label, findings }: { label: string; findings: readonly Findi
         </li>
       )}
     </ul>
-  )
-}
-
-function Silence({ alert: { ruleId, subjectId, summary, silencedUntilMs } }: { alert: Alert }): JSX.Element {
-  const [isOpen, setOpen] = useState(false)
-  const [period, setPeriod] = useState<string>(PERIODS[0].value)
-  const [reason, setReason] = useState('')
-  const silence = async (forMs: number): Promise<void> => {
-    const change = { type: 'silence', ruleId, subjectId, forMs, ...(reason && { reason }) }
-    const { warnings } = await api.post<{ warnings: string[] }>('/monitor/alerts/changes', change)
-    for (const warning of warnings) toast(warning, 'warning')
-  }
-  if (silencedUntilMs)
-    return (
-      <Button small icon="bell" onClick={() => silence(0)}>
-        Unsilence
-      </Button>
-    )
-  return (
-    <>
-      <Button small icon="bell" onClick={() => setOpen(true)}>
-        Silence
-      </Button>
-      {isOpen && (
-        <FormDialog
-          title="Silence this alert"
-          submitLabel="Silence"
-          onSubmit={() => silence(Number(period))}
-          onClose={() => setOpen(false)}
-        >
-          <p class="muted">{summary}</p>
-          <Select label="Duration" value={period} onChange={setPeriod} options={PERIODS} />
-          <TextField label="Reason" value={reason} onChange={setReason} />
-        </FormDialog>
-      )}
-    </>
   )
 }

@@ -1,7 +1,8 @@
 import type { JobSummary } from '../../../../aem/service/http/index.ts'
 import type { AlertReport } from '../../../../plugins/monitor/alerts/schemas.ts'
 import type { DoctorReply, MachineRow } from '../../../../node/api/index.ts'
-import { formatDuration, plural, shortId } from '../../lib/format.ts'
+import { formatCount, formatDuration, plural, sentence, shortId } from '../../lib/format.ts'
+import { Causes, UNDELIVERED } from './causes.ts'
 
 /** How long a job may wait before it counts as stuck, and how long a failure stays listed. */
 const STUCK_MS = 600_000
@@ -13,15 +14,23 @@ export const FAILED_STATES: readonly string[] = ['failed', 'timeout', 'lost']
 
 export type Alert = AlertReport['alerts'][number]
 
+type Link = readonly [path: string[], query?: Record<string, string>]
+
 export interface Finding {
   readonly key: string
+  /** Findings with the same cause share a row. */
+  readonly cause: string
   readonly kind: 'Alert' | 'Machine' | 'Doctor' | 'Job'
   readonly tone: 'danger' | 'warning'
   readonly title: string
   readonly detail: string
-  readonly link?: readonly [path: string[], query?: Record<string, string>]
+  readonly link?: Link
   readonly sinceMs?: number | undefined
   readonly alert?: Alert
+  /** The row that stands for many findings of this kind. Its title is their number followed by `text`. */
+  readonly many?: { readonly text: string; readonly link: Link }
+  /** The findings that are folded into this one's row. */
+  readonly related?: readonly Finding[]
 }
 
 export interface Sources {
@@ -31,35 +40,59 @@ export interface Sources {
   readonly doctor: (DoctorReply & { readonly machine: string }) | undefined
 }
 
-/** Returns what needs attention, most serious first. It includes silenced alerts. */
+/** Returns one finding for each cause, most serious first, and then the silenced alerts. */
 export function findingsOf({ machines, jobs, alerts, doctor }: Sources, nowMs: number): Finding[] {
   const firing = alerts?.alerts.filter(({ state }) => state === 'firing') ?? []
   const reported = new Set(firing.filter(({ ruleId }) => ruleId === 'machine-gone').map(({ subjectId }) => subjectId))
-  return [
-    ...firing.map(alertFinding),
+  const causes = new Causes(machines)
+  const {
+    gone = [],
+    other = [],
+    silenced = [],
+  } = Object.groupBy(
+    firing.map((alert) => alertFinding(alert, causes)),
+    ({ alert }) => (alert?.silencedUntilMs ? 'silenced' : alert?.ruleId === 'machine-gone' ? 'gone' : 'other'),
+  )
+  // The first finding of a cause heads its row, so causes come before their effects.
+  const open = [
+    ...gone,
     ...machineFindings(
       machines.filter(({ id }) => !reported.has(id)),
       nowMs,
     ),
+    ...other,
     ...deliveryFindings(alerts?.deliveries ?? []),
-    ...(doctor ? doctorFindings(doctor) : []),
-    ...jobFindings(jobs, nowMs),
-  ].sort((one, other) => Number(other.tone === 'danger') - Number(one.tone === 'danger'))
+    ...(doctor ? doctorFindings(doctor, causes) : []),
+    ...jobFindings(jobs, causes, nowMs),
+  ]
+  const byCause = [...Map.groupBy(open, ({ cause }) => cause).values()].flatMap(foldRelated)
+  const rows = [...Map.groupBy(byCause, ({ many, key }) => many?.text ?? key).values()].flatMap(mergeAlike)
+  return [...rows.sort((one, next) => Number(next.tone === 'danger') - Number(one.tone === 'danger')), ...silenced]
 }
 
 export function isWaiting({ state }: JobSummary): boolean {
   return ['submitted', 'queued', 'matched', 'staging-in'].includes(state)
 }
 
-function alertFinding(alert: Alert): Finding {
-  const { ruleId, rule, subjectId, subject, on, severity, summary, values, sinceMs } = alert
+export function subjectLink({ on, subject, subjectId }: Alert): Link {
+  return on === 'machine' ? [['machines', subjectId]] : [['files'], { volume: subject, tab: 'copies' }]
+}
+
+export function valuesOf({ values }: Alert): string[] {
+  return Object.entries(values).map(([name, value]) => `${name} = ${value}`)
+}
+
+function alertFinding(alert: Alert, causes: Causes): Finding {
+  const { ruleId, rule, subjectId, severity, summary, sinceMs } = alert
   return {
     key: `${ruleId} ${subjectId}`,
+    cause: causes.ofAlert(alert),
     kind: 'Alert',
     tone: severity === 'critical' ? 'danger' : 'warning',
     title: summary,
-    detail: [`Rule ${rule}`, ...Object.entries(values).map(([name, value]) => `${name} = ${value}`)].join(', '),
-    link: on === 'machine' ? [['machines', subjectId]] : [['files'], { volume: subject, tab: 'copies' }],
+    detail: [`Rule ${rule}`, ...valuesOf(alert)].join(', '),
+    link: subjectLink(alert),
+    many: { text: `alerts of the rule ${rule} are firing`, link: [['alerts']] },
     sinceMs,
     alert,
   }
@@ -71,52 +104,61 @@ function deliveryFindings(deliveries: AlertReport['deliveries']): Finding[] {
     Map.groupBy(undelivered, ({ to }) => to),
     ([to, alike]) => ({
       key: `delivery ${to}`,
+      cause: UNDELIVERED,
       kind: 'Alert',
       tone: 'warning',
       title: `${plural(alike.length, 'notification')} not delivered to ${to}`,
       detail: alike.at(-1)?.error ?? 'See `roost alerts`.',
+      link: [['alerts'], { tab: 'deliveries' }],
     }),
   )
 }
 
 function machineFindings(machines: readonly MachineRow[], nowMs: number): Finding[] {
-  return Object.entries({ dead: 'down', suspect: 'not answering' }).flatMap(([state, text]) => {
-    const findings = machines
+  return Object.entries({ dead: 'down', suspect: 'not answering' }).flatMap(([state, text]) =>
+    machines
       .filter((machine) => machine.state === state && !machine.isAway)
       .map(({ id, name, owner, sinceMs }): Finding => ({
         key: id,
+        cause: id,
         kind: 'Machine',
         tone: state === 'dead' ? 'danger' : 'warning',
         title: `${name} is ${text}`,
         detail: `Check its power and network.${owner ? ` It belongs to ${owner}.` : ''}`,
         link: [['machines', id]],
+        many: { text: `machines are ${text}`, link: [['machines'], { state }] },
         sinceMs: sinceMs === undefined ? undefined : nowMs - sinceMs,
-      }))
-    return merged(findings, `${plural(findings.length, 'machine')} are ${text}`, [['machines'], { state }])
-  })
+      })),
+  )
 }
 
-function doctorFindings({ checks, machine }: NonNullable<Sources['doctor']>): Finding[] {
+function doctorFindings({ checks, machine }: NonNullable<Sources['doctor']>, causes: Causes): Finding[] {
   return checks
     .filter(({ state }) => state !== 'ok')
     .map(({ name, state, detail, hint }) => ({
       key: `doctor ${name} ${detail}`,
+      cause: causes.ofCheck({ name, state, detail, hint }, machine),
       kind: 'Doctor',
       tone: state === 'failed' ? 'danger' : 'warning',
       title: `${name.charAt(0).toUpperCase()}${name.slice(1)} (${machine}): ${detail}`,
-      detail: hint ?? '',
+      detail: sentence(hint ?? ''),
     }))
 }
 
-function jobFindings(jobs: readonly JobSummary[], nowMs: number): Finding[] {
-  const findingOf = ({ id, name, reason, endedAtMs }: JobSummary, text: string): Finding => ({
-    key: `${id} ${endedAtMs}`,
+function jobFindings(jobs: readonly JobSummary[], causes: Causes, nowMs: number): Finding[] {
+  const findingOf = (job: JobSummary, text: string): Finding => ({
+    key: `${job.id} ${job.endedAtMs}`,
+    cause: causes.ofJob(job),
     kind: 'Job',
     tone: 'warning',
-    title: `${name || shortId(id)} ${text}`,
-    detail: reason,
-    link: [['jobs', id]],
-    sinceMs: endedAtMs,
+    title: `${job.name || shortId(job.id)} ${text}`,
+    detail: job.reason,
+    link: [['jobs', job.id]],
+    many:
+      job.state === 'queued'
+        ? { text: `jobs have waited over ${formatDuration(STUCK_MS)}`, link: [['jobs'], { state: 'waiting' }] }
+        : { text: 'jobs failed in the last day', link: [['jobs'], { state: 'failed' }] },
+    sinceMs: job.endedAtMs,
   })
   const failed = jobs
     .filter(({ state, endedAtMs = 0 }) => FAILED_STATES.includes(state) && nowMs - endedAtMs < FAILED_MS)
@@ -126,17 +168,35 @@ function jobFindings(jobs: readonly JobSummary[], nowMs: number): Finding[] {
   const stuck = jobs
     .filter((job) => job.state === 'queued' && !job.reason.startsWith('starts ') && waitedMs(job) >= STUCK_MS)
     .map((job) => findingOf(job, `is still waiting after ${formatDuration(waitedMs(job))}`))
+  return [...failed, ...stuck]
+}
+
+function foldRelated(findings: Finding[]): Finding[] {
+  const [first, ...related] = findings
+  return first ? [{ ...first, tone: worstTone(findings), related }] : []
+}
+
+function mergeAlike(rows: Finding[]): Finding[] {
+  const [first] = rows
+  if (!first?.many || rows.length <= ALIKE_COUNT_MAX) return rows
+  const { kind, cause } = first
+  const { text, link } = first.many
+  const all = rows.flatMap(({ related = [], ...row }) => [row, ...related])
+  const title = `${formatCount(all.filter(({ many }) => many?.text === text).length)} ${text}`
   return [
-    ...merged(failed, `${plural(failed.length, 'job')} failed in the last day`, [['jobs'], { state: 'failed' }]),
-    ...merged(stuck, `${plural(stuck.length, 'job')} have waited over ${formatDuration(STUCK_MS)}`, [
-      ['jobs'],
-      { state: 'waiting' },
-    ]),
+    {
+      key: text,
+      cause,
+      kind,
+      tone: worstTone(rows),
+      title,
+      detail: `For example, ${first.title}.`,
+      link,
+      related: all,
+    },
   ]
 }
 
-function merged(findings: Finding[], title: string, link: NonNullable<Finding['link']>): Finding[] {
-  const [first] = findings
-  if (!first || findings.length <= ALIKE_COUNT_MAX) return findings
-  return [{ ...first, title, link, sinceMs: undefined, detail: `For example, ${first.title}.` }]
+function worstTone(findings: readonly Finding[]): Finding['tone'] {
+  return findings.some(({ tone }) => tone === 'danger') ? 'danger' : 'warning'
 }

@@ -23,7 +23,7 @@ export function NextSteps({ machine }: { machine: MachineRow }): JSX.Element | n
     },
     {
       title: 'Add a machine',
-      text: 'Join with this ticket on the other machine. Add --self if that one is yours too.',
+      text: 'Join with this ticket on the other machine. If that one is yours too, add --self.',
       command: 'roost invite',
       link: href(['people'], { tab: 'tickets' }),
     },
