@@ -219,7 +219,7 @@ describe.skipIf(!hasChromium)('the Jobs page', () => {
       .waitFor()
   })
 
-  test("lets an admin cancel but not read another member's job, and names a machine that is killed", async () => {
+  test("lets an admin cancel but not read another member's job", async () => {
     const file = join(other.machine.home, 'job.yaml')
     writeFileSync(file, '{ name: theirs, run: echo sesame, hold: true }')
     const { id } = await other.machine.json('submit', file)
@@ -244,7 +244,34 @@ describe.skipIf(!hasChromium)('the Jobs page', () => {
     await see('unit 1', stdout())
     await page.getByRole('navigation', { name: 'Main' }).getByRole('link', { name: 'Jobs' }).click()
     await expect.poll(listed).toContain('theirs')
+  })
+
+  test('reports the downloads that a killed machine breaks off, and names it in the list', async () => {
+    // The file is too large for a backup, and does not compress into the connection's buffers.
+    await paste({ run: 'head -c 110M /dev/urandom >large', where: 'Name == "n2"' })
+    await state('done')
+    await tab('Results')
+    await button('Download large').waitFor()
+    // Both downloads have begun when the machine dies, but the browser has read neither.
+    const held: (() => Promise<void>)[] = []
+    await page.route('**/api/console/downloads', async (route) => {
+      const response = await route.fetch()
+      held.push(() => route.fulfill({ response }))
+    })
+    await button('Download large').click()
+    await button('Download all').click()
+    await until('both are prepared', () => held.length === 2)
     await other.machine.kill(other.daemon)
+    const saving = page.waitForEvent('download', (one) => one.suggestedFilename() === 'large')
+    for (const release of held) await release()
+    for (const text of ['of large failed after', '.tar failed after']) await see(text, page.locator('.toasts'))
+    expect(await (await saving).failure()).not.toBeNull()
+    await page.unrouteAll()
+    await see('may be down', page.locator('.toasts'))
+    await button('Download large').click()
+    await see(/The download of large failed\s(?!after)/, page.locator('.toasts'))
+
+    await page.getByRole('navigation', { name: 'Main' }).getByRole('link', { name: 'Jobs' }).click()
     await see('n2', page.locator('.notice.tone-warning'))
     expect(await listed()).toContain('pair')
     await ui.checkAccessibility()
