@@ -1,3 +1,4 @@
+import type { EventEmitter } from 'node:events'
 import type { Command } from 'commander'
 import type { Output } from '../../overlay/contract/index.ts'
 import { RoostError } from '../../overlay/index.ts'
@@ -12,7 +13,9 @@ export interface FormatFlags {
 /** Adds a hidden flag, such as `--user <id>`, whose value goes to the documented flag `name`. */
 export function withFlagAlias(command: Command, flags: string, name: string): Command {
   const alias = command.createOption(flags).hideHelp()
-  return command.addOption(alias).on(`option:${alias.name()}`, (value: string) => command.emit(`option:${name}`, value))
+  // Commander's types omit its base class.
+  const emitter = command as unknown as EventEmitter
+  return command.addOption(alias).on(`option:${alias.name()}`, (value: string) => emitter.emit(`option:${name}`, value))
 }
 
 /** Returns the format that `--format`, `--csv` and `--json` select. Throws `USAGE` if they disagree. */

@@ -39,7 +39,7 @@ export class ToolServer {
   }
 
   get isCopyingFiles(): boolean {
-    return this.#syncs.values().some(({ isBusy }) => isBusy)
+    return [...this.#syncs.values()].some(({ isBusy }) => isBusy)
   }
 
   async answer(id: string, request: Buffer): Promise<string> {

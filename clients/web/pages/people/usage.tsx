@@ -1,6 +1,7 @@
 import type { JSX } from 'preact'
 import type { UsageSums } from '../../../../aem/service/index.ts'
 import {
+  api,
   formatBytes,
   formatCount,
   formatNumber,
