@@ -70,6 +70,9 @@ function readChanges(
 
 function readTimeLimit(time: string | number, limitMs: number | undefined): number {
   if (/^(unlimited|none)$/i.test(String(time))) return 0
+  // Slurm reads this as minutes and a job file as seconds. The wrong guess would end the job early.
+  if (typeof time === 'string' && /^[+-]?[\d.]+$/.test(time))
+    throw usage(`time "${time}" has no unit`, `write ${time}m for minutes or ${time}s for seconds`)
   const sign = typeof time === 'string' ? /^[+-]/.exec(time)?.[0] : undefined
   const givenMs = parseDurationMs(sign ? String(time).slice(1) : time)
   if (givenMs === undefined)

@@ -26,6 +26,7 @@ test("jobs on another member's machine are updated, and their start estimates fo
 
   expect(await update(running, '--time', '12h')).toMatch(/^0 \w+ updated: time limit 12 h\n$/)
   expect(await update(running, '--time', '12x')).toMatch(/^[1-9].*invalid time "12x"/)
+  expect(await update(running, '--time', '720')).toMatch(/^[1-9].*has no unit/)
   expect(await update(queued, '--cores', '999')).toMatch(/^[1-9].*could never start/)
   expect((await worker.machine.run('job', 'update', queued, '--priority', '1')).stderr).toContain('only its owner')
   const script = `scontrol update jobid=${running} TimeLimit+=60; scontrol update job ${queued} MinMemoryNode=300

@@ -109,9 +109,9 @@ export class Volumes {
   readonly placement: ReplicaPlacement
   readonly #host: DataHost
   readonly #known = new BoundedMap<string, Volume>(KNOWN_COUNT_MAX)
-  /** This node's current and former catalog replicas. Reopening a replica creates a new instance. */
   /** Set if the job plugin runs. */
   renewer: GrantRenewer | undefined
+  /** This node's current and former catalog replicas. Reopening a replica creates a new instance. */
   #catalogs: Catalog[] = []
   #dissolvedNames: string[] = []
   readonly #objects: (() => Objects) | undefined
