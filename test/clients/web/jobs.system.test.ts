@@ -252,6 +252,9 @@ describe.skipIf(!hasChromium)('the Jobs page', () => {
     await state('done')
     await tab('Results')
     await button('Download large').waitFor()
+    await page.route('**/api/console/downloads', (route) => route.abort(), { times: 1 })
+    await button('Download large').click()
+    await see(/The download of large failed\s(?!after)/, page.locator('.toasts'))
     // Both downloads have begun when the machine dies, but the browser has read neither.
     const held: (() => Promise<void>)[] = []
     await page.route('**/api/console/downloads', async (route) => {
@@ -268,8 +271,7 @@ describe.skipIf(!hasChromium)('the Jobs page', () => {
     expect(await (await saving).failure()).not.toBeNull()
     await page.unrouteAll()
     await see('may be down', page.locator('.toasts'))
-    await button('Download large').click()
-    await see(/The download of large failed\s(?!after)/, page.locator('.toasts'))
+    await see('Not listed')
 
     await page.getByRole('navigation', { name: 'Main' }).getByRole('link', { name: 'Jobs' }).click()
     await see('n2', page.locator('.notice.tone-warning'))
