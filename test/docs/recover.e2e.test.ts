@@ -77,7 +77,7 @@ test('lose a majority, including the first machine', { timeout: TEST_MS }, async
   await untilCaughtUp(n4, [n1, n2])
   await Promise.all([n1.stop('SIGKILL'), n2.stop('SIGKILL')])
   await n4.untilAlive(1)
-  await untilLost(n4, 5)
+  await untilLost(n4, 6)
   expect((await n4.ask('/doctor')).checks).toContainEqual(expect.objectContaining({ name: 'quorum', state: 'failed' }))
   expect(await n4.run('recover', '--yes')).toMatchObject({
     status: 4,
@@ -90,7 +90,7 @@ test('lose a majority, including the first machine', { timeout: TEST_MS }, async
 
   n4.write('grid.key', n1.read('grid.key'))
   const output = await follow('Lose a majority')
-  for (const title of ['job log of n3', 'job log of n4', 'quota ledger', 'space default', 'volume home'])
+  for (const title of ['job log of n1', 'job log of n3', 'job log of n4', 'quota ledger', 'space default', 'volume home'])
     expect(output).toContain(`${title}: rebuilt`)
   expect(await n4.text('fs cat home:/f')).toBe('precious')
   await n4.text('object put next 0.29')
