@@ -90,7 +90,14 @@ test('lose a majority, including the first machine', { timeout: TEST_MS }, async
 
   n4.write('grid.key', n1.read('grid.key'))
   const output = await follow('Lose a majority')
-  for (const title of ['job log of n1', 'job log of n3', 'job log of n4', 'quota ledger', 'space default', 'volume home'])
+  for (const title of [
+    'job log of n1',
+    'job log of n3',
+    'job log of n4',
+    'quota ledger',
+    'space default',
+    'volume home',
+  ])
     expect(output).toContain(`${title}: rebuilt`)
   expect(await n4.text('fs cat home:/f')).toBe('precious')
   await n4.text('object put next 0.29')

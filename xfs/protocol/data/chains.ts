@@ -12,8 +12,11 @@ import { isFullError } from './reclaimer.ts'
 const UPLOADS_COUNT_MAX = 6
 /** The limit on fetches that one store is asked for. It leaves that store connections for the data itself. */
 const FETCHES_COUNT_MAX = 5
-/** How long a step may take, as a multiple of a typical upload. */
-const PATIENCE = { factor: 3, msMin: 2_000, msMax: 30_000 } as const
+/**
+ * How long a step may take, as a multiple of a typical upload. Concurrent steps share links, so each also gets the time
+ * that an object needs at 8 Mbit/s. Otherwise a slow uplink would look like slow stores, and carry every copy.
+ */
+const PATIENCE = { factor: 3, msPerStep: 1_000, msMin: 2_000, msMax: 30_000 } as const
 /** How long a store that has held up a chain is left out. */
 const AVOIDED_MS = 30_000
 const STORES_COUNT_MAX = 1_000
@@ -29,6 +32,7 @@ export class Chains {
   readonly #fetches = new BoundedMap<PeerId, Semaphore>(STORES_COUNT_MAX)
   readonly #failedMs = new BoundedMap<PeerId, number>(STORES_COUNT_MAX)
   #uploadMs = 0
+  #stepsCount = 0
 
   constructor(host: Pick<DataHost, 'runtime' | 'sleep'>) {
     this.#host = host
@@ -36,7 +40,8 @@ export class Chains {
 
   /** How long a store may take to fetch an object from another. */
   get patienceMs(): number {
-    return Math.min(PATIENCE.msMax, Math.max(PATIENCE.msMin, Math.ceil(PATIENCE.factor * this.#uploadMs)))
+    const sharedMs = Math.min(this.#stepsCount, UPLOADS_COUNT_MAX) * PATIENCE.msPerStep
+    return Math.min(PATIENCE.msMax, Math.max(PATIENCE.msMin, sharedMs, Math.ceil(PATIENCE.factor * this.#uploadMs)))
   }
 
   /** Starts the chain of one object. Stores join it in the order of the calls. */
@@ -47,12 +52,14 @@ export class Chains {
       const [previous, { promise, resolve: passOn }] = [last, Promise.withResolvers<PeerId | undefined>()]
       last = promise
       const source = await previous
+      this.#stepsCount++
       try {
         const result =
           (await this.#fetch(store, source, send)) ?? (await this.#upload(store, send, () => passOn(source)))
         passOn(store)
         return result
       } finally {
+        this.#stepsCount--
         passOn(source)
       }
     }
@@ -83,9 +90,14 @@ export class Chains {
         this.#uploadMs += (runtime.nowMs - startMs - this.#uploadMs) / 4
         return result
       })
-      const isLate =
-        this.#isAvoided(store) ||
-        (await Promise.race([sending.then(() => false), sleep(this.patienceMs).then(() => true)]))
+      let isLate = this.#isAvoided(store)
+      const leftMs = (): number => Math.ceil(startMs + this.patienceMs - runtime.nowMs)
+      // Steps that start later extend the wait.
+      while (
+        !isLate &&
+        (await Promise.race([sending.then(() => false), sleep(Math.max(0, leftMs())).then(() => true)]))
+      )
+        isLate = leftMs() <= 0
       if (isLate) {
         this.#avoid(store)
         onLate()
