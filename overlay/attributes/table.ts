@@ -152,6 +152,7 @@ const LATER_KEYS: ReadonlySet<string> = new Set([
   'lenttime',
   'pausedforothers',
   'roostavailability',
+  'roostversion',
   'roundtripms',
 ])
 

@@ -44,7 +44,7 @@ test('distinguishes a restored machine from a lost one', async () => {
 test('names no machine to start or remove if all have been restored', async () => {
   const recovery = volumeWith('learner', 'learner', 'learner')
   expect((await recovery.preview()).groups).toMatchObject([{ state: 'lost', missing: [] }])
-  expect(await recovery.checks()).toMatchObject([{ state: 'failed', hint: expect.stringContaining('are up') }])
+  expect(await recovery.checks()).toMatchObject([{ state: 'failed', hint: expect.stringContaining('cannot vote') }])
   const { obstacles } = await recovery.retirementOf('n2').status()
   expect(obstacles).toEqual([expect.stringContaining('no quorum; run `roost recover`')])
 })
