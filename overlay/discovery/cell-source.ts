@@ -413,10 +413,12 @@ class CellStream implements CandidateStream {
    */
   async #audit(
     subquery: Subquery,
-    { contact: first, answer }: AnswerOf,
+    answered: AnswerOf,
     omittedWitnesses: readonly Descriptor[],
     isSampled: boolean,
+    isRepeat = false,
   ): Promise<void> {
+    const { contact: first, answer } = answered
     const { grouping } = this.#cell
     const isNear = (descriptor: Descriptor): boolean =>
       commonPrefix(grouping.keyOf(descriptor), grouping.keyOf(first)) >= answer.depth
@@ -452,6 +454,15 @@ class CellStream implements CandidateStream {
         ({ contacts }) => contacts.length > 0 && !contacts.some(isAccountedFor),
       )
       this.#add(dropped, subquery.step + 1, subquery)
+      // An empty reply about a cell with known matches may come from a second liar.
+      if (!isRepeat && omittedWitnesses.length > 0 && other.answer.descriptors.length === 0)
+        void this.#audit(
+          { ...subquery, tried: [...subquery.tried, second.peer] },
+          answered,
+          omittedWitnesses,
+          false,
+          true,
+        )
     }
     this.#dispatch(subquery.step)
   }
