@@ -486,7 +486,7 @@ export async function startJobs(host: Host): Promise<RunningPlugin> {
   const { crypto } = runtime
   const usageSync = new UsageSync({ self, ledger, controllers, crypto, runtime, log, kept: () => logGroups.kept })
   const accounts = new UsageAccounts({ ledger, controllers, crypto, host })
-  const explainer = new JobExplainer({ ...api, runtime, jobs, localUnits })
+  const explainer = new JobExplainer({ ...api, grid: host.grid, runtime, jobs, localUnits })
   const submissions = new SubmitApi({ ...api, audit: host.audit, folders, earlySearch })
   const dispatch = async (request: Request, caller: Caller): Promise<Response> =>
     running.routes.app.fetch(request, { caller })

@@ -71,6 +71,7 @@ export interface WhyDependencies {
   readonly policyOf: ApiDependencies['policyOf']
   readonly requireWithinQueue: ApiDependencies['requireWithinQueue']
   readonly nodes: Host['nodes']
+  readonly grid: Pick<Host['grid'], 'census'>
   readonly runtime: Host['runtime']
   readonly agent: Pick<
     JobAgent,
@@ -269,7 +270,7 @@ export class JobExplainer {
     description: JobDescription,
     { jobId, signal }: { readonly jobId: JobId | undefined; readonly signal: AbortSignal },
   ): Promise<{ facts: readonly NodeFacts[]; isWhole: boolean }> {
-    const { self, nodes, agent, runtime } = this.#dependencies
+    const { self, nodes, grid, agent, runtime } = this.#dependencies
     const limits = { timeoutMs: ASK_MS, signal }
     const everyone = await nodes.find({ where: 'true', count: WHY_NODES_MAX }, limits)
     const isComplete = everyone.explanation.complete
@@ -296,7 +297,7 @@ export class JobExplainer {
       })
     }
     const silent = new Set(everyone.rejections.filter(({ reason }) => reason === 'silent').map(({ id }) => id))
-    for (const node of nodes.list())
+    for (const node of isComplete ? (await grid.census()).nodes : nodes.list())
       if (!facts.has(node.id) && (silent.has(node.id) || isMissing(node))) facts.set(node.id, silentOne(node, runtime))
     if (description.attached) {
       const origin = (jobId && agent.view(jobId)?.controller) ?? self

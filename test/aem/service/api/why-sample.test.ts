@@ -22,7 +22,7 @@ function whyAt(
   list: NodeInfo[] = [],
 ): JobExplainer {
   const nodes = {
-    list: () => list,
+    list: () => [],
     get: () => undefined,
     find: async (query: Query) => {
       const { candidates, silent = [], complete } = await find(query)
@@ -33,7 +33,8 @@ function whyAt(
   const runtime = { nowMs: 0, wallMs: 0, rng: seededRng(1) }
   const agent = { avoided: new Map() }
   const controllers = { askEach: async () => ({ values: [] }) }
-  return new JobExplainer({ self: 'self', nodes, agent, runtime, controllers } as unknown as WhyDependencies)
+  const grid = { census: async () => ({ nodes: list }) }
+  return new JobExplainer({ self: 'self', nodes, grid, agent, runtime, controllers } as unknown as WhyDependencies)
 }
 
 describe('in a grid too large to query fully', () => {
