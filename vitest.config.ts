@@ -47,6 +47,13 @@ const CPU_BOUND: ProjectOptions = {
   execArgv: ['--min-semi-space-size=64', '--max-semi-space-size=64', '--no-parallel-scavenge'],
 }
 
+/** These grids fill both cores. Linux gives each detached daemon a share of its own, so they would starve other tests. */
+const LARGE_GRIDS = [
+  'test/node/daemon/find.e2e.test.ts',
+  'test/node/daemon/cells.e2e.test.ts',
+  'test/package.system.test.ts',
+]
+
 function daemonProjects(tier: 'e2e' | 'system', env: Record<string, string> = {}): ProjectOptions[] {
   const files = FILES.filter((file) => file.endsWith(`.${tier}.test.ts`))
   const shared = {
@@ -57,7 +64,15 @@ function daemonProjects(tier: 'e2e' | 'system', env: Record<string, string> = {}
     hookTimeout: DAEMON_HANG_MS,
   }
   return [
-    { name: tier, include: files.filter((file) => !needsVite(file)), ...shared, ...NATIVE },
+    { name: tier, include: files.filter((file) => !needsVite(file)), exclude: LARGE_GRIDS, ...shared, ...NATIVE },
+    {
+      name: `${tier}-alone`,
+      include: files.filter((file) => LARGE_GRIDS.includes(file)),
+      ...shared,
+      ...NATIVE,
+      maxWorkers: 1,
+      sequence: { groupOrder: 6 },
+    },
     { name: `${tier}-transformed`, include: files.filter(needsVite), ...shared },
   ]
 }
