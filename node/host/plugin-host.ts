@@ -1,10 +1,7 @@
 import type { Host, Log, Plugin, RunningPlugin } from '../../overlay/contract/index.ts'
 import { asRoostError, nearest, RoostError } from '../../overlay/index.ts'
 import { orderByNeeds } from './order.ts'
-
-/** How long a plugin may take to start before the daemon continues without it. */
-const PLUGIN_START_MS_MAX = 30_000
-const PLUGIN_STOP_MS_MAX = 10_000
+import { startWithin, stopWithin } from './time-limits.ts'
 
 export interface PluginState {
   readonly name: string
@@ -84,9 +81,7 @@ export class PluginHost {
   async stop(): Promise<void> {
     for (const entry of [...this.#entries].reverse()) {
       if (entry.state !== 'running') continue
-      await this.#guard(entry, () =>
-        within(entry.running!.stop(), PLUGIN_STOP_MS_MAX, `${entry.plugin.name} did not stop`),
-      )
+      await this.#guard(entry, () => stopWithin(entry.plugin, entry.running!))
       await this.#guard(entry, () => entry.lease!.release())
       entry.state = 'stopped'
     }
@@ -173,29 +168,6 @@ export class PluginHost {
       entry.error ??= asPluginError(entry.plugin, thrown)
       this.#log.error({ plugin: entry.plugin.name, cause: thrown }, 'plugin failed to stop')
     }
-  }
-}
-
-/** Starts a plugin with a timeout. If it finishes starting after the timeout, it is stopped again. */
-async function startWithin(plugin: Plugin, host: Host): Promise<RunningPlugin> {
-  const starting = Promise.resolve().then(() => plugin.start(host))
-  try {
-    return await within(starting, PLUGIN_START_MS_MAX, `${plugin.name} did not start`)
-  } catch (error) {
-    starting.then((late) => late.stop()).catch(() => {})
-    throw error
-  }
-}
-
-async function within<T>(work: Promise<T>, limitMs: number, what: string): Promise<T> {
-  let timer: NodeJS.Timeout | undefined
-  const late = new Promise<never>((_, reject) => {
-    timer = setTimeout(() => reject(new RoostError('TIMEOUT', `${what} within ${limitMs / 1000} s`)), limitMs)
-  })
-  try {
-    return await Promise.race([work, late])
-  } finally {
-    clearTimeout(timer)
   }
 }
 
