@@ -13,7 +13,7 @@ export function quotaAmountText(resource: QuotaResource, amount: number): string
     0,
     BYTE_UNITS.findLastIndex((_, index) => amount >= 1024 ** index),
   )
-  return `${round(amount / 1024 ** power)}${BYTE_UNITS[power]}`
+  return `${round(amount / 1024 ** power)} ${BYTE_UNITS[power]}`
 }
 
 /** Describes a shortage, such as `the quota of bob is 4 cores: 3 in use, 2 requested`. */

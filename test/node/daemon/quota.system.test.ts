@@ -50,7 +50,7 @@ describe.skipIf(NO_OWNERS)('quotas in a grid of three Unix users', () => {
     )
     await alice.json('vo', 'quota', 'set', '--group', 'physics', '--cores', '3', '--storage', '100KiB')
     await grid.untilAll('the quotas are in force', async (each) => (await quotaAt(each, 'physics'))?.used !== undefined)
-    expect((await bob.run('vo', 'quota')).stdout).toMatch(/physics +group +\S\/3 +- +- +\S+\/100KiB/)
+    expect((await bob.run('vo', 'quota')).stdout).toMatch(/physics +group +\S\/3 +- +- +(\?|\S+ \w+)\/100 KiB/)
     expect((await bob.run('run', '--cores', '4', '--', 'true')).stderr).toContain(
       'the quota of group physics is 3 cores: 4 requested (QUOTA_EXCEEDED)',
     )
@@ -66,7 +66,7 @@ describe.skipIf(NO_OWNERS)('quotas in a grid of three Unix users', () => {
     const put = (by: Owner) => by.run('fs', 'put', by.write('input', 'x'.repeat(60 * 1024)), `${by.name}:/data`)
     for (const owner of [bob, carol]) await owner.json('fs', 'mk', owner.name)
     expect(await put(bob)).toMatchObject({ status: 0 })
-    expect((await put(carol)).stderr).toMatch(/the quota of group physics is 100KiB of storage: .* 60KiB requested/)
+    expect((await put(carol)).stderr).toMatch(/the quota of group physics is 100 KiB of storage: .* 60 KiB requested/)
     expect(await bob.run('fs', 'rm', 'bob:/data')).toMatchObject({ status: 0 })
     await until('the deletion is counted', async () => (await quotaAt(carol, 'physics')).used?.storageBytes === 0)
     expect(await put(carol)).toMatchObject({ status: 0 })

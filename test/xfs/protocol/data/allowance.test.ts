@@ -128,7 +128,7 @@ test('volumes share a quota to the byte, and a refused write changes nothing', a
     'ok',
   ])
   expect(await lab.put(1, '/b', 401)).toBe(
-    'EDQUOT /b: the quota of group lab is 1000B of storage: 1000B in use, 1B requested',
+    'EDQUOT /b: the quota of group lab is 1000 B of storage: 1000 B in use, 1 B requested',
   )
   expect(await lab.do(0, { type: 'copy', from: { path: '/a' }, to: { path: '/c' } })).toMatch(/^EDQUOT/)
   expect(await lab.do(0, { type: 'set', place: { path: '/a' }, sizeBytes: 601 })).toMatch(/^EDQUOT/)
@@ -165,7 +165,7 @@ test('existing data counts against a new quota, and can only shrink', async () =
   const lab = await new Lab().start(2)
   await lab.put(0, '/a', 900)
   await lab.quotas.set({ group: 'lab' }, { storageBytes: 500 })
-  expect(await lab.put(1, '/b', 1)).toMatch(/900B in use/)
+  expect(await lab.put(1, '/b', 1)).toMatch(/900 B in use/)
   expect(await lab.put(0, '/a', 700)).toBe('ok')
   expect(await lab.put(0, '/a', 800)).toMatch(/^EDQUOT/)
 })
@@ -179,7 +179,7 @@ test('without the ledger, only growth under a quota fails, until a new ledger ha
   expect(await lab.do(1, remove('/b'))).toBe('ok')
   expect(await lab.do(1, { type: 'set', place: { path: '/a' }, sizeBytes: 999 })).toMatch(/^QUOTA_UNAVAILABLE/)
   await lab.quotas.createLedger(lab.ids[1]!)
-  expect([await copy('/b'), await copy('/c')]).toEqual(['ok', expect.stringMatching(/800B in use/)])
+  expect([await copy('/b'), await copy('/c')]).toEqual(['ok', expect.stringMatching(/800 B in use/)])
 })
 
 /** Changes four volumes at once through partitions and crashes. */
