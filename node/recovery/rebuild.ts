@@ -51,6 +51,7 @@ async function describeLost(survey: GridSurvey, lost: readonly GroupQuorum[]): P
       title: survey.titleOf(name),
       replicas: survey.namesOf(voters),
       missing: survey.namesOfDown(missing),
+      revoked: survey.namesOfRevoked(missing),
     }
     if (!best) return { ...about, ...withoutSurvivor(name) }
     const [source = ''] = survey.namesOf([best.node])
@@ -84,13 +85,14 @@ export async function findVanished({ groups, vo }: RecoveryDependencies, survey:
       !members.every((id) => view.isRetired(id)),
   )
   if (ledger && survey.silent.size === 0) vanished.push({ group: `${LEDGER_KIND}.${ledger.name}`, members: [] })
-  return [...new Map(vanished.map(({ group, members }) => [group, survey.namesOf(members)]))]
+  return [...new Map(vanished.map(({ group, members }) => [group, members]))]
     .filter(([name]) => !known.has(name))
-    .map(([name, replicas]) => ({
+    .map(([name, members]) => ({
       name,
       title: survey.titleOf(name),
-      replicas,
-      missing: replicas,
+      replicas: survey.namesOf(members),
+      missing: survey.namesOf(members),
+      revoked: survey.namesOfRevoked(members),
       ...withoutSurvivor(name),
     }))
 }

@@ -73,9 +73,11 @@ export class Retirement {
     }
     if (survey.isUp(id)) await this.#inspectLiveMachine(survey, report)
     else
-      for (const { title, replicas } of await findVanished(this.#parts, survey))
+      for (const { title, replicas, revoked = [] } of await findVanished(this.#parts, survey))
         if (replicas.includes(name))
-          report.obstacles.push(`${title}: no other reachable machine has a replica; start ${name} first`)
+          report.obstacles.push(
+            `${title}: no other reachable machine has a replica${revoked.includes(name) ? '' : `; start ${name} first`}`,
+          )
     this.#checkPresence(survey, report)
     this.#checkFirstMachine(survey, report)
     return report
@@ -155,8 +157,10 @@ export class Retirement {
     // Silent voters lose their votes within a minute, which a machine that is leaving can wait for.
     const willShrink =
       this.#isOwn && down.length < staying.length && down.every((one) => availabilityOf(this.#parts.nodes.get(one)))
-    if (!willShrink && down.length > 0 && 2 * down.length >= staying.length)
-      return `it would lose its quorum; first start or remove ${list(down)}`
+    if (!willShrink && down.length > 0 && 2 * down.length >= staying.length) {
+      const remedy = survey.namesToStart(down).length > 0 ? 'start or remove' : 'remove'
+      return `it would lose its quorum; first ${remedy} ${list(down)}`
+    }
     if (best?.leader && this.#parts.outdated().includes(best.leader))
       return `its leader cannot move it; upgrade roost on ${list([best.leader])}`
     return staying.length === 0 && survey.reports.size < 2

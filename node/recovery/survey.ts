@@ -172,7 +172,15 @@ export class GridSurvey {
 
   /** Names the nodes that it would help to start: those that are down and not revoked. */
   namesToStart(nodes: Iterable<PeerId>): string[] {
-    return this.namesOfDown([...nodes].filter((id) => this.#parts.vo.roster.view.standingOf('node', id) !== 'revoked'))
+    return this.namesOfDown([...nodes].filter((id) => !this.#isRevoked(id)))
+  }
+
+  namesOfRevoked(nodes: Iterable<PeerId>): string[] {
+    return this.namesOfDown([...nodes].filter((id) => this.#isRevoked(id)))
+  }
+
+  #isRevoked(node: PeerId): boolean {
+    return this.#parts.vo.roster.view.standingOf('node', node) === 'revoked'
   }
 
   namesOf(nodes: Iterable<PeerId>): string[] {

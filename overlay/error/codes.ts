@@ -194,7 +194,7 @@ export const ERROR_CODES = {
   QUOTA_UNAVAILABLE: {
     exit: EXIT.unreachable,
     meaning: 'the ledger that counts the use of quotas cannot be reached',
-    hint: 'start the machines that are down; if they are lost for good, an admin can run `roost vo quota recover`',
+    hint: 'start the machines that are down; if they are revoked or lost for good, an admin can run `roost vo quota recover`',
   },
   AUTHORITY_UNREACHABLE: {
     exit: EXIT.unreachable,

@@ -19,7 +19,7 @@ export function reportUnreachable(
   const options = {
     certain: true,
     data: { unreachable: unreachable.map(({ name }) => name), downNodes },
-    hint: 'start the nodes that are down and try again; `roost nodes` shows their state',
+    hint: 'start the nodes that are down (see `roost nodes`); if they are revoked or lost, see `roost recover`',
   }
   if (unreachable.length > 0)
     throw new RoostError('GROUP_UNREACHABLE', unreachable.map(({ reason }) => reason).join('; '), options)

@@ -80,7 +80,7 @@ export class SubmissionRouter {
     const replicas = this.#dependencies.ownGroup.group?.configuration.voters.map(({ peer }) => peer) ?? []
     return new RoostError('GROUP_UNREACHABLE', describeUnavailableLog({ home: host.self, replicas }, host), {
       certain: true,
-      hint: 'start the machines that are down (see `roost nodes`); if they are lost for good, run `roost recover`. Until then, only new jobs without --key or `singleton` are accepted',
+      hint: 'start the machines that are down (see `roost nodes`); if they are revoked or lost for good, run `roost recover`. Until then, only new jobs without --key or `singleton` are accepted',
     })
   }
 

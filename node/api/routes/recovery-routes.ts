@@ -18,6 +18,7 @@ const recoverySchema = z
         state: z.enum(['lost', 'rebuilt', 'unrecoverable']),
         replicas: texts,
         missing: texts,
+        revoked: texts.optional().openapi({ description: 'The missing machines that can no longer return.' }),
         source: text.optional().openapi({ description: 'The machine with the most up-to-date surviving replica.' }),
         contents: text.optional(),
         mayLose: texts,

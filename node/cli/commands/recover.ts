@@ -24,10 +24,11 @@ export async function recover(session: Session, _args: readonly string[], flags:
   for (const warning of warnings) output.progress(`warning: ${warning}`)
   const states = new Set(groups.map(({ state }) => state))
   const missing = [...new Set(groups.flatMap((group) => group.missing))].join(', ')
+  const startable = namesToStart(groups)
   if (states.has('lost'))
     output.progress(
-      missing
-        ? `nothing was changed. If ${missing} can be started, do that first. Otherwise run \`roost recover --yes\``
+      startable
+        ? `nothing was changed. If ${startable} can be started, do that first. Otherwise run \`roost recover --yes\``
         : 'nothing was changed; run `roost recover --yes` to rebuild',
     )
   if (states.has('rebuilt') && missing)
@@ -35,8 +36,14 @@ export async function recover(session: Session, _args: readonly string[], flags:
       `next, remove each lost machine (${missing}) with \`roost node rm NAME\`, and add new ones with \`roost invite\``,
     )
   if (!states.has('unrecoverable')) return
-  output.progress('without a surviving replica, start one of the missing machines or restore it from a backup')
+  if (namesToStart(groups.filter(({ state }) => state === 'unrecoverable')))
+    output.progress('without a surviving replica, start one of the missing machines or restore it from a backup')
   if (flags['yes']) session.exit(EXIT.unreachable)
+}
+
+function namesToStart(groups: RecoveryReport['groups']): string {
+  const names = groups.flatMap(({ missing, revoked = [] }) => missing.filter((name) => !revoked.includes(name)))
+  return [...new Set(names)].join(', ')
 }
 
 async function rebuild(session: Session): Promise<RecoveryReport> {
@@ -54,12 +61,11 @@ async function rebuild(session: Session): Promise<RecoveryReport> {
 }
 
 function printGroup({ output }: Session, group: RecoveryReport['groups'][number]): void {
-  const { title, state, replicas, missing, source, contents, mayLose, warnings } = group
+  const { title, state, replicas, missing, revoked = [], source, contents, mayLose, warnings } = group
+  const noteOn = (name: string): string =>
+    revoked.includes(name) ? ' (revoked)' : missing.includes(name) ? ' (missing)' : ''
   output.line(`${title}: ${HEADLINES[state]}`)
-  if (replicas.length > 0)
-    output.line(
-      `  replicas     ${replicas.map((name) => (missing.includes(name) ? `${name} (missing)` : name)).join(', ')}`,
-    )
+  if (replicas.length > 0) output.line(`  replicas     ${replicas.map((name) => name + noteOn(name)).join(', ')}`)
   if (source) output.line(`  best copy    on ${source}${contents ? `, with ${contents}` : ''}`)
   for (const loss of mayLose) output.line(`  may be lost  ${loss}`)
   for (const warning of warnings) output.line(`  note         ${warning}`)

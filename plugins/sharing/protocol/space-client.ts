@@ -97,7 +97,7 @@ export class SpaceClient {
       throw new RoostError(code, `a majority of the replicas of space ${this.name} cannot be reached`, {
         cause,
         certain,
-        hint: '`roost doctor` names their machines; start them, or run `roost recover` if they are lost for good',
+        hint: '`roost doctor` names their machines; start them, or run `roost recover` if they are revoked or lost for good',
       })
     }
   }
