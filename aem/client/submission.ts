@@ -9,6 +9,7 @@ import {
   type Plain,
 } from '../../overlay/index.ts'
 import type { CommandContext, SignedStatement } from '../../overlay/contract/index.ts'
+import { inLocalTime } from '../../lib/terminal/index.ts'
 import {
   malformedJob,
   readDescription,
@@ -69,7 +70,7 @@ export async function submitDescription(
 ): Promise<Submitted> {
   const submitted = await submitJob(context, job)
   context.last.set(kind, submitted.id)
-  if (submitted.lacks !== undefined) context.output.progress(submitted.lacks, 'warning')
+  if (submitted.lacks !== undefined) context.output.progress(inLocalTime(submitted.lacks), 'warning')
   return submitted
 }
 

@@ -37,9 +37,12 @@ export function timeText(atMs: number): string {
   return `${clockText(atMs)} ${aheadMs === 0 ? 'UTC' : offset}`
 }
 
+/** Matches a UTC time in a sentence, but not in a path or in quotes. */
+const UTC_TIME = /(?<=^|[ (])(\d{4}-\d\d-\d\d)[ T](\d\d:\d\d(?::\d\d)?)(?: UTC|\.\d{3}Z)(?=$|[\s,;:)])/g
+
 /** Rewrites the times in a daemon's text, which are in UTC because every machine may read them, as `timeText` does. */
 export function inLocalTime(text: string): string {
-  return text.replaceAll(/(\d{4}-\d\d-\d\d) (\d\d:\d\d:\d\d) UTC/g, (written, day: string, time: string) => {
+  return text.replaceAll(UTC_TIME, (written, day: string, time: string) => {
     const atMs = Date.parse(`${day}T${time}Z`)
     return Number.isNaN(atMs) ? written : timeText(atMs)
   })

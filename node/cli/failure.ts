@@ -1,6 +1,9 @@
 import type { Writable } from 'node:stream'
 import { asRoostError, EXIT, RoostError } from '../../overlay/index.ts'
-import { printable, printableJson } from '../../lib/terminal/index.ts'
+import { inLocalTime, printable, printableJson } from '../../lib/terminal/index.ts'
+
+/** Errors that name a time in UTC. In others, such a time is the user's own text. */
+const ABOUT_TIMES: ReadonlySet<string> = new Set(['CONFLICT', 'CREDENTIAL_EXPIRED', 'QUOTA_EXCEEDED', 'TICKET_EXPIRED'])
 
 export interface FailureOptions {
   readonly json: boolean
@@ -35,7 +38,8 @@ function isAbort(thrown: unknown): boolean {
 function describeFailure(error: RoostError): string {
   const uncertainty = error.certain || error.code === 'INTERNAL' ? '' : '; the operation may still have taken effect'
   const caret = caretUnder(error)
-  return [`roost: ${error.message} (${error.code}${uncertainty})`, ...(caret ? [caret] : []), error.hint].join('\n')
+  const message = ABOUT_TIMES.has(error.code) ? inLocalTime(error.message) : error.message
+  return [`roost: ${message} (${error.code}${uncertainty})`, ...(caret ? [caret] : []), error.hint].join('\n')
 }
 
 /** Returns the offending source line with a caret under the column, if the error includes its source. */

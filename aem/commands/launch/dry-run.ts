@@ -1,5 +1,6 @@
 import { asRoostError, type Plain } from '../../../overlay/index.ts'
 import type { CommandContext } from '../../../overlay/contract/index.ts'
+import { inLocalTime } from '../../../lib/terminal/index.ts'
 import { formatJobs, type JobText } from '../../description/index.ts'
 import { REPLICATED_STATEMENT_BYTES_MAX, requirementOf, requireSizeLimit } from '../../protocol/index.ts'
 import type { Why } from '../../service/index.ts'
@@ -20,7 +21,7 @@ export async function showJobs(context: CommandContext, jobs: readonly JobText[]
   for (const [index, job] of jobs.entries()) {
     if (index > 0) output.line('---')
     const headline = answers[index]?.headline
-    if (headline !== undefined) output.line(`# ${headline}`)
+    if (headline !== undefined) output.line(`# ${inLocalTime(headline)}`)
     output.line(formatJobs([job], 'yaml').text.trimEnd())
   }
 }

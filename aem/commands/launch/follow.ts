@@ -1,5 +1,6 @@
 import { asRoostError, RoostError } from '../../../overlay/index.ts'
 import type { CommandContext } from '../../../overlay/contract/index.ts'
+import { inLocalTime } from '../../../lib/terminal/index.ts'
 import { elementCountOf, readDescription, type JobDescription } from '../../protocol/index.ts'
 import { sendJobAction } from '../../client/index.ts'
 import { prepareAttachment } from '../interactive/index.ts'
@@ -70,7 +71,7 @@ export async function runInForeground(
     ...back?.report,
     ...(progress && { failed: progress.failed }),
   })
-  if (state !== 'done') context.output.progress(`job ${id} ${state}: ${reason}`)
+  if (state !== 'done') context.output.progress(`job ${id} ${state}: ${inLocalTime(reason)}`)
   progress?.report(id)
   context.exit(streams.statusFor(ended) ?? (exitCode || Number(back?.isComplete === false)))
 }

@@ -1,6 +1,6 @@
 import { RoostError, type Plain, loadMemberNames } from '../../../overlay/index.ts'
 import type { CommandContext } from '../../../overlay/contract/index.ts'
-import { futureMs, inDays, parseLongDurationMs, timeText } from '../../../lib/terminal/index.ts'
+import { inLocalTime, futureMs, inDays, parseLongDurationMs, timeText } from '../../../lib/terminal/index.ts'
 import { isFinal, readDescription } from '../../protocol/index.ts'
 import type { Job, JobList, JobSummary } from '../../service/index.ts'
 import {
@@ -133,7 +133,7 @@ export async function cancelReservations(
 function describe({ output }: CommandContext, job: Job): void {
   output.document({ id: job.id, reserved: job.reserved, reason: job.reason })
   output.line(job.id)
-  output.progress(job.reason)
+  output.progress(inLocalTime(job.reason))
 }
 
 function stateOf({ state, reserved }: JobSummary): string {

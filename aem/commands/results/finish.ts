@@ -1,5 +1,6 @@
 import { asRoostError, RoostError } from '../../../overlay/index.ts'
 import type { CommandContext } from '../../../overlay/contract/index.ts'
+import { inLocalTime } from '../../../lib/terminal/index.ts'
 import type { JobDescription, JobFields } from '../../protocol/index.ts'
 import { jobEnd, requestJson, shortId, type Submittable } from '../../client/index.ts'
 import type { BringBackOptions, BroughtBack } from './fetch.ts'
@@ -46,7 +47,7 @@ export async function finishJob(context: CommandContext, id: string, { stage }: 
     })
   })
   const { state, exitCode, reason } = ended
-  if (state !== 'done') context.output.progress(`job ${id} ${state}: ${reason}`)
+  if (state !== 'done') context.output.progress(`job ${id} ${state}: ${inLocalTime(reason)}`)
   const [back] = await Promise.all([
     fetches ? bringBack(context, id, { checksOutput: true }) : undefined,
     awaitBackups(context, id),

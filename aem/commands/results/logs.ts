@@ -1,5 +1,6 @@
 import { asRoostError, RoostError } from '../../../overlay/index.ts'
 import type { CommandContext } from '../../../overlay/contract/index.ts'
+import { inLocalTime } from '../../../lib/terminal/index.ts'
 import { isFinal, LISTED_COUNT_MAX, OUTPUT_STREAMS, parseUnitId } from '../../protocol/index.ts'
 import { findJob, placedOf, unitName, unitOutput, type UnitName } from '../../client/index.ts'
 import { OutputWriter } from './output-writer.ts'
@@ -28,7 +29,7 @@ export async function logs(context: CommandContext, name: string, options: LogsO
     await printPlan(context, plan, options)
   })
   if (!job) return
-  if (job.warning && !options.follow) context.output.progress(job.warning.text, 'warning')
+  if (job.warning && !options.follow) context.output.progress(inLocalTime(job.warning.text), 'warning')
   if (unit !== undefined && !job.array && unit >= job.units.length)
     throw new RoostError('UNIT_NOT_FOUND', `job ${job.id} has no unit ${unit} (it has ${job.units.length})`)
   const isSeveral = (job.array !== undefined || job.units.length > 1) && unit === undefined
@@ -54,7 +55,8 @@ export async function logs(context: CommandContext, name: string, options: LogsO
       if (unit !== undefined && unit !== index) continue
       const isWaiting = attempt === undefined && (state === 'starting' || unitId === undefined)
       if (isWaiting && options.isForProgram) continue
-      if (isWaiting) context.output.progress(`unit ${unitName(index, element)} has not started: ${reason}`, 'warning')
+      if (isWaiting)
+        context.output.progress(`unit ${unitName(index, element)} has not started: ${inLocalTime(reason)}`, 'warning')
       else
         await printUnit(context, { id: placed.id, index, attempt }, { element, label }).catch((thrown: unknown) => {
           // One unreachable node must not hide the output of the other units.

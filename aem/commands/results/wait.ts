@@ -1,5 +1,5 @@
 import type { CommandContext } from '../../../overlay/contract/index.ts'
-import { printableLine } from '../../../lib/terminal/index.ts'
+import { inLocalTime, printableLine } from '../../../lib/terminal/index.ts'
 import { findJobs, jobEnd, shortId } from '../../client/index.ts'
 import { awaitBackups } from './finish.ts'
 
@@ -10,10 +10,10 @@ export async function wait(context: CommandContext, names: readonly string[]): P
   const jobs = await Promise.all(
     found.map(async ({ job, grid }) => {
       const { id } = job
-      const warn = (text: string): void => context.output.progress(`${shortId(id)}: ${text}`, 'warning')
+      const warn = (text: string): void => context.output.progress(`${shortId(id)}: ${inLocalTime(text)}`, 'warning')
       const { state, exitCode, reason } = await jobEnd(grid, job, warn)
       await awaitBackups(grid, id)
-      context.output.line(`${shortId(id)} ${state}: ${printableLine(reason)}`)
+      context.output.line(`${shortId(id)} ${state}: ${printableLine(inLocalTime(reason))}`)
       return { id, state, exitCode, reason }
     }),
   )

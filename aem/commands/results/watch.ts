@@ -1,6 +1,7 @@
 import { setImmediate as turn } from 'node:timers/promises'
 import { asRoostError, RoostError, Semaphore } from '../../../overlay/index.ts'
 import type { CommandContext } from '../../../overlay/contract/index.ts'
+import { inLocalTime } from '../../../lib/terminal/index.ts'
 import { elementIdOf, OUTPUT_STREAMS, warningsIn, type JobEvent, type OutputStream } from '../../protocol/index.ts'
 import { jobEvents, readingHeaders, unitName, unitOutput, type UnitName } from '../../client/index.ts'
 import { OutputWriter } from './output-writer.ts'
@@ -35,7 +36,8 @@ export async function watchJob(context: CommandContext, id: string, options: Wat
   for await (const event of jobEvents(context, id, { from: 1, follow: true, signal: options.signal })) {
     setup.handleEvent(event)
     options.onEvent?.(event)
-    if (event.type === 'queued' && event.reason !== lastReason) context.output.progress(`queued: ${event.reason}`)
+    if (event.type === 'queued' && event.reason !== lastReason)
+      context.output.progress(`queued: ${inLocalTime(event.reason)}`)
     if (event.type === 'queued') lastReason = event.reason
     for (const warning of warningsIn(event)) context.output.progress(warning, 'warning')
     if (event.type === 'elements') for (const one of event.events) followers.handleEvent(id, one.event, one.element)
@@ -74,9 +76,9 @@ class UnitFollowers {
     const { output } = this.#context
     if (event.type === 'retrying') {
       const whose = element === undefined ? '' : ` of element ${element}`
-      output.progress(`retrying after attempt ${event.attempt}${whose}: ${event.reason}`)
+      output.progress(`retrying after attempt ${event.attempt}${whose}: ${inLocalTime(event.reason)}`)
     }
-    if (event.type === 'delayed' && event.silent) output.progress(event.reason)
+    if (event.type === 'delayed' && event.silent) output.progress(inLocalTime(event.reason))
     // The start of a service's copy may no longer be in the log.
     for (const { index, attempt, state } of event.type === 'compacted' ? event.snapshot.units : [])
       if (state === 'running') this.#unitOf({ id, index, attempt, element })?.follow()
@@ -95,10 +97,10 @@ class UnitFollowers {
           () => {},
         )
       case 'unit-lost':
-        output.progress(`unit ${unitName(event.unit, element)} lost: ${event.reason}`)
+        output.progress(`unit ${unitName(event.unit, element)} lost: ${inLocalTime(event.reason)}`)
         return unit?.stop()
       case 'unit-found':
-        output.progress(`unit ${unitName(event.unit, element)} found: ${event.reason}`)
+        output.progress(`unit ${unitName(event.unit, element)} found: ${inLocalTime(event.reason)}`)
         return this.#isGrouped ? undefined : unit?.follow()
     }
   }

@@ -2,7 +2,7 @@ import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { RoostError } from '../../../overlay/index.ts'
 import type { CommandContext } from '../../../overlay/contract/index.ts'
-import { printableLine, timeText } from '../../../lib/terminal/index.ts'
+import { inLocalTime, printableLine, timeText } from '../../../lib/terminal/index.ts'
 import { eventText, type JobEvent } from '../../protocol/index.ts'
 import { jobEvents, jobName, loadNames, shortId, usageText, type Names } from '../../client/index.ts'
 
@@ -62,5 +62,7 @@ function formatEventLine(event: JobEvent, names: Names): string {
 
 /** Describes an event in one line. */
 export function describeEvent(event: JobEvent, { node, members }: Names): string {
-  return eventText(event, { node, member: (id) => members.short(id), job: shortId, usage: usageText })
+  const text = eventText(event, { node, member: (id) => members.short(id), job: shortId, usage: usageText })
+  // A sent event holds the user's own text, and one that only a newer daemon knows has none.
+  return event.type === 'sent' || !text ? text : inLocalTime(text)
 }

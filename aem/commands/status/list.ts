@@ -14,7 +14,7 @@ import {
   loadNames,
   type Names,
 } from '../../client/index.ts'
-import { durationFlagMs, agoText, pastMs, durationText, loadGrids } from '../../../lib/terminal/index.ts'
+import { inLocalTime, durationFlagMs, agoText, pastMs, durationText, loadGrids } from '../../../lib/terminal/index.ts'
 import { Screen } from './screen.ts'
 import { forViewing } from '../arguments.ts'
 
@@ -131,7 +131,7 @@ function show({ output }: CommandContext, jobs: readonly JobSummary[], names: Na
       start: startText(job),
       user: names.members.short(job.owner),
       parent: job.parent ? shortId(job.parent) : '',
-      reason: reasonText(job),
+      reason: inLocalTime(reasonText(job)),
     })),
     [
       'id',

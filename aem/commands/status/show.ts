@@ -26,7 +26,7 @@ import {
   usageText,
   type Names,
 } from '../../client/index.ts'
-import { durationText, printableLine, sizeText, timeText } from '../../../lib/terminal/index.ts'
+import { inLocalTime, durationText, printableLine, sizeText, timeText } from '../../../lib/terminal/index.ts'
 import { describeEvent } from './events.ts'
 import { Screen } from './screen.ts'
 import { whyJob } from './why.ts'
@@ -126,7 +126,7 @@ function print({ output }: CommandContext, details: JobDetails, names: Names): v
       node: unit.node === undefined ? '' : names.node(unit.node),
       time: unit.startedAtMs === undefined ? '' : durationText((unit.endedAtMs ?? Date.now()) - unit.startedAtMs),
       used: unit.usage ? usageText(unit.usage) : '',
-      reason: unit.reason,
+      reason: inLocalTime(unit.reason),
     })),
     ['unit', 'state', 'node', 'time', 'used', 'reason'],
   )
@@ -163,7 +163,7 @@ function attemptRow({ attempt, atMs, outcome, reason, units }: Attempt, submitte
     attempt,
     time: after(atMs - submittedAtMs),
     nodes: units.map(({ node }) => names.node(node)).join(' '),
-    detail,
+    detail: inLocalTime(detail),
   }
 }
 
@@ -210,10 +210,10 @@ function summaryLines(job: Job & Pick<JobDetails, 'why'>, names: Names): string[
     ['number', job.number?.toString()],
     ['labels', labels.length === 0 ? undefined : labels.join(' ')],
     ['state', job.state],
-    ['reason', job.reason],
-    ['why', job.why],
-    ['warning', job.warning?.text],
-    ['growth', job.growth && `${job.growth.count} more requested: ${job.growth.reason}`],
+    ['reason', inLocalTime(job.reason)],
+    ['why', job.why && inLocalTime(job.why)],
+    ['warning', job.warning && inLocalTime(job.warning.text)],
+    ['growth', job.growth && `${job.growth.count} more requested: ${inLocalTime(job.growth.reason)}`],
     ['exit', job.exitCode === undefined ? undefined : String(job.exitCode)],
     ['array', description?.array && arrayText(description.array)],
     ['part of', description?.wholeArray?.indexes],

@@ -1,6 +1,6 @@
 import { loadMemberNames, RoostError, type MemberNames, type Plain } from '../../../overlay/index.ts'
 import type { CommandContext } from '../../../overlay/contract/index.ts'
-import { printableLine } from '../../../lib/terminal/index.ts'
+import { inLocalTime, printableLine } from '../../../lib/terminal/index.ts'
 import type { Why } from '../../service/index.ts'
 import { findJob, readingHeaders, requestJson, shortId, withQueue } from '../../client/index.ts'
 import { describeEstimate } from '../../protocol/index.ts'
@@ -13,14 +13,14 @@ const NAMED_COUNT_MAX = 3
  * `--all` lists every node.
  */
 export async function why(context: CommandContext, subject: string, options: { readonly all?: true }): Promise<void> {
-  const warn = (text: string): void => context.output.progress(text, 'warning')
+  const warn = (text: string): void => context.output.progress(inLocalTime(text), 'warning')
   const answer = isFile(subject) ? await whyFile(context, subject) : await whyJob(context, subject, warn)
   const { output } = context
   output.document(answer)
   const members = await loadMemberNames(context)
   if (answer.job !== undefined)
-    output.line(`${shortId(answer.job.id)} ${answer.job.state}: ${printableLine(answer.job.reason)}`)
-  output.line(printableLine(members.inText(answer.headline)))
+    output.line(`${shortId(answer.job.id)} ${answer.job.state}: ${printableLine(inLocalTime(answer.job.reason))}`)
+  output.line(printableLine(inLocalTime(members.inText(answer.headline))))
   if (answer.estimate) output.line(printableLine(describeEstimate(answer.estimate, Date.now())))
   if (answer.nodes.length > 0) {
     output.line('')
@@ -74,7 +74,7 @@ function showGroups({ output }: CommandContext, { groups, nodes }: Why, members:
     const rest = group.count - named.length
     return {
       nodes: group.count,
-      reason: members.inText(group.text),
+      reason: inLocalTime(members.inText(group.text)),
       names: rest > 0 ? `${named.join(' ')} +${rest}` : named.join(' '),
     }
   })
@@ -85,7 +85,9 @@ function showNodes({ output }: CommandContext, { nodes }: Why, members: MemberNa
   const rows = nodes.map(({ id, name, reason, failed }) => ({
     node: shortId(id),
     name,
-    reason: members.inText(failed.length < 2 ? reason : `${reason}; also fails ${failed.slice(1).join(', ')}`),
+    reason: inLocalTime(
+      members.inText(failed.length < 2 ? reason : `${reason}; also fails ${failed.slice(1).join(', ')}`),
+    ),
   }))
   output.table(rows, ['node', 'name', 'reason'])
 }

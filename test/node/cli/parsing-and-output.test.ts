@@ -1,4 +1,4 @@
-import { describe, expect, test } from 'vitest'
+import { describe, expect, onTestFinished, test, vi } from 'vitest'
 import fc from 'fast-check'
 import { Writable } from 'node:stream'
 import { createOutput } from '../../../node/cli/output.ts'
@@ -99,6 +99,20 @@ describe('a failure', () => {
   test('prints a message line and a hint line', () => {
     const error = new RoostError('DENIED', 'no entry', { hint: 'ask' })
     expect(printed(error)).toEqual([4, 'roost: no entry (DENIED)\nask\n'])
+  })
+
+  test.each([
+    ['CONFLICT', 'it ends at 2026-11-22 23:30:05 UTC', 'it ends at 2026-11-23 00:30:05 +01:00'],
+    ['QUOTA_EXCEEDED', 'until 2026-07-01 00:00 UTC: 3 used', 'until 2026-07-01 02:00:00 +02:00: 3 used'],
+    ['TICKET_EXPIRED', 'expired at 2026-11-22T08:00:00.000Z', 'expired at 2026-11-22 09:00:00 +01:00'],
+    ['CONFLICT', 'home:/2026-11-22 08:00 UTC exists', 'home:/2026-11-22 08:00 UTC exists'],
+    ['USAGE', 'got 2026-11-22 08:00 UTC', 'got 2026-11-22 08:00 UTC'],
+  ] as const)('in Paris, prints %s "%s" as "%s", except in JSON', (code, message, shown) => {
+    vi.stubEnv('TZ', 'Europe/Paris')
+    onTestFinished(() => void vi.unstubAllEnvs())
+    const error = new RoostError(code, message)
+    expect(printed(error)[1]).toContain(shown)
+    expect(printed(error, { json: true })[1]).toContain(message)
   })
 
   test('notes an uncertain outcome', () => {

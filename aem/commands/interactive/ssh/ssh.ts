@@ -3,6 +3,7 @@ import { resolve } from 'node:path'
 import { addAbortSignal } from 'node:stream'
 import { RoostError } from '../../../../overlay/index.ts'
 import type { CommandContext } from '../../../../overlay/contract/index.ts'
+import { inLocalTime } from '../../../../lib/terminal/index.ts'
 import { quote } from '../../../description/index.ts'
 import { isFinal } from '../../../protocol/index.ts'
 import type { Job } from '../../../service/index.ts'
@@ -75,7 +76,7 @@ async function runningJob(context: CommandContext, name: string, unit: number): 
     const found = job.units[unit]
     if (!found) throw new RoostError('UNIT_NOT_FOUND', `job ${id} has no unit ${unit}`)
     if (found.startedAtMs !== undefined) return job
-    if (isFirst) context.output.progress(`waiting for job ${id} to start: ${job.reason}`)
+    if (isFirst) context.output.progress(`waiting for job ${id} to start: ${inLocalTime(job.reason)}`)
     await pause(QUEUE_POLL_MS, context.signal)
     job = await showJob(context, job.id)
   }
