@@ -45,7 +45,7 @@ try {
   assert.deepEqual(values.sort(), ['2', '4', '6'])
   await assert.rejects(roost('bob', 'tally', 'runs', '--add', '-7'), /below 0 \(CONFLICT\)\nsubtract at most 6/)
   await assert.rejects(roost('bob', 'tally', 'runs', '--add', 'x'), { code: 2 })
-  await assert.rejects(roost('bob', 'tally', 'x'.repeat(65)), /param\.name.*\(USAGE\)/)
+  await assert.rejects(roost('bob', 'tally', 'x'.repeat(65)), /^roost: name: .*64.*\(USAGE\)\nsee `roost help tally`/m)
 
   for (const untilMs = Date.now() + 60_000; (await countVoters('bob')) < 3; await delay(200))
     assert.ok(Date.now() < untilMs, 'the group never got 3 voters')
