@@ -19,7 +19,7 @@ import {
   SLOW_MS,
   STALL_EVERY_MS,
   STALL_MS,
-} from './discovery/membership-grid.ts'
+} from './page/membership-grid.ts'
 import { header, quick } from './support/report.ts'
 
 const SETTLE_MS = 30_000

@@ -1,10 +1,10 @@
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, test } from 'vitest'
-import { comparison, reuse } from '../../bench/discovery/comparisons.ts'
-import { detection, massFailure } from '../../bench/discovery/failures.ts'
-import { replaceFigure } from '../../bench/discovery/figure.ts'
-import { queriesUnderChurn, queryCost } from '../../bench/discovery/queries.ts'
+import { comparison, reuse } from '../../bench/page/comparisons.ts'
+import { detection, massFailure } from '../../bench/page/failures.ts'
+import { replaceFigure } from '../../bench/page/figure.ts'
+import { queriesUnderChurn, queryCost } from '../../bench/page/queries.ts'
 
 const page = readFileSync(join(import.meta.dirname, '../../docs/benchmarks.md'), 'utf8')
 
