@@ -66,5 +66,6 @@ async function reportIdle(label: string): Promise<void> {
   row(`${label}: idle traffic`, [bytesPerSecond], 'B/s')
   const sockets = execFileSync('ss', ['-Htnp', 'state', 'established'], { encoding: 'utf8', maxBuffer: Infinity })
   const counts = pids.map((pid) => sockets.split(`pid=${pid},`).length - 1)
-  row(`${label}: connections (highest: ${Math.max(...counts)})`, counts, '')
+  row(`${label}: connections`, counts, '')
+  row(`${label}: most connections`, [Math.max(...counts)], '')
 }

@@ -4,8 +4,8 @@
 // Five daemons keep three replicas of each job log. Each offers 13 cores, so 64 units of `true` can run at once.
 // Baseline: fork and exec of `true`. With `--beside 'ssh host'`, `ssh host true` alternates with `roost run -- true`.
 //
-// Options: `--only TEXT` runs the parts whose name contains TEXT. `--quick` runs all parts briefly.
-// `--policy FILE` sets a grid policy first.
+// Options: `--only TEXT,TEXT` runs the parts whose name contains one. `--quick` runs all parts briefly.
+// `--policy FILE` sets a grid policy first. `--count N` replaces 1,000. `--slurm SCRIPT` makes Slurm the baseline.
 
 import { spawn } from 'node:child_process'
 import { readFileSync, symlinkSync } from 'node:fs'
@@ -17,11 +17,14 @@ import { withGrid, type BenchGrid } from './support/grid.ts'
 import { peakResidentMib } from './support/process.ts'
 import { header, quick, row, summary, timeMs } from './support/report.ts'
 import { Jobs, type Submission } from './support/jobs.ts'
+import { measureSlurm } from './support/slurm.ts'
 
 const { values } = parseArgs({
   options: {
     quick: { type: 'boolean' },
     beside: { type: 'string' },
+    slurm: { type: 'string' },
+    count: { type: 'string', default: quick ? '20' : '1000' },
     policy: { type: 'string' },
     only: { type: 'string', default: '' },
   },
@@ -30,7 +33,7 @@ const DAEMON_COUNT = quick ? 3 : 5
 const CORES = 13
 const RUNNING_COUNT = DAEMON_COUNT * CORES
 const ROUND_COUNT = quick ? 3 : 50
-const JOB_COUNT = quick ? 20 : 1_000
+const JOB_COUNT = Number(values.count)
 const USER_COUNT = quick ? 4 : 100
 const QUEUED_COUNT = quick ? 80 : 10_000
 /** Number of jobs submitted sequentially before the queue is filled, and again afterwards. */
@@ -72,6 +75,8 @@ async function run(program: string, args: readonly string[], env: NodeJS.Process
 const [besideProgram, ...besideArgs] = values.beside?.split(' ') ?? []
 const beside = besideProgram ? (): Promise<void> => run(besideProgram, [...besideArgs, 'true']) : undefined
 
+const slurm = values.slurm === undefined ? undefined : await measureSlurm(values.slurm, JOB_COUNT)
+
 const PARTS: Readonly<Record<string, (jobs: Jobs, grid: BenchGrid) => Promise<void>>> = {
   async 'one job over HTTP'(jobs) {
     const [acknowledgedMs, endedMs]: [number[], number[]] = [[], []]
@@ -93,10 +98,10 @@ const PARTS: Readonly<Record<string, (jobs: Jobs, grid: BenchGrid) => Promise<vo
       await submitAll(jobs, submissions)
       while ((await jobs.list()).length > 0) await sleep(100)
     })
-    console.log(`  ${JOB_COUNT} \`true\` jobs: ${((JOB_COUNT / singleMs) * 1_000).toFixed(0)} per second`)
+    row(`${JOB_COUNT} separate jobs`, [(1_000 * JOB_COUNT) / singleMs], '/s', slurm?.jobsPerS)
     const array = await jobs.prepare({ ...TRUE, array: `1-${JOB_COUNT}` })
     const arrayMs = await timeMs(async () => jobs.end(await jobs.submit(array)))
-    console.log(`  as one array: ${((JOB_COUNT / arrayMs) * 1_000).toFixed(0)} per second`)
+    row('as one array', [(1_000 * JOB_COUNT) / arrayMs], '/s', slurm?.elementsPerS)
     const listMs: number[] = []
     let count = 0
     for (let round = 0; round < ROUND_COUNT; round++)
@@ -117,7 +122,7 @@ const PARTS: Readonly<Record<string, (jobs: Jobs, grid: BenchGrid) => Promise<vo
     }
     row('fork and exec of `true`', forkMs, 'ms')
     if (beside) row(`${values.beside} true`, besideMs, 'ms')
-    row('roost run -- true', roostMs, 'ms', summary(beside ? besideMs : forkMs).median)
+    row('roost run -- true', roostMs, 'ms', slurm?.srunMs ?? summary(beside ? besideMs : forkMs).median)
   },
 
   async 'many users at once'(jobs) {
@@ -198,7 +203,8 @@ await withGrid(
     }
     // The first job makes the node create its job log group.
     await jobs.end(await jobs.submit(await jobs.prepare(TRUE)))
-    for (const [name, measure] of Object.entries(PARTS)) if (name.includes(values.only)) await measure(jobs, grid)
+    for (const [name, measure] of Object.entries(PARTS))
+      if (values.only.split(',').some((text) => name.includes(text))) await measure(jobs, grid)
   },
   { plugins: { aem: { cores: CORES } } },
 )

@@ -9,7 +9,7 @@ import { writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { promisify } from 'node:util'
+import { parseArgs, promisify } from 'node:util'
 import { ENTRY } from '../test/support/entry.ts'
 import { until } from '../test/support/machine.ts'
 import { hasSshd, startSshd, type SshHost } from '../test/support/sshd.ts'
@@ -19,9 +19,12 @@ import { withGrid, type BenchGrid } from './support/grid.ts'
 import { peakResidentMib } from './support/process.ts'
 import { header, quick, row, summary, timeMs } from './support/report.ts'
 
+const { values } = parseArgs({
+  options: { quick: { type: 'boolean' }, memory: { type: 'boolean' }, rounds: { type: 'string', default: '3' } },
+})
 const sizes = quick
-  ? { roundCount: 1, largeMib: 4, tree: 'common', hugeMib: 16, entriesCount: 1_000 }
-  : { roundCount: 3, largeMib: 512, tree: '.', hugeMib: 10_240, entriesCount: 1_000_000 }
+  ? { roundCount: 1, largeMib: 4, tree: 'lib/common', hugeMib: 16, entriesCount: 1_000 }
+  : { roundCount: Number(values.rounds), largeMib: 512, tree: '.', hugeMib: 10_240, entriesCount: 1_000_000 }
 const STAT_PASSES_COUNT = 20
 
 interface FileSystem {
@@ -35,7 +38,7 @@ const scratch = mkdtempSync(join(tmpdir(), 'roost-bench-'))
 try {
   const problem = mountProblem()
   if (problem) console.log(`  skipped: ${problem.message}`)
-  else await (process.argv.includes('--memory') ? withGrid(1, memory) : withGrid(3, speed))
+  else await (values.memory ? withGrid(1, memory) : withGrid(3, speed))
 } finally {
   spawnSync('fusermount3', ['-uz', join(scratch, 'mnt')])
   rmSync(scratch, { recursive: true, force: true })

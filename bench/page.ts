@@ -1,88 +1,128 @@
-// Regenerates the discovery figures of docs/benchmarks.md, with one simulation per core.
+// Measures the figures of docs/benchmarks.md and writes its tables and plots. Run it as root, on an idle machine.
 //
-// Options: `--only NAME,NAME` selects figures by the names in the page's markers, and `--page FILE` updates a copy of the
-// page. `--quick` runs tiny grids and changes no file unless `--page` is given. A figure is written as soon as it is
-// complete. Grid'5000's machines are read from ../shared/cases or $ROOST_CASES, and left out if they are missing.
+// Results are kept in .cache/bench/COMMIT, so an interrupted run resumes. The page changes only when that commit has
+// them all. `--only NAME,NAME` measures some figures, named as in the page's markers. `--commit COMMIT` measures nothing
+// and writes the page from that commit's results. `--quick` prints the discovery figures for tiny grids.
 
-import { fork } from 'node:child_process'
+import { execFileSync, fork } from 'node:child_process'
 import { once } from 'node:events'
-import { readFileSync, writeFileSync } from 'node:fs'
-import { availableParallelism } from 'node:os'
+import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs'
+import { availableParallelism, cpus, totalmem } from 'node:os'
 import { join } from 'node:path'
 import { parseArgs } from 'node:util'
-import { comparison, reuse } from './page/comparisons.ts'
-import { detection, massFailure } from './page/failures.ts'
-import { type Figure, replaceFigure, type Row } from './page/figure.ts'
-import { queriesUnderChurn, queryCost } from './page/queries.ts'
-import { commit, header, quick } from './support/report.ts'
+import { svgOf } from '../sim/report/plot.ts'
+import { type Figure, type Job, replaceFigure, type Row } from './page/figure.ts'
+import { DISCOVERY_FIGURES, FIGURES } from './page/figures.ts'
+import { commit, quick } from './support/report.ts'
 
-const FIGURES = [comparison, queryCost, queriesUnderChurn, detection, massFailure, reuse]
-const JOBS = FIGURES.flatMap(({ jobs }) => jobs)
+const ROOT = join(import.meta.dirname, '..')
+const PAGE = join(ROOT, 'docs/benchmarks.md')
 /** The largest simulations take about 2 GB each. */
 const PARALLEL_COUNT_MAX = 4
 
 const { values } = parseArgs({
-  options: { quick: { type: 'boolean' }, only: { type: 'string' }, page: { type: 'string' }, job: { type: 'string' } },
+  options: {
+    quick: { type: 'boolean' },
+    only: { type: 'string' },
+    commit: { type: 'string' },
+    job: { type: 'string' },
+  },
 })
-const page = values.page ?? join(import.meta.dirname, '../docs/benchmarks.md')
+const measuredCommit = values.commit ?? commit()
+const folder = join(ROOT, '.cache/bench', measuredCommit)
 
-if (values.job === undefined) await regenerate(values.only?.split(',').map(figureNamed) ?? FIGURES)
+if (values.job !== undefined) await runJob(values.job)
+else if (quick) await printQuickly()
 else {
-  process.once('disconnect', () => process.exit())
-  const rows = await JOBS[Number(values.job)]!.run()
-  const { user, system } = process.cpuUsage()
-  process.send!({ rows, cpuSeconds: Math.round((user + system) / 1e6) }, () => process.exit())
+  if (values.commit === undefined) await measure(values.only?.split(',').map(figureNamed) ?? FIGURES)
+  const missing = FIGURES.filter((figure) => missingJobsOf(figure).length > 0).map(({ name }) => name)
+  if (missing.length === 0) writePage()
+  else {
+    console.error(`the page is unchanged, because commit ${measuredCommit} has no results for ${missing.join(', ')}`)
+    if (values.only === undefined) process.exitCode = 1
+  }
 }
 
 function figureNamed(wanted: string): Figure {
   const figure = FIGURES.find(({ name }) => name === wanted)
-  if (figure !== undefined) return figure
-  console.error(`--only: unknown figure "${wanted}"; the figures are ${FIGURES.map(({ name }) => name).join(', ')}`)
+  return (
+    figure ??
+    refuse(`--only: unknown figure "${wanted}"; the figures are ${FIGURES.map(({ name }) => name).join(', ')}`)
+  )
+}
+
+function refuse(message: string): never {
+  console.error(message)
   process.exit(2)
 }
 
-async function regenerate(figures: readonly Figure[]): Promise<void> {
-  // Find a missing marker before any time is spent.
-  for (const { name } of figures) replaceFigure(readFileSync(page, 'utf8'), name, '')
-  header('The discovery figures of docs/benchmarks.md', { figures: figures.length })
-  const origin = `Measured at commit ${commit()}${quick ? ', with `--quick`' : ''}.`
-  const queue = figures.flatMap(({ jobs }) => jobs).sort((one, other) => one.weight - other.weight)
-  const results = new Map<object, Row[]>()
-  const work = async (): Promise<void> => {
-    while (queue.length > 0) {
-      const job = queue.pop()!
-      const { name, jobs, render } = figures.find((figure) => figure.jobs.includes(job))!
-      const outcome = await runApart(JOBS.indexOf(job))
-      console.error(
-        `${name}, ${job.label}: ${outcome ? `${outcome.cpuSeconds} s of CPU` : `failed; retry with --only ${name}`}`,
+function fileOf(id: string): string {
+  return join(folder, `${id}.json`)
+}
+
+function missingJobsOf({ name, jobs }: Figure): (Job & { readonly id: string })[] {
+  return jobs.map((job, index) => ({ ...job, id: `${name}.${index}` })).filter(({ id }) => !existsSync(fileOf(id)))
+}
+
+/** Runs the timed jobs one by one, and then one simulation per core. Each gets a process of its own. */
+async function measure(figures: readonly Figure[]): Promise<void> {
+  if (execFileSync('git', ['status', '--porcelain', '--', ':!docs', ':!*.md'], { cwd: ROOT }).length > 0)
+    refuse('the code has uncommitted changes; commit them, so that the page can name what it measured')
+  execFileSync(process.execPath, ['scripts/bundle.ts'], { cwd: ROOT })
+  mkdirSync(folder, { recursive: true })
+  const hardware = `${availableParallelism()} cores (${cpus()[0]?.model.trim()}), ${Math.round(totalmem() / 2 ** 30)} GiB`
+  writeFileSync(join(folder, 'machine'), `${hardware} and Node.js ${process.versions.node}`)
+
+  const jobs = figures.flatMap(missingJobsOf).sort((one, other) => other.weight - one.weight)
+  const work = async (queue: typeof jobs): Promise<void> => {
+    for (let job = queue.shift(); job; job = queue.shift()) {
+      const startMs = performance.now()
+      const args = ['--job', job.id, '--commit', measuredCommit]
+      const [status] = await once(
+        fork(import.meta.filename, args, { execArgv: ['--max-old-space-size=8192'] }),
+        'close',
       )
-      if (outcome === undefined) process.exitCode = 1
-      else results.set(job, outcome.rows)
-      if (jobs.every((each) => results.has(each)))
-        publish(name, `${render(jobs.flatMap((each) => results.get(each)!))}\n\n${origin}`)
+      const seconds = Math.round((performance.now() - startMs) / 1_000)
+      console.error(`${job.id}, ${job.label}: ${status === 0 ? 'measured in' : 'failed after'} ${seconds} s`)
+      if (status !== 0) process.exitCode = 1
     }
   }
-  await Promise.all(Array.from({ length: Math.min(availableParallelism(), PARALLEL_COUNT_MAX) }, work))
-  console.log(`finished in ${(performance.now() / 60_000).toFixed(1)} minutes`)
+  await work(jobs.filter(({ isTimed }) => isTimed))
+  const simulations = jobs.filter(({ isTimed }) => !isTimed)
+  await Promise.all(
+    Array.from({ length: Math.min(availableParallelism(), PARALLEL_COUNT_MAX) }, () => work(simulations)),
+  )
 }
 
-interface Outcome {
-  readonly rows: Row[]
-  readonly cpuSeconds: number
+async function runJob(id: string): Promise<void> {
+  process.once('disconnect', () => process.exit(1))
+  const [name = '', index] = id.split('.')
+  writeFileSync(fileOf(id), JSON.stringify(await figureNamed(name).jobs[Number(index)]!.run()))
+  process.exit()
 }
 
-/** Runs a job in a process of its own. Returns undefined if that fails. */
-async function runApart(index: number): Promise<Outcome | undefined> {
-  const child = fork(import.meta.filename, ['--job', String(index), ...(quick ? ['--quick'] : [])], {
-    execArgv: ['--max-old-space-size=8192'],
-  })
-  let outcome: Outcome | undefined
-  child.once('message', (message: Outcome) => (outcome = message))
-  await once(child, 'close')
-  return outcome
+async function printQuickly(): Promise<void> {
+  for (const { jobs, render } of DISCOVERY_FIGURES) {
+    const rows: Row[] = []
+    for (const job of jobs) rows.push(...(await job.run()))
+    console.log(`${render(rows)}\n`)
+  }
 }
 
-function publish(name: string, text: string): void {
-  console.log(`\n${text}\n`)
-  if (!quick || values.page !== undefined) writeFileSync(page, replaceFigure(readFileSync(page, 'utf8'), name, text))
+function writePage(): void {
+  const machine = readFileSync(join(folder, 'machine'), 'utf8')
+  const origin = `All figures were measured at commit ${measuredCommit}, on one Linux machine with ${machine}.`
+  let page = replaceFigure(readFileSync(PAGE, 'utf8'), 'origin', origin)
+  for (const { name, jobs, render, plot } of FIGURES) {
+    const rows = jobs.flatMap((_, index) => JSON.parse(readFileSync(fileOf(`${name}.${index}`), 'utf8')) as Row[])
+    const parts = [render(rows)]
+    if (plot) {
+      const [data, image] = [plot(rows), `images/bench-${name}.svg`]
+      // An image cannot inherit the text colour of a dark page.
+      writeFileSync(join(ROOT, 'docs', image), svgOf(data).replace(/background: ?none/, 'background:white'))
+      parts.unshift(`![${data.title}](${image})`)
+    }
+    page = replaceFigure(page, name, parts.join('\n\n'))
+  }
+  writeFileSync(PAGE, page)
 }

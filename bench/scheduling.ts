@@ -24,7 +24,7 @@ import {
   scheduleCentrally,
   type ScheduleMetrics,
 } from '../sim/workload/index.ts'
-import { header, quick } from './support/report.ts'
+import { header, quick, row } from './support/report.ts'
 
 const LOAD_FACTORS = [1, 1.5, 2, 2.5]
 const LONG_CYCLES_PER_JOB = 2
@@ -79,19 +79,13 @@ async function compareWithEasy(workload: string, nodesCount: number, seed: numbe
   }
   const { sections } = await play(jobsScenario, { nodesCount, seed, codecMode: 'plain', given, progress: () => {} })
   const { jobs: grid, easy } = sections as unknown as Record<'jobs' | 'easy', ScheduleMetrics>
-  const compare = (read: (metrics: ScheduleMetrics) => number): string =>
-    `${read(grid).toFixed(2)} / ${read(easy).toFixed(2)} = ${read(easy) === 0 ? '-' : (read(grid) / read(easy)).toFixed(3)}`
-  const columns = [
-    `${basename(workload)}, seed ${seed}:`,
-    `p99 wait s ${compare(({ waitMs }) => waitMs.p99 / 1_000)} (target: at most 1.5)`,
-    `utilisation ${compare(({ utilisation }) => utilisation)} (target: at least 0.95)`,
-    `mean wait s ${compare(({ waitMs }) => waitMs.mean / 1_000)}`,
-  ]
-  console.log(`  ${columns.join('  ')}  median run s ${(Number(sections['jobs']?.['medianRunMs']) / 1_000).toFixed(1)}`)
-  const estimates = Object.entries(sections['estimates'] ?? {}).map(
-    ([name, value]) => `${name} ${Number(Number(value).toFixed(2))}`,
-  )
-  if (estimates.length > 0) console.log(`    start estimates: ${estimates.join('  ')}`)
+  console.log(`${basename(workload)}, seed ${seed}:`)
+  row('p99 wait (target: ratio 1.5)', [grid.waitMs.p99], 'ms', easy.waitMs.p99 || undefined)
+  row('mean wait', [grid.waitMs.mean], 'ms', easy.waitMs.mean || undefined)
+  row('utilisation (target: ratio 0.95)', [grid.utilisation], 'share', easy.utilisation)
+  row('median run time', [Number(sections['jobs']?.['medianRunMs'])], 'ms')
+  for (const [name, value] of Object.entries(sections['estimates'] ?? {}))
+    row(`start estimates: ${name}`, [Number(value)], /(Ms|Share)$/.exec(name)?.[0].toLowerCase() ?? '')
 }
 
 /** Applies `--jobs` to a log, by writing a shorter one into `directory`. */

@@ -12,14 +12,7 @@ import { setFlagsFromString } from 'node:v8'
 import { parseArgs } from 'node:util'
 import { runInNewContext } from 'node:vm'
 import type { PeerId } from '../overlay/env/index.ts'
-import {
-  type Conditions,
-  LATENCY,
-  MembershipGrid,
-  SLOW_MS,
-  STALL_EVERY_MS,
-  STALL_MS,
-} from './page/membership-grid.ts'
+import { type Conditions, LATENCY, MembershipGrid, SLOW_MS, STALL_EVERY_MS, STALL_MS } from './page/membership-grid.ts'
 import { header, quick } from './support/report.ts'
 
 const SETTLE_MS = 30_000

@@ -35,6 +35,17 @@ export const comparison: Figure = {
       const own = rows.slice(index * PROTOCOL_NAMES.length, (index + 1) * PROTOCOL_NAMES.length)
       return `**${title}:**\n\`roost sim run churn ${flagsOf(options)} --protocol NAME\`\n\n${sideBySide(own)}`
     }).join('\n\n'),
+  plot: (rows) => ({
+    kind: 'bars',
+    title: 'Nodes contacted to find all of few matches',
+    xTitle: '',
+    axis: ['Nodes contacted to find all of few matches', ''],
+    points: PROTOCOL_NAMES.map((x, index) => ({
+      x,
+      line: '',
+      value: Number(rows[PROTOCOL_NAMES.length + index]?.['The same, with confirmations']?.replace(',', '')),
+    })),
+  }),
 }
 
 const REUSED = { nodes: sized(1_000), protocol: 'roost' }

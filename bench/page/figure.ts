@@ -1,4 +1,5 @@
 import type { Report, SimulateOptions } from '../../sim/library.ts'
+import type { PlotData } from '../../sim/report/index.ts'
 import { quick } from '../support/report.ts'
 
 /** A table row: its cells by column heading. */
@@ -10,12 +11,15 @@ export interface Figure {
   readonly jobs: readonly Job[]
   /** Returns Markdown for the rows of all jobs, in order. */
   readonly render: (rows: readonly Row[]) => string
+  readonly plot?: (rows: readonly Row[]) => PlotData
 }
 
 export interface Job {
   readonly label: string
   /** The rough cost, as nodes times cycles of the full protocols. The heaviest jobs start first. */
   readonly weight: number
+  /** Set if it measures real time, and so must run alone. */
+  readonly isTimed?: boolean
   run(): Promise<Row[]>
 }
 

@@ -1,5 +1,5 @@
 import { execFileSync } from 'node:child_process'
-import { existsSync, readFileSync } from 'node:fs'
+import { appendFileSync, existsSync, readFileSync } from 'node:fs'
 import { availableParallelism, cpus, totalmem } from 'node:os'
 
 /** Shared benchmark output: a title, the parameters and the machine, then result rows with ratios to a baseline. */
@@ -41,6 +41,10 @@ function processorTicks(): { readonly all: number; readonly stolen: number } {
 /** Prints a result row: median, p95, p99 (given at least 100 samples) and the ratio to the baseline, if any. */
 export function row(name: string, samples: readonly number[], unit: string, baselineMedian?: number): void {
   const { median, p95, p99 } = summary(samples)
+  // bench/page.ts collects the results in this file.
+  const file = process.env['ROOST_BENCH_RESULTS']
+  if (file)
+    appendFileSync(file, `${JSON.stringify({ name, median, unit, baseline: baselineMedian, count: samples.length })}\n`)
   const tail = samples.length < 100 ? '' : `  p99 ${format(p99).padStart(9)} ${unit}`
   const ratio = baselineMedian === undefined ? '' : `  ratio ${format(median / baselineMedian)}`
   console.log(

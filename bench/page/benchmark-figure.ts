@@ -1,0 +1,88 @@
+import { spawn } from 'node:child_process'
+import { once } from 'node:events'
+import { mkdtempDisposableSync, readFileSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { quantityText } from '../../sim/report/index.ts'
+import { type Figure, number, type Row, table } from './figure.ts'
+
+const ROOT = join(import.meta.dirname, '../..')
+
+/** A table row: its label, a pattern for the name of the benchmark's result, and the peer if the column names none. */
+type Line = readonly [label: string, result: RegExp, peer?: string]
+
+export interface BenchmarkTable {
+  readonly name: string
+  /** A script in bench/ and its arguments, as a shell reads them. */
+  readonly command: string
+  /** The heading of the baseline's column. Without one, there is no such column. */
+  readonly peer?: string
+  readonly lines: readonly Line[]
+  /** The axis title for a plot of the ratios. */
+  readonly plot?: string
+  /** Set for a simulation, which can run beside others. */
+  readonly weight?: number
+}
+
+/** Returns a figure that runs a benchmark and shows some of its results beside their baselines. */
+export function benchmarkFigure({ name, command, peer, lines, plot, weight }: BenchmarkTable): Figure {
+  const find = (results: readonly Row[], pattern: RegExp): Row => {
+    const found = results.find((result) => pattern.test(String(result['name'])))
+    if (!found) throw new Error(`${command} has no result that matches ${pattern}; check that it skipped nothing`)
+    return found
+  }
+  const rowOf = (results: readonly Row[], [label, pattern, ownPeer]: Line): Row => {
+    const { median, baseline, unit = '', count = '' } = find(results, pattern)
+    const text = (value: string | undefined): string => quantityText(Number(value), unit).replace(' /', '/')
+    const compared = peer && {
+      [peer]: baseline ? [ownPeer, text(baseline)].filter(Boolean).join(': ') : '',
+      Ratio: baseline ? number(ratioOf(find(results, pattern))) : '',
+    }
+    return { Measure: label, roost: text(median), ...compared, Samples: count }
+  }
+  return {
+    name,
+    jobs: [{ label: command, weight: weight ?? 0, isTimed: weight === undefined, run: () => runBenchmark(command) }],
+    render: (results) => `\`node bench/${command}\`\n\n${table(lines.map((line) => rowOf(results, line)))}`,
+    ...(plot && {
+      plot: (results) => ({
+        kind: 'bars',
+        title: plot,
+        xTitle: '',
+        axis: [plot, ''],
+        points: lines.map(([label, pattern]) => ({
+          x: label.replaceAll('`', ''),
+          line: '',
+          value: ratioOf(find(results, pattern)),
+        })),
+      }),
+    }),
+  }
+}
+
+function ratioOf({ median, baseline }: Row): number {
+  return Number((Number(median) / Number(baseline)).toFixed(2))
+}
+
+async function runBenchmark(command: string): Promise<Row[]> {
+  using scratch = mkdtempDisposableSync(join(tmpdir(), 'roost-results-'))
+  const file = join(scratch.path, 'results.jsonl')
+  const env = {
+    ROOST_PEERS: join(ROOT, '../shared/peers'),
+    ROOST_CASES: join(ROOT, '../shared/cases'),
+    ...process.env,
+    ROOST_BUILT: '1',
+    ROOST_BENCH_RESULTS: file,
+  }
+  const child = spawn('sh', ['-c', `exec "$0" bench/${command}`, process.execPath], {
+    cwd: ROOT,
+    env,
+    stdio: 'inherit',
+  })
+  const [status] = await once(child, 'close')
+  if (status !== 0) throw new Error(`${command} exited with status ${status}`)
+  return readFileSync(file, 'utf8')
+    .trim()
+    .split('\n')
+    .map((line) => JSON.parse(line, (_, value: unknown) => (typeof value === 'number' ? String(value) : value)) as Row)
+}

@@ -1,0 +1,19 @@
+import { benchmarkFigure } from './benchmark-figure.ts'
+import { BENCHMARKS } from './benchmarks.ts'
+import { comparison, reuse } from './comparisons.ts'
+import { detection, massFailure } from './failures.ts'
+import type { Figure } from './figure.ts'
+import { lab } from './lab.ts'
+import { queriesUnderChurn, queryCost } from './queries.ts'
+
+/** These shrink with `--quick`. */
+export const DISCOVERY_FIGURES: readonly Figure[] = [
+  comparison,
+  queryCost,
+  queriesUnderChurn,
+  detection,
+  massFailure,
+  reuse,
+]
+
+export const FIGURES: readonly Figure[] = [...BENCHMARKS.map(benchmarkFigure), lab, ...DISCOVERY_FIGURES]
