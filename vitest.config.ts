@@ -9,8 +9,8 @@ const read = (file: string): string => readFileSync(join(import.meta.dirname, fi
 
 /** Catches a test that hangs. No test asserts how fast something is; that is what bench/ is for. */
 const HANG_MS = 300_000
-/** A tour of all commands takes minutes on the half core that each daemon test gets. */
-const DAEMON_HANG_MS = 3 * HANG_MS
+/** A tour of all commands can take a quarter of an hour on the half core that each daemon test gets. */
+const DAEMON_HANG_MS = 6 * HANG_MS
 
 /** Returns whether a file has tests in the tier that `scripts/test` runs. Other files are not even loaded. */
 function isInTier(file: string): boolean {

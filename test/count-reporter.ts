@@ -75,8 +75,11 @@ function reportDurations(modules: readonly TestModule[]): void {
 function noteFailure(name: string, errors: readonly unknown[]): void {
   const file = process.env['ROOST_TEST_FAILURES']
   if (!file) return
-  for (const { message, stack } of errors as Partial<Error>[])
-    appendFileSync(file, `FAILED ${name}\n${(stack ?? message)?.slice(0, FAILURE_CHARS_MAX)}\n`)
+  for (const { message, stack, diff = '' } of errors as (Partial<Error> & { diff?: string })[])
+    appendFileSync(
+      file,
+      `FAILED ${name}\n${(stack ?? message)?.slice(0, FAILURE_CHARS_MAX)}\n${diff.slice(0, FAILURE_CHARS_MAX)}\n`,
+    )
 }
 
 const FAILURE_CHARS_MAX = 700

@@ -1,12 +1,17 @@
 import { spawn } from 'node:child_process'
 import { isRunningAttempt, POLICY, type Grid } from './grid.ts'
+import { removedEntries } from './recording.ts'
 import { tourSecondRelease } from './second-tour.ts'
 import { includesCommit, LATEST_RELEASE } from './release.ts'
 import { Tour } from './tour.ts'
 
 /** Runs the commands of a release with `--json`, and lists the fields that they print. */
-export async function tourCommands([node]: Grid, release: string = LATEST_RELEASE): Promise<string[]> {
-  const tour = new Tour(node)
+export async function tourCommands(
+  [node]: Grid,
+  release: string = LATEST_RELEASE,
+  expected: readonly string[] = removedEntries('json-output', [], release),
+): Promise<string[]> {
+  const tour = new Tour(node, expected)
   await tourNodes(tour)
   await tourFiles(tour)
   await tourJobs(tour)

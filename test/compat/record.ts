@@ -55,7 +55,7 @@ if ([...Object.keys(HTTP_SURFACE), 'json-output'].some(isWanted)) {
   try {
     await startGrid(grid, release)
     await record(grid[0], HTTP_SURFACE)
-    await record(grid, { 'json-output': tourCommands }, isStable)
+    await record(grid, { 'json-output': () => tourCommands(grid, LATEST_RELEASE, []) }, isStable)
     // Some metrics appear only once the tour has used their part of the daemon.
     if (isWanted('json-output'))
       writeAdditions('metrics', LATEST_RELEASE, (await listMetrics(grid[0])).filter(isStable))

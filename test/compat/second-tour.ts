@@ -4,6 +4,8 @@ import type { Tour } from './tour.ts'
 
 /** Continues the first release's tour with the commands that 94b8468a added. */
 export async function tourSecondRelease(tour: Tour): Promise<void> {
+  // These print the newest record, so nothing else may happen meanwhile.
+  await tour.run('vo group add staff user-n2', 'vo audit --action vo --count 1', 'history --count 1')
   await Promise.all([tourMembers, tourData, tourSpaces, tourMonitoring].map((part) => part(tour)))
   await tourFleet(tour)
   await tourOwnMachine(tour)
@@ -16,10 +18,10 @@ const under =
 
 async function tourMembers(tour: Tour): Promise<void> {
   const vo = under('vo', tour)
-  await tour.run('invite --self', 'context list', 'history --count 1', 'sdk cpp')
-  await vo('group add staff user-n2', 'group list', 'members', 'sessions', 'tickets', 'ssh-key list')
+  await tour.run('invite --self', 'context list', 'sdk cpp')
+  await vo('group list', 'members', 'sessions', 'tickets', 'ssh-key list')
   await vo('quota set user-n2 --cores 16', 'quota show user-n2', 'quota rm user-n2', 'group rm staff user-n2')
-  await vo('role user-n3 admin', 'rename user-n3 carol', 'audit --action vo --count 1', 'backup grid.recovery')
+  await vo('role user-n3 admin', 'rename user-n3 carol', 'backup grid.recovery')
   await vo('policy test policy.cedar', 'policy explain user-n2 fs.make name=home')
 }
 

@@ -1,6 +1,11 @@
 import { CONFIG_FILE, type GridNode } from './grid.ts'
 import { fieldsOfValue } from './json-fields.ts'
 
+/** These commands change nothing, and what they print depends on which nodes have answered or caught up. */
+const QUERY =
+  /^(status|nodes|node show|net check|find|app find|show|events|ps|usage|why|top|metrics|attributes|history|submit --dry-run|reserve (ls|show)|space ls|sql (QUERY|tables)|alerts (list|rules)|fs (df|where|health)|vo (audit|members|sessions|tickets|quota show)|fleet (plan|actions|repairs|verify|status))( |$)/
+const CATCH_UP_MS_MAX = 60_000
+
 /** Runs commands with `--json` on one node, and collects the fields that they print. */
 export class Tour {
   readonly node: GridNode
@@ -8,7 +13,11 @@ export class Tour {
   /** Values for the upper-case placeholders in command lines. They differ between runs, so they are not recorded. */
   readonly values: Record<string, string> = {}
 
-  constructor(node: GridNode) {
+  readonly #expected: readonly string[]
+
+  /** A query is polled until it has printed its `expected` fields. */
+  constructor(node: GridNode, expected: readonly string[]) {
+    this.#expected = expected
     this.node = node
   }
 
@@ -17,7 +26,9 @@ export class Tour {
     let last: unknown
     for (const line of lines) {
       const filled = line.replaceAll(/\b[A-Z]+\b/g, (word) => this.values[word] ?? word)
-      last = this.#note(line, await this.node.text(`--json ${filled}`))
+      const deadlineMs = performance.now() + CATCH_UP_MS_MAX
+      do last = this.#note(line, await this.node.text(`--json ${filled}`))
+      while (QUERY.test(line) && this.#lacksFields(line) && performance.now() < deadlineMs)
     }
     return last
   }
@@ -31,6 +42,12 @@ export class Tour {
   /** Runs `doctor`, whose exit status depends on the host. */
   async diagnose(): Promise<void> {
     this.#note('doctor', (await this.node.run('--json', '--config', CONFIG_FILE, 'doctor')).stdout)
+  }
+
+  #lacksFields(line: string): boolean {
+    const missing = this.#expected.filter((field) => field.startsWith(`${line} $`) && !this.fields.includes(field))
+    if (missing.length > 0) console.log(`not printed yet: ${missing.join(', ')}`)
+    return missing.length > 0
   }
 
   #note(line: string, output: string): any {
