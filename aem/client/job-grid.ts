@@ -46,7 +46,9 @@ export function findJobs(
 export function withSameLast(grid: CommandContext, home: CommandContext): CommandContext {
   const set = (kind: string, id: string): void => {
     grid.last.set(kind, id)
-    home.last.set(kind, id)
+    if (kind !== 'replicas') home.last.set(kind, id)
   }
-  return { ...grid, last: { get: home.last.get, set } }
+  // Each grid has its own warning about too few replicas.
+  const get = (kind: string): string | undefined => (kind === 'replicas' ? grid : home).last.get(kind)
+  return { ...grid, last: { get, set } }
 }
