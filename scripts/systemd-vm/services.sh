@@ -5,7 +5,7 @@ has_restarted() { [ "$(pid)" != "$1" ] && as "$ctl is-active roost"; }
 has_started() { [ "$(wc -l <"/home/$user/starts")" = "$1" ]; }
 
 # Prints the first block of commands after a heading in the installed manual.
-documented() { sed -n "/^#* $2/,/^\`\`\`$/p" "/usr/share/doc/roost/docs/operations/$1" | sed '1,/^```sh/d; $d'; }
+documented() { sed -n "/^#* $2/,/^\`\`\`$/p" "/usr/share/doc/roost/docs/$1" | sed '1,/^```sh/d; $d'; }
 
 # Checks that the job's first process still runs, under its memory limit.
 check_job() {
@@ -50,7 +50,7 @@ first_boot() {
   as "roost find 'Memory == 1GiB && Site == \"lyon\"' | grep server; roost doctor"
 
   user=desk ctl='systemctl --user'
-  as "roost up --detach --name desk --port 7001; $(documented service.md 'Run roost')"
+  as "roost up --detach --name desk --port 7001; $(documented install.md 'Run as a service')"
   submit
   survive kill -KILL "$(pid)"
   survive as 'roost down; roost up --detach'
