@@ -47,6 +47,8 @@ export async function listenOnSocket(
     })
   await clear(path)
   const server = createServer({ ...SERVER_OPTIONS, ...(allowSlowUploads && { requestTimeout: 0 }) }, listener)
+  // Clients close idle connections first. The default of 5 s can race with one that the machine has held up.
+  server.keepAliveTimeout = TIMEOUTS.requestTimeout
   // The umask protects the socket between bind and chmod. `listening` binds synchronously, so it can be restored
   // immediately.
   const umask = process.umask(0o177)

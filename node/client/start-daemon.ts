@@ -56,8 +56,6 @@ export const DAEMON_NODE_FLAGS = [
   // Parallel scavenging does not help a small young generation, and stalls if many processes share few cores. Marking
   // stays parallel, because a busy daemon accumulates 100 MB of young garbage while it marks on one thread.
   '--no-parallel-scavenge',
-  // Without this flag V8 keeps empty pages, which are a third of the heap after a burst of jobs.
-  '--memory-saver-mode',
 ]
 
 /** Limits glibc's per-thread arenas, which otherwise retain about 25 MB of freed memory after a burst. */

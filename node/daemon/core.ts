@@ -43,6 +43,7 @@ import {
 import type { MaintenancePlan } from './maintenance.ts'
 import type { Departure, OwnAvailability } from './presence/index.ts'
 import type { SelfDescription } from './self-description.ts'
+import { isOverloaded } from './overload.ts'
 import { forwardInvite, issuesFor, issueWithDeputies } from './membership/index.ts'
 
 /** The size limit for a signed invitation request. */
@@ -179,7 +180,8 @@ export class DaemonCore implements Core {
       {
         timeoutMs,
         signal,
-        skipsStragglers: !request.isPatient,
+        // On an overloaded machine, earlier round trips say little about these.
+        skipsStragglers: !request.isPatient && !isOverloaded(),
         ...(onNode && { onCandidate: (candidate) => onNode(found(candidate)) }),
       },
     )

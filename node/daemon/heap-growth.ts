@@ -21,7 +21,8 @@ export const CHECK_MS = 1_000
 
 /**
  * The V8 flags that keep the heap small. V8 rereads them after each collection. `DAEMON_NODE_FLAGS` apply until the
- * first check.
+ * first check. Memory saver mode releases empty pages, which are a third of the heap after a burst of jobs. During
+ * start-up it would double the number of full collections.
  */
 const TIGHT = '--heap-growing-percent=20 --memory-saver-mode'
 const RELAXED = '--heap-growing-percent=60 --no-memory-saver-mode'

@@ -1,10 +1,12 @@
 import type { Log } from '../../overlay/contract/index.ts'
+import { isOverloaded } from './overload.ts'
 
 /**
  * Reclaims the memory left over from start-up. Loading 1,500 modules leaves half-empty pages, a young generation at its
  * maximum size and compiled code that ran only once: 29 of an idle daemon's 144 MiB. V8 frees these only under memory
  * pressure or on `LowMemoryNotification`, which the inspector exposes as `HeapProfiler.collectGarbage`. That pauses the
- * daemon for 250 to 500 ms, so it runs rarely and only when the daemon is idle.
+ * daemon for 250 to 500 ms, so it runs rarely and only when the daemon is idle. It also waits while the machine is
+ * overloaded, where the pause would last long enough for peers to suspect a failure.
  */
 
 /** The delay before the first collection. Start-up and initial discovery are over by then. */
@@ -18,17 +20,18 @@ const BUSY_SHARE_MAX = 0.2
 export interface GarbageCollector {
   /** Returns the event loop utilisation since the previous call. */
   busyShare(): number
+  isOverloaded(): boolean
   collect(): Promise<void>
 }
 
 /** Schedules garbage collections for idle periods. Returns a function that cancels them. */
-export function startIdleGc(log: Log, { busyShare, collect }: GarbageCollector = ofThisProcess()): () => void {
+export function startIdleGc(log: Log, collector: GarbageCollector = ofThisProcess()): () => void {
   let timer: NodeJS.Timeout
   const wait = (delayMs: number): void => {
     timer = setTimeout(() => {
-      if (busyShare() > BUSY_SHARE_MAX) return wait(BUSY_MS)
+      if (collector.busyShare() > BUSY_SHARE_MAX || collector.isOverloaded()) return wait(BUSY_MS)
       wait(AGAIN_MS)
-      collect().catch((error: unknown) => log.debug({ error }, 'idle garbage collection failed'))
+      collector.collect().catch((error: unknown) => log.debug({ error }, 'idle garbage collection failed'))
     }, delayMs).unref()
   }
   wait(FIRST_MS)
@@ -36,7 +39,7 @@ export function startIdleGc(log: Log, { busyShare, collect }: GarbageCollector =
 }
 
 function ofThisProcess(): GarbageCollector {
-  return { busyShare: busyShareMeter(), collect: collectGarbage }
+  return { busyShare: busyShareMeter(), isOverloaded, collect: collectGarbage }
 }
 
 /** Returns a function that reports the event loop utilisation since its previous call. */
