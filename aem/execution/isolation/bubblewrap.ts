@@ -59,7 +59,8 @@ function ownEntries(
 ): string[] {
   return [
     ...['--proc', `${root}/proc`, '--dev', `${root}/dev`, ...sharedMode, '--tmpfs', `${root}/dev/shm`],
-    ...['--bind', tmp, `${root}/tmp`, '--dir', `${root}/var`, '--symlink', '/tmp', `${root}/var/tmp`],
+    // A link would not do for /var/tmp, because the data directory may be there.
+    ...['--bind', tmp, `${root}/tmp`, '--dir', `${root}/var`, '--bind', tmp, `${root}/var/tmp`],
     ...sharedEntries([...binds.map((bind) => ({ ...bind, isWritable: true })), ...shares], root),
     ...[...above(`${root}${work}`), '--bind', work, `${root}${work}`],
     ...[peersDirectory, socketDirectory, environmentDirectory]

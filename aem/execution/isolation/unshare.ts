@@ -68,8 +68,8 @@ function containerSteps(imageRoot: string, view: IsolatedView): string[] {
   const own = [view.work, view.peersDirectory, view.socketDirectory, view.environmentDirectory]
   return [
     ...entries.map((path) => ['bind', `${IMAGE_PATH}${path}`, path]),
-    ...[...links, { path: '/var/tmp', target: '/tmp' }].map(({ path, target }) => ['link', target, path]),
-    ...[...hostPaths, '/proc', '/dev', '/tmp'].map((path) => ['bind', path, path]),
+    ...links.map(({ path, target }) => ['link', target, path]),
+    ...[...hostPaths, '/proc', '/dev', '/tmp', '/var/tmp'].map((path) => ['bind', path, path]),
     ...(view.binds ?? []).map(({ source, path }) => ['bind', source, path]),
     ...own.filter((path) => path !== undefined).map((path) => ['bind', path, path]),
     ...(view.hostMounts ?? [])

@@ -79,7 +79,7 @@ done
 mkdir "$root/dev/shm"
 mount -t tmpfs -o mode=1777,nosuid,nodev tmpfs "$root/dev/shm"
 bind "$tmp" /tmp
-ln -s /tmp "$root/var/tmp"
+bind "$tmp" /var/tmp
 while [ "$1" = read ] || [ "$1" = write ]; do
   bind "$2" "$3"
   [ "$1" = write ] || protect "$3"

@@ -26,8 +26,8 @@ export function orderFor(run: UnitOrder['run'], changes: Partial<UnitOrder> = {}
 }
 
 /** Creates a directory that is removed when the test ends. */
-export function temporaryDirectory(): string {
-  const path = mkdtempSync(join(tmpdir(), 'roost-aem-'))
+export function temporaryDirectory(parent = tmpdir()): string {
+  const path = mkdtempSync(join(parent, 'roost-aem-'))
   onTestFinished(() => rmSync(path, { recursive: true, force: true, maxRetries: 5 }))
   return path
 }

@@ -56,6 +56,15 @@ describe.each(isolators)('isolated by $name, a unit', ({ isolator }) => {
     expect(readFileSync(join(work, 'copy'), 'utf8')).toBe('made\n')
   })
 
+  test.each(['/var/tmp', '/dev/shm'])('runs from a data directory in %s, and sees no more of it', async (parent) => {
+    const data = temporaryDirectory(parent)
+    writeFileSync(join(data, 'node.key'), '')
+    const started = startLauncher({ capabilities, root: join(data, 'units') })
+    const order = isolated(`ls ${data} >seen`)
+    expect(await run(started, order)).toEqual({ kind: 'exited', code: 0 })
+    expect(readFileSync(join(started.launcher.directoryOf(order.unitId).work, 'seen'), 'utf8')).toBe('units\n')
+  })
+
   test('cannot write anywhere else', async () => {
     const tries = ['/x', '/etc/x', '/usr/x', '/usr/bin/x', '/opt/x', '/dev/x', '/proc/sys/kernel/hostname', '/sys/x']
     const { stdout } = await see(tries.map((path) => `(echo x >${path}) 2>/dev/null && echo wrote ${path}`).join('; '))
@@ -252,7 +261,7 @@ describe.each(isolators)('isolated by $name, a unit', ({ isolator }) => {
     const order = isolated('exec sleep 100')
     await started.launcher.start(order)
     await until(() => started.launcher.directoryOf(order.unitId).group !== undefined)
-    expect(await execIn(started, order, 'readlink /var/tmp')).toEqual({ stdout: '/tmp\n', stderr: '', code: 0 })
+    expect(await execIn(started, order, 'test /var/tmp -ef /tmp')).toEqual({ stdout: '', stderr: '', code: 0 })
     await started.launcher.signal(order.unitId, 'KILL')
     await started.exitOf(order.unitId)
   })
