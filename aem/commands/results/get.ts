@@ -50,6 +50,8 @@ export async function get(
   else await fetchResults(context, plan, { selection, to: to ?? '.', force, merge }, report)
   if (plan.folder && !selection.paths) await warnOfScriptErrors(context, plan)
   report.throwIfIncomplete()
+  if (!plan.hasEnded)
+    context.output.progress(`job ${shortId(plan.id)} has not ended, so its results may be incomplete`, 'warning')
   if (report.files.length === 0 && !plan.folder?.isShared) await explainNoFiles(context, plan, selection)
   context.output.document(report.toJSON())
 }
@@ -61,8 +63,9 @@ function selectUnits(plan: ResultPlan, { unit, attempt }: GetOptions): ResultPla
     if (unit !== undefined && unit >= unitsCount)
       throw new RoostError('UNIT_NOT_FOUND', `job ${id} has no unit ${unit} (it has ${unitsCount})`)
     if (attempt !== undefined) throw new RoostError('UNIT_NOT_FOUND', `job ${id} has no attempt ${attempt}`)
-    if (!plan.isArray)
-      throw new RoostError('CONFLICT', `unit ${unit ?? 0} has not started: ${reason}`, {
+    const subject = plan.isArray ? 'the array' : `unit ${unit ?? 0}`
+    if (!plan.isArray || !plan.hasEnded)
+      throw new RoostError('CONFLICT', `${subject} has not started: ${reason}`, {
         hint: 'see what it is waiting for with `roost show JOB`',
       })
   }

@@ -100,6 +100,16 @@ test('a chain of Slurm scripts sees the files of earlier jobs, and submit --wait
   expect(await roost('get', map)).toMatchObject({ status: 0 })
 })
 
+test('get does not pass off the results of an unfinished array as complete', async () => {
+  writeTree(project, { 'job.yaml': 'run: test $ROOST_ARRAY_INDEX = 1 || sleep 300\narray: 1-2\nhold: true\n' })
+  await roost('submit', 'job.yaml')
+  expect(await roost('get', '@last')).toMatchObject({ status: 7, stderr: expect.stringContaining('has not started') })
+  await roost('release', '@last')
+  await expect.poll(async () => (await roost('get', '@last')).stderr).toContain('may be incomplete')
+  await roost('cancel', '@last')
+  await roost('wait', '@last')
+})
+
 test('in a grid of two, results survive the node that submitted and ran the job', async () => {
   const job = { run: 'echo $ROOST_ARRAY_INDEX | tee out', array: '1-2', where: 'Name == "n1"' }
   writeFileSync(join(project, 'job.json'), JSON.stringify(job))
