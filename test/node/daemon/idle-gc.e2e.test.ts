@@ -5,14 +5,19 @@ import { MemoryLog } from '../net/grid.ts'
 beforeEach(() => void vi.useFakeTimers())
 afterEach(() => void vi.useRealTimers())
 
-test('runs after start-up and then periodically, and is postponed while busy', async () => {
+test('runs after start-up and then periodically, and is postponed while busy or overloaded', async () => {
   let share = 0.9
+  let isOverloaded = false
   let collectedCount = 0
   const collect = async (): Promise<void> => void collectedCount++
-  const stop = startIdleGc(new MemoryLog(), { busyShare: () => share, collect })
+  const stop = startIdleGc(new MemoryLog(), { busyShare: () => share, isOverloaded: () => isOverloaded, collect })
   await vi.advanceTimersByTimeAsync(60_000)
   expect(collectedCount).toBe(0)
   share = 0.01
+  isOverloaded = true
+  await vi.advanceTimersByTimeAsync(60_000)
+  expect(collectedCount).toBe(0)
+  isOverloaded = false
   await vi.advanceTimersByTimeAsync(20_000)
   expect(collectedCount).toBe(1)
   await vi.advanceTimersByTimeAsync(1_700_000)
