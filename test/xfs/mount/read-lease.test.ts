@@ -1,6 +1,7 @@
 import { constants } from 'node:fs'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { afterEach, beforeEach, expect, test, vi } from 'vitest'
+import { InodeCache } from '../../../xfs/mount/session/inode-cache.ts'
 import { READ_LEASE_MS, type MountChange } from '../../../xfs/protocol/index.ts'
 import { CatalogFixture, OTHER, OWNER, STORE } from '../protocol/catalog/catalog-fixture.ts'
 import { MemoryVolume, type MemoryMount } from './memory-mount.ts'
@@ -93,4 +94,19 @@ test('a lease holds writers back before it is applied, and on a new leader', () 
   expect(hold()).toBe('busy')
   vi.advanceTimersByTime(READ_LEASE_MS)
   expect(hold()).toBeUndefined()
+})
+
+test.each([
+  ['lease 6', true],
+  ['query 6, lease 6', true],
+  ['query 6, lease 6, query 7, lease 7', true],
+  ['query 6, lease 7', false],
+  ['query 7, lease 7', false],
+  ['query 6, query 7, lease 6, query 7', false],
+  ['query 6, query 7, lease 7', false],
+])('after the replies "%s", what was cached at serial number 5 is current: %s', (replies, isCurrent) => {
+  const [cache, askedMs] = [new InodeCache(), performance.now()]
+  for (const [kind, serial] of ['query 5', ...replies.split(', ')].map((reply) => reply.split(' ')))
+    cache.saw({ serial: Number(serial), askedMs }, kind === 'lease')
+  expect(cache.isCurrent({ serial: 5, askedMs })).toBe(isCurrent)
 })

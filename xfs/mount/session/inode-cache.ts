@@ -51,6 +51,8 @@ export class InodeCache {
   #latest: Sighting = { serial: -1, askedMs: -Infinity }
   /** The earliest serial number at which all inodes and names were as in the latest reply. */
   #unchangedSince = 0
+  /** The value before that, if a single command separates the two. That command may yet prove to be inert. */
+  #earlierUnchangedSince: number | undefined
   #scan = { count: 0, lastMs: -Infinity }
 
   get(id: number): Inode | undefined {
@@ -116,7 +118,13 @@ export class InodeCache {
 
   /** Notes a reply. Without one, stops trusting the cache until the next. `isInert` marks a batch that changed no inode. */
   saw(seen?: Sighting, isInert = false): void {
-    if (seen && seen.serial > this.#latest.serial + Number(isInert)) this.#unchangedSince = seen.serial
+    if (seen && seen.serial > this.#latest.serial) {
+      this.#earlierUnchangedSince = seen.serial === this.#latest.serial + 1 ? this.#unchangedSince : undefined
+      this.#unchangedSince = seen.serial
+    }
+    // A query's reply can show the batch's serial number before the batch's own reply arrives.
+    if (isInert && seen?.serial === this.#unchangedSince)
+      this.#unchangedSince = this.#earlierUnchangedSince ?? seen.serial
     if (seen && seen.serial >= this.#latest.serial) this.#latest = seen
     else this.#latest = { ...this.#latest, askedMs: -Infinity }
   }
