@@ -416,7 +416,7 @@ class CellStream implements CandidateStream {
     answered: AnswerOf,
     omittedWitnesses: readonly Descriptor[],
     isSampled: boolean,
-    isRepeat = false,
+    repeatCount = 0,
   ): Promise<void> {
     const { contact: first, answer } = answered
     const { grouping } = this.#cell
@@ -455,13 +455,16 @@ class CellStream implements CandidateStream {
       )
       this.#add(dropped, subquery.step + 1, subquery)
       // An empty reply about a cell with known matches may come from a second liar.
-      if (!isRepeat && omittedWitnesses.length > 0 && other.answer.descriptors.length === 0)
+      const isSuspect = repeatCount === 0 && omittedWitnesses.length > 0 && other.answer.descriptors.length === 0
+      // Liars can convince an honest node that its cell is tiny. Its reply then vouches for little of the first.
+      const isNarrow = other.answer.memberCount > 0 && other.answer.memberCount < NARROW_SHARE * answer.memberCount
+      if (isSuspect || (isNarrow && repeatCount < AUDIT_REPEAT_COUNT_MAX))
         void this.#audit(
           { ...subquery, tried: [...subquery.tried, second.peer] },
           answered,
           omittedWitnesses,
           false,
-          true,
+          repeatCount + 1,
         )
     }
     this.#dispatch(subquery.step)
@@ -499,6 +502,9 @@ const OVERSHOOT = [1, 1, 2, 12]
 /** One in this many replies is audited. Empty replies are audited more often. */
 const AUDIT_ONE_OF = 32
 const AUDIT_EMPTY_ONE_OF = 8
+/** An audit is repeated if its reply covers less than this share of the members. A cell that has just split has half. */
+const NARROW_SHARE = 0.25
+const AUDIT_REPEAT_COUNT_MAX = 4
 /**
  * The age at which a descriptor is known to its whole cell. A reply that omits `OMITTED_COUNT_MIN` such descriptors
  * counts as dishonest.

@@ -9,7 +9,7 @@ import {
   type ProtocolHost,
 } from '../../../overlay/index.ts'
 import { ANSWER_CONTEXT, statementOf } from '../../../overlay/selection/answerer.ts'
-import type { Answer } from '../../../overlay/selection/index.ts'
+import { ALL_COUNT, type Answer, type Question } from '../../../overlay/selection/index.ts'
 import { Simulation, type NodeHost } from '../../../sim/engine/index.ts'
 import { withAlteredAnswers } from './altered-answers.ts'
 
@@ -23,8 +23,14 @@ type CellAnswer = Answer & { readonly type: 'answer' }
  * Builds a grid of small cells in which every tenth node alters its answers and, unless `isForged`, signs them again.
  */
 async function gridWith(
-  falseReply: (answer: CellAnswer) => Partial<CellAnswer>,
-  { isForged = false, attributes = {}, cellCountMax = 24, nodesCount = NODE_COUNT } = {},
+  falseReply: (answer: CellAnswer, question: Question) => Partial<CellAnswer>,
+  {
+    isForged = false,
+    attributes = {},
+    cellCountMax = 24,
+    nodesCount = NODE_COUNT,
+    attackerEvery = ATTACKER_EVERY,
+  } = {},
 ) {
   const simulation = new Simulation({ seed: 8 })
   const checker = new DescriptorChecker({ countMax: 10_000 })
@@ -36,14 +42,14 @@ async function gridWith(
     withAlteredAnswers(node, (question, answer, by) => {
       askedAttackers.push({ by, peer: node.self })
       if (answer.type !== 'answer') return answer
-      const forged = { ...answer, ...falseReply(answer) }
+      const forged = { ...answer, ...falseReply(answer, question) }
       return isForged
         ? forged
         : { ...forged, signature: node.runtime.crypto.sign(ANSWER_CONTEXT, statementOf(question, forged)) }
     })
   for (let index = 0; index < nodesCount; index++) {
     const first = simulation.ids[0]
-    const isAttacker = index % ATTACKER_EVERY === ATTACKER_EVERY - 1
+    const isAttacker = index > 0 && (index + 1) % attackerEvery === 0
     simulation.addNode({
       mount: (node) => {
         const onEvent = (event: DiscoveryEvent): void => {
@@ -68,10 +74,10 @@ async function gridWith(
   }
   await simulation.run(120_000)
   /** Runs queries and returns the number of results of each. */
-  const ask = async (queriesCount: number, askersCount = honest.length): Promise<number[]> => {
+  const ask = async (queriesCount: number, askersCount = honest.length, count = 1_000): Promise<number[]> => {
     const counts: number[] = []
     for (let asked = 0; asked < queriesCount; asked++) {
-      const find = () => honest[asked % askersCount]!.find({ where: 'Cores > 1', count: 1_000 }, { timeoutMs: 9_000 })
+      const find = () => honest[asked % askersCount]!.find({ where: 'Cores > 1', count }, { timeoutMs: 9_000 })
       counts.push((await simulation.runTask(find, 20_000)).candidates.length)
     }
     return counts
@@ -88,6 +94,20 @@ test('cross-checking with a second member detects nodes that omit matches', asyn
   const blamed = new Set(refusals.map(({ peer }) => peer))
   expect(blamed.size).toBeGreaterThanOrEqual(5)
   for (const id of blamed) expect(attackers.has(id)).toBe(true)
+})
+
+test('a third member is asked if the second believes that it is alone in its cell', async () => {
+  const askedCounts = new Map<string, number>()
+  const reply = ({ descriptors, memberCount }: CellAnswer, { key, depth }: Question) => {
+    if (memberCount < 8) return {}
+    const count = askedCounts.get(`${key}/${depth}`) ?? 0
+    askedCounts.set(`${key}/${depth}`, count + 1)
+    if (count === 0) return { descriptors: [], matchCount: 0 }
+    return count === 1 ? { descriptors: descriptors.slice(0, 1), matchCount: 1, memberCount: 1 } : {}
+  }
+  const { ask } = await gridWith(reply, { attackerEvery: 1, nodesCount: 64 })
+  expect(await ask(1, 1, ALL_COUNT + 1)).toEqual([60])
+  expect(Math.max(...askedCounts.values())).toBe(3)
 })
 
 test('a node that returns fewer matches than it counts is detected immediately and not asked again', async () => {
