@@ -3,7 +3,7 @@ import { once } from 'node:events'
 import { mkdtempDisposableSync, readFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { quantityText } from '../../sim/report/index.ts'
+import { commonScale, numberText } from '../../sim/report/index.ts'
 import { type Figure, number, type Row, table } from './figure.ts'
 
 const ROOT = join(import.meta.dirname, '../..')
@@ -33,7 +33,9 @@ export function benchmarkFigure({ name, command, peer, lines, plot, weight }: Be
   }
   const rowOf = (results: readonly Row[], [label, pattern, ownPeer]: Line): Row => {
     const { median, baseline, unit = '', count = '' } = find(results, pattern)
-    const text = (value: string | undefined): string => quantityText(Number(value), unit).replace(' /', '/')
+    const scale = commonScale([Number(median), Number(baseline ?? median)], unit)
+    const text = (value: string | undefined): string =>
+      `${numberText(Number(value), scale)} ${scale[0]}`.replace(/ (?=[/%]|$)/, '')
     const compared = peer && {
       [peer]: baseline ? [ownPeer, text(baseline)].filter(Boolean).join(': ') : '',
       Ratio: baseline ? number(ratioOf(find(results, pattern))) : '',

@@ -26,7 +26,7 @@ export const BENCHMARKS: readonly BenchmarkTable[] = [
     name: 'slow-network',
     command: 'wan.ts run folder results files mount',
     peer: 'ssh, rsync or sshfs',
-    plot: "roost's time over the other tools'",
+    plot: 'Time relative to ssh, rsync or sshfs',
     lines: [
       ...TRANSFERS,
       ['Result back', /^result back: roost/],
@@ -97,7 +97,7 @@ export const BENCHMARKS: readonly BenchmarkTable[] = [
     name: 's3',
     command: 's3.ts',
     peer: 'Garage',
-    plot: "roost's rate over Garage's",
+    plot: 'Rate relative to Garage',
     lines: ['S3', 'fs'].flatMap((way): BenchmarkTable['lines'] => [
       [`${way}: put 512 MiB`, new RegExp(`^put large, roost ${way}`)],
       [`${way}: get it`, new RegExp(`^get large, roost ${way}`)],
@@ -129,7 +129,6 @@ export const BENCHMARKS: readonly BenchmarkTable[] = [
   {
     name: 'catalog',
     command: 'catalog.ts',
-    peer: 'With 1,000 files',
     lines: [
       ['Create a file', /^create a file, large/],
       ['Memory per file', /^heap per file/],

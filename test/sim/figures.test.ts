@@ -17,6 +17,6 @@ test.each(FIGURES)('regenerating $name replaces only its part of docs/benchmarks
 test('a table shows a result beside its peer, and refuses a benchmark that skipped it', () => {
   const { render } = benchmarkFigure({ name: 'a', command: 'a.ts', peer: 'ssh', lines: [['Echo', /^echo/]] })
   const echo = { name: 'echo', median: '500', baseline: '2000', unit: 'ms', count: '7' }
-  expect(render([echo])).toContain('| Echo | 500 ms | 2 s | 0.25 | 7 |')
+  expect(render([echo])).toContain('| Echo | 500 ms | 2,000 ms | 0.25 | 7 |')
   expect(() => render([{ ...echo, name: 'other' }])).toThrow('a.ts has no result that matches /^echo/')
 })
