@@ -8,6 +8,9 @@ import { setTimeout as delay } from 'node:timers/promises'
 import { promisify } from 'node:util'
 import { connect } from 'roost-grid/client'
 
+// These daemons do not belong to the dev grid of the other package tests.
+delete process.env['ROOST_DEV_DIR']
+
 // No node_modules is above this folder, so the plugin's imports must come from the daemon's installation.
 const dir = mkdtempSync(join(tmpdir(), 'plugin-'))
 cpSync('node_modules/roost-grid/examples/plugin', join(dir, 'tally'), { recursive: true })
