@@ -264,7 +264,11 @@ test('installs from a tarball, locally and globally', async () => {
 })
 
 test('contains only the files that are meant to be published', () => {
-  const files = readdirSync(installed, { recursive: true, encoding: 'utf8' })
+  // npm nests a dependency here if the application has another version of it. The package itself bundles none.
+  expect(Object.keys(manifest).filter((key) => key.startsWith('bundle'))).toEqual([])
+  const files = readdirSync(installed, { recursive: true, encoding: 'utf8' }).filter(
+    (path) => !path.startsWith('node_modules/'),
+  )
   expect(files).toEqual(
     expect.arrayContaining([
       'dist/roost.js',
