@@ -91,18 +91,22 @@ const SERVED_GAIN_MIN = 0.25
  * Returns whether a new layout is needed: the machines have drifted, an attribute has become ambiguous, or new
  * groupings would serve queries clearly better. Sampling error alone does not trigger it, nor does the sample from
  * which the layout was just built.
+ *
+ * `depth` is the number of key bits that select a cell. A grouping's attributes take turns in the key, so only the
+ * first `depth` of them narrow a search.
  */
 export function isWorthMoving(
   layout: Layout,
   sample: Sample,
   popularity: Popularity,
   limits: GroupingLimits & { readonly sampleCountMin?: number } = GROUPING_DEFAULTS,
+  depth: number = Infinity,
 ): boolean {
   const descriptors = sample.descriptors()
   if (descriptors.length < (limits.sampleCountMin ?? SAMPLE_COUNT_MIN)) return false
   const unsure = unsureIn(descriptors)
   if (layout.groupings.flat().some((name) => unsure.has(name))) return true
-  return driftOf(layout, sample) > 0 || wouldServeBetter(layout, descriptors, popularity, limits)
+  return driftOf(layout, sample) > 0 || wouldServeBetter(layout, descriptors, popularity, limits, depth)
 }
 
 function wouldServeBetter(
@@ -110,6 +114,7 @@ function wouldServeBetter(
   descriptors: readonly Descriptor[],
   popularity: Popularity,
   limits: GroupingLimits,
+  depth: number,
 ): boolean {
   const asked = popularity.summary()
   const weight = asked.reduce((sum, set) => sum + set.weight, 0)
@@ -119,7 +124,9 @@ function wouldServeBetter(
   const candidates = candidatesOf({ ...statistics, unsure })
   if (layout.groupings.length === 0) return candidates.length > 0
   const worths = new Map(candidates.map(({ name, worth }) => [name, worth]))
-  const served = (groupings: readonly (readonly string[])[]): number =>
-    asked.reduce((sum, set) => sum + (set.weight / weight) * servedShare(set, groupings, worths, limits), 0)
+  const served = (groupings: readonly (readonly string[])[]): number => {
+    const effective = groupings.map((names) => names.slice(0, depth))
+    return asked.reduce((sum, set) => sum + (set.weight / weight) * servedShare(set, effective, worths, limits), 0)
+  }
   return served(designGroupings(candidates, asked, limits)) - served(layout.groupings) >= SERVED_GAIN_MIN
 }

@@ -99,8 +99,7 @@ export class LayoutManager {
     if (this.#sample.count < sampleCountMin) return undefined
     if (newest !== undefined && runtime.nowMs - newest.adoptedAtMs < layoutRestMs) return undefined
     if (runtime.rng.real() * nodeCount >= PROPOSER_COUNT) return undefined
-    if (newest !== undefined && !isWorthMoving(newest.layout, this.#sample, this.#popularity, this.#options))
-      return undefined
+    if (newest !== undefined && !this.#isOutdated(newest)) return undefined
     const fields = {
       sample: this.#sample,
       popularity: this.#popularity,
@@ -136,6 +135,11 @@ export class LayoutManager {
     if (nowMs - newest.adoptedAtMs < this.#options.layoutRetireMs) return false
     this.#tables = [newest]
     return true
+  }
+
+  #isOutdated({ layout, cells }: Table): boolean {
+    const depth = Math.max(1, Math.min(...cells.map(({ grouping }) => grouping.depth)))
+    return isWorthMoving(layout, this.#sample, this.#popularity, this.#options, depth)
   }
 
   /** Returns a reason to reject a layout that comes too soon, skips too many epochs or contradicts the local sample. */

@@ -44,10 +44,13 @@ beforeAll(async () => {
 afterAll(() => Promise.all(machines.map((machine) => machine.end())))
 
 test('routes searches through the cells of a layout', async () => {
-  await until('a search uses a grouping, asks other cells and finds every match', async () => {
+  const search = async () => {
     const { nodes, explanation } = await find(first, 'Rack >= 9')
-    return explanation.grouping.includes('rack') && explanation.contactCount > 0 && nodes.length === 3
-  })
+    return { names: namesOf(nodes), grouping: explanation.grouping, asksOtherCells: explanation.contactCount > 0 }
+  }
+  await expect
+    .poll(search, { timeout: 60_000, interval: 100 })
+    .toEqual({ names: ['n10', 'n11', 'n12'], grouping: expect.arrayContaining(['rack']), asksOtherCells: true })
 })
 
 test('runs a job in another cell, and lists it there', async () => {
