@@ -2,7 +2,7 @@ import { asRoostError, replicasOf, RoostError, STORAGE_WANTS_MAX, toBase64url } 
 import type { CommandHold, LedgerReplyOf, QuotaAccount, QuotaRules, Quotas } from '../../../overlay/index.ts'
 import type { Catalog, CatalogCommand, Growth } from '../catalog/index.ts'
 import type { DataHost } from './data-host.ts'
-import type { Volume } from './volumes.ts'
+import type { Volume } from './volume-client.ts'
 
 /** How long after its last write a volume returns the part of its allowance that it does not use. */
 const IDLE_MS = 500

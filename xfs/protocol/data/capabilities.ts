@@ -3,7 +3,8 @@ import { capabilityShape, checkCapability, denied, UNKNOWN_SIGNER, type Capabili
 import { volumeNameOf, type VolumeId } from '../objects.ts'
 import type { DataHost } from './data-host.ts'
 import type { CheckCapability } from './objects.ts'
-import type { ReplyOf, Volume, Volumes } from './volumes.ts'
+import type { ReplyOf, Volume } from './volume-client.ts'
+import type { Volumes } from './volumes.ts'
 import type { Witnesses } from './witnesses.ts'
 
 /** How long a catalog's signers and epoch are cached. A revoked capability is accepted for at most this long. */

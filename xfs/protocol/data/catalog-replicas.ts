@@ -10,7 +10,7 @@ import { DISSOLVE_FORMAT } from '../catalog/index.ts'
 import type { DataHost } from './data-host.ts'
 import { filterDraining } from './draining.ts'
 import type { Stores } from './stores.ts'
-import type { Volume } from './volumes.ts'
+import type { Volume } from './volume-client.ts'
 
 /** How long a replica may be down before it is replaced. This allows for a restart or a nightly update. */
 const REPLACE_MS = 10 * 60_000

@@ -1,6 +1,6 @@
 import { equals } from 'uint8arrays/equals'
 import { BoundedMap, RoostError, type PeerId } from '../../../overlay/index.ts'
-import type { VolumeInfo } from './volumes.ts'
+import type { VolumeInfo } from './volume-client.ts'
 
 /**
  * Encrypts chunks deterministically: the same key and chunk give the same ciphertext, which is

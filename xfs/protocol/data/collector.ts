@@ -4,7 +4,8 @@ import { hashPrefixOf, ORPHAN_MS, volumeNameOf, type VolumeId } from '../objects
 import type { DataHost } from './data-host.ts'
 import type { Losses } from './losses.ts'
 import type { ObjectStore } from './object-store.ts'
-import type { ReplyOf, Volumes } from './volumes.ts'
+import type { ReplyOf } from './volume-client.ts'
+import type { Volumes } from './volumes.ts'
 import type { Witnesses } from './witnesses.ts'
 import { countDegraded } from '../catalog/index.ts'
 

@@ -7,7 +7,7 @@ import type { DataHost } from './data-host.ts'
 import { fetchFromAny, type Objects } from './objects.ts'
 import type { Stores } from './stores.ts'
 import type { VolumeSession } from './volume-session.ts'
-import type { Volume } from './volumes.ts'
+import type { Volume } from './volume-client.ts'
 
 const COPY_MS = 30_000
 /** The number of extents scanned before yielding to other work. */

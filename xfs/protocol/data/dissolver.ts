@@ -1,7 +1,8 @@
 import { asRoostError, GROUP_COUNT_MAX, splitGroupId } from '../../../overlay/index.ts'
 import { DISSOLVE_FORMAT, type Catalog } from '../catalog/index.ts'
 import type { DataHost } from './data-host.ts'
-import { VOLUMES_KIND, type Volumes } from './volumes.ts'
+import { VOLUMES_KIND } from './volume-client.ts'
+import type { Volumes } from './volumes.ts'
 
 const CHECK_MS = 2_000
 /** How long an empty catalog stays at least, so that requests in progress can finish. */

@@ -7,7 +7,7 @@ import { Hedging, type HedgingOptions } from './hedging.ts'
 import type { Objects } from './objects.ts'
 import type { Stores } from './stores.ts'
 import type { VolumeSession } from './volume-session.ts'
-import type { ReplyOf } from './volumes.ts'
+import type { ReplyOf } from './volume-client.ts'
 
 /** The number of chunks read ahead, which is also a reader's memory limit in MiB. */
 const AHEAD_COUNT = 8

@@ -6,7 +6,8 @@ import type { DataHost } from './data-host.ts'
 import type { ObjectStore } from './object-store.ts'
 import { FREE_SPACE_ATTRIBUTE } from './stores.ts'
 import { REPORT_MS } from './uploads.ts'
-import type { ReplyOf, Volume, Volumes } from './volumes.ts'
+import type { ReplyOf, Volume } from './volume-client.ts'
+import type { Volumes } from './volumes.ts'
 
 /** How long writers get to report their uploads. A write that needs the space waits this long too. */
 const NOTICE_MS = 5 * REPORT_MS

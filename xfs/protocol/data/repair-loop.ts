@@ -5,7 +5,8 @@ import type { DataHost } from './data-host.ts'
 import { maintainCatalogReplicas } from './catalog-replicas.ts'
 import type { Repair } from './repair.ts'
 import type { Stores } from './stores.ts'
-import type { Volume, Volumes } from './volumes.ts'
+import type { Volume } from './volume-client.ts'
+import type { Volumes } from './volumes.ts'
 
 /** How soon a volume is checked after this node becomes its leader, or after a node joins or fails. */
 const SOON_MS = 2_000

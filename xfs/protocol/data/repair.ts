@@ -8,7 +8,7 @@ import { LossReports } from './losses.ts'
 import { fetchFromAny, type Objects } from './objects.ts'
 import type { Stores } from './stores.ts'
 import { Survey, type ObjectStatus } from './survey.ts'
-import type { Volume } from './volumes.ts'
+import type { Volume } from './volume-client.ts'
 
 /**
  * The concurrency and rate (half of 1 Gbit/s) of repair per volume. Higher values repair sooner but leave less for

@@ -1,7 +1,7 @@
 import { asRoostError, RoostError } from '../../../overlay/index.ts'
 import { below, UNDELETED_COUNT_MAX, type TrashEntry } from '../catalog/index.ts'
 import type { VolumeSession } from './volume-session.ts'
-import type { ReplyOf } from './volumes.ts'
+import type { ReplyOf } from './volume-client.ts'
 
 /**
  * Deletions with no longer pause between them count as one, such as an `rm -r`. A longer pause would bring back more

@@ -9,7 +9,7 @@ import {
 } from '../catalog/index.ts'
 import type { DataHost } from './data-host.ts'
 import type { ChunkCipher } from './cipher.ts'
-import type { ReplyOf, Volume, VolumeInfo } from './volumes.ts'
+import type { ReplyOf, Volume, VolumeInfo } from './volume-client.ts'
 
 /** How often a request is repeated while the catalog moves. All retries but the first wait for about a second. */
 const MOVE_RETRIES_COUNT = 4

@@ -1,7 +1,7 @@
 import type { PeerId } from '../../../overlay/index.ts'
 import { volumeNameOf, type VolumeId } from '../objects.ts'
 import type { DataHost } from './data-host.ts'
-import { VOLUMES_KIND } from './volumes.ts'
+import { VOLUMES_KIND } from './volume-client.ts'
 
 /** A durable map. Changes may return a promise. */
 export interface WitnessRecords {
