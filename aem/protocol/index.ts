@@ -15,6 +15,7 @@ export {
 export type { JobOptions } from './controller/index.ts'
 export { JobAgent, type Family } from './agent/index.ts'
 export {
+  FREE_DISK_BYTES_MIN,
   setupFailure,
   shorten,
   bytesText,

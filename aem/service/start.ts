@@ -70,6 +70,7 @@ import { evacuationOf } from './evacuation.ts'
 import { allNodesOf, FitCheck } from './fit-check.ts'
 import { FolderService, formsChains } from '../data/folders/service/index.ts'
 import { expiredJobs, forgetOldJobs } from './forget-old-jobs.ts'
+import { fullDiskCheck } from './full-disk.ts'
 import { monitorGpus } from './gpus.ts'
 import { checkWith, jobListQuerySchema, LogNotifier, ReadAccess } from './http/index.ts'
 import { matchesStatement, verifyLogged } from './logged-submission.ts'
@@ -336,6 +337,7 @@ export async function startJobs(host: Host): Promise<RunningPlugin> {
     onRangeClaimed: auditedRanges(host.audit),
     preempts: preemptsOf(host),
     ...keep,
+    isDiskFull: fullDiskCheck(dataDir, host.runtime),
     maintenance: () => host.maintenance.windows(),
     onJobEvent: (event, view) => {
       growth.grew(view.id)

@@ -139,6 +139,11 @@ function untilVolumeFound(machine: Machine): Promise<void> {
   return until('the volume is found', async () => (await machine.run('fs', 'ls', 'lab:/')).status === 0, WAIT_MS)
 }
 
-function untilDone(machine: Machine, id: string): Promise<void> {
-  return until(`job ${id} is done`, async () => (await machine.ask(`/aem/jobs/${id}`)).state === 'done', WAIT_MS)
+async function untilDone(machine: Machine, id: string): Promise<void> {
+  try {
+    await until(`job ${id} is done`, async () => (await machine.ask(`/aem/jobs/${id}`)).state === 'done', WAIT_MS)
+  } catch (cause) {
+    const { stdout, stderr } = await machine.run('events', id)
+    throw new Error(`job ${id} is not done:\n${stdout}${stderr}`, { cause })
+  }
 }

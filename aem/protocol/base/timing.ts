@@ -188,3 +188,6 @@ export const STORE_RETRY_MS = 1_000
 
 /** The window in which membership changes are coalesced into one placement retry. */
 export const NODES_CHANGED_MS = 250
+
+/** The free disk space below which a node accepts no units. It is enough for a unit's directory and log. */
+export const FREE_DISK_BYTES_MIN = 1024 * 1024

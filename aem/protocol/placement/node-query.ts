@@ -84,7 +84,7 @@ export function shortageOf(
   )
   const parts = [
     `${count} ${count === 1 ? 'node' : 'nodes'} requested, ${candidates.length} available`,
-    because('static') > 0 ? `${because('static')} do not match \`where\`` : '',
+    because('static') > 0 ? `${because('static')} ${because('static') === 1 ? 'does' : 'do'} not match \`where\`` : '',
     ...[...unavailable].map(([text, { length }]) => `${length} ${text}`).toSorted(),
     awayCount > 0 ? `${awayCount} away` : '',
     because('silent') > 0 ? `${because('silent')} did not answer` : '',

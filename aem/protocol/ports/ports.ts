@@ -105,6 +105,8 @@ export interface JobPorts {
   readonly keepMs?: number
   /** Returns the node's current maintenance windows. Default: none. */
   readonly maintenance?: () => readonly MaintenanceWindow[]
+  /** Returns whether the disk is too full for another unit. Default: never. */
+  readonly isDiskFull?: () => boolean
   /** The owner's limits and pauses. Default: none. */
   readonly lending?: LendingPort | undefined
   /** Calls the listener once if the machine lends to other grids too: at once, or when it begins to. */

@@ -8,7 +8,7 @@ import {
   type PeerId,
   type Runtime,
 } from '../../../overlay/index.ts'
-import { bytesText, countText, spanText } from '../base/index.ts'
+import { bytesText, countText, FREE_DISK_BYTES_MIN, spanText } from '../base/index.ts'
 import { gpusText } from '../jobspec/index.ts'
 import { elsewhereText, inTheWayText } from '../reservations/index.ts'
 import { fits, UNLIMITED_MS, gpuShortage, minus } from '../scheduling/index.ts'
@@ -46,7 +46,7 @@ export interface NodeFacts {
  * Why a node is not running a job:
  * - `condition`: it fails a requirement.
  * - `unreachable`: it did not reply.
- * - `draining`: it is paused or in maintenance, or will be before the unit ends.
+ * - `draining`: it is paused or in maintenance, or will be before the unit ends, or its disk is full.
  * - `too-small`: a unit would not fit even if it were idle.
  * - `avoided`: it is blocklisted.
  * - `reserved`: its resources are reserved now, or before the unit ends.
@@ -99,6 +99,7 @@ export function verdictOf(
   if (!node.hasAnswered) return { ...about, kind: 'unreachable', text: UNREACHABLE[node.state] }
   const maintenance = maintenanceText(node.attributes, wanted)
   if (maintenance !== undefined) return { ...about, kind: 'draining', text: maintenance }
+  if (hasFullDisk(node)) return { ...about, kind: 'draining', text: 'its disk is full' }
   const gpuShortfall = gpuShortfallOf(node, wanted)
   const shortfall = shortfallOf(node.attributes, wanted) ?? gpuShortfall
   if (
@@ -158,6 +159,11 @@ function conditionText(condition: Condition, { attributes }: NodeFacts): string 
     return values.length === 1 ? `found ${valueText(name, value)}` : `found ${name} ${valueText(name, value)}`
   })
   return here.length === 0 ? condition.text : `${condition.text}: ${here.join(', ')}`
+}
+
+/** Returns whether a node offers no cores because of its disk. An older daemon offers them regardless. */
+function hasFullDisk({ attributes }: NodeFacts): boolean {
+  return attributeOf(attributes, 'FreeCores') === 0 && Number(attributeOf(attributes, 'FreeDisk')) < FREE_DISK_BYTES_MIN
 }
 
 /** Describes the maintenance that blocks the unit, if any. */

@@ -156,7 +156,7 @@ export class NodeResources {
 
   /** The resources available to a new job: not allocated, reserved or offered. Zero while the node drains. */
   get free(): Resources {
-    if (this.maintenance.isOn || this.#ports.lending?.refusal) return { cores: 0, memoryBytes: 0 }
+    if (this.maintenance.isOn || this.#refusal) return { cores: 0, memoryBytes: 0 }
     const free = this.#queue.beside(this.#allocations.free(this.#context.runtime.nowMs))
     return leastOf(free, this.reserved.calendar.spareAt(this.#context.runtime.wallMs) ?? free)
   }
@@ -221,7 +221,8 @@ export class NodeResources {
     const { unitId, holdMs, claim, reservation } = asked
     const need = this.inventory.demandOf(asked)
     if (this.#isDraining) return refused('the node is shutting down')
-    if (this.#ports.lending?.refusal) return refused(this.#ports.lending.refusal)
+    const refusal = this.#refusal
+    if (refusal) return refused(refusal)
     const { nowMs } = this.#context.runtime
     const untilMs = nowMs + Math.min(holdMs, HOLD_MS_MAX)
     const { jobId } = parseUnitId(unitId)!
@@ -382,11 +383,20 @@ export class NodeResources {
     return this.maintenance.startBlocker(unit) ?? this.reserved.calendar.startBlocker(unit)
   }
 
-  /** Returns why the owner's offer, which can change while a unit waits, rules the unit out. */
+  /**
+   * Why the node accepts no units at all. On a full disk, a confirmation may still fit into the log's last block, but the
+   * unit's end would not, and its job would wait here until space is freed.
+   */
+  get #refusal(): string | undefined {
+    return this.#ports.lending?.refusal ?? (this.#ports.isDiskFull?.() ? "the node's disk is full" : undefined)
+  }
+
+  /** Returns why the node's offer, which can change while a unit waits, rules the unit out. */
   #lendingBlocker(need: Demand): string | undefined {
-    const { refusal, limits } = this.#ports.lending ?? {}
+    const { limits } = this.#ports.lending ?? {}
     return (
-      refusal ?? (limits && !fits(need, this.inventory.total) ? 'the unit needs more than the node lends' : undefined)
+      this.#refusal ??
+      (limits && !fits(need, this.inventory.total) ? 'the unit needs more than the node lends' : undefined)
     )
   }
 

@@ -101,6 +101,23 @@ describe('a full disk', () => {
     for (const { id, state } of ended) expect(await daemon.job(id)).toMatchObject({ id, state })
   })
 
+  test('keeps jobs off the machine, and says so, until space is freed', async (context) => {
+    const disk = smallDisk(16_384)
+    if (disk === undefined) return context.skip(NO_MOUNT)
+    const [other, full] = [machineOn(), machineOn({ ROOST_NAME: 'full', ROOST_DATA: join(disk.path, 'data') })]
+    other.configure('plugins: { aem: { copies: 1 } }')
+    await other.up()
+    await full.up('--join', (await other.json('invite')).ticket)
+    await other.untilAlive(2)
+    disk.fill()
+    writeFileSync(join(other.home, 'job.json'), JSON.stringify({ run: 'true', where: 'Name == "full"' }))
+    const { id } = await other.json('submit', 'job.json')
+    await expect.poll(async () => (await other.run('why', id)).stdout).toContain('disk is full')
+    expect(await other.run('run', '--rank', 'Name == "full"', '--', 'echo', 'well')).toMatchObject({ stdout: 'well\n' })
+    disk.free()
+    await until('the job is done', async () => (await other.ask(`/aem/jobs/${id}`)).state === 'done')
+  })
+
   test('fails the unit that filled it, but not the daemon', async (context) => {
     const disk = smallDisk(4_096)
     if (disk === undefined) return context.skip(NO_MOUNT)
