@@ -22,18 +22,23 @@ const TIER = process.env['ROOST_TEST_TIER']
  * `ROOST_TEST_RECORD` updates the durations by which CI plans its run.
  */
 export default class CountReporter implements Reporter {
+  /** Records failures at once, so that they can be read during a long run. */
+  onTestModuleEnd(module: TestModule): void {
+    for (const suite of [module, ...module.children.allSuites()]) noteFailure(module.relativeModuleId, suite.errors())
+    for (const test of module.children.allTests('failed'))
+      noteFailure(`${module.relativeModuleId} > ${test.fullName}`, test.result().errors ?? [])
+  }
+
   onTestRunEnd(modules: readonly TestModule[], unhandledErrors: readonly unknown[]): void {
     reportDurations(modules)
     const counts = { passed: 0, failed: unhandledErrors.length, skipped: 0 }
     noteFailure('unhandled error', unhandledErrors)
     for (const module of modules) {
-      for (const suite of [module, ...module.children.allSuites()]) noteFailure(module.relativeModuleId, suite.errors())
       const failedBefore = counts.failed
       for (const test of module.children.allTests()) {
         if (TIER === (test.tags.includes('slow') ? 'quick' : 'sim')) continue
-        const { state, errors = [] } = test.result()
+        const { state } = test.result()
         const name = `${module.relativeModuleId} > ${test.fullName}`
-        if (state === 'failed') noteFailure(name, errors)
         const { innerCounts } = test.meta()
         if (innerCounts) {
           counts.passed += innerCounts.passed
