@@ -14,11 +14,12 @@ const CONTROLLER_LEAD_MS = 10_000
 export function endJobsOfRemovedMembers({ trust, log }: Pick<Host, 'trust' | 'log'>, agent: JobAgent): () => void {
   const onError = (error: unknown): void => log.warn({ error }, "failed to end a removed member's job; will retry")
   let cancelling: Promise<unknown> | undefined
-  /** The removals at each recent sweep, oldest first. */
-  const recent: (ReadonlyMap<string, number> | undefined)[] = []
+  /** The removals at each recent sweep, oldest first. A worker acts only on one that has lasted through them all. */
+  const recent = Array.from<ReadonlyMap<string, number> | undefined>({ length: 1 + CONTROLLER_LEAD_MS / SWEEP_MS })
   const timer = repeat(() => {
     const removed = trust.removed?.()
-    const earlier = recent.push(removed) > CONTROLLER_LEAD_MS / SWEEP_MS ? recent.shift() : undefined
+    recent.shift()
+    recent.push(removed)
     if (!removed?.size) return
     const memberOf = (owner: string, jobId: JobId): string => {
       const handover = trust.handovers?.().get(owner)
@@ -26,7 +27,7 @@ export function endJobsOfRemovedMembers({ trust, log }: Pick<Host, 'trust' | 'lo
     }
     const unitDeadlineOf = (owner: string, jobId: JobId): number => {
       const member = memberOf(owner, jobId)
-      return Math.max(removed.get(member) ?? Infinity, earlier?.get(member) ?? Infinity) + CONTROLLER_LEAD_MS
+      return Math.max(...recent.map((sweep) => sweep?.get(member) ?? Infinity)) + CONTROLLER_LEAD_MS
     }
     agent.endUnitsOf(unitDeadlineOf).catch(onError)
     // A job log without a quorum can stall, which must not delay the units.

@@ -22,3 +22,20 @@ test.each([
   stop()
   expect(firstMs).toEqual({ 'cancel bob': cancelMs, 'end bob': cancelMs + 10_000 })
 })
+
+test('a removal that was lifted does not shorten the wait after the next one', async () => {
+  vi.useFakeTimers({ now: 0 })
+  onTestFinished(() => void vi.useRealTimers())
+  const removed = () => new Map(Date.now() === 2_000 || Date.now() >= 12_000 ? [['bob', 0]] : [])
+  let endedMs: number | undefined
+  const agent = {
+    async cancelJobsOf() {},
+    async endUnitsOf(deadlineOf: (owner: string) => number) {
+      if (Date.now() >= deadlineOf('bob')) endedMs ??= Date.now()
+    },
+  }
+  const stop = endJobsOfRemovedMembers({ trust: { removed } } as any, agent as any)
+  await vi.advanceTimersByTimeAsync(30_000)
+  stop()
+  expect(endedMs).toBe(22_000)
+})
