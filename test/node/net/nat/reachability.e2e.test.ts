@@ -125,23 +125,25 @@ describe('a node that only dials out', () => {
   })
 
   test('stays a member when relayed connections reach their limits', async () => {
-    const relay = await grid.add({ relay: { connectionBytesMax: 200_000 } })
-    const other = await grid.add()
+    // Either node may come to relay the calls.
+    const limited = { relay: { connectionBytesMax: 200_000 } }
+    const [relay, other] = [await grid.add(limited), await grid.add(limited)]
     await other.network.connect(relay.network.self)
     const [hidden, caller] = [await grid.add({ listen: [] }), await grid.add({ listen: [] })]
     await hidden.network.connect(relay.network.self)
     await until('relayed', () => hidden.network.reach().relays.includes(relay.network.self))
     caller.network.know(hidden.network.self, hidden.network.addresses())
-    hidden.network.serveHttp((_request, response) => response.end(Buffer.alloc(60_000)))
+    // One response exceeds the limit by itself, because a connection that closes between two calls goes unnoticed.
+    hidden.network.serveHttp(({ url }, response) => response.end(Buffer.alloc(url === '/2' ? 300_000 : 60_000)))
     const outcomes: string[] = []
     for (let index = 0; index < 6; index++)
       outcomes.push(
         await caller.network
-          .peerFetch(hidden.network.self)('http://peer/')
+          .peerFetch(hidden.network.self)(`http://peer/${index}`)
           .then(async (response) => String((await response.arrayBuffer()).byteLength))
           .catch(() => 'cut'),
       )
-    expect(outcomes).toContain('cut')
+    expect(outcomes[2]).toBe('cut')
     expect(outcomes[0]).toBe('60000')
     expect(outcomes.lastIndexOf('60000')).toBeGreaterThan(outcomes.indexOf('cut'))
   })
