@@ -11,7 +11,8 @@ import { whyUnavailable } from '../support/test-cluster.ts'
 // scripts/systemd-vm/stock-linux.sh. The first run downloads the guest's base system.
 
 const REPRODUCTIONS = resolve(process.env['ROOST_CASES'] ?? join(ROOT, '../shared/cases'), 'repro')
-const HANG_MINUTES = 45
+/** Beside other tests, the guest gets a third of a core and needs half an hour. */
+const HANG_MINUTES = 75
 const run = promisify(execFile)
 
 describe.skipIf(process.arch !== 'x64' || whyUnavailable(['qemu-system-x86_64', 'mmdebstrap', 'mke2fs']))(
