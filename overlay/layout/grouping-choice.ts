@@ -1,6 +1,6 @@
 import type { Descriptor } from '../descriptor/index.ts'
 import type { Box } from './boxes.ts'
-import { groupingKeys } from './keys.ts'
+import { groupingKeys, KEY_BITS } from './keys.ts'
 import type { Layout } from './layout.ts'
 import { regionsOf, type Regions } from './regions.ts'
 
@@ -27,14 +27,21 @@ export interface ChoiceOptions {
  */
 const SAMPLED_COUNT_MIN = 32
 
-/** Returns a layout's groupings, sorted by how little of them the query overlaps. */
+/**
+ * Returns a layout's groupings, sorted by how little of them the query overlaps. Other cells may be deeper than the
+ * local one, so the overlap at full depth breaks ties.
+ */
 export function rankGroupings(layout: Layout, boxes: readonly Box[], options: ChoiceOptions): GroupingChoice[] {
   return layout.groupings
     .map((_, groupingIndex) => {
       const regions = regionsOf(layout, groupingIndex, boxes)
       return { groupingIndex, regions, share: shareOf(layout, groupingIndex, regions, options) }
     })
-    .sort((one, other) => one.share - other.share)
+    .sort((one, other) => one.share - other.share || keyCountOf(one) - keyCountOf(other))
+}
+
+function keyCountOf({ regions }: GroupingChoice): number {
+  return regions.cellCount(KEY_BITS)
 }
 
 /**

@@ -163,6 +163,17 @@ describe('the choice of a grouping', () => {
       }
   })
 
+  test('prefers it also when the attribute divides only cells deeper than the local one', () => {
+    const groupings = [['cores'], ['os', 'memory']]
+    for (const sampled of [[], sampleOf(nodes).descriptors()]) {
+      const choices = rankGroupings({ ...layout, groupings }, boxesOf('Memory >= 50GiB'), { depths: [3, 1], sampled })
+      expect(choices).toMatchObject([
+        { groupingIndex: 1, share: 1 },
+        { groupingIndex: 0, share: 1 },
+      ])
+    }
+  })
+
   test('estimates the fraction of nodes in the touched cells', () => {
     for (const where of ['Cores >= 64 && Memory >= 50GiB', 'Disk < 100000000000', 'ssd && Gpus >= 1']) {
       const boxes = boxesOf(where)
