@@ -57,7 +57,9 @@ export class FrameStream {
     })
     stream.addEventListener('remoteCloseWrite', () => this.close())
     stream.addEventListener('close', (event) => this.#end(event.error === undefined ? undefined : lost(event.error)))
+    // The peer may have closed its side while the protocol was being negotiated, before anything listened.
     if (stream.status !== 'open') queueMicrotask(() => this.#end(undefined))
+    else if (stream.remoteWriteStatus === 'closed') queueMicrotask(() => this.close())
   }
 
   /** Whether frames can still be written. */

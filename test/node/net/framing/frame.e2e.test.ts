@@ -108,6 +108,21 @@ describe('frames over a libp2p stream', () => {
     expect(right!.read.length).toBe(9)
   })
 
+  test('a stream that the peer closed before it was accepted delivers its frames, and ends on both sides', async () => {
+    const [opened, accepted] = await streams()
+    const left = framesOf(opened)
+    left.frames.write(Uint8Array.of(1))
+    left.frames.close()
+    await until('the closure has arrived', () => accepted.remoteWriteStatus === 'closed')
+    const right = framesOf(accepted)
+    expect(right.frames.write(Uint8Array.of(2))).toBe(true)
+    await until('the end', () => right.ends.length === 1 && left.ends.length === 1)
+    expect([left, right]).toMatchObject([
+      { read: [Uint8Array.of(2)], ends: [undefined] },
+      { read: [Uint8Array.of(1)], ends: [undefined] },
+    ])
+  })
+
   test('an oversized frame is never sent, and aborts the stream if received', async () => {
     const [raw, right] = await streams()
     const reader = framesOf(right)
