@@ -1,8 +1,9 @@
 // Measures the figures of docs/benchmarks.md and writes its tables and plots. Run it as root, on an idle machine.
 //
 // Results are kept in .cache/bench/COMMIT, so an interrupted run resumes. The page changes only when that commit has
-// them all. `--only NAME,NAME` measures some figures, named as in the page's markers. `--commit COMMIT` measures nothing
-// and writes the page from that commit's results. `--quick` prints the discovery figures for tiny grids.
+// them all. `--only NAME,NAME` replaces some figures, named as in the page's markers, and notes their commit and machine
+// below them. `--commit COMMIT` measures nothing and writes that commit's results. `--quick` prints the discovery figures
+// for tiny grids.
 
 import { execFileSync, fork } from 'node:child_process'
 import { once } from 'node:events'
@@ -34,12 +35,13 @@ const folder = join(ROOT, '.cache/bench', measuredCommit)
 if (values.job !== undefined) await runJob(values.job)
 else if (quick) await printQuickly()
 else {
-  if (values.commit === undefined) await measure(values.only?.split(',').map(figureNamed) ?? FIGURES)
-  const missing = FIGURES.filter((figure) => missingJobsOf(figure).length > 0).map(({ name }) => name)
-  if (missing.length === 0) writePage()
+  const wanted = values.only?.split(',').map(figureNamed) ?? FIGURES
+  if (values.commit === undefined) await measure(wanted)
+  const missing = wanted.filter((figure) => !isMeasured(figure)).map(({ name }) => name)
+  if (missing.length === 0) writePage(FIGURES.every(isMeasured) ? FIGURES : wanted)
   else {
     console.error(`the page is unchanged, because commit ${measuredCommit} has no results for ${missing.join(', ')}`)
-    if (values.only === undefined) process.exitCode = 1
+    process.exitCode = 1
   }
 }
 
@@ -62,6 +64,10 @@ function fileOf(id: string): string {
 
 function missingJobsOf({ name, jobs }: Figure): (Job & { readonly id: string })[] {
   return jobs.map((job, index) => ({ ...job, id: `${name}.${index}` })).filter(({ id }) => !existsSync(fileOf(id)))
+}
+
+function isMeasured(figure: Figure): boolean {
+  return missingJobsOf(figure).length === 0
 }
 
 /** Runs the timed jobs one by one, and then one simulation per core. Each gets a process of its own. */
@@ -109,13 +115,15 @@ async function printQuickly(): Promise<void> {
   }
 }
 
-function writePage(): void {
-  const machine = readFileSync(join(folder, 'machine'), 'utf8')
-  const origin = `All figures were measured at commit ${measuredCommit}, on one Linux machine with ${machine}.`
-  let page = replaceFigure(readFileSync(PAGE, 'utf8'), 'origin', origin)
-  for (const { name, jobs, render, plot } of FIGURES) {
+function writePage(figures: readonly Figure[]): void {
+  const origin = `commit ${measuredCommit}, on one Linux machine with ${readFileSync(join(folder, 'machine'), 'utf8')}`
+  const isWholePage = FIGURES.every((figure) => figures.includes(figure))
+  let page = readFileSync(PAGE, 'utf8')
+  if (isWholePage) page = replaceFigure(page, 'origin', `Unless a figure says otherwise, it was measured at ${origin}.`)
+  for (const { name, jobs, render, plot } of figures) {
     const rows = jobs.flatMap((_, index) => JSON.parse(readFileSync(fileOf(`${name}.${index}`), 'utf8')) as Row[])
     const parts = [render(rows)]
+    if (!isWholePage) parts.push(`Measured at ${origin}.`)
     if (plot) {
       const [data, image] = [plot(rows), `images/bench-${name}.svg`]
       // An image cannot inherit the text colour of a dark page.
