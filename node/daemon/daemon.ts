@@ -1,3 +1,4 @@
+import { existsSync } from 'node:fs'
 import type { Logger } from 'pino'
 import type { Workload } from '../../overlay/contract/index.ts'
 import type { Discovery } from '../../overlay/index.ts'
@@ -107,6 +108,7 @@ async function start(
   const restoredMarker = readMarker(data.path, 'restored.json')
   const isClient = await readClientMode(given)
   const own: DaemonOptions = { ...given, isClient, ...(isClient && CLIENT_OPTIONS) }
+  const isFirstStart = !existsSync(data.file('node.key'))
   const nodeKey = await loadOrCreateKey(data.file('node.key'))
   const runtime = createRuntime(nodeKey)
   const identity = new IdentityGuard({ ...own, nodeKey, runtime, log })
@@ -274,6 +276,7 @@ async function start(
       grid,
       dataDir: data.path,
       restored,
+      isFirstStart,
       userDir: options.userDir,
       admitsGuests: () => admitsGuests(data),
       privateDirs: [data.path, options.userDir, ...standardDirectories()],

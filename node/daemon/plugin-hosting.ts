@@ -28,6 +28,7 @@ import { siblingsOf } from '../config/index.ts'
 export interface PluginHostingDependencies {
   readonly dataDir: string
   readonly restored?: Host['restored']
+  readonly isFirstStart?: boolean
   readonly privateDirs?: readonly string[]
   readonly userDir?: string
   readonly admitsGuests?: Host['admitsGuests']
@@ -90,6 +91,7 @@ export async function leaseHost(
     self: network.self,
     dataDir,
     restored: dependencies.restored,
+    isFirstStart: dependencies.isFirstStart,
     privateDirs: dependencies.privateDirs ?? [dependencies.dataDir],
     siblings: () => siblingsOf(dependencies.dataDir, process.env),
     config,

@@ -167,6 +167,8 @@ export interface Host extends ProtocolHost {
   readonly dataDir: string
   /** Present on a node that was restored from a backup. Work that its data shows as pending may have been done. */
   readonly restored?: RestoreProgress | undefined
+  /** Whether this node's id was created at this start, so that no other node can remember work or data on it. */
+  readonly isFirstStart?: boolean | undefined
   /** The directories with the keys and data of the daemon and its user, which jobs must not see. */
   readonly privateDirs?: readonly string[]
   /** Resolves to undefined unless this daemon is one of a user's contexts. */

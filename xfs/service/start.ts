@@ -107,7 +107,8 @@ export async function startFiles(pluginHost: Host): Promise<RunningPlugin> {
     new CatalogInspector(host, stores, store),
   )
   // These loops reject when the node stops.
-  for (const loop of [collector, reclaimer, dissolver]) loop.run().catch(() => {})
+  collector.run({ isFirstStart: pluginHost.isFirstStart }).catch(() => {})
+  for (const loop of [reclaimer, dissolver]) loop.run().catch(() => {})
   const firstComparison = setTimeout(() => {
     // A leader forgets the losses when it restarts.
     if (volumes.localReplicas().length > 0 || disks.all.some(({ problem }) => problem)) compare()

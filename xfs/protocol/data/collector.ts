@@ -46,22 +46,30 @@ export class Collector {
     this.#dependencies = dependencies
   }
 
-  /** Runs periodic passes until the node stops. */
-  async run(): Promise<void> {
-    const { host, losses } = this.#dependencies
+  /**
+   * Runs periodic passes until the node stops. A new node cannot have lost a disk while it was down, so its first pass
+   * covers only the volumes in its store. Finding the others would connect it to dozens of nodes.
+   */
+  async run({ isFirstStart = false }: { readonly isFirstStart?: boolean | undefined } = {}): Promise<void> {
+    const { host, store, losses } = this.#dependencies
     await host.sleep(SOON_MS)
+    await this.#reconcile(isFirstStart ? await store.volumes() : await this.#volumes(), ORPHAN_MS)
     for (;;) {
-      await this.collect()
       for (let waitedMs = 0; waitedMs < COLLECT_MS; waitedMs += RETRY_MS) {
         await host.sleep(RETRY_MS)
         if (losses.takeHasReports()) break
       }
+      await this.collect()
     }
   }
 
   async collect(orphanMs = ORPHAN_MS): Promise<void> {
+    await this.#reconcile(await this.#volumes(), orphanMs)
+  }
+
+  async #reconcile(volumes: Iterable<VolumeId>, orphanMs: number): Promise<void> {
     const { host } = this.#dependencies
-    for (const volume of await this.#volumes())
+    for (const volume of volumes)
       try {
         if ((await this.dropIfRemoved(volume)) || !(await this.#isCurrent(volume))) continue
         const wanted = await this.#listExpected(volume, (hashes) => this.#reportMissing(volume, hashes))

@@ -39,18 +39,43 @@ async function namesLeft(): Promise<string[]> {
   return hashes
 }
 
-async function collect(orphanMs: number): Promise<void> {
+function collectorWith({ sleep = async () => {}, list = async () => ['home'] } = {}): Collector {
   const log = { debug: () => {}, info: () => {}, warn: () => {}, error: () => {} }
   const volumes = {
-    list: async () => ['home'],
+    list,
     of: () => ({
       mayHoldSetAside: () => false,
       query: async (_type: string, query: CatalogQuery) => fixture.query(query),
     }),
   } as unknown as Volumes
-  const host = { runtime: now as never, log, sleep: async () => {} }
-  await new Collector({ host, store, volumes, losses: new Losses(volumes) }).collect(orphanMs)
+  const host = { runtime: now as never, log, sleep }
+  return new Collector({ host, store, volumes, losses: new Losses(volumes) })
 }
+
+const collect = (orphanMs: number): Promise<void> => collectorWith().collect(orphanMs)
+
+test.each([
+  { isFirstStart: false, minutes: [1, 61, 121] },
+  { isFirstStart: true, minutes: [61, 121] },
+])(
+  "lists the grid's volumes at minutes $minutes if isFirstStart is $isFirstStart",
+  async ({ isFirstStart, minutes }) => {
+    let minute = 0
+    const listedAt: number[] = []
+    const collector = collectorWith({
+      async sleep(delayMs = 0) {
+        minute += delayMs / 60_000
+        if (minute > 150) throw new Error('stopped')
+      },
+      async list() {
+        listedAt.push(minute)
+        return []
+      },
+    })
+    await expect(collector.run({ isFirstStart })).rejects.toThrow('stopped')
+    expect(listedAt).toEqual(minutes)
+  },
+)
 
 test('deletes only unreferenced objects, after the grace period', async () => {
   const [wanted, orphan] = [await put('wanted'), await put('orphan')]
