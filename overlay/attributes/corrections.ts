@@ -48,13 +48,16 @@ export function suggestExpression(text: string, machines: readonly Attributes[] 
   return suggestion !== text.trim() && tryParse(suggestion, { functions: functionNames() }) ? suggestion : undefined
 }
 
-/** Returns the condition for text that only lists machines, such as `lab-1,lab-2`. It tolerates typos. */
-function selectByName(text: string, machines: readonly Attributes[]): string | undefined {
+/**
+ * Returns the condition for text that only lists machines, such as `lab-1,lab-2`. It tolerates typos, and the spaces
+ * that a name gets when it is parsed and printed as a subtraction.
+ */
+export function selectByName(text: string, machines: readonly Attributes[]): string | undefined {
   if (!/^[\w.,\s-]+$/.test(text) || kindOf(text.trim(), machines)) return undefined
   const known = machines.flatMap(({ Name }) => (typeof Name === 'string' ? [Name] : []))
   const names = text
     .split(',')
-    .map((word) => word.trim())
+    .map((word) => word.trim().replaceAll(' - ', '-'))
     .map((word) => (known.includes(word) || word.includes('-') ? nearest(word, known) : undefined))
   return names.includes(undefined) ? undefined : names.map((name) => `Name == ${JSON.stringify(name)}`).join(' || ')
 }

@@ -3,6 +3,7 @@ import {
   KNOWN_ATTRIBUTES,
   knownAttribute,
   resolvedName,
+  selectByName,
   suggestExpression,
   type Attributes,
 } from '../attributes/index.ts'
@@ -27,7 +28,7 @@ export function unmetText(machines: readonly Attributes[], condition: Condition,
   const [unknown] = unknownNames.filter((name) => knownAttribute(resolvedName(name)) === undefined)
   const guess = unknown && nearest(unknown, [...KNOWN_ATTRIBUTES.map(({ name }) => name), ...labelsOf(machines)])
   const isWritten = !condition.isImplied && !condition.found && !text.endsWith('...')
-  const suggestion = isWritten && !guess && suggestExpression(text, machines)
+  const suggestion = isWritten && (guess ? selectByName(text, machines) : suggestExpression(text, machines))
   if (suggestion) return `${subject} satisfies \`${text}\` (did you mean \`${suggestion}\`?)`
   if (unknown !== undefined && !condition.isImplied) {
     return `${subject} satisfies \`${text}\` or has the attribute ${unknown}${guess === undefined ? '' : ` (did you mean ${guess}?)`}`

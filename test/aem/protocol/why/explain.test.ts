@@ -292,6 +292,18 @@ describe('the headline', () => {
       'no node satisfies `Memroy >= 1073741824` or has the attribute Memroy (did you mean Memory?); without it 1 node would match',
     ],
     [
+      'recognises the name of a machine',
+      { where: 'lab-2' },
+      [node({ Name: 'lab-2' })],
+      'no node satisfies `lab - 2` (did you mean `Name == "lab-2"`?); without it 1 node would match',
+    ],
+    [
+      'recognises one that starts like an attribute',
+      { where: 'gpu-1' },
+      [node({ Name: 'gpu-1' })],
+      'no node satisfies `gpu - 1` (did you mean `Name == "gpu-1"`?); without it 1 node would match',
+    ],
+    [
       'names the single blocking condition',
       { where: 'Cores >= 4 && Gpus >= 1' },
       [node({ Cores: 8, Gpus: 0 }), node({ Cores: 8, Gpus: 0 }), node({ Cores: 2, Gpus: 1 })],
