@@ -287,6 +287,7 @@ export const netLinkSchema = z
     peer: z.string(),
     name: z.string(),
     state: nodeSchema.shape.state,
+    isAway: nodeSchema.shape.isAway,
     roundTripMs: z.number().optional(),
     send: linkRateSchema.optional(),
     receive: linkRateSchema.optional(),

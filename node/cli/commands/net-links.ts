@@ -5,6 +5,7 @@ import type { Flags } from '../action.ts'
 import { QuietExit } from '../failure.ts'
 import { get, send } from '../request.ts'
 import type { Session } from '../session.ts'
+import { stateText } from './nodes.ts'
 
 /** The most nodes that are probed without being named. Each takes about 6 s. */
 const UNNAMED_COUNT_MAX = 16
@@ -49,7 +50,7 @@ function rowOf(link: NetLink): Record<string, string> {
   const timesMs = [link.send, link.receive].flatMap((rate) => rate?.atMs ?? [])
   return {
     node: link.name,
-    state: link.state,
+    state: stateText(link),
     'round trip': link.roundTripMs === undefined ? 'unknown' : `${link.roundTripMs} ms`,
     send: rateText(link.send),
     receive: rateText(link.receive),

@@ -1,5 +1,5 @@
 import type { NodeInfo, WholeGrid } from '../../../overlay/contract/index.ts'
-import { asRoostError, RoostError } from '../../../overlay/index.ts'
+import { asRoostError, isAway, RoostError } from '../../../overlay/index.ts'
 import type { NetLink } from '../../api/index.ts'
 import type { Network } from '../../net/index.ts'
 
@@ -38,6 +38,7 @@ async function resolveOther({ network, grid }: LinkParts, nameOrId: string): Pro
   return node
 }
 
-function describeLink({ links }: Network, { id, name, state }: NodeInfo): NetLink {
-  return { name, state, ...links.get(id) }
+function describeLink({ links }: Network, node: NodeInfo): NetLink {
+  const { id, name, state } = node
+  return { name, state, ...(isAway(node) && { isAway: true }), ...links.get(id) }
 }

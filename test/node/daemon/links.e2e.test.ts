@@ -86,7 +86,10 @@ test('queues, updates and reservations name a misspelt attribute', async () => {
 test('names a node that is mistyped, this one, or down', async () => {
   expect((await here.run('net', 'links', 'nowhere')).stderr).toContain('NODE_NOT_FOUND')
   expect((await here.run('net', 'links', '--probe', 'n1')).stderr).toContain('n1 is this machine')
+  await other.machine.json('node', 'availability', 'sometimes')
+  await expect.poll(async () => (await here.run('nodes')).stdout, WAIT).toContain('sometimes')
   await other.machine.kill(other.daemon)
+  await expect.poll(async () => (await here.run('net', 'links')).stdout, WAIT).toMatch(/n2 +away/)
   const { status, stderr } = await here.run('net', 'links', '--probe', 'n2')
   expect(stderr).toContain('cannot probe n2')
   expect(status).not.toBe(0)
