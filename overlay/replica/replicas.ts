@@ -131,12 +131,14 @@ export class Replicas
 
   /**
    * Gives up this node's votes before it stops or sleeps, and takes none until `takeBack`. Resolves when no more can be
-   * handed over, or after the timeout, with the groups that have no majority without this node.
+   * handed over, or after the timeout, with the groups that have no majority without this node. A silent peer may only
+   * have stalled, so it is awaited for half the timeout.
    */
   async handOver(timeoutMs: number, sleep: (delayMs: number) => Promise<void>): Promise<string[]> {
     const untilMs = this.#env.nowMs + timeoutMs
     this.#setDeparting(true)
-    const isUnderWay = (): boolean => [...this.#replicas.values()].some((replica) => replica?.isHandingOver)
+    const isUnderWay = (): boolean =>
+      [...this.#replicas.values()].some((replica) => replica?.isHandingOver(timeoutMs / 2))
     while (this.#isDeparting && isUnderWay() && this.#env.nowMs < untilMs) await sleep(HAND_OVER_POLL_MS)
     return this.groups.filter((group) => {
       const core = this.#replicas.get(group)?.core

@@ -7,8 +7,11 @@ import type { DaemonGroups } from '../../replica/index.ts'
 import type { MaintenancePlan } from '../maintenance.ts'
 import type { OwnAvailability } from './own-availability.ts'
 
-/** Fits within logind's default delay of 5 s. */
-const HAND_OVER_MS = 3_000
+/**
+ * How long votes have to move. Before a suspend, this fits within logind's default delay of 5 s. A stop can wait for busy
+ * machines, since every step takes a write to their disks.
+ */
+const HAND_OVER_MS = { sleep: 3_000, shutdown: 10_000 }
 /** How long jobs have to save and move. With the rest of a stop, this fits within the service's 30 s. */
 const VACATE_MS = 11_000
 /** How long the announcement of a suspend has to reach other nodes. */
@@ -49,9 +52,9 @@ export class Departure {
   }
 
   /** Hands over this machine's votes, once. Returns the groups that still depend on it. */
-  handOver(): Promise<NeededGroups> {
+  handOver(event: 'sleep' | 'shutdown' = 'shutdown'): Promise<NeededGroups> {
     const { groups, log } = this.#parts
-    return (this.#handingOver ??= groups.handOver(HAND_OVER_MS).catch((error: unknown) => {
+    return (this.#handingOver ??= groups.handOver(HAND_OVER_MS[event]).catch((error: unknown) => {
       log.error({ error }, "failed to hand over this machine's votes")
       return []
     }))
@@ -65,7 +68,7 @@ export class Departure {
     maintenance.isSuspending = event === 'sleep'
     announce()
     const [needed] = await Promise.all([
-      this.handOver(),
+      this.handOver(event),
       this.#isShuttingDown && this.#vacate('shutdown'),
       sleep(ANNOUNCE_MS),
     ])

@@ -84,8 +84,8 @@ export class Leader {
     return env.nowMs - this.#heardMs < 1.25 * options.heartbeatMs
   }
   /** Whether another member could take this leader's vote. */
-  get hasSuccessor(): boolean {
-    return this.#changes.hasSuccessor
+  hasSuccessor(silentMsMax: number): boolean {
+    return this.#changes.hasSuccessor(silentMsMax)
   }
   /** The standbys that keep up with the log. A new leader assumes that all do, until they have had time to answer. */
   get syncedStandbys(): PeerId[] {

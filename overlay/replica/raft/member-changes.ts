@@ -78,11 +78,11 @@ export class MemberChanges {
   }
 
   /** Returns whether another member could take this leader's vote, now or once it has caught up. */
-  get hasSuccessor(): boolean {
-    const { log, env, options, self, voterChoice } = this.#core
+  hasSuccessor(silentMsMax: number = this.#core.options.electionMsMax): boolean {
+    const { log, env, self, voterChoice } = this.#core
     const isStaying = (peer: PeerId): boolean => {
       const progress = this.#progressOf(peer)
-      return peer !== self && progress?.isDeparting === false && env.nowMs - progress.heardMs < options.electionMsMax
+      return peer !== self && progress?.isDeparting === false && env.nowMs - progress.heardMs < silentMsMax
     }
     return voterChoice !== undefined && peersOf(log.configuration).some(isStaying)
   }
@@ -157,7 +157,7 @@ export class MemberChanges {
         const isLastVoter = voters.length === 1 && isVoter(configuration, peer)
         const isTooSmall = replicas.includes(peer) && replicas.length <= votersCountMin
         // Removing the last voter would destroy the group, so that request waits until a standby has a vote.
-        if (isTooSmall || (isLastVoter && !this.hasSuccessor)) this.#refuse(change)
+        if (isTooSmall || (isLastVoter && !this.hasSuccessor())) this.#refuse(change)
         else if (!isLastVoter) {
           this.#cancelAdditions(peer)
           return without(configuration, peer)

@@ -125,11 +125,15 @@ export class Replica {
     }
   }
 
-  /** Whether this departing replica still has a vote that its group is likely to take over. */
-  get isHandingOver(): boolean {
+  /**
+   * Returns whether this departing replica still has a vote that its group is likely to take over. A peer counts until
+   * it has been silent for `patienceMs`, and at least for an election timeout.
+   */
+  isHandingOver(patienceMs: number): boolean {
     const { core } = this
-    if (this.#leadership) return this.#leadership.hasSuccessor
-    const hasLeader = core.env.nowMs - Math.max(this.#heardMs, this.#ledMs) < core.options.electionMsMax
+    const silentMsMax = Math.max(patienceMs, core.options.electionMsMax)
+    if (this.#leadership) return this.#leadership.hasSuccessor(silentMsMax)
+    const hasLeader = core.env.nowMs - Math.max(this.#heardMs, this.#ledMs) < silentMsMax
     return hasLeader && core.mayCampaign && !this.#isRemoved && core.voterChoice !== undefined
   }
 

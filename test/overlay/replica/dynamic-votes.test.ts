@@ -11,7 +11,7 @@ import { GroupRun } from './group-run.ts'
 const KINDS = { a: 'always', s: 'sometimes', u: 'unknown', r: undefined }
 
 /** Starts a group with one machine for each letter of `kinds`. Machine 0 creates it, and `r` is a released daemon. */
-async function startGroup(kinds: string) {
+async function startGroup(kinds: string, handOverMs?: number) {
   const run = new GroupRun({
     seed: 1,
     machineCount: kinds.length,
@@ -24,7 +24,7 @@ async function startGroup(kinds: string) {
   const finish = async (work) => {
     let outcome
     void work.then((value) => (outcome = { value }))
-    await sim.until(() => outcome !== undefined, 10_000)
+    await sim.until(() => outcome !== undefined, 20_000)
     return outcome.value
   }
   const voters = async () => {
@@ -33,7 +33,7 @@ async function startGroup(kinds: string) {
     return run.leader && run.status(run.leader).configuration.voters.map(indexOf).sort().join('')
   }
   const stop = async (...indexes: number[]) => {
-    const stopOne = (index) => run.depart(machines[index]).finally(() => run.crash(machines[index]))
+    const stopOne = (index) => run.depart(machines[index], handOverMs).finally(() => run.crash(machines[index]))
     return (await finish(Promise.all(indexes.map(stopOne)))).flat()
   }
   const write = (text = 'x') => finish(run.operate(run.clients[0], { type: 'append', key: 'k', text }, 3_000))
@@ -67,6 +67,22 @@ test.each([
     for (const machine of machines) run.restart(machine)
     expect(await voters()).toBe('012')
   }
+})
+
+test.each([0, 1, 2])('two machines that stop wait for machine %i while it stalls', async (staying) => {
+  const { run, machines, voters, stop, write } = await startGroup('uuu', 10_000)
+  run.pause(machines[staying], 'held', 3_500)
+  expect(await stop(...[0, 1, 2].filter((index) => index !== staying))).toEqual([])
+  expect([await voters(), await write()]).toEqual([String(staying), true])
+})
+
+test('a machine that stops does not wait for one that has long been silent', async () => {
+  const { run, machines, stop } = await startGroup('uu', 10_000)
+  run.crash(machines[1])
+  await run.sim.run(6_000)
+  const startMs = run.sim.nowMs
+  expect(await stop(0)).toEqual(['notes'])
+  expect(run.sim.nowMs - startMs).toBeLessThan(100)
 })
 
 test('a group of two returns the vote to its home, and the last machine learns that it is needed', async () => {

@@ -242,8 +242,8 @@ export class GroupRun {
   }
 
   /** Hands over a machine's votes, and returns the groups that still depend on it. */
-  depart(machine: Machine): Promise<string[]> | undefined {
-    return machine.replicas?.handOver(2_000, (delayMs) => this.pauseClient(0, delayMs))
+  depart(machine: Machine, timeoutMs = 2_000): Promise<string[]> | undefined {
+    return machine.replicas?.handOver(timeoutMs, (delayMs) => this.pauseClient(0, delayMs))
   }
 
   #voterChoiceOf(configuration: GroupConfiguration) {
