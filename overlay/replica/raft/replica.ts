@@ -71,6 +71,8 @@ export class Replica {
   #heardMs = -Infinity
   /** When this replica last stopped leading. */
   #ledMs = -Infinity
+  /** When any member was last heard from, other than by a heartbeat. */
+  #contactMs = -Infinity
   /** The peers heard from since the last election timeout. */
   readonly #heard = new Set<PeerId>()
   #isRemoved = false
@@ -133,8 +135,11 @@ export class Replica {
     const { core } = this
     const silentMsMax = Math.max(patienceMs, core.options.electionMsMax)
     if (this.#leadership) return this.#leadership.hasSuccessor(silentMsMax)
-    const hasLeader = core.env.nowMs - Math.max(this.#heardMs, this.#ledMs) < silentMsMax
-    return hasLeader && core.mayCampaign && !this.#isRemoved && core.voterChoice !== undefined
+    const sinceLeaderMs = core.env.nowMs - Math.max(this.#heardMs, this.#ledMs)
+    // A group that has just lost its leader can elect another, as long as its members still answer.
+    const mayElect = sinceLeaderMs < 2 * patienceMs && core.env.nowMs - this.#contactMs < patienceMs
+    const mayHaveLeader = sinceLeaderMs < silentMsMax || mayElect
+    return mayHaveLeader && core.mayCampaign && !this.#isRemoved && core.voterChoice !== undefined
   }
 
   /** Whether this replica leads, or has heard from a leader within the election timeout. */
@@ -166,6 +171,7 @@ export class Replica {
 
   receive(from: PeerId, message: GroupMessage): void {
     this.#heard.add(from)
+    this.#contactMs = this.core.env.nowMs
     switch (message.type) {
       case 'append':
         return this.#becomeFollower(from, message.term)?.receiveAppend(message)
@@ -196,6 +202,7 @@ export class Replica {
   }
 
   receiveAck(from: PeerId, ack: Ack): void {
+    this.#contactMs = this.core.env.nowMs
     if (this.#isCurrent(ack.term)) this.#leadership?.receiveAck(from, ack)
   }
 

@@ -70,10 +70,13 @@ test.each([
 })
 
 test.each([0, 1, 2])('two machines that stop wait for machine %i while it stalls', async (staying) => {
-  const { run, machines, voters, stop, write } = await startGroup('uuu', 10_000)
-  run.pause(machines[staying], 'held', 3_500)
-  expect(await stop(...[0, 1, 2].filter((index) => index !== staying))).toEqual([])
-  expect([await voters(), await write()]).toEqual([String(staying), true])
+  for (const stallMs of [2_000, 3_500, 4_700]) {
+    const { run, machines, voters, stop, write } = await startGroup('uuu', 10_000)
+    machines[staying].syncMs = 100
+    run.pause(machines[staying], 'held', stallMs)
+    expect(await stop(...[0, 1, 2].filter((index) => index !== staying)), `${stallMs} ms`).toEqual([])
+    expect([await voters(), await write()], `${stallMs} ms`).toEqual([String(staying), true])
+  }
 })
 
 test('a machine that stops does not wait for one that has long been silent', async () => {
