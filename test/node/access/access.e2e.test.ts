@@ -64,6 +64,8 @@ beforeAll(async () => {
   await machine.up('--join', (await admin.json('invite')).ticket)
   for (const each of [admin, machine])
     await until('both are alive', async () => (await each.ask('/status')).nodes.alive === 2)
+  // Only a reachable node serves the DHT, and a dial-back that is too slow is not repeated for a minute.
+  await until('the node is reachable', async () => (await machine.ask('/net/check', {})).state === 'reachable')
   target = await machine.ask('/status')
   document = await machine.ask('/openapi.json')
   rules = document['x-roost-access']
