@@ -137,11 +137,14 @@ export class Replicas
   async handOver(timeoutMs: number, sleep: (delayMs: number) => Promise<void>): Promise<string[]> {
     const untilMs = this.#env.nowMs + timeoutMs
     this.#setDeparting(true)
-    const isUnderWay = (): boolean =>
-      [...this.#replicas.values()].some((replica) => replica?.isHandingOver(timeoutMs / 2))
-    while (this.#isDeparting && isUnderWay() && this.#env.nowMs < untilMs) await sleep(HAND_OVER_POLL_MS)
+    const isUnderWay = (group: string): boolean => this.#replicas.get(group)?.isHandingOver(timeoutMs / 2) === true
+    const attempted = new Set(this.groups.filter(isUnderWay))
+    while (this.#isDeparting && this.groups.some(isUnderWay) && this.#env.nowMs < untilMs)
+      await sleep(HAND_OVER_POLL_MS)
     return this.groups.filter((group) => {
       const core = this.#replicas.get(group)?.core
+      // A group that could not commit the change has no working majority, however many voters it lists.
+      if (attempted.has(group) && core?.mayCampaign) return true
       return core?.isVoter && core.log.configuration.voters.length < 3
     })
   }

@@ -79,6 +79,17 @@ test.each([0, 1, 2])('two machines that stop wait for machine %i while it stalls
   }
 })
 
+test.each([0, 1, 2])(
+  'two machines that stop while machine %i is frozen learn that they are needed',
+  async (staying) => {
+    const { run, machines, stop, write } = await startGroup('uuu', 10_000)
+    run.pause(machines[staying], 'held', 15_000)
+    expect(await stop(...[0, 1, 2].filter((index) => index !== staying))).toContain('notes')
+    await run.sim.run(20_000)
+    expect(await write()).toBe(false)
+  },
+)
+
 test('a machine that stops does not wait for one that has long been silent', async () => {
   const { run, machines, stop } = await startGroup('uu', 10_000)
   run.crash(machines[1])
