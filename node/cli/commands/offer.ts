@@ -23,7 +23,10 @@ export async function offerNode(session: Session, _args: readonly string[], flag
   output.line(`files    up to ${sizeText(report.storeBytes)} of the disk`)
   if (report.guestPriority) output.line(`others   run at ${report.guestPriority}`)
   const condition = report.isFlexible ? ', if that costs less than waiting' : ''
-  output.line(`move     jobs that have been suspended for ${durationText(report.offer.moveAfterMs)}${condition}`)
+  const { moveAfterMs } = report.offer
+  const when =
+    moveAfterMs === 0 ? 'as soon as they are suspended' : `that have been suspended for ${durationText(moveAfterMs)}`
+  output.line(`move     jobs ${when}${condition}`)
   if (report.offer.when === undefined) output.line('when     always')
   printState(session, report)
   for (const warning of report.warnings) output.progress(`warning: ${warning}`)
