@@ -90,7 +90,7 @@ export const plugin: Plugin = {
     load: async () => (await import('./commands/index.ts')).commands,
   },
   consoleActions: async () => (await import('./commands/index.ts')).consoleActions,
-  plainRoutes: async () => (await import('./client/v1/index.ts')).plainRoutes(),
+  plainRoutes: async () => (await import('./commands/v1/index.ts')).plainRoutes(),
   routeTable: async () => (await import('./service/routes/index.ts')).JOB_ROUTES,
   start: async (host) => (await import('./service/index.ts')).startJobs(host),
 }
@@ -109,6 +109,6 @@ export async function loadSubmitJob(): Promise<typeof submitFromDirectory> {
   return (await import('./commands/index.ts')).submitFromDirectory
 }
 
-export type { DownloadReply, DownloadRequest, JobFiles, SubmitReply } from './client/v1/index.ts'
+export type { DownloadReply, DownloadRequest, JobFiles, SubmitReply } from './commands/v1/index.ts'
 export type { Job, JobApp, JobList, Why } from './service/index.ts'
 export type { JobAction, JobEvent } from './protocol/index.ts'

@@ -9,7 +9,7 @@ import {
   type JobDescription,
   type JobFields,
 } from '../protocol/index.ts'
-import type { FolderContext } from '../commands/folder/index.ts'
+import type { FolderContext } from './folder/index.ts'
 import type { TypedCommand } from './unsent.ts'
 
 /** The limit on the files that travel in the submission's own request. Larger inputs are sent as a snapshot. */
@@ -83,7 +83,7 @@ async function sendFiles<Job extends JobWithInputs>(context: FolderContext, job:
   const inline = job.inputs.filter(isInline)
   if (stage.snapshot || isInPlace(stage)) return { ...job, inputs: inline }
   if (!stage.here && (inline.length === job.inputs.length || fitInSubmission(job.inputs))) return job
-  const { gitCommitOf, previewFolder, sendFolder } = await import('../commands/folder/index.ts')
+  const { gitCommitOf, previewFolder, sendFolder } = await import('./folder/index.ts')
   const directory = resolve(stage.directory ?? job.directory ?? '.')
   const commit = stage.here ? gitCommitOf(directory) : undefined
   const added = await (isDryRun ? previewFolder : sendFolder)(context, {
@@ -100,7 +100,7 @@ async function sendFiles<Job extends JobWithInputs>(context: FolderContext, job:
 /** Throws `FILE_UNREADABLE` unless every input exists or is a pattern with a match. */
 export async function checkInputs(inputs: readonly InputSource[]): Promise<void> {
   const absent = inputs.filter(({ file, bytes }) => bytes === undefined && !existsSync(file))
-  if (absent.length > 0) (await import('../commands/folder/index.ts')).expandInputs(absent)
+  if (absent.length > 0) (await import('./folder/index.ts')).expandInputs(absent)
 }
 
 function isInline({ inline, bytes }: InputSource): boolean {

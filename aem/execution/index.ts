@@ -27,9 +27,9 @@ export {
   type FetchSaved,
   type FileSource,
   type SandboxSource,
-} from '../data/staging/worker/index.ts'
+} from './staging/index.ts'
 export { ExecSession, onceIsolated, startSession, type RunningUnit, type ExecOutput } from './exec/index.ts'
-export { SharedFileSystems, type FolderAccess } from '../data/folders/worker/index.ts'
+export { SharedFileSystems, type FolderAccess } from './folders/index.ts'
 export { LAUNCHER_OPTIONS, LocalLauncher, type LauncherDependencies, type LauncherOptions } from './local-launcher.ts'
 export { probeHost, type HostCapabilities, type OwnerRules } from './host-capabilities.ts'
 export { JobTrials } from './trials/index.ts'
@@ -53,7 +53,7 @@ export {
   UnitLog,
   withBaselineInside,
   type UnitResults,
-} from '../data/results/worker/index.ts'
+} from './results/index.ts'
 export {
   ModuleCatalog,
   stepMessageSchema,

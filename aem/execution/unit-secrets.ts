@@ -5,7 +5,7 @@ import { join } from 'node:path'
 import { RoostError } from '../../overlay/index.ts'
 import type { InputFile } from '../protocol/index.ts'
 import { decodeSecrets, requireCipher, SECRETS_BYTES_MAX, type DiskCipher, type JobSecrets } from '../secrets/index.ts'
-import { INPUTS_TIMEOUT_MS, type FetchInput } from '../data/staging/worker/index.ts'
+import { INPUTS_TIMEOUT_MS, type FetchInput } from './staging/index.ts'
 import type { UnitDirectory } from './unit-directory.ts'
 import type { Unit } from './unit.ts'
 

@@ -14,7 +14,7 @@ import {
   principalOf,
 } from '../protocol/index.ts'
 import { confinedPrefix, Confinements, hasHostNetwork, type ResidentUnits } from './confinement.ts'
-import { UnitFolders, type FolderAccess } from '../data/folders/worker/index.ts'
+import { UnitFolders, type FolderAccess } from './folders/index.ts'
 import { savedNumberOf, unitEnvironment, folderOf } from './environment.ts'
 import { withGpuAccess } from './gpus/index.ts'
 import { claimTerminalPrefix, connectInside, consolePrefix, consoleRefusal, createConsole } from './exec/index.ts'
@@ -28,7 +28,7 @@ import {
   type FetchInput,
   type FetchSaved,
   type SandboxSource,
-} from '../data/staging/worker/index.ts'
+} from './staging/index.ts'
 import { packEnvironment, prepareOverlay, type IsolatedView } from './isolation/index.ts'
 import type { HostCapabilities } from './host-capabilities.ts'
 import { startShellShim, watchWrapper, type StartedShim, type ShimOptions } from './shim/index.ts'
@@ -42,7 +42,7 @@ import { UnitSocket } from './unit-socket.ts'
 import type { DiskCipher } from '../secrets/index.ts'
 import { fetchSecrets, readSecrets } from './unit-secrets.ts'
 import { readBuiltEnvironment, type Environments } from './environments/index.ts'
-import { recordBaseline, restoreBaseline } from '../data/results/worker/index.ts'
+import { recordBaseline, restoreBaseline } from './results/index.ts'
 import { hostViewOf, readMountRecord, UnitMounts } from './mounts/index.ts'
 import { MemberCaches, type CacheSettings } from './member-caches.ts'
 import { linkShortTmp } from './short-tmp.ts'

@@ -3,7 +3,7 @@ import type { Remover } from './system/index.ts'
 import { unitNotFound } from './unit.ts'
 import { UnitDirectory } from './unit-directory.ts'
 import type { UserAssignment } from './user-ids.ts'
-import { MergedElements } from '../data/results/worker/index.ts'
+import { MergedElements } from './results/index.ts'
 
 /** A unit is not merged for this long after a lookup, because the reader may still use its path. */
 const READING_MS = 10_000

@@ -10,7 +10,7 @@ import { FILE_URL, stagingUrlsOf, SUBMIT_ACTION, VerifiedSubmission } from '../p
 import type { JobDescription, JobId, JobReply, JobRequest } from '../protocol/index.ts'
 import { JOB_RETENTION } from '../store/index.ts'
 import { auditedCheck } from './auditing.ts'
-import { formsChains, packChunks, readChunkMessage } from '../data/folders/service/index.ts'
+import { formsChains, packChunks, readChunkMessage } from './folders/index.ts'
 import {
   boundedJson,
   checkWith,

@@ -1,6 +1,6 @@
 import type { Evacuation } from '../../overlay/contract/index.ts'
-import type { ResultService } from '../data/results/service/index.ts'
-import type { LazySavedFiles } from '../data/resume/service/index.ts'
+import type { ResultService } from './results/index.ts'
+import type { LazySavedFiles } from './resume/index.ts'
 import type { BackEnd } from '../execution/index.ts'
 import type { JobAgent, UnitOrder } from '../protocol/index.ts'
 

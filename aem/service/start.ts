@@ -68,7 +68,7 @@ import { openBackEnd } from './back-end.ts'
 import { EarlySearch } from './early-search.ts'
 import { evacuationOf } from './evacuation.ts'
 import { allNodesOf, FitCheck } from './fit-check.ts'
-import { FolderService, formsChains } from '../data/folders/service/index.ts'
+import { FolderService, formsChains } from './folders/index.ts'
 import { expiredJobs, forgetOldJobs } from './forget-old-jobs.ts'
 import { fullDiskCheck } from './full-disk.ts'
 import { monitorGpus } from './gpus.ts'
@@ -78,7 +78,7 @@ import { NodeIsolation } from './isolation/index.ts'
 import { JobLending, ProcessLimits } from './lending/index.ts'
 import { offerMetrics } from './metrics.ts'
 import { ControllerClient, DirectoryPublisher, RemoteJobs, noticeRelay, stepSender } from './peers/index.ts'
-import { ResultService, resultSettingsOf } from '../data/results/service/index.ts'
+import { ResultService, resultSettingsOf } from './results/index.ts'
 import { asRoutes, jobRoutes } from './routes/index.ts'
 import {
   capacityOf,
@@ -100,13 +100,13 @@ import {
   SandboxFiles,
   SubmitterFiles,
   InputReplication,
-} from '../data/staging/service/index.ts'
+} from './staging/index.ts'
 import { endJobsOfRemovedMembers } from './removed-members.ts'
 import { jobTables } from './tables.ts'
 import { LocalUnitMeters } from './unit-meters.ts'
 import { UsageSync } from './usage-sync.ts'
 import { ClientJobs } from './client-jobs.ts'
-import { LazySavedFiles } from '../data/resume/service/index.ts'
+import { LazySavedFiles } from './resume/index.ts'
 import { MachineSharing } from './machine/index.ts'
 
 /** Starts the job plugin by connecting `aem/protocol` to this machine's disks, processes and network. */

@@ -16,10 +16,11 @@ export const ALSO_COVERED: Readonly<Record<string, string>> = {
   '{test/package,test/docs/install}.*':
     '{package*.json,roost,plugin.ts,scripts/*.{sh,ts},scripts/{build,package}/**,{node/net/library,examples/plugin,test/package}/**}',
   'test/aem/{isolation,mounts}/**': 'aem/{execution,service/isolation}/**',
+  'test/aem/{data,service}/{folders,results,staging}/*': 'aem/{data,execution,service}/{folders,results,staging}/**',
   'test/aem/programs/**': '{examples/training/**,aem/execution/rendezvous.ts,aem/commands/{interactive,slurm}/*}',
   'test/aem/slurm/**': 'aem/{commands/slurm,description/script}/**',
   'test/aem/service/*': 'aem/protocol/**',
-  'test/{client.*,clients/**}': '{client.ts,clients/**,node/api/**,aem/client/**}',
+  'test/{client.*,clients/**}': '{client.ts,clients/**,node/api/**,aem/{client,commands/v1}/**}',
   'test/node/daemon/*': '{overlay,node/net,aem/protocol}/**',
   'test/xfs/{mount,s3,service}/*': 'xfs/protocol/**',
 }

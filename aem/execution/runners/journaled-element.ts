@@ -2,13 +2,7 @@ import { chmodSync, mkdirSync, renameSync, symlinkSync, utimesSync, writeFileSyn
 import { dirname, join } from 'node:path'
 import { RoostError } from '../../../overlay/index.ts'
 import type { ResultEntry } from '../../data/results/index.ts'
-import {
-  isCache,
-  storeResults,
-  withDeclared,
-  type Selector,
-  type UnitResults,
-} from '../../data/results/worker/index.ts'
+import { isCache, storeResults, withDeclared, type Selector, type UnitResults } from '../results/index.ts'
 import { OUTPUT_STREAMS, type OutputStream, type UnitOrder } from '../../protocol/index.ts'
 import { UnitDirectory } from '../unit-directory.ts'
 import type { ExitRecord } from './journal-file.ts'

@@ -11,7 +11,7 @@ import {
   withValidName,
   type Found,
   type Stamp,
-} from '../../data/results/worker/index.ts'
+} from '../results/index.ts'
 import { readAt } from './journal-file.ts'
 
 /** The most entries in a tree, each of which takes memory, and the most that one element may change. */

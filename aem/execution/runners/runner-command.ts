@@ -1,6 +1,6 @@
 import { readFileSync, realpathSync } from 'node:fs'
 import { availableParallelism } from 'node:os'
-import { redirectVariables } from '../../data/results/worker/index.ts'
+import { redirectVariables } from '../results/index.ts'
 import type { UnitOrder } from '../../protocol/index.ts'
 import { isBelow, SYSTEM_PATHS } from '../isolation/index.ts'
 import { SCRIPTS } from '../scripts/index.ts'

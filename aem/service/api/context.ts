@@ -10,7 +10,7 @@ import type {
   JobView,
   JobDescription,
 } from '../../protocol/index.ts'
-import type { InputReplication } from '../../data/staging/service/index.ts'
+import type { InputReplication } from '../staging/index.ts'
 import type { InputFiles } from '../../data/store/index.ts'
 import type { DiskArchive } from '../../store/index.ts'
 import type { LogNotifier, ReadAccess, Reading } from '../http/index.ts'

@@ -12,7 +12,7 @@ import {
   type JobView,
 } from '../../protocol/index.ts'
 import type { InputFiles } from '../../data/store/index.ts'
-import type { FolderService } from '../../data/folders/service/index.ts'
+import type { FolderService } from '../folders/index.ts'
 import type { SubmittedForm } from '../http/index.ts'
 import type { ApiDependencies } from './context.ts'
 

@@ -4,7 +4,7 @@ import { encode } from 'cborg'
 import type { Caller, Host, SignedStatement } from '../../../overlay/contract/index.ts'
 import { NONCE_BYTES, RoostError, type PeerId, type Plain, type NamedQueue } from '../../../overlay/index.ts'
 import { SEND_FOLDER_ACTION } from '../../data/folders/index.ts'
-import { readChunkMessage } from '../../data/folders/service/index.ts'
+import { readChunkMessage } from '../folders/index.ts'
 import {
   CHILD_ACTIONS,
   childBodyOf,

@@ -1,7 +1,7 @@
 import { z } from '@hono/zod-openapi'
 import { createRouter, json, jsonBody, route } from '../../../lib/http/routes/index.ts'
 import { LOCAL_OR_PEER } from '../../../overlay/index.ts'
-import { encodeArchive } from '../../data/staging/service/index.ts'
+import { encodeArchive } from '../staging/index.ts'
 import {
   checkpointParameter,
   jobParamsSchema,

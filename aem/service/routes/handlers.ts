@@ -17,14 +17,14 @@ import type {
   JobExplainer,
   Prospects,
 } from '../api/index.ts'
-import type { FolderService } from '../../data/folders/service/index.ts'
+import type { FolderService } from '../folders/index.ts'
 import { pushed, STATEMENT_HEADER } from '../http/index.ts'
-import type { Checkpoints, SandboxCopies, SandboxFiles, SubmitterFiles } from '../../data/staging/service/index.ts'
+import type { Checkpoints, SandboxCopies, SandboxFiles, SubmitterFiles } from '../staging/index.ts'
 import type { GpuMonitor, JobTrials } from '../../execution/index.ts'
 import type { ChildApi } from '../children/index.ts'
 import type { NodeIsolation } from '../isolation/index.ts'
-import type { ResultService } from '../../data/results/service/index.ts'
-import type { LazySavedFiles } from '../../data/resume/service/index.ts'
+import type { ResultService } from '../results/index.ts'
+import type { LazySavedFiles } from '../resume/index.ts'
 
 /** The services that handle the job routes. */
 export interface RouteHandlers {

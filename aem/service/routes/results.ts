@@ -3,7 +3,7 @@ import { createRouter, json, jsonBody, route } from '../../../lib/http/routes/in
 import { LOCAL_OR_PEER, RoostError } from '../../../overlay/index.ts'
 import { isJobId, submittedIdOf, type JobId } from '../../protocol/index.ts'
 import { FileDecoder } from '../../data/results/index.ts'
-import { encodePieces, HOLDS_HEADER, PIECES_TYPE, type Piece } from '../../data/folders/service/index.ts'
+import { encodePieces, HOLDS_HEADER, PIECES_TYPE, type Piece } from '../folders/index.ts'
 import {
   attemptQuerySchema,
   backupListSchema,

@@ -2,7 +2,7 @@ import { z } from '@hono/zod-openapi'
 import type { Context } from 'hono'
 import { createRouter, json, route } from '../../../lib/http/routes/index.ts'
 import type { RouteBindings } from '../../../overlay/contract/index.ts'
-import type { FileRequest } from '../../data/staging/service/index.ts'
+import type { FileRequest } from '../staging/index.ts'
 import { OCTETS, requireUnitId, type RouteHandlers } from './handlers.ts'
 import { bytes, unitIdParameter } from './openapi.ts'
 

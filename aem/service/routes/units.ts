@@ -1,7 +1,7 @@
 import { z } from '@hono/zod-openapi'
 import { createRouter, json, jsonBody, route } from '../../../lib/http/routes/index.ts'
 import { LOCAL_OR_PEER } from '../../../overlay/index.ts'
-import { encodePieces, HOLDS_HEADER, PIECES_TYPE } from '../../data/folders/service/index.ts'
+import { encodePieces, HOLDS_HEADER, PIECES_TYPE } from '../folders/index.ts'
 import {
   attemptQuerySchema,
   execInputSchema,

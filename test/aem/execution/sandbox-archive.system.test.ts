@@ -5,7 +5,7 @@ import { once } from 'node:events'
 import { createServer } from 'node:net'
 import { join } from 'node:path'
 import { expect, test } from 'vitest'
-import { packSandbox, unpackSandbox } from '../../../aem/data/staging/worker/sandbox-archive.ts'
+import { packSandbox, unpackSandbox } from '../../../aem/execution/staging/sandbox-archive.ts'
 import { temporaryDirectory } from './fixture.ts'
 
 function sandboxes(): { before: string; after: string; file: string } {

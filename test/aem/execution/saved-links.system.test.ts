@@ -1,7 +1,7 @@
 import { copyFileSync, lstatSync, mkdirSync, readdirSync, statSync, symlinkSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, test } from 'vitest'
-import { packSandbox } from '../../../aem/data/staging/worker/sandbox-archive.ts'
+import { packSandbox } from '../../../aem/execution/staging/sandbox-archive.ts'
 import { UnitDirectory } from '../../../aem/execution/unit-directory.ts'
 import { orderFor, startLauncher, temporaryDirectory } from './fixture.ts'
 import { writeTree } from './layout.ts'

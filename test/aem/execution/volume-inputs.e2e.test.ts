@@ -1,7 +1,7 @@
 import { readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, test } from 'vitest'
-import { fetchRemoteInputs, Staging } from '../../../aem/data/staging/worker/inputs.ts'
+import { fetchRemoteInputs, Staging } from '../../../aem/execution/staging/inputs.ts'
 import type { RemoteFile } from '../../../aem/protocol/index.ts'
 import type { BorrowedVolume, GridFiles } from '../../../overlay/contract/index.ts'
 import { RoostError } from '../../../overlay/index.ts'

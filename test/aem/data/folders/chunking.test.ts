@@ -2,7 +2,7 @@ import { readFileSync, statSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, test } from 'vitest'
 import { cutChunks, type Chunking } from '../../../../aem/data/folders/index.ts'
-import { WorkingCopy } from '../../../../aem/data/folders/worker/working-copy.ts'
+import { WorkingCopy } from '../../../../aem/execution/folders/working-copy.ts'
 import { jobFormatOf, readDescription } from '../../../../aem/protocol/jobspec/index.ts'
 import { folderWith, noise, openStore, upload } from './fixture.ts'
 

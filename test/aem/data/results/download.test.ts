@@ -3,7 +3,7 @@ import { rmSync, statSync, symlinkSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { Readable } from 'node:stream'
 import { beforeEach, expect, test } from 'vitest'
-import { Selector } from '../../../../aem/data/results/worker/index.ts'
+import { Selector } from '../../../../aem/execution/results/index.ts'
 import {
   Destination,
   download,

@@ -1,0 +1,45 @@
+import { closeSync, constants, existsSync, fstatSync, openSync, readlinkSync, realpathSync } from 'node:fs'
+import { join, resolve, sep } from 'node:path'
+import { RoostError } from '../../../overlay/index.ts'
+import { diskPath, readTarget } from '../../data/folders/index.ts'
+
+/** Without /proc there is no isolation, and units can read whatever the daemon can. */
+const HAS_PROC = existsSync('/proc/self/fd')
+
+/**
+ * Opens a regular file below `root` and returns its descriptor. Throws `RECORD_NOT_FOUND` for anything else, even if a
+ * running unit swaps in a link between the check and the open.
+ */
+export function openWithin(root: string, name: string): number {
+  let reason = 'it is not a regular file in the sandbox'
+  try {
+    const file = realpathSync.native(resolve(root, name))
+    if (file.startsWith(join(realpathSync.native(root), sep))) {
+      const fd = openSync(file, constants.O_RDONLY | constants.O_NOFOLLOW | constants.O_NONBLOCK)
+      if (fstatSync(fd).isFile() && (!HAS_PROC || readlinkSync(`/proc/self/fd/${fd}`) === file)) return fd
+      closeSync(fd)
+    }
+  } catch (thrown) {
+    const { code } = thrown as NodeJS.ErrnoException
+    reason = code === 'ENOENT' ? 'the file no longer exists' : `the file cannot be read (${code})`
+  }
+  throw new RoostError('RECORD_NOT_FOUND', reason)
+}
+
+/**
+ * Opens a directory below `root`, and returns a path to it that a running unit cannot redirect. Throws `ELOOP` if the
+ * unit has already replaced part of `name` with a link.
+ */
+export function openDirectoryWithin(root: string, name: string): Disposable & { readonly path: string } {
+  if (!HAS_PROC || name === '') return { path: join(root, name), [Symbol.dispose]() {} }
+  const expected = join(realpathSync.native(root), name)
+  const fd = openSync(diskPath(expected), constants.O_RDONLY | constants.O_DIRECTORY)
+  const path = `/proc/self/fd/${fd}`
+  try {
+    if (readTarget(path) !== expected) throw Object.assign(new Error(`${name} leads through a link`), { code: 'ELOOP' })
+  } catch (thrown) {
+    closeSync(fd)
+    throw thrown
+  }
+  return { path, [Symbol.dispose]: () => closeSync(fd) }
+}

@@ -1,0 +1,74 @@
+import { closeSync, statSync } from 'node:fs'
+import { join } from 'node:path'
+import type { UnitOrder } from '../../protocol/index.ts'
+import { ENTRIES_COUNT_MAX, readRange, type ResultEntry } from '../../data/results/index.ts'
+import { listOutputs } from '../staging/index.ts'
+import type { UnitDirectory } from '../unit-directory.ts'
+import { cacheContents, changesIn, isCache } from './changes.ts'
+import { openWithin } from './open-within.ts'
+import type { Selector } from './selector.ts'
+
+/** The results of one unit, in its sandbox or in a backup. */
+export interface UnitResults {
+  readonly owner: string
+  /** Returns the unit's changes and then its declared outputs. Caches are expanded if `selector` names them. */
+  entries(selector?: Selector): Promise<readonly ResultEntry[]>
+  /** Yields at most the first `bytes` of a file. */
+  read(name: string, bytes: number): AsyncIterable<Uint8Array>
+}
+
+export class SandboxResults implements UnitResults {
+  readonly owner: string
+  readonly #order: UnitOrder
+  readonly #directory: UnitDirectory
+
+  constructor(order: UnitOrder, directory: UnitDirectory) {
+    this.owner = order.owner
+    this.#order = order
+    this.#directory = directory
+  }
+
+  async entries(selector?: Selector): Promise<readonly ResultEntry[]> {
+    // A job with tasks collects the files of all its units in the first.
+    if (this.#order.tasks && this.#order.index > 0) return []
+    const groups: (ResultEntry | readonly ResultEntry[])[] = []
+    for (const entry of await changesIn(this.#directory)) {
+      const isNamed = entry.type === 'cache' && selector?.names(entry.name)
+      groups.push(isNamed ? await cacheContents(this.#directory, entry.name) : entry)
+    }
+    return withDeclared(this.#order, groups.flat(), await this.#declared())
+  }
+
+  async *read(name: string, bytes: number): AsyncGenerator<Uint8Array, void, void> {
+    const fd = openWithin(this.#directory.work, name)
+    try {
+      yield* readRange(fd, 0, bytes)
+    } finally {
+      closeSync(fd)
+    }
+  }
+
+  async #declared(): Promise<ResultEntry[]> {
+    const { work } = this.#directory
+    const { files, skipped = [], isWhole } = await listOutputs(work, this.#order.outputs, ENTRIES_COUNT_MAX)
+    const reason = `\`stage.out\` matches more than ${ENTRIES_COUNT_MAX} files`
+    if (!isWhole) skipped.push({ name: '.', reason, isError: true })
+    return [
+      ...files.map(({ name, bytes }): ResultEntry => {
+        const { mode = 0, mtimeMs = 0 } = statSync(join(work, name), { throwIfNoEntry: false }) ?? {}
+        return { type: 'file', name, bytes, mode: mode & 0o777, mtimeMs, isDeclared: true }
+      }),
+      ...skipped.map((entry): ResultEntry => ({ ...entry, type: 'skipped', isDeclared: true })),
+    ]
+  }
+}
+
+/** Appends a unit's declared outputs to its changes. */
+export function withDeclared(
+  { folder }: UnitOrder,
+  changes: readonly ResultEntry[],
+  declared: readonly ResultEntry[],
+): ResultEntry[] {
+  // The owner of a folder already has its unchanged files, so `stage.out` only adds what the caches would hide.
+  return [...changes, ...declared.filter(({ name }) => !folder?.here || name.split('/').some(isCache))]
+}

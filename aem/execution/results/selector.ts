@@ -1,0 +1,54 @@
+import { RoostError } from '../../../overlay/index.ts'
+import type { ResultEntry, Selection } from '../../data/results/index.ts'
+import { Patterns, patternsFault } from '../staging/index.ts'
+
+/** Applies a selection. The node that has the results uses it, and so does the owner's node, which trusts no list. */
+export class Selector {
+  readonly #paths: ReadonlySet<string> | undefined
+  readonly #patterns: readonly (readonly [string, Patterns])[]
+  readonly #outputs: Patterns | undefined
+
+  /** Throws `USAGE` if the patterns are too long. */
+  constructor({ paths, outputs }: Selection) {
+    // A name in unsupported pattern syntax can still be the literal name of a file.
+    const patterns = (paths ?? []).filter((path) => /[*?[{\\]/.test(path) && patternsFault([path]) === undefined)
+    const fault = patternsFault(patterns)
+    if (fault !== undefined) throw new RoostError('USAGE', fault)
+    this.#paths = paths && new Set(paths)
+    this.#patterns = patterns.map((pattern) => [pattern, Patterns.of([pattern])])
+    this.#outputs = outputs && Patterns.of(outputs)
+  }
+
+  /** Returns the requested paths that select an entry, or undefined if it is not selected. */
+  match({ type, name, isDeclared }: ResultEntry): readonly string[] | undefined {
+    if (this.#outputs)
+      return isDeclared && (type === 'skipped' || (type === 'file' && this.#outputs.matches(name))) ? [] : undefined
+    // A file such as .git/config could make git run commands on the owner's machine.
+    const repository = /^(?:.*?\/)??\.git(?=\/|$)/is.exec(name)?.[0]
+    if (repository !== undefined && type !== 'cache' && !this.names(repository)) return undefined
+    if (!this.#paths || name === '.') return []
+    const matched = name.split('/').flatMap((_, at, parts) => this.#pathsFor(parts.slice(0, at + 1).join('/')))
+    return matched.length > 0 ? matched : undefined
+  }
+
+  /** Returns whether a requested path spells out this directory or something in it. */
+  names(directory: string): boolean {
+    return [...(this.#paths ?? [])].some((path) => `${path}/`.startsWith(`${directory}/`))
+  }
+
+  /** Selects from a unit's entries. A declared link counts as the file that it points to, unless all are selected. */
+  select(entries: readonly ResultEntry[]): ResultEntry[] {
+    const chosen = new Map<string, ResultEntry>()
+    for (const entry of entries) {
+      const earlier = chosen.get(entry.name)
+      const isWanted = !earlier || (earlier.type === 'link' && entry.type === 'file' && this.#paths)
+      if (isWanted && this.match(entry)) chosen.set(entry.name, entry)
+    }
+    return [...chosen.values()].sort((one, other) => (one.name < other.name ? -1 : 1))
+  }
+
+  #pathsFor(name: string): string[] {
+    const patterns = this.#patterns.filter(([, pattern]) => pattern.matches(name)).map(([path]) => path)
+    return this.#paths?.has(name) ? [name, ...patterns] : patterns
+  }
+}

@@ -1,0 +1,46 @@
+import { constants, lstatSync, readdirSync, readlinkSync, realpathSync, type Stats } from 'node:fs'
+import { CLOCK_TICK_MS } from '../results/index.ts'
+
+/** If a unit's processes are not visible, as in a batch system, a file counts as open for this long after a write. */
+const QUIET_MS = 5_000
+
+/** Finds the files in a sandbox that a running unit has open for writing, and that may thus be half written. */
+export class OpenFiles {
+  /** The sandbox's path as an isolated unit sees it, and as any other does. */
+  readonly #roots: readonly string[]
+  readonly #listProcesses: () => readonly { readonly pid: number }[]
+  #paths: ReadonlySet<string> | undefined
+  #scannedAtMs = -Infinity
+
+  constructor(work: string, listProcesses: () => readonly { readonly pid: number }[]) {
+    this.#roots = [work, realpathSync(work)]
+    this.#listProcesses = listProcesses
+  }
+
+  has(name: string, { ctimeMs }: Stats): boolean {
+    if (ctimeMs + CLOCK_TICK_MS >= this.#scannedAtMs) {
+      this.#scannedAtMs = Date.now()
+      const processes = this.#listProcesses()
+      this.#paths = processes.length > 0 ? new Set(processes.flatMap(({ pid }) => writtenBy(pid))) : undefined
+    }
+    const paths = this.#paths
+    return paths ? this.#roots.some((root) => paths.has(`${root}/${name}`)) : Date.now() - ctimeMs < QUIET_MS
+  }
+}
+
+/** Lists the paths that a process has open for writing. It follows no link, which could lead into a stalled mount. */
+function writtenBy(pid: number): string[] {
+  const directory = `/proc/${pid}/fd`
+  return unlessClosed(() => readdirSync(directory)).flatMap((fd) => {
+    const link = `${directory}/${fd}`
+    return unlessClosed(() => (lstatSync(link).mode & constants.S_IWUSR ? [readlinkSync(link)] : []))
+  })
+}
+
+function unlessClosed(list: () => string[]): string[] {
+  try {
+    return list()
+  } catch {
+    return []
+  }
+}

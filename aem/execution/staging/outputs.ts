@@ -1,0 +1,104 @@
+import { constants } from 'node:fs'
+import { access, lstat, open, readlink, stat, type FileHandle } from 'node:fs/promises'
+import { join } from 'node:path'
+import { RoostError } from '../../../overlay/index.ts'
+import { diskError, resolveWithin } from '../../data/disk/index.ts'
+import { Patterns } from './patterns.ts'
+
+/** The flags for opening a sandbox file. O_NONBLOCK keeps a named pipe from blocking the open. */
+const READ = constants.O_RDONLY | constants.O_NOFOLLOW | constants.O_NONBLOCK
+
+/** Maximum number of files listed for one unit. */
+export const OUTPUT_FILES_MAX = 1_000
+
+interface OutputFile {
+  readonly name: string
+  readonly bytes: number
+}
+
+/** Maximum number of skipped entries listed for one unit. */
+const SKIPPED_COUNT_MAX = 100
+
+/** An entry that matches `stage.out` but cannot be fetched. */
+interface SkippedOutput {
+  readonly name: string
+  readonly reason: string
+  /** True if requested data is left behind; false if the entry is just not a regular file in the sandbox. */
+  readonly isError: boolean
+}
+
+interface OutputListing {
+  readonly files: OutputFile[]
+  /** False if more than `OUTPUT_FILES_MAX` files match. The name is part of the HTTP API. */
+  readonly isWhole: boolean
+  /** Errors come first. Absent if nothing was skipped. */
+  readonly skipped?: SkippedOutput[]
+}
+
+/** Lists the files in a sandbox that match `stage.out`, and the matching entries that cannot be fetched. */
+export async function listOutputs(
+  sandbox: string,
+  patterns: readonly string[],
+  countMax = OUTPUT_FILES_MAX,
+): Promise<OutputListing> {
+  if (patterns.length === 0) return { files: [], isWhole: true }
+  const files: OutputFile[] = []
+  const skipped: SkippedOutput[] = []
+  for await (const { name, problem } of Patterns.of(patterns).within(sandbox)) {
+    const found = problem === undefined ? await inspect(sandbox, name) : { name, reason: problem, isError: true }
+    if ('bytes' in found) files.push(found)
+    else if (found.isError) skipped.unshift(found)
+    else skipped.push(found)
+    skipped.splice(SKIPPED_COUNT_MAX)
+    if (files.length > countMax) break
+  }
+  return {
+    files: files.slice(0, countMax).toSorted((one, other) => (one.name < other.name ? -1 : 1)),
+    isWhole: files.length <= countMax,
+    ...(skipped.length > 0 && { skipped }),
+  }
+}
+
+async function inspect(sandbox: string, name: string): Promise<OutputFile | SkippedOutput> {
+  const skip = (reason: string): SkippedOutput => ({ name, reason, isError: false })
+  try {
+    const file = await resolveWithin(sandbox, name)
+    const found = await (file === undefined ? lstat(join(sandbox, name)) : stat(file))
+    if (file === undefined) return skip('the link does not point to a file in the sandbox')
+    if (found.isDirectory()) return skip('it is a directory; end the pattern with /** to include its files')
+    if (!found.isFile()) return skip('it is not a regular file')
+    await access(file, constants.R_OK)
+    return { name, bytes: found.size }
+  } catch (thrown) {
+    return { name, reason: `the file cannot be read (${(thrown as NodeJS.ErrnoException).code})`, isError: true }
+  }
+}
+
+/** Opens an output file. Throws `RECORD_NOT_FOUND` if it is missing or does not match `stage.out`. */
+export async function openOutput(sandbox: string, patterns: readonly string[], name: string): Promise<FileHandle> {
+  const handle = Patterns.of(patterns).matches(name) ? await openFile(sandbox, name) : undefined
+  if (handle) return handle
+  throw new RoostError('RECORD_NOT_FOUND', `the unit has no output file ${JSON.stringify(name)}`, {
+    hint: "this route serves only the job's `stage.out`; `roost get JOB PATH` fetches any file that it wrote",
+  })
+}
+
+/** Opens any regular file in a sandbox. Returns undefined if there is none. */
+export async function openFile(sandbox: string, name: string): Promise<FileHandle | undefined> {
+  const file = await resolveWithin(sandbox, name)
+  if (file === undefined) return undefined
+  const handle = await open(file, READ).catch((thrown: unknown) => {
+    throw diskError(thrown, `file ${JSON.stringify(name)} could not be opened`, 'RECORD_NOT_FOUND')
+  })
+  if ((await handle.stat()).isFile() && (await isSameFile(file, handle))) return handle
+  await handle.close()
+  return undefined
+}
+
+/**
+ * Checks that the open file is the resolved one. A running unit could have swapped in a link to a file that only the
+ * daemon may read. Without /proc, units run as the daemon's user anyway.
+ */
+async function isSameFile(file: string, { fd }: FileHandle): Promise<boolean> {
+  return (await readlink(`/proc/self/fd/${fd}`).catch(() => file)) === file
+}

@@ -1,0 +1,151 @@
+import { mkdir } from 'node:fs/promises'
+import { setTimeout as sleep } from 'node:timers/promises'
+import type { HttpResponse } from '../../../lib/http/index.ts'
+import type { BorrowedVolume, GridFiles } from '../../../overlay/contract/index.ts'
+import { asRoostError, Backoff, RoostError } from '../../../overlay/index.ts'
+import { isTransient, volumePathOf, type RemoteFile, type UnitOrder } from '../../protocol/index.ts'
+import { DOWNLOAD_OPTIONS, downloadFrom, type FileSource } from './download.ts'
+
+/** Maximum number of entries staged from one volume directory, and of skipped entries reported. */
+const VOLUME_FILES_COUNT_MAX = 10_000
+/** How many files are fetched concurrently. */
+const CONCURRENCY = 8
+
+export interface Wanted {
+  readonly order: UnitOrder
+  readonly remote: RemoteFile
+  /** Returns the path for a sandbox file and creates its parent directories. */
+  readonly preparePath: (name: string) => Promise<string>
+  readonly signal: AbortSignal
+}
+
+/** Opens a volume on behalf of the unit's owner, using the job's volume grant. */
+export function openVolumeFor({ owner, loans = [] }: UnitOrder, volume: string, files: GridFiles): BorrowedVolume {
+  const grant = loans.find((one) => one.volume === volume)
+  if (grant) return files.borrow(owner, grant)
+  throw new RoostError('UNIT_FAILED', `this job has no grant for volume ${volume}`)
+}
+
+/**
+ * Fetches a file or directory tree from a volume with the permissions of the unit's owner. Returns a warning for each
+ * entry that was skipped.
+ */
+export async function fetchFromVolume(files: GridFiles, wanted: Wanted): Promise<string[]> {
+  const { volume, path } = volumePathOf(wanted.remote.url)!
+  return fetchTree(openVolumeFor(wanted.order, volume, files), path, wanted)
+}
+
+/** A volume or a server. */
+type Tree = Pick<BorrowedVolume, 'below' | 'open'>
+
+/** Fetches the file or directory at `path`. Returns a warning for each entry that was skipped. */
+export async function fetchTree(
+  volume: Tree,
+  path: string,
+  { remote, preparePath, signal }: Wanted,
+): Promise<string[]> {
+  const { found, skipped } = await withRetries(remote.url, () => allBelow(volume, path), signal)
+  const isFile = found.length === 1 && found[0]!.name === ''
+  if (!isFile && remote.sha256 !== undefined) throw failed(remote.url, 'a SHA-256 was given, but it is a directory')
+  if (!isFile) await mkdir(await preparePath(remote.name), { recursive: true, mode: 0o700 })
+  const ended = new AbortController()
+  const both = AbortSignal.any([signal, ended.signal])
+  const left = found.values()
+  const fetchNext = async (): Promise<void> => {
+    for (const { name: below, isDirectory } of left) {
+      const location = await preparePath(within(remote.name, below))
+      if (isDirectory) await mkdir(location, { recursive: true, mode: 0o700 })
+      else
+        await downloadFrom(
+          sourceOf(volume, within(path, below), { ...remote, url: within(remote.url, below) }),
+          location,
+          both,
+        )
+    }
+  }
+  try {
+    await Promise.all(Array.from({ length: CONCURRENCY }, fetchNext))
+  } finally {
+    ended.abort()
+  }
+  return skipped.map((entry) => `skipped input ${JSON.stringify(within(remote.url, entry.name))}: ${entry.reason}`)
+}
+
+/** Joins paths without normalising them, so that `..` is detected later. */
+function within(path: string, below: string): string {
+  return below === '' ? path : `${path.replace(/\/+$/, '')}/${below}`
+}
+
+interface Listing {
+  readonly found: { readonly name: string; readonly isDirectory: boolean }[]
+  readonly skipped: { readonly name: string; readonly reason: string }[]
+}
+
+async function allBelow(volume: Tree, path: string): Promise<Listing> {
+  const { found, skipped }: Listing = { found: [], skipped: [] }
+  const onSkipped = (name: string, reason: string): void => {
+    if (skipped.length < VOLUME_FILES_COUNT_MAX) skipped.push({ name, reason })
+  }
+  for await (const one of volume.below(path, onSkipped)) {
+    if (found.length === VOLUME_FILES_COUNT_MAX)
+      throw new RoostError('UNIT_FAILED', `it has more than ${VOLUME_FILES_COUNT_MAX} files; pack them into an archive`)
+    found.push(one)
+  }
+  return { found, skipped }
+}
+
+/** Retries a volume request while its replicas are temporarily unavailable. */
+async function withRetries<Result>(label: string, ask: () => Promise<Result>, signal: AbortSignal): Promise<Result> {
+  const backoff = new Backoff({ real: Math.random }, DOWNLOAD_OPTIONS.backoff)
+  for (let triesCount = 1; !signal.aborted; triesCount++)
+    try {
+      return await ask()
+    } catch (thrown) {
+      if (!isTransient(thrown) || triesCount === DOWNLOAD_OPTIONS.attemptsCountMax)
+        throw failed(label, asRoostError(thrown).message, thrown)
+      await sleep(backoff.next(), undefined, { signal }).catch(() => {})
+    }
+  throw new RoostError('CANCELLED', 'cancelled while listing input files')
+}
+
+/** Presents a volume file as an HTTP source, so that an interrupted read can resume. */
+function sourceOf(volume: Tree, path: string, { name, url: label, sha256 }: RemoteFile): FileSource {
+  const rethrow = (thrown: unknown): never => {
+    const { message } = asRoostError(thrown)
+    throw isTransient(thrown) ? new Error(message) : failed(label, message, thrown)
+  }
+  return {
+    name,
+    label,
+    sha256,
+    async request(headers, signal): Promise<HttpResponse> {
+      const { sizeBytes, tag, read } = await volume.open(path).catch(rethrow)
+      const etag = `"${tag}"`
+      const from = headers['if-range'] === etag ? Number(/^bytes=(\d+)-$/.exec(headers['range'] ?? '')?.[1] ?? 0) : 0
+      const isPart = from > 0 && from < sizeBytes
+      return {
+        statusCode: isPart ? 206 : 200,
+        headers: isPart
+          ? { etag, 'content-range': `bytes ${from}-${sizeBytes - 1}/${sizeBytes}` }
+          : { etag, 'content-length': String(sizeBytes) },
+        body: untilFailed(read(isPart ? from : 0, signal), rethrow),
+        cancel: () => {},
+      }
+    },
+  }
+}
+
+async function* untilFailed(
+  bytes: AsyncIterable<Uint8Array>,
+  fail: (thrown: unknown) => never,
+): AsyncGenerator<Uint8Array, void, void> {
+  try {
+    yield* bytes
+  } catch (thrown) {
+    fail(thrown)
+  }
+}
+
+function failed(label: string, why: string, cause?: unknown): RoostError {
+  return new RoostError('UNIT_FAILED', `${label} could not be fetched: ${why}`, { cause, data: { url: label } })
+}

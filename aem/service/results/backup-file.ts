@@ -1,0 +1,277 @@
+import { closeSync, openSync } from 'node:fs'
+import { buffer } from 'node:stream/consumers'
+import { RoostError, shape, type ShapeOf } from '../../../overlay/index.ts'
+import {
+  keptFrom,
+  SandboxResults,
+  UnitLog,
+  type UnitDirectory,
+  type UnitResults,
+  type BackEnd,
+  type JournaledElement,
+} from '../../execution/index.ts'
+import { TimeSlice } from '../../data/folders/index.ts'
+import { OUTPUT_STREAMS, type OutputStream, type UnitOrder } from '../../protocol/index.ts'
+import {
+  ENTRIES_COUNT_MAX,
+  readRange,
+  resultEntry,
+  sha256Of,
+  type FileEntry,
+  type ResultEntry,
+} from '../../data/results/index.ts'
+
+/**
+ * The backup of a finished unit is one file: a 32-bit length, an index in JSON, stdout, stderr, and the contents of the
+ * files in index order. The index lists every result, including those that did not fit.
+ */
+
+const LENGTH_BYTES = 4
+const INDEX_BYTES_MAX = 64 * 1024 ** 2
+/** Changes, declared outputs and the reports of what was skipped. */
+export const INDEX_ENTRIES_MAX = 2 * ENTRIES_COUNT_MAX + 1_000
+
+export const logRange = shape.record({ from: shape.integer(), to: shape.integer() })
+
+const backupIndex = shape.record({
+  owner: shape.peerId,
+  /** What `roost get` needs to know if the job's log is lost too. */
+  job: shape.record({
+    hasFolder: shape.boolean,
+    outputs: shape.list(shape.text(4_096), 10_000),
+    unitsCount: shape.integer(),
+    elementsCount: shape.integer(),
+    endedAtMs: shape.integer(),
+  }),
+  stdout: logRange,
+  stderr: logRange,
+  entries: shape.list(resultEntry, INDEX_ENTRIES_MAX),
+})
+
+type BackupIndex = ShapeOf<typeof backupIndex>
+
+export interface PackedBackup {
+  readonly bytes: number
+  /** Where the logs start in the backup, and what it has of each. */
+  readonly logs: Pick<BackupIndex, OutputStream> & { readonly offset: number }
+  /** The files whose contents follow the logs. */
+  readonly files: readonly FileEntry[]
+  /** Whether the unit wrote neither output nor files. */
+  readonly isEmpty: boolean
+  /** Whether all files and both logs fit. */
+  readonly isComplete: boolean
+  chunks(): AsyncIterable<Uint8Array>
+}
+
+/** The logs and results of an ended unit. */
+interface BackupSource {
+  readonly logs: Record<OutputStream, { from: number; readonly to: number }>
+  results(): UnitResults
+  readLog(stream: OutputStream, from: number, to: number): AsyncIterable<Uint8Array> | Iterable<Uint8Array>
+}
+
+/** Packs an ended unit from its journal or its directory. */
+export async function packUnit(
+  order: UnitOrder,
+  launcher: Pick<BackEnd, 'directoryOf' | 'journals'>,
+  bytesMax: number,
+): Promise<PackedBackup> {
+  const logBytes = launcher.journals?.find(order.unitId)?.record.logBytes
+  if (!logBytes) return packBackup(order, launcher.directoryOf(order.unitId), bytesMax)
+  // Thousands of backups may wait, so they do not keep their data in memory.
+  const results = (): JournaledElement => {
+    const element = launcher.journals?.find(order.unitId)
+    if (element) return element
+    throw new RoostError('UNIT_NOT_FOUND', `the files of unit ${order.unitId} have been deleted`)
+  }
+  const logs = { stdout: { from: 0, to: logBytes[0] }, stderr: { from: 0, to: logBytes[1] } }
+  return pack(
+    order,
+    { logs, results, readLog: (stream, from, to) => [results().logs[stream].subarray(from, to)] },
+    bytesMax,
+  )
+}
+
+export async function packBackup(order: UnitOrder, directory: UnitDirectory, bytesMax: number): Promise<PackedBackup> {
+  const source: BackupSource = {
+    logs: { stdout: await rangeOf(order, directory, 'stdout'), stderr: await rangeOf(order, directory, 'stderr') },
+    results: () => new SandboxResults(order, directory),
+    async *readLog(stream, from, to) {
+      const log = new UnitLog(order, directory, stream)
+      try {
+        yield* log.read(from, to)
+      } finally {
+        log.close()
+      }
+    },
+  }
+  return pack(order, source, bytesMax)
+}
+
+/** Chooses what fits into `bytesMax`: the end of each log, with at least a quarter each, and the smallest files. */
+async function pack(
+  order: UnitOrder,
+  { logs, results, readLog }: BackupSource,
+  bytesMax: number,
+): Promise<PackedBackup> {
+  const shareOf = (stream: OutputStream): number =>
+    Math.min(logs[stream].to - logs[stream].from, Math.floor(bytesMax / 4))
+  const entries = await fitFiles(results(), bytesMax - shareOf('stdout') - shareOf('stderr'))
+  const files = storedFiles(entries)
+  let left = files.reduce((rest, { bytes }) => rest - bytes, bytesMax - shareOf('stdout') - shareOf('stderr'))
+  let isComplete = !entries.some(
+    (entry) => (entry.type === 'file' && entry.isOmitted) || (entry.type === 'skipped' && entry.isError),
+  )
+  for (const stream of OUTPUT_STREAMS) {
+    const log = logs[stream]
+    left += shareOf(stream)
+    isComplete &&= log.to - log.from <= left
+    log.from = Math.max(log.from, log.to - left)
+    left -= log.to - log.from
+  }
+  const index: BackupIndex = { ...describeJob(order), ...logs, entries }
+  const head = Buffer.from(' '.repeat(LENGTH_BYTES) + JSON.stringify(index))
+  head.writeUInt32BE(head.length - LENGTH_BYTES)
+  return {
+    bytes: head.length + bytesMax - left,
+    logs: { offset: head.length, ...logs },
+    files,
+    isEmpty: entries.length === 0 && left === bytesMax,
+    isComplete,
+    async *chunks() {
+      yield head
+      for (const stream of OUTPUT_STREAMS.filter((name) => logs[name].to > 0))
+        yield* readLog(stream, logs[stream].from, logs[stream].to)
+      for (const { name, bytes } of files) yield* results().read(name, bytes)
+    },
+  }
+}
+
+async function rangeOf(
+  order: UnitOrder,
+  directory: UnitDirectory,
+  stream: OutputStream,
+): Promise<{ from: number; to: number }> {
+  if (directory.isEmpty(stream)) return { from: 0, to: 0 }
+  const log = new UnitLog(order, directory, stream)
+  try {
+    return { from: await keptFrom(directory.stream(stream)), to: log.bytes }
+  } finally {
+    log.close()
+  }
+}
+
+/** Returns a unit's entries. The files that fit get their hashes, and the others are marked as omitted. */
+async function fitFiles(results: UnitResults, bytesMax: number): Promise<ResultEntry[]> {
+  const entries = await results.entries()
+  const hashes = new Map<string, string | Error>()
+  const slice = new TimeSlice()
+  let left = bytesMax
+  for (const { name, bytes } of storedFiles(entries).sort((one, other) => one.bytes - other.bytes)) {
+    if ((left -= bytes) < 0) break
+    hashes.set(name, await sha256Of(results.read(name, bytes)).catch((error: Error) => error))
+    if (slice.isOver) await slice.next()
+  }
+  return entries.map((entry) => (entry.type === 'file' ? withHash(entry, hashes.get(entry.name)) : entry))
+}
+
+/** Adds the outcome of hashing to a file's entry. */
+export function withHash(entry: FileEntry, hash: string | Error | undefined): ResultEntry {
+  if (hash instanceof Error) return { ...entry, type: 'skipped', reason: hash.message, isError: true }
+  return hash === undefined ? { ...entry, isOmitted: true } : { ...entry, sha256: hash }
+}
+
+/** Returns the files whose contents are stored. A file that is both changed and declared is stored once. */
+function storedFiles(entries: readonly ResultEntry[]): FileEntry[] {
+  const files = entries.filter((entry): entry is FileEntry => entry.type === 'file' && !entry.isOmitted)
+  return [...new Map(files.map((file) => [file.name, file])).values()]
+}
+
+/** Yields exactly this range of a backup, or throws. */
+export type ReadBackup = (offset: number, bytes: number) => AsyncIterable<Uint8Array>
+
+/** Reads a backup that another node sent. */
+export class BackupFile implements UnitResults {
+  readonly owner: string
+  readonly job: BackupIndex['job']
+  readonly #read: ReadBackup
+  readonly #index: BackupIndex
+  readonly #logOffsets: Readonly<Record<OutputStream, number>>
+  readonly #files = new Map<string, { readonly offset: number; readonly bytes: number }>()
+
+  private constructor(read: ReadBackup, index: BackupIndex, start: number) {
+    const { owner, job, stdout, stderr, entries } = index
+    this.owner = owner
+    this.job = job
+    this.#read = read
+    this.#index = index
+    this.#logOffsets = { stdout: start, stderr: start + stdout.to - stdout.from }
+    let offset = this.#logOffsets.stderr + stderr.to - stderr.from
+    for (const { name, bytes } of storedFiles(entries)) {
+      this.#files.set(name, { offset, bytes })
+      offset += bytes
+    }
+  }
+
+  /** Opens a file by its path, or a backup that may still be arriving. */
+  static async open(source: string | ReadBackup): Promise<BackupFile> {
+    const read: ReadBackup = typeof source === 'string' ? (offset, bytes) => readExactly(source, offset, bytes) : source
+    try {
+      const length = (await buffer(read(0, LENGTH_BYTES))).readUInt32BE()
+      const text = await buffer(read(LENGTH_BYTES, Math.min(length, INDEX_BYTES_MAX)))
+      return new BackupFile(read, backupIndex(JSON.parse(text.toString()), 'backup'), LENGTH_BYTES + length)
+    } catch (cause) {
+      throw new RoostError('RESULTS_UNAVAILABLE', 'the backup of the unit is damaged', { cause })
+    }
+  }
+
+  async entries(): Promise<readonly ResultEntry[]> {
+    return this.#index.entries
+  }
+
+  /** Returns the size of a file, if its contents are stored. */
+  sizeOf(name: string): number | undefined {
+    return this.#files.get(name)?.bytes
+  }
+
+  read(name: string, bytes: number): AsyncIterable<Uint8Array> {
+    const file = this.#files.get(name)
+    if (!file) throw new RoostError('RESULTS_UNAVAILABLE', `${JSON.stringify(name)} is not in the backup`)
+    return this.#read(file.offset, Math.min(bytes, file.bytes))
+  }
+
+  /** Yields a log from an offset. If that part did not fit, the error's `data.from` is the first stored offset. */
+  log(stream: OutputStream, offset: number): AsyncIterable<Uint8Array> {
+    const { from, to } = this.#index[stream]
+    if (offset >= from) return this.#read(this.#logOffsets[stream] + offset - from, to - offset)
+    const message = `the unit's node is unavailable or has deleted its files, and ${stream} was too large for the backup`
+    throw new RoostError('RESULTS_UNAVAILABLE', `${message}: its first ${from} bytes are missing`, { data: { from } })
+  }
+}
+
+async function* readExactly(path: string, offset: number, bytes: number): AsyncGenerator<Uint8Array, void, void> {
+  const fd = openSync(path, 'r')
+  let left = bytes
+  try {
+    for await (const chunk of readRange(fd, offset, offset + bytes)) {
+      left -= chunk.length
+      yield chunk
+    }
+  } finally {
+    closeSync(fd)
+  }
+  if (left > 0) throw new RoostError('RESULTS_UNAVAILABLE', 'the backup of the unit is truncated')
+}
+
+/** Returns what a reader of a unit's results needs to know about its job. */
+export function describeJob(order: UnitOrder): Pick<BackupIndex, 'owner' | 'job'> {
+  const job = {
+    hasFolder: Boolean(order.folder?.here),
+    outputs: order.outputs,
+    unitsCount: order.tasks ? 1 : order.count,
+    elementsCount: order.array?.count ?? 1,
+    // Whole seconds make the backups of elements that wrote nothing equal, so that they can share a file.
+    endedAtMs: order.array ? 1_000 * Math.floor(Date.now() / 1_000) : Date.now(),
+  }
+  return { owner: order.owner, job }
+}

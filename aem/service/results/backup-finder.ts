@@ -1,0 +1,69 @@
+import type { Host } from '../../../overlay/contract/index.ts'
+import type { PeerId } from '../../../overlay/index.ts'
+import { submittedIdOf, type JobId, type UnitId } from '../../protocol/index.ts'
+import { backupListSchema, boundedJson, type BackupList } from '../http/index.ts'
+import type { ControllerClient } from '../peers/index.ts'
+import { RECEIPT_CONTEXT } from './backup-sender.ts'
+import type { BackupStore } from './backup-store.ts'
+
+const ASK_TIMEOUT_MS = 5_000
+const LIST_BYTES_MAX = 8 * 1024 ** 2
+/** How long a search is reused. `roost logs` asks twice for each element of an array. */
+const CACHE_MS = 2_000
+
+export interface BackupFinderDependencies {
+  readonly host: Pick<Host, 'self' | 'runtime'>
+  readonly controllers: Pick<ControllerClient, 'everyNode' | 'askEach'>
+  readonly store: BackupStore
+  /** Returns the nodes that are most likely to have a job's backups. */
+  likelyHolders(jobId: JobId): readonly PeerId[]
+}
+
+/** Finds backups. A node's claim to have one counts only with a receipt from the node that ran the unit. */
+export class BackupFinder {
+  readonly #dependencies: BackupFinderDependencies
+  readonly #searches = new Map<string, Promise<ReadonlyMap<UnitId, PeerId>>>()
+
+  constructor(dependencies: BackupFinderDependencies) {
+    this.#dependencies = dependencies
+  }
+
+  /** Lists the backups on this node of the units that `node` ran for a job. */
+  async listOwn(jobId: JobId, node: PeerId): Promise<BackupList> {
+    const found = await this.#dependencies.store.find((unitId) => submittedIdOf(unitId) === jobId)
+    const backups = found.filter((backup) => backup.node === node)
+    return { receipt: backups[0]?.receipt ?? '', unitIds: backups.map(({ unitId }) => unitId) }
+  }
+
+  /** Returns the node that has the backup of a unit that ran on `node`, if one is reachable. */
+  async replicaOf(node: PeerId, unitId: UnitId): Promise<PeerId | undefined> {
+    const { host, store } = this.#dependencies
+    if (await store.get(node, unitId)) return host.self
+    const jobId = submittedIdOf(unitId)
+    const key = `${jobId} ${node}`
+    const search =
+      this.#searches.get(key) ??
+      this.#search(jobId, node).finally(() => setTimeout(() => this.#searches.delete(key), CACHE_MS).unref())
+    this.#searches.set(key, search)
+    return (await search).get(unitId)
+  }
+
+  /** Drops the cached searches. */
+  forget(): void {
+    this.#searches.clear()
+  }
+
+  async #search(jobId: JobId, node: PeerId): Promise<ReadonlyMap<UnitId, PeerId>> {
+    const { host, controllers, likelyHolders } = this.#dependencies
+    const living = await controllers.everyNode()
+    const others = [...new Set([...likelyHolders(jobId), ...living])].filter((id) => id !== node && id !== host.self)
+    const replicas = new Map<UnitId, PeerId>()
+    const read = async (response: Response, replica: PeerId): Promise<void> => {
+      const { receipt, unitIds } = backupListSchema.parse(await boundedJson(response, LIST_BYTES_MAX))
+      if (host.runtime.crypto.verify(node, RECEIPT_CONTEXT, [jobId, replica], Buffer.from(receipt, 'hex')))
+        for (const unitId of unitIds) replicas.set(unitId, replica)
+    }
+    await controllers.askEach(others, `/result-backups/${jobId}?node=${node}`, read, { timeoutMs: ASK_TIMEOUT_MS })
+    return replicas
+  }
+}

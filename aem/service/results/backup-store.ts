@@ -1,0 +1,246 @@
+import * as fs from 'node:fs'
+import { dirname, join } from 'node:path'
+import { promisify } from 'node:util'
+import { syncDirectory } from '../../../lib/common/disk/index.ts'
+import { RoostError, shape, type PeerId, type ShapeOf } from '../../../overlay/index.ts'
+import { diskError } from '../../data/disk/index.ts'
+import { TimeSlice } from '../../data/folders/index.ts'
+import { parseUnitId, type UnitId } from '../../protocol/index.ts'
+
+/** The most data in one request, which must stay below the API's limit on a request body. */
+export const BATCH_BYTES_MAX = 4 * 1024 ** 2
+export const BATCH_PARTS_MAX = 500
+/** The least that a backup counts towards the size limit, which therefore also limits their number. */
+const BACKUP_BYTES_MIN = 64 * 1024
+/** Backups never take the last of a disk, which job logs need. */
+const FREE_BYTES_MIN = 256 * 1024 ** 2
+/** How long an unfinished upload is kept. */
+const PARTIAL_MS_MAX = 3_600_000
+
+/** A request to store backups. Small ones share a request, and a large one arrives in consecutive parts. */
+export const backupBatch = shape.record({
+  /** How long the sender keeps the units itself. */
+  keepMs: shape.integer(),
+  parts: shape.list(
+    shape.record({
+      unitId: shape.text(64),
+      totalBytes: shape.integer(),
+      offset: shape.integer(),
+      data: shape.bytes(BATCH_BYTES_MAX),
+      /** The CRC-32 of `data`. Daemons before job format 5 send none. */
+      crc: shape.optional(shape.integer()),
+      /** The sender's signature that it chose this node for the job's backups. */
+      receipt: shape.bytes(64),
+    }),
+    BATCH_PARTS_MAX,
+  ),
+})
+
+export type BackupBatch = ShapeOf<typeof backupBatch>
+type Part = BackupBatch['parts'][number]
+
+export interface StoredBackup {
+  readonly node: PeerId
+  readonly unitId: UnitId
+  /** In hexadecimal. */
+  readonly receipt: string
+  readonly bytes: number
+  readonly untilMs: number
+  readonly isPartial: boolean
+}
+
+export interface BackupStoreOptions {
+  readonly bytesMax: number
+  readonly keepMs: number
+  wallMs(): number
+}
+
+/**
+ * Stores the backups of units that ran on other nodes, in one directory for each sender. A file's name holds all that
+ * the store needs to know about it. Readers name the node that the job's log shows, so no other node can plant a
+ * backup. When the store is full, the sender that uses the most loses its oldest backups.
+ */
+export class BackupStore {
+  readonly #root: string
+  readonly #options: BackupStoreOptions
+  /** Each sender's backups, oldest first. */
+  readonly #senders = new Map<PeerId, { bytes: number; readonly backups: Map<UnitId, StoredBackup> }>()
+  #loaded: Promise<void> | undefined
+
+  constructor(root: string, options: BackupStoreOptions) {
+    this.#root = root
+    this.#options = options
+  }
+
+  /** Stores parts. A part at offset 0 starts its backup again. Throws `DISK_FULL` if there is no room. */
+  async put(node: PeerId, { parts, keepMs }: BackupBatch): Promise<void> {
+    await this.#load()
+    try {
+      fs.mkdirSync(join(this.#root, node), { recursive: true, mode: 0o700 })
+      for (const [at, part] of parts.entries())
+        if (!this.#linkToEqual(node, part, parts[at - 1]))
+          this.#append(node, part, Math.min(keepMs, this.#options.keepMs))
+    } catch (thrown) {
+      throw diskError(thrown, 'cannot store the backup', 'STORE_FAILED')
+    }
+  }
+
+  /** Makes what has been stored of a backup durable. If that fails, removes the backup and throws. */
+  async sync(node: PeerId, unitId: UnitId): Promise<void> {
+    const backup = this.#senders.get(node)?.backups.get(unitId)
+    if (!backup) throw new RoostError('DISK_FULL', `the backup of unit ${unitId} was removed to make room`)
+    try {
+      const fd = fs.openSync(this.pathOf(backup), 'r')
+      const directories = backup.isPartial ? [] : [join(this.#root, node), this.#root]
+      await Promise.all([promisify(fs.fsync)(fd).finally(() => fs.closeSync(fd)), ...directories.map(syncDirectory)])
+    } catch (thrown) {
+      this.#remove(this.#senders.get(node)?.backups.get(unitId) ?? backup)
+      throw diskError(thrown, 'cannot store the backup', 'STORE_FAILED')
+    }
+  }
+
+  /** Returns the file of a backup that `put` has written, in whole or in part. */
+  currentPath(node: PeerId, unitId: UnitId): string | undefined {
+    const backup = this.#senders.get(node)?.backups.get(unitId)
+    return backup && backup.untilMs > this.#options.wallMs() ? this.pathOf(backup) : undefined
+  }
+
+  /** Returns whether this much would fit without removing a backup. */
+  hasRoomFor(bytes: number): boolean {
+    void this.#load()
+    const { bavail, bsize } = fs.statfsSync(dirname(this.#root))
+    const usedBytes = [...this.#senders.values()].reduce((sum, sender) => sum + sender.bytes, 0)
+    return bytes <= Math.min(this.#options.bytesMax - usedBytes, bavail * bsize - FREE_BYTES_MIN)
+  }
+
+  /** Returns the complete backups whose unit ids pass a test. */
+  async find(isWanted: (unitId: UnitId) => boolean): Promise<StoredBackup[]> {
+    await this.#load()
+    return this.#all().filter((backup) => isWanted(backup.unitId) && this.#isReadable(backup))
+  }
+
+  async get(node: PeerId, unitId: UnitId): Promise<StoredBackup | undefined> {
+    await this.#load()
+    const backup = this.#senders.get(node)?.backups.get(unitId)
+    return backup && this.#isReadable(backup) ? backup : undefined
+  }
+
+  pathOf({ node, unitId, receipt, bytes, untilMs, isPartial }: StoredBackup): string {
+    return `${this.#root}/${node}/${unitId}-${bytes}-${untilMs}-${receipt}${isPartial ? '-part' : ''}`
+  }
+
+  /** Removes expired backups and abandoned uploads. */
+  async sweep(): Promise<void> {
+    await this.#load()
+    const [slice, nowMs] = [new TimeSlice(), this.#options.wallMs()]
+    for (const { backups } of this.#senders.values())
+      for (const backup of backups.values()) {
+        if (backup.untilMs > nowMs) continue
+        this.#remove(backup)
+        if (slice.isOver) await slice.next()
+      }
+  }
+
+  /** Removes the oldest backups until the rest fit within a size limit that has been lowered. */
+  async trim(): Promise<void> {
+    await this.#load()
+    let bytes = 0
+    for (const backup of this.#all().sort((one, other) => other.untilMs - one.untilMs))
+      if ((bytes += costOf(backup)) > this.#options.bytesMax) this.#remove(backup)
+  }
+
+  /** Stores a new backup as a hard link if it equals the previous one, which saves an inode and a block. */
+  #linkToEqual(node: PeerId, { unitId, offset, totalBytes, data, receipt }: Part, previous: Part | undefined): boolean {
+    const backups = this.#senders.get(node)?.backups
+    const equal = previous && Buffer.compare(data, previous.data) === 0 && backups?.get(previous.unitId)
+    const isWhole = offset === 0 && data.length === totalBytes
+    if (!equal || !isWhole || equal.bytes !== totalBytes || backups?.has(unitId) || !parseUnitId(unitId)) return false
+    const backup = { ...equal, unitId, receipt: Buffer.from(receipt).toString('hex') }
+    this.#makeRoom(backup, Infinity)
+    try {
+      fs.linkSync(this.pathOf(equal), this.pathOf(backup))
+    } catch {
+      return false
+    }
+    this.#add(backup)
+    return true
+  }
+
+  #append(node: PeerId, part: Part, keepMs: number): void {
+    const { unitId, offset, data, totalBytes: bytes } = part
+    if (!parseUnitId(unitId)) throw new RoostError('MESSAGE_MALFORMED', 'the backup has an invalid unit id')
+    const nowMs = Math.floor(this.#options.wallMs())
+    let backup = this.#senders.get(node)?.backups.get(unitId)
+    if (offset === 0) {
+      // A backup that can never fit must not cost the smaller one that it would replace.
+      if (backup && bytes <= this.#options.bytesMax) this.#remove(backup)
+      const receipt = Buffer.from(part.receipt).toString('hex')
+      backup = { node, unitId, receipt, bytes, untilMs: nowMs + PARTIAL_MS_MAX, isPartial: true }
+      const { bavail, bsize } = fs.statfsSync(this.#root)
+      this.#makeRoom(backup, bavail * bsize)
+      this.#add(backup)
+    }
+    const end = offset + data.length
+    if (!backup?.isPartial || end > backup.bytes || (offset > 0 && fs.statSync(this.pathOf(backup)).size !== offset))
+      throw new RoostError('CONFLICT', `a part of the backup of unit ${unitId} is out of order`)
+    fs.appendFileSync(this.pathOf(backup), data, { mode: 0o600 })
+    if (end < backup.bytes) return
+    const complete = { ...backup, untilMs: nowMs + keepMs, isPartial: false }
+    fs.renameSync(this.pathOf(backup), this.pathOf(complete))
+    this.#senders.get(node)?.backups.set(unitId, complete)
+  }
+
+  #makeRoom(backup: StoredBackup, freeBytes: number): void {
+    const full = (): RoostError => new RoostError('DISK_FULL', `not enough space for a backup of ${backup.bytes} bytes`)
+    const cost = costOf(backup)
+    if (cost > Math.min(this.#options.bytesMax, freeBytes - FREE_BYTES_MIN)) throw full()
+    const own = this.#senders.get(backup.node)
+    const senders = [...this.#senders.values()]
+    while (senders.reduce((sum, { bytes }) => sum + bytes, cost) > this.#options.bytesMax) {
+      const largest = senders.reduce((one, other) => (other.bytes > one.bytes ? other : one))
+      const [oldest] = (largest.bytes >= (own?.bytes ?? 0) + cost ? largest : own)?.backups.values() ?? []
+      if (!oldest) throw full()
+      this.#remove(oldest)
+    }
+  }
+
+  #isReadable({ isPartial, untilMs }: StoredBackup): boolean {
+    return !isPartial && untilMs > this.#options.wallMs()
+  }
+
+  #all(): StoredBackup[] {
+    return [...this.#senders.values()].flatMap(({ backups }) => [...backups.values()])
+  }
+
+  #add(backup: StoredBackup): void {
+    const sender = this.#senders.get(backup.node) ?? { bytes: 0, backups: new Map() }
+    sender.backups.set(backup.unitId, backup)
+    sender.bytes += costOf(backup)
+    this.#senders.set(backup.node, sender)
+  }
+
+  #remove(backup: StoredBackup): void {
+    fs.rmSync(this.pathOf(backup), { force: true })
+    const sender = this.#senders.get(backup.node)
+    if (sender?.backups.delete(backup.unitId)) sender.bytes -= costOf(backup)
+  }
+
+  /** Reads the directory on first use, so that it does not delay the daemon's start. */
+  #load(): Promise<void> {
+    return (this.#loaded ??= this.#scan())
+  }
+
+  async #scan(): Promise<void> {
+    const names = await fs.promises.readdir(this.#root, { recursive: true }).catch(() => [])
+    const backups = names.flatMap((name): StoredBackup[] => {
+      const [node = '', unitId = '', bytes, untilMs, receipt = '', part] = name.split(/[-/]/)
+      const backup = { node, unitId, receipt, bytes: Number(bytes), untilMs: Number(untilMs), isPartial: Boolean(part) }
+      return parseUnitId(unitId) && backup.bytes >= 0 && backup.untilMs >= 0 ? [backup] : []
+    })
+    for (const backup of backups.sort((one, other) => one.untilMs - other.untilMs)) this.#add(backup)
+  }
+}
+
+function costOf({ bytes }: StoredBackup): number {
+  return Math.max(bytes, BACKUP_BYTES_MIN)
+}

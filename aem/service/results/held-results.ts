@@ -1,0 +1,150 @@
+import { asRoostError, RoostError, type PeerId } from '../../../overlay/index.ts'
+import { SandboxResults, Selector, type BackEnd, type UnitResults } from '../../execution/index.ts'
+import { TimeSlice } from '../../data/folders/index.ts'
+import { referToInputs, type FolderService, type Piece, type Reference } from '../folders/index.ts'
+import {
+  parseUnitId,
+  READ_ACTION,
+  submittedIdOf,
+  VerifiedSubmission,
+  type CheckStatement,
+  type JobId,
+  type UnitId,
+  ownsJobsOf,
+} from '../../protocol/index.ts'
+import { encodeFiles, sha256Of, type FileRequest, type ListLine, type ListRequest } from '../../data/results/index.ts'
+import { decodeStatement, type ReadAccess, type Reading } from '../http/index.ts'
+import { BackupFile, withHash, type ReadBackup } from './backup-file.ts'
+import type { BackupStore } from './backup-store.ts'
+
+/** A request for the results of one job, with the owner's signed read request or the submission of a later job. */
+export interface ResultCall extends Reading {
+  readonly jobId: JobId
+  readonly signal: AbortSignal
+  /** A signed submission that lists the job in `stage.results`, as base64 CBOR. */
+  readonly submission?: string | undefined
+}
+
+type WantedFile = FileRequest['files'][number]
+
+export interface HeldResultsDependencies {
+  readonly self: PeerId
+  readonly launcher: Pick<BackEnd, 'orderOf' | 'directoryOf' | 'journals'>
+  readonly store: BackupStore
+  readonly folders: Pick<FolderService, 'inputsOf'>
+  readonly readers: ReadAccess
+  readonly check: CheckStatement
+}
+
+/** Serves the results that are on this node, in sandboxes and in backups, to their owners. */
+export class HeldResults {
+  readonly #dependencies: HeldResultsDependencies
+  /** The owner that each call has proved to act for. A long transfer outlasts the signature that started it. */
+  readonly #verified = new WeakMap<ResultCall, string>()
+
+  constructor(dependencies: HeldResultsDependencies) {
+    this.#dependencies = dependencies
+  }
+
+  /**
+   * Throws unless a member in good standing has signed a call, so that a refusal is the response's status rather than
+   * part of its stream. Ownership is checked for each unit, as is a `submission`.
+   */
+  requireSigned(call: ResultCall): void {
+    if (call.submission !== undefined) return
+    if (call.statement === undefined)
+      throw new RoostError('DENIED', `only its owner may read the results of job ${call.jobId}`)
+    this.#dependencies.check(decodeStatement(Buffer.from(call.statement, 'base64')), READ_ACTION, { fresh: false })
+  }
+
+  async *list(request: ListRequest, call: ResultCall): AsyncGenerator<ListLine, void, void> {
+    const [selector, slice] = [new Selector(request), new TimeSlice()]
+    for (const unitId of request.unitIds)
+      try {
+        const results = await this.#open(request.node, unitId, call)
+        for (let entry of selector.select(await results.entries(selector))) {
+          if (request.hashes && entry.type === 'file' && !entry.isOmitted && entry.sha256 === undefined)
+            entry = withHash(
+              entry,
+              await sha256Of(results.read(entry.name, entry.bytes)).catch((error: Error) => error),
+            )
+          yield { type: 'entry', unitId, entry }
+          if (slice.isOver) await slice.next()
+        }
+        yield { type: 'end', unitId, replica: this.#dependencies.self }
+      } catch (thrown) {
+        yield { type: 'error', unitId, error: asRoostError(thrown).toJSON() }
+      }
+  }
+
+  read({ node, files }: FileRequest, call: ResultCall): AsyncIterable<Uint8Array> {
+    return encodeFiles(files, this.#fileReader(node, call))
+  }
+
+  /** Reads files for a node that has the job's inputs, with references in place of their chunks. */
+  async *readChanges({ node, files }: FileRequest, call: ResultCall): AsyncGenerator<Piece, void, void> {
+    const { launcher, folders } = this.#dependencies
+    const order = files[0] && launcher.orderOf(files[0].unitId)
+    const isOfJob = order && submittedIdOf(order.jobId) === submittedIdOf(call.jobId)
+    const inputs = isOfJob ? await folders.inputsOf(order.owner, order.folder?.snapshot) : undefined
+    const read = this.#fileReader(node, call)
+    yield* encodeFiles<WantedFile, Reference>(files, (file) => referToInputs(read(file), file.bytes, inputs))
+  }
+
+  #fileReader(node: PeerId, call: ResultCall): (file: WantedFile) => AsyncIterable<Uint8Array> {
+    let last: { readonly unitId: UnitId; readonly results: Promise<UnitResults> } | undefined
+    const open = (unitId: UnitId): Promise<UnitResults> => this.#open(node, unitId, call)
+    return async function* ({ unitId, name, bytes }) {
+      if (last?.unitId !== unitId) last = { unitId, results: open(unitId) }
+      yield* (await last.results).read(name, bytes)
+    }
+  }
+
+  /** Opens the backup that `node` sent. Throws `UNIT_NOT_FOUND` or `DENIED`. */
+  async backup(node: PeerId, unitId: UnitId, call: ResultCall): Promise<BackupFile> {
+    const { store } = this.#dependencies
+    const stored = await store.get(node, unitId)
+    if (!stored) throw new RoostError('UNIT_NOT_FOUND', `this node has no backup of unit ${unitId}`)
+    const backup = await BackupFile.open(store.pathOf(stored))
+    this.#requireReader(unitId, backup.owner, call)
+    return backup
+  }
+
+  /** Opens a backup that may still be arriving. Throws `DENIED`. */
+  async arriving(unitId: UnitId, read: ReadBackup, call: ResultCall): Promise<BackupFile> {
+    const backup = await BackupFile.open(read)
+    this.#requireReader(unitId, backup.owner, call)
+    return backup
+  }
+
+  async #open(node: PeerId, unitId: UnitId, call: ResultCall): Promise<UnitResults> {
+    const { self, launcher } = this.#dependencies
+    if (node !== self) return this.backup(node, unitId, call)
+    const element = launcher.journals?.find(unitId)
+    if (element) {
+      this.#requireReader(unitId, element.owner, call)
+      return element
+    }
+    const [directory, order] = [launcher.directoryOf(unitId), launcher.orderOf(unitId)!]
+    this.#requireReader(unitId, order.owner, call)
+    return new SandboxResults(order, directory)
+  }
+
+  #requireReader(unitId: UnitId, owner: string, call: ResultCall): void {
+    const { readers, check } = this.#dependencies
+    const id = submittedIdOf(call.jobId)
+    if (!parseUnitId(unitId) || submittedIdOf(unitId) !== id)
+      throw new RoostError('DENIED', `unit ${unitId} does not belong to job ${id}`)
+    if (this.#verified.get(call) === owner) return
+    if (call.submission === undefined) readers.require({ id, owner }, call)
+    else {
+      const later = VerifiedSubmission.verify(decodeStatement(Buffer.from(call.submission, 'base64')), check)
+      if (
+        !ownsJobsOf(later, owner) ||
+        !later.submission.description.stage.results?.some((job) => submittedIdOf(job) === id)
+      )
+        throw new RoostError('DENIED', `the results of job ${id} are available only to its owner's jobs that name it`)
+    }
+    this.#verified.set(call, owner)
+  }
+}

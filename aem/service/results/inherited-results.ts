@@ -1,0 +1,105 @@
+import { setTimeout } from 'node:timers/promises'
+import { asRoostError, RoostError } from '../../../overlay/index.ts'
+import { earlierJobFor, OVERLAY_ROOT, type JobId, type UnitOrder } from '../../protocol/index.ts'
+import {
+  cachesIn,
+  Destination,
+  download,
+  isUnchangedInput,
+  listResults,
+  listWithCaches,
+  type ReplacePolicy,
+  type ResultSource,
+} from '../../data/results/index.ts'
+import { encodeStatement } from '../http/index.ts'
+import type { ResultCall } from './held-results.ts'
+import type { ResultPlans } from './result-plans.ts'
+import type { ResultRouter } from './result-router.ts'
+
+/** A second try finds the backup of a node that went down during the first. */
+const TRIES_COUNT_MAX = 3
+const RETRY_MS = 2_000
+
+/** The last writer wins, as on a shared file system: a result does not undo what the user edited afterwards. */
+const LAST_WRITER_WINS: ReplacePolicy = {
+  decide: (local, entry) =>
+    entry.type === 'link' || isUnchangedInput(local, entry) || local.stats.mtimeMs <= entry.mtimeMs
+      ? 'replace'
+      : 'keep',
+}
+
+interface Dependencies {
+  readonly plans: ResultPlans
+  readonly router: ResultRouter
+}
+
+/**
+ * Applies the changes of the jobs in `stage.results` to a new sandbox, in order. Returns warnings for the unit's stderr.
+ * Throws `UNIT_FAILED` if a file cannot be fetched.
+ */
+export async function inheritResults(
+  dependencies: Dependencies,
+  order: UnitOrder,
+  sandbox: string,
+  signal: AbortSignal,
+): Promise<string[]> {
+  const submission = Buffer.from(encodeStatement(order.statement!)).toString('base64')
+  const warnings: string[][] = []
+  for (const reference of order.earlierJobs ?? []) {
+    const jobId = earlierJobFor(reference, order.array?.index)
+    for (let tries = 1; ; tries++)
+      try {
+        warnings.push(
+          await apply(dependencies, order, sandbox, { jobId, submission, signal, caller: { via: 'process' } }),
+        )
+        break
+      } catch (thrown) {
+        if (tries === TRIES_COUNT_MAX) throw cannotInherit(jobId, thrown)
+        await setTimeout(RETRY_MS, undefined, { signal })
+      }
+  }
+  return warnings.flat()
+}
+
+/** With an overlay, the jobs are steps in one file system, so everything in it carries over, whatever its age. */
+async function apply(
+  { plans, router }: Dependencies,
+  { overlay }: UnitOrder,
+  sandbox: string,
+  call: ResultCall,
+): Promise<string[]> {
+  const source: ResultSource = {
+    list: (request) => router.list(request, call),
+    async *read(request) {
+      yield* await router.read(request, call)
+    },
+  }
+  const units = await plans.unitsOf(call.jobId, call.signal)
+  const exited = units.filter(({ hasExited }) => hasExited)
+  const { entries, failures } = await (overlay
+    ? listWithCaches(source, exited, OVERLAY_ROOT)
+    : listResults(source, exited, { hashes: true }))
+  if (failures[0]) throw failures[0].error
+  const destination = new Destination(sandbox, {
+    policy: overlay ? { decide: () => 'replace' } : LAST_WRITER_WINS,
+    suffix: `.roost-${call.jobId.slice(0, 10)}`,
+  })
+  for (const { entry } of entries)
+    if (entry.type === 'deleted') await destination.remove(entry, { isForced: Boolean(overlay) })
+  const { placed, skipped } = await download(source, entries, destination, { keepsAllLinks: true })
+  const failed = skipped.find(({ entry, error }) => error && entry.type !== 'skipped')
+  if (failed) throw new RoostError('TRANSFER_FAILED', `${JSON.stringify(failed.entry.name)}: ${failed.reason}`)
+  return [
+    ...(exited.length < units.length ? ['the files of its unfinished units are not included'] : []),
+    ...cachesIn(entries).map((name) => `the cache directory ${name} is not included`),
+    ...skipped.map(({ entry, reason }) => `skipped ${JSON.stringify(entry.name)}: ${reason}`),
+    ...placed
+      .filter(({ entry, placement }) => placement.name !== entry.name)
+      .map(({ entry, placement }) => `another version of ${entry.name} is in ${placement.name}`),
+  ].map((text) => `job ${call.jobId}: ${text}`)
+}
+
+function cannotInherit(jobId: JobId, cause: unknown): RoostError {
+  const message = `the results of job ${jobId} could not be fetched: ${asRoostError(cause).message}`
+  return new RoostError('UNIT_FAILED', message, { cause })
+}

@@ -1,0 +1,217 @@
+import { appendFile } from 'node:fs/promises'
+import { join } from 'node:path'
+import { decode } from 'cborg'
+import type { Caller, Host } from '../../../overlay/contract/index.ts'
+import { RoostError, type PeerId } from '../../../overlay/index.ts'
+import { discardBaseline, hasBaseline, sealResults, type UnitDirectory } from '../../execution/index.ts'
+import { KEEP_MS, submittedIdOf, type JobId, type UnitId, type UnitOrder } from '../../protocol/index.ts'
+import type { ApiDependencies, ApiRequest } from '../api/index.ts'
+import { backupStatusSchema, boundedJson } from '../http/index.ts'
+import type { FolderService, Piece } from '../folders/index.ts'
+import { packUnit } from './backup-file.ts'
+import { BackupFinder } from './backup-finder.ts'
+import { backupOffer, backupRead } from './backup-offer.ts'
+import { BackupReceiver } from './backup-receiver.ts'
+import { BackupSender } from './backup-sender.ts'
+import { backupBatch, BackupStore } from './backup-store.ts'
+import { HeldResults } from './held-results.ts'
+import { inheritResults } from './inherited-results.ts'
+import { OutputCopies } from './output-copies.ts'
+import { RemoteResults } from './remote-results.ts'
+import { ResultMover } from './result-mover.ts'
+import { ResultPlans, type ResultPlansDependencies } from './result-plans.ts'
+import { ResultRouter } from './result-router.ts'
+import type { ResultSettings } from './settings.ts'
+import { TimeSlice } from '../../data/folders/index.ts'
+
+/** The largest share of the lent disk space that other nodes' backups may take. */
+const LENT_DISK_SHARE = 0.1
+
+const SWEEP_MS = 60_000
+/** How long a client waits for backups that are still under way. */
+const FLUSH_MS = 20_000
+const STATUS_BYTES_MAX = 1_024
+
+export interface ResultServiceDependencies
+  extends
+    Omit<ResultPlansDependencies, 'store'>,
+    Pick<ApiDependencies, 'launcher' | 'controllers' | 'check'>,
+    ResultSettings {
+  readonly host: Host
+  readonly folders: Pick<FolderService, 'inputsOf' | 'inputsOfJob'>
+  readonly keepMs?: number
+}
+
+/** Connects the parts that list, serve and back up results. */
+export class ResultService {
+  readonly plans: ResultPlans
+  readonly router: ResultRouter
+  readonly held: HeldResults
+  readonly finder: BackupFinder
+  readonly mover: ResultMover
+  readonly #dependencies: ResultServiceDependencies
+  readonly #store: BackupStore
+  readonly #sender: BackupSender
+  readonly #receiver: BackupReceiver
+  readonly #copies: OutputCopies
+  readonly #sweeper: NodeJS.Timeout
+
+  constructor(dependencies: ResultServiceDependencies) {
+    const { host, launcher, controllers, folders, logGroups, storeBytes, backupBytes, keepMs = KEEP_MS } = dependencies
+    const wallMs = (): number => host.runtime.wallMs
+    const store = new BackupStore(join(host.dataDir, 'backups'), {
+      get bytesMax() {
+        return Math.min(storeBytes, LENT_DISK_SHARE * (host.lending?.limits.diskBytes ?? Infinity))
+      },
+      keepMs,
+      wallMs,
+    })
+    const likelyHolders = (jobId: JobId): readonly PeerId[] => {
+      const origin = logGroups.view(jobId)?.controller ?? controllers.known(jobId) ?? host.self
+      return [origin, ...logGroups.replicasOf(origin)]
+    }
+    this.#dependencies = dependencies
+    this.#store = store
+    this.#sender = new BackupSender({
+      folders,
+      host,
+      controllers,
+      keepMs,
+      pack: (order) => packUnit(order, launcher, backupBytes),
+    })
+    this.plans = new ResultPlans({ ...dependencies, store })
+    this.held = new HeldResults({ ...dependencies, store })
+    this.finder = new BackupFinder({ host, controllers, store, likelyHolders })
+    const hasRoomFor = (bytes: number): boolean => store.hasRoomFor(bytes)
+    const copies = (this.#copies = new OutputCopies({ directory: host.dataDir, bytesMax: backupBytes, hasRoomFor }))
+    const receiver = (this.#receiver = new BackupReceiver({ store, copies, controllers, folders }))
+    const holdsBackups = !host.isClient && storeBytes > 0
+    const remote = new RemoteResults({ ...dependencies, held: this.held, receiver, copies, holdsBackups })
+    this.router = new ResultRouter({ host, controllers, remote, held: this.held, finder: this.finder })
+    const running = (): UnitId[] => dependencies.agent.running().map(({ order }) => order.unitId)
+    this.mover = new ResultMover({ host, launcher, store, running, sender: this.#sender, finder: this.finder })
+    this.#sweeper = setInterval(() => {
+      copies.sweep()
+      store.sweep().catch((error: unknown) => host.log.warn({ error }, 'failed to remove expired backups'))
+    }, SWEEP_MS).unref()
+  }
+
+  isBackedUp(unitId: UnitId): boolean {
+    for (const id of this.#dependencies.launcher.journals?.unitsIn(unitId) ?? [unitId])
+      if (!this.#sender.isBackedUp(id)) return false
+    return true
+  }
+
+  /** Lists the jobs of which this node holds backups. */
+  async backedUpIds(): Promise<JobId[]> {
+    return (await this.#store.find(() => true)).map(({ unitId }) => submittedIdOf(unitId))
+  }
+
+  get hasUnsentBackups(): boolean {
+    return this.#sender.hasUnsent
+  }
+
+  /** Applies a lowered disk limit to the stored backups. */
+  trim(): Promise<void> {
+    this.#copies.sweep(Infinity)
+    return this.#store.trim()
+  }
+
+  /** Records and backs up what a unit wrote. Never rejects, because a failure here must not change the unit's outcome. */
+  async keep(order: UnitOrder): Promise<void> {
+    const { host, launcher, backupBytes } = this.#dependencies
+    try {
+      const directory = launcher.journals?.find(order.unitId) ? undefined : launcher.directoryOf(order.unitId)
+      if (directory && hasBaseline(directory)) {
+        await sealResults(directory)
+        if (!order.checkpoint) discardBaseline(directory)
+      }
+      if (backupBytes > 0) await this.#sender.send(order)
+    } catch (error) {
+      host.log.warn({ unit: order.unitId, error }, 'failed to back up the results of a unit')
+    }
+  }
+
+  /** Repeats the backup of a finished unit, so that its sandbox may be deleted. Never rejects. */
+  async backUpAgain(unitId: UnitId): Promise<void> {
+    const { host, launcher, backupBytes } = this.#dependencies
+    try {
+      const slice = new TimeSlice()
+      for (const id of launcher.journals?.unitsIn(unitId) ?? [unitId]) {
+        const order = launcher.orderOf(id)
+        if (order && backupBytes > 0 && !this.isBackedUp(id)) await this.#sender.send(order, { isRepeat: true })
+        if (slice.isOver) await slice.next()
+      }
+    } catch (error) {
+      host.log.warn({ unit: unitId, error }, 'failed to back up the results of a unit')
+    }
+  }
+
+  /** Applies the results of earlier jobs to a new sandbox, and writes any warnings to the unit's stderr. */
+  async inherit(order: UnitOrder, directory: UnitDirectory, signal: AbortSignal): Promise<void> {
+    const warnings =
+      order.folder?.shared || order.folder?.mounted
+        ? ['this job runs in place, so it sees the results of earlier jobs only after `roost get`']
+        : await inheritResults(this, order, directory.work, signal)
+    await appendFile(directory.stream('stderr'), warnings.map((text) => `roost: ${text}\n`).join(''))
+  }
+
+  /** Stores a CBOR-encoded batch of backups under the name of the peer that sent it. */
+  async receive(request: Request, caller: Caller): Promise<void> {
+    await this.#receiver.put(requirePeer(caller), backupBatch(await readCbor(request), 'backups'))
+  }
+
+  /** Fetches and stores the backup that a peer offers. */
+  async accept(request: Request, caller: Caller): Promise<void> {
+    await this.#receiver.accept(requirePeer(caller), backupOffer(await readCbor(request), 'offer'), request.signal)
+  }
+
+  /** Streams a backup that this node is offering to the caller. */
+  async readOffered(request: Request, caller: Caller): Promise<AsyncIterable<Piece>> {
+    return this.#sender.read(requirePeer(caller), backupRead(await readCbor(request), 'request'))
+  }
+
+  /** Notes that a unit's owner follows its output through a node that can hold its backup. */
+  noteFollower(unitId: UnitId, { peer }: Caller): void {
+    const order = this.#dependencies.launcher.orderOf(unitId)
+    if (order && peer !== undefined) this.#sender.noteFollower(order, peer)
+  }
+
+  /** Makes a job's nodes send their waiting backups. Returns how many units are known to have none yet. */
+  async flush(jobId: JobId, { caller, signal }: ApiRequest): Promise<number> {
+    const { self, host, controllers } = this.#dependencies
+    const flushOwn = (): Promise<number> => this.#sender.flush(submittedIdOf(jobId), FLUSH_MS)
+    if (caller.via === 'peer') return flushOwn()
+    const nodes = await this.plans.nodesOf(jobId, signal)
+    const init = { method: 'POST', signal: AbortSignal.any([signal, AbortSignal.timeout(FLUSH_MS + 2_000)]) }
+    const flushing = [...nodes].map(async (node) => {
+      if (node === self) return flushOwn()
+      if ((host.nodes.get(node)?.state ?? 'alive') !== 'alive') return 0
+      const response = await controllers.ask(node, `/jobs/${jobId}/results/backup`, init)
+      return backupStatusSchema.parse(await boundedJson(response, STATUS_BYTES_MAX)).pendingCount
+    })
+    const counts = await Promise.all(flushing.map((count) => count.catch(() => 0)))
+    return counts.reduce((sum, count) => sum + count, 0)
+  }
+
+  async stop(): Promise<void> {
+    clearInterval(this.#sweeper)
+    this.#receiver.stop()
+    this.#copies.sweep(Infinity)
+    await this.#sender.stop()
+  }
+}
+
+function requirePeer({ peer }: Caller): PeerId {
+  if (peer === undefined) throw new RoostError('DENIED', 'only other nodes may exchange backups with this one')
+  return peer
+}
+
+async function readCbor(request: Request): Promise<unknown> {
+  const body = new Uint8Array(await request.arrayBuffer())
+  try {
+    return decode(body)
+  } catch (cause) {
+    throw new RoostError('MESSAGE_MALFORMED', 'the body is not valid CBOR', { cause })
+  }
+}

@@ -1,0 +1,46 @@
+import { existsSync, readdirSync } from 'node:fs'
+import type { MovedResults } from '../../../overlay/contract/index.ts'
+import type { Dependencies, SavedFiles } from './saved-files.ts'
+
+const SWEEP_MS = 5 * 60_000
+
+/** Loads `SavedFiles` once a job needs it, and removes old copies periodically. */
+export class LazySavedFiles {
+  readonly #dependencies: Dependencies
+  readonly #stopping = new AbortController()
+  readonly #timer = setInterval(() => void this.sweep(), SWEEP_MS).unref()
+  #loaded: Promise<SavedFiles> | undefined
+  #files: SavedFiles | undefined
+
+  constructor(dependencies: Dependencies) {
+    this.#dependencies = dependencies
+  }
+
+  load(): Promise<SavedFiles> {
+    this.#loaded ??= import('./saved-files.ts').then((module) => {
+      this.#files = new module.SavedFiles(this.#dependencies, this.#stopping.signal)
+      return this.#files
+    })
+    return this.#loaded
+  }
+
+  /** Resumes passing on the copies that an earlier run of the daemon has stored. */
+  async start(): Promise<void> {
+    const { root } = this.#dependencies
+    if (existsSync(root) && readdirSync(root).length > 0) await this.load()
+  }
+
+  /** Reports the copies that would be lost with this node. */
+  status(options?: { readonly isDryRun: boolean }): MovedResults {
+    return this.#files?.repair.status(options) ?? { pendingCount: 0, losses: [] }
+  }
+
+  async sweep(): Promise<void> {
+    if (existsSync(this.#dependencies.root)) await (await this.load()).collectGarbage()
+  }
+
+  stop(): void {
+    clearInterval(this.#timer)
+    this.#stopping.abort()
+  }
+}

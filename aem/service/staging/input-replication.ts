@@ -1,0 +1,92 @@
+import { buffer } from 'node:stream/consumers'
+import { staggered } from '../../../lib/common/index.ts'
+import { asRoostError, RoostError, type PeerId } from '../../../overlay/index.ts'
+import type { FetchInput } from '../../execution/index.ts'
+import { submittedIdOf, type InputFile, type JobId, type JobView } from '../../protocol/index.ts'
+import { formOf, type SubmittedForm } from '../http/index.ts'
+import type { ControllerClient } from '../peers/index.ts'
+import { LOCAL_COPY, toMajority, type InputFiles } from '../../data/store/index.ts'
+
+/** The timeout for copying input files to or from a replica. */
+const COPY_MS_MAX = 60_000
+/** How long a node gets to answer before the next is asked as well. */
+const HEAD_START_MS = 2_000
+/** The memory for copies that continue after a majority has the files. Further ones are cancelled. */
+const BACKGROUND_BYTES_MAX = 64 * 1024 ** 2
+
+interface InputReplicationDependencies {
+  readonly self: PeerId
+  readonly inputs: InputFiles
+  readonly controllers: Pick<ControllerClient, 'ask'>
+  readonly controllerOf: (origin: PeerId) => PeerId
+  readonly replicasOf: (origin: PeerId) => readonly PeerId[]
+}
+
+/** Copies input files and secrets to a majority of a job log's replicas, and reads them from any that has them. */
+export class InputReplication {
+  readonly #dependencies: InputReplicationDependencies
+  #backgroundBytes = 0
+
+  constructor(dependencies: InputReplicationDependencies) {
+    this.#dependencies = dependencies
+  }
+
+  /** Resolves once a majority of this node and `replicas` has the files. Throws `GROUP_UNREACHABLE` otherwise. */
+  async copy(form: SubmittedForm, replicas: readonly PeerId[]): Promise<void> {
+    const { self, controllers } = this.#dependencies
+    const cancel = new AbortController()
+    const timer = setTimeout(() => cancel.abort(), COPY_MS_MAX).unref()
+    const copies = replicas
+      .filter((node) => node !== self)
+      .map((node) => controllers.ask(node, '/copies', { method: 'POST', body: formOf(form), signal: cancel.signal }))
+    const settled = Promise.allSettled(copies).then(() => clearTimeout(timer))
+    await toMajority([LOCAL_COPY, ...copies]).catch((cause: unknown) => Promise.reject(noMajority(cause)))
+    const bytes = [...form.files.values()].reduce((sum, { length }) => sum + length, 0)
+    this.#backgroundBytes += bytes
+    void settled.then(() => (this.#backgroundBytes -= bytes))
+    if (this.#backgroundBytes > BACKGROUND_BYTES_MAX) cancel.abort()
+  }
+
+  /** Copies the files of an accepted job to further replicas, as `copy` does. */
+  async copyAgain(job: JobView, statement: SubmittedForm['statement'], replicas: readonly PeerId[]): Promise<void> {
+    const files = new Map<string, Uint8Array>()
+    for (const input of job.inputs) files.set(input.sha256, await buffer(await this.read(job, input)))
+    await this.copy({ statement, files }, replicas)
+  }
+
+  /** Reads a file on a replica of the job's log, which may have missed its own copy. */
+  read({ id, controller }: Pick<JobView, 'id' | 'controller'>, input: InputFile): Promise<ReadableStream<Uint8Array>> {
+    const { self, replicasOf } = this.#dependencies
+    return this.#readFrom([self, ...replicasOf(controller)], id, input, AbortSignal.timeout(COPY_MS_MAX))
+  }
+
+  /** Reads a unit's file from the job's controller, its origin or another replica. */
+  readonly fetch: FetchInput = (order, name, signal) => {
+    const input = [...order.inputs, order.secrets, order.items?.input].find((file) => file?.name === name)!
+    const { jobId, controller: origin, holders: replicas = [] } = order
+    return this.#readFrom([this.#dependencies.controllerOf(origin), origin, ...replicas], jobId, input, signal)
+  }
+
+  #readFrom(
+    nodes: readonly PeerId[],
+    jobId: JobId,
+    input: InputFile,
+    signal: AbortSignal,
+  ): Promise<ReadableStream<Uint8Array>> {
+    const { self, inputs, controllers } = this.#dependencies
+    const path = `/jobs/${jobId}/inputs/${encodeURIComponent(input.name)}`
+    const attempts = [...new Set(nodes)].map((node) => async (): Promise<ReadableStream<Uint8Array>> => {
+      if (node === self) return inputs.read(submittedIdOf(jobId), input)
+      return (await controllers.ask(node, path, { signal })).body ?? new Blob([]).stream()
+    })
+    return staggered(attempts, HEAD_START_MS, (unused) => void unused.cancel().catch(() => {})).catch(
+      ({ errors }: AggregateError) => Promise.reject(errors.at(-1)),
+    )
+  }
+}
+
+function noMajority(cause: unknown): RoostError {
+  const message = `the input files did not reach a majority of the job log replicas: ${asRoostError(cause).message}`
+  const hint = 'a majority of the job log replicas must be up; check `roost nodes` and try again'
+  return new RoostError('GROUP_UNREACHABLE', message, { cause, certain: true, hint })
+}

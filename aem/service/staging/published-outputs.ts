@@ -1,0 +1,99 @@
+import { appendFile } from 'node:fs/promises'
+import type { PublishedFile } from '../../../overlay/contract/index.ts'
+import { RoostError } from '../../../overlay/index.ts'
+import { missingOutputs } from '../../data/disk/index.ts'
+import {
+  hasHostNetwork,
+  openVolumeFor,
+  listOutputs,
+  openOutput,
+  OUTPUT_FILES_MAX,
+  type BackEnd,
+} from '../../execution/index.ts'
+import {
+  parseUnitId,
+  urlBelow,
+  volumePathOf,
+  type Publisher,
+  type UnitId,
+  type UnitOrder,
+} from '../../protocol/index.ts'
+import { Uploader, type UploadDependencies } from './uploader.ts'
+
+/** Copies units' output files to volumes and URLs, with the permissions of the job's owner. */
+export class PublishedOutputs implements Publisher {
+  readonly #dependencies: UploadDependencies
+  readonly #launcher: Pick<BackEnd, 'directoryOf'>
+  readonly #underWay = new Map<UnitId, AbortController>()
+
+  constructor(dependencies: UploadDependencies, launcher: Pick<BackEnd, 'directoryOf'>) {
+    this.#dependencies = dependencies
+    this.#launcher = launcher
+  }
+
+  async publish(order: UnitOrder): Promise<void> {
+    const { unitId, outputs, publishTo, uploads = [] } = order
+    const place = volumePathOf(publishTo ?? '')
+    const { jobId, attempt, index } = parseUnitId(unitId)!
+    const directory = this.#launcher.directoryOf(unitId)
+    const stopped = new AbortController()
+    this.#underWay.set(unitId, stopped)
+    try {
+      const { signal } = stopped
+      const files = filesIn(directory.work, outputs, directory.stream('stderr'))
+      const all = [...uploads]
+      if (place) {
+        const volume = openVolumeFor(order, place.volume, this.#dependencies.files)
+        await volume.publish({ directory: place.path, by: `${jobId}.${index}`, turn: attempt, files, signal })
+      } else if (publishTo !== undefined)
+        for (const { name } of await listChecked(directory.work, outputs, directory.stream('stderr')))
+          all.push({ name, url: urlBelow(publishTo, name) })
+      const isOutsideOnly = !hasHostNetwork(directory.readConfinement())
+      await new Uploader({ ...this.#dependencies, isOutsideOnly }, order, signal).sendAll(directory.work, all)
+    } finally {
+      this.#underWay.delete(unitId)
+    }
+  }
+
+  stop(unitId: UnitId): void {
+    this.#underWay.get(unitId)?.abort()
+  }
+}
+
+/** Lists a unit's outputs. Throws if data would be left behind, and writes lesser problems to its stderr. */
+async function listChecked(
+  sandbox: string,
+  patterns: readonly string[],
+  stderr: string,
+): Promise<readonly { readonly name: string }[]> {
+  const { files, isWhole: isComplete, skipped = [] } = await listOutputs(sandbox, patterns)
+  if (!isComplete)
+    throw new RoostError(
+      'UNIT_FAILED',
+      `\`stage.out\` matches more than ${OUTPUT_FILES_MAX} files; pack them into an archive`,
+    )
+  for (const { name, reason, isError } of skipped) {
+    const message = `output ${JSON.stringify(name)} cannot be copied: ${reason}`
+    if (isError) throw new RoostError('UNIT_FAILED', message)
+    await appendFile(stderr, `roost: ${message}\n`)
+  }
+  for (const name of missingOutputs(patterns, [...files, ...skipped]))
+    await appendFile(stderr, `roost: output file ${JSON.stringify(name)} was not found\n`)
+  return files
+}
+
+async function* filesIn(
+  sandbox: string,
+  patterns: readonly string[],
+  stderr: string,
+): AsyncGenerator<PublishedFile, void, void> {
+  for (const { name } of await listChecked(sandbox, patterns, stderr)) {
+    const handle = await openOutput(sandbox, patterns, name)
+    try {
+      const { mode } = await handle.stat()
+      yield { name, mode: (mode & 0o100) === 0 ? 0o644 : 0o755, bytes: handle.createReadStream({ autoClose: false }) }
+    } finally {
+      await handle.close()
+    }
+  }
+}

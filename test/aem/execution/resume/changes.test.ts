@@ -1,0 +1,145 @@
+import { execSync } from 'node:child_process'
+import { closeSync, mkdirSync, openSync, readdirSync, writeFileSync, writeSync } from 'node:fs'
+import { join } from 'node:path'
+import { expect, onTestFinished, test } from 'vitest'
+import { CHUNK_BYTES, decodeManifest, encodeManifest, sha256Of } from '../../../../aem/data/folders/index.ts'
+import { differenceOf, recordBaseline, sealResults } from '../../../../aem/execution/results/index.ts'
+import { savedName, SavedStores } from '../../../../aem/service/resume/saved-stores.ts'
+import { applyChanges, captureChanges, OpenFiles, type Capture } from '../../../../aem/execution/resume/index.ts'
+import { temporaryDirectory } from '../fixture.ts'
+
+/** Creates a sandbox whose inputs a shell command makes. This process plays its unit. */
+async function sandboxWith(inputs = 'true') {
+  const path = temporaryDirectory()
+  const work = join(path, 'work')
+  mkdirSync(work)
+  const sh = (command: string): string => execSync(command, { cwd: work, encoding: 'utf8' })
+  sh(inputs)
+  await recordBaseline({ path, work })
+  const chunks = new Map<string, Uint8Array>()
+  let earlier: Capture | undefined
+  return {
+    path,
+    work,
+    sh,
+    open(name: string, flags: string): number {
+      const fd = openSync(join(work, name), flags)
+      onTestFinished(() => closeSync(fd))
+      return fd
+    },
+    async capture({ onWrite = (_chunk: Uint8Array): unknown => undefined, bytesMax = Infinity } = {}) {
+      const write = async (chunk: Uint8Array): Promise<void> => {
+        chunks.set(sha256Of(chunk), chunk)
+        onWrite(chunk)
+      }
+      const openFiles = new OpenFiles(work, () => [process])
+      return (earlier = await captureChanges(
+        { path, work },
+        { earlier, openFiles, bytesMax, write, chunking: 'fixed' },
+      ))
+    },
+    async restoreTo(other: { path: string; work: string }): Promise<void> {
+      const manifest = await decodeManifest([...encodeManifest(earlier!.entries).chunks.values()].slice(0, -1))
+      await applyChanges(other, [manifest], { read: (name) => chunks.get(name)!, signal: new AbortController().signal })
+    },
+  }
+}
+
+async function restored(sandbox: Awaited<ReturnType<typeof sandboxWith>>, inputs?: string) {
+  const next = await sandboxWith(inputs)
+  await sandbox.restoreTo(next)
+  return next
+}
+
+test('every kind of change survives two moves, and still counts as a result', async () => {
+  const inputs =
+    'mkdir -p gone/deep was-dir; for f in same edited removed was-file gone/deep/a was-dir/b; do echo in >$f; done'
+  const first = await sandboxWith(inputs)
+  first.sh(`echo more >>edited; rm -r removed gone was-file was-dir; mkdir -p was-file empty repo/.git; echo x >was-dir
+    echo y >was-file/é; echo z >repo/.git/HEAD; ln -s same link; touch tool; chmod 750 tool`)
+  const results = await sealResults(first)
+  await first.capture()
+  const second = await restored(first, inputs)
+  await second.capture()
+  const third = await restored(second, inputs)
+  const list = "find . -printf '%p %y %l\\n' -type f -printf '%p %m\\n' | sort; grep -r . . | sort"
+  expect(third.sh(list)).toBe(first.sh(list))
+  expect((await differenceOf(third)).entries).toMatchObject(results.map(({ type, name }) => ({ type, name })))
+})
+
+test('only changed chunks are stored again', async () => {
+  const sandbox = await sandboxWith()
+  sandbox.sh(`yes | head -c ${CHUNK_BYTES} >big; echo a >small`)
+  await sandbox.capture()
+  sandbox.sh('echo tail >>big')
+  const sizes: number[] = []
+  await sandbox.capture({ onWrite: ({ length }) => sizes.push(length) })
+  expect(sizes).toEqual([5])
+})
+
+test('a half-written file keeps its earlier version, while an open log grows', async () => {
+  const sandbox = await sandboxWith('echo input >given')
+  sandbox.sh('echo good >state; echo one >log')
+  await sandbox.capture()
+  for (const name of ['state', 'given']) writeSync(sandbox.open(name, 'w'), 'the first half')
+  writeSync(sandbox.open('log', 'a'), 'two\n')
+  await sandbox.capture()
+  expect((await sandbox.capture()).unsettled).toEqual(['given', 'state'])
+  expect((await restored(sandbox, 'echo input >given')).sh('cat given state log')).toBe('input\ngood\none\ntwo\n')
+})
+
+test('a file that changes while it is read keeps its earlier version', async () => {
+  const sandbox = await sandboxWith()
+  sandbox.sh('echo good >state')
+  await sandbox.capture()
+  sandbox.sh('echo torn >state')
+  await sandbox.capture({ onWrite: (chunk) => writeFileSync(join(sandbox.work, 'state'), `${chunk}more`) })
+  expect((await restored(sandbox)).sh('cat state')).toBe('good\n')
+})
+
+test('a removed file stays while its successor is being written', async () => {
+  const sandbox = await sandboxWith()
+  sandbox.sh('echo good >epoch-1')
+  await sandbox.capture()
+  sandbox.sh('rm epoch-1')
+  writeSync(sandbox.open('epoch-2', 'w'), 'half')
+  await sandbox.capture()
+  expect((await restored(sandbox)).sh('ls')).toBe('epoch-1\n')
+})
+
+test('nothing is written or deleted through a link among the inputs', async () => {
+  const outside = await sandboxWith('touch kept')
+  const sandbox = await sandboxWith('mkdir a; touch a/kept')
+  sandbox.sh('rm a/kept; touch a/new')
+  await sandbox.capture()
+  expect((await restored(sandbox, `ln -s ${outside.work} a`)).sh('ls a')).toBe('new\n')
+  expect(outside.sh('ls')).toBe('kept\n')
+})
+
+test('files that are too large or cannot be named are reported', async () => {
+  const sandbox = await sandboxWith()
+  sandbox.sh(`echo 12345 >big; touch "$(printf 'a\\377')"`)
+  await expect(sandbox.capture({ bytesMax: 5 })).rejects.toThrow('plugins.aem.checkpoints')
+  expect((await sandbox.capture()).skipped).toEqual([expect.stringContaining('not valid UTF-8')])
+})
+
+test("a job's store keeps only pinned snapshots, and disappears with the last", async () => {
+  const [root, pins] = [temporaryDirectory(), new Set(['2'])]
+  const stores = new SavedStores(root, { bytesMax: () => 1e6, isPinned: (_job, pin) => pins.has(pin) })
+  const snapshots = [1, 2].map((mtimeMs) => encodeManifest([{ type: 'directory', path: 'a', mode: 0, mtimeMs }]))
+  await stores.use('job', async (store) => {
+    for (const [at, { sha256, chunks }] of snapshots.entries()) {
+      await store.write(savedName(sha256), [...chunks.values()])
+      await stores.sweep()
+      store.touch(savedName(sha256), String(at + 1))
+    }
+  })
+  await stores.sweep()
+  const missing = await stores.use('job', (store) =>
+    Promise.all(snapshots.map(({ sha256 }) => store.missing(savedName(sha256)))),
+  )
+  expect(missing.map(({ chunks }) => chunks.length)).toEqual([1, 0])
+  pins.clear()
+  await stores.sweep()
+  expect(readdirSync(root)).toEqual([])
+})

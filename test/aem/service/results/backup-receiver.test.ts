@@ -1,0 +1,47 @@
+import { crc32 } from 'node:zlib'
+import { expect, test } from 'vitest'
+import { BackupReceiver } from '../../../../aem/service/results/backup-receiver.ts'
+import { BackupStore } from '../../../../aem/service/results/backup-store.ts'
+import { RemoteResults } from '../../../../aem/service/results/remote-results.ts'
+import { collect } from '../../../../lib/common/streams/index.ts'
+import { temporaryDirectory } from '../../execution/fixture.ts'
+
+const [unitId, receipt] = [`${'a'.repeat(26)}.1.0`, new Uint8Array(64)]
+const openStore = () => new BackupStore(temporaryDirectory(), { bytesMax: 1024 ** 2, keepMs: 1_000, wallMs: () => 0 })
+
+test('a damaged batch is refused, and one without checksums is stored', async () => {
+  const store = openStore()
+  const part = { unitId, receipt, totalBytes: 2, offset: 0, data: Buffer.from('hi') }
+  const put = (fields: object) =>
+    new BackupReceiver({ store } as never).put('A', { keepMs: 1_000, parts: [{ ...part, ...fields }] })
+  await expect(put({ crc: crc32('ho') })).rejects.toMatchObject({ code: 'TRANSFER_FAILED' })
+  expect(await store.get('A', unitId)).toBeUndefined()
+  await put({ crc: crc32('hi') })
+  await put({})
+  expect(await store.get('A', unitId)).toMatchObject({ bytes: 2 })
+})
+
+test('output continues from the worker where its backup broke off', async () => {
+  const broken = Promise.withResolvers<void>()
+  async function* backup(): AsyncGenerator<Uint8Array> {
+    yield Buffer.from('one ')
+    await broken.promise
+    throw new Error('the link is down')
+  }
+  const ask = async (_: string, path: string): Promise<Response> => {
+    const from = new URL(path, 'http://peer').searchParams.get('from')
+    return new Response(from === null ? ReadableStream.from(backup()) : 'one two'.slice(Number(from)))
+  }
+  const parts = { store: openStore(), controllers: { ask }, copies: { take() {} }, folders: { inputsOfJob() {} } }
+  const receiver = new BackupReceiver(parts as never)
+  const remote = new RemoteResults({ ...parts, receiver, readers: { require() {} } } as never)
+  const { signal } = new AbortController()
+  const logs = { offset: 0, stdout: { from: 0, to: 7 }, stderr: { from: 0, to: 0 } }
+  const offer = { unitId, receipt, logs, owner: 'owner', bytes: 7, keepMs: 1_000, isComplete: true }
+  const accepting = receiver.accept('A', offer, signal).catch(({ code }) => code)
+  const query = { stream: 'stdout', from: 0, follow: true } as const
+  const output = (await remote.output({ node: 'A', unitId, stream: 'stdout' }, query, { signal } as never)).values()
+  expect(String((await output.next()).value)).toBe('one ')
+  broken.resolve()
+  expect([String(await collect(output)), await accepting]).toEqual(['two', 'TRANSFER_FAILED'])
+})

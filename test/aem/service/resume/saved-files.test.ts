@@ -1,0 +1,196 @@
+import { execSync } from 'node:child_process'
+import { readdirSync, readFileSync } from 'node:fs'
+import { expect, onTestFinished, test, vi } from 'vitest'
+import { SnapshotRelay } from '../../../../aem/service/folders/index.ts'
+import { recordBaseline } from '../../../../aem/execution/results/index.ts'
+import { ROUNDS_MAX } from '../../../../aem/service/resume/copy-repair.ts'
+import { SavedFiles } from '../../../../aem/service/resume/saved-files.ts'
+import { UnitDirectory } from '../../../../aem/execution/index.ts'
+import { unitIdOf, type JobView, type UnitExit } from '../../../../aem/protocol/index.ts'
+import { afterCopy, earlierFilesOf } from '../../../../aem/protocol/model/saved-files.ts'
+import { RoostError } from '../../../../overlay/index.ts'
+import { orderFor, quiet, temporaryDirectory } from '../../execution/fixture.ts'
+
+const HOUR_MS = 3_600_000
+
+// Pauses between retries take no real time, and advance the clock instead.
+const clock = vi.hoisted(() => ({ nowMs: 0, onPause: (): void => {} }))
+vi.mock('node:timers/promises', async (original) => ({
+  ...(await original<object>()),
+  async setTimeout(delayMs: number) {
+    clock.nowMs += delayMs
+    clock.onPause()
+  },
+}))
+
+/** Connects three nodes. A job runs on `a`, and `b`, the other replica of its log, is asleep. */
+async function start() {
+  Object.assign(clock, { nowMs: 0, onPause() {} })
+  const now = vi.spyOn(performance, 'now').mockImplementation(() => clock.nowMs)
+  // The unit has no processes, so its files would count as open for some seconds.
+  const wall = vi.spyOn(Date, 'now').mockReturnValue(Date.now() + HOUR_MS)
+  const stopping = new AbortController()
+  onTestFinished(() => {
+    stopping.abort()
+    now.mockRestore()
+    wall.mockRestore()
+  })
+  const template = orderFor('true')
+  const { jobId } = template
+  const grid = { away: new Set(['b']), leaving: new Set<string>(), removed: new Set<string>(), members: ['a', 'b'] }
+  let job = { state: 'running', description: {}, startedAtMs: 0, attempt: 0 } as JobView
+  const place = async (node: string) => {
+    const attempt = job.attempt + 1
+    const order = { ...template, attempt, unitId: unitIdOf(jobId, attempt, 0) }
+    const directory = UnitDirectory.create(temporaryDirectory(), order)
+    await recordBaseline(directory)
+    job = { ...job, attempt, units: [{ index: 0, state: 'running', reason: '', node, unitId: order.unitId }] }
+    return { order, directory, sh: (command: string) => execSync(command, { cwd: directory.work, encoding: 'utf8' }) }
+  }
+  const first = await place('a')
+  const relays = new Map<string, SnapshotRelay>()
+  const open = (self: string, root = temporaryDirectory()): SavedFiles => {
+    const host = {
+      self,
+      log: quiet,
+      nodes: {
+        get: (id: string) => ({ state: grid.away.has(id) ? 'dead' : 'alive', attributes: { JobFormat: 5 } }),
+        watch: () => () => {},
+      },
+      groups: { recovery: { isGivenUp: (id: string) => grid.leaving.has(id) } },
+      trust: { isNodeRemoved: (id: string) => grid.removed.has(id) },
+    }
+    const relay = new SnapshotRelay(host as never)
+    relays.set(self, relay)
+    const ask = async (to: string, path: string, init?: RequestInit): Promise<Response> => {
+      if (grid.away.has(to)) throw new RoostError('PEER_UNREACHABLE', `${to} is away`)
+      const [peer, body] = [nodes[to as 'a'], JSON.parse(init!.body as string)]
+      if (path.endsWith('/folder')) return new Response(await peer.serve(jobId, body.saved, body, self))
+      if (path === '/folders/read') return new Response(await relays.get(to)!.read(body))
+      await peer.take(jobId, body, self)
+      return Response.json({})
+    }
+    return new SavedFiles(
+      {
+        root,
+        host: host as never,
+        launcher: {
+          orderOf: (id) => (self === 'a' && id === first.order.unitId ? first.order : undefined),
+          directoryOf: () => first.directory,
+        },
+        controllers: { ask },
+        folders: { relay, chunking: async () => 'content-defined' },
+        view: () => (grid.members.includes(self) ? job : undefined),
+        membersOf: () => grid.members,
+        lookUp: async () => ({ job, controller: grid.members[0]! }),
+        bytesMax: 1e9,
+      },
+      stopping.signal,
+    )
+  }
+  const root = temporaryDirectory()
+  const nodes = { a: open('a', root), b: open('b'), c: open('c') }
+  return {
+    ...{ grid, nodes, first, jobId, root },
+    change: (changes: Partial<JobView>) => Object.assign(job, changes),
+    /** Logs a copy that holds five hours of work. */
+    async save(keepers = ['a']) {
+      const checkpoint = (job.checkpoints?.lastNumber ?? 0) + 1
+      const { snapshot, bytes } = await nodes.a.save(first.order.unitId, { checkpoint, place: 0, keepers })
+      const copy = { checkpoint, unitsCount: 1, bytes, keepers, snapshots: [snapshot] }
+      job = afterCopy(job, { type: 'checkpointed', number: 1, atMs: 5 * HOUR_MS, ...copy })
+    },
+    async resumeOn(node: keyof typeof nodes) {
+      const next = await place(node)
+      await nodes[node].restore(next, earlierFilesOf(job, 0, node, grid.members)!, stopping.signal)
+      return next
+    },
+  }
+}
+
+test.each([
+  ['a replica', ['a', 'b']],
+  ['a former replica', ['b']],
+])('%s passes its copy to one that was asleep, from which the job resumes', async (_, members) => {
+  const { grid, nodes, first, save, resumeOn } = await start()
+  first.sh('echo good >state')
+  await save()
+  expect(nodes.a.repair.status().pendingCount).toBe(1)
+  Object.assign(grid, { members, away: new Set() })
+  await nodes.a.repair.round()
+  expect(nodes.a.repair.status()).toEqual({ pendingCount: 0, losses: [] })
+  grid.away.add('a')
+  await nodes.b.collectGarbage()
+  expect((await resumeOn('c')).sh('cat state')).toBe('good\n')
+})
+
+test('a leaving node names a copy that no other node takes, until the job has ended', async () => {
+  const { grid, nodes, jobId, save, change } = await start()
+  await save()
+  grid.leaving.add('a')
+  for (let round = 0; round < ROUNDS_MAX; round++) await nodes.a.repair.round()
+  expect(nodes.a.repair.status()).toEqual({ pendingCount: 0, losses: [expect.stringContaining(jobId)] })
+  change({ state: 'cancelled' })
+  expect(nodes.a.repair.status()).toEqual({ pendingCount: 0, losses: [] })
+})
+
+test('a replica takes a snapshot that is not logged only from the worker', async () => {
+  const { nodes, jobId, first, save } = await start()
+  await save()
+  const offer = { unitId: first.order.unitId, checkpoint: 1, place: 0, bytes: 1, sha256: 'f'.repeat(64) }
+  await expect(nodes.b.take(jobId, offer, 'c')).rejects.toMatchObject({ code: 'DENIED' })
+})
+
+test.each([
+  ['waits for a keeper that is away for less time than the work took', 4, false, 'state\n'],
+  ['starts over if its keeper is away for longer', 6, false, ''],
+  ['does not wait for a keeper that was removed', 1, true, ''],
+])('a unit %s', async (_, hours, isRemoved, files) => {
+  const { grid, first, save, resumeOn } = await start()
+  first.sh('echo good >state')
+  await save()
+  Object.assign(grid, { away: new Set(['a']), removed: new Set(isRemoved ? ['a'] : []) })
+  clock.onPause = () => {
+    if (clock.nowMs > hours * HOUR_MS) grid.away.clear()
+  }
+  expect((await resumeOn('b')).sh('ls')).toBe(files)
+})
+
+test.each<[UnitExit, 'a' | 'c', string]>([
+  [{ kind: 'signalled', signal: 'KILL' }, 'c', 'good good'],
+  [{ kind: 'vanished', reason: 'power cut' }, 'a', 'good good'],
+  [{ kind: 'signalled', signal: 'TERM' }, 'c', 'good next'],
+  [{ kind: 'exited', code: 1 }, 'c', 'n next'],
+])('after %o, a unit on %s finds its last rewritten files as "%s"', async (exit, node, expected) => {
+  const { grid, nodes, first, save, resumeOn, change, root } = await start()
+  Object.assign(grid, { members: ['b'], away: new Set() })
+  first.sh('for name in short full old log; do echo good >$name; done')
+  await save(['b'])
+  first.sh("echo n >short; echo next >full; echo more >>log; echo new >new; echo o >old; touch -d '1 minute ago' old")
+  await first.directory.writeExit(exit)
+  await nodes.a.collectGarbage()
+  change({ unsaved: { attempt: 1, units: [{ unitId: first.order.unitId, node: 'a' }], workMs: 0, isLost: false } })
+  // A controller repeats the final copy after a failover.
+  if (node === 'c') for (let count = 0; count < 2; count++) await save(['b'])
+  expect((await resumeOn(node)).sh('echo $(cat short full old log new)')).toBe(`${expected} o good more new\n`)
+  expect(readFileSync(first.directory.stream('stderr'), 'utf8').includes('short (')).toBe(exit.kind !== 'exited')
+  grid.members.push('a')
+  change({ state: 'done' })
+  await nodes.a.collectGarbage()
+  expect(readdirSync(root)).toEqual([])
+})
+
+test('the wait for a copy is the run time that went into it, without queue time, up to 16 hours', () => {
+  let job = { description: {}, submittedAtMs: 0, attempt: 1 } as JobView
+  const hoursAfter = (atHours: number, snapshot: string, fields: Partial<JobView> = {}): number => {
+    const copy = { checkpoint: 1, atMs: atHours * HOUR_MS, unitsCount: 1, bytes: 1, keepers: [], snapshots: [snapshot] }
+    job = afterCopy({ ...job, ...fields }, { type: 'checkpointed', number: 1, ...copy })
+    return earlierFilesOf(job, 0, 'a', [])!.workMs! / HOUR_MS
+  }
+  expect(hoursAfter(101, 'a', { startedAtMs: 100 * HOUR_MS })).toBe(1)
+  expect(hoursAfter(102, 'a')).toBe(1)
+  expect(hoursAfter(103, 'b')).toBe(3)
+  expect(hoursAfter(150, 'c', { unsaved: { attempt: 1, units: [], workMs: HOUR_MS, isLost: true } })).toBe(4)
+  expect(hoursAfter(201, 'd', { startedAtMs: 200 * HOUR_MS })).toBe(5)
+  expect(hoursAfter(300, 'e')).toBe(16)
+})
