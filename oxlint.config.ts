@@ -16,6 +16,14 @@ const IMPURE_GLOBALS =
 const PLUGINS = 'aem xfs plugins monitor sharing fleet'
 const TOP = 'clients sim test bench'
 
+/** The folders of `aem/` above `protocol/`, lowest first. Each may import only those before it. */
+const JOB_LAYERS = [
+  ...['xml', 'secrets', 'slurm', 'registry', 'accounting', 'description', 'data', 'environment-files'],
+  ...['store', 'notices', 'execution', 'service', 'client', 'commands'],
+]
+/** How far below `aem/` a file may be. Names such as `store` recur, so a ban must count the `../` in a path. */
+const JOB_DEPTHS = [1, 2, 3, 4]
+
 /** The folders that each folder of `aem/protocol/` may import. */
 const SCHEDULER_LAYERS = {
   '{base,scheduling}': '',
@@ -33,7 +41,11 @@ const SCHEDULER_LAYERS = {
   agent: '[a-z]*',
 }
 
-const VIA_INDEX = viaIndex('+')
+/** Bans all files of other folders but `index.ts`. */
+const VIA_INDEX: Ban = {
+  regex: '^(\\.\\.?/)+([a-z0-9-]+/)+([^i/]|i[^n/]|in[^d]|ind[^e]|inde[^x])[a-z0-9-]*\\.ts$',
+  message: 'import another folder through its index.ts',
+}
 const VIA_OVERLAY_INDEX: Ban = {
   group: ['**/overlay/**', '!**/overlay/index.ts', '!**/overlay/contract/index.ts'],
   message: 'import overlay through overlay/index.ts or overlay/contract/index.ts',
@@ -41,14 +53,18 @@ const VIA_OVERLAY_INDEX: Ban = {
 const LIBP2P: Ban = { regex: 'libp2p', message: 'only node/net may import libp2p' }
 const PURE = [folders(`lib node ${PLUGINS} ${TOP}`), VIA_INDEX]
 const DAEMON = [folders(`${PLUGINS} ${TOP}`), VIA_INDEX, VIA_OVERLAY_INDEX]
+const PLUGIN = [...DAEMON, folders('node'), LIBP2P]
 
 /** What each part of the source must not import. */
 const BANS: Record<string, Ban[]> = {
   'overlay/**': [...PURE, ...packagesExcept()],
   'overlay/contract/**': [...PURE, ...packagesExcept('hono', 'hono/*', 'commander')],
-  '{lib,aem,xfs,plugins}/**': [...DAEMON, folders('node'), LIBP2P],
-  // These folders are part of a worker, so they may use the files of aem/execution.
-  'aem/data/*/worker/*': [folders(`node ${PLUGINS} ${TOP}`), viaIndex('{1,2}'), VIA_OVERLAY_INDEX, LIBP2P],
+  '{lib,aem,xfs,plugins}/**': PLUGIN,
+  ...Object.fromEntries(
+    JOB_LAYERS.flatMap((layer) =>
+      JOB_DEPTHS.map((depth) => [`aem/${layer}${'/*'.repeat(depth)}`, [...PLUGIN, jobLayersAbove(layer, depth)]]),
+    ),
+  ),
   [`${PROTOCOLS}/**`]: [...PURE, ...packagesExcept(), drivers(1)],
   [`${PROTOCOLS}/*/**`]: [...PURE, ...packagesExcept(), drivers(2)],
   [`${PROTOCOLS}/*/*/**`]: [...PURE, ...packagesExcept(), drivers(3)],
@@ -94,11 +110,12 @@ function folders(names: string): Ban {
   }
 }
 
-/** Bans all files of other folders but `index.ts`. `levels` is a quantifier for the leading `./` or `../`. */
-function viaIndex(levels: string): Ban {
+/** Bans the higher folders and the entry point of `aem/`, which is `depth` levels up. */
+function jobLayersAbove(layer: string, depth: number): Ban {
+  const above = JOB_LAYERS.slice(JOB_LAYERS.indexOf(layer) + 1).map((name) => `${name}/`)
   return {
-    regex: `^(\\.\\.?/)${levels}([a-z0-9-]+/)+([^i/]|i[^n/]|in[^d]|ind[^e]|inde[^x])[a-z0-9-]*\\.ts$`,
-    message: 'import another folder through its index.ts',
+    regex: `^(\\.\\./){${depth}}(${[...above, 'index\\.ts'].join('|')})`,
+    message: 'import only from lower folders: see aem/README.md',
   }
 }
 

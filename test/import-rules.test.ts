@@ -1,5 +1,5 @@
 import { spawnSync } from 'node:child_process'
-import { cpSync, mkdirSync, mkdtempSync, readdirSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
+import { cpSync, globSync, mkdirSync, mkdtempSync, readdirSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
@@ -71,7 +71,8 @@ const VIOLATIONS: Record<string, [string, string]> = {
   'xfs/protocol imports a driver from two folders down': ['xfs/protocol/a/b/a.ts', use('x', '../../../s3/index.ts')],
   'the alert protocol imports a driver': ['plugins/monitor/alerts/protocol/a.ts', use('x', '../../history/index.ts')],
   'node bypasses the entry point of v1': ['node/api/a.ts', use('x', './v1/signing.ts')],
-  "aem bypasses a distant folder's entry point": ['aem/data/a/a.ts', use('x', '../../service/start.ts')],
+  "aem bypasses a distant folder's entry point": ['aem/service/a/a.ts', use('x', '../../execution/unit.ts')],
+  'aem/client loads a command on demand': ['aem/client/a.ts', "await import('../commands/index.ts')\n"],
   'web imports a small plugin': ['clients/web/lib/a.ts', use('x', '../../../plugins/fleet/index.ts')],
   'sim imports lib': ['sim/a.ts', use('x', '../lib/common/index.ts')],
 }
@@ -81,6 +82,8 @@ const PERMITTED = {
   'overlay/a/b.ts': use('equals', 'uint8arrays'),
   'overlay/contract/a.ts': useType('hono'),
   'aem/service/a.ts': use('x', '../../overlay/index.ts'),
+  'aem/service/b.ts': use('x', '../data/results/index.ts'),
+  'aem/data/folders/a.ts': use('x', '../store/index.ts'),
   'aem/protocol/a/a.ts': use('x', '../ids.ts'),
   'aem/protocol/model/a.ts': use('equals', 'uint8arrays/equals'),
   'xfs/protocol/data/a.ts': use('equals', 'uint8arrays/equals'),
@@ -159,6 +162,27 @@ describe('the linter accepts the import in', () => {
     const path = addFile(name, text)
     test(name, () => expect(rulesBrokenBy(path)).toBe(''))
   }
+})
+
+describe('the folders of aem', () => {
+  const layers = [
+    ...['protocol', 'xml', 'secrets', 'slurm', 'registry', 'accounting', 'description', 'data', 'environment-files'],
+    ...['store', 'notices', 'execution', 'service', 'client', 'commands'],
+  ]
+  const folders = new Set(globSync('*/**/*.ts', { cwd: join(root, 'aem') }).map(dirname))
+  const paths = [...folders].flatMap((folder) => {
+    const names = folder.split('/')
+    const above = layers.slice(layers.indexOf(names[0]!) + 1).map((upper) => `${upper}/`)
+    return ['', ...above].map((upper) =>
+      addFile(`aem/${folder}/a.ts`, useType(`${'../'.repeat(names.length)}${upper}index.ts`)),
+    )
+  })
+
+  test('no folder, at any depth, may import even a type from a folder above it', () => {
+    expect(new Set([...folders].map((folder) => folder.split('/')[0]))).toEqual(new Set(layers))
+    const accepted = paths.filter((path) => !rulesBrokenBy(path).includes('no-restricted-imports'))
+    expect(accepted.map((path) => [path, files.get(path)])).toEqual([])
+  })
 })
 
 describe('the layers of aem/protocol', () => {
