@@ -68,7 +68,7 @@ export const ERROR_CODES = {
   PROFILE_INVALID: {
     exit: EXIT.usage,
     meaning: 'a fleet profile does not parse, has an invalid value or conflicts with another',
-    hint: 'nothing was changed; see docs/reference/configuration.md#fleet-profiles for the format',
+    hint: 'nothing was changed; see docs/reference/profiles.md for the format',
   },
   POLICY_INVALID: {
     exit: EXIT.usage,

@@ -28,7 +28,7 @@ export async function readDirectory(root: string): Promise<ParsedProfiles> {
     else if (MISNAMED.test(file)) skipped.push({ file, line: 1, message: 'skipped; rename it to end in .yaml' })
   if (Object.keys(texts).length === 0)
     throw new RoostError('USAGE', `${root} has no .yaml or .yml files`, {
-      hint: 'see docs/reference/configuration.md#fleet-profiles',
+      hint: 'see docs/reference/profiles.md',
     })
   const { profiles, warnings } = parseProfiles(texts)
   return { profiles, warnings: [...skipped, ...warnings] }
