@@ -19,6 +19,8 @@ import { userFor, type UserAssignment } from './user-ids.ts'
 /** The mounts that a unit gets unless it has something else at their paths. */
 interface DefaultMounts {
   readonly cache?: SharedMount | undefined
+  /** A second path for the sandbox, which overlaps no other mount. */
+  readonly visibleWork?: string
   readonly accountFiles?: readonly HostMount[]
 }
 
@@ -27,12 +29,13 @@ export function confinedPrefix(
   isolator: Isolator,
   { hasNetwork, user, image, guard, shares: offered }: Confinement,
   own: Omit<IsolatedView, 'hasNetwork' | 'user' | 'imageRoot'>,
-  { accountFiles = [], cache }: DefaultMounts = {},
+  { accountFiles = [], cache, visibleWork = own.work }: DefaultMounts = {},
 ): string[] {
   // The job's own paths take precedence. Nothing may be mounted inside them unchecked.
   const shares = withoutOverlaps(offered ?? [], own.binds ?? [])
   const taken = [...shares, ...(own.binds ?? []), ...(own.volumes ?? [])]
   if (cache) shares.push(...withoutOverlaps([cache], taken))
+  if (visibleWork !== own.work) shares.push({ source: own.work, path: visibleWork, isWritable: true })
   const hostMounts = withoutOverlaps([...(own.hostMounts ?? []), ...accountFiles], taken)
   const view = {
     ...own,

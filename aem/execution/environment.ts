@@ -1,6 +1,7 @@
 import type { ManagedPackages } from '../../overlay/contract/index.ts'
 import type { PeerId } from '../../overlay/index.ts'
 import { isInPlace, jobNumberOf, submittedIdOf, tasksPerNode, type UnitOrder } from '../protocol/index.ts'
+import { submitDirectoryOf } from './folder-path/index.ts'
 import { withGpuVariables } from './gpus/index.ts'
 import type { Confinement, UnitDirectory } from './unit-directory.ts'
 import type { JobSecrets } from '../secrets/index.ts'
@@ -53,6 +54,8 @@ export function unitEnvironment(
   const home = homeOf(order, directory, confinement)
   // Any other home directory may already have a cache.
   const isHomeTemporary = !('HOME' in own) && home !== process.env['HOME']
+  const { work, visibleWork } = directory
+  const submitDirectory = submitDirectoryOf(order, visibleWork)
   const env = {
     PATH: image
       ? CONTAINER_PATH
@@ -87,17 +90,30 @@ export function unitEnvironment(
     ROOST_NODES: order.peers.filter((_, index) => !order.absent?.includes(index)).join(' '),
     ROOST_PEERS: directory.peers.peers,
     ROOST_HOSTFILE: directory.peers.hosts,
-    ROOST_SANDBOX: directory.work,
+    // Outside a PID namespace, this variable tells the unit's processes from all others.
+    ROOST_SANDBOX: confinement ? visibleWork : work,
+    ...(visibleWork !== work && { PWD: visibleWork }),
     ...(cachePath !== undefined && { ROOST_CACHE: cachePath }),
     ...redirectVariables(order),
-    ...(order.folder && { ROOST_FOLDER: folderOf(order, directory) }),
+    ...(order.folder && { ROOST_FOLDER: visibleFolderOf(order, directory) }),
     ...((order.folder ?? order.tasks) && { ROOST_JOB_NUMBER: String(jobNumberOf(submittedIdOf(order.jobId))) }),
-    ...(order.folder?.directory !== undefined && { ROOST_SUBMIT_DIR: order.folder.directory }),
+    ...(submitDirectory !== undefined && { ROOST_SUBMIT_DIR: submitDirectory }),
     ...(socketPath !== undefined && { ROOST_SOCKET: socketPath }),
   }
-  const complete = withGpuVariables(activate(env, environment, order.env), order, confinement)
+  const complete = withGpuVariables(
+    activate(env, environment && relocated(environment, directory), order.env),
+    order,
+    confinement,
+  )
   if (!order.submitsJobs) return complete
   return { ...complete, ROOST_SUBMITS_AS: order.owner, PATH: `${commandsDirectoryOf(directory)}:${complete['PATH']}` }
+}
+
+/** Makes an environment import the project's own code from where the unit sees it. */
+function relocated(environment: BuiltEnvironment, { work, visibleWork }: UnitDirectory): BuiltEnvironment {
+  const PYTHONPATH = environment.variables['PYTHONPATH']?.replaceAll(work, () => visibleWork)
+  if (PYTHONPATH === undefined || visibleWork.includes(':')) return environment
+  return { ...environment, variables: { ...environment.variables, PYTHONPATH } }
 }
 
 /** Sizes thread pools to the cores of a unit, or of each of its tasks. Returns nothing if the job requested no cores. */
@@ -111,6 +127,11 @@ function threadVariables({ cores, requestsOneCore, tasks, count }: UnitOrder): R
 /** Returns the directory that holds a unit's files: its sandbox, or the submit directory if it runs in place. */
 export function folderOf({ folder }: UnitOrder, { work }: Pick<UnitDirectory, 'work'>): string {
   return (isInPlace(folder) && folder?.directory) || work
+}
+
+/** Returns the path at which a unit sees the directory that holds its files. */
+export function visibleFolderOf(order: UnitOrder, { visibleWork }: UnitDirectory): string {
+  return folderOf(order, { work: visibleWork })
 }
 
 /** The file in a unit's temporary directory to which each rank may append a line once it has saved its state. */

@@ -45,6 +45,7 @@ import { EXIT_RECORD_BLANK, readWrapperFailure } from './shim/index.ts'
  * - the shim's files (shim/shim.ts) and the peer files in `grid`
  * - `cgroup`, `confinement`, `etc-passwd`, `etc-group`, and `view`, the mount point for isolation
  * - `mounts`, the record of its mounted volumes (mounts/mount-record.ts)
+ * - `folder-path`, if the unit sees its sandbox at another path (folder-path/stable-path.ts)
  * - `over-quota`, if the unit was killed for exceeding its disk limit
  * - in a runner (runners/runner.ts): `request`, and `takeover` once it belongs to one element
  * - `checkpoint-N` archives, and `packing` while one is being written
@@ -95,6 +96,17 @@ export class UnitDirectory {
       if (parseUnitId(unitId)) found.push({ unitId, directory })
     }
     return found
+  }
+
+  /** The path at which the unit sees its sandbox. */
+  get visibleWork(): string {
+    const file = this.#file('folder-path')
+    // A power failure can leave the file empty.
+    return (existsSync(file) && readFileSync(file, 'utf8')) || this.work
+  }
+
+  writeVisibleWork(path: string): void {
+    writeFileSync(this.#file('folder-path'), path, PRIVATE)
   }
 
   stream(name: OutputStream): string {

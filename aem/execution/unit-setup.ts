@@ -1,6 +1,6 @@
 import { once } from 'node:events'
 import { appendFile, mkdir } from 'node:fs/promises'
-import { basename, dirname, join } from 'node:path'
+import { basename, dirname, join, relative } from 'node:path'
 import { isDeepStrictEqual } from 'node:util'
 import { RoostError, type PeerId } from '../../overlay/index.ts'
 import type { GridFiles, Host, JobSocket, Log } from '../../overlay/contract/index.ts'
@@ -16,6 +16,7 @@ import {
 import { confinedPrefix, Confinements, hasHostNetwork, type ResidentUnits } from './confinement.ts'
 import { UnitFolders, type FolderAccess } from './folders/index.ts'
 import { savedNumberOf, unitEnvironment, folderOf } from './environment.ts'
+import { assignFolderPath, rejoinFolderPath, warnOfMovedBuilds } from './folder-path/index.ts'
 import { withGpuAccess } from './gpus/index.ts'
 import { claimTerminalPrefix, connectInside, consolePrefix, consoleRefusal, createConsole } from './exec/index.ts'
 import {
@@ -97,6 +98,9 @@ export interface SetupDependencies {
   readonly answerParent?: (order: UnitOrder, request: Request) => Promise<Response | undefined>
 }
 
+/** The residents of a back end whose units run in a batch system. */
+const ON_OTHER_HOSTS: ResidentUnits = { units: () => [], unloaded: () => [] }
+
 /** Prepares a unit's environment, starts it, and releases its system resources. */
 export class UnitSetup {
   readonly folders: UnitFolders
@@ -109,11 +113,7 @@ export class UnitSetup {
   readonly #residents: ResidentUnits
 
   /** `graceMs` is the delay between TERM and KILL at the time limit. */
-  constructor(
-    dependencies: SetupDependencies,
-    graceMs: number,
-    residents: ResidentUnits = { units: () => [], unloaded: () => [] },
-  ) {
+  constructor(dependencies: SetupDependencies, graceMs: number, residents: ResidentUnits = ON_OTHER_HOSTS) {
     this.#dependencies = dependencies
     this.items = new ItemLists(dependencies.fetchInput)
     this.#graceMs = graceMs
@@ -170,7 +170,9 @@ export class UnitSetup {
         folder: folderOf(order, directory),
         units: () => this.#residents.units(),
       })
+    if (this.#residents !== ON_OTHER_HOSTS) assignFolderPath(unit, directory, this.#residents.units())
     await this.#prepareResults(unit, directory)
+    if (order.folder?.here && !order.array) warnOfMovedBuilds(unit, directory)
     await this.caches?.provide(unit)
     if (order.console) await createConsole(directory)
     requireNotCancelled(unit)
@@ -262,9 +264,11 @@ export class UnitSetup {
   }
 
   /** Starts the unit's shim. */
-  async begin(unit: Unit, cwd: string): Promise<StartedShim> {
+  async begin(unit: Unit, realCwd: string): Promise<StartedShim> {
     const { order, confinement } = unit
     const directory = unit.directory!
+    const { work, visibleWork } = directory
+    const cwd = visibleWork === work ? realCwd : join(visibleWork, relative(work, realCwd))
     const { capabilities = {}, self } = this.#dependencies
     const isolator = confinement && capabilities.isolator
     const [socket] = await Promise.all([this.#openSocket(unit), this.#makeCgroup(unit)])
@@ -284,6 +288,7 @@ export class UnitSetup {
       packages: capabilities.rules?.packages?.(),
       hostOf: this.#dependencies.hostOf,
     })
+    if (cwd !== realCwd) env['PWD'] = cwd
     const outerPath = helperPath()
     // The job's variables must not affect a runner either, which unpacks them itself.
     const isPacked = Boolean(isolator ?? unit.runner)
@@ -313,6 +318,7 @@ export class UnitSetup {
             },
             {
               cache: unit.cache,
+              visibleWork,
               accountFiles: writeAccountFiles(directory, confinement, { isolator, home: env['HOME'] ?? '' }),
             },
           ),
@@ -332,7 +338,7 @@ export class UnitSetup {
     // Only the wrapper can enter a mount.
     const beginning = {
       shim: supervised,
-      cwd: order.mounts ? directory.work : cwd,
+      cwd: order.mounts ? work : realCwd,
       env: { ...outerEnv, PATH: outerPath },
     }
     return capabilities.forkServer ? capabilities.forkServer.begin(beginning) : startShellShim(beginning)
@@ -352,6 +358,7 @@ export class UnitSetup {
   /** Restores the socket and peer files of a unit that survived a daemon restart. */
   async rejoin(unit: Unit): Promise<void> {
     this.caches?.rejoin(unit)
+    rejoinFolderPath(unit, unit.directory!)
     await this.#openSocket(unit, unit.directory!.readSocketPath())
     this.writePeerFiles(unit)
     await this.#dependencies.steps?.serve(unit)

@@ -2,6 +2,7 @@ import type { Log } from '../../overlay/contract/index.ts'
 import { mostOf, setupFailure, shorten, type UnitExit, type UnitId } from '../protocol/index.ts'
 import type { Cgroup, OomKills } from './cgroup/index.ts'
 import type { BuildError } from './environments/index.ts'
+import { releaseFolderPath } from './folder-path/index.ts'
 import { warnOfHomeFiles } from './home-files.ts'
 import { explainKernelKill } from './kernel-kills.ts'
 import { usedBy } from './metering/index.ts'
@@ -26,7 +27,7 @@ export class UnitTeardown {
 
   /** Ends a unit whose shim has finished or died, and returns its exit status. Its files are kept. */
   async end(unit: Unit, whyVanished = 'its shim was killed'): Promise<UnitExit> {
-    unit.state = 'ended'
+    this.#markEnded(unit)
     const directory = unit.directory!
     const { attached } = unit.order
     let exit = directory.readExit() ?? directory.readVerdict()
@@ -57,7 +58,7 @@ export class UnitTeardown {
 
   /** Removes a unit whose preparation has failed. */
   async abandon(unit: Unit, remover: Remover): Promise<void> {
-    unit.state = 'ended'
+    this.#markEnded(unit)
     await this.#setup.endSocket(unit)
     await this.#setup.removeCgroup(unit)
     if (unit.directory) await unlinkShortTmp(unit.directory)
@@ -74,6 +75,15 @@ export class UnitTeardown {
     void this.#setup.mounts.release(directory)
     await unlinkShortTmp(directory)
     directory.remove()
+  }
+
+  #markEnded(unit: Unit): void {
+    unit.state = 'ended'
+    try {
+      releaseFolderPath(unit)
+    } catch (cause) {
+      this.#log.warn({ unit: unit.order.unitId, cause }, 'failed to remove the link to the folder of a unit')
+    }
   }
 
   /**

@@ -37,6 +37,8 @@ export interface Unit {
   environment?: BuiltEnvironment | undefined
   /** The member's cache directory, and the path at which the unit sees it. */
   cache?: SharedMount | undefined
+  /** The link through which a unit that is not isolated sees its folder (folder-path/stable-path.ts). */
+  folderLink?: string | undefined
   /** Describes a slow step of the preparation, such as `pulling IMAGE`. */
   activity?: string | undefined
   /** Samples resource use while the unit runs. */

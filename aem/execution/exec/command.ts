@@ -7,7 +7,7 @@ import { helperPath } from '../system/index.ts'
 import { findProcesses } from '../unit-processes.ts'
 import type { Confinement, UnitDirectory } from '../unit-directory.ts'
 import { SCRIPTS } from '../scripts/index.ts'
-import { folderOf } from '../environment.ts'
+import { visibleFolderOf } from '../environment.ts'
 import { hostViewOf } from '../mounts/index.ts'
 
 /** What `roost exec` needs to know about a running unit. */
@@ -51,11 +51,11 @@ export function wrapForUnit(
   const enter = confinement
     ? enterView(processWithin(directory), {
         isContainer: confinement.image !== undefined,
-        cwd: folderOf(order, directory),
+        cwd: visibleFolderOf(order, directory),
         user: confinement.user,
         ...(unit.usesHostPrograms && { isContainer: false, cwd: '/' }),
       })
-    : [...(order.mounts ? hostViewOf(directory, folderOf(order, directory)) : []), ...unpack]
+    : [...(order.mounts ? hostViewOf(directory, visibleFolderOf(order, directory)) : []), ...unpack]
   const before = remote?.before({ hasTerminal }) ?? []
   const argv = [
     ...before,

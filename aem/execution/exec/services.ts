@@ -2,7 +2,7 @@ import { join } from 'node:path'
 import { RoostError } from '../../../overlay/index.ts'
 import { NETWORK_ID_SCRIPT, type Exec, type TerminalSize } from '../../protocol/index.ts'
 import { hasHostNetwork } from '../confinement.ts'
-import { folderOf } from '../environment.ts'
+import { visibleFolderOf } from '../environment.ts'
 import { CONTAINER_ROOT } from '../isolation/index.ts'
 import { SCRIPTS } from '../scripts/index.ts'
 import { findProgram } from '../system/index.ts'
@@ -28,7 +28,7 @@ export function startSession(unit: RunningUnit, { service, address = [], command
     case 'sftp':
       return perlSession(unit, SCRIPTS['sftp-server.pl'], [
         root,
-        join(folderOf(unit.order, unit.directory), unit.order.workdir ?? ''),
+        join(visibleFolderOf(unit.order, unit.directory), unit.order.workdir ?? ''),
       ])
   }
 }

@@ -26,7 +26,7 @@ export async function mountVolumes(unit: Unit, directory: UnitDirectory, service
   const binds = mounts.map((mount, index) => ({
     name: `${mount.volume}:${mount.path}`,
     source: join(root, String(index)),
-    path: resolve(directory.work, mount.directory),
+    path: resolve(directory.visibleWork, mount.directory),
     isWritable: !mount.isReadOnly,
   }))
   try {

@@ -2,7 +2,7 @@ import { existsSync, mkdirSync, readdirSync, renameSync, symlinkSync } from 'nod
 import { basename, dirname, join } from 'node:path'
 import { OUTPUT_STREAMS, parseUnitId, submittedIdOf, type JobId, type UnitId } from '../../protocol/index.ts'
 import type { Remover } from '../system/index.ts'
-import type { UnitDirectory } from '../unit-directory.ts'
+import { UnitDirectory } from '../unit-directory.ts'
 
 const MERGED = 'elements'
 /** The directory that stands for all merged elements that wrote nothing. */
@@ -65,9 +65,12 @@ export function holdsMergedElements(unitId: UnitId, path: string): boolean {
   return unitId.includes('_') && existsSync(join(path, MERGED))
 }
 
-/** Translates an absolute path that a unit wrote down before its sandbox, now `work`, was merged. */
+/** Translates an absolute path that a unit wrote down. It may have seen `work` at another path, or before a merge. */
 export function currentPath(path: string, work: string): string {
+  if (!path.startsWith('/')) return path
   const directory = dirname(work)
+  const { visibleWork } = new UnitDirectory(directory)
+  if (`${path}/`.startsWith(`${visibleWork}/`)) return work + path.slice(visibleWork.length)
   if (basename(dirname(directory)) !== MERGED) return path
   const [original, name] = /^\/(?:.*?\/)?([^/]+_\d+\.\d+\.\d+|runner)\.[0-9a-f]{8}(?=\/)/.exec(path) ?? []
   return original && (name === 'runner' || name === basename(directory))

@@ -1,4 +1,6 @@
 import { constants, lstatSync, readdirSync, readlinkSync, realpathSync, type Stats } from 'node:fs'
+import { dirname } from 'node:path'
+import { UnitDirectory } from '../unit-directory.ts'
 import { CLOCK_TICK_MS } from '../results/index.ts'
 
 /** If a unit's processes are not visible, as in a batch system, a file counts as open for this long after a write. */
@@ -6,14 +8,14 @@ const QUIET_MS = 5_000
 
 /** Finds the files in a sandbox that a running unit has open for writing, and that may thus be half written. */
 export class OpenFiles {
-  /** The sandbox's path as an isolated unit sees it, and as any other does. */
+  /** The sandbox's paths as an isolated unit sees them, and as any other does. */
   readonly #roots: readonly string[]
   readonly #listProcesses: () => readonly { readonly pid: number }[]
   #paths: ReadonlySet<string> | undefined
   #scannedAtMs = -Infinity
 
   constructor(work: string, listProcesses: () => readonly { readonly pid: number }[]) {
-    this.#roots = [work, realpathSync(work)]
+    this.#roots = [work, new UnitDirectory(dirname(work)).visibleWork, realpathSync(work)]
     this.#listProcesses = listProcesses
   }
 

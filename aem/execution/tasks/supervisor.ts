@@ -2,7 +2,7 @@ import { chmodSync, chownSync, existsSync, lstatSync, mkdirSync, symlinkSync, wr
 import { join } from 'node:path'
 import { RoostError } from '../../../overlay/index.ts'
 import { taskCountOf, tasksPerNode, type UnitOrder } from '../../protocol/index.ts'
-import { folderOf, HOME_NAME } from '../environment.ts'
+import { visibleFolderOf, HOME_NAME } from '../environment.ts'
 import { coresPerUnit, type CoresOf, type HostOf } from '../peers.ts'
 import { SCRIPTS } from '../scripts/index.ts'
 import type { ShimOptions } from '../shim/index.ts'
@@ -177,7 +177,7 @@ function taskSetup(order: UnitOrder, directory: UnitDirectory, tools: Tools, opt
   const defaults = (variables: Variables, quote?: (text: string) => string): string =>
     exportsOf(Object.fromEntries(Object.entries(variables).filter(([name]) => !Object.hasOwn(env, name))), quote)
   const common = [
-    defaults({ ...jobVariables(order), SLURM_SUBMIT_DIR: folderOf(order, directory) }),
+    defaults({ ...jobVariables(order), SLURM_SUBMIT_DIR: visibleFolderOf(order, directory) }),
     `export ROOST_TASKS=${taskCountOf(tasks, count)} ROOST_TASKFILE="$_spool/task-hosts" ROOST_TMPDIR="$TMPDIR"`,
     // Slurm itself does not set this, but many sites do.
     'export SLURM_TMPDIR="${SLURM_TMPDIR:-$TMPDIR}"',

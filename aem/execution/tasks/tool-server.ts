@@ -88,12 +88,14 @@ export class ToolServer {
   }
 
   #directories(): Map<string, string> {
-    const { work, tmp, peers } = this.#dependencies.directory
+    const { work, visibleWork, tmp, peers } = this.#dependencies.directory
     const variables = Object.entries({ ROOST_SANDBOX: work, ROOST_TOOLS: peers.directory, ROOST_TMPDIR: tmp })
     variables.push(['ROOST_TMPDIR', shortTmpOf(this.#dependencies.directory)])
-    return new Map(
+    const directories = new Map(
       variables.flatMap(([name, path]) => [realpathSync(path), path].map((form) => [asBytes(form), name] as const)),
     )
+    if (visibleWork !== work) directories.set(asBytes(visibleWork), 'ROOST_FOLDER')
+    return directories
   }
 
   /** Fetches what tasks wrote on these nodes, or on all. Returns warnings. */

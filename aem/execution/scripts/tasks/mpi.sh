@@ -43,6 +43,7 @@ run_launcher() {
   find_launcher "$1" || { echo "$1: command not found; install MPI on the nodes, or load its module" >&2; exit 127; }
   shift
   _root=$(cd "$ROOST_SANDBOX" && pwd -P)
+  [ "$ROOST_FOLDER" -ef "$_root" ] && _folder=$ROOST_FOLDER || _folder=$_root
   _rest=$(pwd -P)/ _up=
   case $_rest in "$_root"/*) _rest=${_rest#"$_root"/} _up=. ;; *) _rest= ;; esac
   while [ "$_rest" ]; do _rest=${_rest#*/} _up=$_up/..; done
@@ -50,7 +51,10 @@ run_launcher() {
   [ -e /proc/self/cwd ] || _directory=
   for _word; do
     shift
-    for _prefix in "$ROOST_SANDBOX" "$_root"; do
+    for _prefix in "$ROOST_SANDBOX" "$_root" "$_folder"; do
+      # A path as short as /data can also be a part of other paths.
+      case ${_word%%"$_prefix"*} in -? | '' | *[!A-Za-z0-9_.]) ;; *) continue ;; esac
+      case ${_word#*"$_prefix"} in '' | /*) ;; *) continue ;; esac
       case ${_up:+$_word/} in *"$_prefix"/*) _word=${_word%%"$_prefix"*}$_up${_word#*"$_prefix"} ;; esac
     done
     case $_previous in

@@ -177,10 +177,19 @@ export class StepScripts {
 
   /** Quotes text as one shell word in which this unit's directories become those of the unit that runs the script. */
   readonly #quote = (text: string): string => {
-    for (const [path, variable] of this.#origin.directories)
-      if (text.includes(path)) return text.split(path).map(this.#quote).join(`"$${variable}"`)
+    for (const [path, variable] of this.#origin.directories) {
+      const pieces = splitAtDirectory(text, path)
+      if (pieces.length > 1) return pieces.map(this.#quote).join(`"$${variable}"`)
+    }
     return quotedWithSecrets(text)
   }
+}
+
+/** Splits text where it names a directory. A path as short as `/data` can also be a part of other paths. */
+function splitAtDirectory(text: string, path: string): string[] {
+  if (!text.includes(path)) return [text]
+  const literal = path.replaceAll(/[$()*+.?[\\\]^{|}]/g, '\\$&')
+  return text.split(new RegExp(String.raw`(?<=^|[^\w.]|(?:^|\W)-[A-Za-z]+)${literal}(?![\w.-])`))
 }
 
 function shellFunction(name: string, lines: readonly string[]): string {

@@ -29,6 +29,8 @@ export const CARRIED_NAME = '.roost-sync'
 /** Reads and changes a running unit's sandbox for `SandboxSync`. No path can lead out of the sandbox. */
 export class SandboxReplica {
   readonly #root: string
+  /** The paths by which the unit's links may name the sandbox. */
+  readonly #prefixes: readonly string[]
   readonly #initialPath: string
   /** Lists the versions of files that have been sent or received, one per line. */
   readonly #exchangedPath: string
@@ -36,9 +38,13 @@ export class SandboxReplica {
   /** Whether versions must survive a checkpoint, which changes every inode. */
   readonly #isMovable: boolean
 
-  constructor({ path, work }: { readonly path: string; readonly work: string }, { isMovable = false } = {}) {
+  constructor(
+    { path, work, visibleWork = work }: { readonly path: string; readonly work: string; readonly visibleWork?: string },
+    { isMovable = false } = {},
+  ) {
     this.#isMovable = isMovable
     this.#root = work
+    this.#prefixes = [work, visibleWork].map((root) => `${asBytes(root)}/`)
     this.#initialPath = join(path, INITIAL_NAME)
     this.#exchangedPath = join(path, 'exchanged-files')
   }
@@ -140,8 +146,8 @@ export class SandboxReplica {
     const target = stats.isSymbolicLink() ? unlessGone(() => fs.readlinkSync(location, 'latin1')) : undefined
     if (target === undefined) return ABSENT
     // The sandbox has another path on each node.
-    const root = `${asBytes(this.#root)}/`
-    const relative = `${target}/`.startsWith(root) && (posix.relative(posix.dirname(root + path), target) || '.')
+    const root = this.#prefixes.find((prefix) => `${target}/`.startsWith(prefix))
+    const relative = root && (posix.relative(posix.dirname(root + path), target) || '.')
     return { ...common, kind: 'link', target: relative || target }
   }
 

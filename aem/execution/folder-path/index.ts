@@ -1,0 +1,2 @@
+export { warnOfMovedBuilds } from './moved-builds.ts'
+export { assignFolderPath, rejoinFolderPath, releaseFolderPath, submitDirectoryOf } from './stable-path.ts'
