@@ -21,6 +21,7 @@ export const plugin: Plugin = {
   consoleActions: async () => (await import('./commands/index.ts')).loadConsoleActions(),
   plainRoutes: async () => (await import('./commands/index.ts')).loadPlainRoutes(),
   routeTable: async () => (await import('./service/index.ts')).FILE_ROUTES,
+  formats: async () => ({ CatalogFormat: (await import('./service/index.ts')).CATALOG_FORMAT }),
   start: async (host) => (await import('./service/index.ts')).startFiles(host),
 }
 

@@ -1,4 +1,5 @@
 import type { Plugin } from '../../overlay/contract/index.ts'
+import type { Attributes } from '../../overlay/index.ts'
 import { UNCONFIGURED } from '../config/index.ts'
 import { isDisplaced, loadPlugin, PluginHost, type BuiltInPlugins } from '../host/index.ts'
 import type { DaemonOptions } from './options.ts'
@@ -29,4 +30,15 @@ export async function startPlugins(
   await host.start([...settings.keys()])
   for (const [name, thrown] of unloadable) host.addUnloadable(name, thrown)
   return host
+}
+
+/**
+ * Returns the formats of the configured built-in plugins. They belong in the node's first descriptor, because releases
+ * before 0.4 take a replica without them for an old one, and refuse writes.
+ */
+export async function loadFormats(configured: DaemonOptions['plugins'], builtIn: BuiltInPlugins): Promise<Attributes> {
+  const formats = {}
+  for (const [name, load] of Object.entries(builtIn))
+    if (name in configured) Object.assign(formats, await (await load()).formats?.())
+  return formats
 }

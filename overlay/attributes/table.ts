@@ -58,7 +58,7 @@ export const KNOWN_ATTRIBUTES: readonly KnownAttribute[] = [
   ...known(false, 'text', undefined, 'OwnerOnly', 'PausedForOthers'),
   // The node's environment modules: their names or, if there are many, a Bloom filter of them.
   ...known(false, 'set', undefined, 'ModuleNames', 'ModuleFilter'),
-  // The newest job and catalog formats that the node reads. Absent for format 1.
+  // The newest job and catalog formats that the node reads; see `announcedFormat`.
   ...known(false, 'integer', undefined, 'JobFormat', 'CatalogFormat'),
   // The kinds of alert notification that the node sends for other members. Absent if it evaluates no alert rules.
   ...known(false, 'set', undefined, 'AlertChannels'),

@@ -1,4 +1,4 @@
-import { RoostError, type Attributes, type PeerId } from '../../../overlay/index.ts'
+import { announcedFormat, RoostError, type Attributes, type PeerId } from '../../../overlay/index.ts'
 import { JOB_FORMAT_ATTRIBUTE, jobFormatOf, JOB_FORMAT, type JobDescription } from '../jobspec/index.ts'
 import type { LogHost } from './group.ts'
 
@@ -56,7 +56,7 @@ export class ReplicaFormats {
 
   /** Returns whether a node is known to read a format. */
   reads(peer: PeerId, format: number): boolean {
-    return Number(this.#nodes.get(peer)?.attributes[JOB_FORMAT_ATTRIBUTE]) >= format
+    return (announcedFormat(this.#nodes.get(peer)?.attributes ?? {}, JOB_FORMAT_ATTRIBUTE) ?? 0) >= format
   }
 
   /** Returns whether a node is known to be unable to read a format. */

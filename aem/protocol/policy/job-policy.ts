@@ -1,4 +1,10 @@
-import { policyDenied, type PeerId, type PolicyDecision, type PolicyNode } from '../../../overlay/index.ts'
+import {
+  announcedFormat,
+  policyDenied,
+  type PeerId,
+  type PolicyDecision,
+  type PolicyNode,
+} from '../../../overlay/index.ts'
 import type { UnitOrder } from '../model/index.ts'
 import type { JobPorts } from '../ports/index.ts'
 import { requestOf, subjectOfOrder, type PolicySubject } from './subject.ts'
@@ -29,8 +35,8 @@ export class JobPolicy {
   denialOn({ id, attributes }: PolicyNode): PolicyDecision {
     const { policy, nodes } = this.#ports
     if (!policy) return undefined
-    // Only a node's live answer has `FreeCores`, and is sure to have its job format.
-    if (attributes && 'FreeCores' in attributes && !('JobFormat' in attributes) && this.#hasQuota)
+    // Only a node's live answer has `FreeCores`. Its descriptor may date from before its plugins started.
+    if (attributes && 'FreeCores' in attributes && !announcedFormat(attributes, 'JobFormat') && this.#hasQuota)
       return 'its version of roost cannot enforce quotas'
     const known = attributes ?? nodes.get(id)?.attributes
     // In a large grid, a node may be unknown here. It decides for itself when it is asked to confirm.

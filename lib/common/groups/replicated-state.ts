@@ -1,4 +1,4 @@
-import { join } from 'node:path'
+import { basename, join } from 'node:path'
 import {
   asRoostError,
   nameRecordShape,
@@ -93,7 +93,7 @@ class StateGroup {
       },
       { answer: (from, request) => this.#registry.answer(from, NAME, request) },
     )
-    const canHost = (node: PeerId): Promise<boolean> => this.#ask(node, { type: 'look' }).then(Boolean, () => false)
+    const canHost = (node: PeerId): Promise<boolean> => this.#call(node, { type: 'look' }).then(Boolean, () => false)
     this.#placement = new ReplicaPlacement(kind, host, probeCandidates({ runtime, groups, nodes, canHost }))
     const cannotCreate = (_name: string, reason: string): RoostError =>
       new RoostError('GROUP_UNREACHABLE', `cannot tell whether the grid already stores ${kind}: ${reason}`, {
@@ -140,8 +140,24 @@ class StateGroup {
     await this.#registry.answer(self, NAME, { type: 'confirm' }).catch(() => {})
   }
 
-  /** Resolves with undefined if the node does not run the plugin. */
+  /**
+   * Resolves with undefined if the node does not have the plugin. Rejects if the plugin is starting or has failed there,
+   * because that node may know of a group.
+   */
   async #ask(node: PeerId, request: RegistryRequest): Promise<NameRecord | undefined> {
+    const record = await this.#call(node, request)
+    if (record) return record
+    // A daemon serves HTTP only once its plugins have started, and answers for a failed one with its error.
+    const { peerFetch, dataDir } = this.#host
+    const response = await peerFetch(node)(`http://peer/${basename(dataDir)}/.probe`, {
+      signal: AbortSignal.timeout(PROBE_MS),
+    })
+    await response.body?.cancel()
+    if (response.status >= 500) throw new RoostError('PLUGIN_FAILED', `the plugin is not running on ${node}`)
+    return this.#call(node, request)
+  }
+
+  async #call(node: PeerId, request: RegistryRequest): Promise<NameRecord | undefined> {
     try {
       return await this.#env.call(node, request, { timeoutMs: request.type === 'create' ? CREATE_MS : PROBE_MS })
     } catch (thrown) {

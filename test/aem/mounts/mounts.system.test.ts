@@ -161,7 +161,7 @@ describe.skipIf(whyUnavailable(['fusermount3', 'bwrap']))('jobs that mount volum
     await second.machine.up()
     await until(
       'n2 is back',
-      async () => (await here.ask('/find', { where: 'JobFormat > 0 && Mounts =!= true' })).nodes.length === 1,
+      async () => (await here.ask('/find', { where: 'Volumes == true && Mounts =!= true' })).nodes.length === 1,
     )
     await here.runWith({ stdin: 'run: "true"' }, 'submit', ...on('n2'), '--mount=work:/', '-')
     expect((await here.run('why', '@last')).stdout).toMatch(/n2.*plugins\.aem\.mounts|plugins\.aem\.mounts.*n2/)

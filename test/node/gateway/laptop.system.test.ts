@@ -113,7 +113,7 @@ describe.skipIf(NO_OWNERS)('a laptop in a grid with one other machine', () => {
     const script = `for key in ${keys.join(' ')}; do test -e $key && echo visible || echo hidden; done`
     await until(
       'dave sees the new node',
-      async () => (await dave.ask('/find', { where: 'Name == "laptop" && JobFormat > 0' })).nodes.length === 1,
+      async () => (await dave.ask('/find', { where: 'Name == "laptop" && Volumes == true' })).nodes.length === 1,
     )
     expect((await dave.run('run', '--where', 'Name == "laptop"', script)).stdout).toBe('hidden\n'.repeat(3))
 

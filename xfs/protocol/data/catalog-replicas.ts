@@ -1,22 +1,27 @@
 import {
+  announcedFormat,
   joinersOf,
   peersOf,
+  REPLICAS_COUNT,
   replicasOf,
   type GroupState,
   type NodeInfo,
+  type PeerId,
   type ReplicaPlacement,
 } from '../../../overlay/index.ts'
 import { DISSOLVE_FORMAT } from '../catalog/index.ts'
 import type { DataHost } from './data-host.ts'
 import { filterDraining } from './draining.ts'
-import type { Stores } from './stores.ts'
+import { FREE_SPACE_ATTRIBUTE, type Stores } from './stores.ts'
 import type { Volume } from './volume-client.ts'
 
 /** How long a replica may be down before it is replaced. This allows for a restart or a nightly update. */
 const REPLACE_MS = 10 * 60_000
 const POLL_MS = 25
+/** How long a new catalog waits for a node whose file plugin may be about to start. */
+const START_MS = 3_000
 
-/** Returns the newest catalog format that each member of a group reads, or undefined for an unknown node. */
+/** Returns the newest catalog format that each member of a group reads, or undefined if that is unknown. */
 export function replicaFormats(
   { nodes }: Pick<DataHost, 'nodes'>,
   group: GroupState | undefined,
@@ -38,8 +43,30 @@ export function canDissolve(
   )
 }
 
-function formatReadBy(node: NodeInfo | undefined): number | undefined {
-  return node && (Number(node.attributes['CatalogFormat']) || 1)
+/** Returns the newest catalog format that a node reads, if that is known. Only 0.1 runs the plugin without naming one. */
+export function formatReadBy(node: NodeInfo | undefined): number | undefined {
+  return node && (announcedFormat(node.attributes, 'CatalogFormat') ?? (offersStore(node) ? 1 : undefined))
+}
+
+function offersStore({ attributes }: NodeInfo): boolean {
+  return [attributes['Dynamic']].flat().includes(FREE_SPACE_ATTRIBUTE)
+}
+
+/** Reports whether a node's file plugin is known not to be running. */
+function lacksPlugin(node: NodeInfo | undefined): boolean {
+  return node !== undefined && 'RoostVersion' in node.attributes && !offersStore(node)
+}
+
+/** Returns the candidates that can host a new catalog. If they are too few, it gives the others a moment to start. */
+export async function confirmHosts(
+  { nodes, runtime, sleep }: Pick<DataHost, 'nodes' | 'runtime' | 'sleep'>,
+  candidates: readonly PeerId[],
+): Promise<readonly PeerId[]> {
+  const wantedCount = Math.min(candidates.length, REPLICAS_COUNT - 1)
+  for (const untilMs = runtime.nowMs + START_MS; ; await sleep(POLL_MS)) {
+    const able = candidates.filter((peer) => !lacksPlugin(nodes.get(peer)))
+    if (able.length >= wantedCount || runtime.nowMs >= untilMs) return able
+  }
 }
 
 /** Waits until all new members of a group have caught up, or until the timeout. */
@@ -84,7 +111,7 @@ export async function maintainCatalogReplicas(
     async confirm(candidates, { isOptional }) {
       // Any node is better than a dead one. A working replica moves only to a store with free space, which is not draining.
       const offers = isOptional ? await stores.renew().then(() => stores.offers()) : undefined
-      const willing = offers?.map(({ id }) => id) ?? candidates
+      const willing = offers?.map(({ id }) => id) ?? candidates.filter((peer) => !lacksPlugin(host.nodes.get(peer)))
       return willing.filter((peer) => (formatReadBy(host.nodes.get(peer)) ?? 1) >= formatInUse())
     },
   })

@@ -22,6 +22,7 @@ import {
   type Health,
 } from '../catalog/index.ts'
 import { catalogUnreachable, describeDownNodes, findLeaderless, listDownNodes, nodeName } from './availability.ts'
+import { formatReadBy } from './catalog-replicas.ts'
 import type { DataHost } from './data-host.ts'
 import { VolumeKeys } from './cipher.ts'
 import type { Member } from './volume-session.ts'
@@ -151,9 +152,7 @@ export class Volume {
     } catch (thrown) {
       if (asRoostError(thrown).code !== 'CATALOG_OUTDATED') throw thrown
       const { signers } = await this.query('signers', { type: 'signers' })
-      const older = signers.filter(
-        (peer) => Number(this.#host.nodes.get(peer)?.attributes['CatalogFormat'] ?? 1) < format,
-      )
+      const older = signers.filter((peer) => (formatReadBy(this.#host.nodes.get(peer)) ?? 1) < format)
       throw catalogOutdated(
         this.name,
         older.map((peer) => nodeName(this.#host, peer)),

@@ -14,6 +14,7 @@ import {
 import {
   Catalog,
   CATALOG_FORMAT,
+  formatInUse,
   creationRequest,
   HISTORY_FORMAT,
   MOUNT_FORMAT,
@@ -25,7 +26,7 @@ import {
 import { volumeNameOf, type VolumeId } from '../objects.ts'
 import { findLeaderless } from './availability.ts'
 import type { DataHost } from './data-host.ts'
-import { canDissolve, waitForReplicas, replicaFormats } from './catalog-replicas.ts'
+import { canDissolve, confirmHosts, waitForReplicas, replicaFormats } from './catalog-replicas.ts'
 import type { Member } from './volume-session.ts'
 import type { Objects } from './objects.ts'
 import { ReceiptRenewals } from './receipt-renewals.ts'
@@ -84,7 +85,7 @@ export class Volumes {
   constructor(host: DataHost, objects?: () => Objects) {
     this.#objects = objects
     this.#host = host
-    this.placement = new ReplicaPlacement(VOLUMES_KIND, host)
+    this.placement = new ReplicaPlacement(VOLUMES_KIND, host, { confirm: (nodes) => confirmHosts(host, nodes) })
   }
 
   /** Starts hosting catalog replicas: those on disk, and any that this node is chosen for later. */
@@ -116,7 +117,7 @@ export class Volumes {
         vo: trust.vo,
         audit: this.#host.audit,
         handovers: trust.handovers,
-        hasOutdatedReplica: (id) => formatsOf(id).includes(1),
+        hasOutdatedReplica: (id) => formatsOf(id).some((format = formatInUse(catalog.volume)) => format === 1),
         replicaFormats: formatsOf,
         standbys: () => this.of(name).group?.configuration.standbys ?? [],
         canDissolve: () => canDissolve(this.#host, this.of(name).group),

@@ -52,7 +52,7 @@ export interface CatalogHost {
   readonly handovers?: (() => ReadonlyMap<PeerId, { readonly heir: PeerId }>) | undefined
   /** Returns whether a replica runs the first release, which would skip newer commands and diverge. */
   hasOutdatedReplica?(volume: VolumeId): boolean
-  /** Returns the newest format that each replica reads, or undefined for a replica whose node is unknown. */
+  /** Returns the newest format that each replica reads, or undefined where that is unknown. */
   replicaFormats?(volume: VolumeId): readonly (number | undefined)[]
   /** Returns whether a store may have objects that only a set-aside replica of the catalog refers to. */
   mayHoldSetAside?(volume: VolumeId, store: PeerId): boolean
