@@ -2,7 +2,7 @@ import { createServer } from 'node:http'
 import type { IncomingMessage, Server, ServerResponse } from 'node:http'
 import type { Socket } from 'node:net'
 import type { Connection, Stream } from '@libp2p/interface'
-import type { buildConnector, Pool } from 'undici'
+import type { buildConnector, Pool, Response as UndiciResponse } from 'undici'
 import { RoostError } from '../../../overlay/index.ts'
 import type { PeerId } from '../../../overlay/index.ts'
 import type { Fetch } from '../../../overlay/contract/index.ts'
@@ -175,7 +175,7 @@ export class HttpClient {
         })
         const { status, statusText } = response
         const headers = new Headers([...response.headers])
-        return new Response(response.body as ReadableStream | null, { status, statusText, headers })
+        return new Response(response.body && this.#bodyOf(peer, request, response), { status, statusText, headers })
       } catch (thrown) {
         this.#dependencies.counters.add('http_failed_requests')
         throw this.#failure(peer, thrown, request.signal)
@@ -198,6 +198,28 @@ export class HttpClient {
     const pools = [...this.#pools.values()]
     this.#pools.clear()
     await Promise.all(pools.map((pool) => pool.destroy()))
+  }
+
+  /**
+   * Returns a body that keeps its request and response alive. If they were garbage-collected, the request's signal would
+   * stop working, and undici would cancel a body that has no reader yet, which then reads as complete and empty.
+   */
+  #bodyOf(peer: PeerId, request: Request, response: UndiciResponse): ReadableStream<Uint8Array> {
+    let reader: ReadableStreamDefaultReader<Uint8Array> | undefined
+    // An abandoned body stays unlocked, so that undici frees its stream.
+    const open = (): NonNullable<typeof reader> => (reader ??= (response.body as ReadableStream).getReader())
+    const pull = async (controller: ReadableStreamDefaultController<Uint8Array>): Promise<void> => {
+      try {
+        const { done, value } = await open().read()
+        if (done) controller.close()
+        else controller.enqueue(value)
+      } catch (cause) {
+        if (request.signal.aborted) throw cause
+        const message = `lost the connection to ${this.#dependencies.peerName(peer)}`
+        throw new RoostError('CONNECTION_LOST', message, { cause, certain: false })
+      }
+    }
+    return new ReadableStream({ pull, cancel: (reason) => open().cancel(reason) }, { highWaterMark: 0 })
   }
 
   #pool(peer: PeerId, PoolClass: typeof Pool): Pool {

@@ -1,5 +1,6 @@
 import { once } from 'node:events'
 import { setTimeout as sleep } from 'node:timers/promises'
+import { queryObjects } from 'node:v8'
 import { afterEach, describe, expect, test } from 'vitest'
 import { callerOf } from '../../../../node/net/index.ts'
 import { TestGrid, randomText, until } from '../grid.ts'
@@ -15,6 +16,13 @@ async function pair(listener: Listener): Promise<{ fetch: typeof fetch; client: 
   const [client, server] = (await grid.addConnected(2)) as [TestNode, TestNode]
   server.network.serveHttp(listener)
   return { fetch: client.network.peerFetch(server.network.self) as typeof fetch, client, server }
+}
+
+/** Forces a full garbage collection, which counting objects starts with, and lets the finalizers run. */
+async function collectGarbage(): Promise<void> {
+  await sleep(0)
+  queryObjects(TestGrid)
+  await sleep(20)
 }
 
 describe('HTTP between nodes', () => {
@@ -53,6 +61,28 @@ describe('HTTP between nodes', () => {
     const response = await fetch(new Request('http://x/', { method: 'DELETE' }))
     expect(response).toBeInstanceOf(Response)
     expect(response.status).toBe(204)
+  })
+
+  test('keeps an unread body and its signal through a garbage collection', async () => {
+    const { fetch } = await pair((_request, response) => response.write('begun'))
+    const leaving = new AbortController()
+    const { body } = await fetch('http://x/', { signal: leaving.signal })
+    await collectGarbage()
+    const reader = body!.pipeThrough(new TextDecoderStream()).getReader()
+    expect((await reader.read()).value).toBe('begun')
+    leaving.abort()
+    await expect(reader.read()).rejects.toMatchObject({ name: 'AbortError' })
+  })
+
+  test('reports a body that breaks off as a lost connection', async () => {
+    const hasArrived = Promise.withResolvers<void>()
+    const { fetch } = await pair((_request, response) => {
+      response.write('begun')
+      void hasArrived.promise.then(() => response.destroy())
+    })
+    const response = await fetch('http://x/')
+    hasArrived.resolve()
+    await expect(response.text()).rejects.toMatchObject({ code: 'CONNECTION_LOST' })
   })
 
   test('streams a response as it is written', async () => {
