@@ -12,7 +12,6 @@ export {
   jobEvents,
   jobName,
   linesOf,
-  pause,
   requestJson,
   showJob,
   unitOutput,
@@ -22,6 +21,7 @@ export { checkInputs, INPUT_BYTES_MAX, withFolder, type InputSource } from './jo
 export { fetchNode, fetchNodes, loadNames, loadNodeNamer, type Names, fetchPause } from './nodes.ts'
 export { readingHeaders } from './read-authorization.ts'
 export { findReservation, withReservation } from './reservation-name.ts'
+export { isTransient, pause, RESUME_WITHIN_MS, resuming, type ResumePolicy } from './resuming.ts'
 export { signalNamed } from './signal-name.ts'
 export { encodeStatement } from './statement.ts'
 export {

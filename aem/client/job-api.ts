@@ -2,15 +2,8 @@ import { asRoostError, RoostError } from '../../overlay/index.ts'
 import type { CommandContext } from '../../overlay/contract/index.ts'
 import { splitElement, warningsIn, type JobEvent, type OutputStream } from '../protocol/index.ts'
 import type { Job } from '../service/index.ts'
-import { nowMs } from './clock.ts'
 import { readingHeaders } from './read-authorization.ts'
-
-/**
- * How long a command keeps reconnecting to a broken stream without receiving anything. This is long enough for a daemon
- * restart.
- */
-const RESUME_WITHIN_MS = 30_000
-const RESUME_DELAY_MS = 500
+import { isTransient, RESUME_WITHIN_MS, resuming, type ResumePolicy } from './resuming.ts'
 
 /** Sends a request to the job plugin and returns the JSON reply. */
 export async function requestJson<Reply>(
@@ -76,20 +69,20 @@ export async function* jobEvents(
       context.output.progress(`the daemon is not responding; retrying for ${RESUME_WITHIN_MS / 1000} s`)
     isDisconnected = true
   }
-  for await (const line of resuming(open, {
-    follow,
-    signal,
-    onBreak,
-    toTimeoutError: (thrown) => cannotFollow(thrown, id),
-  })) {
-    if (isDisconnected) context.output.progress('reconnected to the daemon')
-    isDisconnected = false
-    const event = JSON.parse(line) as JobEvent
-    if (event.number < next) continue
-    next = event.number + 1
-    hasEnded = event.type === 'ended'
-    yield event
-    if (hasEnded) return
+  const patienceMs = (error: RoostError): number => (follow && isTransient(error) ? RESUME_WITHIN_MS : 0)
+  try {
+    for await (const line of resuming(open, { patienceMs, onBreak }, signal)) {
+      if (isDisconnected) context.output.progress('reconnected to the daemon')
+      isDisconnected = false
+      const event = JSON.parse(line) as JobEvent
+      if (event.number < next) continue
+      next = event.number + 1
+      hasEnded = event.type === 'ended'
+      yield event
+      if (hasEnded) return
+    }
+  } catch (thrown) {
+    throw !signal.aborted && patienceMs(asRoostError(thrown)) > 0 ? cannotFollow(thrown, id) : thrown
   }
 }
 
@@ -118,13 +111,17 @@ export interface UnitOutputOptions {
   readonly signal?: AbortSignal
   /** The byte offset to start from. It advances as output is read, so that a later call can resume. */
   readonly cursor?: { offset: number }
+  /** Default: a stream that is followed, or has begun, survives a daemon's restart. */
+  readonly policy?: ResumePolicy
+  /** Called, after a warning, when output that rotation has discarded is skipped. */
+  readonly onGap?: (error: RoostError) => void
 }
 
 /** Yields a unit's retained output, each byte exactly once. With `follow`, continues until the unit ends. */
 export async function* unitOutput(
   context: CommandContext,
   { id, index, attempt, node }: UnitName,
-  { stream, follow, signal = context.signal, cursor = { offset: 0 } }: UnitOutputOptions,
+  { stream, follow, signal = context.signal, cursor = { offset: 0 }, policy, onGap }: UnitOutputOptions,
 ): AsyncGenerator<Uint8Array, void, void> {
   const open = async function* (): AsyncGenerator<Uint8Array, void, void> {
     const query = `stream=${stream}&from=${cursor.offset}&follow=${follow}${attempt === undefined ? '' : `&attempt=${attempt}`}`
@@ -141,9 +138,11 @@ export async function* unitOutput(
       yield chunk
     }
   }
+  const patienceMs = (error: RoostError): number =>
+    (follow || cursor.offset > 0) && isTransient(error) ? RESUME_WITHIN_MS : 0
   for (;;)
     try {
-      return yield* resuming(open, { follow, signal })
+      return yield* resuming(open, policy ?? { patienceMs }, signal)
     } catch (thrown) {
       const { code, data } = asRoostError(thrown)
       const goneBytes = Number(data?.['from']) - cursor.offset
@@ -157,75 +156,9 @@ export async function* unitOutput(
         `unit ${index}: ${goneBytes} bytes of ${stream} were discarded by log rotation`,
         'warning',
       )
+      onGap?.(asRoostError(thrown))
       cursor.offset += goneBytes
     }
-}
-
-interface ResumeOptions {
-  readonly follow: boolean
-  readonly signal: AbortSignal
-  /** Called after each failed attempt. */
-  onBreak?(): void
-  /** Builds the error to throw when the time for reconnecting runs out. */
-  toTimeoutError?(thrown: unknown): RoostError
-}
-
-/**
- * Yields the items of a stream, and reopens it after a transient failure. `open` tracks the position to resume from.
- */
-async function* resuming<Item>(
-  open: () => AsyncIterable<Item>,
-  { follow, signal, onBreak, toTimeoutError }: ResumeOptions,
-): AsyncGenerator<Item, void, void> {
-  for (let brokenAtMs: number | undefined; ;) {
-    const openedMs = nowMs()
-    try {
-      for await (const item of open()) {
-        brokenAtMs = undefined
-        yield item
-      }
-      return
-    } catch (thrown) {
-      // A job may be silent for hours. If its stream was open all that time, the outage has only just begun.
-      const wasQuiet = asRoostError(thrown).code === 'CONNECTION_LOST' && nowMs() - openedMs > RESUME_WITHIN_MS
-      if (wasQuiet) brokenAtMs = undefined
-      brokenAtMs ??= nowMs()
-      const isTooLong = nowMs() - brokenAtMs > RESUME_WITHIN_MS
-      if (!follow || signal.aborted || !isTransient(thrown)) throw thrown
-      if (isTooLong) throw toTimeoutError?.(thrown) ?? thrown
-      onBreak?.()
-      await pause(RESUME_DELAY_MS, signal)
-    }
-  }
-}
-
-/** Returns whether an error could be caused by a daemon restart or a brief network outage. */
-function isTransient(thrown: unknown): boolean {
-  return thrown instanceof RoostError && TRANSIENT_CODES.has(thrown.code)
-}
-
-const TRANSIENT_CODES: ReadonlySet<string> = new Set([
-  'CONNECTION_LOST',
-  'DAEMON_UNREACHABLE',
-  'PEER_UNREACHABLE',
-  'CALL_TIMEOUT',
-  'BUSY',
-  'ROUTE_NOT_FOUND',
-])
-
-/** Sleeps for `delayMs`. Resolves early if the signal aborts, which then makes the caller's next request fail. */
-export function pause(delayMs: number, signal: AbortSignal): Promise<void> {
-  return new Promise((resolve) => {
-    const timer = setTimeout(resolve, delayMs)
-    signal.addEventListener(
-      'abort',
-      () => {
-        clearTimeout(timer)
-        resolve()
-      },
-      { once: true },
-    )
-  })
 }
 
 /** Fetches all of a job's events so far. */

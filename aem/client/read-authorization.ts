@@ -1,13 +1,13 @@
 import { RoostError } from '../../overlay/index.ts'
 import type { CommandContext } from '../../overlay/contract/index.ts'
 import { READ_ACTION, submittedIdOf } from '../protocol/index.ts'
-import { nowMs } from './clock.ts'
 
 /** How long a signed read request is reused. Nodes accept it for 5 minutes. */
 const SIGNED_MS = 180_000
 
 interface Signed {
   readonly headers: Promise<Readonly<Record<string, string>>>
+  /** By the wall clock, which keeps running while a laptop sleeps. */
   readonly atMs: number
 }
 
@@ -23,9 +23,9 @@ export function readingHeaders(context: CommandContext, jobId: string): Promise<
   const signed = signatures.get(context.sign) ?? new Map<string, Signed>()
   signatures.set(context.sign, signed)
   const before = signed.get(id)
-  if (before !== undefined && nowMs() - before.atMs < SIGNED_MS) return before.headers
+  if (before !== undefined && Math.abs(Date.now() - before.atMs) < SIGNED_MS) return before.headers
   const headers = sign(context, id)
-  signed.set(id, { headers, atMs: nowMs() })
+  signed.set(id, { headers, atMs: Date.now() })
   // Do not cache a failure.
   headers.catch(() => signed.delete(id))
   return headers

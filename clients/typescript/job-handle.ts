@@ -91,9 +91,22 @@ export class JobHandle {
     if (body) yield* body.pipeThrough(new TextDecoderStream())
   }
 
-  /** Yields the job's events from the first until it ends. */
-  events(): AsyncGenerator<JobEvent, void, void> {
-    return this.#api.lines(`/aem${this.#path}/events`, { query: { follow: true } })
+  /** Yields the job's events from the first until it ends, also across a restart of the daemon. */
+  async *events(): AsyncGenerator<JobEvent, void, void> {
+    for (let [from, failuresCount] = [1, 0]; ;)
+      try {
+        for await (const event of this.#api.lines<JobEvent>(`/aem${this.#path}/events`, {
+          query: { follow: true, from },
+        })) {
+          from = event.number + 1
+          failuresCount = 0
+          yield event
+          if (event.type === 'ended') return
+        }
+        throw new RoostError('CONNECTION_LOST', `the event stream of job ${this.id} closed before the job ended`)
+      } catch (thrown) {
+        await pauseOrThrow(thrown, ++failuresCount)
+      }
   }
 
   /** Lists the files that the job wrote. */

@@ -19,6 +19,7 @@ export class Attachment {
   readonly #failure = Promise.withResolvers<string>()
   #current: AbortController | undefined
   #hasReadInput = false
+  #hasLostInput = false
 
   /** Checks what can be checked before the job is submitted. `page` is the path to open in a browser. */
   static async prepare(context: CommandContext, interactive: Interactive, page?: string): Promise<Attachment> {
@@ -36,6 +37,11 @@ export class Attachment {
   /** Resolves with a reason if the job can no longer be used and should be cancelled. */
   get failed(): Promise<string> {
     return this.#failure.promise
+  }
+
+  /** Whether the input broke off. A command that handles the hang-up may exit with 0 before it is cancelled. */
+  get hasLostInput(): boolean {
+    return this.#hasLostInput
   }
 
   handleEvent(id: string, event: JobEvent): void {
@@ -70,7 +76,9 @@ export class Attachment {
       await attachTo(session, this.#interactive, () => {})
     } catch (thrown) {
       // A command that has all its input no longer needs the session. If part of it was lost, the node stops the command.
-      if (terminal || !session.input.writableEnded) throw thrown
+      if (!terminal && session.hasDeliveredInput) return
+      this.#hasLostInput = !target.signal.aborted
+      throw thrown
     }
   }
 }

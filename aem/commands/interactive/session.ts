@@ -40,6 +40,7 @@ export class Session {
   readonly #lines: AsyncIterable<string>
   readonly #closing: AbortController
   readonly #mutex = new Mutex()
+  #hasDeliveredInput = false
 
   /** Starts a session. Throws `DENIED` unless the user owns the job, and `CONFLICT` unless the unit is running. */
   static async open(target: Target, request: SessionRequest): Promise<Session> {
@@ -72,6 +73,11 @@ export class Session {
     this.#path = path
     this.#lines = lines
     this.#closing = closing
+  }
+
+  /** Whether the unit's node has confirmed all of the input and its end. */
+  get hasDeliveredInput(): boolean {
+    return this.#hasDeliveredInput
   }
 
   /** Passes all output to `sink` and returns the exit status. Throws if output or input may have been lost. */
@@ -108,6 +114,7 @@ export class Session {
       await this.#mutex.run(() =>
         requestJson(context, this.#path, { ...init, body: Buffer.from(JSON.stringify(message)) }),
       )
+      if ('isOver' in message) this.#hasDeliveredInput = true
     } catch (thrown) {
       // A program that has exited accepts no input. After any other failure, the input would have a gap.
       if (!signal.aborted && asRoostError(thrown).code !== 'RECORD_NOT_FOUND') this.#closing.abort()

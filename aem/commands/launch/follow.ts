@@ -61,7 +61,7 @@ export async function runInForeground(
       attachment?.close()
       progress?.close()
     })
-  const { state, exitCode, reason } = ended
+  const { state, exitCode, reason, readError } = ended
   const [back] = await Promise.all([stage.here && bringBack(context, id), array && awaitBackups(context, id)])
   context.output.document({
     id,
@@ -73,7 +73,9 @@ export async function runInForeground(
   })
   if (state !== 'done') context.output.progress(`job ${id} ${state}: ${inLocalTime(reason)}`)
   progress?.report(id)
-  context.exit(streams.statusFor(ended) ?? (exitCode || Number(back?.isComplete === false)))
+  if (readError) context.output.progress(`${readError.message}; ${readError.hint}`, 'warning')
+  const isIncomplete = back?.isComplete === false || readError !== undefined || attachment?.hasLostInput === true
+  context.exit(streams.statusFor(ended) ?? (exitCode || Number(isIncomplete)))
 }
 
 async function progressOf(

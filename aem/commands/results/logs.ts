@@ -34,22 +34,20 @@ export async function logs(context: CommandContext, name: string, options: LogsO
     throw new RoostError('UNIT_NOT_FOUND', `job ${job.id} has no unit ${unit} (it has ${job.units.length})`)
   const isSeveral = (job.array !== undefined || job.units.length > 1) && unit === undefined
   const label = isLabelled(options, isSeveral)
-  const failures: RoostError[] = []
   if (options.follow && !(job.isStale && isFinal(job.state))) {
-    await watchJob(context, job.id, {
+    const { readError } = await watchJob(context, job.id, {
       label,
       record: true,
       signal: context.signal,
-      onReadError: (error) => failures.push(error),
       ...(unit !== undefined && { unit }),
     })
-    const truncation = failures.find(({ code }) => code === 'RESULTS_UNAVAILABLE')
-    if (truncation) throw truncation
+    if (readError) throw readError
     return
   }
   // A large array may have been cancelled early, so do not ask about each of its elements.
   if ((job.array?.count ?? 0) > LISTED_COUNT_MAX)
     return printPlan(context, await findPlan(context, job.id, attempt), options)
+  const failures: RoostError[] = []
   for await (const { job: placed, element } of placedOf(context, job))
     for (const { index, state, reason, unitId } of placed.units) {
       if (unit !== undefined && unit !== index) continue

@@ -4,6 +4,7 @@ import { parseUnitId, type UnitId } from '../../protocol/index.ts'
 import { encodeFiles, type ListLine, type ListRequest, type ResultSource } from '../../data/results/index.ts'
 import type { OutputFiles } from '../../service/index.ts'
 import { chunksOf, linesOf, readingHeaders, requestJson } from '../../client/index.ts'
+import { resumingReads } from './resumed-files.ts'
 
 /** Reads a job's results through the daemon. Nodes of the first release serve only `stage.out`, one file at a time. */
 export function resultSource(context: CommandContext, id: string): ResultSource {
@@ -13,6 +14,7 @@ export function resultSource(context: CommandContext, id: string): ResultSource 
     const init = { method: 'POST', headers, body: JSON.stringify(request) }
     yield* chunksOf(await context.fetch(`http://roost/aem/jobs/${id}/results/${route}`, init)) ?? []
   }
+  const readFiles = resumingReads(context, (request) => post('files', request))
   return {
     async *list(request) {
       try {
@@ -29,7 +31,7 @@ export function resultSource(context: CommandContext, id: string): ResultSource 
         for (const unitId of request.unitIds) yield* listDeclared(context, unitId, request)
     },
     read(request) {
-      if (!outdated.has(request.node)) return post('files', request)
+      if (!outdated.has(request.node)) return readFiles(request)
       return encodeFiles(request.files, async function* ({ unitId, name, bytes }) {
         const url = `http://roost/aem${filesPath(unitId, `/${encodeURIComponent(name)}`)}`
         let left = bytes

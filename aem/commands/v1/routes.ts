@@ -213,10 +213,8 @@ async function streamLogs(client: CommandContext, name: string, query: LogsQuery
   const context = { ...client, output: { ...client.output, write, progress, drained: () => reply.drained() } }
   if (follow) {
     const { id } = await ownJob(client, name, query.unit)
-    let failure: RoostError | undefined
-    const onReadError = (error: RoostError): void => void (failure ??= error)
-    const watching = watchJob(context, id, { ...unit, label, signal: client.signal, onReadError })
-    reply.endWith(watching.then(() => failure && Promise.reject(failure)))
+    const watching = watchJob(context, id, { ...unit, label, signal: client.signal })
+    reply.endWith(watching.then(({ readError }) => readError && Promise.reject(readError)))
   } else {
     const { logs } = await loadLogs()
     reply.endWith(logs(context, name, { ...unit, ...(label && { label }), isForProgram: true }))

@@ -1,4 +1,4 @@
-import { RoostError } from '../../../overlay/index.ts'
+import { asRoostError, RoostError } from '../../../overlay/index.ts'
 import { TimeSlice } from '../folders/index.ts'
 import { CHUNK_BYTES } from './file-io.ts'
 
@@ -11,13 +11,20 @@ const [DATA, END, FAILED] = [0, 1, 2]
 const HEADER_BYTES = 5
 const MESSAGE_BYTES_MAX = 16 * 1024
 
+/** Returns the failure of one file, after which a stream continues with the next. */
+export function unreadableFile(reason: string): RoostError {
+  return new RoostError('RESULTS_UNAVAILABLE', `cannot read the file: ${reason}`, { data: { unreadable: reason } })
+}
+
 /**
  * Encodes files as frames. Small files share a chunk, and an unreadable file does not affect the others. A `Reference`
- * stands for that many bytes of a file, and is passed on in their place.
+ * stands for that many bytes of a file, and is passed on in their place. An error for which `reasonOf` returns
+ * undefined breaks the stream.
  */
 export async function* encodeFiles<File, Reference extends { readonly length: number } = never>(
   files: Iterable<File>,
   read: (file: File) => AsyncIterable<Uint8Array | NoInfer<Reference>>,
+  reasonOf = (thrown: unknown): string | undefined => (thrown as Error).message,
 ): AsyncGenerator<Uint8Array | Reference, void, void> {
   const slice = new TimeSlice()
   const pending: Uint8Array[] = []
@@ -41,11 +48,24 @@ export async function* encodeFiles<File, Reference extends { readonly length: nu
       }
       add(END, new Uint8Array())
     } catch (thrown) {
-      add(FAILED, Buffer.from((thrown as Error).message).subarray(0, MESSAGE_BYTES_MAX))
+      const reason = reasonOf(thrown)
+      if (reason === undefined) {
+        yield Buffer.concat(pending)
+        throw thrown
+      }
+      add(FAILED, Buffer.from(reason).subarray(0, MESSAGE_BYTES_MAX))
     }
     if (slice.isOver) await slice.next()
   }
   yield Buffer.concat(pending)
+}
+
+/** Encodes files that come from other streams. If one of those breaks, so does this, and its reader can ask again. */
+export function relayFiles<File>(
+  files: Iterable<File>,
+  read: (file: File) => AsyncIterable<Uint8Array>,
+): AsyncGenerator<Uint8Array, void, void> {
+  return encodeFiles(files, read, (thrown) => asRoostError(thrown).data?.['unreadable'] as string | undefined)
 }
 
 /** Decodes an untrusted stream of frames, holding one chunk at a time. */
@@ -75,7 +95,7 @@ export class FileDecoder {
     for (let left = bytesMax; ;) {
       const frame = await this.#nextFrame(left)
       if (frame === undefined) return
-      if (typeof frame === 'string') throw new RoostError('RESULTS_UNAVAILABLE', `cannot read the file: ${frame}`)
+      if (typeof frame === 'string') throw unreadableFile(frame)
       left -= frame
       for (let at = 0; at < frame; at += CHUNK_BYTES) yield await this.#take(Math.min(CHUNK_BYTES, frame - at))
     }
@@ -108,7 +128,8 @@ export class FileDecoder {
   async #take(length: number): Promise<Buffer> {
     const parts: Uint8Array[] = []
     await this.#copy(length, (chunk) => parts.push(chunk))
-    return Buffer.concat(parts)
+    const [first] = parts
+    return first?.length === length ? Buffer.from(first.buffer, first.byteOffset, length) : Buffer.concat(parts)
   }
 
   async #copy(length: number, write: (chunk: Uint8Array) => void): Promise<void> {

@@ -11,7 +11,8 @@ export {
   type Selection,
 } from './entries.ts'
 export { readRange, sha256Of } from './file-io.ts'
-export { encodeFiles, FileDecoder } from './frames.ts'
+export { FilePrefix } from './file-prefix.ts'
+export { encodeFiles, FileDecoder, relayFiles } from './frames.ts'
 export { Journal, type FetchedJob } from './journal.ts'
 export {
   cachesIn,

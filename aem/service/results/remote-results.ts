@@ -1,11 +1,10 @@
-import { crc32 } from 'node:zlib'
-import { RoostError, type PeerId } from '../../../overlay/index.ts'
+import type { PeerId } from '../../../overlay/index.ts'
 import type { UnitId } from '../../protocol/index.ts'
 import { forwardedInit, type OutputQuery, type ReadAccess } from '../http/index.ts'
 import type { ControllerClient } from '../peers/index.ts'
 import { UNCUT_BYTES_MAX } from '../../data/folders/index.ts'
 import { decodeResponse, HOLDS_HEADER, PIECES_TYPE, type FolderService } from '../folders/index.ts'
-import { encodeFiles, FileDecoder, type FileRequest, type ListRequest } from '../../data/results/index.ts'
+import { FileDecoder, FilePrefix, relayFiles, type FileRequest, type ListRequest } from '../../data/results/index.ts'
 import type { BackupFile } from './backup-file.ts'
 import { SMALL_BYTES_MAX } from './backup-offer.ts'
 import type { BackupReceiver } from './backup-receiver.ts'
@@ -58,25 +57,20 @@ export class RemoteResults {
     await fetching
     const close = (): Promise<void> => fetching.then((decoder) => decoder.close()).catch(() => {})
     async function* readFile([at, file]: [number, WantedFile]): AsyncGenerator<Uint8Array, void, void> {
-      const [backup, sent] = [backupOf(file), { bytes: 0, crc: 0 }]
+      const [backup, sent] = [backupOf(file), new FilePrefix()]
       if (backup)
         try {
-          for await (const data of backup.read(file.name, file.bytes)) {
-            sent.bytes += data.length
-            sent.crc = crc32(data, sent.crc)
-            yield data
-          }
-          return
+          return yield* sent.continueFrom(backup.read(file.name, file.bytes))
         } catch {
           backups.delete(file.unitId)
           await close()
           fetching = fetchMissing(at)
         }
-      yield* skipPrefix((await fetching).file(file.bytes), sent)
+      yield* sent.continueFrom((await fetching).file(file.bytes))
     }
     return (async function* () {
       try {
-        yield* encodeFiles(request.files.entries(), readFile)
+        yield* relayFiles(request.files.entries(), readFile)
       } finally {
         await close()
       }
@@ -207,22 +201,6 @@ export class RemoteResults {
     const init = { method: 'POST', headers, body, signal: call.signal }
     return this.#dependencies.controllers.ask(replica, `/jobs/${call.jobId}/results/${route}`, init)
   }
-}
-
-/** Yields what follows a prefix. Throws if the file starts otherwise, but only at its end, where the next one starts. */
-async function* skipPrefix(
-  file: AsyncIterable<Uint8Array>,
-  prefix: { readonly bytes: number; readonly crc: number },
-): AsyncGenerator<Uint8Array, void, void> {
-  let [left, crc] = [prefix.bytes, 0]
-  for await (const data of file) {
-    const skipped = data.subarray(0, left)
-    if (skipped.length > 0) crc = crc32(skipped, crc)
-    left -= skipped.length
-    if (skipped.length < data.length) yield data.subarray(skipped.length)
-  }
-  if (left > 0 || crc !== prefix.crc)
-    throw new RoostError('TRANSFER_FAILED', 'the file changed while it was being read')
 }
 
 function headersOf(call: ResultCall, more: Record<string, string>): Record<string, string> {

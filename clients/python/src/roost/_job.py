@@ -109,7 +109,11 @@ class Job:
 
     def events(self) -> Iterator[Mapping[str, Any]]:
         """Yields the job's events from the first, until the job ends."""
-        return self._api.request("GET", f"/aem{self._route}/events", query={"follow": True}).lines()
+        for event in self._api.request("GET", f"/aem{self._route}/events", query={"follow": True}).lines():
+            yield event
+            if event["type"] == "ended":
+                return
+        raise RoostError("CONNECTION_LOST", f"the event stream of job {self.id} closed before the job ended")
 
     def files(self) -> list[JobFile]:
         """Lists the job's result files."""

@@ -1,0 +1,167 @@
+import fc from 'fast-check'
+import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest'
+import { resumingReads } from '../../../aem/commands/results/resumed-files.ts'
+import { watchJob } from '../../../aem/commands/results/watch.ts'
+import { encodeFiles, FileDecoder } from '../../../aem/data/results/index.ts'
+import type { CommandContext } from '../../../overlay/contract/index.ts'
+import { RoostError } from '../../../overlay/index.ts'
+
+/** Outages of up to hours, on a virtual clock. test/thresholds has real ones. */
+
+beforeEach(() => {
+  vi.useFakeTimers({ now: 0, toFake: ['setTimeout', 'clearTimeout', 'Date'] })
+  vi.spyOn(process, 'uptime').mockImplementation(() => Date.now() / 1_000)
+})
+afterEach(() => void vi.useRealTimers().restoreAllMocks())
+
+const { signal } = new AbortController()
+const reach = (seconds: number): Promise<void> =>
+  new Promise((resolve) => setTimeout(resolve, Math.max(0, seconds * 1_000 - Date.now())))
+
+async function settle<Result>(work: Promise<Result>): Promise<Result> {
+  const state = { isSettled: false }
+  void Promise.allSettled([work]).then(() => (state.isSettled = true))
+  while (!state.isSettled) await vi.advanceTimersToNextTimerAsync()
+  return work
+}
+
+describe('followed output', () => {
+  type Event = readonly [seconds: number, type: string, fields?: object]
+  type Log = (from: number, attempt: number) => AsyncIterable<string>
+
+  async function watch(events: readonly Event[], log: Log): Promise<{ text: string; code?: string; notes: string[] }> {
+    const printed = { text: '', notes: [] as string[] }
+    const unit = { unit: 0, attempt: 1, node: 'worker', reason: '', exit: { kind: 'exited', code: 0 } }
+    const context = {
+      signal,
+      node: () => Promise.reject(new RoostError('NOT_MEMBER', 'nothing is signed here')),
+      sign() {},
+      output: {
+        progress: (text: string) => printed.notes.push(text),
+        write: (_: string, bytes: Buffer) => (printed.text += String(bytes)),
+      },
+      async *fetch(url: string) {
+        const { stream, from, attempt } = Object.fromEntries(new URL(url).searchParams)
+        if (stream === 'stdout') for await (const text of log(Number(from), Number(attempt))) yield Buffer.from(text)
+        if (stream) return
+        for (const [at, [seconds, type, fields]] of events.entries()) {
+          await reach(seconds)
+          const event = { number: at + 1, type, reason: '', ...(type.startsWith('unit') && unit), ...fields }
+          yield Buffer.from(`${JSON.stringify(event)}\n`)
+        }
+      },
+    } as unknown as CommandContext
+    const { readError } = await settle(watchJob(context, 'job', { label: false, signal }))
+    return { ...printed, ...(readError && { code: readError.code }) }
+  }
+
+  const endingAt = (seconds: number, ...between: Event[]): Event[] => [
+    [0, 'unit-started'],
+    ...between,
+    [seconds, 'unit-exited'],
+    [seconds, 'ended'],
+  ]
+  const awayUntil = (seconds: number): Log =>
+    async function* (from) {
+      if (Date.now() >= seconds * 1_000) return yield 'first last'.slice(from)
+      if (from === 0) yield 'first'
+      throw new RoostError('PEER_UNREACHABLE', 'the worker is away')
+    }
+
+  test.each([1, 42, 900])('continues after an outage of %i s, during which the job ends', async (seconds) => {
+    const { text, code } = await watch(endingAt(seconds), awayUntil(seconds + 10))
+    expect([text, code]).toEqual(['first last', undefined])
+  })
+
+  test('is reported as incomplete if the worker stays away', async () => {
+    expect(await watch(endingAt(5), awayUntil(Infinity))).toMatchObject({ text: 'first', code: 'PEER_UNREACHABLE' })
+  })
+
+  test('is reported as incomplete if rotation overtakes the reader', async () => {
+    const rotated: Log = async function* (from) {
+      if (from < 6) throw new RoostError('OUTPUT_ROTATED', 'gone', { data: { from: 6 } })
+      yield 'last'
+    }
+    expect(await watch(endingAt(5), rotated)).toMatchObject({ text: 'last', code: 'OUTPUT_ROTATED' })
+  })
+
+  test('is not repeated if a unit is lost and found while its bytes are on their way', async () => {
+    const slow: Log = async function* (from) {
+      await reach(10)
+      yield 'first last'.slice(from)
+    }
+    expect((await watch(endingAt(20, [1, 'unit-lost'], [2, 'unit-found']), slow)).text).toBe('first last')
+  })
+
+  test('keeps attempts in order, and says that there were several', async () => {
+    const events: Event[] = [
+      [0, 'unit-exited'],
+      [0, 'retrying', { attempt: 1 }],
+      [0, 'unit-exited', { attempt: 2 }],
+      [0, 'ended'],
+    ]
+    const { text, notes } = await watch(events, async function* (_, attempt) {
+      await reach(10 / attempt)
+      yield String(attempt)
+    })
+    expect([text, notes.at(-1)]).toEqual(['12', expect.stringContaining('stdout includes earlier attempts')])
+  })
+})
+
+describe('a download', () => {
+  /** Reads files over connections that break after so many bytes. Returns each file's text, or why it failed. */
+  async function download(
+    textsAt: (request: number) => string[],
+    breakAt: (request: number) => number,
+  ): Promise<string[]> {
+    let requestsCount = 0
+    const context = { signal, output: { progress() {} } } as unknown as CommandContext
+    const read = resumingReads(context, async function* ({ files }) {
+      const [texts, bytes] = [textsAt(requestsCount), breakAt(requestsCount++)]
+      const frames = encodeFiles(files, async function* ({ name }) {
+        for (const letter of texts[Number(name)]!) yield Buffer.from(letter)
+      })
+      yield Buffer.concat(await Array.fromAsync(frames)).subarray(0, bytes)
+    })
+    const files = textsAt(0).map((text, at) => ({ unitId: 'unit', name: String(at), bytes: text.length }))
+    const decoder = new FileDecoder(read({ node: 'worker', replica: 'worker', files }))
+    const received: string[] = []
+    for (const { bytes } of files) {
+      const chunks: Uint8Array[] = []
+      const failure = await settle(decoder.next(bytes, (chunk) => chunks.push(chunk)))
+      received.push(failure ?? String(Buffer.concat(chunks)))
+    }
+    return received
+  }
+
+  test('delivers each byte once, wherever its connections break', () =>
+    fc.assert(
+      fc.asyncProperty(fc.array(fc.string()), fc.array(fc.nat(100)), async (texts, breaks) => {
+        expect(
+          await download(
+            () => texts,
+            (request) => breaks[request] ?? Infinity,
+          ),
+        ).toEqual(texts)
+      }),
+      { numRuns: 30 },
+    ))
+
+  test('does not join two versions of a file', async () => {
+    const received = await download(
+      (request) => [request ? 'new' : 'old', 'next'],
+      (request) => (request ? Infinity : 12),
+    )
+    expect(received).toEqual(['the file changed while it was being read', 'next'])
+  })
+
+  test('fails after two minutes without its node', async () => {
+    await expect(
+      download(
+        () => ['text'],
+        () => 0,
+      ),
+    ).rejects.toMatchObject({ code: 'CONNECTION_LOST' })
+    expect(Math.round(Date.now() / 60_000)).toBe(2)
+  })
+})
