@@ -1,7 +1,8 @@
 import { once } from 'node:events'
 import { mkdir, readdir, realpath } from 'node:fs/promises'
 import { homedir } from 'node:os'
-import { join, posix } from 'node:path'
+import { join, posix, resolve } from 'node:path'
+import { RECOVERED_DIRECTORY } from '../../lib/common/disk/index.ts'
 import { listVolumeMounts } from '../../lib/common/index.ts'
 import type { CommandContext } from '../../overlay/contract/index.ts'
 import { asRoostError, RoostError } from '../../overlay/index.ts'
@@ -14,7 +15,6 @@ import {
   requireSaved,
   startMountProcess,
   syncMount,
-  passFence,
   type MountOrder,
 } from '../mount/control/index.ts'
 import { GridFiles } from './grid-files.ts'
@@ -82,7 +82,7 @@ export async function unmount(
       })
   if (status?.unsaved && !force)
     throw new RoostError('EBUSY', `${directory} has writes that cannot be saved now: ${status.unsaved}`, {
-      hint: 'try again when the grid is back, or discard them with --force',
+      hint: 'try again when the grid is back, or use --force to keep them as recovered files on this machine',
     })
   await detach(found.directory, { isLazy: force === true || (!status && !found.isReadOnly) })
   context.output.line(`unmounted ${found.directory}`)
@@ -157,18 +157,22 @@ async function serve(
   const { serveMount } = await import('../mount/index.ts')
   const account = order.account ?? { uid: process.getuid?.() ?? 0, gid: process.getgid?.() ?? 0 }
   let files = new GridFiles(context)
+  const ending = new AbortController()
+  process.on('SIGHUP', () => ending.abort())
+  // A repeated signal must not end the process before its unsaved writes are on disk.
+  process.on('SIGTERM', () => ending.abort())
   const status = await serveMount({
     ...target,
     fetch: context.fetch,
     headers: async (isStale) =>
-      order.headers
-        ? { ...order.headers, ...(order.fence && (await passFence(order.fence))) }
-        : (files = isStale ? new GridFiles(context) : files).headers(target.volume),
+      order.headers ?? (files = isStale ? new GridFiles(context) : files).headers(target.volume),
+    fence: order.fence,
+    recoveryDirectory: order.recoveryDirectory ?? resolve(context.stateDir ?? homedir(), RECOVERED_DIRECTORY),
     timeoutMs: timeoutOf(options),
     isReadOnly: options.readOnly === true || options.stale === true,
     isSyncClose: options.syncClose === true,
     ownership: { ...account, isShared: options.allowOther === true },
-    signal: context.signal,
+    signal: AbortSignal.any([context.signal, ending.signal]),
     log: loggerFor(target.directory),
     onMounted(warning) {
       // Do not keep another file system busy.

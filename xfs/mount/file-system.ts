@@ -1,4 +1,5 @@
 import { constants } from 'node:fs'
+import { setTimeout as sleep } from 'node:timers/promises'
 import { asRoostError } from '../../overlay/index.ts'
 import { FILE_TYPE, type Metadata } from '../protocol/index.ts'
 import { STATUS_NAME, type MountStatus } from './control/index.ts'
@@ -20,6 +21,7 @@ import {
   type KernelCache,
   type Operations,
 } from './fuse/index.ts'
+import type { RecoveredFile } from './journal/index.ts'
 import { Listings } from './listings.ts'
 import { isDirectory, Namespace, type NewInode } from './namespace.ts'
 import { writable, type Inode, type Name, type Session } from './session/index.ts'
@@ -30,6 +32,8 @@ const [SET_UID, SET_GID, GROUP_EXECUTE] = [0o4000, 0o2000, 0o010]
 const RENAME_NOREPLACE = 1
 /** The protocol version of Linux 6.6. */
 const COHERENT_DIRECT_WRITES_MINOR = 39
+/** How long a stopping mount tries to save before it makes local copies, because it may soon be killed. */
+const STOP_MS = 2_000
 
 export interface Ownership {
   /** The account that appears to own the files. */
@@ -50,6 +54,7 @@ export class FileSystem {
   readonly #locks: LockTable
   readonly #descriptions: Descriptions
   readonly #namespace: Namespace
+  #copies: Promise<(readonly [OpenFile, RecoveredFile | undefined])[]> | undefined
 
   constructor(session: Session, kernel: KernelCache, root: Inode, ownership: Ownership) {
     this.#session = session
@@ -75,11 +80,15 @@ export class FileSystem {
     this.#files.tick()
     this.#locks.tick()
     this.#session.space.tick()
+    void this.#session.recovery.flush()
   }
 
   /** Saves everything that can be saved, and reports the rest. */
   async sync(): Promise<MountStatus> {
-    const unsaved = await this.#files.saveAll().catch((thrown: unknown) => asRoostError(thrown).message)
+    const { recovery } = this.#session
+    const delay = await this.#files.saveAll().catch((thrown: unknown) => asRoostError(thrown).message)
+    await recovery.flush()
+    const unsaved = recovery.problem ?? delay
     const { lostCount, lastLoss } = this.#session.writeBehind
     return {
       pid: process.pid,
@@ -89,18 +98,36 @@ export class FileSystem {
     }
   }
 
-  /** Saves what it can before the process exits, and logs the files that it cannot. */
+  /** Saves what it can before the process exits, and keeps the rest in recovered files. */
   async stop(): Promise<MountStatus> {
-    const { cache, delegation, readLease, writeBehind } = this.#session
+    const { delegation, readLease, recovery, writeBehind } = this.#session
     readLease.stop()
-    // After a lazy unmount, programs can still write.
+    // After a lazy unmount, programs can still write, and their mappings can have dirty pages.
     delegation.stop()
-    const status = await this.sync()
+    const written = this.#files.all.filter(({ writersCount }) => writersCount > 0)
+    await briefly(Promise.all(written.map(({ node }) => this.#kernel.forgetContents(node))))
+    recovery.close()
+    const syncing = this.sync()
+    await briefly(syncing)
+    const reason = 'the mount was stopped before the grid had confirmed them'
+    const copies = await this.keepUnsaved(reason)
+    const status = await syncing
+    for (const [file, copy] of copies) {
+      if (!file.isSettled) writeBehind.lose(file.path, new FuseError('EIO', status.unsaved ?? reason), true, copy?.path)
+      else if (!recovery.problem) await copy?.remove()
+    }
     if (writeBehind.isEmpty) await writeBehind.close()
-    const cause = new FuseError('EIO', status.unsaved ?? 'it was still being written')
-    for (const inode of this.#files.unsaved)
-      if (inode.stat.linksCount > 0) writeBehind.lose(cache.pathOf(inode), cause, true)
     return { ...status, lostCount: writeBehind.lostCount, lastLoss: writeBehind.lastLoss }
+  }
+
+  /** Refuses further writes, and copies the unsaved ones to recovered files. */
+  keepUnsaved(reason: string): Promise<(readonly [OpenFile, RecoveredFile | undefined])[]> {
+    this.#session.recovery.close()
+    const unsaved = this.#files.all.filter((file) => !file.isSettled && file.stat.linksCount > 0)
+    this.#copies ??= Promise.all(
+      unsaved.map(async (file) => [file, await file.copyUnsaved(new FuseError('EIO', reason))] as const),
+    )
+    return this.#copies
   }
 
   #inodeOperations(): Pick<Operations, 'init' | 'statfs' | 'lookup' | 'getattr' | 'setattr' | 'readlink'> {
@@ -276,4 +303,8 @@ export class FileSystem {
   #nameIn(node: number, name: string): Name {
     return writable(this.#idOf(node), name)
   }
+}
+
+function briefly(work: Promise<unknown>): Promise<unknown> {
+  return Promise.race([work, sleep(STOP_MS, undefined, { ref: false })])
 }

@@ -1,7 +1,7 @@
 import { addAbortListener } from 'node:events'
 import { asRoostError } from '../../overlay/index.ts'
 import { posixError, ROOT, type MountedVolume } from '../protocol/index.ts'
-import { attach, detach, type MountStatus } from './control/index.ts'
+import { attach, detach, passFence, type MountOrder, type MountStatus } from './control/index.ts'
 import { FileSystem, type Ownership } from './file-system.ts'
 import { answer, openDevice } from './fuse/index.ts'
 import { isDirectory } from './namespace.ts'
@@ -17,7 +17,7 @@ import {
 const TICK_MS = 1_000
 const UPGRADE_MS = 60_000
 
-export interface ServeOptions extends LinkOptions, SessionOptions {
+export interface ServeOptions extends LinkOptions, SessionOptions, Pick<MountOrder, 'fence'> {
   readonly directory: string
   readonly isReadOnly: boolean
   readonly ownership: Ownership
@@ -28,8 +28,15 @@ export interface ServeOptions extends LinkOptions, SessionOptions {
 
 /** Mounts a volume and serves it until it is unmounted. This process must not use the mount itself. */
 export async function serveMount(options: ServeOptions): Promise<MountStatus> {
-  const { volume, path, directory, ownership, signal, log } = options
-  const { session, root } = await openSession(options)
+  const { volume, path, directory, ownership, signal, fence, log } = options
+  let keepUnsaved: (() => Promise<unknown>) | undefined = undefined
+  const { session, root } = await openSession({
+    ...options,
+    headers: async (isStale) => ({
+      ...(await options.headers(isStale)),
+      ...(fence && (await passFence(fence, keepUnsaved))),
+    }),
+  })
   signal.throwIfAborted()
   const device = await openDevice((socket) =>
     attach(directory, socket, {
@@ -39,6 +46,7 @@ export async function serveMount(options: ServeOptions): Promise<MountStatus> {
     }),
   )
   const fileSystem = new FileSystem(session, device, root, ownership)
+  keepUnsaved = () => fileSystem.keepUnsaved('the job lost its lease')
   const onError = (thrown: unknown): void => log(asRoostError(thrown).message)
   const timer = setInterval(() => fileSystem.tick(), TICK_MS)
   const upgradeTimer = setInterval(() => {

@@ -10,3 +10,10 @@ export type { WriteFileOptions } from './write-file.ts'
 export { requireSpaceToReopen } from './database-space.ts'
 export { StateFile, StateFileError } from './state-file.ts'
 export { StateTable } from './state-table.ts'
+export {
+  descriptionFileOf,
+  listRecovered,
+  RECOVERED_DIRECTORY,
+  RECOVERED_SUFFIX,
+  type RecoveredDescription,
+} from './recovered-files.ts'

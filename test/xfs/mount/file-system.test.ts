@@ -110,7 +110,10 @@ test('a deferred write that fails is reported by the next sync, and later closes
   await write('a')
   await expect(mount.call('fsyncdir', directory)).rejects.toMatchObject({ code: 'ENOSPC' })
   await expect(write('b')).rejects.toMatchObject({ code: 'ENOSPC' })
-  expect(await mount.fileSystem.sync()).toMatchObject({ lostCount: 2, lastLoss: 'tree/b: full' })
+  expect(await mount.fileSystem.sync()).toMatchObject({
+    lostCount: 2,
+    lastLoss: `tree/b: full; kept in ${volume.recovered()[0]?.file}`,
+  })
 })
 
 test.each(['before', 'after'])('a file whose deferred save fails %s its release replaces no other', async (when) => {
@@ -131,17 +134,15 @@ test.each(['before', 'after'])('a file whose deferred save fails %s its release 
   expect(await textOf(volume, 'a')).toBe('old')
 })
 
-test('a mount that is stopping reports files that are still being written, and defers nothing', async () => {
+test('a mount that is stopping saves what it has accepted, and accepts no more', async () => {
   const volume = new MemoryVolume()
   const mount = await volume.mount()
-  const [early, late] = [await mount.open('early'), await mount.open('late')]
-  await early.write(0, 'data')
-  const stopping = mount.fileSystem.stop()
-  await late.write(0, 'data')
-  expect(await stopping).toMatchObject({ lostCount: 1, lastLoss: 'late: it was still being written' })
-  const file = await mount.open('a', await mount.mkdir('tree'))
-  await file.write(0, 'data').then(file.close)
-  expect(volume.fixture.query({ type: 'open', place: { path: '/tree/a' } })).toMatchObject({ entry: { sizeBytes: 4 } })
+  const file = await mount.open('a')
+  await file.write(0, 'data')
+  expect(await mount.fileSystem.stop()).toMatchObject({ lostCount: 0 })
+  await expect(file.write(4, 'late')).rejects.toMatchObject({ code: 'EIO' })
+  await mount.open('b', await mount.mkdir('tree'))
+  expect([volume.texts(), volume.recovered()]).toEqual([{ a: 'data', 'tree/b': '' }, []])
 })
 
 test('another member can write a file only once its mode allows it', async () => {

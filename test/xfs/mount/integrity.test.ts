@@ -140,7 +140,11 @@ test.each(['OBJECT_CORRUPT', 'STORES_UNREACHABLE'] as const)('%s affects only it
   await expect(damaged.write(0, 'more', O_APPEND)).rejects.toMatchObject({ code })
   await damaged.write(1, 'X')
   await damaged.call('release')
-  expect(await mount.fileSystem.sync()).toEqual({ pid: process.pid, lostCount: 1, lastLoss: 'damaged: no chunk' })
+  expect(await mount.fileSystem.sync()).toEqual({
+    pid: process.pid,
+    lostCount: 1,
+    lastLoss: `damaged: no chunk; kept in ${volume.recovered()[0]?.file}`,
+  })
   const other = await mount.open('other')
   await other.write(0, 'fine').then(other.close)
   expect(volume.texts()).toEqual({ damaged: 'text', other: 'fine' })

@@ -2,7 +2,7 @@ import { existsSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync 
 import { join } from 'node:path'
 import { expect, test, vi } from 'vitest'
 import { RoostError } from '../../../overlay/index.ts'
-import { Journal } from '../../../xfs/mount/journal/index.ts'
+import { copyJournaledFiles, Journal } from '../../../xfs/mount/journal/index.ts'
 import { frameOf, parseJournal } from '../../../xfs/mount/journal/records.ts'
 import { DELEGATION_MS } from '../../../xfs/protocol/index.ts'
 import { OWNER } from '../protocol/catalog/catalog-fixture.ts'
@@ -118,6 +118,8 @@ test('a file that does not fit stays in the journal until it does', async () => 
   volume.fixture.execute({ type: 'set-policy', quotaBytes: 4 })
   await expect(volume.replay(path)).rejects.toThrow('cannot save /tree/sub/b (EDQUOT)')
   expect(volume.texts()).toEqual({ ...TREE, 'tree/sub/b': undefined })
+  await copyJournaledFiles(path, join(volume.stateDir, 'recovered'), 'full')
+  expect(volume.recovered()).toMatchObject([{ volume: 'home', path: '/tree/sub/b', text: 'two' }])
   volume.fixture.execute({ type: 'set-policy', quotaBytes: 6 })
   await volume.replay(path)
   expect(volume.texts()).toEqual(TREE)

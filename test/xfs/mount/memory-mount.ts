@@ -1,10 +1,11 @@
 import { hash as digest } from 'node:crypto'
-import { mkdtempSync, rmSync } from 'node:fs'
+import { mkdtempSync, readFileSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { setImmediate as yieldTurn } from 'node:timers/promises'
 import { decode, encode } from 'cborg'
 import { onTestFinished } from 'vitest'
+import { descriptionFileOf, listRecovered, RECOVERED_DIRECTORY } from '../../../lib/common/disk/index.ts'
 import { RoostError } from '../../../overlay/index.ts'
 import { FileSystem } from '../../../xfs/mount/file-system.ts'
 import type { Operations } from '../../../xfs/mount/fuse/index.ts'
@@ -41,8 +42,10 @@ export class MemoryVolume {
   storableBytes = 2 ** 40
   timeoutMs = 30_000
   readonly journals = mkdtempSync(join(tmpdir(), 'roost-journals-'))
+  readonly stateDir = mkdtempSync(join(tmpdir(), 'roost-state-'))
 
   constructor() {
+    onTestFinished(() => rmSync(this.stateDir, { recursive: true, force: true }))
     onTestFinished(() => rmSync(this.journals, { recursive: true, force: true }))
   }
 
@@ -72,6 +75,15 @@ export class MemoryVolume {
     return Object.assign({}, ...parts)
   }
 
+  /** Returns the recovered files with their descriptions. */
+  recovered() {
+    return listRecovered([this.stateDir]).map(({ file }) => ({
+      ...descriptionFileOf(file).read(),
+      file,
+      text: readFileSync(file, 'latin1'),
+    }))
+  }
+
   /** Replays a journal, as the daemon does. */
   replay(path: string, network: Network = async (deliver) => deliver()): Promise<void> {
     const send = (call: MountCall): Promise<any> => network(() => this.#answer(call, OWNER), call)
@@ -84,6 +96,7 @@ export class MemoryVolume {
       volume: 'home',
       path: '/',
       timeoutMs: this.timeoutMs,
+      recoveryDirectory: join(this.stateDir, RECOVERED_DIRECTORY),
       isSyncClose: false,
       log() {},
       headers: async () => ({}),

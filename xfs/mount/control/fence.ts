@@ -6,21 +6,24 @@ import type { MountRequest } from '../../../overlay/contract/index.ts'
 /** The header that tells the daemon when the lease behind a mount's request ends, in seconds since boot. */
 export const LEASE_HEADER = 'roost-lease'
 const POLL_MS = 250
+/** How long a fenced mount may take to copy its unsaved writes to the local disk. */
+const KEEP_MS = 60_000
 
 /**
  * Holds a mount's request back until its unit has a lease, and returns the header for it. If the unit ends without one,
- * another may be using the volume, so the mount process dies with its unsaved writes.
+ * another may be using the volume, so the mount process dies without saving, after `keepUnsaved`.
  */
-export async function passFence({
-  leaseFile,
-  endFiles,
-}: NonNullable<MountRequest['fence']>): Promise<Record<string, string>> {
+export async function passFence(
+  { leaseFile, endFiles }: NonNullable<MountRequest['fence']>,
+  keepUnsaved?: () => Promise<unknown>,
+): Promise<Record<string, string>> {
   while (existsSync(leaseFile)) {
     const untilS = Number.parseInt(readFileSync(leaseFile, 'utf8'))
     if (uptime() < untilS) return { [LEASE_HEADER]: String(untilS) }
     if (endFiles.some((file) => existsSync(file))) break
     await sleep(POLL_MS)
   }
+  await Promise.race([keepUnsaved?.(), sleep(KEEP_MS)])
   // An ordinary exit would wait for the thread that reads from the kernel.
   process.kill(process.pid, 'SIGKILL')
   return new Promise(() => {})

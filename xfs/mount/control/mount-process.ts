@@ -17,7 +17,7 @@ const LINKS_COUNT_MAX = 40
 
 export interface MountStatus {
   readonly pid: number
-  /** How often changes have been discarded since mounting. */
+  /** How often changes have been refused since mounting. */
   readonly lostCount: number
   readonly lastLoss: string
   /** Why some changes are still waiting to be saved, if any are. */
@@ -27,6 +27,7 @@ export interface MountStatus {
 /** What a job's mount needs besides its arguments. Credentials must not appear on a command line. */
 export interface MountOrder extends Pick<MountRequest, 'account' | 'fence'> {
   readonly headers?: Readonly<Record<string, string>>
+  readonly recoveryDirectory?: string
 }
 
 /** Runs a `roost fs mount` command line in the background, and returns its process id once it has mounted. */
@@ -109,6 +110,6 @@ export function requireSaved(source: string, status: MountStatus | undefined, lo
     throw new RoostError(
       'WRITES_LOST',
       `some writes to ${source} were not saved: ${reason}`,
-      logFile ? { hint: `${logFile} lists the files; write them again` } : {},
+      logFile ? { hint: `\`roost doctor\` shows where they are kept, and ${logFile} has the details` } : {},
     )
 }

@@ -109,7 +109,19 @@ export class Descriptions {
     return reading
   }
 
-  async write({ handle, offset, bytes, flags, isFromMapping }: BodyOf<'write'>, thread: number): Promise<void> {
+  async write(body: BodyOf<'write'>, thread: number): Promise<void> {
+    if (!body.isFromMapping) return this.#write(body, thread)
+    const file = this.fileOf(body.handle)
+    try {
+      // The file takes ownership of what it is given, even if it then fails.
+      await this.#write({ ...body, bytes: body.bytes.slice() }, thread)
+    } catch (thrown) {
+      await file.keepPages(body.offset, body.bytes, thrown)
+      throw thrown
+    }
+  }
+
+  async #write({ handle, offset, bytes, flags, isFromMapping }: BodyOf<'write'>, thread: number): Promise<void> {
     const description = this.#get(handle)
     const { file, writers, isWritable } = description
     if (!isWritable) throw new FuseError('EBADF')

@@ -78,8 +78,9 @@ export class FileTable {
     return this.#files.get(id)
   }
 
-  get unsaved(): Inode[] {
-    return [...this.#files.values()].filter((file) => file.dirtySinceMs !== undefined).map(({ inode }) => inode)
+  /** The open files, including those that have been replaced. */
+  get all(): OpenFile[] {
+    return [...this.#files.values(), ...this.#replaced.values()]
   }
 
   statOf(inode: Inode): Stat {
@@ -112,8 +113,7 @@ export class FileTable {
   async release(file: OpenFile): Promise<void> {
     const { cache, queue } = this.#context.session
     const inode = cache.get(file.inode.id) ?? file.inode
-    while (file.usersCount === 1 && file.dirtySinceMs !== undefined)
-      await (inode.stat.linksCount === 0 ? file.discard() : file.save())
+    while (file.usersCount === 1 && !file.isSettled) await (inode.stat.linksCount === 0 ? file.discard() : file.save())
     cache.unpin(inode)
     if (--file.usersCount > 0) return
     if (file.isReplaced) return void this.#replaced.delete(file.node)
@@ -126,7 +126,7 @@ export class FileTable {
   async save(file: OpenFile): Promise<void> {
     const { link, writeBehind } = this.#context.session
     const before = file.failure
-    if (file.dirtySinceMs === undefined) return
+    if (file.isSettled) return
     await writeBehind.drain()
     await link.wait(file.save())
     file.requireIntact(before)
@@ -134,7 +134,7 @@ export class FileTable {
 
   async saveAll(): Promise<void> {
     await this.#context.session.writeBehind.drain()
-    await this.#context.session.link.wait(Promise.all(Array.from(this.#files.values(), (file) => file.save())))
+    await this.#context.session.link.wait(Promise.all(this.all.map((file) => file.save())))
   }
 
   /** Does the periodic work. Call it about once a second. */
@@ -158,9 +158,7 @@ export class FileTable {
     while (uploads.size >= 2 * UPLOADS_COUNT_MAX) await session.link.wait(Promise.race(uploads))
     if (file.dirtyChunksCount >= DIRTY_CHUNKS_COUNT_MAX && session.consistency !== 'sealed') await this.save(file)
     while (this.#context.heldBytes > DIRTY_BYTES_MAX) {
-      const largest = [...this.#files.values(), ...this.#replaced.values()].reduce((one, other) =>
-        other.heldBytes > one.heldBytes ? other : one,
-      )
+      const largest = this.all.reduce((one, other) => (other.heldBytes > one.heldBytes ? other : one))
       await session.link.wait(uploads.size > 0 ? Promise.race(uploads) : largest.save())
     }
   }

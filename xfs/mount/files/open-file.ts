@@ -9,7 +9,8 @@ import {
   type StoredObject,
 } from '../../protocol/index.ts'
 import { errnoOf, FuseError, TRANSFER_BYTES_MAX, type Attributes, type KernelCache } from '../fuse/index.ts'
-import { isUnreadable, writable, type Inode, type Patience, type Session, type View } from '../session/index.ts'
+import type { RecoveredFile } from '../journal/index.ts'
+import { isUnreadable, writable, type Inode, type Patience, type View } from '../session/index.ts'
 import { amend } from './amend.ts'
 import { SavedContents, type Piece } from './saved-contents.ts'
 import { UnsavedData, type UploadContext } from './unsaved-data.ts'
@@ -29,7 +30,6 @@ const PROBE_MS = 5_000
 
 /** What the open files of a mount share. */
 export interface FileContext extends UploadContext {
-  readonly session: Session
   readonly kernel: KernelCache
   /** Waits until there is memory for another write to a file. */
   makeRoom(file: OpenFile): Promise<void>
@@ -53,7 +53,7 @@ export class OpenFile implements Identity {
   isReplaced = false
   /** The handles under which this mount has locked the file. A save fails if the first has expired. */
   readonly lockHandles = new Set<number>()
-  /** Why changes were last discarded. `isOwed` means that a writer has yet to get the error. */
+  /** Why changes were last refused. `isOwed` means that a writer has yet to get the error. */
   failure: { readonly thrown: unknown; isOwed: boolean } | undefined
   usersCount = 0
   writersCount = 0
@@ -64,6 +64,9 @@ export class OpenFile implements Identity {
   /** Until when a save could split one `write`, and so let another writer's append into the middle of it. */
   appendingUntilMs = 0
   readonly #context: FileContext
+  /** The last name that the file is known to have had. */
+  readonly #openedAs: Inode['name']
+  #refusedPages: RecoveredFile | undefined
   #unsaved: UnsavedData
   #metadata: Metadata = {}
   #changedMs = 0
@@ -79,6 +82,7 @@ export class OpenFile implements Identity {
   constructor(context: FileContext, inode: Inode, { node, number }: Identity) {
     this.#context = context
     this.inode = inode
+    this.#openedAs = inode.name
     this.node = node
     this.number = number
     this.#unsaved = this.#newUnsaved()
@@ -89,6 +93,16 @@ export class OpenFile implements Identity {
     const { stat } = this.inode
     if (this.dirtySinceMs === undefined) return stat
     return { ...withMetadata(stat, this.#metadata, this.#changedMs), sizeBytes: this.#sizeBytes }
+  }
+
+  /** The file's path in the mount, for messages. */
+  get path(): string {
+    return this.#context.session.cache.pathOf({ ...this.inode, name: this.inode.name ?? this.#openedAs })
+  }
+
+  /** Whether every change has been saved, or else kept and reported. */
+  get isSettled(): boolean {
+    return this.dirtySinceMs === undefined && !this.#saving
   }
 
   get heldBytes(): number {
@@ -171,9 +185,10 @@ export class OpenFile implements Identity {
     this.dirtySinceMs ??= performance.now()
   }
 
-  /** Commits all changes, however long that takes. It never rejects: if they are refused, it sets `failure`. */
+  /** Commits all changes, however long that takes. It never rejects: if they are refused, it keeps them and sets `failure`. */
   save(): Promise<void> {
-    if (this.dirtySinceMs !== undefined) this.#saving ??= this.#saveAll((thrown) => this.#lose(thrown))
+    if (this.dirtySinceMs !== undefined)
+      this.#saving ??= this.#saveAll((thrown, refused) => this.#keepRefused(thrown, refused))
     return this.#saving ?? Promise.resolve()
   }
 
@@ -190,11 +205,11 @@ export class OpenFile implements Identity {
     this.#growthBytes = 0
     void saving.then(() => (session.space.growthBytes -= growthBytes))
     inode.stat = this.stat
-    this.#reset(this.#metadata)
+    this.#reset(this.#metadata).release()
     return true
   }
 
-  /** Throws if changes have been discarded since `failure` had this value. */
+  /** Throws if changes have been refused since `failure` had this value. */
   requireIntact(before: OpenFile['failure']): void {
     if (!this.failure || this.failure === before) return
     this.failure.isOwed = false
@@ -204,7 +219,22 @@ export class OpenFile implements Identity {
   /** Drops the unsaved changes of a file that has been deleted. */
   async discard(): Promise<void> {
     while (this.#saving) await this.#saving
-    this.#reset(this.#metadata)
+    this.#reset(this.#metadata).release()
+  }
+
+  /** Copies the unsaved writes, if there are any, to a recovered file. A save may still succeed. */
+  copyUnsaved(cause: unknown): Promise<RecoveredFile | undefined> {
+    return this.#copy(this.#unsaved, cause, () => {})
+  }
+
+  /** Keeps pages of a mapping that could not be written. The program has long stored them, and the kernel will not retry. */
+  async keepPages(at: number, bytes: Uint8Array, cause: unknown): Promise<void> {
+    const { recovery, writeBehind } = this.#context.session
+    if (!this.#refusedPages) {
+      this.#refusedPages = recovery.fileFor(this.path, cause, false)
+      writeBehind.lose(this.path, cause, true, this.#refusedPages.path)
+    }
+    await recovery.keep({ file: this.#refusedPages, writes: () => [{ at, bytes }] })
   }
 
   get #sizeBytes(): number {
@@ -223,10 +253,11 @@ export class OpenFile implements Identity {
 
   /** Applies a change once nothing foreseeable can keep it from being saved, or else saves it at once. */
   async #admit(change: Change): Promise<void> {
-    const { space, link } = this.#context.session
+    const { space, link, recovery } = this.#context.session
     const { failure } = this
     await this.#prepare(change)
     for (;;) {
+      recovery.requireOpen()
       this.requireIntact(failure)
       this.#requireCurrent()
       const growthBytes = Math.max(0, requireSize(change.sizeAfter(this.#sizeBytes)) - this.inode.stat.sizeBytes)
@@ -293,7 +324,10 @@ export class OpenFile implements Identity {
   /** Saves a single change. If it is refused, nothing is lost that a program was told had been written. */
   async #writeThrough(): Promise<void> {
     let refusal: unknown
-    this.#saving = this.#saveAll((thrown) => (refusal = thrown))
+    this.#saving = this.#saveAll((thrown, refused) => {
+      refusal = thrown
+      refused.release()
+    })
     await this.#context.session.link.wait(this.#saving)
     if (refusal) throw refusal
     this.#probedMs = performance.now()
@@ -309,14 +343,17 @@ export class OpenFile implements Identity {
     return new UnsavedData(this.#context, this.inode.id, () => void this.save())
   }
 
-  /** Forgets the unsaved data, and the metadata unless it has changed since `handled`. */
-  #reset(handled: Metadata, committed: readonly Piece[] = []): void {
-    this.#unsaved.end(committed)
+  /** Takes out the unsaved data, for the caller to release. Forgets the metadata unless it has changed since `handled`. */
+  #reset(handled: Metadata): UnsavedData {
+    const ended = this.#unsaved
+    ended.end()
     this.#unsaved = this.#newUnsaved()
     this.#setGrowth(0)
-    if (this.#metadata !== handled) return
-    this.#metadata = {}
-    this.dirtySinceMs = undefined
+    if (this.#metadata === handled) {
+      this.#metadata = {}
+      this.dirtySinceMs = undefined
+    }
+    return ended
   }
 
   #requireCurrent(): void {
@@ -362,7 +399,7 @@ export class OpenFile implements Identity {
     }
   }
 
-  async #saveAll(onFailure: (thrown: unknown) => void): Promise<void> {
+  async #saveAll(onFailure: (thrown: unknown, refused: UnsavedData) => Promise<void> | void): Promise<void> {
     const { session, kernel } = this.#context
     const { id } = this.inode
     try {
@@ -372,23 +409,32 @@ export class OpenFile implements Identity {
         const metadata = this.#metadata
         this.#requireCurrent()
         await session.queue.add({ type: 'set', place: writable(id), atMs: this.stat.changedMs, metadata })
-        this.#reset(metadata)
+        this.#reset(metadata).release()
       }
     } catch (thrown) {
-      this.#reset(this.#metadata)
+      const refused = this.#reset(this.#metadata)
+      this.#probedMs = -Infinity
       this.inode.pagesVersion = undefined
       session.space.noteFailure(thrown)
       session.delegation.end()
       void kernel.forgetContents(this.node)
-      onFailure(thrown)
+      await onFailure(thrown, refused)
     }
     this.#saving = undefined
   }
 
-  #lose(thrown: unknown): void {
-    const { writeBehind, cache } = this.#context.session
+  async #keepRefused(thrown: unknown, refused: UnsavedData): Promise<void> {
+    const copy = await this.#copy(refused, thrown, () => refused.release())
     this.failure = { thrown, isOwed: this.writersCount > 0 }
-    writeBehind.lose(cache.pathOf(this.inode), thrown, this.failure.isOwed)
+    this.#context.session.writeBehind.lose(this.path, thrown, this.failure.isOwed, copy?.path)
+  }
+
+  async #copy(data: UnsavedData, cause: unknown, onKept: () => void): Promise<RecoveredFile | undefined> {
+    const { recovery } = this.#context.session
+    if (data.dirty.chunks.size === 0) return void onKept()
+    const file = recovery.fileFor(this.path, cause, data.isAppend)
+    await recovery.keep({ file, writes: () => data.writes(), onKept })
+    return file
   }
 
   /** Applies the unsaved data to the file's latest version, and starts again if another writer comes first. */
@@ -431,7 +477,7 @@ export class OpenFile implements Identity {
       kernel.forgetAttributes(this.node)
       if (isAppend) void kernel.forgetContents(this.node)
     }
-    this.#reset(metadata, pieces)
+    this.#reset(metadata).release(pieces)
   }
 }
 

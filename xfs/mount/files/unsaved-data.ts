@@ -1,4 +1,4 @@
-import { free, type Semaphore } from '../../../overlay/index.ts'
+import { asRoostError, free, type Semaphore } from '../../../overlay/index.ts'
 import {
   chunkRanges,
   DirtyData,
@@ -7,14 +7,17 @@ import {
   type ChunkEdits,
   type StoredObject,
 } from '../../protocol/index.ts'
-import type { Patience } from '../session/index.ts'
+import type { Written } from '../journal/index.ts'
+import type { Patience, Session } from '../session/index.ts'
 import type { ChunkStore } from './chunk-store.ts'
 import { addressOf, type Piece, type SavedContents } from './saved-contents.ts'
+import { Spool } from './spool.ts'
 
 const NOTHING = new Uint8Array()
 
 /** What the unsaved data of all files in a mount shares. */
 export interface UploadContext {
+  readonly session: Session
   readonly chunks: ChunkStore
   /** Limits how many chunks are in memory to be merged with partial writes. */
   readonly merging: Semaphore
@@ -34,6 +37,9 @@ export class UnsavedData {
   readonly #onUploadError: () => void
   /** The chunks stored so far, including those that later writes have replaced. */
   readonly #uncommitted = new Set<StoredObject>()
+  /** The spool's slot for each chunk that was uploaded ahead. */
+  readonly #slots = new Map<StoredObject, number | undefined>()
+  #spool: Spool | undefined
   #uploads: Promise<unknown> | undefined
   #isEnded = false
 
@@ -92,12 +98,47 @@ export class UnsavedData {
     )
   }
 
-  /** Frees the memory, and gives up the stored chunks that were not committed. */
-  end(committed: readonly Piece[]): void {
+  /** Yields what has been written, with later writes after those that they replace. Appends start at offset 0. */
+  async *writes(): AsyncGenerator<Written> {
+    let mayAskStores = true
+    for (const [index, { stored, segments }] of this.dirty.chunks) {
+      const start = index * OBJECT_BYTES_MAX - (this.dirty.appendedAt ?? 0)
+      // An upload may free the originals meanwhile.
+      const copies = segments.map(({ at, bytes }) => ({ at: start + at, bytes: bytes.slice() }))
+      if (stored) {
+        const bytes = await this.#readBack(stored.object, mayAskStores)
+        if (!bytes && this.#context.session.link.isDown) mayAskStores = false
+        yield bytes
+          ? { at: start, bytes: bytes.subarray(0, stored.keptBytes) }
+          : { at: start, missingBytes: stored.keptBytes }
+      }
+      yield* copies
+    }
+  }
+
+  /** Stops counting these writes against the mount's memory. They stay readable until `release`. */
+  end(): void {
     this.#isEnded = true
     this.#context.heldBytes -= this.dirty.heldBytes
+  }
+
+  /** Gives up the local copies, and the stored chunks that were not committed. */
+  release(committed: readonly Piece[] = []): void {
+    this.#spool?.close()
     for (const [, object] of committed) this.#uncommitted.delete(object)
     this.#context.chunks.release(this.#uncommitted)
+  }
+
+  async #readBack(object: StoredObject, mayAskStores: boolean): Promise<Uint8Array | undefined> {
+    const { chunks, session } = this.#context
+    const slot = this.#slots.get(object)
+    try {
+      if (slot !== undefined) return await this.#spool?.read(slot)
+      return mayAskStores ? await chunks.get(addressOf(object)) : undefined
+    } catch (thrown) {
+      session.log(`cannot read back an unsaved chunk: ${asRoostError(thrown).message}`)
+      return undefined
+    }
   }
 
   /** Runs a change, and accounts for its memory. */
@@ -132,13 +173,15 @@ export class UnsavedData {
   }
 
   #uploadAhead(chunk: ChunkEdits): void {
-    const { uploads } = this.#context
+    const { uploads, session } = this.#context
     const bytes = overlay(NOTHING, chunk.segments, 0, OBJECT_BYTES_MAX)
     for (const segment of chunk.segments) if (segment.bytes !== bytes) free(segment.bytes)
     chunk.replace([{ at: 0, bytes }])
     chunk.uploading = bytes
-    const upload: Promise<void> = this.#put(bytes)
-      .then((object) => {
+    this.#spool ??= new Spool(session.recovery.directory, !session.volume.isPlain)
+    const upload: Promise<void> = Promise.all([this.#put(bytes), this.#spool.add(bytes)])
+      .then(([object, slot]) => {
+        this.#slots.set(object, slot)
         if (chunk.uploading !== bytes || this.#isEnded) return
         this.#edit(() => this.dirty.uploaded(chunk, object))
         free(bytes)

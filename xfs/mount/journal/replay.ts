@@ -1,10 +1,11 @@
 import { randomBytes } from 'node:crypto'
-import { posix } from 'node:path'
+import { basename, posix } from 'node:path'
 import { writeFileAtomic } from '../../../lib/common/disk/index.ts'
 import { asRoostError, errorFromRecord, weigh } from '../../../overlay/index.ts'
 import {
   FILE_TYPE,
   ROOT,
+  volumeNameOf,
   type MountCall,
   type MountChange,
   type MountPlace,
@@ -13,6 +14,7 @@ import {
 } from '../../protocol/index.ts'
 import { Journal } from './journal.ts'
 import { contentsOf, type JournaledChange, type JournalHeader, type JournalRecord } from './records.ts'
+import { RecoveredFile } from './recovered-file.ts'
 
 /** Keeps a batch within the limit on a command, even with the most receipts. */
 const BATCH = { countMax: 16, weightMax: 20_000 } as const
@@ -44,6 +46,30 @@ export async function replayJournal(path: string, connect: (header: JournalHeade
   } finally {
     await journal.close()
   }
+}
+
+/** Copies the uncommitted files of an abandoned journal to recovered files, whose names are the same each time. */
+export async function copyJournaledFiles(path: string, directory: string, reason: string): Promise<RecoveredFile[]> {
+  const journal = await Journal.lock(path)
+  if (!journal) return []
+  const { header, records } = await journal.read().finally(() => journal.close())
+  if (!header) return []
+  const done = new Set(records.flatMap((record) => (record.type === 'answered' ? record.ids : [])))
+  const copies: RecoveredFile[] = []
+  for (const record of records) {
+    if (record.type !== 'change' || !record.file || done.has(record.id)) continue
+    const origin = {
+      volume: volumeNameOf(header.volume),
+      path: posix.resolve(header.root, record.path),
+      reason,
+      isAppend: false,
+    }
+    const copy = new RecoveredFile(directory, origin, `${basename(path).split('.').at(-2)}-${record.id}`)
+    await copy.add([{ at: 0, bytes: record.file.bytes }])
+    copies.push(copy)
+    done.add(record.id)
+  }
+  return copies
 }
 
 /**

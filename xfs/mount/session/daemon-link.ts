@@ -13,7 +13,7 @@ const RETRY_MS_MAX = 1_000
 const ATTEMPT_MS = 120_000
 
 /** The errors, besides those with a POSIX equivalent, that a retry would not cure. */
-const PERMANENT = /^(USAGE|MESSAGE_\w+|OBJECT_CORRUPT|SIGNATURE_INVALID|CATALOG_OUTDATED)$/
+const PERMANENT = /^(USAGE|MESSAGE_\w+|OBJECT_CORRUPT|SIGNATURE_INVALID)$/
 
 export interface LinkOptions {
   readonly volume: string
@@ -45,6 +45,11 @@ export class DaemonLink {
 
   get timeoutMs(): number {
     return this.#options.timeoutMs
+  }
+
+  /** Whether a request has timed out, and none has been answered since. */
+  get isDown(): boolean {
+    return this.#isDown
   }
 
   async call<Reply>(call: MountCall, patience: Patience = 'timeout'): Promise<Reply> {

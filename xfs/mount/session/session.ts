@@ -16,6 +16,7 @@ import type { DaemonLink, Patience } from './daemon-link.ts'
 import { Delegation } from './delegation.ts'
 import { InodeCache, type Inode, type Name, type Sighting } from './inode-cache.ts'
 import { ReadLease } from './read-lease.ts'
+import { Recovery, type RecoveryOptions } from './recovery.ts'
 import { Space } from './space.ts'
 import { WriteBehind } from './write-behind.ts'
 
@@ -30,12 +31,9 @@ const SNAPSHOTS = `/${SNAPSHOTS_NAME}`
 
 export type View = ReplyOf<'mount-view'> & { readonly seen: Sighting }
 
-export interface SessionOptions {
-  /** The directory of the volume to mount. */
-  readonly path: string
+export interface SessionOptions extends RecoveryOptions {
   /** Commit every change before its system call returns, also in new directories. */
   readonly isSyncClose: boolean
-  log(message: string): void
 }
 
 /** A mount's view of one volume's catalog, and its way of changing it. */
@@ -44,6 +42,8 @@ export class Session {
   readonly cache = new InodeCache()
   readonly queue: ChangeQueue
   readonly writeBehind: WriteBehind
+  readonly recovery: Recovery
+  readonly log: (message: string) => void
   readonly space: Space
   readonly delegation: Delegation
   readonly readLease: ReadLease
@@ -54,7 +54,10 @@ export class Session {
   #describedMs = performance.now()
   #describing: Promise<void> | undefined
 
-  constructor(link: DaemonLink, volume: MountedVolume, { path, isSyncClose, log }: SessionOptions) {
+  constructor(link: DaemonLink, volume: MountedVolume, options: SessionOptions) {
+    const { path, isSyncClose, log } = options
+    this.log = log
+    this.recovery = new Recovery(options)
     this.link = link
     this.#volume = volume
     this.#sender = { volume: volume.id, mount: randomInt(2 ** 47) }

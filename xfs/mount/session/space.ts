@@ -10,6 +10,8 @@ const MARGIN_BYTES = 4 * 2 ** 20
 const LAG_TICKS_COUNT = 15
 /** How long the reported free space is distrusted after it has proved wrong. */
 const DISTRUST_MS = 15_000
+/** For how long after any failed save each file's first write is saved at once, so that `write` gets the error. */
+const DOUBT_MS = 600_000
 
 /**
  * Decides whether a write can be accepted before it is saved, because most programs ignore errors from `close`. Quotas
@@ -27,6 +29,7 @@ export class Space {
   #spareBytes = 0
   #renewedMs = 0
   #refusedMs = -Infinity
+  #failedMs = -Infinity
   /** When the catalog last had too many allowances to give another. */
   #crowdedMs = -Infinity
 
@@ -58,6 +61,7 @@ export class Space {
    * that a snapshot keeps counts twice against its owner's quota once it changes.
    */
   isDoubtful(savedBytes: number): boolean {
+    if (performance.now() - this.#failedMs < DOUBT_MS) return true
     return this.#freeBytes < AMPLE_BYTES || (this.#volume().hasOwnerQuota && (savedBytes > 0 || !this.#isReserving))
   }
 
@@ -74,6 +78,7 @@ export class Space {
   }
 
   noteFailure(thrown: unknown): void {
+    this.#failedMs = performance.now()
     if (errnoOf(thrown) === 'ENOSPC' || errnoOf(thrown) === 'EDQUOT') this.#refusedMs = performance.now()
   }
 

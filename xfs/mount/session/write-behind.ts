@@ -168,9 +168,9 @@ export class WriteBehind {
   }
 
   /** Records that changes were not saved. `isReported` means that the caller passes the error on by itself. */
-  lose(path: string, thrown: unknown, isReported = false): void {
+  lose(path: string, thrown: unknown, isReported = false, keptIn?: string): void {
     this.lostCount++
-    this.lastLoss = `${path}: ${asRoostError(thrown).message}`
+    this.lastLoss = `${path}: ${asRoostError(thrown).message}${keptIn ? `; kept in ${keptIn}` : ''}`
     this.#dependencies.log(`could not save ${this.lastLoss}`)
     if (!isReported) this.reportLater(thrown)
   }

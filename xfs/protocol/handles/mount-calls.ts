@@ -34,6 +34,8 @@ export interface MountedVolume extends Required<Pick<Tuning, 'consistency'>> {
   /** The catalog's format. Older daemons omit it and the following fields. */
   readonly format?: number | undefined
   readonly hasQuota?: boolean
+  /** Whether the volume is unencrypted. */
+  readonly isPlain?: boolean
   /** The free space of the stores alone. */
   readonly storableBytes?: number
   /** The free space for `df`. It counts the volume's trash, and so is only an estimate. */

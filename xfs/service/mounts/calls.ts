@@ -68,9 +68,10 @@ export async function answerCall(
       const described = await describeVolume(dependencies, volume)
       // The daemon cannot read a guest's files. A job's next attempt may start elsewhere before a replay.
       const isOwn = isOwner(context.env.caller) && context.req.header(GRANT_HEADER) === undefined
-      const mayJournal = isOwn && (described.format ?? 0) >= 4 && (await volume.cipher()).isPlain
+      const { isPlain } = await volume.cipher()
+      const mayJournal = isOwn && (described.format ?? 0) >= 4 && isPlain
       const journals = { directory: keeper.directory, member: volume.memberId }
-      return encoded({ ...described, ...(mayJournal && { journals }) })
+      return encoded({ ...described, isPlain, ...(mayJournal && { journals }) })
     }
     case 'mount-view':
       return encoded(await volume.query('mount-view', call))

@@ -1,5 +1,6 @@
 import { join, resolve } from 'node:path'
 import { encode } from 'cborg'
+import { RECOVERED_DIRECTORY } from '../../../lib/common/disk/index.ts'
 import type { MountRequest } from '../../../overlay/contract/index.ts'
 import { KeyedMutex } from '../../../overlay/index.ts'
 import { detach, findMount, requireSaved, startMountProcess, syncMount } from '../../mount/control/index.ts'
@@ -28,7 +29,8 @@ export function mountForJob(
       resolve(directory),
     ]
     const headers = { [GRANT_HEADER]: Buffer.from(encode({ member, grant })).toString('base64') }
-    await startMountProcess(args, { headers, account, fence }, join(dataDir, 'mounts.log'))
+    const recoveryDirectory = resolve(dataDir, '../..', RECOVERED_DIRECTORY)
+    await startMountProcess(args, { headers, account, fence, recoveryDirectory }, join(dataDir, 'mounts.log'))
   })
 }
 

@@ -1,9 +1,11 @@
 import { readdirSync } from 'node:fs'
 import { join } from 'node:path'
+import { RECOVERED_DIRECTORY } from '../../../lib/common/disk/index.ts'
 import { alignToTick } from '../../../lib/common/index.ts'
 import type { PluginCheck } from '../../../overlay/contract/index.ts'
 import { asRoostError, backoffMs, KeyedMutex } from '../../../overlay/index.ts'
-import { replayJournal, type ReplayTarget } from '../../mount/journal/index.ts'
+import { errnoOf } from '../../mount/fuse/index.ts'
+import { copyJournaledFiles, replayJournal, type RecoveredFile, type ReplayTarget } from '../../mount/journal/index.ts'
 import { volumeNameOf, VolumeSession, type DataHost } from '../../protocol/index.ts'
 import type { FilesDependencies } from '../files.ts'
 
@@ -22,6 +24,8 @@ export class JournalKeeper {
   readonly #dependencies: Dependencies
   readonly #replays = new KeyedMutex()
   readonly #failures = new Map<string, { readonly message: string; readonly count: number; readonly retryMs: number }>()
+  /** The readable copies of the files in each journal that its volume has refused. */
+  readonly #copies = new Map<string, readonly RecoveredFile[]>()
 
   constructor(dependencies: Dependencies, directory: string) {
     this.#dependencies = dependencies
@@ -82,14 +86,29 @@ export class JournalKeeper {
           ),
         )
         this.#failures.delete(name)
+        for (const copy of this.#copies.get(name) ?? []) await copy.remove()
+        this.#copies.delete(name)
       } catch (thrown) {
         ending.abort()
         const [error, count] = [asRoostError(thrown), this.#failures.get(name)?.count ?? 0]
         const retryMs = performance.now() + backoffMs(count, CHECK_MS, RETRY_MS_MAX)
         this.#failures.set(name, { message: error.message, count: count + 1, retryMs })
         host.log.warn({ journal: name, error }, "failed to replay a mount's journal; will retry")
+        if (errnoOf(error) && !this.#copies.has(name)) await this.#copyFiles(name, error.message)
       }
     })
+  }
+
+  async #copyFiles(name: string, reason: string): Promise<void> {
+    const recovered = join(this.directory, '../../..', RECOVERED_DIRECTORY)
+    try {
+      this.#copies.set(name, await copyJournaledFiles(join(this.directory, name), recovered, reason))
+    } catch (error) {
+      this.#dependencies.host.log.warn(
+        { journal: name, error },
+        "failed to copy files out of a mount's journal; will retry",
+      )
+    }
   }
 
   #targetOf(volume: VolumeSession, signal: AbortSignal): ReplayTarget {
