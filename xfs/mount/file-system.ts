@@ -24,6 +24,7 @@ import {
 import type { RecoveredFile } from './journal/index.ts'
 import { Listings } from './listings.ts'
 import { isDirectory, Namespace, type NewInode } from './namespace.ts'
+import { Removers } from './removers.ts'
 import { writable, type Inode, type Name, type Session } from './session/index.ts'
 
 const ROOT_NODE = 1
@@ -54,6 +55,7 @@ export class FileSystem {
   readonly #locks: LockTable
   readonly #descriptions: Descriptions
   readonly #namespace: Namespace
+  readonly #removers = new Removers()
   #copies: Promise<(readonly [OpenFile, RecoveredFile | undefined])[]> | undefined
 
   constructor(session: Session, kernel: KernelCache, root: Inode, ownership: Ownership) {
@@ -187,7 +189,17 @@ export class FileSystem {
       entryReply(this.#attributesOf(await this.#create(header, name, made)))
     const rename = ({ name, toNode, toName, flags }: BodyOf<'rename2'>, { node }: Header): Promise<void> => {
       if (flags & ~RENAME_NOREPLACE) throw new FuseError('EINVAL')
-      return namespace.rename(this.#nameIn(node, name), this.#nameIn(toNode, toName), flags === RENAME_NOREPLACE)
+      const [from, to] = [this.#nameIn(node, name), this.#nameIn(toNode, toName)]
+      for (const place of [from, to]) this.#removers.forget(place)
+      return namespace.rename(from, to, flags === RENAME_NOREPLACE)
+    }
+    const remove = ({ node, pid }: Header, name: string, isRmdir: boolean): Promise<void> => {
+      const place = this.#nameIn(node, name)
+      return namespace.remove(place, isRmdir, this.#removers.identify(place, pid, isRmdir))
+    }
+    const list = (body: BodyOf<'readdir'>, { node }: Header, isPlus: boolean): Promise<Uint8Array> => {
+      this.#removers.noteListed(this.#idOf(node))
+      return listings.read(body, isPlus)
     }
     return {
       mkdir: ({ name, mode }, header) => make(header, name, { mode: FILE_TYPE.directory | mode }),
@@ -195,13 +207,13 @@ export class FileSystem {
       symlink: ({ name, target }, header) => make(header, name, { mode: FILE_TYPE.link | 0o777, target }),
       link: async ({ fromNode, name }, { node }) =>
         entryReply(this.#attributesOf(await namespace.link(this.#idOf(fromNode), this.#nameIn(node, name)))),
-      unlink: ({ name }, { node }) => namespace.remove(this.#nameIn(node, name), false),
-      rmdir: ({ name }, { node }) => namespace.remove(this.#nameIn(node, name), true),
+      unlink: ({ name }, header) => remove(header, name, false),
+      rmdir: ({ name }, header) => remove(header, name, true),
       rename,
       rename2: rename,
       opendir: async (_, { node }) => openReply(await listings.open(this.#idOf(node))),
-      readdir: (body) => listings.read(body, false),
-      readdirplus: (body) => listings.read(body, true),
+      readdir: (body, header) => list(body, header, false),
+      readdirplus: (body, header) => list(body, header, true),
       releasedir: ({ handle }) => listings.close(handle),
       fsyncdir: async () => {
         await this.#session.writeBehind.drain()
@@ -263,7 +275,12 @@ export class FileSystem {
     }
   }
 
-  async #create({ node, uid, gid: callerGid }: Header, name: string, made: NewInode, isOpened = false): Promise<Inode> {
+  async #create(
+    { node, pid, uid, gid: callerGid }: Header,
+    name: string,
+    made: NewInode,
+    isOpened = false,
+  ): Promise<Inode> {
     const place = this.#nameIn(node, name)
     const own = this.#ownership
     const { stat: parent } = await this.#session.inode(place.at)
@@ -274,7 +291,9 @@ export class FileSystem {
       ...(own.isShared && uid !== own.uid && { uid }),
       ...(own.isShared && gid !== own.gid && { gid }),
     }
-    return this.#namespace.create(place, owned, isOpened)
+    const inode = await this.#namespace.create(place, owned, isOpened)
+    this.#removers.noteCreated(place, pid)
+    return inode
   }
 
   /** Clears the set-user-id and set-group-id bits, as a write or a change of owner must. */

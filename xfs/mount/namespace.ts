@@ -35,8 +35,8 @@ export class Namespace {
     return this.#session.inode(id)
   }
 
-  async remove(place: Name, isDirectory: boolean): Promise<void> {
-    await this.#removeName(place, { type: 'remove', place, isDirectory })
+  async remove(place: Name, isDirectory: boolean, remover?: number): Promise<void> {
+    await this.#removeName(place, { type: 'remove', place, isDirectory, ...(remover !== undefined && { remover }) })
   }
 
   async rename(from: Name, to: Name, isExclusive: boolean): Promise<void> {

@@ -1,6 +1,6 @@
 import { closeSync, constants, write, writevSync } from 'node:fs'
 import { constants as os } from 'node:os'
-import { RoostError } from '../../../overlay/index.ts'
+import { RoostError, Semaphore } from '../../../overlay/index.ts'
 import { invalidation } from './replies.ts'
 import { TRANSFER_BYTES_MAX } from './requests.ts'
 
@@ -18,6 +18,8 @@ export interface Device extends KernelCache {
 
 const [AF_UNIX, SOCK_STREAM, SOCK_CLOEXEC] = [1, 1, 0o2000000]
 const [MSG_DONTWAIT, MSG_CMSG_CLOEXEC, F_SETFL] = [0x40, 0x4000_0000, 4]
+/** Each invalidation holds a thread of the pool, and the writes that it waits for may need another. */
+const INVALIDATIONS_COUNT_MAX = 2
 
 /**
  * Obtains the device from `mount`, which must pass the socket to fusermount3. Node.js can neither receive a descriptor
@@ -56,10 +58,12 @@ export async function openDevice(mount: (socket: number) => Promise<void>): Prom
       // The caller was killed, the inode is not cached, or the file system is gone.
     }
   }
+  const invalidating = new Semaphore(INVALIDATIONS_COUNT_MAX)
   return {
     forgetAttributes: (node) => send([invalidation(node, false)]),
     // The kernel waits for reads and writes of these pages, so this thread must stay free to answer them.
-    forgetContents: (node) => new Promise((resolve) => write(fd, invalidation(node, true), () => resolve())),
+    forgetContents: (node) =>
+      invalidating.run(() => new Promise<void>((resolve) => write(fd, invalidation(node, true), () => resolve()))),
     serve: (answer) =>
       new Promise((resolve) => {
         const buffer = Buffer.allocUnsafeSlow(TRANSFER_BYTES_MAX + 4_096)

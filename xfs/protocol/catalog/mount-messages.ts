@@ -48,7 +48,8 @@ export const change = shape.union({
   }),
   link: shape.record({ from: place, to: place }),
   rename: shape.record({ from: place, to: place, isExclusive: shape.boolean, keep: optionalNumber }),
-  remove: shape.record({ place, isDirectory: shape.boolean, keep: optionalNumber }),
+  /** `remover` identifies the calling process, or is 0 for a program's own scratch file. */
+  remove: shape.record({ place, isDirectory: shape.boolean, keep: optionalNumber, remover: optionalNumber }),
   /** Deletes a file that was kept. */
   drop: shape.record({ inode: number }),
   set: shape.record({ place, atMs: number, metadata }),

@@ -15,6 +15,7 @@ import {
 } from '../../../overlay/index.ts'
 import {
   AMPLE_BYTES,
+  CATALOG_FORMAT,
   deadlineOf,
   MOUNT_FORMAT,
   mountCall,
@@ -145,7 +146,7 @@ async function prepareMount(volume: VolumeSession, keeper: JournalKeeper): Promi
 }
 
 function retryUpgrade(volume: VolumeSession, info: VolumeInfo, nowMs: number): void {
-  if ((info.format ?? 0) >= 5 || nowMs - (retriedMs.get(info.id) ?? -Infinity) < UPGRADE.intervalMs) return
+  if ((info.format ?? 0) >= CATALOG_FORMAT || nowMs - (retriedMs.get(info.id) ?? -Infinity) < UPGRADE.intervalMs) return
   retriedMs.renew(info.id, nowMs)
   void upgrade(volume, info)
 }
@@ -153,7 +154,8 @@ function retryUpgrade(volume: VolumeSession, info: VolumeInfo, nowMs: number): v
 /** Before format 4, a mount cannot tell that an open file was replaced. Before format 5, it has no read leases. */
 async function upgrade(volume: VolumeSession, { format: current = 0 }: VolumeInfo): Promise<void> {
   try {
-    for (const format of [4, 5]) if (current < format) await volume.execute('done', { type: 'upgrade', format })
+    for (let format = Math.max(4, current + 1); format <= CATALOG_FORMAT; format++)
+      await volume.execute('done', { type: 'upgrade', format })
   } catch {
     // A replica is too old.
   }
