@@ -150,7 +150,8 @@ export class FileMachine {
     const witnesses = new Witnesses(host, this.witnesses)
     const { check } = new Capabilities(host, volumes, witnesses)
     const collector = new Collector({ host, store, volumes, losses, witnesses })
-    const reclaimer = new Reclaimer({ host, store, volumes, collector })
+    const excessBytes = (): number => store.usage.usedBytes - this.disk.capacityBytes
+    const reclaimer = new Reclaimer({ host, store, volumes, collector, excessBytes })
     const ask: AskObjects = (to, request, body, { timeoutMs = REQUEST_MS, signal }) =>
       env.call(to, { request, body }, { timeoutMs, ...(signal && { signal }) })
     // A store frees what it has fetched, and a simulated reply is the other disk's own buffer.

@@ -57,8 +57,12 @@ export class ObjectDisk {
   get freeBytes(): number {
     if (this.isFull) return 0
     if (this.capacityBytes === Infinity) return Number.MAX_SAFE_INTEGER / 2 ** 20
+    return Math.max(0, this.capacityBytes - this.usedBytes)
+  }
+
+  get usedBytes(): number {
     const objects = [...new Map([...this.#written, ...this.#unsynced]).values()]
-    return Math.max(0, this.capacityBytes - objects.reduce((sum, { bytes }) => sum + bytes.length, 0))
+    return objects.reduce((sum, { bytes }) => sum + bytes.length, 0)
   }
 
   get names(): readonly ObjectName[] {
@@ -121,6 +125,7 @@ export class ObjectDisk {
       this.#acknowledged.add(key)
     }
     const freeBytes = (): number => this.freeBytes
+    const usedBytes = (): number => this.usedBytes
     return {
       put,
       get: async (name, { isUnchecked } = {}) => (isUnchecked && written.get(keyOf(name))?.bytes) || examine(name),
@@ -139,7 +144,7 @@ export class ObjectDisk {
         for (const { name } of [...written.values()]) if (name.volume === volume) yield name
       },
       get usage(): StoreUsage {
-        return { usedBytes: 0, freeBytes: freeBytes(), objectsCount: written.size }
+        return { usedBytes: usedBytes(), freeBytes: freeBytes(), objectsCount: written.size }
       },
       close: async () => undefined,
       scrub: () => {

@@ -587,6 +587,8 @@ type LaterCommand =
   | 'grow'
   | 'mount-batch'
   | 'purge'
+  | 'purge-trash'
+  | 'release-trash'
   | 'put-key'
   | 'put-part'
   | 'recall'
@@ -610,6 +612,7 @@ type LaterQuery =
   | 'subtree'
   | 'trash'
   | 'uploading'
+  | 'uses'
 type LaterReply =
   | 'changes'
   | 'fenced'
@@ -623,6 +626,7 @@ type LaterReply =
   | 'subtree'
   | 'trash'
   | 'undeleted'
+  | 'uses'
 /** Format 1. Later formats have their own examples. */
 const catalogCommands: Examples<Exclude<CatalogCommand, { type: LaterCommand }>> = {
   found: {

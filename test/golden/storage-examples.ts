@@ -37,14 +37,32 @@ const replies: CatalogReply[] = [
   },
 ]
 
+const trashCommands: CatalogCommand[] = [
+  { type: 'remove', ...sender, place, isDirectory: false, remover: 77 },
+  { type: 'purge-trash', ...sender, place, ids: [12] },
+  { type: 'release-trash', ...sender, id, ids: [12], keepsLast: true },
+]
+const trashQueries: CatalogQuery[] = [{ type: 'uses', from: '' }]
+const trashReplies: CatalogReply[] = [
+  {
+    type: 'uses',
+    id,
+    uses: [{ use: 'trash', entry: { id: 12, ageMs: 5 }, prefixes: [1], sizes: [9] }],
+    next: '7/00000000',
+  },
+]
+
 export const storageProtocols = (
   [
-    ['command', catalogCommand, commands],
-    ['query', catalogQuery, queries],
-    ['reply', catalogReply, replies],
+    ['3-storage-command', catalogCommand, commands],
+    ['3-storage-query', catalogQuery, queries],
+    ['3-storage-reply', catalogReply, replies],
+    ['6-trash-command', catalogCommand, trashCommands],
+    ['6-trash-query', catalogQuery, trashQueries],
+    ['6-trash-reply', catalogReply, trashReplies],
   ] as const
 ).map(([kind, parse, messages]) => ({
-  name: `catalog-3-storage-${kind}`,
+  name: `catalog-${kind}`,
   parse: (value: unknown) => parse(value, kind),
   examples: Object.fromEntries(messages.map((message) => [message.type, message])),
 }))

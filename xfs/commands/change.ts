@@ -42,7 +42,7 @@ export async function remove(
     if (isDirectory)
       for await (const { name, type } of grid.list(location))
         yield* removals(within(location, name), type === 'directory')
-    yield { type: 'remove', path: location.path, isDirectory }
+    yield { type: 'remove', path: location.path, isDirectory, remover: grid.remover }
     removedCount++
     line.update(() => `${removedCount} removed so far`)
   }

@@ -51,6 +51,8 @@ export type FilesContext = Pick<CommandContext, 'fetch' | 'node' | 'sign' | 'key
 
 /** A client for the daemon's file routes. Signs requests as the user, and caches one signature per volume. */
 export class GridFiles {
+  /** Marks the removals of one command, so that `undelete` can undo exactly those. */
+  readonly remover = 1 + Math.floor(Math.random() * 2 ** 47)
   readonly #context: FilesContext
   readonly #signed = new Map<string, { readonly headers: Promise<Headers>; readonly atMs: number }>()
 

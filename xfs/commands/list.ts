@@ -1,7 +1,7 @@
 import { posix } from 'node:path'
 import type { CommandContext } from '../../overlay/contract/index.ts'
 import { asRoostError, loadMemberNames, type MemberNames } from '../../overlay/index.ts'
-import type { FileEntry, StoreList, VolumeReport } from '../service/index.ts'
+import type { FileEntry } from '../service/index.ts'
 import { expand, expandOne } from './expand.ts'
 import { countText, modeText, nameText } from './format.ts'
 import { GridFiles } from './grid-files.ts'
@@ -139,43 +139,6 @@ export async function usage(context: CommandContext, path: string): Promise<void
   line.end()
   context.output.document({ path: textOf(gridPath(path)), bytes, filesCount })
   context.output.line(`${sizeText(bytes)} in ${countText(filesCount, 'file')}`)
-}
-
-/** Implements `roost fs df`: shows volume usage, reservations and the free space of each store. */
-export async function showSpace(context: CommandContext): Promise<void> {
-  const grid = new GridFiles(context)
-  const { output } = context
-  const [listing, { stores, fullStores }] = await Promise.all([grid.volumes(), grid.get<StoreList>('/stores')])
-  const volumes = await Promise.all(reachableVolumes(listing).map((name) => grid.get<VolumeReport>(`/volumes/${name}`)))
-  output.document({ ...listing, volumes, stores, fullStores })
-  const volumeRows = volumes.map(({ name, usedBytes, quotaBytes, inodesCount, copiesCount, quorumCount }) => ({
-    volume: name,
-    used: sizeText(usedBytes),
-    quota: quotaBytes === undefined ? '' : sizeText(quotaBytes),
-    files: inodesCount,
-    copies: `${copiesCount} (quorum ${quorumCount})`,
-  }))
-  if (volumes.length > 0) output.table(volumeRows, ['volume', 'used', 'quota', 'files', 'copies'])
-  const members = await loadMemberNames(context)
-  const reserved = volumes.flatMap(({ name: volume, reservations = [] }) =>
-    reservations.map(({ member, bytes, leftMs }) => ({
-      volume,
-      reserved: sizeText(bytes),
-      by: members.short(member),
-      for: durationText(leftMs),
-    })),
-  )
-  if (reserved.length > 0) output.table(reserved, ['volume', 'reserved', 'by', 'for'])
-  const nodeName = await loadNodeNames(context)
-  output.table(
-    [
-      ...stores.map(({ id, freeBytes, zone = '' }) => ({ store: nodeName(id), free: sizeText(freeBytes), zone })),
-      ...(fullStores ?? []).map((id) => ({ store: nodeName(id), free: 'full', zone: '' })),
-    ],
-    ['store', 'free', 'zone'],
-  )
-  if (fullStores) output.progress('a full store frees the space of deleted files as soon as a write needs it')
-  reportUnreachable(output, listing)
 }
 
 /** Implements `roost fs where`: shows which nodes store each chunk of a file. */

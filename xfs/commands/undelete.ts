@@ -1,7 +1,7 @@
 import { sizeText, timeText } from '../../lib/terminal/index.ts'
 import type { CommandContext } from '../../overlay/contract/index.ts'
 import { RoostError } from '../../overlay/index.ts'
-import { posixError, type PosixCode, type Undeleted } from '../protocol/index.ts'
+import { posixError, type PosixCode, type Purged, type Undeleted } from '../protocol/index.ts'
 import type { TrashPage } from '../service/index.ts'
 import { countText, nameText } from './format.ts'
 import { GridFiles } from './grid-files.ts'
@@ -34,6 +34,32 @@ export async function undelete(context: CommandContext, text: string, options: U
     context,
     to ?? location,
     await new GridFiles(context).send(volume, 'POST', `/volumes/${volume}/undelete`, request),
+  )
+}
+
+export interface PurgeOptions {
+  readonly id?: number
+  readonly recursive?: true
+}
+
+/** Implements `roost fs purge`. */
+export async function purge(context: CommandContext, text: string, { id, recursive }: PurgeOptions): Promise<void> {
+  if (Number.isNaN(id)) throw new RoostError('USAGE', '--id must be a number that `roost fs undelete --list` shows')
+  const { volume, path } = gridPath(text)
+  const request = { path, id, isRecursive: recursive }
+  const result: Purged = await new GridFiles(context).send(volume, 'POST', `/volumes/${volume}/purge`, request)
+  const { purgedCount, failures } = result
+  context.output.line(`purged ${countText(purgedCount, 'entry', 'entries')} at ${nameText(textOf({ volume, path }))}`)
+  const [first] = failures
+  if (!first) return context.output.document(result)
+  const { code, message } = posixError(first.code as PosixCode, nameText(textOf({ volume, path: first.path })))
+  throw new RoostError(
+    code,
+    `cannot purge ${message}${failures.length > 1 ? `, and ${failures.length - 1} more` : ''}`,
+    {
+      hint: "only an entry's owner and the volume's owner can purge it",
+      data: { purgedCount, failedCount: failures.length },
+    },
   )
 }
 

@@ -14,6 +14,7 @@ import { READ_AUDIT } from './openapi.ts'
 import { contentRoutes, routes as volume, type fileRoutes } from './routes.ts'
 import { routes as s3, type s3Routes } from './s3-routes.ts'
 import { routes as snapshot, type snapshotRoutes } from './snapshot-routes.ts'
+import { routes as space, type spaceRoutes } from './space-routes.ts'
 import { routes as transfers, type transferRoutes } from './transfers/index.ts'
 import { routes as trees, type treeRoutes } from './trees/index.ts'
 import { routes as maintenance, type maintenanceRoutes } from './maintenance-routes.ts'
@@ -27,6 +28,7 @@ export type FileApp = ReturnType<
   | typeof nameRoutes
   | typeof s3Routes
   | typeof snapshotRoutes
+  | typeof spaceRoutes
   | typeof transferRoutes
   | typeof treeRoutes
   | typeof maintenanceRoutes
@@ -46,6 +48,7 @@ const groups = [
   volume,
   s3,
   snapshot,
+  space,
   transfers,
   trees,
   mount,

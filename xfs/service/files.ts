@@ -299,16 +299,7 @@ export function toWrittenEntry(entry: Entry, { hasSingleCopy }: VolumeSession): 
 /** Converts a catalog's volume information to its API form. */
 export function toVolumeReport(
   name: string,
-  {
-    type: _type,
-    epoch: _epoch,
-    format: _format,
-    fence: _fence,
-    trashBytes: _trashBytes,
-    goal,
-    keyId,
-    ...info
-  }: VolumeInfo,
+  { type: _type, epoch: _epoch, format: _format, fence: _fence, goal, keyId, ...info }: VolumeInfo,
 ): VolumeReport {
   const isGrowing = goal !== undefined && goal.copiesCount > info.copiesCount
   return {

@@ -3,12 +3,12 @@ import { z } from '@hono/zod-openapi'
 import type { Context } from 'hono'
 import { createRouter, jsonBody, route } from '../../lib/http/routes/index.ts'
 import type { RouteBindings } from '../../overlay/contract/index.ts'
-import { asRoostError } from '../../overlay/index.ts'
-import { CHANGE_KINDS, HISTORY_FORMAT, listTrash, PATH_CHARS_MAX, undelete } from '../protocol/index.ts'
+import { asRoostError, LOCAL_OR_PEER } from '../../overlay/index.ts'
+import { CHANGE_KINDS, HISTORY_FORMAT, listTrash, PATH_CHARS_MAX, purgeTrash, undelete } from '../protocol/index.ts'
 import type { ReplyOf, VolumeSession } from '../protocol/index.ts'
 import type { Files } from './files.ts'
 import type { Members } from './members.ts'
-import { AS_MEMBER_OR_JOB, json } from './openapi.ts'
+import { AS_MEMBER_OR_JOB, asMember, json } from './openapi.ts'
 import { volumeParamsSchema } from './schemas.ts'
 
 /** How often a waiting watch asks the catalog. It trades the delay of an event against reads on the leader. */
@@ -46,6 +46,13 @@ const undeletedSchema = z.object({
   mayBeIncomplete: z.boolean().openapi({ description: 'Whether entries of the same age have left the trash.' }),
 })
 
+const purgeSchema = z.object({
+  path,
+  id: count.optional().openapi({ description: 'Purge exactly this entry. Default: all versions of the path.' }),
+  isRecursive: z.boolean().optional().openapi({ description: 'Also purge the entries below the path.' }),
+})
+const purgedSchema = undeletedSchema.pick({ failures: true }).extend({ purgedCount: count })
+
 const watchSchema = z.object({
   path,
   cursor: cursor.optional().openapi({ description: 'If absent, the reply comes at once with the current cursor.' }),
@@ -78,6 +85,13 @@ export const routes = {
     request: { params: volumeParamsSchema, body: jsonBody(undeleteSchema) },
     responses: json(undeletedSchema, 'What was restored, and what could not be'),
   }),
+  purge: route('POST /volumes/{volume}/purge', {
+    summary: 'Delete entries of the trash for good',
+    // A job that deletes the wrong files must not be able to make that final.
+    ...asMember({ callers: LOCAL_OR_PEER }),
+    request: { params: volumeParamsSchema, body: jsonBody(purgeSchema) },
+    responses: json(purgedSchema, 'How many entries were purged, and which could not be'),
+  }),
   events: route('GET /volumes/{volume}/events', {
     summary: 'List or wait for the changes at and below a path since a cursor',
     ...AS_MEMBER_OR_JOB,
@@ -95,11 +109,14 @@ export function historyRoutes({ files, members }: { readonly files: Files; reado
       const query = context.req.valid('query')
       const from = Buffer.from(query.from ?? '', 'base64url').toString()
       const page = await listTrash(sessionOf(context.req.valid('param'), context), query.path, from)
-      const entries = page.entries.map(({ inode: _inode, groupMs: _groupMs, currentType: _type, ...entry }) => entry)
+      const { entries } = trashSchema.parse({ entries: page.entries })
       return context.json({ entries, ...(page.next && { next: Buffer.from(page.next).toString('base64url') }) }, 200)
     })
     .openapi(routes.undelete, async (context) =>
       context.json(await undelete(sessionOf(context.req.valid('param'), context), context.req.valid('json')), 200),
+    )
+    .openapi(routes.purge, async (context) =>
+      context.json(await purgeTrash(sessionOf(context.req.valid('param'), context), context.req.valid('json')), 200),
     )
     .openapi(routes.events, async (context) => {
       const volume = sessionOf(context.req.valid('param'), context)

@@ -66,6 +66,8 @@ export const volumeSchema = z
       .boolean()
       .optional()
       .openapi({ description: 'Whether fewer copies suffice while no other store is up.' }),
+    trashBytes: count.optional().openapi({ description: 'The size of the files in the trash.' }),
+    snapshotBytes: count.optional().openapi({ description: 'The size of the versions that only snapshots keep.' }),
     wantedCopiesCount: count
       .optional()
       .openapi({ description: 'The number of copies that the volume will reach as stores join, if that is more.' }),
@@ -267,7 +269,13 @@ const namings = [
   change('make-link', { path, target: text.min(1).max(4_096) }),
   change('link', { from: path, to: path }),
   change('rename', { from: path, to: path }),
-  change('remove', { path, isDirectory: z.boolean() }),
+  change('remove', {
+    path,
+    isDirectory: z.boolean(),
+    remover: z.int().min(1).exactOptional().openapi({
+      description: 'A random number that the removals of one command share, so that `undelete` can undo exactly those.',
+    }),
+  }),
 ] as const
 
 export const batchSchema = z.object({ changes: z.array(z.discriminatedUnion('type', namings)).max(BATCH_COUNT_MAX) })

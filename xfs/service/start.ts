@@ -19,6 +19,7 @@ import {
   FileWriter,
   FREE_SPACE_ATTRIBUTE,
   Losses,
+  measureStore,
   Reclaimer,
   Repair,
   RepairLoop,
@@ -49,6 +50,7 @@ import { lazyGateway, s3Routes } from './s3-routes.ts'
 import { Scrubbing } from './scrubbing.ts'
 import { historyRoutes } from './history-routes.ts'
 import { snapshotRoutes } from './snapshot-routes.ts'
+import { spaceRoutes, StoreSpaces } from './space-routes.ts'
 import { transferRoutes, Transfers } from './transfers/index.ts'
 import { treeRoutes } from './trees/index.ts'
 import { fileTables } from './tables.ts'
@@ -78,7 +80,12 @@ export async function startFiles(pluginHost: Host): Promise<RunningPlugin> {
   const witnesses = new Witnesses(host, new StateTable(join(pluginHost.dataDir, 'witnesses'), replicas, host.log))
   const { check } = new Capabilities(host, volumes, witnesses)
   const collector = new Collector({ host, store, volumes, losses, witnesses })
-  const reclaimer = new Reclaimer({ host, store, volumes, collector })
+  const excessBytes = (): number => {
+    const { lending } = pluginHost
+    return store.usage.usedBytes - Math.min(capacityBytes, lending?.disk.isStoreOver ? lending.storeBytesMax : Infinity)
+  }
+  const reclaimer = new Reclaimer({ host, store, volumes, collector, excessBytes })
+  const spaces = new StoreSpaces(pluginHost, () => measureStore(host, store, volumes))
   const transport = startTransport({ host: pluginHost, store, check, reclaimer }, { port: portOf(pluginHost) })
   const stores = new Stores(host)
   const parts = { host, objects: transport.objects, stores }
@@ -86,7 +93,7 @@ export async function startFiles(pluginHost: Host): Promise<RunningPlugin> {
     host,
     volumes,
     reader: new FileReader(parts, { local: host.self }),
-    writer: new FileWriter(parts),
+    writer: new FileWriter({ ...parts, measure: (node) => spaces.of(node) }),
   }
   const files = new Files({ ...fileAccess, host: pluginHost, stores })
   const temporaryUrls = new TemporaryUrls({ host: pluginHost, files })
@@ -161,6 +168,7 @@ export async function startFiles(pluginHost: Host): Promise<RunningPlugin> {
         historyRoutes({ files, members }),
         maintenanceRoutes({ maintenance, scrubbing, disks, members }),
         snapshotRoutes({ host, volumes, members }),
+        spaceRoutes(spaces),
         transferRoutes({ transfers, members }),
         treeRoutes({ files, members }),
         nameRoutes({ files, temporaryUrls, members }),

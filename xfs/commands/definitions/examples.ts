@@ -28,6 +28,8 @@ const EXAMPLES: readonly string[] = [
   'undelete home:/results',
   'undelete --list home:/',
   'undelete home:/data.csv --to home:/old.csv',
+  'purge home:/passwords.txt',
+  'purge -r home:/scratch',
   'watch home:/results',
   'watch home:/results --once --cursor 3f9c2a71b0de-42',
   'ls',

@@ -2,7 +2,7 @@ import { Option, type Command } from 'commander'
 import type { CommandContext } from '../../../overlay/contract/index.ts'
 import { volumeName } from '../grid-path.ts'
 import type { LockCommandOptions } from '../lock.ts'
-import type { UndeleteOptions } from '../undelete.ts'
+import type { PurgeOptions, UndeleteOptions } from '../undelete.ts'
 import { PATH, wholeNumber } from './arguments.ts'
 
 export function registerLocking(fs: Command, context: CommandContext): void {
@@ -38,6 +38,14 @@ export function registerRetention(fs: Command, context: CommandContext): void {
     .option('--to <path>', 'restore a copy at this free path in the same volume')
     .action(async (path: string, options: UndeleteOptions) =>
       (await import('../undelete.ts')).undelete(context, path, options),
+    )
+  fs.command('purge')
+    .description("delete a path's versions from the trash for good")
+    .argument('<path>', PATH)
+    .option('--id <id>', 'purge only this entry of `fs undelete --list`', wholeNumber)
+    .addOption(new Option('-r, --recursive', 'also purge the entries below the path').conflicts('id'))
+    .action(async (path: string, options: PurgeOptions) =>
+      (await import('../undelete.ts')).purge(context, path, options),
     )
   fs.command('pin')
     .description('temporarily protect files and all their copies from changes and deletion')

@@ -52,8 +52,8 @@ export function registerVolumes(fs: Command, context: CommandContext): void {
       (await import('../volumes.ts')).removeVolume(context, volumeName(name), options),
     )
   fs.command('df')
-    .description('show volume usage and the free space on each node')
-    .action(async () => (await import('../list.ts')).showSpace(context))
+    .description('show the space that files, snapshots, trash and garbage take, and what is free')
+    .action(async () => (await import('../space.ts')).showSpace(context))
   fs.command('disks')
     .description("list the disks on which this machine stores volumes' data")
     .option('--replaced <directory>', 'give up the missing disk that was there, and use the one in its place')

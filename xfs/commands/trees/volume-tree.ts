@@ -139,7 +139,12 @@ export class VolumeTree implements Tree {
   }
 
   async remove({ path, type }: Pick<TreeEntry, 'path' | 'type'>): Promise<void> {
-    await this.grid.change(this.volume, { type: 'remove', path, isDirectory: type === 'directory' })
+    await this.grid.change(this.volume, {
+      type: 'remove',
+      path,
+      isDirectory: type === 'directory',
+      remover: this.grid.remover,
+    })
   }
 
   async setMetadata({ path, type }: Pick<TreeEntry, 'path' | 'type'>, metadata: FileMetadata): Promise<void> {

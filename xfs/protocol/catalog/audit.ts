@@ -37,6 +37,7 @@ const ACTIONS: Readonly<Partial<Record<CatalogCommand['type'], string | null>>> 
   'restore-quorum': null,
   tidy: null,
   purge: null,
+  'release-trash': null,
   fence: null,
   abandon: null,
   'set-goal': null,

@@ -4,6 +4,7 @@ import { volumeNameOf } from '../objects.ts'
 import { applyAudited, auditedFormOf, recordRefusal } from './audit.ts'
 import { catalogOutdated, formatInUse, formatOf } from './format.ts'
 import { expiredReceipts, requireCurrentReceipts } from './fence.ts'
+import { ObjectUses } from './object-uses.ts'
 import { ReadLeases } from './read-leases.ts'
 import { ReferenceScans } from './reference-scans.ts'
 import type { FileMaps } from './file-maps.ts'
@@ -66,6 +67,8 @@ import {
   setPolicy,
   stageExtents,
   startMultipart,
+  admitUndelete,
+  purgeTrash,
   undelete,
   writeFile,
   type CatalogHost,
@@ -127,6 +130,7 @@ export class Catalog implements ReplicatedService<CatalogCommand, CatalogReply, 
   readonly snapshots: Snapshots
   readonly #state: CatalogState
   readonly #readLeases: ReadLeases
+  readonly #uses: ObjectUses
   readonly #scans = new ReferenceScans()
   readonly #allowances: CatalogAllowances | undefined
 
@@ -134,6 +138,7 @@ export class Catalog implements ReplicatedService<CatalogCommand, CatalogReply, 
     this.#allowances = host.allowances
     this.#state = new CatalogState(host)
     this.#readLeases = new ReadLeases(this.#state)
+    this.#uses = new ObjectUses(this.#state)
     this.rows = this.#state.rows
     this.tree = this.#state.tree
     this.maps = this.#state.maps
@@ -170,6 +175,7 @@ export class Catalog implements ReplicatedService<CatalogCommand, CatalogReply, 
       throw new RoostError('DENIED', "only the catalog's leader may raise the copies or the write quorum")
     if ('isAutomatic' in command && peer !== this.#state.host.runtime.self)
       throw new RoostError('DENIED', "only the catalog's leader may make an automatic snapshot")
+    if (command.type === 'undelete') admitUndelete(this.#state, command)
     if (command.type === 'set-heir') return admitHeir(this.#state, command)
     if ('word' in command) this.#requireSession(command, command.word.login)
     if ('loan' in command)
@@ -229,7 +235,8 @@ export class Catalog implements ReplicatedService<CatalogCommand, CatalogReply, 
     if (command.type === 'tidy') return collectGarbage(this.#state, { atMs: command.atMs, groupMs: atMs })
     this.maps.sweep(atMs)
     if (command.type === 'set-heir') return setHeir(this.#state, command)
-    if (command.type === 'purge' || command.type === 'fence') return reclaimSpace(this.#state, command, index, peer)
+    if (command.type === 'purge' || command.type === 'fence' || command.type === 'release-trash')
+      return reclaimSpace(this.#state, command, index, peer)
     if (command.type === 'make-snapshot' && command.isAutomatic)
       return makeScheduledSnapshot(this.#state, command, index)
     if (command.type === 'grow') return growVolume(this.#state, command)
@@ -301,6 +308,8 @@ export class Catalog implements ReplicatedService<CatalogCommand, CatalogReply, 
         return removeEntry(this.#state, command, by, atMs)
       case 'undelete':
         return undelete(this.#state, command, by)
+      case 'purge-trash':
+        return purgeTrash(this.#state, command, by)
       case 'remove-version':
         requireVersion(this.tree, command.place, command.ifVersion, by)
         return removeEntry(this.#state, { ...command, type: 'remove' }, by, atMs)
@@ -387,7 +396,12 @@ export class Catalog implements ReplicatedService<CatalogCommand, CatalogReply, 
         this.#scans.open(peer, query.fence, this.#state.host.runtime.wallMs)
         return { type: 'done' }
       case 'references':
-        return this.#scans.page({ peer, store: this.#state.peers.find(peer) ?? -1, blocks: this.rows.blocks }, query)
+        return this.#scans.page(
+          { peer, store: this.#state.peers.find(peer) ?? -1, blocks: this.rows.blocks, maps: this.maps },
+          query,
+        )
+      case 'uses':
+        return this.#uses.page(this.#state.peers.find(peer) ?? -1, query.from)
       case 'damaged':
         for (const hash of [query.hash, ...(query.more ?? [])])
           this.#state.host.damaged(volume.id, { store: peer, hash })
@@ -530,6 +544,7 @@ export class Catalog implements ReplicatedService<CatalogCommand, CatalogReply, 
     return (chunk) => {
       this.maps.forget()
       this.tree.forget()
+      this.#state.trash.forget()
       load(chunk)
     }
   }

@@ -68,6 +68,24 @@ export class FileMaps {
     return this.#blocksOf(map).some(([, extents]) => extents.some(({ stores }) => stores.includes(store)))
   }
 
+  /** Returns the maps in the trash of which a store has given up its copy. */
+  listThinned(): Set<number> {
+    const maps = new Set<number>()
+    for (const [, { inode, isThinned }] of this.#rows.history.trash.entriesFrom(''))
+      if (isThinned && inode.map) maps.add(inode.map)
+    return maps
+  }
+
+  /** Removes a store from all extents of a map. Returns false, and changes nothing, if it has the only copy of one. */
+  dropStore(map: number, store: number): boolean {
+    const blocks = this.#blocksOf(map)
+    const isOnlyThere = ({ stores }: Extent): boolean => stores.length === 1 && stores[0] === store
+    if (blocks.some(([, extents]) => extents.some(isOnlyThere))) return false
+    const without = (extent: Extent): Extent => ({ ...extent, stores: extent.stores.filter((one) => one !== store) })
+    for (const [block, extents] of blocks) this.#rows.blocks.set(blockKey(map, block), extents.map(without))
+    return true
+  }
+
   /** Appends extents to an upload's map, creating the map if necessary. */
   stage(map: number, extents: readonly Extent[], upload: Omit<Upload, 'blocksCount'>): void {
     const stagedCount = this.#stagedCount(map)

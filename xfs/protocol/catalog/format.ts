@@ -9,12 +9,14 @@ import type { Volume } from './rows.ts'
  * format never gets an older replica. Format 1 is the first release, 2 added handovers and logins, and 3 is the second
  * release. A feature raises a volume only to the format that it needs.
  */
-export const CATALOG_FORMAT = 5
+export const CATALOG_FORMAT = 6
 /** The format that mounts and S3 need. It is also the oldest that `upgrade` accepts. */
 export const MOUNT_FORMAT = 3
 /** The format that the trash, the change log, snapshot schedules and the expiry of pinned files need. */
 export const HISTORY_FORMAT = 4
 export const DISSOLVE_FORMAT = 4
+/** The format in which the trash records where an entry came from, can be purged, and can give up single copies. */
+export const LINEAGE_FORMAT = 6
 
 const S3_COMMANDS: ReadonlySet<CatalogCommand['type']> = new Set([
   'put-key',
@@ -32,6 +34,7 @@ export const STORAGE_COMMANDS: ReadonlySet<CatalogCommand['type']> = new Set([
   'set-goal',
   'grow',
   'dissolve',
+  'release-trash',
 ])
 
 /** Returns the format that a command needs. Handovers and logins have checks of their own. */
@@ -39,6 +42,7 @@ export function formatOf(command: CatalogCommand): number {
   if (command.type === 'upgrade') return command.format
   if (command.type === 'undelete' || 'trashMs' in command || 'schedule' in command || 'isAutomatic' in command)
     return HISTORY_FORMAT
+  if (command.type === 'purge-trash' || command.type === 'release-trash') return LINEAGE_FORMAT
   if (command.type === 'dissolve') return DISSOLVE_FORMAT
   if (command.type === 'borrow' && command.renewal) return 5
   if ('isQuorumAuto' in command) return 4
@@ -46,6 +50,7 @@ export function formatOf(command: CatalogCommand): number {
   if (command.type === 'put-key' && command.note.parts !== undefined) return 4
   if (S3_COMMANDS.has(command.type) || command.type === 'remove-version' || 'ifEmpty' in command) return 3
   if (STORAGE_COMMANDS.has(command.type) || (command.type === 'write' && 'modifiedMs' in command)) return 3
+  if (command.type === 'mount-batch' && command.changes.some((change) => 'isOnDirectory' in change)) return 6
   if (command.type === 'mount-batch' && command.changes.some(needsFormat5)) return 5
   if (command.type === 'mount-batch' && command.changes.some(needsFormat4)) return 4
   if (command.type === 'mount-batch' || command.type === 'recall') return 3

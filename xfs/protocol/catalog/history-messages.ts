@@ -2,7 +2,7 @@ import { shape, type ShapeOf } from '../../../overlay/index.ts'
 import { PATH_CHARS_MAX, place } from './message-parts.ts'
 import { CHANGE_KINDS } from './history-rows.ts'
 
-/** The messages of the trash and the change log. They need catalog format 4. */
+/** The messages of the trash and the change log. They need catalog format 4, or 6 where noted. */
 
 export const UNDELETED_COUNT_MAX = 128
 const PAGE_COUNT_MAX = 1_024
@@ -11,6 +11,8 @@ const number = shape.integer()
 const path = shape.text(PATH_CHARS_MAX)
 const word = shape.text(255)
 const type = shape.oneOf('file', 'directory', 'link')
+
+const ids = shape.list(number, UNDELETED_COUNT_MAX)
 
 export const historyCommands = {
   /**
@@ -22,9 +24,16 @@ export const historyCommands = {
     atMs: number,
     place,
     to: shape.optional(place),
-    ids: shape.list(number, UNDELETED_COUNT_MAX),
+    ids,
     movesAside: shape.boolean,
   }),
+  /** Deletes entries of the trash for good. Each succeeds or fails by itself. Format 6. */
+  'purge-trash': shape.record({ by: shape.peerId, atMs: number, place, ids }),
+  /**
+   * Gives up the sending store's copies of entries of the trash. An entry that would lose its last copy is evicted or,
+   * with `keepsLast`, left as it is. Format 6.
+   */
+  'release-trash': shape.record({ by: shape.peerId, atMs: number, id: word, ids, keepsLast: shape.boolean }),
 }
 
 export const historyQueries = {
@@ -32,6 +41,8 @@ export const historyQueries = {
   trash: shape.record({ by: shape.peerId, path, from: path }),
   /** Lists the changes at and below a path since a cursor. Without one, returns only the current cursor. */
   changes: shape.record({ by: shape.peerId, path, cursor: shape.optional(word) }),
+  /** Lists what uses the sending store's objects, starting at the previous reply's `next`. */
+  uses: shape.record({ from: word }),
 }
 
 const trashEntry = shape.record({
@@ -45,6 +56,16 @@ const trashEntry = shape.record({
   groupMs: number,
   /** The type of the entry that has this path now. */
   currentType: shape.optional(type),
+  // Leaders before 0.4 omit the remaining fields.
+  remover: shape.optional(number),
+  /** The serial number of the last write. It can be compared with the ids of entries. */
+  version: shape.optional(number),
+  /** The time between the last change and the deletion. */
+  idleMs: shape.optional(number),
+  /** The path of the SQLite database whose journal this is, going by its name. */
+  database: shape.optional(path),
+  /** Set if the member could read the file then, but cannot now. */
+  isClosed: shape.optional(shape.boolean),
 })
 export type TrashEntry = ShapeOf<typeof trashEntry>
 
@@ -58,6 +79,15 @@ const event = shape.record({
 })
 export type ChangeEvent = ShapeOf<typeof event>
 
+/** Some of a store's objects that have the same use. Trash has one item for each entry. */
+const objectUse = shape.record({
+  use: shape.oneOf('live', 'snapshot', 'trash'),
+  entry: shape.optional(shape.record({ id: number, ageMs: number })),
+  prefixes: shape.list(number, 4 * PAGE_COUNT_MAX),
+  sizes: shape.list(number, 4 * PAGE_COUNT_MAX),
+})
+export type ObjectUse = ShapeOf<typeof objectUse>
+
 /** `path` is the requested one without symbolic links. */
 export const historyReplies = {
   trash: shape.record({
@@ -67,6 +97,7 @@ export const historyReplies = {
     /** The group time at which the newest entry that has since been evicted was deleted. */
     evictedMs: shape.optional(number),
   }),
+  uses: shape.record({ id: word, uses: shape.list(objectUse, PAGE_COUNT_MAX), next: shape.optional(word) }),
   /** For each id, an error code, or the new name of the entry that was in the way, or neither. */
   undeleted: shape.record({
     outcomes: shape.list(

@@ -34,13 +34,28 @@ const change = shape.record({
 })
 export type Change = ShapeOf<typeof change>
 
+/** The `remover` of a file that a program has created and removed without looking for it, such as a journal or a lock. */
+export const REMOVED_BY_CREATOR = 0
+
+/** How an entry came into the trash. Recorded from format 6 on. */
+export interface TrashCause {
+  /** Identifies the process or command that removed the entry. */
+  readonly remover?: number | undefined
+  /** The inode that has taken its place. */
+  readonly successor?: number | undefined
+}
+
 /** An entry of the trash. It owns the map of its inode. */
-export interface TrashRow<Inode> extends Location {
+export interface TrashRow<Inode> extends Location, TrashCause {
   readonly number: number
   readonly inode: Inode
   readonly reason: 'removed' | 'overwritten'
   readonly atMs: number
   readonly groupMs: number
+  /** The inode of its directory, from format 6 on. */
+  readonly directory?: number
+  /** Set once a store has given up its copy for lack of space. Repair then keeps only the remaining copies. */
+  readonly isThinned?: boolean
 }
 
 /** The tables of the trash and the change log; see history/. They are empty before format 4. */
@@ -56,10 +71,23 @@ export class HistoryRows<Inode> {
 
   constructor(inode: shape.Shape<Inode>) {
     const reason = shape.oneOf('removed', 'overwritten')
+    const optional = shape.optional(number)
+    const later = {
+      directory: optional,
+      remover: optional,
+      successor: optional,
+      isThinned: shape.optional(shape.boolean),
+    }
     this.trash = new SortedTable<TrashRow<Inode>>(
-      shape.record({ ...locationFields, number, inode, reason, atMs: number, groupMs: number }) as shape.Shape<
-        TrashRow<Inode>
-      >,
+      shape.record({
+        ...locationFields,
+        number,
+        inode,
+        reason,
+        atMs: number,
+        groupMs: number,
+        ...later,
+      }) as shape.Shape<TrashRow<Inode>>,
     )
   }
 

@@ -7,8 +7,8 @@ export type { CatalogHost } from './handlers/index.ts'
 export { isFieldName } from './inode-scope.ts'
 export type { ExtentPosition } from './file-maps.ts'
 export { countDegraded, REPLACED_COUNT_MAX, type Health, type IsCopyLost } from './health.ts'
-export { CHANGE_KINDS } from './history-rows.ts'
-export { UNDELETED_COUNT_MAX, type ChangeEvent, type TrashEntry } from './history-messages.ts'
+export { CHANGE_KINDS, REMOVED_BY_CREATOR } from './history-rows.ts'
+export { UNDELETED_COUNT_MAX, type ObjectUse, type ChangeEvent, type TrashEntry } from './history-messages.ts'
 export { LOCK_END, locked, unlocked, type LockedRange } from './lock-ranges.ts'
 export { LOCK_MS } from './locks.ts'
 export {
@@ -65,6 +65,7 @@ export {
   formatOf,
   DISSOLVE_FORMAT,
   HISTORY_FORMAT,
+  LINEAGE_FORMAT,
   MOUNT_FORMAT,
   STORAGE_COMMANDS,
 } from './format.ts'

@@ -74,7 +74,8 @@ const treeCommands = <Fields extends Record<string, shape.Shape<any>>>(fields: F
   /** Creates a hard link. */
   link: shape.record({ ...fields, from: place, to: place }),
   rename: shape.record({ ...fields, from: place, to: place }),
-  remove: shape.record({ ...fields, place, isDirectory: shape.boolean }),
+  /** Older replicas may ignore `remover`, because the trash records it only from format 6 on. */
+  remove: shape.record({ ...fields, place, isDirectory: shape.boolean, remover: shape.optional(number) }),
 })
 /** The maximum number of changes in a batch, which blocks other commands for 1 to 2 ms. */
 export const BATCH_COUNT_MAX = 100
@@ -382,6 +383,7 @@ export const catalogReply = shape.union({
     schedule: shape.optional(schedule),
     usedBytes: number,
     trashBytes: shape.optional(number),
+    snapshotBytes: shape.optional(number),
     inodesCount: number,
     reservations: shape.optional(
       shape.list(shape.record({ member: shape.peerId, bytes: number, leftMs: number }), RESERVATIONS_COUNT_MAX),

@@ -1,5 +1,6 @@
 import { RoostError, type PeerId, type SortedTable } from '../../../overlay/index.ts'
 import { hashPrefixOf, ORPHAN_MS } from '../objects.ts'
+import type { FileMaps } from './file-maps.ts'
 import { PREFIXES_COUNT_MAX, type CatalogQuery, type CatalogReply } from './messages.ts'
 import { BLOCK_EXTENTS_COUNT, type Extent } from './rows.ts'
 
@@ -13,7 +14,11 @@ type Blocks = SortedTable<readonly Extent[]>
 interface Scan {
   readonly fence: number
   readonly atMs: number
-  frozen?: { readonly blocks: Blocks; readonly uploads: readonly (readonly number[])[] }
+  frozen?: {
+    readonly blocks: Blocks
+    readonly thinned: ReadonlySet<number>
+    readonly uploads: readonly (readonly number[])[]
+  }
 }
 
 /**
@@ -38,12 +43,21 @@ export class ReferenceScans {
 
   /** Returns one page: first each writer's uploads, whose cursor is a count, and then the maps, by block key. */
   page(
-    { peer, store, blocks }: { readonly peer: PeerId; readonly store: number; readonly blocks: Blocks },
+    {
+      peer,
+      store,
+      blocks,
+      maps,
+    }: { readonly peer: PeerId; readonly store: number; readonly blocks: Blocks; readonly maps: FileMaps },
     { fence, from, isAnyStore }: Extract<CatalogQuery, { type: 'references' }>,
   ): CatalogReply {
     const scan = this.#scans.get(peer)
     if (scan?.fence === fence && from === '')
-      scan.frozen ??= { blocks: blocks.clone(), uploads: Array.from(this.#uploads.values(), (one) => one.prefixes) }
+      scan.frozen ??= {
+        blocks: blocks.clone(),
+        thinned: maps.listThinned(),
+        uploads: Array.from(this.#uploads.values(), (one) => one.prefixes),
+      }
     if (scan?.fence !== fence || !scan.frozen) throw new RoostError('ESTALE', "the catalog's leader has changed")
     const isKey = from.includes('/')
     const uploaded = isKey ? undefined : scan.frozen.uploads[Number(from)]
@@ -53,8 +67,9 @@ export class ReferenceScans {
     for (const [next, extents] of scan.frozen.blocks.entriesFrom(isKey ? from : '')) {
       if (prefixes.length > PREFIXES_COUNT_MAX - BLOCK_EXTENTS_COUNT || seenCount > SEEN_COUNT_MAX)
         return { type: 'references', prefixes, next }
+      const isWantedAnywhere = isAnyStore && !scan.frozen.thinned.has(Number.parseInt(next, 10))
       for (const { hash, stores } of extents)
-        if (hash !== '' && (isAnyStore || stores.includes(store))) prefixes.push(hashPrefixOf(hash))
+        if (hash !== '' && (isWantedAnywhere || stores.includes(store))) prefixes.push(hashPrefixOf(hash))
       seenCount += extents.length
     }
     this.#scans.delete(peer)

@@ -162,7 +162,12 @@ export class Tree {
 
   /** Reports whether a member owns an inode or the volume. */
   owns(number: number, by: number): boolean {
-    return this.ownsVolume(by) || actsAsOwner(this.#volume, by, this.inode(number).owner)
+    return this.actsAs(this.inode(number).owner, by)
+  }
+
+  /** Reports whether a member is this owner, their heir, or the volume's owner. */
+  actsAs(owner: number, by: number): boolean {
+    return this.ownsVolume(by) || actsAsOwner(this.#volume, by, owner)
   }
 
   ownsVolume(by: number): boolean {

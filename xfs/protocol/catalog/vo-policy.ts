@@ -122,6 +122,8 @@ const ACTIONS: Readonly<
   'restore-quorum': undefined,
   tidy: undefined,
   purge: undefined,
+  'purge-trash': 'fs.remove',
+  'release-trash': undefined,
   fence: undefined,
   abandon: undefined,
   // The leader checks the policy before it grows a volume.

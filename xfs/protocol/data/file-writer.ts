@@ -9,6 +9,7 @@ import { LinkedAbort } from './linked-abort.ts'
 import type { Objects, PutOptions } from './objects.ts'
 import { isFullError, putWhenFreed } from './reclaimer.ts'
 import { Resumption } from './resumption.ts'
+import { requireRoom, type MeasureStore } from './room-check.ts'
 import type { Stores } from './stores.ts'
 import type { VolumeSession } from './volume-session.ts'
 
@@ -39,6 +40,8 @@ export interface FileWriterDependencies {
   readonly host: Pick<DataHost, 'runtime' | 'log' | 'sleep' | 'hash'>
   readonly objects: Objects
   readonly stores: Stores
+  /** Without it, a file that cannot fit is found out only once the stores have given up their trash. */
+  readonly measure?: MeasureStore
 }
 
 export interface WriteOptions {
@@ -59,6 +62,8 @@ export interface UploadOptions {
   readonly path: string
   readonly offers: readonly StoreOffer[]
   readonly resumption?: Resumption | undefined
+  /** Called before waiting for full stores. It throws if that is pointless. */
+  readonly checkRoom?: () => Promise<void> | undefined
   readonly signal: AbortSignalLike
 }
 
@@ -67,6 +72,7 @@ export interface StreamOptions extends Pick<UploadOptions, 'path' | 'signal'> {
   readonly check?: (sizeBytes: number) => Promise<void>
   /** Whether to ask the stores for each chunk before sending it; see `Resumption`. */
   readonly isResumable: boolean
+  readonly expectedBytes?: number
 }
 
 interface PlannedWrite {
@@ -126,7 +132,7 @@ export class FileWriter {
   ): Promise<Entry> {
     const check = (sizeBytes: number): Promise<void> =>
       requireWritable(volume, { path, sizeBytes: Math.max(expectedBytes, sizeBytes), ifVersion })
-    const uploaded = await this.upload(volume, body, { path, check, isResumable: true, signal })
+    const uploaded = await this.upload(volume, body, { path, check, expectedBytes, isResumable: true, signal })
     const time = modifiedMs !== undefined && (await volume.known()).format !== undefined && { modifiedMs }
     const { entry } = await volume
       .execute('entry', {
@@ -153,7 +159,7 @@ export class FileWriter {
   async upload(
     volume: VolumeSession,
     body: AsyncIterable<Uint8Array>,
-    { path, check, isResumable, signal }: StreamOptions,
+    { path, check, expectedBytes = 0, isResumable, signal }: StreamOptions,
   ): Promise<Attested & { readonly map?: number; readonly sizeBytes: number }> {
     const ending = new LinkedAbort(signal)
     let failure: unknown
@@ -166,6 +172,14 @@ export class FileWriter {
     let map: number | undefined
     let sizeBytes = 0
     let resumption: Resumption | undefined
+    let holesBytes = 0
+    let roomCheck: Promise<void> | undefined
+    const checkRoom = (): Promise<void> | undefined => {
+      const { measure } = this.#dependencies
+      if (measure && expectedBytes > OBJECT_BYTES_MAX)
+        roomCheck ??= requireRoom({ stores, measure }, volume, { path, sizeBytes: expectedBytes - holesBytes })
+      return roomCheck
+    }
     // Uploads continue while the previous objects are registered, or the link would be idle meanwhile.
     let staging = Promise.resolve()
     const stage = async (uploads: readonly ObjectUpload[]): Promise<void> => {
@@ -190,7 +204,8 @@ export class FileWriter {
           await check?.(sizeBytes + bytes.length)
           if (isResumable) resumption ??= new Resumption()
         }
-        const sent = await this.begin(volume, bytes, { path, offers, resumption, signal: ending })
+        const sent = await this.begin(volume, bytes, { path, offers, resumption, checkRoom, signal: ending })
+        if (sent.hash === '') holesBytes += bytes.length
         sent.all.then(() => this.#recycleBuffer(bytes)).catch(() => {})
         sent.enough.catch(fail)
         if (failure !== undefined) throw failure
@@ -230,7 +245,7 @@ export class FileWriter {
   async #send(
     volume: VolumeSession,
     bytes: Uint8Array,
-    { path, offers: cached, resumption, signal }: UploadOptions,
+    { path, offers: cached, resumption, checkRoom, signal }: UploadOptions,
   ): Promise<ObjectUpload> {
     const { objects, host } = this.#dependencies
     const sinceMs = host.runtime.nowMs
@@ -325,6 +340,7 @@ export class FileWriter {
     }
     const copyToFull = async (): Promise<void> => {
       for (const store of await stores.full()) if (!kept.has(store)) full.add(store)
+      if (full.size > 0) await checkRoom?.()
       // A store may have freed space between the two searches.
       await stores.renew()
       const freed = (await stores.offers()).filter((offer) => !offers.some((tried) => tried.id === offer.id))

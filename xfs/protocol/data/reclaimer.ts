@@ -5,6 +5,8 @@ import type { Collector } from './collector.ts'
 import type { DataHost } from './data-host.ts'
 import type { ObjectStore } from './object-store.ts'
 import { FREE_SPACE_ATTRIBUTE } from './stores.ts'
+import { totalBytes } from './store-space.ts'
+import { chooseOldest, findReleasable, releaseTrash, type ReleasableTrash } from './trash-release.ts'
 import { REPORT_MS } from './uploads.ts'
 import type { ReplyOf, Volume } from './volume-client.ts'
 import type { Volumes } from './volumes.ts'
@@ -15,6 +17,12 @@ const NOTICE_MS = 5 * REPORT_MS
 const IDLE = { intervalMs: 60_000, restFactor: 10, keptMs: 5 * 60_000 } as const
 /** The pause between passes that writes have asked for. */
 const REST_MS = 250
+/** The least share of its trash that a store gives up for a write. Less would keep more, but make writes wait more often. */
+const RELEASED_SHARE_MIN = 1 / 8
+/** Trash that is given up within this time of the last round counts as being for the same writes. */
+const STREAK_MS = 15_000
+/** The number of refusals of one object that shows that its writer is waiting, and has not just been run again. */
+const WAITING_COUNT = 4
 const REFUSED_COUNT_MAX = 4_096
 const VOLUMES_CONCURRENCY = 8
 const DELETES_CONCURRENCY = 64
@@ -27,14 +35,8 @@ export interface ReclaimerDependencies {
   readonly store: ObjectStore
   readonly volumes: Pick<Volumes, 'of'>
   readonly collector: Collector
-}
-
-/** How far a pass has evicted the trash that has data on this store. */
-interface Eviction {
-  keptMs: number
-  /** The age of the oldest entry that remains, or -1 if there is none. */
-  oldestMs: number
-  evictedBytes: number
+  /** Returns how far the store is over what the machine's owner lends. Default: 0. */
+  excessBytes?(): number
 }
 
 /** Reports whether an error means that a store has no room. */
@@ -52,15 +54,16 @@ export function isFullError({ code }: RoostError): boolean {
  *
  * The fence alone keeps files intact, whatever the timing. The writers' reports in step 3 keep their writes from failing.
  *
- * If that makes no room for a waiting write, the pass repeats with the older half of the trash evicted, by age and across
- * all volumes.
+ * If that makes no room for a waiting write, or the store still holds more than its owner lends, it gives up its copies
+ * of the oldest trash and repeats steps 2 and 3.
  */
 export class Reclaimer {
   readonly #dependencies: ReclaimerDependencies
   /** The hash prefixes of the objects put during the current pass. */
   #spared: Set<number> | undefined
   /** When objects were last refused. A writer repeats a put only if the other stores are too few. */
-  readonly #refusedMs = new BoundedMap<string, number>(REFUSED_COUNT_MAX)
+  readonly #refusals = new BoundedMap<string, { readonly atMs: number; readonly count: number }>(REFUSED_COUNT_MAX)
+  #released = { atMs: -Infinity, bytes: 0 }
   #isWriteWaiting = false
   #passesCount = 0
   #isRequested = false
@@ -84,9 +87,10 @@ export class Reclaimer {
       if (!isFullError(error)) throw cause
       const awaitedCount = this.#passesCount + (this.#spared ? 2 : 1)
       const { nowMs } = this.#dependencies.host.runtime
-      const isRepeated = nowMs - (this.#refusedMs.get(hash) ?? -Infinity) < IDLE.intervalMs
-      this.#refusedMs.renew(hash, nowMs)
-      void this.reclaim({ isWriteWaiting: isRepeated })
+      const last = this.#refusals.get(hash)
+      const count = last && nowMs - last.atMs < IDLE.intervalMs ? last.count + 1 : 1
+      this.#refusals.renew(hash, { atMs: nowMs, count })
+      void this.reclaim({ isWriteWaiting: count >= WAITING_COUNT })
       throw new RoostError(error.code, error.message, { cause, data: { passesCount, awaitedCount } })
     }
   }
@@ -112,7 +116,7 @@ export class Reclaimer {
   async #runPasses(): Promise<void> {
     const { host } = this.#dependencies
     do {
-      const keptMs = this.#isRequested ? 0 : IDLE.keptMs
+      const keptMs = this.#isRequested || this.#excessBytes > 0 ? 0 : IDLE.keptMs
       this.#isRequested = false
       this.#spared = new Set()
       const hasTrash = await this.#pass(keptMs, this.#spared).catch((thrown: unknown) => this.#logFailure(thrown))
@@ -126,46 +130,54 @@ export class Reclaimer {
     this.#running = undefined
   }
 
-  /** Frees garbage, and then trash until a waiting write has room. Returns whether more trash could make room. */
+  /** Frees garbage, and then trash if its space is needed. Returns whether a write may still get room from the trash. */
   async #pass(keptMs: number, spared: ReadonlySet<number>): Promise<boolean> {
     const { host, store, volumes, collector } = this.#dependencies
     const { candidates: outdated } = await host.nodes.find({ where: OUTDATED, count: 1 }, { timeoutMs: FIND_MS })
     if (outdated[0]) host.log.warn({ node: outdated[0].name }, 'cannot free space early until this node is upgraded')
     const wantedBytes = store.usage.freeBytes + OBJECT_BYTES_MAX
     const ids = new Set(await store.volumes())
-    const trash: Eviction = { keptMs: RETENTION_MS_MAX, oldestMs: -1, evictedBytes: 0 }
+    const trashAgesMs = new Map<VolumeId, number>()
     await this.#forEach(ids, async (id) => {
       const isRemoved = await collector.dropIfRemoved(id)
-      if (isRemoved || outdated.length > 0 || volumes.of(volumeNameOf(id)).mayHoldSetAside()) return void ids.delete(id)
-      await this.#purge(id, keptMs, trash)
+      if (isRemoved || outdated.length > 0 || volumes.of(volumeNameOf(id)).mayHoldSetAside()) return
+      const { trashAgeMs } = await this.#purge(id, keptMs)
+      await this.#deleteUnreferenced(id, spared)
+      if (trashAgeMs !== undefined) trashAgesMs.set(id, trashAgeMs)
+    })
+    await store.compact?.()
+    const isNeeded = this.#excessBytes > 0 || (this.#isWriteWaiting && store.usage.freeBytes < wantedBytes)
+    return keptMs === 0 && isNeeded ? this.#giveUpTrash(trashAgesMs, spared) : trashAgesMs.size > 0
+  }
+
+  /** Gives up the oldest trash, unless not even all of it would make room. Returns whether it gave up any. */
+  async #giveUpTrash(trashAgesMs: ReadonlyMap<VolumeId, number>, spared: ReadonlySet<number>): Promise<boolean> {
+    const { host, store } = this.#dependencies
+    const found: ReleasableTrash[][] = []
+    await this.#forEach(new Set(trashAgesMs.keys()), async (id) => {
+      found.push(await findReleasable(this.#dependencies, id, trashAgesMs.get(id) ?? 0))
+    })
+    const trash = found.flat()
+    const [{ deficitBytes = 0 }, excessBytes] = [store, this.#excessBytes]
+    if (excessBytes === 0 && totalBytes(trash) <= deficitBytes) return false
+    // Each round takes `NOTICE_MS`, so the rounds grow while writes keep asking.
+    const recentBytes = host.runtime.nowMs - this.#released.atMs < STREAK_MS ? this.#released.bytes : 0
+    const roundBytes = Math.max(OBJECT_BYTES_MAX, recentBytes, RELEASED_SHARE_MIN * totalBytes(trash))
+    const chosen = chooseOldest(trash, excessBytes || deficitBytes + roundBytes)
+    const byVolume = Map.groupBy(chosen, ({ volume }) => volume)
+    const ids = new Set(byVolume.keys())
+    await this.#forEach(ids, async (id) => {
+      await releaseTrash(this.#dependencies, id, byVolume.get(id) ?? [], { isDraining: excessBytes > 0 })
+      await this.#purge(id, 0)
       await this.#deleteUnreferenced(id, spared)
     })
     await store.compact?.()
-    if (trash.oldestMs < 0 || !(await this.#canTrashMakeRoom(ids))) return false
-    if (keptMs > 0 || !this.#isWriteWaiting) return true
-    const canEvict = (): boolean => trash.oldestMs >= 0 && trash.keptMs > 0
-    while (store.usage.freeBytes < wantedBytes && canEvict()) {
-      // Deleting objects takes `NOTICE_MS`, so first evict enough to be worth it.
-      for (trash.evictedBytes = 0; trash.evictedBytes < OBJECT_BYTES_MAX && canEvict();) {
-        trash.keptMs = Math.floor(Math.min(trash.oldestMs, trash.keptMs) / 2)
-        trash.oldestMs = -1
-        await this.#forEach(ids, (id) => this.#purge(id, keptMs, trash))
-      }
-      await this.#forEach(ids, (id) => this.#deleteUnreferenced(id, spared))
-      await store.compact?.()
-    }
-    return trash.oldestMs >= 0
+    this.#released = { atMs: host.runtime.nowMs, bytes: recentBytes + totalBytes(chosen) }
+    return ids.size > 0 && this.#excessBytes === 0
   }
 
-  async #canTrashMakeRoom(ids: Set<VolumeId>): Promise<boolean> {
-    const { store, volumes } = this.#dependencies
-    let { deficitBytes = 0 } = store
-    if (deficitBytes === 0) return true
-    await this.#forEach(ids, async (id) => {
-      const { trashBytes = 0 } = await volumes.of(volumeNameOf(id)).info()
-      deficitBytes -= trashBytes
-    })
-    return deficitBytes < 0
+  get #excessBytes(): number {
+    return Math.max(0, this.#dependencies.excessBytes?.() ?? 0)
   }
 
   /** Runs a step for each volume, and takes those for which it fails out of the set. */
@@ -179,16 +191,15 @@ export class Reclaimer {
     await Promise.all([...ids].map((id) => slots.run(() => run(id))))
   }
 
-  async #purge(id: VolumeId, keptMs: number, trash: Eviction): Promise<void> {
+  /** Has a catalog drop the maps of the files that were deleted at least `keptMs` ago and are not in the trash. */
+  async #purge(id: VolumeId, keptMs: number): Promise<ReplyOf<'tidied'>> {
     const { host, volumes } = this.#dependencies
     const sender = { id, by: host.self, atMs: Math.floor(host.runtime.wallMs) }
-    const command = { type: 'purge', ...sender, keptMs, trashKeptMs: trash.keptMs } as const
-    let reply: ReplyOf<'tidied'>
-    do {
-      reply = await volumes.of(volumeNameOf(id)).execute('tidied', command)
-      trash.evictedBytes += reply.evictedBytes ?? 0
-    } while (!reply.isAll)
-    trash.oldestMs = Math.max(trash.oldestMs, reply.trashAgeMs ?? -1)
+    const command = { type: 'purge', ...sender, keptMs, trashKeptMs: RETENTION_MS_MAX } as const
+    for (;;) {
+      const reply = await volumes.of(volumeNameOf(id)).execute('tidied', command)
+      if (reply.isAll) return reply
+    }
   }
 
   async #deleteUnreferenced(id: VolumeId, spared: ReadonlySet<number>): Promise<void> {

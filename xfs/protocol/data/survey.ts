@@ -53,14 +53,17 @@ export class Survey {
   readonly #host: Pick<DataHost, 'self' | 'nodes' | 'runtime'>
   readonly #catalog: Catalog
   readonly #options: SurveyOptions
+  /** The maps in the trash that keep only as many copies as they have. */
+  readonly #thinned: ReadonlySet<number>
 
   constructor(host: Pick<DataHost, 'self' | 'nodes' | 'runtime'>, catalog: Catalog, options: SurveyOptions) {
     this.#host = host
     this.#catalog = catalog
     this.#options = options
+    this.#thinned = catalog.maps.listThinned()
   }
 
-  /** Yields all objects in batches. The catalog may change between batches. */
+  /** Yields all objects in batches, apart from thinned trash that needs no repair. The catalog may change between batches. */
   *slices(): Generator<ObjectStatus[], void> {
     for (let last = ''; this.#catalog.volume;) {
       const slice: ObjectStatus[] = []
@@ -68,7 +71,8 @@ export class Survey {
         // End a batch only at a block boundary.
         if (slice.length >= SLICE_COUNT && key !== last) break
         last = key
-        slice.push(this.#statusOf(place, extent))
+        const status = this.#statusOf(place, extent)
+        if (status.missingCount > 0 || !this.#thinned.has(place.map)) slice.push(status)
       }
       const isLast = slice.length < SLICE_COUNT
       yield slice
@@ -83,7 +87,8 @@ export class Survey {
   }
 
   #statusOf(place: ExtentPosition, { hash, bytes, stores: numbers }: Extent): ObjectStatus {
-    const { copiesCount, quorumCount } = this.#catalog.volume!
+    const { copiesCount: wantedCount, quorumCount } = this.#catalog.volume!
+    const copiesCount = this.#thinned.has(place.map) ? Math.min(wantedCount, numbers.length) : wantedCount
     const { draining, retiring, isDamaged } = this.#options
     const stores = numbers.map((store) => this.#catalog.peerOf(store))
     const available = stores.filter((store) => this.isAvailable(store) && !isDamaged(store, hash))
@@ -123,7 +128,7 @@ export class Survey {
   }
 
   #lacksAnchor({ map }: ExtentPosition, stores: readonly PeerId[]): boolean {
-    if (!this.#options.hasAnchor || this.#catalog.isPinned(map)) return false
+    if (!this.#options.hasAnchor || this.#thinned.has(map) || this.#catalog.isPinned(map)) return false
     // An unknown store may be one that is always up.
     return stores.every((store) => {
       const node = this.#host.nodes.get(store)

@@ -1,13 +1,8 @@
 import { asRoostError, RoostError } from '../../../overlay/index.ts'
 import { below, UNDELETED_COUNT_MAX, type TrashEntry } from '../catalog/index.ts'
+import { latestDeletion, PAUSE_MS, withoutJournals } from './deletions.ts'
 import type { VolumeSession } from './volume-session.ts'
 import type { ReplyOf } from './volume-client.ts'
-
-/**
- * Deletions with no longer pause between them count as one, such as an `rm -r`. A longer pause would bring back more
- * lock files and journals that programs have deleted on purpose.
- */
-const PAUSE_MS = 10_000
 
 type Session = Pick<VolumeSession, 'name' | 'query' | 'execute' | 'known'>
 
@@ -40,21 +35,59 @@ export function listTrash(volume: Session, path: string, from: string): Promise<
   })
 }
 
-/** Restores a file, or the deleted contents of a directory. Throws `ENOENT` if the trash has nothing that matches. */
-export async function undelete(volume: Session, request: UndeleteRequest): Promise<Undeleted> {
-  let page = await listTrash(volume, request.path, '')
+async function listAll(volume: Session, path: string): Promise<ReplyOf<'trash'>> {
+  let page = await listTrash(volume, path, '')
   const entries = [...page.entries]
   while (page.next !== undefined) {
-    page = await listTrash(volume, request.path, page.next)
+    page = await listTrash(volume, path, page.next)
     entries.push(...page.entries)
   }
-  const { path: top, evictedMs = -Infinity } = page
+  return { ...page, entries }
+}
+
+export interface PurgeRequest extends Pick<UndeleteRequest, 'path' | 'id'> {
+  /** Also purges the entries below the path. */
+  readonly isRecursive?: boolean | undefined
+}
+
+export interface Purged extends Pick<Undeleted, 'failures'> {
+  purgedCount: number
+}
+
+/** Deletes one entry of the trash, or all versions of a path, for good. Throws `ENOENT` if there are none. */
+export async function purgeTrash(volume: Session, { path, id, isRecursive }: PurgeRequest): Promise<Purged> {
+  const { entries, path: top } = await listAll(volume, path)
+  const chosen = entries.filter((entry) => id === undefined || entry.id === id)
+  if (chosen.length === 0)
+    throw new RoostError('ENOENT', `nothing to purge at ${volume.name}:${path}`, {
+      hint: `\`roost fs undelete --list ${volume.name}:/\` shows the trash`,
+    })
+  if (id === undefined && !isRecursive && chosen.some((entry) => entry.path !== top))
+    throw new RoostError('EISDIR', `the trash has entries below ${volume.name}:${path}`, {
+      hint: 'purge them all with --recursive, or one with --id',
+    })
+  const result: Purged = { purgedCount: 0, failures: [] }
+  for (const batch of batchesOf(chosen)) {
+    const ids = batch.map((entry) => entry.id)
+    const { outcomes } = await volume.execute('undeleted', { type: 'purge-trash', place: { path: top }, ids })
+    for (const [at, entry] of batch.entries()) {
+      const code = outcomes[at]?.code
+      if (code === undefined) result.purgedCount++
+      else result.failures.push({ path: entry.path, code })
+    }
+  }
+  return result
+}
+
+/** Restores a file, or the deleted contents of a directory. Throws `ENOENT` if the trash has nothing that matches. */
+export async function undelete(volume: Session, request: UndeleteRequest): Promise<Undeleted> {
+  const { entries, path: top, evictedMs = -Infinity } = await listAll(volume, request.path)
   const { chosen, isTree } = choose(entries, { ...request, path: top })
   if (chosen.length === 0) throw await nothingToRestore(volume, request, entries.length > 0)
   const result: Undeleted = {
     restoredCount: 0,
     movedAside: [],
-    failures: [],
+    failures: chosen.filter(({ isClosed }) => isClosed).map(({ path }) => ({ path, code: 'EACCES' })),
     otherCount: new Set(entries.map(({ path }) => path)).size - chosen.length,
     mayBeIncomplete: isTree && chosen.some(({ groupMs }) => groupMs - PAUSE_MS <= evictedMs),
   }
@@ -62,7 +95,7 @@ export async function undelete(volume: Session, request: UndeleteRequest): Promi
     request.to === undefined
       ? { movesAside: !isTree || request.includesOverwritten === true }
       : { movesAside: false, to: { path: request.to } }
-  for (const batch of batchesOf(chosen)) {
+  for (const batch of batchesOf(chosen.filter(({ isClosed }) => !isClosed))) {
     const ids = batch.map(({ id }) => id)
     const { outcomes } = await volume.execute('undeleted', { type: 'undelete', place: { path: top }, ids, ...target })
     for (const [at, { path }] of batch.entries()) {
@@ -86,9 +119,7 @@ function choose(entries: readonly TrashEntry[], request: UndeleteRequest): { cho
     .filter(({ type, currentType }) => type !== 'directory' || currentType !== 'directory')
     .filter(({ reason, currentType }) => includesOverwritten || (reason === 'removed' && currentType === undefined))
     .sort((one, other) => other.id - one.id)
-  const pauseAt = wanted.findIndex(({ groupMs }, at) => (wanted[at - 1]?.groupMs ?? 0) - groupMs > PAUSE_MS)
-  const isCut = sinceMs === undefined && pauseAt >= 0
-  return { chosen: isCut ? wanted.slice(0, pauseAt) : wanted, isTree: true }
+  return { chosen: sinceMs === undefined ? latestDeletion(wanted, entries) : withoutJournals(wanted), isTree: true }
 }
 
 /** Yields directories before their contents, and the hard links of a file together if they fit in one batch. */

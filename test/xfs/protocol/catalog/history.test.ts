@@ -2,67 +2,11 @@ import { describe, expect, test } from 'vitest'
 import { seededRng } from '../../../../overlay/index.ts'
 import { CHANGES_COUNT_MAX } from '../../../../xfs/protocol/catalog/history/change-log.ts'
 import { TRASH_COUNT_MAX } from '../../../../xfs/protocol/catalog/history/trash.ts'
-import { catalogReply, undelete, type ReplyOf, type UndeleteRequest } from '../../../../xfs/protocol/index.ts'
 import { SLOW } from '../../../support/long-test.ts'
-import { CatalogFixture, foundIn, MIB, OTHER, OWNER, STORE } from './catalog-fixture.ts'
+import { CatalogFixture, foundIn, MIB, OTHER, STORE } from './catalog-fixture.ts'
+import { DAY_MS, History } from './history-fixture.ts'
 
-const DAY_MS = 86_400_000
 const withCode = (code: string) => expect.objectContaining({ code })
-
-class History extends CatalogFixture {
-  constructor() {
-    super()
-    this.execute({ type: 'set-policy', trashMs: DAY_MS })
-  }
-
-  mkdir(path: string, mode = 0o755): void {
-    this.execute({ type: 'make-directory', place: { path }, mode })
-  }
-
-  remove(...paths: string[]): void {
-    for (const path of paths)
-      this.execute({ type: 'remove', place: { path }, isDirectory: this.stat(path).type === 'directory' })
-  }
-
-  pair(type: 'rename' | 'link', from: string, to: string): void {
-    this.execute({ type, from: { path: from }, to: { path: to } })
-  }
-
-  stat(path: string) {
-    return (this.query({ type: 'look', place: { path }, isLink: true }) as ReplyOf<'entry'>).entry
-  }
-
-  trash(by = OWNER) {
-    return (this.query({ type: 'trash', by, path: '/', from: '' }) as ReplyOf<'trash'>).entries
-  }
-
-  undelete(path: string, { by = OWNER, ...request }: Partial<UndeleteRequest> & { by?: string } = {}) {
-    const session = {
-      name: 'home',
-      known: async () => this.catalog.volume,
-      query: async (_: string, query: any) => catalogReply(this.query({ ...query, by }), 'reply'),
-      execute: async (_: string, command: any) => catalogReply(this.execute({ ...command, by }), 'reply'),
-    }
-    return undelete(session as never, { path, ...request })
-  }
-
-  changes(path: string, cursor?: string, by = OWNER) {
-    return this.query({ type: 'changes', by, path, ...(cursor && { cursor }) }) as ReplyOf<'changes'>
-  }
-
-  events(path: string, cursor: string, by = OWNER): string[] {
-    return this.changes(path, cursor, by).events.map((one) => [one.kind, one.from, one.path].filter(Boolean).join(' '))
-  }
-
-  tidy(): void {
-    while (!(this.execute({ type: 'tidy' }) as ReplyOf<'tidied'>).isAll);
-  }
-
-  reload(chunks = [...this.catalog.snapshot()]): void {
-    const load = this.catalog.restore()
-    for (const chunk of chunks) load(chunk)
-  }
-}
 
 describe('undelete', () => {
   test('brings back the latest deletion of a tree with its permissions and hard links', async () => {
@@ -140,9 +84,9 @@ describe('undelete', () => {
     volume.remove('/private/a', '/private', '/b')
     expect(volume.trash(OTHER).map(({ path }) => path)).toEqual(['/b', '/private'])
     const hidden = { place: { path: '/private/a' }, ids: [volume.trash().at(-1)!.id], to: { path: '/open/a' } }
-    expect(volume.execute({ type: 'undelete', by: OTHER, ...hidden, movesAside: false })).toMatchObject({
-      outcomes: [{ code: 'ENOENT' }],
-    })
+    expect(() => volume.execute({ type: 'undelete', by: OTHER, ...hidden, movesAside: false })).toThrow(
+      withCode('ENOENT'),
+    )
     for (const to of [undefined, '/open/b'])
       expect((await volume.undelete('/b', { by: OTHER, to })).failures).toEqual([withCode('EACCES')])
     volume.execute({ type: 'set-policy', quotaBytes: 9 })

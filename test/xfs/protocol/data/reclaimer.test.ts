@@ -2,7 +2,7 @@ import { expect, test } from 'vitest'
 import { Abort } from '../../../../overlay/index.ts'
 import { VOLUME } from '../../../../sim/files/index.ts'
 import { catalogReply } from '../../../../xfs/protocol/catalog/index.ts'
-import { OBJECT_BYTES_MAX, undelete } from '../../../../xfs/protocol/index.ts'
+import { FileWriter, measureStore, OBJECT_BYTES_MAX, undelete } from '../../../../xfs/protocol/index.ts'
 import { VolumeFixture } from './volume-fixture.ts'
 import { SLOW } from '../../../support/long-test.ts'
 
@@ -75,6 +75,61 @@ test.each(['no write comes', 'a write fits elsewhere', 'it could make no room'])
     expect(await firstBytes(fixture, '/a')).toEqual([1])
   },
 )
+
+async function withTrash(chunksCount: number, storesCount: number): Promise<VolumeFixture> {
+  const fixture = await smallStores(chunksCount, storesCount)
+  await fixture.do(({ volume }) => volume.execute('done', { type: 'set-policy', trashMs: 86_400_000 }))
+  return fixture
+}
+
+const spaceOf = (fixture: VolumeFixture) =>
+  fixture.do(({ store, volumes }) => measureStore({ log: console }, store, volumes))
+
+test('a store whose offer is lowered gives up its copies of the trash, which the other store keeps', async () => {
+  const fixture = await withTrash(9, 2)
+  for (const path of ['/a', '/b', '/c', '/d']) await fixture.write(path)
+  for (const path of ['/a', '/b', '/c']) await remove(fixture, path)
+  const { disk } = fixture.grid.machines.get(fixture.grid.ids[0]!)!
+  disk.capacityBytes = 2 * OBJECT_BYTES_MAX
+  await fixture.simulation.run(3 * 60_000)
+  expect(disk.names).toHaveLength(2)
+  const { health } = await fixture.do(({ volume }) => volume.query('health', { type: 'health' }))
+  expect(health).toMatchObject({ failedCount: 0 })
+  await fixture.do(({ volume }) => undelete(volume, { path: '/a' }))
+  expect(await firstBytes(fixture, '/a')).toEqual([1])
+})
+
+test('a full store keeps the trash whose data a file or snapshot also has', async () => {
+  const fixture = await withTrash(3, 1)
+  await fixture.write('/a')
+  await fixture.do(({ volume }) => volume.execute('done', { type: 'make-snapshot', name: 's' }))
+  for (const path of ['/b', '/c']) await fixture.write(path)
+  await fixture.do(({ volume }) => volume.execute('entry', { type: 'copy', from: { path: '/b' }, to: { path: '/b2' } }))
+  for (const path of ['/a', '/b', '/c']) await remove(fixture, path)
+  const one = OBJECT_BYTES_MAX
+  expect(await spaceOf(fixture)).toMatchObject({ liveBytes: one, snapshotBytes: one, trashBytes: one, garbageBytes: 0 })
+  await fixture.write('/new')
+  await expect(fixture.write('/more')).rejects.toMatchObject({ code: 'ENOSPC' })
+  expect(await fixture.do(({ volume }) => undelete(volume, { path: '/' }))).toMatchObject({ restoredCount: 2 })
+})
+
+test('a file that would not fit without the trash is refused before the trash is given up', async () => {
+  const fixture = await withTrash(3, 1)
+  await fixture.write('/a', 2)
+  await remove(fixture, '/a')
+  const write = (count: number) => {
+    const chunks = Array.from({ length: count }, (_, at) => new Uint8Array(OBJECT_BYTES_MAX).fill(50 + at))
+    const options = { mode: 0o644, expectedBytes: count * OBJECT_BYTES_MAX, signal: new Abort() }
+    return fixture.do(({ parts, store, volumes, volume }) => {
+      const measure = () => measureStore({ log: console }, store, volumes)
+      return new FileWriter({ ...(parts as any), measure }).write(volume, '/b', ReadableStream.from(chunks), options)
+    })
+  }
+  for (const _ of [1, 2]) await expect(write(4)).rejects.toMatchObject({ code: 'ENOSPC' })
+  await fixture.simulation.run(30_000)
+  expect(await spaceOf(fixture)).toMatchObject({ trashBytes: 2 * OBJECT_BYTES_MAX })
+  await write(3)
+})
 
 test('a write gets the space of an upload that did not fit', SLOW, async () => {
   const fixture = await smallStores(65, 1)

@@ -3,7 +3,7 @@ import { volumeNameOf } from '../../objects.ts'
 import { catalogOutdated, formatInUse, HISTORY_FORMAT } from '../format.ts'
 import type { ChangeEvent, TrashEntry } from '../history-messages.ts'
 import type { Change, Location } from '../history-rows.ts'
-import { canonicalPath, isAtOrBelow, maySee } from '../history/index.ts'
+import { canonicalPath, isAtOrBelow, Lineage, maySee } from '../history/index.ts'
 import type { CatalogQuery, CatalogReply } from '../messages.ts'
 import { namesOf } from '../path.ts'
 import type { InodeType } from '../rows.ts'
@@ -38,12 +38,15 @@ function listTrash({ tree, trash }: CatalogState, query: QueryOf<'trash'>, by: n
   const entries: TrashEntry[] = []
   const { evictedMs } = trash
   const page = { type: 'trash', path, entries, ...(evictedMs !== undefined && { evictedMs }) } as const
+  const lineage = new Lineage({ tree, trash })
   let weight = 0
   for (const { key, id, trashed } of trash.within(path, query.from)) {
     const current = lookUp(tree, trashed, by, depth)
-    if (current === 'hidden') continue
+    const access = lineage.accessOf(trashed, by)
+    if (current === 'hidden' || access === 'hidden') continue
     if (weight > PAGE_WEIGHT) return { ...page, next: key }
-    const { number, inode, reason, atMs, groupMs } = trashed
+    const { number, inode, reason, atMs, groupMs, remover } = trashed
+    const database = lineage.databaseOf(trashed)
     const entry = {
       id,
       path: trashed.path,
@@ -53,6 +56,11 @@ function listTrash({ tree, trash }: CatalogState, query: QueryOf<'trash'>, by: n
       reason,
       atMs,
       groupMs,
+      version: inode.version,
+      idleMs: Math.max(0, atMs - inode.changedMs),
+      ...(remover !== undefined && { remover }),
+      ...(database !== undefined && { database }),
+      ...(access === 'closed' && { isClosed: true }),
     }
     entries.push(current === 'missing' ? entry : { ...entry, currentType: current })
     weight += weigh(entries.at(-1))

@@ -81,6 +81,7 @@ export function describeVolume(
     ...(heirs?.[owner] !== undefined && { creator: state.peers.peerOf(owner) }),
     inodesCount: state.rows.inodes.size,
     ...(state.trash.sizeBytes > 0 && { trashBytes: state.trash.sizeBytes }),
+    ...(state.maps.keptBytes > 0 && { snapshotBytes: state.maps.keptBytes }),
     ...(reservations.length > 0 && { reservations }),
   }
 }

@@ -1,5 +1,6 @@
 import { inherited } from '../access.ts'
 import type { EntryName } from '../entry-names.ts'
+import type { TrashCause } from '../history-rows.ts'
 import type { CatalogReply } from '../messages.ts'
 import { posixError } from '../posix.ts'
 import type { Inode } from '../rows.ts'
@@ -60,7 +61,7 @@ export function renameEntry(
   if (target.inode !== undefined) {
     const replaced = { ...target, inode: target.inode }
     requireRemovable(state, replaced, by, isDirectory)
-    unlink(state, replaced, { atMs, groupMs }, 'overwritten')
+    unlink(state, replaced, { atMs, groupMs }, 'overwritten', { successor: source.inode })
   }
   state.retention.setEnd(target, state.retention.endOf(source))
   state.retention.setEnd(source, undefined)
@@ -73,7 +74,7 @@ export function renameEntry(
 
 export function removeEntry(
   state: CatalogState,
-  { place, isDirectory, atMs }: CommandOf<'remove'>,
+  { place, isDirectory, remover, atMs }: CommandOf<'remove'>,
   by: number,
   groupMs: number,
 ): CatalogReply {
@@ -81,7 +82,7 @@ export function removeEntry(
   const resolved = state.tree.findExisting(place, by, { isLink: true })
   if (resolved.name === undefined) throw posixError('EINVAL', resolved.path, 'cannot remove "/", "." or ".."')
   requireRemovable(state, resolved, by, isDirectory)
-  unlink(state, resolved, { atMs, groupMs })
+  unlink(state, resolved, { atMs, groupMs }, 'removed', remover === undefined ? {} : { remover })
   return { type: 'done' }
 }
 
@@ -119,9 +120,10 @@ export function unlink(
   resolved: ExistingPath,
   { atMs, groupMs }: Moment,
   reason: 'removed' | 'overwritten' | 'expired' = 'removed',
+  cause: TrashCause = {},
 ): void {
   const { directory, name = '', inode: number } = resolved
-  const isMapKept = reason !== 'expired' && state.trash.keep(number, reason, atMs, { directory, name })
+  const isMapKept = reason !== 'expired' && state.trash.keep(number, reason, atMs, { directory, name }, cause)
   if (reason !== 'overwritten') state.changes.record('remove', { directory, name }, number, atMs)
   state.retention.setEnd(resolved, undefined)
   state.tree.detach(directory, name, atMs)

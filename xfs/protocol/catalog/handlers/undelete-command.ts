@@ -1,6 +1,7 @@
 import { RoostError } from '../../../../overlay/index.ts'
 import type { EntryName } from '../entry-names.ts'
-import { canonicalPath, isAtOrBelow, maySee } from '../history/index.ts'
+import { formatInUse, LINEAGE_FORMAT } from '../format.ts'
+import { canonicalPath, isAtOrBelow, Lineage, maySee } from '../history/index.ts'
 import type { CatalogReply } from '../messages.ts'
 import { namesOf, utf8Bytes } from '../path.ts'
 import { posixError } from '../posix.ts'
@@ -12,6 +13,31 @@ import { addLink, createInode, renameEntry } from './tree-commands.ts'
 
 /** How much of a name is kept when its entry is moved aside. The suffix then still fits. */
 const STEM_BYTES_MAX = 220
+
+/** Applies today's permissions. The leader does so alone, because replicas before 0.4 know only the recorded ones. */
+export function admitUndelete(state: CatalogState, { by, ids, place }: CommandOf<'undelete'>): void {
+  const [lineage, member] = [new Lineage(state), state.peers.find(by) ?? -1]
+  for (const trashed of ids.flatMap((id) => state.trash.get(id) ?? [])) {
+    const access = lineage.accessOf(trashed, member)
+    if (access !== 'unchanged') throw posixError(access === 'hidden' ? 'ENOENT' : 'EACCES', place.path)
+  }
+}
+
+/** Deletes entries of the trash for their owner or the volume's. */
+export function purgeTrash(
+  { tree, trash }: CatalogState,
+  { ids, place }: CommandOf<'purge-trash'>,
+  by: number,
+): CatalogReply {
+  const outcomes = ids.map((id) => {
+    const trashed = trash.get(id)
+    if (!trashed || !isAtOrBelow(trashed.path, place.path)) return { code: 'ENOENT' }
+    if (!tree.actsAs(trashed.inode.owner, by)) return { code: 'EPERM' }
+    trash.delete(id, trashed)
+    return {}
+  })
+  return { type: 'undeleted', outcomes }
+}
 
 export function undelete(state: CatalogState, command: CommandOf<'undelete'>, by: number): CatalogReply {
   const restoration = new Restoration(state, command, by)
@@ -59,18 +85,24 @@ class Restoration {
     if (this.#otherLinkOf(trashed) === undefined) retention.quota.require(inode.sizeBytes, { by, atMs, path })
     const parents = [...this.#top, ...namesOf(path).slice(this.#depth)]
     const name = parents.pop() ?? '.'
-    const directory = this.#makeParents(parents, trashed)
+    const lineage = this.#hasLineage ? new Lineage(this.#state) : undefined
+    const narrowed = { ...trashed, inode: lineage?.narrowed(trashed) ?? inode }
+    const directory = this.#makeParents(parents, trashed.guards !== undefined || lineage?.isGuarded(trashed) === true)
     const current = tree.find({ at: directory, path: name }, by, { isLink: true }).inode
     if (current !== undefined && inode.type === 'directory' && tree.inode(current).type === 'directory') return {}
     if (current !== undefined && !movesAside) throw posixError('EEXIST', path)
     tree.require('write', directory, by, path)
     const outcome = current === undefined ? {} : { aside: this.#moveAside({ directory, name }) }
-    this.#attach(id, trashed, { directory, name })
+    this.#attach(id, narrowed, { directory, name })
     return outcome
   }
 
+  get #hasLineage(): boolean {
+    return formatInUse(this.#state.volume) >= LINEAGE_FORMAT
+  }
+
   /** Returns the directory with these names. Missing ones come from the trash if possible. Follows no links. */
-  #makeParents(names: readonly string[], child: Trashed): number {
+  #makeParents(names: readonly string[], isGuarded: boolean): number {
     const [{ tree, trash }, by] = [this.#state, this.#by]
     let [directory, path] = [ROOT, '']
     for (const name of names) {
@@ -87,7 +119,7 @@ class Restoration {
             ({ trashed }) => trashed.inode.type === 'directory' && maySee(tree, trashed, by, Infinity),
           )
       // A new directory must not expose a file that the old one protected.
-      const made = { type: 'directory', mode: child.guards ? 0o700 : 0o755, owner: by, linksCount: 2 } as const
+      const made = { type: 'directory', mode: isGuarded ? 0o700 : 0o755, owner: by, linksCount: 2 } as const
       directory = saved
         ? this.#attach(saved.id, saved.trashed, { directory, name })
         : createInode(this.#state, directory, name, made, this.#command.atMs)
@@ -112,7 +144,11 @@ class Restoration {
     if (linked !== undefined) addLink(this.#state, entry, linked, this.#command.atMs)
     const number = linked ?? this.#create(trashed, entry)
     this.#restored.set(`${trashed.number}/${trashed.inode.version}`, number)
-    if (!this.#command.to) this.#state.trash.delete(id, trashed)
+    if (this.#command.to) return number
+    const { tree, trash } = this.#state
+    const wasLatest = this.#hasLineage && !tree.has(trashed.number) && trash.newestOf(trashed.number) === trash.get(id)
+    trash.delete(id, trashed)
+    if (wasLatest) trash.redirect(trashed, number)
     return number
   }
 

@@ -65,7 +65,7 @@ export function collectGarbage(state: CatalogState, moment: Moment): CatalogRepl
 /** Applies a step of a store's attempt to free space; see data/reclaimer.ts. */
 export function reclaimSpace(
   state: CatalogState,
-  command: CommandOf<'purge' | 'fence'>,
+  command: CommandOf<'purge' | 'fence' | 'release-trash'>,
   serial: number,
   peer: PeerId,
 ): CatalogReply {
@@ -75,9 +75,13 @@ export function reclaimSpace(
     state.rows.volume.set('', { ...volume, fence: serial, fencedAtMs: state.atMs })
     return { type: 'fenced', fence: serial }
   }
+  const store = state.peers.find(peer) ?? -1
+  if (command.type === 'release-trash') {
+    for (const id of command.ids) state.trash.release(id, store, command)
+    return { type: 'done' }
+  }
   state.maps.expireUploads(state.atMs)
   const { keptMs, trashKeptMs } = command
-  const store = state.peers.find(peer) ?? -1
   if (trashKeptMs === undefined) return { type: 'tidied', isAll: purgeForOlderStore(state, store, keptMs) }
   const trash = state.trash.evict({ keptMs: trashKeptMs, countMax: COLLECTED_COUNT_MAX, store })
   const isAll = state.maps.sweep(state.atMs, COLLECTED_COUNT_MAX, keptMs) && (trash.trashAgeMs ?? -1) < trashKeptMs
@@ -211,6 +215,7 @@ export function removeVolume(
   state.peers.forget()
   state.maps.forget()
   state.tree.forget()
+  state.trash.forget()
   state.rows.removed.set(id, atMs)
   return { type: 'done' }
 }

@@ -1,3 +1,4 @@
 export { ChangeLog } from './change-log.ts'
 export { canonicalPath, isAtOrBelow, maySee } from './locations.ts'
 export { Trash } from './trash.ts'
+export { Lineage } from './lineage.ts'

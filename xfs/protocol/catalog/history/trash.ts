@@ -1,6 +1,7 @@
 import type { EntryName } from '../entry-names.ts'
 import type { FileMaps } from '../file-maps.ts'
-import { idKey } from '../history-rows.ts'
+import { formatInUse, LINEAGE_FORMAT } from '../format.ts'
+import { idKey, type TrashCause } from '../history-rows.ts'
 import { below } from '../path.ts'
 import type { Rows, Trashed, Volume } from '../rows.ts'
 import { findReferringSnapshot } from '../snapshots.ts'
@@ -34,6 +35,8 @@ interface EvictOptions {
  */
 export class Trash {
   readonly #state: TrashState
+  /** The ids of each inode's entries, oldest first. Built on first use, and kept up to date from then on. */
+  #idsByInode: Map<number, number[]> | undefined
 
   constructor(state: TrashState) {
     this.#state = state
@@ -53,11 +56,27 @@ export class Trash {
     return this.#state.rows.history.trash.get(idKey(id))
   }
 
+  /** Returns the latest entry of an inode. */
+  newestOf(number: number): Trashed | undefined {
+    if (!this.#idsByInode) {
+      this.#idsByInode = new Map()
+      for (const [key, trashed] of this.#state.rows.history.trash.entriesFrom(''))
+        this.#index(trashed.number, Number(key))
+    }
+    const id = this.#idsByInode.get(number)?.at(-1)
+    return id === undefined ? undefined : this.get(id)
+  }
+
+  /** Discards what was derived from the rows, because they have been replaced. */
+  forget(): void {
+    this.#idsByInode = undefined
+  }
+
   /**
    * Keeps an inode that is about to lose a name or its contents. Returns true if the trash has taken over its map, which
    * the caller must then not retire. The trash copies a map that a snapshot or another name may still use.
    */
-  keep(number: number, reason: Trashed['reason'], atMs: number, name?: EntryName): boolean {
+  keep(number: number, reason: Trashed['reason'], atMs: number, name?: EntryName, cause?: TrashCause): boolean {
     const { rows, tree, maps, volume } = this.#state
     const entry = volume?.trashMs ? (name ?? tree.namesOf(number)[0]) : undefined
     if (!entry) return false
@@ -71,7 +90,9 @@ export class Trash {
     if (isShared) maps.copy(map, id)
     const groupMs = Math.floor(this.#state.atMs)
     const kept = isShared ? { ...inode, map: id } : inode
-    rows.history.trash.set(idKey(id), { number, inode: kept, reason, atMs, groupMs, ...location })
+    const lineage = formatInUse(volume) >= LINEAGE_FORMAT && { directory: entry.directory, ...cause }
+    rows.history.trash.set(idKey(id), { number, inode: kept, reason, atMs, groupMs, ...location, ...lineage })
+    this.#index(number, id)
     rows.history.trashByPath.set(pathKey(location.path, id), id)
     this.#addBytes(inode.sizeBytes)
     if (rows.history.trash.size > TRASH_COUNT_MAX) this.evict({ keptMs: 0, countMax: 1 })
@@ -89,8 +110,31 @@ export class Trash {
     yield* this.#withPrefix(below(path, ''), from)
   }
 
-  delete(id: number, { path, inode, groupMs }: Trashed): void {
+  /** Points the earlier versions and former contents of a restored entry at its new inode. */
+  redirect({ path, number }: Trashed, restored: number): void {
+    const table = this.#state.rows.history.trash
+    for (const { id, trashed } of [...this.within(path, '')])
+      if (trashed.directory === number) table.set(idKey(id), { ...trashed, directory: restored })
+      else if ((trashed.successor ?? trashed.number) === number)
+        table.set(idKey(id), { ...trashed, successor: restored })
+  }
+
+  /** Gives up a store's copy of an entry; see `release-trash`. */
+  release(id: number, store: number, { keepsLast }: { readonly keepsLast: boolean }): void {
     const { rows, maps } = this.#state
+    const trashed = this.get(id)
+    const map = trashed?.inode.map
+    if (!trashed || map === undefined || !maps.usesStore(map, store)) return
+    const hasOtherCopies = maps.dropStore(map, store)
+    if (hasOtherCopies) rows.history.trash.set(idKey(id), { ...trashed, isThinned: true })
+    else if (!keepsLast) this.#evictEntry(id, trashed)
+  }
+
+  delete(id: number, { path, number, inode, groupMs }: Trashed): void {
+    const { rows, maps } = this.#state
+    const ids = this.#idsByInode?.get(number)
+    if (ids?.length === 1) this.#idsByInode?.delete(number)
+    else ids?.splice(ids.indexOf(id), 1)
     rows.history.trash.delete(idKey(id))
     rows.history.trashByPath.delete(pathKey(path, id))
     this.#addBytes(-inode.sizeBytes)
@@ -120,11 +164,19 @@ export class Trash {
       evicted.push([Number(key), trashed])
       evictedBytes = Math.min(Number.MAX_SAFE_INTEGER, evictedBytes + trashed.inode.sizeBytes)
     }
-    for (const [id, trashed] of evicted) {
-      this.delete(id, trashed)
-      rows.history.marks.set('evicted-trash', Math.max(trashed.groupMs, this.evictedMs ?? 0))
-    }
+    for (const [id, trashed] of evicted) this.#evictEntry(id, trashed)
     return { ...(evictedBytes > 0 && { evictedBytes }), ...(oldestMs !== undefined && { trashAgeMs: oldestMs }) }
+  }
+
+  #evictEntry(id: number, trashed: Trashed): void {
+    this.delete(id, trashed)
+    this.#state.rows.history.marks.set('evicted-trash', Math.max(trashed.groupMs, this.evictedMs ?? 0))
+  }
+
+  #index(number: number, id: number): void {
+    const ids = this.#idsByInode?.get(number)
+    if (ids) ids.push(id)
+    else this.#idsByInode?.set(number, [id])
   }
 
   #addBytes(bytes: number): void {

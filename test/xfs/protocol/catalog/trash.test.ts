@@ -1,0 +1,118 @@
+import { describe, expect, test } from 'vitest'
+import { purgeTrash, REMOVED_BY_CREATOR } from '../../../../xfs/protocol/index.ts'
+import { foundIn, OTHER } from './catalog-fixture.ts'
+import { History } from './history-fixture.ts'
+
+/** Plays steps such as `write /a; rm /a`. `rm7` removes as process 7, and `tmp` as the file's creator. */
+async function play(volume: History, script: string): Promise<History> {
+  for (const step of script.split('; ').filter(Boolean)) {
+    const [verb = '', ...words] = step.split(' ')
+    const [first = '', second = ''] = words
+    if (verb === 'write') for (const path of words) volume.write(path, 5)
+    else if (verb === 'mkdir') volume.mkdir(first, Number.parseInt(second || '755', 8))
+    else if (verb === 'mv') volume.pair('rename', first, second)
+    else if (verb === 'chmod') volume.execute({ type: 'set', place: { path: second }, mode: Number.parseInt(first, 8) })
+    else if (verb === 'sleep') volume.advance(1_000 * Number(first))
+    else if (verb === 'undelete') await volume.undelete(first)
+    else volume.removeAs(verb === 'tmp' ? REMOVED_BY_CREATOR : Number(verb.slice(2)) || undefined, ...words)
+  }
+  return volume
+}
+
+describe.each([5, 6])('in format %i', (format) => {
+  const START = 'mkdir /open 777; mkdir /private 700; mkdir /d; write /d/f'
+
+  /** Tries to copy every file in the trash as another member, without asking for a listing first. */
+  function countReadable(volume: History): number {
+    for (const { id, path } of volume.trash().filter(({ type }) => type === 'file'))
+      try {
+        const to = { path: `/open/${id}` }
+        volume.execute({ type: 'undelete', by: OTHER, place: { path }, ids: [id], to, movesAside: false })
+      } catch (error: any) {
+        if (!['ENOENT', 'EACCES'].includes(error.code)) throw error
+      }
+    return foundIn(volume, 'true', { path: '/open' }).length
+  }
+
+  test.each([
+    ['write /d/f', 'chmod 600 /d/f'],
+    ['write /d/f', 'chmod 600 /d/f; rm /d/f'],
+    ['write /d/f', 'mv /d/f /d/g; chmod 600 /d/g'],
+    ['write /d/f', 'mv /d/f /private/f'],
+    ['write /d/f', 'mv /d /private/d; rm /private/d/f /private/d'],
+    ['write /d/f; rm /d/f /d; undelete /d', 'chmod 600 /d/f; mv /d/f /d/g'],
+    ['write /d/t; mv /d/t /d/f', 'chmod 600 /d/f'],
+    ['write /d/t; mv /d/t /d/f', 'mv /d/f /private/f'],
+    ['mv /d/f /d/f~; write /d/f; rm /d/f~', 'chmod 600 /d/f'],
+    ['rm /d/f; write /d/f', 'chmod 600 /d/f'],
+    ['rm /d/f', 'mv /d /private/d'],
+    ['rm /d/f', 'chmod 700 /d; rm /d'],
+    ...(format < 6 ? [] : [['rm /d/f', 'mv /d /private/d; mkdir /d']]),
+  ])('the version from `%s` is closed to others by `%s`', async (change, closing) => {
+    expect(countReadable(await play(new History(format), `${START}; ${change}`))).toBe(1)
+    const volume = await play(new History(format), `${START}; ${change}; ${closing}`)
+    expect(countReadable(volume)).toBe(0)
+    volume.reload()
+    expect(countReadable(volume)).toBe(0)
+  })
+
+  test("a member restores a colleague's tree that takes several commands", async () => {
+    const files = Array.from({ length: 200 }, (_, at) => `/open/d/${at}`).join(' ')
+    const volume = await play(new History(format), `${START}; mkdir /open/d 777; write ${files}; rm ${files} /open/d`)
+    expect(await volume.undelete('/open/d', { by: OTHER })).toMatchObject({ restoredCount: 201, failures: [] })
+  })
+
+  test.each([
+    ['a commit', 'write /d/db-journal /d/db; tmp /d/db-journal; rm1 /d/db /d', 'db'],
+    ['a rollback by another process', 'write /d/db-journal /d/db; rm2 /d/db-journal; rm1 /d/db /d', 'db'],
+    ['a crash', 'write /d/db-journal /d/db; rm1 /d/db /d/db-journal /d', 'db db-journal'],
+    ['commits to a log', 'write /d/db /d/db-wal; rm1 /d/db-wal /d/db /d', 'db db-wal'],
+    [
+      'writing a diary',
+      'write /d/lab-journal /d/Cargo.lock; rm1 /d/lab-journal /d/Cargo.lock /d',
+      'Cargo.lock lab-journal',
+    ],
+    ['git', 'mkdir /d/.git; write /d/.git/HEAD.lock; tmp /d/.git/HEAD.lock; rm1 /d/.git /d', '.git'],
+    ['a fresh start', 'write /d/old; rm1 /d/old /d; mkdir /d; write /d/new; rm1 /d/new /d', 'new'],
+    ['a loop over rm', 'write /d/a /d/b; rm1 /d/a; rm2 /d/b; rm3 /d', 'a b'],
+    ['a write during the removal', 'write /d/a /d/log; rm1 /d/a; write /d/log; rm1 /d/log /d', 'a log'],
+    ...(format < 6
+      ? []
+      : [
+          ['a deliberate removal', 'write /d/a /d/b; rm1 /d/a; rm2 /d/b /d', 'b'],
+          ['a removal and a write', 'write /d/a; rm1 /d/a; write /d/b; rm2 /d/b', 'b'],
+          ['a temporary file', 'write /d/a /d/busy; tmp /d/busy; rm1 /d/a', 'a'],
+          ['an election during the removal', 'write /d/a /d/b; rm1 /d/a; sleep 40; rm1 /d/b /d', 'a b'],
+        ]),
+  ])('undelete restores a directory as it was after %s', async (_, script, names) => {
+    const volume = await play(new History(format), `mkdir /d; ${script}; undelete /d`)
+    expect(foundIn(volume, 'true', { path: '/d' }).join(' ')).toBe(names)
+  })
+
+  test('neither --since nor a second undelete brings back a journal', async () => {
+    const volume = await play(new History(format), 'mkdir /d; write /d/db-journal /d/db; tmp /d/db-journal; rm1 /d/db')
+    expect(await volume.undelete('/d', { sinceMs: 0 })).toMatchObject({ restoredCount: 1 })
+    await expect(volume.undelete('/d')).rejects.toMatchObject({ code: 'ENOENT' })
+  })
+})
+
+test('a restored version is as closed as its file is now', async () => {
+  const volume = await play(new History(), 'mkdir /private 700; mkdir /d; write /f /f /d/g /d/g; chmod 640 /f')
+  await play(volume, 'mv /d /private/d; undelete /f; undelete /d/g')
+  expect([volume.stat('/f').mode, volume.stat('/d').mode]).toEqual([0o640, 0o700])
+})
+
+test('only an owner purges, and a tree only on request', async () => {
+  const volume = await play(new History(5), 'mkdir /d 777; write /d/a /d/a /d/a /d/b; rm /d/a /d/b')
+  const purge = (path: string, more = {}) => purgeTrash(volume.session(), { path, ...more })
+  expect((await purgeTrash(volume.session(OTHER), { path: '/d/b' })).failures).toEqual([
+    { path: '/d/b', code: 'EPERM' },
+  ])
+  await expect(purge('/d')).rejects.toMatchObject({ code: 'EISDIR' })
+  expect(await purge('/', { id: volume.trash()[0]!.id })).toMatchObject({ purgedCount: 1 })
+  expect(await purge('/d/a')).toMatchObject({ purgedCount: 2 })
+  expect(await purge('/d', { isRecursive: true })).toMatchObject({ purgedCount: 1 })
+  volume.advance(3_600_000)
+  volume.tidy()
+  expect(volume.catalog.rows.blocks.size).toBe(0)
+})
