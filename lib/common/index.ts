@@ -1,4 +1,5 @@
 export { countBufferGarbage } from './buffer-garbage.ts'
+export { runCleanups, startOrUndo } from './cleanups.ts'
 export { DiskCipher } from './disk-cipher.ts'
 export { mailMessage } from './mail-message.ts'
 export { measureFreeMemory, measureTotalMemory } from './memory.ts'

@@ -33,7 +33,7 @@ const SMALL_GRID_COUNT_MAX = 10
 const ENTER_MS_MAX = 2_000
 const POLL_MS = 50
 
-interface StartedDiscovery {
+export interface StartedDiscovery {
   readonly discovery: Discovery
   readonly client?: ClientDiscovery
   /** Makes this node known to the grid, if it is not yet. Call it once the plugins have offered their attributes. */

@@ -10,7 +10,7 @@ import type { DaemonOptions } from './options.ts'
 import type { Reloader } from './reload.ts'
 import type { SelfDescription } from './self-description.ts'
 
-interface ManagedFile {
+export interface ManagedFile {
   readonly plugin: string
   readonly path: string
 }

@@ -33,14 +33,3 @@ export async function drain({ discovery, network, plugins, groups, intake, log }
   const { inFlightCount } = intake
   if (inFlightCount > 0) log.warn({ underWayCount: inFlightCount }, 'drain timed out; aborting in-flight requests')
 }
-
-/** Runs cleanups in reverse order. A failure is logged and does not stop the rest. */
-export async function runCleanups(cleanups: (() => void | Promise<void>)[], log: Logger): Promise<void> {
-  for (const end of cleanups.splice(0).reverse()) {
-    try {
-      await end()
-    } catch (error) {
-      log.error({ error }, 'failed to stop a daemon component')
-    }
-  }
-}

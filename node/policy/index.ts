@@ -1,3 +1,3 @@
 export { GridPolicy } from './grid-policy.ts'
-export { startPolicies } from './start.ts'
+export { startPolicies, type Policies } from './start.ts'
 export type { ApplicationPolicy } from './application-policy.ts'

@@ -1,7 +1,8 @@
-import type { ChildProcess } from 'node:child_process'
+import { execFile, type ChildProcess } from 'node:child_process'
 import { createServer, type Server } from 'node:net'
 import { existsSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
+import { promisify } from 'node:util'
 import { describe, expect, onTestFinished, test } from 'vitest'
 import { DaemonClient } from '../../support/daemon.ts'
 import { Machine, until } from '../../support/machine.ts'
@@ -22,6 +23,14 @@ describe('shutdown', () => {
     await machine.kill(daemon, signal)
     expect(daemon.exitCode).toBe(0)
     expect(existsSync(join(machine.dataDir, 'daemon.pid'))).toBe(false)
+  })
+
+  test('a start that fails at its last step releases the data directory, the databases and the peer port', async () => {
+    const env = { ...machineOf().env, ROOST_PORT: String(await findFreePort()) }
+    const { stdout } = await promisify(execFile)(process.execPath, [join(import.meta.dirname, 'failed-start.ts')], {
+      env,
+    })
+    expect(stdout).toBe('PORT_TAKEN\nstarted\n')
   })
 
   test('stops at any point during start-up and then restarts normally', async () => {

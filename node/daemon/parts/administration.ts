@@ -1,0 +1,54 @@
+import type { Workload } from '../../../overlay/contract/index.ts'
+import { DaemonSessions, Enrolment, SharedListener } from '../accounts/index.ts'
+import { Intake } from '../intake.ts'
+import { DaemonMembership } from '../membership/index.ts'
+import { Departure } from '../presence/index.ts'
+import { Reconnection } from '../reconnect/index.ts'
+import { lazyRecovery } from '../recovery.ts'
+import type { Hosting } from './hosting.ts'
+
+export interface Administered extends Hosting {
+  readonly departure: Departure
+  readonly intake: Intake
+  readonly guests: SharedListener
+  readonly reconnection: Reconnection
+  readonly membership: DaemonMembership
+  readonly recovery: ReturnType<typeof lazyRecovery>
+}
+
+/** Starts what handles comings and goings: logins, membership, reconnection, recovery and this node's own departure. */
+export async function startAdministration(earlier: Hosting, cleanups: AsyncDisposableStack): Promise<Administered> {
+  const { options, log, data, isClient, nodeKey, runtime, vo, network, link, addressBook } = earlier
+  const { maintenance, lending, availability, discovery, grid, audit, announce } = earlier
+  const { groups, quota, outdated, plugins } = earlier
+  const workload = (): Workload | undefined => plugins.service('roost.workload')
+  const departure = new Departure({ groups, availability, maintenance, lending, workload, announce, log })
+  if (!isClient) cleanups.defer(await departure.followLogind())
+
+  const intake = new Intake()
+  const enrolment = new Enrolment({ vo, nodeKey, network, discovery })
+  const guests = new SharedListener({ audit, data, vo, runtime, nodeName: options.name, enrolment, intake, log })
+  const sessions = new DaemonSessions({ vo, link, network, discovery, enrolment, guests })
+  const reconnection = new Reconnection({ options, network, discovery, vo, addressBook, log })
+  cleanups.defer(await reconnection.start())
+  const membership = new DaemonMembership({
+    sessions,
+    plugins,
+    vo,
+    link,
+    discovery,
+    userName: options.userName,
+  })
+  const recovery = lazyRecovery({
+    fanOut: grid.fanOut,
+    vo,
+    network,
+    nodes: discovery,
+    groups,
+    quotas: quota.admin,
+    membership,
+    outdated,
+    workload,
+  })
+  return { ...earlier, departure, intake, guests, reconnection, membership, recovery }
+}

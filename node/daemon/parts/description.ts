@@ -1,0 +1,52 @@
+import { MachineLending } from '../../lending/index.ts'
+import { GridPolicy } from '../../policy/index.ts'
+import { MaintenancePlan } from '../maintenance.ts'
+import { KnownNodes, OwnAvailability } from '../presence/index.ts'
+import { SelfDescription } from '../self-description.ts'
+import { NodeStateStore } from '../state-store.ts'
+import type { Connected } from './connection.ts'
+
+export interface Described extends Connected {
+  readonly stateStore: NodeStateStore
+  readonly policy: GridPolicy
+  readonly maintenance: MaintenancePlan
+  readonly lending: MachineLending
+  readonly availability: OwnAvailability
+  readonly remembered: KnownNodes
+  readonly self: SelfDescription
+}
+
+/** Loads what the node has stored about itself and the grid, and measures the machine. */
+export async function describeNode(earlier: Connected, cleanups: AsyncDisposableStack): Promise<Described> {
+  const { options, dependencies, log, data, runtime, vo, network, labels } = earlier
+  const stateStore = new NodeStateStore(data, log)
+  const policy = new GridPolicy(
+    { vo, network, keep: (signedPolicy) => stateStore.savePolicy(signedPolicy), log },
+    await stateStore.charter(),
+  )
+  const maintenance = new MaintenancePlan(stateStore, runtime)
+  await maintenance.load()
+  const lending = await MachineLending.open(
+    { path: data.file('offer.json'), runtime, log, owner: () => vo.trust.user },
+    options.offer,
+  )
+  const availability = new OwnAvailability({ path: data.file('availability.json'), runtime, log }, options.availability)
+  if (options.chosenAvailability) await availability.choose(options.chosenAvailability)
+  cleanups.defer(() => availability.save())
+  const isInGrid = (id: string): boolean =>
+    vo.roster.view.standingOf('node', id) === 'active' && !vo.roster.view.nodes.get(id)?.isClient
+  const remembered = new KnownNodes({ path: data.file('known-nodes.json'), runtime, log, isInGrid })
+  cleanups.defer(() => remembered.save())
+  const described = { ...options, version: dependencies.version }
+  const self = new SelfDescription(stateStore, described, {
+    attributes: () => ({
+      ...maintenance.attributes(),
+      ...lending.attributes(),
+      ...availability.attributes(),
+    }),
+  })
+  cleanups.defer(() => self.stop())
+  await self.load()
+  if (Object.keys(labels).length > 0) await self.change({ set: labels, removed: [] })
+  return { ...earlier, stateStore, policy, maintenance, lending, availability, remembered, self }
+}

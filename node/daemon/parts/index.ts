@@ -1,0 +1,8 @@
+export { startAdministration, type Administered } from './administration.ts'
+export { openApi } from './api.ts'
+export { connect } from './connection.ts'
+export { describeNode } from './description.ts'
+export { hostPlugins } from './hosting.ts'
+export { findNeighbours } from './neighbours.ts'
+export { startServices } from './services.ts'
+export type { DaemonDependencies, StopReason } from './dependencies.ts'
