@@ -3,7 +3,7 @@ import {
   SUBMIT_ACTION,
   submittedIdOf,
   type CheckStatement,
-  type JobPorts,
+  type WorkerPorts,
   type JobRequest,
   type UnitOrder,
 } from '../protocol/index.ts'
@@ -47,7 +47,7 @@ export function auditedCheck(check: CheckStatement, audit: Audit | undefined): C
 }
 
 /** Records what this worker does and refuses, which a controller's own records may leave out. */
-export function auditedWorker(check: CheckStatement, audit: Audit | undefined): NonNullable<JobPorts['observe']> {
+export function auditedWorker(check: CheckStatement, audit: Audit | undefined): WorkerPorts['observe'] {
   return async (from, request, answer, orderOf) => {
     try {
       const reply = await answer
@@ -61,7 +61,7 @@ export function auditedWorker(check: CheckStatement, audit: Audit | undefined): 
 }
 
 /** Records one start for each range of array elements that this worker takes. */
-export function auditedRanges(audit: Audit | undefined): NonNullable<JobPorts['onRangeClaimed']> {
+export function auditedRanges(audit: Audit | undefined): WorkerPorts['onRangeClaimed'] {
   return (from, { owner: member, jobId, cores }, { id, indexes }) => {
     const object = submittedIdOf(jobId)
     const detail = `cores=${cores} elements=${indexes}`

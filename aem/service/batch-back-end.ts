@@ -7,7 +7,6 @@ import {
   BatchLauncher,
   BatchQueue,
   recogniseBatchSystem,
-  type BackEnd,
   type BatchDependencies,
   type BatchSystem,
 } from '../execution/index.ts'
@@ -31,21 +30,19 @@ export type Dependencies = Pick<
   | 'onExit'
 >
 
-/** Opens the batch system in `plugins.aem.batch`. */
-export async function openBatchBackEnd(
+/** Finds the batch system that `batch` describes. Returns a function that creates its launcher. */
+export function prepareBatchBackEnd(
   host: Host,
   isolation: NodeIsolation,
-  dependencies: Dependencies,
-): Promise<BackEnd> {
-  const { self, log, dataDir, config } = host
-  const { system, directory, ...target } = readBatch(config['batch'])
+  batch: unknown,
+): (dependencies: Dependencies) => BatchLauncher {
+  const { self, log, dataDir } = host
+  const { system, directory, ...target } = readBatch(batch)
   const queue = new BatchQueue(batchSystem(system), target)
   const root = directory ?? join(dataDir, 'batch')
   const isolationProblem = `${queue.name} runs all units as the daemon's user, on hosts that the daemon cannot inspect`
   const capabilities = isolation.applyTo({ isolationProblem })
-  const launcher = new BatchLauncher({ self, log, queue, gpus: host.gpus, root, capabilities, ...dependencies })
-  await launcher.ready()
-  return launcher
+  return (dependencies) => new BatchLauncher({ self, log, queue, gpus: host.gpus, root, capabilities, ...dependencies })
 }
 
 const batchSchema = z.strictObject({

@@ -1,6 +1,6 @@
-import { firstSearchOf, type JobDescription, type JobPorts } from '../protocol/index.ts'
+import { firstSearchOf, type JobDescription, type CommonPorts } from '../protocol/index.ts'
 
-type Nodes = JobPorts['nodes']
+type Nodes = CommonPorts['nodes']
 
 /** How long a search waits for its job. It is also the gap between searches, since jobs in bulk share their results. */
 const FRESH_MS = 250

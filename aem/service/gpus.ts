@@ -3,23 +3,21 @@ import { RoostError, type GpuDevice } from '../../overlay/index.ts'
 import { GpuMonitor, type GpuSettings, type GpuTester } from '../execution/index.ts'
 import type { GridClaims, UnitOrder } from '../protocol/index.ts'
 
-/** Starts tracking this machine's GPUs. Returns undefined if a batch system runs the units. */
+/** Starts tracking this machine's GPUs. Returns undefined if the host does not measure them. */
 export function monitorGpus(
-  { gpus: machine, config, nodes, self }: Host,
+  { gpus: machine, nodes, self }: Host,
   running: () => readonly { readonly order: UnitOrder }[],
   {
-    isUpgraded,
+    settings,
     tester,
     otherGrids,
   }: {
     readonly otherGrids: () => readonly GridClaims[]
-    readonly isUpgraded: boolean
+    readonly settings: GpuSettings
     readonly tester: GpuTester | undefined
   },
 ): GpuMonitor | undefined {
-  // Jobs written for the first release use GPUs without requesting them.
-  const settings = readGpuSettings({ hideGpus: !isUpgraded, ...config }, process.env)
-  if (!machine || config['batch'] !== undefined) return undefined
+  if (!machine) return undefined
   return new GpuMonitor({
     ...settings,
     machine,

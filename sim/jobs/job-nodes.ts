@@ -10,7 +10,10 @@ import {
   type JobEvent,
   type JobId,
   type JobOptions,
+  type CommonPorts,
+  type ControllerPorts,
   type JobPorts,
+  type WorkerPorts,
   type UnitExit,
   type UnitId,
 } from '../../aem/protocol/index.ts'
@@ -23,6 +26,7 @@ import type { KnownNodes } from '../oracle/index.ts'
 import { SubmitNode } from './submit-node.ts'
 import { Machine, type MachineBugs, type Process } from './machine.ts'
 import type { JobsGrid } from './invariants.ts'
+import { PLAIN_CONTROLLER, PLAIN_WORKER, UNRESTRICTED_GRID } from './stand-ins.ts'
 
 /** The inputs of a job node: its discovery service and its capacity. */
 export interface JobNodeParts {
@@ -30,9 +34,9 @@ export interface JobNodeParts {
   readonly cores: number
   readonly options?: JobOptions
   /** Lists all nodes, if the grid is one cell. A job that only one of them matches then needs no lease. */
-  readonly allNodes?: JobPorts['allNodes']
+  readonly allNodes?: ControllerPorts['allNodes']
   /** The terms of the machine's owner. Default: none. */
-  readonly terms?: Pick<JobPorts, 'lending' | 'maintenance'>
+  readonly terms?: Partial<Pick<WorkerPorts, 'lending' | 'maintenance'>>
   readonly onGroupEvent?: (event: ReplicaEvent) => void
 }
 
@@ -94,44 +98,52 @@ export class JobNodes implements JobsGrid {
     const { self, runtime } = host
     this.#crypto ??= runtime.crypto
     const machine = this.#machineOf(self, cores)
-    const env = host.serve(jobWire, { answer: (from, request) => service.answer(from, request) })
+    const service = new JobAgent(options)
+    const env = host.serve(jobWire, service)
     const onExit = (unitId: UnitId, exit: UnitExit): void => {
       const report = (): void => service.unitExited(unitId, exit)
       if (daemon.bufferedExits === undefined) report()
       else daemon.bufferedExits.push(report)
     }
     const reach = (id: PeerId): Machine | undefined => (this.#reaches(self, id) ? this.machines.get(id) : undefined)
-    const { jobs: jobLogs, ...parts } = machine.begin(env, onExit, reach)
+    const { jobs: jobLogs, ledger, ...parts } = machine.begin(env, onExit, reach)
     const localJobs = new LocalJobStore(jobLogs, {
       isSet: host.disk.read(REPLICATED_KEY) !== undefined,
       set: async () => host.disk.write(REPLICATED_KEY, true),
     })
-    const service: JobAgent = new JobAgent(
-      {
-        ...parts,
-        ...terms,
-        ...(!localJobs.isClosed && { jobs: localJobs }),
-        interimJobs: () => localJobs.resumeInterim(),
-        nodes,
-        ...(allNodes && { allNodes }),
-        check: trustRequest,
-        observe: (from, request, reply) => {
-          machine.observe(from, request, reply)
-          if (request.type !== 'unit-report' || !request.record) return
-          const { home: origin } = request.record
-          const note = (): void => this.#submitNodeAt(origin).noteActive(logGroups.activeReplicasOf(origin))
-          note()
-          reply.then(note, () => {})
-        },
-        keeps: (jobId) => logGroups.keeps(jobId),
-        capacity: { cores, memoryBytes: MEMORY_BYTES },
-        replicasOf: (origin) => logGroups.replicasOf(origin),
-        onError: ({ about, error }) => this.#noteFailure(about, error),
-        onJobEvent: (_event, { controller: origin }) =>
-          this.#submitNodeAt(origin).noteWritten(self, logGroups.replicasOf(origin)),
+    const common: CommonPorts = {
+      ...UNRESTRICTED_GRID,
+      nodes,
+      ledger,
+      check: trustRequest,
+      onError: ({ about, error }) => this.#noteFailure(about, error),
+    }
+    const worker: JobPorts['worker'] = {
+      ...common,
+      ...PLAIN_WORKER,
+      ...parts,
+      ...terms,
+      capacity: { cores, memoryBytes: MEMORY_BYTES },
+      observe: (from, request, reply) => {
+        machine.observe(from, request, reply)
+        if (request.type !== 'unit-report' || !request.record) return
+        const { home: origin } = request.record
+        const note = (): void => this.#submitNodeAt(origin).noteActive(logGroups.activeReplicasOf(origin))
+        note()
+        reply.then(note, () => {})
       },
-      options,
-    )
+    }
+    const controller: ControllerPorts = {
+      ...common,
+      ...PLAIN_CONTROLLER,
+      ...(allNodes && { allNodes }),
+      jobs: localJobs.isClosed ? undefined : localJobs,
+      interimJobs: () => localJobs.resumeInterim(),
+      keeps: (jobId) => logGroups.keeps(jobId),
+      replicasOf: (origin) => logGroups.replicasOf(origin),
+      onJobEvent: (_event, { controller: origin }) =>
+        this.#submitNodeAt(origin).noteWritten(self, logGroups.replicasOf(origin)),
+    }
     const { groups, timers } = this.#mountGroups(host, nodes, onGroupEvent)
     const logGroups: LogGroups = new LogGroups({
       host: { self, nodes, groups, runtime, log: SILENT },
@@ -148,7 +160,7 @@ export class JobNodes implements JobsGrid {
     this.services.set(self, service)
     this.#daemons.set(self, daemon)
     void (async () => {
-      await service.start(env)
+      await service.start(env, { worker, controller })
       await logGroups.start(env)
       nodes.offer('aem', () => service.attributes())
       daemon.isOpen = true

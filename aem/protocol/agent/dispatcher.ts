@@ -2,21 +2,21 @@ import type { PeerId } from '../../../overlay/index.ts'
 import { Ledger } from '../accounting/index.ts'
 import type { JobId, UnitId } from '../base/index.ts'
 import type { JobReply, JobRequest } from '../model/index.ts'
-import type { JobPorts, JobContext } from '../ports/index.ts'
+import type { ControllerPorts, JobContext } from '../ports/index.ts'
 import type { UnitHost } from '../worker/index.ts'
 import type { ControllerSet } from './controller-set.ts'
 
 /** Routes each request of the job protocol to this node's worker or to one of its controllers. */
 export class RequestDispatcher {
   readonly #context: JobContext
-  readonly #ports: JobPorts
+  readonly #ports: ControllerPorts
   readonly #controllers: ControllerSet
   readonly #answersFor: (jobId: JobId) => Promise<boolean>
   readonly #ledger: Ledger
 
   constructor(
     context: JobContext,
-    ports: JobPorts,
+    ports: ControllerPorts,
     controllers: ControllerSet,
     answersFor: (jobId: JobId) => Promise<boolean>,
   ) {
@@ -104,14 +104,14 @@ export class RequestDispatcher {
         if (this.#controllers.interim) return this.#renewEach(from, request)
         return this.#controllers.requireLeadership(request.home).controller.requests.renew(from, request)
       case 'who-controls': {
-        const replicas = this.#controllers.has(request.home) ? [] : (this.#ports.replicasOf?.(request.home) ?? [])
+        const replicas = this.#controllers.has(request.home) ? [] : this.#ports.replicasOf(request.home)
         if (replicas.length > 0) return { type: 'holders', holders: replicas }
         const { epoch, delegation } = this.#controllers.requireLeadership(request.home).leadership
         return { type: 'controls', epoch, ...(delegation && { mandate: delegation }) }
       }
       case 'who-has': {
         const isController = await this.#answersFor(request.jobId)
-        if (isController || (await this.#ports.keeps?.(request.jobId))) return { type: 'has', isController }
+        if (isController || (await this.#ports.keeps(request.jobId))) return { type: 'has', isController }
         return { type: 'refused', reason: 'this node does not store the job' }
       }
     }

@@ -41,6 +41,7 @@ import { NodeBlocklist, PREEMPTS_ATTRIBUTE, type Avoided } from '../placement/in
 import {
   LeaderContext,
   type JobPorts,
+  type OfferedGpu,
   type JobStore,
   type JobContext,
   type Leadership,
@@ -57,10 +58,10 @@ const OWNER_REMOVED = 'its owner may no longer use the grid'
 
 /** The scheduler on one node: a worker that runs units, and a controller for each origin whose jobs the node leads. */
 export class JobAgent implements Service<JobRequest, JobReply> {
-  readonly #ports: JobPorts
   readonly #options: JobOptions
-  readonly #archived: ArchivedJobs
   readonly #controllers = new ControllerSet()
+  #ports: JobPorts | undefined
+  #archived = new ArchivedJobs(undefined)
   #dispatcher: RequestDispatcher | undefined
   #intake: SubmissionIntake | undefined
   #host: UnitHost | undefined
@@ -72,14 +73,17 @@ export class JobAgent implements Service<JobRequest, JobReply> {
   #unwatchPolicy: (() => void) | undefined
   #unwatch: (() => void) | undefined
 
-  constructor(ports: JobPorts, options: JobOptions = {}) {
-    this.#ports = ports
+  constructor(options: JobOptions = {}) {
     this.#options = options
-    this.#archived = new ArchivedJobs(ports.archive)
   }
 
-  /** Recovers jobs and units from disk, then starts serving. Until then, requests fail with `BUSY`. */
-  async start(env: CallEnv<JobRequest, JobReply>): Promise<void> {
+  /**
+   * Recovers jobs and units from disk, then starts serving. Until then, requests fail with `BUSY`. The ports are given
+   * here because most of them are built around the agent.
+   */
+  async start(env: CallEnv<JobRequest, JobReply>, { worker, controller: ports }: JobPorts): Promise<void> {
+    this.#ports = { worker, controller: ports }
+    this.#archived = new ArchivedJobs(ports.archive)
     const refusals = (this.#refusals = new Refusals(() => env.nowMs))
     this.#blocklist = new NodeBlocklist(() => env.nowMs)
     const context: JobContext = (this.#context = {
@@ -88,38 +92,34 @@ export class JobAgent implements Service<JobRequest, JobReply> {
         to === env.self ? this.answer(to, request) : env.call(to, request, { timeoutMs: CALL_MS }),
       ),
       sleep: (delayMs, woken) => env.sleep(delayMs, woken),
-      nameOf: (node) => String(this.#ports.nodes.get(node)?.attributes?.['Name'] || node),
-      onError: (about, error) => this.#ports.onError?.({ about, error }),
+      nameOf: (node) => String(ports.nodes.get(node)?.attributes?.['Name'] || node),
+      onError: (about, error) => ports.onError({ about, error }),
     })
     this.#ends = new EndWatcher({
       context,
       here: (jobId) => this.view(jobId),
-      elsewhere:
-        this.#ports.remoteEnd ??
-        (async (jobId) => {
-          throw jobNotFound(jobId)
-        }),
+      elsewhere: ports.remoteEnd,
     })
-    this.#dispatcher = new RequestDispatcher(context, this.#ports, this.#controllers, (jobId) => this.answersFor(jobId))
+    this.#dispatcher = new RequestDispatcher(context, ports, this.#controllers, (jobId) => this.answersFor(jobId))
     this.#intake = new SubmissionIntake(env, this.#controllers, this.#archived, {
       ...this.#options,
-      quotas: this.#ports.quotas,
-      namedQueues: this.#ports.namedQueues,
-      groupsOf: this.#ports.groupsOf,
+      quotas: ports.quotas,
+      namedQueues: ports.namedQueues,
+      groupsOf: ports.groupsOf,
     })
     const { frozenMsMax = FROZEN_MS_MAX } = this.#options
-    const host = (this.#host = new UnitHost(context, { ...this.#ports, frozenMsMax }))
-    const jobs = this.#ports.jobs ?? (await this.#ports.interimJobs?.())
-    const own = jobs && this.#hold({ origin: env.self, epoch: 1, ...(!this.#ports.jobs && { isInterim: true }) }, jobs)
+    const host = (this.#host = new UnitHost(context, { ...worker, frozenMsMax }))
+    const jobs = ports.jobs ?? (await ports.interimJobs())
+    const own = jobs && this.#hold({ origin: env.self, epoch: 1, ...(!ports.jobs && { isInterim: true }) }, jobs)
     await own?.controller.jobs.recover()
     await host.recover()
     this.#isOpen = true
     if (own) own.isReady = true
-    this.#unwatch = this.#ports.nodes.watch((node) => {
+    this.#unwatch = ports.nodes.watch((node) => {
       for (const controller of this.#controllers.ready()) controller.nodeChanged(node.id)
       if (node.state === 'alive') host.nodeIsBack(node.id)
     })
-    this.#unwatchPolicy = this.#ports.policy?.watch(() => {
+    this.#unwatchPolicy = ports.policy?.watch(() => {
       for (const controller of this.#controllers.ready()) controller.queue.nodeChanged(env.self)
     })
     own?.controller.lifecycle.resumeAll()
@@ -200,7 +200,7 @@ export class JobAgent implements Service<JobRequest, JobReply> {
     await this.#openHost().endUnitsOf((_owner, jobId) => (jobId && jobs.has(jobId) ? 0 : undefined), EVICTED + reason)
   }
 
-  /** Suspends, resumes or moves local units after a change in `JobPorts.lending`. */
+  /** Suspends, resumes or moves local units after a change in `WorkerPorts.lending`. */
   reclaim(): Promise<void> {
     return this.#openHost().reclaim()
   }
@@ -208,6 +208,11 @@ export class JobAgent implements Service<JobRequest, JobReply> {
   /** Deletes the files of a finished local unit to free disk space. Returns false if they may still be needed. */
   discard(unitId: UnitId): Promise<boolean> {
     return this.#openHost().discard(unitId)
+  }
+
+  /** The GPUs that the worker offers. */
+  get gpus(): readonly OfferedGpu[] {
+    return this.#ports?.worker.gpus?.list() ?? []
   }
 
   /** Stops accepting new units on this node. */
@@ -224,15 +229,16 @@ export class JobAgent implements Service<JobRequest, JobReply> {
 
   answer(from: PeerId, request: JobRequest): Promise<JobReply> {
     const size = request.type === 'hold' ? request : request.type === 'confirm' ? request.room : undefined
+    const gpus = this.#ports?.worker.gpus
     // A program outside roost may have started on a GPU since the last sample.
-    if (this.#isOpen && this.#ports.gpus && (size?.gpus?.count || size?.exclusive))
-      return this.#ports.gpus.refresh().then(() => this.#dispatch(from, request))
+    if (this.#isOpen && gpus && (size?.gpus?.count || size?.exclusive))
+      return gpus.refresh().then(() => this.#dispatch(from, request))
     return this.#dispatch(from, request)
   }
 
   #dispatch(from: PeerId, request: JobRequest): Promise<JobReply> {
     const reply = this.#isOpen ? this.#dispatcher!.dispatch(this.#host!, from, request) : Promise.reject(notReady())
-    this.#ports.observe?.(from, request, reply, () =>
+    this.#ports?.worker.observe(from, request, reply, () =>
       'unitId' in request ? this.#host?.get(request.unitId)?.order : undefined,
     )
     return reply
@@ -245,7 +251,7 @@ export class JobAgent implements Service<JobRequest, JobReply> {
 
   /** Verifies a signed submission that has just arrived at this node. */
   verify(statement: NonNullable<Plain>): VerifiedSubmission {
-    return VerifiedSubmission.verify(statement, this.#ports.check)
+    return VerifiedSubmission.verify(statement, this.#ports!.controller.check)
   }
 
   /**
@@ -473,11 +479,11 @@ export class JobAgent implements Service<JobRequest, JobReply> {
   #hold(leadership: Leadership, jobs: JobStore): HostedController {
     const context = new LeaderContext(this.#context!, leadership)
     const ports = {
-      ...this.#ports,
+      ...this.#ports!.controller,
       jobs,
       ends: this.#ends!,
       progress: new ProgressWatcher({
-        ...this.#ports,
+        ...this.#ports!.controller,
         context,
         here: (id) => this.view(id),
         views: () => this.views(),
@@ -494,8 +500,7 @@ export class JobAgent implements Service<JobRequest, JobReply> {
   async #reservationOf(jobId: JobId): Promise<ReservationView> {
     const view = this.view(jobId)
     if (view) return { ...view, allow: view.description.allow, reservedSize: reservedSizeOf(view) }
-    if (!this.#ports.remoteReservation) throw jobNotFound(jobId)
-    return this.#ports.remoteReservation(jobId)
+    return this.#ports!.controller.remoteReservation(jobId)
   }
 
   #controllerOf(jobId: JobId): JobController {

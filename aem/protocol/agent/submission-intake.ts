@@ -9,12 +9,12 @@ import {
 import type { JobOptions } from '../controller/index.ts'
 import { keyOf, type ArchivedJobs } from '../log/index.ts'
 import type { JobView, VerifiedSubmission } from '../model/index.ts'
-import type { JobPorts } from '../ports/index.ts'
+import type { CommonPorts } from '../ports/index.ts'
 import { requireWithinQuota } from '../quota/index.ts'
 import type { ControllerSet } from './controller-set.ts'
 import { requireWithinQueue, type QueuePorts } from '../policy/index.ts'
 
-type IntakeOptions = JobOptions & QueuePorts & Pick<JobPorts, 'quotas'>
+type IntakeOptions = JobOptions & QueuePorts & Pick<CommonPorts, 'quotas'>
 
 /** Deduplicates verified submissions and hands new ones to the controller for their origin. */
 export class SubmissionIntake {

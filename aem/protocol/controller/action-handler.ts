@@ -29,7 +29,7 @@ import {
 } from '../model/index.ts'
 import type { Placer } from '../placement/index.ts'
 import { isStopping, type JobContext, type RemovalDeadline, retryForever } from '../ports/index.ts'
-import type { ControllerPorts } from './controller-ports.ts'
+import type { ControllerDependencies } from './controller-ports.ts'
 import { appendSentEvent, resizeJob, cancelWithParent } from './job-changes.ts'
 import type { JobTable } from './job-table.ts'
 import { JobUpdater } from './job-updater.ts'
@@ -55,12 +55,12 @@ type BasicAction = Pick<AuthorizedAction, 'jobId' | 'owned' | 'by' | 'isAdmin' |
 /** Carries out the actions of `JOB_ACTIONS`, with one method per action. */
 export class ActionHandler {
   readonly #context: JobContext
-  readonly #ports: ControllerPorts
+  readonly #ports: ControllerDependencies
   readonly #table: JobTable
   readonly #placer: Placer
   readonly #updater: JobUpdater
 
-  constructor(context: JobContext, ports: ControllerPorts, table: JobTable, placer: Placer) {
+  constructor(context: JobContext, ports: ControllerDependencies, table: JobTable, placer: Placer) {
     this.#context = context
     this.#ports = ports
     this.#table = table
@@ -126,7 +126,7 @@ export class ActionHandler {
       throw new RoostError('CONFLICT', 'cannot release a single array element; release the whole array')
     await job.append(({ held, state }) => {
       if (!held || isFinal(state)) return undefined
-      if (isAdmin || held.by === by || !this.#ports.isAdmin?.(held.by)) return { type: 'released', by }
+      if (isAdmin || held.by === by || !this.#ports.isAdmin(held.by)) return { type: 'released', by }
       throw new RoostError('DENIED', `job ${jobId} is held by an admin`, {
         hint: 'ask an admin to release it, or cancel it; `roost show JOB` says who held it',
       })

@@ -17,7 +17,7 @@ import {
 import { inBackground, retryForever, type JobContext, type Leadership } from '../ports/index.ts'
 import type { ElementCheck } from './element-dependencies.ts'
 import type { PeerId } from '../../../overlay/index.ts'
-import type { ControllerPorts } from './controller-ports.ts'
+import type { ControllerDependencies } from './controller-ports.ts'
 import { RangeLeases } from './range-leases.ts'
 import { RangeRules } from './range-rules.ts'
 
@@ -35,7 +35,7 @@ const LOG_FULL = "the array's log is full; run the remaining elements with `roos
 
 export interface ArrayRunPorts {
   readonly context: JobContext
-  readonly controller: ControllerPorts
+  readonly controller: ControllerDependencies
   readonly leadership: Leadership
   readonly leaseMs: number
   /** Runs an element to completion, like an ordinary job. */
@@ -81,8 +81,8 @@ export class ArrayRun {
       leaseMs,
       jobs: controller.jobs,
       blocklist: controller.blocklist,
-      readsLeaseTerms: (origin) => controller.readsLeaseTerms?.(origin) ?? true,
-      readsRunners: (origin) => controller.readsRunners?.(origin) ?? true,
+      readsLeaseTerms: (origin) => controller.readsLeaseTerms(origin),
+      readsRunners: (origin) => controller.readsRunners(origin),
       mayLease: (node, request) =>
         !isFull(array.view) && !array.isUpdating && this.#rules.mayLease(array.view, node, request),
       activeCount: () => this.#active.size,

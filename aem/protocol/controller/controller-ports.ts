@@ -1,5 +1,5 @@
 import type { NodeBlocklist, ReservedNodesPorts } from '../placement/index.ts'
-import type { JobPorts, JobStore } from '../ports/index.ts'
+import type { ControllerPorts, JobStore } from '../ports/index.ts'
 import type { EndWatcher } from './end-watcher.ts'
 import type { ProgressWatcher } from './progress-watcher.ts'
 
@@ -19,26 +19,8 @@ export interface JobOptions {
   readonly statementBytesMax?: number
 }
 
-export interface ControllerPorts
-  extends
-    ReservedNodesPorts,
-    Pick<
-      JobPorts,
-      | 'check'
-      | 'isAdmin'
-      | 'onJobEvent'
-      | 'misfitOf'
-      | 'quotas'
-      | 'namedQueues'
-      | 'readsRanges'
-      | 'folderWorkersOf'
-      | 'readsRunners'
-      | 'roundTripMsTo'
-      | 'readsLeaseTerms'
-      | 'replicasWithoutUpdates'
-      | 'allNodes'
-      | 'isNodeRemoved'
-    > {
+/** The host's ports, and what the agent adds for one origin. */
+export interface ControllerDependencies extends ControllerPorts, Pick<ReservedNodesPorts, 'reservationOf'> {
   readonly jobs: JobStore
   readonly blocklist: NodeBlocklist
   readonly ends: EndWatcher

@@ -3,7 +3,7 @@ import { GRACE_MS, LEASE_MS } from '../base/index.ts'
 import { Placer } from '../placement/index.ts'
 import type { JobContext, Leadership } from '../ports/index.ts'
 import { ActionHandler } from './action-handler.ts'
-import type { ControllerPorts, JobOptions } from './controller-ports.ts'
+import type { ControllerDependencies, JobOptions } from './controller-ports.ts'
 import { JobTable } from './job-table.ts'
 import { JobLifecycle } from './lifecycle.ts'
 import { UnitReports } from './unit-reports.ts'
@@ -22,7 +22,7 @@ export class JobController {
   readonly reports: UnitReports
   readonly requests: UnitRequests
 
-  constructor(context: JobContext, ports: ControllerPorts, leadership: Leadership, options: JobOptions = {}) {
+  constructor(context: JobContext, ports: ControllerDependencies, leadership: Leadership, options: JobOptions = {}) {
     const { graceMs = GRACE_MS, leaseMs = LEASE_MS, looksAhead = true } = options
     const placer = new Placer(context, ports, leadership, { leaseMs, looksAhead })
     const table = (this.jobs = new JobTable(context, ports, leadership, (job) => this.lifecycle.drive(job), leaseMs))

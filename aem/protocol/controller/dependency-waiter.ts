@@ -16,10 +16,10 @@ import {
 } from '../model/index.ts'
 import { inBackground, retryForever, type JobContext } from '../ports/index.ts'
 import type { Dependency } from '../jobspec/index.ts'
-import type { ControllerPorts } from './controller-ports.ts'
+import type { ControllerDependencies } from './controller-ports.ts'
 import { watchCorrespondingElements, type ElementCheck } from './element-dependencies.ts'
 
-type Ports = Pick<ControllerPorts, 'ends' | 'progress'>
+type Ports = Pick<ControllerDependencies, 'ends' | 'progress'>
 
 /**
  * Blocks a job from placement while it is held, has unmet dependencies or is before its begin time. The outcome of each

@@ -3,7 +3,7 @@ import { resized, type Requester } from '../actions/index.ts'
 import type { ControlledJob } from '../log/index.ts'
 import { isFinal, runningUnits, type JobEventPayload, type Size } from '../model/index.ts'
 import { JobPolicy, subjectOf, requireWithinQueue } from '../policy/index.ts'
-import type { ControllerPorts } from './controller-ports.ts'
+import type { ControllerDependencies } from './controller-ports.ts'
 
 /** The maximum number of events that a job's owner and programs may send. The job log is never truncated. */
 const SENT_COUNT_MAX = 10_000
@@ -13,7 +13,7 @@ export async function resizeJob(
   job: ControlledJob,
   size: Size,
   requester: Requester,
-  ports: ControllerPorts,
+  ports: ControllerDependencies,
 ): Promise<void> {
   if (job.view.description.array) throw new RoostError('CONFLICT', 'array elements cannot be resized')
   const isChanged = await job.append((view) => {

@@ -14,7 +14,7 @@ import {
 } from '../model/index.ts'
 import { inBackground, retryForever, type JobContext, type Leadership } from '../ports/index.ts'
 import { ArrayRun } from './array-run.ts'
-import type { ControllerPorts } from './controller-ports.ts'
+import type { ControllerDependencies } from './controller-ports.ts'
 import { firstAttemptOf } from './range-leases.ts'
 import { requireAdmissible } from './child-limits.ts'
 
@@ -28,7 +28,7 @@ const REPLAYED_AT_ONCE_COUNT = 1_000
 /** Holds the jobs of one controller in memory: loads them from the log, accepts new ones, and evicts finished ones. */
 export class JobTable {
   readonly #context: JobContext
-  readonly #ports: ControllerPorts
+  readonly #ports: ControllerDependencies
   readonly #leadership: Leadership
   readonly #drive: (job: ControlledJob) => Promise<void>
   readonly #leaseMs: number
@@ -49,7 +49,7 @@ export class JobTable {
 
   constructor(
     context: JobContext,
-    ports: ControllerPorts,
+    ports: ControllerDependencies,
     leadership: Leadership,
     drive: (job: ControlledJob) => Promise<void>,
     leaseMs: number,
@@ -254,7 +254,7 @@ export class JobTable {
       throw new RoostError(code, message, { cause: thrown, certain: false, ...(data && { data }) })
     }
     const job = this.#keep([this.#ports.jobs.held?.(jobId, 1) ?? event])
-    this.#ports.onJobEvent?.(event, job.view)
+    this.#ports.onJobEvent(event, job.view)
     inBackground(this.#context, jobId, this.#drive(job))
     return job.view
   }
@@ -295,7 +295,7 @@ export class JobTable {
     this.#count(view)
     if (event.type === 'ended') this.#countChildren(view.id)
     if (event.type === 'ended') this.#ports.ends.ended(view.id)
-    this.#ports.onJobEvent?.(event, view)
+    this.#ports.onJobEvent(event, view)
   }
 
   #count(view: JobView): void {

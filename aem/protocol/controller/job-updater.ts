@@ -5,7 +5,7 @@ import type { ControlledJob } from '../log/index.ts'
 import { isActive, isFinal, isUnplaced, type JobUpdate, type JobView, type UnitView } from '../model/index.ts'
 import type { Placer } from '../placement/index.ts'
 import { retryForever, type JobContext } from '../ports/index.ts'
-import type { ControllerPorts } from './controller-ports.ts'
+import type { ControllerDependencies } from './controller-ports.ts'
 import type { JobTable } from './job-table.ts'
 import { refusal, requireAllowed, requireApplicable, requireReadableLog, requireTimeLeft } from './update-checks.ts'
 
@@ -28,11 +28,11 @@ type SignedUpdate = JobUpdate & { readonly statement: NonNullable<Plain> }
  */
 export class JobUpdater {
   readonly #context: JobContext
-  readonly #ports: ControllerPorts
+  readonly #ports: ControllerDependencies
   readonly #table: JobTable
   readonly #placer: Placer
 
-  constructor(context: JobContext, ports: ControllerPorts, table: JobTable, placer: Placer) {
+  constructor(context: JobContext, ports: ControllerDependencies, table: JobTable, placer: Placer) {
     this.#context = context
     this.#ports = ports
     this.#table = table

@@ -17,7 +17,7 @@ import {
 import type { Placer } from '../placement/index.ts'
 import { inBackground, retryForever, type JobContext, type Leadership } from '../ports/index.ts'
 import { Checkpointer } from './checkpointer.ts'
-import type { ControllerPorts } from './controller-ports.ts'
+import type { ControllerDependencies } from './controller-ports.ts'
 import { DependencyWaiter } from './dependency-waiter.ts'
 import type { JobTable } from './job-table.ts'
 import { UnitMonitor } from './unit-monitor.ts'
@@ -31,7 +31,7 @@ import { ServiceKeeper } from './service-keeper.ts'
 
 interface JobLifecycleDependencies {
   readonly context: JobContext
-  readonly ports: ControllerPorts
+  readonly ports: ControllerDependencies
   readonly leadership: Leadership
   readonly table: JobTable
   readonly placer: Placer
@@ -47,7 +47,7 @@ interface JobLifecycleDependencies {
  */
 export class JobLifecycle {
   readonly #context: JobContext
-  readonly #nodes: ControllerPorts['nodes']
+  readonly #nodes: ControllerDependencies['nodes']
   readonly #leadership: Leadership
   readonly #table: JobTable
   readonly #placer: Placer
@@ -74,7 +74,7 @@ export class JobLifecycle {
         context,
         nodes: ports.nodes,
         placer,
-        isNodeRemoved: (node) => ports.isNodeRemoved?.(node) === true,
+        isNodeRemoved: (node) => ports.isNodeRemoved(node),
         onUnitEvents: (job, unit, unitEvents) => this.#reports.applyUnitEvents(job, unit, unitEvents),
         onLost: (job) => inBackground(context, job.id, this.#reports.advance(job)),
       },

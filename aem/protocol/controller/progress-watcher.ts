@@ -1,12 +1,12 @@
 import type { JobId } from '../base/index.ts'
 import { isFinal, type JobView } from '../model/index.ts'
-import { isStopping, type JobContext, type JobPorts, type JobProgress } from '../ports/index.ts'
+import { isStopping, type JobContext, type ControllerPorts, type JobProgress } from '../ports/index.ts'
 
 /** Polling intervals. A local job is read from memory, while a remote one costs a request. */
 const LOCAL_POLL_MS = 500
 const REMOTE_POLL_MS = 3_000
 
-export interface ProgressWatcherPorts extends Pick<JobPorts, 'remoteProgress' | 'remoteJobsOf'> {
+export interface ProgressWatcherPorts extends Pick<ControllerPorts, 'remoteProgress' | 'remoteJobsOf'> {
   readonly context: JobContext
   /** Returns the job if this node controls it. */
   readonly here: (jobId: JobId) => JobView | undefined
@@ -42,7 +42,7 @@ export class ProgressWatcher {
       (other.submittedAtMs === submittedAtMs ? winsTie : other.submittedAtMs < submittedAtMs)
     const here = local.findLast((view, at) => view.id !== id && !isFinal(view.state) && precedes(view, at < position))
     if (here) return here.id
-    const remote = (await this.#ports.remoteJobsOf?.(owner)) ?? []
+    const remote = await this.#ports.remoteJobsOf(owner)
     return remote.find((job) => job.name === name && job.id !== id && precedes(job, job.id < id))?.id
   }
 
@@ -50,7 +50,7 @@ export class ProgressWatcher {
     const { context, here, remoteProgress } = this.#ports
     await context.sleep(here(jobId) ? LOCAL_POLL_MS : REMOTE_POLL_MS)
     try {
-      return here(jobId) ?? (await remoteProgress?.(jobId))
+      return here(jobId) ?? (await remoteProgress(jobId))
     } catch (thrown) {
       if (isStopping(thrown)) throw thrown
       return undefined

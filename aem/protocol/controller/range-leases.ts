@@ -31,7 +31,7 @@ import {
   type LeasedRange,
 } from '../model/index.ts'
 import { inBackground, retryForever, unlessStopping, type JobContext } from '../ports/index.ts'
-import type { ControllerPorts } from './controller-ports.ts'
+import type { ControllerDependencies } from './controller-ports.ts'
 
 /** The most nodes that hold ranges of one array. Their requests are committed one after another. */
 const HOLDERS_COUNT_MAX = 128
@@ -60,7 +60,7 @@ interface Holder extends Session {
 }
 
 export interface RangeLeasesPorts extends Pick<
-  ControllerPorts,
+  ControllerDependencies,
   'jobs' | 'blocklist' | 'readsLeaseTerms' | 'readsRunners'
 > {
   readonly context: JobContext
@@ -160,7 +160,7 @@ export class RangeLeases {
       if (holder) {
         holder.renewedMs = context.runtime.nowMs
         holder.pendingCount = pendingCount + granted.length
-        if (frozenMsMax && this.#ports.readsLeaseTerms?.(request.home) !== false) holder.terms = { frozenMsMax }
+        if (frozenMsMax && this.#ports.readsLeaseTerms(request.home)) holder.terms = { frozenMsMax }
         holder.isLeaving ||= isLast
         if (isLast) holder.waker.wake()
       }
@@ -169,7 +169,7 @@ export class RangeLeases {
         leaseMs: range.leaseMs,
         indexes: indexesText(range.elements),
       }))
-      const readsPacked = this.#ports.readsRunners?.(request.home) ?? true
+      const readsPacked = this.#ports.readsRunners(request.home)
       return {
         type: 'ranges',
         ranges,

@@ -3,7 +3,7 @@ import type { JobDescription } from '../jobspec/index.ts'
 import { countOf, type JobView } from '../model/index.ts'
 import { asksForLive, asksSensors } from '../placement/index.ts'
 import type { JobContext, Leadership } from '../ports/index.ts'
-import type { ControllerPorts } from './controller-ports.ts'
+import type { ControllerDependencies } from './controller-ports.ts'
 import type { Sync } from './range-leases.ts'
 
 /** With fewer waiting elements, an array ends before ranges pay off. */
@@ -14,14 +14,14 @@ const PERMIT_MS = 60_000
 /** Decides whether an array may use ranges, and on which nodes. */
 export class RangeRules {
   readonly #context: JobContext
-  readonly #ports: ControllerPorts
+  readonly #ports: ControllerDependencies
   readonly #isInterim: boolean
   /** The verdict on the latest description, which an update can change. */
   #checked: { readonly description: JobDescription; readonly isEligible: boolean } | undefined
   /** When each node's permit ends, and the revision of the array for which it was given. */
   readonly #permits = new Map<PeerId, { readonly untilMs: number; readonly revision: number | undefined }>()
 
-  constructor(context: JobContext, ports: ControllerPorts, { isInterim }: Leadership) {
+  constructor(context: JobContext, ports: ControllerDependencies, { isInterim }: Leadership) {
     this.#context = context
     this.#ports = ports
     this.#isInterim = isInterim === true
@@ -54,8 +54,8 @@ export class RangeRules {
   #isOpen(view: JobView): boolean {
     const { readsRanges, readsRunners } = this.#ports
     if (!this.#isEligible(view.description) || view.held || view.cancelling) return false
-    if (this.#needsSlots(view) && readsRunners?.(view.controller) === false) return false
-    return readsRanges?.(view.controller) ?? true
+    if (this.#needsSlots(view) && !readsRunners(view.controller)) return false
+    return readsRanges(view.controller)
   }
 
   #isEligible(description: JobDescription): boolean {

@@ -20,13 +20,13 @@ import {
 import type { Placer } from '../placement/index.ts'
 import { inBackground, retryForever, type JobContext } from '../ports/index.ts'
 import { afterUnits } from './attempt-end.ts'
-import type { ControllerPorts } from './controller-ports.ts'
+import type { ControllerDependencies } from './controller-ports.ts'
 import type { JobTable } from './job-table.ts'
 import type { WaitQueue } from './wait-queue.ts'
 
 interface UnitReportsDependencies {
   readonly context: JobContext
-  readonly ports: ControllerPorts
+  readonly ports: ControllerDependencies
   readonly table: JobTable
   readonly placer: Placer
   readonly queue: WaitQueue
@@ -35,7 +35,7 @@ interface UnitReportsDependencies {
 /** Records workers' status reports in the job log, and ends or retries a job when its units have finished. */
 export class UnitReports {
   readonly #context: JobContext
-  readonly #ports: ControllerPorts
+  readonly #ports: ControllerDependencies
   readonly #table: JobTable
   readonly #placer: Placer
   readonly #queue: WaitQueue

@@ -22,7 +22,7 @@ import {
   type JobView,
 } from '../model/index.ts'
 import type { Placer } from '../placement/index.ts'
-import type { ControllerPorts } from './controller-ports.ts'
+import type { ControllerDependencies } from './controller-ports.ts'
 import { appendSentEvent, resizeJob } from './job-changes.ts'
 import type { JobTable } from './job-table.ts'
 import { canMove, LONG_WAIT_MS } from './patience.ts'
@@ -38,11 +38,11 @@ const KEPT_WORK_MS_MIN = 60_000
  * and usage samples.
  */
 export class UnitRequests {
-  readonly #ports: ControllerPorts
+  readonly #ports: ControllerDependencies
   readonly #table: JobTable
   readonly #placer: Placer
 
-  constructor(ports: ControllerPorts, table: JobTable, placer: Placer) {
+  constructor(ports: ControllerDependencies, table: JobTable, placer: Placer) {
     this.#ports = ports
     this.#table = table
     this.#placer = placer

@@ -5,7 +5,7 @@ import { isActive, isFinal, latestStartMs, runningUnits, type JobView } from '..
 import { JobPolicy, subjectOf, requireWithinQueue } from '../policy/index.ts'
 import type { JobContext } from '../ports/index.ts'
 import { requireWithinQuota } from '../quota/index.ts'
-import type { ControllerPorts } from './controller-ports.ts'
+import type { ControllerDependencies } from './controller-ports.ts'
 
 /** The most updates of one job. Its log is never truncated. */
 const REVISIONS_MAX = 1_000
@@ -68,8 +68,12 @@ export function requireTimeLeft(
 }
 
 /** Throws if a replica of the job's log could not read an update. */
-export function requireReadableLog({ id, controller }: JobView, { nameOf }: JobContext, ports: ControllerPorts): void {
-  const names = ports.replicasWithoutUpdates?.(controller).map(nameOf) ?? []
+export function requireReadableLog(
+  { id, controller }: JobView,
+  { nameOf }: JobContext,
+  ports: ControllerDependencies,
+): void {
+  const names = ports.replicasWithoutUpdates(controller).map(nameOf)
   if (names.length === 0) return
   throw new RoostError(
     'JOB_FIELD_UNSUPPORTED',
@@ -83,7 +87,7 @@ export async function requireAllowed(
   view: JobView,
   description: JobDescription,
   running: readonly JobView[],
-  ports: ControllerPorts,
+  ports: ControllerDependencies,
   wallMs: number,
 ): Promise<void> {
   const { id, owner } = view
@@ -95,7 +99,7 @@ export async function requireAllowed(
   await requireCoreTime(amended, running, ports, wallMs)
   if (isActive(amended)) return
   await requireWithinReservation(view, description, ports, wallMs)
-  const denial = policy.denialOnAll(ports.allNodes?.() ?? [])
+  const denial = policy.denialOnAll(ports.allNodes() ?? [])
   if (denial !== undefined) throw policyDenied(denial)
   const misfit = await ports.misfitOf?.(description)
   // A job that already waits for the grid to change may go on waiting for the same thing.
@@ -113,7 +117,7 @@ export async function requireAllowed(
 async function requireWithinReservation(
   { id, description: before }: JobView,
   job: JobDescription,
-  ports: ControllerPorts,
+  ports: ControllerDependencies,
   wallMs: number,
 ): Promise<void> {
   const { reservation, beginMs = 0 } = job
@@ -134,7 +138,7 @@ async function requireWithinReservation(
 async function requireCoreTime(
   { id, owner, description }: JobView,
   running: readonly JobView[],
-  { quotas }: ControllerPorts,
+  { quotas }: ControllerDependencies,
   wallMs: number,
 ): Promise<void> {
   const { timeMs = 0 } = description.limits

@@ -1,7 +1,7 @@
 import { BoundedMap, type PeerId } from '../../../overlay/index.ts'
 import type { JobDescription } from '../jobspec/index.ts'
 import type { ControlledJob } from '../log/index.ts'
-import type { InputBytes, JobPorts } from '../ports/index.ts'
+import type { InputBytes, ControllerPorts } from '../ports/index.ts'
 
 /** A folder below both limits is fetched so quickly that any node will do. */
 export const LARGE_BYTES_MIN = 16 * 1024 ** 2
@@ -20,9 +20,9 @@ export class FolderLocality {
     string,
     { readonly last: Pick<ControlledJob, 'view'>; readonly nodes: readonly PeerId[] }
   >(FOLDERS_COUNT_MAX)
-  readonly #workersOf: JobPorts['folderWorkersOf']
+  readonly #workersOf: ControllerPorts['folderWorkersOf'] | undefined
 
-  constructor(workersOf?: JobPorts['folderWorkersOf']) {
+  constructor(workersOf?: ControllerPorts['folderWorkersOf']) {
     this.#workersOf = workersOf
   }
 

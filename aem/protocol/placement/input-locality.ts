@@ -8,7 +8,7 @@ import {
 } from '../../../overlay/index.ts'
 import { INPUT_LOOKUP_MS_MAX, submittedIdOf, type JobId } from '../base/index.ts'
 import type { ControlledJob } from '../log/index.ts'
-import type { FindAnswer, InputBytes, JobInputs, JobContext, JobPorts } from '../ports/index.ts'
+import type { FindAnswer, InputBytes, JobInputs, JobContext, ControllerPorts } from '../ports/index.ts'
 import { volumeInputsOf } from '../jobspec/index.ts'
 import { FolderLocality, hasLargeFolder } from './folder-locality.ts'
 
@@ -33,7 +33,11 @@ export class InputLocality {
   readonly #prefetching = new Set<JobId>()
   readonly #prefetched = new WeakSet<ControlledJob>()
 
-  constructor(context: JobContext, inputs: JobInputs | undefined, folderWorkersOf?: JobPorts['folderWorkersOf']) {
+  constructor(
+    context: JobContext,
+    inputs: JobInputs | undefined,
+    folderWorkersOf?: ControllerPorts['folderWorkersOf'],
+  ) {
     this.#folders = new FolderLocality(folderWorkersOf)
     this.#context = context
     this.#inputs = inputs

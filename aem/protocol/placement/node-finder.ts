@@ -10,7 +10,7 @@ import {
   type JobInputs,
   type JobContext,
   type Leadership,
-  type JobPorts,
+  type ControllerPorts,
   type NodesPort,
 } from '../ports/index.ts'
 import {
@@ -73,7 +73,7 @@ interface ExpectedMove {
 export interface PlacerPorts
   extends
     ReservedNodesPorts,
-    Pick<JobPorts, 'misfitOf' | 'quotas' | 'allNodes' | 'readsLeaseTerms' | 'folderWorkersOf' | 'roundTripMsTo'> {
+    Pick<ControllerPorts, 'misfitOf' | 'allNodes' | 'readsLeaseTerms' | 'folderWorkersOf' | 'roundTripMsTo'> {
   readonly blocklist: Pick<NodeBlocklist, 'avoided'>
   readonly inputs?: JobInputs | undefined
 }
@@ -275,12 +275,12 @@ export class NodeFinder {
   mayWait({ view: { description } }: ControlledJob): boolean {
     if (description.onNodeLoss !== 'rerun' || description.interactive || description.reserve || description.service)
       return false
-    return this.#ports.readsLeaseTerms?.(this.#leadership.origin) ?? true
+    return this.#ports.readsLeaseTerms(this.#leadership.origin)
   }
 
   /** Returns whether a job must wait for these nodes anyway, because no other one, up or not, could run a unit. */
   hasNoOtherNode(job: ControlledJob, chosen: readonly PeerId[]): boolean {
-    const others = this.#ports.allNodes?.()?.filter(({ id }) => !chosen.includes(id))
+    const others = this.#ports.allNodes()?.filter(({ id }) => !chosen.includes(id))
     if (!others || !this.mayWait(job)) return false
     const { arrangement: _arrangement, ...description } = job.view.description
     return others.length === 0 || findMisfit({ ...description, nodes: 1 }, others, this.#context.runtime) !== undefined

@@ -2,7 +2,7 @@ import { Semaphore, shuffle, grantsAccess, type PeerId } from '../../../overlay/
 import { FIND_MS, REPLACE_MS, shorten, utcText, type JobId } from '../base/index.ts'
 import type { ControlledJob } from '../log/index.ts'
 import { isFinal, shortfallOf, runningUnits, type ReservationView } from '../model/index.ts'
-import { isStopping, reasonOf, type JobContext, type JobPorts, type NodesPort } from '../ports/index.ts'
+import { isStopping, reasonOf, type JobContext, type ControllerPorts, type NodesPort } from '../ports/index.ts'
 import {
   arranged,
   requirementOf,
@@ -17,7 +17,7 @@ import {
 import { conditionsOf, wantedOf } from '../why/index.ts'
 import { AllowedNodes, JobPolicy, subjectOf } from '../policy/index.ts'
 
-export interface ReservedNodesPorts extends Pick<JobPorts, 'heirOf' | 'groupsOf' | 'policy'> {
+export interface ReservedNodesPorts extends Pick<ControllerPorts, 'heirOf' | 'groupsOf' | 'policy' | 'quotas'> {
   readonly nodes: NodesPort
   /** Looks up a reservation. Rejects if its controller is unreachable. */
   readonly reservationOf: (jobId: JobId) => Promise<ReservationView>
@@ -115,8 +115,8 @@ export class ReservedNodes {
     const { wallMs, nowMs, rng } = this.#context.runtime
     const { reserved, state } = reservation
     if (!reserved) return refused(`${description.reservation} is a job, not a reservation`)
-    const [holder, user] = [reservation.owner, owner].map((member) => this.#ports.heirOf?.(member) ?? member)
-    if (holder !== user && !grantsAccess(reservation.allow, owner, this.#ports.groupsOf?.(owner)))
+    const [holder, user] = [reservation.owner, owner].map((member) => this.#ports.heirOf(member) ?? member)
+    if (holder !== user && !grantsAccess(reservation.allow, owner, this.#ports.groupsOf(owner)))
       return refused('its reservation belongs to another member')
     if (isFinal(state) || wallMs >= reserved.untilMs) return refused('its reservation has ended')
     this.#beginMs.set(job, nowMs + reserved.fromMs - wallMs)

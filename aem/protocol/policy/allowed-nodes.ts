@@ -1,7 +1,7 @@
 import type { PeerId, PolicyNode } from '../../../overlay/index.ts'
 import { countText } from '../base/index.ts'
 import { shortfallOf, type JobView } from '../model/index.ts'
-import type { FindAnswer, JobContext, JobPorts, NodesPort } from '../ports/index.ts'
+import type { FindAnswer, JobContext, CommonPorts, NodesPort } from '../ports/index.ts'
 import { JobPolicy } from './job-policy.ts'
 import { subjectOf } from './subject.ts'
 
@@ -19,11 +19,15 @@ type Candidates = FindAnswer['candidates']
 /** Searches for the nodes on which policies allow a job. It widens a search until it has enough or has seen them all. */
 export class AllowedNodes implements Pick<NodesPort, 'find'> {
   readonly #context: Pick<JobContext, 'sleep'>
-  readonly #ports: Pick<JobPorts, 'policy' | 'nodes'>
+  readonly #ports: Pick<CommonPorts, 'policy' | 'nodes' | 'quotas'>
   readonly #view: JobView
   readonly #denials = new Map<PeerId, string>()
 
-  constructor(context: Pick<JobContext, 'sleep'>, ports: Pick<JobPorts, 'policy' | 'nodes'>, view: JobView) {
+  constructor(
+    context: Pick<JobContext, 'sleep'>,
+    ports: Pick<CommonPorts, 'policy' | 'nodes' | 'quotas'>,
+    view: JobView,
+  ) {
     this.#context = context
     this.#ports = ports
     this.#view = view

@@ -6,15 +6,15 @@ import {
   type PolicyNode,
 } from '../../../overlay/index.ts'
 import type { UnitOrder } from '../model/index.ts'
-import type { JobPorts } from '../ports/index.ts'
+import type { CommonPorts } from '../ports/index.ts'
 import { requestOf, subjectOfOrder, type PolicySubject } from './subject.ts'
 
 /** What the grid policy and nodes' own policies say about one job or reservation. */
 export class JobPolicy {
-  readonly #ports: Pick<JobPorts, 'policy' | 'nodes' | 'quotas'>
+  readonly #ports: Pick<CommonPorts, 'policy' | 'nodes' | 'quotas'>
   readonly #subject: PolicySubject
 
-  constructor(ports: Pick<JobPorts, 'policy' | 'nodes' | 'quotas'>, subject: PolicySubject) {
+  constructor(ports: Pick<CommonPorts, 'policy' | 'nodes' | 'quotas'>, subject: PolicySubject) {
     this.#ports = ports
     this.#subject = subject
   }
@@ -80,7 +80,7 @@ export class JobPolicy {
 export function authorizeOrder(
   order: UnitOrder,
   self: PeerId,
-  ports: Pick<JobPorts, 'policy' | 'nodes'>,
+  ports: Pick<CommonPorts, 'policy' | 'nodes' | 'quotas'>,
 ): Promise<undefined> | undefined {
   if (!ports.policy) return undefined
   return new JobPolicy(ports, subjectOfOrder(order)).requireOn({

@@ -2,14 +2,14 @@ import { grantsAccess, requireQueue, RoostError, type NamedQueue } from '../../.
 import { bytesText, spanText } from '../base/index.ts'
 import { allocatedBytes, mergeFields, readDescription, type JobDescription, type JobFields } from '../jobspec/index.ts'
 import { usesUnallocatedGpus } from '../model/index.ts'
-import type { JobPorts } from '../ports/index.ts'
+import type { CommonPorts } from '../ports/index.ts'
 
 /**
  * A named queue is a set of defaults and limits in the roster, not a waiting line. The client copies the defaults into
  * a job before it is signed, so later changes to the queue leave the job alone. The controller checks the limits.
  */
 
-export type QueuePorts = Pick<JobPorts, 'namedQueues' | 'groupsOf'>
+export type QueuePorts = Pick<CommonPorts, 'namedQueues' | 'groupsOf'>
 
 /** Returns a job's fields with a queue's condition, and with its defaults for whatever the job leaves open. */
 export function applyQueue(raw: JobFields, queue: NamedQueue): JobFields {
@@ -70,8 +70,8 @@ export function requireWithinQueue(
   if (!job.queue) return
   const limits = LIMITS.filter(({ of }) => !before || of(job) > of(before))
   if (limits.length === 0) return
-  const queue = requireQueue(ports.namedQueues?.() ?? [], job.queue.name)
-  if (queue.allow && !grantsAccess(queue.allow, owner, ports.groupsOf?.(owner)))
+  const queue = requireQueue(ports.namedQueues(), job.queue.name)
+  if (queue.allow && !grantsAccess(queue.allow, owner, ports.groupsOf(owner)))
     throw new RoostError('DENIED', `you may not use queue ${queue.name}`, {
       hint: 'ask an admin for access, or choose another queue from `roost vo queue ls`',
     })

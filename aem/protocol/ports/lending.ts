@@ -5,7 +5,7 @@ export type AfterPause = 'run' | 'suspend'
 
 /** The terms on which the machine's owner lends it. All values are live. */
 export interface LendingPort {
-  /** The owner's limits, which `JobPorts.capacity` and `gpus` already reflect. Undefined if there are none. */
+  /** The owner's limits, which `WorkerPorts.capacity` and `gpus` already reflect. Undefined if there are none. */
   readonly limits: Readonly<Partial<Record<'cores' | 'memoryBytes' | 'gpus', number | undefined>>> | undefined
   /** Set while all units must be suspended. From the Unix time `moveAtMs` on, they must leave, unless `isFlexible`. */
   readonly pause:

@@ -27,103 +27,120 @@ import type { ControllerStore, JobArchive, JobStore, LedgerStore, UnitStore } fr
 import type { LendingPort } from './lending.ts'
 import type { MachineLedger } from './machine-ledger.ts'
 
-/** Everything that the scheduler needs from its host, apart from `CallEnv`. */
+/**
+ * Everything that the scheduler needs from its host, apart from `CallEnv`. No port is optional: a host that lacks a
+ * feature has to say so with `undefined`, and cannot forget it.
+ */
 export interface JobPorts {
+  readonly worker: Omit<WorkerPorts, 'frozenMsMax'>
+  readonly controller: ControllerPorts
+}
+
+/** What both roles need: the grid's nodes, members and rules, and somewhere to record usage and errors. */
+export interface CommonPorts {
   readonly nodes: NodesPort
+  readonly check: CheckStatement
+  /** Decides who may run what on which node. If undefined, nothing is forbidden. */
+  readonly policy: PlacementPolicy | undefined
+  /** The quotas of members and groups. */
+  readonly quotas: Quotas | undefined
+  /** Returns the member to whom a member's jobs have been handed, if any. */
+  readonly heirOf: (member: string) => string | undefined
+  /** Returns the groups that a member is in now. */
+  readonly groupsOf: (member: string) => readonly string[]
+  /** Returns the queues that admins have defined. */
+  readonly namedQueues: () => readonly NamedQueue[]
+  readonly ledger: LedgerStore
+  /** Receives errors for the host to log, such as store failures and orphaned processes. Must not throw. */
+  readonly onError: (failure: BackgroundError) => void
+}
+
+/** What a node needs to run units. */
+export interface WorkerPorts extends CommonPorts {
   readonly launcher: Launcher & Suspender
   readonly saver: Saver
-  /** Copies units' outputs to volumes. Absent if this node does not run the file plugin. */
-  readonly publisher?: Publisher | undefined
+  /** Copies units' outputs to volumes. Undefined if this node does not run the file plugin. */
+  readonly publisher: Publisher | undefined
   /** Records and backs up a unit's results before its exit is reported. It is idempotent and never rejects. */
-  readonly keepResults?: (order: UnitOrder) => Promise<void>
-  /** Locates and prefetches jobs' volume inputs. Absent if this node does not run the file plugin. */
-  readonly inputs?: JobInputs | undefined
-  /** The store for this node's own jobs if they are not replicated. The node then controls them from start-up. */
-  readonly jobs?: JobStore
-  /** Returns the store of the jobs that were accepted without a quorum, if an earlier run has left any. */
-  readonly interimJobs?: () => Promise<JobStore | undefined>
-  readonly archive?: JobArchive
+  readonly keepResults: ((order: UnitOrder) => Promise<void>) | undefined
   readonly units: UnitStore
   readonly registry: ControllerStore
-  readonly ledger: LedgerStore
-  readonly check: CheckStatement
-  /** Returns the member to whom a member's jobs have been handed, if any. */
-  readonly heirOf?: (member: string) => string | undefined
-  /** Returns whether a member is an admin now. */
-  readonly isAdmin?: (member: string) => boolean
-  /** Returns the groups that a member is in now. Default: none. */
-  readonly groupsOf?: ((member: string) => readonly string[]) | undefined
-  /** Returns the queues that admins have defined. Default: none. */
-  readonly namedQueues?: (() => readonly NamedQueue[]) | undefined
-  /** Decides who may run what on which node. Default: nothing is forbidden. */
-  readonly policy?: PlacementPolicy | undefined
-  /** Returns whether this node stores a job's log, regardless of which node controls it. */
-  readonly keeps?: (jobId: JobId) => Promise<boolean>
-  /** Returns the replicas of an origin's job log, if this node is one of them. */
-  readonly replicasOf?: (origin: PeerId) => readonly PeerId[]
-  /** Returns whether all replicas of an origin's job log can store range leases. Default: they can. */
-  readonly readsRanges?: (origin: PeerId) => boolean
-  /** Returns whether all replicas of an origin's job log know packed usage records and slots. Default: they do. */
-  readonly readsRunners?: (origin: PeerId) => boolean
-  /** Returns whether all replicas of an origin's job log can store lease terms. Default: they can. */
-  readonly readsLeaseTerms?: (origin: PeerId) => boolean
-  /** Returns the nodes that were sent a job's folder ahead of its submission. */
-  readonly folderWorkersOf?: (job: JobView) => readonly PeerId[]
-  /** Returns the round trip to another node, if it is known. */
-  readonly roundTripMsTo?: (node: PeerId) => number | undefined
-  /** Returns the replicas of an origin's job log that cannot store updates. Default: none. */
-  readonly replicasWithoutUpdates?: (origin: PeerId) => readonly PeerId[]
-  /** Lists all nodes of the grid, up or not. Returns undefined if there may be others, which is the default. */
-  readonly allNodes?: () => readonly Pick<NodeInfo, 'id' | 'name' | 'attributes'>[] | undefined
-  /** Returns whether a node has been removed from the grid for good. */
-  readonly isNodeRemoved?: (node: PeerId) => boolean
-  /** How long this worker keeps a unit frozen; see `JobOptions`, from which the agent sets it. */
-  readonly frozenMsMax?: number
-  /** Waits for the final state of a remote job. It may reject if the controller is unreachable, and is then retried. */
-  readonly remoteEnd?: (jobId: JobId) => Promise<FinalState>
-  /** Looks up a remote or archived job. Rejects if its controller is unreachable. */
-  readonly remoteProgress?: (jobId: JobId) => Promise<JobProgress>
-  /** Lists a user's unfinished jobs at other controllers. */
-  readonly remoteJobsOf?: (owner: string) => Promise<readonly NamedJob[]>
-  /** Looks up a remote reservation. Rejects if its controller is unreachable. */
-  readonly remoteReservation?: (jobId: JobId) => Promise<ReservationView>
   /** The resources that this node offers to jobs. */
   readonly capacity: Capacity
-  /** The GPUs that this node offers to jobs. Default: none. */
-  readonly gpus?: GpusPort | undefined
+  /** The GPUs that this node offers to jobs. */
+  readonly gpus: GpusPort | undefined
   /** Whether the node represents a batch cluster, whose own scheduler assigns GPUs and whole hosts. */
-  readonly isCluster?: boolean
-  /** Explains why the grid could not run a job even if it were idle. Resolves to undefined if it could. */
-  readonly misfitOf?: (description: JobDescription) => Promise<string | undefined>
-  /** Returns the member who answers for a node's requests. Default: each node answers for itself. */
-  readonly sponsorOf?: ((node: PeerId) => string) | undefined
-  /** The quotas of members and groups. Default: none. */
-  readonly quotas?: Quotas | undefined
+  readonly isCluster: boolean
+  /** Returns the member who answers for a node's requests. */
+  readonly sponsorOf: (node: PeerId) => string
   /** Whether this node preempts units for jobs of higher priority. */
-  readonly preempts?: boolean
-  /** How long a finished unit's sandbox and output are kept. Default: `KEEP_MS`. */
-  readonly keepMs?: number
-  /** Returns the node's current maintenance windows. Default: none. */
-  readonly maintenance?: () => readonly MaintenanceWindow[]
-  /** Returns whether the disk is too full for another unit. Default: never. */
-  readonly isDiskFull?: () => boolean
-  /** The owner's limits and pauses. Default: none. */
-  readonly lending?: LendingPort | undefined
+  readonly preempts: boolean
+  /** How long a finished unit's sandbox and output are kept. */
+  readonly keepMs: number
+  /** How long a unit stays frozen after its lease has expired. The agent sets it from `JobOptions`. */
+  readonly frozenMsMax: number
+  /** Returns the node's current maintenance windows. */
+  readonly maintenance: () => readonly MaintenanceWindow[]
+  /** Returns whether the disk is too full for another unit. */
+  readonly isDiskFull: () => boolean
+  /** The owner's limits and pauses. */
+  readonly lending: LendingPort | undefined
   /** Calls the listener once if the machine lends to other grids too: at once, or when it begins to. */
-  readonly whenShared?: (listener: (ledger: MachineLedger) => void) => void
-  /** Called for each event once it is durable, in order within a job, as a hint for watchers. Must not throw. */
-  readonly onJobEvent?: (event: JobEvent, view: JobView) => void
+  readonly whenShared: (listener: (ledger: MachineLedger) => void) => void
   /** Is shown each request with its pending reply, and the local unit that it names. Must not throw. */
-  readonly observe?: (
+  readonly observe: (
     from: PeerId,
     request: JobRequest,
     reply: Promise<JobReply>,
     unit: () => UnitOrder | undefined,
   ) => void
   /** Is shown each range whose elements are about to start in runners, which `observe` does not see. Must not throw. */
-  readonly onRangeClaimed?: (from: PeerId, order: UnitOrder, range: { id: number; indexes: string }) => void
-  /** Receives errors for the host to log, such as store failures and orphaned processes. Must not throw. */
-  readonly onError?: (onError: BackgroundError) => void
+  readonly onRangeClaimed: (from: PeerId, order: UnitOrder, range: { id: number; indexes: string }) => void
+}
+
+/** What a node needs to store, place and follow jobs. */
+export interface ControllerPorts extends CommonPorts {
+  /** Locates and prefetches jobs' volume inputs. Undefined if this node does not run the file plugin. */
+  readonly inputs: JobInputs | undefined
+  /** The store for this node's own jobs if they are not replicated. The node then controls them from start-up. */
+  readonly jobs: JobStore | undefined
+  /** Returns the store of the jobs that were accepted without a quorum, if an earlier run has left any. */
+  readonly interimJobs: () => Promise<JobStore | undefined>
+  readonly archive: JobArchive | undefined
+  /** Returns whether a member is an admin now. */
+  readonly isAdmin: (member: string) => boolean
+  /** Returns whether this node stores a job's log, regardless of which node controls it. */
+  readonly keeps: (jobId: JobId) => Promise<boolean>
+  /** Returns the replicas of an origin's job log, if this node is one of them. */
+  readonly replicasOf: (origin: PeerId) => readonly PeerId[]
+  /** Returns whether all replicas of an origin's job log can store range leases. */
+  readonly readsRanges: (origin: PeerId) => boolean
+  /** Returns whether all replicas of an origin's job log know packed usage records and slots. */
+  readonly readsRunners: (origin: PeerId) => boolean
+  /** Returns whether all replicas of an origin's job log can store lease terms. */
+  readonly readsLeaseTerms: (origin: PeerId) => boolean
+  /** Returns the nodes that were sent a job's folder ahead of its submission. */
+  readonly folderWorkersOf: (job: JobView) => readonly PeerId[]
+  /** Returns the round trip to another node, if it is known. */
+  readonly roundTripMsTo: ((node: PeerId) => number | undefined) | undefined
+  /** Returns the replicas of an origin's job log that cannot store updates. */
+  readonly replicasWithoutUpdates: (origin: PeerId) => readonly PeerId[]
+  /** Lists all nodes of the grid, up or not. Returns undefined if there may be others. */
+  readonly allNodes: () => readonly Pick<NodeInfo, 'id' | 'name' | 'attributes'>[] | undefined
+  /** Returns whether a node has been removed from the grid for good. */
+  readonly isNodeRemoved: (node: PeerId) => boolean
+  /** Waits for the final state of a remote job. It may reject if the controller is unreachable, and is then retried. */
+  readonly remoteEnd: (jobId: JobId) => Promise<FinalState>
+  /** Looks up a remote or archived job. Rejects if its controller is unreachable. */
+  readonly remoteProgress: (jobId: JobId) => Promise<JobProgress>
+  /** Lists a user's unfinished jobs at other controllers. */
+  readonly remoteJobsOf: (owner: string) => Promise<readonly NamedJob[]>
+  /** Looks up a remote reservation. Rejects if its controller is unreachable. */
+  readonly remoteReservation: (jobId: JobId) => Promise<ReservationView>
+  /** Explains why the grid could not run a job even if it were idle. Resolves to undefined if it could. */
+  readonly misfitOf: ((description: JobDescription) => Promise<string | undefined>) | undefined
+  /** Called for each event once it is durable, in order within a job, as a hint for watchers. Must not throw. */
+  readonly onJobEvent: (event: JobEvent, view: JobView) => void
 }
 
 export interface Capacity {

@@ -1,9 +1,9 @@
 import type { UnitSize } from '../jobspec/index.ts'
 import { demandOn, type UnitGpu, type UnitOrder } from '../model/index.ts'
-import type { JobPorts, OfferedGpu } from '../ports/index.ts'
+import type { WorkerPorts, OfferedGpu } from '../ports/index.ts'
 import { shareIn, WHOLE_GPU, type Demand, type Resources } from '../scheduling/index.ts'
 
-type InventoryPorts = Pick<JobPorts, 'capacity' | 'gpus' | 'isCluster'>
+type InventoryPorts = Pick<WorkerPorts, 'capacity' | 'gpus' | 'isCluster'>
 
 /** Translates between a node's hardware and the amounts that the scheduler counts. */
 export class NodeInventory {

@@ -10,7 +10,7 @@ import {
   placeQuery,
   type QueuePlace,
 } from '../model/index.ts'
-import { pauseFor, type JobPorts, type JobContext, type MachineLedger } from '../ports/index.ts'
+import { pauseFor, type WorkerPorts, type JobContext, type MachineLedger } from '../ports/index.ts'
 import {
   fits,
   assignGpus,
@@ -50,7 +50,7 @@ interface UnitControl extends Pick<ReservedUnitsNode, 'ask' | 'end' | 'exited'> 
  */
 export class NodeResources {
   readonly #context: JobContext
-  readonly #ports: JobPorts
+  readonly #ports: WorkerPorts
   readonly #units: ReadonlyMap<UnitId, UnitRecord>
   readonly inventory: NodeInventory
   readonly #allocations: Allocations
@@ -66,7 +66,7 @@ export class NodeResources {
   #usage: RecentUsage
   #isDraining = false
 
-  constructor(context: JobContext, ports: JobPorts, units: ReadonlyMap<UnitId, UnitRecord>, control: UnitControl) {
+  constructor(context: JobContext, ports: WorkerPorts, units: ReadonlyMap<UnitId, UnitRecord>, control: UnitControl) {
     this.#context = context
     this.#ports = ports
     this.#units = units
@@ -388,7 +388,7 @@ export class NodeResources {
    * unit's end would not, and its job would wait here until space is freed.
    */
   get #refusal(): string | undefined {
-    return this.#ports.lending?.refusal ?? (this.#ports.isDiskFull?.() ? "the node's disk is full" : undefined)
+    return this.#ports.lending?.refusal ?? (this.#ports.isDiskFull() ? "the node's disk is full" : undefined)
   }
 
   /** Returns why the node's offer, which can change while a unit waits, rules the unit out. */
@@ -412,7 +412,7 @@ export class NodeResources {
     const { owner, limits, reservation } = order
     if (reservation === undefined) return this.maintenance.startBlocker({ limitMs: limits.timeMs })
     const foreign = this.#foreignReservation(order)
-    if (foreign && !grantsAccess(foreign.allow, owner, this.#ports.groupsOf?.(owner)))
+    if (foreign && !grantsAccess(foreign.allow, owner, this.#ports.groupsOf(owner)))
       throw new RoostError('DENIED', `reservation ${reservation} belongs to another member`)
     return this.reserved.calendar.list.some(({ jobId }) => jobId === reservation)
       ? this.maintenance.startBlocker({ limitMs: 0 })
@@ -423,7 +423,7 @@ export class NodeResources {
   #foreignReservation({ owner, reservation }: UnitOrder): Reserved | undefined {
     if (reservation === undefined) return undefined
     return this.reserved.calendar.list.find(
-      (one) => one.jobId === reservation && one.owner !== owner && this.#ports.heirOf?.(one.owner) !== owner,
+      (one) => one.jobId === reservation && one.owner !== owner && this.#ports.heirOf(one.owner) !== owner,
     )
   }
 

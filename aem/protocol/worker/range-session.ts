@@ -20,7 +20,7 @@ import {
   inBackground,
   retryForever,
   type JobContext,
-  type JobPorts,
+  type WorkerPorts,
   type RangeJournal,
 } from '../ports/index.ts'
 import type { RequestOf } from './replies.ts'
@@ -94,7 +94,7 @@ interface HeldRange {
 export class RangeSession {
   readonly id: number
   readonly #context: JobContext
-  readonly #ports: JobPorts
+  readonly #ports: WorkerPorts
   readonly #host: RangeHost
   readonly #assignment: Assignment
   readonly #waker: Waker
@@ -122,7 +122,7 @@ export class RangeSession {
   startedCount = 0
 
   /** `assignment` is that of an element that this node has verified and run. */
-  constructor(assignment: Assignment, context: JobContext, ports: JobPorts, host: RangeHost) {
+  constructor(assignment: Assignment, context: JobContext, ports: WorkerPorts, host: RangeHost) {
     this.id = Math.floor(context.runtime.rng.real() * 2 ** 48)
     this.#context = context
     this.#ports = ports
@@ -333,7 +333,7 @@ export class RangeSession {
       if (!this.#journal) return
       await this.#journal.claim(id, [...indexesOf({ indexes })])
       this.#rangeOf(id).journal = this.#journal
-      onRangeClaimed?.(this.#host.controllerOf(this.origin), this.#order, { id, indexes })
+      onRangeClaimed(this.#host.controllerOf(this.origin), this.#order, { id, indexes })
     }
   }
 

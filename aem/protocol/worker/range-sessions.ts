@@ -1,7 +1,7 @@
 import { submittedIdOf, type JobId } from '../base/index.ts'
 import { indexesOf } from '../jobspec/index.ts'
 import type { Assignment } from '../model/index.ts'
-import { inBackground, type JobContext, type JobPorts } from '../ports/index.ts'
+import { inBackground, type JobContext, type WorkerPorts } from '../ports/index.ts'
 import { RangeSession, type RangeHost } from './range-session.ts'
 import type { RequestOf } from './replies.ts'
 import { startOf, type UnitRecord } from './unit-record.ts'
@@ -17,11 +17,11 @@ const REST_MS = 5_000
 /** Opens a session for each array whose elements are short, and shares the node's free cores between the sessions. */
 export class RangeSessions {
   readonly #context: JobContext
-  readonly #ports: JobPorts
+  readonly #ports: WorkerPorts
   readonly #host: RangeHost & { shareOf(owner: string): number }
   readonly #sessions = new Map<JobId, RangeSession>()
 
-  constructor(context: JobContext, ports: JobPorts, host: RangeHost & { shareOf(owner: string): number }) {
+  constructor(context: JobContext, ports: WorkerPorts, host: RangeHost & { shareOf(owner: string): number }) {
     this.#context = context
     this.#ports = ports
     this.#host = host

@@ -5,7 +5,7 @@ import {
   pauseFor,
   unlessStopping,
   type JobContext,
-  type JobPorts,
+  type WorkerPorts,
   type LendingPort,
 } from '../ports/index.ts'
 import { askToPreempt, EVICTED } from './eviction.ts'
@@ -25,7 +25,7 @@ export const VACATE_MS = { plain: 10_000, checkpoint: 600_000 } as const
 
 interface ReclaimerPorts {
   readonly lending: LendingPort
-  readonly launcher: JobPorts['launcher']
+  readonly launcher: WorkerPorts['launcher']
   readonly resources: Pick<NodeResources, 'running' | 'inventory'>
   controllerOf(origin: PeerId): PeerId
   end(unit: UnitRecord, reason: string): Promise<void>

@@ -1,18 +1,18 @@
 import { submittedIdOf, type JobId, type UnitId } from '../base/index.ts'
-import { inBackground, retryForever, type JobContext, type JobPorts, type RecoveredJournal } from '../ports/index.ts'
+import { inBackground, retryForever, type JobContext, type WorkerPorts, type RecoveredJournal } from '../ports/index.ts'
 import { leasedEventsOf, steadyMs, UnitRecord } from './unit-record.ts'
 import type { UnitRetention } from './unit-retention.ts'
 
 /** Turns the unsettled elements in the journals of earlier daemon runs into ordinary units. */
 export class RecoveredJournals {
   readonly #context: JobContext
-  readonly #ports: JobPorts
+  readonly #ports: WorkerPorts
   readonly #kept: UnitRetention
   /** The elements that are in doubt, by array and range. */
   readonly #inDoubt = new Map<string, readonly number[]>()
   readonly #unwritten: { readonly journal: RecoveredJournal; readonly units: readonly UnitRecord[] }[] = []
 
-  constructor(context: JobContext, ports: JobPorts, kept: UnitRetention) {
+  constructor(context: JobContext, ports: WorkerPorts, kept: UnitRetention) {
     this.#context = context
     this.#ports = ports
     this.#kept = kept

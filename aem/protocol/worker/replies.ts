@@ -1,12 +1,12 @@
 import { shorten } from '../base/index.ts'
 import type { JobReply, JobRequest, UnitOrder } from '../model/index.ts'
-import type { JobPorts } from '../ports/index.ts'
+import type { WorkerPorts } from '../ports/index.ts'
 
 export type RequestOf<Type extends JobRequest['type']> = Extract<JobRequest, { type: Type }>
 
 export function confirmed(
   { leaseMs, frozenMsMax, isAwaited, revision }: UnitOrder,
-  { quotas }: Pick<JobPorts, 'quotas'>,
+  { quotas }: Pick<WorkerPorts, 'quotas'>,
 ): JobReply {
   return {
     type: 'confirmed',

@@ -4,7 +4,7 @@ import { REPEAT_BACKOFF } from '../base/index.ts'
 import { withTimeLimit } from '../jobspec/index.ts'
 import type { JobReply } from '../model/index.ts'
 import { authorizeOrder } from '../policy/index.ts'
-import { inBackground, unlessStopping, type JobContext, type JobPorts } from '../ports/index.ts'
+import { inBackground, unlessStopping, type JobContext, type WorkerPorts } from '../ports/index.ts'
 import { discoverController, type ControllerLookup } from './controller-search.ts'
 import type { NodeResources } from './node-resources.ts'
 import { refused, type RequestOf } from './replies.ts'
@@ -19,13 +19,13 @@ import type { UnitRecord } from './unit-record.ts'
  */
 export class TimeLimits {
   readonly #context: JobContext
-  readonly #ports: JobPorts
+  readonly #ports: WorkerPorts
   readonly #resources: NodeResources
   readonly #lookup: ControllerLookup
   readonly #mutex = new Mutex()
   readonly #polled = new Set<UnitRecord>()
 
-  constructor(context: JobContext, ports: JobPorts, resources: NodeResources, lookup: ControllerLookup) {
+  constructor(context: JobContext, ports: WorkerPorts, resources: NodeResources, lookup: ControllerLookup) {
     this.#context = context
     this.#ports = ports
     this.#resources = resources

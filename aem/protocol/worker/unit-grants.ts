@@ -8,7 +8,7 @@ import {
 } from '../../../overlay/index.ts'
 import { LEASE_RENEWALS, shorten, Waker, unitIdOf, type UnitExit, type UnitId } from '../base/index.ts'
 import type { JobReply, UnitOrder } from '../model/index.ts'
-import { inBackground, retryForever, type JobContext, type JobPorts } from '../ports/index.ts'
+import { inBackground, retryForever, type JobContext, type WorkerPorts } from '../ports/index.ts'
 import { chargedAccounts, claimOfUnit, GrantChannel, SlotGrant, type GrantHolder } from '../quota/index.ts'
 import { startOf, type UnitRecord } from './unit-record.ts'
 
@@ -24,7 +24,7 @@ const NO_ANSWER = 'the quota ledger did not answer'
 
 interface UnitGrantsDependencies {
   readonly context: JobContext
-  readonly ports: Pick<JobPorts, 'launcher' | 'isCluster'>
+  readonly ports: Pick<WorkerPorts, 'launcher' | 'isCluster'>
   readonly quotas: Quotas
   readonly units: ReadonlyMap<UnitId, UnitRecord>
   end(unit: UnitRecord, reason: string): Promise<void>

@@ -1,7 +1,7 @@
 import { RoostError, type PeerId } from '../../../overlay/index.ts'
 import { EVENTS_COUNT_MAX, unitIdOf, elementIdOf, HOLD_MS, type UnitExit, type UnitId } from '../base/index.ts'
 import type { Assignment, JobReply, UnitOrder, UnitEvent } from '../model/index.ts'
-import { inBackground, retryForever, type JobPorts, type JobContext, type RemovalDeadline } from '../ports/index.ts'
+import { inBackground, retryForever, type WorkerPorts, type JobContext, type RemovalDeadline } from '../ports/index.ts'
 import { authorizeOrder } from '../policy/index.ts'
 import { ControllerRegistry } from './controller-registry.ts'
 import { routingInterimUnits } from './interim-units.ts'
@@ -38,7 +38,7 @@ const UNITS_COUNT_MAX = 10_000
  */
 export class UnitHost {
   readonly #context: JobContext
-  readonly #ports: JobPorts
+  readonly #ports: WorkerPorts
   readonly resources: NodeResources
   readonly #runner: UnitRunner
   readonly #reclaimer: Reclaimer | undefined
@@ -50,7 +50,7 @@ export class UnitHost {
   readonly #confirming = new Map<UnitId, Promise<JobReply>>()
   readonly #journals: RecoveredJournals
 
-  constructor(direct: JobContext, ports: JobPorts) {
+  constructor(direct: JobContext, ports: WorkerPorts) {
     const context = (this.#context = routingInterimUnits(direct, this.#units))
     this.#ports = ports
     this.#kept = new UnitRetention(context, ports, (unitId) => this.#units.delete(unitId))
@@ -131,7 +131,7 @@ export class UnitHost {
     this.#journals.resume()
     this.#runner.grants?.start()
     for (const unit of this.#units.values()) if (!unit.hasEnded) this.resources.restore(unit.order)
-    this.#ports.whenShared?.((ledger) => this.resources.share(ledger, () => this.#ranges.fill()))
+    this.#ports.whenShared((ledger) => this.resources.share(ledger, () => this.#ranges.fill()))
     for (const unit of this.#units.values()) {
       if (!unit.hasEnded) inBackground(this.#context, unit.id, this.#runner.resume(unit, found.get(unit.id)))
       if (!unit.status.isSettled) this.#runner.report(unit)
@@ -256,7 +256,7 @@ export class UnitHost {
       })
       .finally(() => this.#confirming.delete(unitId))
     this.#confirming.set(unitId, starting)
-    this.#ports.observe?.(from, { type: 'start', unitId }, starting, () => allocated)
+    this.#ports.observe(from, { type: 'start', unitId }, starting, () => allocated)
     inBackground(this.#context, unitId, starting)
     return starting.then(
       () => this.#units.get(unitId),

@@ -1,6 +1,6 @@
 import { asRoostError, Backoff, type ErrorCode } from '../../../overlay/index.ts'
 import { PUBLISH_MS_MAX, REPEAT_BACKOFF, shorten, type UnitExit } from '../base/index.ts'
-import { isStopping, reasonOf, type JobPorts, type JobContext } from '../ports/index.ts'
+import { isStopping, reasonOf, type WorkerPorts, type JobContext } from '../ports/index.ts'
 import type { UnitRecord } from './unit-record.ts'
 
 const LEASE_POLL_MS = 1_000
@@ -30,7 +30,7 @@ export async function publishOutputs(
   { runtime, sleep }: JobContext,
   unit: UnitRecord,
   exit: UnitExit,
-  { publisher, launcher }: Pick<JobPorts, 'publisher' | 'launcher'>,
+  { publisher, launcher }: Pick<WorkerPorts, 'publisher' | 'launcher'>,
 ): Promise<UnitExit> {
   const { publishTo, uploads, leaseMs, frozenMsMax } = unit.order
   const target = uploads ? 'their destinations' : publishTo

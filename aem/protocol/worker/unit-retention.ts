@@ -1,6 +1,6 @@
-import { EXPIRY_GAP_MS, KEEP_MS, JOB_ID_CHARS, submittedIdOf, type UnitId, type JobId } from '../base/index.ts'
+import { EXPIRY_GAP_MS, JOB_ID_CHARS, submittedIdOf, type UnitId, type JobId } from '../base/index.ts'
 import { LISTED_COUNT_MAX } from '../jobspec/index.ts'
-import { inBackground, type JobPorts, type JobContext } from '../ports/index.ts'
+import { inBackground, type WorkerPorts, type JobContext } from '../ports/index.ts'
 import {
   ELEMENTS_SEPARATE_COUNT,
   UNITS_FORGOTTEN_COUNT,
@@ -52,7 +52,7 @@ export class UnitRetention {
 
   /** Adds a unit during recovery, in any order. Nothing is deleted before `resume`. */
   restore(unitId: UnitId, sinceMs: number): void {
-    this.#untilMs.set(unitId, sinceMs + (this.#ports.keepMs ?? KEEP_MS))
+    this.#untilMs.set(unitId, sinceMs + this.#ports.keepMs)
     if (this.#recent.push(unitId) < UNITS_RECENT_COUNT + UNITS_FORGOTTEN_COUNT) return
     this.#recent.sort((one, other) => this.#untilMs.get(one)! - this.#untilMs.get(other)!)
     for (const old of this.#recent.splice(0, UNITS_FORGOTTEN_COUNT)) {
@@ -73,7 +73,7 @@ export class UnitRetention {
 
   /** Deletes a unit before it expires. Returns false if it has only just settled, or not at all. */
   async discard(unitId: UnitId): Promise<boolean> {
-    const settledMs = (this.#untilMs.get(unitId) ?? Infinity) - (this.#ports.keepMs ?? KEEP_MS)
+    const settledMs = (this.#untilMs.get(unitId) ?? Infinity) - this.#ports.keepMs
     if (this.#context.runtime.nowMs - settledMs < KEEP_MS_MIN) return false
     await this.#forget([unitId])
     return true
@@ -152,4 +152,4 @@ export class UnitRetention {
   }
 }
 
-type UnitRetentionPorts = Pick<JobPorts, 'launcher' | 'units' | 'keepMs'>
+type UnitRetentionPorts = Pick<WorkerPorts, 'launcher' | 'units' | 'keepMs'>

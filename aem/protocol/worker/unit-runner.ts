@@ -6,7 +6,7 @@ import {
   reasonOf,
   retryForever,
   unlessStopping,
-  type JobPorts,
+  type WorkerPorts,
   type JobContext,
   type Launcher,
   type RecoveredUnit,
@@ -30,7 +30,7 @@ import { COPIES_KEPT_COUNT } from './retention-limits.ts'
 
 interface UnitRunnerDependencies {
   readonly context: JobContext
-  readonly ports: JobPorts
+  readonly ports: WorkerPorts
   readonly units: ReadonlyMap<UnitId, UnitRecord>
   readonly kept: UnitRetention
   readonly registry: ControllerRegistry
@@ -44,7 +44,7 @@ interface UnitRunnerDependencies {
 /** Starts and stops the processes of confirmed units, logs each step, and reports it to the controller. */
 export class UnitRunner {
   readonly #context: JobContext
-  readonly #ports: JobPorts
+  readonly #ports: WorkerPorts
   readonly #units: ReadonlyMap<UnitId, UnitRecord>
   readonly #kept: UnitRetention
   readonly #registry: ControllerRegistry

@@ -9,7 +9,7 @@ import {
   type UnitOrder,
   type Submission,
 } from '../model/index.ts'
-import type { JobPorts } from '../ports/index.ts'
+import type { WorkerPorts } from '../ports/index.ts'
 import { amend } from '../jobspec/index.ts'
 
 /**
@@ -19,7 +19,7 @@ import { amend } from '../jobspec/index.ts'
 export function verifyOrder(
   assignment: Assignment,
   { self, crypto }: Pick<Runtime, 'self' | 'crypto'>,
-  ports: Pick<JobPorts, 'check' | 'launcher' | 'frozenMsMax' | 'isCluster'>,
+  ports: Pick<WorkerPorts, 'check' | 'launcher' | 'frozenMsMax' | 'isCluster'>,
 ): UnitOrder {
   const { index, peers, absent, controller, jobId, statement } = assignment
   if (peers[index] !== self) throw new RoostError('DENIED', `unit ${index} is not assigned to this node`)
@@ -55,7 +55,7 @@ export function amended(
   submission: Submission,
   owner: string,
   { jobId, update }: Assignment,
-  { check }: Pick<JobPorts, 'check'>,
+  { check }: Pick<WorkerPorts, 'check'>,
 ): Submission {
   if (update === undefined) return submission
   const amendment = amendmentFor(check(update, signedNameOf('update'), { fresh: false }), { jobId, owner })
@@ -68,7 +68,7 @@ export function amended(
 }
 
 /** Returns the terms on which this worker freezes units, which are empty if it does not. */
-export function freezingOf({ frozenMsMax, launcher }: Pick<JobPorts, 'frozenMsMax' | 'launcher'>): LeaseTerms {
+export function freezingOf({ frozenMsMax, launcher }: Pick<WorkerPorts, 'frozenMsMax' | 'launcher'>): LeaseTerms {
   return frozenMsMax && launcher.holdsLeases ? { frozenMsMax } : {}
 }
 

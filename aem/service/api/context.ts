@@ -6,7 +6,7 @@ import type {
   CheckStatement,
   JobAgent,
   JobPolicy,
-  JobPorts,
+  ControllerPorts,
   JobView,
   JobDescription,
 } from '../../protocol/index.ts'
@@ -38,7 +38,7 @@ export interface ApiDependencies {
   readonly requireWithinQueue: (owner: string, description: JobDescription) => void
   readonly trust: Pick<Host['trust'], 'expiryOf'>
   readonly sendsMail: boolean
-  readonly misfitOf: JobPorts['misfitOf']
+  readonly misfitOf: ControllerPorts['misfitOf']
   /** Whether this node can access volumes. */
   readonly hasVolumes: boolean
 }

@@ -12,7 +12,7 @@ import {
   type JobId,
   type JobView,
   volumesOf,
-  type JobPorts,
+  type ControllerPorts,
   describePause,
 } from '../../protocol/index.ts'
 import {
@@ -59,7 +59,7 @@ type Dependencies = Pick<
   | 'readers'
   | 'remoteJobs'
 > &
-  Pick<JobPorts, 'heirOf'> & { readonly stale: StaleJobs; readonly grid: Pick<WholeGrid, 'resolve'> }
+  Pick<ControllerPorts, 'heirOf'> & { readonly stale: StaleJobs; readonly grid: Pick<WholeGrid, 'resolve'> }
 
 /** Lists, shows and acts on jobs. A request about a job that another node controls is forwarded there. */
 export class JobApi {

@@ -1,9 +1,8 @@
 import { availableParallelism } from 'node:os'
 import type { Host, OfferLimits } from '../../../overlay/contract/index.ts'
 import { CgroupPool, CpuAffinity, GuestPriority, OuterGroup, type HostCapabilities } from '../../execution/index.ts'
-import { isDedicated } from '../settings.ts'
 
-type LimitsHost = Pick<Host, 'self' | 'log' | 'lending' | 'config' | 'trust'>
+type LimitsHost = Pick<Host, 'self' | 'log' | 'lending' | 'trust'>
 
 /** Has the kernel hold all local jobs together to the lent cores and memory, as far as it allows. */
 export class ProcessLimits {
@@ -13,6 +12,7 @@ export class ProcessLimits {
   #pool: CgroupPool | undefined
   /** The limits that the cgroup has. */
   #applied: OfferLimits = {}
+  #isDedicated = false
   #hasFailed = false
   #outer: OuterGroup | undefined
   priority: GuestPriority | undefined
@@ -23,11 +23,14 @@ export class ProcessLimits {
   }
 
   /** Returns the capabilities with which units start within the limits. A batch back end does not call this. */
-  async confine(capabilities: HostCapabilities): Promise<HostCapabilities> {
+  async confine(
+    capabilities: HostCapabilities,
+    { isDedicated }: { readonly isDedicated: boolean },
+  ): Promise<HostCapabilities> {
     const { self, lending, trust } = this.#host
-    const isShared = !isDedicated(this.#host)
+    this.#isDedicated = isDedicated
     this.#outer = OuterGroup.find()
-    this.priority = new GuestPriority((member) => isShared && member !== trust.user, this.#outer)
+    this.priority = new GuestPriority((member) => !isDedicated && member !== trust.user, this.#outer)
     this.#affinity = new CpuAffinity(() => lending?.limits.cores, this.#pinnedElsewhere)
     this.#pool = capabilities.cgroups && new CgroupPool(capabilities.cgroups, `lent-${self}`)
     await this.#limitPool(0)
@@ -52,7 +55,7 @@ export class ProcessLimits {
 
   /** Describes the priority of other members' jobs. */
   describePriority(): string {
-    if (!this.priority || isDedicated(this.#host)) return 'normal priority'
+    if (!this.priority || this.#isDedicated) return 'normal priority'
     const problem = this.#outer?.problem
     return `lowest priority${problem ? `, but ${problem}; install roost as a system service` : ''}`
   }

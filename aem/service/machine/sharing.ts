@@ -1,14 +1,12 @@
 import { lstatSync, mkdirSync } from 'node:fs'
-import { isAbsolute } from 'node:path'
 import type { Host } from '../../../overlay/contract/index.ts'
-import { RoostError } from '../../../overlay/index.ts'
 import type { MachineLedger } from '../../protocol/index.ts'
 import type { FileLedger, LedgerOptions } from './file-ledger.ts'
 
 /** How soon the first context's daemon notices that another context lends the machine too. A check is one stat call. */
 const CHECK_MS = 2_000
 
-type SharingHost = Pick<Host, 'self' | 'log' | 'config' | 'dataDir' | 'isClient' | 'siblings'>
+type SharingHost = Pick<Host, 'self' | 'log' | 'dataDir' | 'siblings'>
 
 /** Opens the machine's ledger if other daemons lend the same machine, which may begin while this one runs. */
 export class MachineSharing {
@@ -16,9 +14,8 @@ export class MachineSharing {
   #listener: ((ledger: MachineLedger) => void) | undefined
   #timer: NodeJS.Timeout | undefined
 
-  async start(host: SharingHost, launcher: LedgerOptions['launcher']): Promise<void> {
-    const setting = ledgerSettingOf(host)
-    if (setting === false || host.isClient || host.config['batch'] !== undefined) return
+  /** Starts with the ledger in the directory `setting`, or else in the default one. */
+  async start(host: SharingHost, launcher: LedgerOptions['launcher'], setting: string | undefined): Promise<void> {
     const open = async (directory: string, prepare: () => void): Promise<FileLedger> => {
       const { FileLedger } = await import('./file-ledger.ts')
       const { self: name, log, dataDir } = host
@@ -51,11 +48,6 @@ export class MachineSharing {
     this.#listener = undefined
     this.ledger?.close()
   }
-}
-
-function ledgerSettingOf({ config: { ledger } }: SharingHost): string | false | undefined {
-  if (ledger === undefined || ledger === false || (typeof ledger === 'string' && isAbsolute(ledger))) return ledger
-  throw new RoostError('CONFIG_MALFORMED', 'plugins.aem.ledger must be the absolute path of a directory, or false')
 }
 
 /** Creates the default directory. Any user can write to its parent, so an existing one is checked. */

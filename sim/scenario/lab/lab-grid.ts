@@ -1,4 +1,4 @@
-import { JOB_FORMAT, JOB_FORMAT_ATTRIBUTE, type JobPorts } from '../../../aem/protocol/index.ts'
+import { JOB_FORMAT, JOB_FORMAT_ATTRIBUTE, type WorkerPorts } from '../../../aem/protocol/index.ts'
 import { availabilityAttributes, type Nodes } from '../../../overlay/discovery/index.ts'
 import type { PeerId } from '../../../overlay/env/index.ts'
 import type { ReplicaEvent } from '../../../overlay/replica/index.ts'
@@ -145,7 +145,7 @@ export class LabGrid {
   }
 
   /** Returns terms under which a machine takes no jobs before it sleeps, and sends them away before it shuts down. */
-  #termsOf(id: PeerId): Pick<JobPorts, 'lending' | 'maintenance'> {
+  #termsOf(id: PeerId): Pick<WorkerPorts, 'lending' | 'maintenance'> {
     const isAboutTo = (kind: Absence['kind']): boolean => this.#warnings.get(id) === kind
     const reason = 'going away'
     return {

@@ -40,6 +40,9 @@ import {
 import { Simulation, uniformLatency, type NodeHost } from '../../../sim/engine/index.ts'
 import { GridLogGroups, type LogBugs } from './grid-log-groups.ts'
 import { Machine, type MachineBugs } from '../../../sim/jobs/index.ts'
+import { PLAIN_CONTROLLER, PLAIN_WORKER, UNRESTRICTED_GRID } from '../../../sim/jobs/stand-ins.ts'
+
+type NodePorts = JobPorts['worker'] & JobPorts['controller']
 
 /** Bugs that can be injected. Each must be detected by an invariant. */
 export interface Bugs extends MachineBugs, LogBugs {
@@ -104,13 +107,13 @@ export interface GridOptions {
   /** Copies units' outputs to volumes. */
   readonly publish?: Publisher['publish']
   /** Replaces some of a node's ports. */
-  readonly wrapPorts?: (node: NodeHost, ports: JobPorts) => Partial<JobPorts>
+  readonly wrapPorts?: (node: NodeHost, ports: NodePorts) => Partial<NodePorts>
   /** Number of sites, which are assigned to machines round-robin. */
   readonly sitesCount?: number
   /** Starts a daemon's quota service. */
-  readonly startQuotas?: (node: NodeHost, env: CallEnv<JobRequest, JobReply>) => JobPorts['quotas']
+  readonly startQuotas?: (node: NodeHost, env: CallEnv<JobRequest, JobReply>) => NodePorts['quotas']
   /** Returns further ports for a machine's daemon, each time it starts. */
-  readonly portsOf?: (machine: Machine) => Partial<JobPorts>
+  readonly portsOf?: (machine: Machine) => Partial<NodePorts>
   /** Returns the member who answers for a node. Default: each node answers for itself. */
   readonly sponsorOf?: (node: PeerId) => string
 }
@@ -398,15 +401,18 @@ export class JobGrid {
         return !this.#bugs.shortMemory || first?.type !== 'confirmed' || !first.order.reserved
       })
     }
-    const ports: JobPorts = {
+    const ports: NodePorts = {
+      ...UNRESTRICTED_GRID,
+      ...PLAIN_WORKER,
+      ...PLAIN_CONTROLLER,
       ...others,
       units: { ...units, list: listed },
-      ...(!this.#logs && { jobs }),
+      jobs: this.#logs ? undefined : jobs,
       nodes: this.#nodesFor(self, env),
       check: this.#check,
       observe: machine.observe,
       quotas: this.#options.startQuotas?.(node, env),
-      sponsorOf: this.#options.sponsorOf,
+      sponsorOf: this.#options.sponsorOf ?? PLAIN_WORKER.sponsorOf,
       ...(this.#options.publish && { publisher: { publish: this.#options.publish, stop: () => {} } }),
       remoteEnd: (jobId) => this.#endOf(jobId, env),
       remoteProgress: (jobId) => this.#remoteView(jobId, env),
@@ -421,13 +427,13 @@ export class JobGrid {
       onError: ({ about, error }) => this.errors.push(`${about}: ${String(error)}`),
     }
     Object.assign(ports, this.#options.wrapPorts?.(node, ports))
-    const service = (late.service = new JobAgent(ports, {
+    const service = (late.service = new JobAgent({
       leaseMs: this.#options.leaseMs ?? LEASE_MS,
       ...this.#options.agent,
     }))
     this.services.set(self, service)
     service
-      .start(this.#buggy(env))
+      .start(this.#buggy(env), { worker: ports, controller: ports })
       .then(() => this.#logs?.keep(node, service, (about) => this.errors.push(about)))
       .catch((thrown: unknown) => this.errors.push(String(thrown)))
     this.#logs?.mount(node)

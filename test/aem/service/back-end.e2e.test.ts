@@ -1,8 +1,7 @@
-import { expect, onTestFinished, test } from 'vitest'
-import { openBackEnd } from '../../../aem/service/back-end.ts'
-import type { NodeIsolation } from '../../../aem/service/isolation/index.ts'
-import type { Host } from '../../../overlay/contract/index.ts'
-import { quiet, temporaryDirectory } from '../execution/fixture.ts'
+import { rmSync, writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { expect, onTestFinished, test, vi } from 'vitest'
+import { temporaryDirectory } from '../execution/fixture.ts'
 import { Grid } from './grid.ts'
 
 test.each([
@@ -15,13 +14,31 @@ test.each([
   const { PATH } = process.env
   process.env['PATH'] = ''
   onTestFinished(() => void (process.env['PATH'] = PATH))
-  const host = { log: quiet, dataDir: temporaryDirectory(), config: { batch } } as unknown as Host
-  const dependencies = { fetchInput: () => Promise.reject(new Error('none')), onExit: () => undefined }
-  // The configuration is rejected before isolation is consulted.
-  await expect(openBackEnd(host, {} as NodeIsolation, dependencies)).rejects.toMatchObject({
+  const grid = new Grid()
+  grid.settings = { batch }
+  await expect(grid.add(0)).rejects.toMatchObject({
     code: 'CONFIG_MALFORMED',
     message: expect.stringContaining(message),
   })
+})
+
+test.each([
+  ['while the back end is probed', { batch: 'slurm' }, 'plugins.aem.batch'],
+  ['after every part is built', {}, 'ENOTDIR'],
+])('a start that fails %s leaves no timer and no open database', async (_when, settings, message) => {
+  const [grid, dataDir] = [new Grid(), temporaryDirectory()]
+  writeFileSync(join(dataDir, 'saved'), 'a file in the place of a directory')
+  vi.useFakeTimers({ toFake: ['setInterval', 'clearInterval'] })
+  onTestFinished(() => void vi.useRealTimers())
+  grid.settings = settings
+  await expect(grid.add(0, dataDir)).rejects.toThrow(message)
+  expect(vi.getTimerCount()).toBe(0)
+
+  vi.useRealTimers()
+  rmSync(join(dataDir, 'saved'))
+  grid.settings = {}
+  const node = await grid.add(0, dataDir)
+  expect((await node.fetch('http://roost/aem/jobs')).ok).toBe(true)
 })
 
 test.each(['30s', 'for ever'])('a node refuses to start with keep: %s', async (keep) => {

@@ -70,7 +70,9 @@ test('a change is checked only for what it raises', () => {
   const before = jobOf({ cores: 8, limits: { time: 5 } })
   expect(() => requireWithinQueue(ports, 'ann', jobOf({ cores: 6 }), before)).not.toThrow()
   expect(() => requireWithinQueue(ports, 'ann', jobOf({ cores: 9 }), before)).toThrow('cores')
-  expect(() => requireWithinQueue({}, 'ann', { ...before, cores: 1 }, before)).not.toThrow()
+  expect(() =>
+    requireWithinQueue({ ...ports, namedQueues: () => [] }, 'ann', { ...before, cores: 1 }, before),
+  ).not.toThrow()
 })
 
 function scriptOf(directive: string) {

@@ -33,7 +33,7 @@ test('a worker verifies the submission that a controller sends it', () => {
   const check: CheckStatement = () => {
     throw new RoostError('SIGNATURE_INVALID', 'bad signature')
   }
-  expect(() => verifyOrder(assignment, { self: USER, crypto }, { check, launcher: {} as never })).toThrow(
-    'bad signature',
-  )
+  expect(() =>
+    verifyOrder(assignment, { self: USER, crypto }, { check, isCluster: false, frozenMsMax: 0, launcher: {} as never }),
+  ).toThrow('bad signature')
 })

@@ -1,4 +1,5 @@
 import { describe, expect, test, vi } from 'vitest'
+import { PLAIN_CONTROLLER, UNRESTRICTED_GRID } from '../../../../sim/jobs/stand-ins.ts'
 import { shortageOf } from '../../../../aem/protocol/placement/node-query.ts'
 import {
   evaluate,
@@ -67,6 +68,8 @@ function scene(
       },
     },
     {
+      ...UNRESTRICTED_GRID,
+      ...PLAIN_CONTROLLER,
       blocklist: { avoided: new Map() },
       inputs: findInputs && { find: findInputs, bring: async () => {} },
       reservationOf: () => Promise.reject(new Error('none is asked for')),

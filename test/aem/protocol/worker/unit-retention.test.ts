@@ -82,7 +82,11 @@ test('units are removed early only above the count limit, and all share one time
   const forgotten: string[] = []
   const sleptMs: number[] = []
   const context = { runtime: { nowMs: 0 }, sleep: (delayMs: number) => new Promise(() => sleptMs.push(delayMs)) }
-  const ports = { launcher: { forget: (unitId: string) => forgotten.push(unitId) }, units: { remove: () => {} } }
+  const ports = {
+    keepMs: KEEP_MS,
+    launcher: { forget: (unitId: string) => forgotten.push(unitId) },
+    units: { remove: () => {} },
+  }
   const kept = new UnitRetention(context as never, ports as never, () => {})
   for (let index = 0; index < UNITS_KEPT_COUNT_MAX; index++) kept.add(`${index}`)
   expect(forgotten).toEqual([])
@@ -98,7 +102,11 @@ test('only an array of over 10,000 elements is merged, and it displaces nothing'
     forget: (unitId: string) => forgotten.push(unitId),
     merge: (_: string, into: string) => holders.push(into),
   }
-  const kept = new UnitRetention(context as never, { launcher, units: { remove: async () => {} } } as never, () => {})
+  const kept = new UnitRetention(
+    context as never,
+    { keepMs: KEEP_MS, launcher, units: { remove: async () => {} } } as never,
+    () => {},
+  )
   const unitIds = Array.from(
     { length: UNITS_KEPT_COUNT_MAX + 1_000 },
     (_, element) => `${'a'.repeat(26)}_${element}.1.0`,

@@ -1,0 +1,144 @@
+import { Notifier, NoticeSender } from '../../notices/index.ts'
+import { LogGroups, submittedIdOf, type JobId, type VerifiedSubmission } from '../../protocol/index.ts'
+import { FitCheck } from '../fit-check.ts'
+import { FolderService } from '../folders/index.ts'
+import { expiredJobs } from '../forget-old-jobs.ts'
+import { LogNotifier } from '../http/index.ts'
+import type { JobLending } from '../lending/index.ts'
+import { matchesStatement, verifyLogged } from '../logged-submission.ts'
+import { DirectoryPublisher, noticeRelay } from '../peers/index.ts'
+import { Checkpoints, InputReplication } from '../staging/index.ts'
+import { UsageSync } from '../usage-sync.ts'
+import type { Basis } from './basis.ts'
+import type { Peers } from './peers.ts'
+import type { Stores } from './stores.ts'
+
+export interface Controller extends JobLogs, Notices {
+  readonly records: DirectoryPublisher
+  readonly growth: LogNotifier
+  readonly fitCheck: FitCheck
+}
+
+interface JobLogs {
+  readonly logGroups: LogGroups
+  readonly inputReplication: InputReplication
+  readonly folders: FolderService
+  readonly checkpoints: Checkpoints
+  readonly submissionOf: (jobId: JobId) => Promise<VerifiedSubmission>
+}
+
+interface Notices {
+  readonly notices: NoticeSender
+  readonly notifier: Notifier
+}
+
+/** What the controller asks of the parts that are built after it. */
+interface Later {
+  lending(): JobLending | undefined
+  hasUnsentResults(): boolean
+}
+
+type Earlier = Basis & Stores & Peers
+
+/** Builds what stores and announces jobs: their replicated logs and inputs, their records and their notifications. */
+export function createController(earlier: Earlier, later: Later): Controller {
+  const { host, agent, ledger, controllers, shutdown } = earlier
+  const { self, runtime, log } = host
+  const records = new DirectoryPublisher(host, agent)
+  shutdown.background.defer(() => records.stop())
+  const logs = createJobLogs(earlier, records, later)
+  const usageSync = new UsageSync({
+    self,
+    ledger,
+    controllers,
+    crypto: runtime.crypto,
+    runtime,
+    log,
+    kept: () => logs.logGroups.kept,
+  })
+  shutdown.background.defer(() => usageSync.stop())
+  return { ...logs, ...createNotices(earlier, logs), records, growth: new LogNotifier(), fitCheck: new FitCheck(host) }
+}
+
+function createJobLogs(earlier: Earlier, records: DirectoryPublisher, later: Later): JobLogs {
+  const { host, settings, agent, shutdown, controllers, remoteJobs, check, policyOf } = earlier
+  const { inputs, checkpointFiles, jobLogs, localJobs, archive } = earlier
+  const { self, log } = host
+  const logGroups: LogGroups = new LogGroups({
+    host,
+    agent,
+    copiesCount: settings.copiesCount,
+    localJobs,
+    jobLogs,
+    inputs: {
+      spread: (job, statement, others) => inputReplication.copyAgain(job, statement, others),
+      spreadFolder: (statement, others) => folders.keep(statement, others),
+      remove: (jobId) => inputs.remove(jobId),
+    },
+    onReplica: () => records.announceNode(),
+    hasUnsentResults: later.hasUnsentResults,
+    matchesStatement: (event) => matchesStatement(event, host.runtime.crypto),
+    archive: (jobId, events) => archive.put(jobId, events),
+    expired: (ended) => expiredJobs(ended, host.runtime.wallMs),
+  })
+  const inputReplication: InputReplication = new InputReplication({
+    self,
+    inputs,
+    controllers,
+    controllerOf: (origin) => agent.controllerOf(origin),
+    replicasOf: (origin) => logGroups.replicasOf(origin),
+  })
+  const submissionOf = async (jobId: JobId): Promise<VerifiedSubmission> => {
+    const id = submittedIdOf(jobId)
+    const first = logGroups.events(id, 1, 1)[0] ?? (await jobLogs.read(id, 1, 1))[0]
+    return verifyLogged(id, first, host)
+  }
+  const folders: FolderService = new FolderService({
+    submissionOf,
+    host,
+    controllers,
+    check,
+    view: (jobId) => agent.placedView(jobId) ?? logGroups.view(jobId),
+    controllerOf: (origin) => agent.controllerOf(origin),
+    logGroups: () => logGroups,
+    policyOf,
+    lending: later.lending,
+    sandboxBytesMax: settings.sandboxBytesMax,
+  })
+  shutdown.background.defer(() => folders.stop())
+  const checkpoints = new Checkpoints({
+    self,
+    log,
+    controllers,
+    files: checkpointFiles,
+    view: (jobId) => agent.view(jobId) ?? logGroups.view(jobId),
+    remoteJobs,
+    check,
+    wallMs: () => host.runtime.wallMs,
+  })
+  return { logGroups, inputReplication, folders, checkpoints, submissionOf }
+}
+
+function createNotices(
+  { host, settings, agent, shutdown, cursorStore, controllers }: Earlier,
+  { logGroups, submissionOf }: JobLogs,
+): Notices {
+  const notices = new NoticeSender({
+    host,
+    logs: logGroups,
+    store: cursorStore,
+    mailCommand: settings.mailCommand,
+    submissionOf,
+    warningOf: (jobId) => (agent.view(jobId) ?? logGroups.view(jobId))?.warning?.text,
+  })
+  shutdown.background.defer(() => notices.stop())
+  const notifier = new Notifier({
+    host,
+    service: agent,
+    logs: logGroups,
+    sender: notices,
+    ask: noticeRelay(controllers),
+  })
+  shutdown.background.defer(() => notifier.stop())
+  return { notices, notifier }
+}

@@ -1,0 +1,100 @@
+import { join } from 'node:path'
+import type { StepService, BackEnd } from '../../execution/index.ts'
+import { submittedIdOf } from '../../protocol/index.ts'
+import { JobApi, JobResolver, StaleJobs } from '../api/index.ts'
+import { formsChains } from '../folders/index.ts'
+import { ResultService } from '../results/index.ts'
+import { LazySavedFiles } from '../resume/index.ts'
+import { SandboxCopies, SandboxFiles, SubmitterFiles } from '../staging/index.ts'
+import type { Basis } from './basis.ts'
+import type { Controller } from './controller.ts'
+import type { Peers } from './peers.ts'
+import type { Stores } from './stores.ts'
+
+export interface Data extends Sandboxes {
+  readonly results: ResultService
+  readonly stale: StaleJobs
+  readonly resolver: JobResolver
+  readonly jobs: JobApi
+}
+
+interface Sandboxes {
+  readonly submitterFiles: SubmitterFiles
+  readonly sandboxFiles: SandboxFiles
+  readonly savedFiles: LazySavedFiles
+  readonly sandboxCopies: SandboxCopies
+}
+
+type Earlier = Basis & Stores & Peers & Controller & { readonly launcher: BackEnd; readonly steps: StepService }
+
+/** Builds what looks up jobs, and moves their units' files and results between nodes. */
+export function createData(earlier: Earlier): Data {
+  const { host, settings, agent, shutdown, units, launcher, logGroups, folders } = earlier
+  const { common, controllers, remoteJobs, readers, check, client } = earlier
+  const { self, nodes, trust, grid } = host
+  const stale = new StaleJobs({
+    self,
+    nodes,
+    agent,
+    logGroups,
+    remoteJobs,
+    backedUpIds: () => results.backedUpIds(),
+  })
+  const resolver = new JobResolver(earlier)
+  const jobs = new JobApi({ ...earlier, nodes, trust, grid, stale, heirOf: common.heirOf }, resolver)
+  const results: ResultService = new ResultService({
+    host,
+    self,
+    agent,
+    launcher,
+    controllers,
+    logGroups,
+    remoteJobs,
+    readers,
+    check,
+    folders,
+    ...settings.results,
+    keepMs: settings.keepMs,
+    jobs,
+    client,
+    stale,
+    localUnitIds: async (arrayId) => [
+      ...new Set([...(await units.list()), ...(launcher.journals?.unitsOf(arrayId) ?? [])]),
+    ],
+  })
+  shutdown.transfers.defer(() => results.stop())
+  return { ...createSandboxes(earlier), results, stale, resolver, jobs }
+}
+
+function createSandboxes(earlier: Earlier): Sandboxes {
+  const { host, settings, agent, files, shutdown, controllers, remoteJobs, check } = earlier
+  const { logGroups, folders, checkpoints, launcher, steps } = earlier
+  const { self, dataDir } = host
+  const submitterFiles = new SubmitterFiles({ host, files, controllers, check, remoteJobs })
+  const sandboxFiles = new SandboxFiles({ self, launcher, controllers, remoteJobs, check })
+  const savedFiles = new LazySavedFiles({
+    root: join(dataDir, 'saved'),
+    folders,
+    host,
+    launcher,
+    controllers,
+    view: (jobId) => agent.view(jobId) ?? logGroups.view(jobId),
+    membersOf: (origin) => logGroups.currentReplicasOf(origin),
+    lookUp: async (jobId) => ({
+      job: await remoteJobs.look(jobId),
+      controller: controllers.known(submittedIdOf(jobId)) ?? self,
+    }),
+    bytesMax: settings.checkpointBytesMax,
+  })
+  shutdown.background.defer(() => savedFiles.stop())
+  const sandboxCopies = new SandboxCopies({
+    self,
+    steps,
+    launcher,
+    controllers,
+    saveChanges: async (unitId, saving) => (await savedFiles.load()).save(unitId, saving),
+    canRelay: (node) => host.nodes.get(node)?.state === 'alive' && formsChains(host, node),
+    keep: (jobId, saved, write) => checkpoints.keep(jobId, saved, write),
+  })
+  return { submitterFiles, sandboxFiles, savedFiles, sandboxCopies }
+}

@@ -1,0 +1,7 @@
+export { createApi } from './api.ts'
+export { assemble } from './assemble.ts'
+export { stagesOf, type Basis } from './basis.ts'
+export { probeMachine } from './machine.ts'
+export { controllerPortsOf, workerPortsOf } from './ports.ts'
+export { advertise, recover, startUpkeep } from './run.ts'
+export { openStores } from './stores.ts'

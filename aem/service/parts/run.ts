@@ -1,0 +1,58 @@
+import type { Attributes } from '../../../overlay/index.ts'
+import { JOB_FORMAT, JOB_FORMAT_ATTRIBUTE, VOLUMES_ATTRIBUTE, type JobPorts } from '../../protocol/index.ts'
+import { lendingHoursOf, offerAttributes, offerOf } from '../attribute-offer.ts'
+import { offerMetrics } from '../metrics.ts'
+import { endJobsOfRemovedMembers } from '../removed-members.ts'
+import type { Parts } from './assemble.ts'
+
+/** Takes up the jobs and units of an earlier run, and opens the scheduler to requests. */
+export async function recover(parts: Parts, ports: JobPorts): Promise<void> {
+  const { host, settings, agent, env, launcher, sharing, lending, logGroups, savedFiles } = parts
+  const { localJobs, jobLogs, inputs } = parts
+  await launcher.ready?.()
+  if (settings.ledger !== false && settings.backEnd.kind === 'local' && !host.isClient)
+    await sharing.start(host, launcher, settings.ledger)
+  await agent.start(env, ports)
+  lending?.start()
+  await logGroups.start(env)
+  await savedFiles.start()
+  // Remove inputs that a crash left behind for unacknowledged jobs. This is only safe without job log groups, whose
+  // jobs are not in the local list.
+  if (logGroups.isEmpty && !localJobs.isClosed) await inputs.sweep(new Set(await jobLogs.list()))
+}
+
+/** Starts the work that goes on without requests. */
+export async function startUpkeep(parts: Parts): Promise<void> {
+  const { host, agent, env, shutdown, records, archive, gpus, checkpoints, launcher } = parts
+  void records.refresh()
+  if ((await archive.ids('', 1)).length > 0) records.announceNode()
+  void gpus?.refresh()
+  void archive.trim()
+  checkpoints.collectGarbage(env).catch(() => {})
+
+  shutdown.background.defer(endJobsOfRemovedMembers(host, agent))
+  shutdown.background.defer(host.nodes.watch(({ id }) => launcher.nodeChanged(id)))
+}
+
+/** Tells the grid what this node offers to jobs. */
+export function advertise(parts: Parts): void {
+  const { host, settings, agent, files, shutdown, isolation, folders, launcher, lending, capacity, growth } = parts
+  const access = (): Attributes => ({
+    ...isolation.attributes(),
+    ...folders.shared.attributes(isolation.confinesOthers ? (host.trust.user ?? '') : undefined),
+  })
+  const changing = { attributes: (): Attributes => ({ ...launcher.attributes(), ...access() }) }
+  const stopOffering = offerAttributes(host, changing, (measured = {}) => ({
+    ...offerOf(agent, launcher, measured),
+    ...lendingHoursOf(host),
+    ...((settings.cores ?? lending?.limits?.cores) !== undefined && { JobCores: capacity.cores }),
+    ...((settings.memoryBytes ?? lending?.limits?.memoryBytes) !== undefined && {
+      JobMemory: capacity.memoryBytes,
+    }),
+    [JOB_FORMAT_ATTRIBUTE]: JOB_FORMAT,
+    ...access(),
+    ...(files && { [VOLUMES_ATTRIBUTE]: true }),
+  }))
+  shutdown.background.defer(stopOffering)
+  offerMetrics(host, agent, growth)
+}

@@ -1,0 +1,62 @@
+// The ports of a simulated node that lacks a feature. A simulation replaces those that it models.
+
+import {
+  jobNotFound,
+  KEEP_MS,
+  type CommonPorts,
+  type ControllerPorts,
+  type JobId,
+  type WorkerPorts,
+} from '../../aem/protocol/index.ts'
+
+/** A grid without policies, quotas, groups or named queues. */
+export const UNRESTRICTED_GRID = {
+  policy: undefined,
+  quotas: undefined,
+  heirOf: () => undefined,
+  groupsOf: () => [],
+  namedQueues: () => [],
+} satisfies Partial<CommonPorts>
+
+/** A machine that is always lent in full, and has no GPUs, volumes or result files. */
+export const PLAIN_WORKER = {
+  publisher: undefined,
+  keepResults: undefined,
+  gpus: undefined,
+  isCluster: false,
+  sponsorOf: (node) => node,
+  preempts: false,
+  keepMs: KEEP_MS,
+  maintenance: () => [],
+  isDiskFull: () => false,
+  lending: undefined,
+  whenShared: () => {},
+  onRangeClaimed: () => {},
+} satisfies Partial<WorkerPorts>
+
+/** A controller that knows nothing of other controllers' jobs, of distances or of data. No replica is outdated. */
+export const PLAIN_CONTROLLER = {
+  inputs: undefined,
+  interimJobs: async () => undefined,
+  archive: undefined,
+  isAdmin: () => false,
+  keeps: async () => false,
+  replicasOf: () => [],
+  readsRanges: () => true,
+  readsRunners: () => true,
+  readsLeaseTerms: () => true,
+  replicasWithoutUpdates: () => [],
+  folderWorkersOf: () => [],
+  roundTripMsTo: undefined,
+  allNodes: () => undefined,
+  isNodeRemoved: () => false,
+  remoteEnd: rejectUnknownJob,
+  remoteProgress: rejectUnknownJob,
+  remoteReservation: rejectUnknownJob,
+  remoteJobsOf: async () => [],
+  misfitOf: undefined,
+} satisfies Partial<ControllerPorts>
+
+async function rejectUnknownJob(jobId: JobId): Promise<never> {
+  throw jobNotFound(jobId)
+}
