@@ -2,6 +2,7 @@ import { MachineLending } from '../../lending/index.ts'
 import { GridPolicy } from '../../policy/index.ts'
 import { MaintenancePlan } from '../maintenance.ts'
 import { KnownNodes, OwnAvailability } from '../presence/index.ts'
+import { loadFormats } from '../plugins.ts'
 import { SelfDescription } from '../self-description.ts'
 import { NodeStateStore } from '../state-store.ts'
 import type { Connected } from './connection.ts'
@@ -37,9 +38,11 @@ export async function describeNode(earlier: Connected, cleanups: AsyncDisposable
     vo.roster.view.standingOf('node', id) === 'active' && !vo.roster.view.nodes.get(id)?.isClient
   const remembered = new KnownNodes({ path: data.file('known-nodes.json'), runtime, log, isInGrid })
   cleanups.defer(() => remembered.save())
+  const formats = await loadFormats(options.plugins, dependencies.builtInPlugins)
   const described = { ...options, version: dependencies.version }
   const self = new SelfDescription(stateStore, described, {
     attributes: () => ({
+      ...formats,
       ...maintenance.attributes(),
       ...lending.attributes(),
       ...availability.attributes(),
