@@ -11,11 +11,11 @@ import { asRoostError } from '../../../overlay/index.ts'
 const taken = createServer().listen(0, '127.0.0.1')
 await once(taken, 'listening')
 const { port: apiPort } = taken.address() as AddressInfo
-const settings = await loadSettings({ env: process.env, flags: {}, warn: console.error })
+const settings = await loadSettings({ env: process.env, flags: {}, pluginNames: ['aem'], warn: console.error })
 const configuration = { initial: settings, read: async () => settings }
 const start = (): Promise<Daemon> =>
   startDaemon(
-    { ...settings, apiPort, listen: ['127.0.0.1'], plugins: { aem: {} }, logFormat: 'json', configuration },
+    { ...settings, apiPort, listen: ['127.0.0.1'], logFormat: 'json', configuration },
     { log: pino({ level: 'error' }), builtInPlugins: { aem: async () => plugin }, version: '0.0.0', onStop: () => {} },
   )
 
