@@ -40,6 +40,10 @@ export interface JobWithInputs {
   readonly directory?: string | undefined
   /** Sends a home directory or a large folder without asking. */
   readonly yes?: boolean | undefined
+  /** Leaves out the results of earlier jobs that Git ignores. */
+  readonly fresh?: boolean | undefined
+  /** The paths of those that were sent. `withFolder` sets it. */
+  readonly sentResults?: ReadonlySet<string>
   /** The Git commit of the job's folder. `withFolder` looks it up. */
   readonly commit?: string | undefined
   /** The command to check for local files and programs that are not sent. */
@@ -64,7 +68,7 @@ export async function withFolder<Job extends JobWithInputs>(
   return sent
 }
 
-async function notesFor({ raw, typed }: JobWithInputs): Promise<string[]> {
+async function notesFor({ raw, typed, sentResults }: JobWithInputs): Promise<string[]> {
   if (!typed) return []
   const description = readDescription(raw)
   const words = [...(typed.code?.split(/\s+/) ?? []), ...(typed.words ?? [])]
@@ -72,7 +76,7 @@ async function notesFor({ raw, typed }: JobWithInputs): Promise<string[]> {
     description.stage.here ||
     activePrefix(process.env) ||
     words.some((word) => !word.startsWith('/') && existsSync(word))
-  return mayLackSomething ? (await import('./unsent.ts')).unsentNotes(typed, description, process.env) : []
+  return mayLackSomething ? (await import('./unsent.ts')).unsentNotes(typed, description, process.env, sentResults) : []
 }
 
 async function sendFiles<Job extends JobWithInputs>(context: FolderContext, job: Job, isDryRun: boolean): Promise<Job> {
@@ -86,15 +90,24 @@ async function sendFiles<Job extends JobWithInputs>(context: FolderContext, job:
   const { gitCommitOf, previewFolder, sendFolder } = await import('./folder/index.ts')
   const directory = resolve(stage.directory ?? job.directory ?? '.')
   const commit = stage.here ? gitCommitOf(directory) : undefined
+  const sentResults = new Set<string>()
   const added = await (isDryRun ? previewFolder : sendFolder)(context, {
     raw,
     description,
     directory,
     inputs: job.inputs.filter((input) => !isInline(input)),
     yes: job.yes === true,
+    fresh: job.fresh === true,
+    sentResults,
   })
   const fields = { ...(raw['stage'] as JobFields), ...shortenedNames(description, inline) }
-  return { ...job, raw: mergeFields({ ...raw, stage: fields }, added ?? {}), inputs: inline, commit: await commit }
+  return {
+    ...job,
+    raw: mergeFields({ ...raw, stage: fields }, added ?? {}),
+    inputs: inline,
+    commit: await commit,
+    sentResults,
+  }
 }
 
 /** Throws `FILE_UNREADABLE` unless every input exists or is a pattern with a match. */

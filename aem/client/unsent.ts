@@ -25,7 +25,12 @@ const NOT_READING = /^(echo|printf|mkdir|rm|rmdir|touch|tee|test|\[\[?|ssh|make|
 const OUTPUT = /^-o$|>$|(^|[-_.])(out(put)?|save|log|result|dest|cache|te?mp|checkpoint)s?([-_]?(dir|file|path|to))?$/i
 
 /** Returns warnings about what a command uses on this machine, but will not find on another. */
-export function unsentNotes(typed: TypedCommand, job: JobDescription, env: NodeJS.ProcessEnv): string[] {
+export function unsentNotes(
+  typed: TypedCommand,
+  job: JobDescription,
+  env: NodeJS.ProcessEnv,
+  sentResults?: ReadonlySet<string>,
+): string[] {
   if (isInPlace(job.stage) && !job.stage.mounted) return []
   const directory = job.stage.directory ?? process.cwd()
   const commands = [...commandsIn(typed.code ?? '', env['HOME'] ?? homedir()), typed.words ?? []]
@@ -34,7 +39,9 @@ export function unsentNotes(typed: TypedCommand, job: JobDescription, env: NodeJ
   const { activates } = typed
   if (prefix !== undefined && !activates && usesEnvironment(commands.flat(), prefix, directory))
     notes.push(`the active environment ${prefix} is not sent; add --env-from active to run with its packages`)
-  const missing = pathsReadBy(commands, directory, job.workdir).filter((path) => !isProvided(path, job, directory))
+  const missing = pathsReadBy(commands, directory, job.workdir).filter(
+    (path) => !isProvided(path, job, directory) && !sentResults?.has(relative(directory, path)),
+  )
   const written = new Set(commands.flat())
   // Without a folder, an absolute path is meant for the node.
   const meant = missing.filter(

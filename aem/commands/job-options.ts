@@ -62,6 +62,7 @@ export interface JobOptions {
   readonly name?: string
   readonly here?: true
   readonly copy?: true
+  readonly fresh?: true
   readonly yes?: true
   readonly in?: readonly string[]
   readonly mount?: readonly string[]
@@ -93,6 +94,7 @@ const JOB_OPTIONS: Readonly<Record<string, readonly JobOption[]>> = {
       help: 'like --here, but use a copy even on a shared file system or in a mounted volume',
       fields: () => ({ stage: { here: 'copy' } }),
     },
+    { flags: '--fresh', help: 'do not send the results of earlier jobs that Git ignores' },
     { flags: '-y, --yes', help: 'do not ask before sending a home directory or over 1 GiB' },
     {
       flags: '--in <file>',

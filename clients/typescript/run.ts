@@ -36,13 +36,28 @@ export interface RunOptions {
   readonly key?: string
   /** Allows sending a home directory, or more than 1 GiB. */
   readonly yes?: boolean
+  /** Leaves out the results of earlier jobs that Git ignores. */
+  readonly fresh?: boolean
   /** Any other field of a job file, in camel case. */
   readonly [field: string]: unknown
 }
 
 /** Submits a command, and returns as soon as the job is stored. */
 export async function run(api: Api, command: string | readonly string[], options: RunOptions = {}): Promise<JobHandle> {
-  const { time, here, inputs, outputs, after, directory = '.', files = {}, secrets, key, yes, ...others } = options
+  const {
+    time,
+    here,
+    inputs,
+    outputs,
+    after,
+    directory = '.',
+    files = {},
+    secrets,
+    key,
+    yes,
+    fresh,
+    ...others
+  } = options
   const { stage: given = {}, limits } = others
   const stage = { ...given, here: here ?? given['here'], in: inputs ?? given['in'], out: outputs ?? given['out'] }
   const job = {
@@ -53,7 +68,7 @@ export async function run(api: Api, command: string | readonly string[], options
     ...(after !== undefined && { after: [after].flat().map((one) => (one instanceof JobHandle ? one.id : one)) }),
   }
   const inline = Object.entries(files).map(([name, data]) => [name, { base64: Buffer.from(data).toString('base64') }])
-  const body = { job, directory: resolve(directory), files: Object.fromEntries(inline), secrets, key, yes }
+  const body = { job, directory: resolve(directory), files: Object.fromEntries(inline), secrets, key, yes, fresh }
   const { id, warnings } = await api.json<SubmitReply>('/jobs', { body })
   return new JobHandle(api, id, { warnings })
 }

@@ -3,7 +3,7 @@ import type { LocalInput } from '../../data/folders/scan/index.ts'
 import type { JobDescription, JobFields } from '../../protocol/index.ts'
 
 /** What sending a folder needs from its caller. The client library has no `output`, and is never prompted. */
-export type FolderContext = Pick<CommandContext, 'fetch' | 'node' | 'submitNode' | 'sign'> &
+export type FolderContext = Pick<CommandContext, 'fetch' | 'node' | 'submitNode' | 'sign' | 'stateDir'> &
   Partial<Pick<CommandContext, 'output' | 'signal'>>
 
 export interface FolderJob {
@@ -15,6 +15,10 @@ export interface FolderJob {
   readonly inputs: readonly (LocalInput & { readonly isItem?: boolean })[]
   /** True if the user has agreed to send a home directory or a large folder. */
   readonly yes: boolean
+  /** True to leave out the ignored files that earlier jobs wrote. */
+  readonly fresh: boolean
+  /** Receives the path of each of those that is sent. */
+  readonly sentResults: Set<string>
 }
 
 export async function callDaemon(context: FolderContext, path: string, init?: RequestInit): Promise<unknown> {

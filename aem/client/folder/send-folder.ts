@@ -18,7 +18,6 @@ import {
   expandInputs,
   HashCache,
   LocalSnapshot,
-  selectFiles,
   withEmptyDirectories,
   type LocalInput,
   type Selection,
@@ -35,6 +34,7 @@ import {
 import { mergeFields, type JobFields, type Snapshot } from '../../protocol/index.ts'
 import { callDaemon, type FolderContext, type FolderJob } from './folder-job.ts'
 import { inPlaceFields, mountedFields } from './in-place.ts'
+import { reservedPathsOf, selectJobFiles } from './job-files.ts'
 
 /** How much new content a submit directory may have before the user is asked. */
 const UNASKED_BYTES_MAX = 1024 ** 3
@@ -81,10 +81,10 @@ export async function previewFolder(context: FolderContext, job: FolderJob): Pro
   if (mounted) return mounted
   const inputs = inputsOf(job)
   if (await inPlaceFields(context, job).catch(() => undefined)) return undefined
-  const selection = await selectFiles(inputs, { signal: context.signal })
+  const selection = await selectJobFiles(context, job, inputs)
   context.output?.progress(`would send ${subjectOf(job)}: ${contentsText(selection)}`)
   const rates = (await fetchLinks(context.fetch).catch(() => [])).map(({ send }) => send)
-  const bytes = selection.entries.reduce((sum, entry) => sum + (entry.type === 'file' ? entry.size : 0), 0)
+  const bytes = sizeOf(selection.entries)
   if (rates.length > 0)
     context.output?.progress(
       `a full, uncompressed copy to another machine: ${copyTimeText(estimateCopy(bytes, rates))}`,
@@ -144,12 +144,14 @@ class Upload {
   async #attempt(controller: string): Promise<Snapshot> {
     const { signal, output, sign } = this.#context
     const onProgress = (count: number): void => this.#line?.update(() => `listing files: ${count}`)
-    const selection = await selectFiles(this.#inputs, { signal, onProgress })
+    const selection = await selectJobFiles(this.#context, this.#job, this.#inputs, onProgress)
+    // A script that worked once must not stop to ask because of its own results.
+    const resultBytes = sizeOf(selection.results)
     const chunking = await this.#chooseChunking(selection, controller)
     let unhashedBytes = 0
     for (const entry of selection.entries)
       if (entry.type === 'file' && !this.#cache.get(entry, chunking)) unhashedBytes += entry.size
-    if (unhashedBytes > UNASKED_HASH_BYTES_MAX) await this.#confirmSize(unhashedBytes, selection)
+    if (unhashedBytes - resultBytes > UNASKED_HASH_BYTES_MAX) await this.#confirmSize(unhashedBytes, selection)
 
     const reading = this.#bar('reading')
     const local = new LocalSnapshot(this.#cache, {
@@ -170,7 +172,7 @@ class Upload {
       async (chunks) => chunks.map((chunk) => local.read(chunk)),
       { ...sink, write: (chunks) => sink.write(chunks).then(() => chunks.forEach(free)) },
       async ({ sentBytes, totalBytes }, { folderBytes = totalBytes }) => {
-        if (folderBytes > UNASKED_BYTES_MAX) await this.#confirmSize(folderBytes, selection)
+        if (folderBytes - resultBytes > UNASKED_BYTES_MAX) await this.#confirmSize(folderBytes, selection)
         this.#sentBytes = earlierBytes + sentBytes
         sending(sentBytes, totalBytes)
       },
@@ -205,10 +207,8 @@ class Upload {
   }
 
   #withEmptyDirectories(selection: Selection): Selection {
-    const { stage, mounts = [] } = this.#job.description
     const folder = this.#inputs.find(({ name }) => name === '.')?.file
-    const reserved = [...(stage.from ?? []).map(({ name }) => name), ...mounts.map(({ directory }) => directory)]
-    return folder === undefined ? selection : withEmptyDirectories(selection, folder, reserved)
+    return folder === undefined ? selection : withEmptyDirectories(selection, folder, reservedPathsOf(this.#job))
   }
 
   async #confirmSize(bytes: number, selection: Selection): Promise<void> {
@@ -260,8 +260,12 @@ function homeConcern(path: string): string | undefined {
   return ['/home', '/Users'].includes(dirname(real)) ? `${path} is a home directory` : undefined
 }
 
-/** Reports what is not sent, or may not work on another machine. */
+/** Reports what is sent although it is ignored, what is not sent, and what may not work on another machine. */
 function reportOmissions(output: Output | undefined, selection: Selection, growing: readonly string[] = []): void {
+  if (selection.results.some(({ type }) => type === 'file'))
+    output?.progress(
+      `including ignored results of earlier jobs: ${contentsText({ entries: selection.results })}; leave them out with --fresh or .roostignore`,
+    )
   const notes: readonly [string, readonly string[]][] = [
     ['not sent (.gitignore, .roostignore)', selection.ignored],
     ["not sent (roost's own keys and data)", selection.withheld],
@@ -290,10 +294,13 @@ function suggestOwnInput(output: Output | undefined, { description, inputs }: Fo
 }
 
 /** Summarises a selection: `12 files, 3.4 MiB`. */
-function contentsText({ entries }: Selection): string {
+function contentsText({ entries }: Pick<Selection, 'entries'>): string {
   const files = entries.filter((entry) => entry.type === 'file')
-  const bytes = files.reduce((sum, { size }) => sum + size, 0)
-  return `${files.length} ${files.length === 1 ? 'file' : 'files'}, ${sizeText(bytes)}`
+  return `${files.length} ${files.length === 1 ? 'file' : 'files'}, ${sizeText(sizeOf(files))}`
+}
+
+function sizeOf(entries: Selection['entries']): number {
+  return entries.reduce((sum, entry) => sum + (entry.type === 'file' ? entry.size : 0), 0)
 }
 
 /** Names the top-level entry that takes the most space: `data/, 1.2 GiB`. */

@@ -86,6 +86,7 @@ export async function planFile(
       items,
       notes,
       yes: options.yes,
+      fresh: options.fresh,
       secrets: job.secrets,
       typed: job.script
         ? { code: job.script.text, words: args, activates: job.script.activates }

@@ -66,6 +66,7 @@ export async function planCommand(words: readonly string[], options: RunOptions,
     inputs,
     typed,
     yes: options.yes,
+    fresh: options.fresh,
     recipe: { directory, options, source: { words } },
   })
 }

@@ -1,15 +1,16 @@
 import { existsSync } from 'node:fs'
-import { relative } from 'node:path'
+import { join, relative } from 'node:path'
 import { asRoostError, RoostError } from '../../../overlay/index.ts'
 import type { CommandContext } from '../../../overlay/contract/index.ts'
 import { barText, ProgressLine } from '../../../lib/terminal/index.ts'
-import { missingOutputs } from '../../data/disk/index.ts'
+import { diskError, missingOutputs } from '../../data/disk/index.ts'
+import { isIgnoredIn } from '../../data/folders/scan/index.ts'
 import { earlierJobFor, parseElementId } from '../../protocol/index.ts'
 import {
-  Destination,
   download,
   Journal,
   listResults,
+  Merge,
   type FetchedJob,
   type ResultUnit,
   type Selection,
@@ -107,12 +108,12 @@ export async function fetchResults(
   const listing = await listResults(source, plan.units, { ...selection, hashes: true })
   const journal = new Journal(context.stateDir, to)
   const isMerged = plan.folder !== undefined || merge
-  const destination = new Destination(to, {
-    policy: {
-      ...journal.policyFor({ ...job, updates: job.updates || updates }, listing.entries),
-      ...(force && { decide: () => 'replace' }),
-    },
-    suffix: isMerged || updates ? `.roost-${shortId(plan.id)}` : undefined,
+  const merging = new Merge(journal, { ...job, updates: job.updates || updates }, listing.entries, {
+    to,
+    force,
+    suffixOf,
+    isIgnored: (name) => plan.folder !== undefined && isIgnoredIn(journal.directory, join(journal.directory, name)),
+    suffix: isMerged || updates ? suffixOf(plan.id) : undefined,
     followsLinks: !isMerged && selection?.outputs !== undefined,
   })
   const directoryOf = (unit: ResultUnit): string => (isMerged ? '' : unitDirectory(plan, unit))
@@ -121,21 +122,36 @@ export async function fetchResults(
     const { tookMs } = (line ??= new ProgressLine(context.output))
     line.update(() => `fetching ${barText(doneBytes, totalBytes, tookMs)}`)
   }
-  const downloaded = await download(source, listing.entries, destination, { directoryOf, onProgress })
+  const failOnDisk = (thrown: unknown): void =>
+    report.fail(diskError(thrown, `cannot update ${to}`, 'DIRECTORY_UNWRITABLE'))
+  if (plan.folder && plan.hasEnded && !selection) await merging.clearWay().catch(failOnDisk)
+  const downloaded = await download(source, listing.entries, merging.destination, { directoryOf, onProgress })
   line?.end()
   const isComplete = listing.failures.length === 0 && downloaded.skipped.every(({ error }) => !error)
-  if (!selection && plan.hasEnded && isComplete && downloaded.placed.length > 0) journal.markFetched(job)
+  const isFinal = !selection && plan.hasEnded && isComplete
+  try {
+    if (plan.folder) merging.recordDirectories()
+    if (isFinal && plan.folder && !plan.missingCount) await merging.applyDeletions()
+    if (isFinal && downloaded.placed.length > 0) merging.markFetched()
+  } catch (thrown) {
+    failOnDisk(thrown)
+  }
   journal.save()
+  report.addMerge(merging, to)
   if (context.signal.aborted) throw new RoostError('CANCELLED', 'interrupted before all files were fetched')
   report.addListing(plan, listing)
   report.addDownload(plan, downloaded, { to, force })
-  report.addLeftBehind(plan, listing)
+  report.addLeftBehind(plan, listing, merging)
   const found = listing.entries.map(({ entry }) => entry)
   for (const name of listing.failures.length === 0 ? missingOutputs(selection?.outputs ?? [], found) : [])
     context.output.progress(`output file ${JSON.stringify(name)} was not found`, 'warning')
 }
 
-function jobOf({ id, folder, after = [] }: ResultPlan): FetchedJob {
+function suffixOf(id: string): string {
+  return `.roost-${shortId(id)}`
+}
+
+function jobOf({ id, submittedAtMs, units, folder, after = [] }: ResultPlan): FetchedJob {
   const earlier = after.map((job) => earlierJobFor(job, parseElementId(id)?.element))
-  return { id, updates: folder !== undefined, after: earlier }
+  return { id, submittedAtMs, units, updates: folder !== undefined, after: earlier }
 }

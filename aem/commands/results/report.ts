@@ -1,7 +1,14 @@
 import { basename, join } from 'node:path'
 import { RoostError, type Plain } from '../../../overlay/index.ts'
 import type { Output } from '../../../overlay/contract/index.ts'
-import { cachesIn, unitLabel, type Download, type Listing, type ResultUnit } from '../../data/results/index.ts'
+import {
+  cachesIn,
+  unitLabel,
+  type Download,
+  type Listing,
+  type Merge,
+  type ResultUnit,
+} from '../../data/results/index.ts'
 import type { ResultPlan } from '../../service/index.ts'
 import { shortId } from '../../client/index.ts'
 import { missingUnitsError } from './plan.ts'
@@ -20,6 +27,9 @@ export class FetchReport {
   /** `path` is where the job's version was kept. */
   readonly #conflicts: (Named & { readonly cause: 'local' | 'units'; readonly path?: string })[] = []
   readonly #deleted = new Set<string>()
+  readonly #removed = new Set<string>()
+  /** `path` is where the previous version was kept. */
+  readonly #kept: { readonly name: string; readonly path: string }[] = []
   readonly #output: Output
   readonly #printsPaths: boolean
   #warningsCount = 0
@@ -69,15 +79,29 @@ export class FetchReport {
       )
   }
 
-  /** Reports the changes that are never applied: deletions and caches. */
-  addLeftBehind({ id, folder }: ResultPlan, { entries }: Listing): void {
-    const deleted = [...new Set(entries.flatMap(({ entry }) => (folder && entry.type === 'deleted' ? entry.name : [])))]
+  /** Reports the local files that were renamed or removed. */
+  addMerge({ kept, removed }: Merge, to: string): void {
+    for (const { name, keptAs, isEdited } of kept) {
+      const path = join(to, keptAs)
+      this.#kept.push({ name, path })
+      const version = isEdited ? 'your edited version' : 'the earlier version'
+      this.#warn(`${version} of ${join(to, name)} is kept as ${path}`)
+    }
+    for (const name of removed) this.#removed.add(name)
+    if (removed.size > 0)
+      this.#output.progress(`removed earlier results that the job deleted: ${someOf([...removed].sort())}`)
+  }
+
+  /** Reports the changes that were not applied: caches, and deletions of anything but untouched results. */
+  addLeftBehind({ id, folder }: ResultPlan, { entries }: Listing, { removed }: Merge): void {
+    // A deleted directory has no base.
+    const deleted = entries.flatMap(({ entry }) => (folder && entry.type === 'deleted' && entry.base ? entry.name : []))
     for (const name of deleted) this.#deleted.add(name)
-    if (deleted.length > 0)
-      this.#output.progress(
-        `the job deleted ${filesText(deleted.length, deleted)}; nothing was deleted here`,
-        'warning',
-      )
+    const left = [...new Set(deleted)].filter((name) => !removed.has(name))
+    if (left.length > 0) {
+      const outcome = removed.size > 0 ? 'your copies were kept' : 'nothing was deleted here'
+      this.#output.progress(`the job deleted ${filesText(left.length, left)}; ${outcome}`, 'warning')
+    }
     const caches = cachesIn(entries)
     if (caches.length > 0)
       this.#output.progress(`left behind: ${someOf(caches)}; fetch with \`roost get ${shortId(id)} PATH\``, 'warning')
@@ -99,6 +123,8 @@ export class FetchReport {
       ...(this.#skipped.length > 0 && { skipped: this.#skipped }),
       ...(this.#conflicts.length > 0 && { conflicts: this.#conflicts }),
       ...(this.#deleted.size > 0 && { deleted: [...this.#deleted] }),
+      ...(this.#removed.size > 0 && { removed: [...this.#removed] }),
+      ...(this.#kept.length > 0 && { kept: this.#kept }),
     }
   }
 

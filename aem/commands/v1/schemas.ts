@@ -46,6 +46,7 @@ export const submitSchema = z
         description: 'A parameter table, with one row per array element. {NAME} in `run` stands for a cell.',
       }),
     key: text.optional().openapi({ description: 'Makes a retry return the same job instead of creating another.' }),
+    fresh: z.boolean().optional().openapi({ description: 'Leaves out the results of earlier jobs that Git ignores.' }),
     yes: z.boolean().optional().openapi({ description: 'Allows sending a home directory, or more than 1 GiB.' }),
   })
   .openapi('SubmitRequest')

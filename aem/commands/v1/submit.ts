@@ -35,7 +35,7 @@ export async function prepareRequest(
 
 /** Submits a job for a program. Nothing comes from this process's environment variables or current directory. */
 export async function submit(client: MemberContext, request: SubmitRequest): Promise<SubmitReply> {
-  const { files = {}, secrets = {}, key, yes } = request
+  const { files = {}, secrets = {}, key, yes, fresh } = request
   const fields = fieldsOf(request)
   const description = readDescription(fields)
   if (description.interactive) throw malformedJob(['interactive'], 'only `roost run` can start an interactive job')
@@ -56,6 +56,7 @@ export async function submit(client: MemberContext, request: SubmitRequest): Pro
     inputs: [...local, ...inline, ...expanded.inputs],
     directory,
     yes,
+    fresh,
     submitterEnv: {},
     ...(Object.keys(secrets).length > 0 && { secrets }),
     ...(key !== undefined && { key }),

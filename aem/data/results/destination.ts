@@ -19,12 +19,19 @@ export interface LocalFile {
   readonly digest: string
 }
 
+/**
+ * `keep` leaves the local file and drops the result. `conflict` gives the result another name, if the destination has a
+ * suffix, and `set-aside` gives the local file one.
+ */
+export type Decision = 'replace' | 'keep' | 'conflict' | 'set-aside'
+
 /** Decides which local files may be replaced. */
 export interface ReplacePolicy {
-  /** `keep` leaves the local file and drops the result. `conflict` keeps both, if the destination has a suffix. */
-  decide(local: LocalFile, entry: FileEntry | LinkEntry): 'replace' | 'keep' | 'conflict'
-  /** Called when a local file has the contents of a result. */
-  record?(name: string, digest: string, entry: FileEntry | LinkEntry): void
+  decide(local: LocalFile, entry: FileEntry | LinkEntry): Decision
+  /** Called when a local file has the contents of a result. `previous` is what had the name before. */
+  record?(name: string, digest: string, entry: FileEntry | LinkEntry, previous: LocalFile | undefined): void
+  /** Renames a local file, once the result that takes its name has arrived. */
+  setAside?(local: LocalFile): void
 }
 
 export interface DestinationOptions {
@@ -131,8 +138,44 @@ export class Destination {
   async remove(entry: ResultEntry, { isForced = false } = {}): Promise<void> {
     if (!fs.lstatSync(join(this.root, entry.name), OPTIONAL)) return
     const [name] = this.#candidates(entry.name)
-    const local = name === entry.name ? await this.#inspect(name) : undefined
-    if (local && (isForced || isUnchangedInput(local, entry))) fs.unlinkSync(join(this.root, entry.name))
+    const local = name === entry.name ? await this.inspect(name) : undefined
+    if (local && (isForced || isUnchangedInput(local, entry))) this.unlink(entry.name)
+  }
+
+  /** Looks up an untrusted name. Returns undefined unless it exists and has only real directories above it. */
+  statsOf(name: string): fs.Stats | undefined {
+    if (!isSafeName(name)) return undefined
+    const isReachable = !name.includes('/') || this.statsOf(dirname(name))?.isDirectory()
+    return isReachable ? fs.lstatSync(join(this.root, name), OPTIONAL) : undefined
+  }
+
+  /** Returns whether a file is still as it was when it was inspected. */
+  isCurrent({ name, stats }: LocalFile): boolean {
+    return this.statsOf(name)?.ctimeMs === stats.ctimeMs
+  }
+
+  /** Returns an unused name that consists of `name`, the suffix and, if necessary, a number. */
+  freeName(name: string, suffix: string): string {
+    const names = alternativesTo(name, suffix)
+    for (;;) {
+      const other = names.next().value
+      if (!fs.lstatSync(join(this.root, other), OPTIONAL)) return other
+    }
+  }
+
+  rename(name: string, to: string): void {
+    fs.renameSync(join(this.root, name), join(this.root, to))
+  }
+
+  unlink(name: string): void {
+    fs.unlinkSync(join(this.root, name))
+  }
+
+  removeIfEmpty(name: string): void {
+    const path = join(this.root, name)
+    if (fs.readdirSync(path).length > 0) return
+    fs.rmdirSync(path)
+    this.#directories.delete(name)
   }
 
   /** Finds the name for a result, and moves `temporary` there if it is given. */
@@ -140,20 +183,22 @@ export class Destination {
     const { policy } = this.#options
     for (const name of this.#candidates(wanted)) {
       const path = join(this.root, name)
-      const local = await this.#inspect(name)
+      const local = await this.inspect(name)
       if (local?.digest === '') continue
       const decision = local ? policy.decide(local, entry) : 'replace'
       if (local?.digest === digest) {
-        if (decision === 'replace' && entry.type === 'file' && local.stats.isFile()) setAttributes(path, entry)
-        policy.record?.(name, digest, entry)
+        const isSuperseded = decision === 'replace' || decision === 'set-aside'
+        if (isSuperseded && entry.type === 'file' && local.stats.isFile()) setAttributes(path, entry)
+        policy.record?.(name, digest, entry, local)
         return { name, outcome: 'unchanged' }
       }
       if (decision === 'keep') return { name, outcome: 'unchanged' }
       // Hashing takes time, during which the user may have saved the file.
       if (decision === 'conflict' || fs.lstatSync(path, OPTIONAL)?.ctimeMs !== local?.stats.ctimeMs) continue
       if (temporary !== undefined) {
+        if (local && decision === 'set-aside') policy.setAside?.(local)
         fs.renameSync(temporary, path)
-        policy.record?.(name, digest, entry)
+        policy.record?.(name, digest, entry, local)
         if (local) await this.#removeCopy(name, digest)
       }
       return { name, outcome: 'written' }
@@ -164,7 +209,7 @@ export class Destination {
   /** Removes the copy that an earlier conflict left, now that the same contents have their own name. */
   async #removeCopy(name: string, digest: string): Promise<void> {
     const [, copy] = this.#candidates(name)
-    if (copy !== undefined && (await this.#inspect(copy))?.digest === digest) fs.unlinkSync(join(this.root, copy))
+    if (copy !== undefined && (await this.inspect(copy))?.digest === digest) this.unlink(copy)
   }
 
   /** Yields the name itself and then its alternatives, after creating their directory. */
@@ -172,8 +217,7 @@ export class Destination {
     const first = posix.join(this.#parentOf(name), posix.basename(name))
     yield first
     const { suffix } = this.#options
-    if (suffix === undefined) return
-    for (let count = 1; ; count++) yield withSuffix(first, count === 1 ? suffix : `${suffix}-${count}`)
+    if (suffix !== undefined) yield* alternativesTo(first, suffix)
   }
 
   #parentOf(name: string): string {
@@ -187,7 +231,7 @@ export class Destination {
   }
 
   /** Describes a local entry. The digest is empty for a directory or a special file, which is never replaced. */
-  async #inspect(name: string): Promise<LocalFile | undefined> {
+  async inspect(name: string): Promise<LocalFile | undefined> {
     const path = join(this.root, name)
     const stats = fs.lstatSync(path, OPTIONAL)
     if (!stats) return undefined
@@ -202,6 +246,10 @@ export class Destination {
 }
 
 const OPTIONAL = { throwIfNoEntry: false } as const
+
+function* alternativesTo(name: string, suffix: string): Generator<string, never, void> {
+  for (let count = 1; ; count++) yield withSuffix(name, count === 1 ? suffix : `${suffix}-${count}`)
+}
 
 function setAttributes(path: string, { mode, mtimeMs }: FileEntry): void {
   const nowMs = Date.now()
@@ -219,11 +267,15 @@ export function linkDigest(target: string): string {
   return `->${target}`
 }
 
-/** Returns whether a local file is still the one that the unit started with. */
-export function isUnchangedInput({ stats, digest }: LocalFile, { base }: ResultEntry): boolean {
+/** Returns whether a local file is still the one that the unit started with, if it was sent with the time `mtimeMs`. */
+export function isUnchangedInput(
+  { stats, digest }: LocalFile,
+  { base }: ResultEntry,
+  mtimeMs: number = stats.mtimeMs,
+): boolean {
   if (base === undefined) return false
   if (base.target !== undefined) return digest === linkDigest(base.target)
-  return stats.isFile() && stats.size === base.bytes && Math.abs(stats.mtimeMs - base.mtimeMs) < MTIME_TOLERANCE_MS
+  return stats.isFile() && stats.size === base.bytes && Math.abs(mtimeMs - base.mtimeMs) < MTIME_TOLERANCE_MS
 }
 
 /** Returns whether a link points into its tree. `..` may only come first, because it could follow another link. */

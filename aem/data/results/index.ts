@@ -13,7 +13,8 @@ export {
 export { readRange, sha256Of } from './file-io.ts'
 export { FilePrefix } from './file-prefix.ts'
 export { encodeFiles, FileDecoder, relayFiles } from './frames.ts'
-export { Journal, type FetchedJob } from './journal.ts'
+export { Journal } from './journal.ts'
+export { Merge, type FetchedJob } from './merge.ts'
 export {
   cachesIn,
   FILES_PER_REQUEST_MAX,

@@ -1,144 +1,127 @@
-import { createHash } from 'node:crypto'
-import * as fs from 'node:fs'
+import { existsSync, realpathSync, type Stats } from 'node:fs'
 import { dirname, join, resolve } from 'node:path'
-import { writeFileAtomicSync } from '../../../lib/common/disk/index.ts'
-import type { JobId, UnitId } from '../../protocol/index.ts'
-import { isUnchangedInput, type ReplacePolicy } from './destination.ts'
-import type { ListedEntry } from './listing.ts'
+import type { JobId } from '../../protocol/index.ts'
+import { isWithin } from '../disk/index.ts'
+import type { EarlierResults } from '../folders/scan/index.ts'
+import { identityOf, ignoringErrors, JournalFile, type JournalRecord } from './journal-file.ts'
 
-/** How many directories have a journal. The least recently used one is removed first. */
-const JOURNALS_COUNT_MAX = 200
-/** How many records a journal keeps when it is compacted, newest first. */
-const RECORDS_COUNT_MAX = 500_000
-const UNSAVED_COUNT_MAX = 200
+/** For how many of the latest jobs an edit during the run is noticed. Each costs a comparison for every file sent. */
+const RECENT_JOBS_COUNT = 100
+/** SQLite keeps part of a database in files with these endings. Parting them from it loses or undoes commits. */
+export const DATABASE_SUFFIXES: readonly string[] = ['-journal', '-wal', '-shm']
 
-/** A fetched file. A job whose results were all fetched has a record named `/JOB`, with the jobs that it built on. */
-interface JournalRecord {
-  readonly name: string
-  readonly job: JobId
-  readonly atMs: number
-  readonly digest?: string
-  /** The unit that wrote the file. Older records lack it. */
-  readonly unit?: UnitId | undefined
-  readonly after?: readonly JobId[]
-}
-
-export interface FetchedJob {
-  readonly id: JobId
-  /** Whether the job may replace the files that it started with, or only files that came from itself. */
-  readonly updates: boolean
-  /** The jobs whose results it started from. */
-  readonly after: readonly JobId[]
+/** A journal file, and its directory with a trailing slash. */
+interface Source {
+  readonly file: JournalFile
+  readonly prefix: string
 }
 
 /**
- * Remembers which files in a directory came from which job, to tell an earlier result from the user's own work. It is
- * an append-only file outside the directory. If it is lost or cannot be written, files conflict instead of being
- * replaced, so its errors are ignored.
+ * Remembers which files in a directory came from which job, to tell an earlier result from the user's own work. It also
+ * reads the records of jobs that ran in directories above and below. Names are relative to the directory.
  */
-export class Journal {
-  readonly #file: string | undefined
-  readonly #records = new Map<string, JournalRecord>()
-  readonly #unsaved: JournalRecord[] = []
-  #linesCount = 0
+export class Journal implements EarlierResults {
+  readonly directory: string
+  readonly #stateDir: string | undefined
+  readonly #own: JournalFile
+  readonly #sources = new Map<string, readonly Source[]>()
+  readonly #recentJobs: JournalRecord[] = []
+  /** The absolute paths of the Git clones that were fetched without their repositories. */
+  readonly #clones: string[] = []
 
   constructor(stateDir: string | undefined, directory: string) {
-    if (stateDir === undefined) return
-    const real = ignoringErrors(() => fs.realpathSync(directory)) ?? resolve(directory)
-    const file = (this.#file = join(stateDir, 'results', createHash('sha256').update(real).digest('hex')))
-    // A directory that was removed or emptied no longer has the jobs that were fetched into it.
-    ignoringErrors(() => isEmpty(real) && fs.rmSync(file))
-    for (const line of ignoringErrors(() => fs.readFileSync(file, 'utf8').split('\n')) ?? [])
-      if (line !== '') ignoringErrors(() => this.#apply(JSON.parse(line) as JournalRecord))
+    this.#stateDir = stateDir
+    this.directory = ignoringErrors(() => realpathSync(directory)) ?? resolve(directory)
+    this.#own = new JournalFile(stateDir, this.directory)
+    this.#sourcesIn(this.directory)
   }
 
-  /**
-   * Returns the policy that lets a job replace only files that it has seen: its unchanged inputs, the results that it
-   * started from, and earlier versions from the same units. Another attempt may have started over, so it conflicts.
-   */
-  policyFor({ id, updates, after }: FetchedJob, entries: readonly ListedEntry[]): Required<ReplacePolicy> {
-    const writers = new Map(entries.map(({ entry, unit }) => [entry, unit.unitId]))
-    const units = new Set(writers.values())
-    const isOwn = ({ job, unit }: JournalRecord): boolean => (unit === undefined ? job === id : units.has(unit))
-    const isFromLaterJob = ({ job }: JournalRecord): boolean =>
-      this.#records.get(`/${job}`)?.after?.some((earlier) => isPartOf(id, earlier)) ?? false
-    return {
-      decide: (local, entry) => {
-        if (updates && isUnchangedInput(local, entry)) return 'replace'
-        const known = this.#records.get(local.name)
-        if (known?.digest !== local.digest) return 'conflict'
-        if (isFromLaterJob(known)) return 'keep'
-        const isInherited = updates && after.some((earlier) => isPartOf(known.job, earlier))
-        return isOwn(known) || isInherited ? 'replace' : 'conflict'
-      },
-      record: (name, digest, entry) => {
-        const known = this.#records.get(name)
-        if (known?.digest === digest && (isOwn(known) || isFromLaterJob(known))) return
-        this.#add({ name, digest, job: id, unit: writers.get(entry), atMs: Date.now() })
-      },
-    }
+  /** Returns the latest record of a file, or of a directory if the name ends with a slash. */
+  recordOf(name: string): JournalRecord | undefined {
+    const path = join(this.directory, name)
+    return this.#sourcesIn(dirname(path))
+      .flatMap(({ file, prefix }) => file.records.get(path.slice(prefix.length)) ?? [])
+      .sort((one, other) => one.atMs - other.atMs)
+      .at(-1)
+  }
+
+  /** Returns the record of a job whose results were all fetched into this directory. */
+  jobRecordOf(job: JobId): JournalRecord | undefined {
+    return this.#own.records.get(`/${job}`)
   }
 
   hasFetched(job: JobId): boolean {
-    return this.#records.has(`/${job}`)
+    return this.jobRecordOf(job) !== undefined
   }
 
-  markFetched({ id, after }: FetchedJob): void {
-    this.#add({ name: `/${id}`, job: id, after, atMs: Date.now() })
+  provisionalRecords(): JournalRecord[] {
+    return [...this.#own.records.values()].filter(({ isProvisional }) => isProvisional)
+  }
+
+  includes(name: string, stats: Stats): boolean {
+    const path = join(this.directory, name)
+    if (stats.isDirectory()) {
+      const isParent = ({ file, prefix }: Source): boolean => file.parents.has(path.slice(prefix.length))
+      const isKnown = this.#sourcesIn(dirname(path)).some(isParent) || this.#recognises(name, stats)
+      return isKnown && !this.#isIncomplete(path)
+    }
+    const suffix = DATABASE_SUFFIXES.find((one) => name.endsWith(one))
+    const record = this.recordOf(name) ?? (suffix && this.recordOf(name.slice(0, -suffix.length)))
+    return Boolean(record) || this.#recognises(name, stats)
+  }
+
+  isSetAside(name: string): boolean {
+    return name.includes('.roost-') && this.recordOf(name)?.isSetAside === true
+  }
+
+  /**
+   * A file that was edited while a job ran can be older than what the job built from its previous version, and make
+   * would never rebuild that. Returns a time just after the results of each such job.
+   */
+  laterTimesOf(name: string, stats: Stats): number[] {
+    const times: number[] = []
+    for (const { submittedAtMs = Infinity, lastWriteMs = 0 } of this.#recentJobs)
+      if (submittedAtMs < stats.mtimeMs && stats.mtimeMs <= lastWriteMs) times.push(Math.ceil(lastWriteMs) + 1)
+    return times.length > 0 && this.#recognises(name, stats) ? [] : times
+  }
+
+  add(record: Omit<JournalRecord, 'atMs'>): void {
+    this.#own.add({ ...record, atMs: Date.now() })
   }
 
   save(): void {
-    const [file, records] = [this.#file, this.#unsaved.splice(0)]
-    if (file === undefined || records.length === 0) return
-    ignoringErrors(() => {
-      if (!fs.existsSync(file)) makeRoom(dirname(file))
-      if (this.#linesCount <= 2 * Math.min(this.#records.size, RECORDS_COUNT_MAX) + UNSAVED_COUNT_MAX)
-        return fs.appendFileSync(file, linesOf(records))
-      const kept = [...this.#records.values()].slice(-RECORDS_COUNT_MAX)
-      writeFileAtomicSync(file, linesOf(kept), { sync: false })
-      this.#linesCount = kept.length
-    })
+    this.#own.save()
   }
 
-  #add(record: JournalRecord): void {
-    this.#apply(record)
-    if (this.#unsaved.push(record) >= UNSAVED_COUNT_MAX) this.save()
+  /** Returns whether an entry is an untouched result, under whatever name it was fetched. */
+  #recognises(name: string, stats: Stats): boolean {
+    const identity = identityOf(stats)
+    const sources = this.#sourcesIn(dirname(join(this.directory, name)))
+    return identity !== undefined && sources.some(({ file }) => file.identities.has(identity))
   }
 
-  #apply(record: JournalRecord): void {
-    this.#records.delete(record.name)
-    this.#records.set(record.name, record)
-    this.#linesCount++
+  /**
+   * Returns whether a directory came back without parts that its tool needs, so that a job must create it again: a Python
+   * environment without the link to its interpreter, a clone without its repository, or a CMake build with such a clone.
+   */
+  #isIncomplete(path: string): boolean {
+    if (this.#clones.includes(path) || existsSync(join(path, 'pyvenv.cfg'))) return true
+    const hasClone = this.#clones.some((clone) => isWithin(clone, path) && existsSync(clone))
+    return hasClone && existsSync(join(path, 'CMakeCache.txt'))
   }
-}
 
-/** Returns whether two ids name the same job, or an array and one of its elements. */
-function isPartOf(one: JobId, other: JobId): boolean {
-  return one === other || one.startsWith(`${other}_`) || other.startsWith(`${one}_`)
-}
-
-/** Each record starts with a newline, so that a torn write cannot damage the next one. */
-function linesOf(records: readonly JournalRecord[]): string {
-  return records.map((record) => `\n${JSON.stringify(record)}`).join('')
-}
-
-function isEmpty(directory: string): boolean {
-  return !fs.existsSync(directory) || fs.readdirSync(directory).length === 0
-}
-
-function makeRoom(directory: string): void {
-  fs.mkdirSync(directory, { recursive: true, mode: 0o700 })
-  const journals = fs
-    .readdirSync(directory)
-    .map((name) => ({ name, usedMs: fs.statSync(join(directory, name)).mtimeMs }))
-    .toSorted((one, other) => other.usedMs - one.usedMs)
-  for (const { name } of journals.slice(JOURNALS_COUNT_MAX - 1)) fs.rmSync(join(directory, name))
-}
-
-function ignoringErrors<Result>(action: () => Result): Result | undefined {
-  try {
-    return action()
-  } catch {
-    return undefined
+  /** Returns the files that may have records of a directory's entries, from the top down. */
+  #sourcesIn(directory: string): readonly Source[] {
+    const known = this.#sources.get(directory)
+    if (known) return known
+    const above = directory === '/' ? [] : this.#sourcesIn(dirname(directory))
+    const file = directory === this.directory ? this.#own : new JournalFile(this.#stateDir, directory)
+    const records = [...file.records.values()]
+    this.#recentJobs.push(...records.filter(({ lastWriteMs }) => lastWriteMs).slice(-RECENT_JOBS_COUNT))
+    for (const { name, lacksRepository } of records) if (lacksRepository) this.#clones.push(resolve(directory, name))
+    const isUsed = file === this.#own || records.length > 0
+    const sources = isUsed ? [...above, { file, prefix: join(directory, '/') }] : above
+    this.#sources.set(directory, sources)
+    return sources
   }
 }

@@ -13,7 +13,7 @@ import {
 } from '../../data/folders/index.ts'
 import { bytesText, type Snapshot, type UnitOrder, principalOf } from '../../protocol/index.ts'
 import { HOME_NAME } from '../environment.ts'
-import { sealResults } from '../results/index.ts'
+import { sealResults, type Sandbox } from '../results/index.ts'
 import { Patterns, type ItemLists } from '../staging/index.ts'
 import { Remover } from '../system/index.ts'
 import { requireNotCancelled, type Unit } from '../unit.ts'
@@ -27,6 +27,8 @@ export interface FolderAccess {
   readonly shared: SharedFileSystems
   /** The size limit for the copies that are kept for reuse. */
   readonly bytesMax: number
+  /** Lets later snapshots of the same owner take their content from a finished unit's results. */
+  offerResults(owner: string, sandbox: Sandbox): void
   /** Brings a unit's snapshot to this node, and keeps it there until the result is disposed of. */
   open(
     order: UnitOrder,
@@ -117,6 +119,7 @@ export class UnitFolders {
   async release(unit: Unit): Promise<void> {
     const copy = this.#copies.get(unit)
     this.#copies.delete(unit)
+    if (unit.order.folder?.here) this.#dependencies.folders?.offerResults(unit.order.owner, unit.directory!)
     // The sandbox of a unit that exits for a checkpoint is archived afterwards.
     if (copy === undefined || unit.order.checkpoint) return
     if (copy.manifest.bytes < REUSED_BYTES_MIN && copy.manifest.entries.length < REUSED_ENTRIES_MIN) return

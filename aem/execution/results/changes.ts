@@ -41,7 +41,7 @@ export const CLOCK_TICK_MS = 10
 export type Stamp = readonly [bytes: number, mtimeMs: number, mode: number, inode: number, target?: string]
 /** The position of the inode in a stamp. It is 0 if the file has moved to another node. */
 const INODE_AT = 3
-type Sandbox = Pick<UnitDirectory, 'path' | 'work'>
+export type Sandbox = Pick<UnitDirectory, 'path' | 'work'>
 
 /** Returns whether a path component names a cache. Case is ignored, as it is on some of the receiving file systems. */
 export function isCache(part: string): boolean {

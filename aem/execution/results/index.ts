@@ -11,6 +11,7 @@ export {
   differenceOf,
   amendBaseline,
   changeOf,
+  changesIn,
   deletionOf,
   isCache,
   stampOf,
@@ -18,6 +19,7 @@ export {
   withValidName,
   type Found,
   type Stamp,
+  type Sandbox,
 } from './changes.ts'
 export { SandboxResults, withDeclared, type UnitResults } from './sandbox-results.ts'
 export { Selector } from './selector.ts'

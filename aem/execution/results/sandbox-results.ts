@@ -4,7 +4,7 @@ import type { UnitOrder } from '../../protocol/index.ts'
 import { ENTRIES_COUNT_MAX, readRange, type ResultEntry } from '../../data/results/index.ts'
 import { listOutputs } from '../staging/index.ts'
 import type { UnitDirectory } from '../unit-directory.ts'
-import { cacheContents, changesIn, isCache } from './changes.ts'
+import { cacheContents, differenceOf, isCache } from './changes.ts'
 import { openWithin } from './open-within.ts'
 import type { Selector } from './selector.ts'
 
@@ -32,10 +32,15 @@ export class SandboxResults implements UnitResults {
     // A job with tasks collects the files of all its units in the first.
     if (this.#order.tasks && this.#order.index > 0) return []
     const groups: (ResultEntry | readonly ResultEntry[])[] = []
-    for (const entry of await changesIn(this.#directory)) {
+    const { entries, removedDirectories } = await differenceOf(this.#directory)
+    for (const entry of entries) {
       const isNamed = entry.type === 'cache' && selector?.names(entry.name)
       groups.push(isNamed ? await cacheContents(this.#directory, entry.name) : entry)
     }
+    // The owner removes such a directory only if a job created it and nothing is left in it.
+    const removed = this.#order.folder?.here && !this.#order.overlay ? removedDirectories : []
+    const room = Math.max(0, ENTRIES_COUNT_MAX - entries.length)
+    groups.push(removed.slice(0, room).map((name): ResultEntry => ({ type: 'deleted', name })))
     return withDeclared(this.#order, groups.flat(), await this.#declared())
   }
 

@@ -47,11 +47,19 @@ export class FolderFetcher {
   readonly #store: FolderStore
   readonly #controllers: Pick<ControllerClient, 'ask'>
   readonly #relay: SnapshotRelay
+  readonly #local: Pick<FolderStore, 'missing'>
   readonly #mutex = new KeyedMutex()
   readonly #pushedAtMs = new BoundedMap<string, number>(PUSHED_COUNT_MAX)
   readonly #fetching = new Map<string, Fetching>()
 
-  constructor(store: FolderStore, controllers: Pick<ControllerClient, 'ask'>, relay: SnapshotRelay) {
+  /** `local` says which chunks of a snapshot cannot be found on this node. */
+  constructor(
+    store: FolderStore,
+    controllers: Pick<ControllerClient, 'ask'>,
+    relay: SnapshotRelay,
+    local: Pick<FolderStore, 'missing'> = store,
+  ) {
+    this.#local = local
     this.#store = store
     this.#controllers = controllers
     this.#relay = relay
@@ -154,7 +162,7 @@ export class FolderFetcher {
     const fetching = this.#mutex.run(key, async () => {
       while (this.#wasPushed(key, PUSHED_MS.fetch)) await pause(PUSHED_POLL_MS, undefined, { signal })
       await completeSnapshot(
-        () => (part ? store.missingIn(name, part) : store.missing(name)),
+        () => (part ? store.missingIn(name, part) : this.#local.missing(name)),
         async (chunks, onStored) => {
           const { Download } = await import('./download.ts')
           await receive(new Download(chunks, { store, name, controllers, signal, blocks: state.blocks, onStored }))

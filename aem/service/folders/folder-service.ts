@@ -26,6 +26,7 @@ import { openInputChunks, type InputChunks } from './input-chunks.ts'
 import { FolderPrefetch, type PrefetchDependencies } from './prefetch.ts'
 import { CHAIN_FORMAT, SnapshotRelay, type WantedChunks } from './relay.ts'
 import { FolderReplication } from './replication.ts'
+import { ResultChunks } from './result-chunks.ts'
 
 /** The default of `plugins.aem.folders`. */
 const CACHE_BYTES = 20 * 1024 ** 3
@@ -64,6 +65,7 @@ export class FolderService implements FolderAccess {
   readonly prefetch: FolderPrefetch
   readonly #dependencies: Dependencies
   readonly #store: FolderStore
+  readonly #results: ResultChunks
   readonly #fetcher: FolderFetcher
   readonly #replication: FolderReplication
   /** The replications that clients are polling. */
@@ -89,7 +91,8 @@ export class FolderService implements FolderAccess {
     })
     const relay = (this.relay = new SnapshotRelay(host))
     this.prefetch = new FolderPrefetch(dependencies)
-    this.#fetcher = new FolderFetcher(this.#store, controllers, relay)
+    this.#results = new ResultChunks(this.#store, host.log)
+    this.#fetcher = new FolderFetcher(this.#store, controllers, relay, this.#results)
     this.#replication = new FolderReplication({
       controllers,
       relay,
@@ -118,7 +121,7 @@ export class FolderService implements FolderAccess {
     const { permit, chunks } = await this.#authorize(request, caller)
     await this.#store.write(permit, chunks)
     if (permit.jobId !== undefined) this.#store.touch(permit, permit.jobId)
-    const missing = await this.#store.missing(permit)
+    const missing = await this.#results.missing(permit)
     this.#fetcher.setArriving(permit, missing.chunks.length > 0)
     const isUpload = permit.jobId === undefined && permit.origin === this.#dependencies.host.self
     if (isUpload && missing.bytes > UNCUT_BYTES_MAX) this.#announced.add(snapshotKey(permit))
@@ -238,6 +241,8 @@ export class FolderService implements FolderAccess {
     const shared = await this.shared.find(directory)
     return shared ? { shared } : {}
   }
+
+  readonly offerResults: FolderAccess['offerResults'] = (owner, sandbox) => this.#results.add(owner, sandbox)
 
   readonly open: FolderAccess['open'] = async ({ owner, jobId, controller, holders = [] }, { sha256 }, options) => {
     const { host, controllerOf } = this.#dependencies

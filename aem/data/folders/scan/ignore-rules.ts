@@ -14,6 +14,7 @@ export class IgnoreRules {
   readonly #git: readonly string[] | undefined
   readonly #roost: readonly string[]
   readonly #matcher: Ignore
+  #roostMatcher: Ignore | undefined
 
   private constructor(prefix: string, git: readonly string[] | undefined, roost: readonly string[], matcher?: Ignore) {
     this.#prefix = prefix
@@ -63,6 +64,12 @@ export class IgnoreRules {
     if (!this.#git?.length && !this.#roost.some((pattern) => pattern !== '.git')) return this.#roost.includes(name)
     return this.#matcher.ignores(`${this.#prefix}${name}${isDirectory ? '/' : ''}`)
   }
+
+  /** Returns whether an entry would be ignored even without Git's rules. */
+  ignoresWithoutGit(name: string, isDirectory: boolean): boolean {
+    this.#roostMatcher ??= matcherOf([], this.#roost)
+    return this.#roostMatcher.ignores(`${this.#prefix}${name}${isDirectory ? '/' : ''}`)
+  }
 }
 
 /** Returns whether a project folder's rules exclude an existing path below it. */
@@ -71,7 +78,7 @@ export function isIgnoredIn(folder: string, path: string): boolean {
   for (const name of relative(folder, path).split('/').filter(Boolean)) {
     rules = rules.withFilesIn(current)
     current = join(current, name)
-    if (rules.ignores(name, statSync(current).isDirectory())) return true
+    if (rules.ignores(name, statSync(current, { throwIfNoEntry: false })?.isDirectory() ?? false)) return true
     rules = rules.below(name)
   }
   return false

@@ -1,6 +1,6 @@
 export { HashCache } from './hash-cache.ts'
 export { expandInputs, type LocalInput } from './input-patterns.ts'
 export { LocalSnapshot } from './local-snapshot.ts'
-export { isPrivate, selectFiles, type Selection } from './selection.ts'
+export { isPrivate, selectFiles, type EarlierResults, type Selection } from './selection.ts'
 export { withEmptyDirectories } from './empty-directories.ts'
 export { isIgnoredIn } from './ignore-rules.ts'

@@ -78,7 +78,7 @@ export class LocalSnapshot {
       const entry = cached ? entryOf(local, cached) : await this.#hashFile(local)
       if (entry === undefined) continue
       for (const { sha256, offset } of chunksOf(entry)) this.#locations.set(sha256, { file: local.file, offset })
-      entries.push(entry)
+      entries.push(local.laterMtimeMs ? { ...entry, mtimeMs: Math.max(entry.mtimeMs, local.laterMtimeMs) } : entry)
       files += 1
       bytes += entry.size
     }

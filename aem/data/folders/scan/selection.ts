@@ -21,6 +21,8 @@ export interface LocalFile extends Omit<FileEntry, 'chunks'> {
   readonly file: string
   readonly ino: number
   readonly ctimeMs: number
+  /** Replaces the modification time in the snapshot. */
+  readonly laterMtimeMs?: number
 }
 
 type LocalEntry = LocalFile | Exclude<Entry, FileEntry>
@@ -30,6 +32,8 @@ export interface Selection {
   readonly entries: readonly LocalEntry[]
   /** Paths that ignore rules excluded. A directory is listed once, with a trailing slash. */
   readonly ignored: readonly string[]
+  /** The entries that Git ignores, and that are sent because earlier jobs wrote them. */
+  readonly results: readonly LocalEntry[]
   /** Sockets, named pipes and devices, which cannot be sent. */
   readonly special: readonly string[]
   /** Directories with roost's own keys or data, which are never sent. */
@@ -38,7 +42,18 @@ export interface Selection {
   readonly outwardLinks: readonly string[]
 }
 
+/** What earlier jobs wrote in a project folder. */
+export interface EarlierResults {
+  /** Returns whether an entry is a result, even an edited or renamed one, or a directory that may hold some. */
+  includes(path: string, stats: Stats): boolean
+  /** Returns whether a file is an old version that was kept beside a newer result. */
+  isSetAside(path: string): boolean
+  /** Returns the times that a file must have at least, so that build tools notice that it was edited. */
+  laterTimesOf(path: string, stats: Stats): readonly number[]
+}
+
 export interface SelectOptions {
+  readonly earlier?: EarlierResults | undefined
   readonly signal?: AbortSignal | undefined
   readonly onProgress?: (entriesCount: number) => void
 }
@@ -75,6 +90,7 @@ class Selector {
   readonly #slice: TimeSlice
   readonly #entries = new Map<string, LocalEntry>()
   readonly #ignored = new Set<string>()
+  readonly #results: string[] = []
   readonly #special = new Set<string>()
   readonly #withheld = new Set<string>()
 
@@ -88,6 +104,7 @@ class Selector {
     return {
       entries,
       ignored: [...this.#ignored].filter((path) => !this.#entries.has(path.replace(/\/$/, ''))),
+      results: this.#results.flatMap((path) => this.#entries.get(path) ?? []),
       special: [...this.#special],
       withheld: [...this.#withheld],
       outwardLinks: entries.filter(pointsOutward).map(({ path }) => path),
@@ -103,13 +120,13 @@ class Selector {
       throw new RoostError('USAGE', `cannot send ${given}: the directory holds roost's own keys or data`, {
         hint: "keep the job's files in another directory",
       })
-    if (name === '.') return this.#walk({ name: '', file }, IgnoreRules.forProject(file), file)
+    if (name === '.') return this.#walk({ name: '', file }, IgnoreRules.forProject(file), file, this.#options.earlier)
     this.#addParents(name)
     this.#add(name, file, stats, file)
     if (stats.isDirectory()) await this.#walk({ name: `${name}/`, file }, IgnoreRules.forInput(), file)
   }
 
-  async #walk(directory: LocalInput, inherited: IgnoreRules, top: string): Promise<void> {
+  async #walk(directory: LocalInput, inherited: IgnoreRules, top: string, earlier?: EarlierResults): Promise<void> {
     const names = listNames(directory.file)
     const rules = names.some((name) => name.endsWith('ignore')) ? inherited.withFilesIn(directory.file) : inherited
     for (const name of names) {
@@ -121,17 +138,24 @@ class Selector {
       const stats = lstatSync(diskPath(file), { throwIfNoEntry: false })
       if (stats === undefined) continue
       const isDirectory = stats.isDirectory()
-      if (rules.ignores(name, isDirectory)) this.#ignored.add(isDirectory ? `${path}/` : path)
+      const isIgnored = rules.ignores(name, isDirectory)
+      const isResult = isIgnored && earlier?.includes(path, stats) && !rules.ignoresWithoutGit(name, isDirectory)
+      if ((isIgnored && !isResult) || earlier?.isSetAside(path)) this.#ignored.add(isDirectory ? `${path}/` : path)
       else if (isDirectory && isPrivate(file)) this.#withheld.add(`${path}/`)
       else {
         this.#add(path, file, stats, top)
-        if (isDirectory) await this.#walk({ name: `${path}/`, file }, rules.below(name), top)
+        if (isResult) this.#results.push(path)
+        if (isDirectory) await this.#walk({ name: `${path}/`, file }, rules.below(name), top, earlier)
       }
     }
   }
 
   #add(path: string, file: string, stats: Stats, top: string): void {
-    if (stats.isFile()) return this.#set(localFile(path, file, stats))
+    if (stats.isFile()) {
+      const times = this.#options.earlier?.laterTimesOf(path, stats) ?? []
+      const local = localFile(path, file, stats)
+      return this.#set(times.length === 0 ? local : { ...local, laterMtimeMs: Math.max(...times) })
+    }
     const metadata = { path, mode: stats.mode & 0o777, mtimeMs: stats.mtimeMs }
     if (stats.isDirectory()) return this.#set({ type: 'directory', ...metadata })
     if (!stats.isSymbolicLink()) return void this.#special.add(path)

@@ -65,8 +65,10 @@ class JobOptions(TypedDict, total=False):
     rows: Sequence[Mapping[str, str | float | os.PathLike[str]]]
     key: str
     yes: bool
+    fresh: bool
 
 
+_BESIDE = ("secrets", "volumes", "items", "rows", "key", "yes", "fresh")
 _NESTED = {
     "time": ("limits", "time"),
     "here": ("stage", "here"),
@@ -83,7 +85,7 @@ def submission(description: Mapping[str, Any], options: Mapping[str, Any]) -> di
         raise TypeError(f"unknown job option {name!r}; {hint}")
 
     given = _to_json(without_none(options))
-    body = {name: given.pop(name) for name in ("secrets", "volumes", "items", "rows", "key", "yes") if name in given}
+    body = {name: given.pop(name) for name in _BESIDE if name in given}
     for row in body.get("rows", ()):
         # JSON would turn 1.0 into 1, and round a 64-bit seed.
         row.update({name: str(cell) for name, cell in row.items() if cell is not None})

@@ -1,14 +1,24 @@
 import { createHash } from 'node:crypto'
-import { rmSync, statSync, symlinkSync, writeFileSync } from 'node:fs'
+import {
+  readdirSync,
+  realpathSync,
+  renameSync,
+  rmSync,
+  statSync,
+  symlinkSync,
+  utimesSync,
+  writeFileSync,
+} from 'node:fs'
 import { join } from 'node:path'
 import { Readable } from 'node:stream'
 import { beforeEach, expect, test } from 'vitest'
 import { Selector } from '../../../../aem/execution/results/index.ts'
 import {
-  Destination,
   download,
   encodeFiles,
   Journal,
+  Merge,
+  type Base,
   type Download,
   type FetchedJob,
   type FileEntry,
@@ -16,6 +26,8 @@ import {
   type ResultSource,
 } from '../../../../aem/data/results/index.ts'
 import { temporaryDirectory } from '../../execution/fixture.ts'
+import { isIgnoredIn, selectFiles, type Selection } from '../../../../aem/data/folders/scan/index.ts'
+import { folderWith } from '../folders/fixture.ts'
 import { treeOf } from './tree.ts'
 
 type Result = ResultEntry & { readonly text?: string }
@@ -28,37 +40,82 @@ beforeEach(() => {
   ;[root, stateDir, requested] = [temporaryDirectory(), temporaryDirectory(), []]
 })
 
+const idOf = (letter: string): string => letter.repeat(26)
+const directory = (name: string): Result => ({ type: 'directory', name, mode: 0o755 })
+
 function file(name: string, text: string, fields: Partial<FileEntry> = {}): Result {
   const sha256 = createHash('sha256').update(text).digest('hex')
   return { type: 'file', name, text, bytes: text.length, sha256, mode: 0o644, mtimeMs: 1e12, ...fields }
 }
 
 /** Downloads the results of an array's elements. The stream arrives byte by byte, so that every frame is split. */
-async function fetch(elements: readonly Result[][], fields: Partial<FetchedJob> = {}, attempt = 1): Promise<Download> {
-  const job = { id: 'a', updates: true, after: [], ...fields }
+async function fetch(
+  elements: readonly Result[][],
+  { id = 'a', after = [] as string[], hasExited = true, to = root } = {},
+  attempt = 1,
+): Promise<Download> {
+  const units = elements.map((_, element) => ({
+    unitId: `${idOf(id)}_${element}.${attempt}.0`,
+    element,
+    index: 0,
+    node: 'node',
+    hasExited,
+  }))
+  // Jobs are submitted in alphabetical order.
+  const job: FetchedJob = {
+    id: idOf(id),
+    submittedAtMs: id.charCodeAt(0),
+    units,
+    updates: true,
+    after: after.map(idOf),
+  }
   const source: ResultSource = {
     list: () => Readable.from([]),
     async *read({ files }) {
       const chunks = encodeFiles(files, ({ unitId, name }) => {
         requested.push(name)
-        return Readable.from([Buffer.from(elements[parseInt(unitId)]!.find((one) => one.name === name)!.text!)])
+        return Readable.from([
+          Buffer.from(elements[parseInt(unitId.slice(27))]!.find((one) => one.name === name)!.text!),
+        ])
       })
       for await (const chunk of chunks) for (const byte of chunk) yield Uint8Array.of(byte)
     },
   }
-  const entries = elements.flatMap((results, element) => {
-    const unit = { unitId: `${element}.${job.id}.${attempt}`, element, index: 0, node: 'node', hasExited: true }
-    return results.map((entry) => ({ unit, replica: 'node', entry }))
-  })
-  const journal = new Journal(stateDir, root)
-  const result = await download(
-    source,
-    entries,
-    new Destination(root, { policy: journal.policyFor(job, entries), suffix: '.job' }),
+  const entries = elements.flatMap((results, at) =>
+    results.map((entry) => ({ unit: units[at]!, replica: 'node', entry })),
   )
-  journal.markFetched(job)
+  const journal = new Journal(stateDir, to)
+  const isIgnored = (name: string): boolean => isIgnoredIn(to, join(to, name))
+  const merge = new Merge(journal, job, entries, {
+    to,
+    suffix: '.job',
+    suffixOf: (old) => `.roost-${old[0]}`,
+    isIgnored,
+  })
+  if (hasExited) await merge.clearWay()
+  const result = await download(source, entries, merge.destination)
+  merge.recordDirectories()
+  if (hasExited) {
+    await merge.applyDeletions()
+    merge.markFetched()
+  }
   journal.save()
   return result
+}
+
+/** Returns what a job's entry says about a file that it was sent. */
+function sent(name: string): { base: Base } {
+  const { size: bytes, mtimeMs } = statSync(join(root, name))
+  return { base: { bytes, mtimeMs } }
+}
+
+function select(folder = root): Promise<Selection> {
+  return selectFiles([{ name: '.', file: folder }], { earlier: new Journal(stateDir, folder) })
+}
+
+/** Lists the ignored entries that the next job would get. */
+async function carried(folder = root): Promise<string[]> {
+  return (await select(folder)).results.map(({ path }) => path)
 }
 
 test('merges elements, keeps each different version, and transfers nothing twice', async () => {
@@ -89,23 +146,23 @@ test("replaces an earlier job's result only if the job started from it and it wa
   writeFileSync(join(root, 'two'), 'mine')
   await fetch([[file('one', 'b'), file('two', 'b')]], { id: 'b', after: ['a'] })
   await fetch([[file('one', 'c')]], { id: 'c' })
-  expect(treeOf(root)).toEqual({ one: 'b', 'one.job': 'c', two: 'mine', 'two.job': 'b' })
+  expect(treeOf(root)).toEqual({ one: 'c', 'one.roost-b': 'b', two: 'mine', 'two.job': 'b' })
 })
 
 test('keeps an earlier result if the job started from an older version of it', async () => {
   await fetch([[file('epoch', '90')]])
   await fetch([[file('epoch', '15', { base: { bytes: 2, mtimeMs: 1 } })]], { id: 'b' })
-  expect(treeOf(root)).toEqual({ epoch: '90', 'epoch.job': '15' })
+  expect(treeOf(root)).toEqual({ epoch: '15', 'epoch.roost-a': '90' })
 })
 
-test('a running unit updates its own file, but another attempt does not', async () => {
+test('a running unit updates its own file, but another attempt keeps that beside its own', async () => {
   for (const epoch of ['80', '90']) await fetch([[file('epoch', epoch)]])
   await fetch([[file('epoch', '5')]], {}, 2)
-  expect(treeOf(root)).toEqual({ epoch: '90', 'epoch.job': '5' })
+  expect(treeOf(root)).toEqual({ epoch: '5', 'epoch.roost-a': '90' })
 })
 
 test('a chain continues from a result that an unrelated job had written too', async () => {
-  for (const id of ['other', 'a']) await fetch([[file('state', 'same')]], { id })
+  for (const id of ['0', 'a']) await fetch([[file('state', 'same')]], { id })
   await fetch([[file('state', 'next')]], { id: 'b', after: ['a'] })
   expect(treeOf(root)).toEqual({ state: 'next' })
 })
@@ -147,8 +204,100 @@ test('files in a git directory are selected only by name', () => {
 
 test.each(['.', 'result'])('forgets the fetched jobs after %s is removed and nothing is left', async (name) => {
   await fetch([[file('result', 'new')]])
-  expect(new Journal(stateDir, root).hasFetched('a')).toBe(true)
+  expect(new Journal(stateDir, root).hasFetched(idOf('a'))).toBe(true)
   rmSync(join(root, name), { recursive: true })
   await fetch([[file('other', 'new')]], { id: 'b' })
-  expect(new Journal(stateDir, root).hasFetched('a')).toBe(false)
+  expect(new Journal(stateDir, root).hasFetched(idOf('a'))).toBe(false)
+})
+
+test('an older job does not take a name from a newer one', async () => {
+  for (const id of ['b', 'a']) await fetch([[file('model', id)]], { id })
+  expect(treeOf(root)).toEqual({ model: 'b', 'model.job': 'a' })
+})
+
+test("the next job gets ignored results, but not the user's ignored files or what .roostignore lists", async () => {
+  folderWith({ '.gitignore': 'out/\n*.pt\n.env', '.roostignore': 'large.pt', 'out/mine': '', '.env': 'secret' }, root)
+  await fetch([[directory('out/17'), ...['out/log', 'model.pt', 'large.pt', '.env'].map((name) => file(name, 'a'))]])
+  expect(await carried()).toEqual(['model.pt', 'out', 'out/17', 'out/log'])
+})
+
+test('a version that was set aside stays here, with the log of its database', async () => {
+  await fetch([[file('db', 'a'), file('db-wal', 'a')]])
+  await fetch([[file('db', 'b')]], { id: 'b' })
+  expect(treeOf(root)).toEqual({ db: 'b', 'db.roost-a': 'a', 'db.roost-a-wal': 'a' })
+  expect((await select()).entries).toMatchObject([{ path: 'db' }])
+})
+
+test('an edited result is sent, and the edit is kept if the job changes it', async () => {
+  folderWith({ '.gitignore': 'log' }, root)
+  await fetch([[file('log', 'a')]])
+  folderWith({ log: 'mine' }, root)
+  expect(await carried()).toEqual(['log'])
+  await fetch([[file('log', 'b', sent('log'))]], { id: 'b' })
+  expect(treeOf(root)).toMatchObject({ log: 'b', 'log.roost-edited': 'mine' })
+})
+
+test('results are recognised after a rename, in a moved folder, and from above and below', async () => {
+  const [to, moved] = [join(root, 'old'), join(root, 'new')]
+  folderWith({ '.git/': '', '.gitignore': '*.pt\nout*/', 'sub/': '' }, to)
+  await fetch([[directory('out'), file('out/x', ''), file('sub/last.pt', 'a')]], { to })
+  await fetch([[file('own.pt', 'b')]], { id: 'b', to: join(to, 'sub') })
+  renameSync(join(to, 'sub/last.pt'), join(to, 'sub/best.pt'))
+  renameSync(join(to, 'out'), join(to, 'out2'))
+  renameSync(to, moved)
+  await fetch([[file('c.pt', 'c')]], { id: 'c', to: moved })
+  expect(await carried(moved)).toEqual(['c.pt', 'out2', 'out2/x', 'sub/best.pt', 'sub/own.pt'])
+  expect(await carried(join(moved, 'sub'))).toEqual(['best.pt', 'own.pt'])
+})
+
+test("a job's deletions remove only untouched files that jobs created", async () => {
+  folderWith({ source: 'mine', 'own/': '' }, root)
+  await fetch([[directory('out'), file('out/x', 'a'), file('edited', 'a'), file('source', 'tidy', sent('source'))]])
+  folderWith({ edited: 'mine' }, root)
+  const files = ['out/x', 'edited', 'source'].map((name): Result => ({ type: 'deleted', name, ...sent(name) }))
+  await fetch([[...['out', 'own', '..'].map((name): Result => ({ type: 'deleted', name })), ...files]], { id: 'b' })
+  expect(readdirSync(root)).toEqual(['edited', 'own', 'source'])
+})
+
+test('a result may turn from a file into a directory, and back', async () => {
+  await fetch([[file('model', 'a')]])
+  await fetch([[directory('model'), file('model/x', 'b')]], { id: 'b' })
+  await fetch([[file('model', 'c'), { type: 'deleted', name: 'model/x', ...sent('model/x') }]], { id: 'c' })
+  expect(treeOf(root)).toEqual({ model: 'c', 'model.roost-a': 'a' })
+})
+
+test('what was fetched midway goes if the job has removed it since', async () => {
+  await fetch([[directory('tmp'), file('db', '1'), file('db-journal', ''), file('edited', '')]], { hasExited: false })
+  folderWith({ edited: 'mine' }, root)
+  await fetch([[file('db', '2')]])
+  expect(readdirSync(root)).toEqual(['db', 'edited'])
+})
+
+test('a source that was edited during a build is sent as newer than the build, and may still be replaced', async () => {
+  utimesSync(join(folderWith({ 'a.c': 'x' }, root), 'a.c'), 1_000, 1_000)
+  await fetch([[file('a.o', '')]])
+  const times = (await select()).entries.map((entry) => entry.type === 'file' && entry.laterMtimeMs)
+  expect(times).toEqual([1e12 + 1, undefined])
+  await fetch([[file('a.c', 'tidy', { base: { bytes: 1, mtimeMs: 1e12 + 1 } })]], { id: 'b' })
+  expect(treeOf(root)).toEqual({ 'a.c': 'tidy', 'a.o': '' })
+})
+
+test('directories that cannot work without what was left behind are not sent', async () => {
+  folderWith({ '.gitignore': '*/' }, root)
+  const clones = ['build/dep', 'out/dep'].flatMap((name): Result[] => [
+    directory(name),
+    { type: 'cache', name: `${name}/.git` },
+  ])
+  await fetch([[...clones, ...['build/CMakeCache.txt', 'env/pyvenv.cfg', 'out/x'].map((name) => file(name, ''))]])
+  expect(await carried()).toEqual(['out', 'out/x'])
+})
+
+test('reads the records of earlier releases, and skips damaged ones', async () => {
+  const digestOf = (text: string): string => createHash('sha256').update(text).digest('hex')
+  folderWith({ '.gitignore': 'out/', 'out/model': 'a' }, root)
+  const record = JSON.stringify({ name: 'out/model', digest: digestOf('a'), job: idOf('a'), atMs: 1 })
+  folderWith({ [`results/${digestOf(realpathSync(root))}`]: `\nnull\n{"na\n${record}` }, stateDir)
+  expect(await carried()).toEqual(['out', 'out/model'])
+  await fetch([[file('out/model', 'b')]], { id: 'b' })
+  expect(treeOf(root)).toMatchObject({ 'out/model': 'b', 'out/model.roost-a': 'a' })
 })

@@ -60,15 +60,15 @@ test('a file that was edited during the run is kept, until --force takes the res
 })
 
 test.each([
-  ['run', ...THERE, 'printf $ROOST_JOB >model'],
+  ['run', ...THERE, '--fresh', 'printf $ROOST_JOB >model'],
   ['submit', '--wait', 'job.yaml'],
 ])('a second %s keeps the result that it never saw', async (...args) => {
   writeTree(project, { '.gitignore': 'model', 'job.yaml': 'run: printf $ROOST_JOB >model\nstage: { out: [model] }' })
   const first = JSON.parse((await roost('--json', ...args)).stdout)
   const { status, stdout, stderr } = await roost('--json', ...args)
-  const { id, conflicts } = JSON.parse(stdout)
-  expect([status, treeOf(project)]).toMatchObject([1, { model: first.id, [conflicts[0].path]: id }])
-  expect(stderr).toContain('model exists here but was not sent with the job')
+  const { id, kept } = JSON.parse(stdout)
+  expect([status, treeOf(project)]).toMatchObject([0, { model: id, [kept[0].path]: first.id }])
+  expect(stderr).toContain(`the earlier version of model is kept as ${kept[0].path}`)
 })
 
 test('Ctrl-C brings back what was written so far', async () => {

@@ -87,6 +87,34 @@ test('a result leaves its worker once, compressed, and outlives it', async () =>
   expect(await job.fetch(job.third, 'a', 'b')).toEqual(hashes)
 })
 
+test('a result does not travel back to the worker that wrote it', async () => {
+  const [grid, directory] = [new Grid(), temporaryDirectory()]
+  const worker = await grid.add(0)
+  grid.settings = { cores: 0 }
+  const origin = await grid.add(1)
+  for (const node of [worker, origin]) node.attributes = { JobFormat: 5 }
+  let movedBytes = 0
+  grid.intercept = async (_from, request, send) => {
+    if (!request.url.includes('/folder')) return send(request)
+    const { length } = await request.clone().bytes()
+    const response = await send(request)
+    const answer = await response.clone().bytes()
+    movedBytes += length + answer.length
+    return response
+  }
+  const run = 'test -e model || head -c 8000000 /dev/urandom >model; cksum model >>sums'
+  writeFileSync(join(directory, 'job.json'), JSON.stringify({ run, stage: { here: true, directory } }))
+  for (const _ of [1, 2]) {
+    const { context, lines } = terminalAt(origin)
+    await submit(context, join(directory, 'job.json'))
+    expect(await statusOf(wait(context, [lines[0]!]))).toBe(0)
+    await get(context, lines[0]!, [], { to: directory })
+  }
+  expect(readFileSync(join(directory, 'sums'), 'utf8')).toMatch(/^(\d+ 8000000 model\n)\1$/)
+  expect(movedBytes).toBeGreaterThan(0)
+  expect(movedBytes).toBeLessThan(1_000_000)
+})
+
 test('short output needs no request of its own, and only its owner reads it', async () => {
   const job = await start('echo hi')
   await job.end()

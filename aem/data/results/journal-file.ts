@@ -1,0 +1,164 @@
+import { hash } from 'node:crypto'
+import * as fs from 'node:fs'
+import { dirname, join } from 'node:path'
+import { writeFileAtomicSync } from '../../../lib/common/disk/index.ts'
+import type { JobId, UnitId } from '../../protocol/index.ts'
+import { parentOf } from '../folders/index.ts'
+
+/** How many names of journals are kept, two for each directory. The least recently used are removed first. */
+const NAMES_COUNT_MAX = 400
+/** How many records a journal keeps when it is compacted, newest first. */
+const RECORDS_COUNT_MAX = 500_000
+const UNSAVED_COUNT_MAX = 200
+
+/**
+ * A fetched file or link, or a directory if the name ends with a slash. A job whose results were all fetched has a
+ * record named `/JOB`. Older records lack the optional fields, apart from `digest` and `after`.
+ */
+export interface JournalRecord {
+  readonly name: string
+  readonly job: JobId
+  readonly atMs: number
+  readonly submittedAtMs?: number
+  readonly digest?: string
+  /** The unit that wrote the file. */
+  readonly unit?: UnitId | undefined
+  /** Recognises the entry after a rename; see `identityOf`. */
+  readonly identity?: string | undefined
+  /** Set if the file holds nothing but the work of jobs. */
+  readonly isGenerated?: boolean
+  /** Set if the unit that created the file was still running, and so may have removed it since. */
+  readonly isProvisional?: boolean
+  /** Set for an old version that gave up its name. */
+  readonly isSetAside?: boolean
+  /** Set for a directory whose `.git` was not fetched. */
+  readonly lacksRepository?: boolean
+  /** The jobs that a job built on. */
+  readonly after?: readonly JobId[]
+  /** The modification time of a job's newest result. */
+  readonly lastWriteMs?: number
+}
+
+/**
+ * The records of one directory, in an append-only file outside it. The file is named after the directory's path, and has
+ * a hard link named after its inode, by which a moved directory finds it. If it is lost or cannot be written, results
+ * count as the user's own files, which are never replaced, so its errors are ignored.
+ */
+export class JournalFile {
+  readonly records = new Map<string, JournalRecord>()
+  /** The identities of all records, and the directories above them. */
+  readonly identities = new Set<string>()
+  readonly parents = new Set<string>()
+  readonly #stateDir: string | undefined
+  readonly #directory: string
+  readonly #unsaved: JournalRecord[] = []
+  #linesCount = 0
+  #hasMoved = false
+
+  /** `directory` must be a real path. */
+  constructor(stateDir: string | undefined, directory: string) {
+    this.#stateDir = stateDir
+    this.#directory = directory
+    const [file, link] = this.#paths()
+    const [fileInode, linkInode] = [inodeOf(file), inodeOf(link)]
+    if (fileInode === undefined && linkInode === undefined) return
+    // A directory that was removed or emptied no longer has the jobs that were fetched into it.
+    if (ignoringErrors(() => isEmpty(directory))) {
+      for (const path of this.#paths()) ignoringErrors(() => fs.rmSync(path))
+      return
+    }
+    this.#hasMoved = linkInode !== undefined && linkInode !== fileInode
+    const records = this.#hasMoved
+      ? [...readRecords(file), ...readRecords(link)].sort((one, other) => one.atMs - other.atMs)
+      : readRecords(file)
+    for (const record of records) this.#apply(record)
+  }
+
+  add(record: JournalRecord): void {
+    this.#apply(record)
+    this.#unsaved.push(record)
+    if (this.#unsaved.length >= UNSAVED_COUNT_MAX) this.save()
+  }
+
+  save(): void {
+    const [[file, link], records] = [this.#paths(), this.#unsaved.splice(0)]
+    if (file === undefined || records.length === 0) return
+    ignoringErrors(() => {
+      if (!fs.existsSync(file)) makeRoom(dirname(file))
+      const isBloated = this.#linesCount > 2 * Math.min(this.records.size, RECORDS_COUNT_MAX) + UNSAVED_COUNT_MAX
+      if (isBloated || this.#hasMoved) this.#rewrite(file)
+      else fs.appendFileSync(file, linesOf(records))
+      if (link === undefined || inodeOf(link) === inodeOf(file)) return
+      fs.rmSync(link, { force: true })
+      fs.linkSync(file, link)
+    })
+  }
+
+  #rewrite(file: string): void {
+    const kept = [...this.records.values()].slice(-RECORDS_COUNT_MAX)
+    writeFileAtomicSync(file, linesOf(kept), { sync: false })
+    this.#linesCount = kept.length
+    this.#hasMoved = false
+  }
+
+  #apply(record: JournalRecord): void {
+    this.records.delete(record.name)
+    this.records.set(record.name, record)
+    if (record.identity !== undefined) this.identities.add(record.identity)
+    for (let path = parentOf(record.name); path !== '' && !this.parents.has(path); path = parentOf(path))
+      this.parents.add(path)
+    this.#linesCount++
+  }
+
+  /** Returns the path of the file, and that of its link if the directory has an identity. */
+  #paths(): string[] {
+    const stateDir = this.#stateDir
+    if (stateDir === undefined) return []
+    const identity = ignoringErrors(() => identityOf(fs.statSync(this.#directory)))
+    return [this.#directory, identity ?? []].flat().map((key) => join(stateDir, 'results', hash('sha256', key)))
+  }
+}
+
+/** Returns a text that survives a rename, but neither a write to a file nor the reuse of an inode number. */
+export function identityOf(stats: fs.Stats): string | undefined {
+  if (!stats.isDirectory()) return `${stats.ino} ${stats.mtimeMs} ${stats.size}`
+  return stats.birthtimeMs > 0 ? `${stats.ino} ${stats.birthtimeMs}` : undefined
+}
+
+function inodeOf(path: string | undefined): number | undefined {
+  return path === undefined ? undefined : ignoringErrors(() => fs.statSync(path, { throwIfNoEntry: false })?.ino)
+}
+
+function readRecords(file: string | undefined): JournalRecord[] {
+  const lines = file === undefined ? [] : (ignoringErrors(() => fs.readFileSync(file, 'utf8').split('\n')) ?? [])
+  return lines.flatMap((line) => {
+    const record = ignoringErrors(() => JSON.parse(line) as JournalRecord | null)
+    return typeof record?.name === 'string' && typeof record.job === 'string' ? record : []
+  })
+}
+
+/** Each record starts with a newline, so that a torn write cannot damage the next one. */
+function linesOf(records: readonly JournalRecord[]): string {
+  return records.map((record) => `\n${JSON.stringify(record)}`).join('')
+}
+
+function isEmpty(directory: string): boolean {
+  return !fs.existsSync(directory) || fs.readdirSync(directory).length === 0
+}
+
+function makeRoom(directory: string): void {
+  fs.mkdirSync(directory, { recursive: true, mode: 0o700 })
+  const journals = fs
+    .readdirSync(directory)
+    .map((name) => ({ name, usedMs: fs.statSync(join(directory, name)).mtimeMs }))
+    .toSorted((one, other) => other.usedMs - one.usedMs)
+  for (const { name } of journals.slice(NAMES_COUNT_MAX - 2)) fs.rmSync(join(directory, name))
+}
+
+export function ignoringErrors<Result>(action: () => Result): Result | undefined {
+  try {
+    return action()
+  } catch {
+    return undefined
+  }
+}

@@ -1,0 +1,214 @@
+import { lstatSync } from 'node:fs'
+import { join } from 'node:path'
+import { parseUnitId, type JobId, type UnitId } from '../../protocol/index.ts'
+import { isWithin } from '../disk/index.ts'
+import { parentOf } from '../folders/index.ts'
+import { Destination, isUnchangedInput, type Decision, type DestinationOptions, type LocalFile } from './destination.ts'
+import type { ResultEntry } from './entries.ts'
+import { identityOf, type JournalRecord } from './journal-file.ts'
+import { DATABASE_SUFFIXES, type Journal } from './journal.ts'
+import type { ListedEntry, ResultUnit } from './listing.ts'
+
+export interface FetchedJob {
+  readonly id: JobId
+  readonly submittedAtMs: number
+  readonly units: readonly ResultUnit[]
+  /** Whether the job may replace its inputs and earlier results, or only files that came from itself. */
+  readonly updates: boolean
+  /** The jobs whose results it started from. */
+  readonly after: readonly JobId[]
+}
+
+interface MergeOptions extends Omit<DestinationOptions, 'policy'> {
+  /** The journal's directory, as the user would write it. */
+  readonly to: string
+  readonly force?: boolean | undefined
+  readonly isIgnored: (name: string) => boolean
+  /** Returns the suffix for the old version of a file that a job wrote. */
+  readonly suffixOf: (job: JobId) => string
+}
+
+/** An old version of `name`, which is now called `keptAs`. */
+export interface KeptFile {
+  readonly name: string
+  readonly keptAs: string
+  readonly isEdited: boolean
+}
+
+/**
+ * Merges one job's results into a directory. The job may replace what it has seen, and delete that if only jobs wrote it.
+ * An earlier result that it has not seen gives up its name and is kept. Any other local file stays as it is.
+ */
+export class Merge {
+  readonly destination: Destination
+  readonly kept: KeptFile[] = []
+  readonly removed = new Set<string>()
+  readonly #journal: Journal
+  readonly #job: FetchedJob
+  readonly #options: MergeOptions
+  readonly #writers: ReadonlyMap<ResultEntry, ResultUnit>
+  readonly #units: ReadonlySet<UnitId>
+  /** The attempt that is being fetched, for the job or each of its elements. */
+  readonly #attempts = new Map<JobId, number>()
+  #lastWriteMs = 0
+
+  constructor(journal: Journal, job: FetchedJob, entries: readonly ListedEntry[], options: MergeOptions) {
+    this.#journal = journal
+    this.#job = job
+    this.#options = options
+    this.#writers = new Map(entries.map(({ entry, unit }) => [entry, unit]))
+    this.#units = new Set(job.units.map(({ unitId }) => unitId))
+    for (const { jobId, attempt } of job.units.flatMap(({ unitId }) => parseUnitId(unitId) ?? []))
+      this.#attempts.set(jobId, attempt)
+    this.destination = new Destination(options.to, {
+      ...options,
+      policy: {
+        decide: (local, entry) => (options.force ? 'replace' : this.#decide(local, entry)),
+        record: (name, digest, entry, previous) => this.#record(name, digest, entry, previous),
+        setAside: (local) => this.#setAside(local),
+      },
+    })
+  }
+
+  /** Frees the names of earlier results that a job which has ended turned from files into directories, or the reverse. */
+  async clearWay(): Promise<void> {
+    const entries = [...this.#writers.keys()]
+    const deleted = entries.filter(({ type }) => type === 'deleted')
+    for (const entry of entries) {
+      const { type, name } = entry
+      if (type === 'directory' && this.#journal.recordOf(name)?.isGenerated) {
+        const local = this.destination.statsOf(name) && (await this.destination.inspect(name))
+        if (local && ['replace', 'set-aside'].includes(this.#decide(local, entry))) this.#setAside(local)
+      } else if ((type === 'file' || type === 'link') && this.#journal.recordOf(`${name}/`)) {
+        if (!this.destination.statsOf(name)?.isDirectory()) continue
+        await this.#deleteAll([entry, ...deleted.filter((other) => isWithin(other.name, name))])
+      }
+    }
+  }
+
+  /** Records the directories that the job created, so that the next job gets even the empty ones. */
+  recordDirectories(): void {
+    const entries = [...this.#writers.keys()]
+    const clones = new Set(entries.filter(({ name }) => name.endsWith('/.git')).map(({ name }) => parentOf(name)))
+    for (const [{ type, name }, { unitId: unit, hasExited }] of this.#writers) {
+      const stats = type === 'directory' ? this.destination.statsOf(name) : undefined
+      if (!stats?.isDirectory()) continue
+      const flags = { ...(clones.has(name) && { lacksRepository: true }), ...(!hasExited && { isProvisional: true }) }
+      this.#journal.add({ name: `${name}/`, job: this.#job.id, unit, identity: identityOf(stats), ...flags })
+    }
+  }
+
+  /** Removes the results that the job deleted. Call it only once the job has ended and all of its results are here. */
+  async applyDeletions(): Promise<void> {
+    const entries = [...this.#writers.keys()]
+    const written = new Set(entries.filter(({ type }) => type !== 'deleted').map(({ name }) => name))
+    const caches = entries.filter(({ type }) => type === 'cache')
+    // A file that was created and removed within one run is in no list, but may have been fetched in between.
+    const vanished = this.#journal
+      .provisionalRecords()
+      .filter((known) => this.#isOwn(known) || this.#isFromEarlierAttempt(known))
+      .map(({ name }): ResultEntry => ({ type: 'deleted', name: name.replace(/\/$/, '') }))
+      .filter(({ name }) => !caches.some((cache) => isWithin(name, cache.name)))
+    await this.#deleteAll([...entries, ...vanished].filter(({ name }) => !written.has(name)))
+  }
+
+  markFetched(): void {
+    const { id, after, submittedAtMs } = this.#job
+    const lastWriteMs = this.#journal.jobRecordOf(id)?.lastWriteMs ?? this.#lastWriteMs
+    this.#journal.add({ name: `/${id}`, job: id, after, submittedAtMs, lastWriteMs })
+  }
+
+  #decide(local: LocalFile, entry: ResultEntry): Decision {
+    const { updates, after, submittedAtMs } = this.#job
+    const known = this.#journal.recordOf(local.name)
+    if (updates && this.#wasSent(local, entry)) {
+      // The user did not ask to send this file, and Git has no copy of the edit.
+      const isEditedResult = known && known.digest !== local.digest && this.#options.isIgnored(local.name)
+      return isEditedResult ? 'set-aside' : 'replace'
+    }
+    if (known?.digest !== local.digest) return 'conflict'
+    if (this.#isFromSuccessor(known)) return 'keep'
+    if (this.#isOwn(known)) return 'replace'
+    if (!updates || known.isSetAside) return 'conflict'
+    if (after.some((earlier) => isPartOf(known.job, earlier))) return 'replace'
+    const isEarlier = (known.submittedAtMs ?? known.atMs) < submittedAtMs || this.#isFromEarlierAttempt(known)
+    return isEarlier ? 'set-aside' : 'conflict'
+  }
+
+  #record(name: string, digest: string, entry: ResultEntry, previous: LocalFile | undefined): void {
+    const known = this.#journal.recordOf(name)
+    const { id: job, submittedAtMs } = this.#job
+    const isFromLaterJob = known && (this.#isFromSuccessor(known) || (known.submittedAtMs ?? 0) > submittedAtMs)
+    if (known?.digest === digest && (isFromLaterJob || known.isSetAside)) return
+    const writer = this.#writers.get(entry)
+    const stats = lstatSync(join(this.destination.root, name))
+    if (stats.isFile()) this.#lastWriteMs = Math.max(this.#lastWriteMs, stats.mtimeMs)
+    const isGenerated = previous ? known?.isGenerated && known.digest === previous.digest : !entry.base
+    const isProvisional = !writer?.hasExited && !entry.base && name === entry.name
+    const flags = { ...(isGenerated && { isGenerated }), ...(isProvisional && { isProvisional }) }
+    this.#journal.add({ name, digest, job, submittedAtMs, unit: writer?.unitId, identity: identityOf(stats), ...flags })
+  }
+
+  #setAside({ name, digest, stats }: LocalFile): void {
+    const { job = this.#job.id, digest: fetched } = this.#journal.recordOf(name) ?? {}
+    const isEdited = digest !== fetched
+    const keptAs = this.destination.freeName(name, isEdited ? '.roost-edited' : this.#options.suffixOf(job))
+    const move = (suffix: string, fields: Partial<JournalRecord>): void => {
+      this.destination.rename(name + suffix, keptAs + suffix)
+      this.#journal.add({ name: keptAs + suffix, job, isSetAside: true, ...fields })
+      this.kept.push({ name: name + suffix, keptAs: keptAs + suffix, isEdited })
+    }
+    move('', isEdited ? {} : { digest, identity: identityOf(stats) })
+    for (const suffix of isEdited ? [] : DATABASE_SUFFIXES) {
+      const part = this.#journal.recordOf(name + suffix)
+      const isOld = part && !this.#isOwn(part) && this.destination.statsOf(name + suffix)
+      if (isOld && !this.destination.statsOf(keptAs + suffix)) move(suffix, {})
+    }
+  }
+
+  /** Deletes contents before their directories. */
+  async #deleteAll(entries: readonly ResultEntry[]): Promise<void> {
+    for (const entry of entries.toSorted((one, other) => other.name.length - one.name.length)) await this.#delete(entry)
+  }
+
+  async #delete(entry: ResultEntry): Promise<void> {
+    const { name } = entry
+    const stats = this.destination.statsOf(name)
+    if (!stats) return
+    if (stats.isDirectory()) {
+      if (this.#journal.recordOf(`${name}/`)) this.destination.removeIfEmpty(name)
+      return
+    }
+    const known = this.#journal.recordOf(name)
+    const local = known?.isGenerated ? await this.destination.inspect(name) : undefined
+    if (!local || known?.digest !== local.digest || !this.destination.isCurrent(local)) return
+    if (this.#isOwn(known) || this.#wasSent(local, entry)) {
+      this.destination.unlink(name)
+      this.removed.add(name)
+    } else if (this.#isFromEarlierAttempt(known)) this.#setAside(local)
+  }
+
+  #wasSent(local: LocalFile, entry: ResultEntry): boolean {
+    const times = [local.stats.mtimeMs, ...this.#journal.laterTimesOf(local.name, local.stats)]
+    return times.some((mtimeMs) => isUnchangedInput(local, entry, mtimeMs))
+  }
+
+  #isOwn({ job, unit, isSetAside }: JournalRecord): boolean {
+    return !isSetAside && (unit === undefined ? job === this.#job.id : this.#units.has(unit))
+  }
+
+  /** A later attempt may have started over, so it has not necessarily seen such a file. */
+  #isFromEarlierAttempt({ unit = '' }: JournalRecord): boolean {
+    const writer = parseUnitId(unit)
+    return writer !== undefined && writer.attempt < (this.#attempts.get(writer.jobId) ?? 0)
+  }
+
+  #isFromSuccessor({ job }: JournalRecord): boolean {
+    return this.#journal.jobRecordOf(job)?.after?.some((earlier) => isPartOf(this.#job.id, earlier)) ?? false
+  }
+}
+
+/** Returns whether two ids name the same job, or an array and one of its elements. */
+function isPartOf(one: JobId, other: JobId): boolean {
+  return one === other || one.startsWith(`${other}_`) || other.startsWith(`${one}_`)
+}
