@@ -75,7 +75,12 @@ export class Owner extends Machine {
 export class OwnersGrid {
   readonly owners: Owner[] = []
   /** A copy of the package that every user can read, which a checkout need not be. */
-  readonly installed = installPackage()
+  readonly installed: string
+
+  /** `checkout` must have been built. */
+  constructor(checkout = ROOT) {
+    this.installed = installPackage(checkout)
+  }
 
   /** Creates a Unix user without a daemon. */
   async user(name: string, options: OwnerOptions = {}): Promise<Owner> {
@@ -130,9 +135,9 @@ export class OwnersGrid {
 }
 
 /** Copies the built package and its runtime dependencies to a new directory. */
-function installPackage(): string {
+function installPackage(cwd: string): string {
   const dir = mkdtempSync(join(tmpdir(), 'roost-installed-'))
-  execFileSync('cp', ['-R', '--parents', 'roost', 'package.json', 'dist', ...packageDirectories(), dir], { cwd: ROOT })
+  execFileSync('cp', ['-R', '--parents', 'roost', 'package.json', 'dist', ...packageDirectories(), dir], { cwd })
   execFileSync('cp', [process.execPath, '/etc/passwd', dir])
   mkdirSync(join(dir, 'node_modules/.bin'))
   symlinkSync('../../node', join(dir, 'node_modules/.bin/node'))
