@@ -77,6 +77,17 @@ describe('followed output', () => {
     expect(await watch(endingAt(5), awayUntil(Infinity))).toMatchObject({ text: 'first', code: 'PEER_UNREACHABLE' })
   })
 
+  test.each([
+    [550, undefined],
+    [650, 'PEER_UNREACHABLE'],
+  ])('of an exited unit is awaited for ten minutes while its job runs: %i s', async (seconds, code) => {
+    const events: Event[] = [
+      [0, 'unit-exited'],
+      [700, 'ended'],
+    ]
+    expect((await watch(events, awayUntil(seconds))).code).toBe(code)
+  })
+
   test('is reported as incomplete if rotation overtakes the reader', async () => {
     const rotated: Log = async function* (from) {
       if (from < 6) throw new RoostError('OUTPUT_ROTATED', 'gone', { data: { from: 6 } })
