@@ -4,7 +4,7 @@ import { asRoostError } from '../../overlay/index.ts'
 import { FILE_TYPE, type Metadata } from '../protocol/index.ts'
 import { STATUS_NAME, type MountStatus } from './control/index.ts'
 import { extendedAttributes } from './extended-attributes.ts'
-import { Descriptions, FileTable, LockTable, type OpenFile } from './files/index.ts'
+import { Descriptions, DirectoryLocks, FileTable, LockTable, type OpenFile } from './files/index.ts'
 import {
   attributesReply,
   entryReply,
@@ -25,7 +25,7 @@ import type { RecoveredFile } from './journal/index.ts'
 import { Listings } from './listings.ts'
 import { isDirectory, Namespace, type NewInode } from './namespace.ts'
 import { Removers } from './removers.ts'
-import { writable, type Inode, type Name, type Session } from './session/index.ts'
+import { writable, type Caller, type Inode, type Name, type Session } from './session/index.ts'
 
 const ROOT_NODE = 1
 const STATUS_NODE = Number.MAX_SAFE_INTEGER
@@ -53,6 +53,9 @@ export class FileSystem {
   readonly #ownership: Ownership
   readonly #files: FileTable
   readonly #locks: LockTable
+  readonly #directoryLocks: DirectoryLocks
+  /** The requests that a signal can end while they wait for a lock. */
+  readonly #interrupts = new Map<bigint, AbortController>()
   readonly #descriptions: Descriptions
   readonly #namespace: Namespace
   readonly #removers = new Removers()
@@ -64,7 +67,8 @@ export class FileSystem {
     this.#root = root
     this.#ownership = ownership
     this.#files = new FileTable(session, kernel)
-    this.#locks = new LockTable(session, kernel)
+    this.#locks = new LockTable(session, this.#files)
+    this.#directoryLocks = new DirectoryLocks(session, this.#files, this.#locks)
     this.#descriptions = new Descriptions(session, kernel, this.#files, this.#locks)
     this.#namespace = new Namespace(session, this.#files)
     session.cache.pin(root)
@@ -81,6 +85,7 @@ export class FileSystem {
   tick(): void {
     this.#files.tick()
     this.#locks.tick()
+    this.#directoryLocks.tick()
     this.#session.space.tick()
     void this.#session.recovery.flush()
   }
@@ -118,6 +123,7 @@ export class FileSystem {
       if (!file.isSettled) writeBehind.lose(file.path, new FuseError('EIO', status.unsaved ?? reason), true, copy?.path)
       else if (!recovery.problem) await copy?.remove()
     }
+    if (!status.unsaved) await briefly(this.#locks.releaseAll())
     if (writeBehind.isEmpty) await writeBehind.close()
     return { ...status, lostCount: writeBehind.lostCount, lastLoss: writeBehind.lastLoss }
   }
@@ -149,10 +155,9 @@ export class FileSystem {
         const volume = await session.describe()
         return statfsReply({ ...volume, freeBytes: volume.availableBytes ?? volume.freeBytes })
       },
-      lookup: async ({ name }, { node }) => {
-        if (node === ROOT_NODE && name === STATUS_NAME) return entryReply(status())
-        const inode = await session.lookup({ at: this.#idOf(node), path: name })
-        return entryReply(inode && this.#attributesOf(inode))
+      lookup: ({ name }, header) => {
+        if (header.node === ROOT_NODE && name === STATUS_NAME) return entryReply(status())
+        return this.#admit(header, (caller) => this.#lookup({ at: this.#idOf(header.node), path: name }, caller))
       },
       getattr: async (_, { node }) => {
         if (node === STATUS_NODE) return attributesReply(status())
@@ -162,18 +167,22 @@ export class FileSystem {
           : (this.#files.replacedAt(node)?.inode ?? session.inode(this.#idOf(node))))
         return attributesReply(this.#attributesOf(inode, this.#files.replacedAt(node)))
       },
-      setattr: async ({ sizeBytes, isThroughHandle, dropsPrivileges, metadata }, { node }) => {
+      setattr: async ({ sizeBytes, isThroughHandle, dropsPrivileges, metadata }, header) => {
+        const { node } = header
         const inode = await session.inode(this.#idOf(node))
         this.#files.requireCurrent(node)
-        if (sizeBytes !== undefined) await this.#namespace.truncate(inode, sizeBytes, isThroughHandle)
+        if (sizeBytes !== undefined && isThroughHandle) await this.#namespace.truncate(inode, sizeBytes)
+        else if (sizeBytes !== undefined)
+          await this.#finishWalk(header, (checkPath) => this.#namespace.truncate(inode, sizeBytes, checkPath))
         if (dropsPrivileges) await this.#dropPrivileges(inode)
         const { uid: _uid, gid: _gid, ...unowned } = metadata
         const wanted: Metadata = this.#ownership.isShared ? metadata : unowned
         if (Object.keys(wanted).length > 0) await this.#namespace.setMetadata(inode, wanted)
         return attributesReply(this.#attributesOf(inode, this.#files.replacedAt(node)))
       },
-      readlink: async (_, { node }) => {
+      readlink: async (_, { node, pid }) => {
         if (node === STATUS_NODE) return Buffer.from(JSON.stringify(await this.sync()))
+        await session.paths.follow(node, { thread: pid, startMs: performance.now() })
         const inode = await session.inode(node)
         inode.target ??= (await session.view(node, { type: 'details' })).target
         if (inode.target === undefined) throw new FuseError('EINVAL')
@@ -187,18 +196,21 @@ export class FileSystem {
     const listings = new Listings(this.#session, (inode) => this.#attributesOf(inode))
     const make = async (header: Header, name: string, made: NewInode): Promise<Uint8Array> =>
       entryReply(this.#attributesOf(await this.#create(header, name, made)))
-    const rename = ({ name, toNode, toName, flags }: BodyOf<'rename2'>, { node }: Header): Promise<void> => {
+    const rename = async ({ name, toNode, toName, flags }: BodyOf<'rename2'>, header: Header): Promise<void> => {
       if (flags & ~RENAME_NOREPLACE) throw new FuseError('EINVAL')
-      const [from, to] = [this.#nameIn(node, name), this.#nameIn(toNode, toName)]
+      const [from, to] = [this.#nameIn(header.node, name), this.#nameIn(toNode, toName)]
+      await this.#admit(header, (caller) => namespace.checkPaths(caller, from, to))
       for (const place of [from, to]) this.#removers.forget(place)
       return namespace.rename(from, to, flags === RENAME_NOREPLACE)
     }
-    const remove = ({ node, pid }: Header, name: string, isRmdir: boolean): Promise<void> => {
-      const place = this.#nameIn(node, name)
-      return namespace.remove(place, isRmdir, this.#removers.identify(place, pid, isRmdir))
+    const remove = async (header: Header, name: string, isRmdir: boolean): Promise<void> => {
+      const place = this.#nameIn(header.node, name)
+      await this.#admit(header, (caller) => namespace.checkPaths(caller, place))
+      return namespace.remove(place, isRmdir, this.#removers.identify(place, header.pid, isRmdir))
     }
     const list = (body: BodyOf<'readdir'>, { node }: Header, isPlus: boolean): Promise<Uint8Array> => {
       this.#removers.noteListed(this.#idOf(node))
+      this.#directoryLocks.listed(body.handle)
       return listings.read(body, isPlus)
     }
     return {
@@ -211,10 +223,19 @@ export class FileSystem {
       rmdir: ({ name }, header) => remove(header, name, true),
       rename,
       rename2: rename,
-      opendir: async (_, { node }) => openReply(await listings.open(this.#idOf(node))),
+      opendir: (_, header) =>
+        this.#finishWalk(header, async (checkPath) => {
+          const id = this.#idOf(header.node)
+          const [handle, inode] = [await listings.open(id, checkPath), this.#session.cache.get(id)]
+          if (inode) this.#directoryLocks.opened(handle, inode, header.pid)
+          return openReply(handle)
+        }),
       readdir: (body, header) => list(body, header, false),
       readdirplus: (body, header) => list(body, header, true),
-      releasedir: ({ handle }) => listings.close(handle),
+      releasedir: ({ handle }) => {
+        listings.close(handle)
+        this.#directoryLocks.closed(handle)
+      },
       fsyncdir: async () => {
         await this.#session.writeBehind.drain()
         this.#session.writeBehind.report()
@@ -232,13 +253,16 @@ export class FileSystem {
             throw errnoOf(thrown) === 'EEXIST' && !(flags & constants.O_EXCL) ? new FuseError('ESTALE') : thrown
           },
         )
-        return [entryReply(this.#attributesOf(inode)), descriptions.add(inode, flags)]
+        const opened = await descriptions.openNew(inode, flags)
+        return [entryReply(this.#attributesOf(inode)), opened]
       },
-      open: async ({ flags, dropsPrivileges }, { node }) => {
-        const id = this.#idOf(node)
-        if (dropsPrivileges) await this.#dropPrivileges(this.#session.cache.get(id) ?? (await this.#session.inode(id)))
-        return descriptions.open(node, flags)
-      },
+      open: ({ flags, dropsPrivileges }, header) =>
+        this.#finishWalk(header, async (checkPath, interrupt) => {
+          const id = this.#idOf(header.node)
+          if (dropsPrivileges)
+            await this.#dropPrivileges(this.#session.cache.get(id) ?? (await this.#session.inode(id)))
+          return descriptions.open(header.node, flags, checkPath, interrupt)
+        }),
       read: (body) => descriptions.read(body),
       write: async (body, { pid }) => {
         const reply = sizeReply(body.bytes.length)
@@ -261,18 +285,57 @@ export class FileSystem {
   }
 
   #lockOperations(): Pick<Operations, 'getlk' | 'setlk' | 'setlkw' | 'interrupt'> {
-    const waiting = new Map<bigint, AbortController>()
     return {
       getlk: async (body) => lockReply(await this.#locks.findConflict(this.#descriptions.fileOf(body.handle), body)),
-      setlk: (body) => this.#locks.set(this.#descriptions.fileOf(body.handle), body),
-      setlkw: (body, { unique }) => {
-        const [file, interrupt] = [this.#descriptions.fileOf(body.handle), new AbortController()]
-        waiting.set(unique, interrupt)
-        return this.#locks.set(file, body, interrupt.signal).finally(() => waiting.delete(unique))
-      },
-      // Programs do not expect `EINTR` from other file operations, and those end within the timeout.
-      interrupt: ({ unique }) => waiting.get(unique)?.abort(),
+      setlk: (body, { pid }) => this.#locks.set(this.#descriptions.fileOf(body.handle), body, { thread: pid }),
+      setlkw: (body, header) =>
+        this.#interruptible(header, (interrupt) =>
+          this.#locks.set(this.#descriptions.fileOf(body.handle), body, { thread: header.pid, waiting: interrupt() }),
+        ),
+      // Programs do not expect `EINTR` from other waits, and those end within the timeout.
+      interrupt: ({ unique }) => this.#interrupts.get(unique)?.abort(),
     }
+  }
+
+  /** The signal is made on demand, because few requests ever wait. */
+  async #interruptible<Result>(
+    { unique }: Header,
+    work: (interrupt: () => AbortSignal) => Promise<Result>,
+  ): Promise<Result> {
+    const controller = new AbortController()
+    this.#interrupts.set(unique, controller)
+    try {
+      return await work(() => controller.signal)
+    } finally {
+      this.#interrupts.delete(unique)
+    }
+  }
+
+  /** Runs a request about a path, once its caller's locks on directories hold across the grid. */
+  #admit<Result>(
+    header: Header,
+    work: (caller: Caller, interrupt: () => AbortSignal) => Promise<Result>,
+  ): Promise<Result> {
+    const caller = { thread: header.pid, startMs: performance.now() }
+    return this.#interruptible(header, async (interrupt) => {
+      await this.#directoryLocks.admit(header.pid, interrupt)
+      this.#session.paths.noteDelay(this.#idOf(header.node), caller)
+      return work(caller, interrupt)
+    })
+  }
+
+  #finishWalk<Result>(
+    header: Header,
+    work: (checkPath: () => void, interrupt: () => AbortSignal) => Promise<Result>,
+  ): Promise<Result> {
+    return this.#admit(header, (caller, interrupt) =>
+      this.#session.paths.finish(this.#idOf(header.node), caller, (checkPath) => work(checkPath, interrupt)),
+    )
+  }
+
+  async #lookup(name: Name, caller: Caller): Promise<Uint8Array> {
+    const inode = await this.#namespace.lookup(name, caller)
+    return entryReply(inode && this.#attributesOf(inode))
   }
 
   async #create(
@@ -312,7 +375,22 @@ export class FileSystem {
     const own = this.#ownership
     const { uid = own.uid, gid = own.gid } = own.isShared ? stat : own
     const validMs = this.#session.validMs(inode)
-    return { node, number, mode, linksCount, sizeBytes, accessedMs, modifiedMs, changedMs, uid, gid, device, validMs }
+    const isNameUncached = (mode & FILE_TYPE.mask) === FILE_TYPE.link
+    return {
+      node,
+      number,
+      mode,
+      linksCount,
+      sizeBytes,
+      accessedMs,
+      modifiedMs,
+      changedMs,
+      uid,
+      gid,
+      device,
+      validMs,
+      isNameUncached,
+    }
   }
 
   #idOf(node: number): number {

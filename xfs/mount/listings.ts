@@ -22,9 +22,10 @@ export class Listings {
   }
 
   /** Fetches the first page at once: only here does `ESTALE` make the kernel look up a replaced directory again. */
-  async open(id: number): Promise<number> {
+  async open(id: number, checkPath: () => void): Promise<number> {
     const isKnown = this.#session.delegation.covers(id)
     const listing = { id, ...(!isKnown && { page: await this.#fetch(id) }), openedMs: performance.now() }
+    checkPath()
     this.#open.set(++this.#lastHandle, listing)
     return this.#lastHandle
   }

@@ -1,7 +1,7 @@
 import { FILE_TYPE, type Metadata, type MountChange, type Stat } from '../protocol/index.ts'
 import { withMetadata, type FileTable } from './files/index.ts'
 import { errnoOf } from './fuse/index.ts'
-import { writable, type Inode, type Name, type Session } from './session/index.ts'
+import { writable, type Caller, type Inode, type Name, type Session } from './session/index.ts'
 
 export type NewInode = Pick<Stat, 'mode' | 'uid' | 'gid' | 'device'> & { readonly target?: string }
 
@@ -13,6 +13,34 @@ export class Namespace {
   constructor(session: Session, files: FileTable) {
     this.#session = session
     this.#files = files
+  }
+
+  /** Looks up a name for the kernel. Throws `ESTALE` if it may be missing only because the directory has been moved. */
+  async lookup(name: Name, caller: Caller): Promise<Inode | undefined> {
+    const { cache, paths } = this.#session
+    // If a name that the kernel has cached is gone, it asks a second time, whatever the first answer.
+    const wasKnown = cache.named(name) !== undefined
+    const inode = await this.#session.lookup(name)
+    if (inode) {
+      inode.name = name
+      inode.namedMs = performance.now()
+      paths.noteFound(name, caller)
+    } else if (!wasKnown) await paths.finish(name.at, caller, async (check) => check(), name.path)
+    return inode
+  }
+
+  /** Throws `ESTALE` if a removal or a rename may have reached a directory under a name that it no longer has. */
+  async checkPaths(caller: Caller, from: Name, to: Name = from): Promise<void> {
+    const { cache, delegation, paths } = this.#session
+    // The lookup of a missing target has checked its directory, and may have used up the kernel's one retry.
+    if (to !== from && !cache.named(to) && (to.at === from.at || paths.isSuspect(to.at, caller))) return
+    const directories = [...new Set([from.at, to.at])]
+    if (paths.startsRemoving(from.at, caller)) {
+      const unchecked = directories.filter((at) => !delegation.covers(at) && paths.routeTo(at))
+      await Promise.all(unchecked.map((at) => this.#session.view(at, { type: 'details' })))
+    } else if (!cache.named(to)) return
+    const suspect = directories.find((at) => paths.isSuspect(at, caller))
+    await paths.finish(suspect ?? from.at, caller, async (check) => check())
   }
 
   /** `isOpened` means that the kernel opens the new file, so a `close` will follow. */
@@ -72,10 +100,12 @@ export class Namespace {
     }
   }
 
-  /** A file that is truncated through a descriptor is saved when that is closed. */
-  async truncate(inode: Inode, sizeBytes: number, isThroughHandle: boolean): Promise<void> {
+  /** Without `checkPath`, the file is truncated through a descriptor, and saved when that is closed. */
+  async truncate(inode: Inode, sizeBytes: number, checkPath?: () => void): Promise<void> {
+    const isThroughHandle = !checkPath
     writable(inode.id)
     if (!isThroughHandle) await this.#session.view(inode.id, { type: 'open', isRead: false, isWrite: true })
+    checkPath?.()
     const file = this.#files.acquire(inode)
     file.writersCount++
     try {

@@ -68,6 +68,6 @@ export function grantedMounts(dataDir: string): GrantedMounts {
       return problem?.message
     },
     mount: async (request) => (await load()).mountForJob(dataDir, request),
-    release: async (directory) => (await load()).releaseJobMount(directory),
+    release: async (directory) => (await load()).releaseJobMount(dataDir, directory),
   }
 }

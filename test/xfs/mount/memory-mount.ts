@@ -163,6 +163,8 @@ export class MemoryVolume {
 
 export class MemoryMount {
   readonly fileSystem: FileSystem
+  /** The calling thread. */
+  pid = 0
 
   constructor(fileSystem: FileSystem) {
     this.fileSystem = fileSystem
@@ -175,7 +177,7 @@ export class MemoryMount {
       node,
       uid: 0,
       gid: 0,
-      pid: 0,
+      pid: this.pid,
     })
     return Buffer.concat([reply ?? []].flat())
   }

@@ -95,6 +95,18 @@ export class ModelGrid {
     return [this.#mounted('m1'), this.#mounted('m2'), this.#cli(volume), this.#s3(volume), this.#http(volume)]
   }
 
+  /** Returns a mount as a client that overwrites through a shared mapping, whose page stays dirty for a while. */
+  mappingOf(number: number): Client {
+    const overwrite = (path: string, offset: number, bytes: Buffer): Promise<Buffer> => {
+      const map = `pages = mmap.mmap(os.open("m${number}/${path}", os.O_RDWR), 0); pages.seek(${offset})`
+      return this.sh(
+        `python3 -c 'import mmap, os, time; ${map}; pages.write(os.read(0, 4096)); time.sleep(0.3); pages.flush()'`,
+        bytes,
+      )
+    }
+    return { ...this.#mounted(`m${number}`), overwrite }
+  }
+
   #mounted(name: string): Client {
     const dd = (path: string, { length }: Buffer): string =>
       `dd of=${name}/${path} bs=${length} iflag=fullblock status=none conv=notrunc`

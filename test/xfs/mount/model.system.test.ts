@@ -15,7 +15,15 @@ import { ModelGrid, type Client } from './model-grid.ts'
  */
 
 const SEEDS_COUNT = Number(process.env['ROOST_MODEL_SEEDS'] ?? sweep(1, 10))
-const FAULTS = ['none', 'full quota', 'killed mount', 'killed daemon', 'corrupt copies', 'damaged file'] as const
+const FAULTS = [
+  'none',
+  'full quota',
+  'killed mount',
+  'killed daemon',
+  'corrupt copies',
+  'damaged file',
+  'refused save',
+] as const
 const [WORKERS_COUNT, STEPS_COUNT] = [3, 5]
 const MIB = 2 ** 20
 const SIZES = [20, 300, 5_000, 70_000, MIB + 4_321]
@@ -111,6 +119,10 @@ class Run {
       for (const store of [1, 2, 3]) grid.corrupt(store, `${volume} victim`)
       for (const client of this.#clients) await expect(client.read('victim'), client.name).rejects.toThrow()
       await expect(grid.sh(`echo more >>m${number}/victim`)).rejects.toThrow('Input/output error')
+    } else if (fault === 'refused save') {
+      const refuse = pick([`fs rm ${volume}:/doomed`, `echo newer | fs put - ${volume}:/doomed`], rng)
+      await grid.sh(`echo old >m${number}/doomed; exec 3<>m${number}/doomed; ${refuse}
+        if echo ${volume} accepted >&3; then grep -rq '${volume} accepted' .local/state/roost/recovered; fi`)
     } else if (fault.startsWith('killed')) {
       const name = await this.#writeTree(number)
       if (fault === 'killed mount' || rng.below(2) === 0) grid.killMount(number)
@@ -144,6 +156,7 @@ class Run {
       () => append(able('append')),
       () => append(this.#clients[rng.below(2)]!),
       () => overwrite(able('overwrite')),
+      () => overwrite(this.#grid.mappingOf(1 + rng.below(2))),
       () => (rng.below(3) === 0 ? this.#writeTree(1 + rng.below(2)) : this.#readAcrossReplacement(rng)),
     ]
     return pick(steps, rng)()

@@ -150,6 +150,70 @@ def code(call, *args):
     expect(await sh('sqlite3 b/db "pragma integrity_check; select n from t"')).toBe('ok\n10')
   })
 
+  test('gives a database in WAL mode to one mount at a time, and to all processes there', async () => {
+    const output = await sh(`
+      sqlite3 a/wal 'pragma journal_mode=wal; create table t(n)'
+      add='insert into t values (1)'
+      sqlite3 a/wal "$add" ".system sqlite3 a/wal '$add'" "$add"
+      for mount in a b a b; do
+        sqlite3 -cmd '.timeout 60000' $mount/wal 'pragma synchronous=off' "$add" '.system sleep 0.2' "$add" &
+      done
+      wait; sqlite3 b/wal 'pragma integrity_check; select count(*) from t'`)
+    expect(output).toBe('wal\nok\n11')
+  })
+
+  test('merges the pages of shared mappings, and keeps them current under a lock', async () => {
+    const output = await python(`
+      with open('a/pages', 'wb') as file: file.write(bytes(4096))
+      files = [open(mount + '/pages', 'r+b') for mount in 'ab']; maps = [mmap.mmap(file.fileno(), 0) for file in files]
+      maps[0][0] = 1; maps[1][1] = 2
+      for pages in maps: pages.flush()
+      for at in 0, 1, 0, 1:
+        fcntl.flock(files[at], fcntl.LOCK_EX); maps[at][2] += 1; fcntl.flock(files[at], fcntl.LOCK_UN)
+      print(list(open('a/pages', 'rb').read(3)))`)
+    expect(output).toBe('[1, 2, 4]')
+  })
+
+  test('enforces a lock on a directory across nodes', async () => {
+    const output = await sh(`
+      mkdir a/locked; echo 0 >a/locked/n
+      add='n=$(cat $d/n); sleep 0.2; echo $((n + 1)) >$d/n'
+      for d in a/locked b/locked; do
+        d=$d flock $d sh -c "$add" &
+        (flock 9; eval "$add") 9<$d &
+      done
+      wait; cat a/locked/n`)
+    expect(output).toBe('4')
+  })
+
+  test('follows a switched link or directory at once, and lets a program stay in the old one', async () => {
+    const output = await python(`
+      import subprocess
+      def make(path, text):
+        os.makedirs(path + '/sub')
+        for name in 'x', text:
+          with open(f'{path}/sub/{name}', 'w') as file: file.write('#!/bin/sh\\necho ' + text); os.fchmod(file.fileno(), 0o755)
+      uses = dict(
+        open=lambda d, new: 'new' in open(d + '/x').read(),
+        added=lambda d, new: os.path.exists(d + '/new'),
+        list=lambda d, new: 'new' in os.listdir(d),
+        exec=lambda d, new: b'new' in subprocess.check_output(d + '/x'),
+        create=lambda d, new: open(d + '/y', 'w').close() or 'y' in os.listdir(new),
+        unlink=lambda d, new: os.unlink(d + '/x') or 'x' not in os.listdir(new))
+      os.mkdir('a/p')
+      for name in uses:
+        a = 'a/p/' + name
+        for text in 'old', 'new': make(f'{a}/{text}', text); os.symlink(text, f'{a}/to-{text}')
+      for name, use in uses.items():
+        a, b = 'a/p/' + name, 'b/p/' + name
+        open(b + '/to-old/sub/x').close(); os.rename(a + '/to-new', a + '/to-old')
+        assert 'new' in open(b + '/to-old/sub/x').read()
+        inside = os.open(b + '/old/sub', 0); os.rename(a + '/old', a + '/former'); os.rename(a + '/new', a + '/old')
+        assert b'old' in os.read(os.open('x', 0, dir_fd=inside), 99) and code(lambda: os.stat('z', dir_fd=inside)) == 'ENOENT'
+        if use(b + '/old/sub', a + '/old/sub'): print(name)`)
+    expect(output.split('\n')).toEqual(['open', 'added', 'list', 'exec', 'create', 'unlink'])
+  })
+
   test('serves snapshots read-only, also as the root of a mount', async () => {
     await sh(
       `mkdir 'a/x, y'; echo then >'a/x, y/f'; fs snap make v s; echo now >'a/x, y/f'; fs mount 'v:/.snap/s/x, y' past`,

@@ -86,6 +86,16 @@ test('after a refusal, a new descriptor gets the error from write, and pages of 
   ).toEqual(['first', 'map'])
 })
 
+test('a mapped page is kept, and not saved, if another client has changed the same byte', async () => {
+  const { volume, file } = await openShared()
+  const other = await (await volume.mount()).open('a')
+  await file.read()
+  await other.write(0, 'X').then(other.close)
+  await file.call('write', { offset: 0, flags: 0, bytes: new TextEncoder().encode('Yld'), isFromMapping: true })
+  await expect(file.call('fsync')).rejects.toThrow('another client changed byte 0')
+  expect([volume.texts(), volume.recovered()]).toMatchObject([{ a: 'Xld' }, [{ text: 'Yld' }]])
+})
+
 test('refused writes stay in memory, and no others are accepted, until the local disk takes them', async () => {
   const { volume, daemon, mount, file } = await openShared()
   const obstacle = join(volume.stateDir, 'recovered')

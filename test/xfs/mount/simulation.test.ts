@@ -2,11 +2,16 @@ import { constants } from 'node:fs'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { afterEach, expect, test, vi } from 'vitest'
 import { asRoostError, RoostError, seededRng, type Rng } from '../../../overlay/index.ts'
+import { DatabaseGuards } from '../../../xfs/mount/files/database-guards.ts'
+import { MappedPages } from '../../../xfs/mount/files/mapped-pages.ts'
+import { UnsavedData } from '../../../xfs/mount/files/unsaved-data.ts'
+import { PathChecks } from '../../../xfs/mount/session/path-checks.ts'
 import { Journal } from '../../../xfs/mount/journal/index.ts'
 import { DELEGATION_MS } from '../../../xfs/protocol/index.ts'
 import { seedsFrom } from '../../support/seed.ts'
 import { OWNER } from '../protocol/catalog/catalog-fixture.ts'
 import { MemoryVolume, type MemoryMount, type Network } from './memory-mount.ts'
+import { SCENARIOS, type Scenario } from './scenarios.ts'
 import { searchSeeds } from '../../support/planted-bugs.ts'
 
 /**
@@ -118,7 +123,7 @@ async function run(volume: MemoryVolume, rng: Rng): Promise<void> {
   for (const { fileSystem } of mounts) expect(await fileSystem.sync()).toMatchObject({ lostCount: 0 })
 }
 
-async function simulate(seed: number, plant?: (volume: MemoryVolume) => unknown): Promise<void> {
+async function simulate(seed: number, plant?: (volume: MemoryVolume) => unknown, play = run): Promise<void> {
   const [volume, rng] = [new MemoryVolume(), seededRng(seed)]
   vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout', 'setInterval', 'clearInterval', 'Date', 'performance'] })
   vi.spyOn(Math, 'random').mockImplementation(() => rng.real())
@@ -130,7 +135,7 @@ async function simulate(seed: number, plant?: (volume: MemoryVolume) => unknown)
   plant?.(volume)
   setInterval(() => volume.fixture.advance(CLOCK_MS), CLOCK_MS)
   // Programs use only what exists in the model.
-  const running = run(volume, rng).catch((cause) => {
+  const running = play(volume, rng).catch((cause) => {
     throw cause.code === 'ESTALE' ? new Error(`the volume differs from the model: ${cause.message}`, { cause }) : cause
   })
   const progress = { isDone: false }
@@ -166,4 +171,44 @@ test.each<[string, RegExp, (volume: MemoryVolume) => unknown]>([
   ],
 ])('detects the planted bug: %s', async (_name, violation, plant) => {
   await expect(searchSeeds((seed) => simulate(seed, plant), { last: 30 })).rejects.toThrow(violation)
+})
+
+function simulateScenario(scenario: Scenario, seed: number, plant?: () => unknown): Promise<void> {
+  return simulate(seed, plant, async (volume, rng) => {
+    let isMounted = false
+    const network = networkOf(volume, rng, () => isMounted && rng.below(20) === 0)
+    const mounts = [await volume.mount(OWNER, network), await volume.mount(OWNER, network)] as const
+    isMounted = true
+    await scenario({ volume, mounts, rng, sleep })
+  })
+}
+
+test.each(
+  Object.entries(SCENARIOS).flatMap(([name, play]) => seedsFrom(1, 2, 100).map((seed) => [name, seed, play] as const)),
+)('two mounts lose nothing in the scenario "%s" with seed %i', (_name, seed, play) => simulateScenario(play, seed))
+
+test.each<[string, keyof typeof SCENARIOS, () => unknown]>([
+  [
+    'refused writes are dropped',
+    'refusals',
+    () => vi.spyOn(UnsavedData.prototype, 'writes').mockReturnValue([] as never),
+  ],
+  [
+    'cached paths are trusted',
+    'publishing',
+    () => vi.spyOn(PathChecks.prototype, 'routeTo').mockReturnValue(undefined),
+  ],
+  [
+    'mapped pages are saved whole',
+    'mappings',
+    () => vi.spyOn(MappedPages.prototype, 'merge').mockResolvedValue(undefined),
+  ],
+  [
+    'two mounts share a WAL',
+    'database',
+    () => vi.spyOn(DatabaseGuards.prototype, 'enter').mockResolvedValue(undefined),
+  ],
+])('detects the planted bug: %s', async (_name, scenario, plant) => {
+  const search = searchSeeds((seed) => simulateScenario(SCENARIOS[scenario], seed, plant), { last: 30 })
+  await expect(search).rejects.toThrow(/differs from the model/)
 })

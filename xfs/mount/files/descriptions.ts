@@ -2,6 +2,7 @@ import { constants, existsSync } from 'node:fs'
 import { OBJECT_BYTES_MAX } from '../../protocol/index.ts'
 import { errnoOf, FuseError, openReply, type BodyOf, type KernelCache } from '../fuse/index.ts'
 import { isInSnapshot, writable, type Inode, type Session, type View } from '../session/index.ts'
+import { DatabaseGuards } from './database-guards.ts'
 import type { FileTable } from './file-table.ts'
 import type { LockTable } from './lock-table.ts'
 import type { OpenFile } from './open-file.ts'
@@ -16,6 +17,9 @@ interface Description {
   readonly file: OpenFile
   readonly isWritable: boolean
   readonly isPositioned: boolean
+  readonly isMappable: boolean
+  /** Ends its part in this mount's turn at a database. */
+  readonly leave: (() => void) | undefined
   /** The file's failure when it was opened. Any later one is reported. */
   readonly oldFailure: OpenFile['failure']
   /** The threads that have written through it since it was last flushed. */
@@ -32,6 +36,7 @@ export class Descriptions {
   readonly #kernel: KernelCache
   readonly #files: FileTable
   readonly #locks: LockTable
+  readonly #guards: DatabaseGuards
   readonly #open = new Map<number, Description>()
   #lastHandle = 0
 
@@ -40,13 +45,14 @@ export class Descriptions {
     this.#kernel = kernel
     this.#files = files
     this.#locks = locks
+    this.#guards = new DatabaseGuards(session, files, locks)
   }
 
   fileOf(handle: number): OpenFile {
     return this.#get(handle).file
   }
 
-  async open(node: number, flags: number): Promise<Uint8Array> {
+  async open(node: number, flags: number, checkPath: () => void, interrupt: () => AbortSignal): Promise<Uint8Array> {
     const id = this.#files.idOf(node)
     const { delegation } = this.#session
     const isRead = (flags & ACCESS_MODE) !== O_WRONLY
@@ -54,29 +60,50 @@ export class Descriptions {
     if (isWrite) writable(id)
     // Acquire it first, so that it is kept if it is deleted meanwhile.
     const file = this.#files.acquire(this.#session.cache.get(id) ?? (await this.#session.inode(id)))
+    let leave: Description['leave']
     try {
       const view = delegation.covers(id) ? undefined : await this.#revalidate(file.inode, { isRead, isWrite })
+      checkPath()
       this.#files.requireCurrent(node)
       if (view && isRead) file.opened(view)
+      leave = await this.#guards.enter(file, isWrite, interrupt)
       if (view && !isWrite) this.#files.readAhead(file.inode)
       if (flags & O_TRUNC) await file.truncate(0)
       if (this.#session.consistency === 'strict') await this.#files.save(file)
       if (file.inode.pagesVersion !== file.inode.stat.version) this.#kernel.forgetAttributes(node)
       this.#files.requireCurrent(node)
-      return this.add(file.inode, flags)
+      return this.#add(file.inode, flags, leave)
+    } catch (thrown) {
+      leave?.()
+      throw thrown
+    } finally {
+      void this.#files.release(file)
+    }
+  }
+
+  /** Opens a file that has just been created. */
+  async openNew(inode: Inode, flags: number): Promise<Uint8Array> {
+    const file = this.#files.acquire(inode)
+    try {
+      return this.#add(inode, flags, await this.#guards.enter(file, (flags & ACCESS_MODE) !== O_RDONLY))
+    } catch (thrown) {
+      // Waiting here would block the whole directory. After `ESTALE` the kernel comes back with an `open`.
+      throw errnoOf(thrown) === 'EAGAIN' ? new FuseError('ESTALE') : thrown
     } finally {
       void this.#files.release(file)
     }
   }
 
   /** Opens a file whose attributes are up to date, and returns the reply. */
-  add(inode: Inode, flags: number): Uint8Array {
+  #add(inode: Inode, flags: number, leave: Description['leave']): Uint8Array {
     const file = this.#files.acquire(inode)
     const isWritable = (flags & ACCESS_MODE) !== O_RDONLY
     const keepsCache = inode.pagesVersion === inode.stat.version
     inode.pagesVersion = inode.stat.version
     const [isWriteOnly, isAppend] = [(flags & ACCESS_MODE) === O_WRONLY, isWritable && (flags & O_APPEND) !== 0]
     const isPositioned = !(isWriteOnly && isAppend)
+    const isMappable = isWritable && !isWriteOnly
+    if (isMappable) file.mappableCount++
     if (isWritable) file.writersCount++
     if (isPositioned) file.positionedCount++
     const run = { from: 0, until: 0, prefetched: 0 }
@@ -84,6 +111,8 @@ export class Descriptions {
       file,
       isWritable,
       isPositioned,
+      isMappable,
+      leave,
       oldFailure: file.failure,
       writers: new Set(),
       run,
@@ -94,7 +123,7 @@ export class Descriptions {
     return openReply(this.#lastHandle, { isDirect, keepsCache })
   }
 
-  async read({ handle, offset, size }: BodyOf<'read'>): Promise<Uint8Array[]> {
+  async read({ handle, offset, size, isDirect }: BodyOf<'read'>): Promise<Uint8Array[]> {
     const description = this.#get(handle)
     const { file } = description
     if (this.#session.consistency === 'strict') await this.#session.inode(file.inode.id)
@@ -104,7 +133,7 @@ export class Descriptions {
     const { run } = description
     run.until = offset + size
     const aheadCount = Math.min(AHEAD_COUNT_MAX, Math.floor((4 * (run.until - run.from)) / OBJECT_BYTES_MAX))
-    const reading = file.read(offset, size)
+    const reading = file.read(offset, size, isDirect)
     while (run.prefetched < index + aheadCount) file.prefetch(++run.prefetched)
     return reading
   }
@@ -129,7 +158,7 @@ export class Descriptions {
     // The kernel's idea of the end of the file may be out of date.
     const isAppend = (flags & O_APPEND) !== 0 && !isFromMapping
     const isMisplaced = isAppend && offset !== file.stat.sizeBytes
-    await file.write(isAppend ? 'end' : offset, bytes)
+    await file.write(isAppend ? 'end' : offset, bytes, isFromMapping)
     if (isMisplaced) file.inode.pagesVersion = undefined
     writers.add(writers.size < THREADS_COUNT_MAX ? thread : 0)
     // An older kernel caches the bytes at its own offset, where other programs would see them until the next save.
@@ -168,8 +197,10 @@ export class Descriptions {
 
   /** Handles the end of a description, which the kernel does not wait for. */
   release(handle: number): void {
-    const { file, isWritable, isPositioned } = this.#get(handle)
+    const { file, isWritable, isPositioned, isMappable, leave } = this.#get(handle)
     this.#open.delete(handle)
+    leave?.()
+    if (isMappable) file.mappableCount--
     if (isWritable) file.writersCount--
     if (isPositioned) file.positionedCount--
     // A description outlives its last `close`, in a mapping for any length of time, and a save can fail meanwhile.

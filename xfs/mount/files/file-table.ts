@@ -1,8 +1,10 @@
 import { Semaphore } from '../../../overlay/index.ts'
 import { TREE_IDS_COUNT, type Stat } from '../../protocol/index.ts'
 import { FuseError, type KernelCache } from '../fuse/index.ts'
+import { sharedMappingsOf } from '../processes.ts'
 import { FIRST_ALIAS, type Inode, type Session } from '../session/index.ts'
 import { ChunkStore, UPLOADS_COUNT_MAX } from './chunk-store.ts'
+import { isSharedMemory } from './database-files.ts'
 import { OpenFile, type FileContext, type Identity } from './open-file.ts'
 import { SavedContents } from './saved-contents.ts'
 
@@ -83,6 +85,15 @@ export class FileTable {
     return [...this.#files.values(), ...this.#replaced.values()]
   }
 
+  /** Returns the files that a thread has mapped, and those that any program has changed through a mapping. */
+  async mappedBy(thread: number): Promise<OpenFile[]> {
+    // Saving would seal them.
+    if (this.#context.session.consistency === 'sealed') return []
+    const files = [...this.#files.values()].filter((file) => file.mappableCount > 0 && !isSharedMemory(file.path))
+    const numbers = files.length > 0 && thread !== 0 ? await sharedMappingsOf(thread) : undefined
+    return files.filter((file) => file.wasMapped || numbers?.has(file.number))
+  }
+
   statOf(inode: Inode): Stat {
     return (this.#files.get(inode.id) ?? inode).stat
   }
@@ -90,7 +101,13 @@ export class FileTable {
   acquire(inode: Inode): OpenFile {
     const file = this.#files.get(inode.id) ?? new OpenFile(this.#context, inode, this.identityOf(inode.id))
     this.#files.set(inode.id, file)
-    this.#context.session.cache.pin(file.inode)
+    return this.retain(file)
+  }
+
+  /** Adds a user to a file that has been acquired. */
+  retain(file: OpenFile): OpenFile {
+    const { cache } = this.#context.session
+    cache.pin(cache.get(file.inode.id) ?? file.inode)
     file.usersCount++
     return file
   }
@@ -147,6 +164,7 @@ export class FileTable {
         (file.dirtySinceMs ?? Infinity) + Math.min(SAVE_MS_MAX, SAVE_MS * Math.ceil((sizeBytes + 1) / 2 ** 30))
       // The first save of a file in a sealed volume is also its last.
       if (nowMs >= Math.max(dueMs, file.appendingUntilMs) && consistency !== 'sealed') void file.save()
+      file.expirePages()
       if (linksCount > 0 || nowMs - this.#renewedMs < RENEW_MS) continue
       this.#renewedMs = nowMs
       queue.add({ type: 'renew' }).catch(() => {})

@@ -1,4 +1,5 @@
 export { Descriptions } from './descriptions.ts'
+export { DirectoryLocks } from './directory-locks.ts'
 export { FileTable } from './file-table.ts'
 export { LockTable } from './lock-table.ts'
 export { withMetadata, type OpenFile } from './open-file.ts'

@@ -12,6 +12,8 @@ import { errnoOf, FuseError, TRANSFER_BYTES_MAX, type Attributes, type KernelCac
 import type { RecoveredFile } from '../journal/index.ts'
 import { isUnreadable, writable, type Inode, type Patience, type View } from '../session/index.ts'
 import { amend } from './amend.ts'
+import { isSharedMemory } from './database-files.ts'
+import { MappedPages } from './mapped-pages.ts'
 import { SavedContents, type Piece } from './saved-contents.ts'
 import { UnsavedData, type UploadContext } from './unsaved-data.ts'
 
@@ -27,6 +29,8 @@ const UNREADABLE = { delayMs: 50, delayMsMax: 1_000, attemptMsMax: 10_000 } as c
 const SPLIT = { bytesMin: TRANSFER_BYTES_MAX - 65_536, waitMs: 10_000 } as const
 /** How long a saved write shows that there is space for the following ones. */
 const PROBE_MS = 5_000
+/** How long a file that may be mapped keeps outdated pages. Each version since then is kept for merging them. */
+const OUTDATED_MS = 5_000
 
 /** What the open files of a mount share. */
 export interface FileContext extends UploadContext {
@@ -57,6 +61,9 @@ export class OpenFile implements Identity {
   failure: { readonly thrown: unknown; isOwed: boolean } | undefined
   usersCount = 0
   writersCount = 0
+  /** The descriptions that allow a shared writable mapping, and whether one has been written back. */
+  mappableCount = 0
+  wasMapped = false
   /** The descriptions whose offsets refer to the contents: all except those that can only append. */
   positionedCount = 0
   /** When the oldest unsaved change was made. */
@@ -66,6 +73,8 @@ export class OpenFile implements Identity {
   readonly #context: FileContext
   /** The last name that the file is known to have had. */
   readonly #openedAs: Inode['name']
+  readonly #pages: MappedPages
+  #isExpiringPages = false
   #refusedPages: RecoveredFile | undefined
   #unsaved: UnsavedData
   #metadata: Metadata = {}
@@ -83,6 +92,7 @@ export class OpenFile implements Identity {
     this.#context = context
     this.inode = inode
     this.#openedAs = inode.name
+    this.#pages = new MappedPages(context.chunks)
     this.node = node
     this.number = number
     this.#unsaved = this.#newUnsaved()
@@ -115,8 +125,9 @@ export class OpenFile implements Identity {
 
   /** Keeps the map from the reply to an `open`. */
   opened(view: View): void {
-    if (view.stat?.generation === this.inode.stat.generation)
-      this.#saved = new SavedContents(this.#context.session.link, view)
+    if (view.stat?.generation !== this.inode.stat.generation) return
+    this.#saved = new SavedContents(this.#context.session.link, view)
+    this.#pages.noteVersion(this.#saved, this.mappableCount > 0)
   }
 
   /** Stays with the contents that are about to be replaced. Returns false if no program depends on them. */
@@ -131,7 +142,7 @@ export class OpenFile implements Identity {
     return true
   }
 
-  read(offset: number, length: number): Promise<Uint8Array[]> {
+  read(offset: number, length: number, isDirect: boolean): Promise<Uint8Array[]> {
     return this.#retryUnreadable(async () => {
       for (;;) {
         while (this.#saving) await this.#waitForSave()
@@ -141,7 +152,11 @@ export class OpenFile implements Identity {
         if (this.#changing.size > 0 && offset + length > this.#sizeBytes) await Promise.allSettled(this.#changing)
         // Only a save decides where appended data goes.
         else if (this.#unsaved.isAppend && offset + length > saved.sizeBytes) await this.#waitForSave()
-        else return this.#unsaved.read(saved, offset, length)
+        else if (this.#pages.needsMerge(offset, length)) await this.#waitForSave()
+        else {
+          if (!isDirect) this.#pages.noteFilled(offset, length)
+          return this.#unsaved.read(saved, offset, length)
+        }
       }
     })
   }
@@ -152,8 +167,9 @@ export class OpenFile implements Identity {
   }
 
   /** Takes ownership of `bytes`. */
-  write(offset: number | 'end', bytes: Uint8Array): Promise<void> {
+  write(offset: number | 'end', bytes: Uint8Array, isFromMapping: boolean): Promise<void> {
     const { length } = bytes
+    this.wasMapped ||= isFromMapping
     // In a sealed volume only one writer can succeed, and an early save would seal the file.
     const isAppend = offset === 'end' && this.#context.session.consistency !== 'sealed'
     return this.#change({
@@ -162,7 +178,10 @@ export class OpenFile implements Identity {
       sizeAfter: (sizeBytes) => (offset === 'end' ? sizeBytes + length : Math.max(sizeBytes, offset + length)),
       apply: (unsaved) => {
         const end = unsaved.dirty.sizeOver(unsaved.dirty.appendedAt ?? this.inode.stat.sizeBytes)
-        unsaved.write(offset === 'end' ? end : offset, bytes, isAppend)
+        const at = offset === 'end' ? end : offset
+        unsaved.write(at, bytes, isAppend)
+        if (isFromMapping) this.#pages.noteWritten(at, length)
+        else if (!isAppend) this.#pages.noteFilled(at, length)
         this.appendingUntilMs = isAppend && length >= SPLIT.bytesMin ? performance.now() + SPLIT.waitMs : 0
       },
     })
@@ -192,14 +211,47 @@ export class OpenFile implements Identity {
     return this.#saving ?? Promise.resolve()
   }
 
+  /** Like `save`, but first makes the kernel write back the pages of mappings, and drop all others. */
+  async saveMapped(): Promise<void> {
+    const droppedMs = performance.now()
+    await this.#context.kernel.forgetContents(this.node)
+    await this.save()
+    this.#pages.forgetChanges(droppedMs)
+  }
+
+  /** Makes descriptors and mappings show the latest version. */
+  async refresh(): Promise<void> {
+    await this.#context.session.view(this.inode.id, { type: 'stat' })
+    await this.dropOldPages()
+  }
+
+  async dropOldPages(): Promise<void> {
+    const { version } = this.inode.stat
+    if (this.inode.pagesVersion !== version) await this.#context.kernel.forgetContents(this.node)
+    this.inode.pagesVersion = version
+  }
+
+  /** Starts replacing the kernel's pages if they have been outdated for long. */
+  expirePages(): void {
+    const nowMs = performance.now()
+    if (this.#isExpiringPages || nowMs < Math.max(this.#pages.outdatedSinceMs + OUTDATED_MS, this.appendingUntilMs))
+      return
+    this.#isExpiringPages = true
+    void this.saveMapped().then(() => (this.#isExpiringPages = false))
+  }
+
   /** Journals a small new file, to be saved in the background. Returns false if it needs a `save` instead. */
   saveLater(): boolean {
     const { session, chunks } = this.#context
     const { inode } = this
     const isPossible = !this.#saving && inode.stat.sizeBytes === 0 && session.delegation.covers(inode.id)
     const bytes = isPossible ? this.#unsaved.asSmallFile() : undefined
-    const saving =
-      bytes && session.writeBehind.fill(inode, { bytes, metadata: this.#metadata }, () => chunks.put(inode.id, bytes))
+    const upload = async (contents: Uint8Array): Promise<StoredObject> => {
+      const object = await chunks.put(inode.id, contents)
+      this.#pages.noteCommit(new SavedContents(session.link, {}), 0, 0, [[0, object]])
+      return object
+    }
+    const saving = bytes && session.writeBehind.fill(inode, { bytes, metadata: this.#metadata }, () => upload(bytes))
     if (!saving) return false
     const growthBytes = this.#growthBytes
     this.#growthBytes = 0
@@ -347,6 +399,7 @@ export class OpenFile implements Identity {
   #reset(handled: Metadata): UnsavedData {
     const ended = this.#unsaved
     ended.end()
+    this.#pages.forgetUnsaved()
     this.#unsaved = this.#newUnsaved()
     this.#setGrowth(0)
     if (this.#metadata === handled) {
@@ -368,7 +421,11 @@ export class OpenFile implements Identity {
     const { session } = this.#context
     for (;;) {
       const { id, stat } = this.inode
-      if (stat.sizeBytes === 0 || this.#unsaved.dirty.keptBytes === 0) return new SavedContents(session.link, { stat })
+      if (stat.sizeBytes === 0 || this.#unsaved.dirty.keptBytes === 0) {
+        const empty = new SavedContents(session.link, { stat })
+        if (stat.sizeBytes === 0) this.#pages.noteVersion(empty, this.mappableCount > 0)
+        return empty
+      }
       const known = this.#saved?.version === stat.version ? this.#saved : undefined
       if (known && (this.isReplaced || performance.now() - known.fetchedMs < MAP_MS)) return known
       this.#requireCurrent()
@@ -444,7 +501,7 @@ export class OpenFile implements Identity {
       const saved = await this.#savedContents('forever')
       this.#requireCurrent()
       try {
-        return await this.#commit(saved, await this.#unsaved.store(saved))
+        return await this.#commit(saved, await this.#store(saved))
       } catch (thrown) {
         if (errnoOf(thrown) !== 'ESTALE' || triesCount === TRIES_COUNT_MAX) throw thrown
         await sleep(Math.random() * backoffMs(triesCount, 1, CONTENDED_MS_MAX))
@@ -452,6 +509,16 @@ export class OpenFile implements Identity {
         if (stat?.version === saved.version) throw thrown
       }
     }
+  }
+
+  async #store(saved: SavedContents): Promise<Piece[]> {
+    const pieces = await this.#unsaved.store(saved)
+    if (!this.#pages.hasUnsaved) return pieces
+    for (const [at, piece] of pieces.entries()) {
+      const merged = await this.#pages.merge(piece, saved, this.#unsaved.dirty.keptBytes, isSharedMemory(this.path))
+      if (merged) pieces[at] = await this.#unsaved.putPiece(piece[0], merged)
+    }
+    return pieces
   }
 
   async #commit(saved: SavedContents, pieces: readonly Piece[]): Promise<void> {
@@ -471,6 +538,7 @@ export class OpenFile implements Identity {
       ...(isAppend && (session.volume.format ?? 0) >= 4 && { isAppend }),
     })
     this.#saved = saved.amended({ version, sizeBytes }, keptBytes, pieces)
+    this.#pages.noteCommit(saved, version, keptBytes, pieces)
     if (this.isReplaced) this.#showVersion({ version, sizeBytes })
     if (this.inode.pagesVersion === saved.version) this.inode.pagesVersion = version
     else {

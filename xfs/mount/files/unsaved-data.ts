@@ -166,7 +166,8 @@ export class UnsavedData {
     return object
   }
 
-  async #putPiece(index: number, bytes: Uint8Array): Promise<Piece> {
+  /** Stores a chunk that is to be committed with these writes. */
+  async putPiece(index: number, bytes: Uint8Array): Promise<Piece> {
     const object = await this.#put(bytes)
     this.#context.chunks.remember(object.hash, bytes)
     return [index, object]
@@ -196,7 +197,7 @@ export class UnsavedData {
     const { segments, stored, writtenBytes } = chunk
     if (stored?.keptBytes === OBJECT_BYTES_MAX && segments.length === 0) return [index, stored.object]
     const length = Math.min(OBJECT_BYTES_MAX, sizeBytes - index * OBJECT_BYTES_MAX)
-    const put = (under: Uint8Array): Promise<Piece> => this.#putPiece(index, overlay(under, segments, 0, length))
+    const put = (under: Uint8Array): Promise<Piece> => this.putPiece(index, overlay(under, segments, 0, length))
     return writtenBytes === length
       ? put(NOTHING)
       : this.#context.merging.run(async () => put(await this.#under(saved, index, chunk, 'forever')))
@@ -217,6 +218,6 @@ export class UnsavedData {
       bytes.set(overlay(under, chunk?.between(source.from, source.until) ?? [], source.from, source.until), at)
       at += source.until - source.from
     }
-    return this.#putPiece(index, bytes)
+    return this.putPiece(index, bytes)
   }
 }

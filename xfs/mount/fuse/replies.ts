@@ -18,6 +18,8 @@ export interface Attributes {
   readonly device: number
   /** How long the kernel may cache these attributes and the name that led to them. */
   readonly validMs: number
+  /** Makes the kernel look up the name each time. */
+  readonly isNameUncached?: boolean
 }
 
 const PROTOCOL = { major: 7, minor: 39, minorMin: 26 }
@@ -90,9 +92,10 @@ class Struct {
   }
 
   entry(attributes: Attributes): this {
-    const { node, validMs } = attributes
-    return this.u64(node, 0, validMs / 1_000, validMs / 1_000)
-      .u32(nsOf(validMs), nsOf(validMs))
+    const { node, validMs, isNameUncached } = attributes
+    const nameMs = isNameUncached ? 0 : validMs
+    return this.u64(node, 0, nameMs / 1_000, validMs / 1_000)
+      .u32(nsOf(nameMs), nsOf(validMs))
       .attributes(attributes)
   }
 }

@@ -122,6 +122,11 @@ function read(body: Fields) {
   return { handle: body.u64(), offset: body.u64(), size: body.size() }
 }
 
+/** The kernel names a lock owner only in the reads that bypass its page cache. */
+function readFile(body: Fields) {
+  return { ...read(body), isDirect: (body.u32() & 2) !== 0 }
+}
+
 function write(body: Fields) {
   const { handle, offset, size } = read(body)
   const [writeFlags, flags] = [body.u32(), body.skip(8).u32()]
@@ -167,7 +172,7 @@ const REQUESTS = {
   rename: [12, (body) => ({ toNode: body.u64(), flags: 0, name: body.name(), toName: body.name() })],
   link: [13, (body) => ({ fromNode: body.u64(), name: body.name() })],
   open: [14, (body) => ({ flags: body.u32(), dropsPrivileges: (body.u32() & 1) !== 0 })],
-  read: [15, read],
+  read: [15, readFile],
   write: [16, write],
   statfs: [17, nothing],
   release: [18, handled],

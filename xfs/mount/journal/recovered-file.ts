@@ -33,6 +33,10 @@ export class RecoveredFile {
     this.#origin = origin
   }
 
+  get keptBytes(): number {
+    return this.#ranges.reduce((sum, { from, until }) => sum + until - from, 0)
+  }
+
   /** Adds writes durably. It can be repeated after a failure, but calls must not overlap. */
   async add(writes: Writes): Promise<void> {
     const directory = dirname(this.path)

@@ -1,4 +1,4 @@
-import type { MountPlace, Stat } from '../../protocol/index.ts'
+import { FILE_TYPE, type MountPlace, type Stat } from '../../protocol/index.ts'
 import { RecentMap } from './recent-map.ts'
 
 /** The number of cached inodes, and of cached names. Together they take up to about 50 MB. */
@@ -10,7 +10,7 @@ const UNCHANGED_MS = 20
  * vouches for such names for `unchangedMs`. Otherwise a round trip longer than `UNCHANGED_MS` would be paid for each.
  */
 const SCAN = { countMin: 16, idleMs: 500, unchangedMs: 250 } as const
-const DEPTH_MAX = 64
+const DEPTH_MAX = 256
 
 export interface Name {
   readonly at: number
@@ -34,6 +34,9 @@ export interface Inode {
   pinsCount: number
   /** The name by which it was last found. */
   name: Name | undefined
+  /** When the kernel was last given that name, and when a name that it had was last found to be wrong. */
+  namedMs: number
+  movedMs: number
   /** The version of the contents in the kernel's page cache. */
   pagesVersion: number | undefined
   target: string | undefined
@@ -72,6 +75,8 @@ export class InodeCache {
         unconfirmedCount: 0,
         pinsCount: 0,
         name: undefined,
+        namedMs: -Infinity,
+        movedMs: -Infinity,
         pagesVersion: undefined,
         target: undefined,
       }
@@ -157,14 +162,31 @@ export class InodeCache {
   }
 
   setName(name: Name, inode: Inode, seen: Sighting = inode.seen): void {
+    const { name: old, stat } = inode
+    const hasOneName = stat.linksCount === 1 || (stat.mode & FILE_TYPE.mask) === FILE_TYPE.directory
+    if (old && hasOneName && (old.at !== name.at || old.path !== name.path)) inode.movedMs = performance.now()
     inode.name = name
+    inode.namedMs = performance.now()
     this.#names.set(`${name.at}/${name.path}`, { id: inode.id, seen, usedMs: performance.now() })
   }
 
   deleteName(name: Name): void {
     const inode = this.get(this.named(name)?.id ?? 0)
     if (inode) inode.name = undefined
-    this.#names.delete(`${name.at}/${name.path}`)
+    this.noteMissing(name)
+  }
+
+  /** Forgets a name. Its inode keeps it, so that an `open` that is already on its way is still checked. */
+  noteMissing({ at, path }: Name): void {
+    this.#names.delete(`${at}/${path}`)
+  }
+
+  /** Returns an inode and the directories above it, as far as they are known. */
+  lineageOf(id: number): Inode[] {
+    const lineage: Inode[] = []
+    for (let inode = this.get(id); inode && lineage.length < DEPTH_MAX; inode = inode.name && this.get(inode.name.at))
+      lineage.push(inode)
+    return lineage
   }
 
   /** Returns as much of an inode's path as is known, for messages. */

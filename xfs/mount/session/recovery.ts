@@ -3,6 +3,9 @@ import { asRoostError } from '../../../overlay/index.ts'
 import { FuseError } from '../fuse/index.ts'
 import { RecoveredFile, type Writes } from '../journal/index.ts'
 
+/** How much a mount recovers before it accepts no more writes, so that a program that ignores errors cannot fill the disk. */
+const KEPT = { filesCountMax: 1_000, bytesMax: 2 ** 30 } as const
+
 export interface RecoveryOptions {
   readonly volume: string
   /** The directory of the volume to mount. */
@@ -24,6 +27,7 @@ export class Recovery {
   problem: string | undefined
   readonly #options: RecoveryOptions
   readonly #pending = new Set<Pending>()
+  readonly #kept = new Set<RecoveredFile>()
   #flushing: Promise<void> = Promise.resolve()
   #isClosed = false
 
@@ -61,7 +65,15 @@ export class Recovery {
 
   /** Throws if another write might be neither saved nor kept. */
   requireOpen(): void {
-    if (this.#isClosed || this.problem) throw new FuseError('EIO', this.problem ?? 'the mount was stopped')
+    if (this.#isClosed || this.problem) throw new FuseError('EIO', this.problem ?? 'the mount accepts no more writes')
+  }
+
+  #noteKept(file: RecoveredFile): void {
+    this.#kept.add(file)
+    const keptBytes = [...this.#kept].reduce((sum, one) => sum + one.keptBytes, 0)
+    if (this.#isClosed || (this.#kept.size < KEPT.filesCountMax && keptBytes < KEPT.bytesMax)) return
+    this.#isClosed = true
+    this.#options.log(`too much has gone to ${this.directory}, so all writes fail; remove the cause and mount again`)
   }
 
   async #writePending(): Promise<void> {
@@ -71,6 +83,7 @@ export class Recovery {
         await pending.file.add(pending.writes())
         this.#pending.delete(pending)
         pending.onKept?.()
+        this.#noteKept(pending.file)
       } catch (thrown) {
         problem = `refused writes are only in memory until ${this.directory} can be written: ${asRoostError(thrown).message}`
       }

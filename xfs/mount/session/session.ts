@@ -1,11 +1,13 @@
 import { randomInt } from 'node:crypto'
 import {
   AMPLE_BYTES,
+  FILE_TYPE,
   ROOT,
   SNAPSHOTS_NAME,
   TREE_IDS_COUNT,
   type Aspect,
   type MountChange,
+  type MountPlace,
   type MountedVolume,
   type ReplyOf,
   type Stat,
@@ -15,6 +17,7 @@ import { ChangeQueue } from './change-queue.ts'
 import type { DaemonLink, Patience } from './daemon-link.ts'
 import { Delegation } from './delegation.ts'
 import { InodeCache, type Inode, type Name, type Sighting } from './inode-cache.ts'
+import { PathChecks } from './path-checks.ts'
 import { ReadLease } from './read-lease.ts'
 import { Recovery, type RecoveryOptions } from './recovery.ts'
 import { Space } from './space.ts'
@@ -40,6 +43,7 @@ export interface SessionOptions extends RecoveryOptions {
 export class Session {
   readonly link: DaemonLink
   readonly cache = new InodeCache()
+  readonly paths = new PathChecks(this.cache)
   readonly queue: ChangeQueue
   readonly writeBehind: WriteBehind
   readonly recovery: Recovery
@@ -51,6 +55,8 @@ export class Session {
   /** The path of the tree for each range of ids. */
   readonly #trees = ['/', SNAPSHOTS]
   #volume: MountedVolume
+  /** Identifies the last route that was found to be right, with the volume's serial number at that time. */
+  #checkedRoute: string | undefined
   #describedMs = performance.now()
   #describing: Promise<void> | undefined
 
@@ -147,8 +153,10 @@ export class Session {
     }
     if (name.at === ROOT && name.path === SNAPSHOTS_NAME) return this.inode(TREE_IDS_COUNT + ROOT)
     const cached = this.cache.revalidate(name)
-    if (cached && this.validMs(cached) > 0) return cached
+    // An `open` does not say which links led to it, so they are checked on the way.
+    if (cached && this.validMs(cached) > 0 && (cached.stat.mode & FILE_TYPE.mask) !== FILE_TYPE.link) return cached
     const { stat, seen } = await this.#query(name, { type: 'stat', isFollowed })
+    if (!stat) this.cache.noteMissing(name)
     return stat && this.found(name, stat, seen)
   }
 
@@ -198,11 +206,24 @@ export class Session {
     if (tree === undefined) throw new FuseError('ESTALE')
     const askedMs = performance.now()
     const place = this.cache.keyed({ at: at % TREE_IDS_COUNT, path }, at)
+    const directory = this.#directoryOf(at)
+    const route = directory && this.paths.routeTo(directory.id)
+    const send = (query: { place: MountPlace; aspect: Aspect; route?: Name }): Promise<ReplyOf<'mount-view'>> =>
+      this.link.call({ type: 'mount-view', ...this.#sender, tree, ...query }, patience)
     try {
-      const view = await this.link.call<ReplyOf<'mount-view'>>(
-        { type: 'mount-view', ...this.#sender, tree, place, aspect },
-        patience,
-      )
+      const view = await send({ place, aspect, ...(route && { route }) })
+      const key = route && `${view.serial} ${directory.id} ${route.at}/${route.path}`
+      if (route && key !== this.#checkedRoute) {
+        // With an older replica or daemon this takes a second request. If that fails, the kernel just walks again.
+        const end =
+          view.routeEnd ??
+          (await send({ place: route, aspect: { type: 'stat' } }).then(
+            ({ stat }) => stat?.inode,
+            () => 0,
+          ))
+        if (end === directory.id) this.#checkedRoute = key
+        else directory.movedMs = performance.now()
+      }
       const seen = { serial: view.serial, askedMs }
       this.cache.saw(seen)
       return { ...view, seen }
@@ -210,6 +231,12 @@ export class Session {
       this.cache.saw()
       throw thrown
     }
+  }
+
+  /** Returns a directory itself, or the one in which a file was found. Nothing moves in a snapshot. */
+  #directoryOf(id: number): Inode | undefined {
+    if (isInSnapshot(id)) return undefined
+    return this.cache.lineageOf(id).find(({ stat }) => (stat.mode & FILE_TYPE.mask) === FILE_TYPE.directory)
   }
 
   #rootOf(tree: string): number {

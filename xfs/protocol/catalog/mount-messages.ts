@@ -79,7 +79,7 @@ export const change = shape.union({
   /** Adds `bytes` of the quotas to the mount's allowance, and up to `spareBytes` more. Its writes use that first. */
   'take-space': shape.record({ bytes: number, spareBytes: number }),
   'return-space': shape.record({}),
-  lock: shape.record({ place, ...lock, isMore: shape.boolean }),
+  lock: shape.record({ place, ...lock, isMore: shape.boolean, isOnDirectory: flag }),
   unlock: shape.record({ inode: number, ...range }),
   'renew-locks': shape.record({ inode: number, handle: number }),
   /** Reserves inode numbers, and leases those inodes to this mount alone. Its outcome is the first number. */
@@ -123,8 +123,11 @@ const aspect = shape.union({
 })
 export type Aspect = ShapeOf<typeof aspect>
 
-/** Reads one aspect of an inode. `tree` is `/.snap` or a snapshot in it, and defaults to the current tree. */
-export const mountQuery = { ...sender, tree: shape.optional(text), place, aspect }
+/**
+ * Reads one aspect of an inode. `tree` is `/.snap` or a snapshot in it, and defaults to the current tree. `route` is a
+ * path that the mount has cached, to be resolved as well.
+ */
+export const mountQuery = { ...sender, tree: shape.optional(text), place, aspect, route: shape.optional(place) }
 
 const stat = shape.record({
   inode: number,
@@ -165,6 +168,8 @@ export const mountReplies = {
   'mount-view': shape.record({
     serial: number,
     stat: shape.optional(stat),
+    /** The inode at the query's `route`, or 0 if there is none. Older replicas omit it. */
+    routeEnd: optionalNumber,
     target: shape.optional(text),
     attributes: shape.optional(attributes),
     page: shape.optional(

@@ -29,19 +29,27 @@ export function mountForJob(
       resolve(directory),
     ]
     const headers = { [GRANT_HEADER]: Buffer.from(encode({ member, grant })).toString('base64') }
-    const recoveryDirectory = resolve(dataDir, '../..', RECOVERED_DIRECTORY)
+    const recoveryDirectory = recoveryDirectoryOf(dataDir)
     await startMountProcess(args, { headers, account, fence, recoveryDirectory }, join(dataDir, 'mounts.log'))
   })
 }
 
-export function releaseJobMount(directory: string): Promise<void> {
+export function releaseJobMount(dataDir: string, directory: string): Promise<void> {
   return directories.run(directory, async () => {
     const mount = await findMount(directory)
     if (!mount) return
     try {
-      if (!mount.isReadOnly) requireSaved(`${mount.volume}:${mount.path}`, await syncMount(mount.directory))
+      if (mount.isReadOnly) return
+      const status = await syncMount(mount.directory)
+      const unsaved = status?.unsaved && `${status.unsaved}; look in ${recoveryDirectoryOf(dataDir)}`
+      requireSaved(`${mount.volume}:${mount.path}`, status && unsaved ? { ...status, unsaved } : status)
     } finally {
       await detach(mount.directory, { isLazy: true })
     }
   })
+}
+
+/** Returns where the daemon keeps recovered files, given the plugin's directory. */
+export function recoveryDirectoryOf(dataDir: string): string {
+  return resolve(dataDir, '../..', RECOVERED_DIRECTORY)
 }

@@ -1,6 +1,5 @@
 import { readdirSync } from 'node:fs'
-import { join } from 'node:path'
-import { RECOVERED_DIRECTORY } from '../../../lib/common/disk/index.ts'
+import { dirname, join } from 'node:path'
 import { alignToTick } from '../../../lib/common/index.ts'
 import type { PluginCheck } from '../../../overlay/contract/index.ts'
 import { asRoostError, backoffMs, KeyedMutex } from '../../../overlay/index.ts'
@@ -8,6 +7,7 @@ import { errnoOf } from '../../mount/fuse/index.ts'
 import { copyJournaledFiles, replayJournal, type RecoveredFile, type ReplayTarget } from '../../mount/journal/index.ts'
 import { volumeNameOf, VolumeSession, type DataHost } from '../../protocol/index.ts'
 import type { FilesDependencies } from '../files.ts'
+import { recoveryDirectoryOf } from './job-mounts.ts'
 
 /** How often journals are checked. It is well below a delegation's lease, so that others see no file missing. */
 const CHECK_MS = 1_000
@@ -100,7 +100,7 @@ export class JournalKeeper {
   }
 
   async #copyFiles(name: string, reason: string): Promise<void> {
-    const recovered = join(this.directory, '../../..', RECOVERED_DIRECTORY)
+    const recovered = recoveryDirectoryOf(dirname(this.directory))
     try {
       this.#copies.set(name, await copyJournaledFiles(join(this.directory, name), recovered, reason))
     } catch (error) {

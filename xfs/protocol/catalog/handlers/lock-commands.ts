@@ -10,12 +10,19 @@ import type { CatalogState, CommandOf } from './state.ts'
 
 export function acquireLock(
   state: CatalogState,
-  { place, handle, isExclusive, isMore, ...range }: CommandOf<'lock'>,
+  {
+    place,
+    handle,
+    isExclusive,
+    isMore,
+    isOnDirectory,
+    ...range
+  }: CommandOf<'lock'> & { readonly isOnDirectory?: boolean | undefined },
   by: number,
   { atMs, peer }: Pick<ApplyContext, 'atMs' | 'peer'>,
 ): CatalogReply {
   const { inode, path } = state.tree.findExisting(place, by)
-  if (state.tree.inode(inode).type === 'directory') throw posixError('EISDIR', path)
+  if (state.tree.inode(inode).type === 'directory' && !isOnDirectory) throw posixError('EISDIR', path)
   state.tree.require(isExclusive ? 'write' : 'read', inode, by, path)
   const wanted = { ...rangeOf(range), isExclusive }
   if (wanted.from >= wanted.until) throw posixError('EINVAL', path, 'a lock must cover at least one byte')

@@ -1,8 +1,8 @@
-import type { PeerId } from '../../../../overlay/index.ts'
+import { RoostError, type PeerId } from '../../../../overlay/index.ts'
 import { pageOf } from '../listing.ts'
 import { conflicting } from '../lock-ranges.ts'
 import type { CatalogQuery, CatalogReply } from '../messages.ts'
-import { FILE_TYPE, type Aspect, type Stat } from '../mount-messages.ts'
+import { FILE_TYPE, type Aspect, type MountPlace, type Stat } from '../mount-messages.ts'
 import { utf8Bytes } from '../path.ts'
 import { posixError } from '../posix.ts'
 import { ROOT, type ExistingPath } from '../tree.ts'
@@ -29,10 +29,14 @@ export function answerMountQuery(
   const by = state.peers.find(query.by) ?? -1
   const { tree } = state.selectTree({ path: query.tree ?? '/' })
   if (tree === state.tree) requireUndelegated(state, query, mountKeyOf(query, peer))
-  const reply = { type: 'mount-view', serial: state.requireVolume().serial ?? 0 } as const
   const viewer = { state, tree, by }
   return tree.withOwnerOverride(() => {
     requireReachable(viewer, query.place)
+    const reply = {
+      type: 'mount-view',
+      serial: state.requireVolume().serial ?? 0,
+      ...(query.route && { routeEnd: endOf(viewer, query.route) }),
+    } as const
     const { inode, ...found } = tree.find(query.place, by, { isLink: !(aspect.type === 'stat' && aspect.isFollowed) })
     if (inode === undefined) return reply
     return { ...describeAspect(viewer, { ...found, inode }, aspect), ...reply, stat: statOf(viewer, inode) }
@@ -64,6 +68,16 @@ export function statOf(viewer: Viewer, inode: number, isReachable = true): Stat 
     ...(!tree.owns(inode, by) && { isForeign: true }),
     ...(key !== undefined && { key }),
     ...(defaults && { hasDefaultAcl: true }),
+  }
+}
+
+function endOf(viewer: Viewer, route: MountPlace): number {
+  try {
+    requireReachable(viewer, route)
+    return viewer.tree.find(route, viewer.by).inode ?? 0
+  } catch (thrown) {
+    if (thrown instanceof RoostError) return 0
+    throw thrown
   }
 }
 
