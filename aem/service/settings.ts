@@ -2,7 +2,7 @@ import { isAbsolute } from 'node:path'
 import type { Host } from '../../overlay/contract/index.ts'
 import { parseBytes, parseDurationMs, RoostError } from '../../overlay/index.ts'
 import { CHECKPOINTS_BYTES_MAX } from '../data/store/index.ts'
-import type { GpuSettings } from '../execution/index.ts'
+import { SharedFileSystems, type GpuSettings } from '../execution/index.ts'
 import {
   KEEP_MS,
   KILL_AFTER_MS,
@@ -44,6 +44,7 @@ export interface JobSettings {
   readonly keepMs: number
   readonly sandboxBytesMax: number | undefined
   readonly checkpointBytesMax: number
+  readonly folders: { readonly bytesMax: number; readonly shared: SharedFileSystems }
   readonly results: ReturnType<typeof resultSettingsOf>
   readonly ledger: string | false | undefined
   readonly mappings: SiteMappings
@@ -79,6 +80,7 @@ export function readSettings(config: Config, { isUpgraded }: { readonly isUpgrad
     keepMs: keepOf(config),
     sandboxBytesMax: diskOf(config),
     checkpointBytesMax: checkpointBytesOf(config) ?? CHECKPOINTS_BYTES_MAX,
+    folders: { bytesMax: folderBytesOf(config), shared: new SharedFileSystems(config['shared']) },
     results: resultSettingsOf({ config }),
     ledger: ledgerSettingOf(config),
     mappings: readSiteMappings(config),
@@ -163,6 +165,13 @@ function checkpointBytesOf({ checkpoints }: Config): number | undefined {
   if (checkpoints !== undefined && bytes === undefined)
     throw new RoostError('CONFIG_MALFORMED', 'plugins.aem.checkpoints must be a size such as 100GiB')
   return bytes
+}
+
+/** Reads `plugins.aem.folders`, the size limit for the folder snapshots stored on this node. */
+function folderBytesOf({ folders }: Config): number {
+  const bytes = parseBytes(folders ?? '20GiB')
+  if (bytes !== undefined) return bytes
+  throw new RoostError('CONFIG_MALFORMED', 'plugins.aem.folders must be a size such as 20GiB')
 }
 
 /** Reads `plugins.aem.mail`, the command that sends mail for the jobs that this node controls. */

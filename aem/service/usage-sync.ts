@@ -1,4 +1,4 @@
-import { repeat, type Repeating } from '../../lib/common/index.ts'
+import { startTask, type Repeating } from '../../lib/common/index.ts'
 import type { Log } from '../../overlay/contract/index.ts'
 import { asRoostError, type Crypto, type PeerId, type Runtime } from '../../overlay/index.ts'
 import { isAuthenticRecord, type UsageRecord } from '../protocol/index.ts'
@@ -17,7 +17,7 @@ export interface UsageSyncDependencies {
   readonly ledger: UsageLedger
   readonly controllers: Pick<ControllerClient, 'ask'>
   readonly crypto: Pick<Crypto, 'verify'>
-  readonly runtime: Pick<Runtime, 'nowMs' | 'wallMs'>
+  readonly runtime: Pick<Runtime, 'nowMs' | 'wallMs' | 'tasks'>
   readonly log: Log
   readonly kept: () => readonly Kept[]
 }
@@ -47,12 +47,13 @@ export class UsageSync {
   readonly #stopping = new AbortController()
   /** For each submit node and replica, the time up to which records have been fetched. Infinity means all of them. */
   readonly #fetchedMs = new Map<string, number>()
-  #isPolling = false
   #lastLook = { atMs: -Infinity, originsCount: 0 }
 
   constructor(dependencies: UsageSyncDependencies) {
     this.#dependencies = dependencies
-    this.#timer = repeat(() => this.#lookWhereDue(), NEW_ORIGIN_POLL_MS)
+    this.#timer = startTask(dependencies, { name: 'usage record replication', intervalMs: NEW_ORIGIN_POLL_MS }, () =>
+      this.#lookWhereDue(),
+    )
   }
 
   stop(): void {
@@ -61,24 +62,16 @@ export class UsageSync {
   }
 
   async look(): Promise<void> {
-    if (this.#isPolling) return
-    this.#isPolling = true
-    try {
-      for (const kept of this.#dependencies.kept()) if (!this.#stopping.signal.aborted) await this.#lookAt(kept)
-    } catch (error) {
-      this.#dependencies.log.warn({ error }, 'failed to store earlier usage records')
-    } finally {
-      this.#isPolling = false
-    }
+    for (const kept of this.#dependencies.kept()) if (!this.#stopping.signal.aborted) await this.#lookAt(kept)
   }
 
-  #lookWhereDue(): void {
+  #lookWhereDue(): Promise<void> | 'idle' {
     const { kept, runtime } = this.#dependencies
     const now = { atMs: runtime.nowMs, originsCount: kept().length }
     const isDue = now.originsCount > this.#lastLook.originsCount || now.atMs - this.#lastLook.atMs >= LOOK_MS
-    if (!isDue || this.#isPolling) return
+    if (!isDue) return 'idle'
     this.#lastLook = now
-    void this.look()
+    return this.look()
   }
 
   async #lookAt({ home: origin, holders: replicas }: Kept): Promise<void> {

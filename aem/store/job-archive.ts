@@ -16,9 +16,8 @@ const ARCHIVE_BYTES_MAX = 2 ** 30
 const WAITING_COUNT_MAX = 10_000
 /** Number of logs per write, and of index entries per read. */
 const PAGE_COUNT = 128
-/** The archive is trimmed whenever this fraction of its size limit has been added, and every `TRIM_MS`. */
+/** The archive is trimmed whenever this fraction of its size limit has been added. */
 const TRIM_SHARE = 1 / 16
-const TRIM_MS = 3_600_000
 
 const LOGS = 'archived!'
 /**
@@ -34,7 +33,7 @@ export interface ArchiveOptions {
   readonly ageMaxMs: number
   readonly bytesMax?: number
   readonly wallMs: () => number
-  /** Called if trimming fails. The next trim retries. */
+  /** Called if a trim that a write has started fails. The next trim retries. */
   readonly onError: (error: unknown) => void
 }
 
@@ -42,7 +41,6 @@ export interface ArchiveOptions {
 export class DiskArchive implements JobArchive {
   readonly #database: Database
   readonly #options: Required<ArchiveOptions>
-  readonly #timer: NodeJS.Timeout
   readonly #waiting = new Map<JobId, readonly JobEvent[]>()
   /** The next batch write, which newly added logs will join. */
   #next: Promise<void> | undefined
@@ -55,7 +53,6 @@ export class DiskArchive implements JobArchive {
   constructor(database: Database, options: ArchiveOptions) {
     this.#database = database
     this.#options = { bytesMax: ARCHIVE_BYTES_MAX, ...options }
-    this.#timer = setInterval(() => void this.trim(), TRIM_MS).unref()
   }
 
   /** Unix time in milliseconds at which the newest archived job ended. Valid after the first trim. */
@@ -111,18 +108,14 @@ export class DiskArchive implements JobArchive {
     }
   }
 
-  /** Removes logs that exceed the age or size limit. Never rejects. */
+  /** Removes logs that exceed the age or size limit. */
   trim(): Promise<void> {
     this.#bytesSinceTrim = 0
-    return this.#mutex
-      .run(() => this.#removeOld())
-      .then(() => this.#write())
-      .catch(this.#options.onError)
+    return this.#mutex.run(() => this.#removeOld()).then(() => this.#write())
   }
 
-  /** Stops trimming and waits for pending writes. */
+  /** Waits for pending writes. */
   async close(): Promise<void> {
-    clearInterval(this.#timer)
     await this.#mutex.idle()
   }
 
@@ -140,7 +133,7 @@ export class DiskArchive implements JobArchive {
       })
       for (const [id] of page) this.#waiting.delete(id)
     }
-    if (this.#bytesSinceTrim > TRIM_SHARE * this.#options.bytesMax) void this.trim()
+    if (this.#bytesSinceTrim > TRIM_SHARE * this.#options.bytesMax) this.trim().catch(this.#options.onError)
   }
 
   #writesOf(jobId: JobId, log: readonly JobEvent[]): Write[] {

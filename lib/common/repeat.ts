@@ -1,8 +1,38 @@
+import { runTask, type TaskEnv, type TaskOptions, type TaskRound } from '../../overlay/index.ts'
+
 const TICK_MS = 1_000
+
+export type TaskHost = Omit<TaskEnv, 'sleep'>
+
+/** Runs a periodic task on the ticks of `repeat`; see `runTask`. Stopping does not wait for a round that is under way. */
+export function startTask(
+  { runtime, log }: TaskHost,
+  options: Omit<TaskOptions, 'isWanted'>,
+  round: TaskRound,
+): Repeating {
+  let isStopped = false
+  let timer: NodeJS.Timeout | undefined
+  let wake: (() => void) | undefined
+  const sleep = (delayMs: number): Promise<void> =>
+    new Promise((resolve) => {
+      wake = resolve
+      if (isStopped) resolve()
+      else timer = setTimeout(resolve, alignToTick(delayMs)).unref()
+    })
+  void runTask({ runtime, log, sleep }, { ...options, isWanted: () => !isStopped }, round)
+  return {
+    stop() {
+      isStopped = true
+      clearTimeout(timer)
+      wake?.()
+    },
+  }
+}
 
 /**
  * Calls `run` every `intervalMs`, which is rounded to whole seconds, without keeping the process alive. All such timers
- * fire on the same ticks, because waking an idle process costs more than most periodic checks do.
+ * fire on the same ticks, because waking an idle process costs more than most periodic checks do. For work that can
+ * fail, use `startTask`.
  */
 export function repeat(run: () => void, intervalMs: number): Repeating {
   let timer: NodeJS.Timeout

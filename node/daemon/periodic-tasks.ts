@@ -1,5 +1,5 @@
-import { repeat, type Repeating } from '../../lib/common/index.ts'
-import { AVAILABILITY_ATTRIBUTE, type Discovery } from '../../overlay/index.ts'
+import { startTask, type Repeating } from '../../lib/common/index.ts'
+import { AVAILABILITY_ATTRIBUTE, type Discovery, type TaskRound } from '../../overlay/index.ts'
 import type { Log } from '../../overlay/contract/index.ts'
 import type { Network } from '../net/index.ts'
 import type { RosterLink } from './membership/index.ts'
@@ -26,27 +26,23 @@ export interface PeriodicTaskParts {
 /** Starts certificate renewal and descriptor updates. Returns a function that stops them. */
 export function startPeriodicTasks(parts: PeriodicTaskParts): () => void {
   const { discovery, network, link, self, log } = parts
-  const every = (delayMs: number, what: string, action: () => void | Promise<void>): Repeating =>
-    repeat(() => {
-      Promise.resolve()
-        .then(action)
-        .catch((error: unknown) => log.warn({ error, what }, 'periodic task failed; will retry'))
-    }, delayMs)
+  const every = (intervalMs: number, name: string, round: TaskRound): Repeating =>
+    startTask({ runtime: network.runtime, log }, { name, intervalMs, keepsPace: true }, round)
   let renewedAtMs = Date.now()
   const timers = [
     // Timers stop during a suspend, so the interval is measured on the wall clock.
-    every(MAINTENANCE_MS, 'renewal', async () => {
-      if (Math.abs(Date.now() - renewedAtMs) < RENEWAL_MS) return
+    every(MAINTENANCE_MS, 'certificate renewal', async () => {
+      if (Math.abs(Date.now() - renewedAtMs) < RENEWAL_MS) return 'idle'
       renewedAtMs = Date.now()
       await link.renew()
     }),
-    every(MEASURE_MS, 'measuring', async () => {
+    every(MEASURE_MS, 'machine measurement', async () => {
       await self.measure()
       discovery.update({ attributes: self.attributes() })
     }),
     every(MAINTENANCE_MS, 'uptime', () => parts.availability.tick()),
     every(MAINTENANCE_MS, 'known nodes', () => parts.remembered.tick()),
-    every(MAINTENANCE_MS, 'maintenance', () => {
+    every(MAINTENANCE_MS, 'attribute updates', () => {
       self.bandwidth.update(network.links.list(), network.runtime.nowMs)
       const attributes = self.attributes()
       const hasChanged = (name: string): boolean => attributes[name] !== discovery.own().attributes[name]

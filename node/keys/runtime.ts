@@ -36,5 +36,6 @@ export function createRuntime(key: Key): Runtime {
     },
     rng: systemRng(),
     crypto: createCrypto(key),
+    tasks: new Set(),
   }
 }

@@ -55,9 +55,6 @@ const readRecord = shape.record({
   damagedAtMs: shape.optional(shape.integer()),
 }) as shape.Shape<GroupRecord>
 
-/** The interval between purges of expired quarantined data. */
-const PURGE_MS = 86_400_000
-
 /** Matches a valid group id. The characters are restricted because ids appear unescaped in database keys. */
 const GROUP = /^[a-z0-9._~-]{1,64}$/
 
@@ -78,8 +75,7 @@ export class GroupDatabase {
   /** Groups whose record is being updated. The purge skips them until its next run. */
   readonly #changing = new Set<string>()
   #nextRange = 1
-  #purging: Promise<void> = Promise.resolve()
-  #timer: NodeJS.Timeout | undefined
+  #purging: Promise<unknown> = Promise.resolve()
 
   private constructor(level: RecoveringLevel, log: Log, quarantine: QuarantineOptions) {
     this.#level = level
@@ -102,7 +98,7 @@ export class GroupDatabase {
         const database = new GroupDatabase(level, log, quarantine)
         await database.#ring.read(level)
         await database.#readRecords()
-        database.#startPurging()
+        database.purge().catch((error: unknown) => log.warn({ error }, 'failed to purge quarantined replica data'))
         return database
       } catch (error) {
         await level.end()
@@ -200,7 +196,6 @@ export class GroupDatabase {
   }
 
   async close(): Promise<void> {
-    clearInterval(this.#timer)
     await this.#purging
     await this.#sweeper.end()
     await this.#level.end()
@@ -228,14 +223,11 @@ export class GroupDatabase {
     }
   }
 
-  #startPurging(): void {
-    const purge = (): void => {
-      this.#purging = this.purgeQuarantine().catch((error: unknown) => {
-        this.#log.warn({ error }, 'failed to purge quarantined replica data')
-      })
-    }
-    purge()
-    this.#timer = setInterval(purge, PURGE_MS).unref()
+  /** Runs `purgeQuarantine`, and makes `close` wait for it. */
+  purge(): Promise<void> {
+    const purging = this.purgeQuarantine()
+    this.#purging = Promise.allSettled([purging])
+    return purging
   }
 
   async #read({ group, place }: GroupRecord): Promise<LoadedGroup> {

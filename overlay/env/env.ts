@@ -4,6 +4,8 @@
  * contract and tests both implementations.
  */
 
+import type { TaskStatus } from './task-status.ts'
+
 /** The id of a node or user: a libp2p peer id (the base58 identity multihash of an ed25519 public key). */
 export type PeerId = string
 
@@ -50,6 +52,8 @@ export interface Runtime {
   readonly wallMs: number
   readonly rng: Rng
   readonly crypto: Crypto
+  /** The node's periodic tasks, if its host reports on them; see `runTask`. */
+  readonly tasks?: Set<TaskStatus> | undefined
 }
 
 /** The environment of a synchronous protocol state machine. */

@@ -18,6 +18,7 @@ export type {
   Wire,
 } from './env.ts'
 export type { Log } from './log.ts'
+export type { TaskStatus } from './task-status.ts'
 export { HashBag } from './hash-bag.ts'
 export { Interning, type InternOwner, type Interned } from './interning.ts'
 export { pick, rngOf, sample, seededRng, shuffle } from './rng.ts'

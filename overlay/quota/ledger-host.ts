@@ -1,6 +1,6 @@
+import { runTask } from '../util/index.ts'
 import type { Nodes } from '../discovery/index.ts'
 import type { Log, PeerId, Runtime } from '../env/index.ts'
-import { asRoostError } from '../error/index.ts'
 import { replicasOf, type Groups, type GroupState } from '../replica/index.ts'
 import type { ActOf } from '../roster/index.ts'
 import { ReplicaPlacement } from '../small-groups/index.ts'
@@ -77,8 +77,7 @@ export class LedgerHost {
       const { ledger } = quotas.rules
       if (ledger?.name === this.#maintained) return
       this.#maintained = ledger?.name
-      // The loop rejects only when the node stops.
-      if (ledger) this.#maintain(ledger).catch(() => {})
+      if (ledger) void this.#maintain(ledger)
     })
   }
 
@@ -92,21 +91,21 @@ export class LedgerHost {
     return this.#parts.groups.list().find(({ kind, name }) => kind === LEDGER_KIND && name === this.#maintained)
   }
 
-  async #maintain(stated: ActOf<'ledger'>): Promise<void> {
-    const { groups, runtime, log, sleep } = this.#parts
+  #maintain(stated: ActOf<'ledger'>): Promise<void> {
+    const { groups, runtime } = this.#parts
     const { name, node, createdAtMs } = stated
     let mustCreate = node === runtime.self && !this.#known.has(name)
     this.#known.add(name)
-    for (let restMs = FIRST_ROUND_MS; this.#maintained === name; restMs = Math.min(ROUND_MS, 1.5 * restMs)) {
-      try {
-        mustCreate &&= !this.#group && Math.abs(runtime.wallMs - createdAtMs) < CREATE_MS_MAX
-        if (mustCreate) await groups.create(LEDGER_KIND, name)
-        await this.#round(name)
-      } catch (thrown) {
-        log.warn({ error: asRoostError(thrown) }, 'failed to maintain the quota ledger; will retry')
-      }
-      await sleep(restMs)
-    }
+    let roundsCount = 0
+    const intervalMs = (): number => Math.min(ROUND_MS, FIRST_ROUND_MS * 1.5 ** (roundsCount - 1))
+    const isWanted = (): boolean => this.#maintained === name
+    const options = { name: 'quota ledger replication', intervalMs, firstDelayMs: 0, keepsPace: true, isWanted }
+    return runTask(this.#parts, options, async () => {
+      roundsCount++
+      mustCreate &&= !this.#group && Math.abs(runtime.wallMs - createdAtMs) < CREATE_MS_MAX
+      if (mustCreate) await groups.create(LEDGER_KIND, name)
+      await this.#round(name)
+    })
   }
 
   async #round(name: string): Promise<void> {

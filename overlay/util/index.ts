@@ -1,4 +1,5 @@
 export { Backoff, backoffMs } from './backoff.ts'
+export { runTask, type ReportFailure, type TaskEnv, type TaskOptions, type TaskRound } from './periodic-task.ts'
 export { Batches } from './batches.ts'
 export { BoundedMap, BoundedSet } from './bounded-map.ts'
 export { isGlob, matchesGlob } from './glob.ts'

@@ -178,8 +178,7 @@ export class FileMachine {
       [FREE_SPACE_ATTRIBUTE]: this.isLeaving ? 0 : Math.min(FREE_BYTES, this.disk.freeBytes),
       ...(this.isLeaving && { [DRAINING_ATTRIBUTE]: true }),
     }))
-    for (const loop of [collector, reclaimer, new Dissolver(host, volumes, this.#runtime.dissolver)])
-      loop.run().catch(() => {})
+    for (const loop of [collector, reclaimer, new Dissolver(host, volumes, this.#runtime.dissolver)]) void loop.run()
     const member = { ...memberAt(node), ...(key && { key }) }
     const [reader, writer] = [new FileReader(parts), new FileWriter(parts)]
     this.daemon = {

@@ -21,6 +21,7 @@ export async function openDisks(
     dataDir,
     node,
     log,
+    runtime: host.runtime,
     directories: directoriesOf(host),
     limitBytes: () => Math.min(capacityBytes, lending?.storeBytesMax ?? Infinity),
     onLoss,

@@ -73,7 +73,10 @@ export async function startFiles(pluginHost: Host): Promise<RunningPlugin> {
   const pollingHost = { ...host, sleep: (delayMs: number) => host.sleep(alignToTick(delayMs)) }
   const dissolver = new Dissolver(pollingHost, volumes, { keptCount: emptyCatalogsOf(pluginHost) })
   const losses = new Losses(volumes)
-  const compare = (): void => void collector.compareAll().catch(() => {})
+  const compare = (): void =>
+    void collector.compareAll().catch((error: unknown) => {
+      if (!stopping.signal.aborted) host.log.warn({ error }, 'failed to compare the store with the catalogs')
+    })
   const { disks, capacityBytes } = await openDisks(pluginHost, losses, compare)
   const { store } = disks
   const replicas = shape.list(shape.peerId, VOTERS_MAX + LEARNERS_MAX)
@@ -113,9 +116,8 @@ export async function startFiles(pluginHost: Host): Promise<RunningPlugin> {
     },
     new CatalogInspector(host, stores, store),
   )
-  // These loops reject when the node stops.
-  collector.run({ isFirstStart: pluginHost.isFirstStart }).catch(() => {})
-  for (const loop of [reclaimer, dissolver]) loop.run().catch(() => {})
+  void collector.run({ isFirstStart: pluginHost.isFirstStart })
+  for (const loop of [reclaimer, dissolver]) void loop.run()
   const firstComparison = setTimeout(() => {
     // A leader forgets the losses when it restarts.
     if (volumes.localReplicas().length > 0 || disks.all.some(({ problem }) => problem)) compare()

@@ -1,5 +1,6 @@
 import { realpathSync } from 'node:fs'
 import { join, resolve } from 'node:path'
+import type { TaskHost } from '../../lib/common/index.ts'
 import { StateFile } from '../../lib/common/disk/index.ts'
 import { asRoostError, KeyedMutex, RoostError, shape, type Log, type PeerId } from '../../overlay/index.ts'
 import type { ObjectName } from '../protocol/index.ts'
@@ -22,6 +23,7 @@ export interface DisksOptions {
   readonly dataDir: string
   readonly node: PeerId
   readonly log: Log
+  readonly runtime: TaskHost['runtime']
   /** The directories for objects. Default: one inside the data directory. */
   readonly directories: readonly string[] | undefined
   /** Returns the limit on the size of all disks together. */
@@ -127,14 +129,17 @@ export class Disks {
   }
 
   #create(directory: string, id: string | undefined, isLeaving: boolean): StoreDisk {
-    const { dataDir, node, limitBytes, onDamaged } = this.#options
+    const { dataDir, node, limitBytes, onDamaged, runtime, log } = this.#options
     const isDefault = directory === resolve(dataDir, DEFAULT_NAME)
     // Leaving disks do not count, or the objects of a full store could never move.
     const lentBytes = (): number =>
       this.#disks
         .filter(({ path, options }) => path !== directory && !options.isLeaving)
         .reduce((leftBytes, { store }) => leftBytes - (store?.usedBytes ?? 0), limitBytes())
-    return new StoreDisk({ directory, node, isDefault, isLeaving, capacityBytes: Infinity, lentBytes, onDamaged }, id)
+    return new StoreDisk(
+      { directory, node, isDefault, isLeaving, capacityBytes: Infinity, lentBytes, onDamaged, runtime, log },
+      id,
+    )
   }
 
   async #checkDisk(disk: StoreDisk): Promise<void> {

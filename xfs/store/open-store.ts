@@ -1,5 +1,6 @@
 import { rm } from 'node:fs/promises'
 import { setTimeout as sleep } from 'node:timers/promises'
+import { startTask, type TaskHost } from '../../lib/common/index.ts'
 import type { ObjectName, StoreOptions } from '../protocol/index.ts'
 import { nodeDisk, type Disk } from './disk.ts'
 import { FileStore } from './file-store.ts'
@@ -28,13 +29,11 @@ export interface StoreRuntime {
 }
 
 /** Opens a store, recovering from a crash if necessary. Throws `STORE_FAILED` if another process has it open. */
-export async function openStore(options: StoreOptions, disk: Disk = nodeDisk): Promise<FileStore> {
-  const store = await openFileStore(options, { disk, nowMs: Date.now, random: Math.random })
-  void maintainStore(store)
-  return store
+export function openStore(options: StoreOptions, disk: Disk = nodeDisk): Promise<FileStore> {
+  return openFileStore(options, { disk, nowMs: Date.now, random: Math.random })
 }
 
-/** Opens a store with an injected disk and clock, and without background maintenance. */
+/** Opens a store with an injected disk and clock. */
 export async function openFileStore(options: StoreOptions, runtime: StoreRuntime): Promise<FileStore> {
   const { disk, nowMs, random } = runtime
   const layout = new Layout(options.directory)
@@ -72,15 +71,16 @@ export async function openFileStore(options: StoreOptions, runtime: StoreRuntime
   }
 }
 
-/** Scrubs and compacts the store until it is closed. Work that fails is retried in the next round. */
-async function maintainStore(store: FileStore): Promise<void> {
+/** Scrubs and compacts the store until it is closed. */
+export function maintainStore(store: FileStore, host: TaskHost, directory: string): void {
   const { signal } = store.closing
   const pause = (ms: number): Promise<void> => sleep(ms, undefined, { signal, ref: false })
-  while (!signal.aborted) {
-    await scrub(store, pause).catch(() => undefined)
-    await store.compact().catch(() => undefined)
-    await pause(ROUND_MS).catch(() => undefined)
-  }
+  const options = { about: directory, intervalMs: ROUND_MS, firstDelayMs: 0 }
+  const tasks = [
+    startTask(host, { ...options, name: 'store scrub' }, () => scrub(store, pause)),
+    startTask(host, { ...options, name: 'store compaction' }, () => store.compact()),
+  ]
+  signal.addEventListener('abort', () => tasks.forEach((task) => task.stop()))
 }
 
 /** Verifies the objects that are due. This finds silent corruption while other replicas are still intact. */

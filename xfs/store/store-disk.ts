@@ -2,18 +2,19 @@ import { randomUUID } from 'node:crypto'
 import { existsSync } from 'node:fs'
 import { readFile, rm, stat, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
+import type { TaskHost } from '../../lib/common/index.ts'
 import { StateFile } from '../../lib/common/disk/index.ts'
 import { diskFault, RoostError, shape, type PeerId } from '../../overlay/index.ts'
 import type { StoreOptions } from '../protocol/index.ts'
 import { nodeDisk, type Disk } from './disk.ts'
 import type { FileStore } from './file-store.ts'
 import { Layout } from './layout.ts'
-import { openStore } from './open-store.ts'
+import { openStore, maintainStore } from './open-store.ts'
 import { storeError } from './store-error.ts'
 
 const markerShape = shape.record({ id: shape.text(64), node: shape.text(64) })
 
-export interface StoreDiskOptions extends StoreOptions {
+export interface StoreDiskOptions extends StoreOptions, TaskHost {
   readonly node: PeerId
   /** Whether this is the store inside the data directory, which is created on demand and belongs to its node. */
   readonly isDefault: boolean
@@ -131,7 +132,9 @@ export class StoreDisk {
       makeDirectory: (path) => this.#requireMarker().then(() => nodeDisk.makeDirectory(path)),
       read: async (...request) => (await nodeDisk.read(...request)) ?? this.#requireMarker().then(() => undefined),
     }
-    return openStore(this.options, guarded)
+    const store = await openStore(this.options, guarded)
+    maintainStore(store, this.options, this.path)
+    return store
   }
 
   /** Returns the problem of a disk that has become read-only, and throws that of a disk that has failed. */

@@ -1,4 +1,4 @@
-import { asRoostError, changeReplicas, ReplicaPlacement, type CallEnv, type PeerId } from '../../../overlay/index.ts'
+import { changeReplicas, ReplicaPlacement, runTask, type CallEnv, type PeerId } from '../../../overlay/index.ts'
 import type { JobId } from '../base/index.ts'
 import { isFinal, RANGES_FORMAT, type JobView } from '../model/index.ts'
 import { LOG_GROUP_KIND, type LogHost, type ControllerHost, type LogGroupClient } from './group.ts'
@@ -48,20 +48,18 @@ export class LogMaintenance {
     this.#orphanPlacement = new ReplicaPlacement(LOG_GROUP_KIND, dependencies.host)
   }
 
-  async run(env: Pick<CallEnv<never, never>, 'sleep'>): Promise<void> {
-    for (let look = 1; ; look++) {
-      await env.sleep(LEADER_CHECK_MS)
-      try {
-        this.#maintainOrphans()
-        if (this.#ownGroup.isShared && !this.#dependencies.localJobs.isClosed) await this.#leaveLocalStore()
-        await this.#takeOwnLog()
-        if (look % (MAINTENANCE_MS / LEADER_CHECK_MS) === 0 || this.#ownGroup.hasRetiringMember)
-          await this.#maintainOnce()
-      } catch (error) {
-        if (asRoostError(error).code === 'CANCELLED') throw error
-        this.#dependencies.host.log.debug({ error }, 'job log maintenance failed')
-      }
-    }
+  run(env: Pick<CallEnv<never, never>, 'sleep'>): Promise<void> {
+    const { runtime, log } = this.#dependencies.host
+    const options = { name: 'job log replication', intervalMs: LEADER_CHECK_MS, keepsPace: true, isQuiet: true }
+    let look = 0
+    return runTask({ runtime, log, sleep: (delayMs) => env.sleep(delayMs) }, options, async () => {
+      look++
+      this.#maintainOrphans()
+      if (this.#ownGroup.isShared && !this.#dependencies.localJobs.isClosed) await this.#leaveLocalStore()
+      await this.#takeOwnLog()
+      const isDue = look % (MAINTENANCE_MS / LEADER_CHECK_MS) === 0 || this.#ownGroup.hasRetiringMember
+      return isDue ? this.#maintainOnce() : 'idle'
+    })
   }
 
   /** Hands over to a replicated log that was created after the backup from which this node has been restored. */

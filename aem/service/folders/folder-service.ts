@@ -1,8 +1,9 @@
 import { join } from 'node:path'
 import { setTimeout as pause } from 'node:timers/promises'
+import { startTask, type Repeating } from '../../../lib/common/index.ts'
 import type { Caller } from '../../../overlay/contract/index.ts'
-import { BoundedSet, free, parseBytes, RoostError, type PeerId, type Plain } from '../../../overlay/index.ts'
-import { SharedFileSystems, type FolderAccess } from '../../execution/index.ts'
+import { BoundedSet, free, RoostError, type PeerId, type Plain } from '../../../overlay/index.ts'
+import type { FolderAccess, SharedFileSystems } from '../../execution/index.ts'
 import { UNCUT_BYTES_MAX, type Chunking, type Missing, type TransferProgress } from '../../data/folders/index.ts'
 import {
   isFinal,
@@ -28,8 +29,6 @@ import { CHAIN_FORMAT, SnapshotRelay, type WantedChunks } from './relay.ts'
 import { FolderReplication } from './replication.ts'
 import { ResultChunks } from './result-chunks.ts'
 
-/** The default of `plugins.aem.folders`. */
-const CACHE_BYTES = 20 * 1024 ** 3
 /** Garbage is collected this long after a use, and otherwise once per `IDLE_COLLECTION_MS`. */
 const COLLECTION_MS = 10 * 60_000
 const IDLE_COLLECTION_MS = 6 * 3_600_000
@@ -44,6 +43,8 @@ const GATEWAY_MS = 5_000
 const GATEWAY_BYTES_MAX = 1_024
 
 interface Dependencies extends PrefetchDependencies {
+  readonly bytesMax: number
+  readonly shared: SharedFileSystems
   readonly controllers: Pick<ControllerClient, 'ask'>
   readonly check: CheckStatement
   /** Returns a job that this node controls or replicates. */
@@ -73,17 +74,14 @@ export class FolderService implements FolderAccess {
   /** The large uploads whose chain starts with their first content, by which time the user has accepted their size. */
   readonly #announced = new BoundedSet<string>(UPLOADS_COUNT_MAX)
   readonly #stopping = new AbortController()
-  readonly #timer = setInterval(() => this.#collectGarbage(), COLLECTION_MS).unref()
+  readonly #collection: Repeating
   #collectedAtMs = -Infinity
   #usedAtMs = 0
 
   constructor(dependencies: Dependencies) {
-    const { host, controllers, view } = (this.#dependencies = dependencies)
-    const bytesMax = parseBytes(host.config['folders'] ?? CACHE_BYTES)
-    if (bytesMax === undefined)
-      throw new RoostError('CONFIG_MALFORMED', 'plugins.aem.folders must be a size such as 20GiB')
+    const { host, controllers, view, bytesMax, shared } = (this.#dependencies = dependencies)
     this.bytesMax = bytesMax
-    this.shared = new SharedFileSystems(host.config['shared'])
+    this.shared = shared
     this.#store = new FolderStore(join(host.dataDir, 'folders'), {
       bytesMax,
       isUnfinished: (jobId) => !isFinal(view(jobId)?.state ?? 'done'),
@@ -99,10 +97,13 @@ export class FolderService implements FolderAccess {
       shared: (name) => this.#fetcher.shared(name),
       signal: this.#stopping.signal,
     })
+    this.#collection = startTask(host, { name: 'folder collection', intervalMs: COLLECTION_MS }, () =>
+      this.#collectGarbage(),
+    )
   }
 
   stop(): void {
-    clearInterval(this.#timer)
+    this.#collection.stop()
     this.#stopping.abort()
   }
 
@@ -298,12 +299,11 @@ export class FolderService implements FolderAccess {
     await this.#store.collectGarbage(0)
   }
 
-  #collectGarbage(): void {
+  async #collectGarbage(): Promise<void | 'idle'> {
     const nowMs = performance.now()
-    if (nowMs - this.#usedAtMs > 2 * COLLECTION_MS && nowMs - this.#collectedAtMs < IDLE_COLLECTION_MS) return
+    if (nowMs - this.#usedAtMs > 2 * COLLECTION_MS && nowMs - this.#collectedAtMs < IDLE_COLLECTION_MS) return 'idle'
+    await this.#store.collectGarbage()
     this.#collectedAtMs = nowMs
-    const { log } = this.#dependencies.host
-    this.#store.collectGarbage().catch((error: unknown) => log.warn({ error }, 'failed to remove old folders'))
   }
 }
 

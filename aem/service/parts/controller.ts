@@ -94,6 +94,7 @@ function createJobLogs(earlier: Earlier, records: DirectoryPublisher, later: Lat
     return verifyLogged(id, first, host)
   }
   const folders: FolderService = new FolderService({
+    ...settings.folders,
     submissionOf,
     host,
     controllers,

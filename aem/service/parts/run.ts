@@ -1,3 +1,4 @@
+import { startTask } from '../../../lib/common/index.ts'
 import type { Attributes } from '../../../overlay/index.ts'
 import { JOB_FORMAT, JOB_FORMAT_ATTRIBUTE, VOLUMES_ATTRIBUTE, type JobPorts } from '../../protocol/index.ts'
 import { lendingHoursOf, offerAttributes, offerOf } from '../attribute-offer.ts'
@@ -23,12 +24,17 @@ export async function recover(parts: Parts, ports: JobPorts): Promise<void> {
 
 /** Starts the work that goes on without requests. */
 export async function startUpkeep(parts: Parts): Promise<void> {
-  const { host, agent, env, shutdown, records, archive, gpus, checkpoints, launcher } = parts
+  const { host, agent, shutdown, results, savedFiles, records, archive, gpus, checkpoints, launcher } = parts
   void records.refresh()
   if ((await archive.ids('', 1)).length > 0) records.announceNode()
   void gpus?.refresh()
-  void archive.trim()
-  checkpoints.collectGarbage(env).catch(() => {})
+  const tasks = [
+    startTask(host, { name: 'job archive trimming', intervalMs: 3_600_000, firstDelayMs: 0 }, () => archive.trim()),
+    startTask(host, { name: 'checkpoint collection', intervalMs: 60_000 }, () => checkpoints.collectGarbage()),
+    startTask(host, { name: 'result backup expiry', intervalMs: 60_000 }, () => results.sweep()),
+    startTask(host, { name: 'saved file collection', intervalMs: 5 * 60_000 }, (fail) => savedFiles.sweep(fail)),
+  ]
+  for (const task of tasks) shutdown.background.defer(task.stop)
 
   shutdown.background.defer(endJobsOfRemovedMembers(host, agent))
   shutdown.background.defer(host.nodes.watch(({ id }) => launcher.nodeChanged(id)))

@@ -27,7 +27,6 @@ import { TimeSlice } from '../../data/folders/index.ts'
 /** The largest share of the lent disk space that other nodes' backups may take. */
 const LENT_DISK_SHARE = 0.1
 
-const SWEEP_MS = 60_000
 /** How long a client waits for backups that are still under way. */
 const FLUSH_MS = 20_000
 const STATUS_BYTES_MAX = 1_024
@@ -54,7 +53,6 @@ export class ResultService {
   readonly #sender: BackupSender
   readonly #receiver: BackupReceiver
   readonly #copies: OutputCopies
-  readonly #sweeper: NodeJS.Timeout
 
   constructor(dependencies: ResultServiceDependencies) {
     const { host, launcher, controllers, folders, logGroups, storeBytes, backupBytes, keepMs = KEEP_MS } = dependencies
@@ -90,10 +88,12 @@ export class ResultService {
     this.router = new ResultRouter({ host, controllers, remote, held: this.held, finder: this.finder })
     const running = (): UnitId[] => dependencies.agent.running().map(({ order }) => order.unitId)
     this.mover = new ResultMover({ host, launcher, store, running, sender: this.#sender, finder: this.finder })
-    this.#sweeper = setInterval(() => {
-      copies.sweep()
-      store.sweep().catch((error: unknown) => host.log.warn({ error }, 'failed to remove expired backups'))
-    }, SWEEP_MS).unref()
+  }
+
+  /** Removes expired backups and copies of output. */
+  async sweep(): Promise<void> {
+    this.#copies.sweep()
+    await this.#store.sweep()
   }
 
   isBackedUp(unitId: UnitId): boolean {
@@ -195,7 +195,6 @@ export class ResultService {
   }
 
   async stop(): Promise<void> {
-    clearInterval(this.#sweeper)
     this.#receiver.stop()
     this.#copies.sweep(Infinity)
     await this.#sender.stop()

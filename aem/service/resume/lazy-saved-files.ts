@@ -1,14 +1,12 @@
 import { existsSync, readdirSync } from 'node:fs'
+import type { ReportFailure } from '../../../overlay/index.ts'
 import type { MovedResults } from '../../../overlay/contract/index.ts'
 import type { Dependencies, SavedFiles } from './saved-files.ts'
 
-const SWEEP_MS = 5 * 60_000
-
-/** Loads `SavedFiles` once a job needs it, and removes old copies periodically. */
+/** Loads `SavedFiles` once a job needs it. */
 export class LazySavedFiles {
   readonly #dependencies: Dependencies
   readonly #stopping = new AbortController()
-  readonly #timer = setInterval(() => void this.sweep(), SWEEP_MS).unref()
   #loaded: Promise<SavedFiles> | undefined
   #files: SavedFiles | undefined
 
@@ -35,12 +33,12 @@ export class LazySavedFiles {
     return this.#files?.repair.status(options) ?? { pendingCount: 0, losses: [] }
   }
 
-  async sweep(): Promise<void> {
-    if (existsSync(this.#dependencies.root)) await (await this.load()).collectGarbage()
+  /** Removes old copies. An error goes to `fail`, or else to the log. */
+  async sweep(fail?: ReportFailure): Promise<void> {
+    if (existsSync(this.#dependencies.root)) await (await this.load()).collectGarbage(undefined, fail)
   }
 
   stop(): void {
-    clearInterval(this.#timer)
     this.#stopping.abort()
   }
 }

@@ -1,6 +1,7 @@
 import { appendFile } from 'node:fs/promises'
 import { setTimeout as pause } from 'node:timers/promises'
-import { asRoostError, RoostError, type PeerId } from '../../../overlay/index.ts'
+import { startTask } from '../../../lib/common/index.ts'
+import { asRoostError, RoostError, type PeerId, type ReportFailure } from '../../../overlay/index.ts'
 import type { BackEnd } from '../../execution/index.ts'
 import {
   isFinal,
@@ -65,14 +66,16 @@ export class SavedFiles {
           : isLatest(jobId, pin, view(jobId), (id) => this.#find(id)),
     })
     this.repair = new CopyRepair(dependencies, this.#stores, (jobId, saved, to) => this.#offer(jobId, saved, to))
-    this.#scheduleRepair(0)
+    if (!this.#stopping.aborted) this.#startRepair()
   }
 
-  #scheduleRepair(jobsCount: number): void {
-    const repair = (): void => {
-      if (!this.#stopping.aborted) void this.repair.round().then((count) => this.#scheduleRepair(count))
-    }
-    setTimeout(repair, Math.max(REPAIR_MS.min, jobsCount * REPAIR_MS.perJob)).unref()
+  #startRepair(): void {
+    let jobsCount = 0
+    const intervalMs = (): number => Math.max(REPAIR_MS.min, jobsCount * REPAIR_MS.perJob)
+    const task = startTask(this.#dependencies.host, { name: 'saved file repair', intervalMs }, async () => {
+      jobsCount = await this.repair.round()
+    })
+    this.#stopping.addEventListener('abort', task.stop)
   }
 
   /** Copies what a local unit has written to a majority of the replicas. The others follow in the background. */
@@ -221,12 +224,13 @@ export class SavedFiles {
   }
 
   /** Removes the copies that are no longer needed, of one job or of all. Never rejects. */
-  async collectGarbage(jobId?: JobId): Promise<void> {
+  async collectGarbage(jobId?: JobId, fail?: ReportFailure): Promise<void> {
     if (this.#stopping.aborted) return
     try {
       await (jobId === undefined ? this.#stores.sweep() : this.#stores.collectGarbage(jobId))
     } catch (error) {
-      this.#dependencies.host.log.warn({ error }, 'failed to remove old copies of the files of jobs')
+      if (fail) fail(error)
+      else this.#dependencies.host.log.warn({ error }, 'failed to remove old copies of the files of jobs')
     }
   }
 

@@ -1,7 +1,7 @@
 import { open } from 'node:fs/promises'
 import { setTimeout as pause } from 'node:timers/promises'
 import type { Log } from '../../../overlay/contract/index.ts'
-import { asRoostError, BoundedMap, RoostError, type CallEnv, type PeerId } from '../../../overlay/index.ts'
+import { asRoostError, BoundedMap, RoostError, type PeerId } from '../../../overlay/index.ts'
 import { downloadFrom, type FetchSaved, type FileSource } from '../../execution/index.ts'
 import {
   savedUnits,
@@ -24,8 +24,6 @@ const FETCH_MS_MAX = 10 * 60_000
 const FETCH_AGAIN_MS = 2_000
 /** How long the checkpoints of an unsuccessful job are kept, so that another job can resume from them. */
 const PAST_MS = 7 * 86_400_000
-/** Interval for garbage-collecting checkpoints. */
-const MAINTENANCE_MS = 60_000
 /** How long the next replica waits for the worker's request to reach this one too. */
 const RELAY_WAIT_MS = 1_500
 /** How many archives can be passed on. An older one is read from its worker. */
@@ -189,19 +187,12 @@ export class Checkpoints {
     await downloadFrom(source, path, signal)
   }
 
-  /** Periodically removes the checkpoints of successful jobs, and of other jobs that ended more than `PAST_MS` ago. */
-  async collectGarbage({ sleep }: Pick<CallEnv<never, never>, 'sleep'>): Promise<void> {
-    const { files, view, log, wallMs } = this.#dependencies
-    for (;;) {
-      await sleep(MAINTENANCE_MS)
-      try {
-        for (const jobId of await files.jobs()) {
-          const { state, endedAtMs = Infinity } = view(jobId) ?? {}
-          if (state === 'done' || wallMs() - endedAtMs > PAST_MS) await files.remove(jobId)
-        }
-      } catch (error) {
-        log.warn({ error }, 'failed to remove checkpoints of finished jobs')
-      }
+  /** Removes the checkpoints of successful jobs, and of other jobs that ended more than `PAST_MS` ago. */
+  async collectGarbage(): Promise<void> {
+    const { files, view, wallMs } = this.#dependencies
+    for (const jobId of await files.jobs()) {
+      const { state, endedAtMs = Infinity } = view(jobId) ?? {}
+      if (state === 'done' || wallMs() - endedAtMs > PAST_MS) await files.remove(jobId)
     }
   }
 

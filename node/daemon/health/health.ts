@@ -16,6 +16,7 @@ import { checkLimits } from './limits-check.ts'
 import { checkMembership } from './membership-check.ts'
 import type { RosterLink } from '../membership/index.ts'
 import { checkReach, type NetCheckDependencies } from './net-check.ts'
+import { checkTasks } from './task-check.ts'
 import type { Sensors } from '../../sensors/index.ts'
 
 /** The number of most frequent reasons to show. `/metrics` has all of them. */
@@ -57,6 +58,7 @@ const checkInstallation = watchInstallation()
 
 /** Runs the daemon's read-only health checks for `roost doctor`. */
 export async function checkHealth(parts: HealthDependencies): Promise<DoctorReply> {
+  const tasks = [...(parts.network.runtime.tasks ?? [])].sort((one, other) => one.name.localeCompare(other.name))
   return {
     checks: [
       ...(parts.client ? [] : [checkListening(parts), checkPeers(parts)]),
@@ -87,6 +89,7 @@ export async function checkHealth(parts: HealthDependencies): Promise<DoctorRepl
       ...(await checkPlugins(parts)),
       ...(await parts.identity.checks(parts.vo)),
       ...(parts.restored?.checks() ?? []),
+      ...checkTasks(tasks),
       ...checkSensors(parts),
       ...parts.reloader.checks,
       ...checkInstallation(),

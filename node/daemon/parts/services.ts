@@ -1,3 +1,4 @@
+import { startTask } from '../../../lib/common/index.ts'
 import { currentRequest } from '../../api/index.ts'
 import { startPolicies, type Policies } from '../../policy/index.ts'
 import { startQuotas } from '../../quota/index.ts'
@@ -8,6 +9,8 @@ import type { Discovering } from './neighbours.ts'
 
 /** The owner of replica groups' publications. It is not a valid plugin name, so it cannot collide with one. */
 const GROUPS_OWNER = 'roost:groups'
+/** Deletes the quarantined data of replica groups once it has expired. */
+const PURGE = { name: 'quarantine purge', intervalMs: 86_400_000 }
 
 export interface Serving extends Discovering {
   readonly policies: Policies
@@ -45,6 +48,7 @@ export async function startServices(earlier: Discovering, cleanups: AsyncDisposa
     log,
   })
   cleanups.defer(() => groups.stop())
+  cleanups.defer(startTask(earlier, PURGE, () => database.purge()).stop)
   cleanups.defer(followRecoveryOrders({ vo, groups, network }, { maintenance, lending }, announce))
   const restored =
     restoredMarker &&

@@ -50,6 +50,7 @@ export class ProtocolRunner<Message, Timer, Event> {
       self: runtime.self,
       rng: runtime.rng,
       crypto: runtime.crypto,
+      tasks: runtime.tasks,
       get nowMs() {
         return runtime.nowMs
       },

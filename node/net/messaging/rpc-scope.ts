@@ -21,6 +21,7 @@ export class RpcScope {
       self: runtime.self,
       rng: runtime.rng,
       crypto: runtime.crypto,
+      tasks: runtime.tasks,
       get nowMs() {
         return runtime.nowMs
       },

@@ -1,4 +1,4 @@
-import { asRoostError, joinersOf, probeCandidates, ReplicaPlacement, RoostError } from '../../../overlay/index.ts'
+import { joinersOf, probeCandidates, ReplicaPlacement, RoostError, runTask } from '../../../overlay/index.ts'
 import type {
   GroupInspector,
   Groups,
@@ -27,7 +27,7 @@ const LOST_MS = 30_000
 const AHEAD_MS_MAX = 300_000
 
 export interface HostPorts extends PlacementPorts, HostProbe, RoundPorts {
-  readonly runtime: Pick<Runtime, 'self' | 'nowMs' | 'wallMs' | 'rng'>
+  readonly runtime: Pick<Runtime, 'self' | 'nowMs' | 'wallMs' | 'rng' | 'tasks'>
   readonly groups: Groups
   readonly log: Log
   readonly requireAdmin: RequireAdmin
@@ -74,8 +74,8 @@ export class FleetHost {
     if (name !== FLEET_GROUP) return replica
     onHosting()
     this.#replica = replica
-    this.#repeat(replica, TICK_MS, (group) => this.#drive(replica, group))
-    this.#repeat(replica, PLACEMENT_MS, async (group) => {
+    this.#whileLeading(replica, 'fleet rollout', TICK_MS, (group) => this.#drive(replica, group))
+    this.#whileLeading(replica, 'fleet replication', PLACEMENT_MS, async (group) => {
       // A daemon ignores invitations until a request has made it load this code.
       await Promise.all(joinersOf(group.configuration).map((node) => canHost(node, name)))
       await this.placement.step(group, this.#client.asker)
@@ -97,22 +97,24 @@ export class FleetHost {
   }
 
   /** Runs a step at intervals while this node leads, until the replica is closed or the node stops. */
-  #repeat(replica: FleetReplica, everyMs: number, step: (group: GroupState) => Promise<void>): void {
-    const { sleep, log } = this.#ports
-    const loop = async (): Promise<void> => {
-      let wasOpen = false
-      for (await sleep(everyMs); this.#replica === replica; await sleep(everyMs)) {
-        const group = this.#group()
-        if (wasOpen && !group) this.#replica = undefined
-        wasOpen = group !== undefined
-        if (group?.role !== 'leader') continue
-        await step(group).catch((thrown: unknown) => {
-          const error = asRoostError(thrown)
-          if (this.#group()?.role === 'leader') log.warn({ error }, "failed to maintain the fleet's group; will retry")
-        })
-      }
-    }
-    loop().catch(() => {})
+  #whileLeading(
+    replica: FleetReplica,
+    name: string,
+    intervalMs: number,
+    step: (group: GroupState) => Promise<void>,
+  ): void {
+    const isWanted = (): boolean => this.#replica === replica
+    let wasOpen = false
+    void runTask(this.#ports, { name, intervalMs, keepsPace: true, isWanted }, async () => {
+      const group = this.#group()
+      if (wasOpen && !group) this.#replica = undefined
+      wasOpen = group !== undefined
+      if (group?.role !== 'leader') return
+      await step(group).catch((thrown: unknown) => {
+        // Otherwise the next leader takes over the step.
+        if (this.#group()?.role === 'leader') throw thrown
+      })
+    })
   }
 
   #group(): GroupState | undefined {

@@ -1,4 +1,4 @@
-import { asRoostError, probeCandidates, ReplicaPlacement, RoostError } from '../../../overlay/index.ts'
+import { probeCandidates, ReplicaPlacement, RoostError, runTask, type Runtime } from '../../../overlay/index.ts'
 import type { GroupInspector, Groups, GroupState, HostProbe, Log, PlacementPorts } from '../../../overlay/index.ts'
 import { ASK, SPACE_KIND } from './limits.ts'
 import { spaceReply } from './messages.ts'
@@ -47,6 +47,7 @@ export interface HostPorts extends PlacementPorts, HostProbe, Pick<ReplicaHost, 
   readonly groups: Groups
   readonly log: Log
   /** Rejects when the node stops. */
+  readonly runtime: Runtime
   sleep(delayMs: number): Promise<void>
 }
 
@@ -107,7 +108,7 @@ export class SpaceHost {
     const client = groups.client(SPACE_KIND, name, spaceReply)
     let wasOpen = false
     let round = 0
-    this.#repeat(hosted, PLACEMENT_MS, async () => {
+    this.#repeat(hosted, 'space replication', PLACEMENT_MS, async () => {
       round++
       const isRemoved = !replica.state.settings && replica.state.revision > 0
       if (isRemoved && wasOpen && round % REMOVED_ROUNDS_COUNT !== 0) return
@@ -116,7 +117,7 @@ export class SpaceHost {
       wasOpen = group !== undefined
       if (group?.role === 'leader') await this.placement.step(group, client)
     })
-    this.#repeat(hosted, CLOCK_MS, async () => {
+    this.#repeat(hosted, 'space expiry', CLOCK_MS, async () => {
       wake(hosted, runtime.nowMs)
       const { objects, atMs } = replica.state
       const next = objects.nextToExpire
@@ -127,17 +128,12 @@ export class SpaceHost {
   }
 
   /** Runs a step at intervals until the replica is closed or the node stops. */
-  #repeat(hosted: Hosted, everyMs: number, step: () => Promise<void>): void {
-    const { sleep, log } = this.#ports
-    const space = hosted.replica.state.name
-    const loop = async (): Promise<void> => {
-      for (await sleep(everyMs); this.#hosted.get(space) === hosted; await sleep(everyMs))
-        await step().catch((thrown: unknown) =>
-          log.warn({ space, error: asRoostError(thrown) }, 'failed to maintain a space; will retry'),
-        )
-    }
-    const end = (): void => wake(hosted, Infinity)
-    loop().then(end, end)
+  #repeat(hosted: Hosted, name: string, intervalMs: number, step: () => Promise<void>): void {
+    const about = hosted.replica.state.name
+    const isWanted = (): boolean => this.#hosted.get(about) === hosted
+    void runTask(this.#ports, { name, about, intervalMs, keepsPace: true, isWanted }, step).then(() =>
+      wake(hosted, Infinity),
+    )
   }
 
   #groupOf(name: string): GroupState | undefined {

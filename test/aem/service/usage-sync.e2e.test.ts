@@ -87,9 +87,10 @@ test('a new replica syncs immediately and waits before retrying a failure', asyn
   for (let second = 1; second <= 40; second++) {
     if (second === 5) kept.push({ home: NODE, holders: ['home', 'self'] })
     runtime.nowMs += 1_000
-    vi.advanceTimersByTime(1_000)
+    await vi.advanceTimersByTimeAsync(1_000)
     if (look.mock.calls.length > lookedAtS.length) lookedAtS.push(second)
     await look.mock.results.at(-1)?.value
+    await vi.advanceTimersByTimeAsync(0)
   }
   expect(lookedAtS).toEqual([1, 5, 35])
 })

@@ -2,13 +2,17 @@ import { cpSync, mkdirSync, mkdtempSync, readdirSync, renameSync, rmSync, symlin
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterEach, beforeEach, expect, test, vi } from 'vitest'
+import type { TaskStatus } from '../../../overlay/index.ts'
 import { SILENT } from '../../../sim/groups/index.ts'
 import { Disks, listExternalDisks, objectHash, openStore, type ObjectStore } from '../../../xfs/store/index.ts'
+import { ObjectIndex } from '../../../xfs/store/object-index.ts'
+import { maintainStore } from '../../../xfs/store/open-store.ts'
 
 const OBJECTS = Array.from({ length: 40 }, (_, number) => {
   const bytes = Buffer.alloc(5_000, number)
   return { name: { volume: 'home', hash: objectHash(bytes) }, bytes }
 })
+const runtime = { nowMs: 0, wallMs: 0, tasks: new Set<TaskStatus>() }
 let root: string
 let disks: Disks | undefined
 let lossesCount: number
@@ -36,6 +40,7 @@ async function restart(names?: string[], { node = 'one', limitBytes = Infinity }
     dataDir: at(node),
     node,
     log: SILENT,
+    runtime,
     directories: names?.map(at),
     limitBytes: () => limitBytes,
     onDamaged: () => {},
@@ -125,4 +130,28 @@ test('empties a disk into an outdated copy of itself', async () => {
   const node = await restart(['b'])
   await vi.waitUntil(() => node.check().then(() => node.all.length === 1), { timeout: 30_000 })
   expect(await readableCount(node.store)).toBe(40)
+})
+
+test('each disk is scrubbed and compacted until it is closed', async () => {
+  await restart(['a', 'b'])
+  const succeeded = (): string[] =>
+    [...runtime.tasks].filter((task) => 'lastSuccessAtMs' in task).map(({ name, about }) => `${about} ${name}`)
+  for (const name of ['a', 'b'])
+    await expect
+      .poll(succeeded, { timeout: 30_000 })
+      .toEqual(expect.arrayContaining([`${at(name)} store scrub`, `${at(name)} store compaction`]))
+  await disks!.close()
+  await expect.poll(() => runtime.tasks.size).toBe(0)
+})
+
+test('a scrub and a compaction that cannot read the index are logged', async () => {
+  const opening = vi.spyOn(ObjectIndex, 'open')
+  const store = await openStore({ directory: at('a'), capacityBytes: 1e9 })
+  const index: ObjectIndex = await opening.mock.results[0]!.value
+  opening.mockRestore()
+  await index.close()
+  const failed: unknown[] = []
+  maintainStore(store, { runtime, log: { ...SILENT, warn: ({ task }) => void failed.push(task) } }, at('a'))
+  await expect.poll(() => failed.toSorted()).toEqual(['store compaction', 'store scrub'])
+  await store.close()
 })

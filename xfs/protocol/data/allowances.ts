@@ -1,4 +1,4 @@
-import type { Quotas } from '../../../overlay/index.ts'
+import { runTask, type Quotas } from '../../../overlay/index.ts'
 import type { Catalog } from '../catalog/index.ts'
 import { volumeNameOf, type VolumeId } from '../objects.ts'
 import { Allowance } from './allowance.ts'
@@ -22,8 +22,9 @@ export class Allowances {
     let checking: Promise<void> | undefined
     const unwatch = quotas.watch(() => {
       this.#reportAll()
-      // The loop rejects when the node stops.
-      checking ??= this.#check().catch(() => unwatch())
+      checking ??= runTask(host, { name: 'storage quota reports', intervalMs: CHECK_MS }, () => this.#reportAll()).then(
+        () => unwatch(),
+      )
     })
   }
 
@@ -37,13 +38,6 @@ export class Allowances {
 
   isSettled(catalog: Catalog): boolean {
     return !this.#quotas.rules.ledger || catalog.volumeIds.every((id) => this.#get(id, catalog).isReleased)
-  }
-
-  async #check(): Promise<void> {
-    for (;;) {
-      await this.#host.sleep(CHECK_MS)
-      this.#reportAll()
-    }
   }
 
   /** Also reports removed volumes and those without a quota, in case the previous leader failed before it could. */

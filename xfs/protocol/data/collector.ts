@@ -1,4 +1,4 @@
-import { asRoostError, RoostError } from '../../../overlay/index.ts'
+import { asRoostError, RoostError, runTask, type ReportFailure } from '../../../overlay/index.ts'
 import { CLOCKS_APART_MS } from '../capability.ts'
 import { hashPrefixOf, ORPHAN_MS, volumeNameOf, type VolumeId } from '../objects.ts'
 import type { DataHost } from './data-host.ts'
@@ -50,24 +50,29 @@ export class Collector {
    * Runs periodic passes until the node stops. A new node cannot have lost a disk while it was down, so its first pass
    * covers only the volumes in its store. Finding the others would connect it to dozens of nodes.
    */
-  async run({ isFirstStart = false }: { readonly isFirstStart?: boolean | undefined } = {}): Promise<void> {
+  run({ isFirstStart = false }: { readonly isFirstStart?: boolean | undefined } = {}): Promise<void> {
     const { host, store, losses } = this.#dependencies
-    await host.sleep(SOON_MS)
-    await this.#reconcile(isFirstStart ? await store.volumes() : await this.#volumes(), ORPHAN_MS)
-    for (;;) {
-      for (let waitedMs = 0; waitedMs < COLLECT_MS; waitedMs += RETRY_MS) {
-        await host.sleep(RETRY_MS)
-        if (losses.takeHasReports()) break
-      }
-      await this.collect()
-    }
+    const options = { name: 'object collection', firstDelayMs: SOON_MS, intervalMs: RETRY_MS, keepsPace: true }
+    let waitedMs: number | undefined
+    return runTask(host, options, async (fail) => {
+      const isFirstPass = waitedMs === undefined
+      waitedMs = (waitedMs ?? 0) + RETRY_MS
+      const hasLosses = !isFirstPass && losses.takeHasReports()
+      if (!isFirstPass && !hasLosses && waitedMs < COLLECT_MS) return 'idle'
+      waitedMs = 0
+      return this.#reconcile(
+        isFirstPass && isFirstStart ? await store.volumes() : await this.#volumes(),
+        ORPHAN_MS,
+        fail,
+      )
+    })
   }
 
   async collect(orphanMs = ORPHAN_MS): Promise<void> {
     await this.#reconcile(await this.#volumes(), orphanMs)
   }
 
-  async #reconcile(volumes: Iterable<VolumeId>, orphanMs: number): Promise<void> {
+  async #reconcile(volumes: Iterable<VolumeId>, orphanMs: number, fail?: ReportFailure): Promise<void> {
     const { host } = this.#dependencies
     for (const volume of volumes)
       try {
@@ -75,10 +80,11 @@ export class Collector {
         const wanted = await this.#listExpected(volume, (hashes) => this.#reportMissing(volume, hashes))
         await this.#deleteUnreferenced(volume, wanted, orphanMs)
       } catch (thrown) {
-        host.log.debug(
-          { volume, error: asRoostError(thrown) },
-          'skipped garbage collection: could not determine which objects are in use',
-        )
+        const error = asRoostError(thrown)
+        // A catalog that is away is no fault of this node.
+        if (fail && error.code === 'STORE_FAILED') fail(error, `volume ${volumeNameOf(volume)}`)
+        else
+          host.log.debug({ volume, error }, 'skipped garbage collection: could not determine which objects are in use')
       }
   }
 

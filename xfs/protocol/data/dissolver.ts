@@ -1,4 +1,4 @@
-import { asRoostError, GROUP_COUNT_MAX, splitGroupId } from '../../../overlay/index.ts'
+import { asRoostError, GROUP_COUNT_MAX, splitGroupId, runTask } from '../../../overlay/index.ts'
 import { DISSOLVE_FORMAT, type Catalog } from '../catalog/index.ts'
 import type { DataHost } from './data-host.ts'
 import { VOLUMES_KIND } from './volume-client.ts'
@@ -34,13 +34,13 @@ export class Dissolver {
 
   /** Runs until the node stops. */
   async run(): Promise<void> {
-    const { groups, sleep } = this.#host
-    while (groups.dissolution) {
-      await sleep(CHECK_MS)
-      groups.dissolution.sweep(VOLUMES_KIND)
+    const { dissolution } = this.#host.groups
+    if (!dissolution) return
+    await runTask(this.#host, { name: 'empty catalog removal', intervalMs: CHECK_MS }, () => {
+      dissolution.sweep(VOLUMES_KIND)
       for (const { name, catalog } of this.#listDue().slice(0, PENDING_COUNT_MAX - this.#pendingCount))
         void this.#dissolve(name, catalog)
-    }
+    })
   }
 
   #listDue(): { readonly name: string; readonly catalog: Catalog }[] {

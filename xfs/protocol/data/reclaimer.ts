@@ -1,4 +1,4 @@
-import { asRoostError, BoundedMap, RoostError, Semaphore } from '../../../overlay/index.ts'
+import { asRoostError, BoundedMap, RoostError, Semaphore, runTask } from '../../../overlay/index.ts'
 import { RETENTION_MS_MAX } from '../catalog/index.ts'
 import { hashPrefixOf, OBJECT_BYTES_MAX, volumeNameOf, type ObjectName, type VolumeId } from '../objects.ts'
 import type { Collector } from './collector.ts'
@@ -67,6 +67,8 @@ export class Reclaimer {
   #isWriteWaiting = false
   #passesCount = 0
   #isRequested = false
+  /** A failure of the store in the current round. Writes start passes too, so a pass does not throw it. */
+  #storeError: unknown
   #running: Promise<void> | undefined
 
   constructor(dependencies: ReclaimerDependencies) {
@@ -103,14 +105,17 @@ export class Reclaimer {
   }
 
   /** Runs until the node stops. Writers avoid a full store while others have room, so no put would start a pass. */
-  async run(): Promise<void> {
+  run(): Promise<void> {
     const { host, store } = this.#dependencies
-    for (let tookMs = 0; ;) {
-      await host.sleep(Math.max(IDLE.intervalMs, IDLE.restFactor * tookMs))
+    let tookMs = 0
+    const intervalMs = (): number => Math.max(IDLE.intervalMs, IDLE.restFactor * tookMs)
+    return runTask(host, { name: 'space reclaiming', intervalMs, keepsPace: true }, async () => {
+      this.#storeError = undefined
       const [startMs, { freeBytes, objectsCount }] = [host.runtime.nowMs, store.usage]
       if (freeBytes < OBJECT_BYTES_MAX && objectsCount > 0) await (this.#running ??= this.#runPasses())
       tookMs = host.runtime.nowMs - startMs
-    }
+      if (this.#storeError) throw this.#storeError
+    })
   }
 
   async #runPasses(): Promise<void> {
@@ -229,6 +234,7 @@ export class Reclaimer {
   }
 
   #logFailure(thrown: unknown, volume?: VolumeId): void {
+    if (asRoostError(thrown).code === 'STORE_FAILED') this.#storeError = thrown
     this.#dependencies.host.log.warn({ volume, error: asRoostError(thrown) }, 'could not free space')
   }
 }

@@ -1,4 +1,4 @@
-import { asRoostError, utcMinuteText } from '../../../overlay/index.ts'
+import { asRoostError, utcMinuteText, runTask, type ReportFailure } from '../../../overlay/index.ts'
 import { DELEGATION_MS, formatInUse, policyRequest, type Catalog } from '../catalog/index.ts'
 import type { Copies } from './copies.ts'
 import type { DataHost } from './data-host.ts'
@@ -39,6 +39,8 @@ export class RepairLoop {
   readonly #unwatch: () => void
   /** When each volume is next due, by name. A volume without an entry is due now. */
   #dueMs = new Map<string, number>()
+  /** The catalogs whose last check failed. No round is a success while one of them waits for its retry. */
+  readonly #failed = new WeakSet<Catalog>()
   #isStopped = false
   #retiringCount = 0
 
@@ -49,8 +51,16 @@ export class RepairLoop {
       if (states.get(id) !== state) this.checkSoon()
       states.set(id, state)
     })
-    void this.#run()
-    void this.#runSchedules()
+    // One volume's failures must not slow down the others.
+    const options = { keepsPace: true, isWanted: () => !this.#isStopped }
+    const { host } = dependencies
+    void runTask(host, { ...options, name: 'volume repair', intervalMs: SOON_MS }, (fail) =>
+      this.#checkDueVolumes(fail),
+    )
+    // Snapshots are a task of their own, because a repair round can take hours.
+    void runTask(host, { ...options, name: 'scheduled snapshots', intervalMs: SCHEDULE_MS }, (fail) =>
+      this.#makeDueSnapshots(fail),
+    ).then(() => this.stop())
   }
 
   /** Makes all volumes due for a check. */
@@ -63,24 +73,9 @@ export class RepairLoop {
     this.#unwatch()
   }
 
-  async #run(): Promise<void> {
-    const { sleep } = this.#dependencies.host
-    while (!this.#isStopped) {
-      await sleep(SOON_MS).catch(() => this.stop())
-      await this.#checkDueVolumes()
-    }
-  }
-
-  /** Makes scheduled snapshots. It is a loop of its own, because a repair round can take hours. */
-  async #runSchedules(): Promise<void> {
-    const { host, volumes } = this.#dependencies
-    while (!this.#isStopped) {
-      await host.sleep(SCHEDULE_MS).catch(() => this.stop())
-      for (const { volume, catalog } of volumes.led())
-        await this.#makeDueSnapshot(volume, catalog).catch((thrown: unknown) =>
-          host.log.warn({ volume: volume.name, error: asRoostError(thrown) }, 'could not make a scheduled snapshot'),
-        )
-    }
+  async #makeDueSnapshots(fail: ReportFailure): Promise<void> {
+    for (const { volume, catalog } of this.#dependencies.volumes.led())
+      await this.#makeDueSnapshot(volume, catalog).catch((thrown: unknown) => fail(thrown, `volume ${volume.name}`))
   }
 
   async #makeDueSnapshot(volume: Volume, catalog: Catalog): Promise<void> {
@@ -93,7 +88,7 @@ export class RepairLoop {
     }
   }
 
-  async #checkDueVolumes(): Promise<void> {
+  async #checkDueVolumes(fail: ReportFailure): Promise<void | 'idle'> {
     const { runtime, groups } = this.#dependencies.host
     const retiringCount = groups.recovery?.retiring.size ?? 0
     if (retiringCount !== this.#retiringCount) this.checkSoon()
@@ -105,13 +100,15 @@ export class RepairLoop {
       // A request during the check replaces the map, so the volume stays due.
       const dueMs = this.#dueMs
       if (this.#isStopped || startMs < (dueMs.get(volume.name) ?? 0)) continue
-      const restMs = await this.#checkVolume(volume, catalog)
+      this.#failed.delete(catalog)
+      const restMs = await this.#checkVolume(volume, catalog, fail)
       dueMs.set(volume.name, runtime.nowMs + restMs)
     }
+    if (led.some(({ catalog }) => this.#failed.has(catalog))) return 'idle'
   }
 
   /** Checks and repairs one volume, and returns the delay until its next check. */
-  async #checkVolume(volume: Volume, catalog: Catalog): Promise<number> {
+  async #checkVolume(volume: Volume, catalog: Catalog, fail: ReportFailure): Promise<number> {
     const { host, repair, copies, volumes } = this.#dependencies
     const stores = this.#dependencies.stores.matching(catalog.volume?.where)
     try {
@@ -138,7 +135,8 @@ export class RepairLoop {
         ? Math.max(CHECK_MS, REST_FACTOR * tookMs)
         : Math.max(RETRY_MS, tookMs)
     } catch (thrown) {
-      host.log.warn({ volume: volume.name, error: asRoostError(thrown) }, 'volume maintenance failed')
+      this.#failed.add(catalog)
+      fail(thrown, `volume ${volume.name}`)
       return RETRY_MS
     }
   }

@@ -3,6 +3,7 @@ import { once } from 'node:events'
 import { join } from 'node:path'
 import { encode } from 'cborg'
 import { expect, onTestFinished, test } from 'vitest'
+import { SharedFileSystems } from '../../../../aem/execution/index.ts'
 import {
   remoteSink,
   SEND_FOLDER_ACTION,
@@ -84,10 +85,11 @@ async function start(
     const denialOn = (_: unknown, { id }: { id: string }) =>
       id === IDS[1] && trait.deniedAt?.includes(at) ? 'no' : undefined
     return new FolderService({
+      bytesMax: 2 ** 34,
+      shared: new SharedFileSystems(undefined),
       host: {
         self,
         nodes,
-        config: {},
         lending,
         log: quiet,
         dataDir: directories[at],

@@ -51,6 +51,7 @@ async function start() {
   const relays = new Map<string, SnapshotRelay>()
   const open = (self: string, root = temporaryDirectory()): SavedFiles => {
     const host = {
+      runtime: { nowMs: 0, wallMs: 0 },
       self,
       log: quiet,
       nodes: {

@@ -72,7 +72,7 @@ test.each([
         return []
       },
     })
-    await expect(collector.run({ isFirstStart })).rejects.toThrow('stopped')
+    await collector.run({ isFirstStart })
     expect(listedAt).toEqual(minutes)
   },
 )
