@@ -1,10 +1,10 @@
 import { join, resolve } from 'node:path'
 import { encode } from 'cborg'
-import { RECOVERED_DIRECTORY } from '../../../lib/common/disk/index.ts'
 import type { MountRequest } from '../../../overlay/contract/index.ts'
 import { KeyedMutex } from '../../../overlay/index.ts'
 import { detach, findMount, requireSaved, startMountProcess, syncMount } from '../../mount/control/index.ts'
 import { GRANT_HEADER } from './calls.ts'
+import { recoveryDirectoryOf } from './journal-keeper.ts'
 
 /** A job cannot retry as a person would, so it waits for longer before it gets an error. */
 const JOB_TIMEOUT = '2min'
@@ -47,9 +47,4 @@ export function releaseJobMount(dataDir: string, directory: string): Promise<voi
       await detach(mount.directory, { isLazy: true })
     }
   })
-}
-
-/** Returns where the daemon keeps recovered files, given the plugin's directory. */
-export function recoveryDirectoryOf(dataDir: string): string {
-  return resolve(dataDir, '../..', RECOVERED_DIRECTORY)
 }

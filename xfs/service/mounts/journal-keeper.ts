@@ -1,5 +1,6 @@
 import { readdirSync } from 'node:fs'
-import { dirname, join } from 'node:path'
+import { dirname, join, resolve } from 'node:path'
+import { RECOVERED_DIRECTORY } from '../../../lib/common/disk/index.ts'
 import { alignToTick } from '../../../lib/common/index.ts'
 import type { PluginCheck } from '../../../overlay/contract/index.ts'
 import { asRoostError, backoffMs, KeyedMutex } from '../../../overlay/index.ts'
@@ -7,7 +8,6 @@ import { errnoOf } from '../../mount/fuse/index.ts'
 import { copyJournaledFiles, replayJournal, type RecoveredFile, type ReplayTarget } from '../../mount/journal/index.ts'
 import { volumeNameOf, VolumeSession, type DataHost } from '../../protocol/index.ts'
 import type { FilesDependencies } from '../files.ts'
-import { recoveryDirectoryOf } from './job-mounts.ts'
 
 /** How often journals are checked. It is well below a delegation's lease, so that others see no file missing. */
 const CHECK_MS = 1_000
@@ -136,4 +136,9 @@ export class JournalKeeper {
 
 function volumeOf(journalName: string): string {
   return volumeNameOf(journalName.replace(/\.\w+\.journal(\.\w+)?$/, ''))
+}
+
+/** Returns where the daemon keeps recovered files, given the plugin's directory. */
+export function recoveryDirectoryOf(dataDir: string): string {
+  return resolve(dataDir, '../..', RECOVERED_DIRECTORY)
 }
