@@ -26,7 +26,7 @@ import {
 import { EVENT_BYTES_MAX, RPC_LIMITS, TOPICS } from '../pubsub/index.ts'
 import { JoinRelay, type Gate } from '../admission/index.ts'
 import { withBackpressure } from './circuit-relay.ts'
-import { abortLateStreams } from './late-streams.ts'
+import { abortLateStreams, abortWithoutGoodbye } from './late-streams.ts'
 import {
   cachePeers,
   JOB_NAMESPACE,
@@ -179,7 +179,7 @@ export async function makeGridNode(
             maxWriteBufferLength: STREAM_WRITE_BYTES_MAX,
           },
         }),
-        [batchWindowUpdates, abortLateStreams],
+        [batchWindowUpdates, abortLateStreams, abortWithoutGoodbye],
       ),
     ],
     connectionManager: {

@@ -30,3 +30,18 @@ export function abortLateStreams(muxer: StreamMuxer): void {
     return stream
   }
 }
+
+/**
+ * Lets a muxer abort on a connection that is closing. Yamux would fail to send its last frame and throw, in an event
+ * listener if a late frame caused the abort, and the connection itself would not be aborted.
+ */
+export function abortWithoutGoodbye(muxer: StreamMuxer): void {
+  const abort = muxer.abort.bind(muxer)
+  muxer.abort = (reason) => {
+    try {
+      abort(reason)
+    } catch {
+      // The streams have been aborted, and the peer will see the connection end.
+    }
+  }
+}

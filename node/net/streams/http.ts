@@ -163,6 +163,8 @@ export class HttpClient {
       try {
         // Imported lazily, because many nodes never send HTTP requests to peers.
         const undici = await import('undici')
+        // undici would cancel the body, and a form's stream then throws an uncatchable error.
+        request.signal.throwIfAborted()
         const response = await undici.fetch(`${ORIGIN}${url.pathname}${url.search}`, {
           method: request.method,
           headers: [...request.headers],
