@@ -2,7 +2,7 @@ import { createHash } from 'node:crypto'
 import { createReadStream, existsSync } from 'node:fs'
 import { mkdir, readdir, rm, stat, readFile } from 'node:fs/promises'
 import { join } from 'node:path'
-import { Readable } from 'node:stream'
+import { toWebStream } from '../../../lib/common/streams/index.ts'
 import { writeFileAtomic } from '../../../lib/common/disk/index.ts'
 import { RoostError } from '../../../overlay/index.ts'
 import { diskError } from '../disk/index.ts'
@@ -57,7 +57,7 @@ export class InputFiles {
     }
     if (input.name === SECRETS_INPUT)
       return new Blob([requireCipher(this.#cipher).decrypt(await readFile(file))]).stream()
-    return Readable.toWeb(createReadStream(file)) as ReadableStream<Uint8Array>
+    return toWebStream(createReadStream(file))
   }
 
   /** Removes a job's files. Checks for them first, because most jobs have none and `rm` is ten times slower. */

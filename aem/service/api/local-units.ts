@@ -1,4 +1,4 @@
-import { Readable } from 'node:stream'
+import { toWebStream } from '../../../lib/common/streams/index.ts'
 import type { GridFiles } from '../../../overlay/contract/index.ts'
 import { RoostError } from '../../../overlay/index.ts'
 import { listOutputs, openOutput, readOutput, redirectVariables, requireKept, UnitLog } from '../../execution/index.ts'
@@ -68,7 +68,7 @@ export class LocalUnitApi {
     this.#requireReader(unitId, call)
     const outputs = launcher.orderOf(unitId)?.outputs ?? []
     const handle = await openOutput(launcher.directoryOf(unitId).work, outputs, name)
-    return Readable.toWeb(handle.createReadStream()) as ReadableStream<Uint8Array>
+    return toWebStream(handle.createReadStream())
   }
 
   /** Throws unless the caller owns the unit's job. Throws `UNIT_NOT_FOUND` if this node has no data for the unit. */

@@ -1,5 +1,5 @@
 import type { FileHandle } from 'node:fs/promises'
-import { Readable } from 'node:stream'
+import { toWebStream } from '../../../lib/common/streams/index.ts'
 import type { HttpResponse } from '../../../lib/http/index.ts'
 import { asRoostError, RoostError } from '../../../overlay/index.ts'
 import type { FileSource } from '../../execution/index.ts'
@@ -109,7 +109,7 @@ export interface WantedPart {
  */
 export async function fileAnswer(handle: FileHandle, part: WantedPart, tag?: string): Promise<Response> {
   const { size, mtimeNs } = await handle.stat({ bigint: true })
-  const read = (start: number) => Readable.toWeb(handle.createReadStream({ start })) as ReadableStream<Uint8Array>
+  const read = (start: number) => toWebStream(handle.createReadStream({ start }))
   return rangeAnswer(Number(size), tag ?? `${size}-${mtimeNs}`, part, read)
 }
 
