@@ -6,7 +6,7 @@ import { httpStatus, type NodeListener } from '../api/index.ts'
 const SHUTDOWN_PATHS: readonly string[] = ['/shutdown', '/leave']
 
 /** Matches the requests that stay open for as long as their client or job does. */
-const STANDING = /^\/(?:find\/watch\?|jobs\/\w+\/(?:wait|tunnel))/
+const STANDING = /^\/(?:find\/watch\?|jobs\/\w+\/(?:wait|tunnel)|applications\/[^/]+\/tunnel)/
 
 /** How much of a rejected request's body is read and discarded. */
 const REFUSED_BYTES_MAX = 16_777_216

@@ -92,3 +92,11 @@ test('stops counting a request when its client disconnects', async () => {
   await intake.idle(60_000)
   expect(intake.inFlightCount).toBe(0)
 })
+
+test('does not wait for a tunnel to a service', async () => {
+  const tunnel = fetch(`${url}/applications/shop.web/tunnel`, { method: 'POST' })
+  await asked(1)
+  expect(intake.inFlightCount).toBe(0)
+  for (const answer of answers) answer()
+  await tunnel
+})
