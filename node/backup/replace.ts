@@ -16,7 +16,7 @@ import type { BackupOptions } from './create.ts'
 import { declaredPaths } from './walk.ts'
 
 /** What belongs to the machine rather than to the node, and stays where it is. */
-const STAYS = /^(?:replaced|replacing\.json|launch\.json|daemon\.log.*|lost\+found|\.restore-\w+)$/
+const STAYS = /^(?:replaced|recovered|replacing\.json|launch\.json|daemon\.log.*|lost\+found|\.restore-\w+)$/
 /** The limits that the machine's owner has set, and installed plugins. They outlast an identity. */
 const OWNER_SETTINGS = /^(?:offer\.json|policy\.json|package(?:-lock)?\.json|node_modules)$/
 

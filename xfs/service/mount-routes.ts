@@ -58,7 +58,7 @@ export async function serveMounts(
 /** How long a machine that can mount is not checked again. The check searches PATH, and every query needs its result. */
 const MOUNTABLE_MS = 60_000
 
-export function grantedMounts(dataDir: string): GrantedMounts {
+export function grantedMounts(dataDir: string, machine: () => string): GrantedMounts {
   let mountableUntilMs = 0
   return {
     problem() {
@@ -68,6 +68,6 @@ export function grantedMounts(dataDir: string): GrantedMounts {
       return problem?.message
     },
     mount: async (request) => (await load()).mountForJob(dataDir, request),
-    release: async (directory) => (await load()).releaseJobMount(dataDir, directory),
+    release: async (directory) => (await load()).releaseJobMount(dataDir, directory, machine()),
   }
 }

@@ -151,7 +151,13 @@ export async function startFiles(pluginHost: Host): Promise<RunningPlugin> {
   })
   return {
     services: {
-      files: { ...gridFiles({ ...fileAccess, handles, copies }), mounts: grantedMounts(pluginHost.dataDir) },
+      files: {
+        ...gridFiles({ ...fileAccess, handles, copies }),
+        mounts: grantedMounts(
+          pluginHost.dataDir,
+          () => pluginHost.nodes.get(pluginHost.runtime.self)?.name ?? pluginHost.runtime.self,
+        ),
+      },
       'roost.volume-status': volumeStatus(volumes, repair),
       'roost.file-tables': fileTables(pluginHost, files),
       'roost.volume-owners': {

@@ -34,7 +34,7 @@ export function mountForJob(
   })
 }
 
-export function releaseJobMount(dataDir: string, directory: string): Promise<void> {
+export function releaseJobMount(dataDir: string, directory: string, machine: string): Promise<void> {
   return directories.run(directory, async () => {
     const mount = await findMount(directory)
     if (!mount) return
@@ -42,7 +42,7 @@ export function releaseJobMount(dataDir: string, directory: string): Promise<voi
       if (mount.isReadOnly) return
       const status = await syncMount(mount.directory)
       const unsaved = status?.unsaved && `${status.unsaved}; look in ${recoveryDirectoryOf(dataDir)}`
-      requireSaved(`${mount.volume}:${mount.path}`, status && unsaved ? { ...status, unsaved } : status)
+      requireSaved(`${mount.volume}:${mount.path} on ${machine}`, status && unsaved ? { ...status, unsaved } : status)
     } finally {
       await detach(mount.directory, { isLazy: true })
     }
