@@ -2,8 +2,9 @@ import { spawn } from 'node:child_process'
 import { isRunningAttempt, POLICY, type Grid } from './grid.ts'
 import { removedEntries } from './recording.ts'
 import { tourSecondRelease } from './second-tour.ts'
-import { includesCommit, LATEST_RELEASE } from './release.ts'
-import { Tour } from './tour.ts'
+import { includesCommit, LATEST_RELEASE, SECOND_RELEASE, THIRD_RELEASE } from './release.ts'
+import { tourThirdRelease } from './third-tour.ts'
+import { Tour, under } from './tour.ts'
 
 /** Runs the commands of a release with `--json`, and lists the fields that they print. */
 export async function tourCommands(
@@ -16,7 +17,8 @@ export async function tourCommands(
   await tourFiles(tour)
   await tourJobs(tour)
   await tourJobActions(tour)
-  if (includesCommit(release, '94b8468a')) await tourSecondRelease(tour)
+  if (includesCommit(release, SECOND_RELEASE)) await tourSecondRelease(tour)
+  if (includesCommit(release, THIRD_RELEASE)) await tourThirdRelease(tour)
   return tour.fields
 }
 
@@ -35,7 +37,7 @@ async function tourNodes(tour: Tour): Promise<void> {
 }
 
 async function tourFiles(tour: Tour): Promise<void> {
-  const fs = (...lines: string[]): Promise<any> => tour.run(...lines.map((line) => `fs ${line}`))
+  const fs = under('fs', tour)
   tour.node.write('input', 'x'.repeat(200_000))
   await fs('mk v --copies 2 --quorum 2', 'policy v --quota 1GiB', 'mkdir v:/d', 'put input v:/a', 'get v:/a copy')
   await fs('cp v:/a v:/b', 'mv v:/b v:/c', 'ln -s v:/a v:/link', 'touch v:/t', 'chmod 640 v:/a', 'attr v:/a run=7')

@@ -1,7 +1,7 @@
 import { afterAll, expect, onTestFinished, test } from 'vitest'
 import { until } from '../support/machine.ts'
 import { GridNode } from './grid.ts'
-import { buildRelease, CURRENT, RELEASES } from './release.ts'
+import { buildRelease, CURRENT, RELEASES, SECOND_RELEASE } from './release.ts'
 
 const [controller, lender] = [new GridNode('n1'), new GridNode('n2')]
 afterAll(() => Promise.all([controller.end(), lender.end()]))
@@ -25,7 +25,7 @@ test("a released controller refuses an admin's action, and the job stays its own
   const [admin, member] = [new GridNode('ada'), new GridNode('bob')]
   for (const node of [admin, member]) onTestFinished(() => node.end())
   await admin.start(CURRENT)
-  await member.start(buildRelease(RELEASES[1]), '--join', (await admin.json('invite')).ticket)
+  await member.start(buildRelease(SECOND_RELEASE), '--join', (await admin.json('invite')).ticket)
   const id = await member.submit({ run: 'true', where: 'Name == "bob"', hold: true })
   await admin.waitForJob(id, 'held')
   expect((await admin.run('cancel', id)).stderr).toContain('does not let admins cancel it')
@@ -37,7 +37,7 @@ test('a released daemon accepts a roster with a cordon, and current controllers 
   const [admin, member] = [new GridNode('ada'), new GridNode('bob')]
   for (const node of [admin, member]) onTestFinished(() => node.end())
   await admin.start(CURRENT)
-  await member.start(buildRelease(RELEASES[1]), '--join', (await admin.json('invite')).ticket)
+  await member.start(buildRelease(SECOND_RELEASE), '--join', (await admin.json('invite')).ticket)
   await admin.json('node', 'cordon', 'bob')
   const id = await admin.submit({ run: 'true', where: 'Name == "bob"' })
   await admin.waitForJob(id, ({ reason = '' }) => reason.includes('cordoned'))

@@ -14,7 +14,7 @@ import { tourLifecycle } from './lifecycle-tour.ts'
 /** Entries whose presence depends on the host or on timing. Those that a route's schema names are checked there. */
 const UNSTABLE: readonly RegExp[] = [
   /\.attributes\.(Containers|Isolation|CpuModel|OsVersion|EnvironmentTools|Mounts)/,
-  /^history .*\.(command|detail|objects?)\b/,
+  /^history .*\.(args|command|detail|directory|objects?)\b/,
   /^node (isolation \$\.(detail|hint)|rm .*\[\]|.*\.enforcedBy)/,
   /^doctor .*\.hint/,
   /^roost_net_(address_lookups|grid_rpc_|grid_open_replica_call)/,
@@ -24,6 +24,8 @@ const UNSTABLE: readonly RegExp[] = [
   /^net check \$\.witnesses\[\]/,
   /^fs transfers \$\.transfers\[\]\.(?!id|state)/,
   /^roost_net_(events_|grid_sent_(guests|selection)_)/,
+  /\.(guestPriority|terms|estimate|availability\.share|attributes\.RoundTripMs)\b/,
+  /^(leave .*\[\]|node availability .*\.share|net links .*\.(send|receive)\b)/,
 ]
 
 const release = buildRelease(LATEST_RELEASE)

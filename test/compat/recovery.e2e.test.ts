@@ -1,8 +1,9 @@
 import { expect, test } from 'vitest'
 import { until } from '../support/machine.ts'
 import { documentedSteps, untilLost, untilVolumeIsWhole, WAIT_MS } from '../support/procedures.ts'
+import { sweep } from '../support/seed.ts'
 import { createGrid, removeGrid, waitForMembers, waitForStores, type GridNode } from './grid.ts'
-import { buildRelease, CURRENT, RELEASES } from './release.ts'
+import { buildRelease, CURRENT, RELEASES, SECOND_RELEASE } from './release.ts'
 
 function untilReads(node: GridNode, name: string): Promise<void> {
   return until(
@@ -13,7 +14,7 @@ function untilReads(node: GridNode, name: string): Promise<void> {
 }
 
 // The cases mostly wait for failures to be detected, so they run at the same time.
-test.concurrent.for(['HEAD', ...RELEASES.slice(1)])(
+test.concurrent.for(['HEAD', ...sweep([SECOND_RELEASE], RELEASES.slice(1))])(
   'an old majority of the first release returns after a recovery by %s',
   { timeout: 600_000 },
   async (commit, { onTestFinished }) => {

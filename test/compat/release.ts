@@ -3,15 +3,19 @@ import { existsSync, mkdirSync, mkdtempSync, readFileSync, renameSync, rmSync, s
 import { join } from 'node:path'
 import { ENTRY } from '../support/entry.ts'
 
+export const FIRST_RELEASE = '77c296f'
+export const SECOND_RELEASE = '94b8468a'
+export const THIRD_RELEASE = 'fef406eb'
 /** The commits that every later commit must stay compatible with, oldest first. */
-export const RELEASES: readonly string[] = ['77c296f', '94b8468a']
-export const FIRST_RELEASE = RELEASES[0]!
+export const RELEASES: readonly string[] = [FIRST_RELEASE, SECOND_RELEASE, THIRD_RELEASE]
 export const LATEST_RELEASE = RELEASES.at(-1)!
 
 /** The source of each of the package's exports. */
 export const ENTRY_POINTS = {
   'roost-grid': 'overlay/contract/index.ts',
   'roost-grid/client': 'client.ts',
+  'roost-grid/discovery': 'node/net/library/index.ts',
+  'roost-grid/plugin': 'plugin.ts',
   'roost-grid/sim': 'sim/library.ts',
 }
 

@@ -1,8 +1,8 @@
 import { until } from '../support/machine.ts'
 import { PROFILE } from './grid.ts'
-import type { Tour } from './tour.ts'
+import { under, type Tour } from './tour.ts'
 
-/** Continues the first release's tour with the commands that 94b8468a added. */
+/** Continues the first release's tour with the commands that release 0.2 added. */
 export async function tourSecondRelease(tour: Tour): Promise<void> {
   // These print the newest record, so nothing else may happen meanwhile.
   await tour.run('vo group add staff user-n2', 'vo audit --action vo --count 1', 'history --count 1')
@@ -10,11 +10,6 @@ export async function tourSecondRelease(tour: Tour): Promise<void> {
   await tourFleet(tour)
   await tourOwnMachine(tour)
 }
-
-const under =
-  (word: string, tour: Tour) =>
-  (...lines: string[]): Promise<any> =>
-    tour.run(...lines.map((line) => `${word} ${line}`))
 
 async function tourMembers(tour: Tour): Promise<void> {
   const vo = under('vo', tour)

@@ -133,6 +133,7 @@ const SIMULATIONS: readonly string[] = [
   'jobs --nodes 5 --cycles 3 --workload 10',
   'files --nodes 5 --cycles 1',
   'slow-stores --cycles 6',
+  'lab-night --nodes 3',
 ]
 
 /** Lists the simulator's flags and the fields of its reports. */

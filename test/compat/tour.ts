@@ -3,13 +3,15 @@ import { fieldsOfValue } from './json-fields.ts'
 
 /** These commands change nothing, and what they print depends on which nodes have answered or caught up. */
 const QUERY =
-  /^(status|nodes|node show|net check|find|app find|show|events|ps|usage|why|top|metrics|attributes|history|submit --dry-run|reserve (ls|show)|space ls|sql (QUERY|tables)|alerts (list|rules)|fs (df|where|health)|vo (audit|members|sessions|tickets|quota show)|fleet (plan|actions|repairs|verify|status))( |$)/
+  /^(status|nodes|node (show|jobs)|net (check|links)|find|app find|show|events|ps|usage|why|top|metrics|attributes|history|submit --dry-run|reserve (ls|show)|space ls|sql (QUERY|tables)|alerts (list|rules)|fs (df|where|health)|vo (audit|members|sessions|tickets|quota show)|fleet (plan|actions|repairs|verify|status))( |$)/
 const CATCH_UP_MS_MAX = 60_000
 
 /** Runs commands with `--json` on one node, and collects the fields that they print. */
 export class Tour {
   readonly node: GridNode
   readonly fields: string[] = []
+  /** The command lines that `run` has been given. */
+  readonly lines: string[] = []
   /** Values for the upper-case placeholders in command lines. They differ between runs, so they are not recorded. */
   readonly values: Record<string, string> = {}
 
@@ -23,6 +25,7 @@ export class Tour {
 
   /** Runs command lines that must succeed, and returns the last JSON document printed. */
   async run(...lines: string[]): Promise<any> {
+    this.lines.push(...lines)
     let last: unknown
     for (const line of lines) {
       const filled = line.replaceAll(/\b[A-Z]+\b/g, (word) => this.values[word] ?? word)
@@ -44,8 +47,13 @@ export class Tour {
     this.#note('doctor', (await this.node.run('--json', '--config', CONFIG_FILE, 'doctor')).stdout)
   }
 
+  /** Returns the expected fields that a command line has not printed. */
+  missingFields(line: string): string[] {
+    return this.#expected.filter((field) => field.startsWith(`${line} $`) && !this.fields.includes(field))
+  }
+
   #lacksFields(line: string): boolean {
-    const missing = this.#expected.filter((field) => field.startsWith(`${line} $`) && !this.fields.includes(field))
+    const missing = this.missingFields(line)
     if (missing.length > 0) console.log(`not printed yet: ${missing.join(', ')}`)
     return missing.length > 0
   }
@@ -59,4 +67,9 @@ export class Tour {
     this.fields.push(...documents.flatMap((document) => fieldsOfValue(document, `${line} $`)))
     return documents.at(-1)
   }
+}
+
+/** Returns a function that runs subcommands of `command`. */
+export function under(command: string, tour: Tour): Tour['run'] {
+  return (...lines) => tour.run(...lines.map((line) => `${command} ${line}`))
 }

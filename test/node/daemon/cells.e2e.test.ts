@@ -2,7 +2,7 @@ import { execFileSync } from 'node:child_process'
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { afterAll, beforeAll, expect, test } from 'vitest'
-import { buildRelease, LATEST_RELEASE } from '../../compat/release.ts'
+import { buildRelease, SECOND_RELEASE } from '../../compat/release.ts'
 import { Machine, until } from '../../support/machine.ts'
 import { gridOf, type Member } from '../../support/machines.ts'
 
@@ -25,7 +25,7 @@ function submit(machine: Machine, job: object): Promise<{ id: string }> {
 beforeAll(async () => {
   const settings = async () => ({ ROOST_SOFTWARE: 'sh', ROOST_LABELS: `Rack=${machines.length}` })
   const all = 'discovery: { cell-size: 8, layout-interval: 20s, fan-out: 3 }'
-  const { entry } = buildRelease(LATEST_RELEASE)
+  const { entry } = buildRelease(SECOND_RELEASE)
   const prepare = (machine: Machine, index: number): void => {
     if (index < COUNT - 1) return
     machine.install(entry)
