@@ -1,5 +1,5 @@
 #!/usr/bin/env node
-import { lstatSync, mkdirSync, readFileSync } from 'node:fs'
+import { existsSync, lstatSync, mkdirSync, readFileSync } from 'node:fs'
 // Use the default export: an old Node.js lacks the named exports, and would fail before the version check.
 import module from 'node:module'
 import { fileURLToPath } from 'node:url'
@@ -13,13 +13,23 @@ const NODE_MAJOR_MIN = 24
 const args = process.argv.slice(2)
 const isBuilt = import.meta.url.endsWith('.js')
 
+// Fleet rollouts compare the whole output of `--version` with a version number, so the commit needs a flag.
 if (args.length === 1 && args[0] === '--version') process.stdout.write(`${version()}\n`)
+else if (args.length === 2 && args.includes('--version') && args.includes('--verbose'))
+  process.stdout.write(`${version()} (commit ${commit() ?? 'unknown'})\n`)
 else if (Number(process.versions.node.split('.')[0]) < NODE_MAJOR_MIN) refuseOldNode()
 else await run()
 
 function version(): string {
   const manifest = new URL(isBuilt ? '../package.json' : 'package.json', import.meta.url)
   return (JSON.parse(readFileSync(manifest, 'utf8')) as { version: string }).version
+}
+
+/** Returns the commit that the build has recorded. Sources that run directly have none. */
+function commit(): string | undefined {
+  const file = new URL('commit', import.meta.url)
+  if (!isBuilt || !existsSync(file)) return undefined
+  return readFileSync(file, 'utf8') || undefined
 }
 
 function refuseOldNode(): void {
@@ -66,7 +76,7 @@ async function run(): Promise<void> {
     entry: fileURLToPath(import.meta.url),
     version: version(),
     builtInPlugins,
-    runDaemon: async (options) => (await import('./node/main.ts')).runDaemon(options, version()),
+    runDaemon: async (options) => (await import('./node/main.ts')).runDaemon(options, version(), commit()),
     runSimulator: async (simArgs) =>
       (await import('./sim/index.ts')).runSimCommand(simArgs, {
         entry: fileURLToPath(import.meta.url),

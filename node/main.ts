@@ -11,6 +11,6 @@ export const builtInPlugins: Readonly<Record<string, () => Promise<Plugin>>> = {
 }
 
 /** Runs a daemon in this process until it is stopped, and returns the exit status. */
-export async function runDaemon(options: DaemonOptions, version: string): Promise<number> {
-  return (await import('./daemon/index.ts')).runDaemon(options, { builtInPlugins, version })
+export async function runDaemon(options: DaemonOptions, version: string, commit?: string): Promise<number> {
+  return (await import('./daemon/index.ts')).runDaemon(options, { builtInPlugins, version, commit })
 }

@@ -5,6 +5,7 @@
 import { readdirSync, writeFileSync } from 'node:fs'
 import { join, resolve } from 'node:path'
 import { build, type BuildOptions, type OutputChunk, type Plugin } from 'rolldown'
+import { COMMIT_FILE, findCommit } from './build/commit.ts'
 import { inlineScripts } from './build/inline-scripts.ts'
 import { collectLicences } from './build/licences.ts'
 import { buildIfStale, hashFiles } from './build/stamp.ts'
@@ -68,8 +69,10 @@ const OPTIONS = {
 const sources = readdirSync('.').filter((name) => !NOT_SOURCES.test(name))
 await buildWheel()
 await buildWeb()
-if (!process.argv.includes('--web'))
+if (!process.argv.includes('--web')) {
   await buildIfStale('dist/.stamps/bundle', hashFiles([...sources, 'clients/typescript', ...PACKAGE_FILES]), bundle)
+  writeFileSync(COMMIT_FILE, findCommit('.') ?? '')
+}
 
 /** Builds twice: the first pass finds the modules that `roost run` loads, and the second puts them in one chunk. */
 async function bundle(): Promise<string[]> {

@@ -77,6 +77,12 @@ test('prints its version through npx', async () => {
   expect((await run(app, 'npx', '--no-install', 'roost', '--version')).stdout).toMatch(/^\d+\.\d+\.\d+\n$/)
 })
 
+test('knows the commit that it was installed from, and includes the changelog', async () => {
+  const commit = (await run(checkout, 'git', 'rev-parse', 'HEAD')).stdout.slice(0, 8)
+  expect(await roost('--version', '--verbose')).toBe(`${manifest.version} (commit ${commit})\n`)
+  expect(existsSync(join(installed, 'CHANGELOG.md'))).toBe(true)
+})
+
 test('evaluates an expression and lists the commands of its plugins', async () => {
   expect(await roost('expr', '2 + 3')).toBe('5\n')
   expect(await roost('help')).toContain('submit')

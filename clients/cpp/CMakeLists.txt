@@ -1,5 +1,5 @@
 cmake_minimum_required(VERSION 3.16)
-project(roost VERSION 0.1.0 DESCRIPTION "Client library for roost grids" LANGUAGES CXX)
+project(roost VERSION 0.4.0 DESCRIPTION "Client library for roost grids" LANGUAGES CXX)
 
 include(CMakePackageConfigHelpers)
 include(GNUInstallDirs)
@@ -19,7 +19,8 @@ target_include_directories(roost PUBLIC
 target_link_libraries(roost PUBLIC nlohmann_json::nlohmann_json PRIVATE CURL::libcurl)
 
 set(package_dir ${CMAKE_INSTALL_LIBDIR}/cmake/roost)
-write_basic_package_version_file(roost-config-version.cmake COMPATIBILITY SameMinorVersion)
+# Each release keeps the API of the earlier ones, so a project that asks for 0.1 accepts this one.
+write_basic_package_version_file(roost-config-version.cmake COMPATIBILITY SameMajorVersion)
 install(TARGETS roost EXPORT roost-targets)
 install(DIRECTORY include/ TYPE INCLUDE)
 install(EXPORT roost-targets NAMESPACE roost:: DESTINATION ${package_dir})

@@ -23,7 +23,7 @@ export function createProgram(session: Session): Command {
   const program = new Command('roost')
     .description('Turns any set of machines into one grid: run jobs, store files, find machines.')
     .usage('COMMAND [ARGUMENTS] [FLAGS]')
-    .version(session.host.version, '--version', 'print the version')
+    .version(session.host.version, '--version', 'print the version; with --verbose, also the commit')
     .helpOption('-h, --help', 'show help for a command')
     .helpCommand('help [COMMAND]', 'show help for a command')
     .option('--json', 'print one JSON document instead of text')

@@ -72,6 +72,7 @@ export interface CoreDependencies extends HealthDependencies {
   readonly stop: (how: 'shutdown' | 'leave') => void
   readonly about: {
     readonly version: string
+    readonly commit?: string | undefined
     readonly dataDir: string
     readonly startedAtMs: number
     readonly api: () => string
@@ -104,6 +105,7 @@ export class DaemonCore implements Core {
       id: network.self,
       name: discovery.own().name,
       version: about.version,
+      commit: about.commit,
       pid: process.pid,
       startedAtMs: about.startedAtMs,
       wallMs: Date.now(),

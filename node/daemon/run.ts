@@ -39,7 +39,7 @@ const EXIT_RESTART = 75
  */
 export async function runDaemon(
   options: DaemonOptions,
-  parts: { builtInPlugins: BuiltInPlugins; version: string },
+  parts: { builtInPlugins: BuiltInPlugins; version: string; commit?: string | undefined },
 ): Promise<number> {
   Buffer.poolSize = BUFFER_POOL_BYTES
   const logFile = openLogFile(options)

@@ -51,7 +51,7 @@ export interface ClientDiscoveryOptions {
 export class ClientDiscovery implements Discovery {
   /** Whether the gateway's list is only one of several cells. */
   isListPartial = false
-  /** Whether the gateway can list the other cells, which one of 94b8468a cannot. */
+  /** Whether the gateway can list the other cells, which one of release 0.2 cannot. */
   hasGatewayCensus = false
   readonly #parts: ClientDiscoveryDependencies
   readonly #plugins: readonly string[]

@@ -1,5 +1,5 @@
 import type { Caller } from '../../overlay/contract/index.ts'
-import { attributeOf, availabilityOf, isOwner, knownAttribute, resolveNode } from '../../overlay/index.ts'
+import { attributeOf, availabilityOf, isOwner, knownAttribute, releaseOf, resolveNode } from '../../overlay/index.ts'
 import type { MachineDetail, MachineListing, MachineRow, QueryVocabulary } from '../api/index.ts'
 import { selectMachines } from './query.ts'
 import { Survey, type SurveyDependencies, type SurveyedMachine } from './survey.ts'
@@ -73,7 +73,7 @@ export class MachineList {
       ...machine,
       availability: availabilityOf({ attributes }),
       owner: owner && view.members.get(owner)?.name,
-      version: attributeOf(attributes, 'RoostVersion')?.toString(),
+      version: releaseOf(attributes),
       site: attributeOf(attributes, 'Site')?.toString(),
       maintenance: attributeOf(attributes, 'Maintenance')?.toString(),
       cores: number('JobCores') ?? number('Cores') ?? 0,

@@ -27,3 +27,4 @@ export { findUnknownNames, unknownNames, unknownNameText, writtenNames } from '.
 export { tableColumns } from './sql-columns.ts'
 export { parseUserExpression, selectByName, suggestExpression } from './corrections.ts'
 export { announcedFormat } from './formats.ts'
+export { releaseOf } from './release.ts'

@@ -13,6 +13,7 @@ import {
 import { devNull } from 'node:os'
 import { basename, dirname, join, relative } from 'node:path'
 import { gzipSync } from 'node:zlib'
+import { COMMIT_FILE } from '../build/commit.ts'
 import { packageDirectories } from '../build/vendor.ts'
 import { manPages } from './man-pages.ts'
 
@@ -45,7 +46,7 @@ export async function buildTree(prefix: string, version: string, date: Date, arc
     readFileSync(`dist/.stamps/${name}`, 'utf8').split('\n').slice(2),
   )
   const libraries = packageDirectories().filter((path) => !path.includes('/koffi-linux-'))
-  for (const path of ['roost', 'package.json', 'LICENSE', 'examples', ...built, ...libraries])
+  for (const path of ['roost', 'package.json', 'LICENSE', 'examples', COMMIT_FILE, ...built, ...libraries])
     cpSync(path, join(home, path), { recursive: true, filter: (source) => !isUnused(source, arch) })
   cpSync(findBinaries(koffi, dirname(prefix)), join(home, 'node_modules', koffi), {
     recursive: true,
@@ -55,7 +56,8 @@ export async function buildTree(prefix: string, version: string, date: Date, arc
     cpSync(`clients/${language}`, join(home, 'sdk', language), { recursive: true })
   cpSync(`${node}/bin/node`, join(home, 'node_modules/.bin/node'))
   writeFileSync(join(home, 'THIRD-PARTY-LICENSES'), nativeLicences(node))
-  for (const path of ['README.md', 'docs']) cpSync(path, join(docs, path), { recursive: true })
+  for (const path of ['README.md', 'CHANGELOG.md', 'SECURITY.md', 'docs'])
+    cpSync(path, join(docs, path), { recursive: true })
   link(join(docs, 'examples'), join(home, 'examples'))
   link(join(prefix, 'bin/roost'), join(home, 'roost'))
 

@@ -19,7 +19,11 @@ export function listJava(build: Build): string[] {
   using classes = mkdtempDisposableSync(join(tmpdir(), 'roost-java-'))
   linesOf('javac', '-d', classes.path, ...globSync(`${locate(build, 'clients/java/src')}/**/*.java`))
   const listing = linesOf('javap', '-protected', '-constants', ...globSync(`${classes.path}/roost/**/*.class`))
-  const types = listing.join('\n').matchAll(/^public .*?(?:class|interface) (\S+)(.*)\{\n([^]*?)^\}/gm)
+  // The version is the one constant whose value may change.
+  const types = listing
+    .join('\n')
+    .replace(/(?<= VERSION) = ".*"/, '')
+    .matchAll(/^public .*?(?:class|interface) (\S+)(.*)\{\n([^]*?)^\}/gm)
   return [...types].flatMap(([, name, supertypes, members]) => [
     name!,
     ...(supertypes!.match(/\w+\.[^\s,]+/g) ?? []).map((supertype) => `${name} is a ${supertype}`),

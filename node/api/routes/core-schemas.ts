@@ -100,6 +100,7 @@ export const statusSchema = z
     id: z.string(),
     name: z.string(),
     version: z.string(),
+    commit: z.string().optional().openapi({ description: 'The commit that the daemon was built from, if known.' }),
     pid: z.number(),
     startedAtMs: z.number(),
     wallMs: z.number().openapi({ description: "Unix time by this machine's clock, in milliseconds." }),

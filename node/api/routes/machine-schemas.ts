@@ -16,7 +16,7 @@ const machineSchema = nodeSchema
   .extend({
     sinceMs: amount.openapi({ description: 'Milliseconds in this state, if this node saw it begin.' }),
     owner: z.string().optional().openapi({ description: "The owner's name." }),
-    version: z.string().optional().openapi({ description: 'Its version of roost. Older daemons report none.' }),
+    version: z.string().optional().openapi({ description: 'Its version of roost, if known.' }),
     site: z.string().optional(),
     maintenance: z.string().optional().openapi({ description: 'Why the machine accepts no work.' }),
     cores: z.number().openapi({ description: 'What the machine lends, like `memoryBytes` and `gpus`.' }),

@@ -2,13 +2,14 @@ import { asRoostError, EXIT, RoostError } from '../../../overlay/index.ts'
 import { printableLine } from '../../../lib/terminal/index.ts'
 import type { Environment } from '../../config/index.ts'
 import { chosenDaemonIn } from '../../data/index.ts'
-import type { DoctorReply, GridDoctorReply, Status, SessionsReport } from '../../api/index.ts'
+import type { DoctorReply, GridDoctorReply, NodeReport, Status, SessionsReport } from '../../api/index.ts'
 import { findService, isWsl, managerOf, WSL_WARNING } from '../../service/index.ts'
 import type { Flags } from '../action.ts'
 import { QuietExit } from '../failure.ts'
 import { get, send } from '../request.ts'
 import type { Session } from '../session.ts'
 import { localChecks, type Check } from './doctor-checks.ts'
+import { checkVersions } from './grid-versions.ts'
 import { findIsolationRoute } from './isolation.ts'
 import { runningDaemon } from './own-daemon.ts'
 
@@ -61,14 +62,19 @@ async function jobChecks(session: Session, resolve: string): Promise<readonly Ch
 async function doctorGrid(session: Session, own: Check[]): Promise<void> {
   const { output } = session
   const self = await get<Status>(session, '/status')
-  const reply = await get<GridDoctorReply>(session, '/doctor/grid')
+  const [reply, listed] = await Promise.all([
+    get<GridDoctorReply>(session, '/doctor/grid'),
+    get<{ nodes: readonly NodeReport[] }>(session, '/nodes'),
+  ])
+  const gridChecks = checkVersions(listed.nodes)
   const others = reply.nodes.filter(({ id }) => id !== self.id)
   const reports = own.length > 0 ? [{ id: self.id, name: self.name, checks: own }, ...others] : reply.nodes
   const nodes = await Promise.all(
     reports.map(async (node) => ({ ...node, checks: await explainFailures(session, node.checks) })),
   )
-  output.document({ nodes })
-  const rows = nodes.flatMap(({ name: node, checks }) => {
+  output.document({ nodes, checks: gridChecks })
+  const subjects = gridChecks.length > 0 ? [...nodes, { name: '(grid)', checks: gridChecks }] : nodes
+  const rows = subjects.flatMap(({ name: node, checks }) => {
     const problems = checks.filter(({ state, detail }) => state !== 'ok' || detail.startsWith('away'))
     const shown: Check[] = problems.length > 0 ? problems : [{ name: 'all', state: 'ok', detail: 'no problems' }]
     return shown.map(({ name, hint = '', ...rest }) => ({ node, check: name, hint, ...rest }))

@@ -1,4 +1,4 @@
-import { RoostError, type Attributes, type UnreachedNode } from '../../../overlay/index.ts'
+import { releaseOf, RoostError, type Attributes, type UnreachedNode } from '../../../overlay/index.ts'
 import {
   chooseFormat,
   inLocalTime,
@@ -16,6 +16,7 @@ import { get } from '../request.ts'
 import type { Session } from '../session.ts'
 import { shortIds } from '../short-id.ts'
 import { sessionsFor } from '../grids.ts'
+import { checkVersions, versionText } from './grid-versions.ts'
 
 /** Implements `roost nodes`. */
 export async function nodes(session: Session, _args: readonly string[], { format, csv, grids }: Flags): Promise<void> {
@@ -32,7 +33,10 @@ export async function nodes(session: Session, _args: readonly string[], { format
 
 async function listNodes(session: Session, { isExact }: { readonly isExact: boolean }): Promise<void> {
   const reply = await get<{ nodes: readonly NodeReport[]; unreached?: UnreachedNode[] }>(session, '/nodes')
-  session.output.document(reply)
+  session.output.document({
+    ...reply,
+    nodes: reply.nodes.map((node) => ({ ...node, version: releaseOf(node.attributes) })),
+  })
   const short = shortIds(reply.nodes.map((node) => node.id))
   const rows = reply.nodes.map((node) => ({
     id: short.get(node.id)!,
@@ -44,12 +48,14 @@ async function listNodes(session: Session, { isExact }: { readonly isExact: bool
     'last seen': node.isAway && node.lastSeenAtMs ? timeText(node.lastSeenAtMs) : '',
     lends: lendsText(node.attributes),
     maintenance: inLocalTime(String(node.attributes['Maintenance'] ?? '')),
+    version: versionText(node),
   }))
   const columns = ['id', 'name', 'state', 'for', 'cores', 'memory', 'disk', 'os', 'arch']
   if (isExact || rows.some(({ availability }) => availability !== 'unknown')) columns.push('availability')
   if (isExact || rows.some(({ state }) => state === 'away')) columns.push('last seen')
   if (isExact || rows.some(({ lends }) => lends !== 'all')) columns.push('lends')
   if (isExact || rows.some(({ maintenance }) => maintenance !== '')) columns.push('maintenance')
+  if (isExact || checkVersions(reply.nodes).length > 0) columns.push('version')
   session.output.table(rows, columns)
   warnMissingNodes(session.output, reply.unreached)
 }

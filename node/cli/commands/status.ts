@@ -43,7 +43,7 @@ export async function status(session: Session): Promise<void> {
   const running = own?.attributes['RunningJobs']
   if (running !== undefined) output.line(`jobs     ${running} running here${running ? '; see `roost node jobs`' : ''}`)
   output.line(
-    `daemon   ${report.version}, process ${report.pid}, up for ${durationText(Date.now() - report.startedAtMs)}`,
+    `daemon   ${report.version}${report.commit ? ` (commit ${report.commit})` : ''}, process ${report.pid}, up for ${durationText(Date.now() - report.startedAtMs)}`,
   )
   output.line(`data     ${report.dataDir}`)
   for (const plugin of report.plugins)

@@ -19,7 +19,13 @@ export async function openApi(parts: Administered, cleanups: AsyncDisposableStac
     ...parts,
     quotas: quota.admin,
     stop: dependencies.onStop,
-    about: { version: dependencies.version, dataDir: data.path, startedAtMs, api: () => address },
+    about: {
+      version: dependencies.version,
+      commit: dependencies.commit,
+      dataDir: data.path,
+      startedAtMs,
+      api: () => address,
+    },
   })
   identity.requireOriginal()
   void identity.evicted.then(() => dependencies.onStop('shutdown'))

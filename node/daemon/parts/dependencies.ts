@@ -9,6 +9,7 @@ export interface DaemonDependencies {
   readonly logFile?: LogFile | undefined
   readonly builtInPlugins: BuiltInPlugins
   readonly version: string
+  readonly commit?: string | undefined
   /** Called when an API client or a plugin asks the daemon to stop. */
   readonly onStop: (how: StopReason) => void
 }

@@ -18,7 +18,7 @@ const POLL_MS = 100
 const CONNECTION_MS = 12_000
 
 export interface LabOptions {
-  /** Selects the rules of 94b8468a: fixed votes and write quorums, leases that kill, and no `resume` or look-ahead. */
+  /** Selects the rules of release 0.2: fixed votes and write quorums, leases that kill, and no `resume` or look-ahead. */
   readonly isOldPolicy?: boolean
   readonly bugs?: MachineBugs
 }

@@ -22,6 +22,9 @@ import java.util.Map;
  * in a job, and once a restart of the daemon has changed the port or its token.
  */
 public final class Session {
+  /** The release of roost that this SDK belongs to. */
+  public static final String VERSION = "0.4.0";
+
   private final Endpoint endpoint;
   private volatile boolean usesPort;
 
