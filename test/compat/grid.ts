@@ -1,6 +1,7 @@
-import type { ChildProcess } from 'node:child_process'
-import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs'
+import { spawnSync, type ChildProcess } from 'node:child_process'
+import { existsSync, mkdirSync, mkdtempSync, readFileSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
+import { listVolumeMounts } from '../../lib/common/index.ts'
 import { Machine, until } from '../support/machine.ts'
 import { findFreePort } from '../support/ports.ts'
 import type { Build } from './release.ts'
@@ -60,6 +61,18 @@ export class GridNode extends Machine {
     let output = ''
     for (const line of lines) output = await this.text(`--json ${line}`)
     return output === '' ? undefined : JSON.parse(output)
+  }
+
+  /** Mounts a volume on a new directory. Disposing of the mount kills its process, unless that has ended. */
+  async mount(volume: string): Promise<Disposable & { readonly directory: string }> {
+    const directory = mkdtempSync(join(this.home, 'mount-'))
+    const { pid } = await this.runAll(`fs mount ${volume} ${directory} --timeout 2min`)
+    const remove = (): void => {
+      if (!listVolumeMounts().some((mount) => mount.directory === directory)) return
+      if (existsSync(`/proc/${pid}`)) process.kill(pid, 'SIGKILL')
+      spawnSync('fusermount3', ['-uz', directory])
+    }
+    return { directory, [Symbol.dispose]: remove }
   }
 
   /** Writes a file into the directory where commands run. */

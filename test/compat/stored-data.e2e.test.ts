@@ -11,8 +11,10 @@ import {
   type Grid,
   type GridNode,
 } from './grid.ts'
-import { LATER_FORMATS, type Check } from './later-formats.ts'
-import { buildRelease, CURRENT, includesCommit, RELEASES } from './release.ts'
+import type { Check, Format } from './format.ts'
+import { buildRelease, CURRENT, includesCommit, RELEASES, SECOND_RELEASE } from './release.ts'
+import { SECOND_FORMATS } from './second-formats.ts'
+import { THIRD_FORMATS } from './third-formats.ts'
 
 /** Commits between the releases that introduced a format, and may have written it differently. */
 const MILESTONES = sweep<string[]>([], ['17159410', '1b4a83d1', 'fe81476b'])
@@ -79,10 +81,16 @@ async function readState(grid: Grid, jobs: Jobs): Promise<Record<string, unknown
   return state
 }
 
+/** Lists the formats that a commit's release added. A sweep also has it write those of earlier releases. */
+function formatsOf(commit: string): Format[] {
+  const added = includesCommit(SECOND_RELEASE, commit) ? SECOND_FORMATS : THIRD_FORMATS
+  return sweep(added, [...SECOND_FORMATS, ...THIRD_FORMATS]).filter(({ since }) => includesCommit(commit, since))
+}
+
 describe.each([...RELEASES, ...MILESTONES])('data written by %s', (commit) => {
   const grid = createGrid()
   const [n1, n2, n3] = grid
-  const formats = LATER_FORMATS.filter(({ since }) => includesCommit(commit, since))
+  const formats = formatsOf(commit)
   const checks = new Map<string, Promise<Check>>()
   const cleanUp = new AsyncDisposableStack()
   let jobs: Jobs
@@ -95,7 +103,7 @@ describe.each([...RELEASES, ...MILESTONES])('data written by %s', (commit) => {
     await n2.text('node label Site=lyon gpu.driver=550')
     await Promise.all(VOLUMES.map((volume) => fillVolume(n1, volume)))
     await n1.text('reserve create --from 10h --for 1h --cores 1 --name course')
-    for (const { name, write } of formats) checks.set(name, write({ grid, build, cleanUp }))
+    for (const { name, write, isSkipped } of formats) if (!isSkipped) checks.set(name, write({ grid, build, cleanUp }))
     // A format that cannot be written fails its own test.
     await Promise.allSettled(checks.values())
     jobs = await submitJobs(n1)
@@ -155,7 +163,8 @@ describe.each([...RELEASES, ...MILESTONES])('data written by %s', (commit) => {
     await n1.waitForJob(jobs.held, 'done')
   })
 
-  for (const { name } of formats) test(`opens ${name}`, async () => (await checks.get(name)!)())
+  for (const { name, isSkipped } of formats)
+    test.skipIf(isSkipped)(`opens ${name}`, async () => (await checks.get(name)!)())
 
   test('logs no uncaught error', () => {
     expect(grid.flatMap((node) => node.uncaught)).toEqual([])

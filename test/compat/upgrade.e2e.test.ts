@@ -1,8 +1,14 @@
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest'
+import { mountProblem } from '../../xfs/mount/control/index.ts'
+import { untilVolumeIsWhole } from '../support/procedures.ts'
+import { sweep } from '../support/seed.ts'
 import { tourCommands } from './command-tour.ts'
 import { createGrid, GridNode, isRunningAttempt, removeGrid, startGrid, waitForMembers, waitForStores } from './grid.ts'
-import { removedEntries } from './recording.ts'
-import { buildRelease, CURRENT, FIRST_RELEASE, RELEASES } from './release.ts'
+import { readRecording, removedEntries } from './recording.ts'
+import { buildRelease, CURRENT, FIRST_RELEASE, RELEASES, THIRD_RELEASE } from './release.ts'
+import { tourThirdRelease } from './third-tour.ts'
+import { Tour } from './tour.ts'
+import { upgradeUnderWrites } from './writers.ts'
 
 /** Writes a file on one node, runs a job that reads it on another, and reads the job's output file there. */
 async function checkFiles(origin: GridNode, worker: GridNode): Promise<void> {
@@ -74,7 +80,15 @@ async function checkLaterFeatures(origin: GridNode, peer: GridNode): Promise<voi
   await expect.poll(() => peer.text('alerts rules')).toContain(`of-${name}`)
 }
 
-describe.each(RELEASES)('a rolling upgrade from %s', (release) => {
+/** Checks that `nodes` and `doctor --grid` name the release of the two machines that have not been upgraded. */
+async function checkVersions(upgraded: GridNode, release: string): Promise<void> {
+  const name = `0.${RELEASES.indexOf(release) + 1}`
+  await expect.poll(() => upgraded.text('nodes')).toMatch(new RegExp(` n1 .* ${name}$`, 'm'))
+  expect((await upgraded.run('doctor', '--grid')).stdout).toContain(`${name} on n1, n3`)
+}
+
+// To save time, only a sweep takes release 0.3 through these steps. Every run takes it through those further down.
+describe.each(sweep(RELEASES.slice(0, 2), RELEASES))('a rolling upgrade from %s', (release) => {
   const grid = createGrid()
   const [n1, n2, n3] = grid
   /** A job with a unit on every node, which runs throughout the upgrade. */
@@ -99,6 +113,7 @@ describe.each(RELEASES)('a rolling upgrade from %s', (release) => {
     await node.stop()
     await node.start(CURRENT)
     await waitForMembers(grid)
+    if (node === n2) await checkVersions(node, release)
     await Promise.all([checkJobActions(node, peer), checkJobActions(peer, node)])
     await Promise.all([waitForStores(node, 'shared'), waitForStores(peer, 'shared')])
     await Promise.all([checkFiles(node, peer), checkFiles(peer, node)])
@@ -133,5 +148,42 @@ describe.each(RELEASES)('a rolling upgrade from %s', (release) => {
     onTestFinished(() => late.end())
     await late.start(buildRelease(release), '--join', (await n1.json('invite')).ticket)
     await expect.poll(async () => (await late.ask('/status')).nodes.alive).toBe(4)
+  })
+})
+
+describe.skipIf(mountProblem() !== undefined)(`a rolling upgrade from ${THIRD_RELEASE} under writes`, () => {
+  const grid = createGrid()
+  const [n1, n2, n3] = grid
+
+  beforeAll(async () => {
+    await startGrid(grid, buildRelease(THIRD_RELEASE))
+    await n1.text('fs mk shared')
+    await n1.text('fs chmod 777 shared:/')
+    await untilVolumeIsWhole(n1, 'shared')
+  })
+  afterAll(() => removeGrid(grid))
+
+  test('released machines lose no acknowledged write while the first machine is upgraded', async () => {
+    await upgradeUnderWrites(grid, n2, [])
+    await checkVersions(n2, THIRD_RELEASE)
+  })
+
+  test('jobs, job actions, files and folders work in both directions', async () => {
+    for (const check of [checkJobActions, checkFiles, checkLaterFeatures])
+      await Promise.all([check(n1, n2), check(n2, n1)])
+  })
+
+  test('upgraded machines keep writing while the others follow', async () => {
+    await upgradeUnderWrites(grid, n1, [n2])
+    await upgradeUnderWrites(grid, n3, [n1, n2])
+    expect(grid.flatMap((node) => node.uncaught)).toEqual([])
+  })
+
+  test('the commands that the release added work against current daemons', async () => {
+    n1.install(buildRelease(THIRD_RELEASE).entry)
+    const recorded = readRecording('json-output', THIRD_RELEASE)
+    const tour = new Tour(n1, recorded)
+    await tourThirdRelease(tour)
+    expect(tour.lines.flatMap((line) => tour.missingFields(line))).toEqual([])
   })
 })

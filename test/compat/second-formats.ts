@@ -1,4 +1,4 @@
-// The stored formats that the first release lacks, as listed under "Stored formats" in the manual.
+// The stored formats that release 0.2 added, as listed under "Stored formats" in the manual.
 import type { ChildProcess } from 'node:child_process'
 import { once } from 'node:events'
 import { readFileSync } from 'node:fs'
@@ -8,27 +8,11 @@ import { expect } from 'vitest'
 import { readLaunch } from '../../node/service/launch.ts'
 import { until } from '../support/machine.ts'
 import { findFreePort } from '../support/ports.ts'
-import { GridNode, PROFILE, waitForStores, type Grid } from './grid.ts'
-import { CURRENT, type Build } from './release.ts'
+import { addMachine, remember, UP_ALONE, type Check, type Format, type Writer } from './format.ts'
+import { PROFILE, waitForStores, type GridNode } from './grid.ts'
+import { CURRENT } from './release.ts'
 
-/** Runs once the whole grid has stopped, and restarted as the current version. */
-export type Check = () => Promise<void>
-
-interface Writer {
-  readonly grid: Grid
-  /** The old version, which the grid runs. */
-  readonly build: Build
-  readonly cleanUp: AsyncDisposableStack
-}
-
-interface Format {
-  readonly name: string
-  /** The oldest tested commit that can write it. */
-  readonly since: string
-  readonly write: (writer: Writer) => Promise<Check>
-}
-
-export const LATER_FORMATS: readonly Format[] = [
+export const SECOND_FORMATS: readonly Format[] = [
   { name: 'a job of format 2, with its folder and secret', since: '17159410', write: writeFolderJob },
   { name: 'the roster, the recovery key, quotas and the audit log', since: '1b4a83d1', write: writeMembers },
   { name: 'an offer, a node policy and the history', since: '1b4a83d1', write: writeOwnerSettings },
@@ -48,25 +32,6 @@ export const LATER_FORMATS: readonly Format[] = [
   },
   { name: 'TES tasks', since: '94b8468a', write: writeTask },
 ]
-
-const UP_ALONE = 'up --detach --name alone --listen 127.0.0.1 --port 0 --api-port 0'
-
-/** Runs commands now, and returns a check that they still print the same values. They may print more fields. */
-async function remember(node: GridNode, ...lines: string[]): Promise<Check> {
-  const before = await Promise.all(lines.map((line) => node.runAll(line)))
-  return async () => {
-    for (const [index, line] of lines.entries())
-      await expect.poll(() => node.runAll(line), { message: line, interval: 2_000 }).toMatchObject(before[index])
-  }
-}
-
-/** Creates a machine outside the grid, with the old version installed. */
-function addMachine({ build, cleanUp }: Writer, name: string): GridNode {
-  const machine = new GridNode(name)
-  machine.install(build.entry)
-  cleanUp.defer(() => machine.run('down').then(() => machine.end()))
-  return machine
-}
 
 async function writeFolderJob({ grid: [n1] }: Writer): Promise<Check> {
   n1.env['TOKEN'] = 'sesame'
