@@ -1,46 +1,14 @@
-import { execFile, spawn, type ChildProcess } from 'node:child_process'
-import { once } from 'node:events'
-import { chmodSync, mkdtempSync, rmSync } from 'node:fs'
-import { tmpdir } from 'node:os'
-import { join } from 'node:path'
-import { promisify } from 'node:util'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
-import { readPage, ROOT } from '../../scripts/docs/pages.ts'
+import { readPage } from '../../scripts/docs/pages.ts'
 import { buildRelease } from '../compat/release.ts'
+import { MachineView } from '../support/machine-view.ts'
 import { whyUnavailable } from '../support/test-cluster.ts'
 
 // Builds the packages, and runs the manual's commands in order on a copy-on-write view of this machine. That view has
 // its own network and processes, and no Node.js. scripts/systemd-vm/ covers the commands that need a running systemd.
 
-const SET_UP = `for dir in usr etc var; do
-  mkdir -p layers/$dir layers/$dir.work
-  mount -t overlay -o lowerdir=/$dir,upperdir=$PWD/layers/$dir,workdir=$PWD/layers/$dir.work none /$dir
-done
-mount -t tmpfs none /run
-rm -rf /usr/bin/node /usr/bin/nodejs /usr/bin/npm /etc/roost /etc/dpkg/dpkg.cfg.d/* /var/lib/man-db/auto-update /var/lib/apt/lists/*
-ip link set lo up
-useradd --create-home --home-dir "$PWD/roost-user" roost-user
-mkdir -m 1777 tmp
-echo ready
-cat`
-
-const ENV = { PATH: '/usr/sbin:/usr/bin:/sbin:/bin', DEBIAN_FRONTEND: 'noninteractive', ROOST_SOFTWARE: 'sh' }
-const run = promisify(execFile)
-let directory: string
-let holder: ChildProcess | undefined
-
-/** Runs a script in the view and returns its output. Rejects if any command fails. */
-async function shell(user: 'root' | 'roost-user', script: string): Promise<string> {
-  const namespaces = `/proc/${holder!.pid}/ns`
-  const enter = [`--mount=${namespaces}/mnt`, `--net=${namespaces}/net`, `--pid=${namespaces}/pid_for_children`]
-  const become = ['setpriv', '--reuid', user, '--regid', user, '--clear-groups']
-  const env = { ...ENV, HOME: join(directory, user), TMPDIR: join(directory, 'tmp') }
-  const text = `cd "$0"; sudo() { "$@"; }\n${script}`
-  const { stdout } = await run('nsenter', [...enter, ...become, 'bash', '--norc', '-ec', text, directory], {
-    env,
-  }).catch((error) => Promise.reject(new Error(`${error.message}${error.stdout}`)))
-  return stdout
-}
+let view: MachineView
+const shell: MachineView['shell'] = (user, script) => view.shell(user, script)
 
 /** Returns the first block of commands under a heading. */
 function documented(page: string, heading: string): string {
@@ -48,26 +16,11 @@ function documented(page: string, heading: string): string {
 }
 
 describe.skipIf(whyUnavailable(['apt', 'man', 'nsenter', 'ip', 'fusermount3']))('the packages', () => {
-  beforeAll(async () => {
-    directory = mkdtempSync(join(tmpdir(), 'roost-install-'))
-    chmodSync(directory, 0o755)
-    await run(process.execPath, ['scripts/package/main.ts', '--fast', '--out', directory], { cwd: ROOT })
-    const flags = ['--mount', '--net', '--pid', '--mount-proc', '--kill-child']
-    holder = spawn('unshare', [...flags, 'sh', '-ec', `umask 022\n${SET_UP}`], {
-      cwd: directory,
-      env: ENV,
-      stdio: ['pipe', 'pipe', 'inherit'],
-    })
-    const [first] = await Promise.race([once(holder.stdout!, 'data'), once(holder, 'exit')])
-    expect(String(first)).toBe('ready\n')
-    expect(await shell('root', 'command -v node npm || true')).toBe('')
+  beforeAll(() => {
+    view = new MachineView()
+    return view.start()
   })
-
-  afterAll(async () => {
-    holder?.stdin?.end()
-    if (holder?.exitCode === null) await once(holder, 'exit')
-    rmSync(directory, { recursive: true, force: true })
-  })
+  afterAll(() => view.end())
 
   test('an ordinary user unpacks the tarball and runs a job', async () => {
     expect(await shell('roost-user', documented('install', 'Tarball') + documented('install', 'Start'))).toMatch(

@@ -1,0 +1,43 @@
+import { execFileSync } from 'node:child_process'
+import { expect, onTestFinished, test } from 'vitest'
+import manifest from '../package.json' with { type: 'json' }
+import { findCommit } from '../scripts/build/commit.ts'
+import { buildRelease, CURRENT, LATEST_RELEASE } from './compat/release.ts'
+import { MachineView } from './support/machine-view.ts'
+import { whyUnavailable } from './support/test-cluster.ts'
+
+test.skipIf(whyUnavailable(['apt', 'nsenter', 'ip']))(
+  "apt upgrades the latest release's package, and the daemon keeps its files and its running job",
+  async () => {
+    const view = new MachineView()
+    onTestFinished(() => view.end())
+    await view.start()
+    const shell = (script: string): Promise<string> => view.shell('root', script)
+
+    // The release's own scripts package it. They need node_modules to be a directory, not a link.
+    const { root } = buildRelease(LATEST_RELEASE)
+    const committed = execFileSync('git', ['log', '-1', '--format=%ct', LATEST_RELEASE], { cwd: CURRENT.root })
+    await shell(`mkdir -p source/node_modules; cd source
+      tar -c -C '${root}' --exclude ./node_modules --exclude ./.cache . | tar -x
+      mount --bind -o ro '${root}/node_modules/' node_modules
+      SOURCE_DATE_EPOCH=${Number(committed)} '${process.execPath}' scripts/package/main.ts --fast --out ../released
+      umount node_modules`)
+    await shell(`apt-get install -y ./released/*.deb
+      mkdir -p ~/.config/roost
+      echo '{plugins: {aem: {lease: 10m}}}' >~/.config/roost/config.yaml
+      roost up --detach
+      roost fs create home; echo precious | roost fs put - home:/file
+      echo "run: echo once >>$PWD/starts; until [ -e $PWD/gate ]; do sleep 0.2; done" | roost submit -`)
+    await expect.poll(() => shell('cat starts')).toBe('once\n')
+
+    expect(await shell('apt-get install -y ./roost_*.deb')).toMatch(/^1 upgraded, 0 newly installed/m)
+    expect(await shell('dpkg --verify roost; head -1 /usr/share/doc/roost/CHANGELOG.md')).toBe('# Changelog\n')
+    const build = `${manifest.version} (commit ${findCommit(CURRENT.root)})`
+    expect(await shell('roost --version --verbose')).toBe(`${build}\n`)
+    expect(await shell('tar -xf roost-*.tar.gz; roost-*/bin/roost --version --verbose')).toBe(`${build}\n`)
+
+    expect(await shell('roost down; roost up --detach; roost status')).toContain(build)
+    await expect.poll(() => shell('roost fs cat home:/file')).toBe('precious\n')
+    expect(await shell('touch gate; roost wait @last >&2; roost down >&2; cat starts')).toBe('once\n')
+  },
+)
