@@ -4,6 +4,7 @@ import { dirname, matchesGlob } from 'node:path'
 export const CORE = [
   'test/compat/**',
   'test/prerequisites.*',
+  'test/thresholds/**',
   'test/node/daemon/{cells,find,night,partition,no-master,rolling-upgrade}.*',
   'test/node/vo/no-master.*',
 ]
