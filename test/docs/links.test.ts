@@ -1,6 +1,7 @@
 import { existsSync, readdirSync, readFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { expect, test } from 'vitest'
+import manifest from '../../package.json' with { type: 'json' }
 import { ROOT } from '../../scripts/docs/pages.ts'
 
 const SKIPPED_FOLDERS = new Set(['.git', '.cache', 'node_modules', 'dist'])
@@ -13,6 +14,26 @@ const pages = files.filter((file) => file.endsWith('.md'))
 test('every relative link in Markdown leads to an existing file and heading', () => {
   expect(pages).toEqual(expect.arrayContaining(['CONTRIBUTING.md', 'docs/guides/jobs.md', 'overlay/README.md']))
   expect(pages.flatMap((page) => brokenTargets(page, linksIn(read(page))))).toEqual([])
+})
+
+test('every design page links to source files, and each of them exists', () => {
+  const design = pages.filter((page) => page.startsWith('docs/design/'))
+  expect(design).toContain('docs/design/jobs.md')
+  for (const page of design) {
+    const sources = linksIn(read(page)).filter((target) => /\.(ts|pl|sh|py)$/.test(target))
+    expect(sources, page).not.toEqual([])
+    expect(brokenTargets(page, sources)).toEqual([])
+  }
+})
+
+test('outside the design pages, the manual links only to files that the package ships', () => {
+  const isShipped = (path: string) => manifest.files.some((entry) => `${path}/`.startsWith(`${entry}/`))
+  const unshippedIn = (page: string) =>
+    linksIn(read(page))
+      .filter((target) => !isShipped(join(dirname(page), target.split('#')[0]!)))
+      .map((target) => `${page}: ${target}`)
+  expect(unshippedIn('docs/design/overview.md')).toContain('docs/design/overview.md: ../../oxlint.config.ts')
+  expect(pages.filter((page) => /^docs\/(?!design\/)/.test(page)).flatMap(unshippedIn)).toEqual([])
 })
 
 test('every page of the manual that source or Markdown mentions exists', () => {
