@@ -5,6 +5,7 @@ import { parseArgs } from 'node:util'
 import { jobSchema } from '../job-schema.ts'
 import { cliReference } from './cli-reference.ts'
 import { errorReference } from './error-reference.ts'
+import { exportReference } from './export-reference.ts'
 import { pagePath, readPage } from './pages.ts'
 import { parseSteps, replaceOutput, runSteps } from './tutorial.ts'
 
@@ -15,6 +16,7 @@ process.stdout.columns = 80
 
 writePage('job.schema.json', `${JSON.stringify(jobSchema, undefined, 2)}\n`)
 writePage('reference/errors.md', errorReference())
+writePage('reference/exports.md', exportReference())
 writePage('reference/cli.md', await cliReference())
 if (!values['skip-tutorial']) {
   const page = readPage('getting-started.md')
