@@ -1,3 +1,4 @@
+import { listRecovered } from '../../../lib/common/disk/index.ts'
 import { durationText, printableLine, timeText } from '../../../lib/terminal/index.ts'
 import type { NodeReport, SessionsReport, Status } from '../../api/index.ts'
 import { printAddresses } from '../addresses.ts'
@@ -8,6 +9,7 @@ import { stateText } from './nodes.ts'
 
 /** `roost nodes` lists them all. */
 const AWAY_SHOWN_MAX = 5
+const RECOVERED_SHOWN_MAX = 5
 /** How long the status may wait for details that it can do without. */
 const DETAILS_MS = 2_000
 
@@ -15,7 +17,8 @@ const DETAILS_MS = 2_000
 export async function status(session: Session): Promise<void> {
   const { output } = session
   const report = await withAllCells(session, await get<Status>(session, '/status'))
-  output.document(report)
+  const recovered = listRecovered([session.stateDir, report.dataDir])
+  output.document({ ...report, ...(recovered.length > 0 && { recovered }) })
   if (output.json) return
   const { grid, nodes, away = [] } = report
   const [account, own, listed] = await Promise.all([
@@ -36,6 +39,10 @@ export async function status(session: Session): Promise<void> {
   const cause = haveStopped ? 'they have shut down' : 'if they have moved, run `roost node net connect HOST[:PORT]`'
   if (report.unreachedPeers)
     output.line(`warning  cannot reach any other node (${report.unreachedPeers.join(', ')}); ${cause}`)
+  for (const { file, detail } of recovered.slice(0, RECOVERED_SHOWN_MAX))
+    output.line(`warning  ${printableLine(`${file} holds ${detail}`)}`)
+  if (recovered.length > RECOVERED_SHOWN_MAX)
+    output.line(`warning  there are ${recovered.length} recovered files; \`roost doctor\` lists them all`)
   if (report.isClient) output.line(`gateway  ${report.gateway ?? 'none: this client is offline'}`)
   else printAddresses(output, report.addresses, 9)
   if (grid.isRevoked) output.line('work     none: this machine is no longer in the grid')
