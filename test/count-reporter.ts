@@ -59,7 +59,7 @@ export default class CountReporter implements Reporter {
     const { passed, failed, skipped } = counts
     if (failed > 0) process.exitCode = 1
     const countsFile = process.env['ROOST_TEST_COUNTS']
-    if (countsFile) appendFileSync(countsFile, `${passed} ${failed}\n`)
+    if (countsFile) appendFileSync(countsFile, `${passed} ${failed} ${skipped}\n`)
     console.log(`${passed} passed, ${failed} failed${skipped > 0 ? `, ${skipped} skipped` : ''}`)
   }
 }

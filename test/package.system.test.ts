@@ -7,6 +7,7 @@ import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import manifest from '../package.json' with { type: 'json' }
 import { packageDirectories } from '../scripts/build/vendor.ts'
 import { casePath } from './sim/cases.ts'
+import { NEEDS_CASES } from './support/cases.ts'
 
 // Installs roost as a new user would: with an ordinary account, an empty npm cache and the system's Node.js.
 
@@ -102,7 +103,7 @@ test("runs a user's protocol and scenario from the command line and from a scrip
     expect((await run(app, node, 'study/compare.mjs')).stdout).toMatch(/^flood: recall \d/m)
 })
 
-test.runIf(machines && queries)("answers real queries on simulated Grid'5000 machines", () => {
+test("answers real queries on simulated Grid'5000 machines", NEEDS_CASES, () => {
   const args = [
     '--nodes',
     '100',

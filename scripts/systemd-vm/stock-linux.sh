@@ -91,13 +91,24 @@ check_threaded_group() (
   passed 'a threaded group is repaired'
 )
 
+# The daemon starts from a shell whose group it may write to, as in root's login or a desktop terminal.
+check_shared_group() (
+  mkdir /sys/fs/cgroup/terminal
+  echo 0 >/sys/fs/cgroup/terminal/cgroup.procs
+  export ROOST_DATA=/tmp/terminal/data ROOST_CONFIG_DIR=/tmp/terminal/config
+  roost up --detach
+  roost run -- true
+  roost run --memory-limit 200MiB -- true
+  roost node offer --cores 1
+  roost run -- true
+  roost down
+  passed 'jobs run in a group that is shared with a shell'
+)
+
 first_boot() {
   check_root
   check_threaded_group
-  if [ -d files ]; then
-    ROOST=/usr/bin/roost bash "$PWD/files/basics/cgroup-v2-shared-group.sh"
-    passed 'jobs run in a group that is shared with a shell'
-  fi
+  check_shared_group
 
   connect
   run_example

@@ -1,7 +1,7 @@
 import { execFile } from 'node:child_process'
-import { existsSync, mkdtempSync, rmSync } from 'node:fs'
+import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
-import { join, resolve } from 'node:path'
+import { join } from 'node:path'
 import { promisify } from 'node:util'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import { ROOT } from '../../scripts/docs/pages.ts'
@@ -10,7 +10,6 @@ import { whyUnavailable } from '../support/test-cluster.ts'
 // Boots Debian with systemd and cgroup v2 in QEMU, with the package installed. The guest's commands and checks are in
 // scripts/systemd-vm/stock-linux.sh. The first run downloads the guest's base system.
 
-const REPRODUCTIONS = resolve(process.env['ROOST_CASES'] ?? join(ROOT, '../shared/cases'), 'repro')
 /** Beside other tests, the guest gets a third of a core and needs half an hour. */
 const HANG_MINUTES = 75
 const run = promisify(execFile)
@@ -25,8 +24,7 @@ describe.skipIf(process.arch !== 'x64' || whyUnavailable(['qemu-system-x86_64', 
       async () => {
         packages = mkdtempSync(join(tmpdir(), 'roost-stock-'))
         await run(process.execPath, ['scripts/package/main.ts', '--fast', '--out', packages], { cwd: ROOT })
-        const files = existsSync(REPRODUCTIONS) ? REPRODUCTIONS : ''
-        const env = { ...process.env, SCENARIO: 'stock-linux', PACKAGES: packages, FILES: files }
+        const env = { ...process.env, SCENARIO: 'stock-linux', PACKAGES: packages }
         // timeout(1) signals the whole process group, including QEMU.
         const { stdout } = await run('timeout', [`${HANG_MINUTES}m`, 'scripts/systemd-vm/run.sh'], {
           cwd: ROOT,
@@ -48,10 +46,7 @@ describe.skipIf(process.arch !== 'x64' || whyUnavailable(['qemu-system-x86_64', 
       'a job keeps its limits through a restart',
       'nothing is left after the daemon has stopped',
       'a threaded group is repaired',
+      'jobs run in a group that is shared with a shell',
     ])('%s', (step) => expect(transcript).toContain(`passed: ${step}`))
-
-    test.runIf(existsSync(REPRODUCTIONS))('jobs run in a group that is shared with a shell', ({ task }) => {
-      expect(transcript).toContain(`passed: ${task.name}`)
-    })
   },
 )

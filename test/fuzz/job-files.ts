@@ -4,11 +4,9 @@ import { JOB_TEXT_BYTES_MAX, parseJobTexts } from '../../aem/description/index.t
 import { RoostError } from '../../overlay/index.ts'
 import { jobExamples } from '../../scripts/docs/pages.ts'
 import type { Target } from './targets.ts'
+import { CASES } from '../support/cases.ts'
 
 /** Fuzz targets for the job file formats. Any input must yield jobs or a `RoostError` within one second. */
-
-const root = join(import.meta.dirname, '../..')
-const cases = process.env['ROOST_CASES'] ?? join(root, '../shared/cases')
 
 const SCRIPT = `#!/bin/sh
 #ROOST where: Cores >= 2
@@ -79,7 +77,7 @@ function textOf(bytes: Uint8Array): string {
 
 /** Reads third-party job files from the cases directory, if it exists. */
 function publishedIn(folder: string): string[] {
-  const path = join(cases, folder)
+  const path = join(CASES, folder)
   if (!existsSync(path)) return []
   const files = readdirSync(path).filter((name) => name !== 'INDEX.tsv')
   return files.map((name) => readFileSync(join(path, name), 'utf8'))

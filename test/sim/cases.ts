@@ -1,15 +1,10 @@
-import { existsSync, readFileSync } from 'node:fs'
+import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
+import { CASES, HAS_CASES } from '../support/cases.ts'
 
-/** Real inputs, read in place. */
-const folder = process.env['ROOST_CASES'] ?? join(import.meta.dirname, '../../../shared/cases')
-
-/** Returns the path of a real input file. If it is missing, prints a note and returns undefined. */
+/** Returns the path of a third-party sample, or undefined if this machine has no samples. */
 export function casePath(name: string): string | undefined {
-  const path = join(folder, name)
-  if (existsSync(path)) return path
-  process.stderr.write(`skipped: there is no ${path} (ROOST_CASES names the folder)\n`)
-  return undefined
+  return HAS_CASES ? join(CASES, name) : undefined
 }
 
 export function readCase(path: string): string {

@@ -1,15 +1,13 @@
-import { existsSync, readFileSync } from 'node:fs'
+import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { parseJobTexts, type JobText, type ReadOptions } from '../../../aem/description/index.ts'
 import { asRoostError, type RoostError } from '../../../overlay/index.ts'
+import { CASES, HAS_CASES } from '../../support/cases.ts'
 
 /** Lists the third-party job files in a folder of `../shared/cases` or `ROOST_CASES`, with their expected results. */
 export function caseFiles(folder: string): { readonly file: string; readonly expected: string }[] {
   const index = join(folderOf(folder), 'INDEX.tsv')
-  if (!existsSync(index)) {
-    console.warn(`skipped: there is no ${index} (ROOST_CASES names the folder above)`)
-    return []
-  }
+  if (!HAS_CASES) return []
   const [, ...rows] = readFileSync(index, 'utf8').trim().split('\n')
   return rows.map((row) => {
     const columns = row.split('\t')
@@ -31,5 +29,5 @@ export function readCase(
 }
 
 export function folderOf(folder: string): string {
-  return join(process.env['ROOST_CASES'] ?? join(import.meta.dirname, '../../../../shared/cases'), folder)
+  return join(CASES, folder)
 }

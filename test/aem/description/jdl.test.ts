@@ -5,6 +5,7 @@ import { orderJobs, parseJobText, parseJobTexts, type JobText } from '../../../a
 import { asRoostError, evaluate, parseExpression, scopeOf, type RoostError } from '../../../overlay/index.ts'
 import { caseFiles, readCase } from './cases.ts'
 import { runText } from './run-text.ts'
+import { NEEDS_CASES } from '../../support/cases.ts'
 
 const read = (...lines: string[]): JobText => parseJobText(lines.join('\n'), 'job.jdl')
 
@@ -240,7 +241,7 @@ const REFUSED: Readonly<Record<string, string>> = {
 }
 
 const files = caseFiles('jdl')
-describe.skipIf(files.length === 0)('real gLite files (../shared/cases/jdl, or ROOST_CASES)', () => {
+describe('real gLite files (../shared/cases/jdl, or ROOST_CASES)', NEEDS_CASES, () => {
   test.each(files)('$file: $expected', ({ file }) => {
     const { jobs, error } = readCase('jdl', file, {
       uriMap: [

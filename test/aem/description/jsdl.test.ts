@@ -10,6 +10,7 @@ import { readSiteMappings } from '../../../aem/protocol/index.ts'
 import { asRoostError, evaluate, parseExpression, scopeOf, type RoostError } from '../../../overlay/index.ts'
 import { caseFiles, readCase } from './cases.ts'
 import { runText } from './run-text.ts'
+import { NEEDS_CASES } from '../../support/cases.ts'
 
 const NAMESPACES = [
   'xmlns="http://schemas.ggf.org/jsdl/2005/11/jsdl"',
@@ -390,7 +391,7 @@ const SITE = readSiteMappings({
   applications: { Date: '/bin/date', 'TestConditionalArgs/1.0': '/usr/bin/env' },
 })
 const files = caseFiles('jsdl')
-describe.skipIf(files.length === 0)('real documents from four grids (../shared/cases/jsdl, or ROOST_CASES)', () => {
+describe('real documents from four grids (../shared/cases/jsdl, or ROOST_CASES)', NEEDS_CASES, () => {
   test.each([
     ['as they are', undefined, [...REFUSED, ...UNMAPPED], { all: 20, valid: 16 }],
     ['with mappings', SITE, REFUSED, { all: 32, valid: 27 }],

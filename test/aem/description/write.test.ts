@@ -11,6 +11,7 @@ import {
 import { caseFiles, readCase } from './cases.ts'
 import { runText } from './run-text.ts'
 import { SLOW } from '../../support/long-test.ts'
+import { NEEDS_CASES } from '../../support/cases.ts'
 
 const read = (raw: object): JobText => parseJobText(JSON.stringify(raw), 'job.json')
 
@@ -134,7 +135,7 @@ test('writes several jobs to one file, except in JSDL', () => {
   expect(() => formatJobs(file, 'jsdl')).toThrow('holds one job')
 })
 
-test.each(['jdl', 'jsdl'])('real %s files convert to every format', (folder) => {
+test.each(['jdl', 'jsdl'])('real %s files convert to every format', NEEDS_CASES, (folder) => {
   for (const { file } of caseFiles(folder))
     for (const job of readCase(folder, file).jobs.slice(0, 2))
       for (const format of JOB_FORMATS) {

@@ -4,6 +4,7 @@ import { parseXml, XmlElement } from '@rgrove/parse-xml'
 import { describe, expect, test } from 'vitest'
 import { caseFiles, folderOf } from '../../aem/description/cases.ts'
 import { ADA, BOB, policyFixture } from './fixture.ts'
+import { NEEDS_CASES } from '../../support/cases.ts'
 
 /**
  * Checks that other grids' access policies can be stated with `forbid`, roles and groups, and then decide alike. roost
@@ -60,7 +61,7 @@ function firstApplicable(rules: readonly XmlElement[], translate: (rule: XmlElem
   )
 }
 
-describe.skipIf(files.length === 0)('policies of other grids (../shared/cases/policy-vo, or ROOST_CASES)', () => {
+describe('policies of other grids (../shared/cases/policy-vo, or ROOST_CASES)', NEEDS_CASES, () => {
   test("gLite's access lists give the decisions of its own tests", async () => {
     const lists = files.filter(({ file }) => file.endsWith('.gacl'))
     expect(lists).toHaveLength(3)

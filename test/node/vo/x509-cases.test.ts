@@ -10,9 +10,10 @@ import { DAY_MS, grid, machine } from './grid.ts'
 import { certificateOf, goodParts, type Parts } from './odd-certificates.ts'
 import { profileViolation } from '../../../node/vo/certificate-profile.ts'
 import { SLOW } from '../../support/long-test.ts'
+import { CASES, NEEDS_CASES } from '../../support/cases.ts'
 
 /** Third-party certificates, both valid and malformed. Each must be rejected cleanly. */
-const CASES = join(process.env['ROOST_CASES'] ?? join(import.meta.dirname, '../../../../shared/cases'), 'x509')
+const FOLDER = join(CASES, 'x509')
 const FILE_COUNT_MIN = 6
 
 function pemsIn(text: string): string[] {
@@ -35,11 +36,11 @@ function refusalOf(check: () => unknown): string {
   return 'accepted'
 }
 
-describe.skipIf(!existsSync(CASES))(`third-party certificates (${CASES}, skipped if missing)`, () => {
-  const certificates = existsSync(CASES)
-    ? readdirSync(CASES)
+describe(`third-party certificates (${FOLDER})`, NEEDS_CASES, () => {
+  const certificates = existsSync(FOLDER)
+    ? readdirSync(FOLDER)
         .filter((name) => /\.(pem|json)$/.test(name) && !name.includes('schema'))
-        .flatMap((name) => pemsIn(readFileSync(join(CASES, name), 'utf8')))
+        .flatMap((name) => pemsIn(readFileSync(join(FOLDER, name), 'utf8')))
     : []
 
   test('are available', () => {
@@ -57,7 +58,7 @@ describe.skipIf(!existsSync(CASES))(`third-party certificates (${CASES}, skipped
   })
 
   const limboCase = (id: string): { peer_certificate: string; trusted_certs: string[]; expected_result: string } =>
-    JSON.parse(readFileSync(join(CASES, 'limbo.json'), 'utf8')).testcases.find((one: { id: string }) => one.id === id)
+    JSON.parse(readFileSync(join(FOLDER, 'limbo.json'), 'utf8')).testcases.find((one: { id: string }) => one.id === id)
 
   test.each([
     ['rfc5280::serial::negative', 'a serial number that is not positive'],

@@ -18,15 +18,13 @@ import {
 } from '../../../overlay/classad/index.ts'
 import { tokenize } from '../../../overlay/classad/lexer.ts'
 import { seededRng } from '../../../overlay/env/index.ts'
+import { CASES, NEEDS_CASES } from '../../support/cases.ts'
 
 /**
  * Runs HTCondor's expression and matchmaking tests from the cases directory. Each record contains its expected result,
  * and its `form` selects how it is run.
  */
-const FOLDER = resolve(
-  process.env['ROOST_CASES'] ?? resolve(import.meta.dirname, '../../../../shared/cases'),
-  'classad',
-)
+const FOLDER = resolve(CASES, 'classad')
 
 /** Ids of deliberately skipped records, each with a reason. */
 const LEFT_OUT: ReadonlyMap<string, string> = new Map()
@@ -160,7 +158,7 @@ function runTool(args: readonly string[], contents: { readonly [name: string]: s
   return output
 }
 
-describe.skipIf(!present)("HTCondor's expression tests (../shared/cases/classad, or ROOST_CASES)", () => {
+describe("HTCondor's expression tests (../shared/cases/classad, or ROOST_CASES)", NEEDS_CASES, () => {
   test('all records are loaded', () => {
     expect(records.length).toBeGreaterThanOrEqual(RECORD_COUNT_MIN)
   })

@@ -5,6 +5,7 @@ import { machinesPopulation } from '../../../sim/population/index.ts'
 import { queryOf, readQueries } from '../../../sim/queries/index.ts'
 import { casePath, readCase } from '../../sim/cases.ts'
 import { layoutOf, nodeWith, sampleOf } from './nodes.ts'
+import { NEEDS_CASES } from '../../support/cases.ts'
 
 const machinesPath = casePath('machines/grid5000-2026.csv')
 const queriesPath = casePath('machines/range-queries-2026.jsonl')
@@ -13,7 +14,7 @@ const isPresent = machinesPath !== undefined && queriesPath !== undefined
 const NODE_COUNT = 8_192
 const CELL_COUNT_MAX = 512
 
-describe.skipIf(!isPresent)('on real machines (../shared/cases/machines, or ROOST_CASES)', () => {
+describe('on real machines (../shared/cases/machines, or ROOST_CASES)', NEEDS_CASES, () => {
   const nodes = isPresent ? resampled(readCase(machinesPath), machinesPath) : []
   const layout = layoutOf(nodes)
   const { sampled, depths } = { sampled: sampleOf(nodes).descriptors(), depths: layout.groupings.map(() => 6) }

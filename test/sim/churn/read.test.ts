@@ -5,6 +5,7 @@ import { afterAll, describe, expect, test } from 'vitest'
 import { RoostError } from '../../../overlay/index.ts'
 import { knownSystem, readChurn, readSystem, readTrace, SYSTEM_NAMES } from '../../../sim/churn/index.ts'
 import { casePath, readCase } from '../cases.ts'
+import { NEEDS_CASES } from '../../support/cases.ts'
 
 const folder = mkdtempSync(join(tmpdir(), 'roost-churn-'))
 afterAll(() => rmSync(folder, { recursive: true, force: true }))
@@ -116,7 +117,7 @@ describe('a file of fits', () => {
 })
 
 const fitsPath = casePath('churn/fta-fits-public.json')
-test.skipIf(fitsPath === undefined)('the built-in systems match the published fits', () => {
+test('the built-in systems match the published fits', NEEDS_CASES, () => {
   const text = readCase(fitsPath!)
   for (const name of SYSTEM_NAMES) {
     const published = readSystem(text, fitsPath!, name)

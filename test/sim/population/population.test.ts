@@ -12,6 +12,7 @@ import {
   uniformPopulation,
 } from '../../../sim/population/index.ts'
 import { casePath, readCase } from '../cases.ts'
+import { NEEDS_CASES } from '../../support/cases.ts'
 
 const MACHINES = `site,node,cores,clock_hz,ram_bytes,disk_bytes,gpu.driver,virtual
 lyon,a-1,8,2400000000,16000000000,500000000000,550,True
@@ -178,7 +179,7 @@ describe('synthetic hosts', () => {
   })
 })
 
-test.skipIf(machinesPath === undefined)('resampling real machines adds noise only to continuous columns', () => {
+test('resampling real machines adds noise only to continuous columns', NEEDS_CASES, () => {
   const COUNT = 939
   const population = machinesPopulation(readCase(machinesPath!), machinesPath!, 1)
   const valuesOf = (name: string, from: number, to: number): Set<unknown> =>

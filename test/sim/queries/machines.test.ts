@@ -3,11 +3,12 @@ import { describe, expect, test } from 'vitest'
 import { machinesPopulation } from '../../../sim/population/index.ts'
 import { readQueries } from '../../../sim/queries/index.ts'
 import { casePath, readCase } from '../cases.ts'
+import { NEEDS_CASES } from '../../support/cases.ts'
 
 const machinesPath = casePath('machines/grid5000-2026.csv')
 const queriesPath = casePath('machines/range-queries-2026.jsonl')
 
-describe.skipIf(machinesPath === undefined || queriesPath === undefined)('the queries of real machines', () => {
+describe('the queries of real machines', NEEDS_CASES, () => {
   const MACHINES_COUNT = 939
   const population =
     machinesPath === undefined ? undefined : machinesPopulation(readCase(machinesPath), machinesPath, 1)

@@ -11,6 +11,7 @@ import { settingsInForce, type GivenSettings } from '../../../sim/settings.ts'
 import { casePath } from '../cases.ts'
 import { longTest } from '../../support/long-test.ts'
 import { searchSeeds } from '../../support/planted-bugs.ts'
+import { NEEDS_CASES } from '../../support/cases.ts'
 
 const [machines, queries, log] = [
   'machines/grid5000-2026.csv',
@@ -140,19 +141,15 @@ test('churn: nodes follow a trace', async () => {
   expect(sections['selection']!['series']).toMatchObject({ up: [20, 10, 20, 30] })
 })
 
-test.skipIf(!machines || !queries || !log)(
-  'runs real queries on a real inventory, and replays a real job log',
-  async () => {
-    const { selection } = (await run('selection', 60, { cycles: '2', population: machines!, queries: queries! }))
-      .sections
-    expect(selection).toMatchObject({ satisfied: 1, wrong: 0 })
-    const given = { cycles: '4', workload: log!, discovery: 'oracle' }
-    const { jobs, fcfs, easy } = (await run('jobs', 20, given)).sections
-    expect(jobs!['submitted']).toBeGreaterThan(0)
-    for (const section of [jobs, fcfs, easy])
-      expect(section).toMatchObject({ ran: jobs!['submitted'], fairness: expect.any(Number) })
-  },
-)
+test('runs real queries on a real inventory, and replays a real job log', NEEDS_CASES, async () => {
+  const { selection } = (await run('selection', 60, { cycles: '2', population: machines!, queries: queries! })).sections
+  expect(selection).toMatchObject({ satisfied: 1, wrong: 0 })
+  const given = { cycles: '4', workload: log!, discovery: 'oracle' }
+  const { jobs, fcfs, easy } = (await run('jobs', 20, given)).sections
+  expect(jobs!['submitted']).toBeGreaterThan(0)
+  for (const section of [jobs, fcfs, easy])
+    expect(section).toMatchObject({ ran: jobs!['submitted'], fairness: expect.any(Number) })
+})
 
 test('attack: attackers get no more than their share of the views', async () => {
   const { attack } = (await run('attack', 100, { cycles: '6' })).sections

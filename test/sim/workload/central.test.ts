@@ -12,6 +12,7 @@ import {
 } from '../../../sim/workload/index.ts'
 import type { Policy, Scheduled, WorkloadJob } from '../../../sim/workload/index.ts'
 import { casePath } from '../cases.ts'
+import { NEEDS_CASES } from '../../support/cases.ts'
 
 function job(id: number, fields: Partial<WorkloadJob> = {}): WorkloadJob {
   const runMs = fields.runMs ?? 10
@@ -218,8 +219,9 @@ describe('figures', () => {
 
 describe('on real logs', () => {
   const hpc2n = casePath('workload/hpc2n-sample.swf')
-  test.skipIf(!hpc2n).each([1, 1.5, 2])(
+  test.each([1, 1.5, 2])(
     'at %d times the load, backfill waits less than first come, first served',
+    NEEDS_CASES,
     (loadFactor) => {
       const { jobs, cores } = readWorkload('--workload', hpc2n!, { loadFactor })
       const [fcfs, easy] = POLICIES.map((policy) => {
@@ -234,13 +236,13 @@ describe('on real logs', () => {
     },
   )
 
-  test.skipIf(!hpc2n)("a node's wait queue gives the same schedule as central backfill", () => {
+  test("a node's wait queue gives the same schedule as central backfill", NEEDS_CASES, () => {
     const { jobs, cores } = readWorkload('--workload', hpc2n!)
     expect(scheduleByQueue(jobs, cores)).toEqual(startsOf(jobs, cores, 'easy'))
   })
 
   const graphs = casePath('workload/FIT-jaros2.swf')
-  test.skipIf(!graphs).each(POLICIES)('%s starts no job before its dependencies end', (policy) => {
+  test.each(POLICIES)('%s starts no job before its dependencies end', NEEDS_CASES, (policy) => {
     const { jobs, cores } = readWorkload('--workload', graphs!)
     const ends = new Map<number, number>()
     for (const { job: each, startMs, endMs } of scheduleCentrally(jobs, cores, policy)) {

@@ -6,6 +6,7 @@ import { afterAll, describe, expect, test } from 'vitest'
 import { RoostError } from '../../../overlay/index.ts'
 import { offeredLoad, readSwf, readWorkload, workloadOf } from '../../../sim/workload/index.ts'
 import { casePath } from '../cases.ts'
+import { NEEDS_CASES } from '../../support/cases.ts'
 
 const folder = mkdtempSync(join(tmpdir(), 'roost-workload-'))
 afterAll(() => rmSync(folder, { recursive: true, force: true }))
@@ -173,7 +174,7 @@ describe('a file on disk', () => {
 
 describe('real logs', () => {
   const hpc2n = casePath('workload/hpc2n-sample.swf')
-  test.skipIf(!hpc2n)('reads every job of a cluster log that ran', () => {
+  test('reads every job of a cluster log that ran', NEEDS_CASES, () => {
     const { jobs, cores, omitted, header } = readWorkload('--workload', hpc2n!)
     expect(cores).toBe(240)
     expect(header).toMatchObject({ processorsMax: 240, nodesMax: 240, unixStartS: 1_027_839_845 })
@@ -183,7 +184,7 @@ describe('real logs', () => {
   })
 
   const graphs = casePath('workload/FIT-jaros2.swf')
-  test.skipIf(!graphs)('reads a log with column names and multiple dependencies', () => {
+  test('reads a log with column names and multiple dependencies', NEEDS_CASES, () => {
     const { jobs } = readWorkload('--workload', graphs!)
     expect(jobs.length).toBe(12)
     expect(jobs[5]!.after).toEqual([1, 2, 3, 4, 5])

@@ -1,14 +1,11 @@
-import { existsSync, readFileSync } from 'node:fs'
+import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { describe, expect, test } from 'vitest'
 import { isFinal, JOB_STATES } from '../../../../aem/protocol/index.ts'
 import { ENDED_BUT_KEPT, STATE_NAMES, type StateNames } from '../../../../aem/protocol/model/state-names.ts'
+import { CASES, NEEDS_CASES } from '../../../support/cases.ts'
 
-const cases = process.env['ROOST_CASES'] ?? join(import.meta.dirname, '../../../../../shared/cases')
-const folder = join(cases, 'lifecycle')
-const hasCases = existsSync(folder)
-if (!hasCases)
-  console.warn(`skipped: ${folder} is missing, so state names are not checked against their specifications`)
+const folder = join(CASES, 'lifecycle')
 
 type System = Exclude<keyof StateNames, 'doneCode'>
 
@@ -38,7 +35,7 @@ test('exactly the L&B state Done has a done code', () => {
   for (const { lb, doneCode } of Object.values(STATE_NAMES)) expect(doneCode !== undefined).toBe(lb === 'Done')
 })
 
-describe.skipIf(!hasCases).each(['lb', 'bes', 'drmaa2', 'arc', 'cream'] as const)('state names for %s', (system) => {
+describe.each(['lb', 'bes', 'drmaa2', 'arc', 'cream'] as const)('state names for %s', NEEDS_CASES, (system) => {
   test.each(JOB_STATES)('%s maps to a known state that is terminal exactly if it is in roost', (state) => {
     const terminal = sources()[system].get(STATE_NAMES[state][system])
     expect(terminal).toBeDefined()
@@ -47,7 +44,7 @@ describe.skipIf(!hasCases).each(['lb', 'bes', 'drmaa2', 'arc', 'cream'] as const
   })
 })
 
-test.skipIf(!hasCases)('L&B done codes match the L&B source', () => {
+test('L&B done codes match the L&B source', NEEDS_CASES, () => {
   const source = readFileSync(join(folder, 'lb-status-types.T'), 'utf8')
   for (const { doneCode } of Object.values(STATE_NAMES))
     if (doneCode !== undefined) expect(source).toMatch(new RegExp(`^\\s+_code_\\s+${doneCode}\\s`, 'm'))
