@@ -1,6 +1,6 @@
 /**
  * Compares the resident memory of idle daemons with that of idle Nomad agents, three of each. Needs root and
- * `nomad_bench.sh` in the directory ROOST_PEERS (default: ../shared/peers). Run it with ROOST_BUILT=1.
+ * `peers/nomad_bench.sh`. Run it with ROOST_BUILT=1.
  */
 import { execFileSync } from 'node:child_process'
 import { join } from 'node:path'
@@ -37,7 +37,7 @@ await withGrid(3, async ({ dir, daemons }) => {
 })
 
 function measureNomad(): number[] {
-  const script = join(process.env['ROOST_PEERS'] ?? join(import.meta.dirname, '../../shared/peers'), 'nomad_bench.sh')
+  const script = join(import.meta.dirname, 'peers/nomad_bench.sh')
   const lines = execFileSync('bash', [script, '1'], { encoding: 'utf8' }).split('\n')
   return (JSON.parse(lines.find((line) => line.includes('agent memory, idle'))!) as { rss_mib: number[] }).rss_mib
 }

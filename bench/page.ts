@@ -12,6 +12,7 @@ import { availableParallelism, cpus, totalmem } from 'node:os'
 import { join } from 'node:path'
 import { parseArgs } from 'node:util'
 import { svgOf } from '../sim/report/plot.ts'
+import { CASES, HAS_CASES } from '../test/support/cases.ts'
 import { type Figure, type Job, replaceFigure, type Row } from './page/figure.ts'
 import { DISCOVERY_FIGURES, FIGURES } from './page/figures.ts'
 import { commit, quick } from './support/report.ts'
@@ -35,7 +36,7 @@ const folder = join(ROOT, '.cache/bench', measuredCommit)
 if (values.job !== undefined) await runJob(values.job)
 else if (quick) await printQuickly()
 else {
-  const wanted = values.only?.split(',').map(figureNamed) ?? FIGURES
+  const wanted = values.only?.split(',').map(figureNamed) ?? measurableFigures()
   if (values.commit === undefined) await measure(wanted)
   const missing = wanted.filter((figure) => !isMeasured(figure)).map(({ name }) => name)
   if (missing.length === 0) writePage(FIGURES.every(isMeasured) ? FIGURES : wanted)
@@ -43,6 +44,12 @@ else {
     console.error(`the page is unchanged, because commit ${measuredCommit} has no results for ${missing.join(', ')}`)
     process.exitCode = 1
   }
+}
+
+function measurableFigures(): Figure[] {
+  const skipped = FIGURES.filter((figure) => figure.needsCases && !HAS_CASES && !isMeasured(figure))
+  for (const { name } of skipped) console.error(`skipping ${name}, which needs the samples in ${CASES} (ROOST_CASES)`)
+  return FIGURES.filter((figure) => !skipped.includes(figure))
 }
 
 function figureNamed(wanted: string): Figure {

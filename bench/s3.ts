@@ -1,7 +1,7 @@
 // Measures puts and gets through S3 and through `roost fs`, compared with Garage. Both have three nodes and three
 // copies, and sync to disk. The S3 client is rclone with the same flags for both, and is timed as a whole process.
 //
-// Garage is started by `s3_stores.sh` in the directory ROOST_PEERS (default: ../shared/peers), and is left out if that
+// Garage is started by `peers/s3_stores.sh`, and is left out if rclone
 // is missing or with --quick. Run it with ROOST_BUILT=1. `--only large|small` runs one part, and
 // `--rounds N` repeats it.
 
@@ -23,7 +23,7 @@ const options = { quick: { type: 'boolean' }, only: { type: 'string' }, rounds: 
 const { only, rounds = 1 } = parseArgs({ options }).values
 const sizes = { largeMib: quick ? 4 : 512, smallCount: quick ? 20 : 3_000, transfers: 32, rounds: Number(rounds) }
 const RCLONE = join(CONDA_BIN, 'rclone')
-const PEER_SCRIPT = join(process.env['ROOST_PEERS'] ?? join(import.meta.dirname, '../../shared/peers'), 's3_stores.sh')
+const PEER_SCRIPT = join(import.meta.dirname, 'peers/s3_stores.sh')
 
 /** A client with its servers. `put` and `get` copy a directory. */
 interface System {
@@ -50,7 +50,7 @@ const WORKLOADS = {
 
 header('Puts and gets through S3 and roost fs, compared with Garage (target: ratio 1; small S3 puts 2)', sizes)
 const scratch = mkdtempSync(join(tmpdir(), 'roost-bench-'))
-const hasGarage = !quick && existsSync(PEER_SCRIPT) && existsSync(RCLONE)
+const hasGarage = !quick && existsSync(RCLONE)
 const garage = (verb: string) =>
   run('bash', [PEER_SCRIPT, verb, 'garage'], { env: { ...process.env, PEERS_DIR: scratch } })
 if (!existsSync(RCLONE)) console.log(`  S3 is left out: ${RCLONE} is missing`)

@@ -25,6 +25,7 @@ import {
   type ScheduleMetrics,
 } from '../sim/workload/index.ts'
 import { header, quick, row } from './support/report.ts'
+import { CASES } from '../test/support/cases.ts'
 
 const LOAD_FACTORS = [1, 1.5, 2, 2.5]
 const LONG_CYCLES_PER_JOB = 2
@@ -50,7 +51,7 @@ if (!/^\d+(,\d+)*$/.test(values.seeds)) throw new Error(`--seeds must be a list 
 if (values.jobs !== undefined && !/^[1-9]\d*$/.test(values.jobs))
   throw new Error(`--jobs must be a count, not ${values.jobs}`)
 const seeds = values.seeds.split(',').map(Number)
-const cases = join(process.env['ROOST_CASES'] ?? join(import.meta.dirname, '../../shared/cases'), 'workload')
+const cases = join(CASES, 'workload')
 const files = values.workload ? [values.workload] : existsSync(cases) ? globSync(join(cases, '*.swf')).sort() : []
 
 if (files.length === 0) console.log(`no logs in ${cases} (set ROOST_CASES to the folder that contains workload/)`)

@@ -5,6 +5,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { commonScale, numberText } from '../../sim/report/index.ts'
 import { type Figure, number, type Row, table } from './figure.ts'
+import { CASES } from '../../test/support/cases.ts'
 
 const ROOT = join(import.meta.dirname, '../..')
 
@@ -44,6 +45,7 @@ export function benchmarkFigure({ name, command, peer, lines, plot, weight }: Be
   }
   return {
     name,
+    needsCases: command.includes('$ROOST_CASES'),
     jobs: [{ label: command, weight: weight ?? 0, isTimed: weight === undefined, run: () => runBenchmark(command) }],
     render: (results) => `\`node bench/${command}\`\n\n${table(lines.map((line) => rowOf(results, line)))}`,
     ...(plot && {
@@ -70,8 +72,7 @@ async function runBenchmark(command: string): Promise<Row[]> {
   using scratch = mkdtempDisposableSync(join(tmpdir(), 'roost-results-'))
   const file = join(scratch.path, 'results.jsonl')
   const env = {
-    ROOST_PEERS: join(ROOT, '../shared/peers'),
-    ROOST_CASES: join(ROOT, '../shared/cases'),
+    ROOST_CASES: CASES,
     ...process.env,
     ROOST_BUILT: '1',
     ROOST_BENCH_RESULTS: file,

@@ -58,7 +58,7 @@ export const BENCHMARKS: readonly BenchmarkTable[] = [
   },
   {
     name: 'jobs',
-    command: 'jobs.ts --only one,thousand,whole --count 500 --slurm "$ROOST_PEERS/slurm_bench.sh"',
+    command: 'jobs.ts --only one,thousand,whole --count 500 --slurm bench/peers/slurm_bench.sh',
     peer: 'Slurm',
     lines: [
       ['`roost run -- true`, against `srun true`', /^roost run/],
@@ -69,7 +69,7 @@ export const BENCHMARKS: readonly BenchmarkTable[] = [
   },
   {
     name: 'arrays',
-    command: 'arrays.ts --only rate,guest,each --dask "$ROOST_PEERS/dask_bench.sh"',
+    command: 'arrays.ts --only rate,guest,each --dask bench/peers/dask_bench.sh',
     peer: 'Peer',
     lines: [
       ['10,000 elements', /^array of 10000/, 'Dask spawning `true`'],
@@ -79,7 +79,7 @@ export const BENCHMARKS: readonly BenchmarkTable[] = [
   },
   {
     name: 'python',
-    command: 'python-pool.ts --beside "$ROOST_PEERS/dask_bench.sh"',
+    command: 'python-pool.ts --beside bench/peers/dask_bench.sh',
     peer: 'Dask',
     lines: [['`map` of a no-op over 5,000 items', /^map/]],
   },

@@ -8,6 +8,8 @@ export type Row = Readonly<Record<string, string>>
 /** A generated part of docs/benchmarks.md. */
 export interface Figure {
   readonly name: string
+  /** Set if it reads third-party samples. */
+  readonly needsCases?: boolean
   readonly jobs: readonly Job[]
   /** Returns Markdown for the rows of all jobs, in order. */
   readonly render: (rows: readonly Row[]) => string
