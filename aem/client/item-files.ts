@@ -6,6 +6,7 @@ import { RoostError } from '../../overlay/index.ts'
 import { encodingOf, type Each } from '../protocol/index.ts'
 import { parseTable } from './item-table.ts'
 import { unreadable } from './submission.ts'
+import { bashSyntaxNote } from './bash-syntax.ts'
 
 /** Leaves room for other inputs in the request that submits the job. */
 const FILE_BYTES_MAX = 4 * 1024 * 1024
@@ -93,6 +94,9 @@ function commandsOf(text: string, label: string, notes: string[]): CsvRow[] {
     isContinued = /(?<!\\)(\\\\)*\\$/.test(line)
     if (/\\\s+$/.test(line)) notes.push(`${label}:${at + 1}: a space follows the backslash, so the command ends here`)
   }
+  const [first, ...others] = commands.filter(({ cells }) => bashSyntaxNote(cells.join('')) !== undefined)
+  const more = others.length > 0 ? ` (and ${others.length} more)` : ''
+  if (first) notes.push(`${label}:${first.line}${more}: ${bashSyntaxNote(first.cells.join(''))}`)
   return commands
 }
 

@@ -30,6 +30,7 @@ import { BuildError } from './environments/index.ts'
 import type { RunningUnit } from './exec/index.ts'
 import { checkCapabilities, capabilityAttributes } from './host-capabilities.ts'
 import { servePortRegistry } from './isolation/index.ts'
+import { leftoversWarningIn } from './leftovers.ts'
 import { usedSince, type Reading } from './metering/index.ts'
 import { UPTIME_FILE, type StartedShim } from './shim/index.ts'
 import { freezerOf, endPacking, endProcesses, resume, suspend, traceOf } from './suspension.ts'
@@ -315,6 +316,11 @@ export class LocalLauncher implements BackEnd {
   nodeChanged(node: PeerId): void {
     for (const unit of this.#units.values())
       if (unit.state === 'running' && unit.order.peers.includes(node)) this.#setup.writePeerFiles(unit)
+  }
+
+  warningOf(unitId: UnitId): string | undefined {
+    const directory = this.#units.get(unitId)?.directory
+    return directory && leftoversWarningIn(directory.stream('stderr'))
   }
 
   usageOf(unitId: UnitId): UnitUsage | undefined {

@@ -205,6 +205,11 @@ export class UnitDirectory {
     closeSync(openSync(this.#file('entered'), 'w', PRIVATE.mode))
   }
 
+  /** Keeps the shim from reporting leftover processes. */
+  markQuiet(): void {
+    closeSync(openSync(this.#file('quiet'), 'w', PRIVATE.mode))
+  }
+
   /** The files from which a mount learns that the unit's lease, or the unit, has ended. */
   get fence(): { readonly leaseFile: string; readonly endFiles: readonly string[] } {
     return { leaseFile: this.#file('lease'), endFiles: ['unleased', 'exit', 'verdict'].map((name) => this.#file(name)) }

@@ -30,7 +30,8 @@ import {
   type FetchSaved,
   type SandboxSource,
 } from './staging/index.ts'
-import { packEnvironment, prepareOverlay, type IsolatedView } from './isolation/index.ts'
+import { leavesHelpers, watchLeftoversPrefix } from './leftovers.ts'
+import { CONTAINER_ROOT, packEnvironment, prepareOverlay, type IsolatedView } from './isolation/index.ts'
 import type { HostCapabilities } from './host-capabilities.ts'
 import { startShellShim, watchWrapper, type StartedShim, type ShimOptions } from './shim/index.ts'
 import type { CoresOf, HostOf } from './peers.ts'
@@ -174,6 +175,7 @@ export class UnitSetup {
     await this.#prepareResults(unit, directory)
     if (order.folder?.here && !order.array) warnOfMovedBuilds(unit, directory)
     await this.caches?.provide(unit)
+    if (!needsLeftoverWatch(unit)) directory.markQuiet()
     if (order.console) await createConsole(directory)
     requireNotCancelled(unit)
     if (order.folder?.mounted) return join(folderOf(order, directory), order.workdir ?? '')
@@ -314,7 +316,10 @@ export class UnitSetup {
             {
               ...viewOf(unit, cwd),
               ...overlay,
-              prefix: claimTerminalPrefix(order),
+              prefix: [
+                ...(needsLeftoverWatch(unit) ? watchLeftoversPrefix(confinement.image ? CONTAINER_ROOT : '') : []),
+                ...claimTerminalPrefix(order),
+              ],
             },
             {
               cache: unit.cache,
@@ -454,7 +459,8 @@ export class UnitSetup {
     if (!needsCgroup(unit.order) && !isGuest && !capabilities?.cgroups?.isLimited) return
     const { cores, unitId } = unit.order
     const limits = { ...unit.order.limits }
-    if (unit.runner && limits.processesCount !== undefined) limits.processesCount++
+    const hasHelper = unit.runner !== undefined || (unit.confinement !== undefined && needsLeftoverWatch(unit))
+    if (hasHelper && limits.processesCount !== undefined) limits.processesCount++
     const directory = unit.directory!
     try {
       unit.cgroup = await capabilities?.cgroups?.make(basename(directory.path), { cores, isGuest, ...limits })
@@ -488,6 +494,11 @@ async function makeWorkdir(sandbox: string, workdir: string): Promise<string> {
  */
 function needsCgroup({ limits, cores }: UnitOrder): boolean {
   return limits.memoryBytes !== undefined || limits.processesCount !== undefined || cores > 1
+}
+
+/** A runner reports the leftover processes of its elements itself. */
+function needsLeftoverWatch({ order, runner }: Unit): boolean {
+  return !runner && !leavesHelpers(order)
 }
 
 function viewOf(

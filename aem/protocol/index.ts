@@ -38,6 +38,7 @@ export {
   jobIdOf,
   mostOf,
   NODES_MAX,
+  LEFTOVERS_WARNING,
   OUTPUT_STREAMS,
   REDIRECT_VARIABLE,
   KEEP_MS,

@@ -23,6 +23,7 @@ import { Remover } from '../system/index.ts'
 import { supervise } from '../tasks/index.ts'
 import { UnloadedUnits } from '../unloaded-units.ts'
 import { UnitDirectory } from '../unit-directory.ts'
+import { leftoversWarningIn } from '../leftovers.ts'
 import { UnitSetup, type SetupDependencies } from '../unit-setup.ts'
 import { requireNotCancelled, hasEnded, unitNotFound, requireRunning } from '../unit.ts'
 import type { BatchQueue } from './batch-queue.ts'
@@ -247,6 +248,11 @@ export class BatchLauncher implements BackEnd {
   }
 
   /** Returns the usage that the shim recorded when the unit ended. */
+  warningOf(unitId: UnitId): string | undefined {
+    const directory = this.#units.get(unitId)?.directory
+    return directory && leftoversWarningIn(directory.stream('stderr'))
+  }
+
   usageOf(unitId: UnitId): UnitUsage | undefined {
     const unit = this.#units.get(unitId)
     return unit && hasEnded(unit) ? unit.directory?.readUsage() : undefined

@@ -3,6 +3,7 @@ import { availableParallelism } from 'node:os'
 import { redirectVariables } from '../results/index.ts'
 import type { UnitOrder } from '../../protocol/index.ts'
 import { isBelow, SYSTEM_PATHS } from '../isolation/index.ts'
+import { withLeftoverSettings } from '../leftovers.ts'
 import { SCRIPTS } from '../scripts/index.ts'
 import { perlConstants, type ShimOptions } from '../shim/index.ts'
 import { findProgram, systemCall } from '../system/index.ts'
@@ -29,7 +30,7 @@ const RUNNER =
     SYS_signalfd: systemCall('signalfd4'),
     SYS_sigprocmask: systemCall('rt_sigprocmask'),
     SYS_wait4: systemCall('wait4'),
-  }) + SCRIPTS['runner.pl']
+  }) + withLeftoverSettings(SCRIPTS['runner.pl'])
 
 /** Returns whether runners can serve the elements of this unit's array, on a machine that has the Perl shim. */
 export function suitsRunners(order: UnitOrder): boolean {

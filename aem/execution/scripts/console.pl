@@ -67,6 +67,8 @@ sub run_on_pipe {
     execute;
   }
   exit if fork // fail "fork: $!";
+  # This name keeps it from being reported as a leftover process.
+  $0 = 'roost-console';
   close $from;
   $SIG{$_} = 'IGNORE' for @signals, 'PIPE';
   while (my ($type, $bytes) = read_frame) {

@@ -97,6 +97,20 @@ sub relay {
   1;
 }
 
+# Gives an element's other processes a moment to end (../leftovers.ts). Returns a line that names one that has not.
+sub await_leftovers {
+  for (1 .. LEFTOVER_ROUNDS) {
+    my $pid;
+    1 while ($pid = waitpid -1, WNOHANG) > 0;
+    return if $pid;
+    relay @$_ for @_;
+    select undef, undef, undef, 0.05;
+  }
+  open my $children, '<', "/proc/$$/task/$$/children";
+  open my $name, '<', '/proc/' . int(readline $children) . '/comm';
+  readline($name) // "unknown\n";
+}
+
 # Runs a command, sets $status and returns its `struct rusage`.
 sub run {
   pipe my $out, my $out_end and pipe my $err, my $err_end or die "roost: cannot create a pipe: $!\n";
@@ -127,8 +141,10 @@ sub run {
     sysread $child_exited, $buffer, 4096;
     while ((my $pid = syscall SYS_wait4, -1, $code, WNOHANG, $usage) > 0) { last WAIT if $pid == $element }
   }
+  my $leftover = $caught || unpack('l', $code) & 127 ? undef : await_leftovers @streams;
   close $_ for $out_end, $err_end;
   for my $stream (@streams) { for (1 .. PIPE_READS_MAX) { relay @$stream or last } }
+  syswrite $stderr, 'LEFTOVER_MESSAGE' . $leftover if $leftover;
   $status = unpack('l', $code) || ($is_output_lost ? SIGPIPE : 0);
   $usage;
 }

@@ -302,6 +302,19 @@ sub supervise {
   }
   my $to = uptime;
 
+  # See ../leftovers.ts.
+  my $leftover;
+  for (1 .. LEFTOVER_ROUNDS) {
+    undef $leftover;
+    last if $status & 127 || $status >> 8 > 128 || exists $due{kill} || waitpid(-1, WNOHANG) == -1;
+    last if -e "$dir/view" || -e "$dir/quiet" || (-e "$dir/lease" && !$is_leased->());
+    $reap->();
+    my @names = map { read_file "/proc/$_/comm" } split ' ', read_file "/proc/$$/task/$$/children";
+    ($leftover) = grep { $_ ne "roost-console\n" } @names or last;
+    $_->{from} && relay $_ for values %streams;
+    select undef, undef, undef, 0.05;
+  }
+
   kill 'KILL', -$unit;
   for (1 .. REAP_ROUNDS_MAX) {
     $reap->();
@@ -320,6 +333,8 @@ sub supervise {
       select undef, undef, undef, FULL_POLL_S until relay $stream or ++$stream->{tries} >= FULL_TRIES_MAX;
     }
   }
+
+  put "$dir/stderr", 'LEFTOVER_MESSAGE' . $leftover, -s "$dir/stderr" if $leftover;
 
   $account = sprintf "0m%.2fs 0m%.2fs\n0m%.2fs 0m%.2fs\nuptime $from $to\n", times;
   $account .= read_file "/proc/$$/io";

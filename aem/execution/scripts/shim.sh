@@ -1,5 +1,5 @@
-# The shell shim; ../shim/shim.ts describes the files that it reads and writes. Needs mark.sh and reap.sh, and starts in
-# the unit's working directory. Without setsid(1), job control creates the process group.
+# The shell shim; ../shim/shim.ts describes the files that it reads and writes. Needs mark.sh, reap.sh and leftovers.sh.
+# It starts in the unit's working directory. Without setsid(1), job control creates the process group.
 #
 # Arguments: unit directory, PATH, time limit in ms, grace period in seconds, cgroup files (lines
 # of `role file`), signals to ignore, the text of start-unit.sh, command. An empty limit or cgroup means none.
@@ -206,6 +206,12 @@ else
   status=$?
 fi
 read -r to rest </proc/uptime
+if [ "$status" -le 128 ] && [ ! -e "$dir/view" ] && [ ! -e "$dir/quiet" ] && read -r group begun <"$dir/group"; then
+  find_processes 2>/dev/null
+  # Only its session tells the unit's own processes from those of `roost exec`.
+  [ -e "$dir/entered" ] && others= || others="$pids "
+  [ -z "$pids" ] || report_leftovers /proc "* $group" "$others" >>"$dir/stderr"
+fi
 read -r group begun <"$dir/group" && kill -s KILL -- "-$group"
 for pid in $watcher $lease_watcher; do kill "$pid" && wait "$pid"; done
 reap

@@ -16,6 +16,7 @@ const NAMES = [
   'finish-image.sh',
   'fork-server.pl',
   'isolate.sh',
+  'leftovers.sh',
   'lower-priority.sh',
   'mark.sh',
   'network/guard.pl',
@@ -38,6 +39,7 @@ const NAMES = [
   'tasks/step.sh',
   'tasks/supervise.sh',
   'unpack-environment.sh',
+  'watch-leftovers.sh',
 ] as const
 
 /**

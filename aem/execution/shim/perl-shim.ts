@@ -1,3 +1,4 @@
+import { withLeftoverSettings } from '../leftovers.ts'
 import { ACCOUNT_CHARS } from '../metering/index.ts'
 import { cgroupLines, commandOf, type ShimOptions } from './shim.ts'
 import { systemCall } from '../system/index.ts'
@@ -39,7 +40,7 @@ const CALLS = {
 } as const
 export const HAS_SYSTEM_CALLS = Object.values(CALLS).every((call) => call !== undefined)
 
-export const PERL_SHIM = perlConstants({ ...CALLS, ACCOUNT_CHARS }) + SCRIPTS['shim.pl']
+export const PERL_SHIM = perlConstants({ ...CALLS, ACCOUNT_CHARS }) + withLeftoverSettings(SCRIPTS['shim.pl'])
 
 /** Returns Perl source that defines these constants. */
 export function perlConstants(constants: Readonly<Record<string, number | undefined>>): string {

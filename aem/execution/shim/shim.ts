@@ -1,4 +1,5 @@
 import type { ShimLine } from '../cgroup/index.ts'
+import { REPORT_LEFTOVERS } from '../leftovers.ts'
 import { SCRIPTS } from '../scripts/index.ts'
 
 /**
@@ -18,6 +19,7 @@ import { SCRIPTS } from '../scripts/index.ts'
  * - `frozen`: the shim must thaw the unit once its lease is valid and it is not `suspended`. The time limit is paused.
  * - `interrupted`: a batch system sent TERM to the shim.
  * - `entered`: `roost exec` has started a process in the unit.
+ * - `quiet` or `view`: the shim does not report leftover processes (../leftovers.ts).
  * - `usage`: the resource usage (metering/account.ts), written before `exit`.
  * - `exit`: the exit record, written in one call. An appended line `failed REASON` says why the command never ran,
  *   and `killed KIND REASON` why roost ended it.
@@ -40,7 +42,7 @@ const UNIT = SCRIPTS['mark.sh'] + SCRIPTS['start-unit.sh']
 /** Holds the time since boot, including sleep. */
 export const UPTIME_FILE = '/proc/uptime'
 
-const SHIM = SCRIPTS['mark.sh'] + SCRIPTS['reap.sh'] + SCRIPTS['shim.sh']
+const SHIM = SCRIPTS['mark.sh'] + SCRIPTS['reap.sh'] + REPORT_LEFTOVERS + SCRIPTS['shim.sh']
 
 export interface ShimOptions {
   readonly dir: string

@@ -2,7 +2,8 @@ import { constants } from 'node:fs'
 import { access, lstat, open, readlink, stat, type FileHandle } from 'node:fs/promises'
 import { join } from 'node:path'
 import { RoostError } from '../../../overlay/index.ts'
-import { diskError, resolveWithin } from '../../data/disk/index.ts'
+import { diskError } from '../../data/disk/index.ts'
+import { resolveOutput } from './resolve-output.ts'
 import { Patterns } from './patterns.ts'
 
 /** The flags for opening a sandbox file. O_NONBLOCK keeps a named pipe from blocking the open. */
@@ -62,7 +63,7 @@ export async function listOutputs(
 async function inspect(sandbox: string, name: string): Promise<OutputFile | SkippedOutput> {
   const skip = (reason: string): SkippedOutput => ({ name, reason, isError: false })
   try {
-    const file = await resolveWithin(sandbox, name)
+    const file = await resolveOutput(sandbox, name)
     const found = await (file === undefined ? lstat(join(sandbox, name)) : stat(file))
     if (file === undefined) return skip('the link does not point to a file in the sandbox')
     if (found.isDirectory()) return skip('it is a directory; end the pattern with /** to include its files')
@@ -85,7 +86,7 @@ export async function openOutput(sandbox: string, patterns: readonly string[], n
 
 /** Opens any regular file in a sandbox. Returns undefined if there is none. */
 export async function openFile(sandbox: string, name: string): Promise<FileHandle | undefined> {
-  const file = await resolveWithin(sandbox, name)
+  const file = await resolveOutput(sandbox, name)
   if (file === undefined) return undefined
   const handle = await open(file, READ).catch((thrown: unknown) => {
     throw diskError(thrown, `file ${JSON.stringify(name)} could not be opened`, 'RECORD_NOT_FOUND')

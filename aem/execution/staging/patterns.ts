@@ -1,7 +1,8 @@
 import { isUtf8 } from 'node:buffer'
 import { opendir } from 'node:fs/promises'
 import { isGlob, matchesGlob } from '../../../overlay/index.ts'
-import { isSafeName, NAME_CHARS_MAX, resolveWithin } from '../../data/disk/index.ts'
+import { isSafeName, NAME_CHARS_MAX } from '../../data/disk/index.ts'
+import { resolveOutput } from './resolve-output.ts'
 
 /**
  * Glob matching for sandbox files: shell patterns in each component, `**` and `{a,b}`. Node's globs compile to regular
@@ -56,7 +57,7 @@ export class Patterns {
    * a link out of `root`; `**` follows no links at all.
    */
   async *within(root: string, directory: readonly string[] = []): AsyncGenerator<Match> {
-    const path = directory.length === 0 ? root : await resolveWithin(root, directory.join('/'))
+    const path = directory.length === 0 ? root : await resolveOutput(root, directory.join('/'))
     if (path === undefined) return
     // Read names as bytes to detect invalid UTF-8. Node supports this encoding here, but its type definitions do not.
     const entries = await opendir(path, { encoding: 'buffer' as BufferEncoding }).catch(

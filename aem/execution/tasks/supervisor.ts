@@ -3,6 +3,7 @@ import { join } from 'node:path'
 import { RoostError } from '../../../overlay/index.ts'
 import { taskCountOf, tasksPerNode, type UnitOrder } from '../../protocol/index.ts'
 import { visibleFolderOf, HOME_NAME } from '../environment.ts'
+import { REPORT_LEFTOVERS } from '../leftovers.ts'
 import { coresPerUnit, type CoresOf, type HostOf } from '../peers.ts'
 import { SCRIPTS } from '../scripts/index.ts'
 import type { ShimOptions } from '../shim/index.ts'
@@ -136,6 +137,7 @@ class Tools {
     }
     this.write('library.sh', [
       ...Object.entries(settings).map(([name, value]) => `_${name}=${quoted(value)}`),
+      REPORT_LEFTOVERS,
       SCRIPTS['tasks/spool.sh'] + SCRIPTS['tasks/step.sh'] + SCRIPTS['tasks/mpi.sh'],
     ])
   }

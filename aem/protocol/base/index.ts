@@ -105,6 +105,7 @@ export {
   REDIRECT_VARIABLE,
   isSetupFailure,
   setupFailure,
+  LEFTOVERS_WARNING,
   unitEndFields,
   unitExit,
   type OutputStream,

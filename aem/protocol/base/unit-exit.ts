@@ -77,12 +77,18 @@ export type UnitEnd = {
   readonly usage?: UnitUsage
   /** The streams with no output, which clients need not fetch. */
   readonly empty?: readonly OutputStream[]
+  readonly warning?: string
 }
+
+/** The warning for processes that outlive a unit's command. Scripts embed it in single quotes. */
+export const LEFTOVERS_WARNING =
+  'background processes were still running when the command exited, and were killed; end the command with `wait` to let them finish'
 
 export const unitEndFields = {
   exit: unitExit,
   usage: shape.optional(unitUsage),
   empty: shape.optional(shape.list(shape.oneOf(...OUTPUT_STREAMS), OUTPUT_STREAMS.length)),
+  warning: shape.optional(reason),
 } as const
 
 /** The variable with which a worker asks a command to announce the files that it redirects its output to. */

@@ -174,8 +174,15 @@ function toJobEvent(
   if (unit.state === 'starting' && event.type === 'started') return { type: 'unit-started', ...about }
   if (unit.state !== 'starting' && unit.state !== 'running') return undefined
   if (event.type === 'exited') {
-    const { exit, usage, empty } = event
-    return { type: 'unit-exited', ...about, exit, ...(usage && { usage }), ...(empty && { empty }) }
+    const { exit, usage, empty, warning } = event
+    return {
+      type: 'unit-exited',
+      ...about,
+      exit,
+      ...(usage && { usage }),
+      ...(empty && { empty }),
+      ...(warning && { warning }),
+    }
   }
   if (event.type !== 'released') return undefined
   // These reasons are not the job's fault, so they count as a lost node.

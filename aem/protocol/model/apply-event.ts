@@ -103,7 +103,7 @@ function viewAfter(view: JobView, event: Exclude<JobEvent, { type: 'submitted' }
       )
     }
     case 'unit-exited':
-      return withUnit(next, {
+      return withUnit(withWarning(next, event), {
         ...view.units[event.unit]!,
         state: 'exited',
         reason: describeExit(event.exit),

@@ -54,6 +54,8 @@ export interface Launcher {
   signal(unitId: UnitId, signal: string): Promise<void>
   /** Returns a unit's usage so far, or undefined if it is unknown. */
   usageOf?(unitId: UnitId): UnitUsage | undefined
+  /** Returns what the owner of an ended unit must be told, whatever its exit status. */
+  warningOf?(unitId: UnitId): string | undefined
   /** Returns the streams to which an ended unit is known to have written nothing. */
   emptyStreamsOf?(unitId: UnitId): readonly OutputStream[]
   /**

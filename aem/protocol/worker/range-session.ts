@@ -208,7 +208,9 @@ export class RangeSession {
     if (!this.#running.delete(unit)) return
     this.#slots.putBack({ grant: unit.slotGrant })
     const { exit } = unit.status
-    if (exit?.kind === 'exited') this.#finished.push(unit)
+    // The results of a range have no room for a warning.
+    const hasWarning = unit.unitEvents.some((event) => event.type === 'exited' && event.warning !== undefined)
+    if (exit?.kind === 'exited' && !hasWarning) this.#finished.push(unit)
     else this.#handOver(unit)
     this.#failuresCount = exit?.kind === 'exited' && exit.code === 0 ? 0 : this.#failuresCount + 1
     this.#isOver ||= this.#failuresCount >= FAILURES_COUNT_MAX

@@ -189,7 +189,13 @@ export class UnitRunner {
     // Whatever an evicted program returns, it has neither finished nor failed.
     const reason = evictionOf(unit)
     const outcome: UnitExit = reason === undefined ? exit : { kind: 'vanished', reason }
-    const end = { exit: outcome, ...(usage && { usage }), ...(empty.length > 0 && { empty }) }
+    const warning = outcome.kind === 'exited' && !empty.includes('stderr') && launcher.warningOf?.(unit.id)
+    const end = {
+      exit: outcome,
+      ...(usage && { usage }),
+      ...(empty.length > 0 && { empty }),
+      ...(warning && { warning }),
+    }
     const logged = retryForever(this.#context, unit.id, () =>
       unit.append((status) => (unit.hasEnded || status.phase === 'confirmed' ? undefined : { type: 'exited', ...end })),
     )

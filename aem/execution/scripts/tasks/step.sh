@@ -1,4 +1,4 @@
-# The functions that step scripts call (../../tasks/srun/step-script.ts). Needs spool.sh.
+# The functions that step scripts call (../../tasks/srun/step-script.ts). Needs spool.sh and ../leftovers.sh.
 #
 # Processes report to srun with one line on descriptor 8: `exit RANK STATUS NODE`, `done` when a node has finished,
 # `failed`, `signal NAME` or `warn NAME`. They ignore signals, so that only srun decides what reaches the tasks.
@@ -69,7 +69,11 @@ run_task() {
     exec_with_functions $_detach "$_tools/exec-task" "$_step" "$@"
   )
   _status=$?
-  read -r _pid <"$_step.task$SLURM_PROCID" && kill -KILL "-$_pid"
+  if read -r _pid <"$_step.task$SLURM_PROCID" && kill -0 "-$_pid"; then
+    # MPI launchers leave their own helpers behind.
+    [ $_status -gt 128 ] || [ "$ROOST_MPIRUN$ROOST_MPI_TASK" ] || report_leftovers /proc "* $_pid *" >&6
+    kill -KILL "-$_pid"
+  fi
   true >"$_step.task$SLURM_PROCID"
   exec >/dev/null 6>&-
   wait

@@ -7,11 +7,12 @@
 # Sends the warning once the unit has run for `_warn_after` seconds (0: never), and again before an extended limit. A long
 # gap means that the unit was suspended, which does not count.
 warn() {
-  trap : $_signals
-  trap - TERM
+  for _signal in $_signals; do [ "$_signal" = TERM ] || trap : "$_signal"; done
+  trap '[ -z "$!" ] || kill -s KILL "$!"; exit' TERM
   _ran=0 _warned=0 _then=$(date +%s)
   while :; do
-    sleep $((_warn_after > _warned && _warn_after - _ran <= 10 ? 1 : 5))
+    sleep $((_warn_after > _warned && _warn_after - _ran <= 10 ? 1 : 5)) &
+    wait $! || kill -s KILL $!
     _now=$(date +%s) || continue
     _gap=$((_now - _then)) _then=$_now
     _ran=$((_ran + (_gap < 0 || _gap > 10 ? 5 : _gap)))
@@ -44,6 +45,7 @@ exec 9>&2 2>/dev/null
 [ "$_received" ] && exit 143
 $_shell -c 'exec 2>&9 9>&-; echo $$ >"$1"; SLURM_TASK_PID=$$; shift; exec "$@"' roost "$_spool/script" "$@"
 _status=$?
+[ -z "$_warn_signal" ] || kill $!
 # A shell dies of TERM at once, but its children may be saving their state. KILL ends this wait.
 case $_received in *TERM*) while has_processes; do sleep 0.2; done ;; esac
 if [ -e "$_spool/has-remote-files" ] && ! (ask collect) 2>&9 && [ $_status = 0 ]; then _status=1; fi

@@ -1,0 +1,51 @@
+/** Finds bash syntax in code that `sh` will run. On Debian and Ubuntu that is dash, which misreads some of it silently. */
+
+const COMMAND_START = String.raw`(?:^|[;&|({!\x60]|\b(?:if|then|elif|else|while|until|do) )[ \t]{0,80}`
+
+/** Each construct, and what to write instead. */
+const CONSTRUCTS: readonly (readonly [name: string, pattern: RegExp, instead?: string])[] = [
+  ['&>', /(?<![&>])&>/, '>FILE 2>&1'],
+  ['>&FILE', />& ?[A-Za-z./~]/, '>FILE 2>&1'],
+  ['|&', /\|&/, '2>&1 |'],
+  ['[[', command(/\[\[\s/), '['],
+  ['==', command(/(?:\[|test) [^\]\n;&|]{0,200} == /), '='],
+  ['source', command(/source[ \t]/), '. ./FILE'],
+  ['{A..B}', /\{(?:-?\d+\.\.-?\d+|[A-Za-z]\.\.[A-Za-z])(?:\.\.-?\d+)?\}/, '$(seq A B)'],
+  ['{A,B}', /(?<!\$)\{[^\s{},;]*,[^\s{};]*\}/],
+  ['<(', /<\(/],
+  ['>(', />\(/],
+  ['<<<', /<<</, 'echo TEXT |'],
+  ['((', command(/(?:for ?)?\(\([^()\n]*\)\)/)],
+  ["$'", /\$'/, 'printf'],
+  ['NAME=(', /\w\+?=\(/],
+  ['NAME+=', command(/\w+\+=/)],
+  ['${NAME/A/B} and the like', /\$\{(?:!\w|#?\w+(?:[[/^,]|:[\d: ]))/],
+  ['$RANDOM', /\$\{?RANDOM\b/],
+  ['function', command(/function +\w/), 'NAME() { ... }'],
+  ['echo -e', command(/echo -n?en? /), 'printf'],
+  ['pipefail', command(/set [-\w ]{0,80}o pipefail/)],
+  ...['declare', 'disown', 'let', 'mapfile', 'pushd', 'readarray', 'shopt'].map(
+    (name) => [name, command(new RegExp(`${name}(?![^\\s;])`))] as const,
+  ),
+]
+
+/** What the shell does not read as syntax: arithmetic, escapes, quotes and comments. */
+const LITERAL = /\$\(\((?:[^()]|\([^()]*\))*\)\)|\\.|'[^']*'|"(?:\\.|[^"\\])*"|(?<![^\s;&|])#[^\n]*/gs
+/** A here-document: its delimiter, the rest of that line, and its text. */
+const HERE_DOCUMENT = /(?<!<)<<-? ?['"\\]?([A-Za-z_]\w*)['"]?(.*)\n[^]*?^\t*\1$/gm
+/** Limits the time that a huge script takes. */
+const CODE_CHARS_MAX = 64 * 1024
+
+/** Returns a warning if shell code has bash syntax outside quotes. */
+export function bashSyntaxNote(code: string): string | undefined {
+  if (code.length > CODE_CHARS_MAX) return undefined
+  const bare = code.replaceAll(HERE_DOCUMENT, '$2').replaceAll(LITERAL, (text) => (text.startsWith("'") ? "'" : '_'))
+  const found = CONSTRUCTS.filter(([, pattern]) => pattern.test(bare))
+  if (found.length === 0) return undefined
+  const names = found.map(([name, , instead]) => `\`${name}\`${instead ? ` (write \`${instead}\`)` : ''}`)
+  return `sh runs this command, and may misread its bash syntax: ${names.join(', ')}; or run it with bash`
+}
+
+function command({ source }: RegExp): RegExp {
+  return new RegExp(COMMAND_START + source, 'm')
+}
