@@ -32,3 +32,4 @@ export {
   type Validators,
 } from './preconditions.ts'
 export { isOwnUser, socketOwner } from './socket-owner.ts'
+export { FAR_ADDRESSES, UPLINK_RULES } from './host-only.ts'

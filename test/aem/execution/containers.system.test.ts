@@ -58,6 +58,12 @@ describe.each(isolators.filter((one) => !one.containersProblem))('in a $name con
     return { exit, stdout: text(started, order.unitId), stderr: text(started, order.unitId, 'stderr') }
   }
 
+  test('has its folder at the submit path, and is warned of leftover processes', async () => {
+    const { stdout, stderr } = await see('pwd; sleep 300 &', { folder: { here: true, directory: '/home/ana/a' } })
+    expect(stdout).toBe('/home/ana/a\n')
+    expect(stderr).toContain('were killed')
+  })
+
   test("sees its image and none of the host's files", async () => {
     const { stdout } = await see(`cat /etc/os-release; echo /*; ls /usr/bin /home /root ${place} 2>/dev/null`)
     expect(stdout).toBe('little\n/bin /dev /etc /lib /lib64 /proc /sys /tmp /var\n')

@@ -1,4 +1,6 @@
+import { open } from 'node:fs/promises'
 import { describe, expect, test } from 'vitest'
+import { consolePath } from '../../../aem/execution/exec/console.ts'
 import { LEFTOVERS_WARNING, type UnitOrder } from '../../../aem/protocol/index.ts'
 import { execIn, orderFor, run, startLauncher, text } from './fixture.ts'
 import { forkServer } from './host-capabilities.ts'
@@ -31,7 +33,9 @@ describe.each([
   ])('%s is not reported', async (_, command, changes) => {
     const started = startLauncher({ capabilities })
     const order = orderFor(command, { ...fields, ...changes })
-    expect(await run(started, order)).toEqual({ kind: 'exited', code: 0 })
+    await started.launcher.start(order)
+    await using _input = order.console && (await open(consolePath(started.launcher.directoryOf(order.unitId)), 'w'))
+    expect(await started.exitOf(order.unitId)).toEqual({ kind: 'exited', code: 0 })
     expect(text(started, order.unitId, 'stderr')).toBe('')
   })
 

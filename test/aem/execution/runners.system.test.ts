@@ -34,6 +34,14 @@ describe.each([{ name: 'no isolation', isolator: undefined }, ...isolators])('ru
     return { ...started, started, dependencies, journal, id, start, run, output }
   }
 
+  test('only an element that leaves a process behind is warned of it', async () => {
+    const { run, id, started } = await open(['while echo a; do sleep 0.1; done & true', 'sleep 300 & kill $!'])
+    for (const index of [1, 2]) expect(await run(index)).toEqual({ kind: 'exited', code: 0 })
+    expect(text(started, id(1), 'stderr').match(/were killed/g)).toHaveLength(1)
+    expect(started.launcher.warningOf(id(1))).toContain('were killed')
+    expect(text(started, id(2), 'stderr')).toBe('')
+  })
+
   const inputs = (count: number) =>
     Array.from({ length: count }, (_, at) => ({ name: `in/${at}`, bytes: 5, sha256: hash('sha256', 'input') }))
 
