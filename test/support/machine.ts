@@ -21,7 +21,7 @@ export interface Outcome {
 /** The configuration for a machine on which other members' jobs must reach the test's own files, processes or ports. */
 export const NO_ISOLATION = 'plugins:\n  aem: { users: false }\n'
 
-const LAUNCHER = join(import.meta.dirname, '../../roost')
+export const LAUNCHER = join(import.meta.dirname, '../../roost')
 
 /**
  * A test machine: a temporary home with its own data, user and configuration directories, in which the real CLI and

@@ -34,13 +34,16 @@ export async function gridOf(
     | {
         readonly all: string
         readonly hasSeveralCells?: boolean
+        /** The `roost` script of another build. */
+        readonly launcher?: string
         prepare?(machine: Machine, index: number): void
       } = '',
 ): Promise<Member[]> {
   const members: Member[] = []
   for (let index = 0; index < count; index++) {
     const own = typeof settings === 'function' ? await settings() : settings
-    const machine = new Machine({ ROOST_NAME: `n${index + 1}`, ...own })
+    const launcher = typeof config === 'string' ? undefined : config.launcher
+    const machine = new Machine({ ROOST_NAME: `n${index + 1}`, ...own }, [], launcher)
     machines.push(machine)
     if (typeof config !== 'string') machine.configure(config.all)
     else if (index === 0 && config !== '') machine.configure(config)

@@ -43,6 +43,9 @@ const SCRIPTS = {
   /** The submitter's own daemon goes away. The command waits for it only for a while. */
   local: `n1 run $ON2 "$count" >run & started run; outage
     if wait $!; then same run; else grep -q 'cannot follow job' ../log; test $OUTAGE_S -gt 15; fi`,
+  /** The job ends long before its reader does. */
+  backlog: `n1 run $ON2 --in generate 'sh generate; cat out/*; rm -r out' |
+    { dd bs=1M count=2 iflag=fullblock; outage; cat; } | cmp - <(cat ../out/*)`,
   download: `n1 run $ON2 --in generate sh generate; mkdir got
     n1 get @last out --to got &
     until [ "$(find got -type f -size +2M)" ]; do kill -0 $!; done
@@ -59,7 +62,7 @@ const BRIEF_S = 10
 export function crossOutage(site: Site, { path, ms, fault }: Outage, seed: number): Promise<void> {
   const seconds = Math.ceil(ms / 1_000)
   const variables = `OUTAGE_S=${seconds} LINES_COUNT=${BRIEF_S + (seed % 2 ? 0 : seconds)} SOCKET=${site.socket}`
-  return site.withItems(path === 'download' ? DOWNLOADED_SIZES : [], seed, async () => {
+  return site.withItems(path === 'download' || path === 'backlog' ? DOWNLOADED_SIZES : [], seed, async () => {
     const running = site.sh(`${variables}\n${PRELUDE}\n${SCRIPTS[path]}`)
     let hasFailed = false
     running.catch(() => (hasFailed = true))

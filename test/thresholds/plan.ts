@@ -44,10 +44,8 @@ export function wholePlan(seed: number): Plan {
         else if (kind === 'count')
           loads.push({ name, path, sizes: Array.from({ length: amount }, () => rng.below(SMALL_BYTES_MAX)) })
         else if (kind === 'total')
-          loads.push(
-            { name: `${name}, in one`, path, sizes: [amount] },
-            { name: `${name}, in many`, path, sizes: split(amount, rng) },
-          )
+          for (const [shape, sizes] of shapesOf(amount, value, rng))
+            loads.push({ name: `${name}, in ${shape}`, path, sizes })
         else if (value > COMBINED_BYTES_MAX) loads.push({ name, path, sizes: [amount] })
         else combined.set(path, [...(combined.get(path) ?? [0]), amount])
       }
@@ -68,7 +66,7 @@ export function longPlan(seed: number): Plan {
 /** Takes every item size, the largest total, a kill that outlasts a restart, and a seeded choice of other upper sides. */
 export function shortPlan(seed: number): Plan {
   const { loads, outages } = wholePlan(seed)
-  const chosen = loads.filter(({ name }) => /every item size|^results: above resultBackup, in many/.test(name))
+  const chosen = loads.filter(({ name }) => /every item size|^results: above resultBackup, in two/.test(name))
   let leftSeconds = SHORT_SECONDS
   for (const load of shuffle(
     loads.filter(({ name }) => name.includes(': above ')),
@@ -90,6 +88,12 @@ function resolve(limit: Limit): readonly [string, number] {
 /** The upper side is 5 to 25% above, which also clears a limit that counts headers or bookkeeping differently. */
 function sidesOf(value: number, rng: Rng): [string, number][] {
   return Object.entries({ below: value - 1, at: value, above: Math.ceil(value * (1.05 + 0.2 * rng.real())) })
+}
+
+/** Divides a total. Above the limit, two items that would each fit are a case of their own. */
+function shapesOf(total: number, limit: number, rng: Rng): [string, number[]][] {
+  const two = [Math.floor(total / 2), Math.ceil(total / 2)]
+  return Object.entries({ one: [total], many: split(total, rng), ...(total > limit && { two }) })
 }
 
 /** Cuts a total at 20 to 200 random places. */

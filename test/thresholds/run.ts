@@ -1,4 +1,4 @@
-import { ENTRY } from '../support/entry.ts'
+import { LAUNCHER } from '../support/machine.ts'
 import { crossOutage } from './outages.ts'
 import { DATA_PATHS } from './paths.ts'
 import type { Plan } from './plan.ts'
@@ -6,8 +6,8 @@ import { Site } from './site.ts'
 
 export interface RunOptions {
   readonly seed: number
-  /** The script of the build to test. Default: this checkout's. */
-  readonly entry?: string | undefined
+  /** The `roost` script of the build to test. Default: this checkout's. */
+  readonly launcher?: string | undefined
   readonly say?: (line: string) => void
 }
 
@@ -33,12 +33,12 @@ export async function crossThresholds({ loads, outages }: Plan, options: RunOpti
 async function runOnGrid(
   nodesCount: number,
   cases: readonly Case[],
-  { entry = ENTRY, say }: RunOptions,
+  { launcher = LAUNCHER, say }: RunOptions,
 ): Promise<string[]> {
   if (cases.length === 0) return []
   const [site, faults] = [new Site(), [] as string[]]
   try {
-    await site.start(nodesCount, entry)
+    await site.start(nodesCount, launcher)
     for (const { title, run } of cases) {
       const startMs = performance.now()
       const found = await run(site).then(

@@ -54,12 +54,12 @@ export class Site {
     return join(this.machines[0]!.dataDir, SOCKET_NAME)
   }
 
-  async start(count: number, entry: string): Promise<void> {
-    this.#members = await gridOf(count, this.machines, stablePort, { all: '', prepare: (one) => one.install(entry) })
+  async start(count: number, launcher: string): Promise<void> {
+    this.#members = await gridOf(count, this.machines, stablePort, { all: '', launcher })
     mkdirSync(this.#bin)
     for (const [at, { env }] of this.machines.entries()) {
       const variables = Object.entries(env).flatMap(([name, value]) => (value === undefined ? [] : `${name}=${value}`))
-      const words = [...variables, process.execPath, entry].map(quoted).join(' ')
+      const words = [...variables, launcher].map(quoted).join(' ')
       writeFileSync(join(this.#bin, `n${at + 1}`), `#!/bin/sh\nexec env -i ${words} "$@"\n`, { mode: 0o755 })
     }
   }

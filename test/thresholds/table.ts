@@ -99,7 +99,7 @@ export const THRESHOLDS: readonly Threshold[] = [
   [['compactWeightMin, in files', REPLICA_DEFAULTS.compactWeightMin / FILE_WEIGHT], 'count', 'replica'],
 
   // Retries
-  ['aem/protocol/base/timing.ts CALL_MS', 'outage', 'input', 'local', 'download'],
+  ['aem/protocol/base/timing.ts CALL_MS', 'outage', 'input', 'local', 'download', 'backlog'],
   ['aem/client/resuming.ts RESUME_WITHIN_MS', 'outage', 'attached', 'elements', 'tasks', 'local'],
   ['aem/protocol/base/timing.ts LEASE_MS', 'outage', 'attached', 'download', 'input'],
 ]

@@ -139,14 +139,6 @@ describe('after the loss of a worker', () => {
     expect(await fetched(fresh, sum, [], { all: true })).toEqual({ sum: '13' })
   })
 
-  test('a backup that took several requests is complete', async () => {
-    const { grid, worker, origin } = await gridWith()
-    const id = await finish(origin, { run: 'seq 800000 >numbers' })
-    await grid.remove(worker)
-    const { numbers } = (await fetched(origin, id, ['numbers'])) as { numbers: string }
-    expect(numbers === Array.from({ length: 800_000 }, (_, at) => `${at + 1}\n`).join('')).toBe(true)
-  })
-
   test('what was too large for the backup is named, and the rest is fetched', async () => {
     const { grid, worker, origin } = await gridWith({ resultBackup: '1KiB' })
     const id = await finish(origin, { run: 'seq 1000 | tee large; printf 1 >small; echo oops >&2' })
