@@ -1,5 +1,6 @@
 import { BlockList, isIPv6 } from 'node:net'
 import { networkInterfaces } from 'node:os'
+import { isHostOnly } from './host-only.ts'
 
 /** The far end of a connection. `localAddress` is known only once it is established. */
 export interface Endpoint {
@@ -26,14 +27,14 @@ export function localScopeOf(address: string): 'loopback' | 'link-local' | undef
   })?.[2]
 }
 
-/** Checks whether an endpoint is on this machine or has a link-local address. */
+/** Checks whether an endpoint is on this machine or one of its guests, or has a link-local address. */
 export function isLocalEndpoint({ remoteAddress = '', localAddress }: Endpoint): boolean {
   if (localScopeOf(remoteAddress) !== undefined) return true
-  if (localAddress !== undefined) return remoteAddress === localAddress
+  if (localAddress !== undefined) return remoteAddress === localAddress || isHostOnly(remoteAddress)
   const own = new BlockList()
   for (const addresses of Object.values(networkInterfaces()))
     for (const { address } of addresses ?? []) own.addAddress(address, familyOf(address))
-  return own.check(remoteAddress, familyOf(remoteAddress))
+  return own.check(remoteAddress, familyOf(remoteAddress)) || isHostOnly(remoteAddress)
 }
 
 /** The ranges that are not routed on the Internet (RFC 6890), and those that embed an IPv4 address. */

@@ -1,6 +1,7 @@
 import { readFileSync } from 'node:fs'
 import { isIP, isIPv4 } from 'node:net'
 import { networkInterfaces } from 'node:os'
+import { FAR_ADDRESSES, UPLINK_RULES } from '../../../lib/http/index.ts'
 import { SCRIPTS } from '../scripts/index.ts'
 import { findProgram, systemCall } from '../system/index.ts'
 import { portRegistryName } from './port-registry.ts'
@@ -68,7 +69,11 @@ export function guardPrefix(role: 'unit' | 'session', relay: Relay | undefined):
 }
 
 function relaySettings({ member, node, peers, ports }: Relay): Record<string, readonly string[]> {
+  const { alias, ...patterns } = UPLINK_RULES
   return {
+    ...Object.fromEntries(Object.entries(patterns).map(([name, { source }]) => [name, [source]])),
+    alias: [alias],
+    far: FAR_ADDRESSES.map(hexOf),
     member: [member],
     node: [portRegistryName(node)],
     peers: peers

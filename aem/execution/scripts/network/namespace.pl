@@ -91,13 +91,66 @@ sub add_route {
     (grep { $_ eq $source } @host_ips) ? attribute(7, $source) : ();
 }
 
+# Returns the attributes in a part of a netlink message, by type.
+sub attributes_in {
+  my ($bytes, %found) = @_;
+  while ((my ($length, $type) = unpack 'S S', $bytes) == 2) {
+    $length >= 4 or last;
+    $found{ $type & 0x3fff } = substr $bytes, 4, $length - 4;
+    substr $bytes, 0, ($length + 3) & ~3, '';
+  }
+  \%found;
+}
+
+# Returns the host's interfaces by index.
+sub host_links {
+  my ($socket, %links) = host_socket AF_NETLINK, DATAGRAM;
+  # NLM_F_REQUEST and NLM_F_DUMP
+  must syswrite $socket, pack 'L S S x24', 32, RTM_GETLINK, 0x301;
+  while (must sysread $socket, my $bytes, 65536) {
+    while (length $bytes) {
+      my ($length, $type) = unpack 'L S', $bytes;
+      return \%links if $type != RTM_NEWLINK;
+      my ($hardware, $index, $rest) = unpack 'x18 S l x8 a*', substr $bytes, 0, ($length + 3) & ~3, '';
+      # IFLA_IFNAME, IFALIAS, LINKINFO, MASTER, LINK and LINK_NETNSID.
+      my ($name, $alias, $info, $master, $parent, $elsewhere) = @{ attributes_in $rest }{ 3, 20, 18, 10, 5, 37 };
+      my $link = $links{$index} = { is_ethernet => $hardware == 1 };
+      @$link{qw(name alias kind)} = map { scalar unpack 'Z*', $_ } $name, $alias, attributes_in($info)->{1};
+      @$link{qw(master parent)} = map { scalar unpack 'l', $_ } $master, defined $elsewhere ? '' : $parent;
+    }
+  }
+}
+
+# Checks that an interface leads to other machines, and not only to guests, by the rules of lib/http/host-only.ts.
+sub leads_out {
+  my ($index, $links) = @_;
+  my $link = $links->{$index} or return 0;
+  my ($name, $kind, $parent) = @$link{qw(name kind parent)};
+  return 1 if $link->{alias} eq $settings{alias}[0];
+  return 0 < grep { $links->{$_}{master} == $index && leads_out($_, $links) } keys %$links if $kind =~ $settings{groups}[0];
+  return !$parent || leads_out($parent, $links) if $kind =~ $settings{stacked}[0];
+  $kind =~ $settings{virtual}[0] && $link->{is_ethernet} ? $name =~ $settings{outward}[0] : $name !~ $settings{inward}[0];
+}
+
+# Returns the interface (RTA_OIF) of the host's route to an address, or 0 unless its type is RTN_UNICAST.
+sub interface_for {
+  my ($ip) = @_;
+  my $route = netlink $host_routing, RTM_GETROUTE, 0, pack('C C x10', family_of($ip), 8 * length $ip), attribute 1, $ip;
+  $route or return undef;
+  unpack('x7 C', $route) == 1 ? unpack('l', attributes_in(substr $route, 12)->{4}) : 0;
+}
+
+# The interfaces that have been judged in the current second.
+my ($judged_at, %is_uplink);
+
 # Checks that an address belongs to another machine. The host's routes decide, because its addresses can change.
 sub is_remote {
   my ($ip) = @_;
   return 0 if is_loopback($ip) || is_link_local($ip);
-  my $route = netlink $host_routing, RTM_GETROUTE, 0, pack('C C x10', family_of($ip), 8 * length $ip), attribute 1, $ip;
-  # RTN_UNICAST
-  unpack('x7 C', must $route) == 1;
+  must defined(my $index = interface_for $ip);
+  $index or return 0;
+  ($judged_at, %is_uplink) = time if $judged_at != time;
+  $is_uplink{$index} //= grep({ $index == interface_for pack 'H*', $_ } @{ $settings{far} }) || leads_out $index, host_links;
 }
 
 # Checks whether the unit itself uses a TCP port.

@@ -108,6 +108,8 @@ sub open_udp {
   my $dial = sub { my $outer = host_socket family_of($ip), DATAGRAM; start_connect $outer, $server; $outer };
   my $forward = sub {
     my ($bytes, $client) = @_;
+    # The address may have become that of a guest since the unit connected.
+    is_shared($ip, $port) || is_remote $ip or return;
     my $reply = sub { send open_udp($ip, $port), $_[0], 0, $client };
     send udp_socket("$server$client", sub { $dial->(), $reply }), $bytes, 0;
   };
