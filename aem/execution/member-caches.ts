@@ -19,7 +19,7 @@ import { sizesBelow } from './disk-quotas.ts'
 import { HOME_NAME } from './environment.ts'
 import { Remover } from './system/index.ts'
 import { hasEnded, noteInOutput, type Unit } from './unit.ts'
-import { principalOf } from '../protocol/index.ts'
+import { trustDomainOf } from '../protocol/index.ts'
 
 /** Where an isolated unit sees its cache. Cached files may contain this path, so it does not depend on the user id. */
 const ISOLATED_PATH = '/run/roost-cache'
@@ -39,8 +39,10 @@ export interface CacheSettings {
 
 /**
  * Keeps a cache directory for each member. It is called `MEMBER` for units that are not isolated, which must not run
- * what isolated ones have stored, and `MEMBER.UID.GID` for the others. Only the member's units have it mounted, so a
- * reassigned user id gives no access. A cache is removed whole, because programs do not expect gaps in one.
+ * what isolated ones have stored, and `DOMAIN.UID.GID` for the others (`trustDomainOf`). Only that domain's units have
+ * it mounted, so a reassigned user id gives no access.
+ *
+ * A cache is removed whole, because programs do not expect gaps in one.
  */
 export class MemberCaches {
   readonly #settings: CacheSettings
@@ -132,7 +134,7 @@ export class MemberCaches {
 
   #pathOf({ order, confinement }: Unit): string {
     const { uid = process.getuid?.(), gid = process.getgid?.() } = confinement?.user ?? {}
-    return join(this.#settings.root, confinement ? `${principalOf(order)}.${uid}.${gid}` : order.owner)
+    return join(this.#settings.root, confinement ? `${trustDomainOf(order)}.${uid}.${gid}` : order.owner)
   }
 
   /** Creates a cache, from the one that the member had under another user id if no unit can change that meanwhile. */
@@ -142,7 +144,7 @@ export class MemberCaches {
     mkdirSync(root, { recursive: true, mode: 0o700 })
     const user = confinement?.user
     const earlier = readdirSync(root)
-      .filter((name) => name.startsWith(`${principalOf(order)}.`))
+      .filter((name) => name.startsWith(`${trustDomainOf(order)}.`))
       .map((name) => join(root, name))
       .find((other) => this.#usersOf(other).length === 0)
     const temporary = this.#temporaryPath()

@@ -155,6 +155,7 @@ export {
   type UnitGpu,
   type EarlierFiles,
   principalOf,
+  trustDomainOf,
   readSubmission,
   type Submission,
   type JournaledOutcome,

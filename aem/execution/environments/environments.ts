@@ -15,7 +15,7 @@ import {
   submittedIdOf,
   type EnvFrom,
   type EnvironmentTool,
-  principalOf,
+  trustDomainOf,
 } from '../../protocol/index.ts'
 import type { HostCapabilities } from '../host-capabilities.ts'
 import { isExecutable } from '../system/index.ts'
@@ -191,7 +191,7 @@ function keyOf(unit: Unit, { file, sha256, variables }: EnvFrom): string {
   const settings = jobSettings(order.env, variables)
   return hash(
     'sha256',
-    JSON.stringify([principalOf(order), system, environmentKindOf(file), sha256, settings, ...vendors]),
+    JSON.stringify([trustDomainOf(order), system, environmentKindOf(file), sha256, settings, ...vendors]),
   )
 }
 

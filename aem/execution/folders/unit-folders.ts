@@ -11,7 +11,7 @@ import {
   type SnapshotPart,
   type TransferProgress,
 } from '../../data/folders/index.ts'
-import { bytesText, type Snapshot, type UnitOrder, principalOf } from '../../protocol/index.ts'
+import { bytesText, type Snapshot, type UnitOrder, trustDomainOf } from '../../protocol/index.ts'
 import { HOME_NAME } from '../environment.ts'
 import { sealResults, type Sandbox } from '../results/index.ts'
 import { Patterns, type ItemLists } from '../staging/index.ts'
@@ -250,5 +250,5 @@ export class UnitFolders {
 
 /** A copy passes only between units of one owner that come from one directory and run as one user. */
 function reuseKey({ order, confinement }: Unit): string {
-  return JSON.stringify([principalOf(order), order.folder?.directory, order.folder?.here, confinement?.user?.uid])
+  return JSON.stringify([trustDomainOf(order), order.folder?.directory, order.folder?.here, confinement?.user?.uid])
 }

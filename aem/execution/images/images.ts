@@ -3,7 +3,7 @@ import { renameSync, statSync } from 'node:fs'
 import { mkdir, mkdtemp, readdir, readFile, rename, rm, stat, utimes, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { diskError, resolveWithin } from '../../data/disk/index.ts'
-import { isRegistryImage, type UnitOrder, principalOf } from '../../protocol/index.ts'
+import { isRegistryImage, type UnitOrder, trustDomainOf } from '../../protocol/index.ts'
 import type { Isolator } from '../isolation/index.ts'
 import { Remover } from '../system/index.ts'
 import { unusable, type Image } from './image.ts'
@@ -114,7 +114,7 @@ export class Images {
 
   /** Returns a unit's image from a registry. Its owner must have every layer, even if the image is already unpacked. */
   pull({ container = '', ...order }: UnitOrder, options: PullOptions, seen: () => ReadonlySet<string>): Promise<Image> {
-    return this.#blobs.use(principalOf(order), async (getBlob) => {
+    return this.#blobs.use(trustDomainOf(order), async (getBlob) => {
       const layers = await pull(container, getBlob, { ...options, bytesMax: this.#options.bytesMax })
       return this.#unpacked(keyOf(layers.hashes, layers), { name: container, path: container, layers }, seen)
     })

@@ -51,6 +51,8 @@ export function childBodyOf(
       ...(priority < 0 && { priority }),
       ...(!hasNetwork && { isolate: true }),
       ...(raw as JobFields),
+      // What an untrusted job submits is untrusted too.
+      ...(parent.isolate?.network && !child.isolate && { isolate: { network: true } }),
       parent: { job: id, node, ...(cores !== undefined && { cores }), ...(isTrusted && { trusted: true }) },
     },
     inputs,

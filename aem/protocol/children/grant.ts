@@ -1,7 +1,15 @@
 import { RoostError, shape, type PeerId, type ShapeOf } from '../../../overlay/index.ts'
 import type { JobAction } from '../actions/index.ts'
 import { jobId, submittedIdOf, type JobId } from '../base/index.ts'
-import { FILE_URL, PRIORITY_MAX, sandboxFileOf, stagingUrlsOf, type JobDescription } from '../jobspec/index.ts'
+import {
+  FILE_URL,
+  isRegistryImage,
+  PRIORITY_MAX,
+  sandboxFileOf,
+  stagingUrlsOf,
+  volumePathOf,
+  type JobDescription,
+} from '../jobspec/index.ts'
 
 /**
  * The signed action with which an owner lets a job submit jobs. It repeats what workers must know about the parent, so
@@ -66,13 +74,28 @@ function excessOf(child: JobDescription, grant: Grant): string | undefined {
   if (priority > grant.priority) return `have a higher priority than its parent (${grant.priority})`
   if (reservation !== grant.reservation) return "use a reservation other than its parent's"
   if (stagingUrlsOf(child).some((url) => FILE_URL.test(url))) return 'stage a file: URL'
-  if (!grant.hasNetwork && (child.isolate?.network ?? true)) return 'use the network, because its parent has none'
+  const networkUse = grant.hasNetwork ? undefined : networkUseOf(child)
+  if (networkUse !== undefined) return networkUse
   if (grant.isIsolated && parent?.trusted) return 'run without isolation, because its parent is isolated'
   if (child.stage.shared && !parent?.trusted) return 'run on a shared file system while it is isolated'
   if (grant.cores === undefined) return undefined
   if (child.exclusive) return "take whole nodes, because its parent limits its children's cores"
   if (child.nodes * child.cores > grant.cores)
     return `have ${child.nodes * child.cores} cores, because its parent allows ${grant.cores} at once`
+  return undefined
+}
+
+/**
+ * Describes how a job reaches an address of its choice, itself or through a daemon. Environments are built with the
+ * job's own network, and `CHILD_ACTIONS` cannot change a description.
+ */
+function networkUseOf(child: JobDescription): string | undefined {
+  const because = 'because its parent has no network'
+  const isInGrid = (url: string): boolean => (volumePathOf(url) ?? sandboxFileOf(url)) !== undefined
+  if (child.isolate?.network ?? true) return 'use the network, because its parent has none'
+  if (!stagingUrlsOf(child).every(isInGrid)) return `stage files from or to a server, ${because}`
+  if (child.notify) return `send mail or call a webhook, ${because}`
+  if (isRegistryImage(child.container)) return `pull an image from a registry, ${because}`
   return undefined
 }
 

@@ -97,6 +97,7 @@ export {
   spansNodes,
   elementOrderOf,
   principalOf,
+  trustDomainOf,
   inputFiles,
   type InputFile,
   type PeerList,

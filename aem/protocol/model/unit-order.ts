@@ -199,11 +199,19 @@ export interface UnitOrder extends SupervisionOrder, LeaseTerms {
 }
 
 /**
- * Returns whom a worker takes a unit for when it decides on isolation, user ids and caches. That is the owner, except
+ * Returns whom a worker takes a unit for when it decides on isolation and user ids. That is the owner, except
  * that the untrusted children from each node count as a separate member, who owns no machine.
  */
 export function principalOf({ owner, writtenBy }: Pick<UnitOrder, 'owner' | 'writtenBy'>): string {
   return writtenBy === undefined ? owner : `${owner}-${writtenBy}`
+}
+
+/**
+ * Names the units that may share what a worker keeps between jobs: caches, environments, image layers and copies of
+ * folders. `isolate` marks code that its owner does not trust, so it is kept from what their other jobs use.
+ */
+export function trustDomainOf(order: Pick<UnitOrder, 'owner' | 'writtenBy' | 'isolate'>): string {
+  return order.isolate ? `${principalOf(order)}-untrusted` : principalOf(order)
 }
 
 /** Returns the order of another element's first attempt. The array must have no transfers, whose URLs can name a unit. */

@@ -44,6 +44,15 @@ test.skipIf(!isolator)('a unit that is not isolated does not get what an isolate
   expect(await outputOf(started, 'ana', 'ls')).toBe('')
 })
 
+test.skipIf(!isolator || process.getuid?.() !== 0)('untrusted code has a cache of its own', async () => {
+  const started = startWithCaches({ isolator, users: { self: 'owner', ids: { first: 70_000, last: 70_001 } } })
+  for (const origin of [{}, { writtenBy: 'node' }]) {
+    expect(await outputOf(started, 'ana', 'touch token; ls', origin)).toBe('token\n')
+    expect(await outputOf(started, 'ana', 'touch code; ls', { ...origin, isolate: { network: true } })).toBe('code\n')
+    expect(await outputOf(started, 'ana', 'ls', origin)).toBe('token\n')
+  }
+})
+
 test('the least recently used cache goes first, and one in use only if it must', async () => {
   const started = startWithCaches()
   const busy = orderFor('cd ~/.cache; echo x >model; ls; while [ -e model ]; do sleep 0.05; done', {

@@ -155,6 +155,11 @@ describe('in a simulated grid', SLOW, () => {
     ])
   })
 
+  test('the child of an untrusted job is untrusted too', async () => {
+    const { bodyOf } = await startParent({ children: 1, isolate: { network: true } })
+    expect(bodyOf({ isolate: false })).toMatchObject({ description: { isolate: { network: true } } })
+  })
+
   test.each([10, 30, 50, 5_000])(
     'children share the fate of a cancellation if the controller fails after %i ms',
     async (ms) => {
