@@ -1,7 +1,7 @@
 import { RoostError, Semaphore } from '../../../overlay/index.ts'
 import type { CommandContext } from '../../../overlay/contract/index.ts'
 import { inLocalTime } from '../../../lib/terminal/index.ts'
-import { elementIdOf, warningsIn, type JobEvent } from '../../protocol/index.ts'
+import { elementIdOf, LEFTOVERS_WARNING, warningsIn, type JobEvent } from '../../protocol/index.ts'
 import { jobEvents, readingHeaders, unitName } from '../../client/index.ts'
 import { SetupProgress } from './setup-progress.ts'
 import { UnitFollower, type FollowedJob, type FollowedUnit } from './unit-follower.ts'
@@ -39,7 +39,9 @@ export async function watchJob(context: CommandContext, id: string, options: Wat
     if (event.type === 'queued' && event.reason !== lastReason)
       context.output.progress(`queued: ${inLocalTime(event.reason)}`)
     if (event.type === 'queued') lastReason = event.reason
-    for (const warning of warningsIn(event)) context.output.progress(warning, 'warning')
+    // Leftover processes are already reported in the unit's stderr.
+    const warnings = warningsIn(event).filter((text) => !text.endsWith(LEFTOVERS_WARNING))
+    for (const warning of warnings) context.output.progress(warning, 'warning')
     if (event.type === 'elements') for (const one of event.events) followers.handleEvent(id, one.event, one.element)
     else followers.handleEvent(id, event)
     if (event.type !== 'ended') continue
