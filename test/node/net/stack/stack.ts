@@ -1,0 +1,28 @@
+import { onTestFinished } from 'vitest'
+import { generateKey, rawPrivateKey } from '../../../../node/keys/index.ts'
+import { Gate } from '../../../../node/net/admission/index.ts'
+import { Counters, Versions } from '../../../../node/net/base/index.ts'
+import { makeGridNode, type GridNode } from '../../../../node/net/stack/index.ts'
+import { MemoryLog, passwordAdmission } from '../grid.ts'
+
+/** Starts libp2p as the daemon configures it, on loopback and without roost's own protocols. */
+export async function startStack(): Promise<GridNode> {
+  const counters = new Counters()
+  const versions = new Versions({ nowMs: () => 0, onMismatch: () => {} })
+  const node = await makeGridNode(
+    { privateKey: rawPrivateKey(generateKey()), listen: ['/ip4/127.0.0.1/tcp/0'] },
+    {
+      gate: new Gate({ log: new MemoryLog(), counters, versions, admission: passwordAdmission('friend') }),
+      counters,
+      validate: () => {},
+      prefer: () => false,
+      isReachable: () => true,
+      isNear: () => true,
+      isAlive: () => true,
+      aroundDial: (_peer, dial) => dial(),
+    },
+  )
+  onTestFinished(() => node.libp2p.stop())
+  await node.libp2p.start()
+  return node
+}
