@@ -41,7 +41,7 @@ import { lazyTls } from './lazy-tls.ts'
 import { patchMuxers } from './muxer-patches.ts'
 import { noiseCrypto } from './noise-crypto.ts'
 import type { ReservationStore } from './reservation-store.ts'
-import { batchWindowUpdates, coalesceWrites } from './write-coalescing.ts'
+import { batchWindowUpdates, coalesceWrites } from './window-updates.ts'
 import { SocketTransport } from '../transport/index.ts'
 
 /** Configures the libp2p node. The settings are based on measurements. */

@@ -6,7 +6,7 @@ import type { ConnectionEncrypter, Libp2p, Stream, StreamMuxerFactory } from '@l
 import { createLibp2p } from 'libp2p'
 import { afterEach, expect, test, vi } from 'vitest'
 import { patchMuxers } from '../../../../node/net/stack/muxer-patches.ts'
-import { batchWindowUpdates, coalesceWrites } from '../../../../node/net/stack/write-coalescing.ts'
+import { batchWindowUpdates, coalesceWrites } from '../../../../node/net/stack/window-updates.ts'
 
 const ECHO = '/echo'
 const nodes: Libp2p[] = []
