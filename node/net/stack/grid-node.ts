@@ -41,7 +41,7 @@ import { lazyTls } from './lazy-tls.ts'
 import { patchMuxers } from './muxer-patches.ts'
 import { noiseCrypto } from './noise-crypto.ts'
 import type { ReservationStore } from './reservation-store.ts'
-import { batchWindowUpdates, coalesceWrites } from './window-updates.ts'
+import { batchWindowUpdates } from './window-updates.ts'
 import { SocketTransport } from '../transport/index.ts'
 
 /** Configures the libp2p node. The settings are based on measurements. */
@@ -165,7 +165,7 @@ export async function makeGridNode(
     },
     // Prefer Noise. Its handshake takes 16 to 24 ms of CPU across both ends, against 39 to 47 ms for TLS. Throughput is
     // similar.
-    connectionEncrypters: [coalesceWrites(noise({ crypto: noiseCrypto })), coalesceWrites(lazyTls())],
+    connectionEncrypters: [noise({ crypto: noiseCrypto }), lazyTls()],
     streamMuxers: [
       patchMuxers(
         yamux({

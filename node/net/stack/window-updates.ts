@@ -1,74 +1,9 @@
-import type { Socket } from 'node:net'
-import type { ConnectionEncrypter, StreamMuxer } from '@libp2p/interface'
+import type { StreamMuxer } from '@libp2p/interface'
 
 /**
- * Reduces the system calls that libp2p makes. A small message costs the sender two or three writes, one per encrypted
- * fragment, and the receiver two more for the window update. On loopback, writes dominate the cost of a message, and
- * each one wakes the other side.
- *
- * These patches rely on libp2p internals. If those change, the patches have no effect and only performance suffers.
+ * Yamux answers every message with a window update, which doubles the writes and wakes the sender again. It has no
+ * option for this, so the patch relies on its internals. If those change, only performance suffers.
  */
-
-/** The parts of a `DuplexConnection` that are patched. */
-interface TcpConnection {
-  readonly socket?: Partial<Pick<Socket, 'cork' | 'uncork'>>
-  sendData?(data: unknown): unknown
-}
-
-/**
- * Coalesces each burst of sends into one write. It wraps the encrypter because that is the first component to see a
- * connection.
- */
-export function coalesceWrites<Components>(
-  make: (components: Components) => ConnectionEncrypter,
-): (components: Components) => ConnectionEncrypter {
-  return (components) => {
-    const encrypter = make(components)
-    return {
-      protocol: encrypter.protocol,
-      secureInbound: (connection, options) => encrypter.secureInbound(corked(connection), options).then(withoutErrors),
-      secureOutbound: (connection, options) =>
-        encrypter.secureOutbound(corked(connection), options).then(withoutErrors),
-    }
-  }
-}
-
-/** Corks the socket until the current callback returns, so that its writes are sent together. */
-function corked<Connection extends object>(connection: Connection): Connection {
-  const tcp = connection as TcpConnection
-  const { socket, sendData } = tcp
-  if (!socket?.cork || !socket.uncork || !sendData) return connection
-  let isHeld = false
-  const release = (): void => {
-    isHeld = false
-    socket.uncork!()
-  }
-  tcp.sendData = (data) => {
-    if (!isHeld) {
-      isHeld = true
-      socket.cork!()
-      process.nextTick(release)
-    }
-    return sendData.call(tcp, data)
-  }
-  return connection
-}
-
-/** The parts of a Noise connection (`@libp2p/noise`, utils) that are patched. */
-interface NoiseConnection {
-  readonly decoder?: { lengthDecoder?(buffer: { readonly byteLength: number }): number }
-}
-
-/**
- * Stops Noise from detecting an empty buffer by throwing, which cost 5% of a busy daemon's time. Reporting a length of
- * 1 also makes it wait for more data.
- */
-function withoutErrors<Secured extends { readonly connection: object }>(secured: Secured): Secured {
-  const { decoder } = secured.connection as NoiseConnection
-  const readLength = decoder?.lengthDecoder
-  if (readLength) decoder.lengthDecoder = (buffer) => (buffer.byteLength === 0 ? 1 : readLength(buffer))
-  return secured
-}
 
 /** The part of the `@libp2p/yamux` muxer that is patched. */
 interface YamuxMuxer {

@@ -7,7 +7,7 @@ import type { ConnectionPath } from '../base/index.ts'
 
 /** The most bytes in one write to a stream that is not a socket, and so in one WebSocket message. */
 export const MESSAGE_BYTES_MAX = 262_144
-/** How long a socket may carry nothing. The multiplexer sends a ping every 30 s. */
+/** How long a socket may carry nothing. `Keepalive` pings a quiet connection well before that. */
 const SILENCE_MS_MAX = 120_000
 
 /** Keyed by timeline, the only public object that libp2p shares between a raw connection and the upgraded one. */
@@ -25,7 +25,6 @@ export function socketOf({ timeline }: Connection): Socket | undefined {
 
 /** Presents any byte stream to libp2p, which then encrypts, authenticates and multiplexes it. */
 export class DuplexConnection extends AbstractMultiaddrConnection {
-  /** `coalesceWrites` finds the stream by this name. */
   readonly socket: Duplex
   readonly path: ConnectionPath
 
@@ -49,6 +48,7 @@ export class DuplexConnection extends AbstractMultiaddrConnection {
 
   sendData(data: Parameters<AbstractMultiaddrConnection['sendData']>[0]): SendResult {
     const { socket } = this
+    this.#corkUntilNextTick()
     const sentBytes = data.byteLength
     if (socket instanceof Socket) for (const bytes of data) socket.write(bytes)
     else
@@ -74,5 +74,13 @@ export class DuplexConnection extends AbstractMultiaddrConnection {
 
   sendResume(): void {
     this.socket.resume()
+  }
+
+  /** Joins a burst of sends into one write. A small message has several encrypted fragments, and each write wakes the peer. */
+  #corkUntilNextTick(): void {
+    const { socket } = this
+    if (socket.writableCorked > 0) return
+    socket.cork()
+    process.nextTick(() => socket.uncork())
   }
 }

@@ -1,17 +1,9 @@
-import type { Socket } from 'node:net'
-import { noise, type NoiseComponents } from '@libp2p/noise'
-import { tcp } from '@libp2p/tcp'
-import { yamux } from '@libp2p/yamux'
-import type { ConnectionEncrypter, Libp2p, Stream, StreamMuxerFactory } from '@libp2p/interface'
-import { createLibp2p } from 'libp2p'
-import { afterEach, expect, test, vi } from 'vitest'
-import { patchMuxers } from '../../../../node/net/stack/muxer-patches.ts'
-import { batchWindowUpdates, coalesceWrites } from '../../../../node/net/stack/window-updates.ts'
+import type { Connection, Libp2p, Stream } from '@libp2p/interface'
+import { expect, test } from 'vitest'
+import { socketOf } from '../../../../node/net/transport/duplex-connection.ts'
+import { startStack } from './stack.ts'
 
 const ECHO = '/echo'
-const nodes: Libp2p[] = []
-
-afterEach(async () => void (await Promise.all(nodes.splice(0).map((node) => node.stop()))))
 
 test('a message takes one write and triggers no window update', async () => {
   const { stream, counts } = await openEcho()
@@ -21,17 +13,6 @@ test('a message takes one write and triggers no window update', async () => {
   for (let round = 0; round < 50; round++) await echoed(stream, 100)
   // One write in each direction.
   expect(counts).toEqual({ writes: 100, windowUpdates: 0 })
-})
-
-test('reading a message constructs no Error', async () => {
-  const { stream } = await openEcho()
-  const made = vi.fn(Reflect.construct)
-  vi.stubGlobal(
-    'RangeError',
-    new Proxy(RangeError, { construct: made as never, apply: (kind, _, given) => made(kind, given) }),
-  )
-  await echoed(stream, 100).finally(() => vi.unstubAllGlobals())
-  expect(made).not.toHaveBeenCalled()
 })
 
 test('sends from one callback share one write', async () => {
@@ -65,12 +46,15 @@ interface Counts {
 
 async function openEcho(): Promise<{ stream: Stream; node: Libp2p; to: Libp2p; counts: Counts }> {
   const counts: Counts = { writes: 0, windowUpdates: 0 }
-  const [node, to] = [await start(counts), await start(counts)]
+  const [{ libp2p: node }, { libp2p: to }] = [await startStack(), await startStack()]
   await to.handle(ECHO, (stream) => {
     stream.addEventListener('message', ({ data }) => stream.send(data))
     stream.addEventListener('remoteCloseWrite', () => void stream.close())
   })
-  return { node, to, counts, stream: await node.dialProtocol(to.getMultiaddrs(), ECHO) }
+  const stream = await node.dialProtocol(to.getMultiaddrs(), ECHO)
+  await echoed(stream, 1)
+  for (const end of [node, to]) countTraffic(end.getConnections()[0]!, counts)
+  return { node, to, counts, stream }
 }
 
 async function echoed(stream: Stream, bytes: number): Promise<void> {
@@ -88,55 +72,24 @@ async function echoed(stream: Stream, bytes: number): Promise<void> {
   await whole
 }
 
-async function start(counts: Counts): Promise<Libp2p> {
-  const node = await createLibp2p({
-    addresses: { listen: ['/ip4/127.0.0.1/tcp/0'] },
-    transports: [tcp()],
-    connectionEncrypters: [
-      coalesceWrites<NoiseComponents>((components) => countingWrites(noise()(components), counts)),
-    ],
-    streamMuxers: [
-      patchMuxers(() => countingWindowUpdates(yamux()() as StreamMuxerFactory, counts), [batchWindowUpdates]),
-    ],
-  })
-  nodes.push(node)
-  return node
-}
-
-/** Tracks the writes that reach the socket. */
-function countingWrites(encrypter: ConnectionEncrypter, counts: Counts): ConnectionEncrypter {
-  const counted = <Connection>(connection: Connection): Connection => {
-    const { socket } = connection as { socket: Socket }
-    const { _write, _writev } = socket
-    socket._write = function (...given) {
-      counts.writes++
-      _write.apply(this, given)
-    }
-    socket._writev = function (...given) {
-      counts.writes++
-      _writev!.apply(this, given)
-    }
-    return connection
+/** Counts the writes that reach a connection's socket, and the window updates that its muxer receives. */
+function countTraffic(connection: Connection, counts: Counts): void {
+  const socket = socketOf(connection)!
+  const { _write, _writev } = socket
+  socket._write = function (...given) {
+    counts.writes++
+    _write.apply(this, given)
   }
-  return {
-    protocol: encrypter.protocol,
-    secureInbound: (connection, options) => encrypter.secureInbound(counted(connection), options),
-    secureOutbound: (connection, options) => encrypter.secureOutbound(counted(connection), options),
+  socket._writev = function (...given) {
+    counts.writes++
+    _writev!.apply(this, given)
   }
-}
-
-function countingWindowUpdates(factory: StreamMuxerFactory, counts: Counts): StreamMuxerFactory {
-  return {
-    protocol: factory.protocol,
-    createStreamMuxer: (connection) => {
-      const muxer = factory.createStreamMuxer(connection)
-      const inner = muxer as unknown as { sendFrame(header: { type: number; flag: number }, data?: unknown): boolean }
-      const { sendFrame } = inner
-      inner.sendFrame = (header, data) => {
-        if (header.type === 1 && header.flag === 0) counts.windowUpdates++
-        return sendFrame.call(inner, header, data)
-      }
-      return muxer
-    },
+  const { muxer } = connection as unknown as {
+    muxer: { handleFrame(frame: { header: { type: number; flag: number } }): void }
+  }
+  const { handleFrame } = muxer
+  muxer.handleFrame = (frame) => {
+    if (frame.header.type === 1 && frame.header.flag === 0) counts.windowUpdates++
+    handleFrame.call(muxer, frame)
   }
 }
