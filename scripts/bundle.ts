@@ -9,15 +9,7 @@ import { COMMIT_FILE, findCommit } from './build/commit.ts'
 import { inlineScripts } from './build/inline-scripts.ts'
 import { collectLicences } from './build/licences.ts'
 import { buildIfStale, hashFiles } from './build/stamp.ts'
-import {
-  asCachedScript,
-  directBuiltIns,
-  childProcessWhenUsed,
-  inAscii,
-  promisedFilesWhenUsed,
-  withoutBareImports,
-  withoutFacades,
-} from './build/startup-plugins.ts'
+import { asCachedScript, directBuiltIns, inAscii, withoutBareImports } from './build/startup-plugins.ts'
 import { buildVendor, importsFromVendor, PACKAGE_FILES, vendoredImports } from './build/vendor.ts'
 import { buildWeb } from './build/web.ts'
 import { buildWheel } from './build/wheel.ts'
@@ -61,7 +53,7 @@ const OPTIONS = {
   // roost's modules have no side effects on import, so unused re-exports can be dropped.
   treeshake: { moduleSideEffects: (id) => id === 'reflect-metadata' || id.includes('/node_modules/') },
   checks: { ineffectiveDynamicImport: false },
-  plugins: [inlineScripts, withoutBareImports, directBuiltIns, childProcessWhenUsed, inAscii],
+  plugins: [inlineScripts, withoutBareImports, directBuiltIns, inAscii],
   // Strip comments, because a process keeps all loaded source in memory.
   output: { dir: 'dist', comments: false },
 } satisfies BuildOptions
@@ -82,7 +74,7 @@ async function bundle(): Promise<string[]> {
   const group = { name: 'command', test: (id: string) => commandModules.has(id), includeDependenciesRecursively: false }
   const { output } = await build({
     ...OPTIONS,
-    plugins: [...OPTIONS.plugins, importsFromVendor, withoutFacades, promisedFilesWhenUsed, asCachedScript],
+    plugins: [...OPTIONS.plugins, importsFromVendor, asCachedScript],
     preserveEntrySignatures: 'allow-extension',
     output: { ...OPTIONS.output, codeSplitting: { groups: [group] } },
   })

@@ -6,7 +6,7 @@ const EXPORTS = /^export \{ (.+?) \}.*$/m
 
 /**
  * Removes side-effect imports between chunks. A lazily loaded index file would otherwise load every chunk that it
- * re-exports from.
+ * re-exports from, which triples the CPU time of `roost run`.
  */
 export const withoutBareImports = rewriting('without bare imports', (code) =>
   code.replaceAll(/^import "\.\/.+\n/gm, ''),
@@ -14,7 +14,7 @@ export const withoutBareImports = rewriting('without bare imports', (code) =>
 
 /**
  * Replaces imports of built-in modules with `getBuiltinModule`. An import evaluates every lazy export, which for
- * `node:http` loads undici.
+ * `node:http` loads undici, and the script of `asCachedScript` cannot have imports.
  */
 export const directBuiltIns = rewriting('direct built-ins', (code) =>
   code.replaceAll(
@@ -26,58 +26,10 @@ export const directBuiltIns = rewriting('direct built-ins', (code) =>
   ),
 )
 
-/** Defers loading `child_process`. Commander only needs it for external subcommands, which roost does not have. */
-export const childProcessWhenUsed = rewriting('lazy child_process', (code) =>
-  code
-    .replace(/^const childProcess = (.+);$/m, 'const childProcess = () => $1;')
-    .replaceAll('childProcess.spawn(', 'childProcess().spawn('),
-)
-
-/** Defers loading `fs/promises`, which few commands use and which loads `readline`. */
-export const promisedFilesWhenUsed: Plugin = {
-  name: 'lazy fs/promises',
-  generateBundle(_options, bundle) {
-    const command = chunkNamed(bundle, 'command')
-    command.code = command.code.replace(
-      /^const \{ ([\w, ]+) \} = (.+"node:fs\/promises"\));$/m,
-      (_line, names: string, all) =>
-        names
-          .split(', ')
-          .map((name) => `const ${name} = (...given) => ${all}.${name}(...given);`)
-          .join('\n'),
-    )
-  },
-}
-
-/** Escapes non-ASCII characters. A single one doubles the memory and read time of a file's source. */
+/** Escapes non-ASCII characters, as `asCachedScript` requires. A single one also doubles the memory of a file's source. */
 export const inAscii = rewriting('in ASCII', (code) =>
   code.replaceAll(/[\u0080-\uffff]/g, (character) => `\\u${character.charCodeAt(0).toString(16).padStart(4, '0')}`),
 )
-
-/** Bypasses chunks that only re-export from the command chunk. Each would take 1 ms to resolve and load. */
-export const withoutFacades: Plugin = {
-  name: 'without facades',
-  generateBundle(_options, bundle) {
-    const chunks = Object.values(bundle).filter((file) => file.type === 'chunk')
-    const command = chunkNamed(bundle, 'command')
-    const localNames = new Map(namesIn(command.code).map(([local, exported]) => [exported, local]))
-    const isEmpty = new RegExp(`^export \\{.+\\} from "\\./${command.fileName}";\\s*$`)
-    for (const [number, facade] of chunks.filter(({ code }) => isEmpty.test(code)).entries()) {
-      const fields = (valueOf: (exported: string) => string): string =>
-        `{ ${namesIn(facade.code)
-          .map(([exported, name]) => `${name}: ${valueOf(exported)}`)
-          .join(', ')} }`
-      // Declare it at the top level, where no name is shadowed.
-      command.code += `\nconst facade$${number} = ${fields((exported) => localNames.get(exported)!)};`
-      const inside = `Promise.resolve(facade$${number})`
-      const outside = `import("./${command.fileName}").then((all) => (${fields((exported) => `all.${exported}`)}))`
-      for (const chunk of chunks)
-        chunk.code = chunk.code.replaceAll(`import("./${facade.fileName}")`, () =>
-          chunk === command ? inside : outside,
-        )
-    }
-  },
-}
 
 /**
  * Turns the command chunk into a script that can use a V8 code cache, plus a small module that runs it and has the same
