@@ -93,10 +93,11 @@ export function createProgram(session: Session): Command {
   program
     .command('doctor')
     .description('diagnose problems on this machine and suggest fixes')
-    .addHelpText('after', examples('doctor', 'doctor --jobs', 'doctor --grid'))
+    .addHelpText('after', examples('doctor', 'doctor --jobs', 'doctor --grid', 'doctor --tasks'))
     .option('--grid', 'check all nodes, and list their problems')
     .option('--jobs', 'also run test jobs here as another member would, including one on each GPU')
     .option('--resolve <name>', 'with --jobs: the host name that tests DNS (default: example.org)')
+    .option('--tasks', "list the daemon's background tasks, with their last success and last error")
     .action(lazily(actions.doctor))
   const net = program
     .command('net')

@@ -235,6 +235,16 @@ export const labelsRequestSchema = z
   .object({ set: attributesSchema.default({}), remove: z.array(z.string()).max(256).default([]) })
   .openapi('LabelsRequest')
 
+const taskSchema = z.object({
+  name: z.string(),
+  about: z.string().optional().openapi({ description: 'What it works on, if several tasks have this name.' }),
+  isRunning: z.boolean(),
+  failuresCount: z.number().openapi({ description: 'The number of failed rounds since the last success.' }),
+  keepsFailing: z.boolean(),
+  lastSuccessAtMs: z.number().optional(),
+  lastError: z.object({ atMs: z.number(), code: z.string(), message: z.string() }).optional(),
+})
+
 export const doctorReplySchema = z
   .object({
     checks: z.array(
@@ -245,6 +255,7 @@ export const doctorReplySchema = z
         hint: z.string().optional(),
       }),
     ),
+    tasks: z.array(taskSchema).optional().openapi({ description: "The daemon's periodic tasks, for its owner only." }),
   })
   .openapi('Doctor')
 

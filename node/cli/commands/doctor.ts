@@ -9,6 +9,7 @@ import { QuietExit } from '../failure.ts'
 import { get, send } from '../request.ts'
 import type { Session } from '../session.ts'
 import { localChecks, type Check } from './doctor-checks.ts'
+import { listTasks } from './doctor-tasks.ts'
 import { checkVersions } from './grid-versions.ts'
 import { findIsolationRoute } from './isolation.ts'
 import { runningDaemon } from './own-daemon.ts'
@@ -19,6 +20,11 @@ export async function doctor(session: Session, _args: readonly string[], flags: 
     throw new RoostError('USAGE', '--resolve applies only to test jobs', { hint: 'add --jobs' })
   if (flags['jobs'] && flags['grid'])
     throw new RoostError('USAGE', '--jobs tests only this machine', { hint: 'run it on each machine, without --grid' })
+  if (flags['tasks'] && (flags['jobs'] || flags['grid']))
+    throw new RoostError('USAGE', "--tasks lists only this daemon's tasks", {
+      hint: 'run it without --jobs and --grid',
+    })
+  if (flags['tasks']) return listTasks(session)
   // These come first, because they can change which GPUs are offered.
   const tested = flags['jobs'] ? await jobChecks(session, String(flags['resolve'] ?? 'example.org')) : []
   const location = await session.location()

@@ -94,6 +94,7 @@ export async function checkHealth(parts: HealthDependencies): Promise<DoctorRepl
       ...parts.reloader.checks,
       ...checkInstallation(),
     ],
+    tasks,
   }
 }
 

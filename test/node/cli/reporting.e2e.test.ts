@@ -145,3 +145,10 @@ test('tells a machine that has shut down from a network fault, and from a revoke
   expect(await text(m1, 'nodes')).toMatch(/m2 +revoked/)
   expect(await text(m1, 'status')).toContain('0 stopped, 1 revoked')
 })
+
+test("doctor lists the daemon's background tasks, and keeps them from other members", async () => {
+  const listed = (await m1.run('doctor', '--tasks')).stdout
+  expect(listed).toMatch(/^store scrub .* waiting +0 +.* ago +-/m)
+  for (const name of ['volume repair', 'checkpoint collection', 'quarantine purge']) expect(listed).toContain(name)
+  expect(await m1.ask('/doctor/shared')).not.toHaveProperty('tasks')
+})
