@@ -1,3 +1,4 @@
+import { listRecovered } from '../../../lib/common/disk/index.ts'
 import { asRoostError, EXIT, RoostError } from '../../../overlay/index.ts'
 import { printableLine } from '../../../lib/terminal/index.ts'
 import type { Environment } from '../../config/index.ts'
@@ -43,6 +44,7 @@ export async function doctor(session: Session, _args: readonly string[], flags: 
   const reported = new Set(daemon.checks.map((check) => check.name))
   let checks = [...local.filter((check) => !reported.has(check.name)), ...daemon.checks]
   checks.push(...(await serviceChecks(location.dataDir, session.host.env)), ...tested)
+  checks.push(...recoveredChecks([session.stateDir, location.dataDir]))
   if (flags['grid']) return doctorGrid(session, shared ? [] : checks)
   checks = await explainFailures(session, checks)
   session.output.document({ checks })
@@ -52,6 +54,15 @@ export async function doctor(session: Session, _args: readonly string[], flags: 
   if (toDo.length > 0) session.output.line('')
   for (const line of new Set(toDo.map(({ name, hint }) => `${name}: ${hint}`))) session.output.line(line)
   if (checks.some((check) => check.state === 'failed')) throw new QuietExit(EXIT.failed)
+}
+
+function recoveredChecks(parents: readonly (string | undefined)[]): Check[] {
+  return listRecovered(parents).map(({ file, detail }) => ({
+    name: 'recovered file',
+    state: 'warning',
+    detail,
+    hint: `copy what you need from ${file}, and delete it`,
+  }))
 }
 
 async function jobChecks(session: Session, resolve: string): Promise<readonly Check[]> {

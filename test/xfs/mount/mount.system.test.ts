@@ -239,6 +239,10 @@ def code(call, *args):
     await expect(sh('exec 3>e/gone; fs rm e:/gone; echo lost >&3; exec 3>&-; fs unmount e')).rejects.toThrow(
       /gone.*WRITES_LOST/,
     )
+    for (const command of ['status', 'doctor']) {
+      const report = await sh(`"${process.execPath}" "${ENTRY}" --data "${grid.dir}/1" ${command} || true`)
+      expect(await sh(`cat ${/\S+\.recovered/.exec(report)?.[0]}`), command).toBe('lost')
+    }
     await expect(sh('fs key e --forget; N=3 fs mount e e')).rejects.toThrow('KEY_REQUIRED')
   })
 
