@@ -193,7 +193,7 @@ describe('a node that reaches only one URL', () => {
 describe('the relay limits of a forwarder', () => {
   test('close a tunnel that has carried too much, and the caller can reconnect', async () => {
     const { near, far } = await connectBy(grid, 'forwarded', { connectionBytesMax: 1_000_000 }, {})
-    await expect(expectDownload(far, near)).rejects.toThrow('terminated')
+    await expect(expectDownload(far, near)).rejects.toThrow('lost the connection')
     await near.connect(far.self)
   })
 
