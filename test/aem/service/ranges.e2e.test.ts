@@ -60,7 +60,7 @@ test('isolated elements that share a runner find their inputs restored, and call
   for (const item of numbers(count)) writeFileSync(join(cwd, 'in', String(item)), 'old')
   const script = [
     `[ "$(cat in/*)" = ${'old'.repeat(count)} ] || exit 9`,
-    'echo $ROOST_SANDBOX >$1',
+    'echo $ROOST_PEERS >$1',
     `[ $ROOST_ARRAY_INDEX != 140 ] || curl -fsS --unix-socket "$ROOST_SOCKET" --json '{"name":"hello"}' http://roost/aem/events`,
   ]
   writeFileSync(join(cwd, 'work.sh'), script.join('\n'))
