@@ -253,7 +253,7 @@ export class MachineLending implements Lending {
       .filter(([name, { total }]) => (limits[name] ?? 0) > total)
       .map(([name]) => `--${name} is more than this machine has to lend`)
     if (this.disk.isStoreOver && this.store?.usedBytes)
-      warnings.push('the file store is over its limit; it keeps its data until other nodes have taken it')
+      warnings.push('the file store is over its limit; it gives up its trash, and keeps other data until nodes take it')
     if (this.jobs?.lostResultsCount)
       warnings.push(
         `--disk deleted results that may have no backup (units: ${this.jobs.lostResultsCount}); the daemon's log lists them`,

@@ -28,7 +28,7 @@ export interface ReplicatedService<Command = DefinedValue, Reply = DefinedValue,
   /** Validates a command before it enters the log. */
   readonly command: Shape<Command>
   readonly query: Shape<Query>
-  /** Allows 11 levels of nesting instead of 10. Replicas of 94b8468a and earlier cannot receive such a command. */
+  /** Allows 11 levels of nesting instead of 10. Replicas of release 0.2 and earlier cannot receive such a command. */
   readonly hasDeepCommands?: boolean
   /**
    * Runs on the leader before `admit`, and may return a command to log instead, for example to complete that of an
