@@ -31,6 +31,7 @@ import {
   UNCUT_BYTES_MAX,
   type Chunking,
 } from '../../data/folders/index.ts'
+import { Journal } from '../../data/results/index.ts'
 import { mergeFields, type JobFields, type Snapshot } from '../../protocol/index.ts'
 import { callDaemon, type FolderContext, type FolderJob } from './folder-job.ts'
 import { inPlaceFields, mountedFields } from './in-place.ts'
@@ -144,6 +145,7 @@ class Upload {
   async #attempt(controller: string): Promise<Snapshot> {
     const { signal, output, sign } = this.#context
     const onProgress = (count: number): void => this.#line?.update(() => `listing files: ${count}`)
+    const readAtMs = Date.now()
     const selection = await selectJobFiles(this.#context, this.#job, this.#inputs, onProgress)
     // A script that worked once must not stop to ask because of its own results.
     const resultBytes = sizeOf(selection.results)
@@ -184,6 +186,8 @@ class Upload {
     output?.progress(`sent ${subjectOf(this.#job)}: ${contentsText(selection)} (${newContent} new)`)
     reportOmissions(output, selection, local.growing)
     suggestOwnInput(output, this.#job, selection)
+    if (this.#job.description.stage.here)
+      new Journal(this.#context.stateDir, this.#job.directory).recordUpload(readAtMs)
     return snapshot
   }
 

@@ -13,7 +13,8 @@ const UNSAVED_COUNT_MAX = 200
 
 /**
  * A fetched file or link, or a directory if the name ends with a slash. A job whose results were all fetched has a
- * record named `/JOB`. Older records lack the optional fields, apart from `digest` and `after`.
+ * record named `/JOB`, and an upload of the directory one named `/TIME`.
+ * Older records lack the optional fields, apart from `digest` and `after`.
  */
 export interface JournalRecord {
   readonly name: string
@@ -35,6 +36,8 @@ export interface JournalRecord {
   readonly lacksRepository?: boolean
   /** The jobs that a job built on. */
   readonly after?: readonly JobId[]
+  /** When the directory was read for an upload or a job. */
+  readonly readAtMs?: number
   /** The modification time of a job's newest result. */
   readonly lastWriteMs?: number
 }

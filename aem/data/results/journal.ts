@@ -7,6 +7,8 @@ import { identityOf, ignoringErrors, JournalFile, type JournalRecord } from './j
 
 /** For how many of the latest jobs an edit during the run is noticed. Each costs a comparison for every file sent. */
 const RECENT_JOBS_COUNT = 100
+/** How far apart the end of an upload and the submission of its job may be, on the clocks of two machines. */
+const SUBMISSION_MS_MAX = 60_000
 /** SQLite keeps part of a database in files with these endings. Parting them from it loses or undoes commits. */
 export const DATABASE_SUFFIXES: readonly string[] = ['-journal', '-wal', '-shm']
 
@@ -80,9 +82,24 @@ export class Journal implements EarlierResults {
    */
   laterTimesOf(name: string, stats: Stats): number[] {
     const times: number[] = []
-    for (const { submittedAtMs = Infinity, lastWriteMs = 0 } of this.#recentJobs)
-      if (submittedAtMs < stats.mtimeMs && stats.mtimeMs <= lastWriteMs) times.push(Math.ceil(lastWriteMs) + 1)
+    for (const { readAtMs = Infinity, lastWriteMs = 0 } of this.#recentJobs)
+      if (readAtMs < stats.mtimeMs && stats.mtimeMs <= lastWriteMs) times.push(Math.ceil(lastWriteMs) + 1)
     return times.length > 0 && this.#recognises(name, stats) ? [] : times
+  }
+
+  /** Notes the end of an upload, for a job that has no id yet. */
+  recordUpload(readAtMs: number): void {
+    this.add({ name: `/${readAtMs}`, job: '', readAtMs })
+    this.save()
+  }
+
+  /** Returns when the directory was read for a job, judging by the upload that ended closest to its submission. */
+  readTimeOf(submittedAtMs: number): number {
+    const distanceOf = ({ atMs }: JournalRecord): number => Math.abs(atMs - submittedAtMs)
+    const [upload] = [...this.#own.records.values()]
+      .filter((record) => record.job === '' && distanceOf(record) < SUBMISSION_MS_MAX)
+      .sort((one, other) => distanceOf(one) - distanceOf(other))
+    return upload?.readAtMs ?? submittedAtMs
   }
 
   add(record: Omit<JournalRecord, 'atMs'>): void {

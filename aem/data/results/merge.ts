@@ -115,7 +115,13 @@ export class Merge {
   markFetched(): void {
     const { id, after, submittedAtMs } = this.#job
     const lastWriteMs = this.#journal.jobRecordOf(id)?.lastWriteMs ?? this.#lastWriteMs
-    this.#journal.add({ name: `/${id}`, job: id, after, submittedAtMs, lastWriteMs })
+    this.#journal.add({
+      name: `/${id}`,
+      job: id,
+      after,
+      readAtMs: this.#journal.readTimeOf(submittedAtMs),
+      lastWriteMs,
+    })
   }
 
   #decide(local: LocalFile, entry: ResultEntry): Decision {

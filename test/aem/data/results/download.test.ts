@@ -282,6 +282,13 @@ test('a source that was edited during a build is sent as newer than the build, a
   expect(treeOf(root)).toEqual({ 'a.c': 'tidy', 'a.o': '' })
 })
 
+test("a job's view of the folder dates from the start of its upload", () => {
+  const nowMs = Date.now()
+  new Journal(stateDir, folderWith({ a: '' }, root)).recordUpload(nowMs - 1e6)
+  const journal = new Journal(stateDir, root)
+  expect([nowMs, nowMs + 1e6].map((atMs) => journal.readTimeOf(atMs))).toEqual([nowMs - 1e6, nowMs + 1e6])
+})
+
 test('directories that cannot work without what was left behind are not sent', async () => {
   folderWith({ '.gitignore': '*/' }, root)
   const clones = ['build/dep', 'out/dep'].flatMap((name): Result[] => [
