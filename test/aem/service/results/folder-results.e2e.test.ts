@@ -26,19 +26,6 @@ afterAll(() => Promise.all(machines.map((machine) => machine.end())))
 const roost = (...args: string[]): Promise<Outcome> => home.machine.runWith({ cwd: project }, ...args)
 const THERE = ['--here', '--where', 'Name == "n2"']
 
-test('a failed run brings its changes back, and a second run updates those that it was sent', async () => {
-  // With this many files, the worker takes the unchanged ones back when the unit ends.
-  const inputs = Object.fromEntries(Array.from({ length: 120 }, (_, at) => [`data/${at}`, '']))
-  const kept = { ...inputs, '.gitignore': 'out/\n', old: 'x' }
-  writeTree(project, { ...kept, log: '' })
-  const command = 'mkdir -p out; printf x >>log; cp log out/model; ln -sf out/model latest; rm old; exit 3'
-  for (const log of ['x', 'xx']) {
-    const outcome = await roost('run', ...THERE, ...(log === 'x' ? [] : ['--in', 'out']), command)
-    expect(outcome).toMatchObject({ status: 3, stderr: expect.stringContaining('the job deleted 1 file (old)') })
-    expect(treeOf(project)).toEqual({ ...kept, log, 'out/model': log, latest: '-> out/model' })
-  }
-})
-
 test('a file that was edited during the run is kept, until --force takes the result', async () => {
   writeTree(project, { notes: 'first' })
   const gate = join(await shareDirectory(other), 'gate')

@@ -1,0 +1,192 @@
+import { pick, seededRng, shuffle, type Rng } from '../../overlay/index.ts'
+
+export interface DayOptions {
+  readonly seed: number
+  /** How many tasks the day has. A task is run two or three times, with edits in between. */
+  readonly tasksCount: number
+  /** Adds outages of about a minute, and results of up to 160 MiB. */
+  readonly isLong: boolean
+}
+
+export type Victim = 'worker' | 'bystander' | 'submitter'
+
+/** What happens while a job is halfway. */
+export type Incident =
+  | { readonly type: 'look' | 'move' }
+  | { readonly type: 'edit'; readonly command: string }
+  | { readonly type: 'outage'; readonly of: Victim; readonly seconds: number }
+  | { readonly type: 'restart'; readonly of: Victim }
+
+interface Command {
+  readonly command: string
+  readonly subfolder?: string
+  readonly flags?: readonly string[]
+  readonly elementsCount?: number
+  readonly midway?: readonly Incident[]
+}
+
+export interface Run extends Command {
+  readonly type: 'run'
+  readonly worker: number
+  readonly isDetached: boolean
+  /** How long the job has been midway when its incidents begin. */
+  readonly settleMs: number
+}
+
+export type Step =
+  | Run
+  | { readonly type: 'edit'; readonly command: string }
+  | { readonly type: 'move-project'; readonly to: string }
+
+const MIB = 1024 ** 2
+
+/** Shell code as people write it. Each `@` becomes a number. */
+const IDIOMS = [
+  'echo @ >>history.log; cat history.log; exit 3',
+  'slow() { sleep 3; echo @; }; slow &> slow.log',
+  '(sleep 3; echo @ >late.log) & echo started',
+  'for i in 1 2 3; do echo @ >job-$i.log & done; wait; cat job-*.log',
+  'yes @ | head -3; printf "no newline"; echo noise >&2; no-such-program',
+  'cat >"notes/é \'@\' *.txt" <<END\n$(cat rate)\nEND\nls notes',
+  'echo "echo @" >tool.sh; chmod +x tool.sh; ./tool.sh; ln -sf tool.sh tool; mkdir -p out/empty/@; ls out/empty',
+  'sed -i "1s/.*/plan @/" notes/plan.txt; tar c notes | tar t | sort',
+  'mv history.log history-@.log; touch history.log; ls *.log; kill -TERM $$',
+  'rm -f notes/draft.txt; ln -sf /usr/bin/env system-link',
+  'mkdir -p scratch; echo @ >scratch/last; exec >all.log 2>&1; pwd',
+  'if [ -d shape.pt ]; then rm -r shape.pt; echo @ >shape.pt; else rm -f shape.pt; mkdir shape.pt; echo @ >shape.pt/a; fi',
+]
+
+const SOURCE_EDIT = 'echo @ >rate; echo "int value(void) { return @; }" >src/value.c'
+const EDITS = [
+  'echo @ >notes/draft.txt',
+  'git add -A && git commit -q --allow-empty -m "Try @"',
+  'touch src/main.c',
+  'rm -f obj/main.o model.pt',
+  '[ ! -e model.pt ] || mv model.pt best-@.pt',
+  '[ ! -e train.log ] || echo "note @" >>train.log',
+  '[ ! -e wal.db ] || sqlite3 wal.db "delete from runs where rowid % 2"',
+]
+
+/** Generates a working day. The same options give the same day. */
+export function generateDay(options: DayOptions): Step[] {
+  const day = new Day(options)
+  return Array.from({ length: options.tasksCount }, () => day.nextTask()).flat()
+}
+
+class Day {
+  readonly #rng: Rng
+  readonly #isLong: boolean
+  readonly #decks = new Map<string, number[]>()
+  #epoch = 0
+
+  constructor({ seed, isLong }: DayOptions) {
+    this.#rng = seededRng(seed)
+    this.#isLong = isLong
+  }
+
+  nextTask(): Step[] {
+    const task = this.#deal('task', this.#tasks())
+    const steps: Step[] = []
+    for (let left = this.#deal('runs', [2, 2, 3]); left > 0; left--) {
+      const commands = [task()].flat()
+      for (const { command, ...rest } of commands) {
+        const [worker, isDetached] = [this.#deal('worker', [0, 0, 1]), this.#rng.below(5) === 0]
+        const settleMs = rest.midway?.length ? this.#rng.below(2_000) : 0
+        steps.push({ type: 'run', command: this.#fill(command), worker, isDetached, settleMs, ...rest })
+      }
+      const wasEdited = commands.some(({ midway }) => midway?.some(({ type }) => type === 'edit'))
+      const edits = [...(wasEdited ? [] : [SOURCE_EDIT]), this.#deal('edit', EDITS)]
+      steps.push({ type: 'edit', command: this.#fill(edits.join('; ')) })
+    }
+    steps.push({ type: 'edit', command: 'rm -rf out/0 out/1 out/2' })
+    // CMake refuses a build directory that has moved.
+    if (this.#deal('moves', [true, false, false, false]))
+      steps.push({ type: 'edit', command: 'rm -rf build' }, { type: 'move-project', to: this.#fill('project @') })
+    return steps
+  }
+
+  #tasks(): (() => Command | Command[])[] {
+    const edit = (command: string): Incident[] => [{ type: 'edit', command: this.#fill(command) }]
+    return [
+      () => ({
+        command: `$MIDWAY; ${this.#deal('make', ['make', 'make', 'make && make clean && make'])} && obj/app`,
+        midway: this.#deal('edit midway', [edit(SOURCE_EDIT), []]),
+      }),
+      () => ({ command: 'cmake -B build >/dev/null && cmake --build build && build/app' }),
+      () => this.#train(),
+      () => this.#record(),
+      () => this.#writeResults(),
+      () => this.#print(),
+      () => Array.from({ length: this.#isLong ? 4 : 1 }, () => ({ command: this.#deal('idiom', IDIOMS) })),
+      () => ({
+        command: 'mkdir -p out; log=out/sweep-$ROOST_ARRAY_INDEX; cat rate >>$log; cksum $log',
+        elementsCount: 2 + this.#rng.below(4),
+      }),
+      () => ({
+        command: `git status --short; git diff --stat; git log --format=%s; ${this.#deal('git', ['', 'git commit -qam "Job @"'])}`,
+      }),
+      () => [
+        { command: 'echo @ >>count.log; cat count.log', subfolder: 'notes' },
+        this.#deal<Command>('chore', [
+          { command: 'echo @ >>notes/count.log; cksum notes/count.log best-*.pt; make clean' },
+          { command: 'cat ./local.cfg', flags: pick([[], ['--in', 'local.cfg']], this.#rng)! },
+          { command: 'echo @ >notes/plan.txt; $MIDWAY', midway: edit('echo "mine @" >notes/plan.txt') },
+        ]),
+      ],
+    ]
+  }
+
+  #train(): Command {
+    this.#epoch += 2 + this.#rng.below(3)
+    const incident = this.#deal('moved', [true, false]) ? ({ type: 'move' } as const) : this.#disturbance()
+    const looks: Incident[] = this.#deal('looks', [true, false]) ? [{ type: 'look' }] : []
+    return { command: `sh train.sh ${this.#epoch}`, flags: ['--resume'], midway: [...looks, incident] }
+  }
+
+  #record(): Command {
+    const modes = shuffle(['delete', 'wal'], this.#rng)
+    const command = modes.map((mode) => `sh record.sh ${mode} ${100 + this.#rng.below(4_000)}`).join(' && ')
+    return { command, midway: [{ type: 'look' }] }
+  }
+
+  #writeResults(): Command {
+    const bytes = this.#about(this.#deal('bytes', this.#isLong ? [12 * MIB, 160 * MIB] : [MIB, 12 * MIB]))
+    const count = this.#about(this.#deal('files', this.#isLong ? [1, 5, 50, 1_500] : [1, 5, 150]))
+    return { command: `cat out/?/* 2>/dev/null | cksum; python3 noise.py @ ${bytes} ${count}` }
+  }
+
+  #print(): Command {
+    const size = (): number => this.#about(this.#deal('output', [10, 5_000, 100_000, 6 * MIB]))
+    const isLong = this.#isLong && this.#deal('long outage', [true, false])
+    const of = pick<Victim>(['worker', 'worker', 'worker', 'bystander', 'submitter'], this.#rng)!
+    return {
+      command: `seq 999999 | head -c ${size()}; $MIDWAY; python3 noise.py @ ${size()}`,
+      midway: [isLong ? { type: 'outage', of, seconds: this.#about(75) } : this.#disturbance()],
+    }
+  }
+
+  #disturbance(): Incident {
+    const seconds = 1 + this.#rng.below(this.#isLong ? 12 : 3)
+    return this.#deal<Incident>('disturbance', [
+      ...(['worker', 'bystander', 'submitter'] as const).map((of): Incident => ({ type: 'outage', of, seconds })),
+      ...(['worker', 'bystander'] as const).map((of): Incident => ({ type: 'restart', of })),
+    ])
+  }
+
+  /** Draws without replacement, so that even a short day has some of everything. */
+  #deal<Card>(name: string, cards: readonly Card[]): Card {
+    const rest = this.#decks.get(name)
+    const deck = rest?.length ? rest : shuffle([...cards.keys()], this.#rng)
+    this.#decks.set(name, deck)
+    return cards[deck.pop()!]!
+  }
+
+  /** Returns between two thirds of `most` and all of it. */
+  #about(most: number): number {
+    return Math.ceil(most * (1 - this.#rng.real() / 3))
+  }
+
+  #fill(text: string): string {
+    return text.replaceAll('@', () => String(this.#rng.below(1_000_000)))
+  }
+}

@@ -1,0 +1,77 @@
+import { hash } from 'node:crypto'
+import { lstatSync, readdirSync, readFileSync, readlinkSync } from 'node:fs'
+import { join } from 'node:path'
+import type { Run } from './day.ts'
+import { UNREPEATABLE } from './project.ts'
+
+export const [STDOUT, STATUS] = ['(stdout)', '(exit code)']
+/** The name of a version that roost keeps beside another. */
+export const KEPT_COPY = /\.roost-[\w-]+$/
+
+/** A description of each path in a folder and, after a run, of `STDOUT` and `STATUS`. */
+export type State = ReadonlyMap<string, string>
+
+export interface Difference {
+  readonly subject: string
+  readonly local: string | undefined
+  readonly grid: string | undefined
+}
+
+/** The ways in which a job is meant to differ from a local run. Each counts only if roost reported it in `notes`. */
+const DELIBERATE: Readonly<Record<string, (difference: Difference, notes: string, run: Run) => boolean>> = {
+  'a version is kept if it was edited, not sent, in the way of a directory or from another attempt': (
+    { subject },
+    notes,
+    { midway = [] },
+  ) =>
+    notes.includes(`is kept as ${subject}\n`) &&
+    (/\.roost-edited$|^scratch\/|^shape\.pt\./.test(subject) || midway.some(({ type }) => type === 'move')),
+  'an edit during the run wins, and the command fails': ({ subject, grid }, notes) =>
+    notes.includes('notes/plan.txt has changed here since') &&
+    (subject === STATUS ? grid === '1' : subject.startsWith('notes/plan.txt.roost-')),
+  "the user's own files are not deleted": ({ subject, local }, notes) =>
+    local === undefined && subject.startsWith('notes/') && notes.includes(`the job deleted 1 file (${subject})`),
+  "the user's own ignored files are not sent": ({ subject }, notes) =>
+    [STDOUT, STATUS].includes(subject) && /ignored files that the job names.*local\.cfg/.test(notes),
+  'changes to the repository stay behind': ({ subject }, notes) =>
+    subject === '.git' && notes.includes('left behind: .git'),
+  'links that lead outside stay behind': ({ subject, local }, notes) =>
+    local?.startsWith('-> /') === true && notes.includes(`skipped "${subject}": the link points outside`),
+  'background processes end with the job': ({ subject }, notes) =>
+    [STDOUT, 'late.log'].includes(subject) && /background processes .* were killed/.test(notes),
+}
+
+/** Returns why a difference is deliberate, or undefined if it is a fault. */
+export function reasonFor(difference: Difference, notes: string, run: Run): string | undefined {
+  return Object.entries(DELIBERATE).find(([, applies]) => applies(difference, notes, run))?.[0]
+}
+
+export function differencesBetween(local: State, grid: State): Difference[] {
+  return [...new Set([...local.keys(), ...grid.keys()])]
+    .map((subject) => ({ subject, local: local.get(subject), grid: grid.get(subject) }))
+    .filter((difference) => difference.local !== difference.grid)
+}
+
+/** Describes the contents, links and executable bits in a folder. A repository is described by its last commit. */
+export function stateOf(folder: string): State {
+  const state = new Map<string, string>()
+  const names = readdirSync(folder)
+  for (const name of names) {
+    const path = join(folder, name)
+    const stats = lstatSync(path)
+    if (name === '.git') state.set(name, describe(readFileSync(join(path, 'refs/heads/main'))))
+    else if (stats.isSymbolicLink()) state.set(name, `-> ${readlinkSync(path)}`)
+    else if (UNREPEATABLE.test(name)) state.set(name, 'a file')
+    else if (stats.isFile()) state.set(name, describe(readFileSync(path)) + (stats.mode & 0o100 ? ', executable' : ''))
+    else {
+      state.set(name, 'a directory')
+      names.push(...readdirSync(path).map((child) => `${name}/${child}`))
+    }
+  }
+  return state
+}
+
+/** Quotes short contents, and summarises long ones. */
+export function describe(data: Buffer): string {
+  return data.length <= 300 ? JSON.stringify(data.toString('latin1')) : `${data.length} bytes, ${hash('sha1', data)}`
+}

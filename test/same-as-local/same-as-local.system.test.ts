@@ -1,0 +1,19 @@
+import { spawnSync } from 'node:child_process'
+import { expect, test } from 'vitest'
+import { NO_OWNERS } from '../support/owners.ts'
+import { SEED } from '../support/seed.ts'
+import { playDay } from './play.ts'
+
+const NO_TOOLS = ['cc', 'cmake', 'git', 'make', 'python3', 'sqlite3'].some(
+  (name) => spawnSync(name, ['--version']).error,
+)
+
+test.skipIf(NO_OWNERS || NO_TOOLS)(
+  'a working day through roost ends like a local one',
+  { timeout: 600_000 },
+  async () => {
+    const { faults, runsCount } = await playDay({ seed: SEED, tasksCount: 10, isLong: false })
+    expect(faults.join('\n'), `replay with: node scripts/same-as-local.ts ${SEED} --short`).toBe('')
+    expect(runsCount).toBeGreaterThanOrEqual(20)
+  },
+)
