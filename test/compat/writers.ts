@@ -12,8 +12,8 @@ const PAUSE_MS = { cli: 500, mount: 100 }
 
 /**
  * Upgrades a node while the others append lines to files in the volume `shared`, through the CLI and through a mount.
- * Every acknowledged line must be stored once, in order. Release 0.3 refuses some writes while a neighbour starts, so
- * only the nodes that are already `upgraded` must see no error.
+ * Every acknowledged line must be stored once, in order. The nodes that are already `upgraded` must see no error,
+ * except that a leader of release 0.3 may take the restarting node for an outdated one.
  */
 export async function upgradeUnderWrites(grid: Grid, node: GridNode, upgraded: readonly GridNode[]): Promise<void> {
   await using cleanUp = new AsyncDisposableStack()
@@ -38,6 +38,7 @@ export async function upgradeUnderWrites(grid: Grid, node: GridNode, upgraded: r
   await cleanUp.disposeAsync()
   await untilVolumeIsWhole(grid[0], 'shared')
 
+  const mayHaveOldLeader = writers.some(({ origin }) => !upgraded.includes(origin))
   for (const { origin, file, acknowledged, refused } of writers) {
     const stored = (await node.text(`fs cat shared:/${file}`)).split(/^/m)
     // A write that reports an error may still take effect.
@@ -45,7 +46,10 @@ export async function upgradeUnderWrites(grid: Grid, node: GridNode, upgraded: r
       stored.filter((line) => !refused.has(line)),
       file,
     ).toEqual(acknowledged)
-    if (upgraded.includes(origin)) expect([...refused.values()], file).toEqual([])
+    const unexpected = [...refused.values()].filter(
+      (error) => !(mayHaveOldLeader && error.includes('CATALOG_OUTDATED')),
+    )
+    if (upgraded.includes(origin)) expect(unexpected, file).toEqual([])
   }
 }
 
