@@ -12,7 +12,7 @@ import {
   type GridNode,
 } from './grid.ts'
 import type { Check, Format } from './format.ts'
-import { buildRelease, CURRENT, includesCommit, RELEASES, SECOND_RELEASE } from './release.ts'
+import { buildRelease, CURRENT, includesCommit, RELEASES, SECOND_RELEASE, THIRD_RELEASE } from './release.ts'
 import { SECOND_FORMATS } from './second-formats.ts'
 import { THIRD_FORMATS } from './third-formats.ts'
 
@@ -103,7 +103,12 @@ describe.each([...RELEASES, ...MILESTONES])('data written by %s', (commit) => {
     await n2.text('node label Site=lyon gpu.driver=550')
     await Promise.all(VOLUMES.map((volume) => fillVolume(n1, volume)))
     await n1.text('reserve create --from 10h --for 1h --cores 1 --name course')
-    for (const { name, write, isSkipped } of formats) if (!isSkipped) checks.set(name, write({ grid, build, cleanUp }))
+    for (const { name, write } of formats.filter(({ isSkipped }) => !isSkipped)) {
+      const check = write({ grid, build, cleanUp })
+      checks.set(name, check)
+      // All at once, these formats' jobs and daemons would starve the grid's elections on a busy host.
+      if (commit === THIRD_RELEASE) await Promise.allSettled([check])
+    }
     // A format that cannot be written fails its own test.
     await Promise.allSettled(checks.values())
     jobs = await submitJobs(n1)

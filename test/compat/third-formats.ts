@@ -18,6 +18,7 @@ export const THIRD_FORMATS: readonly Format[] = [
     since: THIRD_RELEASE,
     write: writeTableJob,
   },
+  { name: "the record of a folder's fetched results", since: THIRD_RELEASE, write: writeResults },
   { name: 'a service with a grant for a volume', since: THIRD_RELEASE, write: writeService },
   { name: 'a parent job and its child', since: THIRD_RELEASE, write: writeChildJob },
   { name: "an array's journals and shared usage records", since: THIRD_RELEASE, write: writeArray },
@@ -112,6 +113,20 @@ async function writeTableJob({ grid: [n1] }: Writer): Promise<Check> {
     expect(await n1.runAll(`show ${id}`)).toMatchObject({ description })
     await n1.runAll(`release ${id}`, `wait ${id}`, `get ${id}`)
     expect(n1.read('sweep/slow.out') + n1.read('sweep/fast.out')).toBe('slow\nfast\n')
+  }
+}
+
+/** Only that record tells an ignored result, which the next job gets, from any other ignored file. */
+async function writeResults({ grid: [n1] }: Writer): Promise<Check> {
+  const train = async (): Promise<void> => {
+    const outcome = await n1.runWith({ cwd: join(n1.home, 'fit') }, 'run', '--here', '--copy', 'echo epoch >>model')
+    expect(outcome.status, outcome.stderr).toBe(0)
+  }
+  n1.write('fit/.gitignore', 'model\n')
+  await train()
+  return async () => {
+    await train()
+    expect(n1.read('fit/model')).toBe('epoch\nepoch\n')
   }
 }
 
