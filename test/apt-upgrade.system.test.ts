@@ -1,7 +1,9 @@
 import { execFileSync } from 'node:child_process'
+import { readFileSync } from 'node:fs'
+import { join } from 'node:path'
 import { expect, onTestFinished, test } from 'vitest'
 import manifest from '../package.json' with { type: 'json' }
-import { findCommit } from '../scripts/build/commit.ts'
+import { COMMIT_FILE } from '../scripts/build/commit.ts'
 import { buildRelease, CURRENT, LATEST_RELEASE } from './compat/release.ts'
 import { MachineView } from './support/machine-view.ts'
 import { whyUnavailable } from './support/test-cluster.ts'
@@ -32,7 +34,7 @@ test.skipIf(whyUnavailable(['apt', 'nsenter', 'ip']))(
 
     expect(await shell('apt-get install -y ./roost_*.deb')).toMatch(/^1 upgraded, 0 newly installed/m)
     expect(await shell('dpkg --verify roost; head -1 /usr/share/doc/roost/CHANGELOG.md')).toBe('# Changelog\n')
-    const build = `${manifest.version} (commit ${findCommit(CURRENT.root)})`
+    const build = `${manifest.version} (commit ${readFileSync(join(CURRENT.root, COMMIT_FILE), 'utf8')})`
     expect(await shell('roost --version --verbose')).toBe(`${build}\n`)
     expect(await shell('tar -xf roost-*.tar.gz; roost-*/bin/roost --version --verbose')).toBe(`${build}\n`)
 
