@@ -1,11 +1,12 @@
 import { existsSync } from 'node:fs'
-import { homedir } from 'node:os'
-import { dirname, isAbsolute, join } from 'node:path'
+import { join } from 'node:path'
 import type { CommandContext, Fetch, Keyring, Output } from '../../overlay/contract/index.ts'
 import { asRoostError, COMMAND_HEADER, SINGLE_COPY_HEADER } from '../../overlay/index.ts'
 import type { DaemonOptions } from '../daemon/index.ts'
 import {
+  lastFile,
   loadSettings,
+  stateDirOf,
   type Environment,
   type Settings,
   type SettingTexts,
@@ -178,8 +179,7 @@ export function createSession(
       set: (kind, id) => (last ??= lastIds(lastFile(host.env, context()))).set(kind, id),
     },
     get stateDir() {
-      // In a dev grid, this must be inside a directory that `roost dev down` removes.
-      return join(dirname(lastFile(host.env, context())), host.env['ROOST_DEV_DIR'] && !context() ? 'user/state' : '')
+      return stateDirOf(host.env, context())
     },
     exit: (exitStatus) => {
       throw new QuietExit(exitStatus)
@@ -199,20 +199,6 @@ export function isDataExplicit(globals: Globals, env: Environment): boolean {
 /** Returns whether commands act for a job that may submit jobs, instead of for a user. */
 export function isInParentJob(globals: Globals, env: Environment): boolean {
   return Boolean(env['ROOST_SUBMITS_AS'] && env['ROOST_SOCKET']) && !isDataExplicit(globals, env)
-}
-
-/** Returns a directory for a job's state. Its home directory may be the user's own, or part of its results. */
-export function jobStateDir(env: Environment): string {
-  return join(env['ROOST_TMPDIR'] || env['TMPDIR'] || '/tmp', `roost-${env['ROOST_UNIT']?.slice(16)}`)
-}
-
-/** Returns the path of the `@last` file: in the dev grid if one is selected, otherwise in the XDG state directory. */
-function lastFile(env: Environment, context: Context | undefined): string {
-  if (env['ROOST_SUBMITS_AS']) return join(jobStateDir(env), 'last.json')
-  if (env['ROOST_DEV_DIR'] && !context) return join(env['ROOST_DEV_DIR'], 'last.json')
-  const stateHome = env['XDG_STATE_HOME']
-  const home = stateHome && isAbsolute(stateHome) ? stateHome : join(env['HOME'] || homedir(), '.local', 'state')
-  return join(home, 'roost', context?.id ? `contexts/${context.id}` : '', 'last.json')
 }
 
 /** Memoises an async function. Failures are not cached, because the daemon may come back. */

@@ -18,3 +18,4 @@ export {
 export { parsePeerAddress } from './announce.ts'
 export { DEFAULT_PORT } from './defaults.ts'
 export { siblingsOf } from './siblings.ts'
+export { jobStateDir, lastFile, stateDirOf } from './state-paths.ts'

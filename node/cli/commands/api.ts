@@ -15,7 +15,8 @@ import type { ApiEndpoint } from '../../api/v1/index.ts'
 import type { Status } from '../../api/index.ts'
 import type { Flags } from '../action.ts'
 import { get } from '../request.ts'
-import { type Session, isInParentJob, jobStateDir } from '../session.ts'
+import { jobStateDir } from '../../config/index.ts'
+import { type Session, isInParentJob } from '../session.ts'
 
 /** `roost serve api env`: prints where the plain API is. For a guest or a job, it first starts the process that serves it. */
 export async function apiEnv(session: Session): Promise<void> {
