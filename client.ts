@@ -27,7 +27,7 @@ import {
   type FindEvent,
   type FindQuery,
 } from './node/client/index.ts'
-import { loadSettings, selectContext } from './node/config/index.ts'
+import { loadSettings, selectContext, stateDirOf } from './node/config/index.ts'
 import type { CoreRoutes, FindReply, FoundNode } from './node/api/index.ts'
 import type { Fetch, SignedStatement } from './overlay/contract/index.ts'
 import { RoostError, TOKEN_PREFIX, type Plain } from './overlay/index.ts'
@@ -110,6 +110,7 @@ export interface RoostClient extends FileBytes {
    * is stored. `volumes` lists the volumes that the job may use on the user's behalf. It defaults to, and must include,
    * those that the description names. `directory` is the folder for `stage.here` and the base of `stage.in`, by default
    * the current directory. `yes` allows sending a home directory or over 1 GiB. `secrets` maps variable names to secret values.
+   * `fresh` leaves out the results of earlier jobs that Git ignores.
    */
   submit(
     description: Plain,
@@ -117,6 +118,7 @@ export interface RoostClient extends FileBytes {
       readonly volumes?: readonly string[]
       readonly directory?: string
       readonly yes?: boolean
+      readonly fresh?: boolean
       readonly secrets?: Readonly<Record<string, string>>
     },
   ): Promise<JobHandle>
@@ -182,9 +184,9 @@ export async function connect(options: ConnectOptions = {}): Promise<RoostClient
     api: async (path, init) => nativeResponse(await orInJob(plain)(`/v1${path}`, init)),
     find: find as RoostClient['find'],
     watch: (query, watchOptions) => watchStream(fetch, query, watchOptions),
-    submit: async (description, { directory, yes, volumes, secrets } = {}) => {
+    submit: async (description, { directory, yes, fresh, volumes, secrets } = {}) => {
       if (byToken) {
-        const body = { job: description, directory: resolve(directory ?? '.'), yes, volumes, secrets }
+        const body = { job: description, directory: resolve(directory ?? '.'), yes, fresh, volumes, secrets }
         const { id, warnings } = await api.json<SubmitReply>('/jobs', { body })
         return new JobHandle(api, id, { warnings })
       }
@@ -194,8 +196,8 @@ export async function connect(options: ConnectOptions = {}): Promise<RoostClient
         (chosen ??= fetchStatus(fetch).then((status) => fetchSubmitNode(fetch, status)))
       const resumesJobs = async (): Promise<boolean> => settings.resume === true
       const reply = await submitJob(
-        { ...context, submitNode, resumesJobs },
-        { raw: description, directory, yes, volumes, secrets },
+        { ...context, submitNode, resumesJobs, stateDir: stateDirOf(process.env, selected) },
+        { raw: description, directory, yes, fresh, volumes, secrets },
       )
       // The first release returned the reply, so the handle has its fields.
       return Object.assign(new JobHandle(api, reply.id, { warnings: reply.lacks?.split('\n') ?? [] }), reply)

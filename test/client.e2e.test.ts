@@ -1,4 +1,6 @@
-import { afterAll, beforeAll, expect, test, vi } from 'vitest'
+import { afterAll, beforeAll, expect, onTestFinished, test, vi } from 'vitest'
+import { folderWith } from './aem/data/folders/fixture.ts'
+import { treeOf } from './aem/data/results/tree.ts'
 import { connect, type RoostClient } from '../client.ts'
 import { Machine } from './support/machine.ts'
 
@@ -100,6 +102,24 @@ test.each([
   const { id } = await client.submit({ run: 'tr a-z A-Z < in > out', stage }, options)
   expect(await machine.run('wait', id)).toMatchObject({ status: 0 })
   expect(await (await client.read(`${volume}:/result/out`)).text()).toBe('SECRET')
+})
+
+test('a job gets the ignored results of earlier ones, unless it is fresh', async () => {
+  vi.stubEnv('XDG_STATE_HOME', `${machine.home}/.local/state`)
+  onTestFinished(() => void vi.unstubAllEnvs())
+  const [directory, run] = [folderWith({ '.gitignore': 'log' }), 'printf x >>log']
+  const logs: unknown[] = []
+  for (const fresh of [false, true])
+    for (const start of [
+      () => client.run(run, { here: true, directory, fresh }),
+      () => client.submit({ run, stage: { here: true } }, { directory, fresh }),
+    ]) {
+      const job = await start()
+      await job.wait()
+      await job.download()
+      logs.push(treeOf(directory)['log'])
+    }
+  expect(logs).toEqual(['x', 'xx', 'x', 'x'])
 })
 
 test('throws errors that have a code', async () => {

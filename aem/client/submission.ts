@@ -38,7 +38,7 @@ import { withQueue } from './queues.ts'
 import { withAccessList } from './reservation-name.ts'
 
 type SubmitContext = Pick<CommandContext, 'fetch' | 'node' | 'submitNode' | 'resumesJobs' | 'sign' | 'keys'> &
-  Partial<Pick<CommandContext, 'output' | 'signal'>>
+  Partial<Pick<CommandContext, 'output' | 'signal' | 'stateDir'>>
 
 export interface Submittable extends JobWithInputs {
   /** Secret variables by name. Those that only the description names are read from the environment. */
