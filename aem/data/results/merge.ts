@@ -50,6 +50,10 @@ export class Merge {
   readonly #units: ReadonlySet<UnitId>
   /** The attempt that is being fetched, for the job or each of its elements. */
   readonly #attempts = new Map<JobId, number>()
+  /** The time of the newest file that each unit lists. */
+  readonly #newestMs = new Map<UnitId | undefined, number>()
+  /** Whether every unit has exited and could list and offer all its files. Otherwise nothing is deleted. */
+  readonly #isWhole: boolean
   #lastWriteMs = 0
 
   constructor(journal: Journal, job: FetchedJob, entries: readonly ListedEntry[], options: MergeOptions) {
@@ -60,6 +64,10 @@ export class Merge {
     this.#units = new Set(job.units.map(({ unitId }) => unitId))
     for (const { jobId, attempt } of job.units.flatMap(({ unitId }) => parseUnitId(unitId) ?? []))
       this.#attempts.set(jobId, attempt)
+    for (const { entry, unit } of entries)
+      if (entry.type === 'file')
+        this.#newestMs.set(unit.unitId, Math.max(entry.mtimeMs, this.#newestMs.get(unit.unitId) ?? 0))
+    this.#isWhole = job.units.every(({ hasExited }) => hasExited) && !entries.some(({ entry }) => isGap(entry))
     this.destination = new Destination(options.to, {
       ...options,
       policy: {
@@ -174,6 +182,7 @@ export class Merge {
 
   /** Deletes contents before their directories. */
   async #deleteAll(entries: readonly ResultEntry[]): Promise<void> {
+    if (!this.#isWhole) return
     for (const entry of entries.toSorted((one, other) => other.name.length - one.name.length)) await this.#delete(entry)
   }
 
@@ -188,10 +197,12 @@ export class Merge {
     const known = this.#journal.recordOf(name)
     const local = known?.isGenerated ? await this.destination.inspect(name) : undefined
     if (!local || known?.digest !== local.digest || !this.destination.isCurrent(local)) return
-    if (this.#isOwn(known) || this.#wasSent(local, entry)) {
+    // A sandbox can also lose files, so absence counts only if something at least as new has survived there.
+    const isOutlived = Math.floor(local.stats.mtimeMs) <= (this.#newestMs.get(known.unit) ?? -Infinity)
+    if ((this.#isOwn(known) && isOutlived) || this.#wasSent(local, entry)) {
       this.destination.unlink(name)
       this.removed.add(name)
-    } else if (this.#isFromEarlierAttempt(known)) this.#setAside(local)
+    } else if (this.#isOwn(known) || this.#isFromEarlierAttempt(known)) this.#setAside(local)
   }
 
   #wasSent(local: LocalFile, entry: ResultEntry): boolean {
@@ -212,6 +223,10 @@ export class Merge {
   #isFromSuccessor({ job }: JournalRecord): boolean {
     return this.#journal.jobRecordOf(job)?.after?.some((earlier) => isPartOf(this.#job.id, earlier)) ?? false
   }
+}
+
+function isGap(entry: ResultEntry): boolean {
+  return entry.type === 'skipped' ? entry.isError : entry.type === 'file' && entry.isOmitted === true
 }
 
 /** Returns whether two ids name the same job, or an array and one of its elements. */

@@ -92,13 +92,11 @@ async function fetch(
     suffixOf: (old) => `.roost-${old[0]}`,
     isIgnored,
   })
-  if (hasExited) await merge.clearWay()
+  await merge.clearWay()
   const result = await download(source, entries, merge.destination)
   merge.recordDirectories()
-  if (hasExited) {
-    await merge.applyDeletions()
-    merge.markFetched()
-  }
+  await merge.applyDeletions()
+  if (hasExited) merge.markFetched()
   journal.save()
   return result
 }
@@ -272,6 +270,26 @@ test('what was fetched midway goes if the job has removed it since', async () =>
   await fetch([[file('db', '2')]])
   expect(readdirSync(root)).toEqual(['db', 'edited'])
 })
+
+const LOG = file('log', '')
+const unlisted = (name: string): Result => ({ type: 'skipped', name, reason: '', isError: true })
+
+test.each([
+  { why: 'the unit was lost', last: [LOG], hasExited: false },
+  { why: 'the list was cut', last: [LOG, unlisted('.')] },
+  { why: 'its directory is unreadable', last: [LOG, unlisted('out')] },
+  { why: 'the backup is partial', last: [file('large', '', { isOmitted: true })] },
+  { why: 'the sandbox has vanished', last: [], suffix: '.roost-a' },
+  { why: 'only older files are left', last: [file('log', '', { mtimeMs: 1 })], suffix: '.roost-a' },
+  { why: 'another attempt started over', last: [LOG], attempt: 2, suffix: '.roost-a' },
+])(
+  'a checkpoint that was fetched midway survives if $why',
+  async ({ last, hasExited = true, attempt, suffix = '' }) => {
+    await fetch([[directory('out'), file('out/ckpt', '90')]], { hasExited: false })
+    await fetch([last], { hasExited }, attempt)
+    expect(treeOf(root)).toMatchObject({ [`out/ckpt${suffix}`]: '90' })
+  },
+)
 
 test('a source that was edited during a build is sent as newer than the build, and may still be replaced', async () => {
   utimesSync(join(folderWith({ 'a.c': 'x' }, root), 'a.c'), 1_000, 1_000)
