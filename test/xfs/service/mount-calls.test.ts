@@ -1,5 +1,5 @@
 import { expect, test, vi } from 'vitest'
-import { OBJECT_BYTES_MAX, type MountedVolume } from '../../../xfs/protocol/index.ts'
+import { CATALOG_FORMAT, OBJECT_BYTES_MAX, type MountedVolume } from '../../../xfs/protocol/index.ts'
 import { describeVolume } from '../../../xfs/service/mounts/calls.ts'
 import { VolumeFixture } from '../protocol/data/volume-fixture.ts'
 
@@ -41,7 +41,7 @@ test('the upgrade of an older catalog is retried, but not with every call', asyn
   const fixture = await VolumeFixture.begin(AUTO, 4)
   const { volume } = fixture.grid.daemons[0]!
   const info = await fixture.do(() => volume.info())
-  vi.spyOn(volume, 'info').mockResolvedValue({ ...info, format: 4 })
+  vi.spyOn(volume, 'info').mockResolvedValue({ ...info, format: CATALOG_FORMAT - 1 })
   const execute = vi.spyOn(volume, 'execute')
   for (const pauseMs of [0, 1_000, 60_000]) await describeAfter(fixture, pauseMs)
   expect(execute.mock.calls.map(([, { type }]) => type)).toEqual(['upgrade', 'upgrade'])
