@@ -3,6 +3,7 @@ import { dirname, matchesGlob } from 'node:path'
 /** The daemon tests that every run includes, whatever they cost. */
 export const CORE = [
   'test/compat/**',
+  'test/nemesis/*',
   'test/prerequisites.*',
   'test/thresholds/**',
   'test/node/daemon/{cells,find,night,partition,no-master,rolling-upgrade}.*',

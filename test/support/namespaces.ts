@@ -15,6 +15,9 @@ export interface TestHost {
   readonly number: number
 }
 
+/** One direction between two public hosts. */
+export type Route = readonly [from: TestHost, to: TestHost]
+
 /** Returns why network namespaces are unavailable, or undefined if they work. */
 export function whyNoNamespaces(): string | undefined {
   const probe = `roost-probe-${process.pid}`
@@ -87,14 +90,17 @@ export class TestInternet {
 
   /** Silently drops all traffic between two sets of public hosts until `heal` is called. */
   cut(one: readonly TestHost[], other: readonly TestHost[]): void {
-    this.heal()
-    const ports = (hosts: readonly TestHost[]): string => hosts.map(({ number }) => `"${portOf(number)}"`).join(', ')
+    const routes = one.flatMap((from) => other.map((to): Route => [from, to]))
+    this.drop([...routes, ...routes.map(([from, to]): Route => [to, from])])
+  }
+
+  /** Silently drops the traffic on these routes, and on no others. */
+  drop(routes: readonly Route[]): void {
+    const drops = routes.map(([from, to]) => `iifname "${portOf(from.number)}" oifname "${portOf(to.number)}" drop;`)
     const rules = `
+      add table bridge cut; delete table bridge cut
       table bridge cut {
-        chain between { type filter hook forward priority filter;
-          iifname { ${ports(one)} } oifname { ${ports(other)} } drop
-          iifname { ${ports(other)} } oifname { ${ports(one)} } drop
-        }
+        chain between { type filter hook forward priority filter; ${drops.join(' ')} }
       }`
     inside(this.#hub, 'nft', rules)
   }

@@ -1,5 +1,5 @@
 import { createHmac, hash } from 'node:crypto'
-import { request, type IncomingMessage } from 'node:http'
+import { request, type IncomingMessage, type RequestOptions } from 'node:http'
 import { Readable } from 'node:stream'
 
 /** The output of `roost fs s3 key --json`. */
@@ -16,6 +16,8 @@ export interface RawS3Request {
   readonly query?: Readonly<Record<string, string>>
   readonly headers?: Readonly<Record<string, string>>
   readonly body?: string | Uint8Array | Readable
+  /** Options for the connection, such as a Unix socket that leads to the endpoint. */
+  readonly connection?: Pick<RequestOptions, 'socketPath' | 'signal' | 'agent'>
 }
 
 /** Returns the whole environment for S3 clients, in which they can reach only this endpoint. rclone calls it `s3:`. */
@@ -47,7 +49,7 @@ export function s3Environment(
 /** Signs and sends a request over HTTP exactly as given, including those that no SDK would send. */
 export function sendS3(
   { endpoint, accessKeyId, secretAccessKey }: S3Credentials,
-  { method = 'GET', path, query = {}, headers: given, body = '' }: RawS3Request,
+  { method = 'GET', path, query = {}, headers: given, body = '', connection }: RawS3Request,
 ): Promise<IncomingMessage> {
   const time = new Date().toISOString().replace(/[-:]|\.\d+/g, '')
   const scope = `${time.slice(0, 8)}/us-east-1/s3/aws4_request`
@@ -71,7 +73,7 @@ export function sendS3(
   return new Promise((resolve, reject) => {
     const sent = request(
       endpoint,
-      { method, path: `${path}?${search}`, headers: { ...headers, authorization } },
+      { ...connection, method, path: `${path}?${search}`, headers: { ...headers, authorization } },
       resolve,
     )
     sent.on('error', reject)
