@@ -149,6 +149,8 @@ export interface HttpClientDependencies {
 export class HttpClient {
   readonly #dependencies: HttpClientDependencies
   readonly #pools = new Map<PeerId, Pool>()
+  /** The errors that ended open streams. The peer may have acted on a request, whatever such an error claims. */
+  readonly #streamErrors = new WeakSet<Error>()
   #isStopped = false
 
   constructor(dependencies: HttpClientDependencies) {
@@ -239,7 +241,7 @@ export class HttpClient {
       this.#dependencies.open(peer).then(
         ({ stream }) => {
           const socket = new StreamSocket(stream, peer)
-          socket.on('error', () => {})
+          socket.on('error', (error) => this.#streamErrors.add(error))
           done(null, socket as unknown as Socket)
         },
         (thrown: Error) => done(thrown, null),
@@ -262,7 +264,11 @@ export class HttpClient {
     const name = this.#dependencies.peerName(peer)
     if (signal.aborted)
       return new RoostError('CANCELLED', `the request to ${name} was cancelled`, { cause: thrown, certain: false })
-    for (let cause = thrown; cause instanceof Error; cause = cause.cause) if (cause instanceof RoostError) return cause
+    for (let cause = thrown; cause instanceof Error; cause = cause.cause) {
+      if (!(cause instanceof RoostError)) continue
+      if (!this.#streamErrors.has(cause)) return cause
+      return new RoostError(cause.code, cause.message, { ...cause.toJSON(), cause, certain: false })
+    }
     return new RoostError('CONNECTION_LOST', `no response from ${name}`, { cause: thrown, certain: false })
   }
 }

@@ -1,7 +1,10 @@
 // @module-tag slow
+import type { Connection } from '@libp2p/interface'
+import { streamPair } from '@libp2p/utils'
 import { expect, test } from 'vitest'
 import { Counters } from '../../../../node/net/base/counters.ts'
 import { HttpClient } from '../../../../node/net/streams/http.ts'
+import { RoostError } from '../../../../overlay/index.ts'
 
 test('a form that is cancelled before it is sent causes no uncaught error', async () => {
   const open = (): Promise<never> => Promise.reject(new Error('unreachable'))
@@ -10,5 +13,19 @@ test('a form that is cancelled before it is sent causes no uncaught error', asyn
   body.set('input', new Blob(['bytes']))
   const sent = client.fetchFrom('peer')('http://peer/copies', { method: 'POST', body, signal: AbortSignal.abort() })
   await expect(sent).rejects.toMatchObject({ code: 'CANCELLED' })
+  await client.stop()
+})
+
+test.each([
+  ['before', true],
+  ['after', false],
+])('a connection that is aborted %s the request is sent gives certain: %s', async (when, certain) => {
+  const reason = new RoostError('CONNECTION_LOST', 'keepalive timed out')
+  const [stream, remote] = await streamPair()
+  remote.addEventListener('message', () => stream.abort(reason))
+  const open = async () => (when === 'before' ? Promise.reject(reason) : { stream, connection: {} as Connection })
+  const client = new HttpClient({ peerName: String, counters: new Counters(), open })
+  const sent = client.fetchFrom('peer')('http://peer/jobs', { method: 'POST', body: 'job' })
+  await expect(sent).rejects.toMatchObject({ code: 'CONNECTION_LOST', certain })
   await client.stop()
 })
