@@ -5,6 +5,7 @@ export const CORE = [
   'test/compat/**',
   'test/nemesis/*',
   'test/prerequisites.*',
+  'test/same-as-local/**',
   'test/thresholds/**',
   'test/node/daemon/{cells,find,night,partition,no-master,rolling-upgrade}.*',
   'test/node/vo/no-master.*',
