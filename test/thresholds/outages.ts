@@ -40,9 +40,11 @@ const SCRIPTS = {
   /** Input cannot resume. Its loss must fail the command, even if the job ignores it. */
   input: `n1 run $ON2 -i 'trap "exit 0" HUP; cat; true' < <(sh -c "$count") >run & started run; outage
     if wait $!; then same run; fi`,
-  /** The submitter's own daemon goes away. The command waits for it only for a while. */
-  local: `n1 run $ON2 "$count" >run & started run; outage
-    if wait $!; then same run; else grep -q 'cannot follow job' ../log; test $OUTAGE_S -gt 15; fi`,
+  /** The submitter's own daemon goes away. The command may give up after 30 s, unless the daemon has long been back. */
+  local: `n1 run $ON2 "$count" >run & started run; SECONDS=0; outage
+    if wait $!; then same run; exit; fi
+    grep -q 'cannot follow job' ../log; test $SECONDS -ge 30
+    test -z "$(find . -name back ! -newermt '10 seconds ago')"`,
   /** The job ends long before its reader does. */
   backlog: `n1 run $ON2 --in generate 'sh generate; cat out/*; rm -r out' |
     { dd bs=1M count=2 iflag=fullblock; outage; cat; } | cmp - <(cat ../out/*)`,
@@ -61,7 +63,7 @@ const BRIEF_S = 10
 
 export function crossOutage(site: Site, { path, ms, fault }: Outage, seed: number): Promise<void> {
   const seconds = Math.ceil(ms / 1_000)
-  const variables = `OUTAGE_S=${seconds} LINES_COUNT=${BRIEF_S + (seed % 2 ? 0 : seconds)} SOCKET=${site.socket}`
+  const variables = `LINES_COUNT=${BRIEF_S + (seed % 2 ? 0 : seconds)} SOCKET=${site.socket}`
   return site.withItems(path === 'download' || path === 'backlog' ? DOWNLOADED_SIZES : [], seed, async () => {
     const running = site.sh(`${variables}\n${PRELUDE}\n${SCRIPTS[path]}`)
     let hasFailed = false
@@ -72,6 +74,7 @@ export function crossOutage(site: Site, { path, ms, fault }: Outage, seed: numbe
         writeFileSync(join(site.folder, 'away'), '')
         return sleep(ms)
       })
+    writeFileSync(join(site.folder, 'back'), '')
     await running
   })
 }
