@@ -125,6 +125,7 @@ export async function fetchResults(
   const failOnDisk = (thrown: unknown): void =>
     report.fail(diskError(thrown, `cannot update ${to}`, 'DIRECTORY_UNWRITABLE'))
   if (plan.folder && plan.hasEnded && !selection) await merging.clearWay().catch(failOnDisk)
+  await merging.planDatabases().catch(failOnDisk)
   const downloaded = await download(source, listing.entries, merging.destination, { directoryOf, onProgress })
   line?.end()
   const isComplete = listing.failures.length === 0 && downloaded.skipped.every(({ error }) => !error)

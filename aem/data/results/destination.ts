@@ -30,6 +30,8 @@ export interface ReplacePolicy {
   decide(local: LocalFile, entry: FileEntry | LinkEntry): Decision
   /** Called when a local file has the contents of a result. `previous` is what had the name before. */
   record?(name: string, digest: string, entry: FileEntry | LinkEntry, previous: LocalFile | undefined): void
+  /** Returns another name for a result that must not take its own, even if that is free. */
+  divert?(name: string): string | undefined
   /** Renames a local file, once the result that takes its name has arrived. */
   setAside?(local: LocalFile): void
 }
@@ -181,7 +183,7 @@ export class Destination {
   /** Finds the name for a result, and moves `temporary` there if it is given. */
   async #place(wanted: string, entry: FileEntry | LinkEntry, digest: string, temporary?: string): Promise<Placement> {
     const { policy } = this.#options
-    for (const name of this.#candidates(wanted)) {
+    for (const name of this.#candidates(policy.divert?.(wanted) ?? wanted)) {
       const path = join(this.root, name)
       const local = await this.inspect(name)
       if (local?.digest === '') continue

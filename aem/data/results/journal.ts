@@ -1,7 +1,7 @@
 import { existsSync, realpathSync, type Stats } from 'node:fs'
 import { dirname, join, resolve } from 'node:path'
 import type { JobId } from '../../protocol/index.ts'
-import { isWithin } from '../disk/index.ts'
+import { isWithin, mainFileOf } from '../disk/index.ts'
 import type { EarlierResults } from '../folders/scan/index.ts'
 import { identityOf, ignoringErrors, JournalFile, type JournalRecord } from './journal-file.ts'
 
@@ -9,8 +9,6 @@ import { identityOf, ignoringErrors, JournalFile, type JournalRecord } from './j
 const RECENT_JOBS_COUNT = 100
 /** How far apart the end of an upload and the submission of its job may be, on the clocks of two machines. */
 const SUBMISSION_MS_MAX = 60_000
-/** SQLite keeps part of a database in files with these endings. Parting them from it loses or undoes commits. */
-export const DATABASE_SUFFIXES: readonly string[] = ['-journal', '-wal', '-shm']
 
 /** A journal file, and its directory with a trailing slash. */
 interface Source {
@@ -67,8 +65,7 @@ export class Journal implements EarlierResults {
       const isKnown = this.#sourcesIn(dirname(path)).some(isParent) || this.#recognises(name, stats)
       return isKnown && !this.#isIncomplete(path)
     }
-    const suffix = DATABASE_SUFFIXES.find((one) => name.endsWith(one))
-    const record = this.recordOf(name) ?? (suffix && this.recordOf(name.slice(0, -suffix.length)))
+    const record = this.recordOf(name) ?? this.recordOf(mainFileOf(name))
     return Boolean(record) || this.#recognises(name, stats)
   }
 

@@ -1,12 +1,13 @@
 import { lstatSync } from 'node:fs'
 import { join } from 'node:path'
 import { parseUnitId, type JobId, type UnitId } from '../../protocol/index.ts'
-import { isWithin } from '../disk/index.ts'
+import { DATABASE_SUFFIXES, isWithin } from '../disk/index.ts'
 import { parentOf } from '../folders/index.ts'
+import { findDatabases, type DatabasePart } from './databases.ts'
 import { Destination, isUnchangedInput, type Decision, type DestinationOptions, type LocalFile } from './destination.ts'
 import type { ResultEntry } from './entries.ts'
 import { identityOf, type JournalRecord } from './journal-file.ts'
-import { DATABASE_SUFFIXES, type Journal } from './journal.ts'
+import type { Journal } from './journal.ts'
 import type { ListedEntry, ResultUnit } from './listing.ts'
 
 export interface FetchedJob {
@@ -54,6 +55,10 @@ export class Merge {
   readonly #newestMs = new Map<UnitId | undefined, number>()
   /** Whether every unit has exited and could list and offer all its files. Otherwise nothing is deleted. */
   readonly #isWhole: boolean
+  /** The names for the job's files of a database that has also changed here. */
+  readonly #diverted = new Map<string, string>()
+  /** The local journals and logs that the job has applied to each database. They go when that is replaced. */
+  readonly #appliedLogs = new Map<string, readonly LocalFile[]>()
   #lastWriteMs = 0
 
   constructor(journal: Journal, job: FetchedJob, entries: readonly ListedEntry[], options: MergeOptions) {
@@ -73,9 +78,28 @@ export class Merge {
       policy: {
         decide: (local, entry) => (options.force ? 'replace' : this.#decide(local, entry)),
         record: (name, digest, entry, previous) => this.#record(name, digest, entry, previous),
+        divert: (name) => this.#diverted.get(name),
         setAside: (local) => this.#setAside(local),
       },
     })
+  }
+
+  /** Makes each database merge as a whole, because one side's log would corrupt the other side's main file. */
+  async planDatabases(): Promise<void> {
+    const { suffix: jobSuffix, force } = this.#options
+    if (!this.#job.updates || jobSuffix === undefined) return
+    for await (const { name, parts } of findDatabases(this.destination, [...this.#writers.keys()])) {
+      if (parts.every(({ local, entry }) => entry?.type !== 'file' || entry.sha256 === local?.digest)) continue
+      if (!force && parts.some((part) => this.#hasChangedHere(part))) {
+        for (const { suffix } of parts) this.#diverted.set(name + suffix, name + jobSuffix + suffix)
+        continue
+      }
+      const applied = parts.filter(({ suffix, entry }) => suffix && (entry ? entry.type === 'deleted' : force))
+      this.#appliedLogs.set(
+        name,
+        applied.flatMap(({ local }) => local ?? []),
+      )
+    }
   }
 
   /** Frees the names of earlier results that a job which has ended turned from files into directories, or the reverse. */
@@ -132,6 +156,21 @@ export class Merge {
     })
   }
 
+  #hasChangedHere({ suffix, local, entry }: DatabasePart): boolean {
+    // Reading alone changes the shared memory, and creates an empty log.
+    if (!local || suffix === '-shm' || local.stats.size === 0) return false
+    if (entry?.type === 'file' && entry.sha256 === local.digest) return false
+    if (entry) return this.#decide(local, entry) === 'conflict'
+    if (suffix === '') return local.stats.mtimeMs > this.#journal.readTimeOf(this.#job.submittedAtMs)
+    return this.#journal.recordOf(local.name)?.digest !== local.digest
+  }
+
+  #takeAppliedLogs(database: string): LocalFile[] {
+    const logs = this.#appliedLogs.get(database) ?? []
+    this.#appliedLogs.delete(database)
+    return logs.filter((log) => this.destination.isCurrent(log))
+  }
+
   #decide(local: LocalFile, entry: ResultEntry): Decision {
     const { updates, after, submittedAtMs } = this.#job
     const known = this.#journal.recordOf(local.name)
@@ -150,6 +189,10 @@ export class Merge {
   }
 
   #record(name: string, digest: string, entry: ResultEntry, previous: LocalFile | undefined): void {
+    for (const log of this.#takeAppliedLogs(name)) {
+      this.destination.unlink(log.name)
+      this.removed.add(log.name)
+    }
     const known = this.#journal.recordOf(name)
     const { id: job, submittedAtMs } = this.#job
     const isFromLaterJob = known && (this.#isFromSuccessor(known) || (known.submittedAtMs ?? 0) > submittedAtMs)
@@ -173,6 +216,7 @@ export class Merge {
       this.kept.push({ name: name + suffix, keptAs: keptAs + suffix, isEdited })
     }
     move('', isEdited ? {} : { digest, identity: identityOf(stats) })
+    for (const log of this.#takeAppliedLogs(name)) move(log.name.slice(name.length), {})
     for (const suffix of isEdited ? [] : DATABASE_SUFFIXES) {
       const part = this.#journal.recordOf(name + suffix)
       const isOld = part && !this.#isOwn(part) && this.destination.statsOf(name + suffix)
@@ -189,7 +233,7 @@ export class Merge {
   async #delete(entry: ResultEntry): Promise<void> {
     const { name } = entry
     const stats = this.destination.statsOf(name)
-    if (!stats) return
+    if (!stats || this.#diverted.has(name)) return
     if (stats.isDirectory()) {
       if (this.#journal.recordOf(`${name}/`)) this.destination.removeIfEmpty(name)
       return

@@ -12,6 +12,7 @@ import {
   type Entry,
   type FileEntry,
 } from '../index.ts'
+import { mainFileOf } from '../../disk/index.ts'
 import { IgnoreRules } from './ignore-rules.ts'
 import type { LocalInput } from './input-patterns.ts'
 
@@ -138,7 +139,7 @@ class Selector {
       const stats = lstatSync(diskPath(file), { throwIfNoEntry: false })
       if (stats === undefined) continue
       const isDirectory = stats.isDirectory()
-      const isIgnored = rules.ignores(name, isDirectory)
+      const isIgnored = rules.ignores(name, isDirectory) && (isDirectory || !isPartOfSentDatabase(name, names, rules))
       const isResult = isIgnored && earlier?.includes(path, stats) && !rules.ignoresWithoutGit(name, isDirectory)
       if ((isIgnored && !isResult) || earlier?.isSetAside(path)) this.#ignored.add(isDirectory ? `${path}/` : path)
       else if (isDirectory && isPrivate(file)) this.#withheld.add(`${path}/`)
@@ -208,4 +209,10 @@ function pointsOutward(entry: LocalEntry): boolean {
   return (
     entry.type === 'link' && (entry.target.startsWith('/') || isWithin(join(parentOf(entry.path), entry.target), '..'))
   )
+}
+
+/** Returns whether a file that only Git ignores may hold the latest commits of a database that is sent. */
+function isPartOfSentDatabase(name: string, names: readonly string[], rules: IgnoreRules): boolean {
+  const main = mainFileOf(name)
+  return main !== name && !rules.ignores(main, false) && names.includes(main) && !rules.ignoresWithoutGit(name, false)
 }

@@ -93,6 +93,7 @@ async function fetch(
     isIgnored,
   })
   await merge.clearWay()
+  await merge.planDatabases()
   const result = await download(source, entries, merge.destination)
   merge.recordDirectories()
   await merge.applyDeletions()
@@ -225,6 +226,26 @@ test('a version that was set aside stays here, with the log of its database', as
   expect(treeOf(root)).toEqual({ db: 'b', 'db.roost-a': 'a', 'db.roost-a-wal': 'a' })
   expect((await select()).entries).toMatchObject([{ path: 'db' }])
 })
+
+const [OLD_DB, NEW_DB] = ['SQLite format 3\0old', 'SQLite format 3\0new']
+
+test('an ignored log travels with its database, and goes once the job has applied it', async () => {
+  folderWith({ '.gitignore': '*-wal', db: OLD_DB, 'db-wal': 'mine' }, root)
+  expect((await select()).entries.map(({ path }) => path)).toContain('db-wal')
+  await fetch([[file('db', NEW_DB, sent('db')), { type: 'deleted', name: 'db-wal', ...sent('db-wal') }]])
+  expect(treeOf(root)).toEqual({ '.gitignore': '*-wal', db: NEW_DB })
+})
+
+test.each([{ 'db-wal': 'mine' }, { db: `${OLD_DB} and mine` }])(
+  'a database that both sides changed is not mixed: %j',
+  async (edit) => {
+    folderWith({ db: OLD_DB }, root)
+    const results = [file('db', NEW_DB, sent('db')), file('db-wal', 'theirs')]
+    folderWith(edit, root)
+    await fetch([results])
+    expect(treeOf(root)).toEqual({ db: OLD_DB, ...edit, 'db.job': NEW_DB, 'db.job-wal': 'theirs' })
+  },
+)
 
 test('an edited result is sent, and the edit is kept if the job changes it', async () => {
   folderWith({ '.gitignore': 'log' }, root)
