@@ -98,8 +98,8 @@ describe.each([5, 6])('in format %i', (format) => {
 
 test('a restored version is as closed as its file is now', async () => {
   const volume = await play(new History(), 'mkdir /private 700; mkdir /d; write /f /f /d/g /d/g; chmod 640 /f')
-  await play(volume, 'mv /d /private/d; undelete /f; undelete /d/g')
-  expect([volume.stat('/f').mode, volume.stat('/d').mode]).toEqual([0o640, 0o700])
+  await play(volume, 'mv /d /private/d; undelete /f; undelete /d/g; write /h /h; mv /h /private/h; undelete /h')
+  expect(['/f', '/d', '/h'].map((path) => volume.stat(path).mode)).toEqual([0o640, 0o700, 0o600])
 })
 
 test('only an owner purges, and a tree only on request', async () => {

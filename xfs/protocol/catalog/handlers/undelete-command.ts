@@ -86,14 +86,17 @@ class Restoration {
     const parents = [...this.#top, ...namesOf(path).slice(this.#depth)]
     const name = parents.pop() ?? '.'
     const lineage = this.#hasLineage ? new Lineage(this.#state) : undefined
-    const narrowed = { ...trashed, inode: lineage?.narrowed(trashed) ?? inode }
-    const directory = this.#makeParents(parents, trashed.guards !== undefined || lineage?.isGuarded(trashed) === true)
+    const [narrowed, guards] = [lineage?.narrowed(trashed) ?? inode, lineage?.guardsOf(trashed) ?? []]
+    const directory = this.#makeParents(parents, trashed.guards !== undefined || guards.length > 0)
+    // The file has since been moved into a closed directory, which does not protect its old path.
+    const isExposed = !to && inode.type !== 'link' && guards.some((guard) => !tree.isWithin(directory, guard))
+    const mode = isExposed ? narrowed.mode & 0o7700 : narrowed.mode
     const current = tree.find({ at: directory, path: name }, by, { isLink: true }).inode
     if (current !== undefined && inode.type === 'directory' && tree.inode(current).type === 'directory') return {}
     if (current !== undefined && !movesAside) throw posixError('EEXIST', path)
     tree.require('write', directory, by, path)
     const outcome = current === undefined ? {} : { aside: this.#moveAside({ directory, name }) }
-    this.#attach(id, narrowed, { directory, name })
+    this.#attach(id, { ...trashed, inode: { ...narrowed, mode } }, { directory, name })
     return outcome
   }
 

@@ -36,8 +36,8 @@ export class Lineage {
     if (tree.ownsVolume(by)) return 'unchanged'
     const isOwn = tree.actsAs(trashed.inode.owner, by)
     const latest = this.#latestOf(trashed)
-    const mayEnter = (directory: Permissions | undefined): boolean =>
-      directory ? tree.grants('enter', directory, by) : isOwn
+    const mayEnter = (directory: Latest | undefined): boolean =>
+      directory ? tree.grants('enter', this.#inodeOf(directory), by) : isOwn
     if (!this.#directoriesOver(trashed).every(mayEnter)) return 'hidden'
     if (trashed.inode.type !== 'file' || !tree.grants('read', trashed.inode, by)) return 'unchanged'
     if (latest === undefined) return isOwn ? 'unchanged' : 'closed'
@@ -53,9 +53,11 @@ export class Lineage {
     return { ...trashed.inode, mode: trashed.inode.mode & kept }
   }
 
-  /** Reports whether a directory above an entry's file is now closed to some members. */
-  isGuarded(trashed: Trashed): boolean {
-    return this.#directoriesOver(trashed).some((directory) => directory && !mayUse(directory, STRANGER, 'enter'))
+  /** Returns the live directories that are now above an entry's file, and are closed to some members. */
+  guardsOf(trashed: Trashed): number[] {
+    return this.#directoriesOver(trashed)
+      .filter((directory) => typeof directory === 'number')
+      .filter((directory) => !mayUse(this.#tree.inode(directory), STRANGER, 'enter'))
   }
 
   /** Returns the path of the SQLite database, live or deleted, after which an entry is named. */
@@ -82,7 +84,7 @@ export class Lineage {
   }
 
   /** Returns the directories that are now above an entry and above its file. Undefined marks the end of a trail. */
-  #directoriesOver(trashed: Trashed): (Inode | undefined)[] {
+  #directoriesOver(trashed: Trashed): (Latest | undefined)[] {
     const directories = new Set<Latest | undefined>()
     for (const start of [trashed, this.#latestOf(trashed)])
       for (let at = start; at !== undefined && at !== ROOT;) {
@@ -90,7 +92,7 @@ export class Lineage {
         if (directories.has(at)) break
         directories.add(at)
       }
-    return Array.from(directories, (one) => (one === undefined ? one : this.#inodeOf(one)))
+    return [...directories]
   }
 
   #directoryOf(child: Latest): Latest | undefined {
