@@ -267,6 +267,10 @@ export class FileSystem {
       write: async (body, { pid }) => {
         const reply = sizeReply(body.bytes.length)
         if (body.dropsPrivileges) await this.#dropPrivileges(descriptions.fileOf(body.handle).inode)
+        const file = descriptions.fileOf(body.handle)
+        if (file.dirtySinceMs === undefined || !file.isUnderDirectoryLock)
+          file.isUnderDirectoryLock =
+            file.mappableCount > 0 && !body.isFromMapping && this.#directoryLocks.isHeldBy(pid)
         await descriptions.write(body, pid)
         return reply
       },

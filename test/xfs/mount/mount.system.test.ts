@@ -186,6 +186,25 @@ def code(call, *args):
     expect(output).toBe('4')
   })
 
+  test('refuses a write under a lock on a directory if the file was opened before another node changed it', async () => {
+    await sh('N=2 fs mount v late')
+    const output = await python(`
+      os.mkdir('a/held')
+      with open('a/held/n', 'w') as file: file.write('0')
+      def add(d, f=None):
+        lock = os.open(d, os.O_RDONLY); fcntl.flock(lock, fcntl.LOCK_EX)
+        f = f or os.open(d + '/n', os.O_RDWR)
+        os.pwrite(f, b'%d' % (int(os.pread(f, 9, 0)) + 1), 0)
+        print(code(os.fsync, f)); code(os.close, f); os.close(lock)
+      add('a/held')
+      early = os.open('late/held/n', os.O_RDWR); os.read(early, 9)
+      add('a/held'); add('late/held', early); add('late/held')
+      print(open('a/held/n').read())`)
+    expect(output.split('\n')).toEqual(['None', 'None', 'EIO', 'None', '3'])
+    const report = await sh('N=2 fs unmount late 2>&1 || true')
+    expect(await sh(`f=${/\S+\.recovered/.exec(report)?.[0]}; cat $f; rm $f`)).toBe('2')
+  })
+
   test('follows a switched link or directory at once, and lets a program stay in the old one', async () => {
     const output = await python(`
       import subprocess

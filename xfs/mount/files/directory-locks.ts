@@ -97,6 +97,13 @@ export class DirectoryLocks {
     }
   }
 
+  /** Reports whether a thread, or an ancestor of it, holds an exclusive lock on a directory. */
+  isHeldBy(thread: number): boolean {
+    return [...this.#watched.values()].some(
+      (one) => this.#localKind(one) === 'exclusive' && descendsFrom(thread, one.pid),
+    )
+  }
+
   /** Catches up with programs that have locked or unlocked a directory, and made no request since. */
   tick(): void {
     for (const watched of this.#watched.values())

@@ -64,6 +64,8 @@ export class OpenFile implements Identity {
   /** The descriptions that allow a shared writable mapping, and whether one has been written back. */
   mappableCount = 0
   wasMapped = false
+  /** Whether a program that can also read the file has written it under a lock on a directory. */
+  isUnderDirectoryLock = false
   /** The descriptions whose offsets refer to the contents: all except those that can only append. */
   positionedCount = 0
   /** When the oldest unsaved change was made. */
@@ -500,6 +502,7 @@ export class OpenFile implements Identity {
     for (let triesCount = 1; ; triesCount++) {
       const saved = await this.#savedContents('forever')
       this.#requireCurrent()
+      if (this.isUnderDirectoryLock) this.#requireSeen(saved)
       try {
         return await this.#commit(saved, await this.#store(saved))
       } catch (thrown) {
@@ -509,6 +512,16 @@ export class OpenFile implements Identity {
         if (stat?.version === saved.version) throw thrown
       }
     }
+  }
+
+  /** The kernel grants a lock on a directory, and serves an open file's pages, without asking. So they may have been old. */
+  #requireSeen({ version }: SavedContents): void {
+    const { pagesVersion, stat } = this.inode
+    if (pagesVersion === version || pagesVersion === 0 || stat.sizeBytes === 0 || this.#unsaved.isAppend) return
+    throw new FuseError(
+      'EIO',
+      'another client changed it since it was opened; open it after locking the directory, or lock the file itself',
+    )
   }
 
   async #store(saved: SavedContents): Promise<Piece[]> {
