@@ -39,11 +39,17 @@ const CODE_CHARS_MAX = 64 * 1024
 /** Returns a warning if shell code has bash syntax outside quotes. */
 export function bashSyntaxNote(code: string): string | undefined {
   if (code.length > CODE_CHARS_MAX) return undefined
-  const bare = code.replaceAll(HERE_DOCUMENT, '$2').replaceAll(LITERAL, (text) => (text.startsWith("'") ? "'" : '_'))
+  const bare = code.replaceAll(HERE_DOCUMENT, '$2').replaceAll(LITERAL, syntaxIn)
   const found = CONSTRUCTS.filter(([, pattern]) => pattern.test(bare))
   if (found.length === 0) return undefined
   const names = found.map(([name, , instead]) => `\`${name}\`${instead ? ` (write \`${instead}\`)` : ''}`)
   return `sh runs this command, and may misread its bash syntax: ${names.join(', ')}; or run it with bash`
+}
+
+/** Replaces a literal with a placeholder. `$RANDOM` stays between double quotes, where sh silently expands it to nothing. */
+function syntaxIn(literal: string): string {
+  if (literal.startsWith("'")) return "'"
+  return /^".*(?<!\\)\$\{?RANDOM\b/s.test(literal) ? '$RANDOM' : '_'
 }
 
 function command({ source }: RegExp): RegExp {

@@ -31,3 +31,8 @@ test.each([
 ])('accepts %j', (code) => {
   expect(bashSyntaxNote(code)).toBeUndefined()
 })
+
+test('notices $RANDOM between double quotes, unless it is escaped', () => {
+  expect(bashSyntaxNote('train --seed "$RANDOM"')).toContain('$RANDOM')
+  expect(bashSyntaxNote('bash -c "echo \\$RANDOM"')).toBeUndefined()
+})
