@@ -55,7 +55,8 @@ test('--own-input gives each element only its own directory, also in a reused sa
   // Only arrays of over 64 elements reuse sandboxes.
   const names = Array.from({ length: 80 }, (_, at) => String(at + 1))
   // Element 40 leaves too much for its sandbox to be reused.
-  const script = 'echo $(ls in) $(cat $1/x) $ROOST_PEERS; echo more >>$1/x; [ $1 != in/40 ] || head -c 2000000 /dev/zero >big'
+  const script =
+    'echo $(ls in) $(cat $1/x) $ROOST_PEERS; echo more >>$1/x; [ $1 != in/40 ] || head -c 2000000 /dev/zero >big'
   const project = new Project(owner, {
     'fit.sh': script,
     ...Object.fromEntries(names.map((name) => [`in/${name}/x`, name])),
