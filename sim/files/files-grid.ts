@@ -132,13 +132,16 @@ export class FilesGrid {
     if (liveCount !== Math.min(CATALOG_REPLICAS_COUNT, this.machines.size) || liveCount !== replicas.length)
       return `the catalog has ${liveCount} live replicas`
     const { id: volume, copiesCount } = catalog.volume
-    for (const { extent } of catalog.maps.extentsFrom('')) {
+    const thinned = catalog.maps.listThinned()
+    for (const { place, extent } of catalog.maps.extentsFrom('')) {
       const stores = extent.stores
         .map((store) => catalog.peerOf(store))
         .filter((id) => !this.machines.get(id)!.isLeaving)
       const name = { volume, hash: extent.hash }
       const sound = stores.filter((id) => this.#simulation.isUp(id) && this.machines.get(id)!.disk.hasIntact(name))
-      if (sound.length < copiesCount) return `object ${extent.hash.slice(0, 8)} has ${sound.length} copies`
+      // Trash of which a store has given up its copy must keep all the others.
+      const wantedCount = thinned.has(place.map) ? Math.min(copiesCount, extent.stores.length || 1) : copiesCount
+      if (sound.length < wantedCount) return `object ${extent.hash.slice(0, 8)} has ${sound.length} copies`
     }
     return undefined
   }
