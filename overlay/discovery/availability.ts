@@ -7,12 +7,14 @@ export const AVAILABILITY_ATTRIBUTE = 'RoostAvailability'
 
 /** Whether a machine stays up. */
 export interface Availability {
-  /** `unknown` until the machine has been up for days or off for a night. */
+  /** `unknown` if nothing could be guessed, until the machine has been up for days or off for a night. */
   readonly kind: 'always' | 'sometimes' | 'unknown'
   /** The approximate share of time for which it is up, from 0 to 1. */
   readonly share: number
   /** Whether its owner chose `kind`. */
   readonly isStated: boolean
+  /** Whether `kind` is a guess that the machine's uptime has yet to confirm. */
+  readonly isGuessed?: boolean | undefined
 }
 
 export interface Presence {
@@ -23,20 +25,27 @@ export interface Presence {
 
 export const UNKNOWN_AVAILABILITY: Availability = { kind: 'unknown', share: 0.5, isStated: false }
 
-/** Later versions may append words. */
-const VALUE = /^(always|sometimes|unknown) (100|\d\d?)% (stated|learned)(?: |$)/
+/** Later versions may append words. Release 0.3 ignores `guessed`, and so takes a guess for learned. */
+const VALUE = /^(always|sometimes|unknown) (100|\d\d?)% (stated|learned)( guessed)?(?: |$)/
 
 /** Returns a node's advertised availability, or `undefined` if the node is unknown or runs a release without it. */
 export function availabilityOf(node: Pick<NodeInfo, 'attributes'> | undefined): Availability | undefined {
   const value = node?.attributes[AVAILABILITY_ATTRIBUTE]
   const match = typeof value === 'string' ? VALUE.exec(value) : null
   if (!match) return undefined
-  return { kind: match[1] as Availability['kind'], share: Number(match[2]) / 100, isStated: match[3] === 'stated' }
+  const [, kind, percent, source, guessed] = match
+  return {
+    kind: kind as Availability['kind'],
+    share: Number(percent) / 100,
+    isStated: source === 'stated',
+    ...(guessed && { isGuessed: true }),
+  }
 }
 
 /** Returns the attributes that advertise an availability, and whether a suspend or shutdown is imminent. */
-export function availabilityAttributes({ kind, share, isStated }: Availability, isGoingAway = false): Attributes {
-  const value = `${kind} ${Math.round(100 * share)}% ${isStated ? 'stated' : 'learned'}`
+export function availabilityAttributes(availability: Availability, isGoingAway = false): Attributes {
+  const { kind, share, isStated, isGuessed } = availability
+  const value = `${kind} ${Math.round(100 * share)}% ${isStated ? 'stated' : 'learned'}${isGuessed ? ' guessed' : ''}`
   return { [AVAILABILITY_ATTRIBUTE]: isGoingAway ? `${value} away` : value }
 }
 
@@ -65,14 +74,15 @@ export function presenceOf(node: NodeInfo, clock: Pick<Runtime, 'nowMs' | 'wallM
 }
 
 /**
- * Sorts the most available first: stated `always`, learned `always`, `unknown` or not advertised, and then `sometimes`
- * in steps of 25%. Similar machines compare as equal, so that small changes move nothing.
+ * Sorts the most available first: stated, learned and guessed `always`, `unknown` or not advertised, and then
+ * `sometimes` in steps of 25%. Similar machines compare as equal, so that small changes move nothing.
  */
 export function compareAvailability(one: Availability | undefined, other: Availability | undefined): number {
   return rankOf(other) - rankOf(one)
 }
 
-function rankOf({ kind, share, isStated }: Availability = UNKNOWN_AVAILABILITY): number {
-  if (kind === 'always') return isStated ? 6 : 5
+function rankOf({ kind, share, isStated, isGuessed }: Availability = UNKNOWN_AVAILABILITY): number {
+  if (kind === 'always' && isStated) return 7
+  if (kind === 'always') return isGuessed ? 5 : 6
   return kind === 'unknown' ? 4 : Math.min(3, Math.floor(4 * share))
 }

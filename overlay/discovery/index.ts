@@ -11,6 +11,7 @@ export {
   type Availability,
   type Presence,
 } from './availability.ts'
+export { guessAvailability, type AvailabilityGuess, type MachineSigns } from './availability-guess.ts'
 export { createDiscovery } from './discovery.ts'
 export type { Discovery, DiscoveryEvent, DiscoveryOptions, GossipDiscovery, SelectionState } from './types.ts'
 export type {
@@ -35,6 +36,8 @@ export {
   estimateAvailability,
   NO_UPTIME,
   recordDowntime,
+  recordGuess,
+  recordSuspend,
   recordUptime,
   RESTART_MS_MAX,
   type AvailabilitySetting,
