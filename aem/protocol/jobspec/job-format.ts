@@ -8,7 +8,7 @@ import { elementCountOf, LISTED_COUNT_MAX, type ArrayDescription, type Each } fr
  * fields must therefore stay on upgraded nodes. Each node announces the newest job format that it reads; the first
  * release reads format 1 and announces nothing.
  */
-export const JOB_FORMAT = 5
+export const JOB_FORMAT = 6
 export const JOB_FORMAT_ATTRIBUTE = 'JobFormat'
 /** The job format of the nodes that checkpoint a gang in steps. */
 export const ROUNDS_FORMAT = 5

@@ -8,8 +8,8 @@ import {
   type PeerId,
 } from '../../../overlay/index.ts'
 import type { JobId } from '../base/index.ts'
-import { UPDATE_FORMAT, type JobDescription } from '../jobspec/index.ts'
-import { isFinal, RANGES_FORMAT, RUNNERS_FORMAT, type JobEvent, type JobView } from '../model/index.ts'
+import { JOB_FORMAT, UPDATE_FORMAT, type JobDescription } from '../jobspec/index.ts'
+import { isFinal, loggedFormatOf, RANGES_FORMAT, RUNNERS_FORMAT, type JobEvent, type JobView } from '../model/index.ts'
 import type { JobStore } from '../ports/index.ts'
 import { LOG_GROUP_KIND, membersOf, type LogHost, type ControllerHost, type LogGroupClient } from './group.ts'
 import { InputCopier, type InputReplicator } from './input-copier.ts'
@@ -95,8 +95,7 @@ export class LogGroups extends LocalReplicas {
       head: () => this.logs.get(this.#own)?.head,
       isUnfit: (peer) =>
         this.#formats.isUnfit(peer) ||
-        (this.#formats.isOutdated(peer, RANGES_FORMAT) && this.#hasOwnRanges) ||
-        (this.#formats.isOutdated(peer, UPDATE_FORMAT) && this.#hasOwnUpdates),
+        (this.#formats.isOutdated(peer, JOB_FORMAT) && this.#formats.isOutdated(peer, this.#ownFormat)),
       hasInterimJobs: () => dependencies.agent.interim !== undefined,
       sleep: (delayMs) => this.#env!.sleep(delayMs),
       copyInputs: (others) => this.#inputCopier.copy(this.logs.get(this.#own), others),
@@ -265,8 +264,7 @@ export class LogGroups extends LocalReplicas {
 
   /** Returns whether every replica of an origin's log can read range leases. Until it has a group, any node may become one. */
   readsRanges(origin: PeerId): boolean {
-    if (this.logs.get(this.nameOf(origin))?.hasRanges) return true
-    return this.#allRead(origin, RANGES_FORMAT)
+    return this.#formatOf(origin) >= RANGES_FORMAT || this.#allRead(origin, RANGES_FORMAT)
   }
 
   /** Returns whether every replica of an origin's log knows packed usage records and slots. */
@@ -294,28 +292,19 @@ export class LogGroups extends LocalReplicas {
   /** Returns the replicas of an origin's log that are not known to read updates. */
   replicasWithoutUpdates(origin: PeerId): readonly PeerId[] {
     const group = this.groupOf(origin)
-    if (!group || this.logs.get(this.nameOf(origin))?.hasUpdates) return []
+    if (!group || this.#formatOf(origin) >= UPDATE_FORMAT) return []
     return membersOf(group).filter((peer) => !this.#formats.reads(peer, UPDATE_FORMAT))
   }
 
-  get #hasOwnUpdates(): boolean {
-    const { agent, host } = this.#dependencies
-    return (
-      this.logs.get(this.#own)?.hasUpdates ||
-      agent
-        .views()
-        .some(
-          ({ controller, update, hasUpdatedElements }) => controller === host.self && (update ?? hasUpdatedElements),
-        )
-    )
+  #formatOf(origin: PeerId): number {
+    return this.logs.get(this.nameOf(origin))?.format ?? 1
   }
 
-  get #hasOwnRanges(): boolean {
+  /** The format of the events in this node's log, including those that have yet to move into it. */
+  get #ownFormat(): number {
     const { agent, host } = this.#dependencies
-    return (
-      this.logs.get(this.#own)?.hasRanges ||
-      agent.views().some(({ controller, array }) => controller === host.self && array?.hasLeased)
-    )
+    const own = agent.views().filter(({ controller }) => controller === host.self)
+    return own.reduce((format, view) => Math.max(format, loggedFormatOf(view)), this.#formatOf(host.self))
   }
 
   #ownViews(): readonly JobView[] {

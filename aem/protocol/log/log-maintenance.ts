@@ -1,6 +1,6 @@
 import { changeReplicas, ReplicaPlacement, runTask, type CallEnv, type PeerId } from '../../../overlay/index.ts'
 import type { JobId } from '../base/index.ts'
-import { isFinal, RANGES_FORMAT, type JobView } from '../model/index.ts'
+import { isFinal, type JobView } from '../model/index.ts'
 import { LOG_GROUP_KIND, type LogHost, type ControllerHost, type LogGroupClient } from './group.ts'
 import type { InputCopier } from './input-copier.ts'
 import type { InterimJobs } from './interim-jobs.ts'
@@ -9,7 +9,6 @@ import { nextOrphanChange } from './orphaned-log.ts'
 import type { OwnLogGroup } from './own-group.ts'
 import type { ReplicaFormats } from './replica-formats.ts'
 import type { ReplicatedJobLog } from './replicated-log.ts'
-import { UPDATE_FORMAT } from '../jobspec/index.ts'
 
 const CHANGE_MS = 10_000
 /** The interval of group maintenance. `LEADER_CHECK_MS` is the interval of the check for a premature leader change. */
@@ -87,9 +86,7 @@ export class LogMaintenance {
       const { kind, name, role } = group
       const jobLog = kind === LOG_GROUP_KIND && role === 'leader' && name !== ownName && logs.get(name)
       if (!jobLog || this.#changing.has(name)) continue
-      const isOutdated = (peer: PeerId): boolean =>
-        formats.isOutdated(peer, jobLog.hasRanges ? RANGES_FORMAT : 2) ||
-        (jobLog.hasUpdates && formats.isOutdated(peer, UPDATE_FORMAT))
+      const isOutdated = (peer: PeerId): boolean => formats.isOutdated(peer, Math.max(2, jobLog.format))
       this.#changing.add(name)
       void nextOrphanChange(host, this.#orphanPlacement, group, jobLog, isOutdated)
         .then((change) => change && changeReplicas(client(name), change, CHANGE_MS))

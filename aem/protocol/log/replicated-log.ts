@@ -9,7 +9,7 @@ import {
   type ReplicatedService,
 } from '../../../overlay/index.ts'
 import { APPEND_BYTES_MAX, jobId, plainBytes, type JobId } from '../base/index.ts'
-import { delegationShape, parseJobEvent, hasUpdate, type JobEvent, type Delegation } from '../model/index.ts'
+import { delegationShape, eventFormatOf, parseJobEvent, type JobEvent, type Delegation } from '../model/index.ts'
 
 /**
  * The Raft state machine that holds one origin's job logs, and the source of truth for those jobs. One member at a time
@@ -28,8 +28,7 @@ export class ReplicatedJobLog implements ReplicatedService<LogCommand, LogReply,
   #lengths: Map<JobId, number> | undefined = new Map()
   /** For each compacted log, the number of the event that follows the submission. Rebuilt with `#lengths`. */
   readonly #keptFrom = new Map<JobId, number>()
-  #hasRanges = false
-  #hasUpdates = false
+  #format = 1
   /** The jobs that are hidden from readers. Commands apply to them as to any other, so that all replicas agree. */
   readonly #forged = new Set<JobId>()
 
@@ -42,16 +41,10 @@ export class ReplicatedJobLog implements ReplicatedService<LogCommand, LogReply,
     return this.#rows.get(HEAD) as unknown as LogHead | undefined
   }
 
-  /** Whether this replica has seen a range lease, which older daemons cannot read. */
-  get hasRanges(): boolean {
+  /** The job format that a replica must read to apply what this one has seen, apart from the jobs' descriptions. */
+  get format(): number {
     this.#lengthsNow()
-    return this.#hasRanges
-  }
-
-  /** Whether this replica has seen an update of a job, which older daemons cannot read. */
-  get hasUpdates(): boolean {
-    this.#lengthsNow()
-    return this.#hasUpdates
+    return this.#format
   }
 
   jobs(): readonly JobId[] {
@@ -221,10 +214,9 @@ export class ReplicatedJobLog implements ReplicatedService<LogCommand, LogReply,
     this.#rows.set(keyOf(id, eventRow.event.number), eventRow as unknown as DefinedValue)
   }
 
-  /** Notes range leases, updates and forgeries. A job must start with a submission, and a second one would replace its owner. */
+  /** Notes formats and forgeries. A job must start with a submission, and a second one would replace its owner. */
   #inspect(id: JobId, event: JobEvent, isFirst: boolean): void {
-    this.#hasRanges ||= event.type === 'range-leased'
-    this.#hasUpdates ||= hasUpdate(event)
+    this.#format = Math.max(this.#format, eventFormatOf(event))
     const { isGenuine } = this.#listeners
     if (isGenuine === undefined) return
     const isValid = event.type === 'submitted' ? isFirst && event.jobId === id && isGenuine(event) : !isFirst

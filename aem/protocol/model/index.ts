@@ -124,7 +124,8 @@ export {
 } from './eligibility.ts'
 export { allocationEndOf, isHeldForCommand } from './held-units.ts'
 export { eventText, type EventFormat } from './event-text.ts'
-export { elementEventsIn, hasUpdate, placedInRange, publicEvent } from './public-event.ts'
+export { eventFormatOf, loggedFormatOf } from './event-format.ts'
+export { elementEventsIn, placedInRange, publicEvent } from './public-event.ts'
 export {
   isRangeEvent,
   PACKED_COUNT_MAX,

@@ -1,0 +1,17 @@
+import { UPDATE_FORMAT } from '../jobspec/index.ts'
+import type { JobEvent } from './events.ts'
+import type { JobView } from './job-view.ts'
+import { RANGES_FORMAT } from './ranges.ts'
+
+/** Returns the job format that a log's replicas need for an event, beyond what its job's description needs. */
+export function eventFormatOf(event: JobEvent): number {
+  if (event.type === 'elements') return Math.max(1, ...event.events.map((one) => eventFormatOf(one.event)))
+  if (event.type === 'updated') return UPDATE_FORMAT
+  return event.type === 'range-leased' ? RANGES_FORMAT : 1
+}
+
+/** Returns the highest `eventFormatOf` in the log behind a view. */
+export function loggedFormatOf({ update, hasUpdatedElements, array }: JobView): number {
+  if (update ?? hasUpdatedElements) return UPDATE_FORMAT
+  return array?.hasLeased ? RANGES_FORMAT : 1
+}
