@@ -585,6 +585,7 @@ type LaterCommand =
   | 'delete-key'
   | 'fence'
   | 'grow'
+  | 'merge'
   | 'mount-batch'
   | 'purge'
   | 'purge-trash'

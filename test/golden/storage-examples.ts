@@ -52,11 +52,24 @@ const trashReplies: CatalogReply[] = [
   },
 ]
 
+const mergeCommands: CatalogCommand[] = [
+  {
+    type: 'merge',
+    ...sender,
+    directory: 1,
+    changes: [
+      { place, seen: { inode: 2, version: 7, changedMs: 5 }, action: { type: 'write', map: 9, sizeBytes: 3 } },
+      { place, action: { type: 'create', kind: 'directory', sizeBytes: 0, access: { mode: 0o700, owner: by } } },
+    ],
+  },
+]
+
 export const storageProtocols = (
   [
     ['3-storage-command', catalogCommand, commands],
     ['3-storage-query', catalogQuery, queries],
     ['3-storage-reply', catalogReply, replies],
+    ['6-merge-command', catalogCommand, mergeCommands],
     ['6-trash-command', catalogCommand, trashCommands],
     ['6-trash-query', catalogQuery, trashQueries],
     ['6-trash-reply', catalogReply, trashReplies],

@@ -11,6 +11,7 @@ export * from './catalog/index.ts'
 export * from './data/index.ts'
 export { fileRouteOf } from './file-route.ts'
 export * from './handles/index.ts'
+export * from './merge/index.ts'
 export {
   acknowledge,
   checkObjectName,

@@ -123,11 +123,14 @@ function eventOf(command: CatalogCommand, volume: string): AuditEvent {
     typeof fields[key] === 'object' ? [fields[key] as Place] : [],
   )
   if (command.type === 'put-key' && command.source.type === 'copy') places.push({ path: command.source.key })
+  const steps = command.type === 'merge' ? command.changes.filter(({ action }) => action.type !== 'keep') : []
+  places.push(...steps.map(({ place }) => place))
   if (typeof fields['key'] === 'string') places.push({ path: fields['key'] })
   const paths = places.map(({ at, path }) => `${name}:${at === undefined ? '' : `#${at}`}/${path.replace(/^\/+/, '')}`)
   const details = DETAILS.flatMap((key) => (fields[key] === undefined ? [] : `${key}=${String(fields[key])}`))
   if ((command.type === 'set' || (command.type === 'amend' && 'metadata' in command)) && command.mode !== undefined)
     details.push(`mode=${command.mode.toString(8)}`)
+  details.push(...steps.map(({ action }) => action.type))
   if (command.type === 'set-access') details.push(JSON.stringify(command.changes))
   if (command.type === 'set-group')
     details.push(...command.given.map((id) => `+${id}`), ...command.gone.map((id) => `-${id}`))

@@ -15,6 +15,7 @@ import {
   type CatalogCommand,
   type CatalogQuery,
   type CatalogReply,
+  type Entry,
 } from './messages.ts'
 import type { Rows, Volume } from './rows.ts'
 import type { Snapshots } from './snapshots.ts'
@@ -38,6 +39,7 @@ import {
   createEntry,
   createVolume,
   deleteKey,
+  describeInode,
   describeVolume,
   dissolveCatalog,
   dropCopy,
@@ -47,6 +49,7 @@ import {
   listStoredObjects,
   lockHolderOf,
   makeScheduledSnapshot,
+  mergeEntries,
   putKey,
   putPart,
   rangeOf,
@@ -306,6 +309,8 @@ export class Catalog implements ReplicatedService<CatalogCommand, CatalogReply, 
         return copyFile(this.#state, command, by, { index, atMs })
       case 'remove':
         return removeEntry(this.#state, command, by, atMs)
+      case 'merge':
+        return mergeEntries(this.#state, command, by, index)
       case 'undelete':
         return undelete(this.#state, command, by)
       case 'purge-trash':
@@ -528,6 +533,11 @@ export class Catalog implements ReplicatedService<CatalogCommand, CatalogReply, 
 
   pendingHeirs(): HeirChange[] {
     return pendingHeirs(this.#state)
+  }
+
+  /** Describes an inode as `look` would, whatever its permissions. */
+  describe(inode: number): Entry {
+    return describeInode(this.#state, inode, this.tree)
   }
 
   peerOf(store: number): PeerId {

@@ -104,6 +104,11 @@ export class FileMaps {
     return this.#rows.uploads.get(String(map))?.by === by
   }
 
+  /** Reports whether an upload has the number of extents that a file of this size needs. */
+  fits(map: number, sizeBytes: number): boolean {
+    return fits(this.#stagedCount(map), sizeBytes)
+  }
+
   /** Completes an upload with its last extents. Returns false if the number of extents does not match the file size. */
   finish(map: number, extents: readonly Extent[], sizeBytes: number): boolean {
     const stagedCount = this.#stagedCount(map)

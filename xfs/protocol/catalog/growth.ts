@@ -20,6 +20,7 @@ export function growthOf(state: CatalogState, command: CatalogCommand): Growth |
   if (command.type === 'copy')
     return writeGrowthOf(state, { by, place: command.to, sizeBytes: inodeAt(state, command.from, by)?.sizeBytes })
   if (command.type === 'mount-batch') return batchGrowthOf(state, command)
+  if (command.type === 'merge') return mergeGrowthOf(state, command)
   if (command.type === 'put-part') return { path: command.key, sizeBytes: command.sizeBytes, freedBytes: 0 }
   if (command.type === 'put-key') return keyGrowthOf(state, command)
   if (command.type === 'undelete') {
@@ -58,6 +59,17 @@ function batchGrowthOf(state: CatalogState, batch: CatalogCommand & { type: 'mou
     }
   // The mount's allowance is charged already.
   total.freedBytes += Math.min(grownBytes, state.rows.mounts.allowances.get(allowanceKeyOf(batch))?.bytes ?? 0)
+  return total.sizeBytes > 0 ? total : undefined
+}
+
+function mergeGrowthOf(state: CatalogState, { by, changes }: CatalogCommand & { type: 'merge' }): Growth | undefined {
+  const total = { path: changes[0]?.place.path ?? '', sizeBytes: 0, freedBytes: 0 }
+  for (const { place, action } of changes) {
+    if ('sizeBytes' in action) total.sizeBytes += action.sizeBytes
+    const { type, linksCount } = inodeAt(state, place, by, { isLink: true }) ?? {}
+    if (action.type !== 'keep' && action.type !== 'set' && type === 'file' && linksCount === 1)
+      total.freedBytes += writeGrowthOf(state, { by, place }).freedBytes
+  }
   return total.sizeBytes > 0 ? total : undefined
 }
 

@@ -30,7 +30,17 @@ export {
   type Located,
   type Place,
 } from './messages.ts'
-export { below, isInSnapshot, namesOf, safeName, SNAPSHOTS_NAME, withoutSlash } from './path.ts'
+export type { EntryAccess, MergeAction } from './merge-messages.ts'
+export {
+  below,
+  isInSnapshot,
+  NAME_BYTES_MAX,
+  namesOf,
+  safeName,
+  SNAPSHOTS_NAME,
+  utf8Bytes,
+  withoutSlash,
+} from './path.ts'
 export {
   CONSISTENCIES,
   COPIES_COUNT_MAX,

@@ -7,6 +7,7 @@ import { CATALOG_FORMAT } from './format.ts'
 import { healthShape } from './health.ts'
 import { historyCommands, historyQueries, historyReplies } from './history-messages.ts'
 import { GROUP_MEMBERS_COUNT_MAX, groupName, GROUPS_COUNT_MAX } from './member-groups.ts'
+import { mergeCommands } from './merge-messages.ts'
 import { PINS_COUNT_MAX } from './pins.ts'
 import { COPIES_COUNT_MAX, placement, replication, schedule, tuning } from './policy.ts'
 import { RESERVATIONS_COUNT_MAX } from './quota.ts'
@@ -125,6 +126,7 @@ export const catalogCommand = shape.union({
   borrow: shape.record({ ...by, loan: volumeGrantShape, renewal: shape.optional(shape.bytes(16_384)) }),
   ...treeCommands(by),
   ...historyCommands,
+  ...mergeCommands,
   /** Like `remove`, but the path must lead to a file with this version, or for 0 to no file. */
   'remove-version': shape.record({ ...by, place, isDirectory: shape.boolean, ifVersion: number }),
   ...bucketCommands(shape.record({ map: shape.optional(number), ...attested })),

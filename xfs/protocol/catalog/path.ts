@@ -2,7 +2,7 @@ import { RoostError } from '../../../overlay/index.ts'
 import { posixError } from './posix.ts'
 
 /** The POSIX limits for names and paths, in UTF-8 bytes. */
-const NAME_BYTES_MAX = 255
+export const NAME_BYTES_MAX = 255
 export const PATH_BYTES_MAX = 4_096
 /** The maximum number of symbolic links followed while resolving one path. */
 export const LINKS_COUNT_MAX = 40

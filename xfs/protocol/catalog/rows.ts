@@ -221,6 +221,13 @@ const volume = shape.record({
   isUneven: shape.optional(shape.boolean),
   hasSurplus: shape.optional(shape.boolean),
 })
+export const unixShape = shape.record({
+  kind: shape.optional(number),
+  device: shape.optional(number),
+  uid: shape.optional(number),
+  gid: shape.optional(number),
+  accessedMs: shape.optional(number),
+})
 export const inodeShape = shape.record({
   type: shape.oneOf('file', 'directory', 'link'),
   mode: number,
@@ -238,15 +245,7 @@ export const inodeShape = shape.record({
   attributes: shape.optional(attributes),
   members: shape.optional(memberRights),
   defaults: shape.optional(defaultAccess),
-  unix: shape.optional(
-    shape.record({
-      kind: shape.optional(number),
-      device: shape.optional(number),
-      uid: shape.optional(number),
-      gid: shape.optional(number),
-      accessedMs: shape.optional(number),
-    }),
-  ),
+  unix: shape.optional(unixShape),
   note: shape.optional(noteShape),
   isImplicit: shape.optional(shape.boolean),
 })

@@ -56,6 +56,8 @@ export function policyRequestsOf(
   if (command.type === 'make-snapshot' && command.isAutomatic) return []
   const parts = command.type === 'batch' || command.type === 'mount-batch' ? command.changes : [command]
   const actions = new Set(parts.flatMap(({ type }) => ACTIONS[type] ?? []))
+  if (command.type === 'merge' && command.changes.some(({ action }) => action.type === 'remove'))
+    actions.add('fs.remove')
   return [...actions].map((action) => policyRequest(by, action, volume))
 }
 
@@ -72,6 +74,7 @@ const ACTIONS: Readonly<
   rename: 'fs.write',
   copy: 'fs.write',
   undelete: 'fs.write',
+  merge: 'fs.write',
   set: 'fs.write',
   'set-attributes': 'fs.write',
   'set-access': 'fs.write',

@@ -80,7 +80,8 @@ export function requireUndelegated(
   const visit = (inode: number): void => {
     isBusy ||= others.some(([, { from, until }]) => from <= inode && inode < until)
   }
-  for (const place of (request.type === 'batch' ? request.changes : [request]).flatMap(placesOf))
+  const parts = request.type === 'batch' || request.type === 'merge' ? request.changes : [request]
+  for (const place of parts.flatMap(placesOf))
     try {
       state.tree.find(place, state.requireVolume().owner, { visit })
     } catch (thrown) {

@@ -92,6 +92,10 @@ export function applyMountBatch(
   }
 }
 
+export function isSpecialKind(kind: number): boolean {
+  return SPECIAL_TYPES.includes(kind)
+}
+
 export function expireMounts(state: CatalogState): void {
   for (const mount of state.rows.mounts.expiries.takeEnded(state.atMs, EXPIRED_COUNT_MAX)) endSession(state, mount)
 }
@@ -218,7 +222,7 @@ function create(
   const kind = mode & FILE_TYPE.mask
   const type = kind === FILE_TYPE.directory ? 'directory' : kind === FILE_TYPE.link ? 'link' : 'file'
   const isSpecial = type === 'file' && kind !== FILE_TYPE.file
-  if ((isSpecial && !SPECIAL_TYPES.includes(kind)) || (type === 'link') !== Boolean(target))
+  if ((isSpecial && !isSpecialKind(kind)) || (type === 'link') !== Boolean(target))
     throw posixError('EINVAL', place.path)
   if (inode !== undefined) {
     const range = state.rows.mounts.reserved.get(mount)

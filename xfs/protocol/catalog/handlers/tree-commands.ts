@@ -106,7 +106,7 @@ export function createInode(
 }
 
 /** Throws unless the member may remove the entry and its type matches `isDirectory`. */
-function requireRemovable(state: CatalogState, resolved: ExistingPath, by: number, isDirectory: boolean): void {
+export function requireRemovable(state: CatalogState, resolved: ExistingPath, by: number, isDirectory: boolean): void {
   state.tree.requireRemovable(resolved, by)
   const isOne = state.tree.inode(resolved.inode).type === 'directory'
   if (isOne !== isDirectory) throw posixError(isOne ? 'EISDIR' : 'ENOTDIR', resolved.path)

@@ -1,0 +1,173 @@
+import { shape } from '../../../../overlay/index.ts'
+import { GROUP, type MemberRights } from '../access.ts'
+import type { EntryAccess, MergeAction, MergeStep } from '../merge-messages.ts'
+import type { CatalogReply } from '../messages.ts'
+import { wantsDirectory } from '../path.ts'
+import { posixError } from '../posix.ts'
+import type { Inode } from '../rows.ts'
+import type { ResolvedPath } from '../tree.ts'
+import { requireChangeable, requireStaged, setContents } from './content-commands.ts'
+import { isSpecialKind } from './mount-commands.ts'
+import type { CatalogState, CommandOf } from './state.ts'
+import { createInode, requireRemovable, unlink } from './tree-commands.ts'
+
+type ActionOf<Type extends MergeAction['type']> = Extract<MergeAction, { readonly type: Type }>
+
+interface Step {
+  readonly at: ResolvedPath
+  readonly action: MergeAction
+}
+
+/** Applies the steps of a merge. It checks all of them before it changes anything. */
+export function mergeEntries(
+  state: CatalogState,
+  { directory, changes, atMs }: CommandOf<'merge'>,
+  by: number,
+  index: number,
+): CatalogReply {
+  // A branch may have filled a directory before it made it read-only.
+  state.tree.withOwnerOverride(() => {
+    const steps = changes.map((step) => ({ at: findSeen(state, step, directory, by), action: step.action }))
+    for (const step of steps) requirePossible(state, step, by)
+    requirePossibleTogether(state, steps, by)
+    for (const step of steps) applyStep(state, step, { by, atMs, version: state.nextSerial(index) })
+  })
+  return { type: 'done' }
+}
+
+function findSeen({ tree }: CatalogState, { place, seen }: MergeStep, directory: number, by: number): ResolvedPath {
+  if (place.path !== '/' && wantsDirectory(place.path)) throw posixError('EINVAL', place.path)
+  const at = tree.find(place, by, { isLink: true })
+  const now = at.inode === undefined ? undefined : tree.inode(at.inode)
+  const isAsSeen = at.inode === seen?.inode && now?.version === seen?.version && now?.changedMs === seen?.changedMs
+  if (at.directory !== directory || !isAsSeen) throw posixError('ESTALE', at.path)
+  return at
+}
+
+function requirePossible(state: CatalogState, { at, action }: Step, by: number): void {
+  const { tree } = state
+  const { inode, path } = at
+  if (action.type === 'keep') return
+  if (action.type === 'create') requireCreatable(state, at, action, by)
+  else if (inode === undefined) throw posixError('ENOENT', path)
+  if (inode === undefined) return
+  const { type, group } = tree.inode(inode)
+  if (action.type === 'create' || action.type === 'remove') {
+    if (at.name === undefined) throw posixError('EINVAL', path)
+    requireRemovable(state, { ...at, inode }, by, type === 'directory')
+    return
+  }
+  // Everyone has write permission on a symbolic link.
+  if (type === 'link' || (action.type === 'write' && type !== 'file')) throw posixError('EINVAL', path)
+  tree.require('write', inode, by, path)
+  if (action.type === 'write') requireChangeable(state, at, 0, by)
+  if (!action.access) return
+  tree.requireOwner(inode, by, path)
+  requireAssignable(state, action.access, { group, path }, by)
+}
+
+function requireCreatable(state: CatalogState, at: ResolvedPath, action: ActionOf<'create'>, by: number): void {
+  const { kind, target, sizeBytes, unix, access } = action
+  const isValidKind = unix?.kind === undefined || (kind === 'file' && isSpecialKind(unix.kind))
+  if (!isValidKind || (kind === 'link') !== Boolean(target) || (kind !== 'file' && sizeBytes > 0))
+    throw posixError('EINVAL', at.path)
+  state.tree.require('write', at.directory, by, at.path)
+  requireAssignable(state, access, { group: state.tree.inode(at.directory).group, path: at.path }, by)
+}
+
+/** Applies the rules of `set` for owners and groups. `given.group` is the one that the entry would have anyway. */
+function requireAssignable(
+  state: CatalogState,
+  { owner, group, members = {}, defaults }: EntryAccess,
+  given: { readonly group: string | undefined; readonly path: string },
+  by: number,
+): void {
+  for (const member of Object.keys({ ...members, ...defaults?.members }))
+    if (member !== GROUP) shape.peerId(member, 'an ACL entry')
+  if (state.tree.ownsVolume(by)) return
+  if (state.peers.find(owner) !== by) throw posixError('EPERM', given.path)
+  if (group && group !== given.group && !state.groups.membersOf(group).includes(by))
+    throw posixError('EPERM', given.path, `you are not a member of group ${group}`)
+}
+
+function requirePossibleTogether(state: CatalogState, steps: readonly Step[], by: number): void {
+  const isReplacing = steps.some(({ action }) => action.type !== 'keep' && action.type !== 'set')
+  const [names, maps] = [new Set<string | undefined>(), new Set<number>()]
+  let moreBytes = 0
+  for (const { at, action } of steps) {
+    const { inode, path, name } = at
+    if (names.has(name) || (name === undefined && steps.length > 1)) throw posixError('EINVAL', path)
+    names.add(name)
+    if (isReplacing && inode !== undefined && !state.locks.held(inode, state.atMs).next().done)
+      throw posixError('EAGAIN', path)
+    if (action.type === 'keep' || action.type === 'set') continue
+    const before = inode === undefined ? undefined : state.tree.inode(inode)
+    if (action.type === 'write' || before?.linksCount === 1) moreBytes -= before?.sizeBytes ?? 0
+    if (action.type === 'remove') continue
+    const { map, sizeBytes } = action
+    if (map !== undefined) requireStaged(state, map, by)
+    const isValid =
+      map === undefined ? sizeBytes === 0 : sizeBytes > 0 && !maps.has(map) && state.maps.fits(map, sizeBytes)
+    if (!isValid) throw posixError('EINVAL', path, `the chunks do not match a size of ${sizeBytes} bytes`)
+    if (map !== undefined) maps.add(map)
+    moreBytes += sizeBytes
+  }
+  state.retention.quota.require(moreBytes, { by, atMs: state.atMs, path: steps.at(-1)?.at.path ?? '' })
+}
+
+function applyStep(
+  state: CatalogState,
+  { at, action }: Step,
+  { by, atMs, version }: { readonly by: number; readonly atMs: number; readonly version: number },
+): void {
+  if (action.type === 'keep') return
+  const moment = { atMs, groupMs: state.atMs }
+  if (at.inode !== undefined && (action.type === 'remove' || action.type === 'create'))
+    unlink(state, { ...at, inode: at.inode }, moment)
+  if (action.type === 'remove') return
+  const number = action.type === 'create' ? create(state, at, action, atMs) : at.inode!
+  if (action.type !== 'set' && state.tree.inode(number).type === 'file') {
+    const { map, sizeBytes, note } = action
+    if (map !== undefined) state.maps.finish(map, [], sizeBytes)
+    const name = { directory: at.directory, name: at.name! }
+    setContents(state, number, { map, sizeBytes, version, ...(note && { note }) }, { by, ...moment }, name)
+  }
+  const { access, attributes, modifiedMs } = action
+  state.tree.setInode(number, {
+    ...withAccess(state, state.tree.inode(number), access),
+    changedMs: atMs,
+    ...(attributes && { attributes }),
+    ...(modifiedMs !== undefined && { modifiedMs }),
+  })
+  if (action.type === 'set') state.changes.recordInode('metadata', number, atMs)
+}
+
+function create(state: CatalogState, at: ResolvedPath, action: ActionOf<'create'>, atMs: number): number {
+  const { kind: type, access, target, unix } = action
+  const made = {
+    type,
+    mode: access.mode,
+    owner: state.peers.numberOf(access.owner),
+    ...(type === 'directory' && { linksCount: 2 }),
+    ...(target && { target }),
+    ...(unix && { unix }),
+  }
+  return createInode(state, at.directory, at.name!, made, atMs)
+}
+
+/** Gives an inode exactly this access, whatever it has inherited. */
+function withAccess(state: CatalogState, inode: Inode, access: EntryAccess | undefined): Inode {
+  if (!access) return inode
+  const numbered = (rights: MemberRights): MemberRights =>
+    Object.fromEntries(Object.entries(rights).map(([id, bits]) => [id === GROUP ? id : state.peers.numberOf(id), bits]))
+  const { group: _group, members: _members, defaults: _defaults, ...rest } = inode
+  const { mode, owner, group, members, defaults } = access
+  return {
+    ...rest,
+    mode,
+    owner: state.peers.numberOf(owner),
+    ...(group && { group }),
+    ...(members && { members: numbered(members) }),
+    ...(defaults && inode.type === 'directory' && { defaults: { ...defaults, members: numbered(defaults.members) } }),
+  }
+}

@@ -1,0 +1,66 @@
+import { shape, type ShapeOf } from '../../../overlay/index.ts'
+import { defaultAccess, memberRights } from './access.ts'
+import { noteShape } from './bucket/index.ts'
+import { groupName } from './member-groups.ts'
+import { place } from './message-parts.ts'
+import { attributes, TARGET_CHARS_MAX, unixShape } from './rows.ts'
+
+/** The commands with which a branch of a volume is merged; see ../merge/. */
+
+const number = shape.integer()
+const by = { by: shape.peerId, atMs: number }
+
+/** The most names that change together: a database, its write-ahead log and its journal. */
+const STEPS_COUNT_MAX = 3
+
+const access = shape.record({
+  mode: shape.integer(0, 0o7777),
+  owner: shape.peerId,
+  group: shape.optional(groupName),
+  members: shape.optional(memberRights),
+  defaults: shape.optional(defaultAccess),
+})
+/** All that decides who may use an entry. */
+export type EntryAccess = ShapeOf<typeof access>
+
+const metadata = {
+  access: shape.optional(access),
+  attributes: shape.optional(attributes),
+  modifiedMs: shape.optional(number),
+}
+/** `map` is an upload with all of the file's extents. An empty file has none. */
+const contents = { map: shape.optional(number), sizeBytes: number, note: shape.optional(noteShape) }
+
+const action = shape.union({
+  keep: shape.record({}),
+  remove: shape.record({}),
+  set: shape.record(metadata),
+  /** Replaces the contents of a file. */
+  write: shape.record({ ...metadata, ...contents }),
+  /** Creates an entry, in place of any that has the name. */
+  create: shape.record({
+    ...metadata,
+    ...contents,
+    access,
+    kind: shape.oneOf('file', 'directory', 'link'),
+    target: shape.optional(shape.text(TARGET_CHARS_MAX)),
+    unix: shape.optional(unixShape),
+  }),
+})
+export type MergeAction = ShapeOf<typeof action>
+
+const step = shape.record({
+  place,
+  /** The entry that the sender has compared. Without it, the name must be free. */
+  seen: shape.optional(shape.record({ inode: number, version: number, changedMs: number })),
+  action,
+})
+export type MergeStep = ShapeOf<typeof step>
+
+export const mergeCommands = {
+  /**
+   * Changes some names in the directory with this inode number, either all or none. Fails with `ESTALE` if one is no
+   * longer as it was seen, and with `EAGAIN` if it would replace or remove anything while one is locked.
+   */
+  merge: shape.record({ ...by, directory: number, changes: shape.list(step, STEPS_COUNT_MAX) }),
+}

@@ -1,0 +1,50 @@
+import type { Entry, Inode } from '../catalog/index.ts'
+
+/** A state of a volume that has diverged from the live one. Its paths are absolute, and contain no links, `.` or `..`. */
+export interface Branch {
+  /** The name of the machine that has the branch. Conflict copies are named after it. */
+  readonly machine: string
+  /**
+   * For a branch whose base is unknown: the first version that the live volume gave out after the two diverged. A live
+   * file with an earlier version and the same inode number as the branch's counts as unchanged.
+   */
+  readonly liveVersionMin?: number | undefined
+  /** Lists the paths that differ from the base, each directory before its contents. */
+  changedPaths(): Iterable<string>
+  /** Describes any path, changed or not. */
+  at(path: string): Change
+}
+
+export interface Change {
+  /** What was at the path when the branch diverged. Undefined if there was nothing, or if that is unknown. */
+  readonly base: Entry | undefined
+  readonly now: BranchEntry | undefined
+}
+
+/** An entry of a branch. A file that is not empty has contents. */
+export type BranchEntry = Entry & Pick<Inode, 'unix' | 'note'> & { readonly contents?: Contents }
+
+/** The bytes of a file, in chunks of `OBJECT_BYTES_MAX`. */
+export interface Contents {
+  chunk(number: number): Promise<Uint8Array>
+  /** Returns a tag like that of `OpenFile`. Chunks with equal tags are not fetched to compare them. */
+  tagOf?(number: number): string
+}
+
+/** Collects what a merge has done. */
+export interface Tally {
+  merged(count?: number): void
+  conflict(path: string, savedAs: string): void
+}
+
+/** Reports whether an entry is still what it was at the base, apart from its metadata. */
+export function isUnchanged(base: Entry | undefined, entry: Entry | undefined): boolean {
+  if (!base || !entry) return base === entry
+  return base.type === entry.type && base.inode === entry.inode && base.version === entry.version
+}
+
+/** Splits a path other than the root into its directory and its name. */
+export function splitPath(path: string): [directory: string, name: string] {
+  const at = path.lastIndexOf('/')
+  return [path.slice(0, at) || '/', path.slice(at + 1)]
+}

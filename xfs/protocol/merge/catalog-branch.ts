@@ -1,0 +1,106 @@
+import type { PeerId } from '../../../overlay/index.ts'
+import { below, BLOCK_EXTENTS_COUNT, ROOT, type Catalog, type Extent, type Inode } from '../catalog/index.ts'
+import { OBJECT_BYTES_MAX } from '../objects.ts'
+import { isUnchanged, type Branch, type BranchEntry, type Contents } from './branch.ts'
+import { hasSameMetadata } from './metadata.ts'
+
+export interface CatalogBranch extends Pick<Branch, 'machine' | 'liveVersionMin'> {
+  /** The catalog when the branch diverged, if that is known. */
+  readonly base: Catalog | undefined
+  readonly branch: Catalog
+  /** Fetches and decrypts one of the branch's objects, as `FileReader.get` does. */
+  read(object: {
+    readonly hash: string
+    readonly stores: readonly PeerId[]
+    readonly path: string
+  }): Promise<Uint8Array>
+}
+
+/** Derives a branch from two states of a catalog, which must not change while it is in use. */
+export function branchOf(states: CatalogBranch): Branch {
+  const { base, branch, machine, liveVersionMin } = states
+  return {
+    machine,
+    liveVersionMin,
+    changedPaths: () => changedPaths(base, branch),
+    at(path) {
+      const [before, now] = [base && find(base, path), find(branch, path)]
+      return {
+        base: before === undefined ? undefined : base?.describe(before),
+        now: now === undefined ? undefined : branchEntry(states, now, path),
+      }
+    },
+  }
+}
+
+/** A path, and its inode number on each side. */
+interface Pair {
+  readonly path: string
+  readonly base: number | undefined
+  readonly now: number | undefined
+}
+
+function* changedPaths(base: Catalog | undefined, branch: Catalog): Generator<string> {
+  if (!branch.volume) return
+  const root: Pair = { path: '/', base: base?.volume && ROOT, now: ROOT }
+  const open: Iterator<Pair>[] = [[root].values()]
+  for (let listing = open.at(-1); listing; listing = open.at(-1)) {
+    const { done, value: pair } = listing.next()
+    if (done) {
+      open.pop()
+      continue
+    }
+    const before = pair.base === undefined ? undefined : base?.describe(pair.base)
+    const now = pair.now === undefined ? undefined : branch.describe(pair.now)
+    if (!before || !now || !isUnchanged(before, now) || !hasSameMetadata(before, now)) yield pair.path
+    if (before?.type === 'directory' || now?.type === 'directory') open.push(childrenOf(pair, base, branch))
+  }
+}
+
+function* childrenOf(directory: Pair, base: Catalog | undefined, branch: Catalog): Generator<Pair> {
+  const path = (name: string): string => below(directory.path, name)
+  for (const [name, now] of directory.now === undefined ? [] : branch.tree.entriesAfter(directory.now, ''))
+    yield { path: path(name), base: directory.base && base?.tree.entry(directory.base, name), now }
+  if (!base || directory.base === undefined) return
+  for (const [name, before] of base.tree.entriesAfter(directory.base, ''))
+    if (directory.now === undefined || branch.tree.entry(directory.now, name) === undefined)
+      yield { path: path(name), base: before, now: undefined }
+}
+
+function find({ volume, tree }: Catalog, path: string): number | undefined {
+  let number = volume && ROOT
+  for (const name of path.split('/')) if (name !== '' && number !== undefined) number = tree.entry(number, name)
+  return number
+}
+
+function branchEntry(states: CatalogBranch, number: number, path: string): BranchEntry {
+  const inode = states.branch.tree.inode(number)
+  const { unix, note, sizeBytes } = inode
+  return {
+    ...states.branch.describe(number),
+    ...(unix && { unix }),
+    ...(note && { note }),
+    ...(sizeBytes > 0 && { contents: contentsOf(states, inode, path) }),
+  }
+}
+
+function contentsOf({ branch, read }: CatalogBranch, { map, sizeBytes }: Inode, path: string): Contents {
+  const extentAt = (number: number): Extent | undefined =>
+    map === undefined
+      ? undefined
+      : branch.maps.block(map, Math.floor(number / BLOCK_EXTENTS_COUNT))[number % BLOCK_EXTENTS_COUNT]
+  return {
+    async chunk(number) {
+      const extent = extentAt(number)
+      const chunk = new Uint8Array(Math.min(OBJECT_BYTES_MAX, sizeBytes - number * OBJECT_BYTES_MAX))
+      if (!extent?.hash || extent.bytes === 0) return chunk
+      const object = await read({ hash: extent.hash, stores: extent.stores.map((one) => branch.peerOf(one)), path })
+      chunk.set(object.subarray(0, Math.min(extent.bytes, chunk.length)))
+      return chunk
+    },
+    tagOf(number) {
+      const { hash = '', bytes = 0 } = extentAt(number) ?? {}
+      return hash && `${hash}/${bytes}`
+    },
+  }
+}

@@ -1,0 +1,122 @@
+import { asRoostError, BoundedMap } from '../../../overlay/index.ts'
+import { below, posixError, ROOT, type Entry } from '../catalog/index.ts'
+import { isUnchanged, splitPath, type Branch, type BranchEntry, type Tally } from './branch.ts'
+import { conflictName } from './conflict-names.ts'
+import { withRetries, type LiveDirectory, type LiveVolume } from './live-volume.ts'
+import { exposes, hasSameAccess, metadataChanges } from './metadata.ts'
+
+const CACHED_COUNT_MAX = 4_096
+const TOP: LiveDirectory = { path: '/', inode: ROOT }
+
+/** Merges directories, and finds the live directory into which the contents of each go. */
+export class Directories {
+  readonly #branch: Branch
+  readonly #live: LiveVolume
+  readonly #tally: Tally
+  readonly #found = new BoundedMap<string, LiveDirectory>(CACHED_COUNT_MAX)
+  readonly #made = new BoundedMap<string, Promise<LiveDirectory>>(CACHED_COUNT_MAX)
+
+  constructor(branch: Branch, live: LiveVolume, tally: Tally) {
+    this.#branch = branch
+    this.#live = live
+    this.#tally = tally
+  }
+
+  /** Returns the live directory with this path, unless it is missing or the path leads through a link. */
+  async find(path: string): Promise<LiveDirectory | undefined> {
+    const known = path === '/' ? TOP : this.#found.get(path)
+    if (known) return known
+    const live = (await this.find(splitPath(path)[0])) && (await this.#live.look(path))
+    if (live?.type !== 'directory') return undefined
+    const found = { path, inode: live.inode }
+    this.#found.set(path, found)
+    return found
+  }
+
+  /** Returns the live directory for the contents of a branch's directory. Creates it, or a conflict copy, if necessary. */
+  make(path: string): Promise<LiveDirectory> {
+    const made = this.#made.get(path) ?? this.#make(path)
+    this.#made.set(path, made)
+    return made
+  }
+
+  /** Merges a directory that the branch has created or changed. */
+  async merge(path: string): Promise<void> {
+    if (this.#branch.at(path).base?.type !== 'directory' && path !== '/') return void (await this.make(path))
+    const parent = await this.find(splitPath(path)[0])
+    if (parent) await withRetries(() => this.#lookAndUpdate(path, parent, path))
+  }
+
+  /** Removes a directory that the branch has removed, if it is empty and still the same one. */
+  async remove(path: string): Promise<void> {
+    const parent = await this.find(splitPath(path)[0])
+    if (!parent) return
+    await withRetries(async () => {
+      const live = await this.#live.look(path)
+      if (!isUnchanged(this.#branch.at(path).base, live)) return
+      await this.#live.commit(parent, [{ path, live, action: { type: 'remove' } }])
+      this.#tally.merged()
+    }).catch((thrown: unknown) => {
+      if (asRoostError(thrown).code !== 'ENOTEMPTY') throw thrown
+    })
+  }
+
+  async #make(path: string): Promise<LiveDirectory> {
+    const [directory, name] = splitPath(path)
+    const parent = path === '/' ? TOP : await this.make(directory)
+    const { base, now } = this.#branch.at(path)
+    if (now?.type !== 'directory') throw posixError('ENOTDIR', path)
+    const livePath = below(parent.path, name)
+    return withRetries(async (isLast) => {
+      const live = await this.#lookAndUpdate(path, parent, livePath)
+      if (live?.type === 'directory') {
+        // If only the live side has opened the directory, that applies to the branch's files too.
+        const isOpenedOnPurpose = base?.inode === live.inode && hasSameAccess(base, now)
+        if (isOpenedOnPurpose || !(await this.#exposes(live, now))) return { path: livePath, inode: live.inode }
+        if (path === '/')
+          throw posixError('EACCES', path, "the volume's root is open to members from whom it was closed")
+      } else if (!live || (isUnchanged(base, live) && !isLast)) return this.#create(parent, livePath, live, now)
+      return this.#makeCopy(parent, name, now)
+    })
+  }
+
+  async #makeCopy(parent: LiveDirectory, name: string, now: BranchEntry): Promise<LiveDirectory> {
+    for (let number = 1; ; number++) {
+      const path = below(parent.path, conflictName(name, this.#branch.machine, number))
+      const live = await this.#live.look(path)
+      if (live && (live.type !== 'directory' || (await this.#exposes(live, now)))) continue
+      const copy = live ? { path, inode: live.inode } : await this.#create(parent, path, undefined, now)
+      this.#tally.conflict(below(parent.path, name), path)
+      return copy
+    }
+  }
+
+  async #exposes(live: Entry, now: BranchEntry): Promise<boolean> {
+    return exposes(live, now) && exposes(live, await this.#live.assignable(now))
+  }
+
+  async #create(
+    parent: LiveDirectory,
+    path: string,
+    live: Entry | undefined,
+    now: BranchEntry,
+  ): Promise<LiveDirectory> {
+    await this.#live.commit(parent, [{ path, live, action: await this.#live.creation(path, now) }])
+    this.#tally.merged()
+    const made = await this.#live.look(path)
+    if (made?.type !== 'directory' || made.mode !== (made.mode & now.mode)) throw posixError('ESTALE', path)
+    return { path, inode: made.inode }
+  }
+
+  /** Returns the live entry, after giving it the metadata that only the branch has changed. */
+  async #lookAndUpdate(path: string, parent: LiveDirectory, livePath: string): Promise<Entry | undefined> {
+    const { base, now } = this.#branch.at(path)
+    const live = await this.#live.look(livePath)
+    if (!live || !now || base?.type !== 'directory' || !isUnchanged(base, live)) return live
+    const changes = metadataChanges(base, now, live)
+    if (Object.keys(changes).length === 0) return live
+    await this.#live.commit(parent, [{ path: livePath, live, action: { type: 'set', ...changes } }])
+    this.#tally.merged()
+    return this.#live.look(livePath)
+  }
+}

@@ -1,0 +1,136 @@
+import { asRoostError } from '../../../overlay/index.ts'
+import { below, type Entry, type MergeAction } from '../catalog/index.ts'
+import { isUnchanged, splitPath, type Branch, type Tally } from './branch.ts'
+import { conflictName } from './conflict-names.ts'
+import type { Directories } from './directories.ts'
+import type { FileSet, SetMember } from './file-sets.ts'
+import { withRetries, type LiveDirectory, type LiveVolume } from './live-volume.ts'
+import { hasMetadataConflict, hasSameAccess, metadataChanges, narrowed } from './metadata.ts'
+
+/** The live entry is full, pinned, sealed or closed to the member. The branch's can still be saved beside it. */
+const IRREPLACEABLE: ReadonlySet<string> = new Set(['ENOTEMPTY', 'EBUSY', 'EROFS', 'EACCES', 'EPERM'])
+
+/** A member of a set, with the live entry that has its name. */
+interface Compared extends SetMember {
+  readonly path: string
+  readonly live: Entry | undefined
+}
+
+/** Merges files and links. */
+export class Files {
+  readonly #branch: Branch
+  readonly #live: LiveVolume
+  readonly #directories: Directories
+  readonly #tally: Tally
+
+  constructor(branch: Branch, live: LiveVolume, directories: Directories, tally: Tally) {
+    this.#branch = branch
+    this.#live = live
+    this.#directories = directories
+    this.#tally = tally
+  }
+
+  async merge(set: FileSet): Promise<void> {
+    const [path, name] = splitPath(set.path)
+    const isChanged = set.members.some(({ base, now }) => !isUnchanged(base, now))
+    const hasEdits = set.members.some(({ base, now }) => now && !isUnchanged(base, now))
+    const directory = await (hasEdits ? this.#directories.make(path) : this.#directories.find(path))
+    if (!directory) return
+    await withRetries(async (isLast) => {
+      const members = await this.#look(set, below(directory.path, name))
+      if (!isChanged) return this.#commit(directory, members, async (member) => updateOf(member))
+      const differing = await this.#differing(members)
+      // An edit beats a deletion.
+      const isDeleted = hasEdits && members.every(({ live }) => !live)
+      const mayApply = isDeleted || differing.every((member) => this.#isReplaceable(member))
+      if (mayApply && (differing.length === 0 || !isLast))
+        try {
+          return await this.#commit(directory, members, async (member) =>
+            differing.includes(member) ? this.#replacement(member) : updateOf(member),
+          )
+        } catch (thrown) {
+          if (!hasEdits || isDeleted || differing.length === 0 || !IRREPLACEABLE.has(asRoostError(thrown).code))
+            throw thrown
+        }
+      if (hasEdits) await this.#saveBeside(directory, set, members[0]?.live)
+    })
+  }
+
+  #look({ members }: FileSet, mainPath: string): Promise<Compared[]> {
+    return Promise.all(
+      members.map(async (member) => {
+        const path = mainPath + member.suffix
+        return { ...member, path, live: await this.#live.look(path) }
+      }),
+    )
+  }
+
+  async #differing(members: readonly Compared[]): Promise<Compared[]> {
+    const differing: Compared[] = []
+    for (const member of members) {
+      const { path, base, now, live } = member
+      const isUntouched = isUnchanged(base, now) && isUnchanged(base, live)
+      if (!isUntouched && !(await this.#live.hasContents(path, live, now))) differing.push(member)
+    }
+    return differing
+  }
+
+  /** Reports whether the live side has left an entry alone. */
+  #isReplaceable({ base, now, live }: Compared): boolean {
+    if (base && now && live && base.type === now.type && hasMetadataConflict(base, now, live)) return false
+    if (isUnchanged(base, live)) return true
+    const { liveVersionMin = 0 } = this.#branch
+    const isSameFile = live?.type === 'file' && now?.type === 'file' && live.inode === now.inode
+    return isSameFile && live.version < liveVersionMin && hasSameAccess(live, now)
+  }
+
+  async #replacement({ path, base, now, live }: Compared): Promise<MergeAction> {
+    if (!now) return { type: 'remove' }
+    if (live?.type !== 'file' || now.type !== 'file') return this.#live.creation(path, now)
+    const changes = metadataChanges(base ?? live, now, live)
+    // Writing in place would also change the other hard links of a file that the branch has replaced.
+    if (now.inode !== live.inode) return this.#live.creation(path, now, changes.access ?? live)
+    return { type: 'write', ...changes, modifiedMs: now.modifiedMs, ...(await this.#live.upload(path, now)) }
+  }
+
+  /** Saves a set under the first conflict name that is free, unless an earlier one already has its contents. */
+  async #saveBeside(directory: LiveDirectory, set: FileSet, original: Entry | undefined): Promise<void> {
+    const [, name] = splitPath(set.path)
+    const spareBytes = Math.max(...set.members.map(({ suffix }) => suffix.length))
+    for (let number = 1; ; number++) {
+      const savedAs = below(directory.path, conflictName(name, this.#branch.machine, number, spareBytes))
+      const copies = (await this.#look(set, savedAs)).map((copy) => ({ ...copy, base: undefined }))
+      if (copies.every(({ live }) => !live)) {
+        const steps = []
+        for (const { path, live, now } of copies) {
+          const access = now?.type === 'file' && original?.type === 'file' ? narrowed(now, original) : now
+          steps.push({ path, live, action: now ? await this.#live.creation(path, now, access) : KEEP })
+        }
+        await this.#live.commit(directory, steps)
+      } else if ((await this.#differing(copies)).length > 0) continue
+      return this.#tally.conflict(below(directory.path, name), savedAs)
+    }
+  }
+
+  async #commit(
+    directory: LiveDirectory,
+    members: readonly Compared[],
+    actionOf: (member: Compared) => Promise<MergeAction>,
+  ): Promise<void> {
+    const steps = []
+    for (const member of members) steps.push({ ...member, action: await actionOf(member) })
+    const changedCount = steps.filter(({ action }) => action.type !== 'keep').length
+    if (changedCount === 0) return
+    await this.#live.commit(directory, steps)
+    this.#tally.merged(changedCount)
+  }
+}
+
+const KEEP: MergeAction = { type: 'keep' }
+
+/** Returns the action that brings over only the branch's metadata. */
+function updateOf({ base, now, live }: Compared): MergeAction {
+  if (base?.type !== 'file' || now?.type !== 'file' || live?.inode !== base.inode) return KEEP
+  const changes = metadataChanges(base, now, live)
+  return Object.keys(changes).length > 0 ? { type: 'set', ...changes } : KEEP
+}

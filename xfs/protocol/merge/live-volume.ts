@@ -1,0 +1,142 @@
+import { equals } from 'uint8arrays/equals'
+import { asRoostError, RoostError, type AbortSignalLike } from '../../../overlay/index.ts'
+import type { Entry, EntryAccess, MergeAction } from '../catalog/index.ts'
+import { abandon, type FileReader, type FileWriter, type VolumeSession } from '../data/index.ts'
+import { OBJECT_BYTES_MAX } from '../objects.ts'
+import type { BranchEntry } from './branch.ts'
+import { accessOf, privateAccess } from './metadata.ts'
+
+/** The volume to merge into. Files keep their owners only if the session's member owns the volume. */
+export interface MergeTarget {
+  readonly volume: VolumeSession
+  readonly reader: Pick<FileReader, 'open'>
+  readonly writer: Pick<FileWriter, 'upload'>
+  readonly signal: AbortSignalLike
+}
+
+export interface LiveDirectory {
+  readonly path: string
+  readonly inode: number
+}
+
+/** A change to a path, on condition that it still has the entry `live`. */
+export interface PlannedStep {
+  readonly path: string
+  readonly live: Entry | undefined
+  readonly action: MergeAction
+}
+
+type ActionOf<Type extends MergeAction['type']> = Extract<MergeAction, { readonly type: Type }>
+
+/** Reads and changes the live side of a merge. */
+export class LiveVolume {
+  readonly #target: MergeTarget
+  /** The uploads that no commit has used yet. A retry uses them again. */
+  readonly #uploads = new Map<BranchEntry, number>()
+
+  constructor(target: MergeTarget) {
+    this.#target = target
+  }
+
+  /** Returns the entry at a path, without following a final link. */
+  async look(path: string): Promise<Entry | undefined> {
+    const { volume, signal } = this.#target
+    if (signal.aborted) throw new RoostError('CANCELLED', 'the merge was cancelled')
+    try {
+      return (await volume.query('entry', { type: 'look', place: { path }, isLink: true })).entry
+    } catch (thrown) {
+      if (asRoostError(thrown).code === 'ENOENT') return undefined
+      throw thrown
+    }
+  }
+
+  /** Compares a live file or link with the branch's. Throws `ESTALE` if the path has changed since it was looked up. */
+  async hasContents(path: string, live: Entry | undefined, now: BranchEntry | undefined): Promise<boolean> {
+    if (!live || !now) return !live && !now
+    if (live.type !== now.type || live.target !== now.target || live.sizeBytes !== now.sizeBytes) return false
+    if (!now.contents) return true
+    const { reader, volume, signal } = this.#target
+    const file = await reader.open(volume, path)
+    if (file.entry.inode !== live.inode || file.entry.version !== live.version)
+      throw new RoostError('ESTALE', `${path}: the file keeps changing`)
+    for (let number = 0; number * OBJECT_BYTES_MAX < now.sizeBytes; number++) {
+      if (now.contents.tagOf?.(number) === (await file.tagOf(number))) continue
+      if (!equals(await file.chunk(number, signal), await now.contents.chunk(number))) return false
+    }
+    return true
+  }
+
+  /** Uploads what is needed to create a branch's entry, and returns the action that does so. */
+  async creation(path: string, now: BranchEntry, access: EntryAccess = now): Promise<ActionOf<'create'>> {
+    const { type: kind, target, unix, attributes, modifiedMs } = now
+    return {
+      type: 'create',
+      kind,
+      modifiedMs,
+      access: await this.assignable(access),
+      ...(await this.upload(path, now)),
+      ...(target && { target }),
+      ...(unix && { unix }),
+      ...(attributes && { attributes }),
+    }
+  }
+
+  async upload(path: string, now: BranchEntry): Promise<Pick<ActionOf<'write'>, 'map' | 'sizeBytes' | 'note'>> {
+    const { sizeBytes, note } = now
+    if (sizeBytes === 0) return { sizeBytes, ...(note && { note }) }
+    const map = this.#uploads.get(now) ?? (await this.#stage(path, now))
+    this.#uploads.set(now, map)
+    return { sizeBytes, map, ...(note && { note }) }
+  }
+
+  /** Applies steps within one directory, either all or none. */
+  async commit(directory: LiveDirectory, steps: readonly PlannedStep[]): Promise<void> {
+    const changes = steps.map(({ path, live, action }) => ({
+      place: { path },
+      action,
+      ...(live && { seen: { inode: live.inode, version: live.version, changedMs: live.changedMs } }),
+    }))
+    await this.#target.volume.execute('done', { type: 'merge', directory: directory.inode, changes })
+    for (const [entry, map] of this.#uploads)
+      if (steps.some(({ action }) => 'map' in action && action.map === map)) this.#uploads.delete(entry)
+  }
+
+  abandonUploads(): void {
+    for (const map of this.#uploads.values()) abandon(this.#target.volume, map)
+    this.#uploads.clear()
+  }
+
+  async #stage(path: string, now: BranchEntry): Promise<number> {
+    const { volume, writer, signal } = this.#target
+    const options = { path, expectedBytes: now.sizeBytes, isResumable: true, signal }
+    const { sizeBytes: _sizeBytes, ...rest } = await writer.upload(volume, chunksOf(now), options)
+    return (await volume.execute('staged', { type: 'stage', ...rest })).map
+  }
+
+  /** Only the volume's owner can create entries for others. Any other member gets them, and may not be in their group. */
+  async assignable(access: EntryAccess): Promise<EntryAccess> {
+    const { volume } = this.#target
+    const owner = volume.memberId
+    if (access.owner === owner || (await volume.known()).owner === owner) return accessOf(access)
+    return access.group
+      ? privateAccess({ ...access, owner })
+      : { ...accessOf(access), owner, mode: access.mode & 0o1777 }
+  }
+}
+
+async function* chunksOf({ contents, sizeBytes }: BranchEntry): AsyncGenerator<Uint8Array> {
+  if (contents) for (let number = 0; number * OBJECT_BYTES_MAX < sizeBytes; number++) yield contents.chunk(number)
+}
+
+/** How often a step is tried while other writers keep changing what it has compared. */
+const ATTEMPTS_COUNT_MAX = 4
+
+/** Runs a step that compares and then commits, and repeats it if another writer came in between. */
+export async function withRetries<Result>(step: (isLast: boolean) => Promise<Result>): Promise<Result> {
+  for (let count = 1; ; count++)
+    try {
+      return await step(count === ATTEMPTS_COUNT_MAX)
+    } catch (thrown) {
+      if (count === ATTEMPTS_COUNT_MAX || !['ESTALE', 'EAGAIN'].includes(asRoostError(thrown).code)) throw thrown
+    }
+}

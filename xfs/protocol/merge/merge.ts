@@ -1,0 +1,109 @@
+/**
+ * Merges a branch of a volume into the live one, path by path, by comparing both with the state from which they
+ * diverged. Like Coda's reintegration (Kistler and Satyanarayanan, 1992), it applies what only the branch has changed.
+ * Unlike it, it compares states instead of replaying a log, and never stops at a conflict: the live file keeps its name,
+ * and the branch's is saved beside it. Each step is one conditional command, so a merge never overwrites a concurrent
+ * writer, and can be interrupted and repeated. A rename counts as a creation and a removal.
+ */
+
+import { asRoostError, type RoostError } from '../../../overlay/index.ts'
+import type { Branch, Tally } from './branch.ts'
+import { Directories } from './directories.ts'
+import { fileSetOf, isSharedMemory, type FileSet } from './file-sets.ts'
+import { Files } from './files.ts'
+import { LiveVolume, type MergeTarget } from './live-volume.ts'
+
+/** The errors that concern one path. Any other ends the merge. */
+const REFUSALS = /^(E[A-Z]+|OBJECT_\w+|STORES_UNREACHABLE|QUOTA_EXCEEDED|DENIED)$/
+
+export interface MergeReport {
+  /** The number of entries that this run has created, changed or removed, without copies of conflicting files. */
+  readonly mergedCount: number
+  readonly conflicts: readonly { readonly path: string; readonly savedAs: string }[]
+  /** The branch's paths that are not merged. The branch must be kept unless there are none. */
+  readonly refused: readonly { readonly path: string; readonly code: RoostError['code']; readonly reason: string }[]
+}
+
+/** Merges a branch. Throws if the volume cannot be used at all, as without a quorum or its key; repeat it later then. */
+export async function mergeBranch(branch: Branch, target: MergeTarget): Promise<MergeReport> {
+  return new Merge(branch, target).run()
+}
+
+class Merge implements Tally {
+  readonly #branch: Branch
+  readonly #live: LiveVolume
+  readonly #directories: Directories
+  readonly #files: Files
+  readonly #conflicts = new Map<string, string>()
+  readonly #refused: MergeReport['refused'][number][] = []
+  /** The first refusal of each inode of the branch. */
+  readonly #refusedInodes = new Map<number, RoostError>()
+  /** The databases that one of their files has already brought up. */
+  readonly #databases = new Set<string>()
+  #mergedCount = 0
+
+  constructor(branch: Branch, target: MergeTarget) {
+    this.#branch = branch
+    this.#live = new LiveVolume(target)
+    this.#directories = new Directories(branch, this.#live, this)
+    this.#files = new Files(branch, this.#live, this.#directories, this)
+  }
+
+  merged(count = 1): void {
+    this.#mergedCount += count
+  }
+
+  conflict(path: string, savedAs: string): void {
+    this.#conflicts.set(savedAs, path)
+  }
+
+  async run(): Promise<MergeReport> {
+    // Removals come last, so that a renamed file has its new name before it loses the old one.
+    const [removed, emptied]: [string[], string[]] = [[], []]
+    for (const path of this.#branch.changedPaths()) {
+      const { base, now } = this.#branch.at(path)
+      if (now?.type === 'directory') await this.#try(path, () => this.#directories.merge(path))
+      else if (base?.type === 'directory') emptied.push(path)
+      else if (!now) removed.push(path)
+      else if (!isSharedMemory(this.#branch, path)) await this.#mergeFile(path)
+    }
+    for (const path of removed) await this.#mergeFile(path)
+    for (const path of emptied.toReversed())
+      if (this.#branch.at(path).now) await this.#mergeFile(path)
+      else await this.#try(path, () => this.#directories.remove(path))
+    const conflicts = Array.from(this.#conflicts, ([savedAs, path]) => ({ path, savedAs }))
+    return { mergedCount: this.#mergedCount, conflicts, refused: this.#refused }
+  }
+
+  async #mergeFile(path: string): Promise<void> {
+    const set = fileSetOf(this.#branch, path)
+    if (this.#databases.has(set.path)) return
+    if (set.members.some(({ suffix, base, now }) => suffix && (base ?? now))) this.#databases.add(set.path)
+    const refusal = await this.#try(path, async () => {
+      this.#requireNewName(set)
+      await this.#files.merge(set)
+    })
+    for (const { now } of set.members) if (refusal && now) this.#refusedInodes.set(now.inode, refusal)
+  }
+
+  /** Keeps the old name of a file whose new name was refused. */
+  #requireNewName({ members: [{ base, now }] }: FileSet): void {
+    const refusal = base && base.inode !== now?.inode && this.#refusedInodes.get(base.inode)
+    if (refusal) throw refusal
+  }
+
+  /** Runs the step for a path. Records and returns its refusal, if any. */
+  async #try(path: string, step: () => Promise<void>): Promise<RoostError | undefined> {
+    try {
+      await step()
+      return undefined
+    } catch (thrown) {
+      const error = asRoostError(thrown)
+      if (!REFUSALS.test(error.code)) throw thrown
+      this.#refused.push({ path, code: error.code, reason: error.message })
+      return error
+    } finally {
+      this.#live.abandonUploads()
+    }
+  }
+}

@@ -1,0 +1,84 @@
+import { equals } from 'uint8arrays/equals'
+import type { Entry, EntryAccess } from '../catalog/index.ts'
+
+/** Compares and merges what entries have besides their contents. */
+
+type Rights = EntryAccess['members']
+
+/** The changes that give a live entry a branch's metadata. */
+export interface MetadataChanges {
+  readonly access?: EntryAccess
+  readonly attributes?: NonNullable<Entry['attributes']>
+  readonly modifiedMs?: number
+}
+
+export function accessOf({ mode, owner, group, members, defaults }: EntryAccess): EntryAccess {
+  return { mode, owner, ...(group && { group }), ...(members && { members }), ...(defaults && { defaults }) }
+}
+
+export function hasSameAccess(one: EntryAccess, other: EntryAccess): boolean {
+  return (
+    one.mode === other.mode &&
+    one.owner === other.owner &&
+    hasSameClasses(one, other) &&
+    one.defaults?.mode === other.defaults?.mode &&
+    isSameRights(one.defaults?.members, other.defaults?.members)
+  )
+}
+
+/** Ignores the time of a directory, which follows from its contents. */
+export function hasSameMetadata(one: Entry, other: Entry): boolean {
+  const isSameTime = one.type === 'directory' || one.modifiedMs === other.modifiedMs
+  return isSameTime && hasSameAccess(one, other) && hasSameAttributes(one, other)
+}
+
+/** Returns the parts of the metadata that only the branch has changed. */
+export function metadataChanges(base: Entry, now: Entry, live: Entry): MetadataChanges {
+  const isTouched = now.type === 'file' && now.modifiedMs !== base.modifiedMs && live.modifiedMs === base.modifiedMs
+  return {
+    ...(!hasSameAccess(base, now) && hasSameAccess(base, live) && { access: accessOf(now) }),
+    ...(!hasSameAttributes(base, now) && hasSameAttributes(base, live) && { attributes: now.attributes ?? {} }),
+    ...(isTouched && { modifiedMs: now.modifiedMs }),
+  }
+}
+
+/** Reports whether both sides have changed who may use an entry, or its attributes, in different ways. */
+export function hasMetadataConflict(base: Entry, now: Entry, live: Entry): boolean {
+  return [hasSameAccess, hasSameAttributes].some(
+    (isSame) => !isSame(base, now) && !isSame(base, live) && !isSame(now, live),
+  )
+}
+
+/** Returns an access that lets nobody but its owner do anything that `limit` forbids. */
+export function narrowed(access: EntryAccess, limit: EntryAccess): EntryAccess {
+  if (!hasSameClasses(access, limit)) return privateAccess(access)
+  return { ...accessOf(access), mode: access.mode & (limit.mode | 0o700) }
+}
+
+export function privateAccess({ mode, owner }: EntryAccess): EntryAccess {
+  return { mode: mode & 0o700, owner }
+}
+
+/** Reports whether a live directory might show its contents to a member from whom the branch's directory hid them. */
+export function exposes(live: EntryAccess, now: EntryAccess): boolean {
+  const isPublic = (now.mode & 0o005) === 0o005 && !now.group && isSameRights(now.members, {})
+  if (isPublic) return false
+  return live.owner !== now.owner || !hasSameClasses(live, now) || (live.mode & ~now.mode & 0o055) !== 0
+}
+
+/** Reports whether the bits for the group and for others apply to the same members. */
+function hasSameClasses(one: EntryAccess, other: EntryAccess): boolean {
+  return one.group === other.group && isSameRights(one.members, other.members)
+}
+
+function isSameRights(one: Rights = {}, other: Rights = {}): boolean {
+  return Object.keys({ ...one, ...other }).every((member) => one[member] === other[member])
+}
+
+function hasSameAttributes({ attributes: one = {} }: Entry, { attributes: other = {} }: Entry): boolean {
+  const entries = Object.entries(one)
+  return (
+    entries.length === Object.keys(other).length &&
+    entries.every(([name, value]) => Object.hasOwn(other, name) && equals(value, other[name]!))
+  )
+}
