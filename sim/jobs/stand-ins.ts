@@ -45,6 +45,7 @@ export const PLAIN_CONTROLLER = {
   readsRanges: () => true,
   readsRunners: () => true,
   readsLeaseTerms: () => true,
+  readsExtendedLeases: () => true,
   replicasWithoutUpdates: () => [],
   folderWorkersOf: () => [],
   roundTripMsTo: undefined,

@@ -15,7 +15,8 @@ export function requeued(view: JobView, reason: string): JobEventPayload | undef
 }
 
 function obstacleIn({ description, attempt, checkpoints }: JobView): string | undefined {
-  if (description.retries.nodeLoss === 0) return 'it was submitted with --no-requeue or --retry-node-loss 0'
+  if (description.retries.nodeLoss === 0)
+    return 'it was submitted with --no-requeue, --retry-node-loss 0 or --on-node-loss wait'
   if (attempt > RETRIES_COUNT_MAX) return `it has had over ${RETRIES_COUNT_MAX} attempts`
   return checkpoints?.making && 'a checkpoint is in progress'
 }

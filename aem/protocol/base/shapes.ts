@@ -37,7 +37,10 @@ export const leaseMs = shape.integer(LEASE_MS_MIN, 366 * 86_400_000)
 export type LeaseTerms = {
   /** How long the unit stays frozen after its lease has expired. */
   readonly frozenMsMax?: number
-  /** Set if the unit needs no lease because no other node could run it. Silence never makes it count as lost. */
+  /**
+   * Set if the unit needs no lease, because no other node could run it or it has no retry left. Silence makes it count as
+   * lost only after `frozenMsMax`, if that is set.
+   */
   readonly isAwaited?: boolean
 }
 

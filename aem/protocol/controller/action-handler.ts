@@ -21,6 +21,7 @@ import {
   isFinal,
   isActive,
   isRunning,
+  isUnitOver,
   jobNotFound,
   readSize,
   type JobView,
@@ -265,7 +266,12 @@ export class ActionHandler {
 
   /** Stops a running job and queues it again under the same id. */
   protected async requeue({ jobId, owned, reason = 'requeued by its owner' }: AuthorizedAction): Promise<JobView> {
-    return this.#change(owned, jobId, (view) => requeued(view, reason))
+    const after = await this.#change(owned, jobId, (view) => requeued(view, reason))
+    // A node that has only just gone silent is not in the log yet.
+    const nodes = new Set(after.units.flatMap((unit) => (unit.node && !isUnitOver(unit) ? unit.node : [])))
+    if (!after.retrying || after.silences?.length || nodes.size === 0) return after
+    const names = [...nodes].map((node) => this.#context.nameOf(node)).join(', ')
+    return { ...after, reason: shorten(`${after.reason}; waiting for ${names} to stop it, or for its lease to end`) }
   }
 
   #authorize(action: JobAction, jobId: JobId, statement: NonNullable<Plain>): AuthorizedAction {

@@ -6,6 +6,7 @@ import {
   isFinal,
   isLost,
   isUnitOver,
+  mayRetryLoss,
   outcomeOf,
   ownUnits,
   startOverWarning,
@@ -52,7 +53,7 @@ function retryOf(view: JobView): JobView['retrying'] {
   const gone = units.filter(isLost)
   const [lost] = gone
   if (lost) {
-    const isLeft = view.retried.nodeLoss < retries.nodeLoss && gone.every((unit) => isKnownStopped(view, unit))
+    const isLeft = mayRetryLoss(view) && gone.every((unit) => isKnownStopped(view, unit))
     return isLeft ? { cause: 'node-loss', reason: reasonOf(lost) } : undefined
   }
   const misplaced = units.find((unit) => isSetupFailure(unit.exit) && mayTryElsewhere(view, unit))

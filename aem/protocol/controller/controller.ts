@@ -30,7 +30,7 @@ export class JobController {
     const reports = (this.reports = new UnitReports({ context, ports, table, placer, queue }))
     this.lifecycle = new JobLifecycle({ context, ports, leadership, table, placer, queue, reports, graceMs })
     this.actions = new ActionHandler(context, ports, table, placer)
-    this.requests = new UnitRequests(ports, table, placer)
+    this.requests = new UnitRequests(context, ports, table, placer)
   }
 
   /** Reacts to a change in a node's membership state or attributes. */

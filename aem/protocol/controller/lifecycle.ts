@@ -69,17 +69,15 @@ export class JobLifecycle {
     this.#dependencyWaiter = new DependencyWaiter(context, ports)
     this.#checkpointer = new Checkpointer(context, leadership, ports.nodes)
     this.#fileSaver = new FileSaver(context, leadership, ports.nodes)
-    this.#monitor = new UnitMonitor(
-      {
-        context,
-        nodes: ports.nodes,
-        placer,
-        isNodeRemoved: (node) => ports.isNodeRemoved(node),
-        onUnitEvents: (job, unit, unitEvents) => this.#reports.applyUnitEvents(job, unit, unitEvents),
-        onLost: (job) => inBackground(context, job.id, this.#reports.advance(job)),
-      },
-      { graceMs },
-    )
+    this.#monitor = new UnitMonitor({
+      context,
+      nodes: ports.nodes,
+      placer,
+      graceMs,
+      isNodeRemoved: (node) => ports.isNodeRemoved(node),
+      onUnitEvents: (job, unit, unitEvents) => this.#reports.applyUnitEvents(job, unit, unitEvents),
+      onLost: (job) => inBackground(context, job.id, this.#reports.advance(job)),
+    })
   }
 
   /** Resumes all unfinished jobs. */

@@ -2,8 +2,6 @@ import { Mutex, asRoostError, shape, type PeerId } from '../../../overlay/index.
 import {
   elementIdOf,
   GRACE_MS,
-  LEASE_DRIFT_SHARE,
-  LEASE_STOP_MS,
   parseElementId,
   parseUnitId,
   shorten,
@@ -12,7 +10,7 @@ import {
   type UnitId,
 } from '../base/index.ts'
 import { indexesText } from '../jobspec/index.ts'
-import type { ControlledJob, Decision } from '../log/index.ts'
+import { expiryMsOf, type ControlledJob, type Decision } from '../log/index.ts'
 import {
   countOf,
   isFinal,
@@ -368,7 +366,7 @@ export class RangeLeases {
     const reason = shorten(`${this.#ports.context.nameOf(node)} is not responding`)
     for (const range of this.#rangesOf(holder)) {
       // A cancelled element is never retried, so it need not wait for the lease.
-      const limitMs = this.#array.view.cancelling ? GRACE_MS : range.leaseMs * (1 + LEASE_DRIFT_SHARE) + LEASE_STOP_MS
+      const limitMs = this.#array.view.cancelling ? GRACE_MS : expiryMsOf(range.leaseMs)
       if (this.#silentMs(holder) >= limitMs)
         await this.#adopt(range, range.elements, () => ({ type: 'unit-lost', unit: 0, node, attempt: 1, reason }))
     }

@@ -1,6 +1,6 @@
 import { asRoostError, type PeerId, type Runtime } from '../../../overlay/index.ts'
 import { nextCheckpoint, requeued } from '../actions/index.ts'
-import { parseUnitId, shorten, LEASE_MS } from '../base/index.ts'
+import { parseUnitId, shorten, LEASE_MS, type UnitId } from '../base/index.ts'
 import { RETRIES_COUNT_MAX } from '../jobspec/index.ts'
 import type { ControlledJob, Decision } from '../log/index.ts'
 import {
@@ -25,8 +25,9 @@ import type { Placer } from '../placement/index.ts'
 import type { ControllerDependencies } from './controller-ports.ts'
 import { appendSentEvent, resizeJob } from './job-changes.ts'
 import type { JobTable } from './job-table.ts'
+import { raisedBound, wantedLeaseMs } from './lease-length.ts'
 import { canMove, LONG_WAIT_MS } from './patience.ts'
-import type { Leadership } from '../ports/index.ts'
+import { inBackground, unlessStopping, type JobContext, type Leadership } from '../ports/index.ts'
 
 /** The maximum number of usage samples in one job log. */
 const SAMPLES_COUNT_MAX = 10_000
@@ -38,11 +39,13 @@ const KEPT_WORK_MS_MIN = 60_000
  * and usage samples.
  */
 export class UnitRequests {
+  readonly #context: JobContext
   readonly #ports: ControllerDependencies
   readonly #table: JobTable
   readonly #placer: Placer
 
-  constructor(ports: ControllerDependencies, table: JobTable, placer: Placer) {
+  constructor(context: JobContext, ports: ControllerDependencies, table: JobTable, placer: Placer) {
+    this.#context = context
     this.#ports = ports
     this.#table = table
     this.#placer = placer
@@ -54,13 +57,27 @@ export class UnitRequests {
    */
   async renew(from: PeerId, { units }: JobRequest & { type: 'renew' }): Promise<JobReply> {
     await this.#ports.jobs.requireLeader?.()
-    const areWanted = await Promise.all(
-      units.map((unitId) => {
-        const { jobId, index } = parseUnitId(unitId)!
-        return this.#table.record(jobId)?.renew({ index, unitId, node: from }) ?? false
-      }),
-    )
-    return { type: 'renewed', unwanted: units.filter((_, at) => !areWanted[at]) }
+    const renewals = await Promise.all(units.map((unitId) => this.#renewUnit(from, unitId)))
+    const extended = renewals.flatMap((renewal) => (typeof renewal === 'object' ? [renewal] : []))
+    const unwanted = units.filter((_, at) => renewals[at] === 'unwanted')
+    return { type: 'renewed', unwanted, ...(extended.length > 0 && { extended }) }
+  }
+
+  async #renewUnit(
+    node: PeerId,
+    unitId: UnitId,
+  ): Promise<'renewed' | 'unwanted' | { unitId: UnitId; leaseMs: number }> {
+    const { jobId, index } = parseUnitId(unitId)!
+    const job = this.#table.record(jobId)
+    if (!job) return 'unwanted'
+    const { runtime } = this.#context
+    const unit = job.view.units[index]
+    const leaseMs = await job.renew({ index, unitId, node }, wantedLeaseMs(job.view, unit, runtime.wallMs))
+    if (leaseMs === undefined) return 'unwanted'
+    // This is for the next renewal, so that a slow write delays none.
+    if (raisedBound(job, runtime.wallMs) && this.#ports.readsExtendedLeases(job.view.controller))
+      inBackground(this.#context, job.id, job.append(() => raisedBound(job, runtime.wallMs)).catch(unlessStopping))
+    return leaseMs > (unit?.leaseMs ?? Infinity) ? { unitId, leaseMs } : 'renewed'
   }
 
   /** Tells a worker with a tentative time limit which one is in the log. A replaced controller may have missed an update. */

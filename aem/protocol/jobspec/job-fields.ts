@@ -504,7 +504,10 @@ export const JOB_FIELDS = {
     format: 1,
     file: {
       retry: table({
-        'node-loss': doc(count(RETRIES_COUNT_MAX, 0), 'Number of retries after losing a node. Default: 3.'),
+        'node-loss': doc(
+          count(RETRIES_COUNT_MAX, 0),
+          'Number of retries after losing a node. Default: 3, or 0 with `on-node-loss: wait`.',
+        ),
         exit: doc(count(RETRIES_COUNT_MAX, 0), 'Number of retries after a unit fails. Default: 0.'),
         codes: doc(exitCodes, 'Retry only after these exit codes.'),
       }),

@@ -27,10 +27,12 @@ export const EXIT_CODE_MAX = 255
 export const NODE_LOSS_CHOICES = ['rerun', 'wait'] as const
 export type NodeLossChoice = (typeof NODE_LOSS_CHOICES)[number]
 
+/** Reads the retries. A job that waits for its node is by default never started again, even after a power cut. */
 export function readRetries(job: FieldReader): Retries {
+  const defaults = readNodeLossChoice(job) === 'wait' ? { ...RETRIES_DEFAULT, nodeLoss: 0 } : RETRIES_DEFAULT
   const retry = job.table('retry')
-  if (!retry) return RETRIES_DEFAULT
-  const nodeLoss = retry.count('node-loss', RETRIES_COUNT_MAX, 0) ?? RETRIES_DEFAULT.nodeLoss
+  if (!retry) return defaults
+  const nodeLoss = retry.count('node-loss', RETRIES_COUNT_MAX, 0) ?? defaults.nodeLoss
   const exit = retry.count('exit', RETRIES_COUNT_MAX, 0) ?? RETRIES_DEFAULT.exit
   const codes = retry.take('codes')
   retry.refuseOthers({})

@@ -1,13 +1,5 @@
 import { Mutex, type PeerId, type Plain, type Runtime } from '../../../overlay/index.ts'
-import {
-  LEASE_DRIFT_SHARE,
-  LEASE_STOP_MS,
-  Waker,
-  RecentRequests,
-  type JobId,
-  type Sleep,
-  type UnitId,
-} from '../base/index.ts'
+import { Waker, RecentRequests, type JobId, type Sleep, type UnitId } from '../base/index.ts'
 import {
   applyEvent,
   mayHoldLease,
@@ -19,6 +11,7 @@ import {
   type JobUpdate,
 } from '../model/index.ts'
 import type { JobStore } from '../ports/index.ts'
+import { expiryMsOf, ExtendedLeases } from './extended-leases.ts'
 
 /** Chooses the event to log for a job in the given state, or undefined if none applies any more. */
 export type Decision = (view: JobView) => JobEventPayload | undefined
@@ -59,6 +52,8 @@ export class ControlledJob {
    * controller.
    */
   readonly #leasedMs: number[]
+  /** Created on first use, because most jobs end before they need it. */
+  #extended: ExtendedLeases | undefined
   /** The units whose loss may be in the log although its write has failed. Their leases must not be renewed. */
   #losing: Set<UnitId | undefined> | undefined
 
@@ -78,6 +73,12 @@ export class ControlledJob {
     this.#sleep = sleep
     this.following = this.#view.units.map(() => new Waker(sleep))
     this.#leasedMs = this.#view.units.map(() => runtime.nowMs)
+    if (this.#view.hasExtendedLeases) this.#extended = new ExtendedLeases(this.#view, runtime.nowMs)
+  }
+
+  /** The leases that last longer than their orders say, if there have been any. */
+  get extended(): Pick<ExtendedLeases, 'boundMs' | 'leftMs'> | undefined {
+    return this.#extended
   }
 
   get view(): JobView {
@@ -109,6 +110,7 @@ export class ControlledJob {
         view = applyEvent(view, event)
         steps.push({ event, view })
         if (event.type === 'unit-lost') (this.#losing ??= new Set()).add(view.units[event.unit]?.unitId)
+        if (event.type === 'leased') this.#extended?.noteWriting(event, view)
       }
       if (steps.length === 0) return false
       await this.#store.append(
@@ -126,6 +128,8 @@ export class ControlledJob {
   }
 
   #take({ event, view }: { readonly event: JobEvent; readonly view: JobView }): void {
+    if (event.type === 'leased')
+      (this.#extended ??= new ExtendedLeases(this.#view, this.#runtime.nowMs)).noteLogged(event, view)
     this.#view = view
     this.#trackNewUnits()
     if (event.type === 'unit-lost') this.#losing?.delete(view.units[event.unit]?.unitId)
@@ -136,16 +140,20 @@ export class ControlledJob {
   }
 
   /**
-   * Renews a unit's lease, or returns false if the unit is no longer wanted. This is serialised with appends, so a unit
-   * cannot be both renewed and declared lost.
+   * Renews a unit's lease, for up to `wantedMs` if the log allows that. Returns the length, or undefined if the unit is
+   * no longer wanted. This is serialised with appends, so a unit cannot be both renewed and declared lost.
    */
-  renew({ index, unitId, node }: { index: number; unitId: UnitId; node: PeerId }): Promise<boolean> {
+  renew(
+    { index, unitId, node }: { index: number; unitId: UnitId; node: PeerId },
+    wantedMs: number,
+  ): Promise<number | undefined> {
     return this.#mutex.run(async () => {
-      if (this.#losing?.has(unitId)) return false
+      if (this.#losing?.has(unitId)) return undefined
       const unit = this.#view.units[index]
-      const isWanted = unit?.unitId === unitId && unit.node === node && mayHoldLease(this.#view, unit)
-      if (isWanted) this.#leasedMs[index] = this.#runtime.nowMs
-      return isWanted
+      if (unit?.unitId !== unitId || unit.node !== node || !mayHoldLease(this.#view, unit)) return undefined
+      const { nowMs } = this.#runtime
+      this.#leasedMs[index] = nowMs
+      return Math.max(unit.leaseMs ?? 0, this.#extended?.grant(unitId, wantedMs, nowMs) ?? 0)
     })
   }
 
@@ -156,8 +164,8 @@ export class ControlledJob {
 
   /** Returns when a unit will certainly have stopped without another renewal, or `Infinity` if it has no lease. */
   leaseEndsMs(index: number): number {
-    const leaseMs = this.#view.units[index]?.leaseMs ?? Infinity
-    return this.#leasedMs[index]! + leaseMs * (1 + LEASE_DRIFT_SHARE) + LEASE_STOP_MS
+    const { leaseMs = Infinity, unitId } = this.#view.units[index] ?? {}
+    return Math.max(this.#leasedMs[index]! + expiryMsOf(leaseMs), this.#extended?.endsMs(unitId) ?? -Infinity)
   }
 
   /** Adds a waker and a lease time for each new unit. */

@@ -9,7 +9,15 @@ import {
 } from '../../../overlay/index.ts'
 import type { JobId } from '../base/index.ts'
 import { JOB_FORMAT, UPDATE_FORMAT, type JobDescription } from '../jobspec/index.ts'
-import { isFinal, loggedFormatOf, RANGES_FORMAT, RUNNERS_FORMAT, type JobEvent, type JobView } from '../model/index.ts'
+import {
+  EXTENDED_LEASES_FORMAT,
+  isFinal,
+  loggedFormatOf,
+  RANGES_FORMAT,
+  RUNNERS_FORMAT,
+  type JobEvent,
+  type JobView,
+} from '../model/index.ts'
 import type { JobStore } from '../ports/index.ts'
 import { LOG_GROUP_KIND, membersOf, type LogHost, type ControllerHost, type LogGroupClient } from './group.ts'
 import { InputCopier, type InputReplicator } from './input-copier.ts'
@@ -287,6 +295,11 @@ export class LogGroups extends LocalReplicas {
   readsLeaseTerms(origin: PeerId): boolean {
     const group = this.groupOf(origin)
     return !group || !membersOf(group).some((peer) => this.#formats.isOutdated(peer, 4))
+  }
+
+  /** Returns whether a log's leases may be extended. A controller that did not know would give a unit up too soon. */
+  readsExtendedLeases(origin: PeerId): boolean {
+    return this.#allRead(origin, EXTENDED_LEASES_FORMAT) && this.isReadEverywhere(EXTENDED_LEASES_FORMAT)
   }
 
   /** Returns the replicas of an origin's log that are not known to read updates. */

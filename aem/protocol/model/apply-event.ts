@@ -1,5 +1,5 @@
 import type { PeerId } from '../../../overlay/index.ts'
-import { isSetupFailure, parseElementId, shorten, unitIdOf, elementIdOf, type JobId } from '../base/index.ts'
+import { isSetupFailure, parseElementId, shorten, unitIdOf, utcText, elementIdOf, type JobId } from '../base/index.ts'
 import { spanOf, timesText, amend, type RetryCounts } from '../jobspec/index.ts'
 import {
   countOf,
@@ -12,7 +12,8 @@ import {
   type ArrayProgress,
 } from './array-progress.ts'
 import { arrived, checkpointed, withoutPending } from './checkpoint-events.ts'
-import type { JobEvent, JobState, RetryCause } from './events.ts'
+import { eventFormatOf, EXTENDED_LEASES_FORMAT } from './event-format.ts'
+import type { JobEvent, JobState, RetryCause, Silence } from './events.ts'
 import { releaseHeldUnits } from './held-units.ts'
 import { describeExit } from './exit-text.ts'
 import type { JobView, UnitState, UnitView } from './job-view.ts'
@@ -140,7 +141,12 @@ function viewAfter(view: JobView, event: Exclude<JobEvent, { type: 'submitted' }
       return progressed(sizeAfter(next, event))
     case 'delayed':
       if (!event.silent) return progressed(sizeAfter(next, event))
-      return progressed({ ...next, silences: [...(view.silences ?? []), { ...event.silent, reason: event.reason }] })
+      return progressed({ ...next, silences: silencesWith(view, { ...event.silent, reason: event.reason }) })
+    case 'leased': {
+      const extend = (unit: UnitView): UnitView =>
+        event.units.includes(unit.index) ? { ...unit, leaseMsMax: event.leaseMs } : unit
+      return { ...next, units: view.units.map(extend), hasExtendedLeases: true }
+    }
     case 'moved': {
       const { reserved, statement } = event
       return progressed(sizeAfter({ ...next, reserved, modification: { ...(statement && { statement }) } }, event))
@@ -148,7 +154,7 @@ function viewAfter(view: JobView, event: Exclude<JobEvent, { type: 'submitted' }
     case 'retrying':
       return {
         ...next,
-        reason: `restarting: ${event.reason}`,
+        reason: reasonOfRetry(event, view.silences),
         retrying: { cause: event.cause, reason: event.reason },
         ...(event.checkpoint !== undefined && {
           checkpoints: { ...view.checkpoints!, chosen: event.checkpoint },
@@ -201,6 +207,7 @@ function viewAfter(view: JobView, event: Exclude<JobEvent, { type: 'submitted' }
         state,
         reason: view.cancelling ? view.reason : reasonOfArray(array, view.held),
         ...(hasUpdate(event) && { hasUpdatedElements: true }),
+        ...(eventFormatOf(event) >= EXTENDED_LEASES_FORMAT && { hasExtendedLeases: true }),
         ...(state === 'running' && { startedAtMs: view.startedAtMs ?? event.atMs }),
       }
     }
@@ -294,6 +301,13 @@ function placedUnit(unit: UnitView, { leaseMs, unleased = [] }: JobEvent & { typ
   return { ...unit, state: 'starting', reason: 'its node has confirmed', ...(isLeased && { leaseMs }) }
 }
 
+function silencesWith(
+  { silences = [] }: JobView,
+  latest: Silence & { readonly reason: string },
+): NonNullable<JobView['silences']> {
+  return [...silences.filter(({ unit }) => unit !== latest.unit), latest]
+}
+
 function withUnit(view: JobView, unit: UnitView): JobView {
   const silences = view.silences?.filter((silence) => silence.unit !== unit.index)
   return progressed(
@@ -307,8 +321,18 @@ function progressed(view: JobView): JobView {
   const isSuspended = view.suspension?.isOn === true
   const begun: JobState = isSuspended ? 'suspended' : 'running'
   const state = units.every((unit) => unit.state === 'starting' || unit.state === 'waiting') ? view.state : begun
-  const reason = view.cancelling || view.retrying || isSuspended ? view.reason : progressOf(view, units)
-  return { ...view, state, reason }
+  if (view.retrying && !view.cancelling) return { ...view, state, reason: reasonOfRetry(view.retrying, view.silences) }
+  return { ...view, state, reason: view.cancelling || isSuspended ? view.reason : progressOf(view, units) }
+}
+
+/** Says why a job restarts, and what it waits for if a unit that must stop first is on a silent node. */
+function reasonOfRetry({ reason }: { readonly reason: string }, silences: JobView['silences'] = []): string {
+  const [silence] = silences.toSorted((one, other) => (other.frozenAtMs ?? 0) - (one.frozenAtMs ?? 0))
+  if (!silence) return `restarting: ${reason}`
+  // The first clause names the node.
+  const [waiting] = silence.reason.split(';')
+  const until = silence.frozenAtMs === undefined ? 'it returns' : utcText(silence.frozenAtMs)
+  return shorten(`restarting: ${reason}; ${waiting}, where the job may be running until ${until}`)
 }
 
 function progressOf({ reserved, growth, silences }: JobView, units: readonly UnitView[]): string {

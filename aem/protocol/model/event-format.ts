@@ -3,15 +3,20 @@ import type { JobEvent } from './events.ts'
 import type { JobView } from './job-view.ts'
 import { RANGES_FORMAT } from './ranges.ts'
 
+/** The job format that has the event `leased`. */
+export const EXTENDED_LEASES_FORMAT = 6
+
 /** Returns the job format that a log's replicas need for an event, beyond what its job's description needs. */
 export function eventFormatOf(event: JobEvent): number {
   if (event.type === 'elements') return Math.max(1, ...event.events.map((one) => eventFormatOf(one.event)))
+  if (event.type === 'leased') return EXTENDED_LEASES_FORMAT
   if (event.type === 'updated') return UPDATE_FORMAT
   return event.type === 'range-leased' ? RANGES_FORMAT : 1
 }
 
 /** Returns the highest `eventFormatOf` in the log behind a view. */
-export function loggedFormatOf({ update, hasUpdatedElements, array }: JobView): number {
+export function loggedFormatOf({ hasExtendedLeases, update, hasUpdatedElements, array }: JobView): number {
+  if (hasExtendedLeases) return EXTENDED_LEASES_FORMAT
   if (update ?? hasUpdatedElements) return UPDATE_FORMAT
   return array?.hasLeased ? RANGES_FORMAT : 1
 }

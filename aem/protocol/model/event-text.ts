@@ -46,6 +46,8 @@ export function eventText(event: JobEvent, format: EventFormat): string {
       return `job ${format.job(event.job)} has ${event.state === 'running' ? 'started' : `ended: ${event.state}`}`
     case 'updated':
       return updateText(event)
+    case 'leased':
+      return leaseText(event)
     case 'eligible':
       return 'its start conditions are met'
     case 'taken-over':
@@ -108,4 +110,8 @@ function exitText(exit: Extract<JobEvent, { type: 'unit-exited' }>['exit']): str
   if (exit.kind === 'exited') return `exit status ${exit.code}`
   if (exit.kind === 'signalled') return `signal ${exit.signal}${exit.reason === undefined ? '' : `: ${exit.reason}`}`
   return 'reason' in exit ? `${exit.kind}: ${exit.reason}` : exit.kind
+}
+
+export function leaseText({ leaseMs }: { readonly leaseMs: number }): string {
+  return `the job may now run for up to ${Math.ceil(leaseMs / 60_000)} min without contact, before it is frozen or moved`
 }

@@ -45,6 +45,12 @@ export type JobEvent = JobEventPayload & {
   readonly atMs: number
 }
 
+export interface Silence {
+  readonly unit: number
+  readonly sinceMs: number
+  readonly frozenAtMs?: number
+}
+
 /** A job event before it gets its number and timestamp. */
 export type JobEventPayload =
   /**
@@ -179,13 +185,18 @@ export type JobEventPayload =
     }
   /**
    * Additional units cannot be placed yet. All joining units are dropped. With `silent` (format 4), the job instead waits
-   * for a unit whose node has not answered since that Unix time.
+   * for a unit whose node has not answered since `sinceMs`, and whose lease ends by `frozenAtMs`, both in Unix time.
    */
   | {
       readonly type: 'delayed'
       readonly reason: string
-      readonly silent?: { readonly unit: number; readonly sinceMs: number }
+      readonly silent?: Silence
     }
+  /**
+   * Format 6: from now on, no lease of these units has more than `leaseMs` left. A new controller waits that long before
+   * it gives one up. Clients get a `delayed` event instead.
+   */
+  | { readonly type: 'leased'; readonly units: readonly number[]; readonly leaseMs: number }
   /**
    * Format 5: the owner amended the job. `changes` includes all earlier ones, and `wish` is the request id. An element's
    * copy of its array's update has no `statement`. Clients get a `sent` event instead (`public-event.ts`).
@@ -367,8 +378,9 @@ const jobEvent = shape.union({
   delayed: shape.record({
     ...base,
     reason,
-    silent: shape.optional(shape.record({ unit: unitIndex, sinceMs: wallMs })),
+    silent: shape.optional(shape.record({ unit: unitIndex, sinceMs: wallMs, frozenAtMs: shape.optional(wallMs) })),
   }),
+  leased: shape.record({ ...base, units: shape.list(unitIndex, NODES_MAX), leaseMs }),
   awaited: shape.record({ ...base, job: placedJobId, state: shape.oneOf(...FINAL_STATES, 'running') }),
   updated: shape.record({
     ...base,

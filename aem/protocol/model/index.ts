@@ -44,6 +44,7 @@ export {
   isUnitOver,
   isUnitWanted,
   mayHoldLease,
+  mayRetryLoss,
   jobNotFound,
   type JobUpdate,
   type JobView,
@@ -124,7 +125,7 @@ export {
 } from './eligibility.ts'
 export { allocationEndOf, isHeldForCommand } from './held-units.ts'
 export { eventText, type EventFormat } from './event-text.ts'
-export { eventFormatOf, loggedFormatOf } from './event-format.ts'
+export { eventFormatOf, EXTENDED_LEASES_FORMAT, loggedFormatOf } from './event-format.ts'
 export { elementEventsIn, placedInRange, publicEvent } from './public-event.ts'
 export {
   isRangeEvent,

@@ -10,7 +10,14 @@ import {
 import type { JobDescription, RetryCounts, Span } from '../jobspec/index.ts'
 import type { ArrayProgress } from './array-progress.ts'
 import type { Checkpoints, UnsavedAttempt } from './checkpoints.ts'
-import { isFinal, type AwaitedState, type JobState, type RetryCause, type JobEventPayload } from './events.ts'
+import {
+  isFinal,
+  type AwaitedState,
+  type JobState,
+  type RetryCause,
+  type JobEventPayload,
+  type Silence,
+} from './events.ts'
 import type { InputFile } from './unit-order.ts'
 
 /** A job's state, derived from its log. Times are Unix milliseconds by the controller's clock. */
@@ -50,7 +57,9 @@ export interface JobView extends Resizing {
   /** How the workers of this attempt treat its units while the controller is unreachable. */
   readonly terms?: LeaseTerms
   /** The units of this attempt that the controller is waiting for although their nodes do not answer. */
-  readonly silences?: readonly { readonly unit: number; readonly sinceMs: number; readonly reason: string }[]
+  readonly silences?: readonly (Silence & { readonly reason: string })[]
+  /** Set once the job or one of its elements has had a lease extended. */
+  readonly hasExtendedLeases?: true
   /** The outcomes of the dependencies that are no longer awaited. */
   readonly awaited?: Readonly<Record<JobId, AwaitedState>>
   /** Set once a singleton or a job with a begin time may start. */
@@ -102,6 +111,8 @@ export interface UnitView {
   readonly unitId?: UnitId
   /** The length of the unit's lease, if it has one. */
   readonly leaseMs?: number
+  /** The longest that a renewal may last, once the lease has been extended. */
+  readonly leaseMsMax?: number
   readonly exit?: UnitExit
   /** The last usage recorded in the log. */
   readonly usage?: UnitUsage
@@ -128,6 +139,11 @@ export function isRunning(view: JobView): boolean {
 /** Returns whether the job is placed and is not finished, cancelling or retrying. */
 export function isActive(view: JobView): boolean {
   return view.placement === 'placed' && !isFinal(view.state) && !view.cancelling && !view.retrying
+}
+
+/** Returns whether the job has a retry left for the loss of a node. */
+export function mayRetryLoss({ retried, description }: JobView): boolean {
+  return retried.nodeLoss < description.retries.nodeLoss
 }
 
 /** Returns whether a unit should keep running. */

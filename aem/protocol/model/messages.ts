@@ -315,8 +315,14 @@ const reply = shape.union({
   }),
   /** Lists the recalled elements that have started already, and those among them whose process is running. */
   recalled: shape.record({ started: elements, running: elements }),
-  /** All leases were renewed except those of the `unwanted` units, which must stop. */
-  renewed: shape.record({ unwanted: shape.list(unitId, RENEWED_COUNT_MAX) }),
+  /**
+   * All leases were renewed except those of the `unwanted` units, which must stop. Those in `extended` last longer than
+   * their orders say.
+   */
+  renewed: shape.record({
+    unwanted: shape.list(unitId, RENEWED_COUNT_MAX),
+    extended: shape.optional(shape.list(shape.record({ unitId, leaseMs }), RENEWED_COUNT_MAX)),
+  }),
 })
 
 export const jobWire: CallWire<JobRequest, JobReply> = {

@@ -66,9 +66,10 @@ export function moved(
 
 /** Combines the workers' terms. A gang can be waited for only as long as each of its workers keeps its unit. */
 function termsOf({ terms }: Confirmed): { terms?: LeaseTerms } {
-  if (terms.some(({ isAwaited }) => isAwaited)) return { terms: { isAwaited: true } }
   const frozenMsMax = Math.min(...terms.map((one) => one.frozenMsMax ?? 0))
-  return terms.length > 0 && frozenMsMax > 0 ? { terms: { frozenMsMax } } : {}
+  const limit = terms.length > 0 && frozenMsMax > 0 && { frozenMsMax }
+  if (terms.some(({ isAwaited }) => isAwaited)) return { terms: { isAwaited: true, ...limit } }
+  return limit ? { terms: limit } : {}
 }
 
 /** Returns the fields with which `placed` and `joined` record leases. */

@@ -130,7 +130,7 @@ export class Placer {
         node,
         peers: job.view.units.map((unit) => unit.node ?? node).toSpliced(index, 1, node),
         room: hold,
-        isAwaited: this.#finder.hasNoOtherNode(job, [node]),
+        hasNoOtherNode: this.#finder.hasNoOtherNode(job, [node]),
       })
       if (refusal === undefined) {
         const confirmed = {

@@ -3,6 +3,7 @@ import { HOLD_MS, shorten, unitIdOf, type LeaseTerms } from '../base/index.ts'
 import type { ControlledJob } from '../log/index.ts'
 import {
   absentUnits,
+  mayRetryLoss,
   shortfallOf,
   savedStateOf,
   earlierFilesOf,
@@ -106,12 +107,12 @@ export class WorkerClient {
     const units: number[] = []
     const leased = new Set<number>()
     const terms: LeaseTerms[] = []
-    const isAwaited = isGang && this.#finder.hasNoOtherNode(job, nodes)
+    const hasNoOtherNode = isGang && this.#finder.hasNoOtherNode(job, nodes)
     await this.#each([...nodes.keys()], async (place) => {
       const index = group.first + place
       const node = nodes[place]!
       for (let tries = 1; tries <= CONFIRM_TRIES && !(isGang && reason !== undefined); tries++) {
-        const { refusal, isLeased, promised } = await this.confirm(job, group, { index, node, peers, isAwaited })
+        const { refusal, isLeased, promised } = await this.confirm(job, group, { index, node, peers, hasNoOtherNode })
         if (refusal === undefined) terms.push(promised)
         if (isLeased) leased.add(index)
         if (refusal === undefined) return void units.push(index)
@@ -131,11 +132,12 @@ export class WorkerClient {
       readonly index: number
       readonly node: PeerId
       readonly peers: readonly PeerId[]
-      readonly isAwaited: boolean
+      readonly hasNoOtherNode: boolean
       readonly room?: HoldRequest
     },
   ): Promise<{ readonly refusal: Refusal | undefined; readonly isLeased: boolean; readonly promised: LeaseTerms }> {
-    const { node, isAwaited, ...asked } = unit
+    const { node, hasNoOtherNode, ...asked } = unit
+    const isAwaited = hasNoOtherNode || (!mayRetryLoss(job.view) && this.#finder.mayWait(job))
     const { statement: modified } = modification ?? job.view.modification ?? {}
     const update = job.view.update && (job.view.update.statement ?? job.array?.view.update?.statement)
     const leaseMs = this.#needsNoLease(node) && !job.view.description.service ? undefined : this.leaseMsOf(job)
@@ -171,6 +173,8 @@ export class WorkerClient {
     const refusal = await this.#ask(node, request, (reply) => {
       isLeased = reply.type === 'confirmed' && reply.isLeased === true
       if (reply.type === 'confirmed' && (reply.isAwaited || this.#finder.mayWait(job))) promised = reply
+      // The job could not end any better elsewhere, so the wait has no limit.
+      if (promised.isAwaited && hasNoOtherNode) promised = { isAwaited: true }
       // The node has ignored the update, or confirmed the unit for an earlier controller.
       if (reply.type === 'confirmed' && reply.revision !== job.view.update?.revision)
         throw new RoostError('BUSY', 'it confirmed an earlier revision of the job')

@@ -119,6 +119,8 @@ export interface ControllerPorts extends CommonPorts {
   readonly readsRunners: (origin: PeerId) => boolean
   /** Returns whether all replicas of an origin's job log can store lease terms. */
   readonly readsLeaseTerms: (origin: PeerId) => boolean
+  /** Returns whether all nodes that could replicate an origin's job log or run its units know extended leases. */
+  readonly readsExtendedLeases: (origin: PeerId) => boolean
   /** Returns the nodes that were sent a job's folder ahead of its submission. */
   readonly folderWorkersOf: (job: JobView) => readonly PeerId[]
   /** Returns the round trip to another node, if it is known. */
@@ -177,7 +179,7 @@ export interface NodesPort {
   get(
     id: PeerId,
   ): { readonly state: 'alive' | 'suspect' | 'dead' | 'left'; readonly attributes?: Attributes } | undefined
-  list?(): readonly Pick<NodeInfo, 'state' | 'attributes'>[]
+  list?(): readonly Pick<NodeInfo, 'id' | 'state' | 'attributes'>[]
   watch(listener: (node: { readonly id: PeerId; readonly state: string }) => void): () => void
 }
 

@@ -102,7 +102,8 @@ export class UnitLeases {
       })
       if (reply.type !== 'renewed') return false
       const unwanted = new Set(reply.unwanted)
-      for (const unit of units) if (!unwanted.has(unit.id)) this.#extend(unit, askedMs)
+      const extended = new Map(reply.extended?.map(({ unitId, leaseMs }) => [unitId, leaseMs]))
+      for (const unit of units) if (!unwanted.has(unit.id)) this.#extend(unit, askedMs, extended.get(unit.id))
       await this.#giveUp(units.filter(({ id }) => unwanted.has(id)))
       return true
     } catch (thrown) {
@@ -112,8 +113,9 @@ export class UnitLeases {
     }
   }
 
-  #extend(unit: UnitRecord, askedMs: number): void {
-    unit.leasedUntilMs = askedMs + unit.order.leaseMs!
+  #extend(unit: UnitRecord, askedMs: number, leaseMs = unit.order.leaseMs!): void {
+    unit.leasedUntilMs = askedMs + leaseMs
+    unit.extensionMs = leaseMs - unit.order.leaseMs!
     const { deadlineMs } = unit
     if (deadlineMs !== undefined) inBackground(this.#context, unit.id, this.#launcher.lease(unit.id, deadlineMs))
   }
@@ -137,9 +139,9 @@ export function leaseBatchOf({ controller: origin, unitId, isInterim }: UnitOrde
   return isInterim ? unitId : origin
 }
 
-/** Returns when the next renewal is due, by `Launcher.uptimeMs`. */
-function renewalDueMs({ order, leasedUntilMs = -Infinity }: UnitRecord): number {
-  return leasedUntilMs - order.leaseMs! * (1 - 1 / LEASE_RENEWALS)
+/** Returns when the next renewal is due, by `Launcher.uptimeMs`. An extended lease is renewed as often as any other. */
+function renewalDueMs({ order, leasedUntilMs = -Infinity, extensionMs }: UnitRecord): number {
+  return leasedUntilMs - extensionMs - order.leaseMs! * (1 - 1 / LEASE_RENEWALS)
 }
 
 export interface LeaseActions extends ControllerLookup {

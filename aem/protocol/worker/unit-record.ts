@@ -48,6 +48,8 @@ export class UnitRecord {
   usageRecord: UsageRecord | undefined
   /** When the lease expires, by `Launcher.uptimeMs`. Unknown after a restart, until the next renewal. */
   leasedUntilMs: number | undefined
+  /** How much longer the latest lease is than the order says. */
+  extensionMs = 0
   /** When the quota grant ends, by the same clock. Also unknown after a restart. */
   grantedUntilMs: number | undefined = Infinity
   /** Whether the origin controls the unit outside its replicated log, as far as this daemon run knows. */

@@ -61,6 +61,7 @@ export function controllerPortsOf(parts: Parts): ControllerPorts {
     readsRanges: (origin) => logGroups.readsRanges(origin),
     readsRunners: (origin) => logGroups.readsRunners(origin),
     readsLeaseTerms: (origin) => logGroups.readsLeaseTerms(origin),
+    readsExtendedLeases: (origin) => logGroups.readsExtendedLeases(origin),
     roundTripMsTo: (node) => host.links?.get(node).roundTripMs,
     folderWorkersOf: (job) => folders.prefetch.workersOf(job),
     replicasWithoutUpdates: (origin) => logGroups.replicasWithoutUpdates(origin),

@@ -41,6 +41,7 @@ export const unitSchema = z
     attempt: z.int().optional(),
     unitId: z.string().max(64).optional(),
     leaseMs: z.number().optional(),
+    leaseMsMax: z.number().optional().openapi({ description: 'The longest that an extended lease may last.' }),
     exit: exitSchema.optional(),
     usage: unitUsageSchema.optional(),
     startedAtMs: z.number().optional(),

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
 import { elementEvents, viewOf, type JobView } from '../../../../aem/protocol/index.ts'
-import { RoostError, type PeerId, type Plain } from '../../../../overlay/index.ts'
+import { availabilityAttributes, RoostError, type PeerId, type Plain } from '../../../../overlay/index.ts'
 import { ALWAYS, isFrozen, usedMs } from '../../../../sim/jobs/index.ts'
 import { JobGrid, type GridOptions } from '../job-grid.ts'
 
@@ -12,10 +12,12 @@ interface Scene extends Partial<GridOptions> {
   readonly ranMs?: number
   /** Whether controllers know all nodes. */
   readonly isOneCell?: boolean
+  /** The availabilities that the controller sees, and whether it sees every other node as down. */
+  readonly view?: { own: string; other: string; isAlone: boolean }
 }
 
 /** Starts a job from a node that runs none, and then cuts off the node of its first unit. */
-async function silence({ job, ranMs = 10 * MINUTE_MS, isOneCell, wrapPorts, ...options }: Scene = {}) {
+async function silence({ job, ranMs = 10 * MINUTE_MS, isOneCell, view: seen, wrapPorts, ...options }: Scene = {}) {
   const removed = new Set<PeerId>()
   let origin!: PeerId
   const allNodes = () =>
@@ -25,6 +27,14 @@ async function silence({ job, ranMs = 10 * MINUTE_MS, isOneCell, wrapPorts, ...o
     wrapPorts: (node, { ...ports }) => ({
       nodes: {
         ...ports.nodes,
+        ...(seen && {
+          get: (id) => {
+            const kind = id === origin ? seen.own : seen.other
+            return { ...ports.nodes.get(id), attributes: availabilityAttributes({ kind, share: 1, isStated: true }) }
+          },
+          list: () =>
+            grid.ids.map((id) => ({ id, state: id === origin || !seen.isAlone ? 'alive' : 'dead', attributes: {} })),
+        }),
         find: (query, { except = [], timeoutMs }) =>
           ports.nodes.find(query, { timeoutMs, except: new Set([...except, origin]) }),
       },
@@ -53,42 +63,79 @@ async function silence({ job, ranMs = 10 * MINUTE_MS, isOneCell, wrapPorts, ...o
 }
 
 test.each([1, 2])(
-  'a job of %i units continues after five minutes of silence, although a node is free',
+  'a job of %i units keeps running through five minutes of silence, although a node is free',
   async (nodes) => {
     const { grid, id, process, view, wait, finish } = await silence({ machineCount: 4, job: { nodes } })
     await wait(5)
-    expect(isFrozen(process)).toBe(true)
-    expect(view().reason).toMatch(new RegExp(`^waiting for .* silent since .* it moves from .*roost job requeue ${id}`))
+    expect(view().reason).toMatch(new RegExp(`^waiting for .* may keep running there until .* it moves from .*${id}`))
     grid.heal()
     await wait(1)
     expect(view().reason).toContain(`${nodes} running`)
     expect(await finish()).toMatchObject({ state: 'done', attempt: 1 })
-    expect(usedMs(process)).toBe(RUN_MS)
+    expect([usedMs(process), process.frozen]).toEqual([RUN_MS, []])
   },
 )
 
-test('a job moves once the silence has outlasted its work, even if its controller restarts', async () => {
-  const { grid, origin, process, view, wait, finish } = await silence()
-  await wait(9)
-  grid.crash(origin)
-  grid.restart(origin)
-  await wait(1)
-  expect(view().attempt).toBe(1)
-  await wait(2)
-  expect(view()).toMatchObject({ state: 'running', attempt: 2 })
+test('a unit runs for as long as its work took, and its job moves soon after it has frozen', async () => {
+  const { process, view, wait, finish } = await silence({ job: { run: `exit 0 in ${2 * RUN_MS}` } })
+  await wait(10)
+  expect([isFrozen(process), view().attempt]).toEqual([false, 1])
+  await wait(1.25)
+  expect([isFrozen(process), view().attempt]).toEqual([true, 2])
   await finish()
   expect(process).toMatchObject({ exit: { kind: 'unleased' }, frozen: [{ untilMs: Infinity }] })
 })
 
+test('a controller that restarts every five minutes still moves a silent job, and not too early', async () => {
+  const { grid, origin, view, wait } = await silence({ job: { run: `exit 0 in ${3 * RUN_MS}` } })
+  const attempts = []
+  for (let restarts = 0; restarts < 4; restarts++) {
+    await wait(5)
+    attempts.push(view().attempt)
+    grid.crash(origin)
+    grid.restart(origin)
+  }
+  expect(attempts).toEqual([1, 1, 2, 2])
+})
+
+test('the invariant against overlapping attempts detects a new controller that forgets extended leases', async () => {
+  const { grid, origin, id, wait } = await silence({
+    wrapPorts: (_, { jobs }) => ({
+      jobs: {
+        ...jobs!,
+        read: async (...asked) =>
+          (await jobs!.read(...asked)).map((event) => (event.type === 'leased' ? { ...event, leaseMs: 1_000 } : event)),
+      },
+    }),
+  })
+  grid.sign('requeue', id, origin)
+  await wait(1)
+  grid.crash(origin)
+  grid.restart(origin)
+  await expect(wait(5)).rejects.toThrow('ran at the same time')
+})
+
 test.each<[string, Scene]>([
   ['has only just started', { ranMs: 5_000 }],
-  ['has just saved a checkpoint', { ranMs: 10 * MINUTE_MS + 5_000, job: { checkpoint: { every: '5m' } } }],
   ['is on a worker that does not freeze', { agent: { frozenMsMax: 0 } }],
   ['has an outdated log replica', { wrapPorts: () => ({ readsLeaseTerms: () => false }) }],
 ])('a job that %s moves when its lease ends', async (_, scene) => {
   const { view, wait } = await silence(scene)
   await wait(1.25)
   expect(view().attempt).toBe(2)
+})
+
+test('a job that saves checkpoints moves within one interval', async () => {
+  const { view, wait } = await silence({ ranMs: 15 * MINUTE_MS + 5_000, job: { checkpoint: { every: '5m' } } })
+  await wait(6.25)
+  expect(view().attempt).toBe(2)
+})
+
+test('a unit freezes after an ordinary lease while an older release may take over its job', async () => {
+  const { process, view, wait } = await silence({ wrapPorts: () => ({ readsExtendedLeases: () => false }) })
+  await wait(2)
+  expect(isFrozen(process)).toBe(true)
+  expect(view().reason).toMatch(/stays frozen there .* it moves from .*roost job requeue/)
 })
 
 test.each<[string, Scene]>([
@@ -102,23 +149,67 @@ test.each<[string, Scene]>([
   expect(await finish()).toMatchObject({ state: 'done', attempt: 1 })
 })
 
-test("both sides give up at the worker's bound", async () => {
-  const { process, view, wait } = await silence({
+test("a job without retries never freezes, and counts as lost at the worker's bound", async () => {
+  const { process, view, wait, finish } = await silence({
     agent: { frozenMsMax: 3 * MINUTE_MS },
     job: { retry: { 'node-loss': 0 } },
   })
-  await wait(5)
-  expect([view().state, process.exit?.kind]).toEqual(['lost', 'unleased'])
+  await wait(2.5)
+  expect(view().reason).toContain('may not be restarted, so it keeps running there')
+  await wait(2.5)
+  expect(view()).toMatchObject({ state: 'lost', reason: expect.stringContaining('may still be running') })
+  await finish()
+  expect(process).toMatchObject({ exit: { signal: 'TERM' }, frozen: [] })
 })
 
-test.each(['requeue', 'cancel', 'removal'] as const)('%s ends the wait', async (action) => {
-  const { grid, id, origin, node, removed, view, wait } = await silence()
+test('a job that waits for its node is not started again after a power cut', async () => {
+  const { grid, node, finish } = await silence({ job: { 'on-node-loss': 'wait' } })
+  grid.crash(node)
+  grid.machines.get(node)!.loseProcesses()
+  grid.restart(node)
+  expect(await finish()).toMatchObject({ state: 'lost', attempt: 1 })
+})
+
+test('cancel ends the wait', async () => {
+  const { grid, id, origin, view, wait } = await silence()
+  await wait(2)
+  grid.sign('cancel', id, origin)
+  await wait(0.5)
+  expect(view().state).toBe('cancelled')
+})
+
+test.each(['requeue', 'removal'] as const)('%s moves a job as soon as its lease has ended', async (action) => {
+  const { grid, id, origin, node, removed, view, wait } = await silence({
+    machineCount: 2 + Number(action === 'requeue'),
+  })
   await wait(2)
   if (action === 'removal') removed.add(node)
   else grid.sign(action, id, origin)
-  await wait(0.5)
-  expect(view()).toMatchObject(action === 'cancel' ? { state: 'cancelled' } : { state: 'running', attempt: 2 })
+  await wait(8)
+  expect(view()).toMatchObject({ attempt: 1, units: [{ state: 'running' }] })
+  if (action === 'requeue') expect(view().reason).toMatch(/^restarting: .*; waiting for .* may be running until 2/)
+  await wait(1.5)
+  expect(view()).toMatchObject(action === 'removal' ? { state: 'queued' } : { state: 'running', attempt: 2 })
 })
+
+test.each([
+  ['unknown', 'unknown', 1],
+  ['sometimes', 'always', 1],
+  ['always', 'always', 1],
+  ['always', 'sometimes', 2],
+])(
+  'a controller that is %s and reaches nobody, with a worker that is %s, makes %i attempts',
+  async (own, other, attempt) => {
+    const view = { own, other, isAlone: true }
+    const scene = await silence({ ranMs: 5_000, view })
+    await scene.wait(10)
+    expect(scene.view().attempt).toBe(attempt)
+    if (attempt === 1) expect(scene.view().reason).toContain('reaches no other')
+    view.isAlone = false
+    await scene.wait(1)
+    expect(scene.view().attempt).toBe(2)
+  },
+)
 
 test('a lease is not renewed after a failed write of its loss, which may count after a restart', async () => {
   const { process, wait, grid } = await silence({

@@ -194,7 +194,11 @@ describe('a long pause', () => {
   test.each([
     ['a job', {}, VACATE_MS.plain],
     ['a job with checkpoints', { checkpoint: true }, 45_000],
-    ['a job without a lease', { checkpoint: true, 'on-node-loss': 'wait' }, VACATE_MS.checkpoint],
+    [
+      'a job without a lease',
+      { checkpoint: true, 'on-node-loss': 'wait', retry: { 'node-loss': 1 } },
+      VACATE_MS.checkpoint,
+    ],
   ])('evicts %s whose controller is down, without charging a retry', async (_, description, withinMs) => {
     const { grid, origin, machine, start, pause, restart, run } = await lendingGrid()
     const id = await start(description)
