@@ -83,7 +83,8 @@ export function createProgram(session: Session): Command {
   program
     .command('down')
     .description('stop the daemon and wait for it to exit')
-    .addHelpText('after', examples('down'))
+    .option('--hand-over', 'on an `always` machine, give its votes to machines that may sleep')
+    .addHelpText('after', examples('down', 'down --hand-over'))
     .action(lazily(actions.down))
   program
     .command('status')

@@ -12,7 +12,7 @@ const POLL_MS = 20
 /** Stops a daemon through `/shutdown` or `/leave`. Resolves with its last status once the process has exited. */
 export async function stopDaemon(
   fetch: Fetch,
-  route: '/shutdown' | '/leave',
+  route: '/shutdown' | '/shutdown?handOver=true' | '/leave',
 ): Promise<Status & { readonly unavailable: readonly string[] }> {
   const status = (await (await fetch('/status')).json()) as Status
   const identity = describeProcess(status.pid)

@@ -291,9 +291,9 @@ export class DaemonCore implements Core {
     this.#parts.network.block(peers)
   }
 
-  async shutdown(): Promise<string[]> {
+  async shutdown({ handsOver }: { readonly handsOver: boolean }): Promise<string[]> {
     const { departure, reconnection, recovery, stop } = this.#parts
-    const needed = await departure.handOver()
+    const needed = await departure.handOver({ yields: handsOver })
     const reported = reconnection.others().length > 0 ? needed : []
     // An upgrade may have replaced the code that has not been loaded yet.
     const loaded = reported.length > 0 ? await recovery().catch(() => undefined) : undefined

@@ -82,6 +82,11 @@ export class MaintenancePlan implements Maintenance {
     return this.#current !== undefined
   }
 
+  /** Whether the owner or an admin has taken this machine out of service. A plugin drains it only for a restart. */
+  get isDrained(): boolean {
+    return this.isRetiring || this.ownCordon !== undefined || this.#planned().some((window) => this.#isOn(window))
+  }
+
   /** Returns the attributes to advertise during maintenance. */
   attributes(): Attributes {
     return this.#current ? { Maintenance: this.#current.reason } : {}

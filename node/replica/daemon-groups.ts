@@ -13,7 +13,9 @@ import {
   RoostError,
   splitGroupId,
   StaleReads,
+  isGroupInUse,
   voterChoiceOf,
+  type DepartureKind,
   type GroupConfiguration,
   type GroupEnv,
   type GroupKind,
@@ -71,6 +73,7 @@ export class DaemonGroups {
     successorOf: (group) => this.recovery.successorOf(group),
     voterChoiceOf: (group, configuration) =>
       voterChoiceOf(group, configuration, { nodes: this.#parts.nodes, hooks: this.recovery.hooksOf(group) }),
+    isInUse: (group) => isGroupInUse(group, this.recovery.hooksOf(group)),
   })
   readonly stale: StaleReads = new StaleReads(this.#replicas, () => this.#env)
   readonly #env: GroupEnv
@@ -199,9 +202,9 @@ export class DaemonGroups {
     return { groups_count: this.#replicas.groups.length, syncs_total: batches, writes_total: writes }
   }
 
-  /** Gives up this machine's votes until `takeBack`, and returns the groups that still depend on it. */
-  async handOver(timeoutMs: number): Promise<readonly GroupId[]> {
-    const needed = await this.#replicas.handOver(timeoutMs, (delayMs) => this.#env.sleep(delayMs))
+  /** Lets the groups move this machine's votes until `takeBack`, and returns the groups that still depend on it. */
+  async handOver(timeoutMs: number, kind: DepartureKind): Promise<readonly GroupId[]> {
+    const needed = await this.#replicas.handOver(timeoutMs, (delayMs) => this.#env.sleep(delayMs), kind)
     return needed.flatMap((id) => parseGroupId(id) ?? [])
   }
 

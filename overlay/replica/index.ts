@@ -34,6 +34,7 @@ export {
   type SnapshotMeta,
   type StorageWrite,
   type StoredReplica,
+  type DepartureKind,
   type VoteCandidate,
   type VoterChoice,
 } from './model/index.ts'
@@ -47,3 +48,4 @@ export * from './recovery/index.ts'
 export type { RestoreProgress } from './restore-progress.ts'
 export { StaleReads } from './stale-reads.ts'
 export { GroupDissolution, type Tombstone, type Tombstones } from './dissolution.ts'
+export { IN_USE_MS } from './raft/index.ts'

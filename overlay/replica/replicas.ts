@@ -6,6 +6,7 @@ import {
   REPLICA_DEFAULTS,
   type Ack,
   type AnyService,
+  type DepartureKind,
   type GroupConfiguration,
   type GroupMessage,
   type Heartbeat,
@@ -56,6 +57,8 @@ export interface ReplicasDependencies {
   readonly answerAbsent?: (request: ReplicaRequest) => ReplicaReply | undefined
   /** Returns how a group's voters are chosen. Default: every member votes. */
   readonly voterChoiceOf?: (group: string, configuration: GroupConfiguration) => VoterChoice | undefined
+  /** Returns whether this node has work that depends on a group. Default: if it has sent a command lately. */
+  readonly isInUse?: (group: string) => boolean | undefined
 }
 
 /**
@@ -72,7 +75,7 @@ export class Replicas
   readonly #invitations = new InvitationLimit()
   #env!: ReplicaEnv
   #generation = 0
-  #isDeparting = false
+  #departure: DepartureKind | undefined
   #isHeartbeatTimerSet = false
 
   constructor(dependencies: ReplicasDependencies = {}, options: Partial<ReplicaOptions> = {}) {
@@ -130,19 +133,23 @@ export class Replicas
   }
 
   /**
-   * Gives up this node's votes before it stops or sleeps, and takes none until `takeBack`. Resolves when no more can be
-   * handed over, or after the timeout, with the groups that have no majority without this node. A silent peer may only
-   * have stalled, so it is awaited for half the timeout.
+   * Lets the groups move their votes before this node stops or sleeps, until `takeBack`. Resolves when all have done what
+   * their rule allows, or after the timeout, with the groups that have no majority without this node. A silent peer may
+   * only have stalled, so it is awaited for half the timeout.
    */
-  async handOver(timeoutMs: number, sleep: (delayMs: number) => Promise<void>): Promise<string[]> {
+  async handOver(
+    timeoutMs: number,
+    sleep: (delayMs: number) => Promise<void>,
+    kind: DepartureKind = 'stop',
+  ): Promise<string[]> {
     const untilMs = this.#env.nowMs + timeoutMs
-    this.#setDeparting(true)
+    this.#setDeparture(kind)
     const isUnderWay = (group: string): boolean => this.#replicas.get(group)?.isHandingOver(timeoutMs / 2) === true
     const attempted = new Set(this.groups.filter(isUnderWay))
-    while (this.#isDeparting && this.groups.some(isUnderWay) && this.#env.nowMs < untilMs)
-      await sleep(HAND_OVER_POLL_MS)
+    while (this.#departure && this.groups.some(isUnderWay) && this.#env.nowMs < untilMs) await sleep(HAND_OVER_POLL_MS)
     return this.groups.filter((group) => {
-      const core = this.#replicas.get(group)?.core
+      const { core, isNeeded } = this.#replicas.get(group) ?? {}
+      if (isNeeded !== undefined) return isNeeded
       // A group that could not commit the change has no working majority, however many voters it lists.
       if (attempted.has(group) && core?.mayCampaign) return true
       return core?.isVoter && core.log.configuration.voters.length < 3
@@ -151,12 +158,12 @@ export class Replicas
 
   /** Accepts votes again, after `handOver`. */
   takeBack(): void {
-    this.#setDeparting(false)
+    this.#setDeparture(undefined)
   }
 
-  #setDeparting(isDeparting: boolean): void {
-    this.#isDeparting = isDeparting
-    for (const replica of this.#replicas.values()) if (replica) replica.core.isDeparting = isDeparting
+  #setDeparture(departure: DepartureKind | undefined): void {
+    this.#departure = departure
+    for (const replica of this.#replicas.values()) replica?.setDeparture(departure)
   }
 
   /**
@@ -243,6 +250,7 @@ export class Replicas
         service,
         stored,
         voteRule: (configuration) => this.#dependencies.voterChoiceOf?.(group, configuration),
+        isInUse: () => this.#dependencies.isInUse?.(group),
         generation: ++this.#generation,
         onFailed: (error) => this.#fail(group, error),
         onLeading: () => this.#setHeartbeatTimer(),
@@ -250,7 +258,7 @@ export class Replicas
       this.#options,
     )
     this.#replicas.set(group, replica)
-    replica.core.isDeparting = this.#isDeparting
+    replica.setDeparture(this.#departure)
     replica.begin()
   }
 

@@ -24,7 +24,7 @@ import {
   type ReplicaParts,
   type Tombstones,
 } from '../../overlay/replica/index.ts'
-import { voterChoiceOf } from '../../overlay/small-groups/index.ts'
+import { isGroupInUse, voterChoiceOf } from '../../overlay/small-groups/index.ts'
 import { DiskTimers, type NodeHost } from '../engine/index.ts'
 import { SILENT } from './silent.ts'
 
@@ -62,6 +62,7 @@ export class MachineGroups implements Groups {
       const { nodes } = this.#parts
       return nodes && voterChoiceOf(group, configuration, { nodes, hooks: this.recovery.hooksOf(group) })
     },
+    isInUse: (group) => isGroupInUse(group, this.recovery.hooksOf(group)),
   })
   readonly stale: StaleReads = new StaleReads(this.#replicas, () => this.#env)
   readonly #env: GroupEnv
@@ -200,7 +201,7 @@ export class MachineGroups implements Groups {
     return states
   }
 
-  /** Gives up this machine's votes until `takeBack`, and returns the ids of the groups that still depend on it. */
+  /** Lets the groups move this machine's votes until `takeBack`, and returns the ids of the groups that still depend on it. */
   handOver(timeoutMs: number): Promise<string[]> {
     return this.#replicas.handOver(timeoutMs, (delayMs) => this.#env.sleep(delayMs))
   }

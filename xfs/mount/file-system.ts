@@ -87,6 +87,7 @@ export class FileSystem {
     this.#locks.tick()
     this.#directoryLocks.tick()
     this.#session.space.tick()
+    this.#session.tick()
     void this.#session.recovery.flush()
   }
 

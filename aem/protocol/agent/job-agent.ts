@@ -165,6 +165,10 @@ export class JobAgent implements Service<JobRequest, JobReply> {
     return this.#controllers.leaderships
   }
 
+  hasWorkOf(isWanted: (jobId: JobId) => boolean): boolean {
+    return this.#host?.resources.hasWorkOf(isWanted) === true
+  }
+
   /** Returns the last known controller of an origin's jobs. */
   controllerOf(origin: PeerId): PeerId {
     return this.#controllers.has(origin) ? this.#context!.runtime.self : (this.#host?.controllerOf(origin) ?? origin)

@@ -55,6 +55,8 @@ export interface ControllerHost {
   leadInterim(jobs: JobStore): Promise<void>
   pauseInterim(): void
   endInterim(): void
+  /** Returns whether this node runs or queues any of the jobs that `isWanted` accepts. */
+  hasWorkOf(isWanted: (jobId: JobId) => boolean): boolean
   views(): readonly JobView[]
   forget(jobId: JobId): Promise<void>
 }

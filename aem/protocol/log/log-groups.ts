@@ -7,7 +7,7 @@ import {
   type GroupHooks,
   type PeerId,
 } from '../../../overlay/index.ts'
-import type { JobId } from '../base/index.ts'
+import { submittedIdOf, type JobId } from '../base/index.ts'
 import { JOB_FORMAT, UPDATE_FORMAT, type JobDescription } from '../jobspec/index.ts'
 import {
   EXTENDED_LEASES_FORMAT,
@@ -34,6 +34,7 @@ import { logReply, ReplicatedJobLog, type LogListeners } from './replicated-log.
 import { stopJobsOfStaleLog } from './restored-jobs.ts'
 import { SubmissionRouter, type SubmissionRoute } from './submission-router.ts'
 import { LocalReplicas } from './local-replicas.ts'
+import { LogUse } from './log-use.ts'
 import { LogMaintenance } from './log-maintenance.ts'
 
 /** How long a starting daemon waits for its jobs to get a controller. It covers one election. */
@@ -80,6 +81,7 @@ export class LogGroups extends LocalReplicas {
   readonly #formats: ReplicaFormats
   readonly #interim: InterimJobs
   readonly #router: SubmissionRouter
+  readonly #use: LogUse
   #env: Sleeper | undefined
   #watcher: LeaderWatcher | undefined
   #isPolling = false
@@ -92,6 +94,7 @@ export class LogGroups extends LocalReplicas {
     this.#dependencies = dependencies
     const { host, copiesCount } = dependencies
     this.#own = this.nameOf(host.self)
+    this.#use = new LogUse(host.runtime)
     this.#inputCopier = new InputCopier(dependencies)
     this.#interim = new InterimJobs(dependencies.agent, dependencies.localJobs)
     this.#formats = new ReplicaFormats(host.nodes, () => this.#ownViews().map(({ description }) => description))
@@ -164,6 +167,8 @@ export class LogGroups extends LocalReplicas {
     const hooks: GroupHooks = {
       hasDynamicVotes: true,
       mayLead: (name, peer) => this.#mayVoteAlone(name, peer),
+      isInUse: (name) => this.#isInUse(name),
+      isDispensable: (name, peer) => this.logs.get(name)?.head?.mandate.home === peer,
       inspector: jobLogInspector(host.runtime.crypto),
       onSetAside: (name) => {
         watcher.release(name)
@@ -437,6 +442,19 @@ export class LogGroups extends LocalReplicas {
     const origin = this.logs.get(name)?.head?.mandate.home
     if (origin === undefined) return this.nameOf(peer) === name
     return this.#mayLead(name, peer) || (name !== this.#own && host.groups.recovery?.retiring.has(origin) === true)
+  }
+
+  /** Returns whether this node runs or queues a log's jobs, or has submitted any that are unfinished. */
+  #isInUse(name: string): boolean {
+    const jobLog = this.logs.get(name)
+    if (!jobLog) return name === this.#own
+    const { agent } = this.#dependencies
+    const { unfinished } = jobLog
+    if (name === this.#own) return unfinished.size > 0 || agent.interim !== undefined
+    return this.#use.isInUse(
+      jobLog,
+      () => unfinished.size > 0 && agent.hasWorkOf((id) => unfinished.has(submittedIdOf(id))),
+    )
   }
 
   #logError(jobLog: string, thrown: unknown): void {

@@ -29,6 +29,7 @@ export class ReplicatedJobLog implements ReplicatedService<LogCommand, LogReply,
   /** For each compacted log, the number of the event that follows the submission. Rebuilt with `#lengths`. */
   readonly #keptFrom = new Map<JobId, number>()
   #format = 1
+  readonly #unfinished = new Set<JobId>()
   /** The jobs that are hidden from readers. Commands apply to them as to any other, so that all replicas agree. */
   readonly #forged = new Set<JobId>()
 
@@ -45,6 +46,12 @@ export class ReplicatedJobLog implements ReplicatedService<LogCommand, LogReply,
   get format(): number {
     this.#lengthsNow()
     return this.#format
+  }
+
+  /** The jobs whose logs have no end yet. */
+  get unfinished(): ReadonlySet<JobId> {
+    this.#lengthsNow()
+    return this.#unfinished
   }
 
   jobs(): readonly JobId[] {
@@ -190,6 +197,7 @@ export class ReplicatedJobLog implements ReplicatedService<LogCommand, LogReply,
       lengths.delete(id)
       this.#keptFrom.delete(id)
       this.#forged.delete(id)
+      this.#unfinished.delete(id)
       if (log.length > 0) this.#listeners.onRemoved?.(id, log)
     }
     return this.read()
@@ -217,6 +225,8 @@ export class ReplicatedJobLog implements ReplicatedService<LogCommand, LogReply,
   /** Notes formats and forgeries. A job must start with a submission, and a second one would replace its owner. */
   #inspect(id: JobId, event: JobEvent, isFirst: boolean): void {
     this.#format = Math.max(this.#format, eventFormatOf(event))
+    if (isFirst) this.#unfinished.add(id)
+    if (event.type === 'ended') this.#unfinished.delete(id)
     const { isGenuine } = this.#listeners
     if (isGenuine === undefined) return
     const isValid = event.type === 'submitted' ? isFirst && event.jobId === id && isGenuine(event) : !isFirst
@@ -227,6 +237,7 @@ export class ReplicatedJobLog implements ReplicatedService<LogCommand, LogReply,
     if (this.#lengths) return this.#lengths
     const lengths = new Map<JobId, number>()
     this.#forged.clear()
+    this.#unfinished.clear()
     this.#keptFrom.clear()
     for (const [key, value] of this.#rows.entries()) {
       if (key === HEAD) continue

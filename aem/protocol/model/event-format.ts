@@ -1,6 +1,5 @@
 import { UPDATE_FORMAT } from '../jobspec/index.ts'
 import type { JobEvent } from './events.ts'
-import type { JobView } from './job-view.ts'
 import { RANGES_FORMAT } from './ranges.ts'
 
 /** The job format that has the event `leased`. */
@@ -14,8 +13,16 @@ export function eventFormatOf(event: JobEvent): number {
   return event.type === 'range-leased' ? RANGES_FORMAT : 1
 }
 
+/** The fields of a job's view that tell which events its log has. */
+interface LoggedTraces {
+  readonly hasExtendedLeases?: true
+  readonly update?: object
+  readonly hasUpdatedElements?: true
+  readonly array?: { readonly hasLeased?: boolean }
+}
+
 /** Returns the highest `eventFormatOf` in the log behind a view. */
-export function loggedFormatOf({ hasExtendedLeases, update, hasUpdatedElements, array }: JobView): number {
+export function loggedFormatOf({ hasExtendedLeases, update, hasUpdatedElements, array }: LoggedTraces): number {
   if (hasExtendedLeases) return EXTENDED_LEASES_FORMAT
   if (update ?? hasUpdatedElements) return UPDATE_FORMAT
   return array?.hasLeased ? RANGES_FORMAT : 1

@@ -45,7 +45,7 @@ export type JobEvent = JobEventPayload & {
   readonly atMs: number
 }
 
-export interface Silence {
+export type Silence = {
   readonly unit: number
   readonly sinceMs: number
   readonly frozenAtMs?: number

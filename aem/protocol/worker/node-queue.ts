@@ -314,6 +314,11 @@ export class NodeQueue {
     inBackground(this.#context, this.#context.runtime.self, settling)
   }
 
+  has(isWanted: (jobId: JobId) => boolean): boolean {
+    for (const { jobId } of this.#entries.values()) if (isWanted(jobId)) return true
+    return false
+  }
+
   /** Empties the queue. */
   clear(): void {
     for (const id of this.#entries.keys()) this.#forget(id)

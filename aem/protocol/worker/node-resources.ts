@@ -363,6 +363,11 @@ export class NodeResources {
     )
   }
 
+  /** Returns whether any of the jobs that `isWanted` accepts runs or is queued here. */
+  hasWorkOf(isWanted: (jobId: JobId) => boolean): boolean {
+    return this.allocated().some(({ order }) => !order.reserved && isWanted(order.jobId)) || this.#queue.has(isWanted)
+  }
+
   /** The number of units that have resources, including those that are not confirmed yet. */
   get allocatedCount(): number {
     return this.#allocations.allocated(this.#context.runtime.nowMs).length

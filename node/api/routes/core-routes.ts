@@ -75,7 +75,7 @@ export interface Core {
   netLinks(node?: string): Promise<NetLink[]>
   netProbe(node: string, signal: AbortSignal): Promise<NetLink>
   /** Stops the daemon after the response has been sent. Returns what other machines cannot use until it is back. */
-  shutdown(): Promise<string[]>
+  shutdown(options: { readonly handsOver: boolean }): Promise<string[]>
   /** Stops the daemon and removes its grid membership, after the response has been sent. */
   leave(): void
 }
@@ -239,6 +239,14 @@ export const routes = {
     summary: 'Stop this daemon',
     access: { callers: ['owner'], console: false },
     audit: { action: 'node.down' },
+    request: {
+      query: z.object({
+        handOver: z
+          .enum(['true', 'false'])
+          .optional()
+          .openapi({ description: 'Whether an `always` machine gives its votes to machines that may sleep.' }),
+      }),
+    },
     responses: json(
       z.object({
         stopping: z.literal(true),
@@ -319,7 +327,7 @@ export function coreRoutes(core: Core) {
       context.json(await core.netConnect(context.req.valid('json').address), 200),
     )
     .openapi(routes.shutdown, async (context) => {
-      const unavailable = await core.shutdown()
+      const unavailable = await core.shutdown({ handsOver: context.req.valid('query').handOver === 'true' })
       return context.json({ stopping: true as const, unavailable }, 200)
     })
     .openapi(routes.leave, (context) => {

@@ -1,16 +1,27 @@
+import type { AvailabilityReport } from '../../api/index.ts'
 import { stopDaemon } from '../../client/index.ts'
+import type { Flags } from '../action.ts'
+import { get } from '../request.ts'
 import type { Session } from '../session.ts'
 import { refuseUnnamedDev } from './own-daemon.ts'
 
 /** `roost down`: stops the daemon. Local units keep running, and the daemon adopts them when it starts again. */
-export async function down(session: Session): Promise<void> {
+export async function down(session: Session, _operands: readonly string[], { handOver }: Flags): Promise<void> {
   await refuseUnnamedDev(session)
-  const status = await stopDaemon(session.fetch, '/shutdown')
+  const isServer = await get<AvailabilityReport>(session, '/node/availability').then(
+    ({ kind }) => kind === 'always',
+    () => false,
+  )
+  const status = await stopDaemon(session.fetch, handOver ? '/shutdown?handOver=true' : '/shutdown')
   session.output.document({ id: status.id, name: status.name, pid: status.pid, unavailable: status.unavailable })
   session.output.line(`${status.name} is down`)
   if (status.unavailable.length > 0)
     session.output.progress(
       `unavailable to other machines until it is back: ${status.unavailable.join(', ')}`,
       'warning',
+    )
+  if (status.unavailable.length > 0 && !handOver && isServer)
+    session.output.progress(
+      'a server keeps its votes through a restart; before a long stop, use `roost down --hand-over`',
     )
 }

@@ -51,10 +51,19 @@ export class Departure {
     return () => logind.stop()
   }
 
-  /** Hands over this machine's votes, once. Returns the groups that still depend on it. */
-  handOver(event: 'sleep' | 'shutdown' = 'shutdown'): Promise<NeededGroups> {
-    const { groups, log } = this.#parts
-    return (this.#handingOver ??= groups.handOver(HAND_OVER_MS[event]).catch((error: unknown) => {
+  /**
+   * Hands over this machine's votes, once. Returns the groups that still depend on it. A server keeps its votes from
+   * machines that may sleep, unless it is drained or `yields`.
+   */
+  handOver({
+    event = 'shutdown',
+    yields = false,
+  }: { readonly event?: 'sleep' | 'shutdown'; readonly yields?: boolean } = {}): Promise<NeededGroups> {
+    const { groups, availability, maintenance, log } = this.#parts
+    // A machine that suspends is no server, whatever the other nodes have heard so far, unless its owner says so.
+    const isSleeper = event === 'sleep' && !availability.report().isStated
+    const kind = yields || isSleeper || maintenance.isDrained ? 'yield' : 'stop'
+    return (this.#handingOver ??= groups.handOver(HAND_OVER_MS[event], kind).catch((error: unknown) => {
       log.error({ error }, "failed to hand over this machine's votes")
       return []
     }))
@@ -68,7 +77,7 @@ export class Departure {
     maintenance.isSuspending = event === 'sleep'
     announce()
     const [needed] = await Promise.all([
-      this.handOver(event),
+      this.handOver({ event }),
       this.#isShuttingDown && this.#vacate('shutdown'),
       sleep(ANNOUNCE_MS),
     ])
@@ -91,7 +100,7 @@ export class Departure {
   /** Prepares for the end of the daemon. Jobs keep running, unless the machine shuts down or leaves the grid. */
   async beforeStop({ isLeaving }: { readonly isLeaving: boolean }): Promise<void> {
     this.#isStopping = true
-    const handingOver = this.handOver()
+    const handingOver = this.handOver({ yields: isLeaving })
     if (isLeaving) {
       await this.#vacate('leave')
       await this.#parts.workload()?.evacuation?.killUnits()

@@ -16,10 +16,12 @@ export interface Voter {
 export interface GroupConfiguration {
   readonly voters: readonly Voter[]
   readonly learners: readonly PeerId[]
-  /** The learners that have caught up and are kept as copies. Older releases ignore this field and the next. */
+  /** The learners that have caught up and are kept as copies. Older releases ignore this field and those below. */
   readonly standbys?: readonly PeerId[]
   /** The member that keeps the last vote among equally available ones. It is normally the group's creator. */
   readonly home?: PeerId
+  /** The standbys' last known incarnations, with which one can be given a vote while it is away. */
+  readonly incarnations?: readonly Voter[]
 }
 
 /** An entry's position. `atMs` is group time: the total elapsed on the monotonic clocks of successive leaders. */
@@ -77,11 +79,13 @@ export const LEARNERS_MAX = 4
 export const COMMAND_WEIGHT_MAX = 65_536
 const SNAPSHOT_ID_CHARS_MAX = 128
 
+const voter = shape.record({ peer: shape.peerId, incarnation: shape.integer() })
 const configuration = shape.record({
-  voters: shape.list(shape.record({ peer: shape.peerId, incarnation: shape.integer() }), VOTERS_MAX),
+  voters: shape.list(voter, VOTERS_MAX),
   learners: shape.list(shape.peerId, LEARNERS_MAX),
   standbys: shape.optional(shape.list(shape.peerId, LEARNERS_MAX)),
   home: shape.optional(shape.peerId),
+  incarnations: shape.optional(shape.list(voter, LEARNERS_MAX)),
 })
 const head = { index: shape.integer(1), term: shape.integer(1), atMs: shape.real }
 

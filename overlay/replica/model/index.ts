@@ -42,4 +42,4 @@ export {
 } from './service.ts'
 export type { ChunkOutcome, ReplicaStorage, StagedSnapshot, StorageWrite, StoredReplica } from './storage.ts'
 export type { CommandHold } from './service.ts'
-export type { VoteCandidate, VoterChoice, VoteRule } from './voting.ts'
+export type { DepartureKind, VoteCandidate, VoterChoice, VoteRule } from './voting.ts'

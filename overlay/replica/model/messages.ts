@@ -85,6 +85,8 @@ export interface Heartbeat {
   readonly term: number
   readonly round: number
   readonly commit: number
+  /** Set for a departing member once the votes are settled: whether the group has no majority without it. */
+  readonly isNeeded?: boolean
 }
 
 /** The sender's log matches the leader's up to `verified`, and is on its disk up to `match`. */
@@ -95,8 +97,12 @@ export interface Ack {
   readonly verified: number
   readonly match: number
   readonly incarnation: number
-  /** Set if the sender is about to stop or sleep, and wants to give up its vote. */
+  /** Set if the sender is about to stop or sleep. */
   readonly isDeparting?: boolean
+  /** Set if it then wants to give up its vote, even as a server. */
+  readonly isYielding?: boolean
+  /** Set if its node has work that depends on the group. */
+  readonly isUsing?: boolean
 }
 
 /** The maximum number of groups per node. */
@@ -113,6 +119,7 @@ const MESSAGE_BYTES_MAX = 393_216
 
 const group = shape.text(GROUP_CHARS_MAX)
 const number = shape.integer()
+const flag = shape.optional(shape.boolean)
 const each = { group, term: number, round: number }
 const readMessage = shape.union({
   append: shape.record({
@@ -122,7 +129,9 @@ const readMessage = shape.union({
     commit: number,
     entries: shape.list(readEntry, APPEND_COUNT_MAX),
   }),
-  beats: shape.record({ beats: shape.list(shape.record({ ...each, commit: number }), GROUP_COUNT_MAX) }),
+  beats: shape.record({
+    beats: shape.list(shape.record({ ...each, commit: number, isNeeded: flag }), GROUP_COUNT_MAX),
+  }),
   acks: shape.record({
     acks: shape.list(
       shape.record({
@@ -130,7 +139,9 @@ const readMessage = shape.union({
         verified: number,
         match: number,
         incarnation: number,
-        isDeparting: shape.optional(shape.boolean),
+        isDeparting: flag,
+        isYielding: flag,
+        isUsing: flag,
       }),
       GROUP_COUNT_MAX,
     ),

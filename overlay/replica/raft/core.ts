@@ -2,6 +2,7 @@ import type { PeerId } from '../../env/index.ts'
 import type { RoostError } from '../../error/index.ts'
 import type {
   Ack,
+  DepartureKind,
   Entry,
   EntryContent,
   GroupConfiguration,
@@ -26,6 +27,8 @@ export interface CoreDependencies {
   readonly storage: ReplicaStorage
   readonly machine: StateMachine
   readonly voteRule?: VoteRule
+  /** Returns whether this node has work that depends on the group. */
+  readonly isInUse?: () => boolean
   /** Called when entries are buffered. Send them at the end of this event-loop turn, then call `writer.flush`. */
   readonly onBuffered: () => void
   /** Called when a write has become durable. */
@@ -62,8 +65,8 @@ export class ReplicaCore {
   #isApplying = false
   /** The leader of the current term, if known. */
   leader: PeerId | undefined
-  /** Whether this node is about to stop or sleep, and wants to give up its vote. */
-  isDeparting = false
+  /** Set while this node is about to stop or sleep. */
+  departure: DepartureKind | undefined
   /** The incomplete snapshot found on disk at start-up, until it is resumed or replaced. */
   staged: StagedSnapshot | undefined
 
@@ -121,6 +124,10 @@ export class ReplicaCore {
   /** How the voters are chosen, or undefined if every member votes. */
   get voterChoice(): VoterChoice | undefined {
     return this.#dependencies.voteRule?.(this.log.configuration)
+  }
+
+  get isUsing(): boolean {
+    return this.#dependencies.isInUse?.() === true
   }
 
   /**

@@ -1,4 +1,4 @@
-// Moves a group's votes to the members that are up (Jajodia and Mutchler, "Dynamic Voting Algorithms for Maintaining the
+// Moves a group's votes between its members (Jajodia and Mutchler, "Dynamic Voting Algorithms for Maintaining the
 // Consistency of a Replicated Database", 1990). Every step is an ordinary Raft membership change, so safety depends
 // neither on the rule that chooses the voters nor on timeouts. A member without a vote stays on as a standby.
 import type { PeerId } from '../../env/index.ts'
@@ -46,17 +46,33 @@ export class DynamicVotes {
     return choice(staying.flatMap((peer) => this.#toCandidate(peer, configuration) ?? []))
   }
 
+  /** Returns whether the chosen members vote, and the right one leads. */
+  isSettled(configuration: GroupConfiguration, chosen: readonly PeerId[]): boolean {
+    const { voters } = configuration
+    const isEqual = chosen.length === voters.length && voters.every(({ peer }) => chosen.includes(peer))
+    return chosen.length === 0 || (isEqual && !this.#mustResign(configuration, chosen))
+  }
+
+  /** Returns whether a majority of the voters answers and is not about to go. */
+  hasStayingMajority(configuration: GroupConfiguration): boolean {
+    const staying = configuration.voters.filter(({ peer }) => {
+      const candidate = this.#toCandidate(peer, configuration)
+      return candidate?.isResponsive && !candidate.departure
+    })
+    return 2 * staying.length > configuration.voters.length
+  }
+
   /** Returns the next step towards `chosen`. It never makes the group depend on a member that is not in sync. */
   next(configuration: GroupConfiguration, chosen: readonly PeerId[]): MemberStep | undefined {
     const { self } = this.#core
     const [best] = chosen
-    if (best === undefined || !this.#isInSync(best)) return undefined
+    if (best === undefined || !this.#isInSync(best) || this.isSettled(configuration, chosen)) return undefined
     const { voters, learners } = configuration
-    const isSettled = chosen.length === voters.length && voters.every(({ peer }) => chosen.includes(peer))
-    if (isSettled && chosen.includes(self)) return undefined
     const surplus = voters.map(({ peer }) => peer).filter((peer) => peer !== self && !chosen.includes(peer))
     const demotable = learners.length < LEARNERS_MAX ? surplus : []
-    const missing = chosen.filter((peer) => !isVoter(configuration, peer)).flatMap((peer) => this.#toVoter(peer) ?? [])
+    const missing = chosen
+      .filter((peer) => !isVoter(configuration, peer))
+      .flatMap((peer) => this.#toVoter(peer, configuration) ?? [])
     const options = [
       ...demotable.filter((peer) => !this.#isInSync(peer)).map((peer) => demote(configuration, peer)),
       // Only a sole voter may promote several at once; see `MemberChanges`.
@@ -66,24 +82,40 @@ export class DynamicVotes {
     const inSync = new Set(replicasOf(configuration).filter((peer) => this.#isInSync(peer)))
     const next = options.find((option) => isMajority(option, inSync))
     if (next) return { type: 'configure', configuration: next }
-    // The successor takes this leader's vote away.
-    return chosen.includes(self) || !isVoter(configuration, best) ? undefined : { type: 'transfer', to: best }
+    // The successor takes this leader's vote away, if it is to lose it.
+    return this.#mustResign(configuration, chosen) && isVoter(configuration, best)
+      ? { type: 'transfer', to: best }
+      : undefined
+  }
+
+  /** Returns whether this leader is to lose its vote, or is departing while a majority stays. */
+  #mustResign(configuration: GroupConfiguration, chosen: readonly PeerId[]): boolean {
+    const { self, departure } = this.#core
+    const [best = self] = chosen
+    if (!chosen.includes(self)) return true
+    return departure !== undefined && best !== self && this.hasStayingMajority(configuration)
   }
 
   #toCandidate(peer: PeerId, configuration: GroupConfiguration): VoteCandidate | undefined {
-    const { self, env, options, isDeparting } = this.#core
-    const candidate = {
-      peer,
-      isVoter: isVoter(configuration, peer),
-      isLeader: peer === self,
-      isInSync: this.#isInSync(peer),
-      isFavoured: this.#favoured?.peer === peer && env.nowMs < this.#favoured.untilMs,
-    }
-    if (peer === self) return isDeparting ? undefined : candidate
+    const { self, env, options } = this.#core
     const progress = this.#progressOf(peer)
-    if (!progress || progress.isDeparting) return undefined
-    const isUp = candidate.isVoter ? env.nowMs - progress.heardMs < options.silentVoterMs : candidate.isInSync
-    return isUp ? candidate : undefined
+    const hasVote = isVoter(configuration, peer)
+    if (peer !== self && !hasVote && !this.#toVoter(peer, configuration)) return undefined
+    const isInSync = this.#isInSync(peer)
+    const silentMs = peer === self ? 0 : env.nowMs - (progress?.heardMs ?? -Infinity)
+    const isUp = hasVote ? silentMs < options.silentVoterMs : isInSync
+    const state = peer === self ? this.#core : progress
+    return {
+      peer,
+      isVoter: hasVote,
+      isLeader: peer === self,
+      isUp,
+      isResponsive: isUp && silentMs < options.lagMsMax,
+      isInSync,
+      isFavoured: this.#favoured?.peer === peer && env.nowMs < this.#favoured.untilMs,
+      isUsing: state?.isUsing !== false,
+      departure: state?.departure,
+    }
   }
 
   #isInSync(peer: PeerId): boolean {
@@ -91,9 +123,10 @@ export class DynamicVotes {
     return peer === self || env.nowMs - (this.#progressOf(peer)?.syncedMs ?? -Infinity) < options.lagMsMax
   }
 
-  #toVoter(peer: PeerId): Voter | undefined {
+  /** A standby that has lost its disk since it was last heard gets a vote that it can never cast, which is safe. */
+  #toVoter(peer: PeerId, { incarnations }: GroupConfiguration): Voter | undefined {
     const incarnation = this.#progressOf(peer)?.incarnation
-    return incarnation === undefined ? undefined : { peer, incarnation }
+    return incarnation === undefined ? incarnations?.find((one) => one.peer === peer) : { peer, incarnation }
   }
 }
 
@@ -104,25 +137,37 @@ export function promote(configuration: GroupConfiguration, fresh: readonly Voter
 }
 
 /** Marks learners as standbys. The first use also records the group's home. */
-export function addStandbys(configuration: GroupConfiguration, peers: readonly PeerId[]): GroupConfiguration {
-  const { voters, standbys = [], home = voters[0]?.peer } = configuration
-  return { ...configuration, standbys: [...standbys, ...peers], ...(home !== undefined && { home }) }
+export function addStandbys(configuration: GroupConfiguration, fresh: readonly Voter[]): GroupConfiguration {
+  const { voters, standbys = [], incarnations = [], home = voters[0]?.peer } = configuration
+  const peers = fresh.map(({ peer }) => peer)
+  // An older leader may have changed the standbys without these.
+  const kept = incarnations.filter(({ peer }) => standbys.includes(peer) && !peers.includes(peer))
+  return {
+    ...configuration,
+    standbys: [...standbys, ...peers],
+    incarnations: [...kept, ...fresh],
+    ...(home !== undefined && { home }),
+  }
 }
 
 /** Removes a member, whatever its role. */
 export function without(configuration: GroupConfiguration, gone: PeerId): GroupConfiguration {
-  const { voters, learners, standbys } = configuration
+  const { voters, learners, standbys, incarnations } = configuration
   return {
     ...configuration,
     voters: voters.filter(({ peer }) => peer !== gone),
     learners: learners.filter((peer) => peer !== gone),
     ...(standbys && { standbys: standbys.filter((peer) => peer !== gone) }),
+    ...(incarnations && { incarnations: incarnations.filter(({ peer }) => peer !== gone) }),
   }
 }
 
 function demote(configuration: GroupConfiguration, demoted: PeerId): GroupConfiguration {
   return {
-    ...addStandbys(configuration, [demoted]),
+    ...addStandbys(
+      configuration,
+      configuration.voters.filter(({ peer }) => peer === demoted),
+    ),
     voters: configuration.voters.filter(({ peer }) => peer !== demoted),
     learners: [...configuration.learners, demoted],
   }

@@ -72,9 +72,18 @@ export class Follower {
   }
 
   get #ack(): Ack {
-    const { group, term, incarnation, isDeparting } = this.#core
-    const ack = { group, term, round: this.#round, verified: this.#verified, match: this.#match, incarnation }
-    return isDeparting ? { ...ack, isDeparting } : ack
+    const { group, term, incarnation, departure, isUsing } = this.#core
+    return {
+      group,
+      term,
+      round: this.#round,
+      verified: this.#verified,
+      match: this.#match,
+      incarnation,
+      ...(departure && { isDeparting: true }),
+      ...(departure === 'yield' && { isYielding: true }),
+      ...(isUsing && { isUsing }),
+    }
   }
 
   /** Sends an ack, but only if the term that it reports is durable. */

@@ -87,13 +87,17 @@ export class Leader {
   hasSuccessor(silentMsMax: number): boolean {
     return this.#changes.hasSuccessor(silentMsMax)
   }
+  /** Returns whether the group needs a departing member, or undefined until the votes are where they should be. */
+  needs(peer: PeerId): boolean | undefined {
+    return this.#leadershipTransfer ? undefined : this.#changes.needs(peer)
+  }
   /** The standbys that keep up with the log. A new leader assumes that all do, until they have had time to answer. */
   get syncedStandbys(): PeerId[] {
     const { log, env, options } = this.#core
     return (log.configuration.standbys ?? []).filter((peer) => {
       const progress = this.#followers.get(peer)?.progress
       if (!progress) return false
-      const isDoubtful = progress.isDeparting || progress.incarnation === undefined
+      const isDoubtful = progress.departure !== undefined || progress.incarnation === undefined
       const lagMs = env.nowMs - Math.max(progress.syncedMs, this.#beganMs)
       return lagMs < (isDoubtful ? options.electionMsMin : options.lagMsMax)
     })
@@ -178,7 +182,10 @@ export class Leader {
     for (const follower of this.#followers.values()) {
       follower.retry()
       follower.advance()
-      add(follower.peer, this.#heartbeat)
+      const { departure, heardMs } = follower.progress
+      const isNeeded =
+        departure && env.nowMs - heardMs < electionTimeout.electionMsMax ? this.needs(follower.peer) : undefined
+      add(follower.peer, isNeeded === undefined ? this.#heartbeat : { ...this.#heartbeat, isNeeded })
     }
     // A standby that was holding up a commit may have fallen out of sync.
     this.#advanceCommit()
@@ -192,7 +199,10 @@ export class Leader {
     const follower = this.#recordReply(from, ack.incarnation)
     if (follower === undefined || ack.verified > this.#core.log.lastIndex || ack.round > this.#round) return
     const { progress } = follower
-    if (ack.round >= progress.round) progress.isDeparting = ack.isDeparting === true
+    if (ack.round >= progress.round) {
+      progress.departure = ack.isDeparting ? (ack.isYielding ? 'yield' : 'stop') : undefined
+      progress.isUsing = ack.isUsing === true
+    }
     progress.acknowledge(ack)
     progress.measureLag(this.#core.log.lastIndex, this.#core.env.nowMs)
     follower.advance()

@@ -82,9 +82,20 @@ export class MemberChanges {
     const { log, env, self, voterChoice } = this.#core
     const isStaying = (peer: PeerId): boolean => {
       const progress = this.#progressOf(peer)
-      return peer !== self && progress?.isDeparting === false && env.nowMs - progress.heardMs < silentMsMax
+      return (
+        peer !== self && progress !== undefined && !progress.departure && env.nowMs - progress.heardMs < silentMsMax
+      )
     }
     return voterChoice !== undefined && peersOf(log.configuration).some(isStaying)
+  }
+
+  /** Returns whether the group needs a departing member, or undefined until the votes are where they should be. */
+  needs(peer: PeerId): boolean | undefined {
+    const { log, voterChoice } = this.#core
+    const { configuration } = log
+    if (!voterChoice || !this.mayChange()) return undefined
+    const isSettled = this.votes.isSettled(configuration, this.votes.choose(configuration, voterChoice, this.#leaving))
+    return isSettled ? isVoter(configuration, peer) && !this.votes.hasStayingMajority(configuration) : undefined
   }
 
   /** Returns whether no change is in progress and an entry of this term has been committed. */
@@ -125,12 +136,15 @@ export class MemberChanges {
 
   /** Admits the learners that have caught up in the same entry that gives them a vote, if they are to have one. */
   #moveVotes(configuration: GroupConfiguration, choice: VoterChoice): MemberStep | undefined {
-    const ready = this.#listReady(configuration, joinersOf(configuration)).map(({ peer }) => peer)
+    const ready = this.#listReady(configuration, joinersOf(configuration))
     const admitted = ready.length > 0 ? addStandbys(configuration, ready) : undefined
-    const leaving = this.#waiting.filter(({ action }) => action === 'remove').map(({ peer }) => peer)
     const current = admitted ?? configuration
-    const step = this.votes.next(current, this.votes.choose(current, choice, leaving))
+    const step = this.votes.next(current, this.votes.choose(current, choice, this.#leaving))
     return step ?? toStep(admitted)
+  }
+
+  get #leaving(): PeerId[] {
+    return this.#waiting.filter(({ action }) => action === 'remove').map(({ peer }) => peer)
   }
 
   #demoteResetVoter(configuration: GroupConfiguration): GroupConfiguration | undefined {

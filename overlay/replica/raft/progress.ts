@@ -1,4 +1,4 @@
-import type { SnapshotMeta } from '../model/index.ts'
+import type { DepartureKind, SnapshotMeta } from '../model/index.ts'
 
 /** An append in flight. */
 interface InFlightAppend {
@@ -44,7 +44,9 @@ export class Progress {
   catchUp: { readonly index: number; readonly beganMs: number } | undefined
   /** The follower has every entry that the leader had at this time. */
   syncedMs = -Infinity
-  isDeparting = false
+  departure: DepartureKind | undefined
+  /** Undefined before the follower's first ack. */
+  isUsing: boolean | undefined
   /** The end of the leader's log at some time, which becomes `syncedMs` once the follower reaches it. */
   #syncTarget: { readonly index: number; readonly atMs: number } | undefined
   #inFlight: InFlightAppend[] = []

@@ -6,6 +6,7 @@ import {
   peersOf,
   type Ack,
   type AnyService,
+  type DepartureKind,
   type GroupConfiguration,
   type GroupMessage,
   type Heartbeat,
@@ -24,12 +25,17 @@ import { SnapshotReceiver } from './snapshot-receiver.ts'
 import { SnapshotTaker } from './snapshot-taker.ts'
 import { StateMachine } from '../state/index.ts'
 
+/** How long after its last command a node counts as using a group, unless the group's kind knows better. */
+export const IN_USE_MS = 5 * 60_000
+
 export interface ReplicaDependencies {
   readonly env: ReplicaEnv
   readonly storage: ReplicaStorage
   readonly service: AnyService
   readonly stored: StoredReplica
   readonly voteRule: VoteRule
+  /** Returns whether this node has work that depends on the group, or undefined to judge by its commands. */
+  readonly isInUse?: () => boolean | undefined
   /** Distinguishes this replica's timers from those of a closed replica of the same group. */
   readonly generation: number
   /** Called when storage fails. The replica must then be closed. */
@@ -75,13 +81,18 @@ export class Replica {
   #contactMs = -Infinity
   /** The peers heard from since the last election timeout. */
   readonly #heard = new Set<PeerId>()
+  /** When a command from this node was last applied in this run. */
+  #usedMs = -Infinity
+  /** What the leader has said about this replica's current departure. */
+  #isNeeded: boolean | undefined
   #isRemoved = false
   #committedConfigurationIndex: number
   #isApplyTimerSet = false
   #isSpareTimerSet = false
 
   constructor(group: string, dependencies: ReplicaDependencies, options: ReplicaOptions) {
-    const { env, storage, service, stored, voteRule, generation, onFailed, onLeading } = dependencies
+    const { env, storage, service, stored, voteRule, isInUse, generation, onFailed, onLeading } = dependencies
+    const storedIndex = stored.entries.at(-1)?.index
     this.generation = generation
     this.#onLeading = onLeading
     this.core = new ReplicaCore(
@@ -91,12 +102,17 @@ export class Replica {
         env,
         storage,
         voteRule,
-        machine: new StateMachine(service, stored.entries.at(-1)?.index),
+        machine: new StateMachine(service, storedIndex),
+        isInUse: () => isInUse?.() ?? env.nowMs - this.#usedMs < IN_USE_MS,
         onFailed,
         onBuffered: () => env.wakeAfter(0, { type: 'send', group, generation }),
         onSaved: () => this.#onSaved(),
         onCommitted: () => this.#onCommitted(),
-        onApplied: (entry, outcome) => this.#leadership?.onApplied(entry.index, outcome),
+        onApplied: (entry, outcome) => {
+          if (entry.type === 'command' && entry.peer === env.self && entry.index > (storedIndex ?? 0))
+            this.#usedMs = env.nowMs
+          this.#leadership?.onApplied(entry.index, outcome)
+        },
         onMoreToApply: () => this.#setApplyTimer(),
       },
       options,
@@ -127,12 +143,24 @@ export class Replica {
     }
   }
 
+  /** Announces that this node is about to stop or sleep or, without a kind, that it stays. */
+  setDeparture(departure: DepartureKind | undefined): void {
+    if (departure !== this.core.departure) this.#isNeeded = undefined
+    this.core.departure = departure
+  }
+
+  /** Whether the group has no majority without this departing replica, or undefined until its leader has decided. */
+  get isNeeded(): boolean | undefined {
+    return this.#leadership ? this.#leadership.needs(this.core.self) : this.#isNeeded
+  }
+
   /**
    * Returns whether this departing replica still has a vote that its group is likely to take over. A peer counts until
    * it has been silent for `patienceMs`, and at least for an election timeout.
    */
   isHandingOver(patienceMs: number): boolean {
     const { core } = this
+    if (this.isNeeded !== undefined) return false
     const silentMsMax = Math.max(patienceMs, core.options.electionMsMax)
     if (this.#leadership) return this.#leadership.hasSuccessor(silentMsMax)
     const sinceLeaderMs = core.env.nowMs - Math.max(this.#heardMs, this.#ledMs)
@@ -198,7 +226,9 @@ export class Replica {
 
   /** Handles a heartbeat and returns the ack to send, if any. */
   receiveHeartbeat(from: PeerId, heartbeat: Heartbeat): Ack | undefined {
-    return this.#becomeFollower(from, heartbeat.term)?.receiveHeartbeat(heartbeat)
+    const follower = this.#becomeFollower(from, heartbeat.term)
+    if (follower && this.core.departure) this.#isNeeded = heartbeat.isNeeded
+    return follower?.receiveHeartbeat(heartbeat)
   }
 
   receiveAck(from: PeerId, ack: Ack): void {

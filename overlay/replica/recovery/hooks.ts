@@ -17,10 +17,17 @@ export interface RecoveryView {
 
 /** How a kind of group votes, and takes part in `roost recover` and `roost node rm`. A kind without hooks can be rebuilt too. */
 export interface GroupHooks {
-  /** Whether votes follow the machines that are up, while the other members are standbys. Default: all members vote. */
+  /** Whether votes go to the machines that stay up, while the other members are standbys. Default: all members vote. */
   readonly hasDynamicVotes?: boolean
   /** Returns whether a member could serve a group as its only voter. Default: any can. */
   mayLead?(name: string, peer: PeerId): boolean
+  /**
+   * Returns whether this node has work that depends on a group, so that it should get the vote if the others stop. It is
+   * called for every heartbeat. Default: if it has sent a command in the last five minutes.
+   */
+  isInUse?(name: string): boolean
+  /** Returns whether the other members that use a group should be able to go on if this one vanishes. */
+  isDispensable?(name: string, peer: PeerId): boolean
   /** Whether a rebuilt group answers requests for its first id, which daemons of the first release keep using. */
   readonly servesOriginalId?: boolean
   /** Called when the state machines made for this name so far are no longer valid. */

@@ -64,6 +64,9 @@ test.each([
       const votes = checks.filter(({ name }) => name === 'votes')
       return votes.length === 1 && /job log.*only n1 votes/.test(votes[0].detail)
     })
+  // Among equals, the last machine gets only the votes of what it uses.
+  await server.json('fs', 'ls', 'lab:/')
+  await server.json('object', 'put', 'evening', 'v', '--space', 'notes')
   await Promise.all(members.slice(1).map(DEPARTURES[how].leave))
   const ticksCount = read('ticks').length
 
@@ -85,7 +88,21 @@ test.each([
     async () => !(await server.run('fs', 'health', 'lab')).stdout.includes('one machine'),
     120_000,
   )
-  await server.json('down')
+  await server.json('down', '--hand-over')
   expect(await desktop.run('fs', 'cat', 'lab:/night')).toMatchObject({ stdout: 'from n1\n' })
   expect((await desktop.run('object', 'get', 'k', '--space', 'notes')).stdout.trim()).toBe('v')
+})
+
+test('a worker goes on without its submitter, although nothing is known about either', async () => {
+  const { members, server, desktop, dir, id } = await startEvening(['auto', 'auto'])
+  const after = { run: `touch ${dir}/next`, where: 'Name == "n1"', after: [id] }
+  writeFileSync(join(desktop.home, 'next.json'), JSON.stringify(after))
+  await desktop.json('submit', 'next.json')
+  await until('the worker controls the job', async () =>
+    (await server.run('job', 'events', id)).stdout.includes('taken-over'),
+  )
+  members[1].daemon.kill('SIGKILL')
+  writeFileSync(join(dir, 'morning'), '')
+  await until('the dependent job runs', () => existsSync(join(dir, 'next')))
+  expect(readFileSync(join(dir, 'starts'), 'utf8')).toBe('start\n')
 })

@@ -11,13 +11,14 @@ import { GroupRun } from './group-run.ts'
 const KINDS = { a: 'always', s: 'sometimes', u: 'unknown', r: undefined }
 
 /** Starts a group with one machine for each letter of `kinds`. Machine 0 creates it, and `r` is a released daemon. */
-async function startGroup(kinds: string, handOverMs?: number) {
+async function startGroup(kinds: string, handOverMs?: number, options = {}) {
   const run = new GroupRun({
     seed: 1,
     machineCount: kinds.length,
     memberCount: kinds.length,
     clientCount: 1,
     isInStep: true,
+    options,
     availability: (index) => KINDS[kinds[index]],
   })
   const { sim, machines } = run
@@ -37,8 +38,9 @@ async function startGroup(kinds: string, handOverMs?: number) {
     return (await finish(Promise.all(indexes.map(stopOne)))).flat()
   }
   const write = (text = 'x') => finish(run.operate(run.clients[0], { type: 'append', key: 'k', text }, 3_000))
+  const use = (index) => run.users.add(machines[index].id)
   await voters()
-  return { run, machines, voters, stop, write }
+  return { run, machines, voters, stop, write, use, finish }
 }
 
 test.each([
@@ -48,7 +50,9 @@ test.each([
   ['su', '1'],
   ['ssa', '2'],
   ['saa', '012'],
-  ['sau', '012'],
+  ['sau', '1'],
+  ['aaa', '012'],
+  ['saasa', '124'],
   ['ssssa', '4'],
   ['asr', '012'],
 ])('machines of the kinds %s give the votes to %s', async (kinds, expected) => {
@@ -59,8 +63,10 @@ test.each([
   [0, 1],
   [1, 0],
   [1, 2],
-])('a group of three serves after %i and %i stop, in turn or together, and grows back', async (one, other) => {
-  const { run, machines, voters, stop, write } = await startGroup('uuu')
+])('a group of three serves its user after %i and %i stop, in turn or together, and grows back', async (one, other) => {
+  const { run, machines, voters, stop, write, use } = await startGroup('uuu')
+  use(3 - one - other)
+  await voters()
   for (const batches of [[[one], [other]], [[one, other]]]) {
     for (const batch of batches) expect(await stop(...batch)).toEqual([])
     expect(await write()).toBe(true)
@@ -71,7 +77,9 @@ test.each([
 
 test.each([0, 1, 2])('two machines that stop wait for machine %i while it stalls', async (staying) => {
   for (const stallMs of [2_000, 3_500, 4_700]) {
-    const { run, machines, voters, stop, write } = await startGroup('uuu', 10_000)
+    const { run, machines, voters, stop, write, use } = await startGroup('uuu', 10_000, { silentVoterMs: 30_000 })
+    use(staying)
+    await voters()
     machines[staying].syncMs = 100
     run.pause(machines[staying], 'held', stallMs)
     expect(await stop(...[0, 1, 2].filter((index) => index !== staying)), `${stallMs} ms`).toEqual([])
@@ -109,10 +117,99 @@ test('a group of two returns the vote to its home, and the last machine learns t
   expect(await stop(0)).toEqual(['notes'])
 })
 
-test('a silent voter shrinks the group to the most available machine', async () => {
-  const { run, machines, voters, write } = await startGroup('uua')
-  run.crash(machines[1])
-  expect(await voters()).toBe('2')
+test.each(['sss', 'uuu', 'aaa'])(
+  'any two of the equal machines %s serve, in whichever order they stopped',
+  async (kinds) => {
+    for (const order of [
+      [0, 1, 2],
+      [2, 0, 1],
+      [1, 2, 0],
+    ]) {
+      const { run, machines, stop, write } = await startGroup(kinds, 10_000)
+      const startMs = run.sim.nowMs
+      const needed = []
+      for (const index of order) needed.push(await stop(index))
+      expect(needed.slice(0, 2), `${order}`).toEqual([[], ['notes']])
+      expect(run.sim.nowMs - startMs, `${order}`).toBeLessThan(6_000)
+      for (const index of order.slice(0, 2)) run.restart(machines[index])
+      expect(await write(), `${order}`).toBe(true)
+    }
+  },
+)
+
+test('equal machines keep their votes while one is silent', async () => {
+  const { run, machines, voters, write, use } = await startGroup('aaa')
+  use(0)
+  run.crash(machines[2])
+  await run.sim.run(60_000)
+  expect(await voters()).toBe('012')
+  run.crash(machines[0])
+  run.restart(machines[2])
+  expect(await write()).toBe(true)
+})
+
+test('a lone survivor gives all three votes back as soon as one machine returns', async () => {
+  const { run, machines, voters, stop, write, use } = await startGroup('sss')
+  use(2)
+  await voters()
+  await stop(0)
+  await stop(1)
+  run.crash(machines[2])
+  for (const index of [2, 0]) run.restart(machines[index])
+  expect(await voters()).toBe('012')
+  run.crash(machines[2])
+  run.restart(machines[1])
+  expect(await write()).toBe(true)
+})
+
+test.each(['as', 'au', 'ass'])('the server of %s keeps its vote through a stop, unless it yields', async (kinds) => {
+  const { run, machines, voters, stop, write, use, finish } = await startGroup(kinds)
+  use(1)
+  expect(await stop(0)).toEqual(['notes'])
+  for (const machine of machines.slice(1)) run.crash(machine)
+  run.restart(machines[0])
+  expect([await voters(), await write()]).toEqual(['0', true])
+  for (const machine of machines) run.restart(machine)
+  await voters()
+  expect(await finish(run.depart(machines[0], 2_000, 'yield'))).toEqual([])
+  run.crash(machines[0])
+  expect(await write()).toBe(true)
+  run.restart(machines[0])
+  expect(await voters()).toBe('0')
+})
+
+test('two servers pass the vote to each other, and the last one keeps it', async () => {
+  const { run, machines, voters, stop } = await startGroup('aas')
+  expect(await stop(0)).toEqual([])
+  expect(await voters()).toBe('1')
+  expect(await stop(1)).toEqual(['notes'])
+  run.crash(machines[2])
+  run.restart(machines[1])
+  expect(await voters()).toBe('1')
+})
+
+test.each([
+  ['uu', '1'],
+  ['aa', '1'],
+  ['ss', '1'],
+  ['au', '0'],
+  ['us', '0'],
+  ['uuu', '012'],
+])('if the second of %s does the work of the first, %s vote', async (kinds, expected) => {
+  const { run, machines, voters, use } = await startGroup(kinds)
+  run.dispensable.add(machines[0].id)
+  use(0)
+  expect(await voters()).toContain('0')
+  use(1)
+  expect(await voters()).toBe(expected)
+})
+
+test('a worker can do without a dispensable machine while the third is off', async () => {
+  const { run, machines, voters, stop, write, use } = await startGroup('sss')
+  run.dispensable.add(machines[0].id)
+  use(1)
+  await stop(2)
+  expect(await voters()).toBe('1')
   run.crash(machines[0])
   expect(await write()).toBe(true)
 })

@@ -57,6 +57,11 @@ export async function runWithFaults(
     sim.act(run.rng.below(FAULTS_MS), () => injectRandomFault(run, profile))
   for (let left = profile.hasDynamicVotes ? 8 : 0; left > 0; left--)
     sim.act(run.rng.below(FAULTS_MS), () => (kinds[run.rng.below(5)] = pick(KINDS, run.rng)))
+  for (let left = profile.hasDynamicVotes ? 8 : 0; left > 0; left--)
+    sim.act(run.rng.below(FAULTS_MS), () => {
+      const [set, { id }] = [left % 4 === 0 ? run.dispensable : run.users, pick(run.machines, run.rng)]
+      if (!set.delete(id)) set.add(id)
+    })
   await sim.run(FAULTS_MS)
   isRecovering = true
   clearFaults(run)

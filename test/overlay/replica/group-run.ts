@@ -110,6 +110,9 @@ export interface Machine {
 
 /** A simulated replica group and its clients, with continuous safety checks. */
 export class GroupRun {
+  /** The machines that use the group, and those that its users should be able to do without. */
+  readonly users = new Set<PeerId>()
+  readonly dispensable = new Set<PeerId>()
   readonly sim: Simulation
   readonly safety = new Safety()
   readonly machines: Machine[] = []
@@ -242,8 +245,8 @@ export class GroupRun {
   }
 
   /** Hands over a machine's votes, and returns the groups that still depend on it. */
-  depart(machine: Machine, timeoutMs = 2_000): Promise<string[]> | undefined {
-    return machine.replicas?.handOver(timeoutMs, (delayMs) => this.pauseClient(0, delayMs))
+  depart(machine: Machine, timeoutMs = 2_000, kind = 'stop'): Promise<string[]> | undefined {
+    return machine.replicas?.handOver(timeoutMs, (delayMs) => this.pauseClient(0, delayMs), kind)
   }
 
   #voterChoiceOf(configuration: GroupConfiguration) {
@@ -252,7 +255,8 @@ export class GroupRun {
       const kind = availability!(this.machines.findIndex(({ id }) => id === peer))
       return { attributes: kind ? availabilityAttributes({ kind, share: 0.5, isStated: true }) : {} } as never
     }
-    return availability && voterChoiceOf(GROUP, configuration, { nodes: { get }, hooks: { hasDynamicVotes: true } })
+    const hooks = { hasDynamicVotes: true, isDispensable: (_, peer) => this.dispensable.has(peer) }
+    return availability && voterChoiceOf(GROUP, configuration, { nodes: { get }, hooks })
   }
 
   #checkSafety(): string | undefined {
@@ -301,7 +305,11 @@ export class GroupRun {
 
   #mount(node: NodeHost, machine: Machine): void {
     const replicas = new Replicas(
-      { mayManage: () => true, voterChoiceOf: (_, configuration) => this.#voterChoiceOf(configuration) },
+      {
+        mayManage: () => true,
+        isInUse: () => this.users.has(machine.id),
+        voterChoiceOf: (_, configuration) => this.#voterChoiceOf(configuration),
+      },
       { ...SHORT, ...this.#options.options, ...machine.options },
     )
     machine.replicas = replicas

@@ -1,4 +1,5 @@
 import { randomInt } from 'node:crypto'
+import { IN_USE_MS } from '../../../overlay/index.ts'
 import {
   AMPLE_BYTES,
   FILE_TYPE,
@@ -106,6 +107,11 @@ export class Session {
   async describe(): Promise<MountedVolume> {
     if (performance.now() - this.#describedMs > SPACE_MS) await this.refresh()
     return this.#volume
+  }
+
+  /** Shows the daemon now and then that an idle mount still uses the volume, which decides who votes. */
+  tick(): void {
+    if (performance.now() - this.#describedMs > IN_USE_MS / 2) void this.refresh()
   }
 
   /** Fetches the volume's policy and space, unless the daemon takes too long. */

@@ -65,6 +65,8 @@ export class Volume {
   readonly keys: VolumeKeys
   readonly uploads: Uploads
   readonly recentChunks: RecentChunks
+  /** When a member last sent a request through this node. */
+  usedMs = -Infinity
   readonly #host: DataHost
   readonly #catalog: GroupAsker<CatalogCommand, CatalogReply, CatalogQuery> | StaleCatalog
   /** Cached capabilities, keyed by right and member, so that one member's permissions never apply to another. */

@@ -67,6 +67,7 @@ export class VolumeSession {
 
   /** Fetches the volume's id, policy and usage. */
   info(): Promise<VolumeInfo> {
+    this.#volume.usedMs = this.#host.runtime.nowMs
     return this.#volume.info()
   }
 
@@ -134,6 +135,7 @@ export class VolumeSession {
 
   /** Runs a catalog request. If this node is not authorised yet, presents the member's credentials and retries. */
   async #withAuthorization<Result>(send: () => Promise<Result>): Promise<Result> {
+    this.#volume.usedMs = this.#host.runtime.nowMs
     try {
       return await send()
     } catch (thrown) {

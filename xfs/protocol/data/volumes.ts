@@ -1,6 +1,7 @@
 import {
   asRoostError,
   BoundedMap,
+  IN_USE_MS,
   ReplicaPlacement,
   replicasOf,
   RoostError,
@@ -102,6 +103,7 @@ export class Volumes {
     const stores = new Stores(this.#host)
     const hooks: GroupHooks = {
       hasDynamicVotes: true,
+      isInUse: (name) => runtime.nowMs - (this.#known.get(name)?.usedMs ?? -Infinity) < IN_USE_MS,
       servesOriginalId: true,
       onSetAside: (name) => {
         if (this.#catalogs.some((catalog) => catalog.remains() && catalog.removedName === name))

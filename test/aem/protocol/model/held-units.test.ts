@@ -7,8 +7,8 @@ import { JobGrid } from '../job-grid.ts'
 const LEASE_MS = 20_000
 
 /** Starts a job with tasks on three of five nodes. */
-async function started(job: Readonly<Record<string, Plain>>) {
-  const grid = new JobGrid({ seed: 3, machineCount: 5, cores: 4, leaseMs: LEASE_MS })
+async function started(job: Readonly<Record<string, Plain>>, agent = {}) {
+  const grid = new JobGrid({ seed: 3, machineCount: 5, cores: 4, leaseMs: LEASE_MS, agent })
   for (const [name, check] of Object.entries(ALWAYS)) grid.sim.invariant(name, () => check(grid), { everyMs: 500 })
   const origin = grid.ids[0]!
   await grid.sim.run(100)
@@ -41,7 +41,9 @@ test.each([
   [1, 'done'],
   [0, 'lost'],
 ])('losing another node stops the command; with %i retries the job ends as %s', async (retries, state) => {
-  const { grid, id, holder, ended } = await started({ grace: '2m', retry: { 'node-loss': retries } })
+  // A job without retries would otherwise wait for its node.
+  const agent = retries === 0 ? { frozenMsMax: 0 } : {}
+  const { grid, id, holder, ended } = await started({ grace: '2m', retry: { 'node-loss': retries } }, agent)
   grid.partition([[holder]])
   expect(await ended()).toMatchObject({ state, retried: { nodeLoss: retries } })
   expect(grid.logOf(id)!.find(({ type }) => type === 'unit-exited')).toMatchObject({
