@@ -11,6 +11,7 @@ import {
   Journal,
   listResults,
   Merge,
+  touchEdits,
   type FetchedJob,
   type ResultUnit,
   type Selection,
@@ -138,6 +139,7 @@ export async function fetchResults(
     failOnDisk(thrown)
   }
   journal.save()
+  if (isFinal && plan.folder && downloaded.placed.length > 0) await markEdits(context, to)
   report.addMerge(merging, to)
   if (context.signal.aborted) throw new RoostError('CANCELLED', 'interrupted before all files were fetched')
   report.addListing(plan, listing)
@@ -146,6 +148,19 @@ export async function fetchResults(
   const found = listing.entries.map(({ entry }) => entry)
   for (const name of listing.failures.length === 0 ? missingOutputs(selection?.outputs ?? [], found) : [])
     context.output.progress(`output file ${JSON.stringify(name)} was not found`, 'warning')
+}
+
+async function markEdits({ stateDir, output }: CommandContext, to: string): Promise<void> {
+  try {
+    const names = await touchEdits(new Journal(stateDir, to))
+    if (names.length > 0)
+      output.progress(
+        `touched ${filesText(names.length, names)}, which changed while the job ran, so that make notices`,
+      )
+  } catch (thrown) {
+    const { message } = asRoostError(thrown)
+    output.progress(`make may overlook files that you edited while the job ran; touch them (${message})`, 'warning')
+  }
 }
 
 function suffixOf(id: string): string {

@@ -29,3 +29,4 @@ export {
   type ResultSource,
   type ResultUnit,
 } from './listing.ts'
+export { touchEdits } from './edits.ts'
