@@ -4,6 +4,8 @@ import { join } from 'node:path'
 import { gzipSync } from 'node:zlib'
 import { write } from './tree.ts'
 
+const NETWORK_HOOK = 'pre-down.d/50-roost.sh'
+
 interface DebianOptions {
   readonly file: string
   readonly version: string
@@ -32,6 +34,8 @@ export function buildDebianPackage(prefix: string, { file, version, architecture
   write(join(root, 'usr/share/doc/roost/copyright'), source('copyright'))
   write(join(root, 'usr/share/doc/roost/changelog.gz'), gzipSync(filled('changelog'), { level: 9 }))
   write(join(root, 'usr/share/lintian/overrides/roost'), source('lintian-overrides'))
+  const hook = readFileSync(join(root, 'usr/lib/roost/examples/deploy', NETWORK_HOOK))
+  write(join(root, 'usr/lib/NetworkManager/dispatcher.d', NETWORK_HOOK), hook, 0o755)
   write(join(root, 'DEBIAN/control'), filled('control'))
   for (const script of ['postinst', 'prerm', 'postrm']) write(join(root, 'DEBIAN', script), filled(script), 0o755)
   shell('find usr -type f -exec md5sum {} + | sort -k2 >DEBIAN/md5sums')

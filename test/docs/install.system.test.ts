@@ -73,6 +73,13 @@ describe.skipIf(whyUnavailable(['apt', 'man', 'nsenter', 'ip', 'fusermount3']))(
     )
   })
 
+  test("NetworkManager's hook is installed as NetworkManager requires, and the tarball has a copy", async () => {
+    const hook = 'pre-down.d/50-roost.sh'
+    const script = `cd /usr/lib/NetworkManager/dispatcher.d; stat -c '%U %a %F' ${hook}
+      cmp ${hook} ~/.local/share/doc/roost/examples/deploy/${hook}`
+    expect(await shell('roost-user', script)).toBe('root 755 regular file\n')
+  })
+
   test('man pages and completion are installed', async () => {
     const page = await shell('roost-user', 'man --warnings roost-service-install 2>&1')
     expect(page).toMatch(/^OPTIONS$[^]*--run-as <account>[^]*^EXAMPLES$/m)

@@ -4,6 +4,7 @@
 import { spawn, type ChildProcessWithoutNullStreams as Helper } from 'node:child_process'
 import { createInterface } from 'node:readline'
 import { backoffMs, type Log } from '../../../overlay/index.ts'
+import { showMarker } from './marker.ts'
 
 const LOCK = `exec systemd-inhibit --what=sleep:shutdown --mode=delay --who=roost --why='Handing over to other machines' cat`
 const MONITOR = `exec 3<&0; (read -r _ <&3; kill 0) >&- 2>&- &
@@ -57,7 +58,11 @@ export class Logind {
       if (value === 'true') this.#prepare(name === 'Sleep' ? 'sleep' : 'shutdown')
       else this.#resume()
     })
-    this.#lock = this.#spawn(LOCK)
+    this.#takeLock()
+  }
+
+  #takeLock(): void {
+    this.#lock = this.#spawn(LOCK).on('close', showMarker('lock', this.#log))
   }
 
   #disconnect(): void {
@@ -69,16 +74,20 @@ export class Logind {
     const lock = this.#lock
     clearTimeout(this.#resumeTimer)
     this.#resumeTimer = setTimeout(() => this.#resume(), PREPARED_MS_MAX).unref()
+    const hideMarker = event === 'sleep' ? showMarker('preparing', this.#log) : undefined
     void this.#listener
       .prepare(event)
       .catch((error: unknown) => this.#log.warn({ error, event }, 'failed to prepare for going away'))
-      .finally(() => this.#end(lock))
+      .finally(() => {
+        hideMarker?.()
+        this.#end(lock)
+      })
   }
 
   #resume(): void {
     clearTimeout(this.#resumeTimer)
     this.#end(this.#lock)
-    if (this.#helpers.size > 0) this.#lock = this.#spawn(LOCK)
+    if (this.#helpers.size > 0) this.#takeLock()
     this.#listener.resume().catch((error: unknown) => this.#log.warn({ error }, 'failed to resume after waking'))
   }
 
