@@ -9,6 +9,9 @@ const delayMs = process.env['ROOST_TEST_DELAY_MS']
 if (delayMs)
   process.env['NODE_OPTIONS'] = `--import file://${import.meta.dirname}/support/slow-network.js?ms=${delayMs}`
 
+// Daemons that inherit this environment guess nothing from the host's hardware or uptime.
+process.env['ROOST_SIGNS_DIR'] = '/dev/null'
+
 // Other Unix users must be able to read the files that tests create for them.
 process.umask(0o022)
 

@@ -232,8 +232,13 @@ function daemonEnvironment(env: Environment): NodeJS.ProcessEnv {
   const kept = Object.entries(env).filter(
     ([name]) => !name.startsWith('ROOST_') || ['ROOST_BUILT', 'ROOST_DEDICATED'].includes(name),
   )
-  // These daemons all sleep together, so they need no logind.
-  return { ...Object.fromEntries(kept), DBUS_SYSTEM_BUS_ADDRESS: '', ...compileCacheVariable() }
+  // These daemons all sleep together, so they need no logind, and the hardware says nothing about any one of them.
+  return {
+    ...Object.fromEntries(kept),
+    DBUS_SYSTEM_BUS_ADDRESS: '',
+    ROOST_SIGNS_DIR: '/dev/null',
+    ...compileCacheVariable(),
+  }
 }
 
 async function stop(daemon: DevDaemon, tools: Pick<DevTools, 'signal'>): Promise<void> {

@@ -20,9 +20,7 @@ export async function measureBattery(): Promise<BatteryState> {
 
 /** Reads Linux's power supply class. Ignores the batteries of devices such as mice. */
 export function readPowerSupplies(directory: string): BatteryState {
-  const supplies = listNames(directory)
-    .map((name) => join(directory, name))
-    .filter((path) => readText(path, 'scope') !== 'Device' && readText(path, 'present') !== '0')
+  const supplies = listSystemSupplies(directory)
   const batteries = supplies.filter((path) => ['Battery', 'UPS'].includes(readText(path, 'type')))
   const isPluggedIn = supplies.some((path) => !batteries.includes(path) && Number(readText(path, 'online')) > 0)
   const charges = batteries.map((path) => Number.parseInt(readText(path, 'capacity'), 10)).filter(Number.isFinite)
@@ -30,4 +28,15 @@ export function readPowerSupplies(directory: string): BatteryState {
     OnBattery: !isPluggedIn && batteries.some((path) => readText(path, 'status') === 'Discharging'),
     Battery: charges.length === 0 ? 100 : Math.round(charges.reduce((sum, charge) => sum + charge) / charges.length),
   }
+}
+
+/** Returns whether the machine has a battery of its own. A UPS does not count, since servers have those. */
+export function hasSystemBattery(directory: string): boolean {
+  return listSystemSupplies(directory).some((path) => readText(path, 'type') === 'Battery')
+}
+
+function listSystemSupplies(directory: string): string[] {
+  return listNames(directory)
+    .map((name) => join(directory, name))
+    .filter((path) => readText(path, 'scope') !== 'Device' && readText(path, 'present') !== '0')
 }

@@ -20,10 +20,10 @@ const VERSION = 1
 
 /** The variables, other than settings, that decide what the daemon finds and offers. */
 const KEPT =
-  /^(PATH|LANG|TZ|XDG_(CONFIG|DATA|STATE)_HOME|ROOST_(CONFIG|SHARED)_DIR|(https?|no)_proxy|\w+_VISIBLE_DEVICES|NODE_EXTRA_CA_CERTS|MODULE(PATH|SHOME)|LMOD_CMD|SLURM_CONF|SGE_(ROOT|CELL)|CONDOR_CONFIG)$/i
+  /^(PATH|LANG|TZ|XDG_(CONFIG|DATA|STATE)_HOME|ROOST_(CONFIG|SHARED|SIGNS)_DIR|(https?|no)_proxy|\w+_VISIBLE_DEVICES|NODE_EXTRA_CA_CERTS|MODULE(PATH|SHOME)|LMOD_CMD|SLURM_CONF|SGE_(ROOT|CELL)|CONDOR_CONFIG)$/i
 
 /** The variables that name one file or directory. They are made absolute, because a service starts elsewhere. */
-const PATHS = /^(ROOST_(CONFIG|SHARED)_DIR|NODE_EXTRA_CA_CERTS|SLURM_CONF|SGE_ROOT)$/
+const PATHS = /^(ROOST_(CONFIG|SHARED|SIGNS)_DIR|NODE_EXTRA_CA_CERTS|SLURM_CONF|SGE_ROOT)$/
 
 export function keptVariables(env: Environment): Environment {
   const settings: readonly unknown[] = Object.values(SETTING_KEYS).map((key) => key.env)

@@ -49,6 +49,20 @@ export function availabilityAttributes(availability: Availability, isGoingAway =
   return { [AVAILABILITY_ATTRIBUTE]: isGoingAway ? `${value} away` : value }
 }
 
+/** Tells a machine's owner where its availability comes from, and how to change it. */
+export function explainAvailability(
+  availability: Availability,
+  guessReason?: string,
+): { readonly reason: string; readonly hint: string } {
+  const { kind, share, isStated, isGuessed } = availability
+  if (kind === 'unknown')
+    return { reason: 'nothing shows it yet', hint: 'set it with `roost node availability always` or `sometimes`' }
+  const hint = `change it with \`roost node availability ${kind === 'always' ? 'sometimes' : 'always'}\``
+  if (isStated) return { reason: 'stated by its owner', hint }
+  if (isGuessed) return { reason: guessReason === undefined ? 'guessed' : `guessed: ${guessReason}`, hint }
+  return { reason: `learned: up about ${Math.round(100 * share)}% of the time`, hint }
+}
+
 /** Returns whether a node is down and expected back: it is up only sometimes, or it announced that it would sleep. */
 export function isAway(node: Pick<NodeInfo, 'state' | 'attributes'> | undefined): boolean {
   if (node?.state !== 'dead' && node?.state !== 'left') return false

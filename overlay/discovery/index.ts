@@ -4,6 +4,7 @@ export {
   availabilityAttributes,
   availabilityOf,
   compareAvailability,
+  explainAvailability,
   UNKNOWN_AVAILABILITY,
   isAway,
   lastSeenAtMs,

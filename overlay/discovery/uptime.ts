@@ -28,7 +28,7 @@ export interface Uptime extends Pick<Availability, 'kind' | 'share'> {
   /** The uptime since the last absence. */
   readonly streakMs: number
   /** Why `kind` was guessed. It is absent once the uptime has confirmed or corrected the guess. */
-  readonly guessReason?: string | undefined
+  readonly guessReason?: string
 }
 
 export const NO_UPTIME: Uptime = { kind: 'unknown', share: UNKNOWN_AVAILABILITY.share, upMs: 0, downMs: 0, streakMs: 0 }

@@ -19,7 +19,12 @@ mkdir -m 1777 tmp
 echo ready
 cat`
 
-const ENV = { PATH: '/usr/sbin:/usr/bin:/sbin:/bin', DEBIAN_FRONTEND: 'noninteractive', ROOST_SOFTWARE: 'sh' }
+const ENV = {
+  PATH: '/usr/sbin:/usr/bin:/sbin:/bin',
+  DEBIAN_FRONTEND: 'noninteractive',
+  ROOST_SOFTWARE: 'sh',
+  ROOST_SIGNS_DIR: '/dev/null',
+}
 const run = promisify(execFile)
 
 /** A copy-on-write view of this machine for installing packages. It has its own network and processes, and no Node.js. */

@@ -48,6 +48,8 @@ export class Machine {
       ROOST_LISTEN: '127.0.0.1',
       ROOST_PORT: '0',
       DBUS_SYSTEM_BUS_ADDRESS: '',
+      // Nothing is guessed from this host's hardware or uptime.
+      ROOST_SIGNS_DIR: '/dev/null',
       ROOST_API_PORT: '0',
       // Tests keep all cores busy, which would starve jobs of low priority.
       ROOST_DEDICATED: 'true',

@@ -91,9 +91,20 @@ const availabilitySchema = z.object({
   kind: z.enum(['always', 'sometimes', 'unknown']),
   share: z.number().openapi({ description: 'The approximate share of time for which the machine is up, from 0 to 1.' }),
   isStated: z.boolean().openapi({ description: 'Whether its owner chose `kind`.' }),
+  isGuessed: z
+    .boolean()
+    .optional()
+    .openapi({ description: 'True if `kind` is a guess that uptime has yet to confirm.' }),
 })
 export const availabilityRequestSchema = z.object({ setting: z.enum(AVAILABILITY_SETTINGS) })
-export const availabilityReportSchema = availabilitySchema.extend(availabilityRequestSchema.shape)
+export const availabilityReportSchema = availabilitySchema.extend({
+  ...availabilityRequestSchema.shape,
+  reason: z
+    .string()
+    .optional()
+    .openapi({ description: 'Where `kind` comes from, such as `guessed: it has a battery`.' }),
+  hint: z.string().optional().openapi({ description: 'How to change `kind`.' }),
+})
 
 export const statusSchema = z
   .object({

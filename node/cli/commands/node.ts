@@ -1,8 +1,8 @@
 import {
   attributeOf,
+  explainAvailability,
   isAttributeName,
   RoostError,
-  type Availability,
   type Attributes,
   type AttributeValue,
 } from '../../../overlay/index.ts'
@@ -12,6 +12,7 @@ import type { AvailabilityReport, NodeReport } from '../../api/index.ts'
 import { printAddresses } from '../addresses.ts'
 import { get, send } from '../request.ts'
 import type { Session } from '../session.ts'
+import { describeAvailability } from './availability-text.ts'
 import { stateText } from './nodes.ts'
 
 /** Implements `roost node show ID`. */
@@ -50,12 +51,6 @@ export async function setAvailability(session: Session, [setting]: readonly stri
   session.output.line(describeAvailability(report))
 }
 
-function describeAvailability({ kind, share, isStated }: Availability): string {
-  if (isStated) return `${kind} (stated by its owner)`
-  if (kind === 'unknown') return 'unknown (auto: not yet up for 3 days or off for a night)'
-  return `${kind} (auto: up about ${Math.round(100 * share)}% of the time)`
-}
-
 function removedName(label: string): string {
   const name = label.replace(/^-+/, '')
   if (isAttributeName(name)) return name
@@ -68,7 +63,8 @@ function printNode({ output }: Session, node: NodeReport): void {
   if (stateText(node) === 'away' && node.lastSeenAtMs)
     output.line(`state      away, last seen ${timeText(node.lastSeenAtMs)}`)
   else output.line(`state      ${stateText(node)}, for ${durationText(node.sinceMs)}`)
-  if (node.availability) output.line(`available  ${describeAvailability(node.availability)}`)
+  if (node.availability)
+    output.line(`available  ${node.availability.kind} (${explainAvailability(node.availability).reason})`)
   output.line(`sequence   ${node.sequence}`)
   printAddresses(output, node.addresses, 11)
   output.line('')

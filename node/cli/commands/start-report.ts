@@ -1,13 +1,16 @@
 import { join } from 'node:path'
 import type { IsolationReport } from '../../../overlay/contract/index.ts'
 import { RoostError } from '../../../overlay/index.ts'
+import type { AvailabilityReport } from '../../api/index.ts'
 import { describeFailedPlugins, socketFetch, type StartedDaemon } from '../../client/index.ts'
 import { LOG_NAME, SOCKET_NAME } from '../../data/index.ts'
 import { printAddresses } from '../addresses.ts'
 import { get } from '../request.ts'
 import type { Session } from '../session.ts'
 import type { LendingReport } from '../../lending/index.ts'
+import { describeAvailability } from './availability-text.ts'
 import { findIsolationRoute } from './isolation.ts'
+import { checkNetworkHook } from './network-hook.ts'
 import { describeOffer } from './offer.ts'
 
 /**
@@ -22,6 +25,7 @@ export async function reportStart(
   const { dataDir } = status
   const fetch = socketFetch(join(dataDir, SOCKET_NAME), { signal, unreachableHint: `see ${join(dataDir, LOG_NAME)}` })
   const lending = status.isClient ? undefined : await get<LendingReport>({ fetch }, '/node/offer')
+  const availability = status.isClient ? undefined : await readAvailability(fetch)
   const jobs = await findIsolationRoute({ host })
   const runsJobs =
     !status.isClient && status.plugins.some(({ name, state }) => name === jobs.plugin && state === 'running')
@@ -30,6 +34,7 @@ export async function reportStart(
   const isWarned = isolation?.hint && (hasJoined || isolation.state === 'legacy' || isolation.state === 'unavailable')
   const warnings = [
     ...(status.isClient && hasJoined ? await checkGateway(fetch) : []),
+    ...(availability?.kind === 'sometimes' && !wasRunning ? checkNetworkHook(host) : []),
     ...(lending?.warnings ?? []),
     ...status.plugins.flatMap((plugin) => plugin.warnings ?? []),
     ...(isWarned ? [`${isolation.detail}; ${isolation.hint}`] : []),
@@ -43,6 +48,7 @@ export async function reportStart(
     addresses: status.addresses,
     grid: status.grid,
     ...(status.isClient && { isClient: true }),
+    availability,
     lending,
     warnings,
   })
@@ -51,6 +57,7 @@ export async function reportStart(
   if (status.isClient) output.line('mode     client: runs and stores nothing, and only dials out')
   else printAddresses(output, status.addresses, 9)
   output.line(`log      ${status.dataDir}/${LOG_NAME}`)
+  if (availability) output.line(`online   ${describeAvailability(availability)}`)
   if (lending) {
     output.line(`lends    ${describeOffer(lending)}`)
     output.line('         change it with `roost node offer`; take the machine back with `roost node pause`')
@@ -63,6 +70,14 @@ export async function reportStart(
     throw new RoostError('PLUGIN_FAILED', failures.join('; '), {
       hint: 'the rest of the daemon is running; fix the cause, then run `roost down` and `roost up --detach`',
     })
+}
+
+/** Returns `undefined` for a running daemon of a release before 0.3, which lacks the route. */
+function readAvailability(fetch: Session['fetch']): Promise<AvailabilityReport | undefined> {
+  return get<AvailabilityReport>({ fetch }, '/node/availability').catch((error: RoostError) => {
+    if (error.code !== 'ROUTE_NOT_FOUND') throw error
+    return undefined
+  })
 }
 
 /** Waits until a new client has found a gateway. Returns a warning if it finds none. */

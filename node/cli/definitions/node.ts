@@ -35,7 +35,9 @@ export function addNodeCommands(
     .command('availability')
     .description('show or state whether this machine stays up')
     .addHelpText('after', examples('node availability', 'node availability always'))
-    .addArgument(new Argument('[kind]', '`auto` learns it from the uptime').choices(AVAILABILITY_SETTINGS))
+    .addArgument(
+      new Argument('[kind]', '`auto` guesses, then learns it from the uptime').choices(AVAILABILITY_SETTINGS),
+    )
     .action(lazily(actions.setAvailability))
   node
     .command('isolation')

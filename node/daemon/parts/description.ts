@@ -1,4 +1,6 @@
+import { steadyClock } from '../../clock/index.ts'
 import { MachineLending } from '../../lending/index.ts'
+import { readMachineSigns } from '../../measure/index.ts'
 import { GridPolicy } from '../../policy/index.ts'
 import { MaintenancePlan } from '../maintenance.ts'
 import { KnownNodes, OwnAvailability } from '../presence/index.ts'
@@ -31,9 +33,7 @@ export async function describeNode(earlier: Connected, cleanups: AsyncDisposable
     { path: data.file('offer.json'), runtime, log, owner: () => vo.trust.user },
     options.offer,
   )
-  const availability = new OwnAvailability({ path: data.file('availability.json'), runtime, log }, options.availability)
-  if (options.chosenAvailability) await availability.choose(options.chosenAvailability)
-  cleanups.defer(() => availability.save())
+  const availability = await openAvailability(earlier, cleanups)
   const isInGrid = (id: string): boolean =>
     vo.roster.view.standingOf('node', id) === 'active' && !vo.roster.view.nodes.get(id)?.isClient
   const remembered = new KnownNodes({ path: data.file('known-nodes.json'), runtime, log, isInGrid })
@@ -52,4 +52,21 @@ export async function describeNode(earlier: Connected, cleanups: AsyncDisposable
   await self.load()
   if (Object.keys(labels).length > 0) await self.change({ set: labels, removed: [] })
   return { ...earlier, stateStore, policy, maintenance, lending, availability, remembered, self }
+}
+
+async function openAvailability(earlier: Connected, cleanups: AsyncDisposableStack): Promise<OwnAvailability> {
+  const { options, log, data, runtime, isClient } = earlier
+  const availability = new OwnAvailability({ path: data.file('availability.json'), runtime, log }, options.availability)
+  if (options.chosenAvailability) await availability.choose(options.chosenAvailability)
+  cleanups.defer(() => availability.save())
+  if (isClient) return availability
+  availability.guess(readMachineSigns())
+  // Not every suspend is announced. A stalled process can also see the clock jump, so the kernel has to confirm it.
+  const stopWatching = steadyClock.onJump(() => {
+    if (readMachineSigns().hasSuspended) availability.noteSuspend()
+  })
+  cleanups.defer(stopWatching)
+  const { kind, reason, hint } = availability.report()
+  log.info({ kind, reason, hint }, "this machine's availability")
+  return availability
 }

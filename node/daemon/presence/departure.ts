@@ -73,6 +73,7 @@ export class Departure {
   async prepare(event: 'sleep' | 'shutdown'): Promise<void> {
     const { availability, maintenance, announce, log } = this.#parts
     this.#isShuttingDown ||= event === 'shutdown'
+    if (event === 'sleep') availability.noteSuspend()
     availability.isGoingAway = event === 'sleep' || availability.report().kind !== 'always'
     maintenance.isSuspending = event === 'sleep'
     announce()

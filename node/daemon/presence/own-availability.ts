@@ -3,14 +3,26 @@ import {
   AVAILABILITY_SETTINGS,
   availabilityAttributes,
   estimateAvailability,
+  explainAvailability,
+  guessAvailability,
   Mutex,
   NO_UPTIME,
   recordDowntime,
+  recordGuess,
+  recordSuspend,
   recordUptime,
   RESTART_MS_MAX,
   shape,
 } from '../../../overlay/index.ts'
-import type { Attributes, AvailabilitySetting, Log, Runtime, ShapeOf, Uptime } from '../../../overlay/index.ts'
+import type {
+  Attributes,
+  AvailabilitySetting,
+  Log,
+  MachineSigns,
+  Runtime,
+  ShapeOf,
+  Uptime,
+} from '../../../overlay/index.ts'
 import type { AvailabilityReport } from '../../api/index.ts'
 
 /** How often uptime is stored. After a crash, up to this much of it counts as downtime. */
@@ -25,6 +37,7 @@ const storedShape = shape.record({
     upMs: shape.real,
     downMs: shape.real,
     streakMs: shape.real,
+    guessReason: shape.optional(shape.text(256)),
   }),
   /** The value of the last command or flag, and the configured value that it overrode. */
   chosen: settingShape,
@@ -73,7 +86,8 @@ export class OwnAvailability {
 
   report(): AvailabilityReport {
     const setting = this.#choice.chosen ?? this.#configured ?? 'auto'
-    return { setting, ...estimateAvailability(this.#uptime, setting) }
+    const availability = estimateAvailability(this.#uptime, setting)
+    return { setting, ...availability, ...explainAvailability(availability, this.#uptime.guessReason) }
   }
 
   attributes(): Attributes {
@@ -84,6 +98,18 @@ export class OwnAvailability {
   configure(configured: AvailabilitySetting | undefined): void {
     this.#configured = configured
     if (configured !== undefined && configured !== this.#choice.overridden) this.#choice = {}
+  }
+
+  /** Guesses from the machine's signs, unless its uptime has already shown more. */
+  guess(signs: MachineSigns): void {
+    this.#uptime = recordGuess(this.#uptime, guessAvailability(signs))
+  }
+
+  /** Notes that the machine is about to be suspended, or just was. */
+  noteSuspend(): void {
+    this.#sample()
+    this.#uptime = recordSuspend(this.#uptime)
+    void this.save()
   }
 
   /** Stores and then applies the owner's choice. */

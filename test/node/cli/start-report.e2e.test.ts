@@ -1,4 +1,4 @@
-import { readFileSync } from 'node:fs'
+import { mkdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { afterAll, beforeAll, expect, test } from 'vitest'
 import { LOG_NAME } from '../../../node/data/index.ts'
@@ -17,6 +17,10 @@ beforeAll(async () => {
   first.configure('plugins: { aem: { leese: 5s, copies: many } }')
   started = await first.run('up', '--detach')
   second.configure('plugins: { aem: { users: false }, xfs: { capacity: 1GiB } }')
+  const signs = (second.env['ROOST_SIGNS_DIR'] = join(second.home, 'signs'))
+  for (const path of ['sys/class/power_supply/BAT0', 'run/NetworkManager'])
+    mkdirSync(join(signs, path), { recursive: true })
+  writeFileSync(join(signs, 'sys/class/power_supply/BAT0/type'), 'Battery\n')
   joined = await second.run('join', (await first.json('invite')).ticket)
 }, 120_000)
 
@@ -48,6 +52,24 @@ test('up --detach, the log and doctor name an unknown plugin setting', async () 
 test('join warns about unknown settings only, and succeeds', () => {
   expect(joined.stderr.match(/ignoring unknown setting.*/g)).toEqual([UNKNOWN])
   expect(joined.status).toBe(0)
+})
+
+test('up and join say whether the machine stays up, why, and how to change that', async () => {
+  const guessed = 'sometimes (guessed: it has a battery); change it with `roost node availability always`\n'
+  expect(started.stdout).toContain('online   unknown (nothing shows it yet); set it with')
+  expect(joined.stdout).toContain(`online   ${guessed}`)
+  expect((await second.run('node', 'availability')).stdout).toBe(guessed)
+  expect((await second.json('up', '--detach')).availability).toMatchObject({
+    kind: 'sometimes',
+    isGuessed: true,
+    reason: 'guessed: it has a battery',
+    hint: expect.stringContaining('roost node availability always'),
+  })
+})
+
+test("join on a laptop says how to install NetworkManager's hook", () => {
+  const source = /sudo install -D '(.*)' \/etc\/NetworkManager\/dispatcher\.d\/pre-down\.d\//.exec(joined.stderr)?.[1]
+  expect(readFileSync(source!, 'utf8')).toContain('PreparingForSleep')
 })
 
 test("join and doctor warn about the rights of other members' jobs", async () => {

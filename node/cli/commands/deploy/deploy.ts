@@ -50,13 +50,21 @@ export async function deploy(session: Session, destinations: readonly string[], 
   const reports = await Promise.all(hosts.map((host) => semaphore.run(() => visit(host))))
   output.document({ hosts: reports })
   output.table(
-    reports.map((one) => ({ host: one.host, result: one.result, node: one.result === 'failed' ? '' : one.name })),
-    ['host', 'result', 'node'],
+    reports.map((one) => ({ host: one.host, result: one.result, ...describeNode(one) })),
+    ['host', 'result', 'node', 'availability'],
   )
+  if (reports.some((one) => one.result !== 'failed' && one.availability?.isStated === false))
+    output.progress("to change a host's availability, deploy it again with --availability always or sometimes")
   await cancelTicket(session, expiresAtMs)
   if (reports.every(({ result }) => result !== 'failed')) return
   output.progress('fix the hosts that failed, and repeat the command')
   throw new QuietExit(EXIT.failed)
+}
+
+function describeNode(outcome: Outcome): { readonly node: string; readonly availability: string } {
+  if (outcome.result === 'failed') return { node: '', availability: '' }
+  const { name, availability } = outcome
+  return { node: name, availability: availability ? `${availability.kind} (${availability.reason})` : '' }
 }
 
 /** Closes the ticket if it has uses left. Its expiry, to the millisecond, identifies it. */

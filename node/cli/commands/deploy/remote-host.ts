@@ -2,6 +2,7 @@
 // running daemon or job, even on machines that share a home. Scripts go to ssh's standard input, which keeps the ticket
 // off every command line and works with any login shell.
 import { runProgram } from '../../../../lib/common/index.ts'
+import type { AvailabilityReport } from '../../../api/index.ts'
 import type { Host } from './hosts.ts'
 import type { Tarball } from './tarballs.ts'
 
@@ -32,6 +33,8 @@ export interface HostState {
 export interface StartedHost {
   readonly id: string
   readonly name: string
+  /** Absent if the host runs a release before 0.4. */
+  readonly availability?: AvailabilityReport | undefined
   readonly warnings: readonly string[]
 }
 
@@ -95,8 +98,9 @@ export class RemoteHost {
         grep -qx "$old" "$versions"/.used-by-* || rm -rf "$versions/$old"
       done`)
     const [json = '', serviceNotes = ''] = text.split(MARK)
-    const { id: nodeId, name, warnings = [] } = JSON.parse(json) as Omit<StartedHost, 'warnings'> & Partial<StartedHost>
-    return { id: nodeId, name, warnings: [...warnings, summarise(serviceNotes)].filter(Boolean) }
+    const joined = JSON.parse(json) as Omit<StartedHost, 'warnings'> & Partial<StartedHost>
+    const { id: nodeId, name, availability, warnings = [] } = joined
+    return { id: nodeId, name, availability, warnings: [...warnings, summarise(serviceNotes)].filter(Boolean) }
   }
 
   async #runScript(script: string): Promise<string> {

@@ -41,7 +41,7 @@ test.skipIf(!hasSshd || whyNoNamespaces())('installs, joins and upgrades machine
     passwd: `${readFileSync('/etc/passwd', 'utf8')}lab:*:${UID}:${UID}::${dir}/home:/bin/bash\n`,
     // Also records the command lines that arrive.
     'home/.bashrc':
-      'echo Welcome; echo "$BASH_EXECUTION_STRING" >>~/commands; export ROOST_SOFTWARE=sh ROOST_DEDICATED=true\n',
+      'echo Welcome; echo "$BASH_EXECUTION_STRING" >>~/commands; export ROOST_SOFTWARE=sh ROOST_DEDICATED=true ROOST_SIGNS_DIR=/dev/null\n',
     sshd_config: `HostKey ${dir}/host\nAuthorizedKeysFile ${dir}/user.pub\nStrictModes no\nUsePAM no\n`,
     ssh_config: `Host gate\nHostName ${addressOf(gate)}\nHost inner\nHostName ${addressOf(inner)}\nProxyJump gate
       Host off\nHostName 127.0.0.1
@@ -68,8 +68,8 @@ test.skipIf(!hasSshd || whyNoNamespaces())('installs, joins and upgrades machine
     status: 1,
     hosts: [
       { host: 'off', result: 'failed', error: expect.stringContaining('Connection refused') },
-      { host: 'gate', result: 'installed', name: 'gate' },
-      { host: 'inner', result: 'installed', name: 'inner' },
+      { host: 'gate', result: 'installed', name: 'gate', availability: { kind: 'unknown' } },
+      { host: 'inner', result: 'installed', name: 'inner', availability: { kind: 'always', isStated: true } },
     ],
   })
   await machine.untilAlive(3)

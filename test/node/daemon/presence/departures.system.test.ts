@@ -1,13 +1,15 @@
-import { execFileSync, spawn, type ChildProcess } from 'node:child_process'
+import { execFile, execFileSync, spawn, type ChildProcess } from 'node:child_process'
 import { once } from 'node:events'
 import { mkdirSync, symlinkSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
+import { promisify } from 'node:util'
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest'
 import { Logind } from '../../../../node/daemon/presence/logind.ts'
 import { Machine, until } from '../../../support/machine.ts'
 import { whyUnavailable } from '../../../support/test-cluster.ts'
 
 const MANAGER = 'org.freedesktop.login1.Manager'
+const HOOK = join(import.meta.dirname, '../../../../examples/deploy/pre-down.d/50-roost.sh')
 
 // The bus is private, and python-dbusmock plays logind, because the real one would suspend this machine.
 describe.skipIf(whyUnavailable(['dbus-daemon', 'dbus-monitor', 'busctl', 'systemd-inhibit']))('departures', () => {
@@ -92,11 +94,33 @@ describe.skipIf(whyUnavailable(['dbus-daemon', 'dbus-monitor', 'busctl', 'system
       emit('Sleep', true)
       return (await nodeOf('desk')).attributes.RoostAvailability.endsWith('away')
     })
+    expect((await nodeOf('desk')).availability).toMatchObject({ kind: 'sometimes', isGuessed: true })
     await untilLocks(1)
     ready.resolve()
     await untilLocks(0)
     emit('Sleep', false)
     await untilLocks(2)
+    await until('the desk is back', async () => !(await nodeOf('desk')).attributes.Maintenance)
+  })
+
+  test("NetworkManager's hook waits only before a suspend, and only until the daemon is ready", async () => {
+    const waits = async (env: NodeJS.ProcessEnv = desk.env): Promise<boolean> =>
+      (await promisify(execFile)('sh', ['-x', HOOK, 'eth0', 'pre-down'], { env })).stderr.includes('sleep 0.1')
+    const setPreparing = (isOn: boolean): string =>
+      call('org.freedesktop.DBus.Properties', 'Set', 'ssv', MANAGER, 'PreparingForSleep', 'b', String(isOn))
+    await untilLocks(1)
+    setPreparing(false)
+    expect(await waits()).toBe(false)
+    expect(await waits({ DBUS_SYSTEM_BUS_ADDRESS: `unix:path=${desk.home}/no-bus` })).toBe(false)
+    // The daemon has not heard the signal, so only the hook's own limit ends this wait.
+    setPreparing(true)
+    expect(await waits()).toBe(true)
+    emit('Sleep', true)
+    await untilLocks(0)
+    await until('the hook no longer waits', async () => !(await waits()))
+    setPreparing(false)
+    emit('Sleep', false)
+    await untilLocks(1)
     await until('the desk is back', async () => !(await nodeOf('desk')).attributes.Maintenance)
   })
 

@@ -33,6 +33,26 @@ test('a night counts whether the daemon was stopped or frozen, and a restart doe
   expect(new OwnAvailability(parts).report().kind).toBe('unknown')
 })
 
+test('a stored `unknown` gets a guess, which survives a restart and ends with a suspend', async () => {
+  const parts = setUp()
+  await new OwnAvailability(parts).save()
+  const first = new OwnAvailability(parts)
+  first.guess({ chassis: 'server' })
+  await first.save()
+  parts.pass(6)
+  const second = new OwnAvailability(parts)
+  second.guess({})
+  expect(second.report()).toMatchObject({ kind: 'always', isGuessed: true, reason: 'guessed: it is a server' })
+  second.noteSuspend()
+  expect(second.attributes()).toEqual({ RoostAvailability: 'sometimes 40% learned guessed' })
+  await second.save()
+  const third = new OwnAvailability(parts)
+  third.guess({ chassis: 'server' })
+  expect(third.report()).toMatchObject({ kind: 'sometimes', reason: 'guessed: it has been suspended' })
+  await third.choose('always')
+  expect(third.attributes()).toEqual({ RoostAvailability: 'always 100% stated' })
+})
+
 test("the owner's command lasts until the configured value changes", async () => {
   const parts = setUp()
   await new OwnAvailability(parts, 'always').choose('auto')
