@@ -3,7 +3,7 @@
 import { parseArgs } from 'node:util'
 import { play } from '../sim/play.ts'
 import { SCENARIOS } from '../sim/scenario/index.ts'
-import { SETTING_NAMES } from '../sim/settings.ts'
+import { readNodes, SETTING_NAMES } from '../sim/settings.ts'
 
 const flags = ['seeds', 'from', 'nodes', ...SETTING_NAMES].map((name) => [name, { type: 'string' }] as const)
 const { values, positionals } = parseArgs({ options: Object.fromEntries(flags), allowPositionals: true })
@@ -14,7 +14,7 @@ if (!scenario) {
   console.error(`specify a scenario: ${[...SCENARIOS.keys()].join(', ')}`)
   process.exit(2)
 }
-const nodesCount = Number(nodes ?? scenario.nodes.default)
+const nodesCount = Number(nodes ?? readNodes(scenario, undefined, given))
 console.error(`${count} seeds from ${from}`)
 
 // Many errors here are ordinary replies, so only collect stack traces when replaying a single seed.

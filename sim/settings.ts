@@ -9,6 +9,7 @@ import { type DiscoveryProtocol, PROTOCOL_NAMES, readProtocol, readTuning } from
 import { generateQueries, readQueries, readWant, type SimulatedQuery } from './queries/index.ts'
 import type { Scenario, SettingName, Settings } from './scenario/index.ts'
 import { checkedScenario } from './scenario/custom.ts'
+import { LAB_SHAPE_NAMES, LAB_SHAPES, type LabShape } from './scenario/lab/shapes.ts'
 import { readReuse } from './scenario/reuse/reuse.ts'
 import { attributeWarnings } from './scenario/warnings.ts'
 import { parseShare } from './share.ts'
@@ -46,6 +47,7 @@ export const SETTINGS: Readonly<Record<SettingName, { readonly value: string; re
   },
   workload: { value: 'jobs', help: 'a COUNT of jobs to generate, or a FILE.swf in Standard Workload Format' },
   faults: { value: 'share', help: 'share of the nodes that suffer a fault in each cycle' },
+  shape: { value: 'name', help: `machines of a lab: ${LAB_SHAPE_NAMES.join(', ')}` },
   discovery: {
     value: 'how',
     help: 'gossip (the real protocols) or oracle (a much faster stand-in)',
@@ -132,6 +134,7 @@ export function readSettings(
         : syntheticWorkload(readCount('--workload', text, { min: 1, max: WORKLOAD_COUNT_MAX }), seed),
     ),
     faults: read('faults', (text) => readShare('--faults', text, { max: FAULTS_SHARE_MAX })),
+    shape: read('shape', readShape),
     discovery: read('discovery', (text) => readEither('--discovery', text, 'gossip', 'oracle')),
     start: read('start', (text) => readEither('--start', text, 'grown', 'established')),
     protocol: read('protocol', (text) => readNamed('--protocol', () => readProtocol(text, protocol))),
@@ -214,9 +217,17 @@ export function readCount(
   return value
 }
 
-/** Parses `--nodes`, which defaults to the scenario's size. */
-export function readNodes(scenario: Scenario, text: string | undefined): number {
-  return text === undefined ? scenario.nodes.default : readCount('--nodes', text, scenario.nodes)
+/** Parses `--nodes`, which defaults to the size of the given shape, or else of the scenario. */
+export function readNodes(scenario: Scenario, text: string | undefined, { shape }: GivenSettings): number {
+  if (text !== undefined) return readCount('--nodes', text, scenario.nodes)
+  const hasShape = shape !== undefined && scenario.settings.shape !== undefined
+  return hasShape ? LAB_SHAPES[readShape(shape)].nodesCount : scenario.nodes.default
+}
+
+function readShape(text: string): LabShape {
+  const shape = LAB_SHAPE_NAMES.find((name) => name === text)
+  if (shape === undefined) throw usage(`--shape: "${text}" is not one of ${LAB_SHAPE_NAMES.join(', ')}`)
+  return shape
 }
 
 function readShare(

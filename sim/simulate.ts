@@ -3,7 +3,7 @@ import { polyfillForDiscovery, requireNode } from './old-node.ts'
 import { play, type Report } from './play.ts'
 import { defineProtocol, type DiscoveryProtocol } from './protocols/index.ts'
 import { type Scenario, SCENARIOS, type SettingName } from './scenario/index.ts'
-import { defineScenario, findScenario, readCount, SETTING_NAMES } from './settings.ts'
+import { defineScenario, findScenario, readCount, readNodes, SETTING_NAMES } from './settings.ts'
 
 /** The flags of `roost sim run`, without their dashes. */
 export interface SimulateOptions extends Readonly<Partial<Record<Exclude<SettingName, 'protocol'>, string | number>>> {
@@ -30,7 +30,7 @@ export async function simulate(which: string | Scenario, options: SimulateOption
   const scenario = typeof which === 'string' ? findScenario(SCENARIOS, which) : defineScenario(which)
   if (typeof which === 'string' && (scenario.settings.protocol === undefined || scenario.roostParameters))
     requireNode(24, `the scenario ${which}`)
-  const { nodes = scenario.nodes.default, seed = 1, protocol, parameters, strict, progress = () => {} } = options
+  const { nodes, seed = 1, protocol, parameters, strict, progress = () => {} } = options
   const supplied = protocol === undefined || typeof protocol === 'string' ? undefined : defineProtocol(protocol)
   const given: Partial<Record<SettingName, string>> = {}
   for (const name of SETTING_NAMES) if (options[name] !== undefined) given[name] = String(options[name])
@@ -38,7 +38,7 @@ export async function simulate(which: string | Scenario, options: SimulateOption
   for (const [name, value] of Object.entries(parameters ?? {}))
     given.protocol = `${given.protocol ?? 'roost'}:${name}=${value}`
   return await play(scenario, {
-    nodesCount: readCount('nodes', String(nodes), scenario.nodes),
+    nodesCount: readCount('nodes', String(nodes ?? readNodes(scenario, undefined, given)), scenario.nodes),
     seed: readCount('seed', String(seed), { min: 0, max: Number.MAX_SAFE_INTEGER }),
     codecMode: strict ? 'strict' : 'plain',
     given,

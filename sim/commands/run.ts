@@ -43,7 +43,7 @@ async function runScenario(name: string, flags: ScenarioFlags, host: SimCommandH
       : readCount('--seed', flags.seed, { min: 0, max: Number.MAX_SAFE_INTEGER })
   const task = {
     scenario: name,
-    nodes: readNodes(scenario, flags.nodes),
+    nodes: readNodes(scenario, flags.nodes, flags),
     seed,
     given: givenIn(flags),
     mode: modeIn(flags),

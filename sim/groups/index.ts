@@ -1,2 +1,2 @@
-export { MachineGroups, type GroupDirectory } from './machine-groups.ts'
+export { MachineGroups, type GroupDirectory, type MachineGroupsParts } from './machine-groups.ts'
 export { SILENT } from './silent.ts'

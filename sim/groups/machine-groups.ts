@@ -26,6 +26,7 @@ import {
 } from '../../overlay/replica/index.ts'
 import { isGroupInUse, voterChoiceOf } from '../../overlay/small-groups/index.ts'
 import { DiskTimers, type NodeHost } from '../engine/index.ts'
+import { fixedMajority } from './fixed-majority.ts'
 import { SILENT } from './silent.ts'
 
 const SYNC_MS = 2
@@ -38,6 +39,8 @@ export interface MachineGroupsParts {
   readonly node: NodeHost
   /** Without it, every member of a group votes. */
   readonly nodes?: Pick<Nodes, 'get'>
+  /** Selects fixed majorities, as a baseline. */
+  readonly hasFixedVotes?: boolean | undefined
   readonly timers: DiskTimers
   /** One disk per group. Synced data survives restarts. */
   readonly disks: Map<string, MemoryDisk>
@@ -59,7 +62,8 @@ export class MachineGroups implements Groups {
     answerAbsent: (request) => this.dissolution.answer(request),
     successorOf: (group) => this.recovery.successorOf(group),
     voterChoiceOf: (group, configuration) => {
-      const { nodes } = this.#parts
+      const { nodes, hasFixedVotes } = this.#parts
+      if (hasFixedVotes) return fixedMajority(configuration)
       return nodes && voterChoiceOf(group, configuration, { nodes, hooks: this.recovery.hooksOf(group) })
     },
     isInUse: (group) => isGroupInUse(group, this.recovery.hooksOf(group)),

@@ -1,4 +1,3 @@
-import type { Nodes } from '../../overlay/discovery/index.ts'
 import {
   LogGroups,
   jobIdOf,
@@ -21,7 +20,7 @@ import { seededRng, type Crypto, type PeerId, type Plain } from '../../overlay/e
 import { asRoostError, RoostError } from '../../overlay/error/index.ts'
 import type { MemoryDisk, ReplicaEvent } from '../../overlay/replica/index.ts'
 import { AWAY, DiskTimers, diskWire, type NodeHost, type Simulation } from '../engine/index.ts'
-import { MachineGroups, SILENT, type GroupDirectory } from '../groups/index.ts'
+import { MachineGroups, SILENT, type GroupDirectory, type MachineGroupsParts } from '../groups/index.ts'
 import type { KnownNodes } from '../oracle/index.ts'
 import { SubmitNode } from './submit-node.ts'
 import { Machine, type MachineBugs, type Process } from './machine.ts'
@@ -37,6 +36,7 @@ export interface JobNodeParts {
   readonly allNodes?: ControllerPorts['allNodes']
   /** The terms of the machine's owner. Default: none. */
   readonly terms?: Partial<Pick<WorkerPorts, 'lending' | 'maintenance'>>
+  readonly hasFixedVotes?: boolean
   readonly onGroupEvent?: (event: ReplicaEvent) => void
 }
 
@@ -93,7 +93,7 @@ export class JobNodes implements JobsGrid {
   /** Builds a node's job components, and returns those that another plugin can share. Called at every start. */
   mount(
     host: NodeHost,
-    { nodes, cores, options, allNodes, terms, onGroupEvent = () => {} }: JobNodeParts,
+    { nodes, cores, options, allNodes, terms, hasFixedVotes, onGroupEvent = () => {} }: JobNodeParts,
   ): SharedParts {
     const { self, runtime } = host
     this.#crypto ??= runtime.crypto
@@ -144,7 +144,7 @@ export class JobNodes implements JobsGrid {
       onJobEvent: (_event, { controller: origin }) =>
         this.#submitNodeAt(origin).noteWritten(self, logGroups.replicasOf(origin)),
     }
-    const { groups, timers } = this.#mountGroups(host, nodes, onGroupEvent)
+    const { groups, timers } = this.#mountGroups(host, { nodes, hasFixedVotes, onEvent: onGroupEvent })
     const logGroups: LogGroups = new LogGroups({
       host: { self, nodes, groups, runtime, log: SILENT },
       agent: service,
@@ -371,12 +371,12 @@ export class JobNodes implements JobsGrid {
     return this.submitNodes.get(id)!
   }
 
-  #mountGroups(node: NodeHost, nodes: Pick<Nodes, 'get'>, onEvent: (event: ReplicaEvent) => void): SharedParts {
+  #mountGroups(node: NodeHost, parts: Pick<MachineGroupsParts, 'nodes' | 'hasFixedVotes' | 'onEvent'>): SharedParts {
     const timers = new DiskTimers()
     node.mount(diskWire, timers, () => undefined)
     const disks = this.#groupDisks.get(node.self) ?? new Map<string, MemoryDisk>()
     this.#groupDisks.set(node.self, disks)
-    return { groups: new MachineGroups({ node, nodes, timers, disks, directory: this.#directory, onEvent }), timers }
+    return { groups: new MachineGroups({ ...parts, node, timers, disks, directory: this.#directory }), timers }
   }
 
   #machineOf(id: PeerId, cores: number): Machine {

@@ -5,16 +5,23 @@ export function quantile(values: readonly number[], share: number): number {
   return sorted[Math.max(0, Math.ceil(share * sorted.length) - 1)]!
 }
 
+export function sum(values: readonly number[]): number {
+  return values.reduce((total, value) => total + value, 0)
+}
+
+/** Returns a share, or null if the whole is 0. */
+export function divide(part: number, whole: number): number | null {
+  return whole > 0 ? part / whole : null
+}
+
 export function mean(values: readonly number[]): number {
-  return values.length === 0 ? 0 : values.reduce((sum, value) => sum + value, 0) / values.length
+  return values.length === 0 ? 0 : sum(values) / values.length
 }
 
 /** Returns the population standard deviation. */
 export function deviation(values: readonly number[]): number {
   const centre = mean(values)
-  return values.length === 0
-    ? 0
-    : Math.sqrt(values.reduce((sum, value) => sum + (value - centre) ** 2, 0) / values.length)
+  return values.length === 0 ? 0 : Math.sqrt(mean(values.map((value) => (value - centre) ** 2)))
 }
 
 /** Returns the coefficient of variation, or 0 if the mean is 0. */

@@ -28,12 +28,16 @@ const CHECK_MS = 1_000
 const DETECT_MS = 7_000
 /** The longest delay of a query or its answer, a few messages each. */
 const WAY_MS_MAX = 120
+/** How long changed attributes take to reach the nodes on the same network. */
+const SPREAD_MS = 100
 
 /** The oracle's record of one node, across restarts. */
 interface Subject {
   readonly id: PeerId
   readonly index: number
-  readonly attributes: Attributes
+  attributes: Attributes
+  /** The earlier attributes that some nodes still see, because the change has not reached them. */
+  readonly outdated: Map<Subject, Attributes>
   /**
    * The node's side of the partition (or `AWAY`) as other nodes see it. The value was set at `sinceMs` and last matched
    * the real side at `seenMs`.
@@ -95,6 +99,26 @@ export class Oracle {
     }
   }
 
+  /** Changes a node's attributes. Each other node learns of that once it can reach the node. */
+  advertise(id: PeerId, attributes: Attributes): void {
+    const subject = this.#subjects[this.#simulation.indexOf(id)]!
+    if (JSON.stringify(attributes) === JSON.stringify(subject.attributes)) return
+    for (const other of this.#cellOf(subject))
+      if (other !== subject && !subject.outdated.has(other)) subject.outdated.set(other, subject.attributes)
+    subject.attributes = attributes
+    this.#simulation.act(SPREAD_MS, () => this.#spread(subject))
+  }
+
+  #spread(subject: Subject): void {
+    const side = this.#simulation.sideAt(subject.index)
+    for (const other of subject.outdated.keys()) {
+      if (side === AWAY || side !== this.#simulation.sideAt(other.index)) continue
+      subject.outdated.delete(other)
+      const info = this.#infoOf(subject, other)
+      if (info) for (const listener of other.listeners) listener(info)
+    }
+  }
+
   #add(id: PeerId, attributes: Attributes): Subject {
     const { nowMs } = this.#simulation
     const index = this.#subjects.length
@@ -103,6 +127,7 @@ export class Oracle {
       id,
       index,
       attributes,
+      outdated: new Map(),
       side: nowMs === 0 ? 0 : AWAY,
       sinceMs: nowMs,
       seenMs: nowMs,
@@ -123,7 +148,8 @@ export class Oracle {
   }
 
   #infoOf(subject: Subject, to: Subject): NodeInfo | undefined {
-    const { id, attributes, side } = subject
+    const { id, side } = subject
+    const attributes = subject.outdated.get(to) ?? subject.attributes
     const isThere = subject === to || side === Math.max(0, to.side)
     if (side === AWAY && !isThere && subject.sinceMs < to.startedMs && !availabilityOf(subject)) return undefined
     const sinceMs = Math.max(
@@ -138,6 +164,7 @@ export class Oracle {
     const simulation = this.#simulation
     const { nowMs } = simulation
     simulation.act(CHECK_MS, () => this.#poll())
+    for (const subject of this.#subjects) if (subject.outdated.size > 0) this.#spread(subject)
     /** Nodes that changed sides, with their previous side. */
     const parted = new Map<Subject, number>()
     const changed = this.#subjects.filter((subject) => {

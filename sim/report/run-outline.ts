@@ -37,13 +37,18 @@ export function outlineOf(report: Report, { name, summary, report: style = {} }:
   )
   const rowOf = (path: string): string[] => [labelOf(path, style)[0], resultText(path, values, style)]
   const sections = [...Map.groupBy(paths, sectionOf)]
+  const sectionNotes = sections.flatMap(([section]) => styleOf(section).notes ?? [])
   return {
     title: `${name}${protocol ? ` with ${protocol}` : ''}: ${quantityText(report.nodes, 'nodes')}, seed ${report.seed}`,
     summary,
     warnings: report.warnings ?? [],
     findings: findingsOf(values, headlines, style),
     headlines: { title: 'Headline numbers', rows: headlines.map(rowOf) },
-    notes: [...notesOf(values), ...baselineNotes([protocol])],
+    notes: [
+      ...sectionNotes.flatMap((note) => fillIn(note, values, style)),
+      ...notesOf(values),
+      ...baselineNotes([protocol]),
+    ],
     plots: tellingFirst(plotsOf(report, values, { ...style, headlines })),
     tables: [
       ...sections.map(([section, own]) => ({ title: styleOf(section).title, rows: own.map(rowOf) })),
@@ -67,12 +72,7 @@ export function settingsTable(settings: Readonly<Record<string, string>>): Table
 }
 
 function findingsOf(values: Values, headlines: readonly string[], style: ReportStyle): string[] {
-  const isComplete = (sentence: string): boolean =>
-    [...sentence.matchAll(PLACEHOLDER)].every(([, path]) => (values[path!] ?? null) !== null)
-  const fill = (finding: Finding): string[] => {
-    const sentence = [finding || []].flat().find(isComplete)
-    return sentence ? [sentence.replaceAll(PLACEHOLDER, (_, path: string) => resultText(path, values, style))] : []
-  }
+  const fill = (finding: Finding): string[] => fillIn(finding, values, style)
   const describe = (paths: readonly string[]): string[] => {
     const parts = paths
       .slice(0, 3)
@@ -87,6 +87,14 @@ function findingsOf(values: Values, headlines: readonly string[], style: ReportS
     ownFindings(style, values)?.flatMap(fill) ??
     leadingSections(Object.keys(values)).flatMap(ofSection).slice(0, FINDING_COUNT_MAX)
   return found.length > 0 ? found : ['No invariant was violated.', ...describe(headlines)]
+}
+
+/** Returns the first of a finding's sentences whose results all have values, with those values. */
+function fillIn(finding: Finding, values: Values, style: ReportStyle): string[] {
+  const isComplete = (sentence: string): boolean =>
+    [...sentence.matchAll(PLACEHOLDER)].every(([, path]) => (values[path!] ?? null) !== null)
+  const sentence = [finding || []].flat().find(isComplete)
+  return sentence ? [sentence.replaceAll(PLACEHOLDER, (_, path: string) => resultText(path, values, style))] : []
 }
 
 /** Returns a scenario's own findings. A mistake in them must not cost the results of a long run. */

@@ -37,6 +37,8 @@ export interface BarChart {
 /** The presentation of a built-in section. Its `labels` are keyed by field. */
 export interface SectionStyle extends ReportStyle {
   readonly title: string
+  /** What a reader must know to trust the results, written like findings. */
+  readonly notes?: readonly string[]
   readonly charts?: readonly (LineChart | BarChart)[]
   /** Maps the fields that hold a cycle number to the name of its marker in all plots. */
   readonly events?: Readonly<Record<string, string>>

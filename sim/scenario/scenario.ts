@@ -7,6 +7,7 @@ import type { ChosenProtocol, RoostParameter, Tuning } from '../protocols/index.
 import type { SimulatedQuery } from '../queries/index.ts'
 import type { ReportStyle } from '../report/index.ts'
 import type { WorkloadJob } from '../workload/index.ts'
+import type { LabShape } from './lab/shapes.ts'
 
 /** A script of events for a simulated grid, with its measurements. */
 export interface Scenario {
@@ -40,6 +41,7 @@ export type SettingName =
   | 'connections'
   | 'workload'
   | 'faults'
+  | 'shape'
   | 'discovery'
   | 'start'
   | 'protocol'
@@ -55,6 +57,7 @@ export interface Settings {
   readonly attackers?: { readonly share: number; readonly attack: AttackName }
   readonly workload?: readonly WorkloadJob[]
   readonly faults?: number
+  readonly shape?: LabShape
   readonly discovery?: 'gossip' | 'oracle'
   readonly start?: Start
   readonly protocol?: ChosenProtocol | 'roost'

@@ -116,7 +116,7 @@ export function pointsOf({ scenario, axes, fixed, seeds, mode }: Sweep): Point[]
     try {
       const { nodes: text, ...given } = flagsOf(scenario, { ...files, ...fixed }, values)
       refusePipes(given)
-      const nodes = readNodes(scenario, text)
+      const nodes = readNodes(scenario, text, given)
       // The size only tunes the generated queries, which takes seconds for a large grid.
       const { settings } = readSettings(scenario, given, { seed: seeds[0]!, nodesCount: 1 })
       startCount({ nodesCount: nodes, settings })

@@ -16,7 +16,7 @@ import {
   tellingFirst,
   titleOf,
 } from '../report/index.ts'
-import { settingsInForce } from '../settings.ts'
+import { readNodes, settingsInForce } from '../settings.ts'
 import { axisLabel, axisNumber, isNumeric, pointName, valueText } from './axes.ts'
 import { findingsOf, warningsOf } from './findings.ts'
 import { type Axis, pointText } from './plan.ts'
@@ -36,7 +36,8 @@ export function sweepOutline(
   const headlines = comparesProtocols ? comparable(chosen) : chosen
   const plots = headlines.flatMap((path) => plotsOf(path, summary))
   const settings = Object.entries({
-    nodes: String(scenario.nodes.default),
+    // Each shape has its own size.
+    ...(axes.every(({ name }) => name !== 'shape') && { nodes: String(readNodes(scenario, undefined, fixed)) }),
     ...settingsInForce(scenario, fixed),
     ...fixed,
   })

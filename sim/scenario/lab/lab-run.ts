@@ -2,17 +2,17 @@ import { viewOf, type JobId } from '../../../aem/protocol/index.ts'
 import type { Plain } from '../../../overlay/env/index.ts'
 import type { Simulation } from '../../engine/index.ts'
 import { ALWAYS, FINALLY, usedMs, userId } from '../../jobs/index.ts'
-import { mean } from '../../metrics/index.ts'
+import { divide, mean, sum } from '../../metrics/index.ts'
 import { CYCLE_MS } from '../phases/cycles.ts'
 import type { Section } from '../scenario.ts'
 import type { Calendar, LongJob, UserRequest } from './calendar.ts'
+import { measureDelays, type JobHistory } from './job-delay.ts'
 import { isSteadySince, LabGrid, type Host, type LabOptions } from './lab-grid.ts'
 import { LabVolume } from './lab-volume.ts'
+import { PROMPT_MS, ServiceTime } from './service-time.ts'
 
 /** A request counts as served if it succeeds within this time, without being repeated by its user. */
 const REQUEST_MS = 30_000
-/** A stricter limit, which a request cannot meet by waiting for the end of a compressed outage. */
-const PROMPT_MS = 1_000
 /** How long groups may take to move their votes back to a server that has returned. */
 const REGROUP_MS = 30_000
 /** Once all machines are back, everything must be complete within this time plus the length of the calendar. */
@@ -27,17 +27,23 @@ interface Outcome {
   readonly tookMs: number
 }
 
+interface FinishedJob extends JobHistory {
+  readonly turnaroundMs: number
+}
+
 /** Plays a calendar under one policy, checks the invariants of jobs and files, and measures work and requests. */
 export class LabRun {
   readonly grid: LabGrid
   readonly #calendar: Calendar
   readonly #volume: LabVolume
+  readonly #serviceTime: ServiceTime
   readonly #outcomes: Outcome[] = []
   readonly #longJobs = new Map<JobId, LongJob>()
 
   constructor(simulation: Simulation, calendar: Calendar, options: LabOptions = {}) {
     this.#calendar = calendar
     this.grid = new LabGrid(simulation, calendar, options)
+    this.#serviceTime = new ServiceTime(this.grid)
     this.#volume = new LabVolume(this.grid, (kind) => calendar.requests.filter((one) => one.kind === kind).length)
   }
 
@@ -65,7 +71,13 @@ export class LabRun {
     await this.#volume.collectGarbage()
     await this.#volume.verify()
     await simulation.run(START_MS)
-    return { ...this.#measureWork(), ...this.#measureRequests() }
+    const histories = this.#listHistories()
+    return {
+      ...this.#serviceTime.measure(),
+      ...measureDelays(histories),
+      ...measureWork(histories),
+      ...this.#measureRequests(),
+    }
   }
 
   /** Submits a long job at its user's machine or, if that is away, at one that is up. */
@@ -81,8 +93,9 @@ export class LabRun {
   async #request({ machine, kind }: UserRequest): Promise<void> {
     const host = this.grid.hosts[machine]!
     if (host.upSinceMs === Infinity) return
-    if (kind === 'chore') await this.#limit(this.#volume.doChore(host))
-    else await this.#measure(host, kind, kind === 'job' ? this.#submit(host, SHORT_JOB) : this.#volume.request(host))
+    if (kind === 'chore') return this.#limit(this.#volume.doChore(host))
+    const request = kind === 'job' ? this.#submit(host, SHORT_JOB) : this.#volume.request(host)
+    await this.#serviceTime.sample(host, this.#measure(host, kind, request))
   }
 
   async #submit(host: Host, description: Plain, longJob?: LongJob): Promise<boolean> {
@@ -92,23 +105,32 @@ export class LabRun {
     return true
   }
 
-  /** Records the outcome of a request that has just begun, unless its own machine leaves meanwhile. */
-  async #measure(host: Host, kind: UserRequest['kind'], request: Promise<boolean>): Promise<void> {
-    const { simulation, hosts, files, isOldPolicy } = this.grid
-    const startMs = simulation.nowMs
+  /** Returns whether a request that has just begun is served, and records that unless its machine leaves meanwhile. */
+  async #measure(host: Host, kind: UserRequest['kind'], request: Promise<boolean>): Promise<boolean> {
+    const startMs = this.grid.simulation.nowMs
     const isServed = (await this.#limit(request)) === true
-    if (host.upSinceMs > startMs) return
-    const isAtServer = host.availability.kind === 'always'
+    if (host.upSinceMs <= startMs) this.#record(host, kind, startMs, isServed)
+    return isServed
+  }
+
+  #record(host: Host, kind: UserRequest['kind'], startMs: number, isServed: boolean): void {
+    const { simulation, hosts, files, isOldPolicy, hasFixedVotes } = this.grid
     const sinceMs = startMs - REGROUP_MS
-    // Machines of unknown availability may hold a majority, so they count as servers here.
-    const servers = hosts.filter(({ availability }) => availability.kind !== 'sometimes')
-    const areServersConnected = servers.every((one) =>
-      servers.length === 1 ? one.upSinceMs <= sinceMs : isSteadySince(one, sinceMs),
-    )
-    this.#outcomes.push({ isAtServer, areServersConnected, isServed, tookMs: simulation.nowMs - startMs })
-    if (isServed || isOldPolicy) return
+    const servers = hosts.filter(({ role }) => role === 'server')
+    const areConnected = (some: readonly Host[]): boolean =>
+      some.every((one) => (some.length === 1 ? one.upSinceMs <= sinceMs : isSteadySince(one, sinceMs)))
+    const tookMs = simulation.nowMs - startMs
+    this.#outcomes.push({
+      isAtServer: servers.includes(host),
+      areServersConnected: areConnected(servers),
+      isServed,
+      tookMs,
+    })
+    if (isServed || isOldPolicy || hasFixedVotes) return
     const failure = `a ${kind} request from ${Math.round(startMs)} ms failed on machine ${hosts.indexOf(host)}`
-    if (isAtServer && areServersConnected && servers.every(({ upSinceMs }) => upSinceMs < 0))
+    // Machines of unknown availability may hold a majority, as may those that were wrongly taken for servers.
+    const needed = hosts.filter((one) => one.firstKind !== 'sometimes' || one.availability.current.kind !== 'sometimes')
+    if (host.firstKind === 'always' && areConnected(needed) && needed.every(({ upSinceMs }) => upSinceMs < 0))
       files.reportViolation('machines that sleep never block a server', failure)
     // In a larger grid, the machine that stays may have no replica.
     if (this.grid.isOrderly && host.upSinceMs < 0 && hosts.length <= 3)
@@ -129,30 +151,21 @@ export class LabRun {
     }
   }
 
-  /** Compares the CPU time that the successful long jobs needed with what all attempts of all long jobs used. */
-  #measureWork(): Section {
-    const { jobs } = this.grid
-    const processes = [...jobs.machines.values()].flatMap(({ started }) => started)
-    const attempts = Map.groupBy(processes, ({ order }) => order.jobId)
-    const results = [...this.#longJobs].map(([id, { canResume, runMs, nodesCount }]) => {
+  #listHistories(): FinishedJob[] {
+    const { jobs, hosts } = this.grid
+    const all = hosts.flatMap(({ id, downtimes }) =>
+      jobs.machines.get(id)!.started.map((process) => ({ process, downtimes })),
+    )
+    const attempts = Map.groupBy(all, ({ process }) => process.order.jobId)
+    return [...this.#longJobs].map(([id, job]) => {
       const { state, submittedAtMs, endedAtMs = submittedAtMs } = viewOf(jobs.logOf(id)!)!
       return {
-        canResume,
-        usefulMs: state === 'done' ? runMs * nodesCount : 0,
-        cpuMs: sum((attempts.get(id) ?? []).map((process) => usedMs(process))),
+        job,
+        isDone: state === 'done',
+        attempts: attempts.get(id) ?? [],
         turnaroundMs: endedAtMs - submittedAtMs,
       }
     })
-    const shareOf = (some: typeof results): number | null =>
-      divide(sum(some.map(({ usefulMs }) => usefulMs)), sum(some.map(({ cpuMs }) => cpuMs)))
-    const done = results.filter(({ usefulMs }) => usefulMs > 0)
-    return {
-      longJobs: results.length,
-      failedJobs: results.length - done.length,
-      resumableUsefulShare: shareOf(results.filter(({ canResume }) => canResume)),
-      otherUsefulShare: shareOf(results.filter(({ canResume }) => !canResume)),
-      turnaroundMs: done.length > 0 ? mean(done.map(({ turnaroundMs }) => turnaroundMs)) : null,
-    }
   }
 
   #measureRequests(): Section {
@@ -171,10 +184,19 @@ export class LabRun {
   }
 }
 
-function sum(values: readonly number[]): number {
-  return values.reduce((total, value) => total + value, 0)
-}
-
-function divide(part: number, whole: number): number | null {
-  return whole > 0 ? part / whole : null
+/** Compares the CPU time that the successful long jobs needed with what all attempts of all long jobs used. */
+function measureWork(histories: readonly FinishedJob[]): Section {
+  const shareOf = (some: readonly FinishedJob[]): number | null =>
+    divide(
+      sum(some.map(({ job, isDone }) => (isDone ? job.runMs * job.nodesCount : 0))),
+      sum(some.flatMap(({ attempts }) => attempts.map(({ process }) => usedMs(process)))),
+    )
+  const done = histories.filter(({ isDone }) => isDone)
+  return {
+    longJobs: histories.length,
+    failedJobs: histories.length - done.length,
+    resumableUsefulShare: shareOf(histories.filter(({ job }) => job.canResume)),
+    otherUsefulShare: shareOf(histories.filter(({ job }) => !job.canResume)),
+    turnaroundMs: done.length > 0 ? mean(done.map(({ turnaroundMs }) => turnaroundMs)) : null,
+  }
 }

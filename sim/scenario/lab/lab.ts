@@ -1,26 +1,35 @@
 import { Simulation } from '../../engine/index.ts'
 import { CYCLE_MS } from '../phases/cycles.ts'
-import type { Scenario } from '../scenario.ts'
+import type { Scenario, Section } from '../scenario.ts'
 import { drawDays, drawNight } from './calendar.ts'
+import type { Host, LabOptions } from './lab-grid.ts'
 import { LabRun } from './lab-run.ts'
 
 /**
- * Three days in a lab, under the current policy and under the old one. Only the calendar and the jobs are compressed.
+ * Three days in a lab, under the current policy and under baselines. Only the calendar and the jobs are compressed.
  * The protocols keep their timeouts, so each failover and each gap between two copies of a job's files weighs more than
  * in real time.
  */
 export const lab: Scenario = {
   name: 'lab',
-  summary: 'servers, desktops and laptops share jobs and files for three days; measures useful work and availability',
+  summary: 'servers, desktops and laptops share jobs and files for three days; measures time served and job delays',
   nodes: { min: 2, max: 24, default: 8 },
-  settings: { cycles: '720', latency: 'uniform:1-10' },
+  settings: { cycles: '720', shape: 'mixed', latency: 'uniform:1-10' },
   async play({ simulation, nodesCount, settings, network, samples, progress }) {
-    const calendar = drawDays(samples, nodesCount, settings.cycles! * CYCLE_MS)
+    const shape = settings.shape!
+    const calendar = drawDays(samples, shape, nodesCount, settings.cycles! * CYCLE_MS)
+    const replay = (how: string, options: LabOptions): Promise<Section> => {
+      progress(`the same days ${how}`)
+      return new LabRun(new Simulation({ seed: simulation.seed, ...network }), calendar, options).play()
+    }
     progress(`three days with ${calendar.jobs.length} long jobs on ${nodesCount} machines`)
-    const current = await new LabRun(simulation, calendar).play()
-    progress('the same days under the old policy')
-    const baseline = new Simulation({ seed: simulation.seed, ...network })
-    return { lab: current, oldPolicy: await new LabRun(baseline, calendar, { isOldPolicy: true }).play() }
+    const run = new LabRun(simulation, calendar)
+    return {
+      lab: await run.play(),
+      fixedMajority: await replay('with fixed majorities', { hasFixedVotes: true }),
+      ...(shape === 'mixed' && { oldPolicy: await replay('under the old policy', { isOldPolicy: true }) }),
+      calendar: { speedup: calendar.speedup, ...describeGuesses(run.grid.hosts) },
+    }
   },
 }
 
@@ -33,4 +42,16 @@ export const labNight: Scenario = {
   async play({ simulation, nodesCount, settings, samples }) {
     return { lab: await new LabRun(simulation, drawNight(samples, nodesCount, settings.cycles! * CYCLE_MS)).play() }
   },
+}
+
+/** Describes the machines about which their daemons at first guessed wrongly or knew nothing. */
+function describeGuesses(hosts: readonly Host[]): Section {
+  const isWrong = ({ role }: Host, kind: Host['firstKind']): boolean =>
+    kind === (role === 'server' ? 'sometimes' : 'always')
+  const odd = hosts.filter((host) => host.firstKind === 'unknown' || isWrong(host, host.firstKind))
+  return {
+    wrongGuesses: hosts.filter((host) => isWrong(host, host.firstKind)).length,
+    unknownMachines: hosts.filter(({ firstKind }) => firstKind === 'unknown').length,
+    misjudged: odd.map(({ role, firstKind }) => `a ${role} as ${firstKind}`).join(', '),
+  }
 }
