@@ -13,6 +13,7 @@ import {
   splitGroupId,
   StaleReads,
   type AnyService,
+  type DepartureKind,
   type GroupAsker,
   type GroupEnv,
   type GroupHooks,
@@ -206,8 +207,8 @@ export class MachineGroups implements Groups {
   }
 
   /** Lets the groups move this machine's votes until `takeBack`, and returns the ids of the groups that still depend on it. */
-  handOver(timeoutMs: number): Promise<string[]> {
-    return this.#replicas.handOver(timeoutMs, (delayMs) => this.#env.sleep(delayMs))
+  handOver(timeoutMs: number, kind: DepartureKind = 'stop'): Promise<string[]> {
+    return this.#replicas.handOver(timeoutMs, (delayMs) => this.#env.sleep(delayMs), kind)
   }
 
   takeBack(): void {

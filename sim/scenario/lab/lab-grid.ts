@@ -134,7 +134,7 @@ export class LabGrid {
     this.isOrderly &&= isClean && !losesNetwork
     if (isClean && !this.isOldPolicy) {
       if (kind === 'sleep') availability.noteSuspend()
-      const prepared = this.#prepare(id, kind)
+      const prepared = this.#prepare(host, kind)
       await (losesNetwork ? this.sleep(NETWORK_CUT_MS) : prepared)
     }
     availability.noteUptime()
@@ -159,11 +159,11 @@ export class LabGrid {
   }
 
   /** Takes the steps of the daemon's `Departure`. */
-  async #prepare(id: PeerId, kind: Absence['kind']): Promise<void> {
+  async #prepare({ id, setting }: Host, kind: Absence['kind']): Promise<void> {
     this.#warnings.set(id, kind)
     this.#advertise(id)
     await Promise.all([
-      this.jobs.groupsAt(id)!.handOver(HAND_OVER_MS),
+      this.jobs.groupsAt(id)!.handOver(HAND_OVER_MS, kind === 'sleep' && !setting ? 'yield' : 'stop'),
       kind === 'shutdown' && this.#vacate(id),
       kind !== 'daemon' && this.sleep(ANNOUNCE_MS),
     ])

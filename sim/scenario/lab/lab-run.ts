@@ -17,6 +17,8 @@ const REQUEST_MS = 30_000
 const REGROUP_MS = 30_000
 /** Once all machines are back, everything must be complete within this time plus the length of the calendar. */
 const CALM_MS = 600_000
+/** How long a group's leader may take to hear that a machine is using the group. */
+const NOTICE_MS = 2_000
 const START_MS = 1_000
 const SHORT_JOB = { run: 'exit 0 in 3000' }
 
@@ -128,13 +130,25 @@ export class LabRun {
     })
     if (isServed || isOldPolicy || hasFixedVotes) return
     const failure = `a ${kind} request from ${Math.round(startMs)} ms failed on machine ${hosts.indexOf(host)}`
-    // Machines of unknown availability may hold a majority, as may those that were wrongly taken for servers.
-    const needed = hosts.filter((one) => one.firstKind !== 'sometimes' || one.availability.current.kind !== 'sometimes')
-    if (host.firstKind === 'always' && areConnected(needed) && needed.every(({ upSinceMs }) => upSinceMs < 0))
+    // A machine that was wrongly taken for a server may have left with the vote.
+    const voters = hosts.filter((one) => one.firstKind === 'always' || one.availability.current.kind === 'always')
+    if (!voters.every(({ upSinceMs }) => upSinceMs < 0)) return
+    if (host.firstKind === 'always' && areConnected(voters))
       files.reportViolation('machines that sleep never block a server', failure)
-    // In a larger grid, the machine that stays may have no replica.
-    if (this.grid.isOrderly && host.upSinceMs < 0 && hosts.length <= 3)
+    if (this.grid.isOrderly && host.upSinceMs < 0 && this.#inheritsVotes(host, kind))
       files.reportViolation('clean departures never block the machine that stays', failure)
+  }
+
+  /** Returns whether a machine must be served when the others have left. In a larger grid, it may have no replica. */
+  #inheritsVotes(host: Host, kind: UserRequest['kind']): boolean {
+    const others = this.grid.hosts.filter((one) => one !== host)
+    if (others.length !== 2) return others.length < 2
+    // The last of three gets a volume's vote only if it was using the volume.
+    const aloneFromMs = Math.max(...others.map(({ absences }) => absences[0]?.fromMs ?? Infinity))
+    const machine = this.grid.hosts.indexOf(host)
+    const isEarlierUse = (one: UserRequest): boolean =>
+      one.machine === machine && one.kind === 'file' && one.atMs + NOTICE_MS <= aloneFromMs
+    return kind === 'job' || this.#calendar.requests.some(isEarlierUse)
   }
 
   /** Returns a request's result, or nothing if it fails or takes too long. */

@@ -155,7 +155,7 @@ describe('planted bugs', SLOW, () => {
     [
       'desktops vote like servers',
       'machines that sleep never block a server',
-      night('ass'),
+      night('auu'),
       () => {
         vi.spyOn(DynamicVotes.prototype, 'choose').mockImplementation(({ voters, standbys = [] }) => [
           ...voters.map(({ peer }) => peer),
