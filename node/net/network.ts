@@ -73,8 +73,8 @@ import {
 } from './streams/index.ts'
 import { makeGridNode, startGridNode, type GridNode, type GridNodeDependencies } from './stack/index.ts'
 import { GossipEvents, guardPubsub } from './pubsub/index.ts'
-import { followBestPath, FORWARD_PROTOCOL, Forwarding, Reachability } from './nat/index.ts'
-import { pathOf } from './transport/index.ts'
+import { Detours, followBestPath, FORWARD_PROTOCOL, Forwarding, Reachability } from './nat/index.ts'
+import { pathOf, viaOf } from './transport/index.ts'
 import { Trimmer } from './trimmer.ts'
 
 /** The maximum number of grid streams per connection. One is in use, and a second exists while it is being replaced. */
@@ -175,6 +175,7 @@ class Libp2pNetwork implements Network {
   readonly #routing: RoutingUpkeep
   readonly #trimmer: Trimmer
   readonly #keepalive: Keepalive
+  readonly #detours: Detours
   readonly #sleepDetector: SleepDetector
   #stopping: Promise<void> | undefined
   #topology: Topology | undefined
@@ -207,7 +208,7 @@ class Libp2pNetwork implements Network {
     this.#dialer = new Dialer(libp2p, gate, {
       peerName,
       versions,
-      aroundDial: (peer, dial) => this.forwarding.around(peer, dial),
+      aroundDial: (peer, dial) => this.forwarding.aroundOrDetour(peer, dial),
       requireNotBanned: (peer) => scorer.requireNotBanned(peer),
       isNear: (host) => subnets.isNear(host),
       nowMs: () => runtime.nowMs,
@@ -222,7 +223,13 @@ class Libp2pNetwork implements Network {
       isHandshaking: (peer) => this.#isHandshaking(peer),
       penalize,
     })
-    this.links = new LinkMonitor(this.#driver, this.roundTrips)
+    this.links = new LinkMonitor(this.#driver, this.roundTrips, {
+      viaOf: (peer) => {
+        const connection = gate.connectionTo(peer)
+        return connection && viaOf(connection)
+      },
+      check: (peer) => this.#detours.check(peer),
+    })
     libp2p.addEventListener('connection:open', ({ detail }) => this.links.watch(detail, () => gate.isAdmitted(detail)))
     this.#directory = new DhtDirectory({ self, crypto, vo, dht, records, counters, log })
     this.#events = new GossipEvents({ self, pubsub, counters, log, connect: (peer) => this.connect(peer), penalize })
@@ -237,17 +244,19 @@ class Libp2pNetwork implements Network {
     })
     this.#tunnels = new TunnelServer(counters, penalize)
     this.forwarding = new Forwarding({
-      self,
+      runtime,
+      counters,
       gate,
       isClient: parts.isClient,
       dialer: this.#dialer,
       transport: node.transport,
       limits: node.relayLimits,
       isReachable: () => this.isReachable,
+      members: () => this.#topology?.list(),
     })
     // The counters of tunnels describe applications, so these are not added to them.
     this.#forwardedTunnels = new TunnelServer(new Counters(), penalize)
-    this.#forwardedTunnels.serve((_peer, request) => this.forwarding.answer(request))
+    this.#forwardedTunnels.serve((peer, request) => this.forwarding.answer(peer, request))
     followBestPath(node, gate, (peer) => {
       this.#driver.leaveRelay(peer)
       this.#httpClient.retire(peer)
@@ -297,6 +306,16 @@ class Libp2pNetwork implements Network {
       needs: (peer) => this.#needs(peer),
     })
     this.#keepalive = new Keepalive(counters)
+    this.#detours = new Detours({
+      gate,
+      dialer: this.#dialer,
+      driver: this.#driver,
+      forwarding: this.forwarding,
+      keepalive: this.#keepalive,
+      runtime,
+      counters,
+      log,
+    })
     this.#sleepDetector = new SleepDetector({
       nowMs: () => runtime.nowMs,
       wallMs: () => runtime.wallMs,
@@ -347,6 +366,7 @@ class Libp2pNetwork implements Network {
       this.#gate.handler((stream, connection) => this.#forwardedTunnels.accept(stream, connection)),
       streams(TUNNELS_PER_PEER_MAX),
     )
+    this.#detours.start()
     await startGridNode(libp2p, listen)
     for (const protocol of await dropUndeclaredProtocols(libp2p))
       log.error({ protocol }, 'not serving a protocol that does not declare who may use it')
@@ -566,6 +586,7 @@ class Libp2pNetwork implements Network {
     this.#sleepDetector.stop()
     this.#pruner.stop()
     this.#keepalive.stop()
+    this.#detours.stop()
     this.#reachability.stop()
     this.#driver.stop()
     this.#trimmer.stop()

@@ -8,6 +8,10 @@ export interface Links {
   list(): readonly Link[]
   /** Returns a meter for one connection that a plugin has to an authenticated peer, outside libp2p. */
   meter(peer: PeerId): LinkMeter
+  /** Returns the third node through which a peer is connected, if there is no direct connection. */
+  viaOf?(peer: PeerId): PeerId | undefined
+  /** Tests the link to a peer that is slow to answer outside libp2p. If it is broken, `viaOf` changes within seconds. */
+  check?(peer: PeerId): void
 }
 
 /** The link from this node to another. An unknown figure is undefined. */

@@ -19,11 +19,16 @@ const CONNECTION_MS_MAX = KEY_LIFETIME_MS / 2 - REQUEST_MS
 const FALLBACK_MS = 300_000
 /** How long one of a peer's addresses is tried before the next one is tried as well. */
 const STAGGER_MS = 500
+/** How often the link is checked while a request has no answer. */
+const CHECK_MS = 2_000
 
 interface Channel {
   readonly semaphore: Semaphore
   readonly smallPuts: SmallPuts
   readonly idle: { readonly connection: Connection; readonly openedMs: number }[]
+  readonly busy: Set<Connection>
+  /** Whether libp2p reached the peer through a third node at the last request or check. */
+  isRelayed: boolean
   fallbackUntilMs: number
   /** The endpoint that answered last, which is tried first. */
   preferred?: ObjectEndpoint
@@ -69,14 +74,26 @@ export class Channels {
 
   async #askAll(peer: PeerId, requests: readonly Frame[], signal: AbortSignal): Promise<Frame[] | undefined> {
     const channel = this.#channelTo(peer)
-    const askOn = async (open: Channel['idle'][number]): Promise<Frame[]> => {
+    const askOn = async (open: Channel['idle'][number]): Promise<Frame[] | undefined> => {
+      const checks = setInterval(() => {
+        this.#followPath(peer, channel)
+        if (!channel.isRelayed) this.#dependencies.host.links?.check?.(peer)
+      }, CHECK_MS)
+      channel.busy.add(open.connection)
       try {
         return await open.connection.ask(requests, signal)
+      } catch (thrown) {
+        // `#followPath` has closed the connection. Requests are idempotent, so libp2p can repeat them.
+        if (!signal.aborted && !channel.busy.has(open.connection)) return undefined
+        throw thrown
       } finally {
+        clearInterval(checks)
+        channel.busy.delete(open.connection)
         if (open.connection.isOpen) channel.idle.push(open)
       }
     }
     return channel.semaphore.run(async () => {
+      this.#followPath(peer, channel)
       const idle = this.#takeIdle(channel)
       try {
         if (idle) return await askOn(idle)
@@ -96,10 +113,26 @@ export class Channels {
       semaphore: new Semaphore(CONNECTIONS_PER_PEER_MAX),
       smallPuts: new SmallPuts((requests, signal) => this.#askAll(peer, requests, signal)),
       idle: [],
+      busy: new Set(),
+      isRelayed: false,
       fallbackUntilMs: 0,
     }
     this.#channels.set(peer, channel)
     return channel
+  }
+
+  /** Closes the connections to a peer whose link has broken, and tries its listener again once the link is back. */
+  #followPath(peer: PeerId, channel: Channel): void {
+    const isRelayed = this.#dependencies.host.links?.viaOf?.(peer) !== undefined
+    if (isRelayed === channel.isRelayed) return
+    channel.isRelayed = isRelayed
+    if (!isRelayed) {
+      channel.fallbackUntilMs = 0
+      return
+    }
+    for (const { connection } of channel.idle.splice(0)) connection.close()
+    for (const connection of channel.busy) connection.close()
+    channel.busy.clear()
   }
 
   #takeIdle({ idle }: Channel): Channel['idle'][number] | undefined {

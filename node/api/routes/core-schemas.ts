@@ -270,6 +270,11 @@ export const doctorReplySchema = z
   })
   .openapi('Doctor')
 
+const viaSchema = z
+  .object({ id: z.string(), name: z.string() })
+  .optional()
+  .openapi({ description: 'The third node that carries the traffic, if there is no direct connection.' })
+
 export const netCheckSchema = z
   .object({
     state: reachStateSchema,
@@ -292,6 +297,7 @@ export const netCheckSchema = z
           id: z.string(),
           name: z.string(),
           path: z.enum(['tcp', 'websocket', 'proxy', 'punched', 'relayed']),
+          via: viaSchema,
         }),
       )
       .optional(),
@@ -311,6 +317,7 @@ export const netLinkSchema = z
     name: z.string(),
     state: nodeSchema.shape.state,
     isAway: nodeSchema.shape.isAway,
+    via: viaSchema,
     roundTripMs: z.number().optional(),
     send: linkRateSchema.optional(),
     receive: linkRateSchema.optional(),

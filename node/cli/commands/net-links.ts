@@ -24,7 +24,8 @@ export async function showLinks(session: Session, names: readonly string[], flag
   const status = flags['probe'] ? await probeAll(session, links) : 0
   output.document({ links })
   if (links.length === 0) return output.progress('this grid has no other node')
-  output.table(links.map(rowOf), ['node', 'state', 'round trip', 'send', 'receive', 'measured'])
+  const via = links.some((link) => link.via) ? ['via'] : []
+  output.table(links.map(rowOf), ['node', 'state', ...via, 'round trip', 'send', 'receive', 'measured'])
   if (!flags['probe'] && links.some((link) => !link.send || !link.receive))
     output.progress('rates are learned from large transfers; `roost node net links --probe NODE` measures them now')
   if (status !== 0) throw new QuietExit(status)
@@ -51,6 +52,7 @@ function rowOf(link: NetLink): Record<string, string> {
   return {
     node: link.name,
     state: stateText(link),
+    via: link.via?.name ?? '',
     'round trip': link.roundTripMs === undefined ? 'unknown' : `${link.roundTripMs} ms`,
     send: rateText(link.send),
     receive: rateText(link.receive),

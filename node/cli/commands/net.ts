@@ -21,9 +21,12 @@ export async function checkNet(session: Session): Promise<void> {
     )
   if (report.relayedPeersCount > 0) output.line(`relays for ${report.relayedPeersCount} nodes`)
   const { connections = [], checks = [] } = report
-  for (const [path, peers] of Map.groupBy(connections, (connection) => connection.path))
+  const byRoute = Map.groupBy(connections, ({ path, via }) =>
+    via ? `${PATHS[path]} (${printableLine(via.name)})` : PATHS[path],
+  )
+  for (const [route, peers] of byRoute)
     output.line(
-      `connected  ${PATHS[path]}: ${peers
+      `connected  ${route}: ${peers
         .map(({ name }) => name)
         .sort()
         .join(', ')}`,

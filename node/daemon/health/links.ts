@@ -2,10 +2,12 @@ import type { NodeInfo, WholeGrid } from '../../../overlay/contract/index.ts'
 import { asRoostError, isAway, RoostError } from '../../../overlay/index.ts'
 import type { NetLink } from '../../api/index.ts'
 import type { Network } from '../../net/index.ts'
+import type { Reconnection } from '../reconnect/index.ts'
 
 interface LinkParts {
   readonly network: Network
   readonly grid: WholeGrid
+  readonly reconnection: Pick<Reconnection, 'nameOf'>
 }
 
 /** Describes the links to all other nodes, or to the one that is named. */
@@ -15,7 +17,7 @@ export async function listLinks(parts: LinkParts, nameOrId?: string): Promise<Ne
   return nodes
     .filter(({ id, state }) => id !== network.self && (state !== 'left' || nameOrId !== undefined))
     .toSorted((one, other) => one.name.localeCompare(other.name, 'en', { numeric: true }))
-    .map((node) => describeLink(network, node))
+    .map((node) => describeLink(parts, node))
 }
 
 /** Probes the link to a node, and describes it. */
@@ -28,7 +30,7 @@ export async function measureLink(parts: LinkParts, nameOrId: string, signal: Ab
       cause,
     })
   })
-  return describeLink(parts.network, node)
+  return describeLink(parts, node)
 }
 
 async function resolveOther({ network, grid }: LinkParts, nameOrId: string): Promise<NodeInfo> {
@@ -38,7 +40,14 @@ async function resolveOther({ network, grid }: LinkParts, nameOrId: string): Pro
   return node
 }
 
-function describeLink({ links }: Network, node: NodeInfo): NetLink {
+function describeLink({ network: { links }, reconnection }: LinkParts, node: NodeInfo): NetLink {
   const { id, name, state } = node
-  return { name, state, ...(isAway(node) && { isAway: true }), ...links.get(id) }
+  const via = links.viaOf(id)
+  return {
+    name,
+    state,
+    ...(isAway(node) && { isAway: true }),
+    ...(via && { via: { id: via, name: reconnection.nameOf(via) } }),
+    ...links.get(id),
+  }
 }

@@ -35,7 +35,15 @@ export async function checkNetwork(parts: NetCheckDependencies & { readonly plug
   )
   return {
     ...describeReach(reach, parts),
-    connections: [...network.paths()].map(([id, path]) => ({ id, name: reconnection.nameOf(id), path })),
+    connections: [...network.paths()].map(([id, path]) => {
+      const via = network.links.viaOf(id)
+      return {
+        id,
+        name: reconnection.nameOf(id),
+        path,
+        ...(via && { via: { id: via, name: reconnection.nameOf(via) } }),
+      }
+    }),
     checks: [...checkPort(reach, parts), ...ofUrls, ...ofPlugins.flat()],
   }
 }

@@ -145,7 +145,7 @@ export interface Network extends ProtocolHost {
   readonly events: Events
   readonly peerPort: PeerPort
   readonly roundTrips: RoundTrips
-  readonly links: Links & { probe(peer: PeerId, signal: AbortSignal): Promise<void> }
+  readonly links: Required<Links> & { probe(peer: PeerId, signal: AbortSignal): Promise<void> }
   /** Returns the multiaddrs that peers can dial, each ending in `/p2p/<self>`. */
   addresses(): readonly string[]
   /** Calls `listener` when `addresses()` changes. Returns a function that unsubscribes. */
@@ -167,7 +167,7 @@ export interface Network extends ProtocolHost {
   know(peer: PeerId, addresses: readonly string[]): void
   /** Sets a source of further addresses, which is consulted before each dial. */
   useAddresses(source: (peer: PeerId) => readonly string[] | undefined): void
-  /** Tells the network which connections to keep, and which members the DHT can use without looking for them. */
+  /** Tells the network which connections to keep, which members the DHT can use without a lookup, and which get detours. */
   useTopology(topology: Topology): void
   /** Ensures an admitted connection to a peer. Rejects with `PEER_UNREACHABLE`, `NOT_ADMITTED` or `CREDENTIAL_...`. */
   connect(peer: PeerId): Promise<void>

@@ -51,7 +51,7 @@ export interface DialerDependencies {
   /** Returns whether a host is in a local subnet. */
   readonly isNear: (host: string) => boolean
   readonly nowMs: () => number
-  /** Wraps each dial; see `Forwarding.around`. */
+  /** Wraps each dial; see `Forwarding.aroundOrDetour`. */
   readonly aroundDial: (peer: PeerId, dial: () => Promise<Connection>) => Promise<Connection>
 }
 
@@ -171,11 +171,11 @@ export class Dialer {
   }
 
   /**
-   * Dials a peer directly after it has connected through a relay, which works if that peer is reachable. Returns
+   * Dials a peer directly while it is connected through a relay, which works if that peer is reachable. Returns
    * whether a new direct connection was established.
    */
   async upgradeToDirect(peer: PeerId): Promise<boolean> {
-    const direct = (this.#known.get(peer) ?? []).filter((address) => !isRelayed(address.toString()))
+    const direct = this.#addressesToDial(peer).filter((address) => !isRelayed(address.toString()))
     if (direct.length === 0 || this.#gate.connectionTo(peer)?.direct === true) return false
     try {
       const connection = await this.#libp2p.dial(direct, { signal: AbortSignal.timeout(SETUP_TIMEOUT_MS), force: true })

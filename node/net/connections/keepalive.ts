@@ -76,6 +76,18 @@ export class Keepalive {
     await Promise.all(connections.map((connection) => this.#pingOne(connection, timeoutMs)))
   }
 
+  /** Returns whether a muxer ping, which takes 12 bytes each way, is answered in time. The connection stays open. */
+  answers(connection: Connection, timeoutMs: number): Promise<boolean> {
+    const { promise, resolve } = Promise.withResolvers<boolean>()
+    const late = setTimeout(() => resolve(false), timeoutMs).unref()
+    const { muxer } = connection as ConnectionParts
+    muxer?.ping?.().then(
+      () => resolve(true),
+      () => resolve(false),
+    )
+    return promise.finally(() => clearTimeout(late))
+  }
+
   async #pingOne(connection: Connection, timeoutMs: number): Promise<void> {
     const untilMs = performance.now() + timeoutMs
     const signal = AbortSignal.timeout(timeoutMs)

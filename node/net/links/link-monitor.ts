@@ -25,15 +25,21 @@ interface Traffic {
   readonly receive: ThroughputEstimate
 }
 
+type Paths = Required<Pick<Links, 'viaOf' | 'check'>>
+
 /** Measures what arrives from each peer and tells that peer, which only sees how fast its kernel accepts data. */
 export class LinkMonitor implements Links {
+  readonly viaOf: Paths['viaOf']
+  readonly check: Paths['check']
   readonly #roundTrips: RoundTrips
   readonly #calls: CallEnv<LinkRequest, LinkReply>
   readonly #traffic = new BoundedMap<PeerId, Traffic>(PEERS_COUNT_MAX)
   /** Concurrent probes would share this node's own link. */
   readonly #probing = new Mutex()
 
-  constructor(driver: Pick<Driver, 'serve'>, roundTrips: RoundTrips) {
+  constructor(driver: Pick<Driver, 'serve'>, roundTrips: RoundTrips, { viaOf, check }: Paths) {
+    this.viaOf = viaOf
+    this.check = check
     this.#roundTrips = roundTrips
     this.#calls = driver.serve(linkWire, { answer: (peer, request) => this.#answer(peer, request) })
   }

@@ -21,7 +21,7 @@ export function followBestPath({ libp2p }: GridNode, gate: Gate, onDirect: (peer
   })
   // gossipsub reopens its streams only for a new connection, not on one that remains.
   libp2p.addEventListener('connection:close', ({ detail: { direct, remotePeer } }) => {
-    if (direct) return
+    if (direct && gate.connectionTo(remotePeer.toString())?.direct !== false) return
     setTimeout(() => {
       const remaining = gate.connectionTo(remotePeer.toString())
       if (remaining) (libp2p.services.pubsub as unknown as PubsubTopology).onPeerConnected(remotePeer, remaining)

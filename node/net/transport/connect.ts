@@ -2,6 +2,7 @@ import { once } from 'node:events'
 import { connect, type Socket, type TcpNetConnectOpts } from 'node:net'
 import type { Duplex } from 'node:stream'
 import { staggered } from '../../../lib/common/index.ts'
+import type { PeerId } from '../../../overlay/index.ts'
 import type { ConnectionPath, Endpoint, ProxySettings } from '../base/index.ts'
 import type { UrlPolicy } from './url-policy.ts'
 
@@ -14,6 +15,8 @@ const LOOPBACK = /^(127\.|::1$|localhost$)/
 export interface OpenedStream {
   readonly stream: Duplex
   readonly path: ConnectionPath
+  /** The node that forwards the stream, if any. */
+  readonly forwarder?: PeerId
 }
 
 /**

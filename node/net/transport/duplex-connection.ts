@@ -3,7 +3,9 @@ import type { Duplex } from 'node:stream'
 import { finished } from 'node:stream/promises'
 import type { AbortOptions, Connection } from '@libp2p/interface'
 import { AbstractMultiaddrConnection, type AbstractMultiaddrConnectionInit, type SendResult } from '@libp2p/utils'
+import type { PeerId } from '../../../overlay/index.ts'
 import type { ConnectionPath } from '../base/index.ts'
+import type { OpenedStream } from './connect.ts'
 
 /** The most bytes in one write to a stream that is not a socket, and so in one WebSocket message. */
 export const MESSAGE_BYTES_MAX = 262_144
@@ -17,6 +19,27 @@ export function pathOf({ timeline }: Connection): ConnectionPath {
   return rawConnections.get(timeline)?.path ?? 'relayed'
 }
 
+/** Returns the node that forwards a connection. A circuit relay is not a forwarder. */
+export function forwarderOf({ timeline }: Connection): PeerId | undefined {
+  return rawConnections.get(timeline)?.forwarder
+}
+
+/** Returns the forwarder or circuit relay of a connection, or undefined if it is direct. */
+export function viaOf(connection: Connection): PeerId | undefined {
+  return forwarderOf(connection) ?? /\/p2p\/(\w+)\/p2p-circuit/.exec(connection.remoteAddr.toString())?.[1]
+}
+
+export interface Traffic {
+  readonly sentBytes: number
+  readonly receivedBytes: number
+}
+
+/** Returns what a connection has carried so far. Connections through a circuit relay are not counted. */
+export function trafficOf({ timeline }: Connection): Traffic {
+  const { sentBytes = 0, receivedBytes = 0 } = rawConnections.get(timeline) ?? {}
+  return { sentBytes, receivedBytes }
+}
+
 /** Returns the socket of an ordinary TCP connection. */
 export function socketOf({ timeline }: Connection): Socket | undefined {
   const raw = rawConnections.get(timeline)
@@ -27,14 +50,21 @@ export function socketOf({ timeline }: Connection): Socket | undefined {
 export class DuplexConnection extends AbstractMultiaddrConnection {
   readonly socket: Duplex
   readonly path: ConnectionPath
+  readonly forwarder: PeerId | undefined
+  sentBytes: number = 0
+  receivedBytes: number = 0
 
-  constructor(socket: Duplex, path: ConnectionPath, init: AbstractMultiaddrConnectionInit) {
+  constructor({ stream: socket, path, forwarder }: OpenedStream, init: AbstractMultiaddrConnectionInit) {
     super(init)
     this.socket = socket
     this.path = path
+    this.forwarder = forwarder
     rawConnections.set(this.timeline, this)
     socket
-      .on('data', (bytes: Buffer) => this.onData(bytes))
+      .on('data', (bytes: Buffer) => {
+        this.receivedBytes += bytes.length
+        this.onData(bytes)
+      })
       .on('drain', () => this.safeDispatchEvent('drain'))
       .on('error', (error) => this.abort(error))
       .once('close', () => this.onTransportClosed())
@@ -50,6 +80,7 @@ export class DuplexConnection extends AbstractMultiaddrConnection {
     const { socket } = this
     this.#corkUntilNextTick()
     const sentBytes = data.byteLength
+    this.sentBytes += sentBytes
     if (socket instanceof Socket) for (const bytes of data) socket.write(bytes)
     else
       for (let start = 0; start < sentBytes; start += MESSAGE_BYTES_MAX)

@@ -1,3 +1,3 @@
 export { connectTcp } from './connect.ts'
-export { pathOf, socketOf } from './duplex-connection.ts'
+export { forwarderOf, pathOf, socketOf, trafficOf, viaOf, type Traffic } from './duplex-connection.ts'
 export { SocketTransport } from './socket-transport.ts'

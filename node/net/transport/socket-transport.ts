@@ -11,6 +11,7 @@ import type {
 } from '@libp2p/interface'
 import { multiaddr, type Multiaddr } from '@multiformats/multiaddr'
 import type { PeerPort } from '../../../overlay/contract/index.ts'
+import type { PeerId } from '../../../overlay/index.ts'
 import { describeDialError, endpointOf, SETUP_TIMEOUT_MS, type Endpoint, type NetworkOptions } from '../base/index.ts'
 import { openEndpoint, type OpenedStream } from './connect.ts'
 import { DuplexConnection } from './duplex-connection.ts'
@@ -34,6 +35,8 @@ export class SocketTransport implements Transport, PeerPort {
   readonly #dialing: Parameters<typeof openEndpoint>[1]
   readonly #listeners: PortListener[] = []
   readonly #stopping = new AbortController()
+  /** The multiaddr of each dial whose handshake is in progress. */
+  readonly #handshakes = new Map<OpenedStream, string>()
   #acceptTls: ((socket: Socket) => void) | undefined
 
   constructor(components: Components, options: NetworkOptions) {
@@ -93,7 +96,14 @@ export class SocketTransport implements Transport, PeerPort {
 
   async dial(address: Multiaddr, { signal }: DialTransportOptions): Promise<Connection> {
     const to = address.toString()
-    return this.initiate(await openEndpoint(endpointOf(to)!, this.#dialing, signal), to, signal)
+    const opened = await openEndpoint(endpointOf(to)!, this.#dialing, signal)
+    this.#handshakes.set(opened, to)
+    return this.initiate(opened, to, signal).finally(() => this.#handshakes.delete(opened))
+  }
+
+  /** Returns whether a dial has reached one of a peer's addresses and is waiting for the handshake. */
+  isHandshakingWith(peer: PeerId): boolean {
+    return [...this.#handshakes.values()].some((address) => address.endsWith(`/p2p/${peer}`))
   }
 
   /** Opens and closes a stream to an endpoint. Returns the reason if that fails. */
@@ -116,16 +126,16 @@ export class SocketTransport implements Transport, PeerPort {
   }
 
   async #upgrade<Result>(
-    { stream, path }: OpenedStream,
+    opened: OpenedStream,
     address: string,
     direction: Connection['direction'],
     upgrade: (raw: DuplexConnection) => Promise<Result>,
   ): Promise<Result> {
     try {
       const log = this.#components.logger.forComponent('roost:connection')
-      return await upgrade(new DuplexConnection(stream, path, { remoteAddr: multiaddr(address), direction, log }))
+      return await upgrade(new DuplexConnection(opened, { remoteAddr: multiaddr(address), direction, log }))
     } catch (thrown) {
-      stream.destroy(thrown as Error)
+      opened.stream.destroy(thrown as Error)
       throw thrown
     }
   }
