@@ -110,6 +110,8 @@ export {
   savedUnits,
   spansNodes,
   shortfallOf,
+  delegatesOf,
+  EXTENSIONS_COUNT_MAX,
   signDelegation,
   STATE_NAMES,
   copyPermit,

@@ -20,7 +20,7 @@ import { zoneByZone, zoneOf } from './zones.ts'
 
 export const REPLICAS_COUNT = 3
 /** Covers a restart. A second failure within this time loses the quorum. */
-const REPLACE_MS = 60_000
+export const REPLACE_MS = 60_000
 /** Allows for a large log on a slow link. */
 const CATCH_UP_MS = 10 * 60_000
 const CHANGE_MS = 20_000
@@ -44,6 +44,8 @@ export interface PlacementOptions {
   readonly shrinkMs?: number
   /** How long a learner may take to catch up before another node is tried. Default: 10 minutes. */
   readonly catchUpMs?: number
+  /** A replica that stays however long it is down, and does not count towards `count`. */
+  readonly uncounted?: PeerId
   /** Returns whether a node is never chosen, and gives up its replica as soon as another node can take it. */
   isUnfit?(node: PeerId): boolean
   /** Returns whether a node is chosen before others that are as available, whatever its zone. */
@@ -103,7 +105,7 @@ export class ReplicaPlacement {
     if (failed !== undefined) return { action: 'remove', peers: [failed] }
     if (joinersOf(configuration).length > 0) return undefined
 
-    const replicas = replicasOf(configuration)
+    const replicas = replicasOf(configuration).filter((node) => node !== options.uncounted)
     const remove = (removable: readonly PeerId[]): ReplicaChange | undefined =>
       this.#planRemoval(configuration, removable, options)
     if (replicas.length > count) return remove(replicas)
@@ -160,7 +162,7 @@ export class ReplicaPlacement {
     const remote = found.filter((id) => !local.some((node) => node.id === id)).flatMap((id) => nodes.get(id) ?? [])
     return [...local, ...remote]
       .filter(({ id, state }) => state === 'alive' && !members.includes(id) && !this.#isLeaving(id, options))
-      .filter(({ id }) => groups.recovery?.mayHost(this.#kind, name, id) !== false)
+      .filter(({ id }) => id !== options.uncounted && groups.recovery?.mayHost(this.#kind, name, id) !== false)
   }
 
   isRetiring(node: PeerId): boolean {

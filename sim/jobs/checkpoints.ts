@@ -1,6 +1,7 @@
 import { RoostError, asRoostError, type CallEnv, type PeerId } from '../../overlay/index.ts'
 import type {
   JobId,
+  JobView,
   Saver,
   SavedState,
   UnitId,
@@ -97,6 +98,26 @@ export function saverOf(env: Time, machine: SavingMachine): Saver {
     },
   }
   return saver
+}
+
+/** Copies a job's checkpoints from the reachable replicas that have them to others. */
+export function copyWork(
+  { id, checkpoints }: JobView,
+  from: readonly PeerId[],
+  to: readonly PeerId[],
+  reach: Reach,
+): void {
+  for (const { number, unitsCount } of checkpoints?.kept ?? [])
+    for (let place = 0; place < unitsCount; place++) {
+      const key = workKey(id, number, place)
+      const done = from.map((replica) => reach(replica)?.work.kept.get(key)).find((one) => one !== undefined)
+      if (done === undefined) throw new RoostError('RECORD_NOT_FOUND', `no replica provides checkpoint ${number}`)
+      for (const replica of to) {
+        const there = reach(replica)
+        if (!there) throw new RoostError('PEER_UNREACHABLE', 'the replica is unreachable')
+        there.work.kept.set(key, done)
+      }
+    }
 }
 
 /** How long a unit tries to fetch its checkpoint before its start fails. */

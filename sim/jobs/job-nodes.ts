@@ -22,6 +22,7 @@ import type { MemoryDisk, ReplicaEvent } from '../../overlay/replica/index.ts'
 import { AWAY, DiskTimers, diskWire, type NodeHost, type Simulation } from '../engine/index.ts'
 import { MachineGroups, SILENT, type GroupDirectory, type MachineGroupsParts } from '../groups/index.ts'
 import type { KnownNodes } from '../oracle/index.ts'
+import { copyWork } from './checkpoints.ts'
 import { SubmitNode } from './submit-node.ts'
 import { Machine, type MachineBugs, type Process } from './machine.ts'
 import type { JobsGrid } from './invariants.ts'
@@ -151,7 +152,12 @@ export class JobNodes implements JobsGrid {
       copiesCount: COPIES_COUNT,
       localJobs,
       jobLogs,
-      inputs: { spread: async () => {}, remove: async () => {} },
+      inputs: {
+        spread: async () => {},
+        spreadCheckpoints: async (job, others) =>
+          copyWork(job, logGroups.replicasOf(job.controller), [self, ...others], reach),
+        remove: async () => {},
+      },
       matchesStatement: () => true,
       archive: async () => {},
       expired: () => [],

@@ -1,4 +1,4 @@
-import { logGroupNameOf, LOG_GROUP_KIND, type ReplicatedJobLog } from '../../aem/protocol/index.ts'
+import { delegatesOf, logGroupNameOf, LOG_GROUP_KIND, type ReplicatedJobLog } from '../../aem/protocol/index.ts'
 import type { Crypto, PeerId } from '../../overlay/env/index.ts'
 import type { GroupDirectory, MachineGroups } from '../groups/index.ts'
 
@@ -42,7 +42,7 @@ export class SubmitNode {
 
   /** Whether other nodes may take over this node's jobs. */
   get isShared(): boolean {
-    return (this.jobLog?.head?.mandate.holders.length ?? 0) > 1
+    return delegatesOf(this.jobLog?.head?.mandate).length > 1
   }
 
   /**

@@ -54,6 +54,7 @@ import type { SignedStatement } from '../../overlay/contract/index.ts'
 import {
   jobWire,
   parseJobEvent,
+  ReplicatedJobLog,
   parseUnitEvent,
   type JobEvent,
   type JobReply,
@@ -809,6 +810,13 @@ const catalogReplies: Examples<Exclude<CatalogReply, { type: LaterReply }>> = {
   locks: { type: 'locks', locks: [{ node: peer, member: other, from: 0, until: 7, isExclusive: false }] },
 }
 
+const extensions = [{ signer: other, holders: [peer, other], signature }]
+const extended = { home: peer, holders: [other], signature, extensions }
+const logCommand = {
+  found: { type: 'found', mandate: { home: peer, holders: [peer, other], signature }, replaces: signature },
+  extend: { type: 'extend', epoch: 3, signature, extensions },
+}
+
 /** Every protocol whose messages cross the network or are kept on disk. */
 export const goldenProtocols: readonly GoldenProtocol[] = [
   { name: 'aem-1-range-request', parse: jobWire.parseRequest, examples: rangeRequest },
@@ -820,6 +828,16 @@ export const goldenProtocols: readonly GoldenProtocol[] = [
   { name: 'aem-1-permit-request', parse: jobWire.parseRequest, examples: permitRequest },
   { name: 'aem-1-permit-reply', parse: jobWire.parseReply, examples: { permit: { type: 'permit', permit } } },
   { name: 'job-events-5-service', parse: parseJobEvent, examples: serviceEvent },
+  {
+    name: 'job-log-6-command',
+    parse: (value) => new ReplicatedJobLog().command(value, 'command'),
+    examples: logCommand,
+  },
+  {
+    name: 'aem-1-extension-request',
+    parse: jobWire.parseRequest,
+    examples: { govern: { type: 'govern', home: peer, epoch: 3, mandate: extended } },
+  },
   { name: 'unit-events-5', parse: parseUnitEvent, examples: { retimed } },
   { name: 'sampling-1', parse: samplingWire.parse, examples: sampling },
   { name: 'membership-1', parse: membershipWire.parse, examples: membership },

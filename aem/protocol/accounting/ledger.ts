@@ -1,6 +1,13 @@
 import { RoostError, type PeerId } from '../../../overlay/index.ts'
 import { parseUnitId, submittedIdOf, USAGE_GAP_MS, type JobId } from '../base/index.ts'
-import { allows, isAuthenticRecord, KEPT_COUNT_MAX, type Delegation, type UsageRecord } from '../model/index.ts'
+import {
+  allows,
+  delegatesOf,
+  isAuthenticRecord,
+  KEPT_COUNT_MAX,
+  type Delegation,
+  type UsageRecord,
+} from '../model/index.ts'
 import { inBackground, type JobContext, type LedgerStore, type Leadership } from '../ports/index.ts'
 
 /**
@@ -59,7 +66,7 @@ export class Ledger {
     { mandate: delegation, records }: { mandate: Delegation; records: readonly UsageRecord[] },
   ): Promise<void> {
     const { crypto, self } = this.#context.runtime
-    if (!delegation.holders.includes(self) || !allows(delegation, from, crypto))
+    if (!delegatesOf(delegation).includes(self) || !allows(delegation, from, crypto))
       throw new RoostError(
         'DENIED',
         `${this.#context.nameOf(from)} may not store usage records of ${this.#context.nameOf(delegation.home)} on this node`,
@@ -88,10 +95,10 @@ export class Ledger {
 
   async #write(
     records: readonly UsageRecord[],
-    { delegation, replicas = delegation?.holders }: Leadership,
+    { delegation, replicas = delegatesOf(delegation) }: Leadership,
   ): Promise<void> {
     const { self } = this.#context.runtime
-    const others = replicas?.filter((replica) => replica !== self) ?? []
+    const others = replicas.filter((replica) => replica !== self)
     const copies = [
       this.#store.put(records),
       ...others.map((replica) => this.#context.ask(replica, { type: 'keep-usage', mandate: delegation!, records })),

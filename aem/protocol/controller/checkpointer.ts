@@ -4,6 +4,7 @@ import { FOLLOW_MS, SAVE_BACKOFF, SAVE_SILENCE_MS, shorten, STEP_BACKOFF } from 
 import { ROUNDS_FORMAT } from '../jobspec/index.ts'
 import { lacksFormat, type ControlledJob } from '../log/index.ts'
 import {
+  delegatesOf,
   isActive,
   isRunning,
   isUnitOver,
@@ -178,7 +179,7 @@ export async function askToSave(
 
 /** Returns the nodes that store the checkpoints of an origin's jobs. */
 export function checkpointReplicasOf({ origin, delegation, replicas }: Leadership): PeerId[] {
-  return [...new Set(replicas ?? [origin, ...(delegation?.holders ?? [])])]
+  return [...new Set(replicas ?? [origin, ...delegatesOf(delegation)])]
 }
 
 interface Round {

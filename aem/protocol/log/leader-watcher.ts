@@ -104,7 +104,7 @@ export class LeaderWatcher {
       get replicas() {
         return replicasOf?.(origin)
       },
-      // A getter, because the origin signs a new delegation whenever a replica is replaced.
+      // A getter, because the delegation changes whenever a replica is replaced.
       get delegation() {
         return jobLog!.head!.mandate
       },

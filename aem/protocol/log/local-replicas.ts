@@ -1,6 +1,6 @@
 import { replicasOf, splitGroupId, type GroupState, type PeerId } from '../../../overlay/index.ts'
 import { isJobId, parseElementId, submittedIdOf, type JobId } from '../base/index.ts'
-import { viewOf, applyEvent, leasedViewOf, type JobEvent, type JobView, type Delegation } from '../model/index.ts'
+import { viewOf, applyEvent, delegatesOf, leasedViewOf, type JobEvent, type JobView } from '../model/index.ts'
 import { elementEvents } from './element-log.ts'
 import { logGroupNameOf, LOG_GROUP_KIND, type LogHost } from './group.ts'
 import { withoutAbsentStandbys } from './replica-copies.ts'
@@ -85,15 +85,18 @@ export class LocalReplicas {
     return !this.#host.groups.list().some(({ kind }) => kind === LOG_GROUP_KIND)
   }
 
-  /** The delegations that name this node, including its own. */
-  get kept(): readonly Delegation[] {
+  /** The origin and the current replicas of each log whose delegation names this node, including its own. */
+  get kept(): readonly { readonly home: PeerId; readonly holders: readonly PeerId[] }[] {
     const { self } = this.#host
-    return [...this.logs.values()].flatMap(({ head }) => (head?.mandate.holders.includes(self) ? head.mandate : []))
+    return [...this.logs.values()].flatMap(({ head }) => {
+      const holders = delegatesOf(head?.mandate)
+      return head && holders.includes(self) ? { home: head.mandate.home, holders } : []
+    })
   }
 
   /** Returns the nodes that may lead an origin's log. Empty if this node has no replica of it. */
   replicasOf(origin: PeerId): readonly PeerId[] {
-    return this.#remainingReplicasOf(origin) ?? this.logs.get(this.nameOf(origin))?.head?.mandate.holders ?? []
+    return this.#remainingReplicasOf(origin) ?? delegatesOf(this.logs.get(this.nameOf(origin))?.head?.mandate)
   }
 
   /** Returns the voters and standbys of an origin's group. Empty if this node has no replica of it. */
@@ -109,8 +112,9 @@ export class LocalReplicas {
   /** Returns the members of a group whose delegation may be out of date, because of a rebuild or a retirement. */
   #remainingReplicasOf(origin: PeerId): readonly PeerId[] | undefined {
     const group = this.groupOf(origin)
-    const delegates = group && this.logs.get(group.name)?.head?.mandate.holders
-    if (!delegates) return undefined
+    const head = group && this.logs.get(group.name)?.head
+    if (!head) return undefined
+    const delegates = delegatesOf(head.mandate)
     const retiring = this.#host.groups.recovery?.retiring
     const isAffected = splitGroupId(group.id).isRebuilt || delegates.some((peer) => retiring?.has(peer))
     return isAffected ? replicasOf(group.configuration) : undefined

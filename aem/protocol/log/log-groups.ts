@@ -10,7 +10,9 @@ import {
 import { submittedIdOf, type JobId } from '../base/index.ts'
 import { JOB_FORMAT, UPDATE_FORMAT, type JobDescription } from '../jobspec/index.ts'
 import {
+  delegatesOf,
   EXTENDED_LEASES_FORMAT,
+  EXTENSIONS_FORMAT,
   isFinal,
   loggedFormatOf,
   RANGES_FORMAT,
@@ -27,6 +29,7 @@ import type { LocalJobStore } from './local-store.ts'
 import { jobLogInspector } from './log-inspector.ts'
 import type { JobLogStatus } from './log-status.ts'
 import { moveLocalJobs, requireReplicable } from './move-local-jobs.ts'
+import { hasFullChain } from './orphaned-log.ts'
 import { OwnLogGroup } from './own-group.ts'
 import { copyToReplicas, withoutAbsentStandbys } from './replica-copies.ts'
 import { ReplicaFormats } from './replica-formats.ts'
@@ -110,6 +113,11 @@ export class LogGroups extends LocalReplicas {
       hasInterimJobs: () => dependencies.agent.interim !== undefined,
       sleep: (delayMs) => this.#env!.sleep(delayMs),
       copyInputs: (others) => this.#inputCopier.copy(this.logs.get(this.#own), others),
+      offerCheckpoints: (peer) => {
+        if (!this.#formats.reads(peer, EXTENSIONS_FORMAT)) return
+        const copying = this.#inputCopier.copyCheckpoints(this.logs.get(this.#own), [peer])
+        copying.catch((thrown: unknown) => this.#logError(this.#own, thrown))
+      },
     })
     this.#router = new SubmissionRouter({
       host,
@@ -293,7 +301,7 @@ export class LogGroups extends LocalReplicas {
 
   /** Returns whether no known node, up or not, is too old for a job format. */
   isReadEverywhere(format: number): boolean {
-    return !this.#dependencies.host.nodes.list().some(({ id }) => this.#formats.isOutdated(id, format))
+    return this.#formats.isReadEverywhere(format)
   }
 
   /** Returns whether no replica of a log is known to drop lease terms. One that does only gives up on units sooner. */
@@ -346,6 +354,15 @@ export class LogGroups extends LocalReplicas {
         hasLeader: leader !== undefined,
         isControlled: agent.leaderships.some((leadership) => leadership.origin === origin),
       }
+    })
+  }
+
+  /** Returns the origins of the logs that this node leads, but whose replicas it cannot replace for lack of room to sign. */
+  originsWithFullChains(): PeerId[] {
+    const { host, agent } = this.#dependencies
+    return agent.leaderships.flatMap(({ origin }) => {
+      const head = this.logs.get(this.nameOf(origin))?.head
+      return head && hasFullChain(head, host.self) ? origin : []
     })
   }
 
@@ -432,7 +449,7 @@ export class LogGroups extends LocalReplicas {
   /** Returns whether a node may claim a log. An origin delegates only after all of its jobs are in the log. */
   #mayLead(name: string, peer: PeerId): boolean {
     const delegation = this.logs.get(name)?.head?.mandate
-    return delegation?.home === peer || delegation?.holders.includes(peer) === true
+    return delegation?.home === peer || delegatesOf(delegation).includes(peer)
   }
 
   /** Keeps the last vote with a node that can control the jobs. Only the origin can move its interim jobs into the log. */

@@ -1,16 +1,15 @@
-import { changeReplicas, ReplicaPlacement, runTask, type CallEnv, type PeerId } from '../../../overlay/index.ts'
+import { runTask, type CallEnv } from '../../../overlay/index.ts'
 import type { JobId } from '../base/index.ts'
 import { isFinal, type JobView } from '../model/index.ts'
 import { LOG_GROUP_KIND, type LogHost, type ControllerHost, type LogGroupClient } from './group.ts'
-import type { InputCopier } from './input-copier.ts'
+import type { InputCopier, InputReplicator } from './input-copier.ts'
 import type { InterimJobs } from './interim-jobs.ts'
 import type { LocalJobStore } from './local-store.ts'
-import { nextOrphanChange } from './orphaned-log.ts'
+import { OrphanedLog } from './orphaned-log.ts'
 import type { OwnLogGroup } from './own-group.ts'
 import type { ReplicaFormats } from './replica-formats.ts'
 import type { ReplicatedJobLog } from './replicated-log.ts'
 
-const CHANGE_MS = 10_000
 /** The interval of group maintenance. `LEADER_CHECK_MS` is the interval of the check for a premature leader change. */
 const MAINTENANCE_MS = 10_000
 const LEADER_CHECK_MS = 1_000
@@ -21,9 +20,10 @@ interface LogMaintenanceDependencies {
   readonly localJobs: LocalJobStore
   readonly ownName: string
   readonly ownGroup: OwnLogGroup
-  readonly logs: ReadonlyMap<string, ReplicatedJobLog>
+  readonly logs: Map<string, ReplicatedJobLog>
   readonly formats: ReplicaFormats
   readonly interim: InterimJobs
+  readonly inputs: InputReplicator
   readonly inputCopier: InputCopier
   readonly expired: (ended: readonly JobView[]) => readonly JobId[]
   readonly client: (name: string) => LogGroupClient
@@ -37,14 +37,14 @@ interface LogMaintenanceDependencies {
 export class LogMaintenance {
   readonly #dependencies: LogMaintenanceDependencies
   readonly #ownGroup: OwnLogGroup
-  readonly #orphanPlacement: ReplicaPlacement
+  /** The logs of other origins that this node leads. */
+  readonly #orphans = new Map<string, OrphanedLog>()
   /** The logs of other origins whose membership this node is changing. */
   readonly #changing = new Set<string>()
 
   constructor(dependencies: LogMaintenanceDependencies) {
     this.#dependencies = dependencies
     this.#ownGroup = dependencies.ownGroup
-    this.#orphanPlacement = new ReplicaPlacement(LOG_GROUP_KIND, dependencies.host)
   }
 
   run(env: Pick<CallEnv<never, never>, 'sleep'>): Promise<void> {
@@ -53,11 +53,11 @@ export class LogMaintenance {
     let look = 0
     return runTask({ runtime, log, sleep: (delayMs) => env.sleep(delayMs) }, options, async () => {
       look++
-      this.#maintainOrphans()
+      const isDue = look % (MAINTENANCE_MS / LEADER_CHECK_MS) === 0
+      this.#maintainOrphans(isDue)
       if (this.#ownGroup.isShared && !this.#dependencies.localJobs.isClosed) await this.#leaveLocalStore()
       await this.#takeOwnLog()
-      const isDue = look % (MAINTENANCE_MS / LEADER_CHECK_MS) === 0 || this.#ownGroup.hasRetiringMember
-      return isDue ? this.#maintainOnce() : 'idle'
+      return isDue || this.#ownGroup.hasRetiringMember ? this.#maintainOnce() : 'idle'
     })
   }
 
@@ -80,27 +80,40 @@ export class LogMaintenance {
       await this.#ownGroup.reclaimLeadership()
   }
 
-  #maintainOrphans(): void {
-    const { host, ownName, logs, formats, client, logError } = this.#dependencies
-    for (const group of host.groups.list()) {
-      const { kind, name, role } = group
-      const jobLog = kind === LOG_GROUP_KIND && role === 'leader' && name !== ownName && logs.get(name)
-      if (!jobLog || this.#changing.has(name)) continue
-      const isOutdated = (peer: PeerId): boolean => formats.isOutdated(peer, Math.max(2, jobLog.format))
+  #maintainOrphans(isDue: boolean): void {
+    const { host, ownName, logs, client, logError } = this.#dependencies
+    const led = host.groups
+      .list()
+      .flatMap(({ kind, name, role }) => (kind === LOG_GROUP_KIND && role === 'leader' && name !== ownName ? name : []))
+    for (const [name, { jobLog }] of this.#orphans)
+      if (!led.includes(name) || jobLog !== logs.get(name)) this.#orphans.delete(name)
+    for (const name of led) {
+      const jobLog = logs.get(name)
+      if (!jobLog?.head || this.#changing.has(name)) continue
+      const orphan = this.#orphans.get(name) ?? new OrphanedLog(this.#dependencies, name, jobLog, client(name))
+      this.#orphans.set(name, orphan)
       this.#changing.add(name)
-      void nextOrphanChange(host, this.#orphanPlacement, group, jobLog, isOutdated)
-        .then((change) => change && changeReplicas(client(name), change, CHANGE_MS))
+      void orphan
+        .maintain(isDue)
         .catch((thrown: unknown) => logError(name, thrown))
         .finally(() => this.#changing.delete(name))
     }
   }
 
   async #maintainOnce(): Promise<void> {
+    this.#forgetRemovedLogs()
     if (this.#ownGroup.isCreated) {
       await this.#ownGroup.repair()
       this.#dependencies.inputCopier.reset()
     } else this.#dependencies.createIfNeeded()
     await this.#forgetOld()
+  }
+
+  /** Drops the logs whose groups have removed this node. Their jobs would seem to run for ever, and pin their folders. */
+  #forgetRemovedLogs(): void {
+    const { host, ownName, logs } = this.#dependencies
+    const open = new Set(host.groups.list().flatMap(({ kind, name }) => (kind === LOG_GROUP_KIND ? name : [])))
+    for (const name of logs.keys()) if (name !== ownName && !open.has(name)) logs.delete(name)
   }
 
   /** Removes expired jobs from every replicated log that this node leads. */

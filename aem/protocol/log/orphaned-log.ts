@@ -1,47 +1,249 @@
 import {
+  Absences,
+  changeReplicas,
+  joinersOf,
+  oddUpTo,
+  REPLACE_MS,
+  ReplicaPlacement,
   REPLICAS_COUNT,
   type GroupState,
   type PeerId,
+  type PlacementOptions,
   type ReplicaChange,
-  type ReplicaPlacement,
 } from '../../../overlay/index.ts'
-import { isFinal, viewOf } from '../model/index.ts'
-import { membersOf, type LogHost } from './group.ts'
+import {
+  delegatesOf,
+  extendDelegation,
+  EXTENSIONS_FORMAT,
+  isFinal,
+  isUnitOver,
+  mayExtend,
+  namesExactly,
+  REPLICAS_COUNT_MAX,
+  viewOf,
+  type JobView,
+} from '../model/index.ts'
+import { LOG_GROUP_KIND, membersOf, type ControllerHost, type LogGroupClient, type LogHost } from './group.ts'
+import { InputCopier, type InputReplicator } from './input-copier.ts'
 import { rankByAge } from './own-group.ts'
-import type { ReplicatedJobLog } from './replicated-log.ts'
+import { PendingCopies } from './pending-copies.ts'
+import type { ReplicaFormats } from './replica-formats.ts'
+import type { LogHead, ReplicatedJobLog } from './replicated-log.ts'
+
+const CHANGE_MS = 10_000
+/** The most replicas besides an absent origin. A group also needs room for the origin and for a replacement. */
+const OTHERS_COUNT_MAX = REPLICAS_COUNT_MAX - 2
+/** How long a failing copy of the jobs' files delays the removal of a lost replica, which blocks further replacements. */
+const FAILING_COPY_MS_MAX = 10 * 60_000
+
+export interface OrphanedLogDependencies {
+  readonly host: LogHost
+  readonly agent: Pick<ControllerHost, 'views'>
+  readonly formats: ReplicaFormats
+  readonly inputs: InputReplicator
+}
+
+/**
+ * Maintains the group of another node's job log, for as long as this node leads it. While the origin is away or retired,
+ * the leader replaces replicas in its stead: it extends the delegation to a new one, adds it, copies the jobs' files to
+ * it, and only then removes the old one. An origin that is away stays a member, and takes over again when it returns.
+ */
+export class OrphanedLog {
+  readonly jobLog: ReplicatedJobLog
+  readonly #dependencies: OrphanedLogDependencies
+  readonly #name: string
+  readonly #client: LogGroupClient
+  readonly #absences: Absences
+  readonly #placement: ReplicaPlacement
+  /** Set while this node stands in for the origin. */
+  #copies: PendingCopies | undefined
+  /** Since when a removal has waited for a copy. */
+  #heldSinceMs: number | undefined
+
+  constructor(dependencies: OrphanedLogDependencies, name: string, jobLog: ReplicatedJobLog, client: LogGroupClient) {
+    this.jobLog = jobLog
+    this.#dependencies = dependencies
+    this.#name = name
+    this.#client = client
+    this.#absences = new Absences(dependencies.host)
+    this.#placement = new ReplicaPlacement(LOG_GROUP_KIND, dependencies.host)
+  }
+
+  /** Makes the next changes to the group. Unless `isDue`, only urgent ones. Do not call it concurrently. */
+  async maintain(isDue: boolean): Promise<void> {
+    const origin = this.#head.mandate.home
+    // A rebuild may have left the origin out.
+    if (this.#isSpare(origin)) return this.#change({ action: 'add', peers: [origin] })
+    if (!this.#standsIn) {
+      this.#copies = undefined
+      const change = await this.#planWithoutExtension()
+      return change && this.#change(change)
+    }
+    if (!isDue && !this.#hasRetiringMember) return
+    if (!this.#head.mandate.extensions && !this.#needsReplicas) return
+    const copies = (this.#copies ??= this.#startCopies())
+    await this.#changeOnce(copies)
+    await copies.copyDue()
+    await this.#changeOnce(copies)
+  }
+
+  get #head(): LogHead {
+    return this.jobLog.head!
+  }
+
+  get #group(): GroupState | undefined {
+    return this.#dependencies.host.groups
+      .list()
+      .find(({ kind, name }) => kind === LOG_GROUP_KIND && name === this.#name)
+  }
+
+  get #hasRetiringMember(): boolean {
+    return membersOf(this.#group).some((peer) => this.#placement.isRetiring(peer))
+  }
+
+  /** Whether the origin cannot maintain the group, and this node can do so with extensions that every node accepts. */
+  get #standsIn(): boolean {
+    const { host, formats } = this.#dependencies
+    const { mandate: delegation } = this.#head
+    const group = this.#group
+    const isReadBy = (peer: PeerId): boolean =>
+      formats.reads(peer, EXTENSIONS_FORMAT) || (this.#placement.isRetiring(peer) && !this.#isUp(peer))
+    return (
+      group?.role === 'leader' &&
+      this.#isOriginAway(group) &&
+      mayExtend(delegation, host.self) &&
+      (this.jobLog.format >= EXTENSIONS_FORMAT || membersOf(group).every(isReadBy)) &&
+      formats.isReadEverywhere(EXTENSIONS_FORMAT)
+    )
+  }
+
+  #isOriginAway(group: GroupState): boolean {
+    const origin = this.#head.mandate.home
+    if (this.#placement.isRetiring(origin)) return !membersOf(group).includes(origin) || !this.#isUp(origin)
+    return this.#absences.awayMs(origin) > REPLACE_MS && !group.syncedStandbys?.includes(origin)
+  }
+
+  /** Whether new replicas cannot wait for the origin. */
+  get #needsReplicas(): boolean {
+    const origin = this.#head.mandate.home
+    return this.jobLog.unfinished.size > 0 || this.#hasRetiringMember || this.#placement.isRetiring(origin)
+  }
+
+  #startCopies(): PendingCopies {
+    const { host, inputs } = this.#dependencies
+    const copy = async (peer: PeerId): Promise<void> => {
+      const copier = new InputCopier({ host, inputs })
+      await copier.copy(this.jobLog, [peer])
+      await copier.copyCheckpoints(this.jobLog, [peer])
+    }
+    const copies = new PendingCopies(host, () => this.#group, copy)
+    // This node may have missed some files, and an earlier leader may not have finished its copies.
+    const { holders: named } = this.#head.mandate
+    copies.add(membersOf(this.#group).filter((peer) => peer === host.self || !named.includes(peer)))
+    return copies
+  }
+
+  /** Makes one membership change, if one is needed. Every member is named in the delegation throughout. */
+  async #changeOnce(copies: PendingCopies): Promise<void> {
+    const group = this.#group
+    const change = group && (await this.#placement.plan(group, this.#options()))
+    const joining = change?.action === 'add' ? change.peers : []
+    if (!(await this.#extendTo(joining)) || !change) return
+    if (change.action === 'remove' && this.#awaitsCopies(change.peers[0]!, copies)) return
+    this.#heldSinceMs = undefined
+    copies.add(joining)
+    await this.#change(change)
+    await this.#extendTo([])
+  }
+
+  #options(): PlacementOptions {
+    const { agent, formats } = this.#dependencies
+    const { home: origin, holders: named } = this.#head.mandate
+    const unfinished = agent.views().filter(({ id }) => this.jobLog.unfinished.has(id))
+    const workers = new Set(unfinished.flatMap(workersOf))
+    const mayGrow = this.#needsReplicas
+    return {
+      // The origin's setting is not in the log, but its own list shows how many replicas it wanted.
+      count: Math.min(OTHERS_COUNT_MAX, Math.max(REPLICAS_COUNT, oddUpTo(named.length))),
+      ...(!this.#placement.isRetiring(origin) && { uncounted: origin }),
+      isPreferred: (peer) => workers.has(peer),
+      rank: rankByAge,
+      confirm: async (candidates) => candidates.filter((peer) => mayGrow && formats.reads(peer, EXTENSIONS_FORMAT)),
+    }
+  }
+
+  /** Names the members and `joining` in the delegation. Returns false if this node does not stand in for the origin now. */
+  async #extendTo(joining: readonly PeerId[]): Promise<boolean> {
+    const { self, runtime } = this.#dependencies.host
+    const { mandate: delegation, epoch, holder: leader } = this.#head
+    if (leader !== self || !this.#standsIn) return false
+    const replicas = [...new Set([...membersOf(this.#group), ...joining])]
+    if (namesExactly(delegation, replicas)) return true
+    const { signature, extensions } = extendDelegation(delegation, self, replicas, runtime.crypto)!
+    await this.#client.execute({ type: 'extend', epoch, signature, extensions: extensions! }, { timeoutMs: CHANGE_MS })
+    return true
+  }
+
+  /** Returns whether a replica must stay, because another one still lacks the jobs' files. */
+  #awaitsCopies(leaving: PeerId, copies: PendingCopies): boolean {
+    const { nowMs } = this.#dependencies.host.runtime
+    const isJoiner = joinersOf(this.#group?.configuration).includes(leaving)
+    if (isJoiner || copies.peers.every((peer) => peer === leaving)) return false
+    if (this.#isUp(leaving) && !this.#placement.isRetiring(leaving)) return true
+    this.#heldSinceMs ??= nowMs
+    return nowMs - this.#heldSinceMs < FAILING_COPY_MS_MAX
+  }
+
+  /**
+   * Plans the changes that need no signature: retiring nodes are removed, and a retired origin's log gets new replicas
+   * after its jobs have ended, when no worker needs to obey them.
+   */
+  async #planWithoutExtension(): Promise<ReplicaChange | undefined> {
+    const origin = this.#head.mandate.home
+    const group = this.#group
+    const members = membersOf(group)
+    const retiring = this.#dependencies.host.groups.recovery?.retiring
+    if (!group || !retiring?.size || (members.includes(origin) && this.#isUp(origin))) return undefined
+    const stayingCount = members.filter((peer) => !retiring.has(peer)).length
+    if (stayingCount === members.length && stayingCount >= REPLICAS_COUNT) return undefined
+    const mayGrow = (): boolean =>
+      retiring.has(origin) && !members.some((peer) => this.#isOutdated(peer)) && unfinishedCountOf(this.jobLog) === 0
+    return this.#placement.plan(group, {
+      count: Math.max(REPLICAS_COUNT, stayingCount),
+      replaceMs: Infinity,
+      rank: rankByAge,
+      confirm: async (candidates) => (mayGrow() ? candidates.filter((peer) => this.#isSpare(peer)) : []),
+    })
+  }
+
+  async #change(change: ReplicaChange): Promise<void> {
+    await changeReplicas(this.#client, change, CHANGE_MS)
+    this.#dependencies.host.log.info({ home: this.#head.mandate.home, ...change }, 'job log replicas changed')
+  }
+
+  #isSpare(peer: PeerId): boolean {
+    const mayHost = this.#dependencies.host.groups.recovery?.mayHost(LOG_GROUP_KIND, this.#name, peer) === true
+    return mayHost && !membersOf(this.#group).includes(peer) && this.#isUp(peer) && !this.#isOutdated(peer)
+  }
+
+  #isOutdated(peer: PeerId): boolean {
+    return this.#dependencies.formats.isOutdated(peer, Math.max(2, this.jobLog.format))
+  }
+
+  #isUp(peer: PeerId): boolean {
+    return this.#dependencies.host.nodes.get(peer)?.state === 'alive'
+  }
+}
 
 export function unfinishedCountOf(jobLog: ReplicatedJobLog): number {
   return jobLog.jobs().filter((id) => !isFinal(viewOf(jobLog.log(id, 1))?.state ?? 'done')).length
 }
 
-/**
- * Chooses the leader's next change to a job log group that its origin cannot maintain. An origin that a rebuild has left
- * out is added again, and retiring nodes are removed. A retired origin can delegate to no further nodes, so its log gets
- * new replicas only after its jobs have ended, when no worker needs to obey them.
- */
-export async function nextOrphanChange(
-  { nodes, groups: { recovery } }: LogHost,
-  placement: ReplicaPlacement,
-  group: GroupState,
-  jobLog: ReplicatedJobLog,
-  isOutdated: (peer: PeerId) => boolean,
-): Promise<ReplicaChange | undefined> {
-  const origin = jobLog.head?.mandate.home
-  if (!recovery || origin === undefined) return undefined
-  const members = membersOf(group)
-  const isUp = (peer: PeerId): boolean => nodes.get(peer)?.state === 'alive'
-  const isSpare = (peer: PeerId): boolean =>
-    !members.includes(peer) && isUp(peer) && !isOutdated(peer) && recovery.mayHost(group.kind, group.name, peer)
-  if (isSpare(origin)) return { action: 'add', peers: [origin] }
-  if (recovery.retiring.size === 0 || (members.includes(origin) && isUp(origin))) return undefined
-  const stayingCount = members.filter((peer) => !recovery.retiring.has(peer)).length
-  if (stayingCount === members.length && stayingCount >= REPLICAS_COUNT) return undefined
-  const mayGrow = (): boolean =>
-    recovery.retiring.has(origin) && !members.some(isOutdated) && unfinishedCountOf(jobLog) === 0
-  return placement.plan(group, {
-    count: Math.max(REPLICAS_COUNT, stayingCount),
-    replaceMs: Infinity,
-    rank: rankByAge,
-    confirm: async (candidates) => (mayGrow() ? candidates.filter(isSpare) : []),
-  })
+/** Returns whether a node leads a log whose chain of extensions has no room for its signature. */
+export function hasFullChain({ mandate: delegation, holder: leader }: LogHead, self: PeerId): boolean {
+  return leader === self && delegatesOf(delegation).includes(self) && !mayExtend(delegation, self)
+}
+
+function workersOf({ units, array }: JobView): readonly PeerId[] {
+  return [...units.flatMap((unit) => (unit.node && !isUnitOver(unit) ? unit.node : [])), ...(array?.nodes ?? [])]
 }

@@ -15,8 +15,9 @@ import {
   type ReplicaChange,
   type Rng,
 } from '../../../overlay/index.ts'
-import { REPLICAS_COUNT_MAX, signDelegation } from '../model/index.ts'
+import { delegatesOf, namesExactly, REPLICAS_COUNT_MAX, signDelegation } from '../model/index.ts'
 import { LOG_GROUP_KIND, membersOf, type LogHost, type LogGroupClient } from './group.ts'
+import { PendingCopies } from './pending-copies.ts'
 import { copyToReplicas } from './replica-copies.ts'
 import type { LogHead } from './replicated-log.ts'
 
@@ -28,8 +29,6 @@ const POLL_MS = 25
  * system update.
  */
 const SHRINK_MS = 10 * 60_000
-/** The delay between attempts to copy input files, which may be large, to a new member. */
-const COPY_RETRY_MS = 60_000
 const ASK_MS = 10_000
 
 export interface OwnLogGroupDependencies {
@@ -48,6 +47,8 @@ export interface OwnLogGroupDependencies {
   readonly sleep: (delayMs: number) => Promise<void>
   /** Copies the jobs' input files to other members. Fails if they do not reach a majority. */
   readonly copyInputs: (others: readonly PeerId[]) => Promise<void>
+  /** Starts copying the jobs' checkpoints to a new member. They can take hours, so nothing waits for them. */
+  readonly offerCheckpoints?: (peer: PeerId) => void
 }
 
 /** Creates this node's own job log group, and keeps it as close to the desired size as the grid allows. */
@@ -55,14 +56,17 @@ export class OwnLogGroup {
   readonly #dependencies: OwnLogGroupDependencies
   readonly #absences: Absences
   readonly #placement: ReplicaPlacement
-  /** Members that may lack input files, with the time of the next copy attempt. */
-  readonly #awaitingInputs = new Map<PeerId, number>()
-  #away: readonly PeerId[] = []
+  readonly #copies: PendingCopies
 
   constructor(dependencies: OwnLogGroupDependencies) {
     this.#dependencies = dependencies
     this.#absences = new Absences(dependencies.host)
     this.#placement = new ReplicaPlacement(LOG_GROUP_KIND, dependencies.host)
+    const copy = async (peer: PeerId): Promise<void> => {
+      await this.#copyInputs([peer])
+      dependencies.offerCheckpoints?.(peer)
+    }
+    this.#copies = new PendingCopies(dependencies.host, () => this.group, copy)
   }
 
   get group(): GroupState | undefined {
@@ -87,6 +91,8 @@ export class OwnLogGroup {
       shrinkMs: SHRINK_MS,
       isUnfit: (peer) => peer !== host.self && isUnfit(peer),
       rank: rankByAge,
+      // The group has a replica too many after this node's absence. Trimming it should not interrupt the controller.
+      ...(this.#isExtended && { isPreferred: (peer) => peer === this.group?.leader }),
     }
   }
 
@@ -117,7 +123,12 @@ export class OwnLogGroup {
 
   /** Whether other members may lead. They may not until all local jobs have moved into the log. */
   get isShared(): boolean {
-    return (this.#dependencies.head()?.mandate.holders.length ?? 0) > 1
+    return delegatesOf(this.#dependencies.head()?.mandate).length > 1 || this.#isExtended
+  }
+
+  /** Whether another member has changed the replicas while this node was away. */
+  get #isExtended(): boolean {
+    return this.#dependencies.head()?.mandate.extensions !== undefined
   }
 
   /**
@@ -152,7 +163,7 @@ export class OwnLogGroup {
     if (!this.isShared && this.members().length > 1) return
     // A replacement takes two steps: add the new member, then remove the old one.
     if (await this.#changeOnce()) await this.#changeOnce()
-    await this.#copyToNewMembers()
+    await this.#copies.copyDue()
   }
 
   get #mayChange(): boolean {
@@ -160,34 +171,19 @@ export class OwnLogGroup {
     return this.isCreated && this.members().includes(host.self) && !hasInterimJobs?.()
   }
 
-  async #copyToNewMembers(): Promise<void> {
-    const { nowMs } = this.#dependencies.host.runtime
-    // A member misses the inputs of the jobs that are submitted while it is away.
-    const away = this.members().filter((peer) => this.#absences.awayMs(peer) > 0)
-    for (const peer of this.#away) if (!away.includes(peer)) this.#awaitingInputs.set(peer, 0)
-    this.#away = away
-    for (const [peer, dueMs] of this.#awaitingInputs)
-      if (!this.members().includes(peer) || away.includes(peer)) this.#awaitingInputs.delete(peer)
-      else if (dueMs <= nowMs && !joinersOf(this.group?.configuration).includes(peer)) {
-        this.#awaitingInputs.set(peer, nowMs + COPY_RETRY_MS)
-        await this.#copyInputs([peer])
-        this.#awaitingInputs.delete(peer)
-      }
-  }
-
   /** Makes one membership change and signs the matching delegation. Returns false if no change is needed. */
   async #changeOnce(): Promise<boolean> {
-    const { host } = this.#dependencies
+    const { host, head } = this.#dependencies
     const change = this.group && (await this.#placement.plan(this.group, this.#options))
     if (!this.#mayChange) return false
     const joining = change?.action === 'add' ? change.peers : []
     const leaving = change?.action === 'remove' ? change.peers : []
     const replicas = [...this.members().filter((peer) => peer === host.self || !leaving.includes(peer)), ...joining]
     // This also repairs an interrupted change. Otherwise a member without a delegation could become the Raft leader.
-    if (!this.#isDelegated(replicas)) await this.#delegate(replicas)
-    const canOthersRunJobs = this.#mayChange && this.isShared && this.#awaitingInputs.size === 0
+    if (this.#isExtended || !namesExactly(head()!.mandate, replicas)) await this.#delegate(replicas)
+    const canOthersRunJobs = this.#mayChange && this.isShared && this.#copies.peers.length === 0
     if (!change || (leaving.includes(host.self) && !canOthersRunJobs)) return false
-    for (const peer of joining) this.#awaitingInputs.set(peer, 0)
+    this.#copies.add(joining)
     await this.#change(change)
     host.log.info({ ...change }, 'job log replicas changed')
     return true
@@ -245,15 +241,14 @@ export class OwnLogGroup {
     }
   }
 
-  #isDelegated(replicas: readonly PeerId[]): boolean {
-    const named = this.#dependencies.head()!.mandate.holders
-    return named.length === replicas.length && replicas.every((peer) => named.includes(peer))
-  }
-
   async #delegate(replicas: readonly PeerId[]): Promise<void> {
-    const { host, client } = this.#dependencies
+    const { host, client, head } = this.#dependencies
+    const before = head()?.mandate
+    const replaces = before?.extensions?.at(-1)?.signature
     const delegation = signDelegation(host.self, replicas, host.runtime.crypto)
-    await client().execute({ type: 'found', mandate: delegation }, { timeoutMs: ASK_MS })
+    await client().execute({ type: 'found', mandate: delegation, ...(replaces && { replaces }) }, { timeoutMs: ASK_MS })
+    // The leader that added them may not have finished its copies.
+    if (replaces) this.#copies.add(delegatesOf(before).filter((peer) => !before.holders.includes(peer)))
   }
 
   /** Returns the voters and learners. */

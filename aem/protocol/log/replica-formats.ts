@@ -59,6 +59,11 @@ export class ReplicaFormats {
     return (announcedFormat(this.#nodes.get(peer)?.attributes ?? {}, JOB_FORMAT_ATTRIBUTE) ?? 0) >= format
   }
 
+  /** Returns whether no known node, up or not, is too old for a format. */
+  isReadEverywhere(format: number): boolean {
+    return !this.#nodes.list().some(({ id }) => this.isOutdated(id, format))
+  }
+
   /** Returns whether a node is known to be unable to read a format. */
   isOutdated(peer: PeerId, format = 2): boolean {
     return lacksFormat(this.#nodes.get(peer)?.attributes ?? {}, format)

@@ -1,3 +1,4 @@
+import { equals } from 'uint8arrays/equals'
 import {
   RoostError,
   shape,
@@ -9,7 +10,17 @@ import {
   type ReplicatedService,
 } from '../../../overlay/index.ts'
 import { APPEND_BYTES_MAX, jobId, plainBytes, type JobId } from '../base/index.ts'
-import { delegationShape, eventFormatOf, parseJobEvent, type JobEvent, type Delegation } from '../model/index.ts'
+import {
+  delegatesOf,
+  delegationShape,
+  eventFormatOf,
+  EXTENSIONS_FORMAT,
+  extensionsShape,
+  signatureShape,
+  parseJobEvent,
+  type JobEvent,
+  type Delegation,
+} from '../model/index.ts'
 
 /**
  * The Raft state machine that holds one origin's job logs, and the source of truth for those jobs. One member at a time
@@ -45,7 +56,7 @@ export class ReplicatedJobLog implements ReplicatedService<LogCommand, LogReply,
   /** The job format that a replica must read to apply what this one has seen, apart from the jobs' descriptions. */
   get format(): number {
     this.#lengthsNow()
-    return this.#format
+    return Math.max(this.#format, this.head?.wasExtended ? EXTENSIONS_FORMAT : 1)
   }
 
   /** The jobs whose logs have no end yet. */
@@ -86,6 +97,8 @@ export class ReplicatedJobLog implements ReplicatedService<LogCommand, LogReply,
     switch (command.type) {
       case 'found':
         return this.#create(command, peer)
+      case 'extend':
+        return this.#extend(command, peer)
       case 'lead':
         return this.#lead(command, peer, index)
       case 'append':
@@ -120,21 +133,37 @@ export class ReplicatedJobLog implements ReplicatedService<LogCommand, LogReply,
   }
 
   /** Creates the log or replaces its delegation. Only the origin may do this. */
-  #create({ mandate: delegation }: LogCommand & { type: 'found' }, peer: PeerId): LogReply {
+  #create({ mandate: delegation, replaces }: LogCommand & { type: 'found' }, peer: PeerId): LogReply {
     const head = this.head
     if (head && peer !== head.mandate.home)
       throw new RoostError('DENIED', 'only the submit node may change the replicas of its job log')
     if (peer !== delegation.home) throw new RoostError('DENIED', 'only the submit node may create its job log')
+    // An origin that has only just returned would name the replicas from before its absence.
+    const last = head?.mandate.extensions?.at(-1)
+    if (last && !(replaces && equals(replaces, last.signature)))
+      throw new RoostError('CONFLICT', 'the replicas of the job log have changed while the submit node was away')
     this.#setHead({ ...(head ?? { epoch: 0 }), mandate: delegation })
     this.#listeners.onOrigin?.(delegation.home, this)
+    return this.read()
+  }
+
+  /** Replaces the extensions of the delegation. Only the leader may, and only while the delegation names it. */
+  #extend({ epoch, signature, extensions }: LogCommand & { type: 'extend' }, peer: PeerId): LogReply {
+    this.#requireLeader(epoch, peer)
+    const head = this.head!
+    if (!delegatesOf(head.mandate).includes(peer) || extensions.at(-1)?.signer !== peer)
+      throw new RoostError('DENIED', `${peer} may not change the replicas of the job log of ${head.mandate.home}`)
+    if (!equals(signature, head.mandate.signature))
+      throw new RoostError('CONFLICT', 'the submit node has signed another delegation')
+    this.#setHead({ ...head, mandate: { ...head.mandate, extensions }, wasExtended: true })
     return this.read()
   }
 
   #lead({ adopts }: LogCommand & { type: 'lead' }, peer: PeerId, index: number): LogReply {
     const head = this.head
     if (!head) throw new RoostError('CONFLICT', 'the job log has not been created yet')
-    const { home: origin, holders: replicas } = head.mandate
-    if (!adopts && peer !== origin && !replicas.includes(peer))
+    const { home: origin } = head.mandate
+    if (!adopts && peer !== origin && !delegatesOf(head.mandate).includes(peer))
       throw new RoostError('DENIED', `${peer} may not lead the job log of ${origin}`)
     this.#setHead({ ...head, epoch: index, holder: peer })
     return this.read()
@@ -295,6 +324,8 @@ export interface LogHead {
   /** The Raft index at which the leader claimed the log, or 0 before the first claim. */
   readonly epoch: number
   readonly holder?: PeerId | undefined
+  /** Stays set after the origin has signed again, because the requests of child jobs may still contain extensions. */
+  readonly wasExtended?: boolean | undefined
 }
 
 interface EventRow {
@@ -306,7 +337,12 @@ interface EventRow {
 const epoch = shape.integer(0)
 const serial = shape.integer(1)
 const event = (value: unknown): JobEvent => parseJobEvent(value)
-const headShape = shape.record({ mandate: delegationShape, epoch, holder: shape.optional(shape.peerId) })
+const headShape = shape.record({
+  mandate: delegationShape,
+  epoch,
+  holder: shape.optional(shape.peerId),
+  wasExtended: shape.optional(shape.boolean),
+})
 const eventRow = shape.record({ epoch, serial, event })
 const row = ((value: unknown, path: string) =>
   typeof value === 'object' && value !== null && 'mandate' in value
@@ -314,7 +350,10 @@ const row = ((value: unknown, path: string) =>
     : eventRow(value, path)) as unknown as shape.Shape<DefinedValue>
 
 const logCommand = shape.union({
-  found: shape.record({ mandate: delegationShape }),
+  /** An extended delegation is replaced only if `replaces` is the signature of its last link. */
+  found: shape.record({ mandate: delegationShape, replaces: shape.optional(signatureShape) }),
+  /** Sets the extensions of the delegation that the origin has signed with `signature`. Since job format 6. */
+  extend: shape.record({ epoch, signature: signatureShape, extensions: extensionsShape }),
   /** Makes the sender the only writer, under a new epoch. It `adopts` the log of a retired origin without a delegation. */
   lead: shape.record({ adopts: shape.optional(shape.boolean) }),
   append: shape.record({ epoch, serial, jobId, events: shape.list(event, APPENDED_COUNT_MAX) }),

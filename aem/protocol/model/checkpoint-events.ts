@@ -1,5 +1,7 @@
+import type { PeerId } from '../../../overlay/index.ts'
 import { CHECKPOINTED_CODE } from '../jobspec/index.ts'
 import { CHECKPOINTS_KEPT_MAX, type Checkpoints, type SavedState } from './checkpoints.ts'
+import { REPLICAS_COUNT_MAX } from './delegation.ts'
 import type { JobEvent } from './events.ts'
 import type { JobView, UnitView } from './job-view.ts'
 import { ownUnits } from './size.ts'
@@ -46,13 +48,20 @@ export function hasSavedItself({ description }: JobView, { exit }: UnitView): bo
 
 /**
  * Returns the checkpoint that a unit resumes from. Undefined if there is none, or if the unit joined after it was
- * taken.
+ * taken. `replicas` are the log's current ones, to which the checkpoint has been copied.
  */
-export function savedStateOf({ checkpoints }: JobView, index: number): SavedState | undefined {
+export function savedStateOf(
+  { checkpoints }: JobView,
+  index: number,
+  replicas: readonly PeerId[],
+): SavedState | undefined {
   const { kept = [], chosen } = checkpoints ?? {}
   const checkpoint = kept.find(({ number }) => number === chosen) ?? kept.at(-1)
   if (checkpoint === undefined || checkpoint.snapshots || index >= checkpoint.unitsCount) return undefined
-  return { checkpoint: checkpoint.number, keepers: checkpoint.keepers }
+  // The checkpoint's first replicas come first if they still have the log, and are left out only for lack of room.
+  const remaining = checkpoint.keepers.filter((node) => replicas.includes(node))
+  const keepers = [...new Set([...remaining, ...replicas, ...checkpoint.keepers])].slice(0, REPLICAS_COUNT_MAX + 1)
+  return { checkpoint: checkpoint.number, keepers }
 }
 
 /** Clears the pending migration once the job has been placed. */

@@ -21,7 +21,21 @@ export {
   type EarlierFiles,
   type UnsavedAttempt,
 } from './checkpoints.ts'
-export { allows, delegationShape, REPLICAS_COUNT_MAX, signDelegation, type Delegation } from './delegation.ts'
+export {
+  allows,
+  delegatesOf,
+  delegationShape,
+  extendDelegation,
+  EXTENSIONS_COUNT_MAX,
+  EXTENSIONS_FORMAT,
+  extensionsShape,
+  mayExtend,
+  namesExactly,
+  REPLICAS_COUNT_MAX,
+  signatureShape,
+  signDelegation,
+  type Delegation,
+} from './delegation.ts'
 export { allocatedTo, demandOn } from './demand.ts'
 export {
   ELEMENT_EVENTS_COUNT_MAX,

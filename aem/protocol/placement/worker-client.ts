@@ -5,6 +5,7 @@ import {
   absentUnits,
   mayRetryLoss,
   shortfallOf,
+  delegatesOf,
   savedStateOf,
   earlierFilesOf,
   type JobReply,
@@ -141,13 +142,9 @@ export class WorkerClient {
     const { statement: modified } = modification ?? job.view.modification ?? {}
     const update = job.view.update && (job.view.update.statement ?? job.array?.view.update?.statement)
     const leaseMs = this.#needsNoLease(node) && !job.view.description.service ? undefined : this.leaseMsOf(job)
-    const saved = savedStateOf(job.view, unit.index)
-    const earlierFiles = earlierFilesOf(
-      job.view,
-      unit.index,
-      node,
-      (job.view.checkpoints && this.#leadership.replicas) ?? [],
-    )
+    const replicas = (job.view.checkpoints && this.#leadership.replicas) ?? []
+    const saved = savedStateOf(job.view, unit.index, replicas)
+    const earlierFiles = earlierFilesOf(job.view, unit.index, node, replicas)
     const request: JobRequest = {
       type: 'confirm',
       jobId: job.id,
@@ -157,7 +154,7 @@ export class WorkerClient {
         absent: absentUnits(job.view).filter((index) => index !== unit.index),
       }),
       controller: this.#leadership.origin,
-      ...(this.#leadership.delegation && { holders: this.#leadership.delegation.holders }),
+      ...(this.#leadership.delegation && { holders: delegatesOf(this.#leadership.delegation) }),
       ...(this.#leadership.isInterim && { isInterim: true }),
       statement: job.statement,
       ...(modified !== undefined && { modified }),

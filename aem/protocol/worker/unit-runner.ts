@@ -71,11 +71,11 @@ export class UnitRunner {
       this.#registry.register(from, { home: origin, ...right })
     const giveUp = (unit: UnitRecord, reason: string): Promise<void> => this.end(unit, reason)
     const controllerOf = (origin: PeerId): PeerId => this.#registry.of(origin)
-    this.reporter = new UnitReporter(context, { controllerOf, registerController, giveUp, ledger: ports.ledger })
-    this.timeLimits = new TimeLimits(context, ports, resources, { controllerOf, registerController })
+    const lookup = { controllerOf, registerController, nodes: ports.nodes }
+    this.reporter = new UnitReporter(context, { ...lookup, giveUp, ledger: ports.ledger })
+    this.timeLimits = new TimeLimits(context, ports, resources, lookup)
     this.leases = new UnitLeases(context, ports.launcher, {
-      controllerOf,
-      registerController,
+      ...lookup,
       giveUp,
       leasedOf: (batch) =>
         this.#resources.allocated().filter((unit) => leaseBatchOf(unit.order) === batch && isLeased(unit)),

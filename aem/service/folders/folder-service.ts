@@ -205,12 +205,30 @@ export class FolderService implements FolderAccess {
     await this.#replication.copy(permit, others)
   }
 
-  /** Answers a request for a job's snapshot in CBOR. Only the nodes that run the job may read it. */
+  /** Keeps the snapshot of an accepted job like `keep`. What this node lacks comes from the log's other replicas. */
+  async keepAgain(statement: NonNullable<Plain>, replicas: readonly PeerId[]): Promise<void> {
+    const { host, logGroups } = this.#dependencies
+    const permit = verifyPermit(statement, this.#dependencies)
+    const { jobId, origin } = permit
+    const sources = logGroups()
+      .replicasOf(origin)
+      .filter((node) => node !== host.self && host.nodes.get(node)?.state === 'alive')
+    if (jobId !== undefined && sources.length > 0) {
+      this.#store.touch(permit, jobId)
+      await this.#fetcher.fetch(permit, { jobId, sources, signal: this.#stopping.signal, onProgress: () => {} })
+    }
+    await this.keep(statement, replicas)
+  }
+
+  /** Answers a request for a job's snapshot in CBOR. Only the nodes that run the job or replicate its log may read it. */
   async serve(jobId: JobId, wanted: WantedChunks, caller: Caller): Promise<Uint8Array<ArrayBuffer>> {
     const view = this.#dependencies.view(jobId)
     if (view === undefined) throw new RoostError('JOB_NOT_FOUND', `this node does not control job ${jobId}`)
-    if (caller.via !== 'peer' || !caller.peer || !view.units.some(({ node }) => node === caller.peer))
-      throw new RoostError('DENIED', 'only the nodes that run a job may fetch its folder')
+    const isAllowed = (peer: PeerId): boolean =>
+      view.units.some(({ node }) => node === peer) ||
+      this.#dependencies.logGroups().replicasOf(view.controller).includes(peer)
+    if (caller.via !== 'peer' || !caller.peer || !isAllowed(caller.peer))
+      throw new RoostError('DENIED', 'only the nodes that run a job or store its log may fetch its folder')
     const { owner, submission } = await this.#dependencies.submissionOf(jobId)
     const { snapshot } = submission.description.stage
     if (snapshot === undefined) throw folderNotStored()

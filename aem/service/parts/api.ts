@@ -1,5 +1,5 @@
-import type { Caller, MemberJobs, RunningPlugin, Workload } from '../../../overlay/contract/index.ts'
-import { requireWithinQueue } from '../../protocol/index.ts'
+import type { Caller, MemberJobs, PluginCheck, RunningPlugin, Workload } from '../../../overlay/contract/index.ts'
+import { EXTENSIONS_COUNT_MAX, requireWithinQueue } from '../../protocol/index.ts'
 import {
   EventApi,
   ExecSessions,
@@ -33,10 +33,23 @@ export function createApi(parts: Parts): Omit<RunningPlugin, 'stop'> {
       ...launcher.checks(),
       ...(gpus?.checks() ?? []),
       ...isolation.checks(),
+      ...logChecksOf(parts),
       ...(sharing.ledger ? [sharing.ledger.check()] : []),
     ],
     drain: () => agent.drain(),
   }
+}
+
+function logChecksOf({ host, logGroups }: Parts): PluginCheck[] {
+  return logGroups.originsWithFullChains().map((origin) => {
+    const name = host.nodes.get(origin)?.name || origin
+    return {
+      name: 'job log',
+      state: 'warning',
+      detail: `${name}'s job log has passed through ${EXTENSIONS_COUNT_MAX} generations of replicas without ${name}, and can replace no more`,
+      hint: `start ${name} for a minute; if it is gone for good, submit its jobs again on another machine`,
+    }
+  })
 }
 
 function servicesOf(parts: Parts): NonNullable<RunningPlugin['services']> {

@@ -72,7 +72,8 @@ function createJobLogs(earlier: Earlier, records: DirectoryPublisher, later: Lat
     jobLogs,
     inputs: {
       spread: (job, statement, others) => inputReplication.copyAgain(job, statement, others),
-      spreadFolder: (statement, others) => folders.keep(statement, others),
+      spreadFolder: (statement, others) => folders.keepAgain(statement, others),
+      spreadCheckpoints: (job, others) => checkpoints.copyAgain(job, others),
       remove: (jobId) => inputs.remove(jobId),
     },
     onReplica: () => records.announceNode(),
@@ -107,12 +108,13 @@ function createJobLogs(earlier: Earlier, records: DirectoryPublisher, later: Lat
     sandboxBytesMax: settings.sandboxBytesMax,
   })
   shutdown.background.defer(() => folders.stop())
-  const checkpoints = new Checkpoints({
+  const checkpoints: Checkpoints = new Checkpoints({
     self,
     log,
     controllers,
     files: checkpointFiles,
     view: (jobId) => agent.view(jobId) ?? logGroups.view(jobId),
+    replicasOf: (origin) => logGroups.replicasOf(origin),
     remoteJobs,
     check,
     wallMs: () => host.runtime.wallMs,

@@ -1,5 +1,5 @@
 import { setTimeout as pause } from 'node:timers/promises'
-import { isFinal, lacksFormat, type JobId, type JobAgent, type JobView } from '../../protocol/index.ts'
+import { delegatesOf, isFinal, lacksFormat, type JobId, type JobAgent, type JobView } from '../../protocol/index.ts'
 import type { Host } from '../../../overlay/contract/index.ts'
 
 /** The provider key of every node that stores jobs. It covers new and old jobs, and failovers. */
@@ -114,7 +114,7 @@ export class DirectoryPublisher {
     const { directory, log, self, runtime } = this.#host
     try {
       const leadership = this.#agent.leaderships.find(({ origin }) => origin === view.controller)
-      const others = (leadership?.delegation?.holders ?? []).filter((replica) => replica !== self)
+      const others = delegatesOf(leadership?.delegation).filter((replica) => replica !== self)
       const epoch = leadership?.epoch ?? 1
       await directory.publishJob({ jobId: view.id, controllers: [self, ...others], epoch, owner: view.owner })
       this.#dueMs.set(view.id, runtime.nowMs + REPUBLISH_MS)

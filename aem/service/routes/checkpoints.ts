@@ -14,7 +14,7 @@ import { bytes, nameParameter, unitIdParameter } from './openapi.ts'
 
 export const routes = {
   keepCheckpoint: route('POST /jobs/{id}/checkpoints', {
-    summary: 'Fetch and store a checkpoint from the node that runs the unit (peers only)',
+    summary: 'Fetch and store a checkpoint from the node that runs the unit, or from another replica (peers only)',
     access: { callers: ['peer'] },
     request: {
       params: jobParamsSchema,
@@ -23,7 +23,7 @@ export const routes = {
     responses: json(z.object({}), 'Stored on disk'),
   }),
   keptCheckpoint: route('GET /jobs/{id}/checkpoints/{checkpoint}/{index}', {
-    summary: 'Download a checkpoint (only for nodes that run the job)',
+    summary: 'Download a checkpoint (only for nodes that run the job or store its log)',
     access: { callers: ['peer'] },
     request: { headers: partHeadersSchema, params: unitParamsSchema.extend(checkpointParameter) },
     responses: bytes('application/octet-stream', 'A tar archive of the sandbox'),

@@ -96,7 +96,7 @@ export const routes = {
     ),
   }),
   download: route('POST /jobs/{id}/folder', {
-    summary: "Download chunks of a job's folder (only for nodes that run the job)",
+    summary: "Download chunks of a job's folder (only for nodes that run the job or store its log)",
     access: { callers: ['peer'] },
     request: {
       params: jobParamsSchema,

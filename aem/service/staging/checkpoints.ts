@@ -2,9 +2,10 @@ import { open } from 'node:fs/promises'
 import { setTimeout as pause } from 'node:timers/promises'
 import type { Log } from '../../../overlay/contract/index.ts'
 import { asRoostError, BoundedMap, RoostError, type PeerId } from '../../../overlay/index.ts'
-import { downloadFrom, type FetchSaved, type FileSource } from '../../execution/index.ts'
+import { DOWNLOAD_OPTIONS, downloadFrom, type FetchSaved, type FileSource } from '../../execution/index.ts'
 import {
   savedUnits,
+  unitIdOf,
   VerifiedSubmission,
   type CheckStatement,
   type JobId,
@@ -15,7 +16,7 @@ import {
   ownsJobsOf,
 } from '../../protocol/index.ts'
 import type { CheckpointFiles, SavedUnit } from '../../data/store/index.ts'
-import { decodeStatement, encodeStatement, type SavedSandbox } from '../http/index.ts'
+import { decodeStatement, encodeStatement, savedSandboxSchema, type SavedSandbox } from '../http/index.ts'
 import { fileAnswer, type ControllerClient, type RemoteJobs, type WantedPart } from '../peers/index.ts'
 import { downloadArchive, peerArchive, RELAY_POLL_MS, relayArchive, type RelayedArchive } from './archive-transfer.ts'
 
@@ -26,6 +27,8 @@ const FETCH_AGAIN_MS = 2_000
 const PAST_MS = 7 * 86_400_000
 /** How long the next replica waits for the worker's request to reach this one too. */
 const RELAY_WAIT_MS = 1_500
+/** How long another replica gets to say whether it has an archive. */
+const PROBE_MS = 5_000
 /** How many archives can be passed on. An older one is read from its worker. */
 const RELAYED_COUNT_MAX = 1_000
 
@@ -38,6 +41,7 @@ export interface CheckpointsDependencies {
   readonly controllers: ControllerClient
   /** Returns a job that this node controls or whose log it replicates. */
   readonly view: (jobId: JobId) => JobView | undefined
+  readonly replicasOf: (origin: PeerId) => readonly PeerId[]
   readonly remoteJobs: Pick<RemoteJobs, 'look'>
   readonly check: CheckStatement
   readonly log: Log
@@ -47,8 +51,8 @@ export interface CheckpointsDependencies {
 
 /**
  * Stores and serves checkpoints on the replicas of a job's log. A replica fetches each sandbox archive from the node
- * that runs the unit (see `archive-transfer.ts`) and serves it to the node that runs the unit next. The job's log
- * determines which nodes are authorised.
+ * that runs the unit (see `archive-transfer.ts`) and serves it to the node that runs the unit next. A replica that joins
+ * later fetches it from the others. The job's log determines which nodes are authorised.
  */
 export class Checkpoints {
   readonly #dependencies: CheckpointsDependencies
@@ -61,6 +65,7 @@ export class Checkpoints {
   /** Fetches a sandbox archive from the node that runs the unit, and stores it. This node must have the job's log. */
   async take(jobId: JobId, unit: SavedSandbox, peer: PeerId | undefined): Promise<void> {
     const { controllers, files } = this.#dependencies
+    if (unit.isLogged) return this.#takeLogged({ jobId, checkpoint: unit.checkpoint, place: unit.place }, peer)
     const { node, unitId } = savedUnits(this.#requireView(jobId))[unit.place] ?? {}
     if (peer === undefined || node !== peer || unitId !== unit.unitId)
       throw new RoostError(
@@ -87,6 +92,62 @@ export class Checkpoints {
     }
   }
 
+  /** Gives this node and other replicas of a job's log the archives that it retains, the newest first. */
+  async copyAgain(job: JobView, replicas: readonly PeerId[]): Promise<void> {
+    const { self, files, controllers } = this.#dependencies
+    const { id: jobId, checkpoints } = job
+    for (const { number: checkpoint, attempt, unitsCount, snapshots } of checkpoints?.kept.toReversed() ?? [])
+      for (let place = 0; place < unitsCount && !snapshots; place++) {
+        await this.#fetchAsReplica(job, { jobId, checkpoint, place }, [])
+        const { bytes, sha256 } = await files.find({ jobId, checkpoint, place })
+        const unitId = unitIdOf(jobId, attempt, place)
+        const body = JSON.stringify({ unitId, checkpoint, place, bytes, sha256, isLogged: true } satisfies SavedSandbox)
+        const init = { method: 'POST', headers: { 'content-type': 'application/json' }, body }
+        for (const node of replicas.filter((one) => one !== self)) {
+          const signal = AbortSignal.timeout(TAKE_MS_MAX)
+          const response = await controllers.ask(node, `/jobs/${jobId}/checkpoints`, { ...init, signal })
+          await response.body?.cancel()
+        }
+      }
+  }
+
+  async #takeLogged(unit: SavedUnit, peer: PeerId | undefined): Promise<void> {
+    const view = this.#requireView(unit.jobId)
+    const isLogged = view.checkpoints?.kept.some(
+      ({ number, unitsCount }) => number === unit.checkpoint && unit.place < unitsCount,
+    )
+    if (peer === undefined || !isLogged || !this.#dependencies.replicasOf(view.controller).includes(peer))
+      throw new RoostError('DENIED', `only the replicas of job ${unit.jobId} may pass on the checkpoints in its log`)
+    await this.#fetchAsReplica(view, unit, [peer])
+  }
+
+  /** Stores an archive from the first replica that has it, starting with those in `first`, unless it is here already. */
+  async #fetchAsReplica({ controller: origin }: JobView, unit: SavedUnit, first: readonly PeerId[]): Promise<void> {
+    const { self, files, controllers, replicasOf } = this.#dependencies
+    // The only error is that the archive is missing.
+    if (await files.find(unit).catch(() => undefined)) return
+    const label = `checkpoint ${unit.checkpoint} of job ${unit.jobId}`
+    const route = `/jobs/${unit.jobId}/checkpoints/${unit.checkpoint}/${unit.place}`
+    let failure: unknown = new RoostError('RECORD_NOT_FOUND', `no replica of the job log has ${label}`)
+    for (const node of new Set([...first, ...replicasOf(origin)].filter((one) => one !== self)))
+      try {
+        const { headers, body } = await controllers.ask(node, route, { signal: AbortSignal.timeout(PROBE_MS) })
+        await body?.cancel()
+        const { bytes, sha256 } = savedSandboxSchema.pick({ bytes: true, sha256: true }).parse({
+          bytes: Number(headers.get('content-length') ?? NaN),
+          sha256: headers.get('etag')?.slice(1, -1),
+        })
+        const source = peerArchive({ label, name: label, sha256 }, (init) => controllers.ask(node, route, init))
+        const options = { ...DOWNLOAD_OPTIONS, bytesMax: bytes }
+        return await files.keep(unit, { bytes, sha256 }, (path) =>
+          downloadFrom(source, path, AbortSignal.timeout(TAKE_MS_MAX), options),
+        )
+      } catch (thrown) {
+        failure = thrown
+      }
+    throw failure
+  }
+
   /** Passes an archive on to the replica that its worker has named as the next. */
   async relay(unitId: UnitId, checkpoint: number, part: WantedPart, peer: PeerId | undefined): Promise<Response> {
     for (let waitedMs = 0; waitedMs < RELAY_WAIT_MS; waitedMs += RELAY_POLL_MS) {
@@ -97,11 +158,12 @@ export class Checkpoints {
     throw new RoostError('DENIED', `this node does not pass checkpoint ${checkpoint} of unit ${unitId} to the caller`)
   }
 
-  /** Serves a stored sandbox archive to a node that currently runs the job. */
+  /** Serves a stored sandbox archive to a node that currently runs the job, or replicates its log. */
   async kept(unit: SavedUnit, part: WantedPart, peer: PeerId | undefined): Promise<Response> {
     const view = this.#requireView(unit.jobId)
-    if (peer === undefined || !view.units.some(({ node }) => node === peer))
-      throw new RoostError('DENIED', 'only the nodes that run a job may fetch its checkpoints')
+    const allowed = [...view.units.map(({ node }) => node), ...this.#dependencies.replicasOf(view.controller)]
+    if (peer === undefined || !allowed.includes(peer))
+      throw new RoostError('DENIED', 'only the nodes that run a job or store its log may fetch its checkpoints')
     return this.#answer(unit, part)
   }
 

@@ -47,10 +47,18 @@ export class InputReplication {
     if (this.#backgroundBytes > BACKGROUND_BYTES_MAX) cancel.abort()
   }
 
-  /** Copies the files of an accepted job to further replicas, as `copy` does. */
+  /** Copies the files of an accepted job to further replicas, as `copy` does. If this node lacks them, it gets them too. */
   async copyAgain(job: JobView, statement: SubmittedForm['statement'], replicas: readonly PeerId[]): Promise<void> {
+    const { inputs } = this.#dependencies
     const files = new Map<string, Uint8Array>()
-    for (const input of job.inputs) files.set(input.sha256, await buffer(await this.read(job, input)))
+    const missing: InputFile[] = []
+    for (const input of job.inputs) {
+      // Another replica's answer replaces the error.
+      const stored = await inputs.read(job.id, input).catch(() => undefined)
+      if (!stored) missing.push(input)
+      files.set(input.sha256, await buffer(stored ?? (await this.read(job, input))))
+    }
+    await inputs.write(job.id, missing, new Map(missing.map(({ name, sha256 }) => [name, files.get(sha256)!])))
     await this.copy({ statement, files }, replicas)
   }
 

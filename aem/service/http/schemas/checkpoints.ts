@@ -16,6 +16,10 @@ export const savedSandboxSchema = z.object({
     .boolean()
     .optional()
     .openapi({ description: 'Set for a snapshot of changed files instead of an archive.' }),
+  isLogged: z
+    .boolean()
+    .optional()
+    .openapi({ description: "Set if a replica of the job's log passes on an archive that the log names." }),
 })
 
 export const checkpointParameter = {

@@ -41,6 +41,51 @@ test('only the submit node can create its log, and only delegated nodes can lead
   expect(jobLog.head).toMatchObject({ holder: OTHER, mandate: { home: ORIGIN } })
 })
 
+const link = { signer: OTHER, holders: [ORIGIN, OTHER, OUTSIDER], signature: new Uint8Array(64).fill(1) }
+const extend = (epoch: number, extensions = [link]): LogCommand => ({
+  type: 'extend',
+  epoch,
+  signature: delegation.signature,
+  extensions,
+})
+const failure = (code: string) => expect.objectContaining({ code })
+
+test('only the current leader extends the delegation, and a node that it names may then lead', () => {
+  const { jobLog, apply } = createdLog()
+  const former = apply(OTHER, { type: 'lead' })
+  const epoch = apply(OTHER, { type: 'lead' })
+  expect(() => apply(OTHER, extend(former))).toThrow(failure('CONTROLLER_SUPERSEDED'))
+  expect(() => apply(OUTSIDER, extend(epoch))).toThrow(failure('CONTROLLER_SUPERSEDED'))
+  expect(() => apply(OTHER, extend(epoch, []))).toThrow(failure('DENIED'))
+  expect(jobLog.format).toBe(1)
+  apply(OTHER, extend(epoch))
+  apply(OUTSIDER, { type: 'lead' })
+  expect(jobLog.head).toMatchObject({ holder: OUTSIDER, mandate: { ...delegation, extensions: [link] } })
+  expect(jobLog.format).toBe(6)
+})
+
+test('a leader cannot extend a delegation that the submit node has replaced or withdrawn', () => {
+  const { apply } = createdLog()
+  const epoch = apply(OTHER, { type: 'lead' })
+  apply(ORIGIN, { type: 'found', mandate: { ...delegation, signature: new Uint8Array(64).fill(2) } })
+  expect(() => apply(OTHER, extend(epoch))).toThrow(failure('CONFLICT'))
+  apply(ORIGIN, { type: 'found', mandate: { ...delegation, holders: [ORIGIN] } })
+  expect(() => apply(OTHER, extend(epoch))).toThrow(failure('DENIED'))
+})
+
+test('the submit node drops only a chain that it has seen, and the log keeps its format in a snapshot', () => {
+  const { jobLog, apply } = createdLog()
+  apply(OTHER, extend(apply(OTHER, { type: 'lead' })))
+  const found = { type: 'found', mandate: delegation } as const
+  expect(() => apply(ORIGIN, found)).toThrow(failure('CONFLICT'))
+  expect(() => apply(ORIGIN, { ...found, replaces: delegation.signature })).toThrow(failure('CONFLICT'))
+  apply(ORIGIN, { ...found, replaces: link.signature })
+  const copy = new ReplicatedJobLog()
+  const take = copy.restore()
+  for (const chunk of jobLog.snapshot()) take(structuredClone(chunk))
+  expect([copy.head!.mandate, copy.format]).toEqual([delegation, 6])
+})
+
 test('a replaced leader cannot write', () => {
   const { jobLog, apply } = createdLog()
   const first = apply(ORIGIN, { type: 'lead' })

@@ -13,7 +13,8 @@ import {
 } from '../../../../aem/data/folders/index.ts'
 import { HashCache, LocalSnapshot, selectFiles } from '../../../../aem/data/folders/scan/index.ts'
 import { FolderService } from '../../../../aem/service/folders/index.ts'
-import { JobPolicy, subjectOf } from '../../../../aem/protocol/index.ts'
+import { JobPolicy, subjectOf, SUBMIT_ACTION } from '../../../../aem/protocol/index.ts'
+import { createRuntime, generateKey } from '../../../../node/keys/index.ts'
 import { RoostError } from '../../../../overlay/index.ts'
 import { quiet } from '../../execution/fixture.ts'
 import { folderWith, noise, openStore } from '../../data/folders/fixture.ts'
@@ -29,6 +30,8 @@ interface Trait {
   readonly deniedAt?: readonly number[]
   readonly sandboxBytesMax?: number
   readonly lending?: object
+  /** Whether no node runs the job. */
+  readonly isQueued?: boolean
 }
 
 /** Connects five folder services. Node 0 is the submit node, and the first `replicasCount` replicate its log. */
@@ -93,11 +96,11 @@ async function start(
         lending,
         log: quiet,
         dataDir: directories[at],
-        runtime: { wallMs: Date.now() },
+        runtime: { wallMs: Date.now(), crypto: createRuntime(generateKey()).crypto },
       } as never,
       controllers: { ask: (to, path, init) => ask(at, IDS.indexOf(to), path, init!) },
       check: (signed: any) => ({ owner: 'owner', body: signed.statement.body }),
-      view: () => ({ units: IDS.slice(1).map((node) => ({ node })) }) as never,
+      view: () => ({ units: (trait.isQueued ? [] : IDS.slice(1)).map((node) => ({ node })) }) as never,
       submissionOf: async () => ({ owner: 'owner', submission: { description: { stage: { snapshot } } } }) as never,
       sandboxBytesMax,
       controllerOf: (origin) => origin,
@@ -145,6 +148,18 @@ async function start(
       await transfer((chunks) => beforeBatch().then(() => chunks.map((chunk) => local.read(chunk))), sink)
       while (!(await sink.replicate()).isComplete);
     },
+    /** Has node `at` pass the folder on to the nodes in `to`, after both have joined the log. */
+    async passOn(at: number, to: readonly number[]) {
+      replicas.push(...[at, ...to].map((index) => IDS[index]!))
+      const body = { controller: IDS[0], description: { run: 'true', stage: { snapshot } }, inputs: [] }
+      const empty = new Uint8Array()
+      const statement = { action: SUBMIT_ACTION, body, atMs: 0, nonce: empty }
+      const signed = { statement, signer: IDS[0], certificate: empty, signature: empty }
+      await services[at]!.keepAgain(
+        signed as never,
+        to.map((index) => IDS[index]!),
+      )
+    },
     async stage(at: number, controller = 0, part?: SnapshotPart) {
       const order = { owner: 'owner', jobId: 'job', controller: IDS[controller] } as never
       using _folder = await services[at]!.open(order, snapshot, {
@@ -164,6 +179,15 @@ test('each node sends a folder once, compressed, while it is still being uploade
   })
   await expect.poll(grid.holders, SOON).toEqual([0, 1, 2, 3, 4])
   expect(grid.sentMib()).toEqual([3, 3, 3, 3, 0])
+})
+
+test('a new replica fetches a folder from the others and passes it on, but other nodes may not read it', async () => {
+  const grid = await start(2, { isQueued: true }, { a: 'small' })
+  await grid.send()
+  await grid.passOn(2, [3])
+  expect(await grid.holders()).toEqual([0, 1, 2, 3])
+  const read = grid.ask(4, 3, '/jobs/job/folder', { method: 'POST', body: '{"chunks":[]}' })
+  await expect(read).rejects.toMatchObject({ code: 'DENIED' })
 })
 
 test('a small folder takes one request for each replica', async () => {

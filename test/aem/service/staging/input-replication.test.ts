@@ -59,6 +59,16 @@ test('inputs do not wait for a sleeping replica, and are found after it takes ov
   await expect(at('outsider').read(job, job.inputs[0]!)).rejects.toMatchObject({ code: 'DENIED' })
 })
 
+test('a replica that passes on inputs which it has missed keeps them too', async () => {
+  const states = { third: 'asleep' } as const
+  const at = nodesWith(states)
+  await at('origin').copy(form, REPLICAS)
+  Object.assign(states, { third: 'up', origin: 'down' })
+  await at('third').copyAgain(job, {}, ['third'])
+  Object.assign(states, { second: 'down' })
+  expect(await text(await at('third').read(job, job.inputs[0]!))).toBe('TOKEN=1')
+})
+
 test.each([2, 3, 4])('a copy to %i replicas fails as soon as half of them have', async (count) => {
   const at = nodesWith({ second: 'down', third: 'down', fourth: 'asleep' })
   await expect(at('origin').copy(form, [...REPLICAS, 'fourth'].slice(0, count))).rejects.toMatchObject({
