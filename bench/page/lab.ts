@@ -1,23 +1,32 @@
 import { simulate } from '../../sim/library.ts'
+import { LAB_SHAPE_NAMES, LAB_SHAPES, type LabShape } from '../../sim/scenario/lab/shapes.ts'
 import { type Figure, number, percent, type Row, sideBySide, valueAt } from './figure.ts'
 
 export const lab: Figure = {
   name: 'lab',
-  jobs: [8, 3].map((nodes) => ({ label: `${nodes} machines`, weight: nodes * 20_000, run: () => measure(nodes) })),
-  render: (rows) => `\`roost sim run lab --seed 1 --nodes N\`\n\n${sideBySide(rows)}`,
+  jobs: LAB_SHAPE_NAMES.map((shape) => ({
+    label: shape,
+    weight: LAB_SHAPES[shape].nodesCount * 20_000,
+    run: () => measure(shape),
+  })),
+  render: (rows) => `\`roost sim run lab --seed 1 --shape SHAPE\`\n\n${sideBySide(rows)}`,
 }
 
-async function measure(nodes: number): Promise<Row[]> {
-  const report = await simulate('lab', { nodes, seed: 1 })
-  return Object.entries({ lab: `${nodes} machines`, oldPolicy: 'Old policy' }).map(([section, heading]) => {
-    const at = (name: string): number => valueAt(report, `${section}.${name}`)
-    return {
-      Measure: heading,
-      'Useful work, resumable jobs': percent(at('resumableUsefulShare')),
-      'Useful work, other jobs': percent(at('otherUsefulShare')),
-      'Long jobs that failed': number(at('failedJobs')),
-      'Requests served on servers': percent(at('serverServedShare')),
-      'Requests served on other machines': percent(at('otherServedShare')),
-    }
-  })
+async function measure(shape: LabShape): Promise<Row[]> {
+  const report = await simulate('lab', { shape, seed: 1 })
+  const compare = (name: string, format: (value: number) => string): string =>
+    `${format(valueAt(report, `lab.${name}`))} (${format(valueAt(report, `fixedMajority.${name}`))})`
+  const offlineShare = report.sections['offline'] ? valueAt(report, 'offline.servedTimeShare') : Number.NaN
+  return [
+    {
+      'Measure (with fixed majorities)': shape,
+      'Up time served': compare('servedTimeShare', percent),
+      'Up time served in reach of the servers': compare('withServerTimeShare', percent),
+      'Up time served on an offline volume': percent(offlineShare),
+      'Worst time over nohup if the machine stays up': compare('steadyDelay.max', number),
+      'Job time frozen': compare('frozenShare', percent),
+      'Useful work, resumable jobs': compare('resumableUsefulShare', percent),
+      'Long jobs that failed': compare('failedJobs', number),
+    },
+  ]
 }
