@@ -117,5 +117,12 @@ export {
   type SurfaceDependencies,
 } from './surface.ts'
 export { guestSurface } from './guest-surface.ts'
-export type { ExportReport, RecoveryReport, RecoverySurface, ReplicasQuery, RetirementReport } from './routes/index.ts'
+export type {
+  ExportReport,
+  MergesReport,
+  RecoveryReport,
+  RecoverySurface,
+  ReplicasQuery,
+  RetirementReport,
+} from './routes/index.ts'
 export { ApiTokens } from './tokens.ts'

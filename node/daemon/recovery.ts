@@ -16,8 +16,8 @@ export function followRecoveryOrders(
   { maintenance, lending }: { readonly maintenance: MaintenancePlan; readonly lending: MachineLending },
   onDrainChanged: () => void,
 ): () => void {
-  const follow = ({ rebuilds, retiring, nodes, cordons }: RosterView): void => {
-    groups.recovery.follow({ rebuilds, retiring })
+  const follow = ({ rebuilds, ownerRebuilds, retiring, nodes, cordons }: RosterView): void => {
+    groups.recovery.follow({ rebuilds, ownerRebuilds, retiring })
     void lending.setDeparture('retirement', nodes.get(network.self)?.isLeaving === true)
     maintenance.cordons = cordons
     const [isRetiring, cordon] = [retiring.has(network.self), cordons.get(network.self)]

@@ -43,8 +43,10 @@ export async function checkRecovery(parts: RecoveryDependencies): Promise<Plugin
     'warning',
     (await listSetAside(parts)).map(({ title }) => title),
     'this machine has changes that a recovery left out',
-    'save them with `roost recover --export DIR`, then run `roost recover --discard`',
+    "a volume's files merge by themselves; save anything else with `roost recover --export DIR`, then run `roost recover --discard`",
   )
+  for (const { title, detail, hint } of parts.groups.recovery.mergeNotes())
+    add('merge', 'warning', [title], detail, hint)
   add(
     'rebuilt groups',
     'warning',

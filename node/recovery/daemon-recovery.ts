@@ -1,5 +1,5 @@
 import type { PluginCheck } from '../../overlay/contract/index.ts'
-import { Mutex, RoostError, type PeerId } from '../../overlay/index.ts'
+import { Mutex, RoostError, type MergeNote, type PeerId } from '../../overlay/index.ts'
 import type { ExportReport, RecoveryReport, RecoverySurface, ReplicasQuery } from '../api/index.ts'
 import { checkRecovery } from './checks.ts'
 import { Leaving } from './leaving.ts'
@@ -24,12 +24,16 @@ export class DaemonRecovery implements RecoverySurface {
     this.leaving = new Leaving(parts)
   }
 
-  preview(): Promise<RecoveryReport> {
-    return recoverGroups(this.#parts, { isConfirmed: false })
+  preview(volume?: string): Promise<RecoveryReport> {
+    return recoverGroups(this.#parts, { isConfirmed: false, volume })
   }
 
-  rebuild(): Promise<RecoveryReport> {
-    return this.#mutex.run(() => recoverGroups(this.#parts, { isConfirmed: true }))
+  rebuild(volume?: string): Promise<RecoveryReport> {
+    return this.#mutex.run(() => recoverGroups(this.#parts, { isConfirmed: true, volume }))
+  }
+
+  merges(): MergeNote[] {
+    return this.#parts.groups.recovery.mergeNotes()
   }
 
   export(directory: string): Promise<ExportReport> {

@@ -1,6 +1,7 @@
 import { setTimeout as sleep } from 'node:timers/promises'
-import { LEDGER_KIND, orderRebuild, RoostError, type GroupQuorum } from '../../overlay/index.ts'
+import { LEDGER_KIND, orderRebuild, RoostError, type GroupContents, type GroupQuorum } from '../../overlay/index.ts'
 import type { RecoveryReport } from '../api/index.ts'
+import { selectOwned } from './ownership.ts'
 import { listSetAside } from './set-aside.ts'
 import { GridSurvey, type RecoveryDependencies } from './survey.ts'
 
@@ -11,20 +12,33 @@ const FIND_MS = 2_000
 
 type LostGroup = RecoveryReport['groups'][number]
 
-/** Reports the groups that have lost their quorum. With `isConfirmed`, also rebuilds them and waits until they work. */
+/**
+ * Reports the groups that have lost their quorum, or only one volume. With `isConfirmed`, also rebuilds them and waits
+ * until they work. A member who is not an admin rebuilds only their own volumes.
+ */
 export async function recoverGroups(
   parts: RecoveryDependencies,
-  { isConfirmed }: { readonly isConfirmed: boolean },
+  { isConfirmed, volume }: { readonly isConfirmed: boolean; readonly volume?: string | undefined },
 ): Promise<RecoveryReport> {
   const survey = await GridSurvey.take(parts)
-  const { quorums } = survey
+  const isMeant = (group: string): boolean => volume === undefined || group === `volume.${volume}`
+  const quorums = survey.quorums.filter(({ group }) => isMeant(group))
   const lost = quorums.filter(({ hasQuorum }) => !hasQuorum)
-  const groups = [...(await describeLost(survey, lost)), ...(await findVanished(parts, survey))]
+  const contents = await survey.describe(lost.flatMap(({ best }) => best ?? []))
+  const vanished = (await findVanished(parts, survey)).filter(({ name }) => isMeant(name))
+  const groups = [...describeLost(survey, lost, contents), ...vanished]
+  if (volume !== undefined && quorums.length + vanished.length === 0)
+    throw new RoostError('VOLUME_NOT_FOUND', `no reachable machine has a replica of volume ${volume}`, {
+      hint: 'check the name with `roost fs ls`, or start the machines that are down',
+    })
   if (isConfirmed) {
-    const orders = lost.flatMap((quorum) =>
+    const { admin } = parts.vo
+    const isAdmin = admin.canSign
+    const chosen = isAdmin ? lost : selectOwned(parts, survey, lost, contents)
+    const orders = chosen.flatMap((quorum) =>
       quorum.best ? orderRebuild(quorum.best, quorum, parts.network.runtime.rng) : [],
     )
-    if (orders.length > 0) await parts.vo.admin.rebuild(orders)
+    if (orders.length > 0) await (isAdmin ? admin.rebuild(orders) : admin.rebuildOwn(orders))
     // Also wait for the rebuilds of an interrupted run.
     const earlier = quorums.flatMap(({ best, rebuild }) => (rebuild && best?.state === 'rebuilding' ? rebuild : []))
     await waitForLeaders(
@@ -33,8 +47,9 @@ export async function recoverGroups(
       [...survey.reports.keys()],
     )
     // The rebuilt ledger may lack grants. A new one takes over its history, and counts all jobs and volumes again.
-    if (groups.some(({ name }) => name.startsWith(`${LEDGER_KIND}.`))) await parts.quotas.recover(true)
-    for (const group of groups) if (group.state === 'lost') group.state = 'rebuilt'
+    if (isAdmin && groups.some(({ name }) => name.startsWith(`${LEDGER_KIND}.`))) await parts.quotas.recover(true)
+    const isChosen = (name: string): boolean => isAdmin || orders.some(({ group }) => group === name)
+    for (const group of groups) if (group.state === 'lost' && isChosen(group.name)) group.state = 'rebuilt'
   }
   const silent = survey.namesOf(survey.silent).join(', ')
   const warnings = silent
@@ -43,8 +58,11 @@ export async function recoverGroups(
   return { groups, setAside: await listSetAside(parts), warnings }
 }
 
-async function describeLost(survey: GridSurvey, lost: readonly GroupQuorum[]): Promise<LostGroup[]> {
-  const contents = await survey.describe(lost.flatMap(({ best }) => best ?? []))
+function describeLost(
+  survey: GridSurvey,
+  lost: readonly GroupQuorum[],
+  contents: ReadonlyMap<string, GroupContents>,
+): LostGroup[] {
   return lost.map(({ group: name, best, voters, missing, rebuild }) => {
     const about = {
       name,

@@ -5,6 +5,7 @@ import {
   assessQuorums,
   GROUP_COUNT_MAX,
   LEDGER_KIND,
+  ownerOrderKey,
   replicaReportShape,
   fanOut,
   shape,
@@ -45,9 +46,19 @@ const texts = shape.list(text, 16)
 const nodeReportShape = shape.record({
   replicas: shape.list(replicaReportShape, 2 * GROUP_COUNT_MAX),
   contents: shape.list(
-    shape.record({ id: text, summary: text, losses: texts, warnings: texts, moving: shape.optional(text) }),
+    shape.record({
+      id: text,
+      summary: text,
+      losses: texts,
+      warnings: texts,
+      moving: shape.optional(text),
+      owner: shape.optional(shape.peerId),
+      format: shape.optional(shape.integer()),
+    }),
     GROUP_COUNT_MAX,
   ),
+  /** The keys of the owners' orders that the node obeys. */
+  obeyed: shape.optional(shape.list(text, 2 * GROUP_COUNT_MAX)),
   unreplicated: texts,
   isRetiring: shape.boolean,
   hasSetAside: shape.boolean,
@@ -69,8 +80,8 @@ export async function reportReplicas(
     const inspector = recovery.hooksOf(id)?.inspector
     const service = describe.includes(id) && state !== 'rebuilding' && (await recovery.inspect(id))
     if (!service || !inspector) continue
-    const { moving, ...rest } = await inspector.describe(service, { down: new Set(down), leaving })
-    contents.push({ id, ...rest, ...(moving && { moving }) })
+    const { moving, owner, format, ...rest } = await inspector.describe(service, { down: new Set(down), leaving })
+    contents.push({ id, ...rest, ...(moving && { moving }), ...(owner && { owner }), ...(format && { format }) })
   }
   const hasSetAside = replicas.some(({ id }) => {
     const { kind, name } = splitGroupId(id)
@@ -86,6 +97,7 @@ export async function reportReplicas(
     replicas,
     contents,
     hasSetAside,
+    obeyed: recovery.obeyedOwnerOrders.slice(0, 2 * GROUP_COUNT_MAX),
     unreplicated: recovery.unreplicated(),
     isRetiring,
   }
@@ -149,7 +161,9 @@ export class GridSurvey {
   /** The groups that the grid needs. */
   get quorums(): GroupQuorum[] {
     const { view } = this.#parts.vo.roster
-    const { rebuilds, ledger } = view
+    const { ledger } = view
+    const obeyed = new Set([...this.reports.values()].flatMap((report) => report.obeyed ?? []))
+    const rebuilds = [...view.rebuilds, ...view.ownerRebuilds.filter((order) => obeyed.has(ownerOrderKey(order)))]
     const replicas = [...this.reports].flatMap(([node, report]) =>
       report.replicas.filter(({ id }) => parseGroupId(id)).map((replica) => ({ ...replica, node })),
     )

@@ -125,6 +125,7 @@ export class DaemonGroups {
           throw new RoostError('CONFLICT', `another plugin has registered the group kind ${kind}`)
         this.#kinds.set(kind, { ...hooks, make })
         onRelease(() => this.#unregister(kind))
+        await this.recovery.judgeOwnerOrders()
         for (const { group } of this.#parts.database.list().filter((stored) => stored.kind === kind))
           await this.#open(group)
       },
@@ -252,6 +253,7 @@ export class DaemonGroups {
       dissolution: this.#dissolution,
       onSingleCopy: this.#parts.onSingleCopy,
       rebuild: () => this.recovery.rebuildOf(fullName),
+      claimed: () => this.recovery.claimedSuccessors(fullName),
       ownId: () => this.#replicas.groups.find((id) => applicationOf(parseGroupId(id)!) === fullName),
     })
   }

@@ -31,6 +31,8 @@ export interface GroupAskerDependencies<Reply> {
   readonly ownId: () => string | undefined
   /** Returns the order in force if the group has been rebuilt. No other generation may be asked then. */
   readonly rebuild: () => Rebuild | undefined
+  /** Lists the successors in owners' orders that this node cannot judge. Their replicas also answer for the earlier id. */
+  readonly claimed?: () => readonly string[]
 }
 
 /** The attribute in which a leader publishes its group's id. */
@@ -118,7 +120,9 @@ export class NamedGroup<Command, Reply, Query> implements GroupAsker<Command, Re
       const own = local.status(group)
       const ofLog = replicasOf(own?.configuration)
       if (own?.leader !== undefined) return [own.leader, ...ofLog]
-      const published = (await this.#published()).filter(({ id }) => id === group)
+      const all = await this.#published()
+      const claimed = this.#dependencies.claimed?.() ?? []
+      const published = [...all.filter(({ id }) => id === group), ...all.filter(({ id }) => claimed.includes(id))]
       const rebuilder = rebuild()?.node
       return [...new Set([...published.flatMap(({ members }) => members), ...ofLog, ...(rebuilder ? [rebuilder] : [])])]
     }
@@ -150,7 +154,11 @@ export class NamedGroup<Command, Reply, Query> implements GroupAsker<Command, Re
     if (onReplaced && new Set(published.map(({ id }) => id)).size > 1)
       for (const { id, members } of published)
         if (await dissolution.isConfirmedBy(members, applicationOf(this.#name), id)) dissolution.report(id)
-    return new Set(published.map(({ id }) => id).filter((id) => !dissolution.isObsolete(id)))
+    const ids = published.map(({ id }) => id).filter((id) => !dissolution.isObsolete(id))
+    const claimed = this.#dependencies.claimed?.() ?? []
+    // A claim never displaces a group that is still published.
+    const unclaimed = ids.filter((id) => !claimed.includes(id))
+    return new Set(unclaimed.length > 0 ? unclaimed : ids)
   }
 
   /** Returns the published groups with this name. Each member list starts with the leader that published it. */

@@ -174,6 +174,20 @@ export class VoAdmin {
     await this.#commit(orders.map((order) => ({ type: 'rebuild', ...order })))
   }
 
+  /** Orders the rebuild of volumes as their owner, which needs no admin rights. */
+  async rebuildOwn(orders: readonly Rebuild[]): Promise<void> {
+    const { rosterFile, wallMs } = this.#parts
+    requireNotRevoked(this.#view, 'member', this.#member)
+    requireSession(this.#view, { member: this.#member, key: this.#user.id, wallMs: wallMs() })
+    for (const order of orders) rosterFile.roster.append({ type: 'rebuild', ...order }, this.#user, wallMs())
+    await rosterFile.save()
+  }
+
+  /** The member for whom this node's user signs. Throws `NOT_MEMBER` if it has none. */
+  get member(): PeerId {
+    return this.#member
+  }
+
   async setRetiring(machine: PeerId, isRetiring: boolean): Promise<void> {
     const setting = { type: 'retire', machine } as const
     await this.#commit([{ ...setting, isRetiring, replaces: currentIds(this.#view, setting) }])

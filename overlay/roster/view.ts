@@ -1,4 +1,5 @@
 import type { PeerId } from '../env/index.ts'
+import { isOwnersToGive, type OwnerRebuild } from '../replica/index.ts'
 import { resolveAdmins, type Appointment } from './admins.ts'
 import { isLogout, isSession, resolveSessions, type KeyHolder, type Logout } from './sessions.ts'
 import { bindingAdmissions, type NodeAdmission } from './consent.ts'
@@ -67,6 +68,8 @@ export class RosterView {
   readonly handovers: ReadonlyMap<PeerId, Handover> = new Map()
   /** The orders to rebuild replica groups, including those that later ones have replaced. */
   readonly rebuilds: ActOf<'rebuild'>[] = []
+  /** The orders to rebuild volumes that members have signed. Only a volume's replicas know whether they own it. */
+  readonly ownerRebuilds: OwnerRebuild[] = []
   readonly isDissolved: boolean = false
   readonly #authority: PeerId
   readonly #keyHolders = new Map<PeerId, ReadonlyMap<string, KeyHolder>>()
@@ -342,6 +345,8 @@ export class RosterView {
         this.#applyDeputyLogs(logs, entry, act.uses, holder)
       }
       if (act?.type === 'admit') this.#admit(act, holder)
+      if (act?.type === 'rebuild' && isSession(holder) && isOwnersToGive(act))
+        this.ownerRebuilds.push({ ...act, owner: holder.member })
     }
   }
 

@@ -49,16 +49,22 @@ test.concurrent.for(['HEAD', ...sweep([SECOND_RELEASE], RELEASES.slice(1))])(
 
     await n2.stop()
     await n2.start(newer)
-    await until(
-      'n2 has set its replica aside',
-      async () => (await n2.ask('/doctor')).checks.some(({ name }: any) => name === 'set-aside replicas'),
-      WAIT_MS,
-    )
     if (newer !== CURRENT) {
+      await until(
+        'n2 has set its replica aside',
+        async () => (await n2.ask('/doctor')).checks.some(({ name }: any) => name === 'set-aside replicas'),
+        WAIT_MS,
+      )
       await Promise.all([n1.stop(), n2.stop()])
       await Promise.all([n1.start(CURRENT), n2.start(CURRENT)])
     }
     await untilReads(n2, 'after')
+    if (newer === CURRENT) {
+      await untilReads(n1, 'missed')
+      await until('n2 has merged', async () => (await n2.ask('/vo/recovery')).setAside.length === 0, WAIT_MS)
+      return
+    }
+    // An earlier release has not recorded that n2 had a replica, and n2's user does not own the volume.
     for (const { line } of documentedSteps('If lost machines return')) await n2.text(line)
     expect(['missed', 'before'].map((name) => n2.read(`saved/volume.home/${name}`))).toEqual(['missed', ''])
     expect((await n2.ask('/vo/recovery')).setAside).toEqual([])

@@ -583,6 +583,7 @@ const located = { stores: [peer, other], extents: [{ hash: object.hash, bytes: 7
 type LaterCommand =
   | 'abandon'
   | 'abort-multipart'
+  | 'begin-merge'
   | 'delete-key'
   | 'fence'
   | 'grow'

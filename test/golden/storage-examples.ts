@@ -53,6 +53,7 @@ const trashReplies: CatalogReply[] = [
 ]
 
 const mergeCommands: CatalogCommand[] = [
+  { type: 'begin-merge', ...sender },
   {
     type: 'merge',
     ...sender,

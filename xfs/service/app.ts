@@ -8,6 +8,7 @@ import { routes as catalog } from './catalog-routes.ts'
 import { routes as group, type groupRoutes } from './group-routes.ts'
 import { routes as history, type historyRoutes } from './history-routes.ts'
 import { routes as lock, type lockRoutes } from './lock-routes.ts'
+import { routes as merge } from './merge-routes.ts'
 import { routes as mount } from './mount-routes.ts'
 import { routes as name, type nameRoutes } from './name-routes.ts'
 import { READ_AUDIT } from './openapi.ts'
@@ -44,6 +45,7 @@ const groups = [
   history,
   lock,
   maintenance,
+  merge,
   name,
   volume,
   s3,

@@ -15,6 +15,7 @@ export type {
   Writable,
 } from './schemas.ts'
 export type { FileEvents, TrashPage } from './history-routes.ts'
+export type { MergeOutcome } from './merge-routes.ts'
 export type { SnapshotList } from './snapshot-routes.ts'
 export type { FileMetadata, Subtree, SubtreeEntry } from './trees/index.ts'
 export { startFiles } from './start.ts'

@@ -1,6 +1,6 @@
 import { join } from 'node:path'
 import { alignToTick, repeat } from '../../lib/common/index.ts'
-import { StateTable } from '../../lib/common/disk/index.ts'
+import { StateFile, StateTable } from '../../lib/common/disk/index.ts'
 import type { Host, PluginCheck, RunningPlugin, VolumeOwners, VolumeStatus } from '../../overlay/contract/index.ts'
 import { LEARNERS_MAX, replicasOf, RoostError, shape, VOTERS_MAX, type Attributes } from '../../overlay/index.ts'
 import {
@@ -20,15 +20,18 @@ import {
   FREE_SPACE_ATTRIBUTE,
   Losses,
   measureStore,
+  mergeRecordsShape,
   Reclaimer,
   Repair,
   RepairLoop,
+  SetAsideMerges,
   Stores,
   Volumes,
   Witnesses,
   type Catalog,
   type DataHost,
   type Health,
+  type MergeRecords,
   type ObjectStore,
 } from '../protocol/index.ts'
 import { volumeCipher } from '../encryption/index.ts'
@@ -42,6 +45,7 @@ import { groupRoutes } from './group-routes.ts'
 import { lockRoutes } from './lock-routes.ts'
 import { Locking } from './locking.ts'
 import { Members } from './members.ts'
+import { mergeRoutes } from './merge-routes.ts'
 import { grantedMounts, serveMounts } from './mount-routes.ts'
 import { nameRoutes } from './name-routes.ts'
 import { Parts } from './parts.ts'
@@ -104,6 +108,16 @@ export async function startFiles(pluginHost: Host): Promise<RunningPlugin> {
   const repair = new Repair(parts)
   const copies = new Copies(parts)
   const repairLoop = new RepairLoop({ host: pollingHost, volumes, repair, copies, stores })
+  const merges = new SetAsideMerges({
+    ...fileAccess,
+    host: pollingHost,
+    records: new StateFile<MergeRecords>({
+      path: join(pluginHost.dataDir, 'merges.json'),
+      version: 1,
+      parse: (value) => mergeRecordsShape(value, 'merges'),
+      onDamage: { type: 'set-aside', log: host.log },
+    }),
+  })
   await volumes.keep(
     {
       health: (volume) => repair.health(volume),
@@ -115,9 +129,10 @@ export async function startFiles(pluginHost: Host): Promise<RunningPlugin> {
       requestRepair: () => repairLoop.checkSoon(),
     },
     new CatalogInspector(host, stores, store),
+    () => merges.notes(),
   )
   void collector.run({ isFirstStart: pluginHost.isFirstStart })
-  for (const loop of [reclaimer, dissolver]) void loop.run()
+  for (const loop of [reclaimer, dissolver, merges]) void loop.run()
   const firstComparison = setTimeout(() => {
     // A leader forgets the losses when it restarts.
     if (volumes.localReplicas().length > 0 || disks.all.some(({ problem }) => problem)) compare()
@@ -176,6 +191,7 @@ export async function startFiles(pluginHost: Host): Promise<RunningPlugin> {
         historyRoutes({ files, members }),
         maintenanceRoutes({ maintenance, scrubbing, disks, members }),
         snapshotRoutes({ host, volumes, members }),
+        mergeRoutes({ merges, members }),
         spaceRoutes(spaces),
         transferRoutes({ transfers, members }),
         treeRoutes({ files, members }),

@@ -49,6 +49,7 @@ const exportSchema = z.object({
   skippedCount: count,
   skipped: z.array(z.object({ path: text, reason: text })),
 })
+const mergesSchema = z.object({ merges: z.array(z.object({ title: text, detail: text, hint: text })) })
 const replicasQuerySchema = z.object({
   describe: z.array(name).max(GROUP_COUNT_MAX).optional(),
   down: z.array(name).max(100_000).optional(),
@@ -60,11 +61,13 @@ const replicasQuerySchema = z.object({
 export type RecoveryReport = z.infer<typeof recoverySchema>
 export type RetirementReport = z.infer<typeof retirementSchema>
 export type ExportReport = z.infer<typeof exportSchema>
+export type MergesReport = z.infer<typeof mergesSchema>
 export type ReplicasQuery = z.infer<typeof replicasQuerySchema>
 
 export interface RecoverySurface {
-  preview(): Promise<RecoveryReport>
-  rebuild(): Promise<RecoveryReport>
+  preview(volume?: string): Promise<RecoveryReport>
+  rebuild(volume?: string): Promise<RecoveryReport>
+  merges(): MergesReport['merges']
   export(directory: string): Promise<ExportReport>
   discard(): Promise<RecoveryReport['setAside']>
   replicas(query: ReplicasQuery): Promise<object>
@@ -79,6 +82,7 @@ export interface RecoverySurface {
 }
 
 const recovery = { responses: json(recoverySchema, 'The groups that had no quorum') } as const
+const volumeRecovery = { ...recovery, request: { params: z.object({ volume: name }) } } as const
 const retirement = {
   request: { params: z.object({ node: name }) },
   responses: json(retirementSchema, 'The progress of the removal'),
@@ -90,10 +94,27 @@ export const routes = {
     summary: 'List the replica groups that have lost their quorum',
   }),
   rebuild: route('POST /vo/recovery', {
-    access: { callers: ['owner'], role: 'admin', console: false },
+    access: { callers: ['owner'], role: 'member', console: false },
     audit: { action: 'vo.rebuild' },
     ...recovery,
     summary: 'Rebuild those groups from their surviving replicas',
+    description: 'A member who is not an admin rebuilds only the volumes that they own.',
+  }),
+  previewVolume: route('GET /vo/recovery/volumes/{volume}', {
+    access: { callers: LOCAL },
+    ...volumeRecovery,
+    summary: 'Show whether a volume has lost its quorum',
+  }),
+  rebuildVolume: route('POST /vo/recovery/volumes/{volume}', {
+    access: { callers: ['owner'], role: 'member', console: false },
+    audit: { action: 'vo.rebuild' },
+    ...volumeRecovery,
+    summary: 'Rebuild one volume, as its owner or an admin',
+  }),
+  merges: route('GET /node/set-aside/merges', {
+    summary: "List the conflicts and failures in merging this machine's set-aside changes",
+    access: { callers: ['owner'], console: false },
+    responses: json(mergesSchema, 'What needs attention'),
   }),
   status: route('GET /vo/retirements/{node}', {
     access: { callers: ['owner'], role: 'admin' },
@@ -166,6 +187,13 @@ export function recoveryRoutes(load: () => Promise<RecoverySurface>): OpenAPIHon
   const app = createRouter()
   app.openapi(routes.preview, async (context) => context.json(await (await load()).preview(), 200))
   app.openapi(routes.rebuild, async (context) => context.json(await (await load()).rebuild(), 200))
+  app.openapi(routes.previewVolume, async (context) =>
+    context.json(await (await load()).preview(context.req.valid('param').volume), 200),
+  )
+  app.openapi(routes.rebuildVolume, async (context) =>
+    context.json(await (await load()).rebuild(context.req.valid('param').volume), 200),
+  )
+  app.openapi(routes.merges, async (context) => context.json({ merges: (await load()).merges() }, 200))
   for (const action of ['status', 'cancel'] as const)
     app.openapi(routes[action], async (context) =>
       context.json(await (await load()).retirementOf(context.req.valid('param').node)[action](), 200),

@@ -8,32 +8,40 @@ import type { Session } from '../session.ts'
 const HEADLINES = { lost: 'no quorum', rebuilt: 'rebuilt', unrecoverable: 'cannot be rebuilt' } as const
 
 /** `roost recover`: shows the groups that have lost their quorum and, with `--yes`, rebuilds them. */
-export async function recover(session: Session, _args: readonly string[], flags: Flags): Promise<void> {
+export async function recover(session: Session, [volume]: readonly string[], flags: Flags): Promise<void> {
   const { output } = session
+  if (volume !== undefined && (flags['export'] !== undefined || flags['discard']))
+    throw new RoostError('USAGE', '--export and --discard apply to the whole machine', { hint: 'omit the volume' })
+  const route =
+    volume === undefined ? '/vo/recovery' : `/vo/recovery/volumes/${encodeURIComponent(volume.replace(/:\/?$/, ''))}`
   if (typeof flags['export'] === 'string') return exportTo(session, flags['export'])
   if (flags['discard']) return discard(session)
-  const report = await (flags['yes'] ? rebuild(session) : get<RecoveryReport>(session, '/vo/recovery'))
+  const report = await (flags['yes'] ? rebuild(session, route) : get<RecoveryReport>(session, route))
   const { groups, setAside, warnings } = report
   output.document(report)
   for (const group of groups) printGroup(session, group)
   if (groups.length === 0)
-    output.line('nothing to recover: every job log and volume on the reachable machines has a quorum')
+    output.line(`nothing to recover: ${volume ?? 'every job log and volume on the reachable machines'} has a quorum`)
   for (const { title } of setAside) output.line(`${title}: this machine has set aside changes that a recovery left out`)
   if (setAside.length > 0)
-    output.progress('save them with `roost recover --export DIR`, then run `roost recover --discard`')
+    output.progress(
+      "a volume's files merge by themselves; save anything else with `roost recover --export DIR`, then run `roost recover --discard`",
+    )
   for (const warning of warnings) output.progress(`warning: ${warning}`)
   const states = new Set(groups.map(({ state }) => state))
   const missing = [...new Set(groups.flatMap((group) => group.missing))].join(', ')
   const startable = namesToStart(groups)
-  if (states.has('lost'))
+  const command = `roost recover ${volume === undefined ? '' : `${volume} `}--yes`
+  if (states.has('lost') && flags['yes']) output.progress('only an admin can rebuild what still has no quorum')
+  else if (states.has('lost'))
     output.progress(
       startable
-        ? `nothing was changed. If ${startable} can be started, do that first. Otherwise run \`roost recover --yes\``
-        : 'nothing was changed; run `roost recover --yes` to rebuild',
+        ? `nothing was changed. If ${startable} can be started, do that first. Otherwise run \`${command}\``
+        : `nothing was changed; run \`${command}\` to rebuild`,
     )
   if (states.has('rebuilt') && missing)
     output.progress(
-      `next, remove each lost machine (${missing}) with \`roost node rm NAME\`, and add new ones with \`roost invite\``,
+      `if a missing machine (${missing}) returns, its newer files are merged; if it is lost, an admin removes it with \`roost node rm NAME\``,
     )
   if (!states.has('unrecoverable')) return
   if (namesToStart(groups.filter(({ state }) => state === 'unrecoverable')))
@@ -46,16 +54,16 @@ function namesToStart(groups: RecoveryReport['groups']): string {
   return [...new Set(names)].join(', ')
 }
 
-async function rebuild(session: Session): Promise<RecoveryReport> {
+async function rebuild(session: Session, route: string): Promise<RecoveryReport> {
   session.output.progress('examining the replicas on all machines')
   try {
-    return await send<RecoveryReport>(session, 'POST', '/vo/recovery')
+    return await send<RecoveryReport>(session, 'POST', route)
   } catch (cause) {
     const { code, message } = asRoostError(cause)
     if (code !== 'DENIED') throw cause
     throw new RoostError(code, message, {
       cause,
-      hint: "ask an admin, or become one with `roost vo recover FILE`; `roost recover --export DIR` saves this machine's files without either",
+      hint: "ask the volume's owner or an admin, or become one with `roost vo recover FILE`; `roost recover --export DIR` saves this machine's files without either",
     })
   }
 }

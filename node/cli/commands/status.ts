@@ -1,6 +1,6 @@
 import { listRecovered } from '../../../lib/common/disk/index.ts'
 import { durationText, printableLine, timeText } from '../../../lib/terminal/index.ts'
-import type { NodeReport, SessionsReport, Status } from '../../api/index.ts'
+import type { MergesReport, NodeReport, SessionsReport, Status } from '../../api/index.ts'
 import { printAddresses } from '../addresses.ts'
 import { get } from '../request.ts'
 import type { Session } from '../session.ts'
@@ -18,7 +18,8 @@ export async function status(session: Session): Promise<void> {
   const { output } = session
   const report = await withAllCells(session, await get<Status>(session, '/status'))
   const recovered = listRecovered([session.stateDir, report.dataDir])
-  output.document({ ...report, ...(recovered.length > 0 && { recovered }) })
+  const merges = (await tryGet<MergesReport>(session, '/node/set-aside/merges'))?.merges ?? []
+  output.document({ ...report, ...(recovered.length > 0 && { recovered }), ...(merges.length > 0 && { merges }) })
   if (output.json) return
   const { grid, nodes, away = [] } = report
   const [account, own, listed] = await Promise.all([
@@ -43,6 +44,7 @@ export async function status(session: Session): Promise<void> {
     output.line(`warning  ${printableLine(`${file} holds ${detail}`)}`)
   if (recovered.length > RECOVERED_SHOWN_MAX)
     output.line(`warning  there are ${recovered.length} recovered files; \`roost doctor\` lists them all`)
+  for (const { title, detail } of merges) output.line(`warning  ${printableLine(`${title}: ${detail}`)}`)
   if (report.isClient) output.line(`gateway  ${report.gateway ?? 'none: this client is offline'}`)
   else printAddresses(output, report.addresses, 9)
   if (grid.isRevoked) output.line('work     none: this machine is no longer in the grid')

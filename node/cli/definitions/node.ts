@@ -121,8 +121,9 @@ function addRecoveryCommands(
   program
     .command('recover')
     .description('show or rebuild the job logs and volumes that have lost their quorum')
-    .addHelpText('after', examples('recover', 'recover --yes', 'recover --export saved'))
-    .option('-y, --yes', 'rebuild them from the surviving replicas (admins only)')
+    .addHelpText('after', examples('recover', 'recover --yes', 'recover home --yes', 'recover --export saved'))
+    .argument('[volume]', 'only this volume')
+    .option('-y, --yes', 'rebuild them from the surviving replicas (unless you are an admin, only your own volumes)')
     .addOption(
       new Option(
         '--export <directory>',

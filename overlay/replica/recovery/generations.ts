@@ -12,7 +12,7 @@ export const REBUILT_MARK = 'ffffff'
 
 const groupId = shape.text(GROUP_CHARS_MAX)
 
-/** An admin's order to rebuild a group from one replica. It is the body of the roster's `rebuild` statement. */
+/** An order to rebuild a group from one replica. It is the body of the roster's `rebuild` statement. */
 export const rebuildShape = shape.record({
   /** The group's kind and name, as `kind.name`. */
   group: groupId,
@@ -32,9 +32,15 @@ export const rebuildShape = shape.record({
 })
 export type Rebuild = ShapeOf<typeof rebuildShape>
 
-/** What the grid's admins have ordered. */
+/** The order of a member who claims to own the group; see `OwnerOrders`. */
+export interface OwnerRebuild extends Rebuild {
+  readonly owner: PeerId
+}
+
+/** What the grid's admins and members have ordered. */
 export interface RecoveryOrders {
   readonly rebuilds: readonly Rebuild[]
+  readonly ownerRebuilds?: readonly OwnerRebuild[]
   /** The nodes that are being retired, or have been. */
   readonly retiring: ReadonlySet<PeerId>
 }
@@ -66,7 +72,7 @@ export function latestRebuilds(rebuilds: readonly Rebuild[]): ReadonlyMap<string
 }
 
 /** Returns the part of an earlier generation's log that the current generation has inherited. */
-export function inheritedFrom(id: string, rebuilds: readonly Rebuild[]): LogPosition {
+export function inheritedFrom(id: string, rebuilds: readonly Rebuild[]): LogPosition & Partial<Rebuild> {
   let step = latestRebuilds(rebuilds).get(splitGroupId(id).group)
   while (step && step.source !== id) {
     const { source, generation } = step

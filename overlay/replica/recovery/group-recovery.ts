@@ -1,10 +1,26 @@
 import { Mutex, type Log, type PeerId } from '../../env/index.ts'
 import { RoostError } from '../../error/index.ts'
 import type { GroupEnv } from '../client/index.ts'
-import type { AnyService, GroupMessage, ReplicaEvent, ReplicaStorage, StoredReplica } from '../model/index.ts'
+import {
+  peersOf,
+  type AnyService,
+  type GroupMessage,
+  type ReplicaEvent,
+  type ReplicaStorage,
+  type StoredReplica,
+} from '../model/index.ts'
 import type { Replica } from '../raft/index.ts'
-import { inheritedFrom, latestRebuilds, splitGroupId, type Rebuild, type RecoveryOrders } from './generations.ts'
-import type { GroupHooks, RecoveryView } from './hooks.ts'
+import {
+  GENERATION_STRIDE,
+  inheritedFrom,
+  latestRebuilds,
+  splitGroupId,
+  type OwnerRebuild,
+  type Rebuild,
+  type RecoveryOrders,
+} from './generations.ts'
+import type { GroupHooks, MergeNote, RecoveryView, SetAsideBranch } from './hooks.ts'
+import { ownerOrderKey, OwnerOrders } from './owner-orders.ts'
 import type { ReplicaReport } from './quorums.ts'
 import { ReleaseFence } from './release-fence.ts'
 import { ReplicaCopy, writeGeneration } from './replica-copy.ts'
@@ -47,8 +63,21 @@ export class GroupRecovery implements RecoveryView {
   /** The set-aside replicas that are known to have nothing that the current generation lacks. */
   readonly #redundant = new Set<string>()
   #orders: RecoveryOrders = { rebuilds: [], retiring: new Set() }
+  readonly #ownerOrders = new OwnerOrders()
+  /** The orders that this node obeys. */
+  #rebuilds: readonly (Rebuild & Partial<OwnerRebuild>)[] = []
   #latest: ReadonlyMap<string, Rebuild> = new Map()
   #run: number | undefined
+
+  readonly branches: NonNullable<RecoveryView['branches']> = {
+    // Any node can invite this one to a group with the same name, so only ids that an order names are trusted.
+    list: (kind) =>
+      this.#superseded().filter(
+        (id) => splitGroupId(id).kind === kind && !this.#redundant.has(id) && this.#isOrdered(id),
+      ),
+    read: (id) => this.#mutex.run(() => this.#readBranch(id)),
+    discard: (id) => this.#mutex.run(() => this.discard(id)),
+  }
 
   constructor(host: RecoveryHost) {
     this.#host = host
@@ -60,13 +89,57 @@ export class GroupRecovery implements RecoveryView {
 
   /** Adopts the latest orders. Superseded replicas stop at once; rebuilding continues in the background. */
   follow(orders: RecoveryOrders): void {
-    const key = ({ rebuilds }: RecoveryOrders): string => rebuilds.map(({ successor }) => successor).join()
+    const key = ({ rebuilds, ownerRebuilds = [] }: RecoveryOrders): string =>
+      [...rebuilds.map(({ successor }) => successor), ...ownerRebuilds.map(ownerOrderKey)].join()
     const isSame = key(orders) === key(this.#orders)
     this.#orders = orders
     if (isSame) return
-    const host = this.#host
     const before = this.#superseded()
-    this.#latest = latestRebuilds(orders.rebuilds)
+    this.#ownerOrders.follow(orders.ownerRebuilds ?? [])
+    this.#obey(before)
+    void this.judgeOwnerOrders()
+  }
+
+  /** Checks the orders of members against this node's replicas, and obeys those of owners. It never rejects. */
+  async judgeOwnerOrders(): Promise<void> {
+    if (this.#ownerOrders.undecided.length === 0) return
+    await this.#inBackground(async () => {
+      const [before, undecidedCount] = [this.#superseded(), this.#ownerOrders.undecided.length]
+      await this.#ownerOrders
+        .judge(this.#host.stored(), async (id) => {
+          const [inspector, service] = [this.hooksOf(id)?.inspector, await this.inspect(id)]
+          return inspector && service && { inspector, service }
+        })
+        .finally(() => {
+          if (this.#ownerOrders.undecided.length !== undecidedCount) this.#obey(before)
+        })
+    })
+  }
+
+  /** The keys of the owners' orders that are in force here; see `ownerOrderKey`. */
+  get obeyedOwnerOrders(): string[] {
+    return this.#ownerOrders.obeyed.filter((order) => this.#latest.get(order.group) === order).map(ownerOrderKey)
+  }
+
+  /** Lists the ids that members claim to have given `kind.name`, as far as this node can neither confirm nor refute it. */
+  claimedSuccessors(group: string): string[] {
+    const { generation = 0 } = this.#latest.get(group) ?? {}
+    return this.#ownerOrders.undecided.flatMap((order) =>
+      order.group === group && order.generation > generation && !this.#isOrdered(order.successor)
+        ? order.successor
+        : [],
+    )
+  }
+
+  mergeNotes(): MergeNote[] {
+    return [...this.#host.kinds.values()].flatMap((kind) => kind.mergeNotes?.() ?? [])
+  }
+
+  /** Puts the orders into force. `before` lists the replicas that were set aside until now. */
+  #obey(before: readonly string[]): void {
+    const host = this.#host
+    this.#rebuilds = [...this.#orders.rebuilds, ...this.#ownerOrders.obeyed]
+    this.#latest = latestRebuilds(this.#rebuilds)
     this.#redundant.clear()
     for (const id of this.#superseded().filter((one) => !before.includes(one))) {
       host.close(id)
@@ -77,10 +150,10 @@ export class GroupRecovery implements RecoveryView {
       if (node !== host.env.self || run !== this.#run || this.#started.has(successor)) continue
       this.#started.add(successor)
       this.#building.add(successor)
-      this.#inBackground(() => this.#rebuild(rebuild))
+      void this.#inBackground(() => this.#rebuild(rebuild))
     }
-    for (const id of before) if (this.isCurrent(id)) this.#inBackground(() => host.open(id))
-    this.#inBackground(() => this.#dropRedundant())
+    for (const id of before) if (this.isCurrent(id)) void this.#inBackground(() => host.open(id))
+    void this.#inBackground(() => this.#dropRedundant())
   }
 
   /** Returns the order in force for `kind.name`. */
@@ -92,7 +165,9 @@ export class GroupRecovery implements RecoveryView {
   isCurrent(id: string): boolean {
     const { group, isRebuilt } = splitGroupId(id)
     const rebuild = this.#latest.get(group)
-    return rebuild ? rebuild.successor === id : !isRebuilt
+    if (rebuild ? rebuild.successor === id : !isRebuilt) return true
+    // A node that has nothing to judge an owner's order by may join its successor, as it would join any group.
+    return this.#isClaimed(id) && this.#host.stored().every((one) => one === id || splitGroupId(one).group !== group)
   }
 
   mayOpen(id: string): boolean {
@@ -100,7 +175,10 @@ export class GroupRecovery implements RecoveryView {
   }
 
   isGivenUp(peer: PeerId): boolean {
-    return this.retiring.has(peer) || [...this.#latest.values()].some(({ lost }) => lost.includes(peer))
+    return (
+      this.retiring.has(peer) ||
+      [...latestRebuilds(this.#orders.rebuilds).values()].some(({ lost }) => lost.includes(peer))
+    )
   }
 
   mayHost(kind: string, name: string, peer: PeerId): boolean {
@@ -116,7 +194,9 @@ export class GroupRecovery implements RecoveryView {
   /** Returns the group that answers client requests for an id that is not open here. */
   successorOf(id: string): string | undefined {
     const rebuild = this.#latest.get(splitGroupId(id).group)
-    return rebuild?.original === id && this.hooksOf(id)?.servesOriginalId ? rebuild.successor : undefined
+    // A client that cannot judge an owner's order keeps asking for the generation that it knows.
+    const isEarlier = rebuild?.original === id || (rebuild && 'owner' in rebuild && rebuild.source === id)
+    return isEarlier && this.hooksOf(id)?.servesOriginalId ? rebuild?.successor : undefined
   }
 
   hooksOf(id: string): GroupKind | undefined {
@@ -131,12 +211,13 @@ export class GroupRecovery implements RecoveryView {
   onEvent({ type, group: id }: ReplicaEvent): void {
     const host = this.#host
     const [rebuild, replica] = [this.#latest.get(splitGroupId(id).group), host.replica(id)]
+    if (type === 'members' && this.#isClaimed(id)) void this.judgeOwnerOrders()
     if (rebuild?.successor !== id || !replica) return
-    if (type === 'members') this.#inBackground(() => this.#dropRedundant())
+    if (type === 'members') void this.#inBackground(() => this.#dropRedundant())
     if (type !== 'leading') return
     const fence = new ReleaseFence(rebuild.original, replica, host.env)
     this.#fences.set(rebuild.original, fence)
-    const lost = this.#orders.rebuilds.flatMap((one) => (one.group === rebuild.group ? one.lost : []))
+    const lost = this.#rebuilds.flatMap((one) => (one.group === rebuild.group ? one.lost : []))
     // The loop rejects only when the node stops.
     fence.run(() => host.outdated(), lost).catch(() => {})
   }
@@ -205,14 +286,31 @@ export class GroupRecovery implements RecoveryView {
     return service
   }
 
-  async #rebuild({ source, successor, generation }: Rebuild): Promise<void> {
+  async #readBranch(id: string): Promise<SetAsideBranch | undefined> {
+    const inspector = this.hooksOf(id)?.inspector
+    if (!inspector || !this.#superseded().includes(id)) return undefined
+    const [copy, inherited] = [await this.copyOf(id), inheritedFrom(id, this.#rebuilds)]
+    if (copy.divergenceFrom(inherited) === undefined) return undefined
+    const replay = async (untilIndex: number): Promise<AnyService> =>
+      (await copy.replay(inspector.blank(), () => this.#host.env.sleep(0), untilIndex)).service
+    const sharedIndex = copy.sharedWith(inherited)
+    return {
+      branch: await replay(Infinity),
+      base: sharedIndex === undefined ? undefined : await replay(sharedIndex),
+      lastIndex: copy.lastIndex,
+      liveIndexMin: inherited.generation && inherited.generation * GENERATION_STRIDE,
+    }
+  }
+
+  async #rebuild({ source, successor, generation, owner }: Rebuild & Partial<OwnerRebuild>): Promise<void> {
     const host = this.#host
     const kind = this.hooksOf(source)
     try {
       if (!kind) throw new RoostError('CONFLICT', `no running plugin can read group ${source}`)
       const service = kind.make(splitGroupId(source).name)
-      const machine = await (await this.copyOf(source)).replay(service, () => host.env.sleep(0))
-      await kind.inspector?.adapt?.(service)
+      const copy = await this.copyOf(source)
+      const machine = await copy.replay(service, () => host.env.sleep(0))
+      await kind.inspector?.adapt?.(service, { successor, owner, members: peersOf(copy.configuration) })
       await writeGeneration(machine, (await host.load(successor)).storage, generation, host.env)
     } finally {
       kind?.onSetAside?.(splitGroupId(source).name)
@@ -237,11 +335,19 @@ export class GroupRecovery implements RecoveryView {
   async #findDiverged(): Promise<{ id: string; afterIndex: number }[]> {
     const diverged = []
     for (const id of this.#superseded().filter((one) => !this.#redundant.has(one))) {
-      const afterIndex = (await this.copyOf(id)).divergenceFrom(inheritedFrom(id, this.#orders.rebuilds))
+      const afterIndex = (await this.copyOf(id)).divergenceFrom(inheritedFrom(id, this.#rebuilds))
       if (afterIndex === undefined) this.#redundant.add(id)
       else diverged.push({ id, afterIndex })
     }
     return diverged
+  }
+
+  #isOrdered(id: string): boolean {
+    return this.#rebuilds.some(({ original, source, successor }) => [original, source, successor].includes(id))
+  }
+
+  #isClaimed(id: string): boolean {
+    return this.claimedSuccessors(splitGroupId(id).group).includes(id)
   }
 
   #superseded(): string[] {
@@ -253,8 +359,8 @@ export class GroupRecovery implements RecoveryView {
     return this.#latest.has(group) && this.#host.outdated().includes(peer)
   }
 
-  #inBackground(work: () => Promise<void>): void {
-    this.#mutex
+  #inBackground(work: () => Promise<void>): Promise<void> {
+    return this.#mutex
       .run(work)
       .catch((error: unknown) => this.#host.log.error({ error }, 'failed to recover a replica group'))
   }

@@ -13,6 +13,39 @@ export interface RecoveryView {
   mayHost(kind: string, name: string, peer: PeerId): boolean
   /** Returns whether a node may hold changes to a group that a rebuild has left out. Their data must be kept. */
   mayHoldSetAside(kind: string, name: string, peer: PeerId): boolean
+  /** This node's set-aside replicas, for a plugin that merges their changes into the rebuilt groups. */
+  readonly branches?: {
+    /** Lists the ids of those that may have changes of their own. */
+    list(kind: string): string[]
+    /** Replays one with its kind's inspector. Returns undefined if it has no changes of its own. */
+    read(id: string): Promise<SetAsideBranch | undefined>
+    discard(id: string): Promise<void>
+  }
+}
+
+export interface SetAsideBranch<Service extends AnyService = AnyService> {
+  readonly branch: Service
+  /** The last state that it shares with the rebuilt group, unless the log no longer shows that. */
+  readonly base: Service | undefined
+  readonly lastIndex: number
+  /** The first log index of the generation that has replaced it, if that descends from this replica's group. */
+  readonly liveIndexMin: number | undefined
+}
+
+/** Something about a merge that needs a person. It may name files, so it is for the machine's owner only. */
+export interface MergeNote {
+  readonly title: string
+  readonly detail: string
+  readonly hint: string
+}
+
+/** The circumstances in which a group is rebuilt. */
+export interface Rebuilding {
+  readonly successor: string
+  /** The member who has ordered it, if that is not an admin. */
+  readonly owner?: PeerId | undefined
+  /** The nodes that had replicas. */
+  readonly members: readonly PeerId[]
 }
 
 /** How a kind of group votes, and takes part in `roost recover` and `roost node rm`. A kind without hooks can be rebuilt too. */
@@ -34,6 +67,7 @@ export interface GroupHooks {
   onSetAside?(name: string): void
   /** Describes data that a retiring node still has to put into a group. */
   unreplicated?(): string | undefined
+  mergeNotes?(): readonly MergeNote[]
   readonly inspector?: GroupInspector
 }
 
@@ -45,7 +79,9 @@ export interface GroupInspector<Service extends AnyService = AnyService> {
   /** Describes the state, given the nodes that are down and the node, if any, that is about to leave. */
   describe(service: Service, outage: Outage): Promise<GroupContents>
   /** Changes the state from which a group is rebuilt, so that it works with the nodes that are left. */
-  adapt?(service: Service): Promise<void>
+  adapt?(service: Service, rebuilding?: Rebuilding): Promise<void>
+  /** Returns whether a member who is not an admin may give an order, or undefined if the state does not tell. */
+  mayRebuild?(service: Service, order: { readonly owner: PeerId; readonly successor: string }): boolean | undefined
   /** Lists the state as files, including at least everything that has changed after a log index. */
   files(service: Service, afterIndex: number): Iterable<ExportedFile>
 }
@@ -62,6 +98,9 @@ export interface GroupContents {
   readonly warnings: string[]
   /** What has yet to move off the node that is about to leave. */
   readonly moving?: string | undefined
+  /** A volume's owner, and its catalog format. */
+  readonly owner?: PeerId | undefined
+  readonly format?: number | undefined
 }
 
 export interface ExportedFile {

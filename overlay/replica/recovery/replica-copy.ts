@@ -57,8 +57,14 @@ export class ReplicaCopy implements LogPosition {
     return first && first.index - 1
   }
 
+  /** Returns the last index up to which this copy is known to equal a log that ends at `other`, if it can be replayed. */
+  sharedWith({ lastIndex, lastTerm }: LogPosition): number | undefined {
+    const known = [...(this.#snapshot ? [this.#snapshot] : []), ...this.#entries]
+    return known.findLast(({ index, term }) => term === lastTerm && index <= lastIndex)?.index
+  }
+
   /** Applies everything to an empty service, including entries that are not known to be committed: they may have been. */
-  async replay(service: AnyService, pause: () => Promise<void>): Promise<StateMachine> {
+  async replay(service: AnyService, pause: () => Promise<void>, untilIndex = Infinity): Promise<StateMachine> {
     const machine = new StateMachine(service, this.lastIndex)
     if (this.#snapshot) {
       const { id, index, chunkCount } = this.#snapshot
@@ -71,6 +77,7 @@ export class ReplicaCopy implements LogPosition {
       restore.finish()
     }
     for (const entry of this.#entries) {
+      if (entry.index > untilIndex) break
       machine.apply(entry)
       if (entry.index % SLICE_COUNT === 0) await pause()
     }

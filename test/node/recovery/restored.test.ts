@@ -14,6 +14,7 @@ function volumeWith(...states: ('voter' | 'learner' | 'down' | 'revoked')[]): Da
     nodes: new Map(voters.map((id, index) => [id, { id, name: `n${index + 1}` }])),
     retiring: new Set(),
     rebuilds: [],
+    ownerRebuilds: [],
     standingOf: (_kind: string, id: PeerId) => (states[voters.indexOf(id)] === 'revoked' ? 'revoked' : 'active'),
     isRetired: () => false,
   }
@@ -30,7 +31,7 @@ function volumeWith(...states: ('voter' | 'learner' | 'down' | 'revoked')[]): Da
     groups: {
       list: () => [],
       published: async () => [],
-      recovery: { hooksOf: () => undefined, setAside: async () => [] },
+      recovery: { hooksOf: () => undefined, setAside: async () => [], mergeNotes: () => [] },
     },
     outdated: () => [],
   } as never)

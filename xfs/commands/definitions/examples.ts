@@ -16,6 +16,7 @@ const EXAMPLES: readonly string[] = [
   'repair home',
   'rebalance home',
   'scrub home',
+  'merge home',
   'disks --replaced /mnt/b/roost',
   'replica add home:/data.csv lab-3',
   'replica rm home:/data.csv lab-3',

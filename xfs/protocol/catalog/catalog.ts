@@ -6,6 +6,7 @@ import { catalogOutdated, formatInUse, formatOf } from './format.ts'
 import { expiredReceipts, requireCurrentReceipts } from './fence.ts'
 import { ObjectUses } from './object-uses.ts'
 import { ReadLeases } from './read-leases.ts'
+import type { RebuildRecords } from './rebuild-records.ts'
 import { ReferenceScans } from './reference-scans.ts'
 import type { FileMaps } from './file-maps.ts'
 import {
@@ -33,6 +34,7 @@ import {
   answerKeyQuery,
   answerPathQuery,
   authorizeNode,
+  beginMerge,
   clearMaintenanceFlag,
   collectGarbage,
   copyFile,
@@ -131,6 +133,7 @@ export class Catalog implements ReplicatedService<CatalogCommand, CatalogReply, 
   readonly tree: Tree
   readonly maps: FileMaps
   readonly snapshots: Snapshots
+  readonly rebuilds: RebuildRecords
   readonly #state: CatalogState
   readonly #readLeases: ReadLeases
   readonly #uses: ObjectUses
@@ -146,6 +149,7 @@ export class Catalog implements ReplicatedService<CatalogCommand, CatalogReply, 
     this.tree = this.#state.tree
     this.maps = this.#state.maps
     this.snapshots = this.#state.snapshots
+    this.rebuilds = this.#state.rebuilds
   }
 
   rewrite(command: CatalogCommand, peer: PeerId, id: string): CatalogCommand | 'busy' | undefined {
@@ -250,6 +254,7 @@ export class Catalog implements ReplicatedService<CatalogCommand, CatalogReply, 
     if (command.type === 'restore-quorum') return restoreQuorum(this.#state)
     if (command.type === 'vouch') return authorizeNode(this.#state, command, { peer, atMs })
     if (command.type === 'borrow') return acceptGrant(this.#state, command, { peer, atMs })
+    if (command.type === 'begin-merge') return beginMerge(this.#state, command, { peer, atMs })
     this.#state.authorizations.require(peer, command.by, atMs)
     const by = this.#state.peers.numberOf(command.by)
     // A batch is checked as a whole, because its sender retries it as a whole.

@@ -17,7 +17,8 @@ export const HISTORY_FORMAT = 4
 export const DISSOLVE_FORMAT = 4
 /** The format in which the trash records where an entry came from, can be purged, and can give up single copies. */
 export const LINEAGE_FORMAT = 6
-const MERGE_FORMAT = 6
+/** The format that merges need, and whose replicas obey a rebuild that the volume's owner orders. */
+export const MERGE_FORMAT = 6
 
 const S3_COMMANDS: ReadonlySet<CatalogCommand['type']> = new Set([
   'put-key',
@@ -44,7 +45,7 @@ export function formatOf(command: CatalogCommand): number {
   if (command.type === 'undelete' || 'trashMs' in command || 'schedule' in command || 'isAutomatic' in command)
     return HISTORY_FORMAT
   if (command.type === 'purge-trash' || command.type === 'release-trash') return LINEAGE_FORMAT
-  if (command.type === 'merge') return MERGE_FORMAT
+  if (command.type === 'merge' || command.type === 'begin-merge') return MERGE_FORMAT
   if (command.type === 'dissolve') return DISSOLVE_FORMAT
   if (command.type === 'borrow' && command.renewal) return 5
   if ('isQuorumAuto' in command) return 4

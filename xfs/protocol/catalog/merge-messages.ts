@@ -58,6 +58,8 @@ const step = shape.record({
 export type MergeStep = ShapeOf<typeof step>
 
 export const mergeCommands = {
+  /** Authorises the sending node to act for the volume's owner, `by`, if it had a replica before a rebuild. */
+  'begin-merge': shape.record(by),
   /**
    * Changes some names in the directory with this inode number, either all or none. Fails with `ESTALE` if one is no
    * longer as it was seen, and with `EAGAIN` if it would replace or remove anything while one is locked.

@@ -18,6 +18,7 @@ const PAUSE_MS = 5_000
 const INVISIBLE: ReadonlySet<CatalogCommand['type'] | MountChange['type']> = new Set([
   'abandon',
   'add-copy',
+  'begin-merge',
   'borrow',
   'draft',
   'drop-copy',

@@ -118,6 +118,7 @@ const ACTIONS: Readonly<
   unlock: undefined,
   vouch: undefined,
   borrow: undefined,
+  'begin-merge': undefined,
   'add-copy': undefined,
   'drop-copy': undefined,
   trimmed: undefined,

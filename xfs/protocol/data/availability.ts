@@ -65,7 +65,7 @@ export function catalogUnreachable(
     cause,
     certain: cause.certain,
     data: { ...cause.data, volume: name },
-    hint: 'start the nodes that are down (see `roost nodes`), or read the copies that are up with --stale; if the nodes are revoked or lost for good, run `roost recover`',
+    hint: "start the nodes that are down (see `roost nodes`), or read the copies that are up with --stale; if the nodes are revoked or lost for good, the volume's owner or an admin can run `roost recover`",
   })
 }
 

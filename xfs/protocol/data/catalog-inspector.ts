@@ -5,8 +5,9 @@ import {
   type GroupInspector,
   type Outage,
   type PeerId,
+  type Rebuilding,
 } from '../../../overlay/index.ts'
-import { BLOCK_BYTES, Catalog, ROOT, type Extent, type Inode } from '../catalog/index.ts'
+import { BLOCK_BYTES, Catalog, MERGE_FORMAT, ROOT, type Extent, type Inode } from '../catalog/index.ts'
 import { OBJECT_BYTES_MAX } from '../objects.ts'
 import type { DataHost } from './data-host.ts'
 import type { ObjectStore } from './object-store.ts'
@@ -82,14 +83,28 @@ export class CatalogInspector implements GroupInspector<Catalog> {
       )
     return {
       summary: filesText(filesCount),
+      owner: this.#heirOf(catalog.owner),
+      format: catalog.volume.format,
       losses,
       warnings,
       moving: movingCount > 0 ? `file data (chunks left: ${movingCount})` : undefined,
     }
   }
 
-  /** Lowers the write quorum to the number of stores that are left. */
-  async adapt(catalog: Catalog): Promise<void> {
+  /** Accepts the volume's owner, even if this copy predates a handover, and whoever ordered the generation that it is. */
+  mayRebuild(catalog: Catalog, { owner, successor }: { owner: PeerId; successor: string }): boolean | undefined {
+    if (catalog.rebuilds.hasOrder(successor, owner)) return true
+    if (!catalog.volume) return catalog.volumeIds.length > 0 ? false : undefined
+    return owner === catalog.owner || owner === this.#heirOf(catalog.owner)
+  }
+
+  #heirOf(member: PeerId): PeerId {
+    return this.#host.trust.handovers?.().get(member)?.heir ?? member
+  }
+
+  /** Records the rebuild, and lowers the write quorum to the number of stores that are left. */
+  async adapt(catalog: Catalog, rebuilding?: Rebuilding): Promise<void> {
+    if (rebuilding) recordRebuild(catalog, rebuilding)
     // A rebuilt group keeps its name for good, so it must accept new volumes.
     catalog.rows.dissolved.clear()
     const storesCount = Math.max(1, (await this.#stores.matching(catalog.volume?.where).offersFor(Infinity)).length)
@@ -125,6 +140,14 @@ export class CatalogInspector implements GroupInspector<Catalog> {
       yield chunk
     }
   }
+}
+
+function recordRebuild({ volume, rebuilds, rows }: Catalog, { successor, owner, members }: Rebuilding): void {
+  if (owner !== undefined) rebuilds.addOrder(successor, owner)
+  if (!volume) return
+  for (const node of members) rebuilds.addFormerReplica(volume.id, node)
+  // An older daemon ignores an owner's order, so it could not open a replica of the successor.
+  if (owner !== undefined) rows.volume.set('', { ...volume, format: Math.max(volume.format ?? 0, MERGE_FORMAT) })
 }
 
 function* filesOf({ tree }: Catalog): Generator<{ path: readonly string[]; inode: Inode }> {

@@ -132,14 +132,15 @@ export class Volume {
     signal?: AbortSignalLike,
   ): Promise<ReplyOf<Type>> {
     // The sender of a `borrow` may not upgrade yet. An older leader drops its renewal, and finds the grant expired.
-    const raisesFormat = command.type === 'upgrade' || command.type === 'borrow' || STORAGE_COMMANDS.has(command.type)
+    const raisesFormat =
+      ['upgrade', 'borrow', 'begin-merge'].includes(command.type) || STORAGE_COMMANDS.has(command.type)
     if (!raisesFormat && formatOf(command) > 1) await this.#upgradeFor(command)
     try {
       const send = (sent: CatalogCommand): Promise<CatalogReply> =>
         this.#catalog.execute(sent, { timeoutMs: ASK_MS, ...(signal && { signal }) })
       return expected(type, await this.#withCatalog(() => this.uploads.register(command, send)))
     } catch (thrown) {
-      if (command.type === 'upgrade' && asRoostError(thrown).code === 'MESSAGE_MALFORMED')
+      if (['upgrade', 'begin-merge'].includes(command.type) && asRoostError(thrown).code === 'MESSAGE_MALFORMED')
         throw catalogOutdated(this.name)
       throw this.#explain(thrown)
     }

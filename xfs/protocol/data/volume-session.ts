@@ -24,6 +24,8 @@ export interface Member {
   readonly statement?: string
   /** A volume grant, which any node working for the member may present. */
   readonly loan?: VolumeGrant
+  /** Set if this node acts for the volume's owner to merge a replica that a recovery has set aside. */
+  readonly isFormerReplica?: boolean
   /** The key of an encrypted volume. It is never sent to the catalog. */
   readonly key?: Uint8Array
   /** Whether the member accepts answers from a replica that may be out of date. Such a request cannot write. */
@@ -139,7 +141,11 @@ export class VolumeSession {
     try {
       return await send()
     } catch (thrown) {
-      const { id: by, word, loan } = this.#member
+      const { id: by, word, loan, isFormerReplica } = this.#member
+      if (isFormerReplica && asRoostError(thrown).code === 'SIGNATURE_REQUIRED') {
+        await this.#volume.execute('done', { type: 'begin-merge', by, atMs: this.#atMs })
+        return send()
+      }
       if (asRoostError(thrown).code !== 'SIGNATURE_REQUIRED' || !(word ?? loan) || this.isStale) throw thrown
       const request = word ? ({ type: 'vouch', word } as const) : ({ type: 'borrow', loan: loan! } as const)
       await this.#volume.execute('done', { ...request, by, atMs: this.#atMs }).catch(async (refused: unknown) => {

@@ -93,6 +93,7 @@ export class Volumes {
   async keep(
     dependencies: Pick<CatalogHost, 'health' | 'damaged' | 'losses' | 'requestRepair'>,
     inspector?: GroupInspector,
+    mergeNotes?: GroupHooks['mergeNotes'],
   ): Promise<void> {
     const { groups, runtime, trust, policy } = this.#host
     const members = (volume: VolumeId): readonly PeerId[] =>
@@ -111,6 +112,7 @@ export class Volumes {
         this.#catalogs = this.#catalogs.filter(({ volumeIds }) => !volumeIds.some((id) => volumeNameOf(id) === name))
       },
       ...(inspector && { inspector }),
+      ...(mergeNotes && { mergeNotes }),
     }
     const make = (name: string): Catalog => {
       const renewals = new ReceiptRenewals(this.#host, (command) => this.of(name).uploads.renew(command, runtime.self))

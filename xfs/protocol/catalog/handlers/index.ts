@@ -19,7 +19,7 @@ export { addToDraft, amendFile, copyFile, requireReplaceable, stageExtents, writ
 export { addCopy, clearMaintenanceFlag, dropCopy } from './replica-commands.ts'
 export { acquireLock, lockHolderOf, rangeOf } from './lock-commands.ts'
 export { answerPathQuery, issueCapability, listStoredObjects, readBlock } from './queries.ts'
-export { mergeEntries } from './merge-command.ts'
+export { beginMerge, mergeEntries } from './merge-command.ts'
 export { describeInode, describeVolume, entryReplyWithDeadlines } from './replies.ts'
 export { CatalogState, type CatalogHost } from './state.ts'
 export { admitHeir, pendingHeirs, setHeir, type HeirChange } from './heir-commands.ts'

@@ -1,4 +1,4 @@
-import { shape } from '../../../../overlay/index.ts'
+import { shape, type ApplyContext } from '../../../../overlay/index.ts'
 import { GROUP, type MemberRights } from '../access.ts'
 import type { EntryAccess, MergeAction, MergeStep } from '../merge-messages.ts'
 import type { CatalogReply } from '../messages.ts'
@@ -16,6 +16,16 @@ type ActionOf<Type extends MergeAction['type']> = Extract<MergeAction, { readonl
 interface Step {
   readonly at: ResolvedPath
   readonly action: MergeAction
+}
+
+export function beginMerge(
+  state: CatalogState,
+  { by: owner }: CommandOf<'begin-merge'>,
+  { peer: node, atMs }: Pick<ApplyContext, 'peer' | 'atMs'>,
+): CatalogReply {
+  const { id } = state.requireVolumeOwner(state.peers.find(owner) ?? -1)
+  state.rebuilds.authorizeMerge(id, { node, owner, atMs })
+  return { type: 'done' }
 }
 
 /** Applies the steps of a merge. It checks all of them before it changes anything. */

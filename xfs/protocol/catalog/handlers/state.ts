@@ -18,6 +18,7 @@ import { MemberGroups } from '../member-groups.ts'
 import type { CatalogCommand, Place } from '../messages.ts'
 import { Peers } from '../peers.ts'
 import { posixError } from '../posix.ts'
+import { RebuildRecords } from '../rebuild-records.ts'
 import { Retention } from '../retention.ts'
 import { Rows, type Volume } from '../rows.ts'
 import { Snapshots } from '../snapshots.ts'
@@ -97,6 +98,7 @@ export class CatalogState {
   readonly peers = new Peers(this.rows.peers)
   readonly authorizations = new NodeAuthorizations(this.rows.authorizations)
   readonly grants = new VolumeGrants(this.rows.authorizations)
+  readonly rebuilds = new RebuildRecords(this.rows.authorizations)
   readonly host: CatalogHost
   /** The group time of the command being applied. During a query, the time of the last command. */
   atMs = 0

@@ -1,0 +1,121 @@
+// @module-tag slow
+import { expect, test } from 'vitest'
+import { isOwnersToGive, type PeerId, type Rebuild, type RecoveryOrders } from '../../../../overlay/index.ts'
+import { Simulation } from '../../../../sim/engine/index.ts'
+import { FileMachine } from '../../../../sim/files/file-machine.ts'
+import { VOLUME, type FileDaemon } from '../../../../sim/files/index.ts'
+import type { MachineGroups } from '../../../../sim/groups/index.ts'
+import { SetAsideMerges, VolumeSession, type DataHost, type MergeRecords } from '../../../../xfs/protocol/index.ts'
+import { planRebuilds } from '../../../overlay/replica/recovery/recovery-run.ts'
+import { User } from './diverged-volume.ts'
+
+const SETTLE_MS = 30_000
+const GROUP = `volume.${VOLUME}`
+
+/** Three machines with a volume that the first one's user owns. That machine is cut off after `/before` is written. */
+async function cutOffOwner() {
+  const sim = new Simulation({ seed: 1 })
+  sim.drainAfterEveryEvent()
+  const ids = [sim.drawId(), sim.drawId(), sim.drawId()] as const
+  const runtime = { key: undefined, directory: new Map(), ids: () => ids, onGroupEvent() {}, onRemove() {} }
+  const machines = new Map(
+    ids.map((id) => [id, new FileMachine({ ...runtime, observeService: (_at, service) => service })]),
+  )
+  for (const [id, machine] of machines) sim.addNode({ id, mount: (node) => machine.mount(node) })
+  const daemonAt = (id: PeerId): FileDaemon => machines.get(id)!.daemon!
+  const groupsAt = (id: PeerId): MachineGroups => daemonAt(id).groups as MachineGroups
+  const as = <Result>(id: PeerId, act: (user: User) => Promise<Result>): Promise<Result> =>
+    sim.runTask(() => act(new User(daemonAt(id))), 4 * SETTLE_MS)
+  const [owner] = ids
+  await sim.run(5_000)
+  await as(owner, async (user) => {
+    await user.daemon.volumes.make(VOLUME, user.daemon.member, { copiesCount: 3, quorumCount: 2, quotaBytes: 100 })
+    await user.run({ type: 'set', place: { path: '/' }, mode: 0o777 })
+    await user.put({ '/before': 'old', '/both': 'old', '/gone': 'old' }, 0o666)
+  })
+  await sim.run(1_000)
+  sim.network.partition([[owner]])
+  await sim.run(SETTLE_MS)
+  return {
+    sim,
+    ids,
+    as,
+    groupsAt,
+    daemonAt,
+    plan: (): Promise<Rebuild[]> => planRebuilds(sim, new Map([[owner, groupsAt(owner)]]), []),
+    async order(among: readonly PeerId[], orders: Partial<RecoveryOrders>): Promise<void> {
+      for (const id of among) groupsAt(id).recovery.follow({ rebuilds: [], retiring: new Set(), ...orders })
+      await sim.run(SETTLE_MS)
+    },
+    startMerges(id: PeerId): SetAsideMerges {
+      const { volumes, reader, writer, parts } = daemonAt(id)
+      let stored: MergeRecords | undefined
+      const records = { read: () => stored, write: async (next: MergeRecords) => void (stored = next) }
+      const merges = new SetAsideMerges({ host: parts.host as DataHost, volumes, reader, writer, records })
+      void merges.run()
+      return merges
+    },
+  }
+}
+
+test("after its owner has rebuilt a volume, another member's machine merges its newer files", async () => {
+  const { sim, ids, as, plan, order, groupsAt, startMerges } = await cutOffOwner()
+  const [owner, away] = ids
+  await as(away, async (user) => {
+    await user.put({ '/before': 'away', '/both': 'away', '/new': 'away', '/large': 'x'.repeat(60) }, 0o600)
+    await user.remove('/gone')
+  })
+  const ownerRebuilds = (await plan()).map((rebuild) => ({ ...rebuild, owner }))
+  await order([owner], { ownerRebuilds })
+  await as(owner, (user) => user.put({ '/both': 'owner', '/filler': 'x'.repeat(60) }))
+  expect(groupsAt(owner).recovery.isGivenUp(away)).toBe(false)
+
+  sim.network.heal()
+  await order(ids, { ownerRebuilds })
+  const merges = startMerges(away)
+  await sim.run(SETTLE_MS)
+  const copy = Object.keys(await as(owner, (user) => user.tree())).find((path) => path.startsWith('/both.conflict-'))!
+  expect(merges.notes().map(({ detail }) => detail)).toEqual([
+    expect.stringContaining(`home:${copy}`),
+    expect.stringContaining('home:/large (volume quota exceeded)'),
+  ])
+  expect(await as(owner, (user) => user.look('/new'))).toMatchObject({ owner: away, mode: 0o600 })
+  expect(groupsAt(away).recovery.mayHoldSetAside('volume', VOLUME, away)).toBe(true)
+
+  // The retry brings only what was refused.
+  await as(owner, (user) => user.remove('/filler', '/new', copy))
+  await sim.run(4 * SETTLE_MS)
+  expect(await as(owner, (user) => user.tree())).toEqual({
+    '/before': 'away',
+    '/both': 'owner',
+    '/large': 'x'.repeat(60),
+  })
+  expect([merges.notes(), groupsAt(away).recovery.mayHoldSetAside('volume', VOLUME, away)]).toEqual([[], false])
+})
+
+test('no replica obeys a member who does not own the volume, and no other node acts for its owner', async () => {
+  const { sim, ids, as, plan, order, groupsAt, daemonAt } = await cutOffOwner()
+  const [owner, other] = ids
+  const [rebuild] = (await plan()) as [Rebuild]
+  sim.network.heal()
+  await order(ids, { ownerRebuilds: [{ ...rebuild, owner: other }] })
+  for (const id of ids) {
+    expect(groupsAt(id).list()).toMatchObject([{ id: rebuild.source }])
+    expect(groupsAt(id).recovery.mayOpen(rebuild.successor)).toBe(false)
+    expect(groupsAt(id).recovery.rebuildOf(GROUP)).toBeUndefined()
+  }
+  await as(other, (user) => user.put({ '/after': 'new' }))
+  const { volumes, parts } = daemonAt(other)
+  const volume = new VolumeSession(volumes.of(VOLUME), { id: owner, isFormerReplica: true }, parts.host)
+  const look = () => volume.query('entry', { type: 'look', place: { path: '/' }, isLink: true })
+  await expect(as(other, look)).rejects.toMatchObject({ code: 'SIGNATURE_REQUIRED' })
+})
+
+test("an owner's order cannot reach beyond one volume", () => {
+  const [source, successor] = [`${GROUP}.0123456789ab`, `${GROUP}.ffffff012345`]
+  const order = { group: GROUP, source, original: source, successor } as Rebuild
+  expect(isOwnersToGive(order)).toBe(true)
+  for (const field of ['group', 'source', 'original', 'successor'] as const)
+    expect(isOwnersToGive({ ...order, [field]: order[field].replace(VOLUME, 'other') })).toBe(false)
+  expect(isOwnersToGive(JSON.parse(JSON.stringify(order).replaceAll('volume.', 'jobs.')))).toBe(false)
+})

@@ -1,0 +1,223 @@
+import {
+  Abort,
+  asRoostError,
+  backoffMs,
+  Mutex,
+  RoostError,
+  runTask,
+  splitGroupId,
+  type MergeNote,
+  type PeerId,
+  type SetAsideBranch,
+} from '../../../overlay/index.ts'
+import { ROOT, type Catalog } from '../catalog/index.ts'
+import {
+  nodeName,
+  VOLUMES_KIND,
+  VolumeSession,
+  type DataHost,
+  type FileReader,
+  type FileWriter,
+  type Member,
+  type Volumes,
+} from '../data/index.ts'
+import { branchOf } from './catalog-branch.ts'
+import { conflictsNote, refusalNote, unmergedNote, type MergeRecord, type MergeRecords } from './merge-records.ts'
+import { mergeBranch } from './merge.ts'
+
+const CHECK_MS = 2_000
+/** The longest pause between attempts. Each one replays the replica's log twice. */
+const RETRY_MS_MAX = 600_000
+/** The longest pause while the volume does not answer, which costs one request to find out. */
+const UNREACHABLE_MS_MAX = 10_000
+/** How long conflict copies are reported, unless they are deleted sooner. */
+const REPORTED_MS = 7 * 86_400_000
+
+export interface SetAsideMergesDependencies {
+  readonly host: DataHost
+  readonly volumes: Volumes
+  readonly reader: FileReader
+  readonly writer: FileWriter
+  /** Durable storage. Without it, a merge is repeated in full and its conflicts are not reported. */
+  readonly records: { read(): MergeRecords | undefined; write(records: MergeRecords): Promise<void> }
+}
+
+interface Attempts {
+  readonly count: number
+  readonly nextMs: number
+  readonly error: RoostError | undefined
+}
+
+/**
+ * Merges the catalog replicas that a recovery has set aside on this machine into their rebuilt volumes, and deletes each
+ * once all of it is merged. Until then the machine's store keeps its objects; see `RecoveryView.mayHoldSetAside`.
+ */
+export class SetAsideMerges {
+  readonly #dependencies: SetAsideMergesDependencies
+  readonly #mutex = new Mutex()
+  readonly #attempts = new Map<string, Attempts>()
+  readonly #stopping = new Abort()
+
+  constructor(dependencies: SetAsideMergesDependencies) {
+    this.#dependencies = dependencies
+  }
+
+  async run(): Promise<void> {
+    const { host } = this.#dependencies
+    const about = 'merges the files that a recovery left out'
+    await runTask(host, { name: 'volume-merge', about, intervalMs: CHECK_MS, keepsPace: true }, async (fail) => {
+      const due = this.#pending().filter((id) => host.runtime.nowMs >= (this.#attempts.get(id)?.nextMs ?? 0))
+      for (const id of due) await this.#attempt(id).catch((thrown: unknown) => fail(thrown, splitGroupId(id).name))
+      return due.length === 0 ? 'idle' : undefined
+    })
+    this.#stopping.abort()
+  }
+
+  /** Merges a volume's set-aside replicas now, with a member's key and, if they own the volume, their credentials. */
+  async mergeNow(name: string, member: Member): Promise<MergeRecord[]> {
+    const { host, volumes } = this.#dependencies
+    await new VolumeSession(volumes.of(name), member, host).cipher()
+    const records = []
+    for (const id of this.#pending()) if (splitGroupId(id).name === name) records.push(await this.#attempt(id, member))
+    return records.filter((record) => record !== undefined)
+  }
+
+  /** Describes the conflicts, and what could not be merged. */
+  notes(): MergeNote[] {
+    const pending = this.#pending()
+    const notes = this.#records().flatMap(({ id, conflicts, refused }) => {
+      const { name } = splitGroupId(id)
+      const left = conflicts.filter(({ savedAs }) => this.#mayExist(name, savedAs))
+      return [
+        ...(left.length > 0 ? [conflictsNote(name, left)] : []),
+        ...(refused.length > 0 && pending.includes(id) ? [refusalNote(name, refused)] : []),
+      ]
+    })
+    for (const id of pending) {
+      const [{ name }, error] = [splitGroupId(id), this.#attempts.get(id)?.error]
+      if (error) notes.push(unmergedNote(name, error.message, remedyFor(name, error)))
+    }
+    return notes
+  }
+
+  #pending(): string[] {
+    return this.#dependencies.host.groups.recovery?.branches?.list(VOLUMES_KIND) ?? []
+  }
+
+  #records(): readonly MergeRecord[] {
+    const { host, records } = this.#dependencies
+    const pending = this.#pending()
+    const isCurrent = ({ id, atMs }: MergeRecord): boolean =>
+      pending.includes(id) || host.runtime.wallMs - atMs < REPORTED_MS
+    return records.read()?.merges.filter(isCurrent) ?? []
+  }
+
+  #attempt(id: string, member?: Member): Promise<MergeRecord | undefined> {
+    return this.#mutex.run(async () => {
+      let error: RoostError | undefined
+      try {
+        return this.#pending().includes(id) ? await this.#merge(id, member) : undefined
+      } catch (thrown) {
+        error = asRoostError(thrown)
+        throw thrown
+      } finally {
+        const count = this.#attempts.get(id)?.count ?? 0
+        const pauseMs = backoffMs(
+          count,
+          CHECK_MS,
+          error?.code === 'GROUP_UNREACHABLE' ? UNREACHABLE_MS_MAX : RETRY_MS_MAX,
+        )
+        const nextMs = this.#dependencies.host.runtime.nowMs + pauseMs
+        if (this.#pending().includes(id)) this.#attempts.set(id, { count: count + 1, nextMs, error })
+        else this.#attempts.delete(id)
+      }
+    })
+  }
+
+  async #merge(id: string, member: Member | undefined): Promise<MergeRecord | undefined> {
+    const { host, volumes, records } = this.#dependencies
+    const branches = host.groups.recovery?.branches
+    const { name } = splitGroupId(id)
+    const { owner } = await volumes.of(name).info()
+    const acting =
+      member?.id === owner ? member : { id: owner, isFormerReplica: true, ...(member?.key && { key: member.key }) }
+    const volume = new VolumeSession(volumes.of(name), acting, host)
+    const states = (await branches?.read(id)) as SetAsideBranch<Catalog> | undefined
+    if (!states) return undefined
+    const before = this.#records().find((one) => one.id === id && one.lastIndex === states.lastIndex)
+    const record = await this.#mergeStates(id, states, volume, before)
+    await records.write({ merges: [...this.#records().filter((one) => one.id !== id), record] })
+    const counts = { mergedCount: record.mergedCount, conflictsCount: record.conflicts.length }
+    host.log.info({ volume: name, ...counts, refusedCount: record.refused.length }, 'merged a set-aside replica')
+    if (record.refused.length === 0) await branches?.discard(id)
+    return record
+  }
+
+  async #mergeStates(
+    id: string,
+    { base, branch, lastIndex, liveIndexMin }: SetAsideBranch<Catalog>,
+    volume: VolumeSession,
+    before: MergeRecord | undefined,
+  ): Promise<MergeRecord> {
+    const { host, reader, writer } = this.#dependencies
+    const signal = this.#stopping
+    if (branch.volume) await requireMergeable(volume, branch, base)
+    const whole = branchOf({
+      base: base?.volume?.id === branch.volume?.id ? base : undefined,
+      branch,
+      machine: nodeName(host, host.self),
+      liveVersionMin: base ? undefined : liveIndexMin,
+      read: (object) => reader.get(volume, { ...object, stores: [...new Set([host.self, ...object.stores])] }, signal),
+    })
+    // Merging a path again would undo what people have done to it since.
+    const rest = before && { ...whole, changedPaths: () => before.refused.map(({ path }) => path) }
+    const report = await mergeBranch(rest ?? whole, { volume, reader, writer, signal })
+    const conflicts = new Map([...(before?.conflicts ?? []), ...report.conflicts].map((one) => [one.savedAs, one]))
+    return {
+      id,
+      lastIndex,
+      atMs: Math.floor(host.runtime.wallMs),
+      mergedCount: (before?.mergedCount ?? 0) + report.mergedCount,
+      conflicts: [...conflicts.values()],
+      refused: report.refused.map(({ path, reason }) => ({ path, reason })),
+    }
+  }
+
+  /** Returns false if this machine's replica of the live volume shows that a path is free. */
+  #mayExist(name: string, path: string): boolean {
+    const catalog = this.#dependencies.volumes.hosted().find(({ volume }) => volume.name === name)?.catalog
+    let inode: number | undefined = ROOT
+    for (const part of path.split('/').slice(1)) inode = inode && catalog?.tree.entry(inode, part)
+    return !catalog || inode !== undefined
+  }
+}
+
+/** Throws if the name belongs to another volume now, the key is missing, or a group would expose the branch's files. */
+async function requireMergeable(volume: VolumeSession, branch: Catalog, base: Catalog | undefined): Promise<void> {
+  if ((await volume.info()).id !== branch.volume?.id)
+    throw new RoostError('VOLUME_NOT_FOUND', `they belong to an earlier volume named ${volume.name}`)
+  await volume.cipher()
+  const membersOf = (catalog: Catalog | undefined, group: string): PeerId[] | undefined =>
+    catalog?.rows.groups.get(group)?.map((member) => catalog.peerOf(member))
+  for (const name of (await volume.query('groups', { type: 'groups' })).names) {
+    const [before, now] = [membersOf(base, name), membersOf(branch, name)]
+    if (!before && !now) continue
+    const { members } = await volume.query('group', { type: 'group', name })
+    const excluded = members.filter((member) => !now?.includes(member) && (before?.includes(member) ?? true))
+    if (excluded.length > 0)
+      throw new RoostError(
+        'CONFLICT',
+        `group ${name} would show them to ${excluded.join(', ')}, whom it had excluded`,
+        {
+          hint: `remove them from the group for the merge; see \`roost fs group ${volume.name} ${name}\``,
+        },
+      )
+  }
+}
+
+function remedyFor(name: string, { code, hint }: RoostError): string {
+  if (code === 'KEY_REQUIRED') return `run \`roost fs merge ${name}\` on this machine, as a member who has the key`
+  if (code === 'SIGNATURE_REQUIRED') return `run \`roost fs merge ${name}\` on this machine, as the volume's owner`
+  if (code === 'CATALOG_OUTDATED') return 'upgrade roost on the machines that `roost doctor` lists'
+  return code === 'CONFLICT' && hint ? hint : 'they merge once the volume is available'
+}

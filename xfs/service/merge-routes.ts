@@ -1,0 +1,33 @@
+import { z } from '@hono/zod-openapi'
+import { createRouter, route } from '../../lib/http/routes/index.ts'
+import type { SetAsideMerges } from '../protocol/index.ts'
+import type { Members } from './members.ts'
+import { asMember, json } from './openapi.ts'
+import { volumeParamsSchema } from './schemas.ts'
+
+const mergeSchema = z.object({
+  mergedCount: z.int(),
+  conflicts: z.array(z.object({ path: z.string(), savedAs: z.string() })),
+  refused: z.array(z.object({ path: z.string(), reason: z.string() })),
+})
+export type MergeOutcome = z.infer<typeof mergeSchema>
+
+export const routes = {
+  merge: route('POST /volumes/{volume}/merge', {
+    summary: 'Merge the changes that a recovery has set aside on this machine',
+    ...asMember({ callers: ['owner'], console: false }),
+    request: { params: volumeParamsSchema },
+    responses: json(mergeSchema, 'What was merged'),
+  }),
+}
+
+/** Creates the route behind `roost fs merge`, relative to `/xfs`. */
+export function mergeRoutes({ merges, members }: { readonly merges: SetAsideMerges; readonly members: Members }) {
+  return createRouter().openapi(routes.merge, async (context) => {
+    const { volume } = context.req.valid('param')
+    const records = await merges.mergeNow(volume, members.memberOf(volume, context))
+    const mergedCount = records.reduce((sum, record) => sum + record.mergedCount, 0)
+    const [conflicts, refused] = [records.flatMap((one) => one.conflicts), records.flatMap((one) => one.refused)]
+    return context.json({ mergedCount, conflicts, refused }, 200)
+  })
+}
