@@ -122,7 +122,7 @@ function requirePossibleTogether(state: CatalogState, steps: readonly Step[], by
     if (map !== undefined) maps.add(map)
     moreBytes += sizeBytes
   }
-  state.retention.quota.require(moreBytes, { by, atMs: state.atMs, path: steps.at(-1)?.at.path ?? '' })
+  state.retention.quota.require(moreBytes, { by, atMs: state.atMs, path: steps[0]?.at.path ?? '' })
 }
 
 function applyStep(
