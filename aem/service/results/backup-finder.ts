@@ -3,8 +3,8 @@ import type { PeerId } from '../../../overlay/index.ts'
 import { submittedIdOf, type JobId, type UnitId } from '../../protocol/index.ts'
 import { backupListSchema, boundedJson, type BackupList } from '../http/index.ts'
 import type { ControllerClient } from '../peers/index.ts'
-import { RECEIPT_CONTEXT } from './backup-sender.ts'
 import type { BackupStore } from './backup-store.ts'
+import { isChainTo } from './receipts.ts'
 
 const ASK_TIMEOUT_MS = 5_000
 const LIST_BYTES_MAX = 8 * 1024 ** 2
@@ -19,7 +19,7 @@ export interface BackupFinderDependencies {
   likelyHolders(jobId: JobId): readonly PeerId[]
 }
 
-/** Finds backups. A node's claim to have one counts only with a receipt from the node that ran the unit. */
+/** Finds backups. A node's claim to have one counts only with receipts that start at the node that ran the unit. */
 export class BackupFinder {
   readonly #dependencies: BackupFinderDependencies
   readonly #searches = new Map<string, Promise<ReadonlyMap<UnitId, PeerId>>>()
@@ -30,15 +30,23 @@ export class BackupFinder {
 
   /** Lists the backups on this node of the units that `node` ran for a job. */
   async listOwn(jobId: JobId, node: PeerId): Promise<BackupList> {
-    const found = await this.#dependencies.store.find((unitId) => submittedIdOf(unitId) === jobId)
+    const { store } = this.#dependencies
+    const found = await store.find((unitId) => submittedIdOf(unitId) === jobId)
     const backups = found.filter((backup) => backup.node === node)
-    return { receipt: backups[0]?.receipt ?? '', unitIds: backups.map(({ unitId }) => unitId) }
+    const chain = await store.chainOf(node, jobId)
+    const unitIds = backups.map(({ unitId }) => unitId)
+    return { receipt: backups[0]?.receipt ?? '', unitIds, ...(chain && { chain: [...chain] }) }
   }
 
   /** Returns the node that has the backup of a unit that ran on `node`, if one is reachable. */
   async replicaOf(node: PeerId, unitId: UnitId): Promise<PeerId | undefined> {
     const { host, store } = this.#dependencies
     if (await store.get(node, unitId)) return host.self
+    return this.otherReplicaOf(node, unitId)
+  }
+
+  /** Like `replicaOf`, but ignores this node's own copy. */
+  async otherReplicaOf(node: PeerId, unitId: UnitId): Promise<PeerId | undefined> {
     const jobId = submittedIdOf(unitId)
     const key = `${jobId} ${node}`
     const search =
@@ -59,8 +67,8 @@ export class BackupFinder {
     const others = [...new Set([...likelyHolders(jobId), ...living])].filter((id) => id !== node && id !== host.self)
     const replicas = new Map<UnitId, PeerId>()
     const read = async (response: Response, replica: PeerId): Promise<void> => {
-      const { receipt, unitIds } = backupListSchema.parse(await boundedJson(response, LIST_BYTES_MAX))
-      if (host.runtime.crypto.verify(node, RECEIPT_CONTEXT, [jobId, replica], Buffer.from(receipt, 'hex')))
+      const { receipt, chain, unitIds } = backupListSchema.parse(await boundedJson(response, LIST_BYTES_MAX))
+      if (isChainTo(replica, chain ?? [{ holder: replica, receipt }], { jobId, node }, host.runtime.crypto))
         for (const unitId of unitIds) replicas.set(unitId, replica)
     }
     await controllers.askEach(others, `/result-backups/${jobId}?node=${node}`, read, { timeoutMs: ASK_TIMEOUT_MS })

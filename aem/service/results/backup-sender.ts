@@ -15,9 +15,7 @@ import {
   type BackupRead,
 } from './backup-offer.ts'
 import { BATCH_BYTES_MAX, BATCH_PARTS_MAX, type BackupBatch } from './backup-store.ts'
-
-/** The signature context of a receipt, which signs `[job, replica]`. */
-export const RECEIPT_CONTEXT = 'roost/result-backup/1'
+import { RECEIPT_CONTEXT } from './receipts.ts'
 
 /** How long small backups wait for others, and how long empty ones do. */
 const [SMALL_DELAY_MS, EMPTY_DELAY_MS] = [200, 2_000]

@@ -1,11 +1,12 @@
 import * as fs from 'node:fs'
 import { dirname, join } from 'node:path'
 import { promisify } from 'node:util'
-import { syncDirectory } from '../../../lib/common/disk/index.ts'
+import { StateFile, syncDirectory } from '../../../lib/common/disk/index.ts'
 import { RoostError, shape, type PeerId, type ShapeOf } from '../../../overlay/index.ts'
 import { diskError } from '../../data/disk/index.ts'
 import { TimeSlice } from '../../data/folders/index.ts'
-import { parseUnitId, type UnitId } from '../../protocol/index.ts'
+import { parseUnitId, submittedIdOf, type JobId, type UnitId } from '../../protocol/index.ts'
+import { receiptChain, type ReceiptChain } from './receipts.ts'
 
 /** The most data in one request, which must stay below the API's limit on a request body. */
 export const BATCH_BYTES_MAX = 4 * 1024 ** 2
@@ -16,6 +17,9 @@ const BACKUP_BYTES_MIN = 64 * 1024
 const FREE_BYTES_MIN = 256 * 1024 ** 2
 /** How long an unfinished upload is kept. */
 const PARTIAL_MS_MAX = 3_600_000
+const CHAIN_SUFFIX = '.chain'
+
+const storedChain = shape.record({ chain: receiptChain })
 
 /** A request to store backups. Small ones share a request, and a large one arrives in consecutive parts. */
 export const backupBatch = shape.record({
@@ -65,6 +69,8 @@ export class BackupStore {
   readonly #options: BackupStoreOptions
   /** Each sender's backups, oldest first. */
   readonly #senders = new Map<PeerId, { bytes: number; readonly backups: Map<UnitId, StoredBackup> }>()
+  /** The `NODE/JOB` pairs that have a file with a chain of receipts. */
+  readonly #chains = new Set<string>()
   #loaded: Promise<void> | undefined
 
   constructor(root: string, options: BackupStoreOptions) {
@@ -129,7 +135,19 @@ export class BackupStore {
     return `${this.#root}/${node}/${unitId}-${bytes}-${untilMs}-${receipt}${isPartial ? '-part' : ''}`
   }
 
-  /** Removes expired backups and abandoned uploads. */
+  /** Stores the proof that a job's backups were handed over to this node, unless it has one. */
+  async keepChain(node: PeerId, jobId: JobId, chain: ReceiptChain): Promise<void> {
+    if (await this.chainOf(node, jobId)) return
+    await this.#chainFile(`${node}/${jobId}`).write({ chain })
+    this.#chains.add(`${node}/${jobId}`)
+  }
+
+  async chainOf(node: PeerId, jobId: JobId): Promise<ReceiptChain | undefined> {
+    await this.#load()
+    return this.#chains.has(`${node}/${jobId}`) ? this.#chainFile(`${node}/${jobId}`).read()?.chain : undefined
+  }
+
+  /** Removes expired backups, their chains and abandoned uploads. */
   async sweep(): Promise<void> {
     await this.#load()
     const [slice, nowMs] = [new TimeSlice(), this.#options.wallMs()]
@@ -139,6 +157,13 @@ export class BackupStore {
         this.#remove(backup)
         if (slice.isOver) await slice.next()
       }
+    if (this.#chains.size === 0) return
+    const needed = new Set(this.#all().map(({ node, unitId }) => `${node}/${submittedIdOf(unitId)}`))
+    for (const name of this.#chains) {
+      if (needed.has(name)) continue
+      fs.rmSync(this.#chainFile(name).path, { force: true })
+      this.#chains.delete(name)
+    }
   }
 
   /** Removes the oldest backups until the rest fit within a size limit that has been lowered. */
@@ -204,6 +229,16 @@ export class BackupStore {
     }
   }
 
+  #chainFile(name: string): StateFile<ShapeOf<typeof storedChain>> {
+    const path = `${this.#root}/${name}${CHAIN_SUFFIX}`
+    return new StateFile({
+      path,
+      version: 1,
+      parse: (value) => storedChain(value, path),
+      onDamage: { type: 'discard' },
+    })
+  }
+
   #isReadable({ isPartial, untilMs }: StoredBackup): boolean {
     return !isPartial && untilMs > this.#options.wallMs()
   }
@@ -232,6 +267,7 @@ export class BackupStore {
 
   async #scan(): Promise<void> {
     const names = await fs.promises.readdir(this.#root, { recursive: true }).catch(() => [])
+    for (const name of names) if (name.endsWith(CHAIN_SUFFIX)) this.#chains.add(name.slice(0, -CHAIN_SUFFIX.length))
     const backups = names.flatMap((name): StoredBackup[] => {
       const [node = '', unitId = '', bytes, untilMs, receipt = '', part] = name.split(/[-/]/)
       const backup = { node, unitId, receipt, bytes: Number(bytes), untilMs: Number(untilMs), isPartial: Boolean(part) }

@@ -1,12 +1,12 @@
 import { join } from 'node:path'
 import type { Host, MovedResults } from '../../../overlay/contract/index.ts'
-import { asRoostError, RoostError, Semaphore } from '../../../overlay/index.ts'
+import { asRoostError, RoostError, Semaphore, type PeerId } from '../../../overlay/index.ts'
 import { UnitDirectory, type BackEnd } from '../../execution/index.ts'
 import { submittedIdOf, type UnitId } from '../../protocol/index.ts'
 import { packUnit } from './backup-file.ts'
 import type { BackupFinder } from './backup-finder.ts'
+import type { BackupHandover } from './backup-handover.ts'
 import type { BackupSender } from './backup-sender.ts'
-import type { BackupStore } from './backup-store.ts'
 
 const UNITS_AT_ONCE = 4
 const JOBS_SHOWN_MAX = 5
@@ -14,19 +14,30 @@ const JOBS_SHOWN_MAX = 5
 const WHOLE_BYTES = 2 ** 50
 
 interface ResultMoverDependencies {
-  readonly host: Pick<Host, 'self' | 'dataDir' | 'groups'>
+  readonly host: Pick<Host, 'self' | 'dataDir'>
   readonly launcher: Pick<BackEnd, 'orderOf' | 'directoryOf' | 'journals'>
   readonly sender: BackupSender
   readonly finder: BackupFinder
-  readonly store: BackupStore
+  readonly handover: BackupHandover
   running(): readonly UnitId[]
 }
 
-/** Copies the logs and results of all finished units to other nodes, whatever their size, before this one leaves. */
+/** The results of a unit that `node` ran, and why they could not be copied. */
+interface Move {
+  readonly node: PeerId
+  readonly unitId: UnitId
+  readonly copy: () => Promise<void>
+  readonly failure?: string | undefined
+}
+
+/**
+ * Copies the logs and results of all finished units to other nodes, whatever their size, before this one leaves. That
+ * includes the backups that it holds for nodes that have left earlier.
+ */
 export class ResultMover {
   readonly #dependencies: ResultMoverDependencies
-  /** The units that have had their turn, each with the reason if it failed. */
-  readonly #tried = new Map<UnitId, string | undefined>()
+  /** The units that have had their turn. */
+  readonly #tried = new Map<UnitId, Move>()
   #isMoving = false
 
   constructor(dependencies: ResultMoverDependencies) {
@@ -35,23 +46,24 @@ export class ResultMover {
 
   /** Starts copying in the background, and reports the progress. A dry run makes the next call start afresh. */
   async move({ isDryRun }: { readonly isDryRun: boolean }): Promise<MovedResults> {
-    const { host, store } = this.#dependencies
+    const { host, handover } = this.#dependencies
     if (isDryRun) this.#tried.clear()
-    const pending = (await this.#listFinished()).filter((unitId) => !this.#tried.has(unitId))
+    const own = (await this.#listFinished()).map((unitId): Move => ({
+      node: host.self,
+      unitId,
+      copy: () => this.#copy(unitId),
+    }))
+    const held = (await handover.listOrphans()).map((backup): Move => ({
+      ...backup,
+      copy: () => handover.send(backup),
+    }))
+    const pending = [...own, ...held].filter(({ unitId }) => !this.#tried.has(unitId))
     if (!isDryRun && !this.#isMoving && pending.length > 0) void this.#copyAll(pending)
-    // Only the node that ran a unit can sign the receipt that a new holder of its backup would need.
-    const orphans = (await store.find(() => true)).filter(({ node }) => host.groups.recovery?.isGivenUp(node))
-    const failed = [...this.#tried].filter(([, failure]) => failure !== undefined)
+    const failed = [...this.#tried.values()].filter(({ failure }) => failure !== undefined)
     return {
       pendingCount: Math.max(pending.length, Number(this.#isMoving)),
-      losses: describeLoss(
-        failed.map(([unitId]) => unitId),
-        failed[0]?.[1],
-      ),
-      orphans: describeLoss(
-        orphans.map(({ unitId }) => unitId),
-        'the machine that produced them has left',
-      ),
+      losses: describeLoss(failed.filter(({ node }) => node === host.self)),
+      orphans: describeLoss(failed.filter(({ node }) => node !== host.self)),
     }
   }
 
@@ -68,25 +80,22 @@ export class ResultMover {
     )
   }
 
-  async #copyAll(units: readonly UnitId[]): Promise<void> {
+  async #copyAll(moves: readonly Move[]): Promise<void> {
     const permits = new Semaphore(UNITS_AT_ONCE)
-    const attempt = (unitId: UnitId, step: () => Promise<void>): Promise<void> =>
-      permits.run(
-        async () =>
-          void this.#tried.set(
-            unitId,
-            await step().then(
-              () => undefined,
-              (thrown: unknown) => asRoostError(thrown).message,
-            ),
-          ),
-      )
+    const attempt = (move: Move, step: () => Promise<void>): Promise<void> =>
+      permits.run(async () => {
+        const failure = await step().then(
+          () => undefined,
+          (thrown: unknown) => asRoostError(thrown).message,
+        )
+        this.#tried.set(move.unitId, { ...move, failure })
+      })
     this.#isMoving = true
-    await Promise.all(units.map((unitId) => attempt(unitId, () => this.#copy(unitId))))
+    await Promise.all(moves.map((move) => attempt(move, move.copy)))
     // A full store makes room for a backup by deleting earlier ones.
     this.#dependencies.finder.forget()
-    const copied = [...this.#tried].flatMap(([unitId, failure]) => (failure === undefined ? unitId : []))
-    await Promise.all(copied.map((unitId) => attempt(unitId, () => this.#requireCopy(unitId))))
+    const copied = [...this.#tried.values()].filter(({ failure }) => failure === undefined)
+    await Promise.all(copied.map((move) => attempt(move, () => this.#requireCopy(move))))
     this.#isMoving = false
   }
 
@@ -98,8 +107,9 @@ export class ResultMover {
     await sender.sendNow(order, backup)
   }
 
-  async #requireCopy(unitId: UnitId): Promise<void> {
-    if (!(await this.#hasCopy(unitId))) throw new RoostError('DISK_FULL', 'no other machine has kept a backup')
+  async #requireCopy({ node, unitId }: Move): Promise<void> {
+    const holder = await this.#dependencies.finder.otherReplicaOf(node, unitId)
+    if (holder === undefined) throw new RoostError('DISK_FULL', 'no other machine has kept a backup')
   }
 
   async #hasCopy(unitId: UnitId): Promise<boolean> {
@@ -108,8 +118,9 @@ export class ResultMover {
   }
 }
 
-function describeLoss(units: readonly UnitId[], reason: string | undefined): string[] {
-  const jobs = [...new Set(units.map(submittedIdOf))]
+function describeLoss(failed: readonly Move[]): string[] {
+  const reason = failed[0]?.failure
+  const jobs = [...new Set(failed.map(({ unitId }) => submittedIdOf(unitId)))]
   if (jobs.length === 0) return []
   const more = jobs.length > JOBS_SHOWN_MAX ? ` and ${jobs.length - JOBS_SHOWN_MAX} more` : ''
   const names = jobs.slice(0, JOBS_SHOWN_MAX).join(', ') + more

@@ -10,6 +10,7 @@ import { backupStatusSchema, boundedJson } from '../http/index.ts'
 import type { FolderService, Piece } from '../folders/index.ts'
 import { packUnit } from './backup-file.ts'
 import { BackupFinder } from './backup-finder.ts'
+import { BackupHandover, handoverPart } from './backup-handover.ts'
 import { backupOffer, backupRead } from './backup-offer.ts'
 import { BackupReceiver } from './backup-receiver.ts'
 import { BackupSender } from './backup-sender.ts'
@@ -52,6 +53,7 @@ export class ResultService {
   readonly #store: BackupStore
   readonly #sender: BackupSender
   readonly #receiver: BackupReceiver
+  readonly #handover: BackupHandover
   readonly #copies: OutputCopies
 
   constructor(dependencies: ResultServiceDependencies) {
@@ -87,7 +89,8 @@ export class ResultService {
     const remote = new RemoteResults({ ...dependencies, held: this.held, receiver, copies, holdsBackups })
     this.router = new ResultRouter({ host, controllers, remote, held: this.held, finder: this.finder })
     const running = (): UnitId[] => dependencies.agent.running().map(({ order }) => order.unitId)
-    this.mover = new ResultMover({ host, launcher, store, running, sender: this.#sender, finder: this.finder })
+    const handover = (this.#handover = new BackupHandover({ host, controllers, store }))
+    this.mover = new ResultMover({ host, launcher, handover, running, sender: this.#sender, finder: this.finder })
   }
 
   /** Removes expired backups and copies of output. */
@@ -159,6 +162,11 @@ export class ResultService {
   /** Stores a CBOR-encoded batch of backups under the name of the peer that sent it. */
   async receive(request: Request, caller: Caller): Promise<void> {
     await this.#receiver.put(requirePeer(caller), backupBatch(await readCbor(request), 'backups'))
+  }
+
+  /** Stores a part of a backup that its holder hands over before it leaves. */
+  async takeOver(request: Request, caller: Caller): Promise<void> {
+    await this.#handover.receive(requirePeer(caller), handoverPart(await readCbor(request), 'handover'))
   }
 
   /** Fetches and stores the backup that a peer offers. */

@@ -72,6 +72,11 @@ export const routes = {
     access: { callers: ['peer'] },
     responses: json(z.object({}), 'Verified and on disk'),
   }),
+  handOverBackup: route('POST /result-backups/handover', {
+    summary: 'Store a backup that the calling node holds for a node that has left (peers only)',
+    access: { callers: ['peer'] },
+    responses: json(z.object({}), 'Stored'),
+  }),
   readBackup: route('POST /result-backups/read', {
     summary: 'Stream a backup (only for the node that it is being offered to)',
     access: { callers: ['peer'] },
@@ -138,6 +143,10 @@ export function resultRoutes({ results }: RouteHandlers) {
     })
     .openapi(routes.offerBackup, async (context) => {
       await results.accept(context.req.raw, context.env.caller)
+      return context.json({}, 200)
+    })
+    .openapi(routes.handOverBackup, async (context) => {
+      await results.takeOver(context.req.raw, context.env.caller)
       return context.json({}, 200)
     })
     .openapi(routes.readBackup, async (context) => {

@@ -63,6 +63,11 @@ export const resultFileRequestSchema = resultFilesRequestSchema
 export const backupListSchema = z.object({
   unitIds: z.array(unitId),
   receipt: z.string().openapi({ description: 'The signature with which the sender chose this node, in hexadecimal.' }),
+  chain: z
+    .array(z.object({ holder: z.string().max(128), receipt: z.string().max(128) }))
+    .max(256)
+    .optional()
+    .openapi({ description: 'The receipts of all holders so far, if the backups were handed over.' }),
 })
 
 export const backupStatusSchema = z.object({
