@@ -32,6 +32,8 @@ export interface Drains {
 export interface Workload {
   /** Returns how many units have resources on this node, including those that are about to start. */
   unitsCount(): number
+  /** Returns the ids of the local job logs that have nothing to do: their jobs have ended, and their node is down. */
+  idleGroups?(): Promise<readonly string[]>
   readonly evacuation?: Evacuation
 }
 
@@ -49,6 +51,6 @@ export interface MovedResults {
   readonly pendingCount: number
   /** Describes the results that cannot be copied. */
   readonly losses: readonly string[]
-  /** Describes the backups that are held for machines that have left. They can never be copied. */
+  /** Describes the backups that are held for machines that have left, and cannot be copied. */
   readonly orphans?: readonly string[]
 }

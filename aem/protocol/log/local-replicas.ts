@@ -8,6 +8,8 @@ import { ReplicatedJobLog } from './replicated-log.ts'
 
 /** Everything that this node has of a job log, including what a replica without a leader cannot apply. */
 export interface StoredLog {
+  /** The id of its replica group. */
+  readonly id: string
   readonly origin: PeerId
   readonly voters: readonly PeerId[]
   readonly log: Pick<ReplicatedJobLog, 'jobs' | 'log'>
@@ -41,10 +43,10 @@ export class LocalReplicas {
   async stored(): Promise<StoredLog[]> {
     const { groups } = this.#host
     const stored: StoredLog[] = []
-    for (const { kind, name, configuration } of groups.list()) {
+    for (const { id, kind, name, configuration } of groups.list()) {
       const log = kind === LOG_GROUP_KIND && (await groups.stale?.serviceOf(kind, name))
       if (log instanceof ReplicatedJobLog && log.head && this.nameOf(log.head.mandate.home) === name)
-        stored.push({ origin: log.head.mandate.home, voters: configuration.voters.map(({ peer }) => peer), log })
+        stored.push({ id, origin: log.head.mandate.home, voters: configuration.voters.map(({ peer }) => peer), log })
     }
     return stored
   }

@@ -14,6 +14,7 @@ import {
   type ApiDependencies,
 } from '../api/index.ts'
 import { evacuationOf } from '../evacuation.ts'
+import { idleLogsOf } from '../idle-logs.ts'
 import { jobListQuerySchema } from '../http/index.ts'
 import { asRoutes, jobRoutes } from '../routes/index.ts'
 import { jobTables } from '../tables.ts'
@@ -60,6 +61,7 @@ function servicesOf(parts: Parts): NonNullable<RunningPlugin['services']> {
     'roost.unit-meters': meters,
     'roost.workload': {
       unitsCount: () => agent.allocatedCount(),
+      idleGroups: () => idleLogsOf(logGroups, host.nodes),
       evacuation: evacuationOf(agent, launcher, results, savedFiles),
     } satisfies Workload,
     'roost.member-jobs': {

@@ -16,6 +16,8 @@ export interface SurveyPorts {
   probe(node: PeerId): Promise<Probe | 'outdated'>
   /** Returns whether the failure detector has declared a machine dead. */
   isDown(node: PeerId): boolean
+  /** Returns whether a machine is down and expected to be, like a sleeping laptop. */
+  isAway(node: PeerId): boolean
   nameOf(node: PeerId): string
 }
 
@@ -91,11 +93,12 @@ export class Budget {
   /**
    * Returns why a machine must stay up, if so. With `allowsOutage`, a group still loses only one replica at a time. A
    * group with one replica holds back only a reboot, or else a grid of two machines could never change anything.
+   * Nothing waits for a machine that is away, or for a group that has lost its quorum already.
    */
   async majorityObjection(node: PeerId, { allowsOutage = false, isReboot = false } = {}): Promise<string | undefined> {
     const probe = await this.#probe(node)
     if (typeof probe === 'string') return SILENT
-    for (const { id, voters } of probe.groups) {
+    for (const { id, voters, hasLeader } of probe.groups) {
       const { kind, name } = splitGroupId(id)
       const others = voters.filter((voter) => voter !== node)
       if ((others.length === 0 && !isReboot) || others.length === voters.length) continue
@@ -108,11 +111,26 @@ export class Budget {
       if (busy.length > 0) return `${group} needs it while ${names(busy)} may be down`
       // Only rollouts and repairs wait while the fleet's own group is unavailable.
       if (allowsOutage || (kind === FLEET_KIND && missing.length === 0)) continue
+      if (await this.#isPointlessToWait(missing, voters, hasLeader)) continue
       const size = others.length === 0 ? 'one replica' : 'two replicas'
       const cause = missing.length > 0 ? `cannot count on ${names(missing)}` : `has only ${size}`
       return `${group} ${cause}, and ${NO_MAJORITY}`
     }
     return undefined
+  }
+
+  /** A group whose missing replicas are all away is unavailable only while one more machine restarts. */
+  async #isPointlessToWait(
+    missing: readonly PeerId[],
+    voters: readonly PeerId[],
+    hasLeader: boolean,
+  ): Promise<boolean> {
+    // A machine that a repair has taken down will be back soon.
+    if (missing.length === 0 || missing.some((node) => (this.#holders.get(node) ?? 'draining') !== 'draining'))
+      return false
+    if (missing.every((node) => this.#ports.isAway(node))) return true
+    const probes = await Promise.all(missing.map((node) => this.#probe(node)))
+    return !hasLeader && 2 * probes.filter((probe) => probe === 'silent').length >= voters.length
   }
 
   async #serves(node: PeerId, group: string): Promise<boolean> {

@@ -12,7 +12,7 @@ export const chunkShape = shape.bytes(PAGE_WEIGHT_MAX)
 
 /**
  * `retrying` has failed before and may still be drained. `declined` is the machine's or its owner's decision, and
- * `skipped` an admin's. `missed` was unreachable, and catches up later.
+ * `skipped` an admin's. `missed` was unreachable, and catches up later with a profile.
  */
 export const TARGET_STATES = [
   'pending',

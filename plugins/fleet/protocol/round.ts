@@ -49,7 +49,8 @@ export class Round {
       if (rollout.progress.mode !== 'running' || rollout.unfinished().length === 0) continue
       await this.#approve(rollout)
       await this.#grant(rollout)
-      if (rollout.isDeployment) await this.#giveUp(rollout, isLost)
+      // A machine never catches up with an action, so only one that is not expected to be up may miss it.
+      await this.#giveUp(rollout, rollout.isDeployment ? isLost : (node) => this.#ports.isAway(node))
     }
   }
 
@@ -65,6 +66,11 @@ export class Round {
     const { node, number, rollout, phase } = slot
     if (this.#ports.isRemoved(node)) {
       this.#ended.push({ node, slot: number, outcome: { state: 'declined', detail: 'it was removed from the grid' } })
+      return
+    }
+    if (phase === 'draining' && this.#ports.isAway(node)) {
+      // It has changed nothing yet, and ends its drain when it learns that the slot is gone.
+      this.#ended.push({ node, slot: number, outcome: { state: 'withdrawn' } })
       return
     }
     const type = await this.#tell(slot, 'poll')

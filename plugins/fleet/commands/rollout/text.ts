@@ -51,7 +51,8 @@ export function adviceOn({ id, state, nodes, action }: RolloutDetails): string |
   // A profile rollout passes over pending machines by itself, and skipping would keep them from catching up.
   const silent = stuck.find((node) => node.detail === SILENT && (node.state !== 'pending' || action !== undefined))
   if (silent) return `if ${oneLine(silent.name)} does not come back, run ${skip(silent.name)}`
-  return nodes.some((node) => node.state === 'missed')
-    ? 'machines that missed it catch up when they are back'
-    : undefined
+  const missed = nodes.filter((node) => node.state === 'missed')
+  if (missed.length === 0) return undefined
+  if (action === undefined) return 'machines that missed it catch up when they are back'
+  return `repeat the action with --where for the machines that were away: ${foldNames(missed)}`
 }

@@ -1,7 +1,7 @@
 import { mkdirSync } from 'node:fs'
 import { setTimeout as delay } from 'node:timers/promises'
 import { NameRecords, registryVoters, rosterMachines } from '../../../../lib/common/groups/index.ts'
-import { asRoostError, nameRecordShape, Registry, RoostError } from '../../../../overlay/index.ts'
+import { asRoostError, isAway, nameRecordShape, Registry, RoostError } from '../../../../overlay/index.ts'
 import type { NameRecord, PeerId, RegistryRequest, Shape } from '../../../../overlay/index.ts'
 import { ASK, FLEET_GROUP, FLEET_KIND, FleetClient, FleetHost, probeShape, stepReply } from '../../protocol/index.ts'
 import type { RequireAdmin, SurveyPorts } from '../../protocol/index.ts'
@@ -28,6 +28,7 @@ export class FleetGroup {
     const survey: SurveyPorts = {
       probe: async (node) => (await this.#ask(node, 'probe', {}, probeShape, PROBE_MS)) ?? 'outdated',
       isDown: (node) => ['dead', 'left'].includes(nodes.get(node)?.state ?? ''),
+      isAway: (node) => isAway(nodes.get(node)),
       nameOf: (node) => (nodes.get(node) ?? rosterMachines(host).find(({ id }) => id === node))?.name ?? node,
     }
     this.requireAdmin = (signed, action) => requireAdmin(trust, signed, action, 'lasting')

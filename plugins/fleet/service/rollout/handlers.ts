@@ -1,4 +1,4 @@
-import type { Trust } from '../../../../overlay/contract/index.ts'
+import type { Trust, Workload } from '../../../../overlay/contract/index.ts'
 import { RoostError } from '../../../../overlay/index.ts'
 import { countStates, FLEET_GROUP, orderOf, probeOf, type Participant, type Row } from '../../protocol/index.ts'
 import type { Fleet, Handlers } from '../part.ts'
@@ -53,9 +53,11 @@ export function rolloutHandlers(
         throw new RoostError('DENIED', "only an admin's machine can force the creation of the fleet's group")
       return group.registry.answer(peer, FLEET_GROUP, input)
     },
-    probe() {
+    async probe() {
       const isDrained = host.maintenance.windows().some(({ fromMs }) => fromMs <= host.runtime.wallMs)
-      return probeOf(!isDrained, host.groups.list())
+      const idle = new Set(await host.service<Workload | undefined>('roost.workload')?.idleGroups?.())
+      const groups = host.groups.list().filter(({ id }) => !idle.has(id))
+      return probeOf(!isDrained, groups)
     },
     step: async ({ input, caller: { peer = host.self } }) => (await participant()).answer(peer, input),
   }

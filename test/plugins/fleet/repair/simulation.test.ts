@@ -101,7 +101,7 @@ class Site {
     node.mount(diskWire, timers, () => {})
     const groups = new MachineGroups({ node, timers, disks, directory: this.#directory, onEvent() {} })
     void groups.register(FLEET_KIND, () => new FleetReplica({ self, requireAdmin() {}, group: () => undefined }))
-    const survey = { probe: async () => probeOf(true, []), isDown: () => false, nameOf: String }
+    const survey = { probe: async () => probeOf(true, []), isDown: () => false, isAway: () => false, nameOf: String }
     const client = new FleetClient({ self, groups, exists: async () => true, async ensure() {}, ...survey })
     const env = node.serve(failuresWire, { answer: async () => ({ rules: repairer.failures() }) })
     const local = machine.ports()

@@ -49,6 +49,10 @@ export class FleetSim {
   readonly referee: Referee
   readonly machines: readonly SimMachine[]
   readonly laptop: SimMachine
+  /** The machines that count as away while they are down. */
+  readonly sleepers = new Set<PeerId>()
+  /** The groups from `addGroup` that have no leader. */
+  readonly leaderless = new Set<string>()
   readonly #byId = new Map<PeerId, SimMachine>()
   readonly #daemons = new Map<PeerId, Daemon>()
   readonly #directory: GroupDirectory = new Map()
@@ -98,7 +102,7 @@ export class FleetSim {
 
   groupsOf(machine: SimMachine): Probe['groups'] {
     const { groups } = probeOf(true, this.daemon(machine).groups.list())
-    return [...groups, ...machine.groups.map((group) => ({ ...group, hasLeader: true }))]
+    return [...groups, ...machine.groups.map((group) => ({ ...group, hasLeader: !this.leaderless.has(group.id) }))]
   }
 
   run<Result>(task: (client: FleetClient) => Promise<Result>, on = this.laptop): Promise<Result> {
@@ -180,6 +184,7 @@ export class FleetSim {
       runtime,
       groups,
       isDown,
+      isAway: (id: PeerId) => isDown(id) && this.sleepers.has(id),
       requireAdmin,
       log: SILENT,
       nodes: { get, list: () => this.machines.map(({ id }) => get(id)) },

@@ -85,6 +85,37 @@ test('a machine stays up if its group has lost a replica during the drain, or ha
   expect((await grid.after(40)).state).toBe('completed')
 })
 
+test('a machine that falls asleep blocks neither its batch, its groups nor an action', async () => {
+  const [grid, n0, , , n3, n4] = await sixMachines()
+  grid.addGroup('volume.home', [n0, n3, n4])
+  grid.sleepers.add(n3.id)
+  n3.jobsMs = Infinity
+  await grid.start()
+  await grid.sim.until(() => n3.isOut, 100_000)
+  grid.crash(n3)
+  // The sleeping machine still counts as drained.
+  grid.referee.limits = { batchCount: 2, minAvailableCount: 0 }
+  expect(await grid.after(80)).toMatchObject({ state: 'completed', counts: { done: 5, missed: 1 } })
+  await grid.start({ id: 2, ...REBOOT })
+  grid.referee.limits = { batchCount: 2, minAvailableCount: 0 }
+  expect(await grid.after(300)).toMatchObject({ id: 2, state: 'completed', counts: { done: 5, missed: 1 } })
+  n3.jobsMs = 0
+  grid.restart(n3)
+  await grid.after(90)
+  expect([n3.version, drained(grid)]).toEqual([1, []])
+})
+
+test('a group that has lost its quorum holds back nothing, but one that is electing a leader does', async () => {
+  const [grid, n0, , , n3, n4] = await sixMachines()
+  grid.addGroup('volume.home', [n0, n3, n4])
+  grid.leaderless.add('volume.home')
+  grid.crash(n4)
+  await grid.start()
+  expect((await grid.after(80)).waitingFor).toContain('n0: volume home cannot count on n3 and n4')
+  grid.crash(n3)
+  expect(await grid.after(60)).toMatchObject({ state: 'completed', counts: { done: 4, missed: 2 } })
+})
+
 test('the only replica of a group holds back a reboot, but not a profile', async () => {
   const grid = await FleetSim.create(1, 1)
   grid.addGroup('jobs.a', grid.machines)

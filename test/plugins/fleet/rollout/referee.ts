@@ -42,9 +42,11 @@ export class Referee {
 
   beforeGoingDown(machine: SimMachine): void {
     for (const { id, voters } of this.#grid.groupsOf(machine)) {
-      if (voters.length < 3 || !voters.includes(machine.id)) continue
+      if (voters.length < 3 || !voters.includes(machine.id) || this.#grid.leaderless.has(id)) continue
       const others = voters.filter((voter) => voter !== machine.id).map((voter) => this.#grid.machine(voter))
-      const count = others.filter((one) => !one.isChanging && this.#seemsUp(one)).length
+      const count = others.filter(
+        (one) => !one.isChanging && (this.#seemsUp(one) || this.#grid.sleepers.has(one.id)),
+      ).length
       if (2 * count <= voters.length)
         this.#violations.set('majorities', `${id} keeps ${count} of ${voters.length} voters`)
     }
