@@ -41,7 +41,7 @@ import {
   type HealthDependencies,
 } from './health/index.ts'
 import type { MaintenancePlan } from './maintenance.ts'
-import type { Departure, OwnAvailability } from './presence/index.ts'
+import type { AbsentNodes, Departure, KnownNodes, OwnAvailability } from './presence/index.ts'
 import type { SelfDescription } from './self-description.ts'
 import { isOverloaded } from './overload.ts'
 import { forwardInvite, issuesFor, issueWithDeputies } from './membership/index.ts'
@@ -61,6 +61,8 @@ const inviteBody = shape.record({
 
 export interface CoreDependencies extends HealthDependencies {
   readonly grid: WholeGrid
+  readonly absent: AbsentNodes
+  readonly remembered: KnownNodes
   readonly self: SelfDescription
   readonly maintenance: MaintenancePlan
   readonly availability: OwnAvailability
@@ -90,7 +92,7 @@ export class DaemonCore implements Core {
   status(): Status {
     const { discovery, network, vo, plugins, maintenance, lending, about } = this.#parts
     const nodes = { alive: 0, suspect: 0, dead: 0, left: 0 }
-    for (const { state } of discovery.list()) nodes[state]++
+    for (const { state } of [...discovery.list(), ...this.#unlisted()]) nodes[state]++
     const away = discovery
       .list()
       .filter(isAway)
@@ -138,9 +140,20 @@ export class DaemonCore implements Core {
     return this.#reportAll(this.#parts.discovery.list())
   }
 
+  absentNodes(): ReturnType<Core['absentNodes']> {
+    return this.#parts.remembered.listSigned().map((node) => ({ ...report(node), signed: node.signed }))
+  }
+
+  #unlisted(): NodeInfo[] {
+    return this.#parts.client ? [] : this.#parts.absent.unlisted()
+  }
+
   async allNodes(): ReturnType<Core['allNodes']> {
     const { nodes, unreached } = await this.#parts.grid.census()
-    return { nodes: this.#reportAll(nodes), ...(unreached.length > 0 && { unreached: [...unreached] }) }
+    return {
+      nodes: this.#reportAll([...nodes, ...this.#unlisted()]),
+      ...(unreached.length > 0 && { unreached: [...unreached] }),
+    }
   }
 
   /** Returns this node, unless it is a client, followed by the others sorted by name. */

@@ -111,8 +111,12 @@ async function startGossip({
     },
   )
   network.useTopology(discovery)
-  discovery.watch((node) => remembered.note(node))
-  network.useAddresses((peer) => discovery.addressesOf(peer))
+  discovery.watch((node) => remembered.note(node, discovery.descriptorOf(node.id)))
+  network.useAddresses((peer) => {
+    // A peer may have reported a later address of a node that is down.
+    const addresses = [...(remembered.lastOf(peer)?.addresses ?? []), ...(discovery.addressesOf(peer) ?? [])]
+    return addresses.length > 0 ? addresses : undefined
+  })
   // A lost connection is the first sign of a killed daemon. Conversely, a silent peer may have a dead connection.
   network.onLost((peer) => discovery.requestProbe(peer))
   discovery.watch(({ id, state }) => {

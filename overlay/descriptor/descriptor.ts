@@ -78,8 +78,13 @@ export type DescriptorFault = 'expired' | 'lives-too-long' | 'forged'
 export function checkDescriptor(descriptor: Descriptor, runtime: Runtime): DescriptorFault | undefined {
   const untimely = timeFault(descriptor, runtime.wallMs)
   if (untimely !== undefined) return untimely
+  return isAuthentic(descriptor, runtime) ? undefined : 'forged'
+}
+
+/** Returns whether a descriptor was signed by its node, however long ago. */
+export function isAuthentic(descriptor: Descriptor, { crypto }: Pick<Runtime, 'crypto'>): boolean {
   const { signature, ...unsigned } = descriptor
-  return runtime.crypto.verify(descriptor.peer, CONTEXT, unsigned as Plain, signature) ? undefined : 'forged'
+  return crypto.verify(descriptor.peer, CONTEXT, unsigned as Plain, signature)
 }
 
 /** Checks a descriptor's expiry time against the clock. */

@@ -7,6 +7,7 @@ export {
   DESCRIPTOR_BYTES_MAX,
   DESCRIPTOR_TTL_MS,
   isNewer,
+  isAuthentic,
   mintDescriptor,
   readAddresses,
   readDescriptor,

@@ -203,7 +203,7 @@ class MountedDiscovery implements GossipDiscovery {
       this.#remoteNodes = new RemoteNodes({
         env: liveEnv,
         isRemote: (peer) => this.hasSeveralCells() && !this.#selection.cells.isHomePeer(peer),
-        descriptorOf: (peer) => this.#descriptorOf(peer),
+        descriptorOf: (peer) => this.descriptorOf(peer),
         onChange: (node) => this.#notifyListeners(node),
       })
     const { search } = options
@@ -224,7 +224,7 @@ class MountedDiscovery implements GossipDiscovery {
             onSilent: (peer) => this.requestProbe(peer),
             onRefused: (peer, reason) => this.#onEvent({ type: 'refused', protocol: 'selection', peer, reason }),
           }),
-          descriptorOf: (peer) => this.#descriptorOf(peer) ?? this.#remoteNodes?.descriptorOf(peer),
+          descriptorOf: (peer) => this.descriptorOf(peer) ?? this.#remoteNodes?.descriptorOf(peer),
           onAddress,
           onSilent: (peer) => this.requestProbe(peer),
           onMatch: (descriptor) => this.#remoteNodes?.noteAlive(descriptor),
@@ -304,7 +304,7 @@ class MountedDiscovery implements GossipDiscovery {
   }
 
   addressesOf(peer: PeerId): readonly string[] | undefined {
-    return (this.#descriptorOf(peer) ?? this.#selection.cells.held().find((held) => held.peer === peer))?.addresses
+    return (this.descriptorOf(peer) ?? this.#selection.cells.held().find((held) => held.peer === peer))?.addresses
   }
 
   get selectionState(): SelectionState {
@@ -531,7 +531,7 @@ class MountedDiscovery implements GossipDiscovery {
     this.#notifyListeners(infoOf(event.member))
   }
 
-  #descriptorOf(peer: PeerId): Descriptor | undefined {
+  descriptorOf(peer: PeerId): Descriptor | undefined {
     if (peer === this.#runtime.self) return this.#owner.current()
     return this.#membership.get(peer)?.descriptor ?? this.#selection.cells.get(peer)
   }

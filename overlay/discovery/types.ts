@@ -119,6 +119,8 @@ export interface GossipDiscovery extends Discovery {
   requestProbe(peer: PeerId): void
   /** Returns the addresses of any node in the local tables. Gossip sends to such nodes without calling `onAddress`. */
   addressesOf(peer: PeerId): readonly string[] | undefined
+  /** Returns the newest descriptor of a node in the local tables. */
+  descriptorOf(peer: PeerId): Descriptor | undefined
   /** Returns the secure sample, or the Cyclon view until there is one. */
   sampled(): readonly Descriptor[]
   /** Returns the Cyclon view, which adapts quickly to failures but can be captured by colluding nodes. */

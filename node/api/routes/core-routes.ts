@@ -43,6 +43,8 @@ export interface Core {
   status(): Status
   /** Lists the home cell. */
   nodes(): readonly NodeReport[]
+  /** Lists the nodes that are down, with the signatures of their last descriptors. */
+  absentNodes(): (NodeReport & { signed: { expiresMs: number; signature: string } })[]
   /** Lists the nodes of all cells, and names those whose state could not be confirmed. */
   allNodes(): Promise<{ nodes: NodeReport[]; unreached?: UnreachedNode[] }>
   /** Returns the node that accepts this machine's jobs. */

@@ -6,8 +6,11 @@ import { findReplySchema, findRequestSchema, nodeSchema } from './core-schemas.t
 
 const ids = z.array(z.string().max(64)).max(10_000).optional()
 
+/** The rest of a node's descriptor, with the signature in base64. */
+const signedSchema = z.object({ expiresMs: z.number(), signature: z.string().max(128) })
+
 export const gatewayViewSchema = z.object({
-  nodes: z.array(nodeSchema).max(100_000),
+  nodes: z.array(z.object({ ...nodeSchema.shape, signed: signedSchema.optional() })).max(100_000),
   plugins: z.array(z.string()),
   hasSeveralCells: z.boolean().optional(),
 })
@@ -33,6 +36,7 @@ export const routes = {
   }),
   nodes: route('GET /gateway/nodes', {
     summary: 'List the known nodes for a client',
+    description: 'With `only=absent` in the query, lists the nodes that are down, with their signatures.',
     access: { callers: ['peer'] },
     responses: json(gatewayViewSchema, 'The nodes, and the plugins that run on this one'),
   }),
@@ -51,7 +55,8 @@ export function gatewayRoutes(core: Core) {
     .openapi(routes.nodes, (context) => {
       const status = core.status()
       const plugins = status.plugins.flatMap(({ name, state }) => (state === 'running' ? name : []))
-      return context.json({ nodes: [...core.nodes()], plugins, hasSeveralCells: status.hasSeveralCells ?? false }, 200)
+      const nodes = context.req.query('only') === 'absent' ? core.absentNodes() : [...core.nodes()]
+      return context.json({ nodes, plugins, hasSeveralCells: status.hasSeveralCells ?? false }, 200)
     })
     .openapi(routes.search, async (context) => {
       const { where, rank, count, timeoutMs, among, except } = context.req.valid('json')

@@ -45,14 +45,14 @@ async function listNodes(session: Session, { isExact }: { readonly isExact: bool
     for: isExact ? Math.round(node.sinceMs / 1_000) : durationText(node.sinceMs),
     ...machineCells(node.attributes, isExact ? String : sizeText),
     availability: node.availability?.kind ?? 'unknown',
-    'last seen': node.isAway && node.lastSeenAtMs ? timeText(node.lastSeenAtMs) : '',
+    'last seen': node.state !== 'suspect' && node.sequence > 0 && node.lastSeenAtMs ? timeText(node.lastSeenAtMs) : '',
     lends: lendsText(node.attributes),
     maintenance: inLocalTime(String(node.attributes['Maintenance'] ?? '')),
     version: versionText(node),
   }))
   const columns = ['id', 'name', 'state', 'for', 'cores', 'memory', 'disk', 'os', 'arch']
   if (isExact || rows.some(({ availability }) => availability !== 'unknown')) columns.push('availability')
-  if (isExact || rows.some(({ state }) => state === 'away')) columns.push('last seen')
+  if (isExact || rows.some((row) => row['last seen'] !== '')) columns.push('last seen')
   if (isExact || rows.some(({ lends }) => lends !== 'all')) columns.push('lends')
   if (isExact || rows.some(({ maintenance }) => maintenance !== '')) columns.push('maintenance')
   if (isExact || checkVersions(reply.nodes).length > 0) columns.push('version')

@@ -4,12 +4,14 @@ import { measureDynamic } from '../../measure/index.ts'
 import { Sensors } from '../../sensors/index.ts'
 import { startDiscovery, type StartedDiscovery } from '../discovery.ts'
 import { startPeriodicTasks } from '../periodic-tasks.ts'
+import { AbsentNodes } from '../presence/index.ts'
 import { Reloader } from '../reload.ts'
 import { connectWholeGrid } from '../whole-grid.ts'
 import type { Described } from './description.ts'
 
 export interface Discovering extends Described, Omit<StartedDiscovery, 'stop'> {
   readonly grid: WholeGrid
+  readonly absent: AbsentNodes
   readonly audit: DaemonAudit
   readonly sensors: Sensors
   readonly reloader: Reloader
@@ -29,6 +31,8 @@ export async function findNeighbours(earlier: Described, cleanups: AsyncDisposab
   identity.onClone = () => discovery.update({ sequenceAbove: Date.now() })
   link.useDiscovery(discovery)
   cleanups.defer(addressBook.follow(network.self, discovery))
+  const absent = new AbsentNodes({ network, discovery, remembered, enrolled: () => vo.members.nodes(), log })
+  if (!isClient) cleanups.defer(absent.start())
   const audit = new DaemonAudit({
     grid,
     restoredAtMs: restoredMarker?.atMs,
@@ -59,5 +63,5 @@ export async function findNeighbours(earlier: Described, cleanups: AsyncDisposab
   })
   cleanups.defer(startPeriodicTasks({ discovery, network, link, self, availability, remembered, log }))
 
-  return { ...earlier, ...started, grid, audit, sensors, reloader, announce }
+  return { ...earlier, ...started, grid, absent, audit, sensors, reloader, announce }
 }

@@ -1,3 +1,4 @@
+export { AbsentNodes } from './absent-nodes.ts'
 export { Departure } from './departure.ts'
 export { KnownNodes } from './known-nodes.ts'
 export { OwnAvailability } from './own-availability.ts'

@@ -4,14 +4,14 @@ import { join } from 'node:path'
 import { expect, onTestFinished, test } from 'vitest'
 import { KnownNodes, OwnAvailability } from '../../../../node/daemon/presence/index.ts'
 import { availabilityAttributes } from '../../../../overlay/index.ts'
-import { peerIds } from '../../../overlay/descriptor/manual-env.ts'
+import { ManualEnv, peerIds } from '../../../overlay/descriptor/manual-env.ts'
 
 const [self, desk, server] = peerIds(3) as [string, string, string]
 
 function setUp() {
   const directory = mkdtempSync(join(tmpdir(), 'roost-test-'))
   onTestFinished(() => rmSync(directory, { recursive: true }))
-  const runtime = { self, nowMs: 0, wallMs: 1e12 }
+  const runtime = { self, nowMs: 0, wallMs: 1e12, crypto: new ManualEnv(self).crypto }
   const pass = (hours: number): void => {
     runtime.nowMs += hours * 3_600_000
     runtime.wallMs += hours * 3_600_000
@@ -79,5 +79,7 @@ test('a desktop is remembered over a weekend and a restart, but timeouts start a
   expect(after.get(server)).toBeUndefined()
   parts.pass(1)
   expect(after.get(server)?.state).toBe('dead')
+  parts.pass(24 * 365)
+  expect(after.list().map(({ id }) => id)).toEqual([desk, server])
   expect(new KnownNodes({ ...parts, isInGrid: () => false }).list()).toEqual([])
 })
