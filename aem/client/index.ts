@@ -18,6 +18,7 @@ export {
   type UnitName,
 } from './job-api.ts'
 export { checkInputs, INPUT_BYTES_MAX, withFolder, type InputSource } from './job-inputs.ts'
+export { reportInterruptions } from './interruptions.ts'
 export { fetchNode, fetchNodes, loadNames, loadNodeNamer, type Names, fetchPause } from './nodes.ts'
 export { readingHeaders } from './read-authorization.ts'
 export { findReservation, withReservation } from './reservation-name.ts'

@@ -27,6 +27,7 @@ export interface BackEnd extends Launcher, Suspender {
   /** Returns a unit's directory. Throws `UNIT_NOT_FOUND` if it was removed or the unit never ran here. */
   directoryOf(unitId: UnitId): UnitDirectory
   orderOf(unitId: UnitId): UnitOrder | undefined
+  isSuspended?(unitId: UnitId): boolean
   /** Returns the current resource use of the units that can be measured from this machine. */
   readings(): ReadonlyMap<UnitId, Reading>
   /** Returns how long ago the usage of a running unit was sampled, if it has been. */

@@ -17,13 +17,13 @@ import {
   type LogGroups,
 } from '../protocol/index.ts'
 import type { DiskArchive, UsageLedger } from '../store/index.ts'
-import { summaryOf } from './api/index.ts'
+import { summaryOf, unitInterruptionOf } from './api/index.ts'
 import { isState } from './http/index.ts'
 
 export interface TableSources {
   readonly host: Pick<Host, 'self' | 'nodes' | 'trust'>
-  readonly agent: Pick<JobAgent, 'views' | 'running'>
-  readonly launcher: Pick<BackEnd, 'readings' | 'usageOf'>
+  readonly agent: Pick<JobAgent, 'view' | 'views' | 'running'>
+  readonly launcher: Pick<BackEnd, 'readings' | 'usageOf' | 'isFrozen' | 'isSuspended'>
   readonly logGroups: Pick<LogGroups, 'waitForTakeover' | 'statuses'>
   readonly archive: Pick<DiskArchive, 'logs'>
   readonly ledger: Pick<UsageLedger, 'read'>
@@ -48,7 +48,7 @@ export function jobTables(sources: TableSources): readonly Table[] {
   return [jobsTable(sources), unitsTable(sources), usageTable(sources)]
 }
 
-function jobsTable({ host, agent, logGroups, archive }: TableSources): Table {
+function jobsTable({ host, agent, launcher, logGroups, archive }: TableSources): Table {
   return {
     name: 'jobs',
     description: 'All jobs that are still on record; an array is one row',
@@ -69,6 +69,7 @@ function jobsTable({ host, agent, logGroups, archive }: TableSources): Table {
       labels: ['TEXT', "Labels as JSON: `labels ->> 'team'`"],
       node: ['TEXT', 'Node at which it was submitted'],
       ...ID_COLUMNS,
+      interruption: ['TEXT', 'For a running job: `frozen`, `suspended`, `out-of-contact` or NULL'],
     }),
     async *rows({ bounds, report }) {
       await logGroups.waitForTakeover()
@@ -77,12 +78,13 @@ function jobsTable({ host, agent, logGroups, archive }: TableSources): Table {
           report({ id: log.home, ...(!log.isControlled && { problem: describeUnavailableLog(log, host) }) })
       const namesOf = namer(host)
       const rowOf = (view: JobView): TableRow => {
-        const job = summaryOf(view, host.nodes)
+        const job = summaryOf(view, { nodes: host.nodes, agent, launcher })
         return {
           id: job.id,
           number: jobNumberOf(job.id),
           name: job.name,
           state: job.state,
+          interruption: job.interruption,
           reason: job.reason,
           exit_code: job.exitCode,
           units: job.unitsCount,
@@ -124,6 +126,7 @@ function unitsTable({ host, agent, launcher }: TableSources): Table {
       processes: ['INTEGER', 'Processes at the last sample'],
       metrics: ['TEXT', 'The values that the program reports, as JSON'],
       ...ID_COLUMNS,
+      interruption: ['TEXT', '`frozen`, `suspended` or NULL'],
     }),
     *rows() {
       const [readings, namesOf] = [launcher.readings(), namer(host)]
@@ -139,6 +142,7 @@ function unitsTable({ host, agent, launcher }: TableSources): Table {
           used_memory: reading?.memoryBytes,
           processes: reading?.processesCount,
           metrics,
+          interruption: unitInterruptionOf(order.unitId, launcher),
           ...namesOf(order.owner, host.self),
         }
       }

@@ -8,7 +8,7 @@ import {
   shape,
   ticketLabelsShape,
 } from '../../overlay/index.ts'
-import type { Caller, Candidate, Member, NodeInfo, Lending, WholeGrid } from '../../overlay/contract/index.ts'
+import type { Caller, Candidate, Member, NodeInfo, Lending, WholeGrid, Workload } from '../../overlay/contract/index.ts'
 import { steadyClock } from '../clock/index.ts'
 import { decode } from '../codec/index.ts'
 import { parseLabel } from '../config/index.ts'
@@ -41,7 +41,13 @@ import {
   type HealthDependencies,
 } from './health/index.ts'
 import type { MaintenancePlan } from './maintenance.ts'
-import type { AbsentNodes, Departure, KnownNodes, OwnAvailability } from './presence/index.ts'
+import {
+  listOutages,
+  type AbsentNodes,
+  type Departure,
+  type KnownNodes,
+  type OwnAvailability,
+} from './presence/index.ts'
 import type { SelfDescription } from './self-description.ts'
 import { isOverloaded } from './overload.ts'
 import { forwardInvite, issuesFor, issueWithDeputies } from './membership/index.ts'
@@ -134,6 +140,11 @@ export class DaemonCore implements Core {
         .states()
         .map(({ error, ...state }) => ({ ...state, ...(error && { error: error.message, hint: error.hint }) })),
     }
+  }
+
+  outages(): ReturnType<Core['outages']> {
+    const { groups, discovery, plugins } = this.#parts
+    return listOutages({ groups, nodes: discovery, workload: plugins.service<Workload | undefined>('roost.workload') })
   }
 
   nodes(): readonly NodeReport[] {

@@ -30,6 +30,7 @@ import {
 import { GROUP_ATTRIBUTE, MEMBERS_ATTRIBUTE, NamedGroup } from './group-client.ts'
 import { applicationOf, checkName, makeGroupId, parseGroupId, type GroupId } from './group-id.ts'
 import type { GroupDatabase } from './group-database.ts'
+import { missingVotersOf } from './missing-voters.ts'
 
 /** The initial delay before reopening a replica after a disk error. It doubles up to `REOPEN_MS_MAX`. */
 const REOPEN_MS_MIN = 1_000
@@ -252,6 +253,8 @@ export class DaemonGroups {
       onReplaced,
       dissolution: this.#dissolution,
       onSingleCopy: this.#parts.onSingleCopy,
+      missingVoters: (group) =>
+        this.list().flatMap((one) => (one.id === group ? missingVotersOf(one, this.#parts.nodes) : [])),
       rebuild: () => this.recovery.rebuildOf(fullName),
       claimed: () => this.recovery.claimedSuccessors(fullName),
       ownId: () => this.#replicas.groups.find((id) => applicationOf(parseGroupId(id)!) === fullName),

@@ -29,6 +29,8 @@ export interface GroupAskerDependencies<Reply> {
   readonly onReplaced?: (() => void) | undefined
   /** Returns the group's id if this node has a replica of it. */
   readonly ownId: () => string | undefined
+  /** Returns the names of the voters whose absence leaves a group without a quorum, as far as this node knows. */
+  readonly missingVoters?: (group: string) => readonly string[]
   /** Returns the order in force if the group has been rebuilt. No other generation may be asked then. */
   readonly rebuild: () => Rebuild | undefined
   /** Lists the successors in owners' orders that this node cannot judge. Their replicas also answer for the earlier id. */
@@ -80,12 +82,29 @@ export class NamedGroup<Command, Reply, Query> implements GroupAsker<Command, Re
       this.#abandoned = undefined
       this.#forgetGroup()
     }
-    if (this.#client) return this.#watch(ask(this.#client, options))
+    if (this.#client) return this.#explain(this.#watch(ask(this.#client, options)))
     const { env } = this.#dependencies
     const untilMs = env.nowMs + options.timeoutMs
     const group = await this.#find(untilMs, options.signal)
     this.#client ??= this.#clientOf(group)
-    return this.#watch(ask(this.#client, { ...options, timeoutMs: Math.max(1, untilMs - env.nowMs) }))
+    return this.#explain(this.#watch(ask(this.#client, { ...options, timeoutMs: Math.max(1, untilMs - env.nowMs) })))
+  }
+
+  /** Adds the machines to switch on to the error of a group that has no quorum. */
+  async #explain<Result>(request: Promise<Result>): Promise<Result> {
+    const group = this.#group
+    try {
+      return await request
+    } catch (thrown) {
+      if (!(thrown instanceof RoostError) || thrown.code !== 'GROUP_UNREACHABLE' || group === undefined) throw thrown
+      const down = this.#dependencies.missingVoters?.(group) ?? []
+      if (down.length === 0) throw thrown
+      throw new RoostError('GROUP_UNREACHABLE', `${thrown.message}: it has no quorum without ${down.join(', ')}`, {
+        certain: thrown.certain,
+        data: { ...thrown.data, down: [...down] },
+        hint: 'switch on what is down and try again; if a machine is lost for good, run `roost recover`',
+      })
+    }
   }
 
   /** Forgets the current group if the failure of a request shows that its name may have passed on. */

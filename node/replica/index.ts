@@ -6,3 +6,4 @@ export const loadRestoredState = async (): Promise<typeof import('./restored-sta
 export { GroupDatabase } from './group-database.ts'
 export { parseGroupId } from './group-id.ts'
 export { openTombstones } from './tombstones.ts'
+export { missingVotersOf } from './missing-voters.ts'

@@ -1,16 +1,20 @@
 import type { CommandContext } from '../../../overlay/contract/index.ts'
 import { inLocalTime, printableLine } from '../../../lib/terminal/index.ts'
-import { findJobs, jobEnd, shortId } from '../../client/index.ts'
+import { findJobs, jobEnd, reportInterruptions, shortId } from '../../client/index.ts'
 import { awaitBackups } from './finish.ts'
+
+/** The number of jobs whose interruptions are reported. Each costs a request every few seconds. */
+const WATCHED_COUNT_MAX = 32
 
 /** `roost wait JOB...`: exits with the status of the first unsuccessful job, in argument order. */
 export async function wait(context: CommandContext, names: readonly string[]): Promise<void> {
   // Look up all jobs before waiting, so that a mistyped id is reported at once.
   const found = await findJobs(context, names)
   const jobs = await Promise.all(
-    found.map(async ({ job, grid }) => {
+    found.map(async ({ job, grid }, at) => {
       const { id } = job
       const warn = (text: string): void => context.output.progress(`${shortId(id)}: ${inLocalTime(text)}`, 'warning')
+      using _interruptions = at < WATCHED_COUNT_MAX ? reportInterruptions(grid, id, warn) : undefined
       const { state, exitCode, reason } = await jobEnd(grid, job, warn)
       await awaitBackups(grid, id)
       context.output.line(`${shortId(id)} ${state}: ${printableLine(inLocalTime(reason))}`)

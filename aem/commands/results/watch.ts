@@ -2,7 +2,7 @@ import { RoostError, Semaphore } from '../../../overlay/index.ts'
 import type { CommandContext } from '../../../overlay/contract/index.ts'
 import { inLocalTime } from '../../../lib/terminal/index.ts'
 import { elementIdOf, LEFTOVERS_WARNING, warningsIn, type JobEvent } from '../../protocol/index.ts'
-import { jobEvents, readingHeaders, unitName } from '../../client/index.ts'
+import { jobEvents, readingHeaders, reportInterruptions, unitName } from '../../client/index.ts'
 import { SetupProgress } from './setup-progress.ts'
 import { UnitFollower, type FollowedJob, type FollowedUnit } from './unit-follower.ts'
 
@@ -31,6 +31,7 @@ export async function watchJob(context: CommandContext, id: string, options: Wat
   // Sign the read request while the job is starting, after the event request has gone out. A signing error is reported
   // later, when output is requested.
   setImmediate(() => readingHeaders(context, id).catch(() => {}))
+  using _interruptions = reportInterruptions(context, id, (text) => context.output.progress(text))
   const setup = new SetupProgress(context, id)
   let lastReason = ''
   for await (const event of jobEvents(context, id, { from: 1, follow: true, signal: options.signal })) {

@@ -10,7 +10,7 @@ import {
 } from '../../protocol/index.ts'
 import type { Job, JobSummary } from '../../service/index.ts'
 import { findJob, readingHeaders, requestJson } from '../../client/index.ts'
-import { SLURM_STATES, type SlurmState } from './states.ts'
+import { runningStateOf, SLURM_STATES, type SlurmState } from './states.ts'
 import { CLUSTER_NAME } from '../../slurm/index.ts'
 
 /** What the rows of one listing share. */
@@ -78,7 +78,8 @@ export class JobRow {
   }
 
   get #state(): JobState {
-    return (this.#part ?? this.listed).state
+    const { state } = this.#part ?? this.listed
+    return state === 'running' ? runningStateOf(this.listed) : state
   }
 
   /** Returns the array indexes, such as `7` or `8-20%5`, or undefined outside an array. */
@@ -104,6 +105,7 @@ export class JobRow {
 
   /** Returns Slurm's word for why the job waits or has failed. `roost why` gives the details. */
   async reason(): Promise<string> {
+    if (this.#state === 'suspended' && this.listed.interruption === 'frozen') return 'Frozen'
     if (!this.isPending) return END_REASONS[await this.state()] ?? 'None'
     if (this.#state === 'matched' || this.#state === 'staging-in') return 'None'
     const { held, awaited = {}, isEligible, array } = 'units' in this.listed ? this.listed : await this.job()

@@ -6,7 +6,7 @@ import { usageError, CLUSTER_NAME, type Arguments } from '../../slurm/index.ts'
 import { findJob, loadNames, requestJson, requireCoverage, shortId, fetchQueues } from '../../client/index.ts'
 import { userName } from '../invocation.ts'
 import { JobRow, type Listing } from './job-row.ts'
-import { SLURM_STATES, type SlurmState } from './states.ts'
+import { runningStateOf, SLURM_STATES, type SlurmState } from './states.ts'
 import { listOf } from './tool.ts'
 
 /** How long squeue and scontrol still list a job after its end, which is Slurm's default `MinJobAge`. */
@@ -220,7 +220,9 @@ async function rowsOf(
   const parts = job.array.groups
     .filter(
       ({ state }) =>
-        !states || states.includes(SLURM_STATES[state]) || (state === 'failed' && states.includes('OUT_OF_MEMORY')),
+        !states ||
+        states.includes(SLURM_STATES[state === 'running' ? runningStateOf(job) : state]) ||
+        (state === 'failed' && states.includes('OUT_OF_MEMORY')),
     )
     .flatMap(({ state, count, indexes }) =>
       !arrays &&

@@ -1,4 +1,4 @@
-import type { JobState } from '../../protocol/index.ts'
+import type { Interruption, JobState } from '../../protocol/index.ts'
 import { usageError } from '../../slurm/index.ts'
 
 /** Slurm's job states and their abbreviations. No job here reaches those from BOOT_FAIL on, but filters may name them. */
@@ -46,6 +46,11 @@ export const SLURM_STATES: Readonly<Record<JobState, SlurmState>> = {
   cancelled: 'CANCELLED',
   timeout: 'TIMEOUT',
   lost: 'NODE_FAIL',
+}
+
+/** Returns the state that a running job has for Slurm, which calls a frozen job suspended too. */
+export function runningStateOf({ interruption }: { readonly interruption?: Interruption | undefined }): JobState {
+  return interruption === 'frozen' || interruption === 'suspended' ? 'suspended' : 'running'
 }
 
 export const ACTIVE_STATES: readonly SlurmState[] = ['PENDING', 'RUNNING', 'SUSPENDED']

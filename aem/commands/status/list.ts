@@ -1,6 +1,6 @@
 import { resolveMemberId, RoostError } from '../../../overlay/index.ts'
 import type { CommandContext } from '../../../overlay/contract/index.ts'
-import { isLabelName, JOB_STATES, LABEL_NAME_RULE } from '../../protocol/index.ts'
+import { isLabelName, JOB_STATES, LABEL_NAME_RULE, stateText } from '../../protocol/index.ts'
 import type { JobList, JobSummary } from '../../service/index.ts'
 import {
   pause,
@@ -97,7 +97,7 @@ async function watchList(context: CommandContext, query: URLSearchParams, option
     const gaps = JSON.stringify(reply.unreached)
     // A job that is missing from a degraded list may still exist, so it keeps its last known state.
     const now = new Map(reply.isDegraded ? before : undefined)
-    for (const job of reply.jobs) now.set(job.id, `${job.state}: ${job.reason}`)
+    for (const job of reply.jobs) now.set(job.id, `${stateText(job)}: ${job.reason}`)
     const changed = reply.jobs.filter((job) => before?.get(job.id) !== now.get(job.id))
     const gone = [...(before?.keys() ?? [])].filter((id) => !now.has(id))
     if (before === undefined || changed.length > 0 || gone.length > 0 || gaps !== gapsBefore)
@@ -122,7 +122,7 @@ function show({ output }: CommandContext, jobs: readonly JobSummary[], names: Na
     jobs.map((job) => ({
       id: shortId(job.id),
       name: job.name,
-      state: job.state,
+      state: stateText(job),
       queue: job.queue ?? '',
       units: job.unitsCount,
       exit: job.exitCode ?? '',

@@ -5,6 +5,7 @@ import {
   isFinal,
   ITEMS_INPUT,
   STATE_NAMES,
+  stateText,
   gpusText,
   publicUrl,
   withoutSecrets,
@@ -80,7 +81,8 @@ async function watch(context: CommandContext, name: string): Promise<void> {
   let last: JobDetails | undefined
   for (;;) {
     const details = await fetchDetails(context, last?.id ?? name)
-    if (details.lastNumber !== last?.lastNumber) context.output.record(details)
+    if (details.lastNumber !== last?.lastNumber || details.interruption !== last.interruption)
+      context.output.record(details)
     last = details
     const names = await loadNames(context)
     screen.begin()
@@ -122,7 +124,7 @@ function print({ output }: CommandContext, details: JobDetails, names: Names): v
   output.table(
     details.units.map((unit) => ({
       unit: unit.index,
-      state: unit.health ?? unit.state,
+      state: unitStateText(unit, details),
       node: unit.node === undefined ? '' : names.node(unit.node),
       time: unit.startedAtMs === undefined ? '' : durationText((unit.endedAtMs ?? Date.now()) - unit.startedAtMs),
       used: unit.usage ? usageText(unit.usage) : '',
@@ -143,6 +145,12 @@ function print({ output }: CommandContext, details: JobDetails, names: Names): v
     details.events.map((event) => eventRow(event, details.submittedAtMs, names)),
     ['time', 'event', 'detail'],
   )
+}
+
+/** The job's interruption is that of one of its units, so it is shown here only if no other is running. */
+function unitStateText({ state, health }: Job['units'][number], { units, interruption }: Job): string {
+  const isOnly = state === 'running' && units.filter((unit) => unit.state === 'running').length === 1
+  return isOnly && interruption ? stateText({ state, interruption }) : (health ?? state)
 }
 
 function attemptRow({ attempt, atMs, outcome, reason, units }: Attempt, submittedAtMs: number, names: Names) {
@@ -209,9 +217,10 @@ function summaryLines(job: Job & Pick<JobDetails, 'why'>, names: Names): string[
     ['name', job.name],
     ['number', job.number?.toString()],
     ['labels', labels.length === 0 ? undefined : labels.join(' ')],
-    ['state', job.state],
+    ['state', stateText(job)],
     ['reason', inLocalTime(job.reason)],
-    ['why', job.why && inLocalTime(job.why)],
+    ['waiting for', job.staleReason],
+    ['why', job.why === job.reason ? undefined : job.why && inLocalTime(job.why)],
     ['warning', job.warning && inLocalTime(job.warning.text)],
     ['growth', job.growth && `${job.growth.count} more requested: ${inLocalTime(job.growth.reason)}`],
     ['exit', job.exitCode === undefined ? undefined : String(job.exitCode)],

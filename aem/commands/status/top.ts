@@ -59,7 +59,7 @@ function show({ output }: CommandContext, { nodes }: Top, members: MemberNames):
   if (units.length > 0) output.line('')
   const busiest = units.toSorted((one, other) => (other.reading?.cores ?? 0) - (one.reading?.cores ?? 0))
   const rows = busiest.map(
-    ({ jobId, index, name, node, owner, cores, gpus = [], startedAtMs, reading, usage = {} }) => ({
+    ({ jobId, index, name, node, owner, cores, gpus = [], startedAtMs, reading, usage = {}, interruption }) => ({
       job: shortId(jobId),
       unit: index,
       name,
@@ -67,7 +67,7 @@ function show({ output }: CommandContext, { nodes }: Top, members: MemberNames):
       user: members.short(owner),
       cores,
       ...(devices.length > 0 && { gpus: gpus.length }),
-      busy: reading?.cores.toFixed(2) ?? '',
+      busy: interruption ?? reading?.cores.toFixed(2) ?? '',
       memory: reading ? sizeText(reading.memoryBytes) : '',
       processes: reading?.processesCount ?? '',
       read: usage.readBytes === undefined ? '' : sizeText(usage.readBytes),

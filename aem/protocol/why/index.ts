@@ -9,6 +9,15 @@ export {
 } from './capacity-report.ts'
 export { conditionsOf } from './condition.ts'
 export { explain, wantedOf, type Explained } from './explain.ts'
+export {
+  findInterruption,
+  INTERRUPTIONS,
+  stateText,
+  type Interrupted,
+  type Interruption,
+  type ObservedJob,
+  type Observer,
+} from './interruption.ts'
 export { describeStatus } from './job-status.ts'
 export { findMisfit } from './misfit.ts'
 export { closureOf, describePause } from './pause.ts'

@@ -13,7 +13,6 @@ import {
   type JobView,
   volumesOf,
   type ControllerPorts,
-  describePause,
 } from '../../protocol/index.ts'
 import {
   bodyOf,
@@ -36,6 +35,7 @@ import {
 } from '../http/index.ts'
 import type { ApiDependencies, ApiRequest } from './context.ts'
 import { withServiceStatus } from './expiry.ts'
+import { interruptionOf, type InterruptionSources } from './interruptions.ts'
 import { storedWithNumber } from './job-numbers.ts'
 import type { JobResolver } from './job-resolver.ts'
 import type { StaleJobs } from './stale-jobs.ts'
@@ -50,6 +50,7 @@ type Dependencies = Pick<
   | 'nodes'
   | 'trust'
   | 'agent'
+  | 'launcher'
   | 'check'
   | 'inputs'
   | 'inputReplication'
@@ -87,7 +88,7 @@ export class JobApi {
       const view = withServiceStatus(logged, this.#dependencies)
       const estimate = estimates?.get(view.id)
       return this.#withHeir({
-        ...summaryOf(view, this.#dependencies.nodes),
+        ...summaryOf(view, this.#dependencies),
         ...(query.details && detailsOf(view)),
         ...(query.placedOn && placedOn(nodesOf(view, agent), query.node)),
         ...(estimate && { estimate }),
@@ -130,7 +131,7 @@ export class JobApi {
     unreached: JobList['unreached'],
   ): Promise<Pick<JobList, 'jobs' | 'unreached'> | undefined> {
     if (unreached.length === 0) return undefined
-    const { stale, nodes, heirOf } = this.#dependencies
+    const { stale, heirOf } = this.#dependencies
     const { jobs: stored, replicated } = await stale.list(new Set(unreached.map(({ node }) => node)))
     const [matches, listed] = [filterJobs(query, heirOf), new Set(current.map(({ id }) => id))]
     const summaries = stored.flatMap((one): JobSummary[] => {
@@ -138,13 +139,14 @@ export class JobApi {
         return matches(one.view)
           ? [
               {
-                ...summaryOf(one.view, nodes),
+                ...summaryOf(one.view, this.#dependencies),
+                ...stale.interruptionOf(one.view),
                 ...(query.details && detailsOf(one.view)),
                 ...(query.placedOn && placedOn(nodesOf(one.view), query.node)),
               },
             ]
           : []
-      const { job } = one
+      const job = { ...one.job, ...stale.interruptionOf(one.job) }
       const placed =
         query.placedOn &&
         placedOn(
@@ -170,11 +172,15 @@ export class JobApi {
     const { agent, readers, logGroups, stale } = this.#dependencies
     const visible = (view: JobView): Job => (readers.mayRead(view, call) ? ownJob(view) : publicJob(view))
     const stored = call.markStale && (await stale.find(prefix, call))
-    if (stored) return { ...this.#withHeir('view' in stored ? visible(stored.view) : stored.job), isStale: true }
+    if (stored) {
+      const [job, known] = 'view' in stored ? [visible(stored.view), stored.view] : [stored.job, stored.job]
+      return { ...this.#withHeir(job), ...stale.interruptionOf(known), isStale: true, staleReason: stored.staleReason }
+    }
     const location = await this.#resolver.resolve(prefix, call)
     if (location.controller === undefined) {
       const view = withServiceStatus(await agent.find(location.id), this.#dependencies)
-      return { ...this.#withHeir(visible(view)), copies: logGroups.copiesOf(view.controller) }
+      const interrupted = interruptionOf(view, this.#dependencies)
+      return { ...this.#withHeir(visible(view)), ...interrupted, copies: logGroups.copiesOf(view.controller) }
     }
     const response = await this.#dependencies.remoteJobs.ask(location.id, `/jobs/${location.id}`, forwardedInit(call))
     const job = jobSchema.parse(await boundedJson(response, JOB_BYTES_MAX))
@@ -285,9 +291,8 @@ function unitsCountOf(view: JobView): number {
   return (view.description.tasks ? view.units : ownUnits(view)).length
 }
 
-export function summaryOf(view: JobView, nodes: ApiDependencies['nodes']): JobSummary {
-  const { id, owner, state, controller, description, array, reserved } = view
-  const reason = describePause(view, (node) => nodes.get(node)) ?? view.reason
+export function summaryOf(view: JobView, sources: InterruptionSources): JobSummary {
+  const { id, owner, state, reason, controller, description, array, reserved } = view
   const { submittedAtMs, startedAtMs, endedAtMs, exitCode } = view
   const { queue, allow } = description
   const volumes = endedAtMs === undefined ? volumesOf(description) : []
@@ -299,6 +304,7 @@ export function summaryOf(view: JobView, nodes: ApiDependencies['nodes']): JobSu
     owner,
     state,
     reason,
+    ...interruptionOf(view, sources),
     controller,
     unitsCount: array ? array.indexes.length * description.nodes : unitsCountOf(view),
     ...(reserved && { reserved: { ...reserved } }),

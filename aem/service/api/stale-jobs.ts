@@ -2,6 +2,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { asRoostError, BoundedMap, RoostError, type PeerId } from '../../../overlay/index.ts'
 import {
   describeExit,
+  describeUnavailableLog,
   elementEvents,
   exitCodeOf,
   hasElement,
@@ -13,6 +14,7 @@ import {
   submittedIdOf,
   unitIdOf,
   viewOf,
+  type Interrupted,
   type JobAgent,
   type JobEvent,
   type JobId,
@@ -23,6 +25,7 @@ import {
 } from '../../protocol/index.ts'
 import type { Job } from '../http/index.ts'
 import type { ApiDependencies, ApiRequest } from './context.ts'
+import { interruptionOf } from './interruptions.ts'
 
 /** How long a controller that seems to be up may take to answer. It covers a normal failover. */
 const PATIENCE_MS = 4_000
@@ -35,7 +38,10 @@ type KnownUnit = ReturnType<JobAgent['knownUnits']>[number]
 /** A job from a replica of its log, or what its units on this node tell about it. */
 export type StoredJob = { readonly view: JobView } | { readonly job: Job }
 
-interface Dependencies extends Pick<ApiDependencies, 'self' | 'nodes' | 'agent' | 'logGroups' | 'remoteJobs'> {
+interface Dependencies extends Pick<
+  ApiDependencies,
+  'self' | 'nodes' | 'agent' | 'launcher' | 'logGroups' | 'remoteJobs'
+> {
   /** Lists the jobs of which this node holds result backups. */
   backedUpIds(): Promise<readonly JobId[]>
 }
@@ -53,7 +59,7 @@ export class StaleJobs {
    * Returns undefined if the request should go to the controller as usual. Throws if the controller is unreachable and
    * this node has only results of the job, so that the caller falls back to them without a long search.
    */
-  async find(text: string, { markStale }: ApiRequest): Promise<StoredJob | undefined> {
+  async find(text: string, { markStale }: ApiRequest): Promise<(StoredJob & { staleReason: string }) | undefined> {
     if (!markStale) return undefined
     const { agent, logGroups, backedUpIds } = this.#dependencies
     const { submitted, element } = splitElement(text)
@@ -73,7 +79,17 @@ export class StaleJobs {
     const found = stored ? { view: this.#viewOf(stored, id + element) } : job && { job }
     if (!found) throw failure
     markStale()
-    return found
+    return { ...found, staleReason: describeOutage(stored, units[0]?.status.order.controller, this.#dependencies) }
+  }
+
+  /** Explains why a job from `find` or `list` stands still. An array is judged by its elements on this node. */
+  interruptionOf(job: JobView | Job): Interrupted | undefined {
+    if (!job.array) return interruptionOf(job, this.#dependencies)
+    const units = this.#dependencies.agent
+      .running()
+      .filter(({ order }) => submittedIdOf(order.jobId) === job.id)
+      .map(({ order: { index, unitId } }) => ({ index, unitId, state: 'running', node: this.#dependencies.self }))
+    return interruptionOf({ owner: job.owner, reason: job.reason, units }, this.#dependencies)
   }
 
   /** Returns the events that this node has of a job or array. */
@@ -159,6 +175,18 @@ export class StaleJobs {
     const exited = units.find((unit, index) => unit.exit && !view.units[index]?.exit)
     return { ...view, units, ...(exited && view.endedAtMs === undefined && { reason: unrecordedText(exited) }) }
   }
+}
+
+/** Names the machines that a job waits for, given its log or else the node at which it was submitted. */
+export function describeOutage(
+  stored: StoredLog | undefined,
+  origin: PeerId | undefined,
+  grid: Pick<ApiDependencies, 'self' | 'nodes'>,
+): string {
+  if (stored) return describeUnavailableLog({ home: stored.origin, replicas: [...stored.voters] }, grid)
+  const node = origin === undefined ? undefined : grid.nodes.get(origin)
+  if (!node || node.state === 'alive') return "the job's controller does not answer"
+  return `${node.name} is down, and no other machine has taken over its jobs`
 }
 
 /** Describes a job by the latest attempt on this node. It has ended only if its controller has accepted every exit. */

@@ -7,6 +7,7 @@ import type { JobAgent } from '../../protocol/index.ts'
 import { boundedJson, topSchema, type Top, type TopNode } from '../http/index.ts'
 import type { ControllerClient } from '../peers/index.ts'
 import type { ApiRequest } from './context.ts'
+import { unitInterruptionOf } from './interruptions.ts'
 
 /**
  * Timeout for a node's reply. A node that misses it is listed as unreached and is queried again for the next sample.
@@ -23,7 +24,7 @@ export interface TopDependencies {
   readonly nodes: Pick<Nodes, 'get'>
   readonly gpus?: GpuMonitor | undefined
   readonly agent: Pick<JobAgent, 'running'>
-  readonly launcher: Pick<BackEnd, 'readings' | 'usageOf'>
+  readonly launcher: Pick<BackEnd, 'readings' | 'usageOf' | 'isFrozen' | 'isSuspended'>
   readonly controllers: Pick<ControllerClient, 'everyNode' | 'askEach' | 'nodeCoverage'>
 }
 
@@ -104,6 +105,7 @@ export class TopSampler {
         const { unitId, jobId, index, name, owner, cores, devices = [] } = order
         const reading = readings.get(unitId)
         const usage = launcher.usageOf?.(unitId)
+        const interruption = unitInterruptionOf(unitId, launcher)
         return {
           unitId,
           jobId,
@@ -114,6 +116,7 @@ export class TopSampler {
           memoryBytes: order.memoryBytes,
           ...(devices.length > 0 && { gpus: devices.map(({ id, sharedBytes }) => ({ id, sharedBytes })) }),
           ...(startedAtMs !== undefined && { startedAtMs }),
+          ...(interruption && { interruption }),
           ...(reading && { reading: { ...reading } }),
           ...(usage && { usage: { ...usage } }),
           ...(Object.keys(metrics).length > 0 && { metrics: metrics as TopNode['units'][number]['metrics'] }),

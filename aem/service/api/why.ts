@@ -109,12 +109,13 @@ export class JobExplainer {
    */
   async ofJob(prefix: string, call: ApiRequest): Promise<Why> {
     const { agent, controllers, jobs } = this.#dependencies
-    const { id, state, reason, description, isStale, owner, submittedBy = owner, units } = await jobs.show(prefix, call)
+    const shown = await jobs.show(prefix, call)
+    const { id, state, interruption, reason, description, isStale, owner, submittedBy = owner, units } = shown
     if (isStale && this.#dependencies.readers.mayRead({ id, owner: submittedBy }, call)) {
       const headline = isFinal(state)
         ? 'it has ended'
-        : 'its controller cannot be reached, so nothing is started or recorded for it; `roost ps` names the machines that are down'
-      return { job: { id, state, reason }, ...settled(headline, description ?? { nodes: units.length }) }
+        : `its controller cannot be reached, so nothing is started or recorded for it: ${shown.staleReason}`
+      return { job: { id, state, interruption, reason }, ...settled(headline, description ?? { nodes: units.length }) }
     }
     if (description === undefined)
       throw new RoostError(
@@ -132,7 +133,7 @@ export class JobExplainer {
     const view = agent.service(id)?.view ?? (await agent.find(id))
     const why = await this.#ofView(view, call)
     const estimate = agent.estimate(view)
-    return { ...why, ...(estimate && { estimate }) }
+    return { ...why, ...(interruption && { job: { id, state, interruption, reason } }), ...(estimate && { estimate }) }
   }
 
   async #ofView(view: JobView, call: ApiRequest): Promise<Why> {

@@ -36,11 +36,12 @@ export function createData(earlier: Earlier): Data {
     self,
     nodes,
     agent,
+    launcher,
     logGroups,
     remoteJobs,
     backedUpIds: () => results.backedUpIds(),
   })
-  const resolver = new JobResolver(earlier)
+  const resolver = new JobResolver({ ...earlier, self, nodes })
   const jobs = new JobApi({ ...earlier, nodes, trust, grid, stale, heirOf: common.heirOf }, resolver)
   const results: ResultService = new ResultService({
     host,

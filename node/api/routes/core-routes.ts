@@ -41,6 +41,8 @@ import { findLines, JSON_LINES } from './find-lines.ts'
 /** The daemon operations behind the core routes. They throw `RoostError`s. */
 export interface Core {
   status(): Status
+  /** Lists this node's replica groups that wait for machines that are down. It asks no other node. */
+  outages(): Promise<NonNullable<Status['outages']>>
   /** Lists the home cell. */
   nodes(): readonly NodeReport[]
   /** Lists the nodes that are down, with the signatures of their last descriptors. */
@@ -272,7 +274,10 @@ export const routes = {
 /** Creates the routes that every node serves, regardless of plugins. */
 export function coreRoutes(core: Core) {
   return createRouter()
-    .openapi(routes.status, (context) => context.json(core.status(), 200))
+    .openapi(routes.status, async (context) => {
+      const outages = await core.outages()
+      return context.json({ ...core.status(), ...(outages.length > 0 && { outages }) }, 200)
+    })
     .openapi(routes.nodes, async (context) => {
       const { scope = context.env.caller.via === 'peer' ? 'cell' : 'grid' } = context.req.query()
       if (scope !== 'grid' && scope !== 'cell') throw new RoostError('USAGE', 'query.scope: expected grid or cell')

@@ -144,6 +144,13 @@ export const statusSchema = z
       .array(z.object({ id: z.string(), name: z.string(), state: z.string(), lastSeenAtMs: z.number() }))
       .optional()
       .openapi({ description: 'The nodes that are expected back. `nodes` counts them as dead or left.' }),
+    outages: z
+      .array(z.object({ group: z.string(), down: z.array(z.string()), neededCount: z.int() }))
+      .optional()
+      .openapi({
+        description:
+          "This node's groups that have no quorum. `neededCount` of the voters that are `down` would restore it.",
+      }),
     pause: pauseSchema.optional(),
     maintenance: z
       .array(maintenanceWindowSchema)

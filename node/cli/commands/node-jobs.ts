@@ -16,6 +16,7 @@ interface SampledUnit {
   readonly cores: number
   readonly gpus?: readonly unknown[]
   readonly startedAtMs?: number
+  readonly interruption?: string
   readonly reading?: { readonly cores: number; readonly memoryBytes: number }
 }
 
@@ -29,10 +30,11 @@ export async function listNodeJobs(session: Session): Promise<void> {
   const units = nodes.flatMap((node) => node.units)
   const members = await loadMemberNames(session)
   output.document({ units, evictions })
-  const rows = units.map(({ jobId, name, owner, cores, gpus = [], startedAtMs, reading }) => ({
+  const rows = units.map(({ jobId, name, owner, cores, gpus = [], startedAtMs, reading, interruption }) => ({
     job: shortJobId(jobId),
     user: members.short(owner),
     name,
+    state: interruption ?? (startedAtMs === undefined ? 'starting' : 'running'),
     cores,
     gpus: gpus.length,
     busy: reading?.cores.toFixed(2) ?? '',

@@ -9,6 +9,7 @@ import { stateText } from './nodes.ts'
 
 /** `roost nodes` lists them all. */
 const AWAY_SHOWN_MAX = 5
+const GROUPS_SHOWN_MAX = 5
 const RECOVERED_SHOWN_MAX = 5
 /** How long the status may wait for details that it can do without. */
 const DETAILS_MS = 2_000
@@ -40,6 +41,7 @@ export async function status(session: Session): Promise<void> {
   const cause = haveStopped ? 'they have shut down' : 'if they have moved, run `roost node net connect HOST[:PORT]`'
   if (report.unreachedPeers)
     output.line(`warning  cannot reach any other node (${report.unreachedPeers.join(', ')}); ${cause}`)
+  for (const line of outageLines(report.outages ?? [])) output.line(`warning  ${printableLine(line)}`)
   for (const { file, detail } of recovered.slice(0, RECOVERED_SHOWN_MAX))
     output.line(`warning  ${printableLine(`${file} holds ${detail}`)}`)
   if (recovered.length > RECOVERED_SHOWN_MAX)
@@ -65,6 +67,18 @@ async function tryGet<Reply>(session: Session, path: string): Promise<Reply | un
   } catch {
     return undefined
   }
+}
+
+/** Returns one line for all the groups that wait for the same machines. */
+function outageLines(outages: NonNullable<Status['outages']>): string[] {
+  const byRemedy = Map.groupBy(outages, ({ down, neededCount }) =>
+    neededCount < down.length ? `${neededCount} of ${down.join(', ')}` : down.join(' and '),
+  )
+  return Array.from(byRemedy, ([machines, same]) => {
+    const titles = same.slice(0, GROUPS_SHOWN_MAX).map(({ group }) => group)
+    const more = same.length > titles.length ? ` and ${same.length - titles.length} more` : ''
+    return `no quorum for ${titles.join(', ')}${more}; switch on ${machines}`
+  })
 }
 
 /** Counts the nodes by the states that `roost nodes` shows. */

@@ -41,7 +41,7 @@ export interface HealthDependencies extends NetCheckDependencies {
   readonly identity: Pick<IdentityGuard, 'checks'>
   readonly restored: Pick<RestoredState, 'checks'> | undefined
   readonly link: Pick<RosterLink, 'outdated' | 'neighbours' | 'copies'>
-  readonly groups: Pick<DaemonGroups, 'list'>
+  readonly groups: Pick<DaemonGroups, 'list' | 'recovery'>
   readonly plugins: PluginHost
   readonly quotas: Pick<QuotaAdmin, 'checks'>
   readonly recovery: () => Promise<{ checks(): Promise<Check[]> }>

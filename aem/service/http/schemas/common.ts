@@ -1,5 +1,5 @@
 import { z } from '@hono/zod-openapi'
-import { NODES_MAX } from '../../../protocol/index.ts'
+import { INTERRUPTIONS, NODES_MAX } from '../../../protocol/index.ts'
 import { STATEMENT_HEADER, STATEMENT_HEADER_CHARS_MAX } from '../statement-header.ts'
 
 /**
@@ -16,6 +16,11 @@ export const jobId = z.string().max(34)
 export const answeredJobId = jobId.regex(/^\w+$/)
 
 export const amount = z.int().optional()
+
+export const interruption = z.enum(INTERRUPTIONS).optional().openapi({
+  description:
+    "Qualifies `running`: frozen by a cut-off worker, suspended for a machine's owner, or on a machine that does not answer.",
+})
 
 export const isStale = z.boolean().optional().openapi({
   description:

@@ -3,7 +3,17 @@ import { FINAL_STATES, isJobNumber, JOB_STATES, NODES_MAX, RETRY_CAUSES } from '
 import { isState, readLabelFilter } from '../job-filter.ts'
 import { checkpointsSchema } from './checkpoints.ts'
 import { descriptionSchema, reservedSchema } from './description.ts'
-import { answeredJobId, count, isDegraded, isStale, jobId, peer, unreachedNode, estimateSchema } from './common.ts'
+import {
+  answeredJobId,
+  count,
+  interruption,
+  isDegraded,
+  isStale,
+  jobId,
+  peer,
+  unreachedNode,
+  estimateSchema,
+} from './common.ts'
 import { unitSchema } from './units.ts'
 
 /** Size limit for a job in a response. Allows 1,000 units, each with a reason. */
@@ -69,6 +79,7 @@ export const jobSchema = z
     }),
     inputs: z.array(z.object({ name: z.string(), bytes: z.number(), sha256: z.string() })).optional(),
     state: z.enum(JOB_STATES),
+    interruption,
     reason: z.string(),
     units: z
       .array(unitSchema)
@@ -121,6 +132,10 @@ export const jobSchema = z
     exitCode: z.int().optional(),
     lastNumber: z.int(),
     isStale,
+    staleReason: z
+      .string()
+      .optional()
+      .openapi({ description: 'With `isStale`: which machines the job is waiting for.' }),
   })
   .openapi('Job')
 
@@ -140,6 +155,7 @@ const jobSummarySchema = z
       .optional()
       .openapi({ description: 'The volumes that an unfinished job names.' }),
     state: z.enum(JOB_STATES),
+    interruption,
     reason: z.string(),
     controller: peer,
     isStale,

@@ -1,5 +1,5 @@
 import type { JSX } from 'preact'
-import type { JobState } from '../../../../../aem/protocol/index.ts'
+import type { Interruption, JobState } from '../../../../../aem/protocol/index.ts'
 import { Badge, StackedBar, type Tone } from '../../../ui/index.ts'
 
 /** In the order of an array's bar, which fills from the left. */
@@ -23,10 +23,15 @@ export function toneOf(state: JobState): Tone {
   return TONES[state]
 }
 
-export function StateBadge({ state }: { readonly state: JobState }): JSX.Element {
+interface StateBadgeProps {
+  readonly state: JobState
+  readonly interruption?: Interruption | undefined
+}
+
+export function StateBadge({ state, interruption }: StateBadgeProps): JSX.Element {
   return (
-    <Badge tone={TONES[state]} dot>
-      {state}
+    <Badge tone={interruption ? 'warning' : TONES[state]} dot>
+      {interruption?.replaceAll('-', ' ') ?? state}
     </Badge>
   )
 }

@@ -105,7 +105,7 @@ function JobView({ job, query }: { readonly job: Job; readonly query: Query<Job>
       crumbs={
         element === undefined ? CRUMBS : [...CRUMBS, { label: name, href: href(['jobs', submittedIdOf(job.id)]) }]
       }
-      badge={<StateBadge state={job.state} />}
+      badge={<StateBadge state={job.state} interruption={job.interruption} />}
       description={sentence(names.pauseOf(job) ?? names.inText(job.reason))}
       actions={<Actions job={job} onTerminal={() => setHasTerminal(true)} />}
     >
@@ -113,6 +113,7 @@ function JobView({ job, query }: { readonly job: Job; readonly query: Query<Job>
       {job.isStale && (
         <Notice tone="warning" title="This may be out of date">
           The job's controller cannot be reached, so this page shows what this machine has.
+          {job.staleReason && ` It waits because ${job.staleReason}.`}
         </Notice>
       )}
       {job.warning && <Notice tone="warning">{sentence(names.inText(job.warning.text))}</Notice>}

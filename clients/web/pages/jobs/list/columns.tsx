@@ -23,13 +23,13 @@ export function jobColumns(names: Names, isNarrow: boolean, uses: ReadonlyMap<st
       id: 'state',
       header: 'State',
       width: 116,
-      cell: ({ state, elements }) =>
-        isNarrow && elements && state === 'running' ? (
+      cell: ({ state, interruption, elements }) =>
+        isNarrow && elements && !interruption && state === 'running' ? (
           <div class="jobs-progress">
             <ArrayBar counts={elements} />
           </div>
         ) : (
-          <StateBadge state={state} />
+          <StateBadge state={state} interruption={interruption} />
         ),
       sort: ({ state }) => JOB_STATES.indexOf(state),
     },

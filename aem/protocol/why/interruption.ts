@@ -1,0 +1,65 @@
+import type { NodeInfo } from '../../../overlay/index.ts'
+import type { JobState } from '../model/index.ts'
+import { describePause } from './pause.ts'
+
+/**
+ * What keeps a job whose `state` is `running` from doing so, or from being seen to. It is `frozen` by a worker whose
+ * lease has ended, or `suspended` for a machine's owner. One that is `out-of-contact` is probably still running.
+ */
+export const INTERRUPTIONS = ['frozen', 'suspended', 'out-of-contact'] as const
+export type Interruption = (typeof INTERRUPTIONS)[number]
+
+export interface Interrupted {
+  readonly interruption: Interruption
+  readonly reason: string
+}
+
+export interface ObservedJob {
+  readonly owner: string
+  readonly reason: string
+  readonly units: readonly {
+    readonly index: number
+    readonly state: string
+    readonly node?: string | undefined
+    readonly unitId?: string | undefined
+    readonly leaseMs?: number | undefined
+  }[]
+  readonly reserved?: unknown
+  readonly silences?: readonly { readonly unit: number; readonly frozenAtMs?: number | undefined }[]
+  readonly description?: { readonly attached?: unknown } | undefined
+}
+
+/** What one node can see of the machines that run a job. */
+export interface Observer {
+  readonly wallMs: number
+  nodeOf(id: string): Pick<NodeInfo, 'name' | 'state' | 'attributes'> | undefined
+  /** Returns whether a unit is frozen on this node. */
+  isFrozen(unitId: string): boolean
+}
+
+/** Explains why a job's running units make no progress, or cannot be seen to. A worker's own knowledge comes first. */
+export function findInterruption(job: ObservedJob, { wallMs, nodeOf, isFrozen }: Observer): Interrupted | undefined {
+  if (job.reserved) return undefined
+  const running = job.units.filter(({ state }) => state === 'running')
+  const frozen = running.find(({ unitId }) => unitId !== undefined && isFrozen(unitId))
+  if (frozen) {
+    const reason = `it is frozen on ${nodeOf(frozen.node!)?.name ?? frozen.node}, until that machine reaches the job's controller`
+    return { interruption: 'frozen', reason }
+  }
+  const silences = (job.silences ?? []).flatMap(({ unit, frozenAtMs }) => {
+    const silent = running.find(({ index }) => index === unit)
+    // Earlier releases log the silence of a leased unit only once it is frozen. A unit without a lease never freezes.
+    return silent ? (frozenAtMs ?? (silent.leaseMs === undefined ? Infinity : 0)) : []
+  })
+  if (silences.length > 0)
+    return { interruption: Math.min(...silences) <= wallMs ? 'frozen' : 'out-of-contact', reason: job.reason }
+  const down = running.map(({ node }) => nodeOf(node!)).find((node) => node?.state === 'dead' || node?.state === 'left')
+  if (down) return { interruption: 'out-of-contact', reason: `${job.reason}; ${down.name} does not answer` }
+  const pause = describePause(job, nodeOf)
+  return pause === undefined ? undefined : { interruption: 'suspended', reason: pause }
+}
+
+/** Returns the state to show to people. JSON keeps `state` and `interruption` apart. */
+export function stateText(job: { readonly state: JobState; readonly interruption?: Interruption | undefined }): string {
+  return job.interruption === 'out-of-contact' ? `${job.state}, out of contact` : (job.interruption ?? job.state)
+}
