@@ -3,6 +3,7 @@ import type { CommandContext } from '../../overlay/contract/index.ts'
 import { RoostError } from '../../overlay/index.ts'
 import { signedNameOf, type JobAction, type Span, type JobChanges } from '../protocol/index.ts'
 import type { Job } from '../service/index.ts'
+import { shortId } from './format.ts'
 import { requestJson } from './job-api.ts'
 import { findJobs } from './job-grid.ts'
 import { encodeStatement } from './statement.ts'
@@ -60,6 +61,11 @@ export async function sendJobActionToAll(
   } of found) {
     const job = await sendJobAction(grid, action, { id, ...parameters })
     context.output.line(await describe(job, grid))
+    if (job.interruption === 'frozen' || job.interruption === 'out-of-contact')
+      context.output.progress(
+        `${shortId(id)} is on a machine that is out of contact, so this has yet to take effect there; see \`roost why ${shortId(id)}\``,
+        'warning',
+      )
     jobs.push({ id, state: job.state })
   }
   context.output.document({ jobs })

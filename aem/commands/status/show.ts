@@ -219,7 +219,7 @@ function summaryLines(job: Job & Pick<JobDetails, 'why'>, names: Names): string[
     ['labels', labels.length === 0 ? undefined : labels.join(' ')],
     ['state', stateText(job)],
     ['reason', inLocalTime(job.reason)],
-    ['waiting for', job.staleReason],
+    ['outage', job.staleReason],
     ['why', job.why === job.reason ? undefined : job.why && inLocalTime(job.why)],
     ['warning', job.warning && inLocalTime(job.warning.text)],
     ['growth', job.growth && `${job.growth.count} more requested: ${inLocalTime(job.growth.reason)}`],

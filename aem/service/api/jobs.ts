@@ -228,7 +228,7 @@ export class JobApi {
     // The target may be in a cell that this controller has not heard from.
     if (action === 'migrate') await this.#dependencies.controllers.everyNode()
     const view = await agent.perform(action, location.id, signed)
-    return isOwn(view) ? ownJob(view) : publicJob(view)
+    return { ...(isOwn(view) ? ownJob(view) : publicJob(view)), ...interruptionOf(view, this.#dependencies) }
   }
 
   async #forward(action: JobAction, id: JobId, statement: Uint8Array, { signal }: ApiRequest): Promise<Job> {

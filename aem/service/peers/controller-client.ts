@@ -28,6 +28,8 @@ const FOUND_COUNT_MAX = 1_000
 const UNIQUE_PREFIX_CHARS = 8
 /** Timeout for a request that is sent to many nodes in parallel. */
 const ASK_TIMEOUT_MS = 3_000
+/** How long a node that is listed as down has to answer. It may just have returned. */
+const DOWN_MS = 4_000
 /** Timeout for a node to confirm that it has a job. */
 const CONFIRM_TIMEOUT_MS = 5_000
 /** Size limit for a job list. Allows 1,000 jobs of about 600 bytes, with a margin for long names. */
@@ -249,7 +251,7 @@ export class ControllerClient {
   async ask(node: PeerId, path: string, init: RequestInit = {}): Promise<Response> {
     let response: Response
     try {
-      response = await this.#host.peerFetch(node)(`http://peer/aem${path}`, init)
+      response = await this.#unlessDown(node, init, this.#host.peerFetch(node)(`http://peer/aem${path}`, init))
     } catch (thrown) {
       // Callers fall back on backups and other replicas only for a node that is gone.
       if (thrown instanceof RoostError && thrown.code === 'CREDENTIAL_REVOKED' && thrown.data?.['revoked'] === node)
@@ -267,6 +269,19 @@ export class ControllerClient {
     if (response.ok) return response
     const body = (await boundedJson(response, ERROR_BYTES_MAX).catch(() => ({}))) as { error?: unknown }
     throw errorFromRecord(body.error)
+  }
+
+  /** Stops waiting for a node that is known to be down. A dial to a sleeping machine gets no refusal, only a timeout. */
+  async #unlessDown(node: PeerId, { method = 'GET' }: RequestInit, request: Promise<Response>): Promise<Response> {
+    const down = Promise.withResolvers<never>()
+    using _timer = setTimeout(() => {
+      if (!isGone(this.#host.nodes.get(node)?.state ?? 'alive')) return
+      const certain = method === 'GET'
+      down.reject(new RoostError('PEER_UNREACHABLE', `cannot reach ${this.#nameOf(node)}`, { certain }))
+      // The caller has been told that the request failed, so a late outcome is of no use.
+      request.then((response) => response.body?.cancel()).catch(() => {})
+    }, DOWN_MS)
+    return await Promise.race([request, down.promise])
   }
 
   /** Returns all cells as of the last census. */

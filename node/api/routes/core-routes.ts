@@ -275,8 +275,9 @@ export const routes = {
 export function coreRoutes(core: Core) {
   return createRouter()
     .openapi(routes.status, async (context) => {
+      const status = core.status()
       const outages = await core.outages()
-      return context.json({ ...core.status(), ...(outages.length > 0 && { outages }) }, 200)
+      return context.json({ ...status, ...(outages.length > 0 && { outages }) }, 200)
     })
     .openapi(routes.nodes, async (context) => {
       const { scope = context.env.caller.via === 'peer' ? 'cell' : 'grid' } = context.req.query()

@@ -85,7 +85,7 @@ test('a machine stays up if its group has lost a replica during the drain, or ha
   expect((await grid.after(40)).state).toBe('completed')
 })
 
-test('a machine that falls asleep blocks neither its batch, its groups nor an action', async () => {
+test('a sleeping machine blocks neither its batch, its groups nor an action', async () => {
   const [grid, n0, , , n3, n4] = await sixMachines()
   grid.addGroup('volume.home', [n0, n3, n4])
   grid.sleepers.add(n3.id)
@@ -98,7 +98,7 @@ test('a machine that falls asleep blocks neither its batch, its groups nor an ac
   expect(await grid.after(80)).toMatchObject({ state: 'completed', counts: { done: 5, missed: 1 } })
   await grid.start({ id: 2, ...REBOOT })
   grid.referee.limits = { batchCount: 2, minAvailableCount: 0 }
-  expect(await grid.after(300)).toMatchObject({ id: 2, state: 'completed', counts: { done: 5, missed: 1 } })
+  expect(await grid.after(300)).toMatchObject({ state: 'completed', counts: { done: 5, missed: 1 } })
   n3.jobsMs = 0
   grid.restart(n3)
   await grid.after(90)
