@@ -22,7 +22,7 @@ export { printable, printableJson, printableLine, writeExport } from './printabl
 export { readTextFile } from './text-file.ts'
 export { widthOf } from './width.ts'
 export { attributeText } from './attribute-text.ts'
-export { acceptingStale } from './stale.ts'
+export { acceptingStale, markingOutput } from './stale.ts'
 export { warnMissingNodes } from './unreached.ts'
 export { copyTimeText, estimateCopy, fetchLinks, rateText, type CopyTime } from './link-rates.ts'
 export { loadGrids } from './lazy.ts'

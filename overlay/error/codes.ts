@@ -588,6 +588,11 @@ export const ERROR_CODES = {
     meaning: "a replica of the volume's catalog is too old for this operation",
     hint: 'start and upgrade the nodes that `roost doctor` lists',
   },
+  VOLUME_OFFLINE: {
+    exit: EXIT.unreachable,
+    meaning: 'this machine uses the volume offline, and the operation needs a quorum',
+    hint: 'start the machines that are down (see `roost nodes`), and try again',
+  },
   VOLUME_NOT_FOUND: {
     exit: EXIT.notFound,
     meaning: 'the volume does not exist',

@@ -19,6 +19,7 @@ import {
   LocalObjects,
   Losses,
   OBJECT_BYTES_MAX,
+  OfflineWork,
   Reclaimer,
   Repair,
   RepairLoop,
@@ -40,6 +41,7 @@ import {
 } from '../../xfs/protocol/index.ts'
 import { DiskTimers, diskWire, type NodeHost } from '../engine/index.ts'
 import { MachineGroups, SILENT, type GroupDirectory } from '../groups/index.ts'
+import { BranchDisk } from './branch-disk.ts'
 import { cheapCipher } from './cheap-cipher.ts'
 import { heartbeatWire, Neighbours } from './neighbours.ts'
 import { digestOf, ObjectDisk } from './object-disk.ts'
@@ -82,6 +84,7 @@ export interface FileDaemon {
   readonly collector: Collector
   readonly reclaimer: Reclaimer
   readonly copies: Copies
+  readonly offline: OfflineWork
   readonly objects: Objects
   readonly store: ObjectStore & { scrub(): void }
   readonly member: Member
@@ -96,6 +99,7 @@ export interface FileDaemon {
  */
 export class FileMachine {
   readonly disk = new ObjectDisk()
+  readonly branchDisk = new BranchDisk()
   readonly groupDisks = new Map<string, MemoryDisk>()
   readonly tombstones = new Map<string, readonly Tombstone[]>()
   readonly witnesses = new Map<string, readonly PeerId[]>()
@@ -181,6 +185,10 @@ export class FileMachine {
     for (const loop of [collector, reclaimer, new Dissolver(host, volumes, this.#runtime.dissolver)]) void loop.run()
     const member = { ...memberAt(node), ...(key && { key }) }
     const [reader, writer] = [new FileReader(parts), new FileWriter(parts)]
+    const storage = this.branchDisk.open(host.sleep)
+    const offline = new OfflineWork({ host, volumes, storage, store, stores, collector, reader, writer })
+    volumes.offline = offline
+    void offline.load()
     this.daemon = {
       self,
       volumes,
@@ -192,6 +200,7 @@ export class FileMachine {
       collector,
       reclaimer,
       copies,
+      offline,
       objects,
       store,
       member,

@@ -101,7 +101,12 @@ export async function touch(context: CommandContext, paths: readonly string[]): 
   for (const location of locations)
     if (await grid.find(location))
       await grid.change(location.volume, { type: 'set', path: location.path, modifiedMs: Date.now() })
-    else await grid.write(location, new Uint8Array(0), { headers: { 'if-none-match': '*' } })
+    else
+      await grid.write(location, new Uint8Array(0), { headers: { 'if-none-match': '*' } }).catch((thrown: unknown) => {
+        if (asRoostError(thrown).code !== 'VOLUME_OFFLINE') throw thrown
+        // An empty append also creates a file without replacing one.
+        return grid.write(location, new Uint8Array(0), { method: 'POST' })
+      })
   context.output.document({ paths: locations.map(textOf) })
 }
 

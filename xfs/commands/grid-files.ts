@@ -34,6 +34,7 @@ const OUTAGES: ReadonlySet<ErrorCode> = new Set([
   'CONNECTION_LOST',
   'PEER_UNREACHABLE',
   'GROUP_UNREACHABLE',
+  'VOLUME_OFFLINE',
   'TIMEOUT',
   'BUSY',
 ])

@@ -17,6 +17,7 @@ export interface PolicyOptions {
   readonly spare?: number
   readonly trash?: string
   readonly where?: string
+  readonly offline?: boolean
 }
 
 const URL_SCHEMES: ReadonlySet<string> = new Set(['file', 'http', 'https', 'lfn', 'pfn', 'sftp'])
@@ -37,6 +38,7 @@ export async function makeVolume(context: CommandContext, name: string, options:
   const volume = await (options.encrypted ? withNewKey(context, name, make) : make())
   requirePlacement(volume, options)
   requireTrash(volume, options)
+  requireOffline(volume, options)
   const { copiesCount } = volume
   context.output.document(volume)
   context.output.line(`created volume ${name}: ${policyText(volume)}`)
@@ -47,6 +49,10 @@ export async function makeVolume(context: CommandContext, name: string, options:
     )
   if (copiesCount === 1)
     context.output.progress('warning: with only one copy, losing a node loses the files stored on it', 'warning')
+  if (volume.suggestsOffline)
+    context.output.progress(
+      `no machine is always on; to use the volume while the others are off, run \`roost fs policy ${name} --offline\``,
+    )
 }
 
 /** Implements `roost fs policy`. */
@@ -59,6 +65,7 @@ export async function policy(context: CommandContext, name: string, options: Pol
     : grid.get<VolumeReport>(`/volumes/${name}`))
   requirePlacement(volume, options)
   requireTrash(volume, options)
+  requireOffline(volume, options)
   context.output.document(volume)
   context.output.line(`${name}: ${policyText(volume)}`)
   if (volume.trashMs) context.output.line(`removed and overwritten files are kept for ${durationText(volume.trashMs)}`)
@@ -103,7 +110,7 @@ async function prompt(question: string, signal: AbortSignal): Promise<string> {
   return ask(question, signal)
 }
 
-function policyOf({ copies, quorum, quota, consistency, stripe, spare, trash, where }: PolicyOptions) {
+function policyOf({ copies, quorum, quota, consistency, stripe, spare, trash, where, offline }: PolicyOptions) {
   requireWithin('--copies', copies, [1, COPIES_COUNT_MAX])
   if (quorum !== 'auto') requireWithin('--quorum', quorum, [1, COPIES_COUNT_MAX])
   requireWithin('--stripe', stripe, [0, STRIPE_COUNT_MAX])
@@ -117,6 +124,7 @@ function policyOf({ copies, quorum, quota, consistency, stripe, spare, trash, wh
     ...(trash !== undefined && { trashMs: trash === 'off' ? 0 : parseRetentionMs(trash, '--trash') }),
     ...(spare !== undefined && { spareCount: spare }),
     ...(where !== undefined && { where }),
+    ...(offline !== undefined && { allowsOffline: offline }),
   }
 }
 
@@ -143,6 +151,13 @@ function requireTrash({ name, trashMs }: VolumeReport, { trash = 'off' }: Policy
     )
 }
 
+function requireOffline({ name, allowsOffline }: VolumeReport, { offline }: PolicyOptions): void {
+  if (offline && !allowsOffline)
+    throw new RoostError('CATALOG_OUTDATED', `volume ${name} needs a quorum: the daemon is too old for --offline`, {
+      hint: `upgrade and restart the daemon, then run \`roost fs policy ${name} --offline\``,
+    })
+}
+
 function requireWithin(option: string, count: number | undefined, [least, most]: readonly [number, number]): void {
   if (count === undefined || (count >= least && count <= most)) return
   throw new RoostError('USAGE', `${option} must be a whole number from ${least} to ${most}`)
@@ -158,6 +173,7 @@ function policyText({ copiesCount, quorumCount, quotaBytes, keyId, ...tuning }: 
     quotaBytes !== undefined && `quota ${sizeText(quotaBytes)}`,
     tuning.where && `on machines where ${printableLine(tuning.where)}`,
     tuning.consistency,
+    tuning.allowsOffline && 'offline work allowed',
     keyId && 'encrypted',
   ]
   return parts.filter(Boolean).join(', ')

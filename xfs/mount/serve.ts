@@ -1,6 +1,6 @@
 import { addAbortListener } from 'node:events'
 import { asRoostError } from '../../overlay/index.ts'
-import { posixError, ROOT, type MountedVolume } from '../protocol/index.ts'
+import { OFFLINE_WARNING, posixError, ROOT, type MountedVolume } from '../protocol/index.ts'
 import { attach, detach, passFence, type MountOrder, type MountStatus } from './control/index.ts'
 import { FileSystem, type Ownership } from './file-system.ts'
 import { answer, openDevice } from './fuse/index.ts'
@@ -56,7 +56,7 @@ export async function serveMount(options: ServeOptions): Promise<MountStatus> {
   await new Promise<void>((resolve) => {
     void device.serve((message) => answer(fileSystem.operations, message, onError)).then(resolve)
     addAbortListener(signal, () => void detach(directory, { isLazy: true }).catch(onError).then(resolve))
-    options.onMounted(session.isOutdated ? warning : undefined)
+    options.onMounted(session.volume.isOffline ? OFFLINE_WARNING : session.isOutdated ? warning : undefined)
   })
   const status = await fileSystem.stop()
   clearInterval(timer)

@@ -27,6 +27,7 @@ export {
   type ObjectName,
   type VolumeId,
 } from './objects.ts'
+export * from './offline/index.ts'
 export { rankStores, type StoreOffer } from './placement.ts'
 export { runConcurrently } from './concurrency/index.ts'
 export { HardLinks } from './hard-links.ts'

@@ -11,6 +11,7 @@ import { routes as lock, type lockRoutes } from './lock-routes.ts'
 import { routes as merge } from './merge-routes.ts'
 import { routes as mount } from './mount-routes.ts'
 import { routes as name, type nameRoutes } from './name-routes.ts'
+import { routes as offline, type offlineRoutes } from './offline-routes.ts'
 import { READ_AUDIT } from './openapi.ts'
 import { contentRoutes, routes as volume, type fileRoutes } from './routes.ts'
 import { routes as s3, type s3Routes } from './s3-routes.ts'
@@ -27,6 +28,7 @@ export type FileApp = ReturnType<
   | typeof historyRoutes
   | typeof lockRoutes
   | typeof nameRoutes
+  | typeof offlineRoutes
   | typeof s3Routes
   | typeof snapshotRoutes
   | typeof spaceRoutes
@@ -47,6 +49,7 @@ const groups = [
   maintenance,
   merge,
   name,
+  offline,
   volume,
   s3,
   snapshot,

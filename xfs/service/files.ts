@@ -3,6 +3,7 @@ import { asRoostError, RoostError } from '../../overlay/index.ts'
 import {
   BLOCK_BYTES,
   HISTORY_FORMAT,
+  lacksServer,
   majorityOf,
   OBJECT_BYTES_MAX,
   VolumeSession,
@@ -40,7 +41,7 @@ const COPIES_COUNT = 3
 const WRITE_REFUSAL = /^(E[A-Z]+|DENIED|KEY_REQUIRED)$/
 
 export interface FilesDependencies {
-  readonly host: Pick<Host, 'runtime' | 'grid'>
+  readonly host: Pick<Host, 'runtime' | 'grid' | 'nodes'>
   readonly volumes: Volumes
   readonly stores: Stores
   readonly reader: FileReader
@@ -77,7 +78,9 @@ export class Files {
       ...rest,
       ...key,
     }
-    return toVolumeReport(name, await this.#dependencies.volumes.make(name, member, policy))
+    const report = toVolumeReport(name, await this.#dependencies.volumes.make(name, member, policy))
+    const suggestsOffline = rest.allowsOffline === undefined && lacksServer(this.#dependencies.host)
+    return { ...report, ...(suggestsOffline && { suggestsOffline }) }
   }
 
   async volumes(options?: { readonly isStale: boolean }): Promise<VolumeList> {
@@ -95,8 +98,9 @@ export class Files {
     }
   }
 
-  async volume(name: string): Promise<VolumeReport> {
-    return toVolumeReport(name, await this.#of(name).info())
+  async volume(name: string, onOffline?: () => void): Promise<VolumeReport> {
+    const reader = { id: this.#dependencies.host.runtime.self, ...(onOffline && { onOffline }) }
+    return toVolumeReport(name, await this.#of(name).catalogFor(reader).info())
   }
 
   async health(name: string): Promise<VolumeHealth> {
@@ -247,6 +251,11 @@ export class Files {
   ): Promise<FileEntry> {
     const volume = this.#use(name, member)
     return toWrittenEntry(await this.#dependencies.writer.write(volume, path, body, options), volume)
+  }
+
+  /** Calls the member's `onOffline` if the volume is offline, for a request whose work is done in the background. */
+  async reportOffline(name: string, member: Member): Promise<void> {
+    if (this.#of(name).allowsOffline) await this.#use(name, member).known()
   }
 
   /** Returns direct access to a volume's catalog for a member. */

@@ -3,7 +3,7 @@ import type { Context } from 'hono'
 import { createRouter, jsonBody, route } from '../../lib/http/routes/index.ts'
 import type { Host, RouteBindings } from '../../overlay/contract/index.ts'
 import { LOCAL_OR_PEER } from '../../overlay/index.ts'
-import { GROUP_MEMBERS_COUNT_MAX, VolumeSession, type Volume, type Volumes } from '../protocol/index.ts'
+import { GROUP_MEMBERS_COUNT_MAX, VolumeSession, type CatalogClient, type Volumes } from '../protocol/index.ts'
 import { asMember, json } from './openapi.ts'
 import { acceptsStale, type Members } from './members.ts'
 import { volumeParamsSchema } from './schemas.ts'
@@ -40,8 +40,8 @@ export interface GroupRouteDependencies {
 
 /** Creates the group routes, relative to `/xfs`. */
 export function groupRoutes({ host, volumes, members }: GroupRouteDependencies) {
-  const catalogOf = (name: string, context: Context<RouteBindings>): Volume =>
-    acceptsStale(context) ? volumes.of(name).stale : volumes.of(name)
+  const catalogOf = (name: string, context: Context<RouteBindings>): CatalogClient =>
+    acceptsStale(context) ? volumes.of(name).stale : volumes.of(name).catalogFor({ id: host.runtime.self })
   return createRouter()
     .openapi(routes.list, async (context) => {
       const { names } = await catalogOf(context.req.valid('param').volume, context).query('groups', { type: 'groups' })

@@ -20,6 +20,8 @@ export const STATEMENT_HEADER = 'roost-statement'
 export const KEY_HEADER = 'roost-volume-key'
 /** The response header that marks an answer that may be out of date. */
 export const STALE_HEADER = 'roost-stale'
+/** The response header that marks an answer from this node's own branch of a volume. */
+const OFFLINE_HEADER = 'roost-offline'
 const STATEMENT_HEADER_CHARS_MAX = 8_192
 
 /** The size of the cache of parsed requests. The oldest entry is evicted first. */
@@ -42,7 +44,7 @@ export class Members {
   /** Returns the member who signed the request, or the local caller's member for an unsigned one. */
   memberOf(volume: string, context: Context<RouteBindings>): Member {
     const member = this.#authenticate(volume, context)
-    return acceptsStale(context) ? { ...member, isStale: true } : member
+    return acceptsStale(context) ? { ...member, isStale: true } : { ...member, onOffline: () => markOffline(context) }
   }
 
   #authenticate(volume: string, { env, req }: Context<RouteBindings>): Member {
@@ -88,6 +90,11 @@ export function acceptsStale(context: Context<RouteBindings>): boolean {
   if (stale !== 'true' && stale !== 'false') throw new RoostError('USAGE', 'query.stale: expected true or false')
   if (stale === 'true') context.header(STALE_HEADER, 'true')
   return stale === 'true'
+}
+
+/** Marks a response as coming from this node's own branch of a volume. */
+export function markOffline({ res }: Context<RouteBindings>): void {
+  res.headers.set(OFFLINE_HEADER, 'true')
 }
 
 /** Returns a job's owner with their grant for a volume. Throws `DENIED` if they have not opened it to the job. */

@@ -1,5 +1,6 @@
 import { z } from '@hono/zod-openapi'
 import type { Context } from 'hono'
+import { writePreconditionsOf } from '../../lib/http/index.ts'
 import { createRouter, failure, jsonBody, route } from '../../lib/http/routes/index.ts'
 import type { RouteBindings } from '../../overlay/contract/index.ts'
 import { Abort, LOCAL_OR_PEER, RoostError } from '../../overlay/index.ts'
@@ -8,7 +9,7 @@ import { deliver } from './delivery.ts'
 import { AS_MEMBER, AS_MEMBER_OR_JOB, asMember, bytes, json, READ_AUDIT, SIGNED } from './openapi.ts'
 import { appendPart, deleteFile, putFile, putPart, sendFile } from './file-bytes.ts'
 import type { Files } from './files.ts'
-import { acceptsStale, type Members } from './members.ts'
+import { acceptsStale, markOffline, type Members } from './members.ts'
 import {
   batchSchema,
   changeSchema,
@@ -216,7 +217,11 @@ export function fileRoutes({ files, parts, members }: FileRouteDependencies) {
   for (const one of Object.values(contentRoutes)) app.openAPIRegistry.registerPath(one)
   const locationOf = (context: Context<RouteBindings>): FileLocation => {
     const [, , volume = '', ...names] = new URL(context.req.url).pathname.split('/').map(decoded)
-    return { volume, path: `/${names.join('/').replace(/^\/+/, '')}`, member: members.memberOf(volume, context) }
+    const { method } = context.req
+    const isConditional =
+      !['GET', 'HEAD'].includes(method) && writePreconditionsOf((name) => context.req.header(name)).length > 0
+    const member = { ...members.memberOf(volume, context), ...(isConditional && { isConditional }) }
+    return { volume, path: `/${names.join('/').replace(/^\/+/, '')}`, member }
   }
   return app
     .openapi(routes.volumes, async (context) =>
@@ -226,7 +231,9 @@ export function fileRoutes({ files, parts, members }: FileRouteDependencies) {
       const volume = context.req.valid('json')
       return context.json(await files.make(volume, members.memberOf(volume.name, context)), 200)
     })
-    .openapi(routes.volume, async (context) => context.json(await files.volume(context.req.valid('param').volume), 200))
+    .openapi(routes.volume, async (context) =>
+      context.json(await files.volume(context.req.valid('param').volume, () => markOffline(context)), 200),
+    )
     .openapi(routes.health, async (context) => context.json(await files.health(context.req.valid('param').volume), 200))
     .openapi(routes.stores, async (context) => context.json(await files.stores(), 200))
     .openapi(routes.lookup, async (context) => {

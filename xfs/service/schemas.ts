@@ -43,6 +43,10 @@ export const tuningFields = {
     .max(PLACEMENT_CHARS_MAX)
     .exactOptional()
     .openapi({ description: 'An expression that selects the machines that store the data; empty for all.' }),
+  allowsOffline: z
+    .boolean()
+    .exactOptional()
+    .openapi({ description: 'Whether a machine without a quorum uses its own copies, and merges its changes later.' }),
   consistency: z.enum(CONSISTENCIES).exactOptional(),
   stripeCount: count
     .max(STRIPE_COUNT_MAX)
@@ -75,6 +79,11 @@ export const volumeSchema = z
     keyId: keyId.optional(),
     ...tuningFields,
     schedule: scheduleSchema.optional(),
+    isOffline: z.boolean().optional().openapi({ description: 'Whether this node uses the volume offline.' }),
+    suggestsOffline: z
+      .boolean()
+      .optional()
+      .openapi({ description: 'Set on creation if no machine is always on, and `allowsOffline` is not set.' }),
     usedBytes: count,
     inodesCount: count,
     reservations: z

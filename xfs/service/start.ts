@@ -21,6 +21,7 @@ import {
   Losses,
   measureStore,
   mergeRecordsShape,
+  OfflineWork,
   Reclaimer,
   Repair,
   RepairLoop,
@@ -38,6 +39,7 @@ import { volumeCipher } from '../encryption/index.ts'
 import { objectHash } from '../store/index.ts'
 import { startTransport } from '../transport/index.ts'
 import { asRoutes } from './app.ts'
+import { BranchFiles } from './branch-files.ts'
 import { checkDisks, openDisks } from './disks.ts'
 import { gridFiles } from './granted-volume.ts'
 import { Files } from './files.ts'
@@ -48,6 +50,7 @@ import { Members } from './members.ts'
 import { mergeRoutes } from './merge-routes.ts'
 import { grantedMounts, serveMounts } from './mount-routes.ts'
 import { nameRoutes } from './name-routes.ts'
+import { checkOfflineWork, offlineRoutes } from './offline-routes.ts'
 import { Parts } from './parts.ts'
 import { fileRoutes } from './routes.ts'
 import { lazyGateway, s3Routes } from './s3-routes.ts'
@@ -102,6 +105,10 @@ export async function startFiles(pluginHost: Host): Promise<RunningPlugin> {
     reader: new FileReader(parts, { local: host.self }),
     writer: new FileWriter({ ...parts, measure: (node) => spaces.of(node) }),
   }
+  const storage = new BranchFiles(pluginHost.dataDir)
+  const offline = new OfflineWork({ ...fileAccess, storage, store, stores, collector })
+  volumes.offline = offline
+  await offline.load()
   const files = new Files({ ...fileAccess, host: pluginHost, stores })
   const temporaryUrls = new TemporaryUrls({ host: pluginHost, files })
   const handles = new FileHandles({ ...fileAccess, stores })
@@ -193,17 +200,18 @@ export async function startFiles(pluginHost: Host): Promise<RunningPlugin> {
         snapshotRoutes({ host, volumes, members }),
         mergeRoutes({ merges, members }),
         spaceRoutes(spaces),
-        transferRoutes({ transfers, members }),
+        transferRoutes({ transfers, members, files }),
         treeRoutes({ files, members }),
         nameRoutes({ files, temporaryUrls, members }),
         s3Routes(s3),
         mounts.app,
+        offlineRoutes(offline),
         catalogRoutes(volumes, members),
         groupRoutes({ host, volumes, members }),
       ],
       transport.routes,
     ),
-    checks: () => [...checkDisks(disks), ...s3.checks(), ...mounts.checks()],
+    checks: () => [...checkDisks(disks), ...s3.checks(), ...mounts.checks(), ...checkOfflineWork(offline)],
     gridChecks: () => checkVolumes(volumes, repair, stores),
     checkNetwork: () => transport.checkPaths(),
     async stop() {

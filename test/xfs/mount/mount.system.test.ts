@@ -6,7 +6,7 @@ import { promisify } from 'node:util'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import { listVolumeMounts } from '../../../lib/common/index.ts'
 import { mountProblem } from '../../../xfs/mount/control/index.ts'
-import { frameOf } from '../../../xfs/mount/journal/records.ts'
+import { frameOf } from '../../../xfs/mount/journal/frames.ts'
 import { ENTRY } from '../../support/entry.ts'
 import { LiveGrid } from '../../support/live-grid.ts'
 import { until } from '../../support/machine.ts'
@@ -266,7 +266,7 @@ def code(call, *args):
   })
 
   test('has doctor report a journal that cannot be replayed', async () => {
-    writeFileSync(join(grid.dir, '1/plugins/xfs/journals/v-000000000000.0.journal'), frameOf({ version: 2 } as never))
+    writeFileSync(join(grid.dir, '1/plugins/xfs/journals/v-000000000000.0.journal'), frameOf({ version: 2 }))
     const doctor = () => sh(`"${process.execPath}" "${ENTRY}" --data "${grid.dir}/1" doctor 2>&1 || true`)
     await until('doctor reports it', async () => /mount of v .*a newer roost wrote it/.test(await doctor()))
   })

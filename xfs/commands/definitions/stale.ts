@@ -16,7 +16,10 @@ const READERS: ReadonlySet<string> = new Set([
   'mount',
 ])
 
-/** Calls `register`, and adds `--stale` to the commands that read. With it, their requests and output say so. */
+/**
+ * Calls `register`, and adds `--stale` to the commands that read. With it, their requests and output say so. Without it,
+ * the output of any command says if it has worked offline.
+ */
 export function withStaleOption(
   fs: Command,
   context: CommandContext,
@@ -25,6 +28,13 @@ export function withStaleOption(
   // Commands get their context before their options are parsed.
   let current = context
   register(new Proxy(context, { get: (_, name) => Reflect.get(current, name) }))
+  fs.hook('preAction', async (_, command) => {
+    // A mount reports this itself.
+    if (command.name() === 'mount') return
+    const { markingOutput } = await import('../../../lib/terminal/index.ts')
+    const { OFFLINE_WARNING: warning } = await import('../../protocol/index.ts')
+    current = markingOutput(context, { header: 'roost-offline', field: 'isOffline', warning })
+  })
   for (const command of fs.commands.filter((one) => READERS.has(one.name())))
     command
       .option('--stale', 'read without a quorum, from copies that may be out of date')

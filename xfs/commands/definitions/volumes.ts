@@ -107,6 +107,8 @@ function withTuning(command: Command): Command {
     )
     .option('-w, --where <expression>', 'store the data only on matching machines, as in `roost find`; "" for all')
     .option('--trash <duration>', 'how long `undelete` can bring files back, or off (default for a new volume: 1d)')
+    .option('--offline', 'let a machine without a quorum use its own copies, and merge its changes later')
+    .option('--no-offline', 'always require a quorum (default for a new volume)')
     .option('--stripe <count>', 'number of stores to stripe each copy of a file across; 0 for all', wholeNumber)
     .option('--spare <count>', 'extra copies allowed on nodes where queued jobs need the file', wholeNumber)
 }

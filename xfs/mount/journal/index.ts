@@ -1,3 +1,4 @@
+export { frameOf, parseFrames } from './frames.ts'
 export { Journal } from './journal.ts'
 export { contentsOf, type JournaledChange, type JournalHeader } from './records.ts'
 export { RecoveredFile, type Writes, type Written } from './recovered-file.ts'

@@ -4,8 +4,8 @@ import { open, rm, stat, type FileHandle } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
 import { syncDirectory, writeFileAtomic } from '../../../lib/common/disk/index.ts'
 import { RoostError } from '../../../overlay/index.ts'
+import { frameOf } from './frames.ts'
 import {
-  frameOf,
   JOURNAL_VERSION,
   parseJournal,
   type JournalContents,

@@ -1,5 +1,3 @@
-import { crc32 } from 'node:zlib'
-import { decode, decodeFirst, encode } from 'cborg'
 import { RoostError, shape, type ShapeOf } from '../../../overlay/index.ts'
 import {
   attestedOf,
@@ -12,11 +10,11 @@ import {
   type MountChange,
   type StoredObject,
 } from '../../protocol/index.ts'
+import { parseFrames } from './frames.ts'
 
-/** The stored format of a journal: a header and records, each in CBOR after its length and CRC-32 (little-endian). */
+/** The stored format of a journal: a header and records, each in a frame. */
 
 export const JOURNAL_VERSION = 1
-const FRAME_BYTES = 8
 
 const number = shape.integer()
 const numbers = shape.list(number, MOUNT_CHANGES_COUNT_MAX)
@@ -55,24 +53,11 @@ export interface JournalContents {
   readonly isDamaged: boolean
 }
 
-export function frameOf(value: JournalRecord | (JournalHeader & { readonly version: number })): Buffer {
-  const body = encode(value, { ignoreUndefinedProperties: true })
-  const frame = Buffer.concat([new Uint8Array(FRAME_BYTES), body])
-  frame.writeUInt32LE(body.length)
-  frame.writeUInt32LE(crc32(body), 4)
-  return frame
-}
-
 /** Parses a journal up to the first invalid record. Throws if it has a newer version. */
 export function parseJournal(bytes: Buffer): JournalContents {
-  let [first, validBytes]: [JournalHeader | undefined, number] = [undefined, 0]
-  const records: JournalRecord[] = []
-  for (let body = bodyAt(bytes, 0); body; body = bodyAt(bytes, validBytes)) {
-    if (first) records.push(record(decode(body), 'record'))
-    else first = parseHeader(decode(body))
-    validBytes += FRAME_BYTES + body.length
-  }
-  return { header: first, records, validBytes, isDamaged: !isTorn(bytes.subarray(validBytes)) }
+  const { values, ...extent } = parseFrames(bytes)
+  const first = values.length > 0 ? parseHeader(values[0]) : undefined
+  return { header: first, records: values.slice(1).map((value) => record(value, 'record')), ...extent }
 }
 
 /** Returns what a `create` needs for a file whose only chunk has just been stored. */
@@ -88,24 +73,4 @@ function parseHeader(value: unknown): JournalHeader {
   const { version } = shape.record({ version: number })(value, 'header')
   if (version === JOURNAL_VERSION) return header(value, 'header')
   throw new RoostError('CONFLICT', `a newer roost wrote it (journal version ${version})`, { hint: 'upgrade roost' })
-}
-
-function bodyAt(bytes: Buffer, at: number): Buffer | undefined {
-  const length = at + FRAME_BYTES < bytes.length ? bytes.readUInt32LE(at) : 0
-  const body = bytes.subarray(at + FRAME_BYTES, at + FRAME_BYTES + length)
-  return length > 0 && body.length === length && crc32(body) === bytes.readUInt32LE(at + 4) ? body : undefined
-}
-
-/** Reports whether bytes are what a crash leaves: the start of one record, and perhaps zeros. */
-function isTorn(tail: Buffer): boolean {
-  const writtenBytes = tail.findLastIndex((byte) => byte !== 0) + 1
-  if (writtenBytes <= FRAME_BYTES) return true
-  if (writtenBytes >= FRAME_BYTES + tail.readUInt32LE()) return false
-  try {
-    // If the value is complete, then the length is wrong.
-    decodeFirst(tail.subarray(FRAME_BYTES, writtenBytes))
-    return false
-  } catch {
-    return true
-  }
 }

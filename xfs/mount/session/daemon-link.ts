@@ -2,7 +2,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { decode, encode } from 'cborg'
 import type { Fetch } from '../../../overlay/contract/index.ts'
 import { asRoostError, backoffMs, free, type RoostError } from '../../../overlay/index.ts'
-import type { MountCall } from '../../protocol/index.ts'
+import { OFFLINE_WARNING, type MountCall } from '../../protocol/index.ts'
 import { errnoOf, FuseError } from '../fuse/index.ts'
 
 /** How long a program waits once the grid is known to be unreachable. */
@@ -37,6 +37,7 @@ export class DaemonLink {
   /** The requests that are retried forever, oldest first. */
   readonly #persistent = new Set<{ readonly sinceMs: number }>()
   #isDown = false
+  #isOffline = false
   #lastProblem = ''
 
   constructor(options: LinkOptions) {
@@ -120,10 +121,16 @@ export class DaemonLink {
       const reply = await bytesOf(response)
       if (this.#isDown) this.#options.log((this.#lastProblem = 'the grid answers again'))
       this.#isDown = false
+      this.#noteOffline(response.headers.has('roost-offline'))
       return reply
     } finally {
       clearTimeout(timer)
     }
+  }
+
+  #noteOffline(isOffline: boolean): void {
+    if (isOffline !== this.#isOffline) this.#options.log(isOffline ? OFFLINE_WARNING : 'the volume is online again')
+    this.#isOffline = isOffline
   }
 
   #giveUp(): FuseError {

@@ -76,8 +76,8 @@ export class Session {
     )
     const mayDefer = async (): Promise<boolean> => {
       if (isSyncClose) return false
-      const { consistency, freeBytes, hasOwnerQuota } = await this.describe()
-      return consistency === 'close-to-open' && freeBytes >= AMPLE_BYTES && !hasOwnerQuota
+      const { consistency, freeBytes, hasOwnerQuota, isOffline } = await this.describe()
+      return consistency === 'close-to-open' && freeBytes >= AMPLE_BYTES && !hasOwnerQuota && !isOffline
     }
     this.delegation = new Delegation(this.queue, this.writeBehind, mayDefer, async () => {
       const { journals } = this.#volume

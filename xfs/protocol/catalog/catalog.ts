@@ -484,6 +484,16 @@ export class Catalog implements ReplicatedService<CatalogCommand, CatalogReply, 
     return this.#state.volume
   }
 
+  /** Throws `SIGNATURE_REQUIRED` unless a member has authorised a node. */
+  requireAuthorized(node: PeerId, member: PeerId): void {
+    this.#state.authorizations.require(node, member, this.#state.atMs)
+  }
+
+  /** The group time of the last command, or 0 if none has been applied since the state was loaded. */
+  get atMs(): number {
+    return this.#state.atMs
+  }
+
   /** The member who owns the volume, which must exist. */
   get owner(): PeerId {
     return this.#state.policyResource().owner

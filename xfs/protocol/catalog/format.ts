@@ -19,6 +19,8 @@ export const DISSOLVE_FORMAT = 4
 export const LINEAGE_FORMAT = 6
 /** The format that merges need, and whose replicas obey a rebuild that the volume's owner orders. */
 export const MERGE_FORMAT = 6
+/** The format in which a volume can allow offline work. */
+const OFFLINE_FORMAT = 6
 
 const S3_COMMANDS: ReadonlySet<CatalogCommand['type']> = new Set([
   'put-key',
@@ -42,6 +44,7 @@ export const STORAGE_COMMANDS: ReadonlySet<CatalogCommand['type']> = new Set([
 /** Returns the format that a command needs. Handovers and logins have checks of their own. */
 export function formatOf(command: CatalogCommand): number {
   if (command.type === 'upgrade') return command.format
+  if ('allowsOffline' in command) return OFFLINE_FORMAT
   if (command.type === 'undelete' || 'trashMs' in command || 'schedule' in command || 'isAutomatic' in command)
     return HISTORY_FORMAT
   if (command.type === 'purge-trash' || command.type === 'release-trash') return LINEAGE_FORMAT

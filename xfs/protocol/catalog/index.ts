@@ -62,11 +62,12 @@ export {
   TARGET_CHARS_MAX,
   type Extent,
 } from './rows.ts'
-export { USE_ACTION, type SignedAuthorization } from './node-authorizations.ts'
+export { requireSigned, signedAuthorizationShape, USE_ACTION, type SignedAuthorization } from './node-authorizations.ts'
 export { GROUP_MEMBERS_COUNT_MAX } from './member-groups.ts'
 export { FILES_POLICY_SCHEMA, creationRequest, policyRequest } from './vo-policy.ts'
 export type { Growth } from './growth.ts'
 export type { Inode } from './rows.ts'
+export { changesTree } from './read-leases.ts'
 export { ROOT } from './tree.ts'
 export {
   CATALOG_FORMAT,
@@ -109,5 +110,5 @@ export {
   MOUNT_CHANGES_COUNT_MAX,
   READ_LEASE_MS,
 } from './mount-sessions.ts'
-export { placesOf } from './handlers/index.ts'
+export { mountKeyOf, placesOf } from './handlers/index.ts'
 export { hash as objectHashShape } from './rows.ts'

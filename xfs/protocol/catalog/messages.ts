@@ -102,6 +102,7 @@ export const catalogCommand = shape.union({
     trashMs,
     /** A period of 0 ends the schedule. */
     schedule: shape.optional(schedule),
+    allowsOffline: shape.optional(shape.boolean),
     ...tuning,
     ...placement,
     copiesCount: shape.optional(shape.integer(1, COPIES_COUNT_MAX)),
@@ -383,6 +384,9 @@ export const catalogReply = shape.union({
     goal: shape.optional(replication),
     trashMs,
     schedule: shape.optional(schedule),
+    allowsOffline: shape.optional(shape.boolean),
+    /** Set only by a node's own branch of the catalog. */
+    isOffline: shape.optional(shape.boolean),
     usedBytes: number,
     trashBytes: shape.optional(number),
     snapshotBytes: shape.optional(number),

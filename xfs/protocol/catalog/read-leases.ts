@@ -93,7 +93,7 @@ export class ReadLeases {
 
   #isVisible(command: CatalogCommand): boolean {
     if (command.type === 'tidy') return this.#state.retention.isWaiting || this.#state.rows.overdue.size > 0
-    return (command.type === 'mount-batch' ? command.changes : [command]).some(({ type }) => !INVISIBLE.has(type))
+    return changesTree(command)
   }
 
   #holders(): string[] {
@@ -108,6 +108,11 @@ export class ReadLeases {
     for (const [mount, { serial }] of readLeases.entriesFrom(''))
       if (this.#seen.get(mount)?.serial !== serial) this.#seen.set(mount, { serial, sinceMs: this.#nowMs })
   }
+}
+
+/** Reports whether a command may change the names, attributes, contents or permissions of the current tree. */
+export function changesTree(command: CatalogCommand): boolean {
+  return (command.type === 'mount-batch' ? command.changes : [command]).some(({ type }) => !INVISIBLE.has(type))
 }
 
 function isRequest({ type }: MountChange): boolean {

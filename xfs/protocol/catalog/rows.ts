@@ -57,6 +57,8 @@ export interface Volume extends Tuning {
   /** How long removed and overwritten entries are kept; see history/trash.ts. */
   readonly trashMs?: number
   readonly schedule?: Schedule
+  /** Whether a machine may go on without a quorum; see offline/. */
+  readonly allowsOffline?: boolean
   /** The latest fence and its group time; see fence.ts. */
   readonly fence?: number
   readonly fencedAtMs?: number
@@ -204,6 +206,7 @@ const volume = shape.record({
   goal: shape.optional(replication),
   trashMs: shape.optional(number),
   schedule: shape.optional(schedule),
+  allowsOffline: shape.optional(shape.boolean),
   fence: shape.optional(number),
   fencedAtMs: shape.optional(shape.real),
   ...tuning,

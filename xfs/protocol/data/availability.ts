@@ -1,5 +1,6 @@
-import { RoostError, type GroupState, type NodeInfo, type PeerId } from '../../../overlay/index.ts'
+import { availabilityOf, RoostError, type GroupState, type NodeInfo, type PeerId } from '../../../overlay/index.ts'
 import type { DataHost } from './data-host.ts'
+import type { Volume } from './volume-client.ts'
 
 /**
  * Only a leader publishes its catalog in the directory, so a volume that has lost its quorum disappears from there.
@@ -52,7 +53,7 @@ export function nodeName({ nodes }: NodesHost, id: PeerId): string {
 /** Builds the error for a catalog that does not answer. `group` is this node's replica of it, if there is one. */
 export function catalogUnreachable(
   host: NodesHost,
-  { name, group }: { readonly name: string; readonly group: GroupState | undefined },
+  { name, group, allowsOffline }: Pick<Volume, 'name' | 'group' | 'allowsOffline'>,
   cause: RoostError,
 ): RoostError {
   const voters = group?.configuration.voters.map(({ peer }) => peer) ?? []
@@ -65,8 +66,22 @@ export function catalogUnreachable(
     cause,
     certain: cause.certain,
     data: { ...cause.data, volume: name },
-    hint: "start the nodes that are down (see `roost nodes`), or read the copies that are up with --stale; if the nodes are revoked or lost for good, the volume's owner or an admin can run `roost recover`",
+    hint:
+      "start the nodes that are down (see `roost nodes`), or read the copies that are up with --stale; if the nodes are revoked or lost for good, the volume's owner or an admin can run `roost recover`" +
+      offlineAdvice(host, name, allowsOffline),
   })
+}
+
+function offlineAdvice(host: NodesHost, name: string, allowsOffline: boolean): string {
+  if (allowsOffline) return '. Jobs never work offline, nor do machines without a replica of the catalog'
+  if (!lacksServer(host)) return ''
+  return `. To work without a quorum next time, run \`roost fs policy ${name} --offline\` once it is back`
+}
+
+/** Reports whether the grid has several machines, of which none is known to be always on. */
+export function lacksServer({ nodes }: NodesHost): boolean {
+  const all = nodes.list()
+  return all.length > 1 && !all.some((node) => availabilityOf(node)?.kind === 'always')
 }
 
 const NAMED_COUNT_MAX = 8

@@ -47,6 +47,9 @@ export class Capabilities {
     const { wallMs } = this.#host.runtime
     checkCapability(capability, { caller, name, right }, { wallMs, crypto: { verify: this.#verify } })
     const { signer, volume, epoch = 0 } = capability
+    const { self } = this.#host.runtime
+    // A branch has checked the member's rights. Only this node can sign for it, and only this store accepts that.
+    if (caller === self && signer === self && this.#volumes.of(volumeNameOf(volume)).hasBranch) return
     const isStale = capability.isStale === true && right === 'read'
     let known = await this.#signersOf(volume, SIGNERS_MS, isStale)
     if (!known.signers.includes(signer)) known = await this.#signersOf(volume, RETRY_MS, isStale)

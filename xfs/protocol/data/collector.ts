@@ -157,7 +157,9 @@ export class Collector {
   /** Deletes all objects of a volume that is known to have been removed. Not finding it is no evidence of that. */
   async dropIfRemoved(volume: VolumeId): Promise<boolean> {
     const { store, host, witnesses } = this.#dependencies
-    if (!(await this.#isRemoved(volume))) return false
+    if (!(await this.isRemoved(volume))) return false
+    // The branch's files must first be copied to recovered files.
+    if (this.#dependencies.volumes.of(volumeNameOf(volume)).hasBranch) return false
     for await (const name of store.names(volume)) await store.delete(name)
     host.log.info({ volume }, 'deleted the remaining objects of a removed volume')
     await witnesses?.forget(volume)
@@ -165,7 +167,7 @@ export class Collector {
   }
 
   /** Asks the volume's catalog. If that is silent or has been replaced, asks its last known replicas for a tombstone. */
-  async #isRemoved(volume: VolumeId): Promise<boolean> {
+  async isRemoved(volume: VolumeId): Promise<boolean> {
     const { volumes, witnesses } = this.#dependencies
     if (await witnesses?.hasSeenRemoval(volume)) return true
     try {

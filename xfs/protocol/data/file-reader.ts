@@ -1,6 +1,7 @@
 import { asRoostError, RoostError, shuffle, type AbortSignalLike, type PeerId } from '../../../overlay/index.ts'
 import { BLOCK_EXTENTS_COUNT, type Entry, type Located, type Place } from '../catalog/index.ts'
 import { OBJECT_BYTES_MAX } from '../objects.ts'
+import { nodeName } from './availability.ts'
 import type { DataHost } from './data-host.ts'
 import { LinkedAbort } from './linked-abort.ts'
 import { Hedging, type HedgingOptions } from './hedging.ts'
@@ -15,7 +16,7 @@ const AHEAD_COUNT = 8
 const GET_MS = 10_000
 
 export interface FileReaderDependencies {
-  readonly host: Pick<DataHost, 'self' | 'runtime' | 'log' | 'sleep' | 'trust'>
+  readonly host: Pick<DataHost, 'self' | 'runtime' | 'log' | 'sleep' | 'trust' | 'nodes'>
   readonly objects: Objects
   readonly stores: Stores
 }
@@ -155,7 +156,10 @@ export class FileReader {
         `cannot read a file in volume ${volume.name}: 0 of ${places.length} stores returned one of its chunks${code === 'STORE_FAILED' ? `; ${message}` : ''}`,
         {
           cause,
-          hint: 'list the stores with `roost fs where`, and try again when one of them is back',
+          hint: `try again when ${places
+            .map((store) => nodeName(host, store))
+            .sort()
+            .join(' or ')} is back; \`roost fs where\` lists the stores`,
         },
       )
     }

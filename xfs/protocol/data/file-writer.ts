@@ -249,15 +249,17 @@ export class FileWriter {
   ): Promise<ObjectUpload> {
     const { objects, host } = this.#dependencies
     const sinceMs = host.runtime.nowMs
-    const [{ id, copiesCount, quorumCount, isQuorumAuto, stripeCount, fence, where }, cipher] = await Promise.all([
-      volume.known(),
-      volume.cipher(),
-      volume.capability('write'),
-    ])
+    const [{ id, copiesCount, quorumCount, isQuorumAuto, stripeCount, fence, where, isOffline }, cipher] =
+      await Promise.all([volume.known(), volume.cipher(), volume.capability('write')])
     // Encrypted volumes store zeros too, so that the holes in a file are not revealed.
     if (cipher.isPlain && isZeros(bytes)) {
       const done = Promise.resolve()
       return { hash: '', bytes: bytes.length, sinceMs, stores: new Map(), enough: done, all: done }
+    }
+    if (isOffline) {
+      const kept = await this.#keepLocally(volume, id, cipher.encrypt(bytes))
+      const done = Promise.resolve()
+      return { ...kept, bytes: bytes.length, sinceMs, fence, enough: done, all: done }
     }
     const stores = this.#dependencies.stores.matching(where)
     // The list may date from before a store joined or came back.
@@ -357,6 +359,28 @@ export class FileWriter {
       if (kept.size > 0) volume.recentChunks.add(object, { hash, stores: [...kept.keys()] }, base)
     })
     return { hash, bytes: bytes.length, sinceMs, stores: kept, fence, enough, all }
+  }
+
+  /** Puts an object in this node's store alone, for an offline write. It does not wait for space. */
+  async #keepLocally(
+    volume: VolumeSession,
+    id: VolumeId,
+    object: Uint8Array,
+  ): Promise<Pick<StoredObject, 'hash' | 'stores'>> {
+    const { objects, host } = this.#dependencies
+    const [{ self }, hash] = [host.runtime, host.hash(object)]
+    try {
+      const { signature } = await volume.withCapability('write', (capability) =>
+        objects.put(self, { volume: id, hash }, object, { capability, isHashed: true }),
+      )
+      return { hash, stores: new Map([[self, signature]]) }
+    } catch (cause) {
+      if (!isFullError(asRoostError(cause))) throw cause
+      throw new RoostError('ENOSPC', `volume ${volume.name} is offline, and this machine's store has no room`, {
+        cause,
+        hint: 'the file was not changed; make room (see `roost fs disks`), or start the machines that are down',
+      })
+    }
   }
 
   /** Runs a request, and aborts it once `isPointless` holds. */

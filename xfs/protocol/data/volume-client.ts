@@ -53,7 +53,23 @@ const CAPABILITIES_COUNT_MAX = 256
 export type ReplyOf<Type extends CatalogReply['type']> = Extract<CatalogReply, { readonly type: Type }>
 export type VolumeInfo = ReplyOf<'volume'>
 
+/** The requests that a session makes of a catalog. */
+export type CatalogClient = Pick<Volume, 'info' | 'known' | 'query' | 'execute' | 'capability'>
+
+/** Chooses between the catalogs of the grid and this node's branches of them; see offline/. */
+export interface OfflineRouter {
+  /** Returns the client for a member's requests, or undefined if the volume always needs a quorum. */
+  clientFor(name: string, member: Member): CatalogClient | undefined
+  /** Reports whether this node has a branch of a volume, which may need any of its objects in the local store. */
+  hasBranch(name: string): boolean
+  /** Reports whether this node's replica says that a volume allows offline work. */
+  isAllowed(name: string): boolean
+  /** Names the changes that only this node has, if there are any. */
+  describeUnmerged(): string | undefined
+}
+
 interface VolumeParts {
+  readonly offline?: () => OfflineRouter | undefined
   readonly objects?: (() => Objects) | undefined
   readonly stale?: StaleCatalog
   readonly renewer?: () => GrantRenewer | undefined
@@ -75,6 +91,7 @@ export class Volume {
     { readonly given: Promise<Capability>; readonly atMs: number; readonly wallMs: number }
   >(CAPABILITIES_COUNT_MAX)
   readonly #renewer: VolumeParts['renewer']
+  readonly #offline: VolumeParts['offline']
   #info: VolumeInfo | undefined
   #infoMs = 0
   #successor: string | undefined
@@ -84,7 +101,8 @@ export class Volume {
   #isFound = false
   #wasSeen = false
 
-  constructor(name: string, host: DataHost, { objects, stale, renewer }: VolumeParts) {
+  constructor(name: string, host: DataHost, { objects, stale, renewer, offline }: VolumeParts) {
+    this.#offline = offline
     this.#renewer = renewer
     this.name = name
     this.uploads = new Uploads(host, this, objects)
@@ -114,6 +132,29 @@ export class Volume {
     const catalog = this.stale.#catalog
     if (word && catalog instanceof StaleCatalog) catalog.authorizations.renew(id, word)
     return this.stale
+  }
+
+  /** Returns the client for a member's catalog requests. It works offline if the volume and the request allow that. */
+  catalogFor(member: Member): CatalogClient {
+    return this.#offline?.()?.clientFor(this.name, member) ?? this
+  }
+
+  /** Whether this node has a branch of the catalog. */
+  get hasBranch(): boolean {
+    return this.#offline?.()?.hasBranch(this.name) === true
+  }
+
+  /** Whether the volume is known to allow offline work. */
+  get allowsOffline(): boolean {
+    return this.#info?.allowsOffline === true || this.#offline?.()?.isAllowed(this.name) === true
+  }
+
+  /** Reports whether a quorum answers in time, even if with an error. */
+  async hasQuorum(timeoutMs: number): Promise<boolean> {
+    return this.#catalog.read({ type: 'volume' }, { timeoutMs }).then(
+      () => true,
+      (thrown: unknown) => !['GROUP_UNREACHABLE', 'CANCELLED'].includes(asRoostError(thrown).code),
+    )
   }
 
   /** Runs a read-only query. Throws `VOLUME_NOT_FOUND`, `GROUP_UNREACHABLE` or the catalog's own error. */
@@ -263,8 +304,9 @@ export class Volume {
     return this.#host.groups.list().find(({ kind, name }) => kind === VOLUMES_KIND && name === this.name)
   }
 
-  /** Returns whether a store may have objects that only a set-aside replica of the catalog refers to. */
+  /** Returns whether a store may have objects that only a set-aside replica or a branch of the catalog refers to. */
   mayHoldSetAside(store: PeerId = this.#host.self): boolean {
+    if (store === this.#host.self && this.hasBranch) return true
     return this.#host.groups.recovery?.mayHoldSetAside(VOLUMES_KIND, this.name, store) === true
   }
 

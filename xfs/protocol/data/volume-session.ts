@@ -9,7 +9,7 @@ import {
 } from '../catalog/index.ts'
 import type { DataHost } from './data-host.ts'
 import type { ChunkCipher } from './cipher.ts'
-import type { ReplyOf, Volume, VolumeInfo } from './volume-client.ts'
+import type { CatalogClient, ReplyOf, Volume, VolumeInfo } from './volume-client.ts'
 
 /** How often a request is repeated while the catalog moves. All retries but the first wait for about a second. */
 const MOVE_RETRIES_COUNT = 4
@@ -30,6 +30,12 @@ export interface Member {
   readonly key?: Uint8Array
   /** Whether the member accepts answers from a replica that may be out of date. Such a request cannot write. */
   readonly isStale?: boolean
+  /** Whether the request relies on a precondition to exclude other writers. It then fails while the volume is offline. */
+  readonly isConditional?: boolean
+  /** Sends all requests to the grid, even while this node has a branch of the catalog. */
+  readonly bypassesBranch?: boolean
+  /** Called whenever a branch answers in place of the grid. */
+  readonly onOffline?: () => void
 }
 
 /** Accesses a volume on behalf of one member. */
@@ -70,17 +76,17 @@ export class VolumeSession {
   /** Fetches the volume's id, policy and usage. */
   info(): Promise<VolumeInfo> {
     this.#volume.usedMs = this.#host.runtime.nowMs
-    return this.#volume.info()
+    return this.#catalog.info()
   }
 
   /** Returns the volume's cached id and policy. */
   known(): Promise<VolumeInfo> {
-    return this.#volume.known()
+    return this.#catalog.known()
   }
 
   /** Returns the cipher for the volume's chunks. Throws `KEY_REQUIRED` if the member has not supplied the key. */
   async cipher(): Promise<ChunkCipher> {
-    return this.#volume.keys.cipherFor(this.#member.id, await this.#volume.known())
+    return this.#volume.keys.cipherFor(this.#member.id, await this.#catalog.known())
   }
 
   query<Type extends CatalogReply['type']>(
@@ -89,7 +95,7 @@ export class VolumeSession {
   ): Promise<ReplyOf<Type>> {
     const request = { ...query, by: this.#member.id } as CatalogQuery
     return this.#withAuthorization(() =>
-      this.#volume.withRecall(this.#member.id, () => this.#volume.query(type, request)),
+      this.#volume.withRecall(this.#member.id, () => this.#catalog.query(type, request)),
     )
   }
 
@@ -102,13 +108,13 @@ export class VolumeSession {
     if (receiptsIn(request).some((one) => 'extents' in one && one.extents.some(({ stores }) => stores.length === 1)))
       this.hasSingleCopy ||= this.#volume.keepsSeveralCopies
     return this.#withAuthorization(() =>
-      this.#volume.withRecall(this.#member.id, () => this.#volume.execute(type, request, signal)),
+      this.#volume.withRecall(this.#member.id, () => this.#catalog.execute(type, request, signal)),
     )
   }
 
   /** Returns a capability that lets this node access the volume's objects. */
   capability(right: Capability['right']): Promise<Capability> {
-    return this.#withAuthorization(() => this.#volume.capability(right, this.#member.id))
+    return this.#withAuthorization(() => this.#catalog.capability(right, this.#member.id))
   }
 
   /**
@@ -148,16 +154,21 @@ export class VolumeSession {
       }
       if (asRoostError(thrown).code !== 'SIGNATURE_REQUIRED' || !(word ?? loan) || this.isStale) throw thrown
       const request = word ? ({ type: 'vouch', word } as const) : ({ type: 'borrow', loan: loan! } as const)
-      await this.#volume.execute('done', { ...request, by, atMs: this.#atMs }).catch(async (refused: unknown) => {
+      await this.#catalog.execute('done', { ...request, by, atMs: this.#atMs }).catch(async (refused: unknown) => {
         if (asRoostError(refused).code !== 'STATEMENT_STALE') throw refused
         // A concurrent request has already presented the authorisation.
         if (request.type === 'vouch') return
         const renewal = await this.#volume.renewalFor(by)
         if (!renewal) throw refused
-        await this.#volume.execute('done', { ...request, renewal, by, atMs: this.#atMs })
+        await this.#catalog.execute('done', { ...request, renewal, by, atMs: this.#atMs })
       })
       return send()
     }
+  }
+
+  get #catalog(): CatalogClient {
+    // A job's next attempt may start on another node, which would not see its offline writes.
+    return this.#member.loan || this.#member.bypassesBranch ? this.#volume : this.#volume.catalogFor(this.#member)
   }
 
   get #atMs(): number {

@@ -34,7 +34,7 @@ import { ReceiptRenewals } from './receipt-renewals.ts'
 import { Allowances } from './allowances.ts'
 import { AutoQuorum } from './auto-quorum.ts'
 import { Stores } from './stores.ts'
-import { ASK_MS, FIND_MS, Volume, VOLUMES_KIND, type VolumeInfo } from './volume-client.ts'
+import { ASK_MS, FIND_MS, Volume, VOLUMES_KIND, type OfflineRouter, type VolumeInfo } from './volume-client.ts'
 
 /** How long a new volume keeps removed and overwritten files. */
 const TRASH_MS = 24 * 3_600_000
@@ -55,6 +55,7 @@ export interface VolumePolicy extends Tuning {
   readonly goal?: VolumeInfo['goal']
   readonly where?: string | undefined
   readonly trashMs?: number | undefined
+  readonly allowsOffline?: boolean | undefined
   readonly quotaBytes?: number | undefined
   /** The id of the encryption key, if the volume is to be encrypted. */
   readonly keyId?: Uint8Array | undefined
@@ -77,8 +78,11 @@ export class Volumes {
   readonly #known = new BoundedMap<string, Volume>(KNOWN_COUNT_MAX)
   /** Set if the job plugin runs. */
   renewer: GrantRenewer | undefined
+  /** Without it, every volume needs a quorum. */
+  offline: OfflineRouter | undefined
   /** This node's current and former catalog replicas. Reopening a replica creates a new instance. */
   #catalogs: Catalog[] = []
+  readonly #newest = new Map<string, Catalog>()
   #dissolvedNames: string[] = []
   readonly #objects: (() => Objects) | undefined
 
@@ -107,10 +111,12 @@ export class Volumes {
       isInUse: (name) => runtime.nowMs - (this.#known.get(name)?.usedMs ?? -Infinity) < IN_USE_MS,
       servesOriginalId: true,
       onSetAside: (name) => {
+        this.#newest.delete(name)
         if (this.#catalogs.some((catalog) => catalog.remains() && catalog.removedName === name))
           this.#dissolvedNames = [...this.#dissolvedNames, name].slice(-KNOWN_COUNT_MAX)
         this.#catalogs = this.#catalogs.filter(({ volumeIds }) => !volumeIds.some((id) => volumeNameOf(id) === name))
       },
+      unreplicated: () => this.offline?.describeUnmerged(),
       ...(inspector && { inspector }),
       ...(mergeNotes && { mergeNotes }),
     }
@@ -149,6 +155,7 @@ export class Volumes {
           },
         })
       this.#catalogs.push(catalog)
+      this.#newest.set(name, catalog)
       return catalog
     }
     await groups.register(VOLUMES_KIND, make, hooks)
@@ -157,6 +164,11 @@ export class Volumes {
   /** This node's catalog replicas, oldest first. Some may have been closed. */
   get catalogs(): readonly Catalog[] {
     return this.#catalogs
+  }
+
+  /** Returns the latest replica of a catalog that this node has opened. It may have been closed. */
+  replicaOf(name: string): Catalog | undefined {
+    return this.#newest.get(name)
   }
 
   /** Returns the names whose catalogs have been dissolved since the last call, unless they are in use again here. */
@@ -182,7 +194,8 @@ export class Volumes {
 
   of(name: string): Volume {
     const known =
-      this.#known.get(name) ?? new Volume(name, this.#host, { objects: this.#objects, renewer: () => this.renewer })
+      this.#known.get(name) ??
+      new Volume(name, this.#host, { objects: this.#objects, renewer: () => this.renewer, offline: () => this.offline })
     this.#known.set(name, known)
     return known
   }
@@ -242,7 +255,7 @@ export class Volumes {
   async make(name: string, { id: by, word, statement = '' }: Member, policy: VolumePolicy): Promise<VolumeInfo> {
     const { runtime, log } = this.#host
     if (!word) throw new RoostError('SIGNATURE_REQUIRED', `creating volume ${name} requires a signed request`)
-    const { quotaBytes, keyId, goal, isQuorumAuto, trashMs = TRASH_MS, where, ...rest } = policy
+    const { quotaBytes, keyId, goal, isQuorumAuto, trashMs = TRASH_MS, where, allowsOffline, ...rest } = policy
     const found: CatalogCommand = {
       type: 'found',
       by,
@@ -259,11 +272,12 @@ export class Volumes {
     this.#host.policy.authorize(creationRequest(found))
     const volume = await this.#createVolume(name, found, statement)
     const trash = (await this.#useNewestFormat(volume, found)) >= HISTORY_FORMAT && { trashMs }
-    if (where)
+    const required = { ...(where && { where }), ...(allowsOffline && { allowsOffline }) }
+    if (where || allowsOffline)
       await volume
-        .execute('done', { type: 'set-policy', by, atMs: found.atMs, where })
+        .execute('done', { type: 'set-policy', by, atMs: found.atMs, ...required })
         .catch(async (thrown: unknown) => {
-          // Without its placement, the volume would store data on any machine.
+          // Without its placement, the volume would store data on any machine. Nor must it only seem to work offline.
           await volume.execute('done', { type: 'remove-volume', by, atMs: found.atMs, id: found.id })
           throw thrown
         })

@@ -28,6 +28,8 @@ export interface MountedVolume extends Required<Pick<Tuning, 'consistency'>> {
   readonly freeBytes: number
   /** Whether it is read without a quorum. */
   readonly isStale?: boolean
+  /** Whether this node's branch answers in place of the grid. */
+  readonly isOffline?: boolean
   readonly inodesCount: number
   /** Whether the volume counts against a quota of its owner, which `freeBytes` does not reflect. */
   readonly hasOwnerQuota: boolean

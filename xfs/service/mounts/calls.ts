@@ -184,7 +184,7 @@ export async function describeVolume(
   if (format === undefined) await volume.execute('done', { type: 'upgrade', format: MOUNT_FORMAT })
   retryUpgrade(volume, info, host.runtime.nowMs)
   const reservedBytes = reservations.reduce((sum, { bytes }) => sum + bytes, 0)
-  const storableBytes = await measureStores({ host, stores }, info)
+  const storableBytes = await (info.isOffline ? measureOwnStore : measureStores)({ host, stores }, info)
   const withinQuota = (bytes: number): number =>
     Math.max(0, Math.floor(Math.min(bytes, quotaBytes - usedBytes - reservedBytes)))
   const hasOwnerQuota = (host.quotas?.rules.storageAccounts(owner).length ?? 0) > 0
@@ -199,7 +199,13 @@ export async function describeVolume(
     hasQuota: quotaBytes < Infinity,
     hasOwnerQuota,
     format,
+    ...(info.isOffline && { isOffline: true }),
   }
+}
+
+/** Returns how much more this node can store, which is all that counts offline. */
+async function measureOwnStore({ host, stores }: Pick<MountDependencies, 'host' | 'stores'>): Promise<number> {
+  return (await stores.offers()).find(({ id }) => id === host.runtime.self)?.freeBytes ?? 0
 }
 
 /** Returns how much more of a volume its stores can hold. */

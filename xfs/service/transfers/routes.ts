@@ -3,6 +3,7 @@ import type { Caller } from '../../../overlay/contract/index.ts'
 import { LOCAL, RoostError } from '../../../overlay/index.ts'
 import { USE_ACTION } from '../../protocol/index.ts'
 import { json, SIGNED } from '../openapi.ts'
+import type { Files } from '../files.ts'
 import type { Members } from '../members.ts'
 import { newTransferSchema, transferParamsSchema, transferSchema, transfersSchema } from './schemas.ts'
 import type { Transfers } from './transfers.ts'
@@ -40,7 +41,15 @@ export const routes = {
  * Creates the transfer routes, relative to `/xfs`. Only this node's user may name a URL, since that uses their
  * disk, keys and network.
  */
-export function transferRoutes({ transfers, members }: { readonly transfers: Transfers; readonly members: Members }) {
+export function transferRoutes({
+  transfers,
+  members,
+  files,
+}: {
+  readonly transfers: Transfers
+  readonly members: Members
+  readonly files: Files
+}) {
   return createRouter()
     .openapi(routes.start, async (context) => {
       requireUser(context.env.caller)
@@ -58,8 +67,9 @@ export function transferRoutes({ transfers, members }: { readonly transfers: Tra
         throw new RoostError('USAGE', 'neither the source nor the destination is in a volume', {
           hint: 'copy it to a volume first',
         })
-      const { id } = members.memberOf(volume, context)
-      return context.json(await transfers.start(transfer, id), 200)
+      const member = members.memberOf(volume, context)
+      await files.reportOffline(volume, member)
+      return context.json(await transfers.start(transfer, member.id), 200)
     })
     .openapi(routes.list, (context) => {
       requireUser(context.env.caller)

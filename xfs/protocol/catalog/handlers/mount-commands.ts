@@ -34,6 +34,8 @@ const EXPIRED_COUNT_MAX = 8
 /** FIFOs, character and block devices, and sockets. Other clients see them as empty files. */
 const SPECIAL_TYPES: readonly number[] = [0o010000, 0o020000, 0o060000, 0o140000]
 
+const EXCLUSIVE_CHANGES: ReadonlySet<MountChange['type']> = new Set(['lock', 'renew-locks', 'delegate', 'lease-reads'])
+
 type ChangeOf<Type extends MountChange['type']> = Extract<MountChange, { readonly type: Type }>
 
 interface Origin {
@@ -123,6 +125,7 @@ function touchedBy(state: CatalogState, changes: readonly MountChange[], outcome
 function applyChange(state: CatalogState, change: MountChange, origin: Origin): number {
   const { mount, allowance, by, sender, context } = origin
   const { quota } = state.retention
+  if (state.host.isBranch && EXCLUSIVE_CHANGES.has(change.type)) throw posixError('ENOLCK', '', 'the volume is offline')
   requireUndelegated(state, change, mount)
   for (const place of placesOf(change)) requireReachable({ state, tree: state.tree, by }, place)
   if (sender.atMs > deadlineOf(change)) throw new RoostError('TIMEOUT', 'the chunks were stored too long ago')

@@ -43,6 +43,8 @@ export interface CatalogHost {
   readonly runtime: Pick<Runtime, 'self' | 'nowMs' | 'wallMs' | 'crypto'>
   /** The fingerprint of the grid's authority. */
   readonly vo: string
+  /** Marks a node's own branch of a catalog, which cannot exclude other nodes from anything. */
+  readonly isBranch?: boolean
   readonly audit?: Pick<Audit, 'record'> | undefined
   readonly policy: Pick<Policy, 'authorize'>
   /** Throws unless a key may sign for a member. */

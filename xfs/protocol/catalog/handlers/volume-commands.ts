@@ -160,7 +160,7 @@ export function setPolicy(
   const { quotaBytes: quotaBefore, lowered, isQuorumAuto: wasAuto, ...before } = state.requireVolumeOwner(by)
   const isQuorumAuto = policy.quorumCount === undefined && (wantsAuto ?? wasAuto)
   const majority = majorityOf(policy.copiesCount ?? before.copiesCount)
-  const { where, schedule, ...volume } = {
+  const { where, schedule, allowsOffline, ...volume } = {
     ...before,
     ...policy,
     ...(isQuorumAuto && { isQuorumAuto, quorumCount: majority }),
@@ -183,6 +183,7 @@ export function setPolicy(
     ...(quota && { quotaBytes: quota }),
     ...(goal && { goal }),
     ...(schedule?.everyMs && { schedule }),
+    ...(allowsOffline && { allowsOffline }),
     ...(hasSurplus && { hasSurplus }),
     ...(lowered && !isQuorumAuto && policy.quorumCount === undefined && { lowered }),
   })

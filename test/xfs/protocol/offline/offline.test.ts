@@ -1,0 +1,176 @@
+// @module-tag slow
+import { describe, expect, test } from 'vitest'
+import { cheapCipher, VOLUME } from '../../../../sim/files/index.ts'
+import { FILE_TYPE, ROOT, VolumeSession, type MountChange } from '../../../../xfs/protocol/index.ts'
+import { append, OfflineGrid, read, readAll, write } from './offline-grid.ts'
+
+const recoveredOf = (offline: OfflineGrid, number: number): string[] =>
+  Array.from(offline.diskOf(number).recovered.values(), (chunks) => Buffer.concat(chunks).toString())
+
+test('a machine that is cut off reads and writes within seconds, across a restart, and keeps both versions', async () => {
+  const offline = await OfflineGrid.start(1)
+  await offline.run(async () => {
+    for (const name of ['both.txt', 'old', 'gone']) await write(offline.at(1), `/d/${name}`, name)
+  })
+  await offline.isolate(1)
+  const startMs = offline.simulation.nowMs
+  await offline.run(async () => {
+    const { volume } = offline.at(1)
+    await write(offline.at(1), '/d/both.txt', 'offline')
+    await volume.execute('entry', { type: 'rename', from: { path: '/d/old' }, to: { path: '/d/new' } })
+    await volume.execute('done', { type: 'remove', place: { path: '/d/gone' }, isDirectory: false })
+  })
+  expect(offline.simulation.nowMs - startMs).toBeLessThan(5_000)
+  await offline.simulation.run(15_000)
+  await offline.run(() => write(offline.at(2), '/d/both.txt', 'online'))
+  await offline.reboot(1)
+  expect(await offline.run(() => readAll(offline.at(1)))).toEqual({ 'both.txt': 'offline', new: 'old' })
+  expect(offline.at(1).offline.report()).toMatchObject([{ volume: VOLUME, unmergedCount: 3 }])
+  expect(offline.at(1).offline.describeUnmerged()).toBe('the offline changes to volume home')
+
+  await offline.heal()
+  const copy = `both.conflict-${offline.idOf(1)}.txt`
+  expect(await offline.run(() => readAll(offline.at(0)))).toEqual({
+    'both.txt': 'online',
+    [copy]: 'offline',
+    new: 'old',
+  })
+  expect(offline.diskOf(1).branches.size).toBe(0)
+  expect(offline.at(1).offline.report()).toMatchObject([
+    { conflicts: [{ path: '/d/both.txt', savedAs: `/d/${copy}` }] },
+  ])
+  await offline.run(() =>
+    offline.at(1).volume.execute('done', { type: 'remove', place: { path: `/d/${copy}` }, isDirectory: false }),
+  )
+  await offline.simulation.run(2_000)
+  expect(offline.at(1).offline.report()).toEqual([])
+})
+
+test('a volume that has not opted in needs its quorum', async () => {
+  const offline = await OfflineGrid.start(1, { allowsOffline: false })
+  await offline.isolate(1)
+  await expect(offline.run(() => readAll(offline.at(1)))).rejects.toMatchObject({ code: 'GROUP_UNREACHABLE' })
+})
+
+test('an offline machine checks permissions, and refuses what needs a quorum', async () => {
+  const offline = await OfflineGrid.start(1)
+  await offline.run(() => write(offline.at(1), '/d/a', 'a'))
+  await offline.isolate(1)
+  const { volume, volumes, member, runtime } = offline.at(1)
+  const place = { path: '/d/a' }
+  const conditional = new VolumeSession(volumes.of(VOLUME), { ...member, isConditional: true }, { runtime })
+  const requests: (() => Promise<unknown>)[] = [
+    () => volume.execute('entry', { type: 'lock', place, handle: 1, from: 0, isExclusive: true }),
+    () => volume.execute('done', { type: 'set-policy', allowsOffline: false }),
+    () => volume.execute('entry', { type: 'set-access', place, changes: [] }),
+    () => volume.execute('done', { type: 'make-snapshot', name: 'one' }),
+    () => write({ ...offline.at(1), volume: conditional }, '/d/a', 'b'),
+  ]
+  for (const request of requests) await expect(offline.run(request)).rejects.toMatchObject({ code: 'VOLUME_OFFLINE' })
+  await expect(offline.run(() => write(offline.at(1), '/top', 'b'))).rejects.toMatchObject({ code: 'EACCES' })
+  offline.grid.machines.get(offline.idOf(1))!.disk.capacityBytes = 0
+  await expect(offline.run(() => write(offline.at(1), '/d/a', 'c'))).rejects.toMatchObject({ code: 'ENOSPC' })
+  expect(await offline.run(() => read(offline.at(1), '/d/a'))).toBe('a')
+})
+
+test('writes during a merge cause no conflict, and are always read back', async () => {
+  const key = new Uint8Array(32).fill(7)
+  const offline = await OfflineGrid.start(1, { keyId: cheapCipher.idOf(key) }, key)
+  await offline.isolate(1)
+  const daemon = offline.at(1)
+  let log = ''
+  await offline.run(async () => {
+    for (let count = 0; count < 10; count++) await write(daemon, `/d/${count}`, 'filler')
+    offline.simulation.network.heal()
+    for (let count = 0; daemon.offline.hasBranch(VOLUME); count++) {
+      await append(daemon, '/d/log', `${count},`)
+      log += `${count},`
+      expect(await read(daemon, '/d/log')).toBe(log)
+      await daemon.sleep(20)
+    }
+  })
+  const files = await offline.run(() => readAll(offline.at(0)))
+  expect(Object.keys(files)).toHaveLength(11)
+  expect(files['log']).toBe(log)
+})
+
+describe('a file becomes a recovered file', () => {
+  test('if it exceeds the quota', async () => {
+    const offline = await OfflineGrid.start(1, { quotaBytes: 10 })
+    await offline.isolate(1)
+    await offline.run(() => write(offline.at(1), '/d/mine', 'offline'))
+    await offline.simulation.run(15_000)
+    await offline.run(() => write(offline.at(0), '/d/theirs', 'online'))
+    await offline.heal()
+    expect(recoveredOf(offline, 1)).toEqual(['offline'])
+  })
+
+  test('if its volume was removed, although the store hears of that first', async () => {
+    const offline = await OfflineGrid.start(1)
+    await offline.isolate(1)
+    await offline.run(() => write(offline.at(1), '/d/mine', 'offline'))
+    await offline.simulation.run(15_000)
+    const { volume } = offline.at(0)
+    const { id } = await offline.run(() => volume.info())
+    await offline.run(() => volume.execute('done', { type: 'remove-volume', id }))
+    offline.simulation.network.heal()
+    await offline.run(() => offline.at(1).collector.dropIfRemoved(id))
+    await offline.heal()
+    expect(recoveredOf(offline, 1)).toEqual(['offline'])
+  })
+})
+
+describe('a mount', () => {
+  function mountOn(offline: OfflineGrid, number: number, volume: string) {
+    const sender = { volume, mount: 1 }
+    return {
+      send: (sequence: number, ...changes: MountChange[]) =>
+        offline.at(number).volume.execute('mount-outcomes', { type: 'mount-batch', ...sender, sequence, changes }),
+      stat: async (at: number, path = '') => {
+        const view = { type: 'mount-view', ...sender, place: { at, path }, aspect: { type: 'stat' } } as const
+        return (await offline.at(number).volume.query('mount-view', view)).stat
+      },
+    }
+  }
+  const create = (at: number, path: string, type: keyof typeof FILE_TYPE): MountChange => ({
+    type: 'create',
+    place: { at, path },
+    atMs: 1,
+    mode: FILE_TYPE[type] | 0o777,
+  })
+
+  test('gets no lock, and keeps its inode and version numbers after the merge and a restart', async () => {
+    const offline = await OfflineGrid.start(1)
+    const { send, stat } = mountOn(offline, 0, (await offline.run(() => offline.at(0).volume.info())).id)
+    await offline.isolate(0)
+    const directory = Number((await offline.run(() => send(1, create(ROOT, 'new', 'directory')))).outcomes[0])
+    const file = Number((await offline.run(() => send(2, create(directory, 'f', 'file')))).outcomes[0])
+    const place = { at: file, path: '' }
+    const lock = { type: 'lock', place, handle: 1, from: 0, until: 1, isExclusive: true, isMore: false } as const
+    expect((await offline.run(() => send(3, lock, { type: 'delegate' }))).outcomes).toEqual(['ENOLCK', 'ENOLCK'])
+    const before = await offline.run(() => stat(file))
+    await offline.heal()
+    await offline.reboot(0)
+    await offline.simulation.run(15_000)
+    expect(await offline.run(() => stat(directory, 'f'))).toMatchObject({ inode: file, version: before!.version })
+    const empty = { pieces: [], stores: [], extents: [], untilMs: Number.MAX_SAFE_INTEGER, metadata: {} }
+    const grow = { type: 'amend', place, atMs: 2, keptBytes: 0, sizeBytes: 3, ifVersion: before!.version } as const
+    expect((await offline.run(() => send(4, { ...grow, ...empty }))).stats).toMatchObject([
+      { inode: file, sizeBytes: 3 },
+    ])
+    expect(await offline.run(() => read(offline.at(2), '/new/f'))).toBe('\0\0\0')
+  })
+
+  test('loses no batch that only its own replica had logged when the quorum was lost', async () => {
+    const offline = await OfflineGrid.start(1)
+    const { id } = await offline.run(() => offline.at(0).volume.info())
+    expect(offline.at(0).volumes.of(VOLUME).group?.role).toBe('leader')
+    const { send } = mountOn(offline, 0, id)
+    await offline.run(() => send(1, { type: 'renew' }))
+    offline.simulation.network.partition([[offline.idOf(0)]])
+    expect((await offline.run(() => send(2, create(ROOT, 'late', 'file')))).outcomes).toEqual([expect.any(Number)])
+    await offline.simulation.run(30_000)
+    await offline.heal()
+    expect(await offline.run(() => read(offline.at(2), '/late'))).toBe('')
+  })
+})

@@ -1,0 +1,72 @@
+import { z } from '@hono/zod-openapi'
+import { createRouter, route } from '../../lib/http/routes/index.ts'
+import type { PluginCheck } from '../../overlay/contract/index.ts'
+import type { OfflineReport, OfflineWork } from '../protocol/index.ts'
+import { json } from './openapi.ts'
+
+const CONFLICTS_SHOWN_MAX = 5
+
+const text = z.string()
+const count = z.int().min(0)
+
+const reportSchema = z.object({
+  volume: text,
+  sinceMs: count.optional().openapi({ description: 'When this node went offline, if it still is.' }),
+  unmergedCount: count.openapi({ description: 'The number of changes that only this node has.' }),
+  problem: z.object({ message: text, hint: text }).optional().openapi({ description: 'Why the last merge failed.' }),
+  conflicts: z.array(z.object({ path: text, savedAs: text, atMs: count })),
+  damaged: z.array(z.object({ path: text, reason: text })),
+  warnings: z.array(text).openapi({ description: 'The same in sentences.' }),
+})
+
+export const routes = {
+  list: route('GET /offline', {
+    summary: "List this node's offline volumes, unmerged changes and conflicts",
+    access: { callers: ['owner'], scope: 'read' },
+    responses: json(z.object({ volumes: z.array(reportSchema) }), 'The volumes that have any'),
+  }),
+}
+
+/** Creates the route that reports offline work, relative to `/xfs`. */
+export function offlineRoutes(work: OfflineWork) {
+  return createRouter().openapi(routes.list, (context) => {
+    const volumes = work.report().map((report) => ({
+      ...report,
+      warnings: checksOf(report).map(({ name, detail }) => `${name} ${detail}`),
+    }))
+    return context.json({ volumes }, 200)
+  })
+}
+
+export function checkOfflineWork(work: OfflineWork): PluginCheck[] {
+  return work.report().flatMap(checksOf)
+}
+
+function checksOf({ volume, sinceMs, unmergedCount, problem, conflicts, damaged }: OfflineReport): PluginCheck[] {
+  const checks: PluginCheck[] = []
+  const add = (state: PluginCheck['state'], detail: string, hint: string): void =>
+    void checks.push({ name: `volume ${volume}`, state, detail, hint })
+  const changes = `${unmergedCount} ${unmergedCount === 1 ? 'change is' : 'changes are'} only on this machine`
+  if (problem) add('failed', `cannot merge its offline work (${problem.message}); ${changes}`, problem.hint)
+  else if (sinceMs !== undefined)
+    add(
+      'warning',
+      `is offline${unmergedCount > 0 ? `; ${changes}` : ''}`,
+      'start the machines that are down (see `roost nodes`); the changes then merge by themselves',
+    )
+  for (const { path, savedAs } of conflicts.slice(-CONFLICTS_SHOWN_MAX))
+    add(
+      'warning',
+      `has a conflict: this machine's version of ${path} is ${savedAs}`,
+      `compare the two, and then remove or rename ${volume}:${savedAs}`,
+    )
+  if (conflicts.length > CONFLICTS_SHOWN_MAX)
+    add('warning', `has ${conflicts.length} conflicts in all`, '`roost status --json` lists them')
+  for (const { path, reason } of damaged)
+    add(
+      'failed',
+      `has offline changes in ${path} that cannot be read: ${reason}`,
+      'upgrade roost if a newer one wrote the file; otherwise write the missing files again, and delete it',
+    )
+  return checks
+}
