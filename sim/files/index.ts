@@ -1,4 +1,5 @@
 export { cheapCipher } from './cheap-cipher.ts'
+export { bytesOf } from './content.ts'
 export { VOLUME, type FileDaemon, type NodeServices } from './file-machine.ts'
 export { directoryModel } from './directory-model.ts'
 export { FileUser, NAMES } from './file-user.ts'

@@ -58,6 +58,7 @@ export const LAB_SECTIONS: Readonly<Record<string, SectionStyle>> = {
         axis: ['Up time', 'share'],
         bars: {
           'lab.servedTimeShare': 'roost',
+          'offline.servedTimeShare': 'offline volume',
           'fixedMajority.servedTimeShare': 'fixed majorities',
           'oldPolicy.servedTimeShare': 'old policy',
         },
@@ -91,6 +92,14 @@ export const LAB_SECTIONS: Readonly<Record<string, SectionStyle>> = {
           'oldPolicy.otherServedShare': 'other machines, old policy',
         },
       },
+    ],
+  },
+  offline: {
+    title: 'Offline volume',
+    labels: labelsWith(', offline volume'),
+    headlines: ['offline.servedTimeShare'],
+    findings: () => [
+      'On an offline volume, machines were served for {offline.servedTimeShare} of their up time; the target is 99%.',
     ],
   },
   fixedMajority: {

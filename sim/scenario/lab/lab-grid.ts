@@ -28,6 +28,8 @@ export interface LabOptions {
   readonly isOldPolicy?: boolean
   /** Replaces only the voting rule, with fixed majorities. */
   readonly hasFixedVotes?: boolean
+  /** Whether the volume allows offline work. The calendar must then have no chores. */
+  readonly allowsOffline?: boolean
   readonly bugs?: MachineBugs
 }
 

@@ -46,7 +46,8 @@ export class LabRun {
     this.#calendar = calendar
     this.grid = new LabGrid(simulation, calendar, options)
     this.#serviceTime = new ServiceTime(this.grid)
-    this.#volume = new LabVolume(this.grid, (kind) => calendar.requests.filter((one) => one.kind === kind).length)
+    const countOf = (kind: UserRequest['kind']): number => calendar.requests.filter((one) => one.kind === kind).length
+    this.#volume = new LabVolume(this.grid, countOf, options.allowsOffline)
   }
 
   async play(): Promise<Section> {
@@ -66,6 +67,7 @@ export class LabRun {
       ])
     await simulation.runTask(follow, durationMs + CALM_MS)
 
+    await this.#waitFor('offline changes are merged', () => this.#volume.unmerged)
     // The old policy gives a grid of two only one catalog replica.
     if (!grid.isOldPolicy || hosts.length > 2)
       await this.#waitFor('lost replicas are repaired', () => files.underReplicated)

@@ -2,6 +2,7 @@ import { pick } from '../../../overlay/env/index.ts'
 import { directoryModel, FileUser, NAMES, VOLUME, type FileDaemon, type FileOperation } from '../../files/index.ts'
 import { findNonlinearizable } from '../../history/index.ts'
 import { isSteadySince, type Host, type LabGrid } from './lab-grid.ts'
+import { OfflineWrites } from './offline-writes.ts'
 
 /** Histories are checked per directory, and operations with unknown outcomes make a long one slow to check. */
 const OPERATIONS_PER_DIRECTORY = 30
@@ -20,13 +21,15 @@ export class LabVolume {
   readonly #history: FileOperation[] = []
   readonly #snapshots = new Map<string, string>()
   readonly #owner: Host
+  readonly #offline: OfflineWrites | undefined
   #moment = 0
 
   /** `countOf` returns the expected number of operations of a kind. */
-  constructor(grid: LabGrid, countOf: (kind: 'file' | 'chore') => number) {
+  constructor(grid: LabGrid, countOf: (kind: 'file' | 'chore') => number, allowsOffline = false) {
     const listFor = (kind: 'file' | 'chore'): string[] =>
       Array.from({ length: Math.ceil(countOf(kind) / OPERATIONS_PER_DIRECTORY) }, (_, at) => `/${kind}${at}`)
     this.#grid = grid
+    this.#offline = allowsOffline ? new OfflineWrites(grid.simulation.rng) : undefined
     this.#directories = { file: listFor('file'), chore: listFor('chore') }
     this.#owner = pick(grid.hosts, grid.simulation.rng)!
   }
@@ -37,7 +40,7 @@ export class LabVolume {
     const goal = { copiesCount: 3, quorumCount: 2 }
     const policy = { ...goal, copiesCount: Math.min(3, hosts.length), goal, isQuorumAuto: !isOldPolicy }
     await simulation.runTask(async () => {
-      await volumes.make(VOLUME, member, policy)
+      await volumes.make(VOLUME, member, { ...policy, ...(this.#offline && { allowsOffline: true }) })
       for (const path of Object.values(this.#directories).flat())
         await volume.execute('entry', { type: 'make-directory', place: { path }, mode: 0o777 })
     }, TASK_MS)
@@ -46,6 +49,7 @@ export class LabVolume {
   /** Reads or changes a random file, and returns whether that succeeded. */
   async request(host: Host): Promise<boolean> {
     const directory = pick(this.#directories.file, this.#grid.simulation.rng)!
+    if (this.#offline) return this.#offline.request(this.#userAt(host), directory)
     return (await this.#userAt(host).request(directory)).output !== undefined
   }
 
@@ -54,6 +58,12 @@ export class LabVolume {
     const { rng } = this.#grid.simulation
     if (rng.below(RECLAIM_EVERY) === 0) await this.#daemonOf(host).reclaimer.reclaim()
     else await this.#userAt(host, { abortsWrites: true }).act(pick(this.#directories.chore, rng)!)
+  }
+
+  /** Describes a machine whose offline changes have yet to be merged, if any. */
+  get unmerged(): string | undefined {
+    const daemon = this.#grid.files.daemons.find(({ offline }) => offline.hasBranch(VOLUME))
+    return daemon && `${daemon.self} has a branch`
   }
 
   /** Collects garbage until none is left. Call it once all writes and repairs have ended. */
@@ -81,8 +91,11 @@ export class LabVolume {
       const found = await simulation.runTask(() => user.readAll(path), TASK_MS)
       simulation.require('snapshots never change', found === content, `${path} changed from ${content} to ${found}`)
     }
+    const offline = this.#offline
     const effective = this.#history.filter(({ isVoid }) => !isVoid)
-    const lost = findNonlinearizable(effective, directoryModel)
+    const lost = offline
+      ? await simulation.runTask(() => offline.findLost(user, this.#daemonOf(this.#owner)), TASK_MS)
+      : findNonlinearizable(effective, directoryModel)
     simulation.require('an acknowledged write is never lost', lost === undefined, lost ?? '')
     const { disagreement } = files
     simulation.require('replicas are equal', disagreement === undefined, disagreement ?? '')
@@ -92,6 +105,8 @@ export class LabVolume {
     const { simulation, files, hosts, isOldPolicy } = this.#grid
     const sinceMs = simulation.nowMs - REJOIN_MS
     const onWritten = (bytes: Uint8Array, outcome: 'acknowledged' | 'failed'): void => {
+      // An offline write stays on its machine until it is merged.
+      if (this.#offline) return
       const steady = hosts.filter((one) => isSteadySince(one, sinceMs))
       const needsQuorum = isOldPolicy || (steady.includes(host) && steady.length > 1)
       if (outcome === 'acknowledged' && needsQuorum && !files.reachedQuorum(bytes))

@@ -5,6 +5,8 @@ import { drawDays, drawNight } from './calendar.ts'
 import type { Host, LabOptions } from './lab-grid.ts'
 import { LabRun } from './lab-run.ts'
 
+const OFFLINE_RESULTS = ['samples', 'servedTimeShare', 'promptTimeShare']
+
 /**
  * Three days in a lab, under the current policy and under baselines. Only the calendar and the jobs are compressed.
  * The protocols keep their timeouts, so each failover and each gap between two copies of a job's files weighs more than
@@ -18,14 +20,21 @@ export const lab: Scenario = {
   async play({ simulation, nodesCount, settings, network, samples, progress }) {
     const shape = settings.shape!
     const calendar = drawDays(samples, shape, nodesCount, settings.cycles! * CYCLE_MS)
-    const replay = (how: string, options: LabOptions): Promise<Section> => {
+    const replay = (how: string, options: LabOptions, days = calendar): Promise<Section> => {
       progress(`the same days ${how}`)
-      return new LabRun(new Simulation({ seed: simulation.seed, ...network }), calendar, options).play()
+      return new LabRun(new Simulation({ seed: simulation.seed, ...network }), days, options).play()
     }
     progress(`three days with ${calendar.jobs.length} long jobs on ${nodesCount} machines`)
+    const replayOffline = async (): Promise<Section> => {
+      const filesOnly = { ...calendar, jobs: [], requests: calendar.requests.filter(({ kind }) => kind === 'file') }
+      const results = await replay('on an offline volume', { allowsOffline: true }, filesOnly)
+      return Object.fromEntries(OFFLINE_RESULTS.map((name) => [name, results[name]!]))
+    }
+    const hasServer = calendar.machines.some(({ role }) => role === 'server')
     const run = new LabRun(simulation, calendar)
     return {
       lab: await run.play(),
+      ...(!hasServer && { offline: await replayOffline() }),
       fixedMajority: await replay('with fixed majorities', { hasFixedVotes: true }),
       ...(shape === 'mixed' && { oldPolicy: await replay('under the old policy', { isOldPolicy: true }) }),
       calendar: { speedup: calendar.speedup, ...describeGuesses(run.grid.hosts) },

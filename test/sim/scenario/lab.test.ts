@@ -76,6 +76,24 @@ describe('measures', () => {
     expect(servedTimeShare).toBeLessThanOrEqual(0.6)
   })
 
+  test('an offline volume serves a machine without a quorum, and must keep what it acknowledged', async () => {
+    const away = shortNight('sss', { kind: 'shutdown' })
+    const calendar = { ...away, requests: away.requests.filter(({ kind }) => kind === 'file') }
+    const { servedTimeShare } = await play(calendar, { allowsOffline: true })
+    expect(servedTimeShare).toBeGreaterThan(0.8)
+
+    const forgetful = new LabRun(new Simulation({ seed: 1 }), calendar, { allowsOffline: true })
+    const { simulation, files, hosts, jobs } = forgetful.grid
+    const { id } = hosts[0]!
+    simulation.act(26_000, () => {
+      files.crash(id)
+      jobs.crash(id, { withPower: true })
+      files.machines.get(id)!.branchDisk.branches.clear()
+      files.restart(id)
+    })
+    await expect(forgetful.play()).rejects.toThrow('an acknowledged write is never lost')
+  })
+
   test('a job that its machine holds up is late and frozen', async () => {
     const { machines, ...rest } = shortNight('a')
     const calendar = { ...rest, machines: [...machines, ...machines], jobs: night('a').jobs, requests: [] }
