@@ -114,6 +114,7 @@ export { healthRoutes, type GridDoctorReply } from './health-routes.ts'
 export {
   recoveryRoutes,
   type ExportReport,
+  type MergesReport,
   type RecoveryReport,
   type RecoverySurface,
   type ReplicasQuery,

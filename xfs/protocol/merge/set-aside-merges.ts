@@ -141,7 +141,7 @@ export class SetAsideMerges {
     const { owner } = await volumes.of(name).info()
     const acting =
       member?.id === owner ? member : { id: owner, isFormerReplica: true, ...(member?.key && { key: member.key }) }
-    const volume = new VolumeSession(volumes.of(name), acting, host)
+    const volume = new VolumeSession(volumes.of(name), { ...acting, bypassesBranch: true }, host)
     const states = (await branches?.read(id)) as SetAsideBranch<Catalog> | undefined
     if (!states) return undefined
     const before = this.#records().find((one) => one.id === id && one.lastIndex === states.lastIndex)
