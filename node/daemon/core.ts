@@ -99,6 +99,7 @@ export class DaemonCore implements Core {
     const { discovery, network, vo, plugins, maintenance, lending, about } = this.#parts
     const nodes = { alive: 0, suspect: 0, dead: 0, left: 0 }
     for (const { state } of [...discovery.list(), ...this.#unlisted()]) nodes[state]++
+    const warnings = plugins.all().flatMap(({ running }) => running.warnings?.() ?? [])
     const away = discovery
       .list()
       .filter(isAway)
@@ -133,6 +134,7 @@ export class DaemonCore implements Core {
       nodes,
       ...((discovery.hasSeveralCells?.() || this.#parts.client?.isListPartial) && { hasSeveralCells: true }),
       ...(away.length > 0 && { away }),
+      ...(warnings.length > 0 && { warnings }),
       maintenance: [...maintenance.windows()],
       ...(lending.refusal !== undefined && { pause: { reason: lending.refusal } }),
       ...(lending.pause && { pause: lending.pause }),

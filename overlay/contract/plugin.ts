@@ -86,6 +86,8 @@ export interface RunningPlugin {
   readonly routes?: Routes
   /** Returns additional health checks for `roost doctor`. */
   checks?(): readonly PluginCheck[]
+  /** Returns warnings for `roost status`. Other members can read them. */
+  warnings?(): readonly string[]
   /** Returns the health checks that need to ask other nodes. It should take at most a few seconds. */
   gridChecks?(): Promise<readonly PluginCheck[]>
   /** Tests the connections that the plugin opens by itself, for `roost node net check`. */

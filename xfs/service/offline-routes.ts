@@ -16,7 +16,6 @@ const reportSchema = z.object({
   problem: z.object({ message: text, hint: text }).optional().openapi({ description: 'Why the last merge failed.' }),
   conflicts: z.array(z.object({ path: text, savedAs: text, atMs: count })),
   damaged: z.array(z.object({ path: text, reason: text })),
-  warnings: z.array(text).openapi({ description: 'The same in sentences.' }),
 })
 
 export const routes = {
@@ -29,12 +28,19 @@ export const routes = {
 
 /** Creates the route that reports offline work, relative to `/xfs`. */
 export function offlineRoutes(work: OfflineWork) {
-  return createRouter().openapi(routes.list, (context) => {
-    const volumes = work.report().map((report) => ({
-      ...report,
-      warnings: checksOf(report).map(({ name, detail }) => `${name} ${detail}`),
-    }))
-    return context.json({ volumes }, 200)
+  return createRouter().openapi(routes.list, (context) => context.json({ volumes: work.report() }, 200))
+}
+
+/** Summarizes offline work for `roost status`, without naming files. */
+export function offlineWarnings(work: OfflineWork): string[] {
+  return work.report().flatMap((report) => {
+    const { problem, ...rest } = report
+    const { volume, conflicts, damaged } = rest
+    const [state] = checksOf({ ...rest, conflicts: [], damaged: [] })
+    const warnings = state ? [`${state.name} ${state.detail}`] : []
+    if (conflicts.length > 0) warnings.push(`volume ${volume} has conflicts from offline work; see \`roost doctor\``)
+    if (problem || damaged.length > 0) warnings.push(`volume ${volume} has unmerged offline work; see \`roost doctor\``)
+    return warnings
   })
 }
 

@@ -50,7 +50,7 @@ import { Members } from './members.ts'
 import { mergeRoutes } from './merge-routes.ts'
 import { grantedMounts, serveMounts } from './mount-routes.ts'
 import { nameRoutes } from './name-routes.ts'
-import { checkOfflineWork, offlineRoutes } from './offline-routes.ts'
+import { checkOfflineWork, offlineRoutes, offlineWarnings } from './offline-routes.ts'
 import { Parts } from './parts.ts'
 import { fileRoutes } from './routes.ts'
 import { lazyGateway, s3Routes } from './s3-routes.ts'
@@ -212,6 +212,7 @@ export async function startFiles(pluginHost: Host): Promise<RunningPlugin> {
       transport.routes,
     ),
     checks: () => [...checkDisks(disks), ...s3.checks(), ...mounts.checks(), ...checkOfflineWork(offline)],
+    warnings: () => offlineWarnings(offline),
     gridChecks: () => checkVolumes(volumes, repair, stores),
     checkNetwork: () => transport.checkPaths(),
     async stop() {

@@ -151,6 +151,7 @@ export const statusSchema = z
         description:
           "This node's groups that have no quorum. `neededCount` of the voters that are `down` would restore it.",
       }),
+    warnings: z.array(z.string()).optional().openapi({ description: 'What the plugins want their users to know.' }),
     pause: pauseSchema.optional(),
     maintenance: z
       .array(maintenanceWindowSchema)

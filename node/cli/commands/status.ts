@@ -20,11 +20,9 @@ export async function status(session: Session): Promise<void> {
   const report = await withAllCells(session, await get<Status>(session, '/status'))
   const recovered = listRecovered([session.stateDir, report.dataDir])
   const merges = (await tryGet<MergesReport>(session, '/node/set-aside/merges'))?.merges ?? []
-  const offline = await listOfflineWork(session)
   output.document({
     ...report,
     ...(recovered.length > 0 && { recovered }),
-    ...(offline.length > 0 && { offline }),
     ...(merges.length > 0 && { merges }),
   })
   if (output.json) return
@@ -48,7 +46,7 @@ export async function status(session: Session): Promise<void> {
   if (report.unreachedPeers)
     output.line(`warning  cannot reach any other node (${report.unreachedPeers.join(', ')}); ${cause}`)
   for (const line of outageLines(report.outages ?? [])) output.line(`warning  ${printableLine(line)}`)
-  for (const warning of offline.flatMap(({ warnings }) => warnings)) output.line(`warning  ${printableLine(warning)}`)
+  for (const warning of report.warnings ?? []) output.line(`warning  ${printableLine(warning)}`)
   for (const { file, detail } of recovered.slice(0, RECOVERED_SHOWN_MAX))
     output.line(`warning  ${printableLine(`${file} holds ${detail}`)}`)
   if (recovered.length > RECOVERED_SHOWN_MAX)
@@ -66,17 +64,6 @@ export async function status(session: Session): Promise<void> {
   output.line(`data     ${report.dataDir}`)
   for (const plugin of report.plugins)
     output.line(`plugin   ${plugin.name} ${plugin.state}${plugin.error ? `: ${plugin.error}` : ''}`)
-}
-
-/** What the file plugin says about a volume's offline work on this machine. */
-interface OfflineWork {
-  readonly volume: string
-  readonly unmergedCount: number
-  readonly warnings: readonly string[]
-}
-
-async function listOfflineWork(session: Session): Promise<readonly OfflineWork[]> {
-  return (await tryGet<{ volumes: OfflineWork[] }>(session, '/xfs/offline'))?.volumes ?? []
 }
 
 async function tryGet<Reply>(session: Session, path: string): Promise<Reply | undefined> {

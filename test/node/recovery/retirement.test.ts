@@ -17,6 +17,7 @@ function retiring() {
     nodes: new Map([[id, { id, name: 'lab-2' }]]),
     retiring: new Set([id]),
     rebuilds: [],
+    ownerRebuilds: [],
     standingOf: () => 'active',
     isRetired: () => false,
   }

@@ -10,7 +10,7 @@ test('a live machine is removed only once its results have moved', async () => {
     return results
   }
   const nodes = new Map(['n1', 'n2'].map((id) => [id, { id, name: id }]))
-  const view = { nodes, retiring, rebuilds: [], standingOf: () => 'active', isRetired: () => false }
+  const view = { nodes, retiring, rebuilds: [], ownerRebuilds: [], standingOf: () => 'active', isRetired: () => false }
   const peerFetch =
     (node: string) =>
     async (_: string, { body }: { body: string }) =>

@@ -10,7 +10,7 @@ function listCommands(parent: Command): Command[] {
 test('the help of every command has examples, and their arguments and options parse', async () => {
   let help = ''
   const program = new Command().exitOverride().configureOutput({ writeOut: (text) => void (help += text) })
-  commands.register(program, {} as CommandContext)
+  commands.register(program, { output: {} } as CommandContext)
   const all = listCommands(program)
   for (const command of all) if (command.commands.length === 0) command.action(() => {})
   for (const command of all) {
