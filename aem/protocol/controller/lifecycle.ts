@@ -72,6 +72,7 @@ export class JobLifecycle {
     this.#monitor = new UnitMonitor({
       context,
       nodes: ports.nodes,
+      origin: leadership.origin,
       placer,
       graceMs,
       isNodeRemoved: (node) => ports.isNodeRemoved(node),

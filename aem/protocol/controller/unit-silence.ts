@@ -19,6 +19,8 @@ const REVIEW_GAP_MS_MAX = 2 * FOLLOW_MS
 export interface SilencePorts {
   readonly context: JobContext
   readonly nodes: NodesPort
+  /** The node at which the jobs were submitted. */
+  readonly origin: PeerId
   readonly placer: Pick<Placer, 'hasOtherNode'>
   readonly isNodeRemoved: (node: PeerId) => boolean
   /** How long a node may be down before its unleased units count as lost. */
@@ -126,7 +128,20 @@ export class UnitSilence {
       await this.#logWait(unit, sinceMs, { type: 'awaited', hasOtherNode: frozenMsMax !== undefined })
       return Infinity
     }
+    if (this.#startedAtOrigin(unit)) {
+      await this.#logWait(unit, sinceMs, { type: 'awaited', hasOtherNode: true })
+      return Infinity
+    }
     return this.#inTouchSinceMs === Infinity ? this.#waitForContact(unit, sinceMs) : undefined
+  }
+
+  /**
+   * Returns whether an unleased unit was started by its origin before the log had replicas. It cannot be retried, and
+   * its node may only be asleep, so giving it up would gain nothing.
+   */
+  #startedAtOrigin({ node }: UnitView): boolean {
+    const { terms, description } = this.#job.view
+    return node === this.#ports.origin && !terms?.isAwaited && !description.interactive
   }
 
   get #isInTouch(): boolean {

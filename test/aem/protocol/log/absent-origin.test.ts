@@ -36,7 +36,7 @@ class Grid {
   readonly #traits: Traits[] = []
   readonly #orders = { rebuilds: [], retiring: new Set<PeerId>() }
 
-  private constructor(seed: number) {
+  constructor(seed: number) {
     this.sim = new Simulation({ seed, codecMode: 'strict' })
     this.nodes = new JobNodes(this.sim)
     const uniform = uniformPopulation(1, 1)
@@ -144,6 +144,21 @@ test('elements, a dependent job and a retry go on after the submitter and all it
   grid.restart(worker!)
   await grid.expectDone(600_000)
   expect(grid.delegation.holders.toSorted()).toEqual([origin, ...first].sort())
+})
+
+test('a job that its submitter started alone is awaited while that machine sleeps', async () => {
+  const grid = new Grid(1)
+  const [origin] = grid.add({ cores: 1 }) as [PeerId]
+  await grid.sim.run(1_000)
+  const jobId = await grid.submit({ run: 'exit 0 in 900000' })
+  await grid.sim.run(5_000)
+  const later = grid.add({}, {})
+  await grid.sim.run(REPAIR_MS)
+  grid.expectReplicas(origin, ...later)
+  grid.nodes.pause(origin, 300_000, { isAsleep: true, losesMessages: true })
+  await grid.sim.run(290_000)
+  expect(grid.stateOf(jobId)).toBe('running')
+  await grid.expectDone(LONG_MS)
 })
 
 test.each(['restarts', 'wakes'])('a submitter that %s finds its log on other machines, and trims it', async (how) => {
