@@ -247,7 +247,7 @@ export {
   SAME_ELEMENT,
   readDescription,
   requirementOf,
-  RETRIES_DEFAULT,
+  defaultRetries,
   sandboxFileOf,
   sandboxUrl,
   splitFilePattern,

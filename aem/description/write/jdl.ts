@@ -1,6 +1,6 @@
 import { posix } from 'node:path'
 import { formatExpression, formatValue, parseExpression, RoostError, type Value } from '../../../overlay/index.ts'
-import { RETRIES_DEFAULT, isRegistryImage, type RemoteFile } from '../../protocol/index.ts'
+import { defaultRetries, isRegistryImage, type RemoteFile } from '../../protocol/index.ts'
 import { EXTENSION_ATTRIBUTE } from '../extension-fields.ts'
 import type { JobText } from '../job-text.ts'
 import { quote } from '../shell.ts'
@@ -55,7 +55,7 @@ function writeJob(job: JobText): Written {
     ...(where !== 'true' && { Requirements: { expression: where } }),
     ...(rank !== undefined && { Rank: { expression: rank } }),
     ...(retries.exit === 0 &&
-      retries.nodeLoss !== RETRIES_DEFAULT.nodeLoss && { RetryCount: BigInt(retries.nodeLoss) }),
+      retries.nodeLoss !== defaultRetries(description.onNodeLoss).nodeLoss && { RetryCount: BigInt(retries.nodeLoss) }),
     ...(Object.keys(beyond).length > 0 && { [EXTENSION_ATTRIBUTE]: JSON.stringify(beyond) }),
   }
   const lines = Object.entries(attributes).map(([key, value]) => `  ${key} = ${textOf(value)};`)

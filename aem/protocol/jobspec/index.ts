@@ -102,7 +102,7 @@ export {
 export { gpuExpressions, gpuRequest, GPUS_MAX, gpusText, isSuitableGpu, type GpuRequest } from './gpus.ts'
 export { JOB_FORMAT, JOB_FORMAT_ATTRIBUTE, jobFormatOf, ROUNDS_FORMAT } from './job-format.ts'
 export type { Notify } from './notify.ts'
-export { RETRIES_COUNT_MAX, RETRIES_DEFAULT, type RetryCounts } from './retry.ts'
+export { defaultRetries, RETRIES_COUNT_MAX, type RetryCounts } from './retry.ts'
 export { spanFault, spanOf, spanShape, timesText, type Span } from './span.ts'
 export {
   splitFilePattern,

@@ -14,7 +14,7 @@ export interface Retries extends RetryCounts {
 /**
  * The default retries. A job that lost its node usually succeeds elsewhere, but a failed program usually fails again.
  */
-export const RETRIES_DEFAULT: RetryCounts = { nodeLoss: 3, exit: 0 }
+const RETRIES_DEFAULT: RetryCounts = { nodeLoss: 3, exit: 0 }
 
 /** The maximum number of retries for each cause. */
 export const RETRIES_COUNT_MAX = 1_000
@@ -27,9 +27,13 @@ export const EXIT_CODE_MAX = 255
 export const NODE_LOSS_CHOICES = ['rerun', 'wait'] as const
 export type NodeLossChoice = (typeof NODE_LOSS_CHOICES)[number]
 
-/** Reads the retries. A job that waits for its node is by default never started again, even after a power cut. */
+/** Returns the default retries. A job that waits for its node is never started again, even after a power cut. */
+export function defaultRetries(onNodeLoss: NodeLossChoice): RetryCounts {
+  return onNodeLoss === 'wait' ? { ...RETRIES_DEFAULT, nodeLoss: 0 } : RETRIES_DEFAULT
+}
+
 export function readRetries(job: FieldReader): Retries {
-  const defaults = readNodeLossChoice(job) === 'wait' ? { ...RETRIES_DEFAULT, nodeLoss: 0 } : RETRIES_DEFAULT
+  const defaults = defaultRetries(readNodeLossChoice(job))
   const retry = job.table('retry')
   if (!retry) return defaults
   const nodeLoss = retry.count('node-loss', RETRIES_COUNT_MAX, 0) ?? defaults.nodeLoss
