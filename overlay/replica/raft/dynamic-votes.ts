@@ -53,16 +53,23 @@ export class DynamicVotes {
     return chosen.length === 0 || (isEqual && !this.#mustResign(configuration, chosen))
   }
 
-  /** Returns whether a majority of the voters answers and is not about to go. */
-  hasStayingMajority(configuration: GroupConfiguration): boolean {
+  /**
+   * Returns whether a majority of the voters answers and is not about to go. Returns undefined if that depends on a
+   * voter that has yet to answer this leader.
+   */
+  hasStayingMajority(configuration: GroupConfiguration): boolean | undefined {
     const staying = configuration.voters.filter(({ peer }) => {
       const candidate = this.#toCandidate(peer, configuration)
       return candidate?.isResponsive && !candidate.departure
     })
-    return 2 * staying.length > configuration.voters.length
+    const heard = staying.filter(
+      ({ peer }) => peer === this.#core.self || this.#progressOf(peer)?.isUsing !== undefined,
+    )
+    if (2 * heard.length > configuration.voters.length) return true
+    return 2 * staying.length > configuration.voters.length ? undefined : false
   }
 
-  /** Returns the next step towards `chosen`. It never makes the group depend on a member that is not in sync. */
+  /** Returns the next step towards `chosen`. It never makes the group depend on a member that lags or may be gone. */
   next(configuration: GroupConfiguration, chosen: readonly PeerId[]): MemberStep | undefined {
     const { self } = this.#core
     const [best] = chosen
@@ -74,13 +81,13 @@ export class DynamicVotes {
       .filter((peer) => !isVoter(configuration, peer))
       .flatMap((peer) => this.#toVoter(peer, configuration) ?? [])
     const options = [
-      ...demotable.filter((peer) => !this.#isInSync(peer)).map((peer) => demote(configuration, peer)),
+      ...demotable.filter((peer) => !this.#isReliable(peer)).map((peer) => demote(configuration, peer)),
       // Only a sole voter may promote several at once; see `MemberChanges`.
       ...(missing.length > 0 ? [promote(configuration, voters.length === 1 ? missing : missing.slice(0, 1))] : []),
       ...demotable.map((peer) => demote(configuration, peer)),
     ]
-    const inSync = new Set(replicasOf(configuration).filter((peer) => this.#isInSync(peer)))
-    const next = options.find((option) => isMajority(option, inSync))
+    const reliable = new Set(replicasOf(configuration).filter((peer) => this.#isReliable(peer)))
+    const next = options.find((option) => isMajority(option, reliable))
     if (next) return { type: 'configure', configuration: next }
     // The successor takes this leader's vote away, if it is to lose it.
     return this.#mustResign(configuration, chosen) && isVoter(configuration, best)
@@ -93,7 +100,7 @@ export class DynamicVotes {
     const { self, departure } = this.#core
     const [best = self] = chosen
     if (!chosen.includes(self)) return true
-    return departure !== undefined && best !== self && this.hasStayingMajority(configuration)
+    return departure !== undefined && best !== self && this.hasStayingMajority(configuration) === true
   }
 
   #toCandidate(peer: PeerId, configuration: GroupConfiguration): VoteCandidate | undefined {
@@ -116,6 +123,10 @@ export class DynamicVotes {
       isUsing: state?.isUsing !== false,
       departure: state?.departure,
     }
+  }
+
+  #isReliable(peer: PeerId): boolean {
+    return this.#isInSync(peer) && !this.#progressOf(peer)?.isReleased
   }
 
   #isInSync(peer: PeerId): boolean {

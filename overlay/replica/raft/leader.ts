@@ -185,6 +185,7 @@ export class Leader {
       const { departure, heardMs } = follower.progress
       const isNeeded =
         departure && env.nowMs - heardMs < electionTimeout.electionMsMax ? this.needs(follower.peer) : undefined
+      if (isNeeded === false) follower.progress.isReleased = true
       add(follower.peer, isNeeded === undefined ? this.#heartbeat : { ...this.#heartbeat, isNeeded })
     }
     // A standby that was holding up a commit may have fallen out of sync.
@@ -201,6 +202,7 @@ export class Leader {
     const { progress } = follower
     if (ack.round >= progress.round) {
       progress.departure = ack.isDeparting ? (ack.isYielding ? 'yield' : 'stop') : undefined
+      progress.isReleased &&= progress.departure !== undefined
       progress.isUsing = ack.isUsing === true
     }
     progress.acknowledge(ack)

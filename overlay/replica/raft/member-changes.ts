@@ -95,7 +95,9 @@ export class MemberChanges {
     const { configuration } = log
     if (!voterChoice || !this.mayChange()) return undefined
     const isSettled = this.votes.isSettled(configuration, this.votes.choose(configuration, voterChoice, this.#leaving))
-    return isSettled ? isVoter(configuration, peer) && !this.votes.hasStayingMajority(configuration) : undefined
+    if (!isSettled) return undefined
+    const hasMajority = !isVoter(configuration, peer) || this.votes.hasStayingMajority(configuration)
+    return hasMajority === undefined ? undefined : !hasMajority
   }
 
   /** Returns whether no change is in progress and an entry of this term has been committed. */

@@ -45,6 +45,8 @@ export class Progress {
   /** The follower has every entry that the leader had at this time. */
   syncedMs = -Infinity
   departure: DepartureKind | undefined
+  /** Whether the departing follower has been told that it is not needed, so that it may be gone at any moment. */
+  isReleased = false
   /** Undefined before the follower's first ack. */
   isUsing: boolean | undefined
   /** The end of the leader's log at some time, which becomes `syncedMs` once the follower reaches it. */

@@ -75,6 +75,24 @@ test.each([
   }
 })
 
+test.each([
+  [0, 1, 2],
+  [0, 2, 1],
+  [2, 1, 0],
+  [1, 2, 0],
+])('machine %i does not come to depend on %i, which stops just before %i', async (staying, first, second) => {
+  for (const afterMs of [60, 100, 500, 2_700]) {
+    const { run, machines, voters, stop, write, use } = await startGroup('uuu', 10_000, { silentVoterMs: 30_000 })
+    use(staying)
+    await voters()
+    for (const machine of machines) machine.syncMs = 60
+    void run.depart(machines[first], 10_000).then(() => run.crash(machines[first]))
+    await run.sim.run(afterMs)
+    expect(await stop(second), `${afterMs} ms`).toEqual([])
+    expect([await voters(), await write()], `${afterMs} ms`).toEqual([String(staying), true])
+  }
+})
+
 test.each([0, 1, 2])('two machines that stop wait for machine %i while it stalls', async (staying) => {
   for (const stallMs of [2_000, 3_500, 4_700]) {
     const { run, machines, voters, stop, write, use } = await startGroup('uuu', 10_000, { silentVoterMs: 30_000 })
