@@ -243,14 +243,15 @@ export const routes = {
     summary: 'Stop this daemon',
     access: { callers: ['owner'], console: false },
     audit: { action: 'node.down' },
-    request: {
-      query: z.object({
-        handOver: z
-          .enum(['true', 'false'])
-          .optional()
-          .openapi({ description: 'Whether an `always` machine gives its votes to machines that may sleep.' }),
-      }),
-    },
+    // A validated query would make the typed client's argument mandatory.
+    parameters: [
+      {
+        name: 'handOver',
+        in: 'query',
+        schema: { type: 'boolean' },
+        description: 'Whether an `always` machine gives its votes to machines that may sleep.',
+      },
+    ],
     responses: json(
       z.object({
         stopping: z.literal(true),
@@ -335,7 +336,7 @@ export function coreRoutes(core: Core) {
       context.json(await core.netConnect(context.req.valid('json').address), 200),
     )
     .openapi(routes.shutdown, async (context) => {
-      const unavailable = await core.shutdown({ handsOver: context.req.valid('query').handOver === 'true' })
+      const unavailable = await core.shutdown({ handsOver: context.req.query('handOver') === 'true' })
       return context.json({ stopping: true as const, unavailable }, 200)
     })
     .openapi(routes.leave, (context) => {
