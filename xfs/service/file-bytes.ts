@@ -127,12 +127,12 @@ export async function appendPart(
 }
 
 /** Removes a file, a symbolic link or an empty directory. */
-export async function deleteFile(files: Files, location: FileLocation, { req }: RouteContext): Promise<Response> {
+export async function deleteFile(files: Files, location: FileLocation, context: RouteContext): Promise<Response> {
   const { volume, path, member } = location
   const { type } = await files.lookup(volume, path, { member, isLink: true })
-  const ifVersion = await matchingVersion(files, location, (name) => req.header(name))
+  const ifVersion = await matchingVersion(files, location, (name) => context.req.header(name))
   await files.remove(volume, path, { member, isDirectory: type === 'directory', ifVersion })
-  return new Response(null, { status: 204 })
+  return context.body(null, 204)
 }
 
 async function respondToWrite(written: Promise<FileEntry>, context: RouteContext): Promise<Response> {

@@ -203,7 +203,9 @@ export function fileRoutes({ files, parts, members }: FileRouteDependencies) {
   const app = createRouter()
   app.get('/files/:volume/*', async (context) => {
     const { volume, path, member } = locationOf(context)
-    return sendFile(await files.open(volume, path, member), path, context)
+    // Assigning the response keeps the headers that opening the file has set.
+    context.res = await sendFile(await files.open(volume, path, member), path, context)
+    return context.res
   })
   const writers = { files, parts }
   app.put('/files/:volume/*', (context) =>
