@@ -31,8 +31,10 @@ test(
     writeFileSync(join(folder, 'data'), 'folder ')
     writeFileSync(join(folder, 'items'), 'item\n')
     const submit = async (job: object): Promise<string> => {
-      writeFileSync(join(laptop.home, 'job.json'), JSON.stringify({ where: 'Door == "open"', ...job }))
-      return (await laptop.json('submit', 'job.json')).id
+      writeFileSync(join(folder, 'job.json'), JSON.stringify({ where: 'Door == "open"', ...job }))
+      const submitted = await laptop.runWith({ cwd: folder }, '--json', 'submit', 'job.json')
+      expect(submitted.status, submitted.stderr).toBe(0)
+      return JSON.parse(submitted.stdout).id
     }
     const saving = await submit({ run: 'cat state || { echo saved >state; echo ready; sleep 600; }', checkpoint: true })
     await until('the job is replicated', async () => (await laptop.ask(`/aem/jobs/${saving}`)).copies === 2)
@@ -45,7 +47,7 @@ test(
       run: 'cat data; echo {} $TOKEN',
       each: { lines: join(folder, 'items') },
       secrets: ['TOKEN'],
-      stage: { here: 'copy', directory: folder },
+      stage: { here: 'copy' },
       after: [saving],
     })
 
