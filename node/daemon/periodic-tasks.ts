@@ -42,6 +42,10 @@ export function startPeriodicTasks(parts: PeriodicTaskParts): () => void {
     }),
     every(MAINTENANCE_MS, 'uptime', () => parts.availability.tick()),
     every(MAINTENANCE_MS, 'known nodes', () => parts.remembered.tick()),
+    // This is a task of its own, because a pause in sampling the uptime would count as downtime.
+    every(MAINTENANCE_MS, 'uptime and node storage', async () => {
+      await Promise.all([parts.availability.retrySave(), parts.remembered.retrySave()])
+    }),
     every(MAINTENANCE_MS, 'attribute updates', () => {
       self.bandwidth.update(network.links.list(), network.runtime.nowMs)
       const attributes = self.attributes()

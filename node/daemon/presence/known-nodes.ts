@@ -64,6 +64,7 @@ export class KnownNodes {
   readonly #nodes = new BoundedMap<PeerId, KnownNode>(NODES_COUNT_MAX)
   readonly #startedMs: number
   #saveAtMs = Infinity
+  #saveError: unknown
 
   constructor(parts: Parts) {
     const { path, runtime, log } = parts
@@ -150,9 +151,19 @@ export class KnownNodes {
           lastSeenAtMs: lastSeenAtMs(node, runtime),
         }
       })
-    await this.#file
-      .write({ nodes })
-      .catch((error: unknown) => log.warn({ error }, 'failed to store the list of nodes'))
+    try {
+      await this.#file.write({ nodes })
+      this.#saveError = undefined
+    } catch (error) {
+      this.#saveError = error
+      log.warn({ error }, 'failed to store the list of nodes')
+    }
+  }
+
+  /** Repeats a save that has failed, and rejects if it fails again. */
+  async retrySave(): Promise<void> {
+    if (this.#saveError) await this.save()
+    if (this.#saveError) throw this.#saveError
   }
 
   get #hasSettled(): boolean {

@@ -64,6 +64,7 @@ export class OwnAvailability {
   #configured: AvailabilitySetting | undefined
   #sampledMs: number
   #savedMs = -Infinity
+  #saveError: unknown
 
   constructor(parts: Parts, configured?: AvailabilitySetting) {
     const { path, runtime, log } = parts
@@ -128,11 +129,21 @@ export class OwnAvailability {
   }
 
   /** Stores the uptime. Never rejects. */
-  save(): Promise<void> {
+  async save(): Promise<void> {
     this.#savedMs = this.#nowMs
-    return this.#mutex
-      .run(() => this.#write(this.#choice))
-      .catch((error: unknown) => this.#parts.log.warn({ error }, "failed to store this machine's uptime"))
+    try {
+      await this.#mutex.run(() => this.#write(this.#choice))
+      this.#saveError = undefined
+    } catch (error) {
+      this.#saveError = error
+      this.#parts.log.warn({ error }, "failed to store this machine's uptime")
+    }
+  }
+
+  /** Repeats a save that has failed, and rejects if it fails again. */
+  async retrySave(): Promise<void> {
+    if (this.#saveError) await this.save()
+    if (this.#saveError) throw this.#saveError
   }
 
   #sample(): void {

@@ -1,4 +1,4 @@
-import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
+import { mkdirSync, mkdtempSync, rmSync, statSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { expect, onTestFinished, test } from 'vitest'
@@ -31,6 +31,17 @@ test('a night counts whether the daemon was stopped or frozen, and a restart doe
   expect(running.report().kind).toBe('sometimes')
   writeFileSync(parts.path, '{')
   expect(new OwnAvailability(parts).report().kind).toBe('unknown')
+})
+
+test.each([OwnAvailability, KnownNodes])('a failed save is reported until a retry succeeds (%#)', async (State) => {
+  const parts = setUp()
+  const state = new State(parts)
+  mkdirSync(join(parts.path, 'obstacle'), { recursive: true })
+  await state.save()
+  await expect(state.retrySave()).rejects.toThrow(parts.path)
+  rmSync(parts.path, { recursive: true })
+  await state.retrySave()
+  expect(statSync(parts.path).isFile()).toBe(true)
 })
 
 test('a stored `unknown` gets a guess, which survives a restart and ends with a suspend', async () => {
