@@ -82,7 +82,7 @@ export class StaleJobs {
     return { ...found, staleReason: describeOutage(stored, units[0]?.status.order.controller, this.#dependencies) }
   }
 
-  /** Explains why a job from `find` or `list` stands still. An array is judged by its elements on this node. */
+  /** Explains why a job from `find` or `list` has stalled. An array is judged by its elements on this node. */
   interruptionOf(job: JobView | Job): Interrupted | undefined {
     if (!job.array) return interruptionOf(job, this.#dependencies)
     const units = this.#dependencies.agent

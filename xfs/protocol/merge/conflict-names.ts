@@ -1,7 +1,7 @@
 import { NAME_BYTES_MAX, utf8Bytes } from '../catalog/index.ts'
 
 const MACHINE_CHARS_MAX = 64
-/** A longer ending is no file type, and is shortened like the rest of the name. */
+/** A longer suffix does not count as a file extension, and is shortened with the rest of the name. */
 const EXTENSION_BYTES_MAX = 32
 
 /**

@@ -15,7 +15,7 @@ export const branchHeader = shape.record({
   volume: shape.text(64),
   /** When the node went offline, in Unix time. */
   sinceMs: number,
-  /** The group time, which stands still in a branch as in any group without a leader. */
+  /** The group time, which does not advance in a branch as in any group without a leader. */
   groupMs: number,
   /** Where the branch's own numbers start. */
   firstInode: number,
