@@ -233,11 +233,11 @@ export class FileMachine {
 const FREE_BYTES = 1_000 * OBJECT_BYTES_MAX
 const REQUEST_MS = 60_000
 
-/** Returns the machine's user, who signs with the machine's key. */
-export function memberAt({ self, runtime }: Pick<NodeHost, 'self' | 'runtime'>, volume = VOLUME): Member {
+/** Returns the machine's user, who signs with the machine's key, for use at `node`. */
+export function memberAt({ self, runtime }: Pick<NodeHost, 'self' | 'runtime'>, volume = VOLUME, node = self): Member {
   const atMs = Math.floor(runtime.wallMs)
   const nonce = Uint8Array.from({ length: 16 }, () => runtime.rng.below(256))
-  const said = { volume, node: self }
+  const said = { volume, node }
   const signed = statementToSign(VO, { action: USE_ACTION, body: said, atMs, nonce })
   const signature = runtime.crypto.sign(STATEMENT_CONTEXT, signed)
   return { id: self, word: { ...said, atMs, nonce, signature } }

@@ -9,6 +9,8 @@ const mergeSchema = z.object({
   mergedCount: z.int(),
   conflicts: z.array(z.object({ path: z.string(), savedAs: z.string() })),
   refused: z.array(z.object({ path: z.string(), reason: z.string() })),
+  omitted: z.array(z.string()).describe('Descriptions of the other changes that were left out'),
+  snapshots: z.array(z.string()).describe('The snapshots that only this machine has'),
 })
 export type MergeOutcome = z.infer<typeof mergeSchema>
 
@@ -28,6 +30,8 @@ export function mergeRoutes({ merges, members }: { readonly merges: SetAsideMerg
     const records = await merges.mergeNow(volume, members.memberOf(volume, context))
     const mergedCount = records.reduce((sum, record) => sum + record.mergedCount, 0)
     const [conflicts, refused] = [records.flatMap((one) => one.conflicts), records.flatMap((one) => one.refused)]
-    return context.json({ mergedCount, conflicts, refused }, 200)
+    const omitted = records.flatMap((one) => one.omitted ?? [])
+    const snapshots = records.flatMap((one) => one.snapshots ?? [])
+    return context.json({ mergedCount, conflicts, refused, omitted, snapshots }, 200)
   })
 }

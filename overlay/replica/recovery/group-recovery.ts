@@ -290,13 +290,15 @@ export class GroupRecovery implements RecoveryView {
     const inspector = this.hooksOf(id)?.inspector
     if (!inspector || !this.#superseded().includes(id)) return undefined
     const [copy, inherited] = [await this.copyOf(id), inheritedFrom(id, this.#rebuilds)]
-    if (copy.divergenceFrom(inherited) === undefined) return undefined
+    const afterIndex = copy.divergenceFrom(inherited)
+    if (afterIndex === undefined) return undefined
     const replay = async (untilIndex: number): Promise<AnyService> =>
       (await copy.replay(inspector.blank(), () => this.#host.env.sleep(0), untilIndex)).service
     const sharedIndex = copy.sharedWith(inherited)
     return {
       branch: await replay(Infinity),
       base: sharedIndex === undefined ? undefined : await replay(sharedIndex),
+      afterIndex,
       lastIndex: copy.lastIndex,
       liveIndexMin: inherited.generation && inherited.generation * GENERATION_STRIDE,
     }

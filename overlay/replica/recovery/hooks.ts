@@ -27,6 +27,8 @@ export interface SetAsideBranch<Service extends AnyService = AnyService> {
   readonly branch: Service
   /** The last state that it shares with the rebuilt group, unless the log no longer shows that. */
   readonly base: Service | undefined
+  /** The changes after this index are its own. It is 0 if the log no longer shows where they start. */
+  readonly afterIndex: number
   readonly lastIndex: number
   /** The first log index of the generation that has replaced it, if that descends from this replica's group. */
   readonly liveIndexMin: number | undefined

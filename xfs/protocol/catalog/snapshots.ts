@@ -46,6 +46,12 @@ export class Snapshots {
     return all.filter(({ changeId }) => changeId !== undefined)
   }
 
+  /** Yields the snapshots that were made after a log index, newest first, with their trees. */
+  *after(index: number): Generator<Snapshot & { readonly tree: Tree }> {
+    for (const [key, snapshot] of this.#rows.snapshots.entriesFrom(''))
+      if (key < snapshotKey(index)) yield { ...snapshot, tree: this.#treeOf(key, snapshot.name) }
+  }
+
   /** Reports whether the schedule's period at this Unix time lacks a snapshot, and the tree has changed since the last. */
   isDue(atMs: number, changeId: number): boolean {
     const everyMs = this.#rows.volume.get('')?.schedule?.everyMs
@@ -83,12 +89,13 @@ export class Snapshots {
     const [first, name, ...rest] = at === ROOT || path.startsWith('/') ? namesOf(path) : []
     if (first !== SNAPSHOTS_NAME) return undefined
     if (name === undefined) return { tree: this.#listed(), place: { path: '/' } }
-    const tables = { ...this.#rows.past.get(this.#require(name))!, volume: this.#rows.volume }
     const below = `/${rest.join('/')}${wantsDirectory(path) ? '/' : ''}`
-    return {
-      tree: new Tree({ ...tables, groups: this.#rows.groups }, `/${SNAPSHOTS_NAME}/${name}`),
-      place: { path: below },
-    }
+    return { tree: this.#treeOf(this.#require(name), name), place: { path: below } }
+  }
+
+  #treeOf(key: string, name: string): Tree {
+    const { past, volume, groups } = this.#rows
+    return new Tree({ ...past.get(key)!, volume, groups }, `/${SNAPSHOTS_NAME}/${name}`)
   }
 
   /** Builds the virtual `/.snap` directory, which has the root of each snapshot as an entry. */

@@ -7,8 +7,9 @@ import {
   type PeerId,
   type Rebuilding,
 } from '../../../overlay/index.ts'
-import { BLOCK_BYTES, Catalog, MERGE_FORMAT, ROOT, type Extent, type Inode } from '../catalog/index.ts'
+import { BLOCK_BYTES, Catalog, MERGE_FORMAT, type Extent, type Inode } from '../catalog/index.ts'
 import { OBJECT_BYTES_MAX } from '../objects.ts'
+import { currentFiles, earlierVersions, snapshotFiles } from './catalog-files.ts'
 import type { DataHost } from './data-host.ts'
 import type { ObjectStore } from './object-store.ts'
 import type { Stores } from './stores.ts'
@@ -64,7 +65,7 @@ export class CatalogInspector implements GroupInspector<Catalog> {
     }
     let filesCount = 0
     const damaged = new Set<number>()
-    for (const { inode } of filesOf(catalog)) {
+    for (const { inode } of currentFiles(catalog, -1)) {
       filesCount++
       if (inode.map !== undefined && damagedMaps.has(inode.map)) damaged.add(inode.map)
     }
@@ -117,8 +118,10 @@ export class CatalogInspector implements GroupInspector<Catalog> {
   *files(catalog: Catalog, afterIndex: number): Iterable<ExportedFile> {
     if (!catalog.volume) return
     const { id, keyId } = catalog.volume
-    for (const { path, inode } of filesOf(catalog))
-      if (inode.version > afterIndex)
+    // A replica that is not set aside has no history of its own, and all of its snapshots could fill any disk.
+    const kinds = afterIndex < 0 ? [currentFiles] : [currentFiles, snapshotFiles, earlierVersions]
+    for (const filesAfter of kinds)
+      for (const { path, inode } of filesAfter(catalog, afterIndex))
         yield {
           path,
           read: () => {
@@ -148,16 +151,6 @@ function recordRebuild({ volume, rebuilds, rows }: Catalog, { successor, owner, 
   for (const node of members) rebuilds.addFormerReplica(volume.id, node)
   // An older daemon ignores an owner's order, so it could not open a replica of the successor.
   if (owner !== undefined) rows.volume.set('', { ...volume, format: Math.max(volume.format ?? 0, MERGE_FORMAT) })
-}
-
-function* filesOf({ tree }: Catalog): Generator<{ path: readonly string[]; inode: Inode }> {
-  const directories = [{ number: ROOT, path: [] as string[] }]
-  for (let next = directories.pop(); next; next = directories.pop())
-    for (const [name, number] of tree.entriesAfter(next.number, '')) {
-      const [inode, path] = [tree.inode(number), [...next.path, name]]
-      if (inode.type === 'directory') directories.push({ number, path })
-      else if (inode.type === 'file') yield { path, inode }
-    }
 }
 
 function filesText(count: number): string {

@@ -36,3 +36,4 @@ export { listTrash, purgeTrash, type Purged, undelete, type Undeleted, type Unde
 export { Dissolver, type DissolverOptions } from './dissolver.ts'
 export { Witnesses } from './witnesses.ts'
 export { measureStore, type StoreSpace } from './store-space.ts'
+export { earlierVersions } from './catalog-files.ts'

@@ -13,6 +13,12 @@ const mergeRecord = shape.record({
   mergedCount: shape.integer(),
   conflicts: shape.list(shape.record({ path, savedAs: path }), Infinity),
   refused: shape.list(shape.record({ path, reason: shape.text(2 * PATH_CHARS_MAX) }), Infinity),
+  /** Descriptions of the other changes that were left out. */
+  omitted: shape.optional(shape.list(shape.text(2 * PATH_CHARS_MAX), Infinity)),
+  /** The snapshots that only the replica has. It is kept until someone discards it. */
+  snapshots: shape.optional(shape.list(path, Infinity)),
+  /** Whether only the replica has some earlier versions of files. It is then kept while the merge is reported. */
+  hasEarlierVersions: shape.optional(shape.boolean),
 })
 /** What has come of merging a set-aside replica so far. */
 export type MergeRecord = ShapeOf<typeof mergeRecord>
@@ -32,6 +38,27 @@ export function conflictsNote(volume: string, conflicts: MergeRecord['conflicts'
 export function refusalNote(volume: string, refused: MergeRecord['refused']): MergeNote {
   const names = listText(refused.map(({ path: one, reason }) => `${volume}:${one} (${reason.replace(`${one}: `, '')})`))
   return unmergedNote(volume, names, `remove the cause and run \`roost fs merge ${volume}\``)
+}
+
+export function omissionNote(volume: string, omitted: readonly string[]): MergeNote {
+  return {
+    title: `volume ${volume}`,
+    detail: `the merge of this machine's replica left out ${omitted.join('; ')}`,
+    hint: 'make these changes again if you still want them',
+  }
+}
+
+/** Explains why a replica whose files are merged is still kept. */
+export function historyNote(volume: string, { snapshots = [] }: MergeRecord): MergeNote {
+  const what =
+    snapshots.length > 0
+      ? `only this machine has the snapshots ${listText(snapshots)}`
+      : 'this machine keeps the files that were deleted or overwritten on its side for a week'
+  return {
+    title: `volume ${volume}`,
+    detail: `the files are merged, but ${what}`,
+    hint: 'save them with `roost recover --export DIR`, or free their space with `roost recover --discard`',
+  }
 }
 
 export function unmergedNote(volume: string, why: string, remedy: string): MergeNote {

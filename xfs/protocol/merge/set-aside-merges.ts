@@ -7,11 +7,11 @@ import {
   runTask,
   splitGroupId,
   type MergeNote,
-  type PeerId,
   type SetAsideBranch,
 } from '../../../overlay/index.ts'
 import { ROOT, type Catalog } from '../catalog/index.ts'
 import {
+  earlierVersions,
   nodeName,
   VOLUMES_KIND,
   VolumeSession,
@@ -22,15 +22,24 @@ import {
   type Volumes,
 } from '../data/index.ts'
 import { branchOf } from './catalog-branch.ts'
-import { conflictsNote, refusalNote, unmergedNote, type MergeRecord, type MergeRecords } from './merge-records.ts'
+import {
+  conflictsNote,
+  historyNote,
+  omissionNote,
+  refusalNote,
+  unmergedNote,
+  type MergeRecord,
+  type MergeRecords,
+} from './merge-records.ts'
 import { mergeBranch } from './merge.ts'
+import { mergeGroups, mergeSettings, requireNoWiderGroup, unmergeable } from './volume-settings.ts'
 
 const CHECK_MS = 2_000
 /** The longest pause between attempts. Each one replays the replica's log twice. */
 const RETRY_MS_MAX = 600_000
 /** The longest pause while the volume does not answer, which costs one request to find out. */
 const UNREACHABLE_MS_MAX = 10_000
-/** How long conflict copies are reported, unless they are deleted sooner. */
+/** How long a merge's conflicts and omissions are reported, and the replica's earlier versions of files are kept. */
 const REPORTED_MS = 7 * 86_400_000
 
 export interface SetAsideMergesDependencies {
@@ -50,7 +59,7 @@ interface Attempts {
 
 /**
  * Merges the catalog replicas that a recovery has set aside on this machine into their rebuilt volumes, and deletes each
- * once all of it is merged. Until then the machine's store keeps its objects; see `RecoveryView.mayHoldSetAside`.
+ * once it has nothing of its own. Until then the machine's store keeps its objects; see `RecoveryView.mayHoldSetAside`.
  */
 export class SetAsideMerges {
   readonly #dependencies: SetAsideMergesDependencies
@@ -66,7 +75,9 @@ export class SetAsideMerges {
     const { host } = this.#dependencies
     const about = 'merges the files that a recovery left out'
     await runTask(host, { name: 'volume-merge', about, intervalMs: CHECK_MS, keepsPace: true }, async (fail) => {
-      const due = this.#pending().filter((id) => host.runtime.nowMs >= (this.#attempts.get(id)?.nextMs ?? 0))
+      const due = this.#pending().filter(
+        (id) => !this.#isKept(this.#mergedRecord(id)) && host.runtime.nowMs >= (this.#attempts.get(id)?.nextMs ?? 0),
+      )
       for (const id of due) await this.#attempt(id).catch((thrown: unknown) => fail(thrown, splitGroupId(id).name))
       return due.length === 0 ? 'idle' : undefined
     })
@@ -85,12 +96,15 @@ export class SetAsideMerges {
   /** Describes the conflicts, and what could not be merged. */
   notes(): MergeNote[] {
     const pending = this.#pending()
-    const notes = this.#records().flatMap(({ id, conflicts, refused }) => {
+    const notes = this.#records().flatMap((record) => {
+      const { id, conflicts, refused, omitted = [] } = record
       const { name } = splitGroupId(id)
       const left = conflicts.filter(({ savedAs }) => this.#mayExist(name, savedAs))
       return [
         ...(left.length > 0 ? [conflictsNote(name, left)] : []),
         ...(refused.length > 0 && pending.includes(id) ? [refusalNote(name, refused)] : []),
+        ...(omitted.length > 0 ? [omissionNote(name, omitted)] : []),
+        ...(refused.length === 0 && pending.includes(id) && this.#isKept(record) ? [historyNote(name, record)] : []),
       ]
     })
     for (const id of pending) {
@@ -110,6 +124,16 @@ export class SetAsideMerges {
     const isCurrent = ({ id, atMs }: MergeRecord): boolean =>
       pending.includes(id) || host.runtime.wallMs - atMs < REPORTED_MS
     return records.read()?.merges.filter(isCurrent) ?? []
+  }
+
+  /** Returns the record of a replica whose files are all merged. */
+  #mergedRecord(id: string): MergeRecord | undefined {
+    return this.#records().find((one) => one.id === id && one.refused.length === 0)
+  }
+
+  #isKept(record: MergeRecord | undefined): boolean {
+    const { snapshots = [], hasEarlierVersions = false, atMs = 0 } = record ?? {}
+    return snapshots.length > 0 || (hasEarlierVersions && this.#dependencies.host.runtime.wallMs - atMs < REPORTED_MS)
   }
 
   #attempt(id: string, member?: Member): Promise<MergeRecord | undefined> {
@@ -145,28 +169,37 @@ export class SetAsideMerges {
     const states = (await branches?.read(id)) as SetAsideBranch<Catalog> | undefined
     if (!states) return undefined
     const before = this.#records().find((one) => one.id === id && one.lastIndex === states.lastIndex)
-    const record = await this.#mergeStates(id, states, volume, before)
+    const record = before?.refused.length === 0 ? before : await this.#mergeStates(id, states, volume, before)
     await records.write({ merges: [...this.#records().filter((one) => one.id !== id), record] })
     const counts = { mergedCount: record.mergedCount, conflictsCount: record.conflicts.length }
     host.log.info({ volume: name, ...counts, refusedCount: record.refused.length }, 'merged a set-aside replica')
-    if (record.refused.length === 0) await branches?.discard(id)
+    if (record.refused.length === 0 && !this.#isKept(record)) await branches?.discard(id)
     return record
   }
 
   async #mergeStates(
     id: string,
-    { base, branch, lastIndex, liveIndexMin }: SetAsideBranch<Catalog>,
+    states: SetAsideBranch<Catalog>,
     volume: VolumeSession,
     before: MergeRecord | undefined,
   ): Promise<MergeRecord> {
     const { host, reader, writer } = this.#dependencies
     const signal = this.#stopping
-    if (branch.volume) await requireMergeable(volume, branch, base)
+    const { branch, afterIndex, lastIndex, liveIndexMin } = states
+    const base = states.base?.volume?.id === branch.volume?.id ? states.base : undefined
+    let omitted = before?.omitted ?? []
+    if (branch.volume) {
+      await requireMergeable(volume, branch)
+      if (!before) await mergeGroups({ base, branch }, volume)
+      await requireNoWiderGroup({ base, branch }, volume)
+      if (!before)
+        omitted = [...(await mergeSettings({ base, branch }, volume)), ...(await unmergeable({ base, branch }, volume))]
+    }
     const whole = branchOf({
-      base: base?.volume?.id === branch.volume?.id ? base : undefined,
+      base,
       branch,
       machine: nodeName(host, host.self),
-      liveVersionMin: base ? undefined : liveIndexMin,
+      liveVersionMin: states.base ? undefined : liveIndexMin,
       read: (object) => reader.get(volume, { ...object, stores: [...new Set([host.self, ...object.stores])] }, signal),
     })
     // Merging a path again would undo what people have done to it since.
@@ -180,6 +213,9 @@ export class SetAsideMerges {
       mergedCount: (before?.mergedCount ?? 0) + report.mergedCount,
       conflicts: [...conflicts.values()],
       refused: report.refused.map(({ path, reason }) => ({ path, reason })),
+      omitted,
+      snapshots: await missingSnapshots(states, volume),
+      hasEarlierVersions: !earlierVersions(branch, afterIndex).next().done,
     }
   }
 
@@ -192,27 +228,26 @@ export class SetAsideMerges {
   }
 }
 
-/** Throws if the name belongs to another volume now, the key is missing, or a group would expose the branch's files. */
-async function requireMergeable(volume: VolumeSession, branch: Catalog, base: Catalog | undefined): Promise<void> {
+/** Throws if the name belongs to another volume now, or the key is missing. */
+async function requireMergeable(volume: VolumeSession, branch: Catalog): Promise<void> {
   if ((await volume.info()).id !== branch.volume?.id)
     throw new RoostError('VOLUME_NOT_FOUND', `they belong to an earlier volume named ${volume.name}`)
   await volume.cipher()
-  const membersOf = (catalog: Catalog | undefined, group: string): PeerId[] | undefined =>
-    catalog?.rows.groups.get(group)?.map((member) => catalog.peerOf(member))
-  for (const name of (await volume.query('groups', { type: 'groups' })).names) {
-    const [before, now] = [membersOf(base, name), membersOf(branch, name)]
-    if (!before && !now) continue
-    const { members } = await volume.query('group', { type: 'group', name })
-    const excluded = members.filter((member) => !now?.includes(member) && (before?.includes(member) ?? true))
-    if (excluded.length > 0)
-      throw new RoostError(
-        'CONFLICT',
-        `group ${name} would show them to ${excluded.join(', ')}, whom it had excluded`,
-        {
-          hint: `remove them from the group for the merge; see \`roost fs group ${volume.name} ${name}\``,
-        },
-      )
+}
+
+/** Names the snapshots that people made on the branch. A snapshot of the past cannot be added to the live volume. */
+async function missingSnapshots(
+  { branch, afterIndex }: SetAsideBranch<Catalog>,
+  volume: VolumeSession,
+): Promise<string[]> {
+  const own = [...branch.snapshots.after(afterIndex)].filter(({ changeId }) => changeId === undefined)
+  const missing = new Map(own.map(({ name, atMs }) => [name, atMs]))
+  for (let from: string | undefined = ''; from !== undefined && missing.size > 0;) {
+    const page: ReturnType<Catalog['snapshots']['list']> = await volume.query('snapshots', { type: 'snapshots', from })
+    for (const { name, atMs } of page.snapshots) if (missing.get(name) === atMs) missing.delete(name)
+    from = page.next
   }
+  return [...missing.keys()]
 }
 
 function remedyFor(name: string, { code, hint }: RoostError): string {

@@ -2,7 +2,7 @@
 import { expect, test } from 'vitest'
 import { isOwnersToGive, type PeerId, type Rebuild, type RecoveryOrders } from '../../../../overlay/index.ts'
 import { Simulation } from '../../../../sim/engine/index.ts'
-import { FileMachine } from '../../../../sim/files/file-machine.ts'
+import { FileMachine, memberAt } from '../../../../sim/files/file-machine.ts'
 import { VOLUME, type FileDaemon } from '../../../../sim/files/index.ts'
 import type { MachineGroups } from '../../../../sim/groups/index.ts'
 import { SetAsideMerges, VolumeSession, type DataHost, type MergeRecords } from '../../../../xfs/protocol/index.ts'
@@ -91,6 +91,53 @@ test("after its owner has rebuilt a volume, another member's machine merges its 
     '/large': 'x'.repeat(60),
   })
   expect([merges.notes(), groupsAt(away).recovery.mayHoldSetAside('volume', VOLUME, away)]).toEqual([[], false])
+})
+
+test('a merge applies groups and settings, names what it leaves out, and keeps the replica for its snapshots', async () => {
+  const { sim, ids, as, plan, order, groupsAt, daemonAt, startMerges } = await cutOffOwner()
+  const [owner, away, third] = ids
+  const { volumes, parts } = daemonAt(away)
+  const asOwner = new VolumeSession(volumes.of(VOLUME), memberAt(daemonAt(owner), VOLUME, away), parts.host)
+  await as(away, async (user) => {
+    await asOwner.execute('done', { type: 'set-policy', quotaBytes: 500, trashMs: 86_400_000, stripeCount: 2 })
+    await asOwner.execute('done', { type: 'set-group', name: 'lab', given: [away, third], gone: [] })
+    await user.put({ '/draft': 'first' })
+    await asOwner.execute('done', { type: 'make-snapshot', name: 'submitted' })
+    await user.put({ '/draft': 'second' })
+    await user.put({ '/draft': 'x'.repeat(200) })
+    await user.run({ type: 'pin', place: { path: '/draft' }, forMs: 86_400_000 })
+  })
+  const ownerRebuilds = (await plan()).map((rebuild) => ({ ...rebuild, owner }))
+  await order([owner], { ownerRebuilds })
+  await as(owner, (user) => user.daemon.volume.execute('done', { type: 'set-policy', stripeCount: 3 }))
+  sim.network.heal()
+  await order(ids, { ownerRebuilds })
+  const merges = startMerges(away)
+  await sim.run(4 * SETTLE_MS)
+
+  expect(await as(owner, (user) => user.tree())).toMatchObject({ '/draft': 'x'.repeat(200) })
+  const { volume } = daemonAt(owner)
+  expect(await as(owner, () => volume.info())).toMatchObject({ quotaBytes: 500, trashMs: 86_400_000, stripeCount: 3 })
+  const group = await as(owner, () => volume.query('group', { type: 'group', name: 'lab' }))
+  expect(group.members).toEqual([away, third])
+  expect(merges.notes().map(({ detail }) => detail)).toEqual([
+    expect.stringMatching(/left out its striping, .*; its new pins$/),
+    expect.stringContaining('only this machine has the snapshots submitted'),
+  ])
+
+  const { recovery } = groupsAt(away)
+  const saved = await as(away, async () => {
+    const [{ id, afterIndex }] = (await recovery.setAside()) as [{ id: string; afterIndex: number }]
+    const texts = new Map<string, string>()
+    for (const { path, read } of recovery.hooksOf(id)!.inspector!.files((await recovery.inspect(id))!, afterIndex))
+      texts.set(path.join('/').replace(/trash-\d+/, 'trash'), Buffer.concat(await Array.fromAsync(read())).toString())
+    return Object.fromEntries(texts)
+  })
+  expect(saved).toMatchObject({
+    '.snap/submitted/before': 'old',
+    '.snap/submitted/draft': 'first',
+    '.snap/trash/draft': 'second',
+  })
 })
 
 test('no replica obeys a member who does not own the volume, and no other node acts for its owner', async () => {
