@@ -76,7 +76,10 @@ export class DynamicVotes {
     if (best === undefined || !this.#isInSync(best) || this.isSettled(configuration, chosen)) return undefined
     const { voters, learners } = configuration
     const surplus = voters.map(({ peer }) => peer).filter((peer) => peer !== self && !chosen.includes(peer))
-    const demotable = learners.length < LEARNERS_MAX ? surplus : []
+    // A departing member goes first, because it may vanish between two steps.
+    const isStaying = (peer: PeerId): number => Number(!this.#progressOf(peer)?.departure)
+    const demotable =
+      learners.length < LEARNERS_MAX ? surplus.toSorted((one, other) => isStaying(one) - isStaying(other)) : []
     const missing = chosen
       .filter((peer) => !isVoter(configuration, peer))
       .flatMap((peer) => this.#toVoter(peer, configuration) ?? [])
