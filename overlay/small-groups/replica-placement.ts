@@ -21,6 +21,8 @@ import { zoneByZone, zoneOf } from './zones.ts'
 export const REPLICAS_COUNT = 3
 /** Covers a restart. A second failure within this time loses the quorum. */
 export const REPLACE_MS = 60_000
+/** Covers a crash of the daemon, together with the time that it takes to detect one. */
+const URGENT_REPLACE_MS = 10_000
 /** Allows for a large log on a slow link. */
 const CATCH_UP_MS = 10 * 60_000
 const CHANGE_MS = 20_000
@@ -37,6 +39,11 @@ export interface PlacementOptions {
   readonly count?: number
   /** How long a replica may be down before it is replaced. Default: 1 minute. */
   readonly replaceMs?: number
+  /**
+   * Replaces a replica sooner if its machine has vanished without notice and is not known to stay up. That risks a
+   * needless copy, and makes it several times less likely that a second failure loses the quorum.
+   */
+  readonly isUrgent?: boolean
   /**
    * How long a voter may be down before it is removed without a replacement. If set, a group of even size also drops
    * a voter. It applies only where all replicas must vote. Default: the group keeps its copies.
@@ -165,6 +172,12 @@ export class ReplicaPlacement {
       .filter(({ id }) => id !== options.uncounted && groups.recovery?.mayHost(this.#kind, name, id) !== false)
   }
 
+  /** Returns whether a node has been down for long enough to be replaced. */
+  isOverdue(node: PeerId, { replaceMs = REPLACE_MS, isUrgent = false }: PlacementOptions): boolean {
+    const hasVanished = isUrgent && this.#ports.nodes.get(node)?.state === 'dead' && !this.#staysUp(node)
+    return this.#absences.awayMs(node) > (hasVanished ? Math.min(replaceMs, URGENT_REPLACE_MS) : replaceMs)
+  }
+
   isRetiring(node: PeerId): boolean {
     return this.#ports.groups.recovery?.retiring.has(node) === true
   }
@@ -270,8 +283,8 @@ export class ReplicaPlacement {
     return this.#isGone(node, options) || options.isUnfit?.(node) === true
   }
 
-  #isGone(node: PeerId, { replaceMs = REPLACE_MS }: PlacementOptions): boolean {
-    return this.isRetiring(node) || (node !== this.#ports.runtime.self && this.#absences.awayMs(node) > replaceMs)
+  #isGone(node: PeerId, options: PlacementOptions): boolean {
+    return this.isRetiring(node) || (node !== this.#ports.runtime.self && this.isOverdue(node, options))
   }
 
   #staysUp(node: PeerId): boolean {

@@ -111,6 +111,7 @@ export class LogGroups extends LocalReplicas {
         this.#formats.isUnfit(peer) ||
         (this.#formats.isOutdated(peer, JOB_FORMAT) && this.#formats.isOutdated(peer, this.#ownFormat)),
       hasInterimJobs: () => dependencies.agent.interim !== undefined,
+      hasUnfinishedJobs: () => (this.logs.get(this.#own)?.unfinished.size ?? 0) > 0,
       sleep: (delayMs) => this.#env!.sleep(delayMs),
       copyInputs: (others) => this.#inputCopier.copy(this.logs.get(this.#own), others),
       offerCheckpoints: (peer) => {

@@ -1,9 +1,7 @@
 import {
-  Absences,
   changeReplicas,
   joinersOf,
   oddUpTo,
-  REPLACE_MS,
   ReplicaPlacement,
   REPLICAS_COUNT,
   type GroupState,
@@ -53,7 +51,6 @@ export class OrphanedLog {
   readonly #dependencies: OrphanedLogDependencies
   readonly #name: string
   readonly #client: LogGroupClient
-  readonly #absences: Absences
   readonly #placement: ReplicaPlacement
   /** Set while this node stands in for the origin. */
   #copies: PendingCopies | undefined
@@ -65,7 +62,6 @@ export class OrphanedLog {
     this.#dependencies = dependencies
     this.#name = name
     this.#client = client
-    this.#absences = new Absences(dependencies.host)
     this.#placement = new ReplicaPlacement(LOG_GROUP_KIND, dependencies.host)
   }
 
@@ -120,7 +116,10 @@ export class OrphanedLog {
   #isOriginAway(group: GroupState): boolean {
     const origin = this.#head.mandate.home
     if (this.#placement.isRetiring(origin)) return !membersOf(group).includes(origin) || !this.#isUp(origin)
-    return this.#absences.awayMs(origin) > REPLACE_MS && !group.syncedStandbys?.includes(origin)
+    return (
+      this.#placement.isOverdue(origin, { isUrgent: this.jobLog.unfinished.size > 0 }) &&
+      !group.syncedStandbys?.includes(origin)
+    )
   }
 
   /** Whether new replicas cannot wait for the origin. */
@@ -166,6 +165,7 @@ export class OrphanedLog {
       // The origin's setting is not in the log, but its own list shows how many replicas it wanted.
       count: Math.min(OTHERS_COUNT_MAX, Math.max(REPLICAS_COUNT, oddUpTo(named.length))),
       ...(!this.#placement.isRetiring(origin) && { uncounted: origin }),
+      isUrgent: this.jobLog.unfinished.size > 0,
       isPreferred: (peer) => workers.has(peer),
       rank: rankByAge,
       confirm: async (candidates) => candidates.filter((peer) => mayGrow && formats.reads(peer, EXTENSIONS_FORMAT)),

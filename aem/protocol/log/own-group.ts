@@ -44,6 +44,7 @@ export interface OwnLogGroupDependencies {
   readonly isUnfit: (peer: PeerId) => boolean
   /** Returns whether jobs are waiting to move into the log, which the delegation must not change under. */
   readonly hasInterimJobs?: () => boolean
+  readonly hasUnfinishedJobs?: () => boolean
   readonly sleep: (delayMs: number) => Promise<void>
   /** Copies the jobs' input files to other members. Fails if they do not reach a majority. */
   readonly copyInputs: (others: readonly PeerId[]) => Promise<void>
@@ -89,6 +90,7 @@ export class OwnLogGroup {
     return {
       count: this.isRetiring ? REPLICAS_COUNT : oddUpTo(Math.min(copiesCount, REPLICAS_COUNT_MAX)),
       shrinkMs: SHRINK_MS,
+      isUrgent: this.#dependencies.hasUnfinishedJobs?.() ?? false,
       isUnfit: (peer) => peer !== host.self && isUnfit(peer),
       rank: rankByAge,
       // The group has a replica too many after this node's absence. Trimming it should not interrupt the controller.
@@ -197,7 +199,7 @@ export class OwnLogGroup {
     const { host, name } = this.#dependencies
     if (this.isCreated) return
     // Members from an earlier attempt count even if they are down. `repair` replaces them once the log exists.
-    const options = { ...this.#options, replaceMs: Infinity }
+    const options = { ...this.#options, replaceMs: Infinity, isUrgent: false }
     const there = new Set([host.self, ...this.members()])
     const members = await this.#placement.choose(name, [...there], options)
     if (!this.group) await host.groups.create(LOG_GROUP_KIND, name, { members })
