@@ -3,6 +3,7 @@ import { type Codec, Simulation } from './engine/index.ts'
 import { moduleFileOf } from './modules.ts'
 import { drawsFor } from './population/index.ts'
 import type { DiscoveryProtocol } from './protocols/index.ts'
+import { assumptionsOf } from './scenario/assumptions.ts'
 import { userFailure } from './scenario/custom.ts'
 import type { Scenario, Sections } from './scenario/index.ts'
 import { resultWarnings } from './scenario/warnings.ts'
@@ -44,6 +45,8 @@ export interface Report {
   readonly traceHash: string
   /** Why the results may mislead: parts of the experiment that were empty, and doubtful input. */
   readonly warnings?: readonly string[]
+  /** The help that the simulated grid got, and that a real one would not. */
+  readonly assumptions?: readonly string[]
   readonly sections: Sections
 }
 
@@ -83,6 +86,7 @@ export async function play(scenario: Scenario, options: PlayOptions): Promise<Re
     events: simulation.counts.events,
     traceHash: simulation.traceHash,
     warnings: [...early, ...late],
+    assumptions: assumptionsOf(scenario, settingsInForce(scenario, given)),
     sections,
   }
 }

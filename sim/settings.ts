@@ -1,3 +1,4 @@
+import { parseDurationMs } from '../overlay/attributes/index.ts'
 import { nearest, RoostError } from '../overlay/error/index.ts'
 import { SAMPLING_ATTACKS, type AttackName } from './adversary/index.ts'
 import { compressChurn, readChurn } from './churn/index.ts'
@@ -23,6 +24,7 @@ export const SETTINGS: Readonly<Record<SettingName, { readonly value: string; re
     help: 'node churn: a SHARE replaced per cycle, a measured SYSTEM, pareto:shape=2:up=1h, or a FILE of distributions or sessions',
   },
   speedup: { value: 'factor', help: 'replay the sessions of --churn this many times faster' },
+  session: { value: 'duration', help: 'mean time until a machine leaves for good, for example 2h' },
   kill: { value: 'share@cycle', help: 'kill a share of the nodes at once, for example 0.5@10' },
   population: {
     value: 'machines',
@@ -46,6 +48,8 @@ export const SETTINGS: Readonly<Record<SettingName, { readonly value: string; re
     help: 'instant (the default), or tcp: new peers cost a handshake, and dead nodes are silent',
   },
   workload: { value: 'jobs', help: 'a COUNT of jobs to generate, or a FILE.swf in Standard Workload Format' },
+  runtime: { value: 'duration', help: 'run time of each job, for example 10m' },
+  copies: { value: 'count', help: 'replicas of each job log: 1, 3 or 5' },
   faults: { value: 'share', help: 'share of the nodes that suffer a fault in each cycle' },
   shape: { value: 'name', help: `machines of a lab: ${LAB_SHAPE_NAMES.join(', ')}` },
   discovery: {
@@ -103,6 +107,7 @@ export function readSettings(
   const settings = {
     cycles,
     churn: speedup === undefined ? churn : compressChurn(churn, speedup),
+    session: read('session', (text) => readDuration('--session', text)),
     kill: read('kill', (text) => readKill(text, cycles ?? CYCLE_COUNT_MAX)),
     population,
     queries: read('queries', (text): readonly SimulatedQuery[] => {
@@ -133,6 +138,8 @@ export function readSettings(
         ? readWorkload('--workload', text, { countMax: WORKLOAD_COUNT_MAX }).jobs
         : syntheticWorkload(readCount('--workload', text, { min: 1, max: WORKLOAD_COUNT_MAX }), seed),
     ),
+    runtime: read('runtime', (text) => readDuration('--runtime', text)),
+    copies: read('copies', readCopies),
     faults: read('faults', (text) => readShare('--faults', text, { max: FAULTS_SHARE_MAX })),
     shape: read('shape', readShape),
     discovery: read('discovery', (text) => readEither('--discovery', text, 'gossip', 'oracle')),
@@ -222,6 +229,20 @@ export function readNodes(scenario: Scenario, text: string | undefined, { shape 
   if (text !== undefined) return readCount('--nodes', text, scenario.nodes)
   const hasShape = shape !== undefined && scenario.settings.shape !== undefined
   return hasShape ? LAB_SHAPES[readShape(shape)].nodesCount : scenario.nodes.default
+}
+
+/** Shorter sessions leave a machine no time to join. */
+const DURATION_MS = { min: 10_000, max: 365 * 86_400_000 }
+
+function readDuration(flag: string, text: string): number {
+  const durationMs = /[a-z]$/i.test(text) ? parseDurationMs(text) : undefined
+  if (durationMs !== undefined && durationMs >= DURATION_MS.min && durationMs <= DURATION_MS.max) return durationMs
+  throw usage(`${flag}: "${text}" is not a duration from 10s to 365d, with its unit`)
+}
+
+function readCopies(text: string): number {
+  if (['1', '3', '5'].includes(text)) return Number(text)
+  throw usage(`--copies: "${text}" is not 1, 3 or 5`)
 }
 
 function readShape(text: string): LabShape {

@@ -5,6 +5,7 @@ import { detection, massFailure } from './failures.ts'
 import type { Figure } from './figure.ts'
 import { lab } from './lab.ts'
 import { queriesUnderChurn, queryCost } from './queries.ts'
+import { survival } from './survival.ts'
 
 /** These shrink with `--quick`. */
 export const DISCOVERY_FIGURES: readonly Figure[] = [
@@ -16,4 +17,4 @@ export const DISCOVERY_FIGURES: readonly Figure[] = [
   reuse,
 ]
 
-export const FIGURES: readonly Figure[] = [...BENCHMARKS.map(benchmarkFigure), lab, ...DISCOVERY_FIGURES]
+export const FIGURES: readonly Figure[] = [...BENCHMARKS.map(benchmarkFigure), lab, survival, ...DISCOVERY_FIGURES]

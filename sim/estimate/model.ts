@@ -73,6 +73,7 @@ export const MODELS = {
 /** The scenarios that use another scenario's model. */
 const ALIASES = new Map([
   ['massacre', 'sampling'],
+  ['job-survival', 'jobs'],
   ...['churn', 'membership', 'partition', 'flash-crowd', 'swizzle'].map((name) => [name, 'selection'] as const),
 ])
 

@@ -5,10 +5,13 @@ import {
   jobWire,
   LocalJobStore,
   SUBMIT_ACTION,
+  isFinal,
+  viewOf,
   type CheckStatement,
   type JobEvent,
   type JobId,
   type JobOptions,
+  type JobView,
   type CommonPorts,
   type ControllerPorts,
   type JobPorts,
@@ -37,6 +40,8 @@ export interface JobNodeParts {
   readonly allNodes?: ControllerPorts['allNodes']
   /** The terms of the machine's owner. Default: none. */
   readonly terms?: Partial<Pick<WorkerPorts, 'lending' | 'maintenance'>>
+  /** The number of replicas of this node's job log. Default: 3. */
+  readonly copiesCount?: number
   readonly hasFixedVotes?: boolean
   readonly onGroupEvent?: (event: ReplicaEvent) => void
 }
@@ -82,6 +87,8 @@ export class JobNodes implements JobsGrid {
   readonly #groupDisks = new Map<PeerId, Map<string, MemoryDisk>>()
   readonly #directory: GroupDirectory = new Map()
   readonly #submitNodeOfJob = new Map<JobId, SubmitNode>()
+  /** The last view of each job that has ended. Its log may be lost afterwards. */
+  readonly #endings = new Map<JobId, JobView>()
   /** Any node's crypto. It is used only for hashing, which is the same on all nodes. */
   #crypto: Crypto | undefined
   #nonce = 0
@@ -94,7 +101,7 @@ export class JobNodes implements JobsGrid {
   /** Builds a node's job components, and returns those that another plugin can share. Called at every start. */
   mount(
     host: NodeHost,
-    { nodes, cores, options, allNodes, terms, hasFixedVotes, onGroupEvent = () => {} }: JobNodeParts,
+    { nodes, cores, options, allNodes, terms, copiesCount = 3, hasFixedVotes, onGroupEvent = () => {} }: JobNodeParts,
   ): SharedParts {
     const { self, runtime } = host
     this.#crypto ??= runtime.crypto
@@ -142,14 +149,16 @@ export class JobNodes implements JobsGrid {
       interimJobs: () => localJobs.resumeInterim(),
       keeps: (jobId) => logGroups.keeps(jobId),
       replicasOf: (origin) => logGroups.replicasOf(origin),
-      onJobEvent: (_event, { controller: origin }) =>
-        this.#submitNodeAt(origin).noteWritten(self, logGroups.replicasOf(origin)),
+      onJobEvent: (_event, view) => {
+        if (isFinal(view.state)) this.#endings.set(view.id, view)
+        this.#submitNodeAt(view.controller).noteWritten(self, logGroups.replicasOf(view.controller))
+      },
     }
     const { groups, timers } = this.#mountGroups(host, { nodes, hasFixedVotes, onEvent: onGroupEvent })
     const logGroups: LogGroups = new LogGroups({
       host: { self, nodes, groups, runtime, log: SILENT },
       agent: service,
-      copiesCount: COPIES_COUNT,
+      copiesCount,
       localJobs,
       jobLogs,
       inputs: {
@@ -276,6 +285,19 @@ export class JobNodes implements JobsGrid {
     if (origin === undefined) return undefined
     // The local log is deleted once it has been fully replicated.
     return this.machines.get(origin.id)!.jobLogs.get(jobId) ?? origin.jobLog?.log(jobId, 1)
+  }
+
+  /** Returns a job's final view, or else its latest one on a machine that is up. */
+  survivingView(jobId: JobId): JobView | undefined {
+    const origin = this.#submitNodeOfJob.get(jobId)!
+    const local = this.services.has(origin.id) ? this.machines.get(origin.id)!.jobLogs.get(jobId) : undefined
+    return this.#endings.get(jobId) ?? viewOf(local ?? origin.jobLog?.log(jobId, 1) ?? [])
+  }
+
+  /** Returns the submit nodes whose jobs have a controller. */
+  controlledOrigins(): Set<PeerId> {
+    const origins = [...this.services.values()].flatMap(({ leaderships }) => leaderships.map(({ origin }) => origin))
+    return new Set([...origins, ...[...this.services].flatMap(([at, { interim }]) => (interim ? at : []))])
   }
 
   /** Counts the jobs that ever started, the jobs running now and the cores in use. */
@@ -407,7 +429,6 @@ export function userId(user: number): string {
 
 /** The disk key that marks a node's jobs as moved to its job log group. */
 const REPLICATED_KEY = 'on-board'
-const COPIES_COUNT = 3
 /** Each machine's memory. It is ample, so that cores are the only scarce resource. */
 const MEMORY_BYTES = 2 ** 40
 /** How long a user waits before retrying a submission. */

@@ -13,6 +13,8 @@ export interface Outline {
   readonly headlines: Table
   /** How to read the numbers. */
   readonly notes: readonly string[]
+  /** The help that the simulated grid got. */
+  readonly assumptions: readonly string[]
   readonly plots: readonly PlotData[]
   readonly tables: readonly Table[]
   readonly replay: string
@@ -47,6 +49,7 @@ export interface PlotPoint {
   readonly high?: number | null
 }
 
+export const ASSUMPTIONS_TITLE = 'Help that a real grid would not get'
 export const LEAD_COUNT = 3
 /** Values that differ by less than this share of the largest look the same in a plot. */
 const VISIBLE_SHARE = 0.02

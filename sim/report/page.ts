@@ -1,5 +1,5 @@
 import { escapeHtml } from './minimal-dom.ts'
-import { LEAD_COUNT, type Outline, plotCsv, type PlotData, type Table } from './outline.ts'
+import { ASSUMPTIONS_TITLE, LEAD_COUNT, type Outline, plotCsv, type PlotData, type Table } from './outline.ts'
 import { svgOf } from './plot.ts'
 import { capitalised } from './quantity.ts'
 
@@ -11,6 +11,7 @@ export function pageOf({
   findings,
   headlines,
   notes,
+  assumptions,
   plots,
   tables,
   replay,
@@ -38,6 +39,7 @@ ${plots[0] ? figureOf(plots[0]) : ''}
 ${headlines.columns ? tableOf(headlines) : cardsOf(headlines)}
 ${listOf(findings.slice(LEAD_COUNT))}
 <p class="note">${escapeHtml(notes.join(' ')).replaceAll(/`(.+?)`/g, '<code>$1</code>')}</p>
+${assumptions.length > 0 ? `<h2>${ASSUMPTIONS_TITLE}</h2>${listOf(assumptions)}` : ''}
 <p class="note">To repeat: <code>${escapeHtml(replay)}</code></p>
 ${plots.length > 1 ? '<h2>More plots</h2>' : ''}
 <div class="plots">

@@ -49,6 +49,7 @@ export function outlineOf(report: Report, { name, summary, report: style = {} }:
       ...notesOf(values),
       ...baselineNotes([protocol]),
     ],
+    assumptions: report.assumptions ?? [],
     plots: tellingFirst(plotsOf(report, values, { ...style, headlines })),
     tables: [
       ...sections.map(([section, own]) => ({ title: styleOf(section).title, rows: own.map(rowOf) })),

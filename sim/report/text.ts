@@ -1,6 +1,6 @@
 import { printable } from '../../lib/terminal/index.ts'
 import { mean } from '../metrics/index.ts'
-import { LEAD_COUNT, type Outline, type PlotData, type PlotPoint, type Table } from './outline.ts'
+import { ASSUMPTIONS_TITLE, LEAD_COUNT, type Outline, type PlotData, type PlotPoint, type Table } from './outline.ts'
 import { commonScale, numberText, rangeText, withUnit } from './quantity.ts'
 
 const LINE_CHARS = 100
@@ -10,7 +10,8 @@ const BAR_PLOT_COUNT_MAX = 4
 const LEVELS = '▁▂▃▄▅▆▇█'
 
 /** Renders a report for a terminal. */
-export function textOf({ title, warnings, findings, headlines, notes, plots, tables, replay }: Outline): string {
+export function textOf(outline: Outline): string {
+  const { title, warnings, findings, headlines, notes, assumptions, plots, tables, replay } = outline
   const series = plots.filter(({ kind }) => kind === 'series')
   const bars = plots.filter(
     ({ kind, points }) =>
@@ -25,6 +26,7 @@ export function textOf({ title, warnings, findings, headlines, notes, plots, tab
     ...bars.slice(0, BAR_PLOT_COUNT_MAX).map((plot) => tableText(barTable(plot))),
     tableText({ title: 'Over time, with the lowest and highest value', rows: series.flatMap(sparkRows) }),
     ...tables.map(tableText),
+    assumptions.length > 0 ? `${ASSUMPTIONS_TITLE}\n${listText(assumptions)}` : '',
     wrap(notes.join(' ')),
     `To repeat: ${replay}`,
   ]

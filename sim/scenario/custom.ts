@@ -26,6 +26,7 @@ const SCENARIO_FIELDS = {
   settings: shape.table(text, { countMax: 64, keyCharsMax: TEXT_CHARS_MAX }),
   roostParameters: shape.optional(shape.list(text, 64)),
   report: shape.optional(shape.record({})),
+  assumptions: shape.optional(shape.list(text, 64)),
 }
 
 /** The fields of `--json` output that a section of the same name would hide. */

@@ -1,6 +1,7 @@
 import { attack } from './overlay/attack.ts'
 import { files } from './files/files.ts'
 import { flashCrowd } from './overlay/flash-crowd.ts'
+import { jobSurvival } from './jobs/job-survival.ts'
 import { jobs } from './jobs/jobs.ts'
 import { lab, labNight } from './lab/lab.ts'
 import { massacre } from './overlay/massacre.ts'
@@ -31,6 +32,7 @@ export const SCENARIOS: ReadonlyMap<string, Scenario> = new Map(
     attack,
     replica,
     jobs,
+    jobSurvival,
     files,
     slowStores,
     lab,

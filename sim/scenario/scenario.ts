@@ -20,6 +20,8 @@ export interface Scenario {
   /** If set, `--protocol` accepts only roost, with these parameters. */
   readonly roostParameters?: readonly RoostParameter[]
   readonly report?: ReportStyle
+  /** The help that the scenario gives its grid, and that a real grid would not get. Reports list it. */
+  readonly assumptions?: readonly string[]
   /** Runs the scenario. Rejects with `SIMULATION_VIOLATION` if an invariant fails. */
   play(context: ScenarioContext): Promise<Sections>
 }
@@ -29,6 +31,7 @@ export type SettingName =
   | 'cycles'
   | 'churn'
   | 'speedup'
+  | 'session'
   | 'kill'
   | 'population'
   | 'queries'
@@ -40,6 +43,8 @@ export type SettingName =
   | 'loss'
   | 'connections'
   | 'workload'
+  | 'runtime'
+  | 'copies'
   | 'faults'
   | 'shape'
   | 'discovery'
@@ -51,11 +56,16 @@ export type SettingName =
 export interface Settings {
   readonly cycles?: number
   readonly churn?: Churn
+  /** The mean time for which a machine stays, in milliseconds. */
+  readonly session?: number
   readonly kill?: { readonly share: number; readonly cycle: number }
   readonly population?: Population
   readonly queries?: readonly SimulatedQuery[]
   readonly attackers?: { readonly share: number; readonly attack: AttackName }
   readonly workload?: readonly WorkloadJob[]
+  /** The run time of each job, in milliseconds. */
+  readonly runtime?: number
+  readonly copies?: number
   readonly faults?: number
   readonly shape?: LabShape
   readonly discovery?: 'gossip' | 'oracle'

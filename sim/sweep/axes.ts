@@ -1,4 +1,5 @@
 import { basename } from 'node:path'
+import { parseDurationMs } from '../../overlay/attributes/index.ts'
 import { capitalised, type Label, lowered } from '../report/index.ts'
 import { plainValue } from '../share.ts'
 import type { Axis, Point } from './plan.ts'
@@ -9,6 +10,9 @@ const LABELS: Readonly<Partial<Record<string, Label>>> = {
   cycles: ['Duration', 'cycles'],
   churn: ['Churn', '% per cycle'],
   speedup: ['Time compression', 'times'],
+  session: ['Mean session', 'hours'],
+  runtime: ['Run time', 'hours'],
+  copies: ['Log copies', 'replicas'],
   kill: ['Mass failure', ''],
   queries: ['Query load', 'queries'],
   constrain: ['Query width', 'attributes'],
@@ -28,8 +32,8 @@ const LABELS: Readonly<Partial<Record<string, Label>>> = {
   heartbeatMs: ['Heartbeat period', 'ms'],
 }
 
-export function isNumeric({ values }: Axis): boolean {
-  return values.every((value) => typeof plainValue(value) === 'number')
+export function isNumeric({ name, values }: Axis): boolean {
+  return isDuration(name) || values.every((value) => typeof plainValue(value) === 'number')
 }
 
 export function axisLabel(axis: Axis): Label {
@@ -39,6 +43,7 @@ export function axisLabel(axis: Axis): Label {
 
 /** Returns a numeric value in the unit of its axis. */
 export function axisNumber({ name }: Axis, value: string): number {
+  if (isDuration(name)) return parseDurationMs(value)! / 3_600_000
   return Number((Number(plainValue(value)) * (isPercent(name) ? 100 : 1)).toPrecision(12))
 }
 
@@ -64,4 +69,8 @@ export function pointName(axes: readonly Axis[], values: Point['values']): strin
 
 function isPercent(name: string): boolean {
   return LABELS[name]?.[1].startsWith('%') ?? false
+}
+
+function isDuration(name: string): boolean {
+  return LABELS[name]?.[1] === 'hours'
 }

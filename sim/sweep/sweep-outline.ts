@@ -16,6 +16,7 @@ import {
   tellingFirst,
   titleOf,
 } from '../report/index.ts'
+import { assumptionsOf } from '../scenario/assumptions.ts'
 import { readNodes, settingsInForce } from '../settings.ts'
 import { axisLabel, axisNumber, isNumeric, pointName, valueText } from './axes.ts'
 import { findingsOf, warningsOf } from './findings.ts'
@@ -55,6 +56,11 @@ export function sweepOutline(
     notes: [
       ...(seeds.length > 1 ? NOTES : []),
       ...baselineNotes(points.map(({ values }) => values['protocol'] ?? fixed['protocol'])),
+    ],
+    assumptions: [
+      ...new Set(
+        points.flatMap(({ values }) => assumptionsOf(scenario, settingsInForce(scenario, { ...fixed, ...values }))),
+      ),
     ],
     plots: metrics.length > 0 ? plots : tellingFirst(plots),
     tables: [

@@ -9,6 +9,18 @@ const SCHEDULE_LABELS = {
   fairness: ["Jain's fairness index", 'ratio'],
 } as const
 
+const OUTCOME_LABELS = {
+  submitted: ['Jobs submitted', 'count'],
+  completedShare: ['Share of jobs completed', 'share'],
+  lost: ['Jobs lost', 'count'],
+  stranded: ['Jobs stranded', 'count'],
+  unaccepted: ['Jobs never accepted', 'count'],
+  departures: ['Nodes that left', 'count'],
+} as const
+
+const OUTCOMES_NOTE =
+  'A lost job has ended without a result, or no machine that is up has its log. A stranded job has a log, but has not ended, usually for lack of a quorum.'
+
 export const FAULT_LABELS = {
   crashes: ['Crashes', 'count'],
   pauses: ['Pauses', 'count'],
@@ -50,20 +62,29 @@ export const JOB_SECTIONS: Readonly<Record<string, SectionStyle>> = {
     labels: {
       ...SCHEDULE_LABELS,
       ...FAULT_LABELS,
-      submitted: ['Jobs submitted', 'count'],
+      ...OUTCOME_LABELS,
       medianRunMs: ['Median run time', 'ms'],
       cores: ['Size of the grid', 'cores'],
       powerCuts: ['Power cuts', 'count'],
       isolations: ['Nodes cut off', 'count'],
-      departures: ['Nodes that left', 'count'],
       homes: ['Submit nodes', 'count'],
       boards: ['Replicated job logs', 'count'],
       fenced: ['Units stopped by lease expiry', 'count'],
       takeovers: ['Controller failovers', 'count'],
     },
-    headlines: ['jobs.waitMs.mean', 'jobs.waitMs.p99', 'jobs.utilisation', 'jobs.slowdown.mean', 'jobs.fairness'],
-    findings: () => [
-      'Of {jobs.submitted} jobs, {jobs.ran} completed on {jobs.cores}; no unit ran twice at once, and no core was allocated twice.',
+    notes: [OUTCOMES_NOTE, 'Waiting times and utilisation count only the jobs that completed.'],
+    headlines: [
+      'jobs.completedShare',
+      'jobs.waitMs.mean',
+      'jobs.waitMs.p99',
+      'jobs.utilisation',
+      'jobs.slowdown.mean',
+      'jobs.fairness',
+    ],
+    findings: (values) => [
+      values['jobs.completedShare'] === 1
+        ? 'Of {jobs.submitted} jobs, {jobs.ran} completed on {jobs.cores}; no unit ran twice at once, and no core was allocated twice.'
+        : 'Of {jobs.submitted} jobs, {jobs.ran} completed, {jobs.lost} were lost, {jobs.stranded} were stranded and {jobs.unaccepted} were never accepted; no unit ran twice at once.',
       'Jobs waited {jobs.waitMs.mean} on average and {jobs.waitMs.p99} at the 99th percentile, against {easy.waitMs.mean} and {easy.waitMs.p99} under a central EASY scheduler without faults.',
       'Utilisation was {jobs.utilisation}, against {easy.utilisation} under EASY.',
     ],
@@ -74,6 +95,34 @@ export const JOB_SECTIONS: Readonly<Record<string, SectionStyle>> = {
       comparison('Makespan', ['Time', 'ms'], 'makespanMs'),
       { title: 'Jobs', axis: ['Jobs', 'count'], lines: { waiting: 'waiting', running: 'running' } },
       { title: 'Busy cores', axis: ['Cores', 'share'], lines: { busyShare: '' } },
+    ],
+  },
+  healing: {
+    title: 'Separate check after the measurement',
+    labels: { revived: ['Departed machines brought back', 'count'] },
+    notes: [
+      'After the measurement, a separate check stopped the churn and brought back {healing.revived} departed machines with their disks. Every job then ended. No figure includes this.',
+    ],
+  },
+  survival: {
+    title: 'Jobs',
+    labels: {
+      ...OUTCOME_LABELS,
+      completed: ['Jobs completed', 'count'],
+      restarted: ['Completed after a restart', 'count'],
+      delay: ['Time to complete over run time', 'ratio'],
+      localShare: ["Expected share on the submitter's own machine", 'share'],
+    },
+    notes: [OUTCOMES_NOTE],
+    headlines: ['survival.completedShare', 'survival.lost', 'survival.stranded', 'survival.delay.p99'],
+    findings: () => [
+      'Of {survival.submitted} jobs, {survival.completed} completed ({survival.completedShare}), while {survival.departures} machines left for good.',
+      '{survival.lost} were lost, {survival.stranded} were stranded and {survival.unaccepted} were never accepted.',
+      "On their submitters' own machines, {survival.localShare} would have completed.",
+    ],
+    charts: [
+      { title: 'Running jobs', axis: ['Jobs', 'count'], lines: { running: '' } },
+      { title: 'Machines that have left', axis: ['Machines', 'count'], lines: { departures: '' } },
     ],
   },
   waits: {

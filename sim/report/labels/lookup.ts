@@ -6,7 +6,7 @@ import { LAB_SECTIONS } from './lab.ts'
 import { SAMPLING_SECTIONS } from './sampling.ts'
 import { STORAGE_SECTIONS } from './storage.ts'
 
-const SECTIONS = new Map(
+export const SECTIONS: ReadonlyMap<string, SectionStyle> = new Map(
   Object.entries({
     ...DISCOVERY_SECTIONS,
     ...SAMPLING_SECTIONS,

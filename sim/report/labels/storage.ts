@@ -68,7 +68,7 @@ export const STORAGE_SECTIONS: Readonly<Record<string, SectionStyle>> = {
       reads: ['Reads', 'count'],
       secondRequests: ['Hedged reads', 'count'],
     },
-    headlines: ['files.answered', 'files.failed', 'files.repairedMs', 'files.replacedMs'],
+    headlines: ['files.answered', 'files.repairedMs', 'files.replacedMs'],
     findings: () => [
       'Of {files.operations} operations, {files.answered} were answered; all histories were linearizable, and no acknowledged write was lost.',
       'Repair took {files.repairedMs} once all machines were back, and {files.replacedMs} after one was lost for good, including its grace period.',

@@ -15,6 +15,7 @@ import {
 import { findNonlinearizable } from '../../history/index.ts'
 import { AWAY_MS_MAX, FileFaults } from './file-faults.ts'
 import { CYCLE_MS } from '../phases/cycles.ts'
+import { FILE_ASSUMPTIONS } from '../assumptions.ts'
 import type { Scenario, Sections, ScenarioContext } from '../scenario.ts'
 
 /**
@@ -68,6 +69,10 @@ export const files: Scenario = {
   summary: 'machines share files under crashes, partitions and disk faults; checks consistency and durability',
   nodes: { min: 5, max: 50, default: 6 },
   settings: { cycles: '12', faults: '0.5', latency: 'uniform:1-10', loss: '0.01' },
+  assumptions: [
+    ...FILE_ASSUMPTIONS,
+    'Only one disk is ever damaged, and all machines are up again before repair is timed.',
+  ],
   play: (context) => new FilesRun(context).play(),
 }
 

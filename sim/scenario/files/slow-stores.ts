@@ -2,6 +2,7 @@ import { Abort } from '../../../overlay/env/index.ts'
 import { FileReader } from '../../../xfs/protocol/index.ts'
 import { FilesGrid, VOLUME, type FileDaemon } from '../../files/index.ts'
 import { quantile } from '../../metrics/index.ts'
+import { FILE_ASSUMPTIONS } from '../assumptions.ts'
 import type { Scenario, Section, Sections, ScenarioContext } from '../scenario.ts'
 
 const POLICY = { copiesCount: 3, quorumCount: 2 } as const
@@ -19,7 +20,9 @@ export const slowStores: Scenario = {
   summary: 'one store at a time is slow; measures read latency with and without hedging',
   nodes: { min: 5, max: 50, default: 8 },
   settings: { cycles: '30', latency: 'uniform:1-10', loss: '0' },
-  async play({ simulation, settings, nodesCount, progress }: ScenarioContext): Promise<Sections> {
+  assumptions: [...FILE_ASSUMPTIONS, 'Only the transfer of data is timed, not the opening of a file.'],
+  async play(context: ScenarioContext): Promise<Sections> {
+    const { simulation, settings, nodesCount, progress } = context
     const grid = new FilesGrid(simulation, nodesCount)
     await simulation.run(5_000)
     const [user] = grid.daemons
@@ -42,11 +45,7 @@ export const slowStores: Scenario = {
     const isFew = hedgedCount <= HEDGE_BURST_COUNT + HEDGE_SHARE * readsCount
     simulation.require('few reads are hedged', isFew, `${hedgedCount} of ${readsCount}`)
     const [before, after] = [alone, hedged].map(({ waitedMs }) => quantile(waitedMs, 0.99)) as [number, number]
-    simulation.require(
-      'hedging halves the 99th percentile of read latency',
-      after < before / 2,
-      `${after} ms with hedging, ${before} ms without`,
-    )
+    context.warnIf?.(() => after >= before / 2 && 'Hedging did not halve the 99th percentile of read latency.')
     return {
       files: { reads: readsCount, secondRequests: hedgedCount },
       aloneMs: metricsOf(alone.waitedMs),

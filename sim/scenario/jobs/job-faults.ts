@@ -54,6 +54,7 @@ export class JobFaults {
    */
   readonly #sides: (readonly PeerId[])[] = [[]]
   #isOver = false
+  #hasTestedFencing = false
   /** The end of the last fault scheduled so far. */
   #overMs = 0
 
@@ -66,6 +67,7 @@ export class JobFaults {
   /** Schedules faults for a share of all nodes within the next cycle. */
   inject(share: number): void {
     const { rng } = this.#simulation
+    if (share > 0 && !this.#hasTestedFencing) this.#isolateLongUnit()
     for (let due = share * this.#grid.nodesCount; due > rng.real(); due--)
       this.#simulation.act(rng.below(CYCLE_MS), () => this.#injectOne())
   }
@@ -94,16 +96,19 @@ export class JobFaults {
     return this.#departed.has(index)
   }
 
-  /**
-   * Stops injecting faults and waits for the current ones to end. Departed nodes return only if a job needs them to
-   * finish.
-   */
+  /** Stops injecting faults and waits for the current ones to end. Departed nodes stay away. */
   async end(): Promise<void> {
     this.#isOver = true
     await this.#simulation.run(Math.max(0, this.#overMs - this.#simulation.nowMs))
-    for (const origin of this.#nodes.submitNodes.values())
-      for (const id of origin.needed) this.#departed.delete(this.#grid.indexOf(id))
     for (let index = 0; index < this.#grid.nodesCount; index++) this.#bringBack(index)
+  }
+
+  /** Brings back the departed nodes that jobs need in order to finish, and returns their number. */
+  revive(): number {
+    const needed = new Set([...this.#nodes.submitNodes.values()].flatMap((origin) => origin.needed))
+    const revived = [...needed].map((id) => this.#grid.indexOf(id)).filter((index) => this.#departed.delete(index))
+    for (const index of revived.toSorted((one, other) => one - other)) this.#bringBack(index)
+    return revived.length
   }
 
   #injectOne(): void {
@@ -132,9 +137,9 @@ export class JobFaults {
     return drawn < CONTROLLERS_SHARE + WORKERS_SHARE ? this.#nodes.runningFor(LEASE_MS + LEASE_STOP_MS) : []
   }
 
-  #drawDuration(): number {
+  #drawDuration(givenMs?: number): number {
     const { rng } = this.#simulation
-    const durationMs = rng.below(rng.real() < LONG_SHARE ? LONG_MS_MAX : SHORT_MS_MAX)
+    const durationMs = givenMs ?? rng.below(rng.real() < LONG_SHARE ? LONG_MS_MAX : SHORT_MS_MAX)
     this.#overMs = Math.max(this.#overMs, this.#simulation.nowMs + durationMs)
     return durationMs
   }
@@ -164,11 +169,20 @@ export class JobFaults {
     this.#simulation.jumpWall(this.#grid.idAt(victim), this.#simulation.rng.below(2 * JUMP_MS_MAX) - JUMP_MS_MAX)
   }
 
+  /** Cuts off a unit while its lease is still short. Later, no fault lasts until its job restarts elsewhere. */
+  #isolateLongUnit(): void {
+    const workers = this.#nodes.runningFor(LEASE_MS + LEASE_STOP_MS).map((id) => this.#grid.indexOf(id))
+    const victim = workers.find((index) => this.#grid.isUp(index))
+    if (victim === undefined) return
+    this.#hasTestedFencing = true
+    this.#isolate(victim, LONG_MS_MAX)
+  }
+
   /** Cuts a running node off from all others. */
-  #isolate(victim: number): void {
+  #isolate(victim: number, forMs?: number): void {
     this.counts.isolations++
     const free = this.#sides.findIndex((side, place) => place > 0 && side.length === 0)
-    this.#cutOff(free === -1 ? this.#sides.length : free, [this.#grid.idAt(victim)])
+    this.#cutOff(free === -1 ? this.#sides.length : free, [this.#grid.idAt(victim)], forMs)
   }
 
   /** Splits the grid into two halves, unless it is already split. */
@@ -181,12 +195,12 @@ export class JobFaults {
     this.#cutOff(0, half)
   }
 
-  #cutOff(place: number, nodes: readonly PeerId[]): void {
+  #cutOff(place: number, nodes: readonly PeerId[], forMs?: number): void {
     const set = (side: readonly PeerId[]): void => {
       this.#sides[place] = side
       this.#simulation.network.partition(this.#sides)
     }
     set(nodes)
-    this.#simulation.act(this.#drawDuration(), () => set([]))
+    this.#simulation.act(this.#drawDuration(forMs), () => set([]))
   }
 }

@@ -1,10 +1,9 @@
 import { CONFIRMED_MS_MAX, LEASE_MS, LEASE_STOP_MS } from '../../../aem/protocol/base/timing.ts'
 import { viewOf, type JobId } from '../../../aem/protocol/index.ts'
 import type { PeerId } from '../../../overlay/env/index.ts'
-import type { NodeHost, Simulation } from '../../engine/index.ts'
+import type { Simulation } from '../../engine/index.ts'
 import { ALWAYS, FINALLY, JobNodes, userId, type MachineBugs } from '../../jobs/index.ts'
 import { mean, quantile } from '../../metrics/index.ts'
-import type { KnownNodes } from '../../oracle/index.ts'
 import {
   fitWorkload,
   measureSchedule,
@@ -12,13 +11,12 @@ import {
   type Scheduled,
   type WorkloadJob,
 } from '../../workload/index.ts'
-import { beginChurn, startCount } from '../phases/churn.ts'
+import { JOB_ASSUMPTIONS } from '../assumptions.ts'
+import { beginChurn } from '../phases/churn.ts'
 import { CYCLE_MS, runCycles, PROGRESS_INTERVAL_MS } from '../phases/cycles.ts'
-import { establish } from '../phases/established.ts'
-import { DiscoveryGrid } from '../grids/discovery-grid.ts'
-import { grow } from '../phases/growth.ts'
 import { JobFaults } from './job-faults.ts'
-import { OracleGrid } from '../grids/oracle-grid.ts'
+import { buildJobGrid, coresOf, type JobGrid } from './job-grid.ts'
+import { countOutcomes, hasCompleted, outcomeOf, waitForOutcomes } from './outcomes.ts'
 import type { Scenario, Section, Sections, ScenarioContext } from '../scenario.ts'
 import { Series } from '../measurements/series.ts'
 import { EstimateErrors } from './estimate-errors.ts'
@@ -29,8 +27,6 @@ const LOAD = 1.2
 const UNIT_CORES_MAX = 4
 /** The largest share of all cores that one job may request. A job also never has more units than there are machines. */
 const WIDEST_SHARE = 0.1
-/** The core count of a machine without a `Cores` attribute. */
-const CORES = 8
 /** The share of a user's jobs that are submitted at a random node instead of the usual one. */
 const ELSEWHERE_SHARE = 0.03
 /** The number of jobs per node that run longer than a lease. */
@@ -42,6 +38,7 @@ const CALM_FACTOR = 4
 const SETTLE_MS = 60_000
 /** How often the invariants are checked while jobs arrive. In a long run, checks each second would take most of the time. */
 const CHECKS_COUNT_MAX = 500
+const RETRY_COUNT = 100
 /** The time limit up to which a job counts as short. Backfill favours such jobs. */
 const SHORT_MS_MAX = 10_000
 /** The kinds of job whose waits are reported. Each job is of one kind by size and of one by time limit. */
@@ -56,12 +53,12 @@ const KINDS: Readonly<Record<string, (job: WorkloadJob, nodesCount: number) => b
 
 /**
  * Users submit jobs while daemons crash, machines lose power or stall, clocks jump and the network splits. Checks that
- * no acknowledged job is lost, no unit runs twice and no core is allocated twice. Compares wait times with a central
+ * no unit runs twice and no core is allocated twice, and counts the jobs that do not complete. Compares wait times with a central
  * scheduler that runs the same jobs on one machine with the same total cores.
  */
 export const jobs: Scenario = {
   name: 'jobs',
-  summary: 'jobs run under faults; checks that none is lost or runs twice, and measures wait times',
+  summary: 'jobs run under faults; checks that none runs twice, counts those that are lost, and measures wait times',
   nodes: { min: 4, max: 10_000, default: 50 },
   settings: {
     cycles: '24',
@@ -69,12 +66,18 @@ export const jobs: Scenario = {
     faults: '0.02',
     churn: '',
     speedup: '',
+    copies: '3',
     population: 'synthetic',
     latency: 'uniform:1-40',
     loss: '',
     discovery: 'gossip',
     start: 'grown',
   },
+  assumptions: [
+    ...JOB_ASSUMPTIONS,
+    `A job may restart ${RETRY_COUNT} times after losing a node, and its user repeats a submission until it is accepted.`,
+    'Faults, and churn that follows sessions, stop after the last submission.',
+  ],
   play: (context) => playJobs(context),
 }
 
@@ -83,7 +86,7 @@ export async function playJobs(context: ScenarioContext, bugs: MachineBugs = {})
   const { simulation, nodesCount, settings } = context
   const cycles = settings.cycles!
   const nodes = new JobNodes(simulation, bugs)
-  const grid = await buildGrid(context, nodes)
+  const grid = await buildJobGrid(context, nodes)
   const cores = grid.up.reduce((sum, index) => sum + coresOf(grid, index), 0)
   const gangCoresMax = UNIT_CORES_MAX * grid.up.filter((index) => coresOf(grid, index) >= UNIT_CORES_MAX).length
   const workload = fitWorkload(settings.workload!, {
@@ -116,17 +119,63 @@ export async function playJobs(context: ScenarioContext, bugs: MachineBugs = {})
     },
   })
   await faults.end()
+  const boundMs = CALM_MS + CALM_FACTOR * cycles * CYCLE_MS
+  await waitForOutcomes(context, nodes, { boundMs, onStep: () => churnDriver.onStep() })
+  const accepted = [...nodes.acknowledged.keys()].filter((id) => Number(nodes.keys.get(id)) >= 0)
+  const { lost, stranded } = countOutcomes(accepted, nodes)
+  const completed = new Set(accepted.flatMap((id) => (outcomeOf(id, nodes) === 'completed' ? nodes.keys.get(id)! : [])))
+  const finished = workload.filter(({ id }) => completed.has(String(id)))
+  const ran = ranAs(finished, nodes, beganMs)
+  const easy = scheduleCentrally(workload, cores, 'easy')
+  const estimates = errors.section()
+  const submitNodes = [...nodes.submitNodes.values()]
+  const sections = {
+    jobs: {
+      ...metricsOf(ran, cores),
+      submitted: workload.length,
+      completedShare: ran.length / workload.length,
+      lost,
+      stranded,
+      unaccepted: workload.length - accepted.length,
+      medianRunMs: quantile(
+        workload.map(({ runMs }) => runMs),
+        0.5,
+      ),
+      cores,
+      ...faults.counts,
+      homes: submitNodes.length,
+      boards: submitNodes.filter(({ isShared }) => isShared).length,
+      fenced: nodes.fencedCount,
+      takeovers: submitNodes.reduce((sum, { takeoverCount }) => sum + takeoverCount, 0),
+      series: series.document,
+    },
+    fcfs: metricsOf(scheduleCentrally(workload, cores, 'fcfs'), cores),
+    easy: metricsOf(easy, cores),
+    waits: waitsByKind(ran, easy, (job) => unitsOf(job).count),
+    ...(estimates && { estimates }),
+  }
+  const revived = faults.revive()
+  // A controller that takes a job over waits for a silent unit for as long as it may have run.
+  await requireAllEnd(context, nodes, { jobsCount: all.length, boundMs: boundMs + simulation.nowMs - beganMs })
+  return { ...sections, ...(revived > 0 && { healing: { revived } }) }
+}
+
+/** Checks that a grid with all the machines that its jobs need finishes them, and leaves nothing behind. */
+async function requireAllEnd(
+  context: ScenarioContext,
+  nodes: JobNodes,
+  { jobsCount, boundMs }: { readonly jobsCount: number; readonly boundMs: number },
+): Promise<void> {
+  const { simulation } = context
   const hasEnded = (id: JobId): boolean => nodes.logOf(id)?.at(-1)?.type === 'ended'
-  const unfinishedCount = (): number => all.length - [...nodes.acknowledged.keys()].filter(hasEnded).length
-  await passUntilNone(context, unfinishedCount, {
-    what: 'jobs have not ended',
-    boundMs: CALM_MS + CALM_FACTOR * cycles * CYCLE_MS,
-  })
-  const openCount = all.length - nodes.acknowledged.size
+  const unfinishedCount = (): number => jobsCount - [...nodes.acknowledged.keys()].filter(hasEnded).length
+  await passUntilNone(context, unfinishedCount, { what: 'jobs have not ended', boundMs })
+  const openCount = jobsCount - nodes.acknowledged.size
   simulation.require('every submission is acknowledged', openCount === 0, `${openCount} jobs were never acknowledged`)
   await simulation.run(SETTLE_MS)
   const neverRun = [...nodes.acknowledged.keys()].find((id) => !hasRun(id, nodes))
-  simulation.require('every job runs to completion', neverRun === undefined, `${neverRun} did not`)
+  const { state, reason } = (neverRun && viewOf(nodes.logOf(neverRun) ?? [])) || {}
+  simulation.require('every job runs to completion', neverRun === undefined, `${neverRun} is ${state}: ${reason}`)
   simulation.require('no internal error occurs', nodes.internalError === undefined, nodes.internalError ?? '')
   const submitNodes = [...nodes.submitNodes.values()]
   const degradedCount = (): number => submitNodes.filter(({ isDegraded }) => isDegraded).length
@@ -146,53 +195,9 @@ export async function playJobs(context: ScenarioContext, bugs: MachineBugs = {})
     const broken = check(nodes)
     simulation.require(name, broken === undefined, broken ?? '')
   }
-  const ran = ranAs(workload, nodes, beganMs)
-  const easy = scheduleCentrally(workload, cores, 'easy')
-  const estimates = errors.section()
-  return {
-    jobs: {
-      ...metricsOf(ran, cores),
-      submitted: workload.length,
-      medianRunMs: quantile(
-        workload.map(({ runMs }) => runMs),
-        0.5,
-      ),
-      cores,
-      ...faults.counts,
-      homes: submitNodes.length,
-      boards: submitNodes.filter(({ isShared }) => isShared).length,
-      fenced: nodes.fencedCount,
-      takeovers: submitNodes.reduce((sum, { takeoverCount }) => sum + takeoverCount, 0),
-      series: series.document,
-    },
-    fcfs: metricsOf(scheduleCentrally(workload, cores, 'fcfs'), cores),
-    easy: metricsOf(easy, cores),
-    waits: waitsByKind(ran, easy, (job) => unitsOf(job).count),
-    ...(estimates && { estimates }),
-  }
 }
 
 type Submitted = Pick<WorkloadJob, 'id' | 'user' | 'cores' | 'submitMs' | 'runMs' | 'limitMs'>
-type Grid = DiscoveryGrid | OracleGrid
-
-/** Builds a settled grid with no jobs. */
-async function buildGrid(context: ScenarioContext, jobNodes: JobNodes): Promise<Grid> {
-  const { simulation, settings } = context
-  const nodesCount = startCount(context)
-  const population = settings.population!
-  const onStart = (index: number, nodes: KnownNodes, host: NodeHost): void =>
-    void jobNodes.mount(host, { nodes, cores: coresOf(grid, index) })
-  const grid: Grid =
-    settings.discovery === 'oracle'
-      ? new OracleGrid(simulation, { population, nodesCount, onStart })
-      : new DiscoveryGrid(simulation, { population, keepsDisks: true, onStart })
-  if (grid instanceof OracleGrid) {
-    while (grid.nodesCount < nodesCount) grid.add()
-    await simulation.run(CYCLE_MS)
-  } else if (settings.start === 'established') await establish(context, grid, nodesCount)
-  else await grow(context, grid, nodesCount, { growthShare: 1, settleCycles: 12 })
-  return grid
-}
 
 /**
  * Returns a few single-core jobs that outlast a lease. The scaled workload's jobs are too short to test whether a unit
@@ -213,14 +218,14 @@ function hasRun(id: JobId, nodes: JobNodes): boolean {
   if (view === undefined) return false
   const { state, units, controller } = view
   if (state === 'lost') return units.some((unit) => unit.state === 'lost' && !unit.leaseMs && unit.node === controller)
-  return state === 'done' || units.some(({ exit }) => exit?.kind === 'timeout')
+  return hasCompleted(view)
 }
 
 /**
  * Returns a function that picks a user's submit node. Users mostly stay with one node, even while it is down, until it
  * leaves the grid.
  */
-function submitNodePicker({ rng }: Simulation, grid: Grid, faults: JobFaults): (user: number) => PeerId {
+function submitNodePicker({ rng }: Simulation, grid: JobGrid, faults: JobFaults): (user: number) => PeerId {
   const usual = new Map<number, number>()
   // If all nodes are down, retry at node 0 until it is back.
   const any = (): number => grid.draw(1)[0] ?? 0
@@ -228,11 +233,6 @@ function submitNodePicker({ rng }: Simulation, grid: Grid, faults: JobFaults): (
     if (!usual.has(user) || faults.hasLeft(usual.get(user)!)) usual.set(user, any())
     return grid.idAt(rng.real() < ELSEWHERE_SHARE ? any() : usual.get(user)!)
   }
-}
-
-function coresOf(grid: Grid, index: number): number {
-  const { Cores: cores } = grid.attributesAt(index)
-  return typeof cores === 'number' ? cores : CORES
 }
 
 function unitsOf(job: Submitted): { readonly count: number; readonly cores: number } {
@@ -251,8 +251,6 @@ function submit(job: Submitted, at: PeerId, nodes: JobNodes): void {
   }
   nodes.submit(at, description, { user: userId(job.user), key: String(job.id) })
 }
-
-const RETRY_COUNT = 100
 
 /**
  * Runs until `openCount` is 0 or the time is up. Polls once per cycle, because checking after every event is too slow.

@@ -1,5 +1,6 @@
 import { Simulation } from '../../engine/index.ts'
 import { CYCLE_MS } from '../phases/cycles.ts'
+import { LAB_ASSUMPTIONS } from '../assumptions.ts'
 import type { Scenario, Section } from '../scenario.ts'
 import { drawDays, drawNight } from './calendar.ts'
 import type { Host, LabOptions } from './lab-grid.ts'
@@ -17,6 +18,7 @@ export const lab: Scenario = {
   summary: 'servers, desktops and laptops share jobs and files for three days; measures time served and job delays',
   nodes: { min: 2, max: 24, default: 8 },
   settings: { cycles: '720', shape: 'mixed', latency: 'uniform:1-10' },
+  assumptions: LAB_ASSUMPTIONS,
   async play({ simulation, nodesCount, settings, network, samples, progress }) {
     const shape = settings.shape!
     const calendar = drawDays(samples, shape, nodesCount, settings.cycles! * CYCLE_MS)
@@ -48,6 +50,7 @@ export const labNight: Scenario = {
   summary: 'a random lab of up to --nodes machines loses them in every way; checks jobs and files',
   nodes: { min: 2, max: 24, default: 4 },
   settings: { cycles: '30', latency: 'uniform:1-10' },
+  assumptions: LAB_ASSUMPTIONS,
   async play({ simulation, nodesCount, settings, samples }) {
     return { lab: await new LabRun(simulation, drawNight(samples, nodesCount, settings.cycles! * CYCLE_MS)).play() }
   },

@@ -3,6 +3,7 @@ import { AttackedGrid } from '../grids/attacked-grid.ts'
 import { CYCLE_MS, runCycles } from '../phases/cycles.ts'
 import { grow } from '../phases/growth.ts'
 import { SamplingMetrics } from '../measurements/sampling-metrics.ts'
+import { SEEDS_ASSUMPTION } from '../assumptions.ts'
 import type { Scenario } from '../scenario.ts'
 import { warnIfNone } from '../warnings.ts'
 import { Series } from '../measurements/series.ts'
@@ -18,6 +19,7 @@ export const attack: Scenario = {
   nodes: { min: 20, max: 200_000, default: 1_000 },
   settings: { cycles: '100', attackers: '0.1:push', latency: 'uniform:20-100', loss: '', protocol: '' },
   roostParameters: ['cellSize', 'exchangeMs', 'view', 'gossipMs'],
+  assumptions: [SEEDS_ASSUMPTION, 'No node fails, and attackers cannot create further identities.'],
 
   async play(context) {
     const { simulation, nodesCount, settings } = context

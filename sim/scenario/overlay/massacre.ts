@@ -15,6 +15,7 @@ export const massacre: Scenario = {
   nodes: { min: 4, max: 1_000_000, default: 10_000 },
   settings: { cycles: '50', kill: '0.5@10', latency: 'uniform:20-100', loss: '', protocol: '' },
   roostParameters: ['view', 'gossipMs'],
+  assumptions: ['Nodes start with full, random views.'],
 
   async play(context) {
     const { simulation, nodesCount, settings, progress } = context

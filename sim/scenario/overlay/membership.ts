@@ -1,5 +1,6 @@
 import { uniformPopulation } from '../../population/index.ts'
 import { DiscoveryRun } from './discovery-run.ts'
+import { SEEDS_ASSUMPTION } from '../assumptions.ts'
 import type { Scenario } from '../scenario.ts'
 
 /** Some nodes fail at once on a lossy network. Measures detection time and false positives. */
@@ -19,6 +20,7 @@ export const membership: Scenario = {
     reuse: '',
   },
   roostParameters: ['cellSize', 'groupings', 'view', 'gossipMs', 'exchangeMs', 'probeMs', 'suspicionMs'],
+  assumptions: [SEEDS_ASSUMPTION],
 
   async play(context) {
     // There are no queries, but a few attributes give the nodes realistic cells.

@@ -1,6 +1,7 @@
 import { shuffle } from '../../../overlay/env/index.ts'
 import type { Population } from '../../population/index.ts'
 import { DiscoveryGrid } from '../grids/discovery-grid.ts'
+import { SEEDS_ASSUMPTION } from '../assumptions.ts'
 import type { Scenario, ScenarioContext } from '../scenario.ts'
 
 /**
@@ -14,6 +15,7 @@ export const overlay: Scenario = {
   // Small enough for one cell, so every node tracks all others.
   nodes: { min: 4, max: 500, default: 32 },
   settings: { latency: 'uniform:20-100', loss: '' },
+  assumptions: [SEEDS_ASSUMPTION],
 
   async play(context) {
     const { simulation, nodesCount, progress } = context

@@ -2,6 +2,7 @@ import { beginChurn, startCount } from '../phases/churn.ts'
 import { runCycles } from '../phases/cycles.ts'
 import { grow } from '../phases/growth.ts'
 import { SamplingMetrics } from '../measurements/sampling-metrics.ts'
+import { SEEDS_ASSUMPTION } from '../assumptions.ts'
 import type { Scenario } from '../scenario.ts'
 import { ViewGrid } from '../grids/view-grid.ts'
 
@@ -12,6 +13,7 @@ export const sampling: Scenario = {
   nodes: { min: 4, max: 1_000_000, default: 10_000 },
   settings: { cycles: '50', churn: '', speedup: '', latency: 'uniform:20-100', loss: '', protocol: '' },
   roostParameters: ['view', 'gossipMs'],
+  assumptions: [SEEDS_ASSUMPTION],
 
   async play(context) {
     const { simulation, settings } = context

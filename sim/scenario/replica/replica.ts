@@ -33,6 +33,9 @@ export const replica: Scenario = {
   summary: 'Raft groups run under power cuts and partitions; checks linearizability and measures failover',
   nodes: { min: 3, max: 3_000, default: 30 },
   settings: { cycles: '30', kill: '0.3@20', latency: 'uniform:1-10', loss: '0.01' },
+  assumptions: [
+    'Every machine comes back with its disk after 12 s. Clients know the members of their group, and never fail.',
+  ],
 
   async play({ simulation, nodesCount, settings, progress }) {
     const cycles = settings.cycles!

@@ -20,12 +20,14 @@ test('hedging avoids a slow store with few extra requests', async () => {
   expect(hedgedMs!['p99']).toBeLessThan(0.3 * (aloneMs!['p99'] as number))
 })
 
-test('the scenario fails if reads are never hedged, or mostly hedged', SLOW, async () => {
+test('the scenario reports it if reads are never hedged, and fails if most are', SLOW, async () => {
   const first = Hedging.prototype.first
   vi.spyOn(Hedging.prototype, 'first').mockImplementation(function (this: Hedging, stores, ...rest) {
     return first.call(this, stores.slice(0, 1), ...rest) as never
   })
-  await expect(run()).rejects.toThrow('hedging halves the 99th percentile of read latency')
+  const { sections, warnings } = await run()
+  expect(sections['hedgedMs']!['p99']).toBeGreaterThan(0.5 * (sections['aloneMs']!['p99'] as number))
+  expect(warnings).toEqual([expect.stringContaining('did not halve')])
   vi.restoreAllMocks()
   vi.spyOn(Hedging.prototype, 'hedgedCount', 'get').mockReturnValue(400)
   await expect(run()).rejects.toThrow('few reads are hedged')

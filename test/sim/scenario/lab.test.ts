@@ -71,6 +71,17 @@ describe('measures', () => {
     expect(fixed['withServerTimeShare']).toBeLessThanOrEqual(0.75)
   })
 
+  test('a job fails once it has lost its machines too often', async () => {
+    const { machines, ...rest } = shortNight('as')
+    const absences = [0, 1, 2, 3, 4].map((count) => {
+      const fromMs = 10_000 + 30_000 * count
+      return { kind: 'shutdown', isClean: false, fromMs, untilMs: fromMs + 2_000 } as const
+    })
+    const jobs = [{ atMs: 0, machine: 0, runMs: 40_000, nodesCount: 2, canResume: false }]
+    const calendar = { ...rest, durationMs: 150_000, machines: [machines[0]!, { ...machines[1]!, absences }], jobs }
+    expect(await play({ ...calendar, requests: [] })).toMatchObject({ failedJobs: 1, otherUsefulShare: 0 })
+  })
+
   test('a suspend loses the network before the votes can move', async () => {
     const { servedTimeShare } = await play(shortNight('sss', { isClean: true }))
     expect(servedTimeShare).toBeLessThanOrEqual(0.6)
@@ -166,6 +177,10 @@ test.each([1, 2, 3, 4, 5, 6])('the night of seed %i keeps all invariants, with v
 
 test('a grid of two repairs its copies soon, although the leader slept through a repair round', SLOW, async () => {
   await expect(simulate('lab-night', { seed: 650_131 })).resolves.toBeDefined()
+})
+
+test('two servers go on if a desktop vanishes while it hands over its vote', SLOW, async () => {
+  await expect(simulate('lab-night', { seed: 7_000_317 })).resolves.toBeDefined()
 })
 
 describe('planted bugs', SLOW, () => {

@@ -1,0 +1,148 @@
+// @module-tag slow
+import { expect, test } from 'vitest'
+import { outlineOf, textOf, valuesOf, type Values } from '../../../sim/report/index.ts'
+import { SECTIONS } from '../../../sim/report/labels/lookup.ts'
+import { SCENARIOS } from '../../../sim/scenario/index.ts'
+import { simulate, type SimulateOptions } from '../../../sim/simulate.ts'
+
+const QUERIES = { nodes: 30, cycles: 6, queries: 12, share: 0.3, churn: 0.02, protocol: 'roost' }
+const MEMBERS = { nodes: 20, cycles: 10, kill: '0.2@2' }
+const JOBS = { nodes: 8, cycles: 6, workload: 40, faults: 0, discovery: 'oracle' }
+const SURVIVAL = { nodes: 6, cycles: 24, workload: 24, runtime: '30s', discovery: 'oracle' }
+
+/** A scenario, an easy run, what makes it hard, and the measures that must then rise or fall. */
+const PAIRS: [string, SimulateOptions, SimulateOptions, { rise?: string[]; fall?: string[] }][] = [
+  [
+    'churn',
+    QUERIES,
+    { protocol: 'roost:cellSize=8', loss: 0.6 },
+    {
+      fall: ['selection.satisfied', 'selection.recallSettled'],
+      rise: [
+        'selection.contacts.mean',
+        'selection.contactsWithChecks.mean',
+        'selection.findMs.p50',
+        'selection.stateDescriptors.p50',
+        'selection.stateDescriptors.max',
+        'cost.sentBytesPerNodePerSecond',
+        'cost.busiestNodeBytesPerSecond',
+        'membership.falsePositives',
+      ],
+    },
+  ],
+  ['membership', MEMBERS, { loss: 0.5 }, { rise: ['membership.detectMs.p50', 'membership.bytesPerNodePerSecond'] }],
+  [
+    'overlay',
+    { nodes: 10 },
+    { loss: 0.6 },
+    { rise: ['overlay.joinMs', 'overlay.detectMs', 'overlay.returnMs'], fall: ['overlay.recall'] },
+  ],
+  [
+    'massacre',
+    { nodes: 300, cycles: 30, kill: '0.3@2', protocol: 'roost:view=8' },
+    { kill: '0.95@2', protocol: 'roost:gossipMs=60000' },
+    { rise: ['massacre.deadUnderPercentAfterCycles', 'sampling.deadLinkShare'] },
+  ],
+  [
+    'massacre',
+    { nodes: 300, cycles: 12, kill: '0.3@2' },
+    { kill: '0.8@2', protocol: 'roost:view=4' },
+    { rise: ['massacre.connectedAfterCycles'] },
+  ],
+  [
+    'attack',
+    { nodes: 40, cycles: 4, attackers: 0.05 },
+    { cycles: 8, attackers: 0.5, protocol: 'roost:view=4' },
+    {
+      rise: [
+        'attack.attackerShareMax',
+        'attack.eclipsedMax',
+        'sampling.attackerShare',
+        'shuffles.attackerShare',
+        'sampling.pathLength',
+      ],
+    },
+  ],
+  [
+    'sampling',
+    { nodes: 200, cycles: 3 },
+    { nodes: 40, churn: 0.2 },
+    { rise: ['sampling.clustering', 'sampling.inDegreeSd'] },
+  ],
+  ...['partition', 'swizzle', 'flash-crowd'].map((name): (typeof PAIRS)[number] => [
+    name,
+    { nodes: 20, cycles: 16, queries: 16, share: 0.5 },
+    { loss: 0.9 },
+    { rise: [`${name}.connectedCycle`, `${name}.foundCycle`] },
+  ]),
+  ['smoke', { nodes: 20 }, { nodes: 100 }, { rise: ['smoke.spreadMs', 'smoke.sentCount', 'smoke.lostCount'] }],
+  [
+    'replica',
+    { nodes: 6, cycles: 12, kill: '0.1@2' },
+    { kill: '0.9@6', latency: 'constant:200', loss: 0.2 },
+    {
+      rise: [
+        'replica.takeoverMs.p50',
+        'replica.operationMs.p50',
+        'replica.operationMs.p99',
+        'replica.unavailableShare',
+      ],
+    },
+  ],
+  [
+    'slow-stores',
+    { nodes: 8, cycles: 1 },
+    { cycles: 4, latency: 'uniform:50-200' },
+    { rise: ['aloneMs.p99', 'hedgedMs.p99', 'hedgedMs.p50', 'files.secondRequests'] },
+  ],
+  [
+    'files',
+    { nodes: 5, cycles: 2, faults: 0 },
+    { faults: 0.5, latency: 'uniform:20-80', loss: 0.1 },
+    { fall: ['files.answered'], rise: ['files.repairedMs', 'files.replacedMs'] },
+  ],
+  [
+    'jobs',
+    JOBS,
+    { faults: 0.5 },
+    {
+      rise: ['jobs.waitMs.mean', 'jobs.waitMs.p99', 'jobs.slowdown.mean'],
+      fall: ['jobs.utilisation', 'jobs.fairness'],
+    },
+  ],
+  ['jobs', JOBS, { churn: 0.2 }, { fall: ['jobs.completedShare'] }],
+  [
+    'job-survival',
+    { ...SURVIVAL, session: '30d' },
+    { session: '1m' },
+    { fall: ['survival.completedShare'], rise: ['survival.lost', 'survival.stranded', 'survival.delay.p99'] },
+  ],
+]
+
+/** These sections need hand-made calendars, or another process. Their own tests make them come out bad. */
+const TESTED_ELSEWHERE = /^(lab|offline|fixedMajority|oldPolicy|directory)\./
+
+/** A time that is missing or negative was never reached, which is the worst result. */
+function figureOf(values: Values, path: string): number {
+  const value = values[path]
+  expect(value, path).not.toBeUndefined()
+  return value === null || Number(value) < 0 ? Infinity : Number(value)
+}
+
+test.each(PAIRS)('%s %o gets worse with %o', async (name, easy, change, { rise = [], fall = [] }) => {
+  const run = async (options: SimulateOptions) => valuesOf((await simulate(name, options)).sections)
+  const [good, bad] = [await run(easy), await run({ ...easy, ...change })]
+  for (const path of rise) expect.soft(figureOf(bad, path), path).toBeGreaterThan(1.05 * figureOf(good, path))
+  for (const path of fall) expect.soft(figureOf(bad, path), path).toBeLessThan(0.95 * figureOf(good, path))
+})
+
+test('every headline measure has a run in which it comes out bad', () => {
+  const tested = new Set(PAIRS.flatMap(([, , , { rise = [], fall = [] }]) => [...rise, ...fall]))
+  const headlines = [...SECTIONS.values()].flatMap((style) => style.headlines ?? [])
+  expect(headlines.filter((path) => !tested.has(path) && !TESTED_ELSEWHERE.test(path))).toEqual([])
+})
+
+test('a report lists the help that its grid got', async () => {
+  const report = await simulate('jobs', { ...JOBS, workload: 2, cycles: 1 })
+  expect(textOf(outlineOf(report, SCENARIOS.get('jobs')!))).toMatch(/would not get\n- Replica groups[^]*- An oracle/)
+})
