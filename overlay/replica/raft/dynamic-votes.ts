@@ -76,10 +76,12 @@ export class DynamicVotes {
     if (best === undefined || !this.#isInSync(best) || this.isSettled(configuration, chosen)) return undefined
     const { voters, learners } = configuration
     const surplus = voters.map(({ peer }) => peer).filter((peer) => peer !== self && !chosen.includes(peer))
-    // A departing member goes first, because it may vanish between two steps.
-    const isStaying = (peer: PeerId): number => Number(!this.#progressOf(peer)?.departure)
-    const demotable =
-      learners.length < LEARNERS_MAX ? surplus.toSorted((one, other) => isStaying(one) - isStaying(other)) : []
+    const demotable = learners.length < LEARNERS_MAX ? surplus : []
+    // Departing members lose their votes before any that stay, because they may vanish between two steps.
+    const { departing = [], staying = [] } = Object.groupBy(demotable, (peer) =>
+      this.#progressOf(peer)?.departure ? 'departing' : 'staying',
+    )
+    const resignsFirst = this.#core.departure !== undefined && !chosen.includes(self) && isVoter(configuration, best)
     const missing = chosen
       .filter((peer) => !isVoter(configuration, peer))
       .flatMap((peer) => this.#toVoter(peer, configuration) ?? [])
@@ -87,7 +89,7 @@ export class DynamicVotes {
       ...demotable.filter((peer) => !this.#isReliable(peer)).map((peer) => demote(configuration, peer)),
       // Only a sole voter may promote several at once; see `MemberChanges`.
       ...(missing.length > 0 ? [promote(configuration, voters.length === 1 ? missing : missing.slice(0, 1))] : []),
-      ...demotable.map((peer) => demote(configuration, peer)),
+      ...[...departing, ...(resignsFirst ? [] : staying)].map((peer) => demote(configuration, peer)),
     ]
     const reliable = new Set(replicasOf(configuration).filter((peer) => this.#isReliable(peer)))
     const next = options.find((option) => isMajority(option, reliable))

@@ -179,8 +179,11 @@ test('a grid of two repairs its copies soon, although the leader slept through a
   await expect(simulate('lab-night', { seed: 650_131 })).resolves.toBeDefined()
 })
 
-test('two servers go on if a desktop vanishes while it hands over its vote', SLOW, async () => {
-  await expect(simulate('lab-night', { seed: 7_000_317 })).resolves.toBeDefined()
+test.each([
+  ['follows', 7_000_317],
+  ['leads', 7_001_364],
+])('two servers go on if a desktop that %s vanishes while it hands over its vote', SLOW, async (_, seed) => {
+  await expect(simulate('lab-night', { seed })).resolves.toBeDefined()
 })
 
 describe('planted bugs', SLOW, () => {
