@@ -36,10 +36,8 @@ export async function withEnvironmentFiles<Result>(
 ): Promise<Result> {
   const files = await environmentFilesOf(given, envFrom)
   const isCaptured = 'prefix' in files
-  if (isCaptured) {
-    output?.progress(`captured the environment ${files.prefix} as ${basename(files.main)}`)
-    for (const note of files.notes) output?.progress(note, 'warning')
-  }
+  if (isCaptured) output?.progress(`captured the environment ${files.prefix} as ${basename(files.main)}`)
+  for (const note of files.notes) output?.progress(note, 'warning')
   const directory = await mkdtemp(join(tmpdir(), 'roost-environment-'))
   try {
     const job = isCaptured ? await withEditables(given, files, directory) : given

@@ -5,6 +5,9 @@ import { isScalar, isSeq, parseDocument, visit } from 'yaml'
 import { RoostError } from '../../overlay/index.ts'
 import { selectFiles } from '../data/folders/scan/index.ts'
 import { bytesText, environmentKindOf } from '../protocol/index.ts'
+import { BUILD_SETTINGS, pipSettingsOf } from './build-settings.ts'
+import { parsed, textsAt, valuesAt } from './documents.ts'
+import { CONSTRAINTS, ignoredLockNotes, POETRY_LOCK, readPoetryLock } from './lock-files.ts'
 import { DISTRIBUTION, localPathOf, localReferenceOf, requirementLines } from './requirement-line.ts'
 
 /** Directories that Python's tools generate. They change with every local run, which would cause a rebuild. */
@@ -22,6 +25,8 @@ export interface EnvironmentFiles {
   readonly files: ReadonlyMap<string, EnvironmentFile>
   /** The variables that the files use as `${NAME}`. */
   readonly variables: readonly string[]
+  /** Warnings about what the build will lack or ignore. */
+  readonly notes: readonly string[]
 }
 
 /** The limit on an environment's local files in total. */
@@ -41,9 +46,11 @@ export async function collectEnvironmentFiles(main: string): Promise<Environment
   } catch (cause) {
     throw unreadableError(cause, main)
   }
-  const texts = [...collector.files.values()].map((file) => ('text' in file ? file.text : ''))
+  const texts = [...collector.files].map(([path, file]) =>
+    'text' in file && !path.endsWith(BUILD_SETTINGS) ? file.text : '',
+  )
   const variables = new Set(texts.join('\n').match(/(?<=\$\{)[A-Za-z_]\w*(?=\})/g))
-  return { main, files: collector.files, variables: [...variables] }
+  return { main, files: collector.files, variables: [...variables], notes: collector.notes }
 }
 
 /** Converts a file system error into `FILE_UNREADABLE`. Returns other errors unchanged. */
@@ -58,6 +65,9 @@ class Collector {
   readonly files = new Map<string, EnvironmentFile>()
   /** The directories of packages that are built from source. */
   readonly packages = new Set<string>()
+  readonly notes: string[] = []
+  /** The logical lines of all requirements. */
+  readonly #lines: string[] = []
   /** The directory in which the tool runs. */
   readonly #base: string
   #bytes = 0
@@ -68,15 +78,38 @@ class Collector {
 
   addMain(main: string): void {
     const kind = environmentKindOf(main)
-    if (kind === 'conda') return this.#addConda(main)
-    if (kind === 'project') this.#addProject(main)
+    if (kind === 'conda') this.#addConda(main)
+    else if (kind === 'project') this.#addProject(main)
     else this.#addRequirements(main)
-    for (const name of ['.python-version', 'uv.toml', ...(kind === 'project' ? ['uv.lock'] : [])]) {
-      const file = join(this.#base, name)
-      if (!existsSync(file)) continue
-      if (name === 'uv.toml') this.#addProject(file)
-      else this.files.set(file, { text: readText(file) })
-    }
+    const lock = kind === 'project' ? ['uv.lock', POETRY_LOCK].find((name) => this.#has(name)) : undefined
+    if (kind !== 'conda') this.#addUvFiles(lock)
+    const uv = this.files.get(join(this.#base, 'uv.toml'))
+    const settings = [
+      ...pipSettingsOf(this.#lines, uv && 'text' in uv ? uv.text : ''),
+      ...(lock === POETRY_LOCK ? this.#addPoetryLock() : []),
+    ]
+    if (settings.length > 0) this.files.set(join(this.#base, BUILD_SETTINGS), { text: `${settings.join('\n')}\n` })
+    this.notes.push(...ignoredLockNotes(main, lock ? [lock] : []))
+  }
+
+  #has(name: string): boolean {
+    return existsSync(join(this.#base, name))
+  }
+
+  #addUvFiles(lock: string | undefined): void {
+    for (const name of ['.python-version', ...(lock === 'uv.lock' ? [lock] : [])].filter((one) => this.#has(one)))
+      this.files.set(join(this.#base, name), { text: readText(join(this.#base, name)) })
+    if (this.#has('uv.toml')) this.#addProject(join(this.#base, 'uv.toml'))
+  }
+
+  /** Adds the locked versions as constraints, and returns the settings that apply them. */
+  #addPoetryLock(): readonly string[] {
+    const file = join(this.#base, POETRY_LOCK)
+    const text = readText(file)
+    const { constraints, settings, notes } = readPoetryLock(parsed(file, () => parseToml(text)))
+    this.files.set(join(this.#base, CONSTRAINTS), { text: constraints })
+    this.notes.push(...notes)
+    return settings
   }
 
   addFile(path: string): void {
@@ -101,6 +134,7 @@ class Collector {
 
   /** Adds what a requirement names, and returns the line that nodes get. */
   #addLine(line: string, file: string, position = ''): string {
+    this.#lines.push(line)
     const reference = localReferenceOf(line)
     if (reference === undefined) return line
     const { kind } = reference
@@ -195,33 +229,6 @@ function readText(file: string): string {
   const bytes = readFileSync(file)
   const encoding = { fffe: 'utf-16le', feff: 'utf-16be' }[bytes.toString('hex', 0, 2)]
   return new TextDecoder(encoding).decode(bytes).replaceAll(/\r\n?/g, '\n')
-}
-
-export function parsed<Result>(file: string, parse: () => Result): Result {
-  try {
-    return parse()
-  } catch (cause) {
-    const { message, line } = cause as Error & { readonly line?: number }
-    const problem = message.replace(/:?\n.*/s, '')
-    throw new RoostError('JOB_MALFORMED', `${file}${line ? `:${line}` : ''}: ${problem}`, {
-      cause,
-      hint: 'correct the file and submit again',
-    })
-  }
-}
-
-/** Returns the values at a dotted path, in which `*` matches any key. Lists are flattened at every level. */
-export function valuesAt(root: unknown, path: string): unknown[] {
-  let values = [root].flat()
-  for (const step of path.split('.'))
-    values = values
-      .flatMap((value) => (typeof value === 'object' ? Object.entries(value ?? {}) : []))
-      .flatMap(([key, value]) => (step === '*' || key === step ? value : []))
-  return values
-}
-
-export function textsAt(root: unknown, ...paths: readonly string[]): string[] {
-  return paths.flatMap((path) => valuesAt(root, path)).filter((value) => typeof value === 'string')
 }
 
 /** Returns the absolute paths of a local package's source files, under the ignore rules of a job's folder. */

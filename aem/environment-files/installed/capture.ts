@@ -1,10 +1,12 @@
 import { existsSync, globSync, realpathSync, statSync } from 'node:fs'
 import { basename, join, relative, resolve } from 'node:path'
 import { RoostError } from '../../../overlay/index.ts'
+import { BUILD_SETTINGS } from '../build-settings.ts'
 import { listSources, unreadableError, type EnvironmentFile, type EnvironmentFiles } from '../collect.ts'
+import { pytorchPageOf } from '../pytorch.ts'
 import { DISTRIBUTION, localPathOf } from '../requirement-line.ts'
-import { condaFileOf, condaVariablesOf, readCondaPackages } from './conda.ts'
-import { normalName, readDistributions, repack, type Distribution } from './distributions.ts'
+import { activationScriptsOf, condaFileOf, condaVariablesOf, readCondaPackages } from './conda.ts'
+import { isCompiledHere, normalName, readDistributions, repack, type Distribution } from './distributions.ts'
 import { EDITABLE_HOOK, pathFileOf, type Editable } from './editables.ts'
 import {
   expandSource,
@@ -19,8 +21,6 @@ import { isConda, locateEnvironment, namesIn, textOf } from './locate.ts'
 export interface CapturedEnvironment extends EnvironmentFiles {
   readonly prefix: string
   readonly editables: readonly Editable[]
-  /** Warnings about what the copy will lack. */
-  readonly notes: readonly string[]
 }
 
 interface Submitter {
@@ -34,8 +34,6 @@ interface Submitter {
 const TOOL_ENTRY = /^([.~]|_virtualenv\.|__pycache__$|easy-install\.pth$|README)|\.(dist|egg)-info$/
 /** The packages that every new venv may have. */
 const SEEDS: ReadonlySet<string> = new Set(['pip', 'setuptools', 'wheel'])
-/** PyTorch publishes its builds for each accelerator, such as `2.5.1+cu121`, on its own site only. */
-const TORCH_BUILD = /^torch(?:vision|audio)?==.*\+(cpu|xpu|cu\d+|rocm[\d.]+)$/
 
 /**
  * Describes an installed venv or conda environment as a requirements or conda file, which nodes build like any other.
@@ -86,7 +84,9 @@ class Capture {
       // CUDA builds must also install for a job without a GPU.
       const cuda = conda.find(({ name }) => name === 'cuda-version' || name === 'cudatoolkit')?.version
       const settings = `export PIP_NO_DEPS=${isComplete}${cuda ? ` CONDA_OVERRIDE_CUDA=${cuda}` : ''}\n`
-      this.#files.set('/.roost-build-settings', { text: settings })
+      this.#files.set(`/${BUILD_SETTINGS}`, { text: settings })
+      for (const script of activationScriptsOf(prefix, conda))
+        notes.push(`${script} is not sent; set its variables with --env, or run it in the job's command`)
       const stored = condaVariablesOf(prefix).join(', ')
       if (stored) notes.push(`the environment's variables are not sent: ${stored}; pass them with --env or --secret`)
     } else {
@@ -110,16 +110,23 @@ class Capture {
       SEEDS.has(name) && !project ? 'seeds' : 'others',
     )
     for (const one of others)
-      lines.push(...(one.project ? [await this.#editable(one, one.project)] : this.#installed(one, local)))
+      lines.push(
+        ...(one.project ? [await this.#editable(one, one.project)] : this.#installed(one, local, distributions)),
+      )
     // Seeds alone must not make a build depend on the network.
     const needsIndex = lines.some((line) => line.includes('=='))
-    for (const one of seeds) lines.push(...(needsIndex ? this.#installed(one, local) : [this.#addWheel(one)]))
+    for (const one of seeds)
+      lines.push(...(needsIndex ? this.#installed(one, local, distributions) : [this.#addWheel(one)]))
     const owned = distributions.flatMap(({ files }) => files.map((file) => file.replace(/\/.*/s, '')))
     const options = needsIndex ? remote.flatMap((one) => this.#option(one)) : []
     return [...options, ...lines, ...this.#looseFiles(new Set([...condaEntries, ...owned]))]
   }
 
-  #installed(distribution: Distribution, localSources: readonly PackageSource[]): string[] {
+  #installed(
+    distribution: Distribution,
+    localSources: readonly PackageSource[],
+    all: readonly Distribution[],
+  ): string[] {
     const { name, version, url } = distribution
     const pin = `${name}==${version}`
     if (url !== undefined) return [this.#addWheel(distribution)]
@@ -127,10 +134,10 @@ class Capture {
     for (const archive of archives) this.#addCopy(`/links/${basename(archive)}`, archive)
     if (archives.length === 1) return [`./links/${basename(archives[0]!)}`]
     if (archives.length > 1) return ['--find-links ./links', pin]
-    const accelerator = TORCH_BUILD.exec(pin)?.[1]
-    if (accelerator) return [`--find-links https://download.pytorch.org/whl/${accelerator}/${name}/`, pin]
-    // The public index refuses local versions.
-    return [version.includes('+') ? this.#addWheel(distribution) : pin]
+    const page = pytorchPageOf(distribution, all)
+    if (page) return [`--find-links ${page}`, pin]
+    // The public index refuses local versions, and a package that was compiled here may not build on its own.
+    return [version.includes('+') || isCompiledHere(distribution) ? this.#addWheel(distribution) : pin]
   }
 
   /** Finds a package's wheels and source archives in a local index or `find-links` directory. */

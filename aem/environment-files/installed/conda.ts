@@ -1,6 +1,6 @@
 import { join } from 'node:path'
 import { stringify } from 'yaml'
-import { parsed } from '../collect.ts'
+import { parsed } from '../documents.ts'
 import { withoutCredentials } from './indexes.ts'
 import { namesIn, textOf } from './locate.ts'
 
@@ -50,4 +50,13 @@ function channelOf({ channel = '', url = '' }: CondaPackage): string {
 export function condaVariablesOf(prefix: string): string[] {
   const file = join(prefix, 'conda-meta/state')
   return parsed(file, () => Object.keys(JSON.parse(textOf(file) || '{}').env_vars ?? {}))
+}
+
+/** Returns the paths of the activation scripts that no package has installed. */
+export function activationScriptsOf(prefix: string, packages: readonly CondaPackage[]): string[] {
+  const owned = new Set(packages.flatMap(({ files = [] }) => files.filter((file) => file.startsWith('etc/conda/'))))
+  return ['etc/conda/activate.d', 'etc/conda/env_vars.d']
+    .flatMap((directory) => namesIn(join(prefix, directory)).map((name) => `${directory}/${name}`))
+    .filter((file) => !owned.has(file))
+    .map((file) => join(prefix, file))
 }

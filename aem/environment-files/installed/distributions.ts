@@ -2,7 +2,7 @@ import { readFileSync, statSync } from 'node:fs'
 import { basename, join, relative, resolve } from 'node:path'
 import { RoostError } from '../../../overlay/index.ts'
 import { bytesText } from '../../protocol/index.ts'
-import { parsed } from '../collect.ts'
+import { parsed } from '../documents.ts'
 import { localPathOf } from '../requirement-line.ts'
 import { packWheel } from '../wheel.ts'
 import { linesOf, namesIn, textOf } from './locate.ts'
@@ -56,6 +56,11 @@ function readDistribution(info: string): Distribution | undefined {
   ]
   const project = origin.dir_info?.editable ? localPathOf(origin.url ?? '') : undefined
   return { name: normalName(name), version, metadata, info, files, url: origin.url, project }
+}
+
+/** Reports whether a package was built from source for this platform. Indexes take only portable tags such as manylinux. */
+export function isCompiledHere({ info }: Distribution): boolean {
+  return /^Tag: \S+-linux_\w+\s*$/m.test(textOf(join(info, 'WHEEL')))
 }
 
 export function normalName(name: string): string {

@@ -1,7 +1,7 @@
 import { homedir } from 'node:os'
 import { join } from 'node:path'
 import { parse as parseToml } from 'smol-toml'
-import { parsed, textsAt, valuesAt } from '../collect.ts'
+import { parsed, textsAt, valuesAt } from '../documents.ts'
 import { localPathOf, requirementLines } from '../requirement-line.ts'
 import { textOf } from './locate.ts'
 
@@ -25,9 +25,12 @@ export function packageSources(prefix: string, directory: string, env: NodeJS.Pr
   const pip = [`${HOME}/.pip/pip.conf`, `${XDG_CONFIG_HOME}/pip/pip.conf`, `${prefix}/pip.conf`, PIP_CONFIG_FILE]
     .map((file) => textOf(file).replaceAll(/^\s*[#;].*/gm, ''))
     .join('\n')
+  const project = readToml(join(prefix, '../pyproject.toml'))
+  // Poetry keeps its environments outside the project by default.
+  const poetry = textsAt([project, readToml(join(directory, 'pyproject.toml'))], 'tool.poetry.source.url')
   const uv = [
     readToml(`${XDG_CONFIG_HOME}/uv/uv.toml`),
-    ...valuesAt(readToml(join(prefix, '../pyproject.toml')), 'tool.uv'),
+    ...valuesAt(project, 'tool.uv'),
     readToml(join(prefix, '../uv.toml')),
   ]
   const requirements = requirementLines(textOf(join(directory, 'requirements.txt'))).map((line) =>
@@ -43,6 +46,7 @@ export function packageSources(prefix: string, directory: string, env: NodeJS.Pr
       ...(pip.match(setting) ?? []),
       ...textsAt(uv, option, `pip.${option}`),
       ...textsAt(indexes[option], 'url'),
+      ...(option === 'extra-index-url' ? poetry : []),
       ...VARIABLES[option].map((name) => (name === 'UV_FIND_LINKS' ? env[name]?.replaceAll(',', ' ') : env[name])),
       ...requirements.filter((line) => line.startsWith(`--${option}`)).map((line) => /[= ]+(\S+)/.exec(line)?.[1]),
     ]
