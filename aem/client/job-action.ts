@@ -1,6 +1,6 @@
 import type { z } from 'zod'
 import type { CommandContext } from '../../overlay/contract/index.ts'
-import { RoostError } from '../../overlay/index.ts'
+import { asRoostError, RoostError } from '../../overlay/index.ts'
 import { signedNameOf, type JobAction, type Span, type JobChanges } from '../protocol/index.ts'
 import type { Job } from '../service/index.ts'
 import { shortId } from './format.ts'
@@ -47,9 +47,12 @@ export async function sendJobActionToAll(
   {
     names,
     describe,
+    skipsConflicts = false,
     ...parameters
   }: {
     names: readonly string[]
+    /** Reports a job whose state does not allow the action, and continues with the others. */
+    skipsConflicts?: boolean
     describe: (job: Job, grid: CommandContext) => string | Promise<string>
   } & JobActionParameters,
 ): Promise<void> {
@@ -59,7 +62,12 @@ export async function sendJobActionToAll(
     grid,
     job: { id },
   } of found) {
-    const job = await sendJobAction(grid, action, { id, ...parameters })
+    const job = await sendJobAction(grid, action, { id, ...parameters }).catch((thrown: unknown) => {
+      const { code, message } = asRoostError(thrown)
+      if (!skipsConflicts || code !== 'CONFLICT') throw thrown
+      context.output.progress(`skipped: ${message}`)
+    })
+    if (!job) continue
     context.output.line(await describe(job, grid))
     if (job.interruption === 'frozen' || job.interruption === 'out-of-contact')
       context.output.progress(

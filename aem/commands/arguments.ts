@@ -36,3 +36,14 @@ export function followingJob(program: Command, home: CommandContext): CommandCon
   })
   return new Proxy(home, { get: (_home, key) => Reflect.get(current, key) })
 }
+
+/** Declares the flags that `jobQueryOf` reads, apart from `--all`. */
+export function withJobFilters(command: Command): Command {
+  return command
+    .option('--state <states>', 'filter by state, for example queued,running')
+    .option('--node <node>', 'filter by the machine that runs the job, given by name or id')
+    .option('--parent <job>', 'select the jobs that this job has submitted')
+    .option('--member <name>', "filter by the owner's name or id, or `me`")
+    .option('--label <name=value>', 'filter by label (repeatable)', collect)
+    .option('--since <time>', 'select jobs submitted since this time, for example 2h or 2026-11-22T08:00')
+}

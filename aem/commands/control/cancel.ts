@@ -2,6 +2,7 @@ import type { CommandContext } from '../../../overlay/contract/index.ts'
 import { isFinal } from '../../protocol/index.ts'
 import type { Job } from '../../service/index.ts'
 import { sendJobActionToAll, shortId } from '../../client/index.ts'
+import { actOnSelection, type ActionOptions } from './selection.ts'
 
 /**
  * `roost cancel JOB...`: returns once the controllers have stored the request. `roost wait` waits until the jobs have
@@ -10,10 +11,12 @@ import { sendJobActionToAll, shortId } from '../../client/index.ts'
 export async function cancel(
   context: CommandContext,
   names: readonly string[],
-  { reason }: { readonly reason?: string },
+  { reason, ...filters }: ActionOptions,
 ): Promise<void> {
   const describe = ({ id, state, description }: Job): string =>
     `${shortId(id)} ${isFinal(state) ? `has ended: ${state}` : 'is being cancelled'}` +
     (description?.children ? '; any unfinished children are being cancelled' : '')
-  await sendJobActionToAll(context, 'cancel', { names, reason, describe })
+  await actOnSelection(context, names, filters, (selected, skipsConflicts) =>
+    sendJobActionToAll(context, 'cancel', { names: selected, reason, describe, skipsConflicts }),
+  )
 }

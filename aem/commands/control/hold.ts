@@ -1,21 +1,30 @@
 import type { CommandContext } from '../../../overlay/contract/index.ts'
 import { sendJobActionToAll, shortId } from '../../client/index.ts'
+import type { Job } from '../../service/index.ts'
+import { actOnSelection, type ActionOptions } from './selection.ts'
 
 /** `roost job hold JOB...`: prevents queued jobs from being scheduled. */
 export async function hold(
   context: CommandContext,
   names: readonly string[],
-  { reason }: { readonly reason?: string },
+  { reason, ...filters }: ActionOptions,
 ): Promise<void> {
-  await sendJobActionToAll(context, 'hold', { names, reason, describe: ({ id }) => `${shortId(id)} is held` })
+  const describe = ({ id }: Job): string => `${shortId(id)} is held`
+  await actOnSelection(context, names, filters, (selected, skipsConflicts) =>
+    sendJobActionToAll(context, 'hold', { names: selected, reason, describe, skipsConflicts }),
+  )
 }
 
 /** Implements `roost job release JOB...`. */
-export async function release(context: CommandContext, names: readonly string[]): Promise<void> {
-  await sendJobActionToAll(context, 'release', {
-    names,
-    describe: ({ id, state }) => `${shortId(id)} is released: ${state}`,
-  })
+export async function release(
+  context: CommandContext,
+  names: readonly string[],
+  filters: ActionOptions = {},
+): Promise<void> {
+  const describe = ({ id, state }: Job): string => `${shortId(id)} is released: ${state}`
+  await actOnSelection(context, names, filters, (selected, skipsConflicts) =>
+    sendJobActionToAll(context, 'release', { names: selected, describe, skipsConflicts }),
+  )
 }
 
 /** Implements `roost job requeue JOB...`. */

@@ -1,35 +1,33 @@
 import type { Command } from 'commander'
 import type { CommandContext } from '../../../overlay/contract/index.ts'
-import { examples, JOB, wholeNumber, anyWholeNumber } from '../arguments.ts'
+import { examples, JOB, wholeNumber, anyWholeNumber, withJobFilters } from '../arguments.ts'
+import type { ActionOptions } from './selection.ts'
 import type { AttachOptions } from './attach.ts'
 import type { UpdateRequest } from '../../client/index.ts'
 
 /** Declares the commands that act on jobs. */
 export function registerControl(program: Command, context: CommandContext): void {
-  program
-    .command('cancel')
+  withSelection(program.command('cancel'))
     .description("cancel your jobs, or any member's if you are an admin")
-    .addHelpText('after', examples("cancel @last --reason 'wrong input'"))
-    .argument('<jobs...>', JOB)
+    .addHelpText(
+      'after',
+      examples("cancel @last --reason 'wrong input'", 'cancel --all', 'cancel --state queued --since 1h'),
+    )
     .option('--reason <text>', 'a reason to record in the job log')
-    .action(async (jobs: string[], options: { reason?: string }) =>
+    .action(async (jobs: string[], options: ActionOptions) =>
       (await import('./cancel.ts')).cancel(context, jobs, options),
     )
-  program
-    .command('hold')
+  withSelection(program.command('hold'))
     .description('prevent queued jobs from starting')
     .addHelpText('after', examples('job hold @last'))
-    .argument('<jobs...>', JOB)
     .option('--reason <text>', 'a reason to record in the job log')
-    .action(async (jobs: string[], options: { reason?: string }) =>
-      (await import('./hold.ts')).hold(context, jobs, options),
-    )
-  program
-    .command('release')
+    .action(async (jobs: string[], options: ActionOptions) => (await import('./hold.ts')).hold(context, jobs, options))
+  withSelection(program.command('release'))
     .description('allow held jobs to start')
     .addHelpText('after', examples('job release @last'))
-    .argument('<jobs...>', JOB)
-    .action(async (jobs: string[]) => (await import('./hold.ts')).release(context, jobs))
+    .action(async (jobs: string[], options: ActionOptions) =>
+      (await import('./hold.ts')).release(context, jobs, options),
+    )
   program
     .command('suspend')
     .description('suspend running jobs; they keep their memory, and their time limits are paused')
@@ -142,4 +140,9 @@ export function registerUpdate(job: Command, context: CommandContext): void {
     .action(async (name: string, options: UpdateRequest) =>
       (await import('./update.ts')).update(context, name, options),
     )
+}
+
+/** Lets a command take jobs by id, or by the filters of `ps`. */
+function withSelection(command: Command): Command {
+  return withJobFilters(command.argument('[jobs...]', JOB).option('-a, --all', 'select all your unfinished jobs'))
 }

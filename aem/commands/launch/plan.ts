@@ -16,6 +16,7 @@ import type { JobOptions } from '../job-options.ts'
 import { readHistory, writeHistory } from './history.ts'
 import type { PastJob } from './past-job.ts'
 import type { StagingOptions } from './staging-options.ts'
+import { strayPlaceholderNotes } from './stray-placeholders.ts'
 
 /** A job that is ready to be submitted. */
 export interface Plan extends Submittable {
@@ -67,6 +68,7 @@ export async function submitDetached(context: CommandContext, plan: Plan): Promi
 
 /** Submits a job, and notes what `roost rerun` needs: its recipe, or else a digest of what was signed. */
 export async function submitAndRemember(context: CommandContext, plan: Plan): Promise<Submitted> {
+  for (const note of strayPlaceholderNotes(plan.raw)) context.output.progress(note, 'warning')
   let digest: string | undefined
   const submitted = await submitDescription(context, {
     ...plan,

@@ -95,6 +95,7 @@ export function registerRun(program: Command, context: CommandContext): void {
     )
     .argument('[command...]', 'a program and its arguments; a single argument is run by the shell')
     .option('-d, --detach', "print the job's id instead of waiting for it")
+    .option('--after <job>', 'start once this job has succeeded (repeatable)', collect)
     .option('--commands <file>', 'run each line of this file as a shell command, in parallel; `-` reads standard input')
     .option('-i, --interactive', 'forward standard input to the command')
     .option('-t, --tty', 'run the command on a terminal; use -it for a shell')

@@ -3,16 +3,18 @@ import { basename } from 'node:path'
 import type { CommandContext } from '../../../overlay/contract/index.ts'
 import { RoostError } from '../../../overlay/index.ts'
 import { mergeFields, type JobFields } from '../../protocol/index.ts'
-import { estimateJob, expandItems, mapForSite, type ItemList } from '../../client/index.ts'
+import { estimateJob, expandItems, findJob, mapForSite, type ItemList } from '../../client/index.ts'
 import { loadWebApp } from '../interactive/index.ts'
 import { jobFieldsOf, localInputs, type JobOptions } from '../job-options.ts'
 import { runInForeground } from './follow.ts'
 import { checked, submitDetached, type Plan } from './plan.ts'
+import { programNameOf } from './program-name.ts'
 import { withImpliedFolder } from './implied-folder.ts'
 
 export interface RunOptions extends JobOptions {
   readonly label?: true
   readonly detach?: true
+  readonly after?: readonly string[]
   /** A file of commands, which replaces the command. */
   readonly commands?: string
   readonly interactive?: true
@@ -28,12 +30,17 @@ const JUPYTER = /(?:^|[ /])jupyter[ -](?:lab|notebook)(?: |$)/
 
 /** `roost run [options] -- CMD...`: streams the job's output and exits with its status. */
 export async function run(home: CommandContext, words: readonly string[], options: RunOptions): Promise<void> {
+  if (options.after && options.grids !== undefined)
+    throw new RoostError('USAGE', '--after cannot be combined with --grids', {
+      hint: 'run the job in the grid of the other',
+    })
   if (options.detach && (options.interactive || options.tty || options.port || options.open || options.label))
     throw new RoostError('USAGE', '--detach cannot be combined with -i, -t, --port, --open or --label', {
       hint: 'leave those out, and reach the job later with `roost exec` or `roost logs`',
     })
   const mapped = await mapForSite(home, { run: words.length === 1 ? words.join('') : words })
-  const plan = await planCommand([mapped.run].flat(), options)
+  const { after, ...own } = options
+  const plan = await withDependencies(home, await planCommand([mapped.run].flat(), own), after)
   const { grids } = options
   const context =
     grids === undefined
@@ -48,6 +55,12 @@ export async function run(home: CommandContext, words: readonly string[], option
   if (!options.detach) return runInForeground(context, plan, options)
   await submitDetached(context, plan)
   if (plan.raw['stage']) context.output.progress('when the job has ended, fetch its results with `roost get @last`')
+}
+
+async function withDependencies(context: CommandContext, plan: Plan, names: readonly string[] = []): Promise<Plan> {
+  if (names.length === 0) return plan
+  const ids = await Promise.all(names.map(async (name) => (await findJob(context, name)).id))
+  return checked({ ...plan, raw: { ...plan.raw, after: [...new Set(ids)].map((job) => ({ job, on: 'done' })) } })
 }
 
 /** Builds the job for a command line. `known` replaces the items of `--each`. */
@@ -77,7 +90,10 @@ export function descriptionFrom(words: readonly string[], options: RunOptions): 
   const [first = ''] = words
   // On a terminal, a shell around the program would receive its Ctrl-C too.
   const needsShell = words.length === 1 && !(terminal && /^[\w./-]+$/.test(first))
+  const isArray = (options.array ?? options.each ?? options.eachLine ?? options.eachRow ?? commands) !== undefined
+  const name = isArray ? programNameOf(commands === undefined ? words : [commands]) : undefined
   const fields = {
+    ...(name && { name }),
     ...(commands === undefined ? { run: needsShell ? first : words } : { each: { commands } }),
     ...((input || terminal || ports.length > 0) && { interactive: { input, terminal, ports } }),
     ...(terminal && { env: { TERM: process.env['TERM'] ?? 'xterm' } }),

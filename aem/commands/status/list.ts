@@ -1,6 +1,6 @@
-import { resolveMemberId, RoostError } from '../../../overlay/index.ts'
+import { RoostError } from '../../../overlay/index.ts'
 import type { CommandContext } from '../../../overlay/contract/index.ts'
-import { isLabelName, JOB_STATES, LABEL_NAME_RULE, stateText } from '../../protocol/index.ts'
+import { stateText } from '../../protocol/index.ts'
 import type { JobList, JobSummary } from '../../service/index.ts'
 import {
   pause,
@@ -9,23 +9,15 @@ import {
   requireCoverage,
   shortId,
   warnUnreached,
-  findJob,
-  fetchNode,
   loadNames,
   type Names,
 } from '../../client/index.ts'
-import { inLocalTime, durationFlagMs, agoText, pastMs, durationText, loadGrids } from '../../../lib/terminal/index.ts'
+import { inLocalTime, durationFlagMs, agoText, durationText, loadGrids } from '../../../lib/terminal/index.ts'
+import { jobQueryOf, type JobFilters } from '../job-filters.ts'
 import { Screen } from './screen.ts'
 import { forViewing } from '../arguments.ts'
 
-export interface ListOptions {
-  readonly all?: true
-  readonly state?: string
-  readonly parent?: string
-  readonly node?: string
-  readonly member?: string
-  readonly label?: readonly string[]
-  readonly since?: string
+export interface ListOptions extends JobFilters {
   readonly watch?: true
   readonly every?: string
   readonly grids?: string
@@ -36,7 +28,8 @@ const WATCH_MS = 2_000
 
 /** `roost ps`: lists the jobs of all reachable nodes, newest first. */
 export async function list(context: CommandContext, options: ListOptions): Promise<void> {
-  const query = await queryOf(context, options)
+  const query = await jobQueryOf(context, options)
+  for (const extra of ['estimates', 'placedOn']) query.set(extra, 'true')
   if (options.watch || options.every !== undefined) return watchList(context, query, options)
   const [reply, names] = await Promise.all([requestJson<JobList>(context, `/jobs?${query}`), loadNames(context)])
   context.output.document(reply)
@@ -52,38 +45,6 @@ export async function listGrids(context: CommandContext, names: string, options:
   await listAcrossGrids(context, await selectGrids(context, names), 'jobs', async (grid) =>
     list(await forViewing(grid), options),
   )
-}
-
-async function queryOf(context: CommandContext, options: ListOptions): Promise<URLSearchParams> {
-  const query = new URLSearchParams({ reserved: 'false', estimates: 'true', placedOn: 'true' })
-  if (options.all) query.set('all', 'true')
-  if (options.state !== undefined) query.set('state', states(options.state))
-  if (options.label !== undefined) query.set('label', options.label.map(label).join(','))
-  if (options.since !== undefined) query.set('sinceMs', String(pastMs('--since', options.since)))
-  if (options.member !== undefined) query.set('user', await userIdOf(context, options.member))
-  if (options.node !== undefined) query.set('node', (await fetchNode(context, options.node)).id)
-  if (options.parent !== undefined) query.set('parent', (await findJob(context, options.parent)).id)
-  return query
-}
-
-function states(text: string): string {
-  const names = text.split(',').map((name) => name.trim())
-  const unknown = names.find((name) => !(JOB_STATES as readonly string[]).includes(name))
-  if (unknown !== undefined)
-    throw new RoostError('USAGE', `--state ${unknown}: unknown state`, {
-      hint: `use a comma-separated list of ${JOB_STATES.join(', ')}`,
-    })
-  return names.join(',')
-}
-
-function label(text: string): string {
-  const equals = text.indexOf('=')
-  const name = text.slice(0, Math.max(0, equals))
-  if (!isLabelName(name))
-    throw new RoostError('USAGE', `--label ${text}: expected name=value`, {
-      hint: `a label name consists of ${LABEL_NAME_RULE}`,
-    })
-  return `${name}=${encodeURIComponent(text.slice(equals + 1))}`
 }
 
 /** Refreshes the job list until interrupted. If output is not a terminal, prints only the changes. */
@@ -184,9 +145,4 @@ function showList(context: CommandContext, reply: JobList, names: Names, options
       'warning',
     )
   if (!reply.isWhole) context.output.progress('the list is truncated; showing the newest jobs', 'warning')
-}
-
-/** Resolves the value of `--member`. For `me`, it signs a request that is never sent. */
-export async function userIdOf(context: CommandContext, text: string): Promise<string> {
-  return text === 'me' ? (await context.sign('job.list', {})).signer : resolveMemberId(context, text)
 }

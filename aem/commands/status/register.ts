@@ -1,7 +1,7 @@
 import type { Command } from 'commander'
 import type { CommandContext } from '../../../overlay/contract/index.ts'
 import { withFlagAlias } from '../../../lib/terminal/index.ts'
-import { collect, examples, forViewing, JOB, wholeNumber } from '../arguments.ts'
+import { examples, forViewing, JOB, wholeNumber, withJobFilters } from '../arguments.ts'
 import type { EventsOptions } from './events.ts'
 import type { ListOptions } from './list.ts'
 import type { TopOptions } from './top.ts'
@@ -9,16 +9,11 @@ import type { UsageOptions } from './usage.ts'
 
 /** Declares the commands that report on jobs and their resource usage. */
 export function registerStatus(program: Command, context: CommandContext): void {
-  withFlagAlias(program.command('ps'), '--user <id>', 'member')
+  const ps = withFlagAlias(program.command('ps'), '--user <id>', 'member')
     .description('list jobs')
     .addHelpText('after', examples('ps', 'ps --all --member me --since 2h'))
     .option('-a, --all', 'include finished jobs')
-    .option('--state <states>', 'filter by state, for example queued,running')
-    .option('--node <node>', 'list the jobs on one machine, given by name or id')
-    .option('--parent <job>', 'list the jobs that this job has submitted')
-    .option('--member <name>', "filter by the owner's name or id, or `me`")
-    .option('--label <name=value>', 'filter by label (repeatable)', collect)
-    .option('--since <time>', 'show jobs submitted since this time, for example 2h or 2026-11-22T08:00')
+  withJobFilters(ps)
     .option('--grids <names>', 'cover several grids: `all`, or a comma-separated list of contexts')
     .option('-w, --watch', 'refresh until interrupted')
     .option('--every <duration>', 'watch at this interval (default: 2s)')

@@ -21,7 +21,7 @@ import {
   sizeText,
   writeExport,
 } from '../../../lib/terminal/index.ts'
-import { userIdOf } from './list.ts'
+import { userIdOf } from '../job-filters.ts'
 
 export interface UsageOptions extends FormatFlags {
   readonly by?: string

@@ -112,32 +112,34 @@ export class ActionHandler {
 
   protected async hold({ jobId, owned: job, by, isAdmin, reason = 'by its owner' }: BasicAction): Promise<JobView> {
     if (jobId !== job.id) throw new RoostError('CONFLICT', 'cannot hold a single array element; hold the whole array')
-    await job.append((view) => {
-      // An admin's hold replaces one that the owner could release.
-      const replacesHold = isAdmin && view.held && view.held.by !== by && !isFinal(view.state) && !view.cancelling
+    await this.#changeHold(job, (view) => {
+      // An admin's hold replaces one that the owner could release, and any hold outlasts a suspension.
+      const isStronger = view.held && ((isAdmin && view.held.by !== by) || view.held.reason === SUSPENDED)
+      const replacesHold = isStronger && !isFinal(view.state) && !view.cancelling
       return isHoldable(view) || replacesHold ? { type: 'held', by, reason } : undefined
     })
     if (!job.view.held) throw new RoostError('CONFLICT', `job ${jobId} is not waiting: it is ${job.view.state}`)
-    for (const one of [job, ...this.#table.targetsOf(job, jobId)]) one.placing.wake()
     return job.view
   }
 
   protected async release({ jobId, owned: job, by, isAdmin }: AuthorizedAction): Promise<JobView> {
     if (jobId !== job.id)
       throw new RoostError('CONFLICT', 'cannot release a single array element; release the whole array')
-    await job.append(({ held, state }) => {
+    await this.#changeHold(job, ({ held, state }) => {
       if (!held || isFinal(state)) return undefined
       if (isAdmin || held.by === by || !this.#ports.isAdmin(held.by)) return { type: 'released', by }
       throw new RoostError('DENIED', `job ${jobId} is held by an admin`, {
         hint: 'ask an admin to release it, or cancel it; `roost show JOB` says who held it',
       })
     })
-    for (const one of [job, ...this.#table.targetsOf(job, jobId)]) one.placing.wake()
     return job.view
   }
 
-  /** Suspends a job, or the running elements of an array. */
+  /** Suspends a job, or the running elements of an array, whose queued elements it holds. */
   protected async suspend({ jobId, owned, by, reason = 'by its owner' }: AuthorizedAction): Promise<JobView> {
+    this.#requireRunning(owned, jobId)
+    if (jobId === owned.id && owned.view.array)
+      await this.#changeHold(owned, (view) => (isHoldable(view) ? { type: 'held', by, reason: SUSPENDED } : undefined))
     for (const job of this.#requireRunning(owned, jobId)) {
       const isNew = await job.append((view) =>
         isRunning(view) && !view.suspension?.isOn ? { type: 'suspended', by, reason } : undefined,
@@ -154,7 +156,16 @@ export class ActionHandler {
       )
       if (isNew) job.wakeAll()
     }
+    if (jobId === owned.id && owned.view.held?.reason === SUSPENDED)
+      await this.#changeHold(owned, ({ held, state }) =>
+        held?.reason === SUSPENDED && !isFinal(state) ? { type: 'released', by } : undefined,
+      )
     return this.#table.find(jobId)
+  }
+
+  async #changeHold(job: ControlledJob, decide: Decision): Promise<void> {
+    await job.append(decide)
+    for (const one of [job, ...this.#table.targetsOf(job, job.id)]) one.placing.wake()
   }
 
   /**
@@ -321,6 +332,9 @@ export class ActionHandler {
 }
 
 /** Returns whether the job, or one of its elements, is waiting and can be held. */
+/** The reason of a hold that `resume` ends. */
+const SUSPENDED = 'the array is suspended'
+
 function isHoldable(view: JobView): boolean {
   const isWaiting = view.array ? countOf(view.array, 'queued') > 0 : view.placement === 'none'
   return isWaiting && !isFinal(view.state) && !view.cancelling && !view.held

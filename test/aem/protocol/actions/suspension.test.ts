@@ -90,3 +90,23 @@ test('suspends one array element or all of them, and reports their states', asyn
   grid.sign('resume', id, origin)
   expect(await grid.sim.until(() => grid.view(id)?.state === 'done', 60_000)).toBe(true)
 })
+
+test.each([false, true])('a suspended array starts nothing, and resuming keeps a real hold: %s', async (isHeld) => {
+  const grid = new JobGrid({ seed: 4, machineCount: 1, cores: 2 })
+  await grid.sim.run(100)
+  const origin = grid.ids[0]!
+  grid.submit(origin, { run: 'exit 0 after 20000' })
+  await grid.sim.run(2_000)
+  const id = grid.submit(origin, { run: 'exit 0 after 30000', array: '1-3' })
+  const states = (): Record<string, string> =>
+    Object.fromEntries(groupsOf(grid.view(id)!.array!).map(({ state, indexes }) => [state, indexes]))
+  await grid.sim.run(5_000)
+  grid.sign('suspend', id, origin)
+  await grid.sim.run(60_000)
+  expect(states()).toEqual({ suspended: '1', queued: '2-3' })
+  if (isHeld) grid.sign('hold', id, origin)
+  await grid.sim.run(1_000)
+  grid.sign('resume', id, origin)
+  await grid.sim.run(120_000)
+  expect(states()).toEqual(isHeld ? { done: '1', queued: '2-3' } : { done: '1-3' })
+})
