@@ -8,6 +8,7 @@ export { DeliveryError, PermanentDeliveryError, postWebhook } from './webhook.ts
 export { alignToTick, repeat, startTask, type Repeating, type TaskHost } from './repeat.ts'
 export { runProgram } from './run-program.ts'
 export { staggered } from './staggered.ts'
+export { afterTurn, setBackgroundTimeout } from './timers.ts'
 export { readSystemFile } from './system-file.ts'
 export { listVolumeMounts, volumeLocationOf, type VolumeMount } from './volume-mounts.ts'
 export { nonZeroRuns } from './sparse.ts'

@@ -1,4 +1,5 @@
 import { runTask, type TaskEnv, type TaskOptions, type TaskRound } from '../../overlay/index.ts'
+import { setBackgroundTimeout } from './timers.ts'
 
 const TICK_MS = 1_000
 
@@ -17,7 +18,7 @@ export function startTask(
     new Promise((resolve) => {
       wake = resolve
       if (isStopped) resolve()
-      else timer = setTimeout(resolve, alignToTick(delayMs)).unref()
+      else timer = setBackgroundTimeout(resolve, alignToTick(delayMs))
     })
   void runTask({ runtime, log, sleep }, { ...options, isWanted: () => !isStopped }, round)
   return {
@@ -37,7 +38,7 @@ export function startTask(
 export function repeat(run: () => void, intervalMs: number): Repeating {
   let timer: NodeJS.Timeout
   const schedule = (): void => {
-    timer = setTimeout(fire, alignToTick(Math.max(intervalMs, TICK_MS))).unref()
+    timer = setBackgroundTimeout(fire, alignToTick(Math.max(intervalMs, TICK_MS)))
   }
   const fire = (): void => {
     schedule()

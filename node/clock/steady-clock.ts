@@ -1,4 +1,3 @@
-import { uptime } from 'node:os'
 import { repeat, type Repeating } from '../../lib/common/index.ts'
 
 /**
@@ -70,8 +69,8 @@ const POLL_MS = 1_000
  */
 const SLEPT_MS_MIN = 1_000
 
-/** The process-wide clock. */
+/** The process-wide clock. It imports nothing from Node.js, because the discovery library also runs in browsers. */
 export const steadyClock = new SteadyClock({
   awakeMs: () => performance.now(),
-  ...(process.platform === 'linux' && { upMs: () => uptime() * 1_000 }),
+  ...(globalThis.process?.platform === 'linux' && { upMs: () => process.getBuiltinModule('os').uptime() * 1_000 }),
 })

@@ -1,10 +1,8 @@
-import { hash, verify } from 'node:crypto'
-import type { KeyObject } from 'node:crypto'
 import { BoundedMap, type Crypto, type PeerId, type Plain } from '../../overlay/index.ts'
 import { encode } from '../codec/index.ts'
-import { importPublicKey } from './key.ts'
-import type { Key } from './key.ts'
+import { NODE_PRIMITIVES } from './node-primitives.ts'
 import { publicKeyOf } from './peer-id.ts'
+import type { Primitives, Signer, Verifier } from './primitives.ts'
 
 /** The size of the cache of imported public keys. An import costs half as much as a verification. */
 const PUBLIC_KEY_COUNT_MAX = 4_096
@@ -23,18 +21,26 @@ const SIGNATURE_BYTES = 64
  * Its first byte, 0x83, separates it from everything else that the key signs: certificates start with 0x30, and libp2p
  * handshakes with letters.
  */
-export function createCrypto(key: Key): Crypto {
-  const publicKeys = new BoundedMap<PeerId, KeyObject>(PUBLIC_KEY_COUNT_MAX)
+export function createCrypto(key: Signer): Crypto {
+  return createCryptoOn(NODE_PRIMITIVES, key)
+}
+
+/** Like `createCrypto`, for any platform. */
+export function createCryptoOn({ sha256, verifierOf }: Primitives, key: Signer): Crypto {
+  const verifiers = new BoundedMap<PeerId, Verifier>(PUBLIC_KEY_COUNT_MAX)
   const verified = new BoundedMap<string, true>(VERIFIED_COUNT_MAX)
-  const imported = (signer: PeerId): KeyObject | undefined => {
-    const known = publicKeys.use(signer)
+  const verifierFor = (signer: PeerId): Verifier | undefined => {
+    const known = verifiers.use(signer)
     if (known !== undefined) return known
     const raw = publicKeyOf(signer)
     if (raw === undefined) return undefined
-    const publicKey = importPublicKey(raw)
-    publicKeys.renew(signer, publicKey)
-    return publicKey
+    const verifier = verifierOf(raw)
+    verifiers.renew(signer, verifier)
+    return verifier
   }
+  /** Identifies a signed message. The concatenation is unambiguous because signatures have a fixed length. */
+  const cacheKeyOf = (signer: PeerId, signature: Uint8Array, bytes: Uint8Array): string =>
+    signer + String.fromCharCode(...signature, ...sha256(bytes))
   return {
     hash: (value) => sha256(encode(value)),
     sign: (context, value) => {
@@ -46,11 +52,11 @@ export function createCrypto(key: Key): Crypto {
     },
     verify: (signer, context, value, signature) => {
       try {
-        const publicKey = imported(signer)
-        if (publicKey === undefined || signature.length !== SIGNATURE_BYTES) return false
+        const verify = verifierFor(signer)
+        if (verify === undefined || signature.length !== SIGNATURE_BYTES) return false
         const bytes = bytesToSign(context, value)
         const name = cacheKeyOf(signer, signature, bytes)
-        const isGood = verified.use(name) ?? verify(null, bytes, publicKey, signature)
+        const isGood = verified.use(name) ?? verify(bytes, signature)
         if (isGood) verified.renew(name, true)
         return isGood
       } catch {
@@ -59,15 +65,6 @@ export function createCrypto(key: Key): Crypto {
       }
     },
   }
-}
-
-/** Identifies a signed message. The concatenation is unambiguous because signatures have a fixed length. */
-function cacheKeyOf(signer: PeerId, signature: Uint8Array, bytes: Uint8Array): string {
-  return signer + hash('sha256', Buffer.concat([signature, bytes]), 'base64')
-}
-
-export function sha256(bytes: Uint8Array): Uint8Array {
-  return new Uint8Array(hash('sha256', bytes, 'buffer'))
 }
 
 export function bytesToSign(context: string, value: Plain): Uint8Array {

@@ -1,4 +1,4 @@
-export { bytesToSign, createCrypto, sha256 } from './crypto.ts'
+export { bytesToSign, createCrypto } from './crypto.ts'
 export { loadKey, loadOrCreateKey, readPrivateFile } from './key-file.ts'
 export {
   deriveKey,
@@ -12,8 +12,10 @@ export {
   spkiOf,
 } from './key.ts'
 export type { Key } from './key.ts'
+export { sha256 } from './node-primitives.ts'
 export { peerIdOf, publicKeyOf } from './peer-id.ts'
-export { createRuntime, systemRng } from './runtime.ts'
+export type { Primitives, Signer } from './primitives.ts'
+export { createRuntime, createRuntimeOn, systemRng } from './runtime.ts'
 export {
   loadMemberCertificate,
   loginDirectory,

@@ -1,9 +1,9 @@
-import { randomFillSync } from 'node:crypto'
 import { rngOf } from '../../overlay/index.ts'
 import type { Rng, Runtime } from '../../overlay/index.ts'
 import { steadyClock } from '../clock/index.ts'
-import { createCrypto } from './crypto.ts'
-import type { Key } from './key.ts'
+import { createCryptoOn } from './crypto.ts'
+import { NODE_PRIMITIVES } from './node-primitives.ts'
+import type { Primitives, Signer } from './primitives.ts'
 
 /** How many random numbers are fetched at once. The overhead of a call equals a few hundred numbers. */
 const POOL_COUNT = 1_024
@@ -13,11 +13,15 @@ const POOL_COUNT = 1_024
  * well, but peers could recover its seed and predict our gossip partners.
  */
 export function systemRng(): Rng {
+  return rngOn(NODE_PRIMITIVES)
+}
+
+function rngOn({ fillRandom }: Primitives): Rng {
   const pool = new Uint32Array(POOL_COUNT)
   let left = 0
   return rngOf(() => {
     if (left === 0) {
-      randomFillSync(pool)
+      fillRandom(pool)
       left = POOL_COUNT
     }
     return pool[--left]!
@@ -25,7 +29,12 @@ export function systemRng(): Rng {
 }
 
 /** Creates the runtime with the real clock, random source and cryptography for a key. */
-export function createRuntime(key: Key): Runtime {
+export function createRuntime(key: Signer): Runtime {
+  return createRuntimeOn(NODE_PRIMITIVES, key)
+}
+
+/** Like `createRuntime`, for any platform. */
+export function createRuntimeOn(primitives: Primitives, key: Signer): Runtime {
   return {
     self: key.id,
     get nowMs() {
@@ -34,8 +43,8 @@ export function createRuntime(key: Key): Runtime {
     get wallMs() {
       return Date.now()
     },
-    rng: systemRng(),
-    crypto: createCrypto(key),
+    rng: rngOn(primitives),
+    crypto: createCryptoOn(primitives, key),
     tasks: new Set(),
   }
 }

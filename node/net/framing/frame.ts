@@ -1,4 +1,5 @@
 import type { Stream } from '@libp2p/interface'
+import { afterTurn, setBackgroundTimeout } from '../../../lib/common/index.ts'
 import { RoostError } from '../../../overlay/index.ts'
 
 /**
@@ -114,7 +115,7 @@ export class FrameStream {
   #flushSoon(): void {
     if (this.#flushIsDue || this.#state === 'ended') return
     this.#flushIsDue = true
-    setImmediate(() => {
+    afterTurn(() => {
       this.#flushIsDue = false
       this.#flush()
     })
@@ -134,10 +135,10 @@ export class FrameStream {
 
   #expectDrain(): void {
     const { stalledMs = STALLED_MS } = this.#limits
-    this.#stallTimer ??= setTimeout(
+    this.#stallTimer ??= setBackgroundTimeout(
       () => this.abort(new RoostError('CALL_TIMEOUT', `the peer read nothing for ${stalledMs} ms`)),
       stalledMs,
-    ).unref()
+    )
   }
 
   #clearStallTimer(): void {

@@ -8,4 +8,4 @@ export {
   type Envelope,
 } from './envelope.ts'
 export { Exchange } from './exchange.ts'
-export { FrameStream } from './frame.ts'
+export { FrameReader, FrameStream } from './frame.ts'

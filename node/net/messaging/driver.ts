@@ -1,4 +1,3 @@
-import assert from 'node:assert/strict'
 import type { Connection, Stream } from '@libp2p/interface'
 import { decode, encode, LastEncoded } from '../../codec/index.ts'
 import { RoostError, asRoostError } from '../../../overlay/index.ts'
@@ -16,6 +15,7 @@ import type {
   Wire,
 } from '../../../overlay/index.ts'
 import type { Log } from '../../../overlay/contract/index.ts'
+import { assert } from './assert.ts'
 import { after } from './timers.ts'
 import type { Counters, Versions } from '../base/index.ts'
 import {

@@ -1,7 +1,7 @@
-import assert from 'node:assert/strict'
 import type { Log } from '../../../overlay/contract/index.ts'
 import type { Env, PeerId, Protocol, Runtime } from '../../../overlay/index.ts'
 import type { Counters } from '../base/index.ts'
+import { assert } from './assert.ts'
 import { after } from './timers.ts'
 
 /**

@@ -1,3 +1,4 @@
+import { afterTurn } from '../../../lib/common/index.ts'
 import { steadyClock, type SteadyClock } from '../../clock/index.ts'
 
 /** Longer delays overflow Node's timers, which then fire immediately. */
@@ -28,10 +29,7 @@ export function timersBy(clock: SteadyClock): After {
     })
   }
   return (delayMs, run) => {
-    if (delayMs <= 0) {
-      const immediate = setImmediate(run)
-      return () => clearImmediate(immediate)
-    }
+    if (delayMs <= 0) return afterTurn(run)
     const dueMs = clock.nowMs + delayMs
     // Firing early would wake the process twice.
     const slackMs = delayMs >= SLACK_DELAY_MS_MIN ? 1 : 0
