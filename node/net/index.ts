@@ -12,5 +12,6 @@ export {
   type Reach,
   type RelayLimits,
 } from './base/index.ts'
+export { Rejoiner } from './connections/index.ts'
 export { callerOf, joinStreams } from './streams/index.ts'
 export { createNetwork } from './network.ts'

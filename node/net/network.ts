@@ -75,6 +75,7 @@ import { makeGridNode, startGridNode, type GridNode, type GridNodeDependencies }
 import { GossipEvents, guardPubsub } from './pubsub/index.ts'
 import { Detours, followBestPath, FORWARD_PROTOCOL, Forwarding, Reachability } from './nat/index.ts'
 import { pathOf, viaOf } from './transport/index.ts'
+import { createGridPool } from './grid-pool.ts'
 import { Trimmer } from './trimmer.ts'
 
 /** The maximum number of grid streams per connection. One is in use, and a second exists while it is being replaced. */
@@ -298,12 +299,9 @@ class Libp2pNetwork implements Network {
       topology: () => this.#topology,
     })
     this.#trimmer = new Trimmer({
-      node,
-      gate,
-      counters,
-      dialer: this.#dialer,
+      pool: createGridPool({ node, gate, dialer: this.#dialer, needs: (peer) => this.#needs(peer) }),
       driver: this.#driver,
-      needs: (peer) => this.#needs(peer),
+      counters,
     })
     this.#keepalive = new Keepalive(counters)
     this.#detours = new Detours({

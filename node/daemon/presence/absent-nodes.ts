@@ -2,12 +2,10 @@ import { startTask } from '../../../lib/common/index.ts'
 import { boundedJson } from '../../../lib/http/index.ts'
 import type { Discovery, Log, NodeInfo, PeerId } from '../../../overlay/index.ts'
 import { gatewayViewSchema } from '../../api/index.ts'
-import type { Network } from '../../net/index.ts'
+import { Rejoiner, type Network } from '../../net/index.ts'
 import { START_MS, type KnownNodes, type SignedNode } from './known-nodes.ts'
 
 const TICK_MS = 5_000
-/** The time between two dials of absent nodes by a whole cell. Each live member waits this long per live member. */
-const DIAL_MS = 10_000
 /** The pause between two requests for a peer's absent nodes doubles up to this. */
 const ASK_PAUSE_MS_MAX = 3_600_000
 const ASK_TIMEOUT_MS = 10_000
@@ -29,17 +27,23 @@ export interface AbsentNodesParts {
  */
 export class AbsentNodes {
   readonly #parts: AbsentNodesParts
+  readonly #rejoiner: Rejoiner
   /** When each enrolled node was first found to be missing from the list of nodes. */
   #unlistedSinceMs = new Map<PeerId, number>()
   #askAtMs = -Infinity
   #askPauseMs = TICK_MS
-  #dialedAtMs = -Infinity
-  #dialsCount: number
 
   constructor(parts: AbsentNodesParts) {
     this.#parts = parts
-    // The members of a cell start at different nodes.
-    this.#dialsCount = parts.network.runtime.rng.below(2 ** 16)
+    const { network, discovery, log } = parts
+    this.#rejoiner = new Rejoiner({
+      runtime: network.runtime,
+      log,
+      async join(contact) {
+        await network.connect(contact.peer)
+        discovery.introduce(contact)
+      },
+    })
   }
 
   /** Starts asking and dialling. Returns a function that stops it. */
@@ -108,23 +112,8 @@ export class AbsentNodes {
   }
 
   /** Dials the next absent node, if that is due. Never rejects. */
-  async dial(): Promise<void | 'idle'> {
-    const { network, discovery, log } = this.#parts
-    const nodes = discovery.list()
-    const absent = nodes.filter(
-      ({ state, addresses }) => (state === 'dead' || state === 'left') && addresses.length > 0,
-    )
-    const liveCount = nodes.filter(({ state }) => state === 'alive').length
-    if (absent.length === 0 || network.runtime.nowMs - this.#dialedAtMs < DIAL_MS * liveCount) return 'idle'
-    this.#dialedAtMs = network.runtime.nowMs
-    absent.sort((one, other) => (one.id < other.id ? -1 : 1))
-    const { id: peer, addresses } = absent[this.#dialsCount++ % absent.length]!
-    try {
-      await network.connect(peer)
-      discovery.introduce({ peer, addresses })
-    } catch (error) {
-      log.debug({ error, peer }, 'an absent node is still unreachable')
-    }
+  dial(): Promise<void | 'idle'> {
+    return this.#rejoiner.dialMember(this.#parts.discovery.list())
   }
 
   /** A grid of several cells has none, because its census accounts for every enrolled node. */
