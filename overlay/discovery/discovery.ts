@@ -366,6 +366,10 @@ class MountedDiscovery implements GossipDiscovery {
     return stop
   }
 
+  remeasure(): void {
+    this.#measure()
+  }
+
   find(query: Query, options: FindOptions): Promise<FindResult> {
     return (this.#finder ??= this.#createFinder()).find(query, options)
   }

@@ -28,6 +28,7 @@ export type {
   SearchEnd,
   Sweep,
 } from './nodes.ts'
+export { attributesToDescribe } from './offers.ts'
 export { SEARCH_DEFAULTS, type SearchOptions } from './search.ts'
 export type { CandidateSource, CandidateStream, SeekOptions, SourceStats } from './source.ts'
 export { explainSearch } from './explanation-text.ts'

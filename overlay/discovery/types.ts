@@ -115,6 +115,8 @@ export interface GossipDiscovery extends Discovery {
   /** Returns this node's tables, which a later simulation can pass to `settle`. */
   known(): KnownGrid
   registrationsDue(): readonly VerifiedRegistration[]
+  /** Reads the dynamic attributes, and announces a descriptor if they change it. Otherwise only queries read them. */
+  remeasure(): void
   /** Has a peer probed immediately, after a lost connection or a failed request. */
   requestProbe(peer: PeerId): void
   /** Returns the addresses of any node in the local tables. Gossip sends to such nodes without calling `onAddress`. */

@@ -1,17 +1,28 @@
 import type { Connection, Logger, Stream } from '@libp2p/interface'
 import { peerIdFromString } from '@libp2p/peer-id'
 import type { Multiaddr } from '@multiformats/multiaddr'
-import { BoundedMap, RoostError, type Log, type PeerId, type ProtocolHost } from '../../../overlay/index.ts'
-import { createRuntime, keyFromSeed } from '../../keys/index.ts'
+import { BoundedMap, RoostError } from '../../../overlay/index.ts'
+import type { CallEnv, CallWire, Log, PeerId, ProtocolHost } from '../../../overlay/index.ts'
 import { PeerScorer } from '../admission/index.ts'
 import { Counters, isRelayed, outwardAddresses, SETUP_TIMEOUT_MS, Versions } from '../base/index.ts'
 import { parseAddress } from '../connections/index.ts'
 import { Driver } from '../messaging/index.ts'
+import { inTime, messageOf, type Reporter } from './callbacks.ts'
+import { createPortableRuntime } from './runtime.ts'
+import { Stalls } from './stalls.ts'
 import type { ResourceDiscoveryComponents, ResourceDiscoveryInit } from './types.ts'
 
 /** The maximum number of peers with recorded addresses. The least recently updated is evicted. */
 const KNOWN_PEERS_COUNT_MAX = 20_000
 const STREAM_OPTIONS = { maxInboundStreams: 4, maxOutboundStreams: 4, runOnLimitedConnection: true }
+
+/** An empty call that shows whether a peer runs this overlay and admits the caller. */
+const presenceWire: CallWire<null, null> = {
+  id: '/roost/presence/1',
+  messageBytesMax: 16,
+  parseRequest: () => null,
+  parseReply: () => null,
+}
 
 /**
  * Runs the daemon's messaging on an application's libp2p. The connections belong to the application, so refusing or
@@ -21,28 +32,38 @@ export class EmbeddedNetwork {
   readonly host: ProtocolHost
   readonly scorer: PeerScorer
   readonly log: Log
+  readonly protocol: string
+  readonly driver: Driver
+  readonly counters = new Counters()
+  readonly stalls: Stalls
   readonly #components: ResourceDiscoveryComponents
   readonly #admit: NonNullable<ResourceDiscoveryInit['admit']>
-  readonly #protocol: string
-  readonly #driver: Driver
+  readonly #reporter: Reporter
+  readonly #presence: CallEnv<null, null>
   readonly #known = new BoundedMap<PeerId, readonly string[]>(KNOWN_PEERS_COUNT_MAX)
   readonly #opening = new Set<PeerId>()
+  /** The peers for which `admit` is deciding whether this node may open a stream. */
+  readonly #admitting = new Set<PeerId>()
+  readonly #dialed = new WeakSet<Connection>()
   readonly #listedAddressesOf: (peer: PeerId) => readonly string[] | undefined
 
   constructor(
     components: ResourceDiscoveryComponents,
     { admit = () => true, protocolPrefix = 'roost' }: ResourceDiscoveryInit,
     listedAddressesOf: (peer: PeerId) => readonly string[] | undefined,
+    reporter: Reporter,
   ) {
+    this.#reporter = reporter
     this.#components = components
     this.#admit = admit
-    this.#protocol = `/${protocolPrefix}/discovery/1`
+    this.protocol = `/${protocolPrefix}/discovery/1`
     this.#listedAddressesOf = listedAddressesOf
     this.log = adaptLogger(components.logger.forComponent('roost:discovery'))
-    const runtime = createRuntime(keyFromSeed(components.privateKey.raw.subarray(0, 32)))
-    const shared = { log: this.log, counters: new Counters(), nowMs: () => runtime.nowMs }
+    const runtime = createPortableRuntime(components.privateKey)
+    this.stalls = new Stalls(runtime)
+    const shared = { log: this.log, counters: this.counters, nowMs: () => runtime.nowMs }
     this.scorer = new PeerScorer({ ...shared, disconnect: (peer, reason) => this.#abortStreams(peer, reason) })
-    this.#driver = new Driver({
+    this.driver = new Driver({
       ...shared,
       runtime,
       versions: new Versions({
@@ -51,34 +72,59 @@ export class EmbeddedNetwork {
       }),
       peerName: (peer) => peer,
       open: (peer) => this.#open(peer),
-      isHandshaking: (peer) => this.isOpening(peer) && this.#connectionsWith(peer).length > 0,
+      isHandshaking: (peer) =>
+        this.#admitting.has(peer) || (this.isOpening(peer) && this.connectionsWith(peer).length > 0),
       penalize: (peer, protocol, reason) => this.scorer.penalize(peer, protocol, reason),
     })
     this.host = {
       self: runtime.self,
       runtime,
-      mount: (wire, protocol, onEvent) => this.#driver.mount(wire, protocol, onEvent),
-      serve: (wire, service) => this.#driver.serve(wire, service),
+      mount: (wire, protocol, onEvent) => this.driver.mount(wire, protocol, onEvent),
+      serve: (wire, service) => this.stalls.retrying(this.driver.serve(wire, service)),
     }
+    this.#presence = this.host.serve(presenceWire, { answer: () => null })
   }
 
   start(): Promise<void> {
     const accept = async (stream: Stream, connection: Connection): Promise<void> => {
-      if (await this.admits(connection.remotePeer.toString())) this.#driver.accept(stream, connection)
+      if (await this.admits(connection.remotePeer.toString())) this.driver.accept(stream, connection)
       else stream.abort(new Error('not admitted'))
     }
-    return this.#components.registrar.handle(this.#protocol, accept, STREAM_OPTIONS)
+    return this.#components.registrar.handle(this.protocol, accept, STREAM_OPTIONS)
   }
 
   stop(): Promise<void> {
-    this.#driver.stop()
-    return this.#components.registrar.unhandle(this.#protocol)
+    this.driver.stop()
+    return this.#components.registrar.unhandle(this.protocol)
   }
 
   /** Returns the addresses for this node's descriptor. Only relayed ones need its id. */
   ownAddresses(): readonly string[] {
     const addresses = outwardAddresses(this.#components.addressManager.getAddresses().map(String))
     return addresses.map((address) => (isRelayed(address) ? address : address.replace(`/p2p/${this.host.self}`, '')))
+  }
+
+  /** Returns whether this node has an address that needs no relay. */
+  isListening(): boolean {
+    return this.ownAddresses().some((address) => !isRelayed(address))
+  }
+
+  /** Opens a stream to a peer. Rejects unless it runs this overlay and admits this node. */
+  async connect(peer: PeerId): Promise<void> {
+    await this.#presence.call(peer, null, { timeoutMs: SETUP_TIMEOUT_MS })
+  }
+
+  /** Returns the peers with which this service has a stream. */
+  connectedPeers(): PeerId[] {
+    const connections = this.#components.connectionManager
+      .getConnections()
+      .filter(({ status, streams }) => status === 'open' && streams.some(({ protocol }) => protocol === this.protocol))
+    return [...new Set(connections.map(({ remotePeer }) => remotePeer.toString()))]
+  }
+
+  /** Returns whether this service opened a connection, rather than the application or the peer. */
+  hasDialed(connection: Connection): boolean {
+    return this.#dialed.has(connection)
   }
 
   know(peer: PeerId, addresses: readonly string[]): void {
@@ -98,24 +144,31 @@ export class EmbeddedNetwork {
   async admits(peer: PeerId): Promise<boolean> {
     try {
       this.scorer.requireNotBanned(peer)
-      return await this.#admit(peerIdFromString(peer))
     } catch (error) {
       this.log.warn({ peer, error }, 'refused a peer')
+      return false
+    }
+    try {
+      return await inTime(this.#admit(peerIdFromString(peer)), 'admit')
+    } catch (cause) {
+      const message = `resourceDiscovery: refused ${peer}, because admit() failed: ${messageOf(cause)}`
+      const options = { cause, data: { peer }, hint: 'return false to refuse a peer without this report' }
+      this.#reporter.report('admit', new RoostError('NOT_ADMITTED', message, options))
       return false
     }
   }
 
   async #open(peer: PeerId): Promise<{ stream: Stream; connection: Connection }> {
-    if (!(await this.admits(peer))) throw new RoostError('NOT_ADMITTED', `${peer} is not admitted`)
+    this.#admitting.add(peer)
+    const isAdmitted = await this.admits(peer)
+    this.#admitting.delete(peer)
+    if (!isAdmitted) throw new RoostError('NOT_ADMITTED', `${peer} is not admitted`)
     this.#opening.add(peer)
     try {
       const signal = AbortSignal.timeout(SETUP_TIMEOUT_MS)
-      const addresses = this.addressesOf(peer)
-      const target = addresses.length > 0 ? addresses : peerIdFromString(peer)
-      const connection =
-        this.#connectionsWith(peer).toSorted((one, other) => Number(other.direct) - Number(one.direct))[0] ??
-        (await this.#components.connectionManager.openConnection(target, { signal }))
-      return { connection, stream: await connection.newStream(this.#protocol, { ...STREAM_OPTIONS, signal }) }
+      const [open] = this.connectionsWith(peer).toSorted((one, other) => Number(other.direct) - Number(one.direct))
+      const connection = open ?? (await this.#dial(peer, signal))
+      return { connection, stream: await connection.newStream(this.protocol, { ...STREAM_OPTIONS, signal }) }
     } catch (cause) {
       throw new RoostError('PEER_UNREACHABLE', `cannot reach ${peer}`, { cause })
     } finally {
@@ -123,12 +176,20 @@ export class EmbeddedNetwork {
     }
   }
 
-  #abortStreams(peer: PeerId, reason: string): void {
-    for (const stream of this.#connectionsWith(peer).flatMap(({ streams }) => streams))
-      if (stream.protocol === this.#protocol) stream.abort(new Error(reason))
+  async #dial(peer: PeerId, signal: AbortSignal): Promise<Connection> {
+    const addresses = this.addressesOf(peer)
+    const target = addresses.length > 0 ? addresses : peerIdFromString(peer)
+    const connection = await this.#components.connectionManager.openConnection(target, { signal })
+    this.#dialed.add(connection)
+    return connection
   }
 
-  #connectionsWith(peer: PeerId): Connection[] {
+  #abortStreams(peer: PeerId, reason: string): void {
+    for (const stream of this.connectionsWith(peer).flatMap(({ streams }) => streams))
+      if (stream.protocol === this.protocol) stream.abort(new Error(reason))
+  }
+
+  connectionsWith(peer: PeerId): Connection[] {
     return this.#components.connectionManager
       .getConnections(peerIdFromString(peer))
       .filter(({ status }) => status === 'open')

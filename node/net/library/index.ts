@@ -1,3 +1,11 @@
-export { RoostError, type Attributes, type AttributeValue, type Explanation } from '../../../overlay/index.ts'
 export { resourceDiscovery } from './service.ts'
-export type * from './types.ts'
+export type {
+  ResourceDiscoveryInit,
+  DynamicValues,
+  ResourceDiscovery,
+  FindOptions,
+  ResourcePeer,
+  WatchEvent,
+  ResourceDiscoveryComponents,
+} from './types.ts'
+export { type Attributes, type AttributeValue, type Explanation, RoostError } from '../../../overlay/index.ts'

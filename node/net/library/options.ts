@@ -5,9 +5,9 @@ import type { FindOptions, ResourceDiscoveryInit } from './types.ts'
 
 /** Throws `USAGE` for an unknown or invalid option, which JavaScript callers would otherwise never notice. */
 export function checkInit(init: ResourceDiscoveryInit): void {
-  checkNames(init, ['attributes', 'dynamicAttributes', 'bootstrap', 'admit', 'protocolPrefix', 'cellSize'])
+  checkNames(init, ['attributes', 'dynamicAttributes', 'bootstrap', 'admit', 'onError', 'protocolPrefix', 'cellSize'])
   checkInteger('cellSize', init.cellSize, 8, 512)
-  for (const name of ['admit', 'dynamicAttributes'] as const)
+  for (const name of ['admit', 'dynamicAttributes', 'onError'] as const)
     if (init[name] !== undefined && typeof init[name] !== 'function') throw usageError(`${name} must be a function`)
   if (init.protocolPrefix !== undefined && !/^[\w.-]{1,64}$/.test(init.protocolPrefix))
     throw usageError('protocolPrefix must have 1 to 64 letters, digits, dots, hyphens or underscores')
@@ -30,7 +30,10 @@ export function readBootstrap({ bootstrap = [] }: ResourceDiscoveryInit): Contac
 }
 
 export function usageError(message: string, cause?: unknown): RoostError {
-  return new RoostError('USAGE', `resourceDiscovery: ${message}`, { cause, hint: 'see docs/reference/discovery.md' })
+  return new RoostError('USAGE', `resourceDiscovery: ${message}`, {
+    cause,
+    hint: 'see the README of roost-discovery, or docs/reference/discovery.md in roost-grid',
+  })
 }
 
 function readPeer(address: string): string {

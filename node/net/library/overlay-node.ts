@@ -1,9 +1,14 @@
-import { setMaxListeners } from 'node:events'
-import { setTimeout as delay } from 'node:timers/promises'
-import { createDiscovery, DAEMON_PROBE_TIMEOUTS, RoostError, selectionOptionsFor } from '../../../overlay/index.ts'
-import type { CallEnv, CallWire, Contact, GossipDiscovery } from '../../../overlay/index.ts'
-import { SETUP_TIMEOUT_MS } from '../base/index.ts'
+import { setMaxListeners } from '@libp2p/interface'
+import { repeat, type Repeating } from '../../../lib/common/index.ts'
+import { createDiscovery, DAEMON_PROBE_TIMEOUTS, ringCountFor, RoostError } from '../../../overlay/index.ts'
+import { selectionOptionsFor, type Attributes, type Contact, type GossipDiscovery } from '../../../overlay/index.ts'
+import { Trimmer } from '../trimmer.ts'
+import { ApplicationPool } from './application-pool.ts'
+import { Reporter } from './callbacks.ts'
+import { seemsCutOff } from './cut-off.ts'
+import { DynamicAttributes } from './dynamic-attributes.ts'
 import { EmbeddedNetwork } from './embedded-network.ts'
+import { startRedialing } from './redialing.ts'
 import type { ResourceDiscoveryComponents, ResourceDiscoveryInit } from './types.ts'
 
 /** How long a node takes to find its first peer, and then to learn its cell. `@libp2p/bootstrap` starts after 1 s. */
@@ -13,37 +18,48 @@ const JOIN_POLL_MS = 50
 const GOODBYE_MS = 300
 /** A node that knows this many others stops dialing the peers that libp2p discovers. */
 const ENOUGH_PEERS_COUNT = 8
-
-/** An empty call that shows whether a peer runs this overlay and admits the caller. */
-const presenceWire: CallWire<null, null> = {
-  id: '/roost/presence/1',
-  messageBytesMax: 16,
-  parseRequest: () => null,
-  parseReply: () => null,
-}
+const TICK_MS = 1_000
+/** How long a search waits for a node. It is longer than a daemon's, because an application may be busy with its own work. */
+const SILENT_MS = 5_000
+/** The share of libp2p's `maxConnections` above which idle connections are closed. */
+const TRIM_SHARE = 1 / 2
+/** Above this share, a connection counts as idle after `URGENT_IDLE_MS`, and even the application's may be closed. */
+const URGENT_SHARE = 3 / 4
+const URGENT_IDLE_MS = 1_000
 
 /** A node's part in the overlay, from a start of its libp2p until the next stop. */
 export class OverlayNode {
   readonly network: EmbeddedNetwork
   readonly discovery: GossipDiscovery
+  readonly #reporter: Reporter
   readonly #events: ResourceDiscoveryComponents['events']
   readonly #bootstrap: readonly Contact[]
-  readonly #presence: CallEnv<null, null>
+  readonly #pool: ApplicationPool
+  readonly #trimmer: Trimmer
   readonly #stopping = new AbortController()
+  readonly #tasks: Repeating[] = []
+  #attributes: Attributes
   #hasJoined = false
-  /** When the node started, last tried to join, or joined. */
+  #isAlone = true
+  /** When the node started, began an attempt to join, or last stopped being alone. */
   #unsettledAtMs: number
   #joinFailure: unknown
 
   constructor(components: ResourceDiscoveryComponents, init: ResourceDiscoveryInit, bootstrap: readonly Contact[]) {
-    const network = new EmbeddedNetwork(components, init, (peer) => this.discovery.addressesOf(peer))
+    this.#reporter = new Reporter(init.onError)
+    const network = new EmbeddedNetwork(components, init, (peer) => this.discovery.addressesOf(peer), this.#reporter)
     const { host } = network
     this.network = network
     this.#events = components.events
     this.#bootstrap = bootstrap
+    this.#attributes = init.attributes ?? {}
     this.#unsettledAtMs = host.runtime.nowMs
-    this.#presence = host.serve(presenceWire, { answer: () => null })
     setMaxListeners(0, this.stopped)
+    this.#pool = new ApplicationPool(components, network, {
+      needs: (peer) => this.discovery.partners?.()?.all.includes(peer) ?? false,
+      onLost: (listener) => this.#listen('peer:disconnect', ({ detail }) => listener(detail.toString())),
+    })
+    this.#trimmer = new Trimmer({ pool: this.#pool, driver: network.driver, counters: network.counters })
     this.discovery = createDiscovery(
       {
         host,
@@ -56,14 +72,16 @@ export class OverlayNode {
       {
         name: host.self.slice(-8),
         addresses: network.ownAddresses(),
-        attributes: init.attributes ?? {},
+        attributes: this.#attributes,
         membership: DAEMON_PROBE_TIMEOUTS,
         selection: selectionOptionsFor(init),
+        search: { silentMs: SILENT_MS },
+        ringCount: ringCountFor(this.#keptCountMax),
       },
     )
-    if (init.dynamicAttributes) this.discovery.offer('application', init.dynamicAttributes)
-    this.discovery.watch(({ id }) => {
-      if (id !== host.self) this.#noteJoined()
+    if (init.dynamicAttributes) this.#offer(init.dynamicAttributes)
+    this.discovery.watch(({ id, state }) => {
+      if (id !== host.self && state === 'alive') this.#noteJoined()
     })
   }
 
@@ -73,17 +91,17 @@ export class OverlayNode {
 
   async start(): Promise<void> {
     const { network, discovery } = this
-    const listen: ResourceDiscoveryComponents['events']['addEventListener'] = (type, listener) =>
-      this.#events.addEventListener(type, listener, { signal: this.stopped })
-    listen('transport:listening', () => this.#advertiseAddresses())
-    listen('self:peer:update', () => this.#advertiseAddresses())
-    listen('peer:disconnect', ({ detail }) => discovery.requestProbe(detail.toString()))
-    listen('connection:open', ({ detail: { direction, remotePeer, remoteAddr } }) => {
+    this.#listen('transport:listening', () => this.#advertiseAddresses())
+    this.#listen('self:peer:update', () => this.#advertiseAddresses())
+    this.#pool.onLost((peer) => {
+      if (!this.#trimmer.isTrimming(peer)) discovery.requestProbe(peer)
+    })
+    this.#listen('connection:open', ({ detail: { direction, remotePeer, remoteAddr } }) => {
       const peer = remotePeer.toString()
       if (direction === 'outbound' && !network.isOpening(peer))
         void this.#greet({ peer, addresses: [remoteAddr.toString()] })
     })
-    listen('peer:discovery', ({ detail: { id, multiaddrs } }) => {
+    this.#listen('peer:discovery', ({ detail: { id, multiaddrs } }) => {
       const peer = id.toString()
       const isNew = multiaddrs.length > 0 && network.addressesOf(peer).length === 0
       if (isNew && discovery.sampled().length < ENOUGH_PEERS_COUNT)
@@ -92,9 +110,35 @@ export class OverlayNode {
     await network.start()
   }
 
-  /** Contacts the bootstrap peers. Peer sampling keeps trying those that do not answer. */
+  /** Contacts the bootstrap peers, and starts the periodic tasks. */
   join(): void {
+    const { network, discovery } = this
     for (const contact of this.#bootstrap) void this.#greet(contact)
+    this.#trimmer.start({ countMax: this.#keptCountMax })
+    this.#tasks.push(
+      this.#trimmer,
+      repeat(() => this.#tick(), TICK_MS),
+      ...startRedialing({
+        network,
+        discovery,
+        bootstrap: this.#bootstrap,
+        join: (contact) => this.#joinThrough(contact),
+        freeCount: () => this.#keptCountMax - this.#pool.count(),
+      }),
+    )
+  }
+
+  /** Replaces the static attributes, and announces them. */
+  setAttributes(attributes: Attributes): void {
+    this.#attributes = attributes
+    this.discovery.update({ attributes })
+  }
+
+  /** Returns whether this node has reason to believe that it sees the whole overlay. */
+  seesAll(): boolean {
+    const { nowMs } = this.network.host.runtime
+    if (nowMs < this.#unsettledAtMs + SETTLE_MS || this.network.connectedPeers().length === 0) return false
+    return !seemsCutOff(this.discovery.list(), nowMs)
   }
 
   /** Waits for a new node to learn its cell. Throws `PEER_UNREACHABLE` if no bootstrap peer has answered in time. */
@@ -104,7 +148,7 @@ export class OverlayNode {
     const mustJoin = this.#bootstrap.length > 0 && this.#bootstrap.every(({ peer }) => peer !== self)
     const isCutOff = (): boolean => mustJoin && !this.#hasJoined
     while (runtime.nowMs < untilMs && (isCutOff() || runtime.nowMs < this.#unsettledAtMs + SETTLE_MS))
-      await delay(JOIN_POLL_MS, undefined, { signal })
+      await delay(JOIN_POLL_MS).then(() => signal.throwIfAborted())
     if (!isCutOff()) return
     const addresses = this.#bootstrap.flatMap((contact) => contact.addresses).join(', ')
     throw new RoostError('PEER_UNREACHABLE', `no bootstrap peer has answered yet: ${addresses}`, {
@@ -115,33 +159,67 @@ export class OverlayNode {
 
   async stop(): Promise<void> {
     this.#stopping.abort()
+    for (const task of this.#tasks) task.stop()
     this.discovery.leave()
     if (this.#hasJoined) await delay(GOODBYE_MS)
     await this.network.stop()
   }
 
-  /** Joins the overlay through a peer, or merges with its part of it. */
+  get #keptCountMax(): number {
+    return Math.ceil(this.#pool.countMax * TRIM_SHARE)
+  }
+
+  #listen: ResourceDiscoveryComponents['events']['addEventListener'] = (type, listener) =>
+    this.#events.addEventListener(type, listener, { signal: this.stopped })
+
+  #offer(callback: NonNullable<ResourceDiscoveryInit['dynamicAttributes']>): void {
+    const dynamic = new DynamicAttributes({
+      callback,
+      runtime: this.network.host.runtime,
+      reporter: this.#reporter,
+      onSettled: () => {
+        if (!this.stopped.aborted) this.discovery.remeasure()
+      },
+    })
+    this.discovery.offer('application', () => dynamic.read(this.#attributes))
+  }
+
+  #tick(): void {
+    this.network.stalls.tick()
+    // Searches are routed by descriptors, so no query would reach this node to reveal a new attribute.
+    this.discovery.remeasure()
+    if (this.discovery.selectionState.homeCount <= 1) this.#isAlone = true
+    if (this.#pool.count() >= this.#pool.countMax * URGENT_SHARE)
+      this.#trimmer.trimTo(this.#keptCountMax, URGENT_IDLE_MS, true)
+  }
+
+  /** Tries to join through a peer that the application or libp2p has named. Never rejects. */
   async #greet(contact: Contact): Promise<void> {
     const { host, log } = this.network
     if (contact.peer === host.self) return
     if (!this.#hasJoined) this.#unsettledAtMs = host.runtime.nowMs
-    this.network.know(contact.peer, contact.addresses)
     try {
-      await this.#presence.call(contact.peer, null, { timeoutMs: SETUP_TIMEOUT_MS })
-      this.#advertiseAddresses()
-      this.discovery.introduce(contact)
-      this.#noteJoined()
+      await this.#joinThrough(contact)
     } catch (error) {
       this.#joinFailure = error
       log.debug({ peer: contact.peer, error }, 'cannot join through a peer')
       // libp2p reports a peer only once, so a node with no other way in must keep trying it.
-      const isSeed = this.#bootstrap.length > 0 ? this.#bootstrap.includes(contact) : !this.#hasJoined
-      if (isSeed && !this.stopped.aborted) this.discovery.seed([contact])
+      if (this.#bootstrap.length === 0 && !this.#hasJoined && !this.stopped.aborted) this.discovery.seed([contact])
     }
   }
 
+  /** Joins the overlay through a peer, or merges with its part of it. */
+  async #joinThrough(contact: Contact): Promise<void> {
+    this.network.know(contact.peer, contact.addresses)
+    await this.network.connect(contact.peer)
+    this.#advertiseAddresses()
+    this.discovery.introduce(contact)
+    this.#noteJoined()
+  }
+
   #noteJoined(): void {
-    if (!this.#hasJoined) this.#unsettledAtMs = this.network.host.runtime.nowMs
+    if (this.#isAlone) this.#unsettledAtMs = this.network.host.runtime.nowMs
+    this.#isAlone = false
     this.#hasJoined = true
   }
 
@@ -149,4 +227,8 @@ export class OverlayNode {
     const addresses = this.network.ownAddresses()
     if (addresses.join() !== this.discovery.own().addresses.join()) this.discovery.update({ addresses })
   }
+}
+
+function delay(delayMs: number): Promise<void> {
+  return new Promise((resolve) => setTimeout(resolve, delayMs))
 }

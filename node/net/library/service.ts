@@ -2,6 +2,8 @@ import type { AbortOptions, Startable } from '@libp2p/interface'
 import { peerIdFromString } from '@libp2p/peer-id'
 import { checkAttributes, parseUserExpression, RoostError, shuffle } from '../../../overlay/index.ts'
 import type { Attributes, Contact, MatchEvent, PeerId } from '../../../overlay/index.ts'
+import { inTime } from './callbacks.ts'
+import { wasMostlySilent } from './cut-off.ts'
 import { checkFindOptions, checkInit, checkInteger, readBootstrap, usageError } from './options.ts'
 import { OverlayNode } from './overlay-node.ts'
 import type {
@@ -28,9 +30,10 @@ const PEERS_COUNT_MAX = 1_000_000
 export function resourceDiscovery(
   init: ResourceDiscoveryInit = {},
 ): (components: ResourceDiscoveryComponents) => ResourceDiscovery {
-  if (Number.parseInt(process.versions.node) < NODE_MAJOR_MIN)
+  // Browsers have no version of Node.js, which compares as NaN.
+  if (Number.parseInt(globalThis.process?.versions?.node) < NODE_MAJOR_MIN)
     throw new RoostError('NODE_TOO_OLD', `resourceDiscovery needs Node.js ${NODE_MAJOR_MIN} or newer, as libp2p does`, {
-      hint: 'run the program with node_modules/.bin/node, which roost-grid installs',
+      hint: 'install a newer Node.js; roost-grid brings one as node_modules/.bin/node',
     })
   checkInit(init)
   return (components) => new ResourceService(components, init)
@@ -83,7 +86,7 @@ class ResourceService implements ResourceDiscovery, Startable {
     const kept = Object.entries(this.#attributes).filter(([name]) => !changed.has(name.toLowerCase()))
     const added = Object.entries(changes).filter(([, value]) => value !== undefined)
     const attributes = checkAttributes(Object.fromEntries([...kept, ...added]))
-    this.#node?.discovery.update({ attributes })
+    this.#node?.setAttributes(attributes)
     this.#attributes = attributes
   }
 
@@ -96,6 +99,7 @@ class ResourceService implements ResourceDiscovery, Startable {
     const untilMs = runtime.nowMs + timeoutMs
     yield* iterate<ResourcePeer>([node.stopped, options.signal], async (emit, signal) => {
       await node.waitUntilSettled(timeoutMs / 2, signal)
+      const sawAll = node.seesAll()
       const { explanation } = await node.discovery.find(
         { where, count, ...(rank !== undefined && { rank }) },
         {
@@ -105,7 +109,8 @@ class ResourceService implements ResourceDiscovery, Startable {
           onCandidate: ({ id, attributes }) => emit(id, describePeer(node, id, attributes)),
         },
       )
-      onEnd?.(explanation)
+      const complete = explanation.complete && sawAll && node.seesAll() && !wasMostlySilent(explanation)
+      await inTime(onEnd?.({ ...explanation, complete }), 'onEnd')
     })
   }
 
@@ -128,12 +133,17 @@ class ResourceService implements ResourceDiscovery, Startable {
     const node = this.#requireNode()
     await node.waitUntilSettled(FIND_MS / 2, node.stopped)
     const { host } = node.network
+    const others = node.discovery.sampled().filter(({ peer }) => peer !== host.self)
+    const unasked = shuffle(others, host.runtime.rng)
     const peers: ResourcePeer[] = []
-    for (const { peer, addresses, attributes } of shuffle([...node.discovery.sampled()], host.runtime.rng)) {
-      if (peers.length === count) break
-      if (peer === host.self || !(await node.network.admits(peer))) continue
-      node.network.know(peer, addresses)
-      peers.push(describePeer(node, peer, node.discovery.get(peer)?.attributes ?? attributes))
+    while (peers.length < count && unasked.length > 0) {
+      // `admit` may be slow, so it decides on all the missing peers at once.
+      const next = unasked.splice(0, count - peers.length)
+      const verdicts = await Promise.all(next.map(({ peer }) => node.network.admits(peer)))
+      for (const { peer, addresses, attributes } of next.filter((_, index) => verdicts[index])) {
+        node.network.know(peer, addresses)
+        peers.push(describePeer(node, peer, node.discovery.get(peer)?.attributes ?? attributes))
+      }
     }
     return peers
   }
@@ -157,7 +167,7 @@ function describePeer({ network }: OverlayNode, peer: PeerId, attributes: Attrib
 function describeEvent(node: OverlayNode, event: MatchEvent): WatchEvent {
   if (event.type === 'match') return { type: 'match', ...describePeer(node, event.id, event.attributes) }
   if (event.type === 'unmatch') return { type: 'unmatch', id: peerIdFromString(event.id), reason: event.reason }
-  return { type: 'synced', isComplete: event.isComplete }
+  return { type: 'synced', isComplete: event.isComplete && node.seesAll() }
 }
 
 /**

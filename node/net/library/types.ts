@@ -5,26 +5,38 @@ import type {
   Libp2pEvents,
   PeerId,
   PeerInfo,
+  PeerStore,
   PrivateKey,
   TypedEventTarget,
 } from '@libp2p/interface'
 import type { Multiaddr } from '@multiformats/multiaddr'
-import type { Attributes, AttributeValue, Explanation } from '../../../overlay/index.ts'
+import type { Attributes, AttributeValue, Explanation, RoostError } from '../../../overlay/index.ts'
 
+/** The options of `resourceDiscovery`. */
 export interface ResourceDiscoveryInit {
   /** The attributes that rarely change. They are signed and gossiped, and searches are routed by them. */
   readonly attributes?: Attributes
-  /** Returns the attributes that change often. It is called whenever a query is evaluated on this node. */
-  readonly dynamicAttributes?: () => Attributes
-  /** Addresses that end in `/p2p/ID`, which are retried until one answers. */
+  /**
+   * Returns the attributes that change often. It is called every second, and when a query is evaluated on this node. If it
+   * is async or slow, queries use its last result. An `undefined` value is left out, and an invalid one is also reported.
+   */
+  readonly dynamicAttributes?: () => DynamicValues | PromiseLike<DynamicValues>
+  /** Addresses that end in `/p2p/ID`. Each is dialed at the start, and again whenever its peer is missing. */
   readonly bootstrap?: readonly (string | Multiaddr)[]
-  /** Decides whether to talk to a peer, each time a stream opens. An exception refuses it. Default: admit all. */
+  /**
+   * Decides whether to talk to a peer, each time a stream opens. If it throws or takes over 10 s, the peer is refused.
+   * Default: admit all.
+   */
   readonly admit?: (peer: PeerId) => boolean | Promise<boolean>
+  /** Receives invalid dynamic attributes and failures of the callbacks above. Default: print a warning. */
+  readonly onError?: (error: RoostError) => unknown
   /** Separates overlays that share a libp2p network. Default: `roost`. */
   readonly protocolPrefix?: string
   /** The number of nodes above which a cell splits, from 8 to 512. Use the same on all nodes. Default: 512. */
   readonly cellSize?: number
 }
+
+export type DynamicValues = Readonly<Record<string, AttributeValue | undefined>>
 
 /** The parts of the application's libp2p that the service uses. */
 export interface ResourceDiscoveryComponents {
@@ -32,13 +44,19 @@ export interface ResourceDiscoveryComponents {
   readonly logger: ComponentLogger
   readonly events: TypedEventTarget<Libp2pEvents>
   readonly addressManager: { getAddresses(): Multiaddr[] }
-  readonly connectionManager: Pick<Libp2p, 'getConnections'> & { openConnection: Libp2p['dial'] }
+  readonly connectionManager: Pick<Libp2p, 'getConnections'> & {
+    openConnection: Libp2p['dial']
+    isDialable?: Libp2p['isDialable']
+    getMaxConnections?(): number
+  }
+  readonly peerStore?: Pick<PeerStore, 'merge'>
   readonly registrar: {
     handle(protocol: string, ...rest: [Parameters<Libp2p['handle']>[1], Parameters<Libp2p['handle']>[2]]): Promise<void>
     unhandle(protocol: string): Promise<void>
   }
 }
 
+/** The service, as it appears in `node.services`. */
 export interface ResourceDiscovery {
   /** This node's attributes, without the dynamic ones. */
   readonly attributes: Attributes
@@ -61,10 +79,14 @@ export interface FindOptions extends AbortOptions {
   readonly except?: readonly PeerId[]
   /** The time after which the search ends with the nodes found so far. Default: 10,000. */
   readonly timeoutMs?: number
-  /** Receives the search's statistics, which say why it ended and whether any node failed to answer. */
+  /**
+   * Receives the search's statistics, which say why it ended and whether any node failed to answer. `complete` is false
+   * if this node is alone or seems to be cut off. The loop waits up to 10 s for a promise, and throws its error.
+   */
   readonly onEnd?: (explanation: Explanation) => void
 }
 
+/** A node of the overlay. Connect to it with `node.dial(peer.multiaddrs)`. */
 export interface ResourcePeer extends PeerInfo {
   readonly attributes: Attributes
 }

@@ -1,0 +1,135 @@
+import { setTimeout as delay } from 'node:timers/promises'
+import { generateKeyPair } from '@libp2p/crypto/keys'
+import { KEEP_ALIVE } from '@libp2p/interface'
+import { noise } from '@libp2p/noise'
+import { tcp } from '@libp2p/tcp'
+import { yamux } from '@libp2p/yamux'
+import { createLibp2p, type Libp2pOptions } from 'libp2p'
+import { expect, onTestFinished, test } from 'vitest'
+import { resourceDiscovery, type ResourceDiscoveryInit } from '../../../../node/net/library/index.ts'
+
+const POLL = { timeout: 180_000, interval: 500 }
+
+async function start(init: ResourceDiscoveryInit = {}, options: Omit<Libp2pOptions, 'services'> = {}) {
+  const node = await createLibp2p({
+    addresses: { listen: ['/ip4/127.0.0.1/tcp/0'] },
+    transports: [tcp()],
+    connectionEncrypters: [noise()],
+    streamMuxers: [yamux()],
+    ...options,
+    services: { resources: resourceDiscovery(init) },
+  })
+  onTestFinished(async () => node.stop())
+  return node
+}
+type Node = Awaited<ReturnType<typeof start>>
+
+async function search(node: Node, where = 'true', timeoutMs = 10_000): Promise<{ count: number; complete: boolean }> {
+  const result = { count: 0, complete: false }
+  const onEnd = async ({ complete }: { complete: boolean }): Promise<void> => {
+    await delay(1)
+    result.complete = complete
+  }
+  for await (const _peer of node.services.resources.find(where, { onEnd, timeoutMs })) result.count++
+  return result
+}
+
+function expectToFind(node: Node, count: number, where?: string): Promise<void> {
+  return expect.poll(() => search(node, where), POLL).toEqual({ count, complete: true })
+}
+
+test('a restarted bootstrap node is found again, and is not complete until then', async () => {
+  const privateKey = await generateKeyPair('Ed25519')
+  const first = await start({}, { privateKey })
+  const bootstrap = first.getMultiaddrs().map(String)
+  const workers = [await start({ bootstrap }), await start({ bootstrap })]
+  await expectToFind(first, 3)
+  await first.stop()
+  await expectToFind(workers[0]!, 2)
+
+  let isOpen = false
+  const again = await start(
+    {},
+    {
+      privateKey,
+      addresses: { listen: [bootstrap[0]!.split('/p2p/')[0]!] },
+      connectionGater: { denyInboundConnection: () => !isOpen },
+    },
+  )
+  expect(await search(again)).toEqual({ count: 1, complete: false })
+  isOpen = true
+  await expectToFind(await start({ bootstrap }), 4)
+})
+
+test('neither half of a partition calls its answers complete, and both do after it has healed', async () => {
+  const nodes: Node[] = []
+  let isSplit = false
+  for (let index = 0; index < 4; index++) {
+    const denyDialPeer = (peer: Node['peerId']): boolean =>
+      isSplit && nodes.findIndex(({ peerId }) => peerId.equals(peer)) % 2 !== index % 2
+    nodes.push(await start({ bootstrap: nodes[0]?.getMultiaddrs() ?? [] }, { connectionGater: { denyDialPeer } }))
+  }
+  for (const node of nodes) await expectToFind(node, 4)
+  isSplit = true
+  for (const node of nodes) for (const connection of node.getConnections()) connection.abort(new Error('split'))
+  const hasNoticed = async (node: Node): Promise<boolean> => {
+    expect((await search(node)).complete).toBe(false)
+    return (await node.services.resources.sample()).length <= 1
+  }
+  for (const node of nodes.slice(0, 2)) while (!(await hasNoticed(node))) await delay(500)
+  isSplit = false
+  for (const node of nodes.slice(0, 2)) await expectToFind(node, 4)
+})
+
+test("grows beyond the connection limit, and keeps the application's streams and keep-alive peers", async () => {
+  const limits = { connectionManager: { maxConnections: 12, inboundConnectionThreshold: 1_000 } }
+  const first = await start({}, limits)
+  await first.handle('/chat/1', () => {})
+  const nodes: Node[] = []
+  const kept = []
+  for (let index = 0; index < 15; index++) {
+    const node = await start({}, limits)
+    nodes.push(node)
+    if (index === 1) await node.peerStore.merge(first.peerId, { tags: { [`${KEEP_ALIVE}-test`]: {} } })
+    // The application dials, so these connections close only because the first node is nearly full.
+    await expect.poll(() => node.dial(first.getMultiaddrs()), POLL).toBeDefined()
+    if (index === 0) await node.dialProtocol(first.peerId, '/chat/1')
+    if (index < 2) kept.push(...node.getConnections(first.peerId).slice(0, 1))
+    await expect.poll(() => node.services.resources.sample(), POLL).not.toEqual([])
+  }
+  await expectToFind(nodes.at(-1)!, 16)
+  await expect.poll(() => first.getConnections().length, POLL).toBeLessThan(9)
+  expect(kept.map(({ status }) => status)).toEqual(['open', 'open'])
+})
+
+test('finds an attribute that appears, from an async callback with a bad value, on a node without a listener', async () => {
+  let values = {}
+  const errors: string[] = []
+  const admit = (): Promise<boolean> => delay(200, true)
+  const first = await start({ admit })
+  const other = await start({ admit, bootstrap: first.getMultiaddrs() })
+  await start(
+    {
+      bootstrap: first.getMultiaddrs(),
+      dynamicAttributes: () => delay(100, values),
+      onError: ({ code, data }) => errors.push(`${code} ${String(data?.['name'])}`),
+    },
+    { addresses: { listen: [] } },
+  )
+  await expectToFind(other, 3)
+  values = { Model: 'large', Broken: NaN, Gpus: 2 }
+  await expectToFind(other, 1, 'Model == "large" && Gpus == 2')
+  expect(errors).toEqual(['ATTRIBUTE_INVALID Broken'])
+})
+
+test('a search survives a reader that blocks the event loop for longer than any request may take', async () => {
+  const first = await start()
+  for (let index = 0; index < 2; index++) await start({ bootstrap: first.getMultiaddrs() })
+  await expectToFind(first, 3)
+  const found = []
+  for await (const peer of first.services.resources.find('true', { timeoutMs: 120_000 })) {
+    if (found.length === 0) Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 6_000)
+    found.push(peer)
+  }
+  expect(found).toHaveLength(3)
+})
