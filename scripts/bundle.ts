@@ -1,11 +1,17 @@
 // Bundles roost into dist/, unless dist/ already holds a build of the same sources. Node.js takes about 1 ms to load a
 // module, and unbundled a command loads hundreds and a daemon thousands. The CLI, the client and the plugin contract
 // are one build, so that they share one `RoostError` class. With --web, only the web console and the Python wheel
-// are built.
+// are built. Otherwise the npm package roost-discovery is also written to dist/packages.
 import { readdirSync, writeFileSync } from 'node:fs'
 import { join, resolve } from 'node:path'
 import { build, type BuildOptions, type OutputChunk, type Plugin } from 'rolldown'
 import { COMMIT_FILE, findCommit } from './build/commit.ts'
+import {
+  buildDiscoveryPackage,
+  DISCOVERY_BUNDLE,
+  DISCOVERY_ENTRY,
+  noteDiscoveryBundle,
+} from './build/discovery-package.ts'
 import { inlineScripts } from './build/inline-scripts.ts'
 import { collectLicences } from './build/licences.ts'
 import { buildIfStale, hashFiles } from './build/stamp.ts'
@@ -63,6 +69,7 @@ await buildWheel()
 await buildWeb()
 if (!process.argv.includes('--web')) {
   await buildIfStale('dist/.stamps/bundle', hashFiles([...sources, 'clients/typescript', ...PACKAGE_FILES]), bundle)
+  await buildDiscoveryPackage()
   writeFileSync(COMMIT_FILE, findCommit('.') ?? '')
 }
 
@@ -79,23 +86,27 @@ async function bundle(): Promise<string[]> {
     output: { ...OPTIONS.output, codeSplitting: { groups: [group] } },
   })
   writeFileSync('dist/THIRD-PARTY-LICENSES', collectLicences(chunks))
-  const libraries = [
-    await buildLibrary('plugin.ts', 'dist/plugin.js', [importsFromVendor]),
-    // It runs on the application's libp2p, so its packages come from the application's node_modules.
-    await buildLibrary('node/net/library/index.ts', 'dist/discovery.js', []),
-  ]
+  await buildLibrary('plugin.ts', 'dist/plugin.js', [importsFromVendor])
+  // It runs on the application's libp2p, so its packages come from the application's node_modules.
+  noteDiscoveryBundle(await buildLibrary(DISCOVERY_ENTRY, DISCOVERY_BUNDLE, []))
   return [
     ...output.map(({ fileName }) => join('dist', fileName)),
-    ...libraries,
+    'dist/plugin.js',
+    DISCOVERY_BUNDLE,
     'dist/THIRD-PARTY-LICENSES',
     ...vendorFiles,
   ]
 }
 
 /** Builds an export as one file, which neither loads the CLI's chunks nor changes how they are split. */
-async function buildLibrary(input: string, file: string, plugins: Plugin[]): Promise<string> {
-  await build({ ...OPTIONS, input, plugins, output: { file, comments: false, codeSplitting: false } })
-  return file
+async function buildLibrary(input: string, file: string, plugins: Plugin[]): Promise<OutputChunk> {
+  const { output } = await build({
+    ...OPTIONS,
+    input,
+    plugins,
+    output: { file, comments: false, codeSplitting: false },
+  })
+  return output[0]
 }
 
 /** Returns all modules in the chunks that importing these entry points would load. */

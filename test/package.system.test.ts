@@ -154,9 +154,15 @@ test('ships complete types for the client, the simulator and the plugin contract
 test("finds resources among 30 nodes of an application's own libp2p", async () => {
   expect(
     readFileSync(join(installed, 'dist/discovery.js'), 'utf8')
-      .match(/(?<=^import .*")(?!node:).+(?=";$)/gm)
+      .match(/(?<=^import .*").+(?=";$)/gm)
       ?.sort(),
-  ).toEqual(['@libp2p/peer-id', '@multiformats/multiaddr'])
+  ).toEqual([
+    '@libp2p/interface',
+    '@libp2p/peer-id',
+    '@multiformats/multiaddr',
+    '@noble/curves/ed25519.js',
+    '@noble/hashes/sha2.js',
+  ])
   await run(app, 'cp', join(checkout, 'test/package/discovery.ts'), '.')
   expectValidTypes('--skipLibCheck', 'discovery.ts')
   expect((await run(app, 'node_modules/.bin/node', 'discovery.ts')).stdout).toMatch(/passed\n$/)

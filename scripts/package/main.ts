@@ -1,11 +1,13 @@
-// Builds a self-contained tarball and a Debian package, by default for this machine's architecture.
+// Builds a self-contained tarball and a Debian package, by default for this machine's architecture. Without --tarball, the
+// directory also gets the npm package roost-discovery.
 // Usage: npm run package -- [--out DIRECTORY] [--arch amd64|arm64] [--fast] [--tarball]
 // --fast compresses less, and --tarball leaves out the Debian package.
 import { execFileSync, spawnSync } from 'node:child_process'
-import { mkdirSync, mkdtempSync, readFileSync, rmSync } from 'node:fs'
+import { copyFileSync, mkdirSync, mkdtempSync, readFileSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
-import { join, resolve } from 'node:path'
+import { basename, join, resolve } from 'node:path'
 import { parseArgs } from 'node:util'
+import { DISCOVERY_PACKAGE } from '../build/discovery-package.ts'
 import { buildDebianPackage } from './debian.ts'
 import { buildTree } from './tree.ts'
 
@@ -42,6 +44,11 @@ try {
   const metadata = ['--sort=name', '--owner=root:0', '--group=root:0', `--mtime=${date.toISOString()}`]
   execFileSync('tar', [...metadata, '-I', `gzip -${level}`, '-cf', tarball, '-C', work, name])
   console.log(tarball)
+  if (!values.tarball) {
+    const library = join(out, basename(DISCOVERY_PACKAGE))
+    if (library !== resolve(DISCOVERY_PACKAGE)) copyFileSync(DISCOVERY_PACKAGE, library)
+    console.log(library)
+  }
   if (!values.tarball && spawnSync('dpkg-deb', ['--version']).error) {
     console.error('cannot build the Debian package, because dpkg-deb is missing; install dpkg')
     process.exitCode = 1

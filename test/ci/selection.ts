@@ -18,6 +18,8 @@ export const RELEASE_ONLY = ['test/arm64.*', 'test/apt-upgrade.*', 'test/docs/st
 export const ALSO_COVERED: Readonly<Record<string, string>> = {
   '{test/package,test/docs/install}.*':
     '{package*.json,roost,plugin.ts,scripts/*.{sh,ts},scripts/{build,package}/**,{node/net/library,examples/plugin,test/package}/**}',
+  'test/discovery-package.*':
+    '{package*.json,scripts/bundle.ts,docs/reference/discovery.md,{scripts/build,examples/discovery,node/net,node/keys}/**}',
   'test/aem/{isolation,mounts}/**': 'aem/{execution,service/isolation}/**',
   'test/aem/{data,service}/{folders,results,staging}/*': 'aem/{data,execution,service}/{folders,results,staging}/**',
   'test/aem/programs/**': '{examples/training/**,aem/execution/rendezvous.ts,aem/commands/{interactive,slurm}/*}',
