@@ -1,21 +1,25 @@
 import { decode, encode } from '../../node/codec/index.ts'
 import { SHUFFLE_MS } from '../../node/daemon/index.ts'
 import { createDiscovery, DAEMON_PROBE_TIMEOUTS, selectionOptionsFor } from '../../overlay/index.ts'
-import type { GossipDiscovery, PeerId } from '../../overlay/index.ts'
+import type { DiscoveryOptions, GossipDiscovery, PeerId } from '../../overlay/index.ts'
 import { constantLatency, Simulation, type SimulationOptions } from '../../sim/engine/index.ts'
 import { FIND_TIMEOUT_MS, whereOf, type Answer, type Observations, type Trace } from './trace.ts'
 
-/** Repeats a real run in the simulator: the same nodes join, die and ask the same queries at the same times. */
+/**
+ * Repeats a real run in the simulator: the same nodes join, die and ask the same queries at the same times.
+ * `differences` overrides a daemon's options.
+ */
 export async function replay(
   trace: Trace,
   options: Pick<SimulationOptions, 'seed' | 'connections'>,
+  differences: Partial<DiscoveryOptions> = {},
 ): Promise<Observations> {
   const simulation = new Simulation({
     ...options,
     latency: constantLatency(trace.delayMs),
     codecMode: { encode, decode },
   })
-  const discoveries = scheduleNodes(simulation, trace)
+  const discoveries = scheduleNodes(simulation, trace, differences)
   const answers: Answer[] = []
   for (const query of trace.queries)
     simulation.act(query.atMs, () => {
@@ -46,7 +50,11 @@ export async function replay(
 }
 
 /** Schedules the joins and deaths. The returned map fills as the nodes join. */
-function scheduleNodes(simulation: Simulation, { nodes, settings }: Trace): ReadonlyMap<PeerId, GossipDiscovery> {
+function scheduleNodes(
+  simulation: Simulation,
+  { nodes, settings }: Trace,
+  differences: Partial<DiscoveryOptions>,
+): ReadonlyMap<PeerId, GossipDiscovery> {
   const discoveries = new Map<PeerId, GossipDiscovery>()
   const first = nodes[0]!
   for (const { id, name, addresses, attributes, joinedMs, diedMs } of nodes) {
@@ -58,6 +66,7 @@ function scheduleNodes(simulation: Simulation, { nodes, settings }: Trace): Read
       sampling: { cycleMs: SHUFFLE_MS },
       membership: DAEMON_PROBE_TIMEOUTS,
       selection: selectionOptionsFor(settings),
+      ...differences,
     }
     const join = (): PeerId =>
       simulation.addNode({

@@ -2,7 +2,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import type { Attributes, Rng } from '../../overlay/index.ts'
 import { rngFor } from '../../sim/engine/index.ts'
 import { Daemons, type Daemon } from './daemons.ts'
-import { ALL, type Answer, type Observations, type Trace } from './trace.ts'
+import { ALL, type Answer, type Observations, type Trace, type TracedQuery } from './trace.ts'
 
 export interface Scenario {
   readonly nodeCount: number
@@ -86,21 +86,30 @@ export const FEW = 5
 /** Queries come from nodes that have been up this long, and are expected to find such nodes. */
 export const SETTLED_MS = 10_000
 
-function drawLabels(rng: Rng): Attributes {
+export function drawLabels(rng: Rng): Attributes {
   return Object.fromEntries(Array.from({ length: LABEL_COUNT }, (_, index) => [`A${index}`, rng.below(100)]))
 }
 
 function ask(daemons: Daemons, rng: Rng): Promise<Answer | undefined> {
   const settled = daemons.up.filter(({ node }) => daemons.nowMs - node.joinedMs >= SETTLED_MS)
-  const ranges = QUERIED[rng.below(QUERIED.length)]!.map((name) => {
-    const from = rng.below(101 - RANGE_WIDTH)
-    return { name, from, until: from + RANGE_WIDTH }
-  })
+  const ranges = drawRanges(rng)
   return daemons.find(settled[rng.below(settled.length)]!, { ranges, count: rng.below(2) === 0 ? FEW : ALL })
 }
 
+export function drawRanges(rng: Rng): TracedQuery['ranges'] {
+  return QUERIED[rng.below(QUERIED.length)]!.map((name) => {
+    const from = rng.below(101 - RANGE_WIDTH)
+    return { name, from, until: from + RANGE_WIDTH }
+  })
+}
+
 /** Starts an action at fixed intervals, whether or not earlier ones have finished, and waits for all of them. */
-async function repeat(forMs: number, everyMs: number, signal: AbortSignal, act: () => Promise<void>): Promise<void> {
+export async function repeat(
+  forMs: number,
+  everyMs: number,
+  signal: AbortSignal,
+  act: () => Promise<void>,
+): Promise<void> {
   const outcomes = await Promise.allSettled(
     Array.from({ length: Math.round(forMs / everyMs) }, (_, index) =>
       sleep(index * everyMs, undefined, { signal }).then(act),
