@@ -64,7 +64,11 @@ async function ask(): Promise<void> {
   if (answer) answers.push(answer)
 }
 
-setInterval(() => progress(`${nodes.up.length} nodes, ${nodes.dialsCount} dials`), 10_000)
+const countConnections = (): number[] => nodes.up.map(({ libp2p }) => libp2p.getConnections().length)
+setInterval(() => {
+  const fullCount = countConnections().filter((count) => count >= maxConnections).length
+  progress(`${nodes.up.length} nodes, ${fullCount} at their connection limit, ${nodes.dialsCount} dials`)
+}, 5_000)
 await nodes.add(drawLabels(rng))
 await repeat(growMs, growMs / (nodeCount - 1), signal, () => nodes.add(drawLabels(rng)))
 progress('all nodes have started')
@@ -85,7 +89,7 @@ const bytes = Object.fromEntries(
 )
 const dialRate = (nodes.dialsCount - before.dialsCount) / nodeSecondsOf(trace)
 const cpuShare = (cpuSeconds() - before.cpuSeconds) / nodeSecondsOf(trace)
-const connectionCounts = nodes.up.map(({ libp2p }) => libp2p.getConnections().length)
+const connectionCounts = countConnections()
 progress('churn has ended')
 
 await sleep(quick ? 0 : SETTLED_MS)

@@ -104,8 +104,10 @@ export class LibraryNodes {
       for await (const { id } of peers) found.push(id.toString())
       return { query, found, ...statistics }
     } catch (thrown) {
-      if (node.diedMs === undefined) throw thrown
-      return undefined
+      if (node.diedMs !== undefined) return undefined
+      if (!(thrown instanceof this.#library.RoostError)) throw thrown
+      // The node has not joined, which counts as finding nothing.
+      return { query, found: [], contactCount: 0, elapsedMs: this.nowMs - query.atMs }
     }
   }
 

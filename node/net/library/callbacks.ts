@@ -4,8 +4,10 @@ import type { ResourceDiscoveryInit } from './types.ts'
 
 /** How long an application's callback may take. */
 const CALLBACK_MS_MAX = 10_000
-const PROBLEMS_COUNT_MAX = 256
-const REPEAT_MS = 3_600_000
+const SUBJECTS_COUNT_MAX = 256
+/** In this period, a subject gets each message once, and at most this many. Messages may contain times or ids. */
+const PERIOD_MS = 3_600_000
+const MESSAGES_COUNT_MAX = 8
 
 /** Returns a callback's result, or throws `CALL_TIMEOUT` if it has none after `CALLBACK_MS_MAX`. */
 export async function inTime<Result>(result: Result | PromiseLike<Result>, name: string): Promise<Result> {
@@ -37,20 +39,23 @@ export function messageOf(thrown: unknown): string {
   return typeof thrown === 'string' ? thrown : 'it threw a value that is not an Error'
 }
 
-/** Reports background failures to the application. A lasting one is reported again after an hour. */
+/** Reports background failures to the application, without repeating a lasting one every second. */
 export class Reporter {
   readonly #onError: NonNullable<ResourceDiscoveryInit['onError']>
-  readonly #reportedAtMs = new BoundedMap<string, number>(PROBLEMS_COUNT_MAX)
+  readonly #reported = new BoundedMap<string, { sinceMs: number; messages: Set<string> }>(SUBJECTS_COUNT_MAX)
 
   constructor(onError: ResourceDiscoveryInit['onError'] = warn) {
     this.#onError = onError
   }
 
-  /** `subject` identifies the problem, whose message may vary. */
+  /** `subject` is the callback or attribute that has failed. */
   report(subject: string, error: RoostError): void {
     const nowMs = performance.now()
-    if (nowMs - (this.#reportedAtMs.get(subject) ?? -Infinity) < REPEAT_MS) return
-    this.#reportedAtMs.renew(subject, nowMs)
+    const last = this.#reported.get(subject)
+    const period = last && nowMs - last.sinceMs < PERIOD_MS ? last : { sinceMs: nowMs, messages: new Set<string>() }
+    if (period.messages.has(error.message) || period.messages.size >= MESSAGES_COUNT_MAX) return
+    period.messages.add(error.message)
+    this.#reported.renew(subject, period)
     // The handler runs outside the protocols, because it may call the service.
     Promise.resolve(error)
       .then(this.#onError)

@@ -15,6 +15,8 @@ export interface DynamicAttributesDependencies {
   readonly callback: NonNullable<ResourceDiscoveryInit['dynamicAttributes']>
   readonly runtime: Pick<Runtime, 'nowMs'>
   readonly reporter: Reporter
+  /** Returns false while libp2p starts. A callback that uses its own node cannot work then, which is not reported. */
+  readonly hasStarted: () => boolean
   /** Called when an async callback has settled. */
   readonly onSettled: () => void
 }
@@ -95,6 +97,7 @@ export class DynamicAttributes {
 
   #fail(cause: unknown): void {
     this.#entries = []
+    if (!this.#parts.hasStarted()) return
     const message = `resourceDiscovery: dynamicAttributes() failed: ${messageOf(cause)}`
     const hint = 'fix the callback; this node has no dynamic attributes until it succeeds'
     this.#parts.reporter.report('dynamicAttributes', new RoostError('ATTRIBUTE_INVALID', message, { cause, hint }))

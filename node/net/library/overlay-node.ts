@@ -23,9 +23,14 @@ const TICK_MS = 1_000
 const SILENT_MS = 5_000
 /** The share of libp2p's `maxConnections` above which idle connections are closed. */
 const TRIM_SHARE = 1 / 2
-/** Above this share, a connection counts as idle after `URGENT_IDLE_MS`, and even the application's may be closed. */
+/**
+ * Above this share, the least recently used connections are closed even if they are hardly idle or the application's.
+ * Waiting for idle ones could last forever: peers that cannot connect cause probes, which keep all connections busy.
+ */
 const URGENT_SHARE = 3 / 4
-const URGENT_IDLE_MS = 1_000
+const URGENT_IDLE_MS = 100
+/** The shortest time between two such rounds, in which the first one can finish. */
+const URGENT_PAUSE_MS = 200
 
 /** A node's part in the overlay, from a start of its libp2p until the next stop. */
 export class OverlayNode {
@@ -39,6 +44,8 @@ export class OverlayNode {
   readonly #stopping = new AbortController()
   readonly #tasks: Repeating[] = []
   #attributes: Attributes
+  #madeRoomAtMs = -Infinity
+  #hasTicked = false
   #hasJoined = false
   #isAlone = true
   /** When the node started, began an attempt to join, or last stopped being alone. */
@@ -98,6 +105,7 @@ export class OverlayNode {
     })
     this.#listen('connection:open', ({ detail: { direction, remotePeer, remoteAddr } }) => {
       const peer = remotePeer.toString()
+      this.#makeRoom()
       if (direction === 'outbound' && !network.isOpening(peer))
         void this.#greet({ peer, addresses: [remoteAddr.toString()] })
     })
@@ -177,6 +185,7 @@ export class OverlayNode {
       callback,
       runtime: this.network.host.runtime,
       reporter: this.#reporter,
+      hasStarted: () => this.#hasTicked,
       onSettled: () => {
         if (!this.stopped.aborted) this.discovery.remeasure()
       },
@@ -185,12 +194,20 @@ export class OverlayNode {
   }
 
   #tick(): void {
+    this.#hasTicked = true
     this.network.stalls.tick()
     // Searches are routed by descriptors, so no query would reach this node to reveal a new attribute.
     this.discovery.remeasure()
     if (this.discovery.selectionState.homeCount <= 1) this.#isAlone = true
-    if (this.#pool.count() >= this.#pool.countMax * URGENT_SHARE)
-      this.#trimmer.trimTo(this.#keptCountMax, URGENT_IDLE_MS, true)
+    this.#makeRoom()
+  }
+
+  /** Closes connections if libp2p is about to refuse new ones. */
+  #makeRoom(): void {
+    const { nowMs } = this.network.host.runtime
+    if (this.#pool.count() < this.#pool.countMax * URGENT_SHARE || nowMs < this.#madeRoomAtMs + URGENT_PAUSE_MS) return
+    this.#madeRoomAtMs = nowMs
+    this.#trimmer.trimTo(this.#keptCountMax, URGENT_IDLE_MS, true)
   }
 
   /** Tries to join through a peer that the application or libp2p has named. Never rejects. */

@@ -5,13 +5,19 @@ import type { Attributes } from '../../../../overlay/index.ts'
 
 afterEach(() => void vi.useRealTimers())
 
-function setUp(callback: () => unknown) {
+function setUp(callback: () => unknown, hasStarted = (): boolean => true) {
   vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout'] })
   const runtime = { nowMs: 0 }
   const errors: string[] = []
   const reporter = new Reporter((error) => errors.push(error.message))
   const onSettled = vi.fn()
-  const dynamic = new DynamicAttributes({ callback: callback as () => Attributes, runtime, reporter, onSettled })
+  const dynamic = new DynamicAttributes({
+    callback: callback as () => Attributes,
+    runtime,
+    reporter,
+    hasStarted,
+    onSettled,
+  })
   const pass = async (ms: number): Promise<void> => {
     runtime.nowMs += ms
     await vi.advanceTimersByTimeAsync(ms)
@@ -77,6 +83,17 @@ test.each([
   expect(read()).toEqual({ Queue: 2 })
 })
 
+test('reports failures only once libp2p has started, and only a few if their messages vary', async () => {
+  let callsCount = 0
+  const failing = (): never => {
+    throw new Error(`call ${++callsCount}`)
+  }
+  const { read, errors, pass } = setUp(failing, () => callsCount > 2)
+  for (let count = 0; count < 100; count++) read()
+  await pass(0)
+  expect(errors.map((message) => Number(message.split('call ')[1]))).toEqual([3, 4, 5, 6, 7, 8, 9, 10])
+})
+
 test('runs one async call at a time, and serves its last result', async () => {
   let callsCount = 0
   const { read, pass, onSettled } = setUp(
@@ -105,7 +122,7 @@ test('warns if the error handler itself fails', async () => {
   const warning = vi.spyOn(process, 'emitWarning').mockImplementation(() => {})
   const reporter = new Reporter(() => Promise.reject(new Error('broken handler')))
   const callback = () => ({ Queue: NaN })
-  new DynamicAttributes({ callback, runtime: { nowMs: 0 }, reporter, onSettled() {} }).read({})
+  new DynamicAttributes({ callback, runtime: { nowMs: 0 }, reporter, hasStarted: () => true, onSettled() {} }).read({})
   await expect.poll(() => warning.mock.calls).toMatchObject([[{ code: 'ATTRIBUTE_INVALID' }]])
   warning.mockRestore()
 })
