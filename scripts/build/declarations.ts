@@ -57,6 +57,13 @@ function readDeclarations(file: string, known: Map<string, Declaration>, package
     const { name } = node.id
     // The first file wins, so list the package's own files first.
     if (!known.has(name))
-      known.set(name, { name, comment, text: code.slice(node.start, node.end).replaceAll('\t', '  ').replaceAll(/^( *)\*/gm, '$1 *') })
+      known.set(name, {
+        name,
+        comment,
+        text: code
+          .slice(node.start, node.end)
+          .replaceAll('\t', '  ')
+          .replaceAll(/^( *)\*/gm, '$1 *'),
+      })
   }
 }
