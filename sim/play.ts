@@ -49,6 +49,7 @@ export interface Report {
 
 /** Runs a scenario. Rejects with `USAGE` for invalid settings, and `SIMULATION_VIOLATION` if an invariant fails. */
 export async function play(scenario: Scenario, options: PlayOptions): Promise<Report> {
+  if (scenario.delegate) return scenario.delegate(options)
   const { nodesCount, seed, codecMode, given, progress } = options
   const replay = replayLine(scenario.name, options)
   const { settings, network, warnings: early } = options.read ?? readSettings(scenario, given, options)

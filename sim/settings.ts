@@ -1,7 +1,7 @@
 import { nearest, RoostError } from '../overlay/error/index.ts'
 import { SAMPLING_ATTACKS, type AttackName } from './adversary/index.ts'
 import { compressChurn, readChurn } from './churn/index.ts'
-import { type Latency, parseLatency } from './engine/index.ts'
+import { type NetworkOptions, parseLatency } from './engine/index.ts'
 import { matrixFileOf, readLatencyMatrix } from './latency-matrix.ts'
 import { loadDefault, moduleFileOf } from './modules.ts'
 import { readInput, readPopulation } from './population/index.ts'
@@ -32,6 +32,7 @@ export const SETTINGS: Readonly<Record<SettingName, { readonly value: string; re
   constrain: { value: 'count', help: 'number of attributes that each generated query constrains' },
   share: { value: 'share', help: 'share of the nodes that match each generated query' },
   want: { value: 'count', help: 'number of nodes that each query asks for, or "all"' },
+  lookups: { value: 'count', help: 'number of job and application lookups' },
   attackers: {
     value: 'share[:attack]',
     help: `share of hostile nodes, and their attack: ${SAMPLING_ATTACKS.join(', ')}`,
@@ -71,7 +72,7 @@ export type GivenSettings = Readonly<Partial<Record<SettingName, string>>>
 /** The parsed and validated settings of a run. */
 export interface ReadSettings {
   readonly settings: Settings
-  readonly network: { readonly latency?: Latency; readonly lossShare?: number }
+  readonly network: NetworkOptions
   /** Input that is valid, but probably mistaken. */
   readonly warnings: readonly string[]
 }
@@ -127,6 +128,7 @@ export function readSettings(
         share: readShare('--share', textOf('share')!, { isZeroAllowed: false }),
       })
     }),
+    lookups: read('lookups', (text) => readCount('--lookups', text, { min: 1, max: QUERY_COUNT_MAX })),
     attackers: read('attackers', readAttackers),
     workload: read('workload', (text) =>
       isFile(text)

@@ -341,6 +341,8 @@ export {
 } from './jobspec/index.ts'
 export {
   askInStages,
+  findController,
+  type SearchPorts,
   type SearchStages,
   FEED_BUFFER_COUNT_MAX,
   INITIAL_CURSOR,

@@ -14,3 +14,4 @@ export {
 } from './base/index.ts'
 export { callerOf, joinStreams } from './streams/index.ts'
 export { createNetwork } from './network.ts'
+export { MemoryNetwork } from './transport/index.ts'

@@ -74,7 +74,7 @@ import {
 import { makeGridNode, startGridNode, type GridNode, type GridNodeDependencies } from './stack/index.ts'
 import { GossipEvents, guardPubsub } from './pubsub/index.ts'
 import { Detours, followBestPath, FORWARD_PROTOCOL, Forwarding, Reachability } from './nat/index.ts'
-import { pathOf, viaOf } from './transport/index.ts'
+import { pathOf, viaOf, type MakeTransport } from './transport/index.ts'
 import { Trimmer } from './trimmer.ts'
 
 /** The maximum number of grid streams per connection. One is in use, and a second exists while it is being replaced. */
@@ -90,9 +90,9 @@ const PULL_STREAMS_COUNT_MAX = 4
 
 /**
  * Creates and starts the network. Rejects with `PORT_TAKEN`, `ADDRESS_UNAVAILABLE` or `STORE_FAILED`, and leaves
- * nothing running in that case.
+ * nothing running in that case. The simulator passes `makeTransport` to replace the sockets.
  */
-export async function createNetwork(options: NetworkOptions, dependencies: NetworkDependencies): Promise<Network> {
+export async function createNetwork(options: NetworkOptions, dependencies: NetworkDependencies, makeTransport?: MakeTransport): Promise<Network> {
   const counters = new Counters()
   const { runtime, log, admission } = dependencies
   const scorer: PeerScorer = new PeerScorer({
@@ -111,6 +111,7 @@ export async function createNetwork(options: NetworkOptions, dependencies: Netwo
   const node = await makeNode(options, dependencies, {
     gate,
     counters,
+    makeTransport,
     // Only called after the node has started, when `network` is defined.
     isReachable: () => network.isReachable,
     aroundDial: (peer, dial) => network.aroundDhtDial(peer, dial),
@@ -134,7 +135,7 @@ export async function createNetwork(options: NetworkOptions, dependencies: Netwo
 async function makeNode(
   options: NetworkOptions,
   { runtime: { crypto }, vo }: NetworkDependencies,
-  parts: Pick<GridNodeDependencies, 'gate' | 'counters' | 'isReachable' | 'isNear' | 'isAlive' | 'aroundDial'>,
+  parts: Omit<GridNodeDependencies, 'validate' | 'prefer'>,
 ): Promise<GridNode> {
   try {
     return await makeGridNode(options, {

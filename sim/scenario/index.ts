@@ -1,4 +1,5 @@
 import { attack } from './overlay/attack.ts'
+import { directory } from './directory/directory.ts'
 import { files } from './files/files.ts'
 import { flashCrowd } from './overlay/flash-crowd.ts'
 import { jobs } from './jobs/jobs.ts'
@@ -29,6 +30,7 @@ export const SCENARIOS: ReadonlyMap<string, Scenario> = new Map(
     flashCrowd,
     swizzle,
     attack,
+    directory,
     replica,
     jobs,
     files,

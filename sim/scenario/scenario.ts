@@ -2,6 +2,7 @@ import type { Rng } from '../../overlay/env/index.ts'
 import type { AttackName } from '../adversary/index.ts'
 import type { Churn } from '../churn/index.ts'
 import type { NetworkOptions, Simulation } from '../engine/index.ts'
+import type { PlayOptions, Report } from '../play.ts'
 import type { Population } from '../population/index.ts'
 import type { ChosenProtocol, RoostParameter, Tuning } from '../protocols/index.ts'
 import type { SimulatedQuery } from '../queries/index.ts'
@@ -22,6 +23,8 @@ export interface Scenario {
   readonly report?: ReportStyle
   /** Runs the scenario. Rejects with `SIMULATION_VIOLATION` if an invariant fails. */
   play(context: ScenarioContext): Promise<Sections>
+  /** If set, performs the whole run elsewhere, and `play` is not called. */
+  delegate?(options: PlayOptions): Promise<Report>
 }
 
 /** The scenario settings, named after their flags. */
@@ -35,6 +38,7 @@ export type SettingName =
   | 'constrain'
   | 'share'
   | 'want'
+  | 'lookups'
   | 'attackers'
   | 'latency'
   | 'loss'
@@ -54,6 +58,7 @@ export interface Settings {
   readonly kill?: { readonly share: number; readonly cycle: number }
   readonly population?: Population
   readonly queries?: readonly SimulatedQuery[]
+  readonly lookups?: number
   readonly attackers?: { readonly share: number; readonly attack: AttackName }
   readonly workload?: readonly WorkloadJob[]
   readonly faults?: number

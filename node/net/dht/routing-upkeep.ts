@@ -3,7 +3,6 @@
  * every node that a reply mentions. A node that knows all members needs neither: before a query, it adds the members
  * closest to the key. Other nodes look up their own key and a random one periodically (Kademlia, section 2.3).
  */
-import { randomBytes } from 'node:crypto'
 import type { PeerId as Libp2pPeerId, PeerStore } from '@libp2p/interface'
 import { peerIdFromString } from '@libp2p/peer-id'
 import { multiaddr } from '@multiformats/multiaddr'
@@ -112,7 +111,7 @@ export class RoutingUpkeep {
     this.#dueMs = performance.now() + this.#intervalMs
     this.#intervalMs = Math.min(REFRESH.msMax, REFRESH.factor * this.#intervalMs)
     // Even a lookup that times out adds the nodes that it has met.
-    for (const key of [self.toMultihash().bytes, randomBytes(32)]) this.#lookUp(key).catch(() => {})
+    for (const key of [self.toMultihash().bytes, crypto.getRandomValues(new Uint8Array(32))]) this.#lookUp(key).catch(() => {})
   }
 
   async #lookUp(key: Uint8Array): Promise<void> {

@@ -42,7 +42,7 @@ import { patchMuxers } from './muxer-patches.ts'
 import { noiseCrypto } from './noise-crypto.ts'
 import type { ReservationStore } from './reservation-store.ts'
 import { batchWindowUpdates } from './window-updates.ts'
-import { SocketTransport } from '../transport/index.ts'
+import { SocketTransport, type MakeTransport } from '../transport/index.ts'
 
 /** Configures the libp2p node. The settings are based on measurements. */
 
@@ -118,12 +118,14 @@ export interface GridNodeDependencies {
   readonly isAlive: (peer: string) => boolean
   /** Wraps the DHT's dials; see `Forwarding.around`. */
   readonly aroundDial: (peer: string, dial: () => Promise<Connection>) => Promise<Connection>
+  /** Replaces TCP and WebSockets. */
+  readonly makeTransport?: MakeTransport | undefined
 }
 
 /** Creates the libp2p node without starting it, so it has no sockets or timers yet. */
 export async function makeGridNode(
   settings: NetworkOptions,
-  { gate, counters, validate, prefer, isReachable, isNear, isAlive, aroundDial }: GridNodeDependencies,
+  { gate, counters, validate, prefer, isReachable, isNear, isAlive, aroundDial, makeTransport }: GridNodeDependencies,
 ): Promise<GridNode> {
   const { privateKey, listen, announce = [], store, relay, isClient = false } = settings
   const limits = { ...RELAY_LIMITS, ...relay }
@@ -147,7 +149,7 @@ export async function makeGridNode(
     ...(datastore !== undefined && { datastore }),
     peerStore: NO_PEER_EXPIRY,
     transports: [
-      (components) => (sockets = new SocketTransport(components, settings)),
+      (components) => (sockets = makeTransport?.(components, settings) ?? new SocketTransport(components, settings)),
       (components) => {
         const transport = circuitRelayTransport({
           maxInboundStopStreams: RELAYED_STREAMS_COUNT_MAX,

@@ -7,7 +7,7 @@ import type { ConnectionPath, Endpoint, ProxySettings } from '../base/index.ts'
 import type { UrlPolicy } from './url-policy.ts'
 
 /** The timeout for the TCP handshake. */
-const CONNECT_MS = 5_000
+export const CONNECT_MS = 5_000
 /** How long a TCP address is tried directly before the proxy is tried as well. */
 const DIRECT_HEAD_START_MS = 1_000
 const LOOPBACK = /^(127\.|::1$|localhost$)/

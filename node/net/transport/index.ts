@@ -1,3 +1,4 @@
 export { connectTcp } from './connect.ts'
 export { forwarderOf, pathOf, socketOf, trafficOf, viaOf, type Traffic } from './duplex-connection.ts'
-export { SocketTransport } from './socket-transport.ts'
+export { MemoryNetwork } from './memory.ts'
+export { SocketTransport, type MakeTransport } from './socket-transport.ts'

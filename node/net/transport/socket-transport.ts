@@ -6,6 +6,7 @@ import type {
   Connection,
   DialTransportOptions,
   Listener,
+  PeerId as Libp2pPeerId,
   Transport,
   Upgrader,
 } from '@libp2p/interface'
@@ -18,10 +19,13 @@ import { DuplexConnection } from './duplex-connection.ts'
 import { PortListener } from './port-listener.ts'
 import { UrlPolicy } from './url-policy.ts'
 
-interface Components {
+export interface TransportComponents {
+  readonly peerId: Libp2pPeerId
   readonly logger: ComponentLogger
   readonly upgrader: Upgrader
 }
+
+export type MakeTransport = (components: TransportComponents, options: NetworkOptions) => SocketTransport
 
 /**
  * The libp2p transport for TCP and WebSockets. libp2p's own transports each need a port to themselves, and cannot use a
@@ -31,7 +35,7 @@ export class SocketTransport implements Transport, PeerPort {
   readonly [transportSymbol] = true
   readonly [Symbol.toStringTag] = 'roost-sockets'
   readonly [serviceCapabilities] = ['@libp2p/transport']
-  readonly #components: Components
+  readonly #components: TransportComponents
   readonly #dialing: Parameters<typeof openEndpoint>[1]
   readonly #listeners: PortListener[] = []
   readonly #stopping = new AbortController()
@@ -39,7 +43,7 @@ export class SocketTransport implements Transport, PeerPort {
   readonly #handshakes = new Map<OpenedStream, string>()
   #acceptTls: ((socket: Socket) => void) | undefined
 
-  constructor(components: Components, options: NetworkOptions) {
+  constructor(components: TransportComponents, options: NetworkOptions) {
     this.#components = components
     this.#dialing = { proxy: options.proxy, urls: new UrlPolicy(options) }
     setMaxListeners(Infinity, this.#stopping.signal)

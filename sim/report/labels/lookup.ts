@@ -1,5 +1,6 @@
 import { capitalised, lowered } from '../quantity.ts'
 import type { Label, ReportStyle, SectionStyle } from '../style.ts'
+import { DIRECTORY_SECTIONS } from './directory.ts'
 import { DISCOVERY_SECTIONS } from './discovery.ts'
 import { JOB_SECTIONS } from './jobs.ts'
 import { LAB_SECTIONS } from './lab.ts'
@@ -8,6 +9,7 @@ import { STORAGE_SECTIONS } from './storage.ts'
 
 const SECTIONS = new Map(
   Object.entries({
+    ...DIRECTORY_SECTIONS,
     ...DISCOVERY_SECTIONS,
     ...SAMPLING_SECTIONS,
     ...JOB_SECTIONS,

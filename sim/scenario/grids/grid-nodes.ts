@@ -32,6 +32,11 @@ export abstract class GridNodes {
   /** Returns a node's addresses. */
   protected abstract addressesOf(index: number): readonly string[]
 
+  /** Returns the id of the node that is being added. */
+  protected newId(_index: number): PeerId {
+    return this.simulation.drawId()
+  }
+
   /** The number of nodes ever added. */
   get nodesCount(): number {
     return this.#sinceMs.length
@@ -50,7 +55,7 @@ export abstract class GridNodes {
   add(): number {
     const index = this.nodesCount
     this.#sinceMs.push(0)
-    this.simulation.addNode({ mount: this.#mountAny })
+    this.simulation.addNode({ id: this.newId(index), mount: this.#mountAny })
     this.#noteUp(index)
     return index
   }
