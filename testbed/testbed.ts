@@ -31,6 +31,10 @@ export class MemoryTestbed implements Testbed {
     process.on('uncaughtException', note).on('unhandledRejection', note)
   }
 
+  get nowMs(): number {
+    return this.#time.nowMs
+  }
+
   get totals(): TestbedTotals {
     const { sentBytes, connectionsCount } = this.#memory
     return { sentBytes, connectionsCount, uncaughtErrors: this.#uncaught }

@@ -8,6 +8,7 @@ import type {
   CallWire,
   Ban,
   Env,
+  NodeInfo,
   PeerId,
   Plain,
   Protocol,
@@ -20,6 +21,7 @@ import {
   ClosestPeers,
   DhtDirectory,
   DhtProviders,
+  Lookups,
   PeerPruner,
   prefersJobValue,
   RoutingUpkeep,
@@ -169,6 +171,7 @@ class Libp2pNetwork implements Network {
   readonly #httpClient: HttpClient
   readonly #tunnels: TunnelServer
   readonly #forwardedTunnels: TunnelServer
+  readonly #lookups: Lookups
   readonly #closest: ClosestPeers
   readonly #joinServer: JoinServer
   readonly #reachability: Reachability
@@ -262,11 +265,14 @@ class Libp2pNetwork implements Network {
       this.#driver.leaveRelay(peer)
       this.#httpClient.retire(peer)
     })
-    this.#closest = new ClosestPeers(dht, () => runtime.nowMs)
+    const members = (): readonly NodeInfo[] => this.#topology?.list() ?? []
+    this.#lookups = new Lookups({ self, dht, store: libp2p.peerStore, counters, members })
+    this.#closest = new ClosestPeers(this.#lookups, () => runtime.nowMs)
     this.providers = new DhtProviders({
       libp2p,
       dht,
       closest: this.#closest,
+      lookups: this.#lookups,
       vo,
       connect: (peer) => this.connect(peer),
     })
@@ -296,6 +302,7 @@ class Libp2pNetwork implements Network {
       dht,
       store: libp2p.peerStore,
       closest: this.#closest,
+      lookups: this.#lookups,
       topology: () => this.#topology,
     })
     this.#trimmer = new Trimmer({
@@ -599,7 +606,7 @@ class Libp2pNetwork implements Network {
     this.#tunnels.stop()
     this.#forwardedTunnels.stop()
     this.#node.transport.abort()
-    this.#closest.stop()
+    this.#lookups.stop()
     await this.#httpClient.stop()
     await this.#node.libp2p.stop()
     await this.#node.closeStore()

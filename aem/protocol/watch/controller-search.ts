@@ -14,6 +14,8 @@ const STAGE_MS = 1_500
 export interface SearchStages {
   /** Ever wider lists of nodes that may have the job. They are untrusted, since any member can publish an entry. */
   readonly stages: readonly (() => Promise<readonly PeerId[]>)[]
+  /** How long the first stage may delay the second. Default: 300 ms, in which known nodes answer. */
+  readonly firstStageMs?: number
   /** Calls `request` for each node, with bounded fan-out and a timeout. Never rejects. */
   askEach(nodes: readonly PeerId[], request: (node: PeerId) => Promise<void>): Promise<unknown>
 }
@@ -73,7 +75,7 @@ export async function findController(jobId: JobId, context: JobContext, ports: S
  * slow, so a sleeping node delays only a search that finds nothing. That search throws if its last stage does.
  */
 export async function askInStages<Found>(
-  { stages, askEach }: SearchStages,
+  { stages, askEach, firstStageMs = FIRST_STAGE_MS }: SearchStages,
   ask: (node: PeerId) => Promise<Found | undefined>,
   clock: Pick<JobContext, 'sleep'>,
 ): Promise<Found | undefined> {
@@ -94,7 +96,7 @@ export async function askInStages<Found>(
     running.push(run)
     if (index === stages.length - 1) break
     const ended = Promise.allSettled([run]).then(() => {})
-    await clock.sleep(index === 0 ? FIRST_STAGE_MS : STAGE_MS, Promise.race([success.promise, ended]))
+    await clock.sleep(index === 0 ? firstStageMs : STAGE_MS, Promise.race([success.promise, ended]))
     if (found !== undefined) return found
   }
   await Promise.race([success.promise, Promise.allSettled(running)])

@@ -32,6 +32,8 @@ const ASK_TIMEOUT_MS = 3_000
 const DOWN_MS = 4_000
 /** Timeout for a node to confirm that it has a job. */
 const CONFIRM_TIMEOUT_MS = 5_000
+/** How long a DHT lookup and its confirmation get before every node that stores jobs is asked too. */
+const ROUTED_STAGE_MS = 4_000
 /** Size limit for a job list. Allows 1,000 jobs of about 600 bytes, with a margin for long names. */
 const LIST_BYTES_MAX = 4_194_304
 /** The limits for a list that is longer or more detailed than the default. */
@@ -126,11 +128,12 @@ export class ControllerClient {
 
   /** Plans a search: the controllers of similar ids, then the nodes that store jobs, then all nodes as a fallback. */
   #searchFor(prefix: string): SearchStages {
-    const { directory, grid } = this.#host
+    const { directory, grid, nodes: cell } = this.#host
     const stages = [bucketKeyOf(prefix), ANY_JOB_KEY].map((key) => () => this.#providersOf(key))
     if (directory.providers?.hasFallback !== false) stages.push(() => this.everyNode())
     return {
       stages,
+      ...(cell.hasSeveralCells?.() && { firstStageMs: ROUTED_STAGE_MS }),
       askEach: (nodes, request) =>
         grid.ask(
           nodes.map((id) => ({ id })),

@@ -43,6 +43,7 @@ export async function* remoteEvents(
     read: async (number: number) => {
       // One read can return thousands of events. Hand them over in pages, at the reader's pace.
       if ((log.at(-1)?.number ?? 0) <= number) log = await read(number, signal)
+      if (!signal.aborted && !isOver) listenToController()
       while (waiting.length > 0 && !signal.aborted) await isDrained.promise
       log = log.filter((event) => event.number >= number)
       return log.slice(0, EVENTS_COUNT_MAX)
@@ -50,7 +51,16 @@ export async function* remoteEvents(
     deliver,
   }
   const feed = new JobFeed(env, source, { from })
-  const unsubscribe = events.subscribe(`job:${id}`, { near: controller() }, (peer, event) => feed.hint(peer, event))
+  let subscription: { readonly near: PeerId; readonly end: () => void } | undefined
+  // A subscription keeps the connection to its publisher open, so it must follow a failover.
+  const listenToController = (): void => {
+    const near = controller()
+    const earlier = subscription
+    if (earlier?.near === near) return
+    subscription = { near, end: events.subscribe(`job:${id}`, { near }, (peer, event) => feed.hint(peer, event)) }
+    earlier?.end()
+  }
+  listenToController()
   const stop = (): void => {
     feed.stop()
     isDrained.resolve()
@@ -78,7 +88,8 @@ export async function* remoteEvents(
     }
     if (failure !== undefined && !signal.aborted) throw failure
   } finally {
-    unsubscribe()
+    isOver = true
+    subscription?.end()
     signal.removeEventListener('abort', stop)
     feed.stop()
   }

@@ -1,5 +1,5 @@
 /**
- * Publishes and finds kad-dht provider records. kad-dht routes to a key, and stores, serves and expires the records, so
+ * Publishes and finds kad-dht provider records. kad-dht stores, serves and expires the records, so
  * released nodes hold them too. Its `provide` and `findProviders` are not used: they wait for every sleeping node, dial
  * 20 nodes, stop at 20 providers however stale, and do not replace lost holders. This sends the same messages to the
  * few nodes closest to the key.
@@ -9,10 +9,11 @@ import type { Libp2p } from '@libp2p/interface'
 import { MessageType, type PeerResponseEvent } from '@libp2p/kad-dht'
 import { peerIdFromString } from '@libp2p/peer-id'
 import type { CID } from 'multiformats/cid'
-import { backoffMs, BoundedMap, RoostError, Semaphore, type PeerId } from '../../../overlay/index.ts'
-import { isRelayed, type NodeProviders, type ProviderSettings } from '../base/index.ts'
+import { backoffMs, RoostError, Semaphore, type PeerId } from '../../../overlay/index.ts'
+import type { NodeProviders, ProviderSettings } from '../base/index.ts'
 import type { ClosestPeers } from './closest.ts'
-import { contentKey, type Dht, type KadMessage } from './kad.ts'
+import { contentKey, servesDht, type Dht, type KadMessage } from './kad.ts'
+import type { Lookups } from './lookup.ts'
 
 /** The number of nodes that store a record. Each costs a connection. If half of all nodes fail, 98% of records remain. */
 export const HOLDERS_COUNT = 6
@@ -23,6 +24,11 @@ const RENEW_MS = 12 * 3_600_000
 /** The range of the growing interval at which a publisher looks for closer holders in other cells. */
 const REVIEW_MS_MIN = 300_000
 const REVIEW_MS_MAX = 3_600_000
+/**
+ * The share of the home cell that must come or go before a publisher looks for holders early. The cell is a sample of
+ * the grid, so about as many of a record's holders have been replaced by then.
+ */
+const TURNOVER_SHARE = 0.25
 const REPAIR_GAP_MS = 100
 const REQUEST_MS = 3_000
 /** The minimum wait for the other holders once half have answered, with and without a provider. */
@@ -30,8 +36,6 @@ const STRAGGLER_MS = 250
 const EMPTY_STRAGGLER_MS = 1_000
 /** The limit on concurrent reads, and on writes. kad-dht accepts 32 streams from a peer. */
 const CONCURRENCY = 8
-const ROUTE_CACHE_MS = 30_000
-const ROUTES_COUNT_MAX = 256
 /** Labels events that belong to no path of a query. */
 const NO_PATH = { index: -1, queued: 0, running: 0, total: 0 }
 
@@ -39,6 +43,7 @@ export interface DhtProvidersDependencies {
   readonly libp2p: Pick<Libp2p, 'peerId' | 'getMultiaddrs'>
   readonly dht: Dht
   readonly closest: ClosestPeers
+  readonly lookups: Lookups
   readonly vo: () => string
   readonly connect: (peer: PeerId) => Promise<void>
 }
@@ -47,6 +52,8 @@ interface OwnRecord {
   readonly cid: CID
   /** The nodes that the last lookup found near the key. */
   route: readonly PeerId[]
+  /** The servers of the home cell at that lookup. */
+  routedAmong: readonly PeerId[]
   /** When each current holder was sent the record, in Unix time. */
   sentAtMs: Map<PeerId, number>
   /** When to look up the holders again, in Unix time. */
@@ -65,7 +72,6 @@ export class DhtProviders implements NodeProviders {
   readonly #parts: DhtProvidersDependencies
   readonly #self: PeerId
   readonly #own = new Map<string, OwnRecord>()
-  readonly #routes = new BoundedMap<string, { atMs: number; peers: Promise<PeerId[]> }>(ROUTES_COUNT_MAX)
   readonly #reads = new Semaphore(CONCURRENCY)
   readonly #writes = new Semaphore(CONCURRENCY)
   #settings: ProviderSettings | undefined
@@ -93,7 +99,7 @@ export class DhtProviders implements NodeProviders {
   async provide(key: string): Promise<void> {
     if (this.#own.has(key)) return
     const cid = this.#cidOf(key)
-    const record: OwnRecord = { cid, route: [], sentAtMs: new Map(), dueAtMs: 0, reviewsCount: 0, failuresCount: 0 }
+    const record: OwnRecord = { cid, route: [], routedAmong: [], sentAtMs: new Map(), dueAtMs: 0, reviewsCount: 0, failuresCount: 0 }
     this.#own.set(key, record)
     this.#scheduleRepair()
     await this.#writes.run(async () => this.#own.has(key) && this.#place(record, this.#members()))
@@ -105,10 +111,37 @@ export class DhtProviders implements NodeProviders {
 
   async find(key: string): Promise<readonly PeerId[]> {
     const cid = this.#cidOf(key)
-    const holders = await this.#holdersOf(cid, await this.#routeTo(cid), this.#members())
-    const late = AbortSignal.timeout(REQUEST_MS)
-    const found = await this.#reads.run(() => this.#readAll(cid, holders, late))
+    const found = this.#knowsAllNodes ? await this.#readFromMembers(cid) : await this.#readByLookup(cid)
     return [...new Set(this.#own.has(key) ? [this.#self, ...found] : found)]
+  }
+
+  /** A node that knows every member needs no lookup. */
+  get #knowsAllNodes(): boolean {
+    return this.#settings?.nodes.hasSeveralCells?.() === false
+  }
+
+  async #readFromMembers(cid: CID): Promise<PeerId[]> {
+    const holders = await this.#holdersOf(cid, [], this.#members())
+    const late = AbortSignal.timeout(REQUEST_MS)
+    return this.#reads.run(() => this.#readAll(cid, holders, late))
+  }
+
+  /** Asks every node on the way to the key, until half of the holders have named providers or all have answered. */
+  async #readByLookup(cid: CID): Promise<PeerId[]> {
+    const { dht, lookups } = this.#parts
+    const replies = await this.#reads.run(() =>
+      lookups.run(cid.multihash.bytes, {
+        count: HOLDERS_COUNT,
+        type: 'get-providers',
+        isEnough: (nearest) => 2 * nearest.filter(({ providers }) => providers.length > 0).length >= HOLDERS_COUNT,
+      }),
+    )
+    const named = replies.flatMap(({ providers }) => providers)
+    // A provider with an invalid address may still be reachable at one that this node knows.
+    await Promise.allSettled(named.map((provider) => lookups.learn(provider)))
+    const found = [...(await dht.providers.getProviders(cid)), ...named.map(({ id }) => id)].map(String)
+    if (replies.length === 0 && found.length === 0) throw unansweredError('')
+    return found
   }
 
   async #readAll(cid: CID, holders: readonly PeerId[], late: AbortSignal): Promise<PeerId[]> {
@@ -128,9 +161,7 @@ export class DhtProviders implements NodeProviders {
     await Promise.allSettled(holders.map(read))
     clearTimeout(timer)
     if (answers.length > 0) return answers.flat()
-    throw new RoostError('PEER_UNREACHABLE', `no node of the directory answered${late.aborted ? ' in time' : ''}`, {
-      hint: 'see `roost nodes` for machines that are down, and try again',
-    })
+    throw unansweredError(late.aborted ? ' in time' : '')
   }
 
   async #read(holder: PeerId, cid: CID, signal: AbortSignal): Promise<PeerId[]> {
@@ -169,14 +200,16 @@ export class DhtProviders implements NodeProviders {
 
   /** Sends a record to the holders that lack a recent copy, and returns whether there were any. Never rejects. */
   async #place(record: OwnRecord, members: Members): Promise<boolean> {
-    const { libp2p } = this.#parts
+    const { libp2p, lookups } = this.#parts
     const multiaddrs = libp2p.getMultiaddrs().map((address) => address.decapsulate(`/p2p/${this.#self}`).bytes)
     // kad-dht ignores a provider without an address.
     if (multiaddrs.length === 0) return false
     const nowMs = Date.now()
+    if (turnoverOf(record.routedAmong, members.servers) >= TURNOVER_SHARE) record.dueAtMs = nowMs
     if (nowMs >= record.dueAtMs) {
       record.dueAtMs = nowMs + backoffMs(record.reviewsCount++, REVIEW_MS_MIN, REVIEW_MS_MAX)
-      record.route = await this.#routeTo(record.cid)
+      record.routedAmong = members.servers
+      record.route = this.#knowsAllNodes ? [] : await lookups.closest(record.cid.multihash.bytes, HOLDERS_COUNT)
     }
     // kad-dht would republish a local copy forever, even after a restart.
     const servers = members.servers.filter((id) => id !== this.#self)
@@ -193,7 +226,7 @@ export class DhtProviders implements NodeProviders {
         record.sentAtMs.set(holder, nowMs)
       }),
     )
-    if (holders.every((id) => record.sentAtMs.has(id))) record.failuresCount = 0
+    if ((holders.length > 0 || this.#knowsAllNodes) && holders.every((id) => record.sentAtMs.has(id))) record.failuresCount = 0
     else record.dueAtMs = nowMs + backoffMs(record.failuresCount++, CHECK_MS, REVIEW_MS_MAX)
     return lacking.length > 0
   }
@@ -215,17 +248,6 @@ export class DhtProviders implements NodeProviders {
     return Promise.race([exchange(), aborted]).finally(() => signal.removeEventListener('abort', reject))
   }
 
-  /** Returns the nodes that a Kademlia lookup finds near a key. A node that knows every member needs no lookup. */
-  async #routeTo(cid: CID): Promise<readonly PeerId[]> {
-    if (this.#settings?.nodes.hasSeveralCells?.() === false) return []
-    const atMs = performance.now()
-    const cached = this.#routes.get(cid.toString())
-    if (cached !== undefined && atMs - cached.atMs < ROUTE_CACHE_MS) return cached.peers
-    const peers = this.#parts.closest.walk(cid.multihash.bytes)
-    this.#routes.renew(cid.toString(), { atMs, peers })
-    return peers
-  }
-
   #holdersOf(cid: CID, route: readonly PeerId[], { servers, all }: Members): Promise<readonly PeerId[]> {
     const known = [...servers, ...route.filter((id) => !all.has(id))]
     return this.#parts.closest.find(cid.multihash.bytes, {
@@ -238,11 +260,24 @@ export class DhtProviders implements NodeProviders {
 
   #members(): Members {
     const nodes = this.#settings?.nodes.list() ?? []
-    const servers = nodes.filter(({ state, addresses }) => state === 'alive' && !addresses.some(isRelayed))
+    const servers = nodes.filter(servesDht)
     return { servers: servers.map(({ id }) => id), all: new Set(nodes.map(({ id }) => id)) }
   }
 
   #cidOf(key: string): CID {
     return contentKey(`roost-provider\n${this.#parts.vo()}\n${key}`)
   }
+}
+
+/** Returns the larger of the shares of nodes that have left and that have joined. */
+function turnoverOf(before: readonly PeerId[], now: readonly PeerId[]): number {
+  const stayedCount = before.length + now.length - new Set([...before, ...now]).size
+  const count = Math.max(before.length, now.length)
+  return count === 0 ? 0 : 1 - stayedCount / count
+}
+
+function unansweredError(when: string): RoostError {
+  return new RoostError('PEER_UNREACHABLE', `no node of the directory answered${when}`, {
+    hint: 'see `roost nodes` for machines that are down, and try again',
+  })
 }

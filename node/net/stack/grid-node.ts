@@ -5,7 +5,7 @@ import { gossipsub } from '@libp2p/gossipsub'
 import type { GossipSub } from '@libp2p/gossipsub'
 import { identify } from '@libp2p/identify'
 import type { Identify } from '@libp2p/identify'
-import type { Connection, Libp2p } from '@libp2p/interface'
+import type { Connection, Libp2p, PeerId } from '@libp2p/interface'
 import { kadDHT, passthroughMapper } from '@libp2p/kad-dht'
 import { noise } from '@libp2p/noise'
 import { ping } from '@libp2p/ping'
@@ -229,10 +229,15 @@ export async function makeGridNode(
           'datastore',
           guarded,
         )
+        // kad-dht pings every node that a reply names, before adding it. As in Kademlia, only contact should add one.
         const pinger: Ping = {
-          ping: async (peer, options) => (isAlive(String(peer)) ? 0 : components.ping.ping(peer, options)),
+          async ping(peer, options) {
+            if (isAlive(String(peer))) return 0
+            if ((await dht.routingTable.find(peer as PeerId)) === undefined) throw new Error('not a contact')
+            return components.ping.ping(peer, options)
+          },
         }
-        return kadDHT({
+        const dht = kadDHT({
           ...NO_SELF_QUERY,
           protocol: KAD_PROTOCOL,
           // The default mapper drops private addresses, which many grids use.
@@ -241,6 +246,7 @@ export async function makeGridNode(
           validators: { [JOB_NAMESPACE]: (key, value) => validate(key, value) },
           selectors: { [JOB_NAMESPACE]: (_key, values) => best(values, prefer) },
         })(override(components_, 'ping', pinger)) as Dht
+        return dht
       },
       pubsub: (components) =>
         gossipsub({

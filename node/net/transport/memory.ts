@@ -4,7 +4,7 @@
  */
 import { Duplex } from 'node:stream'
 import { TypedEventEmitter } from '@libp2p/interface'
-import type { Connection, DialTransportOptions, Listener, ListenerEvents } from '@libp2p/interface'
+import type { Connection, DialTransportOptions, Listener, ListenerEvents, Logger } from '@libp2p/interface'
 import { multiaddr, type Multiaddr } from '@multiformats/multiaddr'
 import type { NetworkOptions } from '../base/index.ts'
 import { CONNECT_MS } from './connect.ts'
@@ -13,6 +13,9 @@ import { SocketTransport, type TransportComponents } from './socket-transport.ts
 
 /** The round trips before the muxer is negotiated: one for TCP, and one in place of the encryption handshake. */
 const SETUP_ROUND_TRIPS = 2
+
+/** libp2p derives a logger for each stream from that of its connection, which is slow with the default one. */
+const SILENT: Logger = Object.assign(() => {}, { error() {}, trace() {}, enabled: false, newScope: () => SILENT })
 
 /** Draws the one-way delay between two listen addresses, in milliseconds. */
 export type Delay = (from: string, to: string) => number
@@ -100,8 +103,7 @@ class MemoryTransport extends SocketTransport {
   }
 
   #wrap(stream: MemorySocket, remoteAddr: Multiaddr, direction: Connection['direction']): DuplexConnection {
-    const log = this.#components.logger.forComponent('roost:connection')
-    return new DuplexConnection({ stream, path: 'tcp' }, { remoteAddr, direction, log })
+    return new DuplexConnection({ stream, path: 'tcp' }, { remoteAddr, direction, log: SILENT })
   }
 
   /** Delivers bytes, or the end of the stream, after everything that was sent before. */

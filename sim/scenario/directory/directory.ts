@@ -9,11 +9,11 @@ export const directory: Scenario = {
   // Every node is a whole libp2p instance, and there is no model for larger grids.
   nodes: { min: 8, max: 500, default: 200 },
   settings: {
-    cycles: '60',
+    cycles: '30',
     churn: '0.01',
     speedup: '',
     kill: '',
-    lookups: '500',
+    lookups: '1000',
     population: 'uniform:2',
     latency: '',
     loss: '',

@@ -23,8 +23,6 @@ export interface Member {
 /** A grid whose nodes run discovery in the simulator's engine, and everything else in the testbed. */
 export class DirectoryGrid extends DiscoveryGrid {
   readonly jobs: Map<string, Job> = new Map()
-  /** The time since the testbed's first nodes started. */
-  nowMs: number = 0
   departuresCount: number = 0
   readonly #testbed: Testbed
   readonly #members = new Map<PeerId, Member>()
@@ -36,6 +34,11 @@ export class DirectoryGrid extends DiscoveryGrid {
     const keepsDisks = settings.churn !== undefined && settings.churn.kind !== 'share'
     super(simulation, { population: settings.population!, tuning: settings.tuning, keepsDisks })
     this.#testbed = testbed
+  }
+
+  /** The time since the testbed's first nodes started. */
+  get nowMs(): number {
+    return this.#testbed.nowMs
   }
 
   get members(): Member[] {
@@ -62,7 +65,7 @@ export class DirectoryGrid extends DiscoveryGrid {
 
   /** Advances discovery and the testbed together. */
   async advance(ms: number): Promise<void> {
-    for (const untilMs = this.nowMs + ms; this.nowMs < untilMs; this.nowMs += LOCKSTEP_MS) {
+    for (const untilMs = this.nowMs + ms; this.nowMs < untilMs; ) {
       await this.#startNewNodes()
       await this.simulation.run(LOCKSTEP_MS)
       await this.#testbed.advance(LOCKSTEP_MS)

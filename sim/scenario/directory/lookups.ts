@@ -43,6 +43,12 @@ export class Lookups {
     return this.#all.every(({ verdict, asker }) => verdict !== undefined || asker.endedMs < Infinity)
   }
 
+  /** Describes the job and application lookups that have ended, for a progress line. */
+  get tally(): string {
+    const ended = this.#all.filter(({ kind, verdict = 'void' }) => kind !== 'record' && verdict !== 'void')
+    return `${ended.filter(({ verdict }) => verdict !== 'right').length} of ${ended.length} lookups failed`
+  }
+
   /** Starts a lookup of something that exists now. Does nothing if there is no such thing. */
   start(kind: LookupKind, cycle: number): void {
     if (kind === 'application') {

@@ -19,9 +19,9 @@ const SETTLE_CYCLES = 6
 /** The cycles without churn in which the nodes connect and publish their first records. */
 const WARM_UP_CYCLES = 6
 /** A job is submitted this often. */
-const JOB_CYCLES = 3
+const JOB_CYCLES = 6
 /** Every so many lookups, a job's signed record is read as well. */
-const LOOKUPS_PER_RECORD = 10
+const LOOKUPS_PER_RECORD = 20
 /** The longest wait for the last lookups and events. Churn continues meanwhile. */
 const DRAIN_CYCLES = DEADLINE_MS / CYCLE_MS + 1
 
@@ -56,7 +56,7 @@ export async function playDirectory(context: ScenarioContext, testbed: Testbed):
     if (cycle === kill?.cycle) warnIfNone(context, '--kill', grid.kill(kill.share))
     if (cycle % JOB_CYCLES === 0) services.submitAny()
     watchers.emit(cycle)
-    await runCycle(`looking up: cycle ${cycle} of ${cycles}`, () => {
+    await runCycle(`cycle ${cycle} of ${cycles}: ${lookups.tally}`, () => {
       churn.onStep()
       const dueCount = Math.floor((lookupsCount * ++stepsCount) / (cycles * STEP_COUNT))
       for (; startedCount < dueCount; startedCount++) {
@@ -100,7 +100,6 @@ async function formCells(context: ScenarioContext, grid: DirectoryGrid): Promise
   const cellCountMax = context.settings.tuning?.selection.cellCountMax ?? Infinity
   const isSettled = (): boolean =>
     grid.upCount <= cellCountMax || grid.up.every((index) => grid.discoveryAt(index).hasSeveralCells())
-  // The engine's progress lines are timed by the global clock, which stands still here.
   await grow(context, grid, startCount(context), { growthShare: 0.2, settleCycles: SETTLE_CYCLES, isSettled })
 }
 

@@ -4,11 +4,12 @@ import type { GossipDiscovery } from '../../../overlay/discovery/index.ts'
 import type { PeerId } from '../../../overlay/env/index.ts'
 
 export interface Testbed {
+  /** The testbed's clock, which starts at 0. */
+  readonly nowMs: number
   readonly totals: TestbedTotals
   /** Returns a machine's peer id, which follows from the seed. */
   idOf(index: number): PeerId
   start(machine: Machine): Promise<TestbedNode>
-  /** Advances the testbed's clock, which starts at 0. */
   advance(ms: number): Promise<void>
 }
 
