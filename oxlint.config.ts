@@ -14,7 +14,7 @@ const IMPURE_GLOBALS =
 
 /** Plugins in `plugins/` can reach each other without naming that folder. */
 const PLUGINS = 'aem xfs plugins monitor sharing fleet'
-const TOP = 'clients sim test bench'
+const TOP = 'clients sim testbed test bench'
 
 /** The folders of `aem/` above `protocol/`, lowest first. Each may import only those before it. */
 const JOB_LAYERS = [
@@ -83,8 +83,9 @@ const BANS: Record<string, Ban[]> = {
   'clients/web/**': [
     valuesFrom('node:*', '../**/{node,aem,xfs,plugins,http,sim,test,bench}/**', '!../**/{aem,xfs}/protocol/**'),
   ],
+  'testbed/**': [folders('clients test bench'), LIBP2P],
   'sim/**': [
-    folders('lib/common lib/http node clients test bench'),
+    folders('lib/common lib/http node clients testbed test bench'),
     LIBP2P,
     {
       group: ['**/{aem,xfs,plugins}/**', '!**/{aem,xfs,fleet}/protocol/**'],

@@ -44,7 +44,13 @@ const COMMAND_ENTRIES = [
 ]
 
 const OPTIONS = {
-  input: { roost: 'roost.ts', client: 'client.ts', sim: 'sim/library.ts', testbed: 'testbed/worker.ts', contract: 'overlay/contract/index.ts' },
+  input: {
+    roost: 'roost.ts',
+    client: 'client.ts',
+    sim: 'sim/library.ts',
+    testbed: 'testbed/worker.ts',
+    contract: 'overlay/contract/index.ts',
+  },
   platform: 'node',
   // Programs may import the client on Node.js 20, which cannot parse `using`.
   transform: { target: 'es2024' },

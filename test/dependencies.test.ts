@@ -22,7 +22,7 @@ test('every bundled package is a dependency, or a dependency of one', () => {
 })
 
 test('every package that the source imports is a direct dependency', () => {
-  const imported = globSync('{aem,clients,lib,node,overlay,plugins,sim,xfs}/**/*.{ts,tsx}', { cwd: ROOT })
+  const imported = globSync('{aem,clients,lib,node,overlay,plugins,sim,testbed,xfs}/**/*.{ts,tsx}', { cwd: ROOT })
     .flatMap((file) => [
       ...read(file).matchAll(/(?:^import (?!type )[^']*|await import\()'((?:@[\w-]+\/)?[\w-]+)[/']/gm),
     ])

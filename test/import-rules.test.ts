@@ -56,6 +56,7 @@ const VIOLATIONS: Record<string, [string, string]> = {
   "node bypasses a folder's entry point": ['node/daemon/a.ts', use('x', '../host/order.ts')],
   "aem bypasses a folder's entry point": ['aem/service/a.ts', use('x', '../execution/shim.ts')],
   'node imports a plugin': ['node/daemon/a.ts', use('x', '../../aem/index.ts')],
+  'sim imports the testbed': ['sim/a.ts', use('x', '../testbed/main.ts')],
   'node imports sim': ['node/daemon/a.ts', use('x', '../../sim/index.ts')],
   'node imports libp2p outside node/net': ['node/daemon/a.ts', use('x', 'libp2p')],
   'node/main.ts imports a test': ['node/main.ts', use('x', '../test/a.ts')],

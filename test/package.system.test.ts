@@ -95,6 +95,11 @@ test('includes the simulator', async () => {
   })
 })
 
+test('simulates the directory in a worker thread', async () => {
+  const args = ['--nodes', '8', '--cycles', '2', '--lookups', '4', '--seed', '1', '--json']
+  expect(JSON.parse(await roost('sim', 'run', 'directory', ...args))).toMatchObject({ directory: { successShare: 1 } })
+})
+
 test("runs a user's protocol and scenario from the command line and from a script", async () => {
   await run(app, 'cp', '-r', join(installed, 'examples/sim'), 'study')
   const args = ['study/outage.mjs', '--protocol', 'study/flood.mjs', '--nodes', '20', '--seed', '1', '--json']

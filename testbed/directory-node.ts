@@ -1,13 +1,7 @@
 import type { JobEvent } from '../aem/protocol/index.ts'
 import type { Network } from '../node/net/index.ts'
 import type { Log } from '../overlay/contract/index.ts'
-import {
-  APPLICATION_TTL_MS_DEFAULT,
-  Applications,
-  applicationsWire,
-  isGone,
-  type PeerId,
-} from '../overlay/index.ts'
+import { APPLICATION_TTL_MS_DEFAULT, Applications, applicationsWire, isGone, type PeerId } from '../overlay/index.ts'
 import type { Job, JobListener, Machine, NodeCounts, TestbedNode } from '../sim/scenario/directory/testbed.ts'
 import { JobPlugin } from './job-plugin.ts'
 

@@ -139,7 +139,11 @@ class Timer {
   }
 }
 
-function sleep<Value>(ms?: number, value?: Value, { signal }: { signal?: AbortSignal | undefined } = {}): Promise<Value> {
+function sleep<Value>(
+  ms?: number,
+  value?: Value,
+  { signal }: { signal?: AbortSignal | undefined } = {},
+): Promise<Value> {
   if (signal?.aborted) return Promise.reject(signal.reason)
   const { promise, resolve, reject } = Promise.withResolvers<Value>()
   const abort = (): void => reject(signal?.reason)

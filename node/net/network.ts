@@ -94,7 +94,11 @@ const PULL_STREAMS_COUNT_MAX = 4
  * Creates and starts the network. Rejects with `PORT_TAKEN`, `ADDRESS_UNAVAILABLE` or `STORE_FAILED`, and leaves
  * nothing running in that case. The simulator passes `makeTransport` to replace the sockets.
  */
-export async function createNetwork(options: NetworkOptions, dependencies: NetworkDependencies, makeTransport?: MakeTransport): Promise<Network> {
+export async function createNetwork(
+  options: NetworkOptions,
+  dependencies: NetworkDependencies,
+  makeTransport?: MakeTransport,
+): Promise<Network> {
   const counters = new Counters()
   const { runtime, log, admission } = dependencies
   const scorer: PeerScorer = new PeerScorer({
@@ -265,7 +269,8 @@ class Libp2pNetwork implements Network {
       this.#driver.leaveRelay(peer)
       this.#httpClient.retire(peer)
     })
-    const members = (): readonly NodeInfo[] => this.#topology?.list() ?? []
+    // A client has no topology, but learns the members from its gateway.
+    const members = (): readonly NodeInfo[] => (this.#topology ?? this.providers.nodes)?.list() ?? []
     this.#lookups = new Lookups({ self, dht, store: libp2p.peerStore, counters, members })
     this.#closest = new ClosestPeers(this.#lookups, () => runtime.nowMs)
     this.providers = new DhtProviders({

@@ -56,7 +56,8 @@ export class ClosestPeers {
   async #lookUp(key: Uint8Array, count: number): Promise<readonly PeerId[]> {
     const name = `${count} ${Buffer.from(key).toString('hex')}`
     const kept = this.#lookups.get(name)
-    if (kept === undefined || this.#nowMs() - kept.atMs > CACHE_MS) this.#start(name, this.#routing.closest(key, count), kept?.found ?? [])
+    if (kept === undefined || this.#nowMs() - kept.atMs > CACHE_MS)
+      this.#start(name, this.#routing.closest(key, count), kept?.found ?? [])
     const lookup = this.#lookups.get(name)!
     if (lookup.found.length === 0) await lookup.done
     return lookup.found

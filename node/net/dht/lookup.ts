@@ -94,6 +94,7 @@ export class Lookups {
     const { count, type = 'find-node', isEnough } = options
     const list = this.#startList(key)
     const untilMs = performance.now() + LOOKUP_MS
+    const failed: PeerId[] = []
     let stallMs = STALL_MS_MIN
     let askedCount = 0
     let changed = Promise.withResolvers<void>()
@@ -109,9 +110,9 @@ export class Lookups {
         stallMs = Math.max(stallMs, 2 * (performance.now() - askedMs))
         for (const peer of reply.closer.slice(0, CLOSER_COUNT_MAX))
           list.add(peer.id.toString(), candidate.hopCount + 1, () => peer)
-      }
+      } else failed.push(candidate.id)
       // Without any answer, the fault may be this node's.
-      else if (list.answered().length > 0) this.#forget(candidate.id)
+      if (list.answered().length > 0) for (const id of failed.splice(0)) this.#forget(id)
       changed.resolve()
     }
     while (!this.#isStopped && performance.now() < untilMs) {

@@ -87,6 +87,10 @@ export class DhtProviders implements NodeProviders {
     return this.#settings?.hasFallback ?? true
   }
 
+  get nodes(): ProviderSettings['nodes'] | undefined {
+    return this.#settings?.nodes
+  }
+
   configure(settings: ProviderSettings): void {
     this.#settings = settings
   }
@@ -99,7 +103,15 @@ export class DhtProviders implements NodeProviders {
   async provide(key: string): Promise<void> {
     if (this.#own.has(key)) return
     const cid = this.#cidOf(key)
-    const record: OwnRecord = { cid, route: [], routedAmong: [], sentAtMs: new Map(), dueAtMs: 0, reviewsCount: 0, failuresCount: 0 }
+    const record: OwnRecord = {
+      cid,
+      route: [],
+      routedAmong: [],
+      sentAtMs: new Map(),
+      dueAtMs: 0,
+      reviewsCount: 0,
+      failuresCount: 0,
+    }
     this.#own.set(key, record)
     this.#scheduleRepair()
     await this.#writes.run(async () => this.#own.has(key) && this.#place(record, this.#members()))
@@ -226,7 +238,8 @@ export class DhtProviders implements NodeProviders {
         record.sentAtMs.set(holder, nowMs)
       }),
     )
-    if ((holders.length > 0 || this.#knowsAllNodes) && holders.every((id) => record.sentAtMs.has(id))) record.failuresCount = 0
+    if ((holders.length > 0 || this.#knowsAllNodes) && holders.every((id) => record.sentAtMs.has(id)))
+      record.failuresCount = 0
     else record.dueAtMs = nowMs + backoffMs(record.failuresCount++, CHECK_MS, REVIEW_MS_MAX)
     return lacking.length > 0
   }

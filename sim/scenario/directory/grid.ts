@@ -65,7 +65,7 @@ export class DirectoryGrid extends DiscoveryGrid {
 
   /** Advances discovery and the testbed together. */
   async advance(ms: number): Promise<void> {
-    for (const untilMs = this.nowMs + ms; this.nowMs < untilMs; ) {
+    for (const untilMs = this.nowMs + ms; this.nowMs < untilMs;) {
       await this.#startNewNodes()
       await this.simulation.run(LOCKSTEP_MS)
       await this.#testbed.advance(LOCKSTEP_MS)

@@ -114,7 +114,15 @@ function routingOf(grid: DirectoryGrid, before: readonly NodeCounts[]): Section 
     multiHopShare: divide(total('multiHopCount'), lookupCount),
     requests: divide(total('requestCount'), lookupCount),
     tableSize: mean(grid.members.map(({ node }) => node.counts.tableCount)),
-    cellSize: mean(grid.up.map((index) => grid.discoveryAt(index).list().filter(({ state }) => state === 'alive').length)),
+    cellSize: mean(
+      grid.up.map(
+        (index) =>
+          grid
+            .discoveryAt(index)
+            .list()
+            .filter(({ state }) => state === 'alive').length,
+      ),
+    ),
   }
 }
 

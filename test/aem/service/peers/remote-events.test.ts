@@ -31,3 +31,29 @@ test('a slow reader receives thousands of events from a single fetch', async () 
   expect(got).toEqual(log.map(({ number }) => number))
   expect(asked).toEqual([1])
 })
+
+test('the subscription moves to the new controller after a failover', async () => {
+  const changes: string[] = []
+  let controller = 'old'
+  const events = remoteEvents(
+    'job',
+    {
+      env: { rng: seededRng(1), sleep: () => new Promise(() => {}) },
+      events: {
+        publish: async () => {},
+        subscribe: (_key, { near }) => {
+          changes.push(`+${near}`)
+          return () => void changes.push(`-${near}`)
+        },
+      },
+      controller: () => controller,
+      read: async () => {
+        controller = 'new'
+        return [{ number: 1, atMs: 0, type: 'ended', state: 'done', exitCode: 0, reason: '' }]
+      },
+    },
+    { from: 1, signal: new AbortController().signal },
+  )
+  for await (const event of events) expect(event.type).toBe('ended')
+  expect(changes).toEqual(['+old', '+new', '-old', '-new'])
+})

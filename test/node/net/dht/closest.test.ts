@@ -11,13 +11,11 @@ const key = new Uint8Array(32).fill(7)
 /** A fake DHT that returns these peers and counts its lookups. */
 function dhtWith(found: readonly PeerId[]): { dht: Dht; asked: { count: number } } {
   const asked = { count: 0 }
-  const dht = {
-    async *getClosestPeers() {
-      asked.count++
-      for (const id of found) yield { name: 'FINAL_PEER', peer: { id: { toString: () => id } } }
-    },
-  } as unknown as Dht
-  return { dht, asked }
+  const closest = async (): Promise<PeerId[]> => {
+    asked.count++
+    return [...found]
+  }
+  return { dht: { closest }, asked }
 }
 
 const excludeNone = (): boolean => false
@@ -63,21 +61,19 @@ describe('the closest nodes', () => {
     expect(asked.count).toBe(0)
     const all = await closest.find(key, { count: 200, known: peers.slice(0, 150), except: excludeNone })
     expect(new Set(all)).toEqual(new Set(peers))
-    await closest.find(key, { count: 8, known: peers.slice(0, 150), except: excludeNone })
+    await closest.find(key, { count: 200, known: peers.slice(0, 150), except: excludeNone })
     expect(asked.count).toBe(1)
     nowMs = 60_001
-    await closest.find(key, { count: 8, known: peers.slice(0, 150), except: excludeNone })
+    await closest.find(key, { count: 200, known: peers.slice(0, 150), except: excludeNone })
     expect(asked.count).toBe(2)
   })
 
-  test('include the nodes that answered an unfinished lookup, for every caller in a small cell', async () => {
-    async function* getClosestPeers() {
-      yield { name: 'PEER_RESPONSE', from: peers[0] }
-      throw new Error('timed out')
-    }
-    const closest = new ClosestPeers({ getClosestPeers } as unknown as Dht, () => 0)
+  test('include the result of a running lookup, for every caller in a small cell', async () => {
+    const { dht, asked } = dhtWith([peers[0]!])
+    const closest = new ClosestPeers(dht, () => 0)
     const find = () => closest.find(key, { count: 8, known: [], isPartial: true, except: excludeNone })
     expect(await Promise.all([find(), find()])).toEqual([[peers[0]], [peers[0]]])
+    expect(asked.count).toBe(1)
   })
 
   test('exclude DHT results that are known to be gone', async () => {

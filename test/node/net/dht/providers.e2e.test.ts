@@ -34,7 +34,8 @@ async function join({ hasOwnCell = false } = {}) {
     attributes: {},
   }
   members.set(self, info)
-  const nodes = { list: () => (hasOwnCell ? [info] : [...members.values()]), hasSeveralCells: () => hasOwnCell }
+  const cell = [info]
+  const nodes = { list: () => (hasOwnCell ? cell : [...members.values()]), hasSeveralCells: () => hasOwnCell }
   providers.configure({ nodes, hasFallback: false, checkMs: 50 })
 
   const ports = { vo: 'vo', providers, closest: async () => [self], isGone: () => false, onRefused: () => {} }
@@ -54,6 +55,7 @@ async function join({ hasOwnCell = false } = {}) {
   onTestFinished(() => publisher.stop())
   return {
     network,
+    cell,
     applications,
     control(): void {
       job.isController = true
@@ -123,3 +125,49 @@ test('nodes that know no other member find both by routing, while a third of the
   await Promise.all([first.network.stop(), rest[0]!.network.stop(), putToSleep(sleeper)])
   await expectFound(reader, owner)
 })
+
+test('a publisher replaces its holders in other cells once its own cell has turned over', async () => {
+  const owner = await join({ hasOwnCell: true })
+  const joinOwner = async (count: number): Promise<Member[]> => {
+    const joined = await joinMany(count, { hasOwnCell: true })
+    for (const { network } of joined) await network.connect(owner.network.self)
+    await until('the newcomers know the owner', () => joined.every((member) => tableSizeOf(member) > 0))
+    return joined
+  }
+  const holders = await joinOwner(2)
+  await until('the owner knows the holders', () => tableSizeOf(owner) === 2)
+  owner.cell.push(...holders[0]!.cell)
+  await owner.network.providers.provide('key')
+  await Promise.all(holders.map(({ network }) => network.stop()))
+
+  const [reader] = (await joinOwner(2)) as [Member]
+  expect(await reader.network.providers.find('key')).toEqual([])
+  owner.cell.pop()
+  await expect.poll(() => reader.network.providers.find('key')).toEqual([owner.network.self])
+})
+
+test('a lookup follows referrals, and removes a node that fails from the routing table', async () => {
+  const [reader, middle, far, gone] = (await joinMany(4, { hasOwnCell: true })) as [Member, Member, Member, Member]
+  // Without this, a refresh of the routing tables could introduce the nodes first.
+  for (const { network } of [reader, middle, far, gone])
+    network.useTopology({ list: () => [], hasSeveralCells: () => false })
+  await Promise.all([middle, gone].map(({ network }) => reader.network.connect(network.self)))
+  await middle.network.connect(far.network.self)
+  await until('the nodes form a chain', () => tableSizeOf(reader) === 2 && tableSizeOf(middle) === 2)
+  await gone.network.stop()
+
+  const among = { count: 8, known: [], isPartial: true, except: () => false }
+  const found = await reader.network.closest(Uint8Array.of(1), among)
+  expect(found.toSorted()).toEqual([middle.network.self, far.network.self].toSorted())
+  expect(reader.network.metrics()).toMatchObject({ dht_lookups: 1, dht_lookup_hops: 2, dht_lookup_requests: 3 })
+  await until('the table holds the two nodes that answer', async () => {
+    await reader.network.providers.find('key')
+    const { dht_lookup_requests: before } = reader.network.metrics()
+    await reader.network.providers.find('key')
+    return tableSizeOf(reader) === 2 && reader.network.metrics()['dht_lookup_requests'] === before! + 2
+  })
+})
+
+function tableSizeOf({ network }: Member): number {
+  return network.metrics()['dht_table_peers_count']!
+}

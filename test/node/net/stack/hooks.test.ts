@@ -12,6 +12,7 @@ const HOOKS: Readonly<Record<string, readonly string[]>> = {
   'admission/stream-guard.ts': ['connection.muxer.addEventListener'],
   'connections/keepalive.ts': ['connection.maConn.addEventListener', 'connection.muxer.ping'],
   'dht/kad.ts': [
+    'dht.components.connectionManager.openStream',
     'dht.providers.getProviders',
     'dht.network.sendRequest',
     'dht.network.sendMessage',
