@@ -30,7 +30,7 @@ export class DirectoryNode implements TestbedNode {
     discovery.watch(({ id, state }) => {
       if (state === 'suspect' || state === 'dead') network.requestProbe(id)
     })
-    const hasGone = (peer: PeerId): boolean => isGone(discovery.get(peer)?.state)
+    const hasGone = (peer: PeerId): boolean => isGone(discovery.get(peer)?.state ?? 'alive')
     this.#applications = new Applications(
       {
         vo: VO,
@@ -39,7 +39,7 @@ export class DirectoryNode implements TestbedNode {
           network.closest(key, {
             count,
             known: discovery.list().flatMap(({ id, state }) => (isGone(state) ? [] : id)),
-            isPartial: discovery.hasSeveralCells(),
+            isPartial: discovery.hasSeveralCells?.(),
             except: hasGone,
           }),
         isGone: hasGone,

@@ -34,7 +34,7 @@ export async function playForParent(time: VirtualTime): Promise<void> {
     })
     send({ type: 'report', report: { ...report, events: report.events + time.firedCount } })
   } catch (thrown) {
-    send({ type: 'error', error: asRoostError(thrown).toJSON().error })
+    send({ type: 'error', error: asRoostError(thrown).toJSON() })
   }
 }
 

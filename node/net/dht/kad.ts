@@ -21,6 +21,7 @@ export type Dht = KadDHT & {
   >
   readonly routingTable: SingleKadDHT['routingTable'] & {
     find(peer: PeerId): Promise<PeerId | undefined>
+    closestPeers(position: Uint8Array, options: { count: number }): PeerId[]
     /** Tags the 20 closest peers, so that libp2p redials them. */
     readonly closestPeerTagger?: { stop(): void }
     add(peer: PeerId): Promise<void>

@@ -99,7 +99,7 @@ export async function playDirectory(context: ScenarioContext, testbed: Testbed):
 async function formCells(context: ScenarioContext, grid: DirectoryGrid): Promise<void> {
   const cellCountMax = context.settings.tuning?.selection.cellCountMax ?? Infinity
   const isSettled = (): boolean =>
-    grid.upCount <= cellCountMax || grid.up.every((index) => grid.discoveryAt(index).hasSeveralCells())
+    grid.upCount <= cellCountMax || grid.up.every((index) => grid.discoveryAt(index).hasSeveralCells?.())
   await grow(context, grid, startCount(context), { growthShare: 0.2, settleCycles: SETTLE_CYCLES, isSettled })
 }
 

@@ -16,7 +16,7 @@ const HOOKS: Readonly<Record<string, readonly string[]>> = {
     'dht.providers.getProviders',
     'dht.network.sendRequest',
     'dht.network.sendMessage',
-    ...['find', 'add', 'remove', 'addEventListener', 'closestPeerTagger.stop'].map(
+    ...['find', 'closestPeers', 'add', 'remove', 'addEventListener', 'closestPeerTagger.stop'].map(
       (name) => `dht.routingTable.${name}`,
     ),
   ],
