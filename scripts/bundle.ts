@@ -44,13 +44,7 @@ const COMMAND_ENTRIES = [
 ]
 
 const OPTIONS = {
-  input: {
-    roost: 'roost.ts',
-    client: 'client.ts',
-    sim: 'sim/library.ts',
-    testbed: 'testbed/worker.ts',
-    contract: 'overlay/contract/index.ts',
-  },
+  input: { roost: 'roost.ts', client: 'client.ts', sim: 'sim/library.ts', contract: 'overlay/contract/index.ts' },
   platform: 'node',
   // Programs may import the client on Node.js 20, which cannot parse `using`.
   transform: { target: 'es2024' },
@@ -89,6 +83,7 @@ async function bundle(): Promise<string[]> {
     await buildLibrary('plugin.ts', 'dist/plugin.js', [importsFromVendor]),
     // It runs on the application's libp2p, so its packages come from the application's node_modules.
     await buildLibrary('node/net/library/index.ts', 'dist/discovery.js', []),
+    ...(await buildTestbed()),
   ]
   return [
     ...output.map(({ fileName }) => join('dist', fileName)),
@@ -102,6 +97,17 @@ async function bundle(): Promise<string[]> {
 async function buildLibrary(input: string, file: string, plugins: Plugin[]): Promise<string> {
   await build({ ...OPTIONS, input, plugins, output: { file, comments: false, codeSplitting: false } })
   return file
+}
+
+/** Builds the simulator's worker thread apart from the CLI. It is split, because it replaces the timers before it loads the rest. */
+async function buildTestbed(): Promise<string[]> {
+  const { output } = await build({
+    ...OPTIONS,
+    input: { testbed: 'testbed/worker.ts' },
+    plugins: [inlineScripts, withoutBareImports, inAscii, importsFromVendor],
+    output: { ...OPTIONS.output, chunkFileNames: 'testbed-[hash].js' },
+  })
+  return output.map(({ fileName }) => join('dist', fileName))
 }
 
 /** Returns all modules in the chunks that importing these entry points would load. */

@@ -34,6 +34,10 @@ export const MEASURED: Readonly<Record<string, readonly { nodes: number; timeMs:
     { nodes: 50, timeMs: 850, memoryBytes: 120000000 },
     { nodes: 300, timeMs: 2700, memoryBytes: 180000000 },
   ],
+  directory: [
+    { nodes: 8, timeMs: 20000, memoryBytes: 400000000 },
+    { nodes: 200, timeMs: 600000, memoryBytes: 3500000000 },
+  ],
   replica: [
     { nodes: 6, timeMs: 770, memoryBytes: 110000000 },
     { nodes: 30, timeMs: 2700, memoryBytes: 170000000 },

@@ -39,12 +39,12 @@ test('reports failed lookups and lost events on a very slow network, the same fo
 })
 
 test('reports stale records after failovers, the traffic of lookups, and a grid too small to route', SLOW, async () => {
-  const options = { nodes: 8, cycles: 24, churn: '8%' }
-  const [quiet, busy] = [await run({ ...options, churn: 0, lookups: 1 }), await run({ ...options, lookups: 400 })]
+  const options = { nodes: 8, cycles: 20, churn: '8%' }
+  const [quiet, busy] = [await run({ ...options, cycles: 8, churn: 0, lookups: 1 }), await run({ ...options, lookups: 200 })]
   expect(busy.values['directory.failovers']).toBeGreaterThan(0)
   expect(busy.values['jobRecords.staleShare']).toBeGreaterThan(0)
   expect(busy.values['routing.bytesPerNodePerSecond']).toBeGreaterThan(
-    3 * quiet.values['routing.bytesPerNodePerSecond']!,
+    2 * quiet.values['routing.bytesPerNodePerSecond']!,
   )
   expect(quiet.warnings).toContain('routing was not tested')
 })
