@@ -36,7 +36,7 @@ export const MEASURED: Readonly<Record<string, readonly { nodes: number; timeMs:
   ],
   directory: [
     { nodes: 8, timeMs: 20000, memoryBytes: 400000000 },
-    { nodes: 200, timeMs: 600000, memoryBytes: 3500000000 },
+    { nodes: 200, timeMs: 700000, memoryBytes: 5000000000 },
   ],
   replica: [
     { nodes: 6, timeMs: 770, memoryBytes: 110000000 },

@@ -62,7 +62,7 @@ export const MODELS = {
   'random-walk': { ...BASELINE, command: 'selection --protocol random-walk' },
   central: { ...BASELINE, command: 'selection --protocol central' },
   attack: { command: 'attack', sizes: [50, 300], cycles: 20, setupCycles: 25, nodeBytes: 55_000 },
-  directory: { command: 'directory', sizes: [8, 200], cycles: 30, setupCycles: 12, nodeBytes: 8_000_000 },
+  directory: { command: 'directory', sizes: [8, 200], cycles: 30, setupCycles: 12, nodeBytes: 20_000_000 },
   replica: { command: 'replica', sizes: [6, 30], cycles: 30, setupCycles: 1, nodeBytes: 1_000_000 },
   jobs: { command: 'jobs', sizes: [20, 100], cycles: 24, setupCycles: 100, nodeBytes: 500_000 },
   files: { command: 'files', sizes: [6, 12], cycles: 12, setupCycles: 30, nodeBytes: 5_000_000 },

@@ -7,7 +7,7 @@ export const directory: Scenario = {
   name: 'directory',
   summary: 'users find jobs and applications and follow job events under churn, on the real DHT and pub/sub',
   // Every node is a whole libp2p instance, and there is no model for larger grids.
-  nodes: { min: 8, max: 500, default: 200 },
+  nodes: { min: 8, max: 300, default: 200 },
   settings: {
     cycles: '30',
     churn: '0.01',

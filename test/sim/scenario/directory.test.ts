@@ -40,7 +40,10 @@ test('reports failed lookups and lost events on a very slow network, the same fo
 
 test('reports stale records after failovers, the traffic of lookups, and a grid too small to route', SLOW, async () => {
   const options = { nodes: 8, cycles: 20, churn: '8%' }
-  const [quiet, busy] = [await run({ ...options, cycles: 8, churn: 0, lookups: 1 }), await run({ ...options, lookups: 200 })]
+  const [quiet, busy] = [
+    await run({ ...options, cycles: 8, churn: 0, lookups: 1 }),
+    await run({ ...options, lookups: 200 }),
+  ]
   expect(busy.values['directory.failovers']).toBeGreaterThan(0)
   expect(busy.values['jobRecords.staleShare']).toBeGreaterThan(0)
   expect(busy.values['routing.bytesPerNodePerSecond']).toBeGreaterThan(
@@ -50,5 +53,5 @@ test('reports stale records after failovers, the traffic of lookups, and a grid 
 })
 
 test('refuses a grid that is too large to run', async () => {
-  await expect(run({ nodes: 501 })).rejects.toThrow('from 8 to 500')
+  await expect(run({ nodes: 301 })).rejects.toThrow('from 8 to 300')
 })
