@@ -93,6 +93,7 @@ async function bundle(): Promise<string[]> {
     ...output.map(({ fileName }) => join('dist', fileName)),
     'dist/plugin.js',
     DISCOVERY_BUNDLE,
+    ...(await buildTestbed()),
     'dist/THIRD-PARTY-LICENSES',
     ...vendorFiles,
   ]
@@ -107,6 +108,17 @@ async function buildLibrary(input: string, file: string, plugins: Plugin[]): Pro
     output: { file, comments: false, codeSplitting: false },
   })
   return output[0]
+}
+
+/** Builds the simulator's worker thread apart from the CLI. It is split, because it replaces the timers before it loads the rest. */
+async function buildTestbed(): Promise<string[]> {
+  const { output } = await build({
+    ...OPTIONS,
+    input: { testbed: 'testbed/worker.ts' },
+    plugins: [inlineScripts, withoutBareImports, inAscii, importsFromVendor],
+    output: { ...OPTIONS.output, chunkFileNames: 'testbed-[hash].js' },
+  })
+  return output.map(({ fileName }) => join('dist', fileName))
 }
 
 /** Returns all modules in the chunks that importing these entry points would load. */

@@ -15,3 +15,4 @@ export {
 export { Rejoiner } from './connections/index.ts'
 export { callerOf, joinStreams } from './streams/index.ts'
 export { createNetwork } from './network.ts'
+export { MemoryNetwork } from './transport/index.ts'

@@ -8,6 +8,7 @@ import type {
   CallWire,
   Ban,
   Env,
+  NodeInfo,
   PeerId,
   Plain,
   Protocol,
@@ -20,6 +21,7 @@ import {
   ClosestPeers,
   DhtDirectory,
   DhtProviders,
+  Lookups,
   PeerPruner,
   prefersJobValue,
   RoutingUpkeep,
@@ -74,7 +76,7 @@ import {
 import { makeGridNode, startGridNode, type GridNode, type GridNodeDependencies } from './stack/index.ts'
 import { GossipEvents, guardPubsub } from './pubsub/index.ts'
 import { Detours, followBestPath, FORWARD_PROTOCOL, Forwarding, Reachability } from './nat/index.ts'
-import { pathOf, viaOf } from './transport/index.ts'
+import { pathOf, viaOf, type MakeTransport } from './transport/index.ts'
 import { createGridPool } from './grid-pool.ts'
 import { Trimmer } from './trimmer.ts'
 
@@ -91,9 +93,13 @@ const PULL_STREAMS_COUNT_MAX = 4
 
 /**
  * Creates and starts the network. Rejects with `PORT_TAKEN`, `ADDRESS_UNAVAILABLE` or `STORE_FAILED`, and leaves
- * nothing running in that case.
+ * nothing running in that case. The simulator passes `makeTransport` to replace the sockets.
  */
-export async function createNetwork(options: NetworkOptions, dependencies: NetworkDependencies): Promise<Network> {
+export async function createNetwork(
+  options: NetworkOptions,
+  dependencies: NetworkDependencies,
+  makeTransport?: MakeTransport,
+): Promise<Network> {
   const counters = new Counters()
   const { runtime, log, admission } = dependencies
   const scorer: PeerScorer = new PeerScorer({
@@ -112,6 +118,7 @@ export async function createNetwork(options: NetworkOptions, dependencies: Netwo
   const node = await makeNode(options, dependencies, {
     gate,
     counters,
+    makeTransport,
     // Only called after the node has started, when `network` is defined.
     isReachable: () => network.isReachable,
     aroundDial: (peer, dial) => network.aroundDhtDial(peer, dial),
@@ -135,7 +142,7 @@ export async function createNetwork(options: NetworkOptions, dependencies: Netwo
 async function makeNode(
   options: NetworkOptions,
   { runtime: { crypto }, vo }: NetworkDependencies,
-  parts: Pick<GridNodeDependencies, 'gate' | 'counters' | 'isReachable' | 'isNear' | 'isAlive' | 'aroundDial'>,
+  parts: Omit<GridNodeDependencies, 'validate' | 'prefer'>,
 ): Promise<GridNode> {
   try {
     return await makeGridNode(options, {
@@ -169,6 +176,7 @@ class Libp2pNetwork implements Network {
   readonly #httpClient: HttpClient
   readonly #tunnels: TunnelServer
   readonly #forwardedTunnels: TunnelServer
+  readonly #lookups: Lookups
   readonly #closest: ClosestPeers
   readonly #joinServer: JoinServer
   readonly #reachability: Reachability
@@ -262,11 +270,15 @@ class Libp2pNetwork implements Network {
       this.#driver.leaveRelay(peer)
       this.#httpClient.retire(peer)
     })
-    this.#closest = new ClosestPeers(dht, () => runtime.nowMs)
+    // A client has no topology, but learns the members from its gateway.
+    const members = (): readonly NodeInfo[] => (this.#topology ?? this.providers.nodes)?.list() ?? []
+    this.#lookups = new Lookups({ self, dht, store: libp2p.peerStore, counters, members })
+    this.#closest = new ClosestPeers(this.#lookups, () => runtime.nowMs)
     this.providers = new DhtProviders({
       libp2p,
       dht,
       closest: this.#closest,
+      lookups: this.#lookups,
       vo,
       connect: (peer) => this.connect(peer),
     })
@@ -296,6 +308,7 @@ class Libp2pNetwork implements Network {
       dht,
       store: libp2p.peerStore,
       closest: this.#closest,
+      lookups: this.#lookups,
       topology: () => this.#topology,
     })
     this.#trimmer = new Trimmer({
@@ -596,7 +609,7 @@ class Libp2pNetwork implements Network {
     this.#tunnels.stop()
     this.#forwardedTunnels.stop()
     this.#node.transport.abort()
-    this.#closest.stop()
+    this.#lookups.stop()
     await this.#httpClient.stop()
     await this.#node.libp2p.stop()
     await this.#node.closeStore()

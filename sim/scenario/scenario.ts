@@ -2,6 +2,7 @@ import type { Rng } from '../../overlay/env/index.ts'
 import type { AttackName } from '../adversary/index.ts'
 import type { Churn } from '../churn/index.ts'
 import type { NetworkOptions, Simulation } from '../engine/index.ts'
+import type { PlayOptions, Report } from '../play.ts'
 import type { Population } from '../population/index.ts'
 import type { ChosenProtocol, RoostParameter, Tuning } from '../protocols/index.ts'
 import type { SimulatedQuery } from '../queries/index.ts'
@@ -24,6 +25,8 @@ export interface Scenario {
   readonly assumptions?: readonly string[]
   /** Runs the scenario. Rejects with `SIMULATION_VIOLATION` if an invariant fails. */
   play(context: ScenarioContext): Promise<Sections>
+  /** If set, performs the whole run elsewhere, and `play` is not called. */
+  delegate?(options: PlayOptions): Promise<Report>
 }
 
 /** The scenario settings, named after their flags. */
@@ -38,6 +41,7 @@ export type SettingName =
   | 'constrain'
   | 'share'
   | 'want'
+  | 'lookups'
   | 'attackers'
   | 'latency'
   | 'loss'
@@ -61,6 +65,7 @@ export interface Settings {
   readonly kill?: { readonly share: number; readonly cycle: number }
   readonly population?: Population
   readonly queries?: readonly SimulatedQuery[]
+  readonly lookups?: number
   readonly attackers?: { readonly share: number; readonly attack: AttackName }
   readonly workload?: readonly WorkloadJob[]
   /** The run time of each job, in milliseconds. */

@@ -5,7 +5,7 @@ import { gossipsub } from '@libp2p/gossipsub'
 import type { GossipSub } from '@libp2p/gossipsub'
 import { identify } from '@libp2p/identify'
 import type { Identify } from '@libp2p/identify'
-import type { Connection, Libp2p } from '@libp2p/interface'
+import type { Connection, Libp2p, PeerId } from '@libp2p/interface'
 import { kadDHT, passthroughMapper } from '@libp2p/kad-dht'
 import { noise } from '@libp2p/noise'
 import { ping } from '@libp2p/ping'
@@ -42,7 +42,7 @@ import { patchMuxers } from './muxer-patches.ts'
 import { noiseCrypto } from './noise-crypto.ts'
 import type { ReservationStore } from './reservation-store.ts'
 import { batchWindowUpdates } from './window-updates.ts'
-import { SocketTransport } from '../transport/index.ts'
+import { SocketTransport, type MakeTransport } from '../transport/index.ts'
 
 /** Configures the libp2p node. The settings are based on measurements. */
 
@@ -118,12 +118,14 @@ export interface GridNodeDependencies {
   readonly isAlive: (peer: string) => boolean
   /** Wraps the DHT's dials; see `Forwarding.around`. */
   readonly aroundDial: (peer: string, dial: () => Promise<Connection>) => Promise<Connection>
+  /** Replaces TCP and WebSockets. */
+  readonly makeTransport?: MakeTransport | undefined
 }
 
 /** Creates the libp2p node without starting it, so it has no sockets or timers yet. */
 export async function makeGridNode(
   settings: NetworkOptions,
-  { gate, counters, validate, prefer, isReachable, isNear, isAlive, aroundDial }: GridNodeDependencies,
+  { gate, counters, validate, prefer, isReachable, isNear, isAlive, aroundDial, makeTransport }: GridNodeDependencies,
 ): Promise<GridNode> {
   const { privateKey, listen, announce = [], store, relay, isClient = false } = settings
   const limits = { ...RELAY_LIMITS, ...relay }
@@ -147,7 +149,7 @@ export async function makeGridNode(
     ...(datastore !== undefined && { datastore }),
     peerStore: NO_PEER_EXPIRY,
     transports: [
-      (components) => (sockets = new SocketTransport(components, settings)),
+      (components) => (sockets = makeTransport?.(components, settings) ?? new SocketTransport(components, settings)),
       (components) => {
         const transport = circuitRelayTransport({
           maxInboundStopStreams: RELAYED_STREAMS_COUNT_MAX,
@@ -227,10 +229,15 @@ export async function makeGridNode(
           'datastore',
           guarded,
         )
+        // kad-dht pings every node that a reply names, before adding it. As in Kademlia, only contact should add one.
         const pinger: Ping = {
-          ping: async (peer, options) => (isAlive(String(peer)) ? 0 : components.ping.ping(peer, options)),
+          async ping(peer, options) {
+            if (isAlive(String(peer))) return 0
+            if ((await dht.routingTable.find(peer as PeerId)) === undefined) throw new Error('not a contact')
+            return components.ping.ping(peer, options)
+          },
         }
-        return kadDHT({
+        const dht = kadDHT({
           ...NO_SELF_QUERY,
           protocol: KAD_PROTOCOL,
           // The default mapper drops private addresses, which many grids use.
@@ -239,6 +246,7 @@ export async function makeGridNode(
           validators: { [JOB_NAMESPACE]: (key, value) => validate(key, value) },
           selectors: { [JOB_NAMESPACE]: (_key, values) => best(values, prefer) },
         })(override(components_, 'ping', pinger)) as Dht
+        return dht
       },
       pubsub: (components) =>
         gossipsub({
