@@ -8,8 +8,8 @@ import { JobPlugin } from './job-plugin.ts'
 export const VO: string = 'f'.repeat(64)
 export const SILENT_LOG: Log = { debug() {}, info() {}, warn() {}, error() {} }
 
-/** The daemon's timeout for resolving a name. */
-const RESOLVE_MS = 5_000
+/** The daemon's timeout for resolving a name in a grid of several cells. */
+const RESOLVE_MS = 10_000
 
 /** Connects a network to discovery, the application directory and the job plugin as a daemon does, without fallbacks. */
 export class DirectoryNode implements TestbedNode {

@@ -18,8 +18,8 @@ export const SEEDS_ASSUMPTION =
   'A node joins through three random nodes that are up, so its contacts are never out of date.'
 
 /** Lists the help that a run gets, from its scenario and from its settings in force. */
-export function assumptionsOf(scenario: Pick<Scenario, 'assumptions'>, settings: GivenSettings): string[] {
-  const { discovery, start, connections, queries } = settings
+export function assumptionsOf(scenario: Scenario, settings: GivenSettings): string[] {
+  const { discovery, start, connections, queries, lookups } = settings
   const all = [
     ...(scenario.assumptions ?? []),
     discovery === 'oracle' &&
@@ -28,9 +28,8 @@ export function assumptionsOf(scenario: Pick<Scenario, 'assumptions'>, settings:
     start === 'established' && 'Nodes start with the tables that an hour of gossip would have given them.',
     queries !== undefined &&
       'Queries come from honest nodes that have been up for 10 s, and are not counted if their node fails. Attributes never change.',
-    connections === 'tcp'
-      ? 'Bandwidth and CPU time are unlimited, and no node is behind NAT.'
-      : 'Bandwidth and CPU time are unlimited, connections need no handshake, and no node is behind NAT.',
+    connections !== 'tcp' && lookups === undefined && 'Connections need no handshake.',
+    'Bandwidth and CPU time are unlimited, and no node is behind NAT.',
   ]
   return [...new Set(all)].filter((text) => text !== false)
 }

@@ -37,8 +37,6 @@ export const DIRECTORY_SECTIONS: Readonly<Record<string, SectionStyle>> = {
     ],
     notes: [
       'Nodes run the real kad-dht and gossipsub with the fallbacks off, over an in-memory transport. Signatures are real, but connections are not encrypted and admit every node.',
-      'Help that a real grid would not get: computing takes no time, bandwidth is unlimited, every node can be dialed, a new node joins through one that is up, and there is no churn before the first cycle.',
-      'Scheduling and Raft do not run: a job gets a new controller, and an application a new node, 10 s after losing the old one. Only things that exist are looked up.',
       'Discovery runs beside libp2p, so its traffic is not counted and its connections do not fill routing tables.',
     ],
     charts: [

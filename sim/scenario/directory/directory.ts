@@ -21,6 +21,11 @@ export const directory: Scenario = {
     protocol: 'roost:cellSize=32',
   },
   roostParameters: ['cellSize', 'groupings', 'view', 'gossipMs', 'exchangeMs', 'probeMs', 'suspicionMs'],
+  assumptions: [
+    'A new node joins through one that is up, and there is no churn before the first cycle.',
+    'Scheduling and Raft do not run: a job gets a new controller, and an application a new node, 10 s after losing the old one.',
+    'Only things that exist are looked up, and a lookup whose asker or target leaves is not counted.',
+  ],
   delegate: playInWorker,
   play: () => assert.fail('the scenario directory runs only in its worker thread'),
 }

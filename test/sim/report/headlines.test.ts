@@ -120,7 +120,7 @@ const PAIRS: [string, SimulateOptions, SimulateOptions, { rise?: string[]; fall?
 ]
 
 /** These sections need hand-made calendars, or another process. Their own tests make them come out bad. */
-const TESTED_ELSEWHERE = /^(lab|offline|fixedMajority|oldPolicy|directory)\./
+const TESTED_ELSEWHERE = /^(lab|offline|fixedMajority|oldPolicy|directory|jobRecords|jobEvents|routing)\./
 
 /** A time that is missing or negative was never reached, which is the worst result. */
 function figureOf(values: Values, path: string): number {
