@@ -2,6 +2,7 @@ import { shape } from '../../overlay/env/index.ts'
 import { nearest, RoostError } from '../../overlay/error/index.ts'
 import { callable, checkDefinition, loadDefault, moduleFileOf, splitParameters } from '../modules.ts'
 import { central } from './central.ts'
+import { full } from './full/full.ts'
 import type { DiscoveryProtocol } from './protocol.ts'
 import { randomWalk } from './random-walk.ts'
 import { ROOST_PARAMETERS, type RoostParameter, type Tuning, tuningFor } from './roost.ts'
@@ -13,7 +14,7 @@ export interface ChosenProtocol {
   readonly parameters: Readonly<Record<string, number>>
 }
 
-const BASELINES: readonly DiscoveryProtocol[] = [xtreemos, randomWalk, central]
+const BASELINES: readonly DiscoveryProtocol[] = [xtreemos, randomWalk, central, full]
 
 export const PROTOCOL_NAMES: readonly string[] = ['roost', ...BASELINES.map(({ name }) => name)]
 
