@@ -1,8 +1,9 @@
-import type { Descriptor } from '../descriptor/index.ts'
+import { peerKey, type Descriptor } from '../descriptor/index.ts'
 import type { PeerId } from '../env/index.ts'
 import type { MembershipEnv } from './env.ts'
+import { isGone } from './member.ts'
 import type { MemberTable } from './member-table.ts'
-import { UPDATE_COUNT_MAX, type Update } from './messages.ts'
+import { UPDATE_COUNT_MAX, type Piggyback, type Update } from './messages.ts'
 import type { MembershipOptions } from './options.ts'
 import { confirmersOf, relaysOf, subgroupBits, subgroupOf } from './roles.ts'
 import type { Suspicions } from './suspicions.ts'
@@ -22,6 +23,7 @@ const MASS_FAILURE_SHARE = 0.06
 const DEATH_COUNT_DECAY = 0.8
 /** The number of probe intervals for which the group keeps gossiping deaths after a sign of mass failure. */
 const ALERT_TICK_COUNT = 15
+const NO_DEATHS: Piggyback = { updates: NO_UPDATES, deadKeys: [] }
 
 /**
  * Disseminates updates by piggybacking them on pings and acks (SWIM, section 4.1). Like memberlist, it also gossips to
@@ -29,7 +31,8 @@ const ALERT_TICK_COUNT = 15
  *
  * Gossip delivers each update about 2 ln(n) times to every member, and one failure causes five updates. A large group
  * therefore sends a suspicion only to a few *confirmers*, and a death once to each member, through one relay per
- * subgroup. Piggybacking repairs the losses, and gossip takes over if many members fail at once.
+ * subgroup. Piggybacking repairs the losses. It names each death by a four-byte key, since nearly every recipient has it
+ * already. Gossip takes over if many members fail at once.
  */
 export class Disseminator {
   readonly #table: MemberTable
@@ -152,6 +155,35 @@ export class Disseminator {
       { type: 'suspect', peer: to, sequence: member.sequence, from },
       ...updates.filter((update) => subjectOf(update) !== to).slice(0, UPDATE_COUNT_MAX - 1),
     ]
+  }
+
+  /** Returns the updates for a ping or an ack. If deaths travel by relays and `acceptsKeys`, they are sent as keys. */
+  piggybackFor(to: PeerId, acceptsKeys = true): Piggyback {
+    const updates = this.updatesFor(to)
+    if (!acceptsKeys || !this.isLarge || this.isAlert || this.#table.livingNeighbours()) return { updates }
+    if (updates.length === 0) return NO_DEATHS
+    const isKeyed = (update: Update): boolean => update.type === 'dead' && update.peer !== to
+    return {
+      updates: updates.filter((update) => !isKeyed(update)),
+      deadKeys: updates.filter(isKeyed).map((update) => peerKey(subjectOf(update))),
+    }
+  }
+
+  /** Asks a peer for those of its keyed deaths that this node has missed, and returns their members. */
+  onDeadKeys(from: PeerId, deadKeys: readonly number[], env: MembershipEnv): PeerId[] {
+    const missed = deadKeys.flatMap((key) => this.#table.withKey(key) ?? []).filter(({ state }) => !isGone(state))
+    if (missed.length > 0) env.send(from, { type: 'missed', keys: missed.map(({ peer }) => peerKey(peer)) })
+    return missed.map(({ peer }) => peer)
+  }
+
+  onMissed(from: PeerId, keys: readonly number[], env: MembershipEnv): void {
+    const updates = [...new Set(keys)].flatMap((key): Death[] => {
+      const member = this.#table.withKey(key)
+      return member?.state === 'dead'
+        ? [{ type: 'dead', peer: member.peer, sequence: member.sequence, from: env.self }]
+        : []
+    })
+    if (updates.length > 0) env.send(from, { type: 'gossip', updates, isDirect: true })
   }
 
   #everyone(): Descriptor[] {

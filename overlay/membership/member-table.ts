@@ -60,6 +60,12 @@ export class MemberTable {
     return row < 0 ? undefined : this.#memberAt(row)
   }
 
+  /** Returns a member with this `peerKey`. */
+  withKey(key: number): Member | undefined {
+    const row = this.#index.rowOf(undefined, key, this.#rows)
+    return row < 0 ? undefined : this.#memberAt(row)
+  }
+
   /** Yields all members in no particular order. It is safe to remove the member just yielded. */
   *all(): Generator<Member> {
     for (let row = this.#count - 1; row >= 0; row--) if (row < this.#count) yield this.#memberAt(row)

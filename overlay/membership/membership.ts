@@ -172,10 +172,14 @@ export class Membership implements Protocol<MembershipMessage, MembershipTimer, 
       for (const update of message.updates) this.#applyUpdate(update, from, message, env)
       this.#forwardRefutation(from, message.updates, env)
     }
+    // The request for a missed death or its reply may be lost too, so this node also probes the member.
+    if ('deadKeys' in message && message.deadKeys?.length)
+      for (const peer of this.#disseminator.onDeadKeys(from, message.deadKeys, env)) this.requestProbe(peer, env)
     if (message.type === 'ping') {
       this.#reconcileSequence(from, message.sequence, env)
       const { sequence } = this.#dependencies.own()
-      env.send(from, { type: 'ack', probe: message.probe, sequence, updates: this.#disseminator.updatesFor(from) })
+      const piggyback = this.#disseminator.piggybackFor(from, message.deadKeys !== undefined)
+      env.send(from, { type: 'ack', probe: message.probe, sequence, ...piggyback })
     } else if (message.type === 'ack') {
       this.#reconcileSequence(from, message.sequence, env)
       this.#prober.acknowledge(from, message, env)
@@ -183,6 +187,8 @@ export class Membership implements Protocol<MembershipMessage, MembershipTimer, 
       this.#prober.nack(from, message.probe)
     } else if (message.type === 'ping-for-me') {
       this.#prober.handlePingRequest(from, message, env)
+    } else if (message.type === 'missed') {
+      this.#disseminator.onMissed(from, message.keys, env)
     } else if (message.type === 'introduce') {
       env.send(from, { type: 'gossip', updates: [{ type: 'alive', descriptor: this.#dependencies.own() }] })
     }

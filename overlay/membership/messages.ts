@@ -11,14 +11,24 @@ export type Update =
   | { readonly type: 'dead'; readonly peer: PeerId; readonly sequence: number; readonly from: PeerId }
   | { readonly type: 'left'; readonly peer: PeerId; readonly sequence: number; readonly signature: Uint8Array }
 
+/** What a ping or an ack carries besides the probe. */
+export interface Piggyback {
+  readonly updates: readonly Update[]
+  /**
+   * The `peerKey`s of recently dead members, in place of their updates. Older nodes ignore them. In a ping, the field
+   * also says that the ack may use it.
+   */
+  readonly deadKeys?: readonly number[] | undefined
+}
+
 /**
  * SWIM messages; `ping-for-me` is the paper's ping-req. `probe` matches a reply to its probe. `sequence` is that of the
  * sender's newest descriptor, which lets the receiver detect a stale view. `nack` means that the helper is alive but
  * got no reply from the target.
  */
 export type MembershipMessage =
-  | { readonly type: 'ping'; readonly probe: number; readonly sequence: number; readonly updates: readonly Update[] }
-  | { readonly type: 'ack'; readonly probe: number; readonly sequence: number; readonly updates: readonly Update[] }
+  | (Piggyback & { readonly type: 'ping'; readonly probe: number; readonly sequence: number })
+  | (Piggyback & { readonly type: 'ack'; readonly probe: number; readonly sequence: number })
   | {
       readonly type: 'ping-for-me'
       readonly probe: number
@@ -38,6 +48,8 @@ export type MembershipMessage =
     }
   /** Asks for the receiver's own descriptor. */
   | { readonly type: 'introduce' }
+  /** Asks for the deaths behind some `deadKeys`. It goes only to their sender, because older nodes reject it. */
+  | { readonly type: 'missed'; readonly keys: readonly number[] }
 
 /** The maximum number of updates in a message. At most `DESCRIPTOR_COUNT_MAX` of them carry a descriptor. */
 export const UPDATE_COUNT_MAX = 12
@@ -61,9 +73,10 @@ const updates: shape.Shape<readonly Update[]> = (value, path) => {
   return read
 }
 const probe = shape.integer()
+const keys = shape.list(shape.integer(-0x8000_0000, 0x7fff_ffff), UPDATE_COUNT_MAX)
 const readMessage = shape.union({
-  ping: shape.record({ probe, sequence: shape.integer(), updates }),
-  ack: shape.record({ probe, sequence: shape.integer(), updates }),
+  ping: shape.record({ probe, sequence: shape.integer(), updates, deadKeys: shape.optional(keys) }),
+  ack: shape.record({ probe, sequence: shape.integer(), updates, deadKeys: shape.optional(keys) }),
   'ping-for-me': shape.record({ probe, target: shape.peerId, updates }),
   nack: shape.record({ probe }),
   gossip: shape.record({
@@ -73,6 +86,7 @@ const readMessage = shape.union({
     isFlooded: shape.optional(shape.boolean),
   }),
   introduce: shape.record({}),
+  missed: shape.record({ keys }),
 })
 
 export const membershipWire: Wire<MembershipMessage> = {

@@ -24,15 +24,15 @@ export class PeerIndex {
     for (let row = 0; row < count; row++) this.add(rows.at(row)!, row)
   }
 
-  /** Returns the peer's row, or -1. `key` must be `peerKey(peer)`. */
-  rowOf(peer: PeerId, key: number, rows: Column): number {
+  /** Returns the peer's row, or -1. `key` must be `peerKey(peer)`. Without a peer, any row with that key matches. */
+  rowOf(peer: PeerId | undefined, key: number, rows: Column): number {
     const slots = this.#slots
     if (slots.length === 0) return -1
     for (let slot = this.#firstSlot(key); slots[slot] !== 0; slot = this.#after(slot)) {
       if (((slots[slot]! ^ key) & ~this.#rowMask & ROW_COUNT_MAX) !== 0) continue
       const row = this.#rowIn(slot)
       const held = rows.at(row)!
-      if (keyOf(held) === key && held.peer === peer) return row
+      if (keyOf(held) === key && (held.peer === peer || peer === undefined)) return row
     }
     return -1
   }

@@ -203,8 +203,8 @@ export class Prober {
       silentHelpers: NO_HELPERS,
       stopTiming: this.#timeRequest?.(target),
     })
-    const updates = this.#disseminator.updatesFor(target)
-    env.send(target, { type: 'ping', probe: id, sequence: this.#own().sequence, updates })
+    const piggyback = this.#disseminator.piggybackFor(target)
+    env.send(target, { type: 'ping', probe: id, sequence: this.#own().sequence, ...piggyback })
     if (waitMs !== undefined) env.wakeAfter(waitMs, { type: 'unanswered', probe: id })
     return id
   }

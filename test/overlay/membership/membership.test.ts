@@ -5,6 +5,7 @@ import {
   Membership,
   membershipWire,
   mintDescriptor,
+  peerKey,
   type Descriptor,
   type MembershipEvent,
   type MembershipMessage,
@@ -610,4 +611,43 @@ test('a node that gets no replies at all slows its probes until replies resume',
   expect(probesIn(18_000, [])).toBeLessThanOrEqual(4)
   probesIn(90_000, others)
   expect(probesIn(10_000, others)).toBeGreaterThanOrEqual(10)
+})
+
+describe('a death in a group that uses relays', () => {
+  const ping = { type: 'ping', probe: 1, sequence: 1, updates: [] } as const
+  const carol = ids[3]!
+
+  /** Returns a node that a relay has just told of Alice's death. */
+  function informed(options: Parameters<typeof watcher>[1] = { gossipCountMax: 8 }): ReturnType<typeof watcher> {
+    const side = watcher(ids.slice(1), options)
+    side.hear(carol, { type: 'gossip', updates: [dead(alice, 1, carol)], isDirect: true })
+    return side
+  }
+
+  test('is piggybacked as a key, which a member that missed it exchanges for the update', () => {
+    const [knowing, missing] = [informed(), watcher(ids.slice(1), { gossipCountMax: 8 })]
+    knowing.hear(bob, { ...ping, deadKeys: [] })
+    const [ack] = knowing.env.takeSent()
+    expect(ack!.message).toMatchObject({ type: 'ack', updates: [], deadKeys: [peerKey(alice)] })
+    missing.hear(bob, ack!.message)
+    expect(missing.state(alice)).toBe('alive')
+    knowing.hear(bob, missing.sentTo(bob)[0]!)
+    missing.hear(bob, knowing.sentTo(bob)[0]!)
+    expect(missing.state(alice)).toBe('dead')
+  })
+
+  test('is piggybacked in full for an older node, and in a small group', () => {
+    const [older, small] = [informed(), informed({})]
+    older.hear(bob, ping)
+    small.hear(bob, { ...ping, deadKeys: [] })
+    const ack = { type: 'ack', probe: 1, sequence: 10, updates: [dead(alice, 1, carol)] }
+    expect([older.sentTo(bob), small.sentTo(bob)]).toEqual([[ack], [ack]])
+  })
+
+  test('is neither requested if it is known or of a stranger, nor invented on request', () => {
+    const side = informed()
+    side.hear(bob, { ...ping, type: 'ack', deadKeys: [peerKey(alice), 7] })
+    side.hear(bob, { type: 'missed', keys: [peerKey(carol), 7] })
+    expect(side.sentTo(bob)).toEqual([])
+  })
 })
