@@ -1,5 +1,5 @@
 import type { Descriptor } from '../descriptor/index.ts'
-import type { Rng } from '../env/index.ts'
+import type { PeerId, Rng } from '../env/index.ts'
 import type { HomeCell } from '../secure-sampling/index.ts'
 import type { CellGossip } from '../selection/index.ts'
 
@@ -45,6 +45,10 @@ export class Home implements HomeCell {
 
   members(): readonly Descriptor[] {
     return this.#cell.grouping.cell.descriptors()
+  }
+
+  has(peer: PeerId): boolean {
+    return this.#cell.grouping.cell.get(peer) !== undefined
   }
 
   pick(rng: Rng): Descriptor | undefined {

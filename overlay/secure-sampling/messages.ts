@@ -15,7 +15,12 @@ export type GuestsMessage =
   | { readonly type: 'welcome'; readonly round: number }
   | { readonly type: 'ask'; readonly round: number; readonly key: number }
   | { readonly type: 'refer'; readonly round: number; readonly descriptors: readonly Descriptor[] }
-  | { readonly type: 'push'; readonly visits: readonly Registration[] }
+  | {
+      readonly type: 'push'
+      readonly visits: readonly Registration[]
+      /** The recipient need not forward these. Older nodes forward them once. */
+      readonly isLast?: boolean | undefined
+    }
   | { readonly type: 'give'; readonly visits: readonly Registration[] }
   | {
       readonly type: 'summary'
@@ -59,7 +64,7 @@ const readMessage = shape.union({
   welcome: shape.record({ round }),
   ask: shape.record({ round, key: int32 }),
   refer: shape.record({ round, descriptors: shape.list(readDescriptor, REFERRED_COUNT_MAX) }),
-  push: shape.record({ visits: registrations }),
+  push: shape.record({ visits: registrations, isLast: shape.optional(shape.boolean) }),
   give: shape.record({ visits: registrations }),
   summary: shape.record({ ...cell, digests: shape.list(int32, BUCKET_COUNT), wallMs }),
   holdings: shape.record({

@@ -1,5 +1,5 @@
 import type { Descriptor } from '../descriptor/index.ts'
-import type { Rng } from '../env/index.ts'
+import type { PeerId, Rng } from '../env/index.ts'
 
 export interface SecureSamplingOptions {
   /** The target size of the sample. */
@@ -17,8 +17,10 @@ export interface SecureSamplingOptions {
   readonly exchangeCycleCount: number
   /** How long to batch registrations before pushing them. Those beyond `pushCountMax` are left to anti-entropy. */
   readonly pushMs: number
-  readonly pushFanout: number
   readonly pushCountMax: number
+  /** The pushes of one registration, as a share of the cell. Each hop goes to at least `pushFanout` members. */
+  readonly pushShare: number
+  readonly pushFanout: number
   /** The number of members that should accept a registration, using at most `pathCountMax` paths per term. */
   readonly welcomeCount: number
   readonly pathCountMax: number
@@ -37,7 +39,7 @@ export interface SecureSamplingOptions {
 
 /**
  * The default secure sampling settings. A term is 60 cycles. A cell of 500 then receives two or three registrations per
- * second, each about twice.
+ * second.
  */
 export const SECURE_SAMPLING_DEFAULTS: SecureSamplingOptions = {
   viewSize: 20,
@@ -46,6 +48,7 @@ export const SECURE_SAMPLING_DEFAULTS: SecureSamplingOptions = {
   cycleMs: 5_000,
   exchangeCycleCount: 3,
   pushMs: 4_000,
+  pushShare: 0.25,
   pushFanout: 2,
   pushCountMax: 128,
   welcomeCount: 3,
@@ -72,6 +75,7 @@ export interface HomeCell {
   /** The number of members, including this node. */
   readonly memberCount: number
   members(): readonly Descriptor[]
+  has(peer: PeerId): boolean
   /** Returns a uniformly random member, possibly this node. */
   pick(rng: Rng): Descriptor | undefined
   /** Nodes known in other cells. */

@@ -31,7 +31,14 @@ export interface RegistrarDependencies {
   readonly cycle: () => number
 }
 
-/** Accepts the registrations addressed to this node's cell and gossips them to the other members. */
+/** How a registration arrived: from its node, by a first or last push, or by anti-entropy. */
+type Arrival = 'direct' | 'pushed' | 'pushed-last' | 'repaired'
+
+/**
+ * Accepts the registrations addressed to this node's cell and spreads them to the other members. Two hops of pushes reach
+ * about 25% of the cell, and anti-entropy the rest. Further pushes would mostly reach members that have the registration,
+ * whereas anti-entropy compares hashes first.
+ */
 export class Registrar {
   readonly #checker: DescriptorChecker
   readonly #home: HomeCell
@@ -42,7 +49,8 @@ export class Registrar {
   readonly #clock: GridClock
   readonly #cycle: () => number
   readonly #options: SecureSamplingOptions
-  #fresh: VerifiedRegistration[] = []
+  /** The registrations to push, each with whether its next hop is the last. */
+  #fresh: { readonly registration: VerifiedRegistration; readonly isLast: boolean }[] = []
   /** The cell's depth when the table was last pruned. */
   #prunedDepth = 0
   /** The current anti-entropy partner. */
@@ -70,7 +78,7 @@ export class Registrar {
 
   /** Accepts this node's own registration, if it hashes to its home cell. */
   takeOwn(registration: VerifiedRegistration, env: SecureSamplingEnv): void {
-    if (this.#table.put(registration) === 'new') this.#queuePush(registration, env)
+    if (this.#table.put(registration) === 'new') this.#queuePush(registration, false, env)
   }
 
   onRegistration(from: PeerId, { round, visit: registration }: MessageOf<'visit'>, env: SecureSamplingEnv): void {
@@ -84,26 +92,21 @@ export class Registrar {
       const termsAway = Math.abs(registration.term - this.#terms.at(key, wallMs))
       return termsAway > UNTIMELY_TERMS ? this.#refuse(from, 'untimely', env) : undefined
     }
-    if (this.#take(registration, from, { shouldForward: true }, env)) env.send(from, { type: 'welcome', round })
+    if (this.#take(registration, from, 'direct', env)) env.send(from, { type: 'welcome', round })
   }
 
   takeAll(from: PeerId, message: MessageOf<'push' | 'give'>, env: SecureSamplingEnv): void {
     const wallMs = this.#clock.wallMs(env)
+    const arrival = message.type === 'give' ? 'repaired' : message.isLast ? 'pushed-last' : 'pushed'
     for (const registration of message.visits) {
       // The sender may disagree about the cell's bounds or the time. Skip such entries without verifying them.
       const key = keyOf(registration.descriptor)
-      if (this.#isAcceptable(key, registration.term, wallMs))
-        this.#take(registration, from, { shouldForward: message.type === 'push' }, env)
+      if (this.#isAcceptable(key, registration.term, wallMs)) this.#take(registration, from, arrival, env)
     }
   }
 
   /** Verifies and stores a registration. Returns whether the table now contains it. */
-  #take(
-    registration: Registration,
-    from: PeerId,
-    { shouldForward }: { readonly shouldForward: boolean },
-    env: SecureSamplingEnv,
-  ): boolean {
+  #take(registration: Registration, from: PeerId, arrival: Arrival, env: SecureSamplingEnv): boolean {
     if (this.#table.has(registration.descriptor.peer, keyOf(registration.descriptor), registration.term)) return true
     const checked = VerifiedRegistration.check(registration, this.#checker, env)
     if (typeof checked === 'string') {
@@ -115,10 +118,10 @@ export class Registrar {
       return false
     }
     this.#fairView.noteArrival()
-    if (shouldForward) this.#queuePush(checked, env)
+    if (arrival === 'direct' || arrival === 'pushed') this.#queuePush(checked, arrival === 'pushed', env)
     if (checked.descriptor.peer !== env.self) {
       this.#routes.remember(checked.descriptor, this.#cycle())
-      env.emit({ type: 'came', descriptor: checked.descriptor, isFresh: shouldForward })
+      env.emit({ type: 'came', descriptor: checked.descriptor, isFresh: arrival !== 'repaired' })
     }
     return true
   }
@@ -130,18 +133,24 @@ export class Registrar {
 
   // Gossip and anti-entropy
 
-  #queuePush(registration: VerifiedRegistration, env: SecureSamplingEnv): void {
+  #queuePush(registration: VerifiedRegistration, isLast: boolean, env: SecureSamplingEnv): void {
     if (this.#fresh.length >= this.#options.pushCountMax) return
     if (this.#fresh.length === 0) env.wakeAfter(this.#options.pushMs, PUSH)
-    this.#fresh.push(registration)
+    this.#fresh.push({ registration, isLast })
   }
 
   sendFresh(env: SecureSamplingEnv): void {
-    const registrations = this.#fresh
+    const fresh = this.#fresh
     this.#fresh = []
-    for (let count = 0; count < this.#options.pushFanout; count++) {
-      const member = drawOther(this.#home, env.self, env.rng)
-      if (member !== undefined) sendPages('push', member.peer, registrations, env)
+    const { pushFanout, pushShare, welcomeCount } = this.#options
+    const fanout = Math.max(pushFanout, Math.round(Math.sqrt((pushShare * this.#home.memberCount) / welcomeCount)))
+    for (const isLast of [false, true]) {
+      const registrations = fresh.filter((one) => one.isLast === isLast).map(({ registration }) => registration)
+      for (let count = 0; count < fanout && registrations.length > 0; count++) {
+        const member = drawOther(this.#home, env.self, env.rng)
+        if (member !== undefined)
+          sendPages({ type: 'push', ...(isLast && { isLast }) }, member.peer, registrations, env)
+      }
     }
   }
 
@@ -195,7 +204,7 @@ export class Registrar {
   }
 
   #give(to: PeerId, registrations: readonly VerifiedRegistration[], env: SecureSamplingEnv): void {
-    sendPages('give', to, limited(registrations, env.rng), env)
+    sendPages({ type: 'give' }, to, limited(registrations, env.rng), env)
   }
 
   #refuse(peer: PeerId, reason: string, env: SecureSamplingEnv): void {
@@ -209,13 +218,13 @@ function limited<Item>(items: readonly Item[], rng: Rng): readonly Item[] {
 }
 
 function sendPages(
-  type: 'push' | 'give',
+  header: { readonly type: 'push' | 'give'; readonly isLast?: boolean },
   to: PeerId,
   registrations: readonly VerifiedRegistration[],
   env: SecureSamplingEnv,
 ): void {
   for (let start = 0; start < registrations.length; start += REGISTRATION_COUNT_MAX)
-    env.send(to, { type, visits: registrations.slice(start, start + REGISTRATION_COUNT_MAX) })
+    env.send(to, { ...header, visits: registrations.slice(start, start + REGISTRATION_COUNT_MAX) })
 }
 
 function drawOther(home: HomeCell, self: PeerId, rng: Rng): Descriptor | undefined {

@@ -45,12 +45,15 @@ export class RoutingTable {
 
   /**
    * Sends a peer the nodes closest to a key, or random members if it is in this cell. Sends several, since one may be
-   * an attacker.
+   * an attacker. A member gets few about its own cell: it is not eclipsed, because the cell's anti-entropy reaches it.
    */
   refer(to: PeerId, round: number, key: number, env: SecureSamplingEnv): void {
     const isOut = (peer: PeerId): boolean => peer === to
-    const nearest = new Nearest({ key, depth: this.#home.depth, count: REFERRED_COUNT_MAX }, env.rng)
-    if (this.#home.encloses(key)) this.#offerMembers(nearest, isOut, env)
+    const isHome = this.#home.encloses(key)
+    const isKnown = isHome && this.#home.depth > 0 && this.#fairView.wasFair && this.#home.has(to)
+    const count = isKnown ? MEMBER_REFERRED_COUNT : REFERRED_COUNT_MAX
+    const nearest = new Nearest({ key, depth: this.#home.depth, count }, env.rng)
+    if (isHome) this.#offerMembers(nearest, isOut, env)
     else this.#offerAll(nearest, key, isOut, env)
     env.send(to, { type: 'refer', round, descriptors: nearest.descriptors })
   }
@@ -89,6 +92,8 @@ export class RoutingTable {
   }
 }
 
+/** The size of a referral for a member that looks up its own cell. */
+const MEMBER_REFERRED_COUNT = 2
 /** The share of the registration table that is drawn at random before all of it is scanned. */
 const DRAW_SHARE = 1 / 6
 /** The number of draws from a large cell: enough to fill a referral despite duplicates. */

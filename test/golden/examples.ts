@@ -119,6 +119,7 @@ const membership: Examples<MembershipMessage> = {
   nack: { type: 'nack', probe: 9 },
   gossip: { type: 'gossip', updates },
   introduce: { type: 'introduce' },
+  missed: { type: 'missed', keys: [7, -7] },
 }
 const cell = { layout: 3_000_000_000, grouping: 2 }
 const claim = { peer: other, sequence: 7 }
@@ -842,6 +843,12 @@ export const goldenProtocols: readonly GoldenProtocol[] = [
   { name: 'unit-events-5', parse: parseUnitEvent, examples: { retimed } },
   { name: 'sampling-1', parse: samplingWire.parse, examples: sampling },
   { name: 'membership-1', parse: membershipWire.parse, examples: membership },
+  {
+    name: 'membership-1-keys',
+    parse: membershipWire.parse,
+    examples: { ping: { ...membership.ping, deadKeys: [7, -7] }, ack: { ...membership.ack, deadKeys: [] } },
+  },
+  { name: 'guests-1-last', parse: guestsWire.parse, examples: { push: { ...guests.push, isLast: true } } },
   { name: 'selection-1', parse: selectionWire.parse, examples: selection },
   { name: 'guests-1', parse: guestsWire.parse, examples: guests },
   { name: 'selection-question-1-request', parse: questionWire.parseRequest, examples: { question } },

@@ -55,6 +55,7 @@ function homeOf(fields: Partial<HomeCell> = {}): HomeCell {
     isSmall: false,
     memberCount: held.length,
     members: () => held,
+    has: (peer) => held.some((member) => member.peer === peer),
     pick: (rng) => pick(held, rng),
     contacts: () => [],
     ...fields,
@@ -125,8 +126,34 @@ describe('a cell member', () => {
     expect(harness.env.events).toEqual([{ type: 'came', isFresh: true, descriptor: descriptorOf(registrant!) }])
     harness.advance(SECURE_SAMPLING_DEFAULTS.pushMs)
     const pushed = harness.env.takeSent().filter(({ message }) => message.type === 'push')
-    expect(pushed.length).toBe(SECURE_SAMPLING_DEFAULTS.pushFanout)
-    for (const { to } of pushed) expect(members).toContain(to)
+    // Three members accept it, and two hops of four each reach 25% of about 190 members.
+    expect(pushed.length).toBe(4)
+    for (const { to, message } of pushed) {
+      expect(members).toContain(to)
+      expect(message).not.toHaveProperty('isLast')
+    }
+  })
+
+  test('pushes a registration for two hops only, and reports it as fresh after either', () => {
+    const harness = new Harness()
+    const [first, last] = registrants.map((peer) => registrationOf(peer, termOf(peer))) as [Registration, Registration]
+    harness.say(members[3]!, { type: 'push', visits: [first] })
+    harness.say(members[4]!, { type: 'push', visits: [last], isLast: true })
+    expect(harness.env.events).toMatchObject([{ isFresh: true }, { isFresh: true }])
+    harness.advance(SECURE_SAMPLING_DEFAULTS.pushMs)
+    const pushed = harness.env.takeSent().flatMap(({ message }) => (message.type === 'push' ? [message] : []))
+    expect(pushed).toEqual(Array(4).fill({ type: 'push', isLast: true, visits: [first] }))
+  })
+
+  test('names few members to a peer that the cell knows, and many to any other or while its own view may be biased', () => {
+    const referredCount = (harness: Harness, from: string): number | undefined => {
+      viewOf(harness)
+      const { message } = harness.say(from, { type: 'ask', round: 1, key: peerKey(self) })[0]!
+      return message.type === 'refer' ? message.descriptors.length : undefined
+    }
+    expect(referredCount(filled(), members[1]!)).toBe(2)
+    expect(referredCount(filled(new Harness({ has: () => false })), members[1]!)).toBe(8)
+    expect(referredCount(new Harness(), members[1]!)).toBe(8)
   })
 
   test('refers a registration for another cell to closer nodes', () => {
