@@ -13,7 +13,7 @@
 
 import { parseArgs } from 'node:util'
 import type { FindResult } from '../overlay/discovery/index.ts'
-import { SELECTION_DEFAULTS } from '../overlay/selection/index.ts'
+import { isWorthGrouping, SELECTION_DEFAULTS } from '../overlay/selection/index.ts'
 import { Simulation } from '../sim/engine/index.ts'
 import { drawsFor, uniformPopulation } from '../sim/population/index.ts'
 import { generateQueries, type SimulatedQuery } from '../sim/queries/index.ts'
@@ -93,7 +93,7 @@ async function measure(nodesCount: number): Promise<void> {
 function isSettled(): boolean {
   return grid.up.every((index) => {
     const { nodeCount, isLayoutUsed } = grid.discoveryAt(index).selectionState
-    return isLayoutUsed || nodeCount <= SELECTION_DEFAULTS.cellCountMax
+    return isLayoutUsed || !isWorthGrouping(nodeCount, SELECTION_DEFAULTS)
   })
 }
 

@@ -30,6 +30,8 @@ import type { CandidateSource, CandidateStream, SeekOptions, SourceStats } from 
 export interface CellSourceDependencies {
   readonly selection: Selection
   readonly densityOf: (cell: CellGossip) => Density
+  /** Returns random live nodes, among which attackers are no more common than in the grid. */
+  readonly fairSample: () => readonly Descriptor[]
   readonly checker: DescriptorChecker
   readonly callEnv: CallEnv<Question, Answer>
   /** Passes a peer's addresses to the driver before it is queried. */
@@ -177,10 +179,13 @@ class CellStream implements CandidateStream {
 
   /**
    * Returns the local matches and the members of this node's cells, ordered by expected matches. This node is notified
-   * if a cell member fails.
+   * if a cell member fails. Without groupings, it knows no members of other cells and attackers can crowd its contacts,
+   * so a fair sample comes first.
    */
   #neighbours(): Descriptor[] {
-    const { selection, callEnv } = this.#dependencies
+    const { selection, callEnv, fairSample } = this.#dependencies
+    const isUngrouped = this.#cell === selection.cells.home && !selection.isOneCell
+    const sampled = isUngrouped ? shuffle([...fairSample()], callEnv.rng) : []
     const matches = new Set(this.#localMatches)
     const known = [...new Set([...this.#localMatches, ...shuffle(selection.cells.members(), callEnv.rng)])]
       .filter(({ peer }) => peer !== callEnv.self)
@@ -189,10 +194,7 @@ class CellStream implements CandidateStream {
         expectedYield: this.#estimator!.yieldOf(descriptor, matches.has(descriptor)),
       }))
       .sort((one, other) => other.expectedYield - one.expectedYield)
-    return establishedFirst(
-      known.map(({ descriptor }) => descriptor),
-      callEnv,
-    )
+    return establishedFirst([...new Set([...sampled, ...known.map(({ descriptor }) => descriptor)])], callEnv)
   }
 
   /** Returns referrals for the regions not known locally. A node that has just joined delegates all to its cell. */
@@ -362,8 +364,9 @@ class CellStream implements CandidateStream {
     const isSampled = this.#dependencies.callEnv.rng.below(oneOf) === 0
     if (answer.matchCount >= answered.question.wanted) return
     const { listedCount, omitted } = this.#witnesses!.check(subquery, contact.peer, answer)
-    const needsAll = this.#options.wantedCount > ALL_COUNT && !this.#options.isRepeated
-    const isUnconfirmed = needsAll && answer.memberCount > 0 && listedCount === 0
+    // A grid without groupings has no witnesses, but so few cells that a second request is cheap.
+    const isThorough = this.#options.wantedCount > ALL_COUNT || !this.#dependencies.selection.needsLayout
+    const isUnconfirmed = isThorough && !this.#options.isRepeated && answer.memberCount > 0 && listedCount === 0
     if (isSampled || isUnconfirmed || omitted.length > 0) void this.#audit(subquery, answered, omitted, isSampled)
   }
 
@@ -455,7 +458,8 @@ class CellStream implements CandidateStream {
       )
       this.#add(dropped, subquery.step + 1, subquery)
       // An empty reply about a cell with known matches may come from a second liar.
-      const isSuspect = repeatCount === 0 && omittedWitnesses.length > 0 && other.answer.descriptors.length === 0
+      const isEmptied = omittedWitnesses.length > 0 && other.answer.descriptors.length === 0
+      const isSuspect = repeatCount === 0 && (isEmptied || this.#isSparse(other.answer))
       // Liars can convince an honest node that its cell is tiny. Its reply then vouches for little of the first.
       const isNarrow = other.answer.memberCount > 0 && other.answer.memberCount < NARROW_SHARE * answer.memberCount
       if (isSuspect || (isNarrow && repeatCount < AUDIT_REPEAT_COUNT_MAX))
@@ -468,6 +472,13 @@ class CellStream implements CandidateStream {
         )
     }
     this.#dispatch(subquery.step)
+  }
+
+  /** Returns whether a home cell reports far fewer matches than this node's, although both are random parts of the grid. */
+  #isSparse({ matchCount }: AnswerOf['answer']): boolean {
+    const { selection, callEnv } = this.#dependencies
+    if (selection.needsLayout || this.#cell !== selection.cells.home) return false
+    return matchCount < SPARSE_SHARE * selection.members().filter((one) => this.#plan.admits(one, callEnv)).length
   }
 }
 
@@ -505,6 +516,8 @@ const AUDIT_EMPTY_ONE_OF = 8
 /** An audit is repeated if its reply covers less than this share of the members. A cell that has just split has half. */
 const NARROW_SHARE = 0.25
 const AUDIT_REPEAT_COUNT_MAX = 4
+/** A home cell is sparse below this share of the local one's matches. One that has split once more has half as many. */
+const SPARSE_SHARE = 0.3
 /**
  * The age at which a descriptor is known to its whole cell. A reply that omits `OMITTED_COUNT_MIN` such descriptors
  * counts as dishonest.

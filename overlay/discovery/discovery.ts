@@ -153,6 +153,7 @@ class MountedDiscovery implements GossipDiscovery {
         layouts: options.layouts ?? new LayoutChecker(),
         blocks: options.blocks,
         partners: () => this.partners(),
+        hasRandomContacts: () => this.#secureSampling.isHealthy,
         columns: options.columns,
       },
       options.selection,
@@ -218,6 +219,7 @@ class MountedDiscovery implements GossipDiscovery {
           source: new CellSource({
             selection: this.#selection,
             densityOf,
+            fairSample: () => this.#secureSampling.view(runtime) ?? [],
             checker,
             callEnv: questionEnv,
             onAddress,
@@ -424,10 +426,12 @@ class MountedDiscovery implements GossipDiscovery {
 
   /** Returns whether the home cell or secure sampling supplies all the random nodes that this node needs. */
   #needsNoShuffles(): boolean {
-    const { cells, isOneCell, newestLayout } = this.#selection
+    const { cells, isOneCell, newestLayout, needsLayout } = this.#selection
     if (!cells.home.isReady(this.#runtime.nowMs)) return false
     if (isOneCell) return true
-    return newestLayout !== undefined && !cells.home.grouping.isSmall && this.#secureSampling.isHealthy
+    return (
+      (newestLayout !== undefined || !needsLayout) && !cells.home.grouping.isSmall && this.#secureSampling.isHealthy
+    )
   }
 
   #onSampling(event: SamplingEvent): void {

@@ -45,6 +45,8 @@ export interface CellGossipDependencies {
   readonly asked: () => PopularitySummary | undefined
   /** Returns this node's neighbours, or undefined if it talks to all members. */
   readonly partners?: (() => Partners | undefined) | undefined
+  /** Returns whether another protocol supplies random live nodes as contacts. */
+  readonly hasRandomContacts?: (() => boolean) | undefined
 }
 
 /**
@@ -367,7 +369,10 @@ export class CellGossip {
       if (!this.isReady(env.nowMs)) grouping.noteWithin(key, depth)
       if (buckets.length <= IN_SYNC_COUNT) grouping.noteInSync(key, depth)
       if (buckets.length > 0) this.#sendHoldings(from, key, depth, part, buckets, env)
-      if (!message.isBrief || message.vacant) this.#giveContacts(from, env, message.vacant, this.#isNewcomer(from, env))
+      if (!message.isBrief || message.vacant) {
+        const isNewcomer = this.#isNewcomer(from, env)
+        this.#giveContacts(from, env, message.vacant, isNewcomer, isNewcomer ? 0 : this.#suppliedLevelCount)
+      }
     } else if (this.#isFinerThan(message)) {
       this.#sendSummary(from, true, env)
       // The rest of the peer's cell lies at the levels between the two depths, where it may have no contacts.
@@ -459,18 +464,24 @@ export class CellGossip {
   /**
    * Sends some random contacts, plus one for each level at which the peer has no recent contact. The peer would
    * otherwise report that level as empty or refer to dead nodes, and random draws rarely hit a level with one node.
-   * Only new nodes get stale contacts, because others may already have found them dead.
+   * Only new nodes get stale contacts, because others may already have found them dead. Random contacts below
+   * `levelMin` are left out.
    */
-  #giveContacts(to: PeerId, env: SelectionEnv, vacant = 0, isNewcomer = false): void {
+  #giveContacts(to: PeerId, env: SelectionEnv, vacant = 0, isNewcomer = false, levelMin = 0): void {
     const { contacts } = this.grouping
     if (contacts.levelCount === 0) return
     const sinceCycle = this.#freshSince(env)
     const { contactCount } = this.#options
-    const some = contacts.pickFresh(contactCount, sinceCycle, env.rng)
+    const some = contacts.pickFresh(contactCount, sinceCycle, env.rng, levelMin)
     const lacking = contacts.oneOfEach(vacant, DESCRIPTOR_COUNT_MAX - contactCount, isNewcomer ? -Infinity : sinceCycle)
     const descriptors = [...some.descriptors, ...lacking.descriptors]
     const ages = [...some.heardAt, ...lacking.heardAt].map((heardAt) => this.#ageOf(heardAt, env))
     if (descriptors.length > 0) env.send(to, { type: 'contacts', ...this.name, descriptors, ages })
+  }
+
+  /** The number of top levels whose contacts are replaced often enough without this protocol's help. */
+  get #suppliedLevelCount(): number {
+    return this.#pace.isSteady && this.#dependencies.hasRandomContacts?.() ? SUPPLIED_LEVEL_COUNT : 0
   }
 
   #isNewcomer(peer: PeerId, env: SelectionEnv): boolean {
@@ -541,6 +552,11 @@ export class CellGossip {
     this.#asking = this.grouping.contacts.pick(env.rng)
     if (this.#asking === undefined) return
     this.#checkedAtMs = env.nowMs
+    const level = commonPrefix(this.grouping.keyOf(this.#asking), this.grouping.ownKey)
+    if (level < this.#suppliedLevelCount && env.rng.below(SUPPLIED_CHECK_ONE_OF) > 0) {
+      this.#asking = undefined
+      return
+    }
     awaited.add(this.#asking.peer)
     this.#sendSummary(this.#asking.peer, true, env)
   }
@@ -588,6 +604,13 @@ const FIRST_SEEK_COUNT = 4
 const NEARER_COUNT = 7
 /** The least time between checks of contacts, in exchange intervals. */
 const CHECK_INTERVALS = 1.5
+/**
+ * A random node lies at level L with probability 2^-(L+1). Secure sampling delivers one every few seconds, which renews
+ * this many levels as fast as exchanges renew the deeper ones.
+ */
+const SUPPLIED_LEVEL_COUNT = 3
+/** One in this many checks at those levels is still made, because checks also reunite the parts of a cell. */
+const SUPPLIED_CHECK_ONE_OF = 4
 /** The number of other members in the reply to such a check. */
 const CHECK_MEMBER_COUNT = 2
 /** The limit on draws when picking a member other than this node. */

@@ -136,17 +136,19 @@ export class Contacts {
     return undefined
   }
 
-  /** Returns up to `count` random contacts seen since `sinceCycle`. */
-  pickFresh(count: number, sinceCycle: number, rng: Rng): Heard {
+  /** Draws up to `count` random contacts seen since `sinceCycle`, and returns those at `levelMin` or deeper. */
+  pickFresh(count: number, sinceCycle: number, rng: Rng, levelMin = 0): Heard {
     const descriptors: Descriptor[] = []
     const heardAt: number[] = []
     const { length } = this.#held
     if (length === 0) return { descriptors, heardAt }
     const start = rng.below(length)
-    for (let step = 0; step < length && descriptors.length < count; step++) {
+    for (let step = 0, drawnCount = 0; step < length && drawnCount < count; step++) {
       const index = (start + step * STRIDE) % length
       const descriptor = this.#held.at(index)
       if (descriptor === undefined || this.#cycleAt(index) < sinceCycle) continue
+      drawnCount++
+      if (index < levelMin * LEVEL_SIZE) continue
       descriptors.push(descriptor)
       heardAt.push(this.#cycleAt(index))
     }

@@ -24,7 +24,13 @@ export {
   type SelectionMessage,
   type SelectionTimer,
 } from './messages.ts'
-export { SELECTION_DEFAULTS, selectionOptionsFor, type CellSettings, type SelectionOptions } from './options.ts'
+export {
+  isWorthGrouping,
+  SELECTION_DEFAULTS,
+  selectionOptionsFor,
+  type CellSettings,
+  type SelectionOptions,
+} from './options.ts'
 export { PlanCache } from './plans.ts'
 export { ALL_COUNT, questionWire, type Answer, type Question, type Referral, type Region } from './question.ts'
 export { Selection, type KnownGrid } from './selection.ts'

@@ -45,6 +45,11 @@ export interface SelectionOptions {
   readonly layoutSettleMs: number
   readonly layoutRetireMs: number
   readonly layoutRestMs: number
+  /**
+   * The first layout is proposed once the grid would fill more than `cellCountMax / layoutCostRatio` home cells. Groupings
+   * cost traffic in proportion to the cell size, and save a search at most one request per home cell.
+   */
+  readonly layoutCostRatio: number
   /** The sample size needed to propose a layout or check its plausibility. */
   readonly sampleCountMin: number
   /** The number of attribute groupings in a layout. */
@@ -75,9 +80,15 @@ export const SELECTION_DEFAULTS: SelectionOptions = {
   layoutSettleMs: 30_000,
   layoutRetireMs: 120_000,
   layoutRestMs: 600_000,
+  layoutCostRatio: 128,
   sampleCountMin: 128,
   groupingCount: 4,
   attributesPerGrouping: 4,
+}
+
+/** Returns whether a grid of several cells is large enough for attribute groupings. By default that takes 2,049 nodes. */
+export function isWorthGrouping(nodeCount: number, { cellCountMax, layoutCostRatio }: SelectionOptions): boolean {
+  return nodeCount / cellCountMax > cellCountMax / layoutCostRatio
 }
 
 /** The discovery settings that an operator can change. They should be the same on all nodes. */

@@ -18,7 +18,7 @@ import {
   type SelectionTimer,
 } from './messages.ts'
 import { DeathNotices } from './death-notices.ts'
-import { SELECTION_DEFAULTS, type SelectionOptions } from './options.ts'
+import { isWorthGrouping, SELECTION_DEFAULTS, type SelectionOptions } from './options.ts'
 
 export interface SelectionDependencies extends SharedStorage {
   /** This node's newest descriptor. */
@@ -29,11 +29,13 @@ export interface SelectionDependencies extends SharedStorage {
   readonly layouts: LayoutChecker
   /** Returns this node's neighbours, or undefined if it talks to all members. */
   readonly partners?: (() => Partners | undefined) | undefined
+  /** Returns whether another protocol keeps calling `learnContact` with random live nodes. */
+  readonly hasRandomContacts?: (() => boolean) | undefined
 }
 
 /** A node's view of a converged grid. */
 export interface KnownGrid {
-  /** The layout in use, or undefined in a one-cell grid. */
+  /** The layout in use, or undefined in a grid of few cells. */
   readonly layout: Layout | undefined
   /** The home cell, and that of each grouping of the layout. */
   readonly cells: readonly KnownCell[]
@@ -43,9 +45,9 @@ export interface KnownGrid {
 
 /**
  * Maintains the tables for finding nodes by their attributes. Every node has a home cell of nodes with nearby id
- * hashes. In a grid of a few hundred nodes that is the whole grid, and queries are answered locally. A larger grid is
- * also partitioned by attributes, in several groupings defined by a layout. A node belongs to one cell per grouping and
- * stores the descriptors of all its members.
+ * hashes. In a grid of a few hundred nodes that is the whole grid, and queries are answered locally. A grid of many
+ * cells is also partitioned by attributes, in several groupings defined by a layout. A node belongs to one cell per
+ * grouping and stores the descriptors of all its members.
  *
  * Layouts adapt to the machines and the queries. Any node whose sample has drifted from the layout can propose one with
  * the next epoch, and all nodes break ties in the same way. The previous layout answers queries while the new one
@@ -80,6 +82,7 @@ export class Selection implements Protocol<SelectionMessage, SelectionTimer, Sel
       newest: () => ({ epoch: this.#layouts.epoch, newest: this.#layouts.newest?.id ?? 0 }),
       awaited: this.#awaited,
       partners: dependencies.partners,
+      hasRandomContacts: dependencies.hasRandomContacts,
       asked: () => this.#layouts.asked(),
     }
     this.#cells = new Cells(this.#createCell(HOME, this.#boundsFor(1)))
@@ -102,6 +105,11 @@ export class Selection implements Protocol<SelectionMessage, SelectionTimer, Sel
 
   get isOneCell(): boolean {
     return this.#home.grouping.depth === 0
+  }
+
+  /** Whether the grid is so large that it should have a layout. */
+  get needsLayout(): boolean {
+    return !this.isOneCell && isWorthGrouping(this.estimatedNodeCount(), this.#options)
   }
 
   /** Returns the table to use for queries, or undefined if only home cells are available. */
@@ -266,9 +274,11 @@ export class Selection implements Protocol<SelectionMessage, SelectionTimer, Sel
 
   // Layouts.
 
-  /** Proposes a layout if one is due. A one-cell grid needs none. */
+  /** Proposes a layout if one is due. A grid that has shrunk to a few cells keeps its layout up to date. */
   #considerLayout(env: SelectionEnv): void {
     if (this.isOneCell || !this.#home.isSettled) return
+    // The depth of a small cell may be a guess or a lie.
+    if (this.#layouts.newest === undefined && (!this.needsLayout || this.#home.grouping.isSmall)) return
     const layout = this.#layouts.propose(this.estimatedNodeCount(), env)
     if (layout !== undefined) this.#adopt(layout, env)
   }

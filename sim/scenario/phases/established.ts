@@ -17,7 +17,12 @@ import {
   SAMPLE_COUNT_MAX,
   type Layout,
 } from '../../../overlay/layout/index.ts'
-import { SELECTION_DEFAULTS, type KnownGrid, type SelectionOptions } from '../../../overlay/selection/index.ts'
+import {
+  isWorthGrouping,
+  SELECTION_DEFAULTS,
+  type KnownGrid,
+  type SelectionOptions,
+} from '../../../overlay/selection/index.ts'
 import { drawsFor } from '../../population/index.ts'
 import { CellPartition } from '../grids/cell-partition.ts'
 import { runCycles } from './cycles.ts'
@@ -39,7 +44,8 @@ export async function establish(context: ScenarioContext, grid: DiscoveryGrid, c
   // Process neighbours consecutively. They receive mostly the same data, which then stays in the CPU cache.
   everyone.sort((one, other) => keyOf(one) - keyOf(other))
   const home = new CellPartition(everyone, keyOf, cellCountMax)
-  const layout = home.isOneCell ? undefined : layoutOf(everyone, rng, grid.runtime, options)
+  const layout =
+    !home.isOneCell && isWorthGrouping(count, options) ? layoutOf(everyone, rng, grid.runtime, options) : undefined
   const cuts = (layout?.groupings ?? []).map(
     (_attributes, index) =>
       new CellPartition(everyone, (node) => groupingKeys(layout!, node)[index]!, cellCountMax * groupingCellShare),

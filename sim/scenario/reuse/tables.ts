@@ -16,7 +16,7 @@ export interface GridTables {
 }
 
 export interface NodeTables {
-  /** An index into `layouts`, or undefined in a grid of one cell. */
+  /** An index into `layouts`, or undefined in a grid of few cells. */
   readonly layout?: number | undefined
   /** The home cell, and that of each grouping. `members` is an index into `memberLists`. */
   readonly cells: readonly { readonly depth: number; readonly members: number; readonly contacts: Uint32Array }[]

@@ -9,7 +9,7 @@ import {
   type ProtocolHost,
 } from '../../../overlay/index.ts'
 import { ANSWER_CONTEXT, statementOf } from '../../../overlay/selection/answerer.ts'
-import { ALL_COUNT, type Answer, type Question } from '../../../overlay/selection/index.ts'
+import { ALL_COUNT, SELECTION_DEFAULTS, type Answer, type Question } from '../../../overlay/selection/index.ts'
 import { Simulation, type NodeHost } from '../../../sim/engine/index.ts'
 import { withAlteredAnswers } from './altered-answers.ts'
 
@@ -28,6 +28,7 @@ async function gridWith(
     isForged = false,
     attributes = {},
     cellCountMax = 24,
+    layoutCostRatio = SELECTION_DEFAULTS.layoutCostRatio,
     nodesCount = NODE_COUNT,
     attackerEvery = ATTACKER_EVERY,
   } = {},
@@ -64,7 +65,7 @@ async function gridWith(
             attributes: { Cores: 1 + (index % 16), ...attributes },
             seeds: first === undefined ? [] : [{ peer: first, addresses: [] }],
             checker,
-            selection: { cellCountMax, cellCountMin: 6, layoutSettleMs: 10_000, sampleCountMin: 40 },
+            selection: { cellCountMax, layoutCostRatio, cellCountMin: 6, layoutSettleMs: 10_000, sampleCountMin: 40 },
           },
         )
         if (isAttacker) attackers.add(node.self)
@@ -94,6 +95,14 @@ test('cross-checking with a second member detects nodes that omit matches', asyn
   const blamed = new Set(refusals.map(({ peer }) => peer))
   expect(blamed.size).toBeGreaterThanOrEqual(5)
   for (const id of blamed) expect(attackers.has(id)).toBe(true)
+})
+
+test('without groupings, every short answer is cross-checked, because there are no witnesses', async () => {
+  const options = { nodesCount: 64, layoutCostRatio: 1 }
+  const { askedAttackers, ask } = await gridWith(() => ({ descriptors: [], matchCount: 0 }), options)
+  const counts = await ask(50, 50, 100)
+  expect(askedAttackers.length).toBeGreaterThan(10)
+  expect(counts.filter((count) => count < 60).length).toBeLessThanOrEqual(2)
 })
 
 test('a third member is asked if the second believes that it is alone in its cell', async () => {

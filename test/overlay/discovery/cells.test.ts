@@ -234,3 +234,19 @@ test('a frequently queried label joins a grouping, and results stay complete dur
     expect(selectionState.groupings.flat()).toContain('bench')
   }
 })
+
+test('a grid of a few cells answers exactly without a layout, and makes one when it has grown', SLOW, async () => {
+  // As with the defaults, up to four home cells need no layout.
+  const selection = { ...SELECTION, layoutCostRatio: SELECTION.cellCountMax / 4 }
+  const grid = new Grid({ seed: 1, count: 56, attributes, discovery: { selection } })
+  const layouts = () => new Set(grid.up().map(({ selectionState }) => selectionState.layout))
+  await grid.simulation.run(2 * SETTLE_MS)
+  expect(grid.up().every((node) => node.hasSeveralCells())).toBe(true)
+  expect(layouts()).toEqual(new Set([0]))
+  await expectAllFound(grid)
+  while (grid.ids.length < 120) grid.add()
+  await grid.simulation.run(SETTLE_MS)
+  expect(layouts().size).toBe(1)
+  expect(grid.up().every(({ selectionState }) => selectionState.isLayoutUsed)).toBe(true)
+  await expectAllFound(grid)
+})

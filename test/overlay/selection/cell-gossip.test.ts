@@ -25,13 +25,21 @@ const ownHalf = others.filter((other) => bitsOf(other) > DEPTH)
 const otherHalf = others.filter((other) => bitsOf(other) === DEPTH)
 
 /** Creates a node that knows the given peers but has not found its cell yet. */
-function seekerAmong(known: readonly Descriptor[]) {
+function seekerAmong(known: readonly Descriptor[], hasRandomContacts = false) {
   const env = new ManualEnv<SelectionMessage, SelectionTimer, SelectionEvent>(own.peer)
   const grouping = new Grouping(own, keyOf, { cellCountMax: 64, cellCountMin: 16, mergeCooldownCycles: 4 })
   const gossip = new CellGossip(
     HOME,
     grouping,
-    { own: () => own, checker, cycle: () => 0, newest: () => NO_LAYOUT, awaited: new Set(), asked: () => undefined },
+    {
+      own: () => own,
+      checker,
+      cycle: () => 0,
+      newest: () => NO_LAYOUT,
+      awaited: new Set(),
+      asked: () => undefined,
+      hasRandomContacts: () => hasRandomContacts,
+    },
     SELECTION_DEFAULTS,
   )
   for (const one of known) grouping.put(one, keyOf(one), 0)
@@ -334,4 +342,41 @@ test('a lone node is announced once, only while it is new, and at most one is an
     isAnnounced(one!, 4_000),
   ]).toEqual([true, false, false, true, false])
   expect(isAnnounced(third!, 61_000)).toBe(false)
+})
+
+describe('a member of a steady cell', () => {
+  /** Returns the levels of the contacts that it gives to a member, and the levels of those that it checks. */
+  function levelsOf(hasRandomContacts: boolean): { given: number[]; checked: number[] } {
+    const { env, grouping, gossip } = seekerAmong([], hasRandomContacts)
+    const members = new Cell()
+    for (const member of [own, ...ownHalf]) members.put(member)
+    gossip.settleAmong({ depth: DEPTH + 1, members, contacts: others.filter((one) => !ownHalf.includes(one)) }, env)
+    const cell = { key: keyOf(own), depth: DEPTH + 1, digests: grouping.cell.summary() }
+    const [given, checked]: [number[], number[]] = [[], []]
+    for (let round = 0; round < 200; round++) {
+      env.nowMs += 60_000
+      env.wallMs += 60_000
+      gossip.exchange(env)
+      gossip.onSummary(ownHalf[0]!.peer, { type: 'summary', ...HOME, ...NO_LAYOUT, ...cell }, env)
+      for (const { to, message } of env.takeSent())
+        if (message.type === 'contacts') given.push(...message.descriptors.map(bitsOf))
+        else if (message.type === 'summary' && message.own) {
+          const contact = others.find(({ peer }) => peer === to)!
+          checked.push(bitsOf(contact))
+          // The check is never answered here, so its contact would be dropped.
+          for (const other of others) if (!ownHalf.includes(other)) grouping.put(other, keyOf(other), 0)
+        }
+    }
+    return { given, checked }
+  }
+
+  test('leaves the top levels to secure sampling while that supplies contacts', () => {
+    const [alone, supplied] = [levelsOf(false), levelsOf(true)]
+    const topCount = (levels: number[]): number => levels.filter((level) => level < DEPTH).length
+    expect(new Set(alone.given)).toEqual(new Set([0, 1, 2, DEPTH]))
+    expect(new Set(supplied.given)).toEqual(new Set([DEPTH]))
+    expect(topCount(supplied.checked)).toBeGreaterThan(0)
+    expect(topCount(supplied.checked)).toBeLessThan(topCount(alone.checked) / 2)
+    expect(supplied.checked).toContain(DEPTH)
+  })
 })

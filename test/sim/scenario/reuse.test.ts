@@ -5,6 +5,7 @@ import { join } from 'node:path'
 import { afterAll, beforeAll, expect, test } from 'vitest'
 import { type Report, type ScenarioContext, simulate, type SimulateOptions, Simulation } from '../../../sim/library.ts'
 import { drawsFor, uniformPopulation } from '../../../sim/population/index.ts'
+import { tuningFor } from '../../../sim/protocols/index.ts'
 import { DiscoveryGrid } from '../../../sim/scenario/grids/discovery-grid.ts'
 import { establish } from '../../../sim/scenario/phases/established.ts'
 import { decodeGrid, encodeGrid } from '../../../sim/scenario/reuse/grid-file.ts'
@@ -73,9 +74,10 @@ test.each<[string, (text: string) => string, string]>([
 })
 
 function emptyGrid(nodesCount: number, connections: 'instant' | 'tcp' = 'instant'): [ScenarioContext, DiscoveryGrid] {
+  const tuning = tuningFor({ cellSize: 128 })
   const simulation = new Simulation({ seed: 1, connections })
-  const context = { simulation, nodesCount, settings: {}, samples: drawsFor(1, 'story'), progress: () => {} }
-  return [context, new DiscoveryGrid(simulation, { population: uniformPopulation(2, 1) })]
+  const context = { simulation, nodesCount, settings: { tuning }, samples: drawsFor(1, 'story'), progress: () => {} }
+  return [context, new DiscoveryGrid(simulation, { population: uniformPopulation(2, 1), tuning })]
 }
 
 test('a restored grid keeps its open connections', async () => {
@@ -88,7 +90,7 @@ test('a restored grid keeps its open connections', async () => {
 })
 
 test('a grid of several cells keeps its layout and cells, and queries use them at once', async () => {
-  const nodesCount = 520
+  const nodesCount = 140
   const [context, original] = emptyGrid(nodesCount)
   await establish(context, original, nodesCount)
   const saved = captureTables(original, context.simulation.network)
