@@ -11,6 +11,7 @@ import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { availableParallelism, cpus, totalmem } from 'node:os'
 import { join } from 'node:path'
 import { parseArgs } from 'node:util'
+import type { PlotData } from '../sim/report/index.ts'
 import { svgOf } from '../sim/report/plot.ts'
 import { CASES, HAS_CASES } from '../test/support/cases.ts'
 import { type Figure, type Job, replaceFigure, type Row } from './page/figure.ts'
@@ -127,17 +128,22 @@ function writePage(figures: readonly Figure[]): void {
   const isWholePage = FIGURES.every((figure) => figures.includes(figure))
   let page = readFileSync(PAGE, 'utf8')
   if (isWholePage) page = replaceFigure(page, 'origin', `Unless a figure says otherwise, it was measured at ${origin}.`)
-  for (const { name, jobs, render, plot } of figures) {
+  for (const { name, jobs, render, plot, plots } of figures) {
     const rows = jobs.flatMap((_, index) => JSON.parse(readFileSync(fileOf(`${name}.${index}`), 'utf8')) as Row[])
     const parts = [render(rows)]
     if (!isWholePage) parts.push(`Measured at ${origin}.`)
-    if (plot) {
-      const [data, image] = [plot(rows), `images/bench-${name}.svg`]
-      // An image cannot inherit the text colour of a dark page.
-      writeFileSync(join(ROOT, 'docs', image), svgOf(data).replace(/background: ?none/, 'background:white'))
-      parts.unshift(`![${data.title}](${image})`)
-    }
+    const images = Object.entries(plots?.(rows) ?? {}).map(([suffix, data]) => writePlot(`${name}-${suffix}`, data))
+    if (plot) images.unshift(writePlot(name, plot(rows)))
+    if (images.length > 0) parts.unshift(images.join('\n'))
     page = replaceFigure(page, name, parts.join('\n\n'))
   }
   writeFileSync(PAGE, page)
+}
+
+/** Writes a plot's image, and returns the Markdown that shows it. */
+function writePlot(name: string, data: PlotData): string {
+  const image = `images/bench-${name}.svg`
+  // An image cannot inherit the text colour of a dark page.
+  writeFileSync(join(ROOT, 'docs', image), svgOf(data).replace(/background: ?none/, 'background:white'))
+  return `![${data.title}](${image})`
 }

@@ -2,9 +2,10 @@ import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { type Report, simulate } from '../../sim/library.ts'
-import { PROTOCOL_NAMES } from '../../sim/protocols/index.ts'
 import { type Figure, flagsOf, number, percent, type Row, sideBySide, sized, valueAt } from './figure.ts'
 
+/** `full` has a figure of its own. */
+const PROTOCOL_NAMES = ['roost', 'xtreemos', 'random-walk', 'central']
 const COMMON = { nodes: sized(2_000), churn: 0.01, cycles: 10, queries: 100, seed: 1 }
 const WORKLOADS = [
   {

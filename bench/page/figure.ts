@@ -14,6 +14,8 @@ export interface Figure {
   /** Returns Markdown for the rows of all jobs, in order. */
   readonly render: (rows: readonly Row[]) => string
   readonly plot?: (rows: readonly Row[]) => PlotData
+  /** Returns several plots, by the suffix of their file names. */
+  readonly plots?: (rows: readonly Row[]) => Readonly<Record<string, PlotData>>
 }
 
 export interface Job {

@@ -3,12 +3,14 @@ import { BENCHMARKS } from './benchmarks.ts'
 import { comparison, reuse } from './comparisons.ts'
 import { detection, massFailure } from './failures.ts'
 import type { Figure } from './figure.ts'
+import { fullMembership } from './full-membership.ts'
 import { lab } from './lab.ts'
 import { queriesUnderChurn, queryCost } from './queries.ts'
 
 /** These shrink with `--quick`. */
 export const DISCOVERY_FIGURES: readonly Figure[] = [
   comparison,
+  fullMembership,
   queryCost,
   queriesUnderChurn,
   detection,

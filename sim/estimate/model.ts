@@ -61,6 +61,7 @@ export const MODELS = {
   xtreemos: { ...BASELINE, command: 'selection --protocol xtreemos' },
   'random-walk': { ...BASELINE, command: 'selection --protocol random-walk' },
   central: { ...BASELINE, command: 'selection --protocol central' },
+  full: { ...BASELINE, command: 'selection --protocol full' },
   attack: { command: 'attack', sizes: [50, 300], cycles: 20, setupCycles: 25, nodeBytes: 55_000 },
   replica: { command: 'replica', sizes: [6, 30], cycles: 30, setupCycles: 1, nodeBytes: 1_000_000 },
   jobs: { command: 'jobs', sizes: [20, 100], cycles: 24, setupCycles: 100, nodeBytes: 500_000 },

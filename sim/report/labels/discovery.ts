@@ -95,6 +95,11 @@ export const DISCOVERY_SECTIONS: Readonly<Record<string, SectionStyle>> = {
       busiestNodeBytesPerSecond: ['Traffic of the busiest node', 'bytes/s'],
       bytesPerQuery: ['Traffic per query', 'bytes'],
       messagesPerQuery: ['Messages per query', 'count'],
+      'byProtocol.selection': ['Traffic per node for cells', 'bytes/s'],
+      'byProtocol.secureSampling': ['Traffic per node for secure sampling', 'bytes/s'],
+      'byProtocol.sampling': ['Traffic per node for shuffles', 'bytes/s'],
+      'byProtocol.membership': ['Traffic per node for failure detection', 'bytes/s'],
+      'byProtocol.queries': ['Traffic per node for queries', 'bytes/s'],
     },
     headlines: [
       'selection.stateDescriptors.max',
@@ -104,6 +109,20 @@ export const DISCOVERY_SECTIONS: Readonly<Record<string, SectionStyle>> = {
     ],
     findings: () => [
       'A node sent {cost.sentBytesPerNodePerSecond} on average, and the busiest one sent and received {cost.busiestNodeBytesPerSecond}.',
+      'Cells took {cost.byProtocol.selection} per node, secure sampling {cost.byProtocol.secureSampling}, shuffles {cost.byProtocol.sampling} and failure detection {cost.byProtocol.membership}.',
+    ],
+    charts: [
+      {
+        title: 'Traffic by protocol',
+        axis: ['Sent per node', 'bytes/s'],
+        bars: {
+          'cost.byProtocol.selection': 'cells',
+          'cost.byProtocol.secureSampling': 'secure sampling',
+          'cost.byProtocol.sampling': 'shuffles',
+          'cost.byProtocol.membership': 'failure detection',
+          'cost.byProtocol.queries': 'queries',
+        },
+      },
     ],
   },
   membership: {

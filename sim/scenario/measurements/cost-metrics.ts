@@ -1,7 +1,19 @@
+import { membershipWire } from '../../../overlay/membership/index.ts'
+import { samplingWire } from '../../../overlay/sampling/index.ts'
+import { guestsWire } from '../../../overlay/secure-sampling/index.ts'
+import { selectionWire } from '../../../overlay/selection/index.ts'
 import type { SentMessage, Simulation } from '../../engine/index.ts'
 import type { QueryGrid } from '../grids/query-grid.ts'
 import { CYCLE_MS } from '../phases/cycles.ts'
 import type { Section } from '../scenario.ts'
+
+/** The wires of roost's upkeep, by their names in the report. */
+const ROOST_WIRES = {
+  selection: selectionWire.id,
+  secureSampling: guestsWire.id,
+  sampling: samplingWire.id,
+  membership: membershipWire.id,
+}
 
 /**
  * Measures the encoded size of every message, in the same way for any protocol. Upkeep counts during the measured cycles.
@@ -11,6 +23,8 @@ export class CostMetrics {
   readonly #grid: QueryGrid
   /** The bytes that each node has sent and received, by its index in the simulation. */
   readonly #nodeBytes = new Map<number, number>()
+  /** The bytes of upkeep, by wire id. */
+  readonly #wireBytes = new Map<string, number>()
   #cyclesLeft: number
   readonly #seconds: number
   #nodeSeconds = 0
@@ -47,15 +61,25 @@ export class CostMetrics {
       busiestNodeBytesPerSecond: busiestBytes / this.#seconds,
       bytesPerQuery: ratio(this.#queryBytes, queriesCount),
       messagesPerQuery: ratio(this.#queryMessages, queriesCount),
+      ...(this.#wireBytes.has(selectionWire.id) && { byProtocol: this.#byProtocol() }),
     }
+  }
+
+  /** Divides roost's traffic per node and second among its protocols. */
+  #byProtocol(): Record<string, number | null> {
+    const upkeep = Object.entries(ROOST_WIRES).map(([name, id]) => [name, this.#wireBytes.get(id) ?? 0] as const)
+    const parts = [...upkeep, ['queries', this.#queryBytes] as const]
+    return Object.fromEntries(parts.map(([name, bytes]) => [name, ratio(bytes, this.#nodeSeconds)]))
   }
 
   #count({ wireId, from, to, bytes }: SentMessage, isReceived: boolean): void {
     if (this.#grid.queryWires.includes(wireId)) {
       this.#queryBytes += bytes
       this.#queryMessages++
-    } else if (this.#cyclesLeft > 0) this.#upkeepBytes += bytes
-    else return
+    } else if (this.#cyclesLeft > 0) {
+      this.#upkeepBytes += bytes
+      this.#wireBytes.set(wireId, (this.#wireBytes.get(wireId) ?? 0) + bytes)
+    } else return
     for (const node of isReceived ? [from, to] : [from])
       this.#nodeBytes.set(node, (this.#nodeBytes.get(node) ?? 0) + bytes)
   }

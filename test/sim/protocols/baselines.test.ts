@@ -13,7 +13,7 @@ async function measure(options: SimulateOptions): Promise<ReturnType<typeof summ
   return sections['selection'] as ReturnType<typeof summariseQueries>
 }
 
-describe.each(['xtreemos', 'random-walk', 'central'])('%s', (protocol) => {
+describe.each(['xtreemos', 'random-walk', 'central', 'full'])('%s', (protocol) => {
   test('finds the matches, and asks fewer nodes if it needs only some', async () => {
     const all = await measure({ protocol, want: 'all' })
     const some = await measure({ protocol, want: 2 })
@@ -83,6 +83,24 @@ test("the central index counts its server's state and traffic", async () => {
   expect(sections['cost']!['upkeepBytesPerNodePerSecond']).toBe(16)
   expect(sections['cost']!['busiestNodeBytesPerSecond']).toBeGreaterThan(16 * SMALL.nodes)
   expect(sections['selection']!['stateDescriptors']).toEqual({ p50: 1, max: SMALL.nodes })
+})
+
+test('full membership repairs heavy loss, and drops the dead but not the living', async () => {
+  const options = { ...SMALL, protocol: 'full', want: 'all', cycles: 12, loss: 0.1, kill: '0.2@1' }
+  const { selection } = (await simulate('selection', options)).sections
+  expect(selection!['recall']).toBeGreaterThan(0.99)
+  expect(selection!['stateDescriptors']).toEqual({ p50: 48, max: 48 })
+})
+
+test('full membership sends little more than each record twice: to all nodes, and in the table of each new one', async () => {
+  const options = { nodes: 200, cycles: 10, queries: 1, protocol: 'full' }
+  const upkeepAt = async (churn: number): Promise<number> =>
+    (await simulate('churn', { ...options, churn })).sections['cost']!['upkeepBytesPerNodePerSecond'] as number
+  const [recordBytes, joinsPerSecond] = [407, 2]
+  const ratio = (await upkeepAt(0.05)) / (2 * recordBytes * joinsPerSecond)
+  expect(ratio).toBeGreaterThan(0.9)
+  expect(ratio).toBeLessThan(1.3)
+  expect(await upkeepAt(0)).toBeLessThan(50)
 })
 
 test.each([

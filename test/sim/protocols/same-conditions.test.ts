@@ -51,6 +51,7 @@ test.each([
     { protocol: 'xtreemos' },
     { protocol: 'random-walk' },
     { protocol: 'central' },
+    { protocol: 'full' },
     { start: 'established' },
     { reuse: folder },
   ])
@@ -64,4 +65,12 @@ test('measuring the cost does not change a run of roost', async () => {
   const measured = await simulate('churn', { ...options, protocol: 'roost' })
   expect(measured.traceHash).toBe(plain.traceHash)
   expect(measured.sections).toEqual({ ...plain.sections, cost: expect.any(Object) })
+})
+
+test("the shares of roost's protocols add up to its traffic", async () => {
+  const options = { nodes: 24, cycles: 2, queries: 5, share: 0.3, protocol: 'roost:cellSize=8' }
+  const { byProtocol, sentBytesPerNodePerSecond } = (await simulate('churn', options)).sections['cost']!
+  const shares = Object.values(byProtocol as Record<string, number>)
+  expect(Math.min(...shares)).toBeGreaterThan(0)
+  expect(shares.reduce((sum, share) => sum + share)).toBeCloseTo(sentBytesPerNodePerSecond as number)
 })

@@ -1,0 +1,80 @@
+import { type Report, simulate } from '../../sim/library.ts'
+import type { PlotData } from '../../sim/report/index.ts'
+import { type Figure, flagsOf, number, percent, type Row, sized, table, valueAt } from './figure.ts'
+
+const COMMON = { churn: 0.01, cycles: 10, queries: 100, seed: 1 }
+const SIZES = [100, 300, 1_000, 3_000, 10_000].map((nodes) => Math.ceil(sized(nodes)))
+/** Growing the largest grid with roost's protocols would take several times as long as measuring it. */
+const PROTOCOLS = [{ protocol: 'roost', start: 'established' }, { protocol: 'full' }]
+
+const [TRAFFIC, STATE, LATENCY, RECALL] = ['Sent per node (kB/s)', 'Entries per node', 'Median latency (s)', 'Recall']
+const COLUMNS = ['Nodes', 'Protocol', TRAFFIC, STATE, LATENCY, 'p99 latency (s)', RECALL]
+const PARTS = {
+  selection: 'Cells',
+  secureSampling: 'Secure sampling',
+  sampling: 'Shuffles',
+  membership: 'Failure detection',
+  queries: 'Queries',
+}
+
+/** Compares roost with full membership as the grid grows, and divides roost's traffic among its protocols. */
+export const fullMembership: Figure = {
+  name: 'full-membership',
+  jobs: SIZES.flatMap((nodes) =>
+    PROTOCOLS.map((options) => ({
+      label: `${options.protocol} at ${nodes} nodes`,
+      weight: nodes * (options.protocol === 'roost' ? 15 : 5),
+      run: async () => [rowOf(nodes, options.protocol, await simulate('churn', { nodes, ...COMMON, ...options }))],
+    })),
+  ),
+  render: (rows) =>
+    [
+      `\`roost sim run churn ${flagsOf(COMMON)} --nodes N --protocol NAME\`, with \`--start established\` for roost:`,
+      table(rows.map((row) => columnsOf(row, COLUMNS))),
+      "roost's traffic per node by protocol, in kB/s:",
+      table(
+        rows.filter((row) => PARTS.selection in row).map((row) => columnsOf(row, ['Nodes', ...Object.values(PARTS)])),
+      ),
+    ].join('\n\n'),
+  plots: (rows) => ({
+    traffic: plotOf(rows, TRAFFIC, 1_000, ['Sent per node', 'bytes/s']),
+    state: plotOf(rows, STATE, 1, ['State per node', 'entries']),
+    latency: plotOf(rows, LATENCY, 1_000, ['Median query latency', 'ms']),
+    recall: plotOf(rows, RECALL, 0.01, ['Recall of all live matches', 'share']),
+  }),
+}
+
+function rowOf(nodes: number, protocol: string, report: Report): Row {
+  const thousands = (path: string): string => number(valueAt(report, path) / 1_000)
+  const parts = protocol === 'roost' ? Object.entries(PARTS) : []
+  return {
+    Nodes: number(nodes),
+    Protocol: `\`${protocol}\``,
+    [TRAFFIC]: thousands('cost.sentBytesPerNodePerSecond'),
+    [STATE]: number(valueAt(report, 'selection.stateDescriptors.p50')),
+    [LATENCY]: thousands('selection.findMs.p50'),
+    'p99 latency (s)': thousands('selection.findMs.p99'),
+    [RECALL]: percent(valueAt(report, 'selection.recall')),
+    ...Object.fromEntries(parts.map(([name, heading]) => [heading, thousands(`cost.byProtocol.${name}`)])),
+  }
+}
+
+function columnsOf(row: Row, headings: readonly string[]): Row {
+  return Object.fromEntries(headings.map((heading) => [heading, row[heading]!]))
+}
+
+/** Plots a column against the grid's size. `factor` converts its cells to the unit of the axis. */
+function plotOf(rows: readonly Row[], column: string, factor: number, axis: PlotData['axis']): PlotData {
+  const numberIn = (cell: string): number => Number.parseFloat(cell.replaceAll(',', ''))
+  return {
+    kind: 'means',
+    title: `${axis[0]}, for roost and full membership`,
+    xTitle: 'Nodes',
+    axis,
+    points: rows.map((row) => ({
+      x: numberIn(row['Nodes']!),
+      line: row['Protocol']!.replaceAll('`', ''),
+      value: factor * numberIn(row[column]!),
+    })),
+  }
+}
