@@ -1,10 +1,11 @@
 // @module-tag slow
 import { describe, expect, test } from 'vitest'
-import { simulate, type SimulateOptions } from '../../../sim/library.ts'
+import { type Scenario, simulate, type SimulateOptions, startDiscovery } from '../../../sim/library.ts'
 import { syntheticPopulation } from '../../../sim/population/index.ts'
 import { CellSpace } from '../../../sim/protocols/xtreemos/cell-space.ts'
 import { generateQueries } from '../../../sim/queries/index.ts'
 import type { summariseQueries } from '../../../sim/scenario/measurements/query-runner.ts'
+import { selection } from '../../../sim/scenario/overlay/selection.ts'
 
 const SMALL = { nodes: 60, cycles: 3, queries: 20, share: 0.2, population: 'uniform:3' }
 
@@ -85,11 +86,18 @@ test("the central index counts its server's state and traffic", async () => {
   expect(sections['selection']!['stateDescriptors']).toEqual({ p50: 1, max: SMALL.nodes })
 })
 
-test('full membership repairs heavy loss, and drops the dead but not the living', async () => {
-  const options = { ...SMALL, protocol: 'full', want: 'all', cycles: 12, loss: 0.1, kill: '0.2@1' }
-  const { selection } = (await simulate('selection', options)).sections
-  expect(selection!['recall']).toBeGreaterThan(0.99)
-  expect(selection!['stateDescriptors']).toEqual({ p50: 48, max: 48 })
+test('full membership converges on the live nodes despite heavy loss', async () => {
+  const options = { nodes: 60, queries: 1, protocol: 'full', cycles: 12, loss: 0.1, kill: '0.2@1' }
+  const counts: number[][] = []
+  const play: Scenario['play'] = async (context) => {
+    const run = await startDiscovery(context)
+    counts.push(run.grid.storedCounts())
+    await run.play()
+    counts.push(run.grid.storedCounts())
+    return {}
+  }
+  await simulate({ ...selection, play }, options)
+  expect(counts).toEqual([Array(60).fill(60), Array(48).fill(48)])
 })
 
 test('full membership sends little more than each record twice: to all nodes, and in the table of each new one', async () => {

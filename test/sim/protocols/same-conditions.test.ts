@@ -68,7 +68,7 @@ test('measuring the cost does not change a run of roost', async () => {
 })
 
 test("the shares of roost's protocols add up to its traffic", async () => {
-  const options = { nodes: 24, cycles: 2, queries: 5, share: 0.3, protocol: 'roost:cellSize=8' }
+  const options = { nodes: 24, cycles: 6, queries: 5, share: 0.3, protocol: 'roost:cellSize=8' }
   const { byProtocol, sentBytesPerNodePerSecond } = (await simulate('churn', options)).sections['cost']!
   const shares = Object.values(byProtocol as Record<string, number>)
   expect(Math.min(...shares)).toBeGreaterThan(0)
