@@ -3,7 +3,7 @@ import type { PlotData } from '../../sim/report/index.ts'
 import { type Figure, flagsOf, number, percent, type Row, sized, table, valueAt } from './figure.ts'
 
 const COMMON = { churn: 0.01, cycles: 10, queries: 100, seed: 1 }
-const SIZES = [100, 300, 1_000, 3_000, 10_000].map((nodes) => Math.ceil(sized(nodes)))
+const SIZES = [100, 300, 1_000, 10_000].map((nodes) => Math.ceil(sized(nodes)))
 /** Growing the largest grid with roost's protocols would take several times as long as measuring it. */
 const PROTOCOLS = [{ protocol: 'roost', start: 'established' }, { protocol: 'full' }]
 

@@ -30,6 +30,10 @@ export const MEASURED: Readonly<Record<string, readonly { nodes: number; timeMs:
     { nodes: 200, timeMs: 570, memoryBytes: 100000000 },
     { nodes: 2000, timeMs: 1600, memoryBytes: 140000000 },
   ],
+  full: [
+    { nodes: 200, timeMs: 1500, memoryBytes: 190000000 },
+    { nodes: 2000, timeMs: 7600, memoryBytes: 300000000 },
+  ],
   attack: [
     { nodes: 50, timeMs: 850, memoryBytes: 120000000 },
     { nodes: 300, timeMs: 2700, memoryBytes: 180000000 },
