@@ -3,6 +3,7 @@ import { BENCHMARKS } from './benchmarks.ts'
 import { comparison, reuse } from './comparisons.ts'
 import { detection, massFailure } from './failures.ts'
 import type { Figure } from './figure.ts'
+import { fullMembership } from './full-membership.ts'
 import { lab } from './lab.ts'
 import { queriesUnderChurn, queryCost } from './queries.ts'
 import { survival } from './survival.ts'
@@ -10,6 +11,7 @@ import { survival } from './survival.ts'
 /** These shrink with `--quick`. */
 export const DISCOVERY_FIGURES: readonly Figure[] = [
   comparison,
+  fullMembership,
   queryCost,
   queriesUnderChurn,
   detection,

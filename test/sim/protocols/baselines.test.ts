@@ -1,10 +1,11 @@
 // @module-tag slow
 import { describe, expect, test } from 'vitest'
-import { simulate, type SimulateOptions } from '../../../sim/library.ts'
+import { type Scenario, simulate, type SimulateOptions, startDiscovery } from '../../../sim/library.ts'
 import { syntheticPopulation } from '../../../sim/population/index.ts'
 import { CellSpace } from '../../../sim/protocols/xtreemos/cell-space.ts'
 import { generateQueries } from '../../../sim/queries/index.ts'
 import type { summariseQueries } from '../../../sim/scenario/measurements/query-runner.ts'
+import { selection } from '../../../sim/scenario/overlay/selection.ts'
 
 const SMALL = { nodes: 60, cycles: 3, queries: 20, share: 0.2, population: 'uniform:3' }
 
@@ -13,7 +14,7 @@ async function measure(options: SimulateOptions): Promise<ReturnType<typeof summ
   return sections['selection'] as ReturnType<typeof summariseQueries>
 }
 
-describe.each(['xtreemos', 'random-walk', 'central'])('%s', (protocol) => {
+describe.each(['xtreemos', 'random-walk', 'central', 'full'])('%s', (protocol) => {
   test('finds the matches, and asks fewer nodes if it needs only some', async () => {
     const all = await measure({ protocol, want: 'all' })
     const some = await measure({ protocol, want: 2 })
@@ -83,6 +84,31 @@ test("the central index counts its server's state and traffic", async () => {
   expect(sections['cost']!['upkeepBytesPerNodePerSecond']).toBe(16)
   expect(sections['cost']!['busiestNodeBytesPerSecond']).toBeGreaterThan(16 * SMALL.nodes)
   expect(sections['selection']!['stateDescriptors']).toEqual({ p50: 1, max: SMALL.nodes })
+})
+
+test('full membership converges on the live nodes despite heavy loss', async () => {
+  const options = { nodes: 60, queries: 1, protocol: 'full', cycles: 12, loss: 0.1, kill: '0.2@1' }
+  const counts: number[][] = []
+  const play: Scenario['play'] = async (context) => {
+    const run = await startDiscovery(context)
+    counts.push(run.grid.storedCounts())
+    await run.play()
+    counts.push(run.grid.storedCounts())
+    return {}
+  }
+  await simulate({ ...selection, play }, options)
+  expect(counts).toEqual([Array(60).fill(60), Array(48).fill(48)])
+})
+
+test('full membership sends little more than each record twice: to all nodes, and in the table of each new one', async () => {
+  const options = { nodes: 200, cycles: 10, queries: 1, protocol: 'full' }
+  const upkeepAt = async (churn: number): Promise<number> =>
+    (await simulate('churn', { ...options, churn })).sections['cost']!['upkeepBytesPerNodePerSecond'] as number
+  const [recordBytes, joinsPerSecond] = [407, 2]
+  const ratio = (await upkeepAt(0.05)) / (2 * recordBytes * joinsPerSecond)
+  expect(ratio).toBeGreaterThan(0.9)
+  expect(ratio).toBeLessThan(1.3)
+  expect(await upkeepAt(0)).toBeLessThan(50)
 })
 
 test.each([
