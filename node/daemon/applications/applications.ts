@@ -41,6 +41,8 @@ import { CopyVerifier } from './service-copies.ts'
 const PER_UNIT_COUNT_MAX = 16
 /** The timeout for resolving a name. Replicas normally answer within milliseconds. */
 const RESOLVE_MS = 5_000
+/** The timeout in a grid of several cells, where a lookup may meet several nodes that have left. */
+const ROUTED_RESOLVE_MS = 10_000
 const KNOWN_MS = 250
 /** The timeout for a removal at another node. */
 const REMOVE_MS = 20_000
@@ -132,9 +134,10 @@ export class DaemonApplications {
   /** Returns the records of live publishers of `name`, optionally for one owner only. */
   resolve(
     name: string,
-    { timeoutMs = RESOLVE_MS, ...options }: Parameters<ApplicationDirectory['resolve']>[1] = {},
+    { timeoutMs, ...options }: Parameters<ApplicationDirectory['resolve']>[1] = {},
   ): Promise<readonly SignedApplicationRecord[]> {
-    return this.#directory.resolve(name, { timeoutMs, ...options })
+    const usualMs = this.#parts.discovery.hasSeveralCells?.() ? ROUTED_RESOLVE_MS : RESOLVE_MS
+    return this.#directory.resolve(name, { timeoutMs: timeoutMs ?? usualMs, ...options })
   }
 
   /** Resolves a name like `resolve`, but counts the proven copies of a service as its member's. */
