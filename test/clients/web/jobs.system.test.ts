@@ -139,7 +139,7 @@ describe.skipIf(!hasChromium)('the Jobs page', () => {
 
   test('points to the error in an uploaded Slurm script, shows the array as a bar and reruns what failed', async () => {
     const script = (range: string): string =>
-      `#!/bin/sh\r\n#SBATCH -w n1\r\n#SBATCH --array=${range}\r\necho task $SLURM_ARRAY_TASK_ID | tee out\r\n[ $SLURM_ARRAY_TASK_ID != 2 ]\r\n`
+      `#!/bin/sh\r\n#SBATCH -w n1\r\n#SBATCH --array=${range}\r\necho task $SLURM_ARRAY_TASK_ID | tee out\r\nseq 40 >&2; cat out >&2\r\n[ $SLURM_ARRAY_TASK_ID != 2 ]\r\n`
     await ui.goto('/jobs/new?tab=file')
     await page
       .getByLabel('Open file')
@@ -152,6 +152,10 @@ describe.skipIf(!hasChromium)('the Jobs page', () => {
     await see('Nothing was submitted')
     await submitted()
     await page.getByRole('img', { name: 'Elements: 2 done, 1 failed', exact: true }).waitFor()
+    const tail = page.getByRole('log', { name: 'End of standard error' })
+    await see('task 2', tail)
+    expect(await tail.textContent()).toMatch(/^27\n28\n[^]*40\ntask 2\n$/)
+    await ui.checkAccessibility()
     await tab('Logs')
     await see('task 2', stdout())
     await page.getByLabel('Element', { exact: true }).fill('3')

@@ -96,7 +96,27 @@ describe('what needs attention', () => {
       { name: 'later', state: 'queued', reason: 'starts after job 7m2k is done', submittedAtMs: 0 },
       { name: 'held', state: 'held', submittedAtMs: 0 },
     ]
-    expect(titles({ jobs })).toEqual(['recent failed', expect.stringContaining('stuck is still waiting')])
+    expect(titles({ jobs })).toEqual([expect.stringContaining('stuck is still waiting'), 'recent failed'])
+  })
+
+  test('puts faults first, then stalled work, and set-up advice last', () => {
+    const checks = [
+      { name: 'backup', state: 'warning', detail: 'none yet' },
+      { name: 'disk', state: 'failed', detail: 'full' },
+    ]
+    const jobs = [
+      { name: 'broken', state: 'failed', endedAtMs: nowMs },
+      { name: 'stuck', state: 'queued', reason: '', submittedAtMs: 0 },
+      { name: 'cold', state: 'running', interruption: 'frozen', reason: '' },
+      { name: 'paused', state: 'running', interruption: 'suspended', reason: '' },
+    ]
+    expect(titles({ jobs, doctor: { machine: 'a', checks } })).toEqual([
+      'Disk (a): full',
+      'cold is frozen',
+      expect.stringContaining('stuck is still waiting'),
+      'broken failed',
+      'Backup (a): none yet',
+    ])
   })
 
   test('names a dead machine once, puts it first, and merges many', () => {

@@ -43,7 +43,8 @@ export class Causes {
     return ['sensor', 'plugin', 'peer', 'versions'].includes(kind) ? name : (hint ?? name)
   }
 
-  ofJob({ state, name, owner, reason = '', nodes = [] }: JobSummary): string {
+  ofJob({ state, name, owner, reason = '', nodes = [], interruption }: JobSummary): string {
+    if (interruption) return this.#namedIn(reason) ?? `${interruption} ${reason}`
     if (state === 'queued') return this.#namedIn(reason) ?? `queued ${reason}`
     const lostOn = state === 'lost' ? this.#absent.find(({ id }) => nodes.includes(id)) : undefined
     return lostOn?.id ?? `${owner} ${name} ${reason}`

@@ -10,6 +10,9 @@ const FAILED_MS = 86_400_000
 /** More findings of one kind are merged into one, so that they cannot bury the others. */
 const ALIKE_COUNT_MAX = 3
 
+/** The checks of `roost doctor` whose warnings mean that work is waiting. */
+const STALLING_CHECKS = ['quorum', 'rollouts']
+
 export const FAILED_STATES: readonly string[] = ['failed', 'timeout', 'lost']
 
 export type Alert = AlertReport['alerts'][number]
@@ -27,6 +30,8 @@ export interface Finding {
   readonly link?: Link
   readonly sinceMs?: number | undefined
   readonly alert?: Alert
+  /** Whether work is waiting or interrupted because of this. */
+  readonly stallsWork?: boolean
   /** The row that stands for many findings of this kind. Its title is their number followed by `text`. */
   readonly many?: { readonly text: string; readonly link: Link }
   /** The findings that are folded into this one's row. */
@@ -67,7 +72,16 @@ export function findingsOf({ machines, jobs, alerts, doctor }: Sources, nowMs: n
   ]
   const byCause = [...Map.groupBy(open, ({ cause }) => cause).values()].flatMap(foldRelated)
   const rows = [...Map.groupBy(byCause, ({ many, key }) => many?.text ?? key).values()].flatMap(mergeAlike)
-  return [...rows.sort((one, next) => Number(next.tone === 'danger') - Number(one.tone === 'danger')), ...silenced]
+  return [...rows.sort((one, next) => rankOf(one) - rankOf(next)), ...silenced]
+}
+
+/** Puts faults first, then stalled work, other warnings and failed jobs, and last the advice of `roost doctor`. */
+function rankOf(row: Finding): number {
+  const all = [row, ...(row.related ?? [])]
+  const isAdvice = all.every(({ kind }) => kind === 'Doctor')
+  if (row.tone === 'danger') return 0
+  if (all.some(({ stallsWork }) => stallsWork)) return 1
+  return isAdvice ? 3 : 2
 }
 
 export function isWaiting({ state }: JobSummary): boolean {
@@ -142,11 +156,12 @@ function doctorFindings({ checks, machine }: NonNullable<Sources['doctor']>, cau
       tone: state === 'failed' ? 'danger' : 'warning',
       title: `${name.charAt(0).toUpperCase()}${name.slice(1)} (${machine}): ${detail}`,
       detail: sentence(hint ?? ''),
+      stallsWork: STALLING_CHECKS.includes(name),
     }))
 }
 
 function jobFindings(jobs: readonly JobSummary[], causes: Causes, nowMs: number): Finding[] {
-  const findingOf = (job: JobSummary, text: string): Finding => ({
+  const findingOf = (job: JobSummary, text: string, [filter, many]: readonly [string, string]): Finding => ({
     key: `${job.id} ${job.endedAtMs}`,
     cause: causes.ofJob(job),
     kind: 'Job',
@@ -154,21 +169,30 @@ function jobFindings(jobs: readonly JobSummary[], causes: Causes, nowMs: number)
     title: `${job.name || shortId(job.id)} ${text}`,
     detail: job.reason,
     link: [['jobs', job.id]],
-    many:
-      job.state === 'queued'
-        ? { text: `jobs have waited over ${formatDuration(STUCK_MS)}`, link: [['jobs'], { state: 'waiting' }] }
-        : { text: 'jobs failed in the last day', link: [['jobs'], { state: 'failed' }] },
+    many: { text: many, link: [['jobs'], { state: filter }] },
+    stallsWork: filter !== 'failed',
     sinceMs: job.endedAtMs,
   })
   const failed = jobs
     .filter(({ state, endedAtMs = 0 }) => FAILED_STATES.includes(state) && nowMs - endedAtMs < FAILED_MS)
-    .map((job) => findingOf(job, 'failed'))
+    .map((job) => findingOf(job, 'failed', ['failed', 'jobs failed in the last day']))
   const waitedMs = (job: JobSummary): number => nowMs - (job.waitingSinceMs ?? job.submittedAtMs)
   // A reason such as "starts after job X" means that the job waits on purpose.
   const stuck = jobs
     .filter((job) => job.state === 'queued' && !job.reason.startsWith('starts ') && waitedMs(job) >= STUCK_MS)
-    .map((job) => findingOf(job, `is still waiting after ${formatDuration(waitedMs(job))}`))
-  return [...failed, ...stuck]
+    .map((job) =>
+      findingOf(job, `is still waiting after ${formatDuration(waitedMs(job))}`, [
+        'waiting',
+        `jobs have waited over ${formatDuration(STUCK_MS)}`,
+      ]),
+    )
+  // A job that is suspended for a machine's owner waits on purpose too.
+  const interrupted = jobs
+    .filter(({ interruption }) => interruption === 'frozen' || interruption === 'out-of-contact')
+    .map((job) =>
+      findingOf(job, `is ${job.interruption?.replaceAll('-', ' ')}`, ['running', 'jobs are frozen or out of contact']),
+    )
+  return [...interrupted, ...stuck, ...failed]
 }
 
 function foldRelated(findings: Finding[]): Finding[] {

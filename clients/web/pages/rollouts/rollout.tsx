@@ -3,6 +3,7 @@ import type { RolloutDetails, RolloutView } from '../../../../plugins/fleet/serv
 import { plural, useParam, useQuery } from '../../lib/index.ts'
 import { Badge, Card, Empty, Facts, Loaded, Message, Notice, Select, StackedBar, Table, Time } from '../../ui/index.ts'
 import { barParts, MACHINE_COLUMN, stateColumn, textColumn, type States } from './columns.tsx'
+import { Controls } from './controls.tsx'
 
 type Row = RolloutDetails['nodes'][number]
 
@@ -71,12 +72,13 @@ function Progress({ rollout }: { rollout: RolloutDetails }): JSX.Element {
           <strong>
             {counts['done'] ?? 0} of {plural(nodes.length, 'machine')} done
           </strong>
+          <Controls rollout={rollout} />
         </div>
         <StackedBar label="Progress" parts={barParts(NODE_STATES, nodes)} legend />
         {state === 'failed' && failed && (
           <Notice tone="danger" title={`${failed.name} failed, so the rollout has stopped`}>
             <div>{failed.detail}</div>
-            <Message text="Fix the cause and run `roost fleet rollout resume`, or end it with `roost fleet rollout cancel`." />
+            <div>Fix the cause and resume, which tries that machine again, or cancel the rollout.</div>
           </Notice>
         )}
         {state === 'running' && waitingFor && (

@@ -74,6 +74,7 @@ export const OPERATIONS = {
     route: 'POST /rollouts/controls',
     summary: "Pause, resume or cancel a rollout, or skip machines; `sequence` must follow the rollout's",
     access: { callers: LOCAL, signed: 'fleet.rollout.control' },
+    signing: { in: 'body', console: true },
     input: () =>
       z.object({
         id: z.int().min(1),

@@ -113,7 +113,7 @@ describe('profiles', { timeout: 240_000 }, () => {
     await until('the watcher sees the rollback', async () => seen === 'one\ntwo\none\n')
   })
 
-  test.skipIf(!hasChromium)('the console shows drift, and follows a rollout until it fails', async () => {
+  test.skipIf(!hasChromium)('the console shows drift, and pauses, resumes and cancels a rollout', async () => {
     await desk.json('fleet', 'rollback', '2', '-m', HOSTILE)
     const ui = await openConsole((await desk.run('ui', '--print')).stdout)
     onTestFinished(() => ui.close())
@@ -131,9 +131,22 @@ describe('profiles', { timeout: 240_000 }, () => {
     await rollOut('--action', 'migrate', '--batch', '1', '--detach')
     await row('Rollout progress', /Updating/)
     await row('Rollout progress', /Pending/)
+    const press = async (name: string, state: string, within = page.locator('main')): Promise<void> => {
+      await within.getByRole('button', { name, exact: true }).click()
+      await page
+        .getByText(new RegExp(`^${state}$`, 'i'))
+        .first()
+        .waitFor()
+      expect((await desk.ask('/fleet/rollouts')).rollouts[0].state).toBe(state)
+    }
+    await press('Pause', 'paused')
+    await ui.checkAccessibility()
+    await press('Resume', 'running')
     for (const { home } of [desk, rig]) execFileSync('sh', ['-c', 'echo exit 3 >next && mv next go'], { cwd: home })
     await page.getByRole('alert').getByText('so the rollout has stopped').waitFor()
     await ui.checkAccessibility()
+    await page.getByRole('button', { name: 'Cancel', exact: true }).click()
+    await press('Cancel rollout', 'cancelled', page.getByRole('dialog'))
     await page.getByRole('combobox', { name: 'Rollout' }).selectOption('1')
     await row('Rollout progress', /rig.*Done/)
 

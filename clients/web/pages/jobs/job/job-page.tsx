@@ -5,7 +5,7 @@ import type { Job } from '../../../../../aem/service/index.ts'
 import { api, href, sentence, useParam, useQuery, useSession, type Query } from '../../../lib/index.ts'
 import { Button, Card, Empty, Loaded, Notice, Page, Tabs } from '../../../ui/index.ts'
 import { shortJobId, StateBadge, SubmitWarnings, useNames } from '../common/index.ts'
-import { Logs } from '../logs/index.ts'
+import { Logs, StderrTail } from '../logs/index.ts'
 import { Actions } from './actions.tsx'
 import { Charts } from './charts.tsx'
 import { Dependencies } from './dependencies.tsx'
@@ -79,6 +79,7 @@ function JobView({ job, query }: { readonly job: Job; readonly query: Query<Job>
           <SubmitWarnings id={job.id} />
           {job.state === 'running' && <LiveStats job={job} />}
           <WhyItWaits job={job} names={names} />
+          {isOwn && <StderrTail job={job} names={names} />}
           {job.array && <Elements id={job.id} array={job.array} />}
           <Dependencies job={job} />
           <Details job={job} names={names} />

@@ -1,1 +1,2 @@
 export { Logs } from './logs.tsx'
+export { StderrTail } from './stderr-tail.tsx'

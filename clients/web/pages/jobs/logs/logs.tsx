@@ -5,9 +5,9 @@ import type { Job } from '../../../../../aem/service/index.ts'
 import { formatBytes, sentence, useParam, useQuery } from '../../../lib/index.ts'
 import { Badge, Button, Card, download, Empty, ErrorNotice, Select, toast, type Requester } from '../../../ui/index.ts'
 import { shortJobId, type Names } from '../common/index.ts'
+import { viewOf } from './line-view.tsx'
 import type { Line } from './log-buffer.ts'
 import { firstKeptOffset, LogReader } from './log-reader.ts'
-import { classesOf, PLAIN } from './text-style.ts'
 
 const POLL_MS = 1_000
 const TITLES = { stdout: 'Standard output', stderr: 'Standard error' } as const
@@ -161,18 +161,4 @@ async function requestLog<Reply>(request: Requester<Reply>, path: string): Promi
     toast(`The first ${formatBytes(from)} of the log are no longer stored.`, 'warning')
     return request(`${path}&from=${from}`)
   }
-}
-
-/** Preact skips an element that is the same object as last time. */
-const views = new WeakMap<Line, JSX.Element>()
-
-function viewOf(line: Line): JSX.Element {
-  const view = views.get(line) ?? (
-    <div key={line.id}>
-      {line.spans.map(({ text, style }) => (style === PLAIN ? text : <span class={classesOf(style)}>{text}</span>))}
-      {'\n'}
-    </div>
-  )
-  views.set(line, view)
-  return view
 }

@@ -1,0 +1,68 @@
+import type { JSX } from 'preact'
+import { useLayoutEffect, useRef } from 'preact/hooks'
+import { elementIdOf } from '../../../../../aem/protocol/index.ts'
+import type { Job } from '../../../../../aem/service/index.ts'
+import { href, useQuery } from '../../../lib/index.ts'
+import { Button, Card, Loaded } from '../../../ui/index.ts'
+import type { Names } from '../common/index.ts'
+import { failedUnitOf, hasFailed, lastLines } from './failure.ts'
+import { viewOf } from './line-view.tsx'
+import type { Line } from './log-buffer.ts'
+import { LogReader } from './log-reader.ts'
+
+const TITLE = 'End of standard error'
+
+interface Props {
+  readonly job: Job
+  readonly names: Names
+}
+
+/** Shows the last lines that a failed job wrote to stderr. For an array, it shows those of its first failed element. */
+export function StderrTail({ job, names }: Props): JSX.Element | null {
+  const group = job.array?.groups.find(hasFailed)
+  const index = group && Number.parseInt(group.indexes)
+  const element = useQuery<Job>(index === undefined ? undefined : `/aem/jobs/${elementIdOf(job.id, index)}`, {
+    everyMs: 0,
+  })
+  const failed = job.array ? element.data : job
+  const unit = failed && hasFailed(failed) ? failedUnitOf(failed) : undefined
+  if (!failed || !unit) return null
+  const parts = [index !== undefined && `element ${index}`, failed.units.length > 1 && `unit ${unit.index}`]
+  const source = parts.filter(Boolean).join(', ')
+  const logs = href(['jobs', failed.id], { tab: 'logs', unit: String(unit.index) })
+  const path = `/aem/jobs/${failed.id}/units/${unit.index}/output?attempt=${unit.attempt}&stream=stderr`
+  return (
+    <Card
+      flush
+      title={TITLE}
+      {...(source && unit.node && { description: `From ${source}, on ${names.node(unit.node)}.` })}
+      actions={
+        <Button small href={logs}>
+          Show all output
+        </Button>
+      }
+    >
+      <Tail key={path} path={path} />
+    </Card>
+  )
+}
+
+function Tail({ path }: { readonly path: string }): JSX.Element {
+  const load = async (signal: AbortSignal): Promise<Line[]> => {
+    const reader = new LogReader(path)
+    await reader.update(true, signal)
+    return lastLines(reader.buffer.lines)
+  }
+  const query = useQuery(`end of ${path}`, { load, everyMs: 0 })
+  const box = useRef<HTMLDivElement>(null)
+  useLayoutEffect(() => box.current?.scrollTo(0, box.current.scrollHeight), [query.isLoading])
+  return (
+    <Loaded query={query}>
+      {(lines) => (
+        <div class="jobs-log" ref={box} role="log" aria-live="off" aria-label={TITLE} tabIndex={0}>
+          {lines.length > 0 ? lines.map(viewOf) : <span class="muted">The job wrote nothing to standard error.</span>}
+        </div>
+      )}
+    </Loaded>
+  )
+}
