@@ -16,6 +16,8 @@ export type DaemonSettings = {
   readonly port: number
   /** Multiaddrs to advertise in tickets and descriptors, ahead of the addresses of this machine's interfaces. */
   readonly announce?: readonly string[]
+  /** Multiaddrs, without peer ids, at which this machine reaches nodes of the grid that do not advertise them. */
+  readonly connect?: readonly string[] | undefined
   /** Whether to find the grid's nodes on the local network by multicast DNS. */
   readonly mdns?: boolean
   /** Whether this machine stays up. Default: `auto`. */

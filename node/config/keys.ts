@@ -14,6 +14,11 @@ export const SETTING_KEYS = {
     flag: '--announce',
     about: 'HOST:PORT addresses or wss:// URLs at which other nodes reach this one, for example behind NAT',
   },
+  connect: {
+    env: 'ROOST_CONNECT',
+    flag: '--connect',
+    about: 'HOST:PORT addresses or wss:// URLs at which this node reaches the grid, such as a forwarded port',
+  },
   mdns: { env: 'ROOST_MDNS', flag: '--mdns', about: "find the grid's nodes on the local network by multicast DNS" },
   availability: { env: 'ROOST_AVAILABILITY', flag: undefined, about: 'whether this machine stays up' },
   'api-port': {

@@ -40,6 +40,16 @@ const announceAddress = z.string().transform((text, context) => {
  */
 const ANNOUNCE_COUNT_MAX = 4
 
+const connectAddress = z.string().transform((text, context) => {
+  const address = parseAnnounceAddress(text)
+  if (address !== undefined) return address
+  context.addIssue(`expected HOST:PORT such as localhost:7000 or [2001:db8::7]:7667, or a wss:// URL, got "${text}"`)
+  return z.NEVER
+})
+
+/** The maximum number of `connect` addresses. A join tries them one after another. */
+const CONNECT_COUNT_MAX = 4
+
 const asList = (value: unknown): unknown => (typeof value === 'string' ? [value] : value)
 
 const command = z.string().min(1).max(4096)
@@ -66,6 +76,9 @@ export const layerSchema = z.strictObject({
   port: port.optional(),
   announce: z
     .preprocess(asList, z.array(announceAddress).max(ANNOUNCE_COUNT_MAX, `at most ${ANNOUNCE_COUNT_MAX} addresses`))
+    .optional(),
+  connect: z
+    .preprocess(asList, z.array(connectAddress).max(CONNECT_COUNT_MAX, `at most ${CONNECT_COUNT_MAX} addresses`))
     .optional(),
   mdns: z.boolean('expected true or false').optional(),
   availability: z.enum(AVAILABILITY_SETTINGS, 'expected always, sometimes or auto').optional(),

@@ -70,6 +70,7 @@ export async function loadSettings(sources: SettingsSources): Promise<Settings> 
     listen: first('listen') ?? DEFAULT_LISTEN,
     port: first('port') ?? DEFAULT_PORT,
     announce: first('announce') ?? [],
+    ...(first('connect')?.length && { connect: first('connect') }),
     ...(first('mdns') && { mdns: true }),
     ...(first('availability') && { availability: first('availability') }),
     ...(first('resume') && { resume: true }),
@@ -102,7 +103,7 @@ async function contextLayers(context: Context, shared: readonly Layer[], sources
     ...layer,
     plugins: plugins['xfs'] ? { ...plugins, xfs: { ...plugins['xfs'], port: 0 } } : plugins,
   }))
-  return [{ data }, ...own, { port: context.port ?? 0, 'api-port': 0, announce: [] }, ...inherited]
+  return [{ data }, ...own, { port: context.port ?? 0, 'api-port': 0, announce: [], connect: [] }, ...inherited]
 }
 
 async function readFiles(
@@ -158,6 +159,7 @@ function convert(key: SettingKey, text: string, warn?: Warn): unknown {
     case 'resume':
       return /^(true|1|yes|on)$/i.test(text) || (/^(false|0|no|off)$/i.test(text) ? false : text)
     case 'announce':
+    case 'connect':
     case 'listen':
     case 'software':
       return text.split(',').map((item) => item.trim())

@@ -78,7 +78,7 @@ export async function enterGrid(
         privateKey: rawPrivateKey(nodeKey),
         listen: options.listen.map((address) => multiaddrOf(address, port)),
         announce: options.announce ?? [],
-        trusted: vo?.contact.addresses ?? addressesIn(options.ticket!),
+        trusted: [...(vo?.contact.addresses ?? addressesIn(options.ticket!)), ...(options.connect ?? [])],
         store: data.db,
         proxy: proxyOf(process.env),
         connections: { countMax: options.idleConnections },
@@ -112,7 +112,7 @@ export async function enterGrid(
   linked.resolve(link)
   if (options.ticket !== undefined && vo.certificates.isUnlisted) {
     // The roster did not fit into the join reply. Admission fetches the rest.
-    network.know(vo.contact.peer, vo.contact.addresses)
+    network.know(vo.contact.peer, [...(options.connect ?? []), ...vo.contact.addresses])
     await network
       .connect(vo.contact.peer)
       .catch((error: unknown) => log.warn({ error }, 'failed to fetch the roster; will retry'))
@@ -150,7 +150,12 @@ function redeem(
     ticket: options.ticket!,
     userName: options.userName,
     onLabels,
-    request: async (addresses, request: Plain) => (await network.requestJoin(addresses, request)).reply,
+    request: async (addresses, request: Plain) => {
+      // The ticket's peer id still applies, so its secret goes to no other node that answers at such an address.
+      const peer = addresses[0]?.split('/p2p/').at(-1)
+      const forwarded = peer ? (options.connect ?? []).map((address) => `${address}/p2p/${peer}`) : []
+      return (await network.requestJoin([...forwarded, ...addresses], request)).reply
+    },
   })
 }
 

@@ -42,7 +42,7 @@ export function applyLaunch({ env }: Launch, target: NodeJS.ProcessEnv): void {
 }
 
 /** The flags that a manual start takes from the previous one. `--log-level` is for one debugging session. */
-const REMEMBERED = ['name', 'listen', 'port', 'announce', 'mdns', 'api-port', 'config'] as const
+const REMEMBERED = ['name', 'listen', 'port', 'announce', 'connect', 'mdns', 'api-port', 'config'] as const
 
 export type RememberedFlags = Partial<Record<(typeof REMEMBERED)[number], string>>
 

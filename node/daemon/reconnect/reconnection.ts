@@ -22,7 +22,7 @@ const NEXT_PORT_MS = 1_000
 const NAMES_COUNT_MAX = 16
 
 export interface ReconnectionDependencies {
-  readonly options: Pick<DaemonOptions, 'port' | 'mdns' | 'isClient'>
+  readonly options: Pick<DaemonOptions, 'port' | 'connect' | 'mdns' | 'isClient'>
   readonly network: Network
   readonly discovery: Discovery
   readonly vo: Vo
@@ -33,13 +33,15 @@ export interface ReconnectionDependencies {
 /** Notices that a node has lost its grid, and connects it again at an address from the user or from mDNS. */
 export class Reconnection {
   readonly #parts: ReconnectionDependencies
+  /** The last outcome at each `connect` address. */
+  readonly #configured = new Map<string, { readonly peer: PeerId } | 'dialing' | 'failed'>()
   #failedChecksCount = 0
 
   constructor(parts: ReconnectionDependencies) {
     this.#parts = parts
   }
 
-  /** Starts the warnings and, if it is enabled, mDNS. Returns a function that stops them. */
+  /** Starts the warnings, the `connect` addresses and, if it is enabled, mDNS. Returns a function that stops them. */
   async start(): Promise<() => void> {
     const { options, network, vo, log } = this.#parts
     const mdns = options.mdns
@@ -51,10 +53,14 @@ export class Reconnection {
           connect: (address) => this.#introduce(address),
         })
       : undefined
-    mdns?.tick()
+    const search = (): void => {
+      mdns?.tick()
+      for (const address of options.connect ?? []) void this.#keepConnected(address)
+    }
+    search()
     const timer = repeat(() => {
       this.#warn()
-      mdns?.tick()
+      search()
     }, CHECK_MS)
     return () => {
       timer.stop()
@@ -106,6 +112,20 @@ export class Reconnection {
     const { discovery, addressBook, vo } = this.#parts
     const saved = addressBook.contacts.find(({ peer }) => peer === id)
     return discovery.get(id)?.name ?? saved?.name ?? vo.roster.view.nodes.get(id)?.name ?? id
+  }
+
+  /** Dials a `connect` address unless its node is connected. That node's descriptor does not list the address. */
+  async #keepConnected(address: string): Promise<void> {
+    const { network, log } = this.#parts
+    const last = this.#configured.get(address)
+    if (last === 'dialing' || (typeof last === 'object' && network.connected().includes(last.peer))) return
+    this.#configured.set(address, 'dialing')
+    try {
+      this.#configured.set(address, { peer: await this.#introduce(address) })
+    } catch (error) {
+      this.#configured.set(address, 'failed')
+      if (last !== 'failed') log.warn({ error, address }, 'cannot reach the `connect` address; will retry')
+    }
   }
 
   async #introduce(address: string): Promise<PeerId> {

@@ -115,6 +115,6 @@ async function dialFirst(libp2p: Libp2p, addresses: readonly string[]): Promise<
   )
   throw new RoostError('PEER_UNREACHABLE', `cannot connect to ${failures.join(', ') || 'a node without addresses'}`, {
     cause: causes.length === 1 ? causes[0] : new AggregateError(causes),
-    hint: 'check that the inviting machine is up and that no firewall blocks it; behind NAT it needs the `announce` setting',
+    hint: 'check that the inviting machine is up and that no firewall blocks it; if you reach it at a forwarded port, add --connect HOST:PORT; behind NAT it needs the `announce` setting',
   })
 }

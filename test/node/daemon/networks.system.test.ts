@@ -1,4 +1,4 @@
-import { execFileSync } from 'node:child_process'
+import { execFileSync, spawn, type ChildProcess } from 'node:child_process'
 import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { afterEach, beforeEach, describe, expect, onTestFinished, test } from 'vitest'
@@ -20,6 +20,32 @@ describe.skipIf(whyNot !== undefined)('a grid', { timeout: 240_000 }, () => {
   afterEach(async () => {
     await grid.end()
     expect(grid.machines.flatMap(({ uncaught }) => uncaught)).toEqual([])
+  })
+
+  test('is joined through a forwarded port, which a node dials again after a break and a restart', async () => {
+    const [hubHost, deskHost] = [grid.internet.publicHost(), grid.internet.hiddenHost()]
+    grid.internet.allowOnly(deskHost, 'output', 2222)
+    const [hub, desk] = [grid.machineOn('hub', hubHost), grid.machineOn('desk', deskHost)]
+    const forward = (): ChildProcess => {
+      const script = `net.createServer((one) => stream.pipeline(one, net.connect(7667), one, () => {})).listen(2222)`
+      const child = spawn(hubHost.through[0], [...hubHost.through.slice(1), process.execPath, '-e', script])
+      onTestFinished(() => void child.kill('SIGKILL'))
+      return child
+    }
+    const isCutOff = async (): Promise<boolean> => 'unreachedPeers' in (await desk.ask('/status'))
+    const tunnel = forward()
+    await hub.up()
+    const daemon = await desk.up('--join', (await hub.json('invite')).ticket, '--connect', `${addressOf(hubHost)}:2222`)
+    await hub.untilAlive(2)
+
+    tunnel.kill('SIGKILL')
+    await until('the tunnel is missed', isCutOff)
+    forward()
+    await until('the tunnel is used again', async () => !(await isCutOff()))
+    await desk.kill(daemon)
+    await desk.up()
+    await until('the tunnel is remembered', async () => !(await isCutOff()))
+    await desk.untilAlive(2)
   })
 
   test('is usable from behind a firewall and an HTTP proxy, through nginx on port 443', async () => {
