@@ -27,12 +27,10 @@
         system: true
         home: /var/lib/roost
 
-    - name: Allow user namespaces if AppArmor restricts them
-      ansible.builtin.command:
-        cmd: roost service apparmor
-        creates: /etc/apparmor.d/roost
-      register: profile
-      changed_when: profile.stdout.startswith('loaded')
+    - name: Set up AppArmor, needrestart and NetworkManager, if the machine has them
+      ansible.builtin.command: roost service setup --json --yes
+      register: prepared
+      changed_when: prepared.rc == 0 and (prepared.stdout | from_json).isChanged
 
     - name: Join the grid
       ansible.builtin.command:

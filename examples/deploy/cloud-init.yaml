@@ -11,7 +11,7 @@ runcmd:
   - curl --fail --location --retry 5 --output /root/roost.deb https://files.example.org/roost.deb
   - dpkg --install /root/roost.deb
   - id roost || useradd --system --create-home --home-dir /var/lib/roost roost
-  - roost service apparmor
+  - roost service setup --yes
   - runuser --login roost --command 'roost join --ticket-file -' </root/roost-ticket
   - roost service install --run-as roost
   - rm /root/roost-ticket /root/roost.deb

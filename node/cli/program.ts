@@ -55,7 +55,7 @@ export function createProgram(session: Session): Command {
     .command('up')
     .summary('start the daemon, and create a grid if necessary')
     .description('start the daemon, creating a grid if this machine is not in one')
-    .addHelpText('after', examples('up --detach', 'up --grid lab --name lab-1'))
+    .addHelpText('after', examples('up --boot', 'up --detach', 'up --grid lab --name lab-1'))
     .addOption(new Option('--join <ticket>', 'join a grid with this ticket (`env` reads $ROOST_TICKET)'))
     .addOption(clientOption())
     .addOption(new Option('--grid <name>', 'the name of a new grid').conflicts('join'))
@@ -63,12 +63,14 @@ export function createProgram(session: Session): Command {
     .addOption(setting('listen', '<addresses>'))
     .addOption(setting('port', '<number>'))
     .addOption(setting('announce', '<addresses>'))
+    .addOption(setting('connect', '<addresses>'))
     .option('--mdns', SETTING_KEYS.mdns.about)
     .addOption(availabilityOption())
     .addOption(setting('api-port', '<number>'))
     .addOption(setting('log-level', '<level>'))
     .option('--forget <flags>', 'drop flags that earlier starts left, such as `announce,mdns`, or `all`')
     .option('-d, --detach', 'run in the background, and return once the daemon is ready')
+    .addOption(bootOption().implies({ detach: true }).conflicts(['service', 'watchdog']))
     .addOption(
       new Option('--service', 'for supervisors: repeat the last manual start, and never create a grid').conflicts([
         'detach',
@@ -128,16 +130,23 @@ export function createProgram(session: Session): Command {
     .description('join a grid with a ticket and start the daemon')
     .addHelpText(
       'after',
-      examples('join TICKET --name lab-2', 'join --client TICKET', 'join --ticket-file /etc/roost/ticket'),
+      examples(
+        'join TICKET --boot --name lab-2',
+        'join --client TICKET',
+        'join TICKET --connect localhost:7000',
+        'join --ticket-file /etc/roost/ticket',
+      ),
     )
     .argument('[ticket]', 'the ticket printed by `roost invite` (default: $ROOST_TICKET)')
     .addOption(clientOption())
+    .addOption(bootOption())
     .option('--via <account>', 'use the daemon that this Unix user shares, instead of starting one')
     .option('--ticket-file <file>', 'read the ticket from a file (`-` reads standard input)')
     .addOption(setting('name', '<name>'))
     .addOption(setting('listen', '<addresses>'))
     .addOption(setting('port', '<number>'))
     .addOption(setting('announce', '<addresses>'))
+    .addOption(setting('connect', '<addresses>'))
     .option('--mdns', SETTING_KEYS.mdns.about)
     .addOption(availabilityOption())
     .addOption(setting('api-port', '<number>'))
@@ -183,6 +192,21 @@ export function createProgram(session: Session): Command {
     .option('--timeout <duration>', 'stop waiting if nothing moves for this long', '5m')
     .action(lazily(actions.leave))
   addServiceCommands(program, lazily, examples)
+  program
+    .command('uninstall')
+    .description("remove roost's services, system files and program from this machine")
+    .addHelpText('after', examples('uninstall --dry-run', 'uninstall', 'uninstall --delete-data'))
+    .option('--delete-data', 'also delete your keys, configuration and data; run `roost leave` first')
+    .option('--keep-setup', 'keep the files of `roost service setup`, which only root can delete')
+    .addOption(
+      new Option('--old-versions', 'only delete the unused versions that `roost deploy` has installed').conflicts([
+        'deleteData',
+        'keepSetup',
+      ]),
+    )
+    .option('--dry-run', 'only show what would be removed')
+    .option('-y, --yes', 'do not ask')
+    .action(lazily(actions.uninstall))
   addUiCommand(program, lazily, examples)
   program
     .command('serve')
@@ -355,6 +379,10 @@ function collect(value: string, before: readonly string[] = []): readonly string
 function clientOption(): Option {
   const about = 'join as a client, which submits jobs and uses files, but runs and stores nothing'
   return new Option('--client', about).conflicts(['cores', 'memory', 'gpus', 'disk', 'when', 'announce'])
+}
+
+function bootOption(): Option {
+  return new Option('--boot', 'run in the background now and after every boot, as with `roost service install`')
 }
 
 function setting(key: SettingKey, value: string): Option {

@@ -15,6 +15,7 @@ export {
   homeDataRoots,
   shortHostName,
   standardDirectories,
+  stayAwakeFile,
 } from './paths.ts'
 export { createFileAtomic, makePrivateDirectory, syncDirectory, writeFileAtomic } from '../../lib/common/disk/index.ts'
 export type { WriteFileOptions } from '../../lib/common/disk/index.ts'

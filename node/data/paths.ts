@@ -14,6 +14,11 @@ const SYSTEM_DATA_DIRECTORY = '/var/lib/roost'
 /** The system configuration directory. A user's configuration takes precedence. */
 export const SYSTEM_CONFIG_DIRECTORY = '/etc/roost'
 
+/** Returns the file whose presence tells a Unix user's daemons to block suspend while jobs run. */
+export function stayAwakeFile(uid: number): string {
+  return join(SYSTEM_CONFIG_DIRECTORY, 'stay-awake', String(uid))
+}
+
 /**
  * Returns the data directory. In order of precedence: the argument, `ROOST_DATA`, `$XDG_DATA_HOME/roost`,
  * `~/.local/share/roost`, and `/var/lib/roost` for a service without a home directory. Relative XDG paths are ignored,

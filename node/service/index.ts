@@ -1,5 +1,15 @@
-export { appArmorProfile, installAppArmorProfile, needsAppArmorProfile } from './apparmor.ts'
-export { canManage, findService, managerOf, newService, removeService, writeService } from './installed.ts'
+export { appArmorProfile, needsAppArmorProfile } from './apparmor.ts'
+export { applySetup } from './apply-setup.ts'
+export { filesOf, findInstallation, type Installation } from './installation.ts'
+export {
+  canManage,
+  findService,
+  managerOf,
+  newService,
+  readServiceFiles,
+  removeService,
+  writeService,
+} from './installed.ts'
 export {
   applyLaunch,
   keptVariables,
@@ -9,6 +19,19 @@ export {
   type Launch,
   type RememberedFlags,
 } from './launch.ts'
+export { findOldVersions, findVersionRecords } from './old-versions.ts'
+export { isDaemon, isShim, listProcesses, usesDirectory, type LocalProcess } from './processes.ts'
 export { lookUpAccount, type Account } from './programs.ts'
 export type { Service, ServiceDefinition, ServiceState } from './service.ts'
+export {
+  isStayingAwake,
+  lacksSharedFile,
+  planProfile,
+  planSetup,
+  planSetupRemoval,
+  SHARED_FILES,
+  type SetupChange,
+  type SetupPart,
+  type SetupTarget,
+} from './setup.ts'
 export { isWsl, WSL_WARNING } from './wsl.ts'

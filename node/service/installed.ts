@@ -19,6 +19,8 @@ const KINDS: readonly Kind[] = [
   { manager: 'launchd', scope: 'user' },
 ]
 
+const MAIN_FILE = /^roost\d*\.(service|plist)$/
+
 export function managerOf({ manager }: Kind): ServiceManager {
   return { systemd, launchd }[manager]
 }
@@ -33,11 +35,21 @@ export function findService(path: string, env: Environment): Service | undefined
   for (const kind of KINDS) {
     const directory = directoryOf(kind, env)
     const file = orNothing(() => readdirSync(directory))?.find(
-      (name) => /^roost\d*\.(service|plist)$/.test(name) && read(join(directory, name)).includes(markerOf({ dataDir })),
+      (name) => MAIN_FILE.test(name) && read(join(directory, name)).includes(markerOf({ dataDir })),
     )
     if (file) return { ...kind, name: parse(file).name, directory, dataDir }
   }
   return undefined
+}
+
+/** Returns the main file of every service of this user and of the system. */
+export function readServiceFiles(env: Environment): { readonly path: string; readonly text: string }[] {
+  return KINDS.flatMap((kind) => {
+    const directory = directoryOf(kind, env)
+    const names = orNothing(() => readdirSync(directory)) ?? []
+    const paths = names.filter((name) => MAIN_FILE.test(name)).map((name) => join(directory, name))
+    return paths.map((path) => ({ path, text: read(path) }))
+  })
 }
 
 /** Names a new service `roost`, or `roost2` and so on if other data directories have one. */

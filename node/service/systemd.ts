@@ -1,6 +1,7 @@
 import { existsSync } from 'node:fs'
-import { mkdir, rm, symlink } from 'node:fs/promises'
+import { mkdir, readdir, rm, symlink, writeFile } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
+import { shortHostName } from '../data/index.ts'
 import { runTool } from './programs.ts'
 import type { Service, ServiceManager } from './service.ts'
 import { daemonUnit, jobsUnit, targetOf, unitNames } from './systemd-units.ts'
@@ -25,15 +26,14 @@ export const systemd: ServiceManager = {
     await mkdir(dirname(link), { recursive: true })
     await rm(link, { force: true })
     await symlink(join(service.directory, unitNames(service)[0]), link)
-    // Without lingering, a user's services stop at logout. `state` reports whether this has worked.
-    if (service.scope === 'user' && !(await this.problem(service)))
-      await runTool('loginctl', ['--no-ask-password', 'enable-linger', uid()]).catch(() => undefined)
+    if (service.scope === 'user' && !(await this.problem(service))) await startLingering(service)
   },
 
   async disable(service) {
     if (!(await this.problem(service))) {
       await systemctl(service, 'stop', `${service.name}.slice`)
       await systemctl(service, 'reset-failed', ...unitNames(service)).catch(() => undefined)
+      if (service.scope === 'user') await stopLingering(service)
     }
     await rm(linkOf(service), { force: true })
   },
@@ -65,6 +65,30 @@ function systemctl({ scope, name }: Service, ...args: readonly string[]): Promis
     env: { XDG_RUNTIME_DIR: runtimeDirectory() },
     hint: `see \`journalctl -e --${scope === 'user' ? 'user-' : ''}unit ${name}\``,
   })
+}
+
+/** Without lingering, a user's services stop at logout. `state` reports whether this has worked. */
+async function startLingering(service: Service): Promise<void> {
+  if (await isLingering()) return
+  await runTool('loginctl', ['--no-ask-password', 'enable-linger', uid()]).catch(() => undefined)
+  if (await isLingering()) await writeFile(lingerMarkerOf(service), '')
+}
+
+/** Turns lingering off again if roost turned it on, and no other service of the user starts at boot. */
+async function stopLingering(service: Service): Promise<void> {
+  if (!existsSync(lingerMarkerOf(service))) return
+  const enabled = await readdir(dirname(linkOf(service))).catch(() => [])
+  const others = enabled.filter((name) => name !== unitNames(service)[0])
+  if (others.some((name) => /^roost\d*\.service$/.test(name))) return
+  // If this is refused, only an idle user manager stays behind.
+  if (others.length === 0)
+    await runTool('loginctl', ['--no-ask-password', 'disable-linger', uid()]).catch(() => undefined)
+  await rm(lingerMarkerOf(service))
+}
+
+/** Lingering belongs to one machine, whereas the directory may be in a shared home. */
+function lingerMarkerOf({ directory }: Service): string {
+  return join(directory, `.roost-linger-${shortHostName()}`)
 }
 
 async function isLingering(): Promise<boolean> {

@@ -2,9 +2,8 @@ import { execFileSync } from 'node:child_process'
 import { mkdirSync, readFileSync, renameSync } from 'node:fs'
 import { join } from 'node:path'
 import { gzipSync } from 'node:zlib'
+import { SHARED_FILES } from '../../node/service/index.ts'
 import { write } from './tree.ts'
-
-const NETWORK_HOOK = 'pre-down.d/50-roost.sh'
 
 interface DebianOptions {
   readonly file: string
@@ -34,8 +33,9 @@ export function buildDebianPackage(prefix: string, { file, version, architecture
   write(join(root, 'usr/share/doc/roost/copyright'), source('copyright'))
   write(join(root, 'usr/share/doc/roost/changelog.gz'), gzipSync(filled('changelog'), { level: 9 }))
   write(join(root, 'usr/share/lintian/overrides/roost'), source('lintian-overrides'))
-  const hook = readFileSync(join(root, 'usr/lib/roost/examples/deploy', NETWORK_HOOK))
-  write(join(root, 'usr/lib/NetworkManager/dispatcher.d', NETWORK_HOOK), hook, 0o755)
+  for (const { source: path, packaged, mode } of Object.values(SHARED_FILES))
+    write(join(root, packaged), readFileSync(join(root, 'usr/lib/roost', path)), Number.parseInt(mode, 8))
+  write(join(root, 'DEBIAN/conffiles'), `${SHARED_FILES.needrestart.packaged}\n`)
   write(join(root, 'DEBIAN/control'), filled('control'))
   for (const script of ['postinst', 'prerm', 'postrm']) write(join(root, 'DEBIAN', script), filled(script), 0o755)
   shell('find usr -type f -exec md5sum {} + | sort -k2 >DEBIAN/md5sums')

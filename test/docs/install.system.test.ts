@@ -80,6 +80,24 @@ describe.skipIf(whyUnavailable(['apt', 'man', 'nsenter', 'ip', 'fusermount3']))(
     expect(await shell('roost-user', script)).toBe('root 755 regular file\n')
   })
 
+  test("the package has needrestart's rule as a conffile", async () => {
+    expect(await shell('root', "dpkg-query -W -f '${Conffiles}' roost")).toContain('/etc/needrestart/conf.d/roost.conf')
+  })
+
+  test('a user uninstalls the tarball, and then their data, which stays while they are in the grid', async () => {
+    const left = () => shell('roost-user', "cd; find . -iname '*roost*' -prune | sort")
+    const roost = '~/.local/bin/roost'
+    await expect(shell('roost-user', `${roost} uninstall`)).rejects.toThrow('add --yes')
+    await expect(shell('roost-user', `${roost} uninstall --delete-data --yes`)).rejects.toThrow('still in a grid')
+    await shell(
+      'roost-user',
+      `touch ~/.local/bin/other; ${roost} up --detach; ${roost} uninstall --yes; ls ~/.local/bin/other`,
+    )
+    expect(await left()).toBe('./.config/roost\n./.local/share/roost\n./.local/state/roost\n')
+    await shell('roost-user', 'roost leave --force; roost uninstall --delete-data --yes')
+    expect(await left()).toBe('')
+  })
+
   test('man pages and completion are installed', async () => {
     const page = await shell('roost-user', 'man --warnings roost-service-install 2>&1')
     expect(page).toMatch(/^OPTIONS$[^]*--run-as <account>[^]*^EXAMPLES$/m)
@@ -91,7 +109,7 @@ describe.skipIf(whyUnavailable(['apt', 'man', 'nsenter', 'ip', 'fusermount3']))(
   })
 
   test('purging removes the program and its units, and keeps the data', async () => {
-    const listing = 'find /etc/systemd /usr/bin /usr/lib/roost -name "roost*" || true'
+    const listing = 'find /etc/systemd /etc/needrestart /usr/bin /usr/lib/roost -name "roost*" || true'
     await shell('root', 'roost service install --no-start --run-as roost-user')
     expect(await shell('root', listing)).toContain('multi-user.target.wants/roost.service')
     await shell('root', documented('install', 'Remove'))

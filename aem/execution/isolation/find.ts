@@ -39,7 +39,7 @@ const NAMESPACE_RESTRICTIONS = [
   [
     'kernel/apparmor_restrict_unprivileged_userns',
     '1',
-    'AppArmor restricts user namespaces: run `sudo roost service apparmor`',
+    'AppArmor restricts user namespaces: run `roost service setup`',
   ],
 ] as const
 

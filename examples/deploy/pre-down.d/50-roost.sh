@@ -1,6 +1,6 @@
 #!/bin/sh
 # A NetworkManager dispatcher script. Before a suspend, it keeps the network up until every roost daemon has handed its
-# votes to other machines, for at most 4 s. Copy it to /etc/NetworkManager/dispatcher.d/pre-down.d/, as root.
+# votes to other machines, for at most 4 s. `roost service setup` installs it.
 #
 # It runs as root, so it opens none of a daemon's files or sockets. It only looks for the names of two abstract sockets:
 # a daemon has `roost-lock-*` until it is ready for a suspend, and `roost-preparing-*` once it has heard of one. Any user

@@ -2,13 +2,21 @@ import { listRecovered } from '../../../lib/common/disk/index.ts'
 import { asRoostError, EXIT, RoostError } from '../../../overlay/index.ts'
 import { printableLine } from '../../../lib/terminal/index.ts'
 import type { Environment } from '../../config/index.ts'
-import { chosenDaemonIn } from '../../data/index.ts'
-import type { DoctorReply, GridDoctorReply, NodeReport, Status, SessionsReport } from '../../api/index.ts'
+import { chosenDaemonIn, hasGrid } from '../../data/index.ts'
+import type {
+  AvailabilityReport,
+  DoctorReply,
+  GridDoctorReply,
+  NodeReport,
+  Status,
+  SessionsReport,
+} from '../../api/index.ts'
 import { findService, isWsl, managerOf, WSL_WARNING } from '../../service/index.ts'
 import type { Flags } from '../action.ts'
 import { QuietExit } from '../failure.ts'
 import { get, send } from '../request.ts'
 import type { Session } from '../session.ts'
+import { canInstallService, describeBoot, findSetupProblems, SETUP_HINT } from './boot.ts'
 import { localChecks, type Check } from './doctor-checks.ts'
 import { listTasks } from './doctor-tasks.ts'
 import { checkVersions } from './grid-versions.ts'
@@ -43,7 +51,8 @@ export async function doctor(session: Session, _args: readonly string[], flags: 
   // The daemon's check replaces a local check of the same name.
   const reported = new Set(daemon.checks.map((check) => check.name))
   let checks = [...local.filter((check) => !reported.has(check.name)), ...daemon.checks]
-  checks.push(...(await serviceChecks(location.dataDir, session.host.env)), ...tested)
+  checks.push(...(await serviceChecks(location.dataDir, session.host.env, location.dev !== undefined)))
+  checks.push(...(shared ? [] : await setupChecks(session, location.dataDir)), ...tested)
   checks.push(...recoveredChecks([session.stateDir, location.dataDir]))
   if (flags['grid']) return doctorGrid(session, shared ? [] : checks)
   checks = await explainFailures(session, checks)
@@ -54,6 +63,13 @@ export async function doctor(session: Session, _args: readonly string[], flags: 
   if (toDo.length > 0) session.output.line('')
   for (const line of new Set(toDo.map(({ name, hint }) => `${name}: ${hint}`))) session.output.line(line)
   if (checks.some((check) => check.state === 'failed')) throw new QuietExit(EXIT.failed)
+}
+
+async function setupChecks(session: Session, dataDir: string): Promise<Check[]> {
+  // A daemon that does not answer has a check of its own.
+  const availability = await get<AvailabilityReport>(session, '/node/availability').catch(() => undefined)
+  const problems = findSetupProblems(dataDir, session.host.env, { maySleep: availability?.kind === 'sometimes' })
+  return problems.map((detail) => ({ name: 'setup', state: 'warning', detail, hint: SETUP_HINT }))
 }
 
 function recoveredChecks(parents: readonly (string | undefined)[]): Check[] {
@@ -134,8 +150,8 @@ async function daemonChecks(
   }
 }
 
-/** Warns on an unsupported system, and if an installed service would not bring the daemon back. */
-async function serviceChecks(dataDir: string, env: Environment): Promise<Check[]> {
+/** Warns on an unsupported system, and if no service would bring the daemon back. */
+async function serviceChecks(dataDir: string, env: Environment, isDev: boolean): Promise<Check[]> {
   const checks: Check[] = []
   const warn = (name: string, detail: string, hint: string): void =>
     void checks.push({ name, state: 'warning', detail, hint })
@@ -147,7 +163,11 @@ async function serviceChecks(dataDir: string, env: Environment): Promise<Check[]
     )
   if (isWsl(env)) warn('WSL', WSL_WARNING.detail, WSL_WARNING.hint)
   const service = findService(dataDir, env)
-  if (!service) return checks
+  if (!service) {
+    const { detail, hint = '' } = await describeBoot(dataDir, env)
+    if (!isDev && hasGrid(dataDir) && (await canInstallService(dataDir, env))) warn('service', detail, hint)
+    return checks
+  }
   const { name, manager } = service
   try {
     const { state, pid, startsAt, restartsCount } = await managerOf(service).state(service)

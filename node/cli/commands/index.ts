@@ -22,6 +22,7 @@ export const actions = {
   invite: async () => (await import('./invite.ts')).invite,
   handover: async () => (await import('./handover.ts')).handover,
   leave: async () => (await import('./leave.ts')).leave,
+  uninstall: async () => (await import('./uninstall/index.ts')).uninstall,
   nodes: async () => (await import('./nodes.ts')).nodes,
   showNode: async () => (await import('./node.ts')).showNode,
   removeNode: async () => (await import('./remove-node.ts')).removeNode,
@@ -72,4 +73,5 @@ export const loadQueueActions = (): Promise<typeof import('./queue.ts')> => impo
 export const loadQuotaActions = (): Promise<typeof import('./quota.ts')> => import('./quota.ts')
 export const loadVoActions = (): Promise<typeof import('./vo.ts')> => import('./vo.ts')
 export const loadContextActions = (): Promise<typeof import('./context.ts')> => import('./context.ts')
+export const loadSetupActions = (): Promise<typeof import('./setup.ts')> => import('./setup.ts')
 export const loadServiceActions = (): Promise<typeof import('./service.ts')> => import('./service.ts')

@@ -8,7 +8,8 @@ import type { Session } from '../session.ts'
 import { enterGrid } from './accounts/index.ts'
 import { markPendingJoin } from './pending-join.ts'
 import { claimDataDirectory } from './shared-home.ts'
-import { ensureRunning, findOrStart, ownSettings } from './up.ts'
+import { ownSettings } from './own-settings.ts'
+import { enableBoot, ensureRunning, findOrStart } from './up.ts'
 import { inContextFor } from './enter-context.ts'
 
 /** `roost join TICKET`: redeems the ticket and leaves the daemon running in the background. */
@@ -35,12 +36,16 @@ async function enter(session: Session, text: string, flags: Flags, isJoin: boole
   const ticket = parseTicket(text)
   await inContextFor(session, { grid: ticket, flags }, async (chosen) => {
     // On a machine that is in the grid, a login goes through its daemon.
+    let failure: RoostError | undefined
     if (isJoin && ticket.isLogin) {
       const { dataDir } = await chosen.settings()
-      if (hasGrid(dataDir) && gridIn(dataDir)?.fingerprint === ticket.fingerprint)
+      if (hasGrid(dataDir) && gridIn(dataDir)?.fingerprint === ticket.fingerprint) {
         await findOrStart(chosen, await ownSettings(chosen, flags), flags)
+        if (flags['boot']) failure = await enableBoot(chosen, dataDir)
+      }
     }
     await enterGrid(chosen, { ticket, flags, isJoin, start: () => redeem(chosen, text, flags) })
+    if (failure) throw failure
   })
 }
 

@@ -9,9 +9,10 @@ import { findService, managerOf, type Launch, type Service, type ServiceDefiniti
 import type { Flags } from '../action.ts'
 import { QuietExit } from '../failure.ts'
 import { createSession, type Session } from '../session.ts'
+import { findSetupProblems, SETUP_HINT } from './boot.ts'
 import { runningDaemon } from './own-daemon.ts'
 import { startService } from './service-start.ts'
-import { ownSettings } from './up.ts'
+import { ownSettings } from './own-settings.ts'
 
 /** The daemon that a `roost service` command is about. */
 interface Target {
@@ -37,6 +38,29 @@ export async function install(session: Session, _args: readonly string[], flags:
     for (const { path, text } of files) output.line(`${files.length > 1 ? `# ${path}\n` : ''}${text}`)
     return
   }
+  await report(session, service, { isChanged: await apply(session, { target, service, launch }, flags) })
+  for (const problem of findSetupProblems(service.dataDir, session.host.env, { maySleep: false }))
+    output.progress(`warning: ${problem}; ${SETUP_HINT}`, 'warning')
+}
+
+/** Implements `--boot`: hands the running daemon to a service, as `roost service install` does. */
+export async function installForBoot(session: Session): Promise<void> {
+  const flags: Flags = { start: true }
+  const target = await findTarget(session, flags)
+  const launch = await nextLaunch(session, target, flags)
+  await apply(session, { target, service: await define(session, target, launch, flags), launch }, flags)
+}
+
+/** Writes a service and starts it if necessary. Returns whether anything changed. */
+async function apply(
+  session: Session,
+  {
+    target,
+    service,
+    launch,
+  }: { readonly target: Target; readonly service: ServiceDefinition; readonly launch: Launch },
+  flags: Flags,
+): Promise<boolean> {
   requirePermission(service)
   if (flags['start']) await requireManager(service)
   let isChanged = await services.writeService(service)
@@ -46,7 +70,7 @@ export async function install(session: Session, _args: readonly string[], flags:
     isChanged = (await services.saveLaunch(service.dataDir, launch)) || isChanged
   }
   if (!hasGrid(service.dataDir))
-    output.progress(
+    session.output.progress(
       `${target.account?.name ?? 'this machine'} is not in a grid yet, so the service has not started; run \`roost join TICKET\` or \`roost up --detach\``,
       'warning',
     )
@@ -54,7 +78,7 @@ export async function install(session: Session, _args: readonly string[], flags:
     await start(session, service)
     isChanged = true
   }
-  await report(session, service, { isChanged })
+  return isChanged
 }
 
 export async function uninstall(session: Session, _args: readonly string[], flags: Flags): Promise<void> {
@@ -89,16 +113,6 @@ export async function restart(session: Session, _args: readonly string[], flags:
   if (!hasGrid(dataDir)) throw new RoostError('NOT_JOINED', `the node in ${dataDir} is not in a grid`)
   await start(session, installed)
   await report(session, installed)
-}
-
-export async function apparmor({ output }: Session, _args: readonly string[], flags: Flags): Promise<void> {
-  const profile = services.appArmorProfile(process.execPath)
-  const isNeeded = services.needsAppArmorProfile()
-  if (flags['dryRun']) output.line(profile.trimEnd())
-  else if (!isNeeded) output.line('AppArmor does not restrict user namespaces here, so no profile is needed')
-  else if (!isRoot()) throw new RoostError('DENIED', 'only root can load a profile', { hint: 'run it with sudo' })
-  else output.line(`loaded ${await services.installAppArmorProfile(profile)}; restart the daemon`)
-  output.document({ isNeeded, profile })
 }
 
 /** Under `sudo`, selects the invoking user's daemon, unless root has one or the user has none. */

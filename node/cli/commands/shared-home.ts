@@ -53,7 +53,8 @@ export async function requireOwnDataDirectory(dataDir: string, env: Session['hos
   if (other !== undefined) throw otherMachineError(dataDir, other)
 }
 
-async function findOtherMachine(dataDir: string, env: Session['host']['env']): Promise<string | undefined> {
+/** Returns the name of the machine that a data directory belongs to, if that is not this one. */
+export async function findOtherMachine(dataDir: string, env: Session['host']['env']): Promise<string | undefined> {
   const { usual, hosts } = homeDataRoots(env)
   if (dirname(dataDir) === hosts) return basename(dataDir) === shortHostName() ? undefined : basename(dataDir)
   const [claimant, place] = readClaim(hosts)

@@ -9,8 +9,8 @@ import { get } from '../request.ts'
 import type { Session } from '../session.ts'
 import type { LendingReport } from '../../lending/index.ts'
 import { describeAvailability } from './availability-text.ts'
+import { bootText, describeBoot, findSetupProblems, SETUP_HINT } from './boot.ts'
 import { findIsolationRoute } from './isolation.ts'
-import { checkNetworkHook } from './network-hook.ts'
 import { describeOffer } from './offer.ts'
 
 /**
@@ -32,9 +32,11 @@ export async function reportStart(
   const isolation = runsJobs ? await get<IsolationReport>({ fetch }, jobs.route) : undefined
   // An owner who has opted out is reminded only on joining.
   const isWarned = isolation?.hint && (hasJoined || isolation.state === 'legacy' || isolation.state === 'unavailable')
+  const boot = await describeBoot(dataDir, host.env)
+  const maySleep = availability?.kind === 'sometimes' && !wasRunning
   const warnings = [
     ...(status.isClient && hasJoined ? await checkGateway(fetch) : []),
-    ...(availability?.kind === 'sometimes' && !wasRunning ? checkNetworkHook(host) : []),
+    ...findSetupProblems(dataDir, host.env, { maySleep }).map((problem) => `${problem}; ${SETUP_HINT}`),
     ...(lending?.warnings ?? []),
     ...status.plugins.flatMap((plugin) => plugin.warnings ?? []),
     ...(isWarned ? [`${isolation.detail}; ${isolation.hint}`] : []),
@@ -48,6 +50,7 @@ export async function reportStart(
     addresses: status.addresses,
     grid: status.grid,
     ...(status.isClient && { isClient: true }),
+    boot,
     availability,
     lending,
     warnings,
@@ -57,6 +60,7 @@ export async function reportStart(
   if (status.isClient) output.line('mode     client: runs and stores nothing, and only dials out')
   else printAddresses(output, status.addresses, 9)
   output.line(`log      ${status.dataDir}/${LOG_NAME}`)
+  output.line(`boot     ${bootText(boot)}`)
   if (availability) output.line(`online   ${describeAvailability(availability)}`)
   if (lending) {
     output.line(`lends    ${describeOffer(lending)}`)

@@ -3,7 +3,7 @@ import { resolve } from 'node:path'
 import { asRoostError, EXIT, parseTicket, RoostError, type AvailabilitySetting } from '../../../overlay/index.ts'
 import { unitDurationFlagMs } from '../../../lib/terminal/index.ts'
 import { describeProcess, makeDataDir, startDaemon, type StartedDaemon } from '../../client/index.ts'
-import type { SettingKey, Settings, SettingTexts } from '../../config/index.ts'
+import type { Settings, SettingTexts } from '../../config/index.ts'
 import type { DaemonOptions } from '../../daemon/index.ts'
 import { QuietExit } from '../failure.ts'
 import type { Flags } from '../action.ts'
@@ -22,6 +22,9 @@ import {
   type RememberedFlags,
 } from '../../service/index.ts'
 import { isAlreadyJoined, requireNotRemoved, reuseDaemon } from './already-running.ts'
+import { bootText, describeBoot } from './boot.ts'
+import { ownSettings, given, SETTING_FLAGS, settingTexts } from './own-settings.ts'
+import { installForBoot } from './service.ts'
 import { runningDaemon, waitForDaemon } from './own-daemon.ts'
 import { clearPendingJoin, markPendingJoin, requireNoPendingJoin } from './pending-join.ts'
 import { startableService, startService } from './service-start.ts'
@@ -65,7 +68,10 @@ async function start(session: Session, flags: Flags): Promise<void> {
     return ensureRunning(session, settings, flags)
   const remembered = flagsToRepeat(session, dataDir, flags)
   // Without a terminal, stderr is the daemon's JSON log.
-  if (process.stderr.isTTY) reportRemembered(session, remembered)
+  if (process.stderr.isTTY) {
+    reportRemembered(session, remembered)
+    session.output.progress(bootText(await describeBoot(dataDir, session.host.env)))
+  }
   const { config, ...texts } = { ...remembered, ...settingTexts(flags) }
   const { host, globals } = session
   const chosen = config === undefined ? session : createSession(host, { ...globals, config, data: dataDir })
@@ -151,7 +157,27 @@ export async function ensureRunning(session: Session, settings: Settings, flags:
     session.output.progress(`this machine is already in the grid ${daemon.status.grid.name}`)
   }
   if (daemon.wasRunning) session.output.progress('the daemon is already running')
-  await reportStart(session, daemon, { hasJoined: 'join' in flags && !wasJoined })
+  const failure = flags['boot'] ? await enableBoot(session, settings.dataDir) : undefined
+  // The service starts a new process.
+  const status = (flags['boot'] && (await runningDaemon(settings.dataDir))) || daemon.status
+  await reportStart(session, { ...daemon, pid: status.pid, status }, { hasJoined: 'join' in flags && !wasJoined })
+  if (failure) throw failure
+}
+
+/** Makes a running daemon start at boot. Returns an error if it will not, and then leaves it running if possible. */
+export async function enableBoot(session: Session, dataDir: string): Promise<RoostError | undefined> {
+  const { env } = session.host
+  const notAtBoot = (reason: string, hint: string, cause?: unknown): RoostError =>
+    new RoostError('SERVICE_FAILED', `the daemon is running, but will not start at boot: ${reason}`, { hint, cause })
+  try {
+    if ((await describeBoot(dataDir, env)).startsAt !== 'boot') await installForBoot(session)
+  } catch (cause) {
+    if (!(await runningDaemon(dataDir))) throw cause
+    const { message, hint } = asRoostError(cause)
+    return notAtBoot(message, hint, cause)
+  }
+  const { detail, hint } = await describeBoot(dataDir, env)
+  return hint === undefined ? undefined : notAtBoot(detail, hint)
 }
 
 /** Returns the running daemon, or starts one: through its service, if it has one. */
@@ -215,42 +241,8 @@ async function startDetached(session: Session, settings: Settings, flags: Flags)
   })
 }
 
-/** The flags that override settings. */
-const SETTING_FLAGS = [
-  'name',
-  'listen',
-  'port',
-  'announce',
-  'api-port',
-  'log-level',
-] as const satisfies readonly SettingKey[]
-
-/**
- * Loads the settings for the user's own daemon. Refuses if a dev grid is selected, because `roost dev` starts those
- * daemons.
- */
-export async function ownSettings(session: Session, flags: Flags): Promise<Settings> {
-  if (session.host.env['ROOST_DEV_DIR'] && !isDataExplicit(session.globals, session.host.env))
-    throw new RoostError('USAGE', 'ROOST_DEV_DIR is set, so this shell uses a dev grid', {
-      hint: 'use `roost dev up` or `roost dev restart K`, or unset ROOST_DEV_DIR',
-    })
-  return session.settings(settingTexts(flags))
-}
-
-function settingTexts(flags: Flags): SettingTexts {
-  return { ...Object.fromEntries(given(flags, SETTING_FLAGS)), ...(flags['mdns'] === true && { mdns: 'true' }) }
-}
-
 function hasSettings({ globals }: Session, flags: Flags): boolean {
   return globals.config !== undefined || 'forget' in flags || Object.keys(settingTexts(flags)).length > 0
-}
-
-/** Returns the name and value of each of these flags that was given. Commander stores them under camel-case names. */
-function given<Name extends string>(flags: Flags, names: readonly Name[]): [Name, string][] {
-  return names.flatMap((name): [Name, string][] => {
-    const text = flags[name.replace(/-(\w)/g, (_, letter: string) => letter.toUpperCase())]
-    return typeof text === 'string' ? [[name, text]] : []
-  })
 }
 
 /** Runs the daemon, and sends any error to the parent process over IPC, where `startDaemon` receives it. */

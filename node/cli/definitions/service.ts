@@ -1,10 +1,16 @@
 import { Option, type Command } from 'commander'
 import type { Action } from '../action.ts'
-import { loadServiceActions } from '../commands/index.ts'
+import { loadServiceActions, loadSetupActions } from '../commands/index.ts'
 
 const INSTALL_HELP = `
 The service takes over from a running daemon. It keeps the flags and variables of
 your last \`roost up\` or \`roost join\`, and never creates a grid.`
+
+const SETUP_HELP = `
+It installs what this machine needs of the following, through sudo unless you are root:
+  an AppArmor profile, without which Ubuntu 24.04 and later let no user isolate jobs
+  a needrestart rule, without which a library update ends a system service's jobs
+  a NetworkManager hook, which gives the daemon time to hand over before a suspend`
 
 /** Declares `roost service`. */
 export function addServiceCommands(
@@ -15,8 +21,8 @@ export function addServiceCommands(
   const service = program
     .command('service')
     .description('start the daemon at boot, and restart it after a crash or a hang')
-    .addHelpText('after', examples('service install', 'service status'))
-  const add = (name: keyof Awaited<ReturnType<typeof loadServiceActions>>, about: string): Command =>
+    .addHelpText('after', examples('service install', 'service setup', 'service status'))
+  const add = (name: 'install' | 'uninstall' | 'status' | 'restart', about: string): Command =>
     service
       .command(name)
       .description(about)
@@ -40,7 +46,22 @@ export function addServiceCommands(
     ['restart', 'start or restart the service; jobs keep running'],
   ] as const)
     withScope(add(name, about)).addHelpText('after', examples(`service ${name}`))
-  add('apparmor', "as root, let ordinary users' daemons isolate jobs on Ubuntu 24.04 and later")
+  service
+    .command('setup')
+    .description('show and make the changes to this machine that need root')
+    .option('--stay-awake', 'also block suspend while jobs run')
+    .option('--no-stay-awake', 'allow suspend again')
+    .option('--run-as <account>', 'the Unix user whose daemon may block suspend (default: you)')
+    .addOption(new Option('--remove', 'undo the changes').conflicts('stayAwake'))
+    .option('--dry-run', 'only show the changes')
+    .option('-y, --yes', 'do not ask')
+    .addHelpText('after', SETUP_HELP)
+    .addHelpText('after', examples('service setup', 'service setup --stay-awake', 'service setup --remove'))
+    .action(lazily(async () => (await loadSetupActions()).setup))
+  service
+    .command('apparmor')
+    .description('as root, install only the AppArmor profile of `roost service setup`')
+    .action(lazily(async () => (await loadSetupActions()).apparmor))
     .option('--dry-run', 'print the profile and change nothing')
     .addHelpText('after', examples('service apparmor'))
 }

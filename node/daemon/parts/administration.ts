@@ -23,7 +23,7 @@ export async function startAdministration(earlier: Hosting, cleanups: AsyncDispo
   const { groups, quota, outdated, plugins } = earlier
   const workload = (): Workload | undefined => plugins.service('roost.workload')
   const departure = new Departure({ groups, availability, maintenance, lending, workload, announce, log })
-  if (!isClient) cleanups.defer(await departure.followLogind())
+  if (!isClient) cleanups.defer(await departure.followLogind(runtime))
 
   const intake = new Intake()
   const enrolment = new Enrolment({ vo, nodeKey, network, discovery })

@@ -1,6 +1,6 @@
 import { existsSync } from 'node:fs'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { runProgram } from '../../../lib/common/index.ts'
+import { runProgram, startTask, type TaskHost } from '../../../lib/common/index.ts'
 import type { Log, Workload } from '../../../overlay/contract/index.ts'
 import type { MachineLending } from '../../lending/index.ts'
 import type { DaemonGroups } from '../../replica/index.ts'
@@ -16,6 +16,8 @@ const HAND_OVER_MS = { sleep: 3_000, shutdown: 10_000 }
 const VACATE_MS = 11_000
 /** How long the announcement of a suspend has to reach other nodes. */
 const ANNOUNCE_MS = 500
+/** How soon after a job's start the machine is kept awake. */
+const WAKE_LOCK_MS = 5_000
 const SYSTEMCTL_MS = 1_000
 const POLL_MS = 100
 
@@ -25,7 +27,7 @@ interface Parts {
   readonly groups: Pick<DaemonGroups, 'handOver' | 'takeBack'>
   readonly availability: OwnAvailability
   readonly maintenance: MaintenancePlan
-  readonly lending: Pick<MachineLending, 'setDeparture'>
+  readonly lending: Pick<MachineLending, 'setDeparture' | 'pause'>
   readonly workload: () => Workload | undefined
   /** Publishes the node's attributes. */
   readonly announce: () => void
@@ -44,11 +46,21 @@ export class Departure {
   }
 
   /** Starts following logind, if the system has it. Returns a function that stops that. */
-  async followLogind(): Promise<() => void> {
+  async followLogind(runtime: TaskHost['runtime']): Promise<() => void> {
     const bus = process.env['DBUS_SYSTEM_BUS_ADDRESS']
     if (bus === undefined ? !existsSync('/run/systemd/seats') : bus === '') return () => {}
-    const logind = new (await import('./logind.ts')).Logind(this, this.#parts.log)
-    return () => logind.stop()
+    const { lending, workload, log } = this.#parts
+    const logind = new (await import('./logind.ts')).Logind(this, log)
+    const wakeLock = new (await import('./wake-lock.ts')).WakeLock()
+    const task = startTask({ runtime, log }, { name: 'staying awake', intervalMs: WAKE_LOCK_MS }, () => {
+      const isPaused = lending.pause !== undefined && lending.pause.exempts === undefined
+      return wakeLock.update({ nowMs: runtime.nowMs, unitsCount: workload()?.unitsCount() ?? 0, isPaused })
+    })
+    return () => {
+      task.stop()
+      wakeLock.release()
+      logind.stop()
+    }
   }
 
   /**

@@ -6,3 +6,8 @@ services() {
     fi
   done
 }
+
+# Prints the paths of the AppArmor profiles for this package's Node.js.
+profiles() {
+  grep -ls '^profile roost[-0-9a-f]* "/usr/lib/roost/' /etc/apparmor.d/roost* || true
+}

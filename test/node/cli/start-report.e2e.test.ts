@@ -68,8 +68,13 @@ test('up and join say whether the machine stays up, why, and how to change that'
 })
 
 test("join on a laptop says how to install NetworkManager's hook", () => {
-  const source = /sudo install -D '(.*)' \/etc\/NetworkManager\/dispatcher\.d\/pre-down\.d\//.exec(joined.stderr)?.[1]
-  expect(readFileSync(source!, 'utf8')).toContain('PreparingForSleep')
+  expect(joined.stderr).toContain('can hand over its votes; run `roost service setup`')
+})
+
+test('up and join say that the daemon does not start at boot', async () => {
+  for (const { stdout } of [started, joined])
+    expect(stdout).toContain('boot     no service starts the daemon after a reboot; ')
+  expect((await second.json('up', '--detach')).boot).toMatchObject({ startsAt: 'never' })
 })
 
 test("join and doctor warn about the rights of other members' jobs", async () => {

@@ -5,6 +5,7 @@ import { join } from 'node:path'
 import { promisify } from 'node:util'
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest'
 import { Logind } from '../../../../node/daemon/presence/logind.ts'
+import { WakeLock } from '../../../../node/daemon/presence/wake-lock.ts'
 import { Machine, until } from '../../../support/machine.ts'
 import { whyUnavailable } from '../../../support/test-cluster.ts'
 
@@ -101,6 +102,24 @@ describe.skipIf(whyUnavailable(['dbus-daemon', 'dbus-monitor', 'busctl', 'system
     emit('Sleep', false)
     await untilLocks(2)
     await until('the desk is back', async () => !(await nodeOf('desk')).attributes.Maintenance)
+  })
+
+  test('suspend is blocked only if the owner wants that, and only while jobs run', async () => {
+    const lock = new WakeLock({ ...desk.env, ROOST_SIGNS_DIR: desk.home })
+    onTestFinished(() => lock.release())
+    const isBlocked = (): boolean => call(MANAGER, 'ListInhibitors').includes('"block"')
+    const busy = { nowMs: 0, unitsCount: 1, isPaused: false }
+    await lock.update(busy)
+    expect(isBlocked()).toBe(false)
+    mkdirSync(join(desk.home, 'etc/roost/stay-awake'), { recursive: true })
+    writeFileSync(join(desk.home, `etc/roost/stay-awake/${process.getuid!()}`), '')
+    for (const ending of [{ isPaused: true }, { unitsCount: 0, nowMs: 30_000 }]) {
+      await lock.update(busy)
+      await lock.update({ ...busy, unitsCount: 0, nowMs: 29_000 })
+      expect(isBlocked()).toBe(true)
+      await lock.update({ ...busy, ...ending })
+      await until('the lock is released', () => !isBlocked())
+    }
   })
 
   test("NetworkManager's hook waits only before a suspend, and only until the daemon is ready", async () => {
