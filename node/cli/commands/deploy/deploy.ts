@@ -1,5 +1,6 @@
+import { setTimeout as sleep } from 'node:timers/promises'
 import { EXIT, Mutex, parseTicket, Semaphore } from '../../../../overlay/index.ts'
-import type { TicketReport } from '../../../api/index.ts'
+import type { NodeReport, TicketReport } from '../../../api/index.ts'
 import { requestInvite } from '../../../client/index.ts'
 import type { Flags } from '../../action.ts'
 import { QuietExit } from '../../failure.ts'
@@ -7,22 +8,29 @@ import { get, send } from '../../request.ts'
 import type { Session } from '../../session.ts'
 import { readHosts, type Host } from './hosts.ts'
 import { RemoteHost, type StartedHost } from './remote-host.ts'
+import { switchVersion, UpgradeError } from './switch-version.ts'
 import { BUILD_HINT, loadTarballs, type Tarball } from './tarballs.ts'
 
 /** Stays below sshd's default limit of 10 logins in progress, which a jump host applies to all of them. */
 const PARALLEL_COUNT = 8
 /** The ticket is cancelled at the end, so this matters only if the command is interrupted. */
 const TICKET_MS = 6 * 3_600_000
+/** How long a machine has to show up in the grid. One that needs a relay or a proxy takes several dials. */
+const REJOIN_MS = 90_000
+const POLL_MS = 500
 
 type Outcome =
-  | ({ readonly result: 'installed' | 'upgraded' | 'current' } & StartedHost)
+  | ({ readonly result: 'installed' | 'upgraded' | 'current' } & Omit<StartedHost, 'sequence'>)
   | { readonly result: 'failed'; readonly error: string }
 
 interface Deployment {
+  readonly session: Session
   readonly tarballs: readonly Tarball[]
   readonly ticket: string
   /** Daemons restart one at a time, so that their groups stay available. */
   readonly restarts: Mutex
+  /** The host that a restart has taken out of the grid. No further daemon is restarted then. */
+  lost?: string
 }
 
 /** `roost deploy HOST...`: installs or upgrades roost over ssh, and joins each machine to this grid. */
@@ -35,12 +43,12 @@ export async function deploy(session: Session, destinations: readonly string[], 
   const tarballs = await loadTarballs((flags['package'] ?? []) as readonly string[], session.host.entry)
   const terms = { ttlMs: TICKET_MS, uses: hosts.length, role: String(flags['role']) }
   const { ticket, expiresAtMs } = await requestInvite((await session.location()).userDir, session.fetch, terms)
-  const deployment = { tarballs, ticket, restarts: new Mutex() }
+  const deployment = { session, tarballs, ticket, restarts: new Mutex() }
   const semaphore = new Semaphore(PARALLEL_COUNT)
   const visit = async (host: Host): Promise<{ readonly host: string } & Outcome> => {
     const say = (text: string): void => output.progress(`${host.destination}: ${text}`)
     const remote = new RemoteHost(host, { configFile: flags['sshConfig']?.toString(), signal })
-    const outcome = await deployTo(remote, deployment, say).catch((error: Error): Outcome => ({
+    const outcome = await deployTo(remote, host, deployment, say).catch((error: Error): Outcome => ({
       result: 'failed',
       error: error.message,
     }))
@@ -76,21 +84,62 @@ async function cancelTicket(session: Session, expiresAtMs: number): Promise<void
 
 async function deployTo(
   remote: RemoteHost,
-  { tarballs, ticket, restarts }: Deployment,
+  { destination }: Host,
+  deployment: Deployment,
   say: (text: string) => void,
 ): Promise<Outcome> {
-  const { platform, current, installed } = await remote.inspect()
-  const tarball = tarballs.find((one) => one.platform === platform)
-  if (!tarball) return { result: 'failed', error: `there is no tarball for ${platform}; for Linux, ${BUILD_HINT}` }
-  if (!installed.includes(tarball.id)) {
-    say('copying')
-    await remote.install(tarball)
+  const { session, tarballs, ticket, restarts } = deployment
+  const state = await remote.inspect(tarballs)
+  const tarball = tarballs.find((one) => one.platform === state.platform)
+  const change = async (): Promise<Outcome> => {
+    if (!tarball) throw new Error(`there is no tarball for ${state.platform}; for Linux, ${BUILD_HINT}`)
+    if (!state.installed.includes(tarball.id)) {
+      say('copying')
+      await remote.install(tarball)
+    }
+    const daemon = await remote.findDaemon(tarball, state, parseTicket(ticket).fingerprint)
+    const start = async (): Promise<Omit<StartedHost, 'sequence'>> => {
+      say('starting')
+      if (daemon.isOutdated) await switchVersion(remote, daemon, say)
+      const { sequence, ...started } = await remote.join(daemon, ticket)
+      await waitUntilSeen(session, started.id, sequence)
+      return started
+    }
+    if (!daemon.isOutdated && !daemon.isRunning && state.current === '')
+      return { result: 'installed', ...(await start()) }
+    if (!daemon.isOutdated) return { result: state.current === tarball.id ? 'current' : 'upgraded', ...(await start()) }
+    return restarts.run(async () => {
+      if (deployment.lost !== undefined) throw new Error(`not upgraded, because ${deployment.lost} has not come back`)
+      try {
+        return { result: 'upgraded', ...(await start()) }
+      } catch (error) {
+        if (error instanceof UpgradeError && error.isDown && daemon.isRunning && !daemon.isCutOff)
+          deployment.lost = destination
+        throw error
+      }
+    })
   }
-  const start = (): Promise<StartedHost> => {
-    say('starting')
-    return remote.start(tarball, { ticket, fingerprint: parseTicket(ticket).fingerprint })
+  const outcome = await change().catch(({ message }: Error): Outcome => ({ result: 'failed', error: message }))
+  const notes = await remote.tidy()
+  return outcome.result === 'failed' ? outcome : { ...outcome, warnings: [...outcome.warnings, ...notes] }
+}
+
+/** Waits until this node has a descriptor from the host's running daemon. An older one may still say that it is alive. */
+async function waitUntilSeen(session: Session, id: string, sequence: number): Promise<void> {
+  const deadlineMs = performance.now() + REJOIN_MS
+  let cause: unknown
+  while (performance.now() < deadlineMs) {
+    try {
+      const node = await get<NodeReport>(session, `/nodes/${encodeURIComponent(id)}`)
+      if (node.state === 'alive' && node.sequence >= sequence) return
+    } catch (error) {
+      // The node is not known yet, or this machine's own daemon is the one that restarts.
+      cause = error
+    }
+    await sleep(POLL_MS, undefined, { signal: session.signal })
   }
-  if (current === '') return { result: 'installed', ...(await start()) }
-  if (current === tarball.id) return { result: 'current', ...(await start()) }
-  return { result: 'upgraded', ...(await restarts.run(start)) }
+  throw new UpgradeError(
+    `its daemon is running, but has not reached the grid within ${REJOIN_MS / 1_000} s; run \`roost node net check\` there`,
+    { isDown: true, cause },
+  )
 }

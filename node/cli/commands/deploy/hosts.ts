@@ -7,7 +7,7 @@ import { OFFER_FLAGS, readOfferFlags } from '../offer-flags.ts'
 
 const FILE_BYTES_MAX = 1_048_576
 const HOSTS_COUNT_MAX = 1_000
-const JOIN_FLAGS = [...OFFER_FLAGS, 'availability', 'name', 'listen', 'port', 'announce'] as const
+const JOIN_FLAGS = [...OFFER_FLAGS, 'availability', 'name', 'listen', 'port', 'announce', 'connect'] as const
 const HINT = `a line is HOST, then labels such as Site=lyon, and any of ${JOIN_FLAGS.map((name) => `--${name}`).join(', ')}`
 
 export interface Host {

@@ -2,7 +2,9 @@
 // running daemon or job, even on machines that share a home. Scripts go to ssh's standard input, which keeps the ticket
 // off every command line and works with any login shell.
 import { runProgram } from '../../../../lib/common/index.ts'
-import type { AvailabilityReport } from '../../../api/index.ts'
+import { shellWord } from '../../../../overlay/index.ts'
+import type { AvailabilityReport, NodeReport, Status } from '../../../api/index.ts'
+import { restoreEnvironment } from './environment.ts'
 import type { Host } from './hosts.ts'
 import type { Tarball } from './tarballs.ts'
 
@@ -20,19 +22,38 @@ const SSH_OPTIONS = [
 /** Separates a script's output from whatever the login shell prints. */
 const MARK = '--- roost deploy'
 const VERSIONS = '"$HOME/.local/lib/roost-versions"'
-/** `record` lists the version that this machine runs, and the one before it, which its jobs may still use. */
+/** `record` lists the versions that this machine needs; see node/service/old-versions.ts. */
 const PRELUDE = `set -e; versions=${VERSIONS}; record="$versions/.used-by-$(uname -n)"; echo '${MARK}'; echo '${MARK}' >&2`
+const NO_SERVICE = 'no service: '
 
 export interface HostState {
   readonly platform: string
-  /** The id of the tarball that was last deployed here, `other` if another roost is running, or else empty. */
+  /** The id of the tarball that was last deployed here, or the empty string. */
   readonly current: string
   readonly installed: readonly string[]
+}
+
+/** What a host has before it is changed. */
+export interface RemoteDaemon {
+  /** The id of the version to deploy. */
+  readonly version: string
+  readonly isRunning: boolean
+  /** Whether a node of this grid has to be restarted, because it last ran another version. */
+  readonly isOutdated: boolean
+  /** Whether the daemon is running, and reaches none of the other nodes. */
+  readonly isCutOff: boolean
+  readonly hasService: boolean
+  /** The `roost` script of the version that ran last, if that is known. */
+  readonly previous: string | undefined
+  /** Shell commands that restore the daemon's variables. */
+  readonly environment: string
 }
 
 export interface StartedHost {
   readonly id: string
   readonly name: string
+  /** The number of the running daemon's descriptor. */
+  readonly sequence: number
   /** Absent if the host runs a release before 0.4. */
   readonly availability?: AvailabilityReport | undefined
   readonly warnings: readonly string[]
@@ -52,12 +73,12 @@ export class RemoteHost {
     this.#options = options
   }
 
-  async inspect(): Promise<HostState> {
+  /** Describes the host, and keeps the machines that share its home from deleting the tarballs' versions meanwhile. */
+  async inspect(tarballs: readonly Tarball[]): Promise<HostState> {
     const text = await this.#runScript(`uname -sm
-      if [ -s "$record" ]; then head -n 1 "$record"
-      elif PATH="$PATH:$HOME/.local/bin" roost status >/dev/null; then echo other
-      else echo; fi
-      ls "$versions" || true`)
+      mkdir -p "$versions"; printf '%s\\n' ${tarballs.map(({ id }) => id).join(' ')} '# roost-versions/1' >"$record.next"
+      echo "$(grep -sm 1 '^[0-9a-f]' "$record")"
+      ls "$versions"`)
     const [platform = '', current = '', ...installed] = text.split('\n')
     return { platform, current, installed }
   }
@@ -73,34 +94,103 @@ export class RemoteHost {
     await this.#ssh(`sh -c '${steps.join('; ')}'`, bytes, UPLOAD_MS)
   }
 
-  /** Joins with an installed version, or applies the host's settings again. Restarts a daemon of another version. */
-  async start(
-    { id }: Tarball,
-    { ticket, fingerprint }: { readonly ticket: string; readonly fingerprint: string },
-  ): Promise<StartedHost> {
+  /** Asks an installed version about the host's daemon. Throws if only root can upgrade that. */
+  async findDaemon({ id: version }: Tarball, { current }: HostState, fingerprint: string): Promise<RemoteDaemon> {
+    const [uid = '', serviceText, statusText] = await this.#runSections(
+      'id -u',
+      `${programOf(version)} --json service status 2>/dev/null || true`,
+      `${programOf(version)} --json status 2>/dev/null || true`,
+    )
+    const service = parseReply<{ isInstalled: boolean; scope?: string; dataDir: string }>(serviceText)
+    const status = parseReply<Status>(statusText)
+    if (service?.scope === 'system' && uid.trim() !== '0')
+      throw new Error('a system service runs roost here; upgrade its package as root')
+    const dataDir = status?.dataDir ?? service?.dataDir ?? '/nonexistent'
+    const proc = `/proc/${Number(status?.pid)}`
+    const sections = await this.#runSections(
+      `base64 ${proc}/environ 2>/dev/null || true`,
+      `base64 ${proc}/cmdline 2>/dev/null || true`,
+      // In a shared home, the usual data directory may be another machine's.
+      `data=${shellWord(dataDir)}; host=$(uname -n); first=$(head -n 1 "$data-hosts/.first" 2>/dev/null || true)
+      ${status ? '' : '[ -z "$first" ] || [ "$first" = "${host%%.*}" ] || data=/nonexistent'}
+      base64 "$data/launch.json" 2>/dev/null || true`,
+      'base64 "$data/vo/node.crt" 2>/dev/null || true',
+    )
+    const [environ = '', cmdline = '', launch = '', certificate] = sections.map((text) =>
+      Buffer.from(text, 'base64').toString(),
+    )
+    const home = /(?:^|\0)(\/[^\0]*?)\/(?:dist\/roost\.js|roost\.ts)\0/.exec(cmdline)?.[1]
+    const isOtherVersion =
+      home === undefined ? current !== version : !`${home}/`.includes(`/roost-versions/${version}/`)
+    const previous = home === undefined ? current && programOf(current) : shellWord(`${home}/roost`)
+    return {
+      version,
+      isRunning: status !== undefined,
+      isOutdated:
+        isOtherVersion && (status ? status.grid.fingerprint === fingerprint : Boolean(current && certificate)),
+      isCutOff: status?.unreachedPeers !== undefined,
+      hasService: service?.isInstalled === true,
+      previous: previous || undefined,
+      environment: restoreEnvironment({ dataDir, environ, launch }),
+    }
+  }
+
+  /** Stops any daemon, and starts one of the given version. The new version becomes the host's once it has started. */
+  async restart(daemon: RemoteDaemon, which: 'new' | 'previous'): Promise<void> {
+    const { version, previous = '' } = daemon
+    const stop = (program: string): string =>
+      `if run ${program} status >/dev/null 2>&1; then run ${program} down >/dev/null; fi`
+    const program = which === 'new' ? programOf(version) : previous
+    await this.#runScript(`${runnerFor(daemon)}
+      ${stop(program)}
+      ${startWith(program, daemon)}
+      ${which === 'new' ? adopt(version) : ''}`)
+  }
+
+  /** Starts the new version unless a daemon is running. */
+  async startAgain(daemon: RemoteDaemon): Promise<void> {
+    const program = programOf(daemon.version)
+    await this.#runScript(`${runnerFor(daemon)}
+      if ! run ${program} status >/dev/null 2>&1; then ${adopt(daemon.version)}; ${startWith(program, daemon)}; fi`)
+  }
+
+  /** Joins the grid, or applies the host's settings again, and installs a service if it can. */
+  async join(daemon: RemoteDaemon, ticket: string): Promise<StartedHost> {
     const { labels, joinArgs } = this.#host
-    const text = await this.#runScript(`
-      roost="$versions/${id}/roost"; last=$(head -n 1 "$record" 2>/dev/null || true)
-      if [ "$(id -u)" != 0 ] && "$roost" --json service status 2>/dev/null | grep -q '"scope": "system"'; then
-        echo 'a system service runs roost here; upgrade its package as root' >&2; exit 1
-      fi
-      if [ "$last" != ${id} ] && "$roost" --json status 2>/dev/null | grep -qF -e ${quote(fingerprint)}; then
-        "$roost" --json down >/dev/null; "$roost" --json up --detach >/dev/null
-      fi
-      ROOST_TICKET=${quote(ticket)} "$roost" --json join ${joinArgs.map(quote).join(' ')}
-      ${labels.length > 0 ? `"$roost" node label ${labels.map(quote).join(' ')} >/dev/null` : ''}
-      echo '${MARK}'
-      notes=$("$roost" service install 2>&1 >/dev/null) && echo "$notes" ||
-        echo "the daemon will not start after a reboot: \${notes#roost: }" | head -n 1
-      mkdir -p "$HOME/.local/bin"; ln -sfn "$roost" "$HOME/.local/bin/roost"
-      [ "$last" = ${id} ] || printf '%s\\n' ${id} "$last" >"$record"
-      for old in $(find "$versions" -mindepth 1 -maxdepth 1 -name '[0-9a-f]*' -ctime +7 -printf '%f\\n'); do
-        grep -qx "$old" "$versions"/.used-by-* || rm -rf "$versions/$old"
-      done`)
-    const [json = '', serviceNotes = ''] = text.split(MARK)
-    const joined = JSON.parse(json) as Omit<StartedHost, 'warnings'> & Partial<StartedHost>
-    const { id: nodeId, name, availability, warnings = [] } = joined
-    return { id: nodeId, name, availability, warnings: [...warnings, summarise(serviceNotes)].filter(Boolean) }
+    const roost = `run ${programOf(daemon.version)}`
+    const [json, serviceNotes = ''] = await this.#runSections(
+      `${runnerFor(daemon)}
+      (export ROOST_TICKET=${shellWord(ticket)}; ${roost} join ${joinArgs.map(shellWord).join(' ')})
+      ${labels.length > 0 ? `${roost} node label ${labels.map(shellWord).join(' ')} >/dev/null` : ''}
+      ${adopt(daemon.version)}`,
+      `notes=$(${roost} service install 2>&1 >/dev/null) && echo "$notes" || echo "${NO_SERVICE}$notes"`,
+    )
+    const {
+      id,
+      name,
+      availability,
+      warnings = [],
+    } = JSON.parse(json ?? '') as Omit<StartedHost, 'warnings'> & Partial<StartedHost>
+    const { sequence } = JSON.parse(
+      await this.#runScript(`${runnerFor(daemon)}\n${roost} node show ${shellWord(id)}`),
+    ) as NodeReport
+    return { id, name, sequence, availability, warnings: [...new Set([...warnings, ...warningsIn(serviceNotes)])] }
+  }
+
+  /** Deletes the versions that are no longer needed. Returns a warning if that fails. */
+  async tidy(): Promise<string[]> {
+    // Releases before 0.4 lack the command.
+    const script = `rm -f "$record.next"; roost="$versions/$(grep -sm 1 '^[0-9a-f]' "$record" || true)/roost"
+      if "$roost" uninstall --help 2>/dev/null | grep -q old-versions; then "$roost" --json uninstall --old-versions --yes; fi`
+    return this.#runScript(script).then(
+      () => [],
+      ({ message }: Error) => [`old versions were not deleted: ${message}`],
+    )
+  }
+
+  /** Runs scripts in one shell, and returns the output of each. */
+  async #runSections(...scripts: readonly string[]): Promise<string[]> {
+    return (await this.#runScript(scripts.join(`\necho '${MARK}'\n`))).split(`${MARK}\n`)
   }
 
   async #runScript(script: string): Promise<string> {
@@ -121,6 +211,42 @@ export class RemoteHost {
   }
 }
 
+function programOf(version: string): string {
+  return `"$versions"/${shellWord(version)}/roost`
+}
+
+/** Defines `run PROGRAM ARGUMENTS`, which runs a roost command with the daemon's variables and JSON output. */
+function runnerFor({ environment }: RemoteDaemon): string {
+  return `run() (\n${environment}\nprogram=$1; shift; exec "$program" --json "$@"\n)`
+}
+
+/** A service must name the version first, because `up` starts the daemon through it. */
+function startWith(program: string, { hasService }: RemoteDaemon): string {
+  const install = hasService ? `run ${program} service install --no-start >/dev/null; ` : ''
+  return `${install}run ${program} up --detach >/dev/null`
+}
+
+/** Makes a version the one that the `roost` command runs, and the first in the record. */
+function adopt(version: string): string {
+  return `mkdir -p "$HOME/.local/bin"; ln -sfn ${programOf(version)} "$HOME/.local/bin/roost"
+    { echo ${version}; grep -sv -e '^${version}$' -e '^# ${version} ' "$record" || true; } >"$versions/.new-record-$$"
+    mv -f "$versions/.new-record-$$" "$record"`
+}
+
+/** Returns undefined if the command failed, and so printed nothing. */
+function parseReply<Reply>(text: string | undefined): Reply | undefined {
+  return text?.trim() ? (JSON.parse(text) as Reply) : undefined
+}
+
+/** Reads what `roost --json service install` wrote to stderr. */
+function warningsIn(notes: string): string[] {
+  if (notes.startsWith(NO_SERVICE))
+    return [`the daemon will not start after a reboot: ${summarise(notes.slice(NO_SERVICE.length))}`]
+  const last = notes.trim().split('\n').at(-1) ?? ''
+  const { warnings = [last] } = (last.startsWith('{') && parseReply<{ warnings?: string[] }>(last)) || {}
+  return warnings.map((text) => text.replace(/^warning: /, '')).filter(Boolean)
+}
+
 function afterMark(text: string): string {
   const start = text.indexOf(`${MARK}\n`)
   return start === -1 ? text : text.slice(start + MARK.length + 1)
@@ -135,8 +261,4 @@ function summarise(stderr: string): string {
   } catch {
     return lines.slice(-3).join('; ')
   }
-}
-
-function quote(word: string): string {
-  return `'${word.replaceAll("'", `'\\''`)}'`
 }

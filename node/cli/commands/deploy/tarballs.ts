@@ -1,10 +1,11 @@
 import { createHash } from 'node:crypto'
-import { existsSync, globSync, realpathSync } from 'node:fs'
+import { globSync } from 'node:fs'
 import { mkdtemp, readFile, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { basename, dirname, join } from 'node:path'
 import { runProgram } from '../../../../lib/common/index.ts'
 import { RoostError } from '../../../../overlay/index.ts'
+import { findInstallation } from '../../../service/index.ts'
 
 const PACK_MS = 10 * 60_000
 const ID_CHARS = 16
@@ -21,9 +22,8 @@ export interface Tarball {
 
 /** Loads the tarballs in `files`, and adds this installation for its own platform unless one of them is for that. */
 export async function loadTarballs(files: readonly string[], entry: string): Promise<Tarball[]> {
-  const directory = dirname(realpathSync(entry))
-  const home = basename(directory) === 'dist' ? dirname(directory) : directory
-  const isCheckout = existsSync(join(home, 'roost.ts'))
+  const { home, kind } = findInstallation(entry)
+  const isCheckout = kind === 'checkout'
   const built = isCheckout && files.length === 0 ? globSync('dist/packages/*.tar.gz', { cwd: home }) : []
   const paths = [...files, ...built.map((path) => join(home, path))]
   const tarballs = await Promise.all(paths.map((path) => readTarball(path, platformOf(path))))
