@@ -85,7 +85,7 @@ describe.skipIf(whyUnavailable(['apt', 'man', 'nsenter', 'ip', 'fusermount3']))(
   })
 
   test('a user uninstalls the tarball, and then their data, which stays while they are in the grid', async () => {
-    const left = () => shell('roost-user', "cd; find . -iname '*roost*' -prune | sort")
+    const left = () => shell('roost-user', "cd; find . -name example -prune -o -iname '*roost*' -prune -print | sort")
     const roost = '~/.local/bin/roost'
     await expect(shell('roost-user', `${roost} uninstall`)).rejects.toThrow('add --yes')
     await expect(shell('roost-user', `${roost} uninstall --delete-data --yes`)).rejects.toThrow('still in a grid')

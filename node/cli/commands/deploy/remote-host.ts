@@ -1,6 +1,7 @@
 // The steps of `roost deploy` on one machine. Each version has its own directory, so an upgrade changes no file under a
 // running daemon or job, even on machines that share a home. Scripts go to ssh's standard input, which keeps the ticket
 // off every command line and works with any login shell.
+import { resolve } from 'node:path'
 import { runProgram } from '../../../../lib/common/index.ts'
 import { shellWord } from '../../../../overlay/index.ts'
 import type { AvailabilityReport, NodeReport, Status } from '../../../api/index.ts'
@@ -102,7 +103,10 @@ export class RemoteHost {
       `${programOf(version)} --json status 2>/dev/null || true`,
     )
     const service = parseReply<{ isInstalled: boolean; scope?: string; dataDir: string }>(serviceText)
-    const status = parseReply<Status>(statusText)
+    const answered = parseReply<Status>(statusText)
+    // Without a daemon of its own, `status` falls back to a dev grid.
+    const status =
+      answered && (!service || resolve(answered.dataDir) === resolve(service.dataDir)) ? answered : undefined
     if (service?.scope === 'system' && uid.trim() !== '0')
       throw new Error('a system service runs roost here; upgrade its package as root')
     const dataDir = status?.dataDir ?? service?.dataDir ?? '/nonexistent'
@@ -229,8 +233,8 @@ function startWith(program: string, { hasService }: RemoteDaemon): string {
 /** Makes a version the one that the `roost` command runs, and the first in the record. */
 function adopt(version: string): string {
   return `mkdir -p "$HOME/.local/bin"; ln -sfn ${programOf(version)} "$HOME/.local/bin/roost"
-    { echo ${version}; grep -sv -e '^${version}$' -e '^# ${version} ' "$record" || true; } >"$versions/.new-record-$$"
-    mv -f "$versions/.new-record-$$" "$record"`
+    { echo ${version}; grep -sv -e '^${version}$' -e '^# ${version} ' "$record" || true; } >"$versions/.new-record-$(uname -n)"
+    mv -f "$versions/.new-record-$(uname -n)" "$record"`
 }
 
 /** Returns undefined if the command failed, and so printed nothing. */
