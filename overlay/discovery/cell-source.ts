@@ -364,8 +364,10 @@ class CellStream implements CandidateStream {
     const isSampled = this.#dependencies.callEnv.rng.below(oneOf) === 0
     if (answer.matchCount >= answered.question.wanted) return
     const { listedCount, omitted } = this.#witnesses!.check(subquery, contact.peer, answer)
+    const { selection } = this.#dependencies
+    const needsAll = this.#options.wantedCount > Math.min(ALL_COUNT, selection.estimatedNodeCount())
     // A grid without groupings has no witnesses, but so few cells that a second request is cheap.
-    const isThorough = this.#options.wantedCount > ALL_COUNT || !this.#dependencies.selection.needsLayout
+    const isThorough = needsAll || !selection.needsLayout
     const isUnconfirmed = isThorough && !this.#options.isRepeated && answer.memberCount > 0 && listedCount === 0
     if (isSampled || isUnconfirmed || omitted.length > 0) void this.#audit(subquery, answered, omitted, isSampled)
   }
