@@ -7,7 +7,7 @@ import { encode } from '../../../node/codec/index.ts'
 import { openUser } from '../../../node/keys/index.ts'
 import { PROTOCOL_ACCESS } from '../../../node/net/admission/index.ts'
 import type { AccessTable, CallerKind, Plain, RouteAccess } from '../../../overlay/index.ts'
-import { GUEST_ACTION, GUEST_HEADER } from '../../../overlay/index.ts'
+import { GUEST_ACTION, GUEST_HEADER, TOKEN_SCOPES } from '../../../overlay/index.ts'
 import { FILE_ROUTES } from '../../../xfs/service/index.ts'
 import { Connection as TransferConnection } from '../../../xfs/transport/connection.ts'
 import { parseInvitation, writeRequest, type Invitation } from '../../../xfs/transport/message.ts'
@@ -43,7 +43,7 @@ const UNADMITTED = [
 const WRONG_KIND = /^DENIED: .* is not available to /
 /** Matches any answer from the route itself. */
 const REACHED =
-  /^(?!ROUTE_NOT_FOUND|INTERNAL|CREDENTIAL_|DENIED: .*(is not available to|does not declare|only an admin|may lend|bearer))/
+  /^(?!ROUTE_NOT_FOUND|INTERNAL|CREDENTIAL_|DENIED: .*(is not available to|does not declare|only an admin|may lend|bearer|needs the scope))/
 const STOPPING = ['POST /shutdown', 'POST /leave']
 
 const [admin, machine] = [new Machine({ ROOST_NAME: 'first' }), new Machine({ ROOST_NAME: 'tested' })]
@@ -354,6 +354,56 @@ describe('a route is refused', () => {
     ))
 })
 
+describe.each(TOKEN_SCOPES)('an API token with the scope %s', (scope) => {
+  const includes = (needed: string = 'admin'): boolean => scope === 'admin' || needed === 'read' || needed === scope
+  const LACKS_SCOPE = /^DENIED: [A-Z]+ \S+ needs the scope/
+  let asToken: Send
+
+  beforeAll(async () => {
+    const { token } = await machine.ask('/node/tokens', { scopes: [scope] })
+    asToken = sendTo(loopbackOf(target.api), () => ({ authorization: `Bearer ${token}` }))
+  })
+
+  test('is refused the routes of other callers', () =>
+    expectAnswers(
+      routesWhere((rule) => !rule.callers.includes('owner')),
+      asToken,
+      WRONG_KIND,
+    ))
+
+  test.skipIf(scope === 'admin')('is refused every route that needs another scope, even with a signature', () =>
+    expectAnswers(
+      routesWhere((rule) => rule.callers.includes('owner') && !includes(rule.scope)),
+      asToken,
+      LACKS_SCOPE,
+      (route) => (rules[route]!.signed ? signedSampleOf(route, callers.owner) : sampleOf(route)),
+    ),
+  )
+
+  // The routes for `admin` alone take effect, so they are tried last.
+  test('reaches the routes of its scope', () =>
+    expectAnswers(
+      routesWhere(
+        (rule) => rule.callers.includes('owner') && rule.scope && rule.scope !== 'admin' && includes(rule.scope),
+      ),
+      asToken,
+      REACHED,
+    ))
+
+  test('reaches the routes of the plain API exactly if it has their scope', async () => {
+    const plain: any = await machine.ask('/v1/openapi.json')
+    const wrong: Record<string, string> = {}
+    for (const [path, item] of Object.entries<object>(plain.paths))
+      for (const [method, { 'x-roost-access': rule }] of Object.entries(item)) {
+        const sample = sampleRequest(`${method.toUpperCase()} ${path}`, plain, { volume: 'missing' })
+        const answer = await asToken({ ...sample, path: `/v1${sample.path}` })
+        if (!(includes(rule.scope) ? REACHED : LACKS_SCOPE).test(answer)) wrong[`${method} ${path}`] = answer
+      }
+    expect(Object.keys(plain.paths)).not.toEqual([])
+    expect(wrong).toEqual({})
+  })
+})
+
 describe('as a control, the same request reaches the route', () => {
   test.each(['job', 'peer', 'guest'] as const)('from a %s that it declares', (kind) =>
     expectAnswers(
@@ -371,12 +421,18 @@ describe('as a control, the same request reaches the route', () => {
       (route) => signedSampleOf(route, callers.member),
     ))
 
-  test('from an owner who is an admin, with the loopback token', async () => {
+  test('from an owner who is an admin, with the loopback token or one with the scope admin', async () => {
     await change(callers.owner, 'admin')
+    const { token } = await machine.ask('/node/tokens', { scopes: ['admin'] })
     const routes = routesWhere((rule, route) => rule.callers.includes('owner') && !STOPPING.includes(route))
     await expectAnswers(
       routes,
       sendTo(loopbackOf(target.api), () => bearerOf(machine)),
+      REACHED,
+    )
+    await expectAnswers(
+      routes,
+      sendTo(loopbackOf(target.api), () => ({ authorization: `Bearer ${token}` })),
       REACHED,
     )
   })
