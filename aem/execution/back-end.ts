@@ -42,6 +42,8 @@ export interface BackEnd extends Launcher, Suspender {
    * Returns what `roost exec` needs to enter a unit. Throws `CONFLICT` if the unit is not running or cannot be entered.
    */
   runningUnit(unitId: UnitId): RunningUnit
+  /** Checks that a member's units hold every listener on a TCP port of this machine. */
+  ownsPort?(member: string, port: number): Promise<boolean>
   /** Updates the peer files of the units that have a peer on a node whose address has changed. */
   nodeChanged(node: PeerId): void
   /** Removes the cached images, environments and folder copies that no unit is using. */

@@ -1,3 +1,5 @@
+import { closedEndpoints } from '../../lib/http/index.ts'
+import type { ServerAccess } from '../../overlay/contract/index.ts'
 import { RoostError } from '../../overlay/index.ts'
 import { type UnitOrder, principalOf } from '../protocol/index.ts'
 import {
@@ -56,6 +58,13 @@ function withoutOverlaps<Mount extends HostMount>(mounts: readonly Mount[], othe
 /** Returns whether a unit has the host's network. If not, transfers on its behalf must not reach this machine either. */
 export function hasHostNetwork(confinement: Confinement | undefined): boolean {
   return confinement === undefined || (confinement.hasNetwork && confinement.guard?.relay === undefined)
+}
+
+/** The servers that the daemon must not contact for a unit. */
+export type TransferLimits = Pick<ServerAccess, 'isOutsideOnly' | 'allowedPrivate'>
+
+export function transferLimitsOf(confinement: Confinement | undefined): TransferLimits {
+  return { isOutsideOnly: !hasHostNetwork(confinement), allowedPrivate: confinement?.allowedPrivate }
 }
 
 /** The units that have files on this node. */
@@ -124,8 +133,10 @@ export class Confinements {
     }
     if (!rules || !(order.writtenBy || rules.isolates(order.owner))) return confinement
     const network = confinement.hasNetwork ? rules.networkOf(order) : 'none'
+    const allowedPrivate = rules.allowedPrivate?.()
     return {
       ...confinement,
+      ...(allowedPrivate && { allowedPrivate }),
       hasNetwork: network !== 'none',
       unallocatedGpus: rules.unallocatedGpusOf(order),
       guard: typeof network === 'object' ? { relay: network } : {},
@@ -151,6 +162,7 @@ export class Confinements {
     const options = {
       login: unit.secrets?.registry,
       localAccess: hasHostNetwork(confinement) || isOwnUser ? 'if-first' : 'deny',
+      isLocal: closedEndpoints(confinement.allowedPrivate),
       signal: unit.preparation.signal,
       report: (text: string) => (unit.activity = text),
       note: (text: string) => noteInOutput(unit, text),

@@ -8,6 +8,7 @@ import type { JobSecrets } from '../secrets/index.ts'
 import { activate } from './environments/index.ts'
 import { redirectVariables } from './results/index.ts'
 import type { HostOf } from './peers.ts'
+import { unlessOverridden } from './proxy-variables.ts'
 import { unitRendezvous } from './rendezvous.ts'
 import { shortTmpOf } from './short-tmp.ts'
 import type { BuiltEnvironment } from './unit.ts'
@@ -34,6 +35,8 @@ export interface UnitLocation {
   /** The path of the member's cache directory, as the unit sees it. */
   readonly cachePath?: string | undefined
   readonly packages?: ManagedPackages | undefined
+  /** The proxy settings that the machine's owner passes on. */
+  readonly proxy?: Readonly<Record<string, string>> | undefined
   readonly secrets?: JobSecrets | undefined
   /** Absent in a batch system, whose units do not run at their nodes' addresses. */
   readonly hostOf?: HostOf | undefined
@@ -45,7 +48,7 @@ export interface UnitLocation {
  */
 export function unitEnvironment(
   order: UnitOrder,
-  { node, directory, socketPath, confinement, secrets, environment, cachePath, packages, hostOf }: UnitLocation,
+  { node, directory, socketPath, confinement, secrets, environment, cachePath, packages, proxy, hostOf }: UnitLocation,
 ): Record<string, string> {
   const image = confinement?.image
   const own: Record<string, string> = { ...image?.env, ...secrets?.variables, ...order.env }
@@ -72,6 +75,7 @@ export function unitEnvironment(
     PYTHONUNBUFFERED: '1',
     ...(!(EXECUTOR_VARIABLE in own) && threadVariables(order)),
     ...(hostOf && unitRendezvous(order, hostOf, own)),
+    ...(confinement?.hasNetwork !== false && unlessOverridden(proxy, own)),
     ...own,
     ROOST_JOB: order.jobId,
     ROOST_JOB_NAME: order.name,

@@ -150,6 +150,10 @@ export interface OwnerRules {
   isolates(member: string): boolean
   /** Returns the network of a unit whose member is isolated. */
   networkOf(order: UnitOrder): Relay | 'host' | 'none'
+  /** Returns the private ranges that are open to isolated members, or undefined if all are. */
+  allowedPrivate?(): readonly string[] | undefined
+  /** Returns the proxy settings that every unit with a network gets. */
+  proxyVariables?(): Readonly<Record<string, string>> | undefined
   /** Returns a member's name in the grid, if it is known. */
   nameOf?(member: string): string | undefined
   /** Returns a member's fixed local account, if there is one. */

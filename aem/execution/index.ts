@@ -34,7 +34,7 @@ export { LAUNCHER_OPTIONS, LocalLauncher, type LauncherDependencies, type Launch
 export { probeHost, type HostCapabilities, type OwnerRules } from './host-capabilities.ts'
 export { JobTrials } from './trials/index.ts'
 export { readOutput } from './output-reader.ts'
-export { hostIn } from './peers.ts'
+export { hostsIn, unitHostsOf } from './peers.ts'
 export { isRunning, markOf, type ProcessMark } from './system/index.ts'
 export { BOOT_ID, RUNNER_NAME, UnitDirectory } from './unit-directory.ts'
 export { parseUserIds, USER_IDS_DEFAULT, type UserIds } from './user-ids.ts'
@@ -65,8 +65,18 @@ export {
 export { CgroupPool, OuterGroup } from './cgroup/index.ts'
 export { MemoryGauge } from './metering/index.ts'
 export { sizesBelow } from './disk-quotas.ts'
-export { CpuAffinity, findLentProcesses, GuestPriority, OwnerCpuMeter, OwnerIdleMeter } from './lending/index.ts'
-export { hasHostNetwork } from './confinement.ts'
+export {
+  CpuAffinity,
+  cpuDemandOf,
+  findLentProcesses,
+  isMemoryShort,
+  processesOfUnits,
+  StarvationMeter,
+  GuestPriority,
+  OwnerCpuMeter,
+  OwnerIdleMeter,
+} from './lending/index.ts'
+export { transferLimitsOf, type TransferLimits } from './confinement.ts'
 export { guardProblem, isBelow, SYSTEM_PATHS, type Relay, type SharedMount, type UnitUser } from './isolation/index.ts'
 export { traceOf } from './suspension.ts'
 export { findProcesses } from './unit-processes.ts'

@@ -29,7 +29,7 @@ import { unitEnvironment } from './environment.ts'
 import { BuildError } from './environments/index.ts'
 import type { RunningUnit } from './exec/index.ts'
 import { checkCapabilities, capabilityAttributes } from './host-capabilities.ts'
-import { servePortRegistry } from './isolation/index.ts'
+import { ownsPort, servePortRegistry } from './isolation/index.ts'
 import { leftoversWarningIn } from './leftovers.ts'
 import { usedSince, type Reading } from './metering/index.ts'
 import { UPTIME_FILE, type StartedShim } from './shim/index.ts'
@@ -50,6 +50,8 @@ export interface LauncherDependencies extends SetupDependencies {
    * Called once for each unit that ends while the launcher is open, but not for those that `recover` returns as ended.
    */
   readonly onExit: (unitId: UnitId, exit: UnitExit) => void
+  /** Checks a port on another machine. If absent, units that are kept off the LAN cannot reach their peers there. */
+  readonly findPeerPort?: (member: string, port: number, addressHex: string) => Promise<boolean | undefined>
 }
 
 export interface LauncherOptions {
@@ -113,7 +115,9 @@ export class LocalLauncher implements BackEnd {
     })
     mkdirSync(dependencies.root, { recursive: true, mode: 0o700 })
     if (dependencies.capabilities?.rules && process.platform === 'linux')
-      this.#portRegistry = servePortRegistry(dependencies.self, (member) => this.#processesOf(member))
+      this.#portRegistry = servePortRegistry(dependencies.self, async (member, port, addressHex) =>
+        addressHex === undefined ? this.ownsPort(member, port) : dependencies.findPeerPort?.(member, port, addressHex),
+      )
     this.#portRegistry?.on('error', (cause) => dependencies.log.debug({ cause }, 'failed to serve the port registry'))
   }
 
@@ -313,6 +317,10 @@ export class LocalLauncher implements BackEnd {
     if (unit?.state === 'running') await this.#setup.regroup(unit, peerList)
   }
 
+  ownsPort(member: string, port: number): Promise<boolean> {
+    return ownsPort(port, () => this.#processesOf(member))
+  }
+
   nodeChanged(node: PeerId): void {
     for (const unit of this.#units.values())
       if (unit.state === 'running' && unit.order.peers.includes(node)) this.#setup.writePeerFiles(unit)
@@ -441,6 +449,7 @@ export class LocalLauncher implements BackEnd {
       environment,
       cachePath: cache?.path,
       packages: this.#dependencies.capabilities?.rules?.packages?.(),
+      proxy: this.#dependencies.capabilities?.rules?.proxyVariables?.(),
       hostOf: this.#dependencies.hostOf,
     }
     const priority = this.#dependencies.capabilities?.priority?.prefixFor(order)

@@ -4,8 +4,15 @@ import { writeFileAtomicSync } from '../../lib/common/disk/index.ts'
 import type { PeerId } from '../../overlay/index.ts'
 import type { UnitOrder } from '../protocol/index.ts'
 
-/** Returns a node's IP address or host name, or undefined if it has none that can be dialled. */
-export type HostOf = (node: PeerId) => string | undefined
+const HOST = /^[\w.:-]+$/
+
+/** Returns a node's IP address or host name, or undefined if it has none. `chosen` is the one from a job's placement. */
+export type HostOf = (node: PeerId, chosen?: string) => string | undefined
+
+/** Returns the address of each unit of a job, by index. */
+export function unitHostsOf({ peers, hosts }: UnitOrder, hostOf: HostOf | undefined): (string | undefined)[] {
+  return peers.map((node, index) => hostOf?.(node, HOST.test(hosts?.[index] ?? '') ? hosts?.[index] : undefined))
+}
 
 /** Returns how many cores a node offers to jobs, if that is known. */
 export type CoresOf = (node: PeerId) => number | undefined
@@ -37,8 +44,9 @@ export class PeersFiles {
     const isFirst = mkdirSync(this.directory, { recursive: true, mode: 0o755 }) !== undefined
     // The first write need not be atomic, because the unit has not started.
     const put = isFirst ? write : replace
+    const hosts = unitHostsOf(order, hostOf)
     const units = peers
-      .map((node, index) => ({ index, node, host: hostOf(node) }))
+      .map((node, index) => ({ index, node, host: hosts[index] }))
       .filter(({ index }) => !absent?.includes(index))
     const lines = units.map(({ index, node, host = '-' }) => `${index} ${node} ${host}\n`)
     // Open MPI refuses a host that is listed twice.
@@ -50,13 +58,13 @@ export class PeersFiles {
   }
 }
 
-/** Returns the host of the first direct address, preferring plain TCP to a reverse proxy, and both to loopback. */
-export function hostIn(addresses: readonly string[]): string | undefined {
+/** Lists the hosts of the direct addresses, preferring plain TCP to a reverse proxy, and both to loopback. */
+export function hostsIn(addresses: readonly string[]): string[] {
   const hosts = addresses
     .filter((address) => !address.includes('/p2p-circuit'))
     .sort((one, other) => Number(isWebSocket(one)) - Number(isWebSocket(other)))
     .flatMap((address) => /^\/(?:ip4|ip6|dns|dns4|dns6)\/([^/]+)\//.exec(address)?.[1] ?? [])
-  return hosts.find((host) => !isLoopback(host)) ?? hosts[0]
+  return [...new Set(hosts)].sort((one, other) => Number(isLoopback(one)) - Number(isLoopback(other)))
 }
 
 function isWebSocket(address: string): boolean {

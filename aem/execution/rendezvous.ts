@@ -1,7 +1,7 @@
 import { hash } from 'node:crypto'
 import { networkInterfaces } from 'node:os'
 import type { UnitOrder } from '../protocol/index.ts'
-import type { HostOf } from './peers.ts'
+import { unitHostsOf, type HostOf } from './peers.ts'
 
 /**
  * The variables with which PyTorch's processes find each other. By itself it relies on host names, which a grid's
@@ -32,14 +32,17 @@ const STANDALONE = /--(standalone|nnodes[= ](1:)?1)(\s|$)/
 /** Returns the defaults for a unit of a multi-node job. A job with `tasks` gets its groups from srun. */
 export function unitRendezvous(order: UnitOrder, hostOf: HostOf, user: UserVariables): Record<string, string> {
   const { jobId, attempt, index, peers, absent, tasks, run } = order
-  const units = peers.map((node, at) => ({ node, at })).filter(({ at }) => !absent?.includes(at))
+  const units = [...peers.keys()].filter((at) => !absent?.includes(at))
   if (units.length < 2) return {}
-  const hosts = units.map(({ node }) => hostOf(node))
-  const nodeRank = units.findIndex(({ at }) => at === index)
+  const allHosts = unitHostsOf(order, hostOf)
+  const hosts = units.map((at) => allHosts[at])
+  const nodeRank = units.indexOf(index)
   const isOneMachine = hosts.every((host) => host !== undefined && host === hosts[0])
   const [address, own] = isOneMachine ? ['127.0.0.1', '127.0.0.1'] : [hosts[0], hosts[nodeRank]]
   const device = interfaceOf(own)
-  const local = { ...(own && { PET_LOCAL_ADDR: own }), ...(device && { GLOO_SOCKET_IFNAME: device }) }
+  // Without the `=`, NCCL would take any interface whose name starts like this.
+  const interfaces = device && { GLOO_SOCKET_IFNAME: device, NCCL_SOCKET_IFNAME: `=${device}`, FI_TCP_IFACE: device }
+  const local = { ...(own && { PET_LOCAL_ADDR: own }), ...interfaces }
   if (tasks) return local
   // Without an address, torchrun must fail to connect instead of training on each node alone.
   const group = { address: address ?? 'node-0.invalid', key: `${jobId} ${attempt}`, nodesCount: units.length }
@@ -69,7 +72,7 @@ export function rendezvousVariables(group: Group, user: UserVariables): Record<s
 }
 
 /** Returns the interface that has an address. An isolated unit's interfaces have the host's names, without aliases. */
-function interfaceOf(host: string | undefined): string | undefined {
+export function interfaceOf(host: string | undefined): string | undefined {
   const found = Object.entries(networkInterfaces()).find(([, list]) => list?.some(({ address }) => address === host))
   return found?.[0].split(':')[0]
 }

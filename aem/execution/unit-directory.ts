@@ -384,6 +384,15 @@ export class UnitDirectory {
     await this.#replace('confinement', JSON.stringify(confinement))
   }
 
+  /** For a unit with GPUs: how many seconds the machine had been suspended since it booted, when the unit started. */
+  get sleptAtStartS(): number | undefined {
+    return readNumber(this.#file('slept'))
+  }
+
+  async markSlept(sleptS: number): Promise<void> {
+    await this.#replace('slept', `${Math.round(sleptS)}\n`)
+  }
+
   /** When the unit was suspended, in seconds since boot. Undefined if it is not suspended. */
   get suspendedAtS(): number | undefined {
     return readNumber(this.#file('suspended'))
@@ -567,6 +576,8 @@ export interface Confinement {
   readonly image?: Image
   /** Set for another member's unit, which runs under the guard. With a `relay`, its network is private. */
   readonly guard?: { readonly relay?: Relay }
+  /** Set if the machine's owner has closed private networks to transfers for the unit: the ranges that stay open. */
+  readonly allowedPrivate?: readonly string[]
   readonly shares?: readonly SharedMount[]
   readonly unallocatedGpus?: readonly UnitGpu[]
   readonly gpuAccess?: GpuAccess

@@ -13,7 +13,7 @@ import {
   type EarlierFiles,
   principalOf,
 } from '../protocol/index.ts'
-import { confinedPrefix, Confinements, hasHostNetwork, type ResidentUnits } from './confinement.ts'
+import { confinedPrefix, Confinements, hasHostNetwork, transferLimitsOf, type ResidentUnits } from './confinement.ts'
 import { UnitFolders, type FolderAccess } from './folders/index.ts'
 import { savedNumberOf, unitEnvironment, folderOf } from './environment.ts'
 import { assignFolderPath, rejoinFolderPath, warnOfMovedBuilds } from './folder-path/index.ts'
@@ -46,6 +46,7 @@ import { fetchSecrets, readSecrets } from './unit-secrets.ts'
 import { readBuiltEnvironment, type Environments } from './environments/index.ts'
 import { recordBaseline, restoreBaseline } from './results/index.ts'
 import { hostViewOf, readMountRecord, UnitMounts } from './mounts/index.ts'
+import { readSleptS } from './machine-sleep.ts'
 import { MemberCaches, type CacheSettings } from './member-caches.ts'
 import { linkShortTmp } from './short-tmp.ts'
 import { writeAccountFiles } from './user-account.ts'
@@ -144,7 +145,7 @@ export class UnitSetup {
   /** Returns whether a new unit with this order would be confined like a running one. */
   isConfinedAs({ confinement, order: { devices } }: Unit, order: UnitOrder): boolean {
     const termsOf = (one: Unit['confinement']): unknown =>
-      one && [one.hasNetwork, one.user?.uid, one.guard, one.shares, one.unallocatedGpus]
+      one && [one.hasNetwork, one.user?.uid, one.guard, one.allowedPrivate, one.shares, one.unallocatedGpus]
     return isDeepStrictEqual(
       [termsOf(confinement), devices],
       [termsOf(this.#confinements.confine(order)), order.devices],
@@ -176,6 +177,7 @@ export class UnitSetup {
     if (order.folder?.here && !order.array) warnOfMovedBuilds(unit, directory)
     await this.caches?.provide(unit)
     if (!needsLeftoverWatch(unit)) directory.markQuiet()
+    if (order.devices?.length || order.seesGpus) await directory.markSlept(readSleptS())
     if (order.console) await createConsole(directory)
     requireNotCancelled(unit)
     if (order.folder?.mounted) return join(folderOf(order, directory), order.workdir ?? '')
@@ -239,7 +241,7 @@ export class UnitSetup {
       sourceOf,
       files,
       secrets: unit.secrets?.variables,
-      isOutsideOnly: !hasHostNetwork(unit.confinement),
+      ...transferLimitsOf(unit.confinement),
     }
     const warnings = await fetchRemoteInputs(order, staging, sources, unit.preparation.signal)
     if (warnings.length > 0)
@@ -288,6 +290,7 @@ export class UnitSetup {
       environment: unit.environment,
       cachePath: unit.cache?.path,
       packages: capabilities.rules?.packages?.(),
+      proxy: capabilities.rules?.proxyVariables?.(),
       hostOf: this.#dependencies.hostOf,
     })
     if (cwd !== realCwd) env['PWD'] = cwd

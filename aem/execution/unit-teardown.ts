@@ -5,6 +5,7 @@ import type { BuildError } from './environments/index.ts'
 import { releaseFolderPath } from './folder-path/index.ts'
 import { warnOfHomeFiles } from './home-files.ts'
 import { explainKernelKill } from './kernel-kills.ts'
+import { blameSuspend } from './machine-sleep.ts'
 import { usedBy } from './metering/index.ts'
 import { endProcesses } from './suspension.ts'
 import { type Remover, signalGroup } from './system/index.ts'
@@ -42,7 +43,7 @@ export class UnitTeardown {
         this.#log.warn({ unit: unit.order.unitId, cause }, 'failed to record the exit status of a vanished unit')
       })
     }
-    exit = explainKernelKill(exit, unit, this.#oomKills)
+    exit = blameSuspend(explainKernelKill(exit, unit, this.#oomKills), unit)
     warnOfHomeFiles(unit)
     unit.usage = usedBy(directory.readUsage(), unit.meter?.usage, unit.cgroup?.usage())
     const memoryBytes = unit.memoryLimit?.killedAtBytes

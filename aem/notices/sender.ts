@@ -1,4 +1,5 @@
 import { PermanentDeliveryError, pipeToCommand, postWebhook } from '../../lib/common/index.ts'
+import { closedEndpoints, describeClosed } from '../../lib/http/index.ts'
 import type { Host } from '../../overlay/contract/index.ts'
 import { BoundedMap, KeyedMutex, RoostError, Semaphore, type PeerId } from '../../overlay/index.ts'
 import {
@@ -26,6 +27,8 @@ export interface SenderDependencies {
   readonly store: NoticeCursorStore
   /** The shell command that reads a message and mails it. If undefined, this node sends no mail. */
   readonly mailCommand: string | undefined
+  /** Returns the private ranges that are open to other members' jobs, or undefined if all are. */
+  readonly allowedPrivate?: () => readonly string[] | undefined
 }
 
 const CONCURRENCY = 16
@@ -114,8 +117,15 @@ export class NoticeSender {
     // Only the node's owner may post to local addresses. Other members could otherwise reach private services on this
     // machine.
     const localAccess = owner === host.trust.user ? 'allow' : 'deny'
+    const allowed = this.#dependencies.allowedPrivate?.()
+    const denied = (name: string): RoostError =>
+      new RoostError(
+        'UNIT_FAILED',
+        `${name} ${describeClosed(allowed)}; another member's job cannot send requests to it`,
+      )
+    const isLocal = closedEndpoints(allowed)
     try {
-      if (channel === 'web') await postWebhook(target, notification, { localAccess, denied, signal })
+      if (channel === 'web') await postWebhook(target, notification, { localAccess, isLocal, denied, signal })
       else if (mailCommand === undefined) return 'refused'
       else await pipeToCommand(mailCommand, messageFor(target, notification), { name: 'the mail command', signal })
       return 'done'
@@ -136,8 +146,4 @@ interface Recipient {
   readonly target: string
   /** The job's owner. */
   readonly owner: string
-}
-
-function denied(host: string): RoostError {
-  return new RoostError('UNIT_FAILED', `${host} is this machine; another member's job cannot send requests to it`)
 }

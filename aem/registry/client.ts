@@ -54,7 +54,11 @@ export class RegistryClient {
     this.#http = new HttpClient({
       ...options,
       silenceMs: (options.retry ?? RETRY_OPTIONS).silenceMs,
-      denied: (host) => new RoostError('DENIED', `this job may not pull from ${host}, which is a local address`),
+      denied: (host) =>
+        new RoostError(
+          'DENIED',
+          `this job may not pull from ${host}, which is a local address or on a private network that is closed to it`,
+        ),
     })
   }
 

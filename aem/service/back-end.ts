@@ -6,7 +6,7 @@ import {
   LocalLauncher,
   Environments,
   type BackEnd,
-  type SetupDependencies,
+  type LauncherDependencies,
 } from '../execution/index.ts'
 import { withoutSlurmCommands } from '../slurm/index.ts'
 import type { Dependencies } from './batch-back-end.ts'
@@ -16,7 +16,7 @@ import type { JobSettings } from './settings.ts'
 
 /** Creates a back end. If it has `ready`, that resolves once it knows its capacity. */
 export type CreateBackEnd = (
-  dependencies: Dependencies & Pick<SetupDependencies, 'answerParent'>,
+  dependencies: Dependencies & Pick<LauncherDependencies, 'answerParent' | 'findPeerPort'>,
 ) => BackEnd & { ready?(): Promise<void> }
 
 /** Probes what will run this node's units: the configured batch system, or else local processes. */
@@ -51,7 +51,9 @@ export async function prepareBackEnd(
   const bytesMax = backEnd.environmentBytesMax
   const cache = { root: join(dataDir, 'environments'), bytesMax }
   const environments =
-    bytesMax === 0 ? undefined : await Environments.open({ ...cache, isOwner, capabilities, log, env: process.env })
+    bytesMax === 0
+      ? undefined
+      : await Environments.open({ ...cache, isOwner, capabilities: held, log, env: process.env })
   return (dependencies) =>
     new LocalLauncher(
       {

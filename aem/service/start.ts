@@ -38,6 +38,6 @@ export function startJobs(host: Host): Promise<RunningPlugin> {
     await recover(parts, { worker: workerPortsOf(parts), controller: controllerPortsOf(parts) })
     await startUpkeep(parts)
     advertise(parts)
-    return { ...createApi(parts), stop: () => cleanups.disposeAsync() }
+    return { ...createApi(parts), checkNetwork: () => parts.reach.check(), stop: () => cleanups.disposeAsync() }
   })
 }

@@ -69,7 +69,7 @@ function jobsTable({ host, agent, launcher, logGroups, archive }: TableSources):
       labels: ['TEXT', "Labels as JSON: `labels ->> 'team'`"],
       node: ['TEXT', 'Node at which it was submitted'],
       ...ID_COLUMNS,
-      interruption: ['TEXT', 'For a running job: `frozen`, `suspended`, `out-of-contact` or NULL'],
+      interruption: ['TEXT', 'For a running job: `frozen`, `suspended`, `out-of-contact`, `starved` or NULL'],
     }),
     async *rows({ bounds, report }) {
       await logGroups.waitForTakeover()
@@ -126,7 +126,7 @@ function unitsTable({ host, agent, launcher }: TableSources): Table {
       processes: ['INTEGER', 'Processes at the last sample'],
       metrics: ['TEXT', 'The values that the program reports, as JSON'],
       ...ID_COLUMNS,
-      interruption: ['TEXT', '`frozen`, `suspended` or NULL'],
+      interruption: ['TEXT', '`frozen`, `suspended`, `starved` or NULL'],
     }),
     *rows() {
       const [readings, namesOf] = [launcher.readings(), namer(host)]
@@ -142,7 +142,7 @@ function unitsTable({ host, agent, launcher }: TableSources): Table {
           used_memory: reading?.memoryBytes,
           processes: reading?.processesCount,
           metrics,
-          interruption: unitInterruptionOf(order.unitId, launcher),
+          interruption: unitInterruptionOf(order.unitId, launcher, host.nodes.get(host.self)?.attributes),
           ...namesOf(order.owner, host.self),
         }
       }

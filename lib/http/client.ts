@@ -104,14 +104,20 @@ export class HttpClient {
     await Promise.all([agents?.direct.destroy(), agents?.proxied?.destroy()])
   }
 
-  /** Local targets bypass the proxy: it may run on this machine, and would then defeat `localAccess`. */
-  async #agentFor({ hostname, port }: URL): Promise<Dispatcher> {
+  /**
+   * Refuses a forbidden target before connecting, which would reveal its open ports. Local targets bypass the proxy: it may
+   * run on this machine, and would then defeat `localAccess`.
+   */
+  async #agentFor({ hostname, port, protocol }: URL): Promise<Dispatcher> {
     const { direct, proxied } = await (this.#agents ??= this.#createAgents())
-    if (proxied === undefined || /\.localhost\.?$/.test(hostname)) return direct
+    if (proxied === undefined && this.#allowsLocal !== false) return direct
+    const name = hostname.replace(/^\[(.*)\]$/, '$1')
+    const remotePort = Number(port || (protocol === 'https:' ? 443 : 80))
     // Behind a proxy, outside names often do not resolve at all.
-    const found = await lookup(hostname.replace(/^\[(.*)\]$/, '$1'), { all: true }).catch(() => [])
-    if (found.some(({ address }) => this.#options.isLocal({ remoteAddress: address, remotePort: Number(port) })))
-      return direct
+    const found = await lookup(name, { all: true }).catch(() => [])
+    const isLocal = found.some(({ address }) => this.#options.isLocal({ remoteAddress: address, remotePort }))
+    if (isLocal && this.#allowsLocal === false) throw this.#options.denied(name)
+    if (isLocal || proxied === undefined || /\.localhost\.?$/.test(hostname)) return direct
     this.#allowsLocal ??= false
     return proxied
   }

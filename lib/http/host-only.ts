@@ -54,6 +54,17 @@ function lookUp(address: string): boolean {
   return !leadsOut(device, askIp<Link>('-details', 'link'))
 }
 
+/**
+ * Checks whether the route to an address differs from the default one, as for the LAN or a VPN. Without a default route,
+ * only the addresses behind a gateway count as ordinary. Without iproute2, all do.
+ */
+export function hasOwnRoute(address: string): boolean {
+  const route = process.platform === 'linux' && isIP(address) ? routeTo(unmapped(address)) : undefined
+  if (route === undefined) return false
+  const usual = routeTo(FAR_ADDRESSES[isIP(unmapped(address)) === 4 ? 0 : 1])
+  return usual ? usual.device !== route.device || usual.hasGateway !== route.hasGateway : !route.hasGateway
+}
+
 function leadsOut(name: string, links: readonly Link[]): boolean {
   const { alias, groups, stacked, virtual, outward, inward } = UPLINK_RULES
   const link = links.find(({ ifname }) => ifname === name)
@@ -72,7 +83,12 @@ function unmapped(address: string): string {
 }
 
 function deviceFor(address: string): string | undefined {
-  return askIp<{ readonly dev?: string }>('route', 'get', address)[0]?.dev
+  return routeTo(address)?.device
+}
+
+function routeTo(address: string): { readonly device: string; readonly hasGateway: boolean } | undefined {
+  const [route] = askIp<{ readonly dev?: string }>('route', 'get', address)
+  return route?.dev === undefined ? undefined : { device: route.dev, hasGateway: 'gateway' in route || 'via' in route }
 }
 
 /** Returns no rows if there is no such route, or no ip(8) that prints JSON. */

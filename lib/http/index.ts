@@ -8,7 +8,15 @@ export {
   type RetryOptions,
 } from './download.ts'
 export { DownloadError, type HttpResponse } from './response.ts'
-export { isLocalEndpoint, isPrivateEndpoint, localScopeOf } from './local-address.ts'
+export { bytesOfAddress, covers, parseAddressRange } from './address-range.ts'
+export {
+  closedEndpoints,
+  describeClosed,
+  isLocalEndpoint,
+  isPrivateEndpoint,
+  localScopeOf,
+  privateRanges,
+} from './local-address.ts'
 export { bodyOf, boundedJson, boundedLines, boundedText } from './bounded-body.ts'
 export {
   closeNow,
@@ -32,4 +40,4 @@ export {
   type Validators,
 } from './preconditions.ts'
 export { isOwnUser, socketOwner } from './socket-owner.ts'
-export { FAR_ADDRESSES, UPLINK_RULES } from './host-only.ts'
+export { FAR_ADDRESSES, isHostOnly, UPLINK_RULES } from './host-only.ts'

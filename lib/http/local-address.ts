@@ -1,6 +1,7 @@
 import { BlockList, isIPv6 } from 'node:net'
 import { networkInterfaces } from 'node:os'
-import { isHostOnly } from './host-only.ts'
+import { covers, parseAddressRange } from './address-range.ts'
+import { hasOwnRoute, isHostOnly } from './host-only.ts'
 
 /** The far end of a connection. `localAddress` is known only once it is established. */
 export interface Endpoint {
@@ -37,28 +38,57 @@ export function isLocalEndpoint({ remoteAddress = '', localAddress }: Endpoint):
   return own.check(remoteAddress, familyOf(remoteAddress)) || isHostOnly(remoteAddress)
 }
 
-/** The ranges that are not routed on the Internet (RFC 6890), and those that embed an IPv4 address. */
-const PRIVATE_SUBNETS = [
-  ['10.0.0.0', 8],
-  ['100.64.0.0', 10],
-  ['172.16.0.0', 12],
-  ['192.0.0.0', 24],
-  ['192.168.0.0', 16],
-  ['198.18.0.0', 15],
-  ['224.0.0.0', 3],
-  ['64:ff9b:1::', 48],
-  ['2002::', 16],
-  ['fc00::', 6],
-] as const
+/** The IPv4 ranges that are not routed on the Internet (RFC 6890), and Azure's address for its platform services. */
+const PRIVATE_IPV4 = [
+  '0.0.0.0/8',
+  '10.0.0.0/8',
+  '100.64.0.0/10',
+  '127.0.0.0/8',
+  '168.63.129.16/32',
+  '169.254.0.0/16',
+  '172.16.0.0/12',
+  '192.0.0.0/24',
+  '192.168.0.0/16',
+  '198.18.0.0/15',
+  '224.0.0.0/3',
+]
+/** The same for IPv6, with the transition ranges that can lead to a private IPv4 address. */
+const PRIVATE_IPV6 = [
+  ...['::/96', '::ffff:0:0:0/96', '64:ff9b:1::/48', '2001::/32', '2002::/16', 'fc00::/6'],
+  ...PRIVATE_IPV4.map((range) => range.replace(/(.*)\/(.*)/, (_, ip, bits) => `64:ff9b::${ip}/${96 + Number(bits)}`)),
+]
 
-/** Checks whether an endpoint is local, has a private address, or is on the subnet of one of this machine's interfaces. */
+/** Lists the ranges that are private anywhere, and the subnets of this machine's interfaces. */
+export function privateRanges(): string[] {
+  const own = Object.values(networkInterfaces()).flatMap((addresses = []) =>
+    addresses.flatMap(({ cidr }) => cidr ?? []),
+  )
+  return [...PRIVATE_IPV4, ...PRIVATE_IPV6, ...own]
+}
+
+/** Checks whether an endpoint is local, has a private address, or is on this machine's LAN or VPN. */
 export function isPrivateEndpoint(endpoint: Endpoint): boolean {
-  const { remoteAddress = '' } = endpoint
-  const subnets = new BlockList()
-  for (const [network, prefix] of PRIVATE_SUBNETS) subnets.addSubnet(network, prefix, familyOf(network))
-  for (const { address, cidr } of Object.values(networkInterfaces()).flatMap((addresses) => addresses ?? []))
-    if (cidr) subnets.addSubnet(address, Number(cidr.split('/')[1]), familyOf(address))
-  return isLocalEndpoint(endpoint) || subnets.check(remoteAddress, familyOf(remoteAddress))
+  return isAmong(privateRanges(), endpoint) || isLocalEndpoint(endpoint) || hasOwnRoute(endpoint.remoteAddress ?? '')
+}
+
+/**
+ * Returns the test for the endpoints that a transfer for another member's job must not reach: the local ones and, if there
+ * is an allow-list of private ranges, all other private ones.
+ */
+export function closedEndpoints(allowedPrivate: readonly string[] | undefined): (endpoint: Endpoint) => boolean {
+  return (endpoint) =>
+    allowedPrivate && !isAmong(allowedPrivate, endpoint) ? isPrivateEndpoint(endpoint) : isLocalEndpoint(endpoint)
+}
+
+/** Says why `closedEndpoints` has refused a host, as a phrase that follows its name. */
+export function describeClosed(allowedPrivate: readonly string[] | undefined): string {
+  return allowedPrivate ? 'is this machine, or on a private network that its owner does not share' : 'is this machine'
+}
+
+function isAmong(ranges: readonly string[], { remoteAddress = '', remotePort }: Endpoint): boolean {
+  return ranges
+    .flatMap((text) => parseAddressRange(text) ?? [])
+    .some((range) => covers(range, remoteAddress, remotePort))
 }
 
 function familyOf(address: string): 'ipv4' | 'ipv6' {

@@ -1,4 +1,5 @@
 import { Command, Option } from 'commander'
+import { JOB_NETWORKS } from '../../overlay/contract/index.ts'
 import { AVAILABILITY_SETTINGS } from '../../overlay/index.ts'
 import { SETTING_KEYS, type SettingKey } from '../config/index.ts'
 import type { Action, Flags } from './action.ts'
@@ -65,6 +66,7 @@ export function createProgram(session: Session): Command {
     .addOption(setting('announce', '<addresses>'))
     .option('--mdns', SETTING_KEYS.mdns.about)
     .addOption(availabilityOption())
+    .addOption(networkOption())
     .addOption(setting('api-port', '<number>'))
     .addOption(setting('log-level', '<level>'))
     .option('--forget <flags>', 'drop flags that earlier starts left, such as `announce,mdns`, or `all`')
@@ -140,6 +142,7 @@ export function createProgram(session: Session): Command {
     .addOption(setting('announce', '<addresses>'))
     .option('--mdns', SETTING_KEYS.mdns.about)
     .addOption(availabilityOption())
+    .addOption(networkOption())
     .addOption(setting('api-port', '<number>'))
     .action(lazily(actions.join))
   program
@@ -364,6 +367,11 @@ function setting(key: SettingKey, value: string): Option {
 
 function examples(...commands: readonly string[]): string {
   return ['\nExamples:', ...commands].join('\n  roost ')
+}
+
+function networkOption(): Option {
+  const about = "what other members' jobs can reach; private (the default) includes your LAN and VPN, internet does not"
+  return new Option('--network <kind>', about).choices(JOB_NETWORKS).conflicts('client')
 }
 
 function availabilityOption(): Option {

@@ -1,3 +1,4 @@
+import type { JobNetwork } from '../../overlay/contract/index.ts'
 import type { AvailabilitySetting } from '../../overlay/index.ts'
 import type { DaemonSettings, Settings } from '../config/index.ts'
 import type { OfferChange } from '../lending/index.ts'
@@ -14,6 +15,8 @@ export interface DaemonOptions extends DaemonSettings {
   readonly offer?: OfferChange
   /** The value of `--availability`, which is stored like that of `roost node availability`. */
   readonly chosenAvailability?: AvailabilitySetting | undefined
+  /** The network for other members' jobs that was chosen for this start. It is stored before any job can arrive. */
+  readonly chosenNetwork?: JobNetwork | undefined
   /** JSON lines, or human-readable lines for a terminal. */
   readonly logFormat: 'json' | 'pretty'
   /** Whether to log to `daemon.log` even if stderr goes elsewhere. */

@@ -29,6 +29,7 @@ export interface PluginHostingDependencies {
   readonly dataDir: string
   readonly restored?: Host['restored']
   readonly isFirstStart?: boolean
+  readonly chosenNetwork?: Host['chosenNetwork']
   readonly privateDirs?: readonly string[]
   readonly userDir?: string
   readonly admitsGuests?: Host['admitsGuests']
@@ -92,6 +93,7 @@ export async function leaseHost(
     dataDir,
     restored: dependencies.restored,
     isFirstStart: dependencies.isFirstStart,
+    chosenNetwork: dependencies.chosenNetwork,
     privateDirs: dependencies.privateDirs ?? [dependencies.dataDir],
     siblings: () => siblingsOf(dependencies.dataDir, process.env),
     config,

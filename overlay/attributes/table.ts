@@ -56,6 +56,10 @@ export const KNOWN_ATTRIBUTES: readonly KnownAttribute[] = [
   ...known(false, 'set', undefined, 'Images', 'Checkpointers'),
   // The id of the only member whose jobs the node runs, because it cannot isolate or for the reason in `PausedForOthers`.
   ...known(false, 'text', undefined, 'OwnerOnly', 'PausedForOthers'),
+  // What other members' jobs can reach and, if that is nothing, the id of the member whose jobs do have a network.
+  ...known(false, 'text', undefined, 'JobNetwork', 'NetworkOnlyFor'),
+  // The units that get almost no CPU time, because the machine's owner uses it.
+  ...known(false, 'set', undefined, 'StarvedUnits'),
   // The node's environment modules: their names or, if there are many, a Bloom filter of them.
   ...known(false, 'set', undefined, 'ModuleNames', 'ModuleFilter'),
   // The newest job and catalog formats that the node reads; see `announcedFormat`.

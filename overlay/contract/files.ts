@@ -55,6 +55,8 @@ export interface ServerAccess {
   readonly hostKeys?: readonly string[] | undefined
   /** Refuse a server on this machine. */
   readonly isOutsideOnly: boolean
+  /** With `isOutsideOnly`, also refuse private networks other than these, each as `ADDRESS[/BITS][:PORT]`. */
+  readonly allowedPrivate?: readonly string[] | undefined
 }
 
 /** A connection to a server outside the grid. */

@@ -60,7 +60,7 @@ export type {
   OfferLimits,
   Pause,
 } from './lending.ts'
-export type { IsolationChange, IsolationReport } from './isolation.ts'
+export { JOB_NETWORKS, type IsolationChange, type IsolationReport, type JobNetwork } from './isolation.ts'
 export type { Counters, MachineReading, MeteredJob, UnitMeters, UnitObserver, UnitReading } from './measurements.ts'
 export type { ManagedConfiguration, ManagedPackages, Management } from './management.ts'
 export type { Drains, Evacuation, Maintenance, MaintenanceWindow, MovedResults, Workload } from './maintenance.ts'

@@ -9,6 +9,7 @@ import type { Directory } from './directory.ts'
 import type { Events } from './events.ts'
 import type { Fetch } from './fetch.ts'
 import type { Gpus } from './gpus.ts'
+import type { JobNetwork } from './isolation.ts'
 import type { Lending } from './lending.ts'
 import type { Links } from './links.ts'
 import type { Maintenance } from './maintenance.ts'
@@ -173,6 +174,8 @@ export interface Host extends ProtocolHost {
   readonly restored?: RestoreProgress | undefined
   /** Whether this node's id was created at this start, so that no other node can remember work or data on it. */
   readonly isFirstStart?: boolean | undefined
+  /** The network for other members' jobs, if the command that started the daemon chose one. */
+  readonly chosenNetwork?: JobNetwork | undefined
   /** The directories with the keys and data of the daemon and its user, which jobs must not see. */
   readonly privateDirs?: readonly string[]
   /** Resolves to undefined unless this daemon is one of a user's contexts. */

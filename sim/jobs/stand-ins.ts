@@ -49,6 +49,7 @@ export const PLAIN_CONTROLLER = {
   replicasWithoutUpdates: () => [],
   folderWorkersOf: () => [],
   roundTripMsTo: undefined,
+  reachedFrom: undefined,
   allNodes: () => undefined,
   isNodeRemoved: () => false,
   remoteEnd: rejectUnknownJob,

@@ -17,6 +17,7 @@ import {
   type EnvironmentTool,
   trustDomainOf,
 } from '../../protocol/index.ts'
+import { unlessOverridden } from '../proxy-variables.ts'
 import type { HostCapabilities } from '../host-capabilities.ts'
 import { isExecutable } from '../system/index.ts'
 import type { UnitDirectory } from '../unit-directory.ts'
@@ -161,9 +162,11 @@ export class Environments {
     const name = environmentToolOf(envFrom)
     const tool = this.#tools.get(name)
     if (tool === undefined) throw new BuildError(envFrom, `this node has no ${name}`)
+    const own = jobSettings({ ...secrets?.variables, ...order.env }, envFrom.variables)
     const variables = {
       ...nodeSettings(env, { isOwnUser: isOwner(order.owner) && confinement === undefined }),
-      ...jobSettings({ ...secrets?.variables, ...order.env }, envFrom.variables),
+      ...unlessOverridden(capabilities.rules?.proxyVariables?.(), own),
+      ...own,
     }
     const build = { unit, unitDirectory, envFrom, tool, variables, capabilities, bytesMax: this.#bytesMax }
     const tag = environmentTag(order.owner, envFrom)

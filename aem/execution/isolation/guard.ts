@@ -1,7 +1,13 @@
 import { readFileSync } from 'node:fs'
-import { isIP, isIPv4 } from 'node:net'
+import { isIP } from 'node:net'
 import { networkInterfaces } from 'node:os'
-import { FAR_ADDRESSES, UPLINK_RULES } from '../../../lib/http/index.ts'
+import {
+  bytesOfAddress,
+  FAR_ADDRESSES,
+  parseAddressRange,
+  privateRanges,
+  UPLINK_RULES,
+} from '../../../lib/http/index.ts'
 import { SCRIPTS } from '../scripts/index.ts'
 import { findProgram, systemCall } from '../system/index.ts'
 import { portRegistryName } from './port-registry.ts'
@@ -12,7 +18,7 @@ import { seccompFilter } from './seccomp-filter.ts'
  * network, relays connections to and from other machines. docs/design/jobs.md explains the design.
  */
 
-/** What a unit's relay may reach on this machine, apart from the name servers. */
+/** What a unit's relay may reach. */
 export interface Relay {
   /** The member whose other units the unit may connect to. */
   readonly member: string
@@ -21,6 +27,12 @@ export interface Relay {
   readonly peers: readonly string[]
   /** The loopback ports that the machine's owner shares. */
   readonly ports: readonly number[]
+  /** Limits other machines to public addresses and the job's own units, or closes them and the name servers. */
+  readonly scope?: 'internet' | 'none'
+  /** The ranges on other machines that are open in any scope. */
+  readonly allowed?: readonly string[]
+  /** The addresses of the owner's proxies, which may be on this machine. */
+  readonly proxies?: readonly { readonly address: string; readonly port: number }[]
 }
 
 const CALLS = [
@@ -68,7 +80,9 @@ export function guardPrefix(role: 'unit' | 'session', relay: Relay | undefined):
   return [findProgram('perl') ?? 'perl', '-e', script.join(''), '--', ...words, '--']
 }
 
-function relaySettings({ member, node, peers, ports }: Relay): Record<string, readonly string[]> {
+function relaySettings(relay: Relay): Record<string, readonly string[]> {
+  const { member, node, scope = 'private', ports, allowed = [], proxies = [] } = relay
+  const peers = scope === 'none' ? [] : relay.peers.filter((peer) => peer !== node)
   const { alias, ...patterns } = UPLINK_RULES
   return {
     ...Object.fromEntries(Object.entries(patterns).map(([name, { source }]) => [name, [source]])),
@@ -76,13 +90,15 @@ function relaySettings({ member, node, peers, ports }: Relay): Record<string, re
     far: FAR_ADDRESSES.map(hexOf),
     member: [member],
     node: [portRegistryName(node)],
-    peers: peers
-      .filter((peer) => peer !== node)
-      .slice(0, PEERS_COUNT_MAX)
-      .map(portRegistryName),
-    interfaces: hostAddresses().slice(0, ADDRESSES_COUNT_MAX),
+    peers: peers.slice(0, PEERS_COUNT_MAX).map(portRegistryName),
+    // Without the host's addresses, the unit's servers stay inside its namespace.
+    interfaces: scope === 'none' ? [] : hostAddresses().slice(0, ADDRESSES_COUNT_MAX),
+    scope: [scope],
+    closed: scope === 'internet' ? privateRanges().flatMap(rangePatternOf) : [],
+    allowed: allowed.flatMap(rangePatternOf),
     shared: [
-      ...nameServers().map((address) => `${hexOf(address)}/${DNS_PORT}`),
+      ...(scope === 'none' ? [] : nameServers()).map((address) => `${hexOf(address)}/${DNS_PORT}`),
+      ...proxies.map(({ address, port }) => `${hexOf(address)}/${port}`),
       ...ports.flatMap((port) => ['127.0.0.1', '::1'].map((address) => `${hexOf(address)}/${port}`)),
     ],
   }
@@ -109,9 +125,14 @@ function nameServers(): string[] {
   return listed.length > 0 ? listed : ['127.0.0.1']
 }
 
+/** Returns a range as the start of `LENGTH:BITS`, and a port or 0. */
+function rangePatternOf(text: string): string[] {
+  const range = parseAddressRange(text)
+  if (!range) return []
+  const bits = Array.from(range.bytes, (byte) => byte.toString(2).padStart(8, '0')).join('')
+  return [`${range.bytes.length}:${bits.slice(0, range.bitsCount)}/${range.port ?? 0}`]
+}
+
 function hexOf(address: string): string {
-  if (isIPv4(address)) return Buffer.from(address.split('.').map(Number)).toString('hex')
-  const halves = new URL(`http://[${address}]`).hostname.slice(1, -1).split('::')
-  const [head = '', tail = ''] = halves.map((half) => half.replace(/(\w+):?/g, (_, group) => group.padStart(4, '0')))
-  return head.padEnd(32 - tail.length, '0') + tail
+  return bytesOfAddress(address)!.toString('hex')
 }

@@ -15,5 +15,5 @@ export {
 } from './isolator.ts'
 export { CONTAINER_ROOT } from './enter-command.ts'
 export { guardPrefix, guardProblem, type Relay } from './guard.ts'
-export { servePortRegistry } from './port-registry.ts'
+export { ownsPort, servePortRegistry } from './port-registry.ts'
 export { prepareOverlay } from './overlay.ts'

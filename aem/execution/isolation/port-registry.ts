@@ -4,7 +4,8 @@ import { createServer, type Server } from 'node:net'
 /**
  * Tells the network relays on this machine which local ports belong to a member's units, so that these can connect to
  * each other although everything else on the machine is closed to them. A relay sends `MEMBER PORT` and receives `yes`
- * or `no`. The socket is abstract: the daemons of other Unix users can reach it, and isolated units cannot.
+ * or `no`. If it adds the hexadecimal address of another machine, that machine's node is asked, and the answer is empty
+ * unless the node shares a job with the member's units here. The socket is abstract: the daemons of other Unix users can reach it, and isolated units cannot.
  */
 
 const CONNECTIONS_COUNT_MAX = 256
@@ -17,14 +18,17 @@ export function portRegistryName(node: string): string {
   return `roost/ports/${node}`.padEnd(NAME_CHARS, '.')
 }
 
-/** Starts answering for a node. `processesOf` lists the processes of a member's running units. */
-export function servePortRegistry(node: string, processesOf: (member: string) => readonly number[]): Server {
+/** Checks a port of the member's units, here or at an address. Resolves to undefined if no such unit can be there. */
+export type FindPort = (member: string, port: number, addressHex: string | undefined) => Promise<boolean | undefined>
+
+/** Starts answering for a node. */
+export function servePortRegistry(node: string, findPort: FindPort): Server {
   const server = createServer((socket) => {
     socket.on('error', () => socket.destroy()).setTimeout(IDLE_MS, () => socket.destroy())
     socket.unref().once('data', (question) => {
-      const [member = '', port] = question.toString().split(' ')
-      ownsPort(Number(port), () => processesOf(member)).then(
-        (isOwned) => socket.end(isOwned ? 'yes' : 'no'),
+      const [member = '', port, addressHex] = question.toString().trim().split(' ')
+      findPort(member, Number(port), addressHex).then(
+        (isOwned) => socket.end(isOwned === undefined ? '' : isOwned ? 'yes' : 'no'),
         () => socket.destroy(),
       )
     })
@@ -34,7 +38,7 @@ export function servePortRegistry(node: string, processesOf: (member: string) =>
 }
 
 /** Checks that the processes hold every listener on a TCP port, whatever its address. */
-async function ownsPort(port: number, processes: () => readonly number[]): Promise<boolean> {
+export async function ownsPort(port: number, processes: () => readonly number[]): Promise<boolean> {
   const listeners = await listenersOn(port)
   if (listeners.size === 0) return false
   for (const pid of processes())

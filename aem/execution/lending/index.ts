@@ -1,5 +1,7 @@
 export { CpuAffinity } from './cpu-affinity.ts'
-export { findLentProcesses } from './lent-processes.ts'
+export { findLentProcesses, processesOfUnits } from './lent-processes.ts'
 export { OwnerCpuMeter } from './owner-cpu.ts'
 export { GuestPriority } from './guest-priority.ts'
 export { OwnerIdleMeter } from './owner-idle.ts'
+export { isMemoryShort } from './memory-pressure.ts'
+export { cpuDemandOf, StarvationMeter } from './starvation.ts'

@@ -28,6 +28,12 @@ export function findLentProcesses(units: readonly RunningDirectory[]): ReadonlyM
   return found
 }
 
+/** Returns each unit's processes, without its shim. */
+export function processesOfUnits(units: readonly RunningDirectory[]): ProcessRow[][] {
+  const tree = new ProcessTree(readProcesses())
+  return units.map((unit) => tree.withDescendants(tree.shimsOf([unit]).flatMap(({ pid }) => tree.childrenOf(pid))))
+}
+
 /** A snapshot of the process table, indexed by parent. */
 export class ProcessTree {
   readonly #rows: readonly ProcessRow[]

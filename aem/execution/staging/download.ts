@@ -1,6 +1,8 @@
 import { createHash } from 'node:crypto'
 import { open, rm, type FileHandle } from 'node:fs/promises'
 import {
+  closedEndpoints,
+  describeClosed,
   download,
   DownloadError,
   HttpClient,
@@ -11,12 +13,11 @@ import {
 import { RoostError } from '../../../overlay/index.ts'
 import { diskError } from '../../data/disk/index.ts'
 import { publicUrl, type RemoteFile } from '../../protocol/index.ts'
+import type { TransferLimits } from '../confinement.ts'
 
-interface DownloadOptions extends RetryOptions {
+interface DownloadOptions extends RetryOptions, Partial<TransferLimits> {
   /** Maximum file size, so that a download cannot fill the node's disk without limit. */
   readonly bytesMax: number
-  /** Refuse servers on this machine. */
-  readonly isOutsideOnly?: boolean
 }
 
 export const DOWNLOAD_OPTIONS: DownloadOptions = { ...RETRY_OPTIONS, bytesMax: 64 * 1024 ** 3 }
@@ -45,8 +46,12 @@ export async function downloadUrl(
   const client = new HttpClient({
     silenceMs: options.silenceMs,
     localAccess: options.isOutsideOnly ? 'deny' : 'allow',
+    isLocal: closedEndpoints(options.allowedPrivate),
     denied: (host) =>
-      new RoostError('UNIT_FAILED', `${host} is this machine; an isolated unit cannot download from it`),
+      new RoostError(
+        'UNIT_FAILED',
+        `${host} ${describeClosed(options.allowedPrivate)}; an isolated unit cannot download from it`,
+      ),
   })
   // Every member can read why a job failed, and a query string often holds a secret.
   const url = publicUrl(remote.url)

@@ -16,6 +16,7 @@ import {
   type UnitOrder,
   type UnitWait,
 } from '../../protocol/index.ts'
+import type { TransferLimits } from '../confinement.ts'
 import { downloadUrl, DOWNLOAD_OPTIONS, downloadFrom, type FileSource } from './download.ts'
 import { accessTo, fetchFromServer, type SecretValues } from './servers.ts'
 import { fetchFromVolume } from './volume-inputs.ts'
@@ -93,11 +94,9 @@ export async function fetchInputs(
   }
 }
 
-interface RemoteSources {
+interface RemoteSources extends TransferLimits {
   readonly sourceOf: SandboxSource | undefined
   readonly files: GridFiles | undefined
-  /** Refuse servers on this machine. */
-  readonly isOutsideOnly: boolean
   readonly secrets?: SecretValues | undefined
 }
 
@@ -107,11 +106,11 @@ interface RemoteSources {
 export async function fetchRemoteInputs(
   order: UnitOrder,
   staging: Staging,
-  { sourceOf, files, isOutsideOnly, secrets = {} }: RemoteSources,
+  { sourceOf, files, secrets = {}, ...limits }: RemoteSources,
   signal: AbortSignal,
 ): Promise<string[]> {
   const warnings: string[] = []
-  const options = { ...DOWNLOAD_OPTIONS, isOutsideOnly }
+  const options = { ...DOWNLOAD_OPTIONS, ...limits }
   const preparePath = (name: string): Promise<string> => staging.preparePath(name)
   for (const remote of order.remoteInputs ?? []) {
     const { url } = remote
@@ -119,7 +118,7 @@ export async function fetchRemoteInputs(
       warnings.push(
         ...(await fetchFromServer(
           files,
-          { ...accessTo(url, order, secrets), isOutsideOnly },
+          { ...accessTo(url, order, secrets), ...limits },
           { order, remote, preparePath, signal },
         )),
       )

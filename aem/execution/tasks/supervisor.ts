@@ -4,13 +4,13 @@ import { RoostError } from '../../../overlay/index.ts'
 import { taskCountOf, tasksPerNode, type UnitOrder } from '../../protocol/index.ts'
 import { visibleFolderOf, HOME_NAME } from '../environment.ts'
 import { REPORT_LEFTOVERS } from '../leftovers.ts'
-import { coresPerUnit, type CoresOf, type HostOf } from '../peers.ts'
+import { coresPerUnit, unitHostsOf, type CoresOf, type HostOf } from '../peers.ts'
 import { SCRIPTS } from '../scripts/index.ts'
 import type { ShimOptions } from '../shim/index.ts'
 import { quoted } from '../system/index.ts'
 import type { UnitDirectory } from '../unit-directory.ts'
 import type { Unit } from '../unit.ts'
-import { mpiDefaults } from './mpi-variables.ts'
+import { mpiDefaults, mpiNetwork } from './mpi-variables.ts'
 import { moduleSystemSetup } from './module-catalog.ts'
 import { exportsOf, type Variables } from './shell-text.ts'
 import { allocationVariables, jobVariables } from './slurm-variables.ts'
@@ -193,7 +193,7 @@ function taskSetup(order: UnitOrder, directory: UnitDirectory, tools: Tools, opt
     common.push(defaults({ OMPI_MCA_orte_fork_agent: 'roost-rank' }))
   }
   // The names are safe in double quotes. In a batch system, only the unit knows its host.
-  const names = count > 1 ? nodeNamesOf(order.peers.map((node) => options.hostOf?.(node))) : ['${_host%%.*}']
+  const names = count > 1 ? nodeNamesOf(unitHostsOf(order, options.hostOf)) : ['${_host%%.*}']
   const taskHosts = tasksPerNode(tasks, count).map((tasksCount, index) => ` "${names[index]}"`.repeat(tasksCount))
   const computed = {
     SLURM_JOB_NODELIST: names.join(','),
@@ -213,7 +213,11 @@ function taskSetup(order: UnitOrder, directory: UnitDirectory, tools: Tools, opt
     '_host=$(uname -n) _now=$(date +%s)',
     atStart('echo "$_now" >"$_spool/start-time"'),
     '[ -s "$_spool/start-time" ] && read -r _now <"$_spool/start-time"',
-    defaults({ ...allocationVariables(order, coresPerUnit(order, options.coresOf)), ...mpiDefaults(names) }),
+    defaults({
+      ...allocationVariables(order, coresPerUnit(order, options.coresOf)),
+      ...mpiDefaults(names),
+      ...mpiNetwork(names, order),
+    }),
     defaults(computed, (text) => `"${text}"`),
     // A real Slurm command that is called by its path must not act on another job with the same number.
     'export SLURM_CONF=/dev/null',

@@ -53,6 +53,8 @@ export {
   effectiveWhere,
   needsOf,
   requirementOf,
+  JOB_NETWORK_ATTRIBUTE,
+  NETWORK_ONLY_FOR_ATTRIBUTE,
   OWNER_ONLY_ATTRIBUTE,
   USER_IDS_ATTRIBUTE,
   VOLUMES_ATTRIBUTE,

@@ -102,3 +102,7 @@ export const CHECKPOINTERS_ATTRIBUTE = 'Checkpointers'
 export const USER_IDS_ATTRIBUTE = 'UserIds'
 /** The attribute of a node that cannot isolate other members' jobs: its owner's id, or `nobody`. */
 export const OWNER_ONLY_ATTRIBUTE = 'OwnerOnly'
+/** The node attribute that says what other members' jobs can reach: `private`, `internet`, `host` or `none`. */
+export const JOB_NETWORK_ATTRIBUTE = 'JobNetwork'
+/** The attribute of a node on which other members' jobs can connect to nothing: its owner's id, or `nobody`. */
+export const NETWORK_ONLY_FOR_ATTRIBUTE = 'NetworkOnlyFor'

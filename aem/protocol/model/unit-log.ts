@@ -16,7 +16,7 @@ import {
 } from '../base/index.ts'
 import { savedState, earlierFiles, type SavedState, type EarlierFiles } from './checkpoints.ts'
 import { REPLICAS_COUNT_MAX } from './delegation.ts'
-import { unitOrder, type UnitOrder } from './unit-order.ts'
+import { unitHosts, unitOrder, type UnitOrder } from './unit-order.ts'
 import { changedLimit, withTimeLimit } from '../jobspec/index.ts'
 
 /**
@@ -57,6 +57,8 @@ export interface Assignment {
   readonly index: number
   /** The node of each unit, by index. */
   readonly peers: readonly PeerId[]
+  /** Format 6: by index, the address at which the other units reach each one. Empty if it is unknown. */
+  readonly hosts?: readonly string[]
   /** After a resize: the indexes that no longer have a unit. */
   readonly absent?: readonly number[]
   /** The job's origin. The sender must be the current controller for it. */
@@ -93,6 +95,7 @@ export const assignmentFields = {
   attempt: attemptNumber,
   index: unitIndex,
   ...peerListFields,
+  hosts: shape.optional(unitHosts),
   controller: shape.peerId,
   holders: shape.optional(shape.list(shape.peerId, REPLICAS_COUNT_MAX)),
   isInterim: shape.optional(shape.boolean),

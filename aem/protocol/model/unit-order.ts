@@ -165,6 +165,8 @@ export interface UnitOrder extends SupervisionOrder, LeaseTerms {
   readonly writtenBy?: string
   /** The node of each unit, by index. */
   readonly peers: readonly PeerId[]
+  /** Format 6: by index, the address at which the other units reach each one. Empty if it is unknown. */
+  readonly hosts?: readonly string[]
   /** After a resize: the indexes that no longer have a unit. */
   readonly absent?: readonly number[]
   /** If set, the unit runs nothing and reserves its resources for this period (`worker/reserved-units.ts`). */
@@ -238,6 +240,8 @@ export interface PeerList extends Pick<UnitOrder, 'peers' | 'absent'> {
   readonly asOf: number
 }
 
+export const unitHosts = shape.list(shape.text(253), NODES_MAX)
+
 const path = shape.text(PATH_CHARS_MAX)
 
 const shellText = shape.text(RUN_CHARS_MAX)
@@ -310,6 +314,7 @@ export const unitOrder: Shape<UnitOrder> = shape.record({
   submitsJobs: shape.optional(shape.boolean),
   writtenBy: shape.optional(shape.text(64)),
   peers: shape.list(shape.peerId, NODES_MAX),
+  hosts: shape.optional(unitHosts),
   absent: shape.optional(shape.list(unitIndex, NODES_MAX)),
   reserved: shape.optional(spanShape),
   reservation: shape.optional(jobId),

@@ -25,6 +25,7 @@ import { AllowedNodes, JobPolicy, subjectOf } from '../policy/index.ts'
 import { findMisfit } from '../why/index.ts'
 import { CandidateCache } from './candidate-cache.ts'
 import { hasLargeFolder } from './folder-locality.ts'
+import { GangLinks } from './gang-links.ts'
 import { InputLocality, nearestFirst, ranksByInput } from './input-locality.ts'
 import { LookAhead } from './look-ahead.ts'
 import { mainHolderOf, Nearness } from './nearness.ts'
@@ -73,7 +74,10 @@ interface ExpectedMove {
 export interface PlacerPorts
   extends
     ReservedNodesPorts,
-    Pick<ControllerPorts, 'misfitOf' | 'allNodes' | 'readsLeaseTerms' | 'folderWorkersOf' | 'roundTripMsTo'> {
+    Pick<
+      ControllerPorts,
+      'misfitOf' | 'allNodes' | 'readsLeaseTerms' | 'folderWorkersOf' | 'roundTripMsTo' | 'reachedFrom'
+    > {
   readonly blocklist: Pick<NodeBlocklist, 'avoided'>
   readonly inputs?: JobInputs | undefined
 }
@@ -94,6 +98,7 @@ export class NodeFinder {
   readonly #nearness: Nearness
   readonly reserved: ReservedNodes
   readonly inputs: InputLocality
+  readonly links: GangLinks
   readonly candidates: CandidateCache
   /** For each job, the nodes that refused it with a permanent error, and until when to avoid them. */
   readonly #avoided = new WeakMap<ControlledJob, Map<PeerId, number>>()
@@ -114,6 +119,7 @@ export class NodeFinder {
     this.#nearness = new Nearness(context.runtime.self, ports.roundTripMsTo)
     this.reserved = new ReservedNodes(context, ports)
     this.inputs = new InputLocality(context, ports.inputs, ports.folderWorkersOf)
+    this.links = new GangLinks(context, ports)
     this.candidates = new CandidateCache(context.runtime)
   }
 
@@ -131,7 +137,9 @@ export class NodeFinder {
     const { origin } = this.#leadership
     if (attached) return (this.#ports.policy && (await this.policyOf(job).denialOn({ id: origin }))) ?? [origin]
     if (reserve) return this.reserved.free(job)
-    return reservation === undefined ? this.#find(job) : this.reserved.within(job)
+    if (reservation === undefined) return this.#find(job)
+    const found = await this.reserved.within(job)
+    return this.links.wasCut(job) && Array.isArray(found) ? this.links.filter(job, found) : found
   }
 
   /**
@@ -157,7 +165,7 @@ export class NodeFinder {
     const bad = new Set([...blocklist.avoided.keys(), ...left, ...(job.view.faultyNodes ?? [])])
     const isChosen = arrangement !== undefined || ranksByInput(rank)
     const isParticular = rank !== undefined || volumeInputsOf(description).length > 0 || hasLargeFolder(description)
-    const spareCount = isChosen ? ARRANGED_COUNT : isParticular ? CHOSEN_COUNT : SPARE_COUNT
+    const spareCount = isChosen ? ARRANGED_COUNT : isParticular || this.links.wasCut(job) ? CHOSEN_COUNT : SPARE_COUNT
     const input = this.inputs.of(job)
     const query = { where: whereOf(description), count: count + spareCount, ...(rank !== undefined && { rank }) }
     try {
@@ -212,13 +220,16 @@ export class NodeFinder {
       const newFirst = candidates.toSorted(
         (one, other) => Number(left.includes(one.id)) - Number(left.includes(other.id)),
       )
-      const found = this.#arranged(job, newFirst, count).map(({ id }) => id)
+      const linked = this.links.wasCut(job) ? await this.#linked(job, newFirst) : newFirst
+      if (typeof linked === 'string') return linked
+      const found = this.#arranged(job, linked, count).map(({ id }) => id)
       if (found.length < countMin) {
         const free = `${count} nodes requested, ${answer.candidates.length} available`
         return `${free}; ${unarrangedText(answer.candidates, countMin, arrangement!)}`
       }
       const isFirst =
-        to !== undefined && (found.includes(to) || (!arrangement && (await this.#isFit(to, query, nodes))))
+        to !== undefined &&
+        (found.includes(to) || (!arrangement && !this.links.wasCut(job) && (await this.#isFit(to, query, nodes))))
       return isFirst ? [to, ...found.filter((id) => id !== to)] : found
     } catch (thrown) {
       if (isStopping(thrown)) throw thrown
@@ -266,7 +277,9 @@ export class NodeFinder {
     // Prefer the queues that the job is already in, so that it does not lose its position.
     const places = this.#queues.get(job)
     const queuedFirst = inOrder.toSorted((one, other) => Number(places.has(other.id)) - Number(places.has(one.id)))
-    const nodes = this.#arranged(job, queuedFirst, count).map(({ id }) => id)
+    const linked = this.links.wasCut(job) ? await this.#linked(job, queuedFirst) : queuedFirst
+    if (typeof linked === 'string') return []
+    const nodes = this.#arranged(job, linked, count).map(({ id }) => id)
     if (isLikeOthers) this.candidates.note(this.cacheKey(job, sized), nodes)
     return nodes
   }
@@ -343,6 +356,14 @@ export class NodeFinder {
     const query = { where: largeEnough(eligibleWhere(view.description), view.description), count }
     const nodes = new AllowedNodes(this.#context, this.#ports, view)
     return (await nodes.find(query, { timeoutMs: FIND_MS, except })).candidates.length >= count
+  }
+
+  async #linked(job: ControlledJob, candidates: FindAnswer['candidates']): Promise<FindAnswer['candidates'] | string> {
+    const linked = await this.links.filter(
+      job,
+      candidates.map(({ id }) => id),
+    )
+    return typeof linked === 'string' ? linked : candidates.filter(({ id }) => linked.includes(id))
   }
 
   /** Orders candidates by `spread` or `pack`. Returns too few if the constraint cannot be met. */

@@ -57,7 +57,15 @@ export class Placer {
   }
 
   /** Makes one attempt to place or grow a job. Returns the reason if the job must wait. */
-  async attempt(job: ControlledJob): Promise<string | undefined> {
+  attempt(job: ControlledJob): Promise<string | undefined> {
+    const { links } = this.#finder
+    // Searches filter their candidates only once some have been unable to connect.
+    return links.appliesTo(job) && !links.wasCut(job)
+      ? this.#attempt(job).then((reason) => (links.wasCut(job) ? this.#attempt(job) : reason))
+      : this.#attempt(job)
+  }
+
+  async #attempt(job: ControlledJob): Promise<string | undefined> {
     const denial = this.#ports.policy && (await this.#applyPolicy(job))
     if (denial !== undefined) return denial
     const offers = this.#queues.offersTo(job)
@@ -186,6 +194,12 @@ export class Placer {
       this.#workers.release(job, group, nodes, ONLY_HELD)
       return reason
     }
+    const hosts = this.#finder.links.appliesTo(job) ? await this.#finder.links.hostsOf(job, nodes) : undefined
+    if (typeof hosts === 'string') {
+      this.#queues.leave(job)
+      this.#workers.release(job, group, nodes, ONLY_HELD)
+      return hosts
+    }
     // Other nodes may be keeping resources for the gang, so do not make them wait for the commit.
     this.#queues.lose(job, nodes)
     this.#queues.leave(job)
@@ -193,7 +207,7 @@ export class Placer {
       view.cancelling || view.held ? undefined : { type: 'matched', attempt: group.attempt, nodes },
     )
     if (!isMatched) return undefined
-    const confirmed = await this.#workers.confirmAll(job, group, nodes)
+    const confirmed = await this.#workers.confirmAll(job, group, nodes, hosts)
     await retryForever(this.#context, job.id, () => job.append((view) => decided(view, confirmed)))
     if (job.view.placement !== 'placed') this.#workers.release(job, group, nodes, job.view.reason)
     return undefined
@@ -209,11 +223,16 @@ export class Placer {
     this.#workers.release(job, { ...group, first: group.first + count }, held.nodes.slice(count), ONLY_HELD)
     if (count === 0)
       return held.reason ?? `an attempt can have at most ${NODES_MAX} units, including those that never started`
+    const hosts = this.#finder.links.appliesTo(job) ? await this.#finder.links.hostsOf(job, nodes) : undefined
+    if (typeof hosts === 'string') {
+      this.#workers.release(job, group, nodes, ONLY_HELD)
+      return hosts
+    }
     const isJoining = await this.#write(job, { group, nodes }, (view) =>
       isGrowing(view) ? { type: 'joining', attempt: group.attempt, nodes } : undefined,
     )
     if (!isJoining) return undefined
-    const confirmed = await this.#workers.confirmAll(job, group, nodes)
+    const confirmed = await this.#workers.confirmAll(job, group, nodes, hosts)
     await retryForever(this.#context, job.id, () => job.append((view) => joined(view, group, confirmed)))
     const isLeft = (index: number): boolean => job.view.units[group.first + index]!.isGivenBack === true
     for (const index of [...nodes.keys()].filter(isLeft))
@@ -336,8 +355,8 @@ export class Placer {
       if (nodes.length < shortfallOf(job.view).countMin) return false
       // An update has overtaken the search.
       if (job.view.description !== description) return false
-      // The job takes whichever nodes offer first, so it must leave those that would break its arrangement.
-      if (description.arrangement)
+      // The job takes whichever nodes offer first, so it must leave those that would break its arrangement or its links.
+      if (description.arrangement || this.#finder.links.wasCut(job))
         this.#queues.lose(
           job,
           [...this.#queues.get(job).keys()].filter((node) => !nodes.includes(node)),

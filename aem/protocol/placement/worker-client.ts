@@ -101,9 +101,15 @@ export class WorkerClient {
   }
 
   /** Asks every node to confirm. For a gang, it stops asking after the first failure. */
-  async confirmAll(job: ControlledJob, group: PlacementGroup, nodes: readonly PeerId[]): Promise<Confirmed> {
+  async confirmAll(
+    job: ControlledJob,
+    group: PlacementGroup,
+    nodes: readonly PeerId[],
+    hostsByNode?: ReadonlyMap<PeerId, string>,
+  ): Promise<Confirmed> {
     const isGang = job.view.placement !== 'placed'
     const peers = job.view.units.map(({ node }) => node!)
+    const hosts = hostsByNode?.size ? { hosts: peers.map((node) => hostsByNode.get(node) ?? '') } : {}
     let reason: string | undefined
     const units: number[] = []
     const leased = new Set<number>()
@@ -113,7 +119,13 @@ export class WorkerClient {
       const index = group.first + place
       const node = nodes[place]!
       for (let tries = 1; tries <= CONFIRM_TRIES && !(isGang && reason !== undefined); tries++) {
-        const { refusal, isLeased, promised } = await this.confirm(job, group, { index, node, peers, hasNoOtherNode })
+        const { refusal, isLeased, promised } = await this.confirm(job, group, {
+          index,
+          node,
+          peers,
+          ...hosts,
+          hasNoOtherNode,
+        })
         if (refusal === undefined) terms.push(promised)
         if (isLeased) leased.add(index)
         if (refusal === undefined) return void units.push(index)
@@ -133,6 +145,7 @@ export class WorkerClient {
       readonly index: number
       readonly node: PeerId
       readonly peers: readonly PeerId[]
+      readonly hosts?: readonly string[]
       readonly hasNoOtherNode: boolean
       readonly room?: HoldRequest
     },

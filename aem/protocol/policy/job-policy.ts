@@ -5,6 +5,7 @@ import {
   type PolicyDecision,
   type PolicyNode,
 } from '../../../overlay/index.ts'
+import { NETWORK_ONLY_FOR_ATTRIBUTE } from '../jobspec/index.ts'
 import type { UnitOrder } from '../model/index.ts'
 import type { CommonPorts } from '../ports/index.ts'
 import { requestOf, subjectOfOrder, type PolicySubject } from './subject.ts'
@@ -28,6 +29,7 @@ export class JobPolicy {
   get classKey(): string {
     const { job, seesGpus } = this.#subject
     const key = this.#ports.policy?.classOf(requestOf(this.#subject))
+    if (job.isolate?.network) return `${key ?? ''} ${this.#subject.owner} network`
     if (this.#hasQuota) return `${key ?? ''} ${this.#subject.owner}`
     return key !== undefined && (job.exclusive || seesGpus) ? `${key} ${this.#subject.owner}` : (key ?? '')
   }
@@ -39,6 +41,9 @@ export class JobPolicy {
     if (attributes && 'FreeCores' in attributes && !announcedFormat(attributes, 'JobFormat') && this.#hasQuota)
       return 'its version of roost cannot enforce quotas'
     const known = attributes ?? nodes.get(id)?.attributes
+    const { job, owner } = this.#subject
+    if (job.isolate?.network && (known?.[NETWORK_ONLY_FOR_ATTRIBUTE] ?? owner) !== owner)
+      return "the job asks for a network, and the node gives other members' jobs none"
     // In a large grid, a node may be unknown here. It decides for itself when it is asked to confirm.
     return known ? policy.denialOn(requestOf(this.#subject, known), { id, attributes: known }) : this.denial
   }

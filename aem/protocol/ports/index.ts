@@ -20,6 +20,7 @@ export type {
   JobPorts,
   CommonPorts,
   ControllerPorts,
+  ReachedHosts,
   WorkerPorts,
   RemovalDeadline,
   JobProgress,

@@ -26,6 +26,10 @@ export interface LendingPort {
   overuseOf(unitId: UnitId): string | undefined
   /** Returns whether the owner has sent a job away. Its units must leave, and no more may start. */
   isEvicted?(jobId: JobId): boolean
+  /** Returns any other reason why a member's job may not start for now. */
+  blockerOf?(jobId: JobId, member: string | undefined): string | undefined
+  /** Returns how long a unit has had almost no CPU time although it wants to run, if that is so. */
+  starvedMsOf?(unitId: UnitId): number | undefined
   isSuspended(unitId: UnitId): boolean
   /** Marks the units that are suspended for the machine's owner. Marks survive a restart of the daemon. */
   readonly marks: {

@@ -125,6 +125,8 @@ export interface ControllerPorts extends CommonPorts {
   readonly folderWorkersOf: (job: JobView) => readonly PeerId[]
   /** Returns the round trip to another node, if it is known. */
   readonly roundTripMsTo: ((node: PeerId) => number | undefined) | undefined
+  /** Asks a node where a member's units could connect to other nodes. It never rejects. Undefined if nodes cannot test that. */
+  readonly reachedFrom: ((node: PeerId, others: readonly PeerId[], member: string) => Promise<ReachedHosts>) | undefined
   /** Returns the replicas of an origin's job log that cannot store updates. */
   readonly replicasWithoutUpdates: (origin: PeerId) => readonly PeerId[]
   /** Lists all nodes of the grid, up or not. Returns undefined if there may be others. */
@@ -144,6 +146,9 @@ export interface ControllerPorts extends CommonPorts {
   /** Called for each event once it is durable, in order within a job, as a hint for watchers. Must not throw. */
   readonly onJobEvent: (event: JobEvent, view: JobView) => void
 }
+
+/** The addresses at which each node has been reached, in its order of preference. A node that was not tested has no entry. */
+export type ReachedHosts = ReadonlyMap<PeerId, readonly string[]>
 
 export interface Capacity {
   readonly cores: number

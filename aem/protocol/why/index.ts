@@ -11,6 +11,8 @@ export { conditionsOf } from './condition.ts'
 export { explain, wantedOf, type Explained } from './explain.ts'
 export {
   findInterruption,
+  isStarved,
+  starvationAttributes,
   INTERRUPTIONS,
   stateText,
   type Interrupted,

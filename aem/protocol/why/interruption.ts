@@ -1,12 +1,13 @@
-import type { NodeInfo } from '../../../overlay/index.ts'
+import type { Attributes, NodeInfo } from '../../../overlay/index.ts'
 import type { JobState } from '../model/index.ts'
 import { describePause } from './pause.ts'
 
 /**
  * What keeps a job whose `state` is `running` from doing so, or from being seen to. It is `frozen` by a worker whose
- * lease has ended, or `suspended` for a machine's owner. One that is `out-of-contact` is probably still running.
+ * lease has ended, or `suspended` for a machine's owner. One that is `out-of-contact` is probably still running, and
+ * a `starved` one gets almost no CPU time.
  */
-export const INTERRUPTIONS = ['frozen', 'suspended', 'out-of-contact'] as const
+export const INTERRUPTIONS = ['frozen', 'suspended', 'out-of-contact', 'starved'] as const
 export type Interruption = (typeof INTERRUPTIONS)[number]
 
 export interface Interrupted {
@@ -56,7 +57,27 @@ export function findInterruption(job: ObservedJob, { wallMs, nodeOf, isFrozen }:
   const down = running.map(({ node }) => nodeOf(node!)).find((node) => node?.state === 'dead' || node?.state === 'left')
   if (down) return { interruption: 'out-of-contact', reason: `${job.reason}; ${down.name} does not answer` }
   const pause = describePause(job, nodeOf)
-  return pause === undefined ? undefined : { interruption: 'suspended', reason: pause }
+  if (pause !== undefined) return { interruption: 'suspended', reason: pause }
+  const starved = running.find(
+    ({ node, unitId }) => unitId !== undefined && isStarved(unitId, nodeOf(node!)?.attributes),
+  )
+  if (!starved) return undefined
+  const reason = `it gets almost no CPU time, because ${nodeOf(starved.node!)!.name} is busy with other work; it will move if that helps`
+  return { interruption: 'starved', reason }
+}
+
+/** How many starved units a node advertises, and how much of their ids. Every node stores its descriptor. */
+const STARVED_COUNT_MAX = 32
+const STARVED_ID_CHARS = 16
+
+export function starvationAttributes(unitIds: readonly string[]): Attributes {
+  const tags = unitIds.slice(0, STARVED_COUNT_MAX).map((unitId) => unitId.slice(-STARVED_ID_CHARS))
+  return tags.length > 0 ? { StarvedUnits: tags.toSorted() } : {}
+}
+
+/** Returns whether a node advertises that one of its units is starved. */
+export function isStarved(unitId: string, { StarvedUnits: tags }: Attributes = {}): boolean {
+  return Array.isArray(tags) && tags.includes(unitId.slice(-STARVED_ID_CHARS))
 }
 
 /** Returns the state to show to people. JSON keeps `state` and `interruption` apart. */

@@ -409,7 +409,8 @@ export class NodeResources {
   #jobBlocker(jobId: JobId, member: string | undefined): string | undefined {
     const { lending } = this.#ports
     if (lending?.isEvicted?.(jobId)) return "the machine's owner has evicted this job"
-    return member === undefined ? undefined : pauseFor(lending, member)?.reason
+    const pause = member === undefined ? undefined : pauseFor(lending, member)
+    return pause?.reason ?? lending?.blockerOf?.(jobId, member)
   }
 
   /** Repeats the start checks at confirmation, when the unit's owner has been verified. */

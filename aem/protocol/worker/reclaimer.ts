@@ -36,7 +36,6 @@ interface Progress {
   readonly sinceMs: number
   suspendedMs: number
   askedMs: number
-  offeredMs?: number
   leavingSinceMs?: number
   /** Whether the controller has agreed to stop the job. */
   isAgreed?: boolean
@@ -47,12 +46,14 @@ interface Progress {
  * if the need passes. If it lasts, the unit must *leave*: its controller is asked to preempt it, which takes a checkpoint
  * if possible. If the controller does not stop it in time, the unit is *evicted* (`eviction.ts`). Only the second step
  * depends on another node. If the owner has set no deadline, a running unit only offers to leave, and only once waiting
- * costs more than starting again.
+ * costs more than starting again. So does a unit that the owner's programs leave almost no CPU time.
  */
 export class Reclaimer {
   readonly #context: JobContext
   readonly #ports: ReclaimerPorts
   readonly #progress = new WeakMap<UnitRecord, Progress>()
+  /** When each unit last offered to leave. */
+  readonly #offeredMs = new WeakMap<UnitRecord, number>()
   readonly #mutex = new Mutex()
   #isWatching = false
 
@@ -114,7 +115,10 @@ export class Reclaimer {
     const eviction = lending.isEvicted?.(unit.order.jobId) ? 'was told by its owner to evict the job' : undefined
     const overuse = eviction ?? (isExcess ? 'now lends less than its jobs request' : lending.overuseOf(unit.id))
     const cause = overuse ?? (pause && `is ${pause.reason}`)
-    if (cause === undefined) return this.#release(unit)
+    if (cause === undefined) {
+      this.#offerIfStarved(unit)
+      return this.#release(unit)
+    }
     if (unit.order.isResumable) unit.finalCopyDueMs = nowMs + FINAL_COPY_MS
     // A unit that is over a measured limit could keep growing during a grace period.
     const graceMsMax = lending.overuseOf(unit.id) === undefined ? (lending.graceMsMax ?? Infinity) : 0
@@ -183,21 +187,38 @@ export class Reclaimer {
   #offerToMove(unit: UnitRecord, progress: Progress, reason: string): void {
     const { runtime } = this.#context
     const { pause } = this.#ports.lending
-    if (!pause || runtime.nowMs - (progress.offeredMs ?? -Infinity) < OFFER_AGAIN_MS) return
-    const waitMs = Math.floor(
-      pause.untilMs === undefined ? runtime.nowMs - progress.sinceMs : pause.untilMs - runtime.wallMs,
-    )
-    const workMs = Math.max(
-      0,
-      Math.floor(progress.sinceMs - (unit.lastChange?.atMs ?? steadyMs(runtime, startOf(unit)))),
-    )
-    if (waitMs <= (unit.order.checkpoint ? 0 : workMs)) return
-    progress.offeredMs = runtime.nowMs
-    const controller = this.#ports.controllerOf(unit.order.controller)
-    const asking = askToPreempt(this.#context, controller, unit, reason, { waitMs, workMs }).then((reply) => {
-      if (reply.type !== 'noted') return
+    if (!pause) return
+    const waitMs = pause.untilMs === undefined ? runtime.nowMs - progress.sinceMs : pause.untilMs - runtime.wallMs
+    this.#offer(unit, { reason, waitMs, sinceMs: progress.sinceMs }, () => {
       progress.isAgreed = true
       progress.leavingSinceMs ??= runtime.nowMs
+    })
+  }
+
+  /** Treats starvation like a pause without an end. The unit keeps running until its controller stops it. */
+  #offerIfStarved(unit: UnitRecord): void {
+    const { runtime, nameOf } = this.#context
+    const waitMs = this.#ports.lending.starvedMsOf?.(unit.id)
+    if (waitMs === undefined || unit.status.phase !== 'running' || unit.status.stopping !== undefined) return
+    const reason = shorten(`${nameOf(runtime.self)} is too busy to give it CPU time`)
+    this.#offer(unit, { reason, waitMs, sinceMs: runtime.nowMs - waitMs })
+  }
+
+  /** Sends the offer of a unit that has made no progress since `sinceMs`, if one is due. */
+  #offer(
+    unit: UnitRecord,
+    { reason, waitMs, sinceMs }: { readonly reason: string; readonly waitMs: number; readonly sinceMs: number },
+    onAgreed?: () => void,
+  ): void {
+    const { runtime } = this.#context
+    if (runtime.nowMs - (this.#offeredMs.get(unit) ?? -Infinity) < OFFER_AGAIN_MS) return
+    const workMs = Math.max(0, Math.floor(sinceMs - (unit.lastChange?.atMs ?? steadyMs(runtime, startOf(unit)))))
+    const pause = { waitMs: Math.floor(waitMs), workMs }
+    if (pause.waitMs <= (unit.order.checkpoint ? 0 : workMs)) return
+    this.#offeredMs.set(unit, runtime.nowMs)
+    const controller = this.#ports.controllerOf(unit.order.controller)
+    const asking = askToPreempt(this.#context, controller, unit, reason, pause).then((reply) => {
+      if (reply.type === 'noted') onAgreed?.()
     })
     inBackground(this.#context, unit.id, asking.catch(unlessStopping))
   }
@@ -210,6 +231,7 @@ export class Reclaimer {
     if (lending.marks.get(unit.id) === 'run') await launcher.resume(unit.id)
     lending.marks.delete(unit.id)
     this.#progress.delete(unit)
+    this.#offeredMs.delete(unit)
     unit.isPaused = false
   }
 

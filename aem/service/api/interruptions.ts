@@ -1,10 +1,12 @@
 import type { Nodes } from '../../../overlay/contract/index.ts'
+import type { Attributes } from '../../../overlay/index.ts'
 import type { BackEnd } from '../../execution/index.ts'
 import {
   elementIdOf,
   findInterruption,
   groupsOf,
   indexesOf,
+  isStarved,
   type Interrupted,
   type JobAgent,
   type JobView,
@@ -41,11 +43,13 @@ export function interruptionOf(
   return first
 }
 
-/** Returns why a unit on this node is standing still, if it is. */
+/** Returns why a unit on this node is standing still, if it is. `attributes` are this node's. */
 export function unitInterruptionOf(
   unitId: UnitId,
   launcher: InterruptionSources['launcher'],
-): 'frozen' | 'suspended' | undefined {
+  attributes: Attributes | undefined,
+): 'frozen' | 'suspended' | 'starved' | undefined {
   if (launcher.isFrozen?.(unitId)) return 'frozen'
-  return launcher.isSuspended?.(unitId) ? 'suspended' : undefined
+  if (launcher.isSuspended?.(unitId)) return 'suspended'
+  return isStarved(unitId, attributes) ? 'starved' : undefined
 }

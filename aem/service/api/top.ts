@@ -105,7 +105,7 @@ export class TopSampler {
         const { unitId, jobId, index, name, owner, cores, devices = [] } = order
         const reading = readings.get(unitId)
         const usage = launcher.usageOf?.(unitId)
-        const interruption = unitInterruptionOf(unitId, launcher)
+        const interruption = unitInterruptionOf(unitId, launcher, nodes.get(self)?.attributes)
         return {
           unitId,
           jobId,

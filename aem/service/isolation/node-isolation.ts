@@ -1,5 +1,6 @@
 import { join, resolve } from 'node:path'
 import type { StateFile } from '../../../lib/common/disk/index.ts'
+import { localScopeOf } from '../../../lib/http/index.ts'
 import type {
   Host,
   IsolationChange,
@@ -17,8 +18,16 @@ import {
   type UnitUser,
   type UserIds,
 } from '../../execution/index.ts'
-import { OWNER_ONLY_ATTRIBUTE, type UnitGpu, type UnitOrder, principalOf } from '../../protocol/index.ts'
+import {
+  JOB_NETWORK_ATTRIBUTE,
+  NETWORK_ONLY_FOR_ATTRIBUTE,
+  OWNER_ONLY_ATTRIBUTE,
+  type UnitGpu,
+  type UnitOrder,
+  principalOf,
+} from '../../protocol/index.ts'
 import { lookUpAccount } from './accounts.ts'
+import { JobProxy } from './job-proxy.ts'
 import { ACCOUNTS_COUNT_MAX, SHARES_COUNT_MAX } from './schemas.ts'
 import {
   configuredSettings,
@@ -31,7 +40,10 @@ import {
 import { findPrivatePaths, mountsOf, resolveShares, type PrivatePaths, type SharedPath } from './shared-paths.ts'
 import { summarise, type IsolationFacts } from './summary.ts'
 
-type IsolationHost = Pick<Host, 'self' | 'dataDir' | 'privateDirs' | 'config' | 'log' | 'isClient' | 'management'> & {
+type IsolationHost = Pick<
+  Host,
+  'self' | 'dataDir' | 'privateDirs' | 'config' | 'log' | 'isClient' | 'management' | 'chosenNetwork'
+> & {
   readonly trust: Pick<Host['trust'], 'user' | 'members'>
 }
 
@@ -61,6 +73,7 @@ export class NodeIsolation implements OwnerRules {
   /** Each mapped account, or the reason why it cannot be used. */
   readonly #users = new Map<string, UnitUser | string>()
   #changed = NO_SETTINGS
+  #proxy: JobProxy | undefined
   #found: HostCapabilities = {}
   #hostProblem: string | undefined
 
@@ -76,6 +89,7 @@ export class NodeIsolation implements OwnerRules {
   static async open(host: IsolationHost, options: Options): Promise<NodeIsolation> {
     const isolation = new NodeIsolation(host, options)
     await isolation.#use(isolation.#file.read() ?? NO_SETTINGS)
+    if (host.chosenNetwork) await isolation.change({ type: 'set', enabled: true, network: host.chosenNetwork })
     return isolation
   }
 
@@ -106,7 +120,12 @@ export class NodeIsolation implements OwnerRules {
   }
 
   attributes(): Attributes {
-    return this.#problem ? { [OWNER_ONLY_ATTRIBUTE]: this.#host.trust.user ?? 'nobody' } : {}
+    const owner = this.#host.trust.user ?? 'nobody'
+    return {
+      [JOB_NETWORK_ATTRIBUTE]: this.#network,
+      ...(this.#isOffline && { [NETWORK_ONLY_FOR_ATTRIBUTE]: owner }),
+      ...(this.#problem && { [OWNER_ONLY_ATTRIBUTE]: owner }),
+    }
   }
 
   isolates(member: string): boolean {
@@ -122,9 +141,35 @@ export class NodeIsolation implements OwnerRules {
 
   networkOf(order: UnitOrder): Relay | 'host' | 'none' {
     const network = this.#network
-    return network === 'private'
-      ? { member: principalOf(order), node: this.#host.self, peers: order.peers, ports: this.#ports() }
-      : network
+    if (network === 'host') return network
+    if (this.#isOffline) return 'none'
+    const proxies = this.#proxy?.endpoints ?? []
+    return {
+      member: principalOf(order),
+      node: this.#host.self,
+      peers: order.peers,
+      ports: this.#ports(),
+      ...(network !== 'private' && { scope: network, allowed: this.#addresses() }),
+      ...(proxies.length > 0 && { proxies }),
+    }
+  }
+
+  /** Returns the network of a member's units. */
+  networkFor(member: string): IsolationFacts['network'] {
+    return this.isolates(member) ? this.#network : 'host'
+  }
+
+  allowedPrivate(): readonly string[] | undefined {
+    return this.#network === 'internet' || this.#network === 'none' ? this.#addresses() : undefined
+  }
+
+  proxyVariables(): Readonly<Record<string, string>> | undefined {
+    return this.#proxy?.variables
+  }
+
+  /** Looks up the proxy's addresses again, for the units that start afterwards. */
+  async resolveProxy(): Promise<void> {
+    await this.#proxy?.resolve()
   }
 
   nameOf(member: string): string | undefined {
@@ -157,14 +202,20 @@ export class NodeIsolation implements OwnerRules {
       return { member, name, account, ...(typeof user === 'string' && { problem: user }) }
     })
     const paths = this.#shares().map(({ source: _source, ...share }) => share)
-    return { ...this.#summary(), network: this.#network, paths, ports: this.#ports(), accounts }
+    const shared = { paths, ports: this.#ports(), addresses: this.#addresses() }
+    const proxy = this.#proxy?.report
+    return { ...this.#summary(), network: this.#network, ...shared, ...(proxy && { proxy }), accounts }
   }
 
   /** Returns the checks for `roost doctor`. */
   checks(): PluginCheck[] {
     if (this.#host.isClient) return []
-    const { detail, hint, paths, accounts } = this.report()
+    const { detail, hint, paths, accounts, proxy } = this.report()
     const problems = [
+      ...(this.#isOffline && this.#sharesNetwork
+        ? [`jobs cannot reach shared ports: ${this.#found.relayProblem}`]
+        : []),
+      ...(proxy?.problem ? [`jobs get no proxy: ${proxy.problem}`] : []),
       ...paths.flatMap(({ path, problem }) => (problem ? `${path} is not shared: ${problem}` : [])),
       ...accounts.flatMap(({ name, problem }) => (problem ? `the jobs of ${name} are refused: ${problem}` : [])),
     ]
@@ -195,14 +246,50 @@ export class NodeIsolation implements OwnerRules {
           throw new RoostError('USAGE', 'the network setting applies only while isolation is on', {
             hint: `run \`roost node isolation on --network ${change.network}\``,
           })
-        return { enabled: change.enabled ?? this.#changed.enabled, network: change.network ?? this.#changed.network }
+        if (change.proxy) await this.#requireUsable(new JobProxy(change.proxy, process.env))
+        return {
+          enabled: change.enabled ?? this.#changed.enabled,
+          network: change.network ?? this.#changed.network,
+          proxy: change.proxy ?? this.#changed.proxy,
+        }
       case 'port':
+        if (change.isShared) this.#requireRelay(`localhost:${change.port}`)
         return { ports: this.#withEntry('ports', String(change.port), change.isShared || null) }
+      case 'address':
+        if (change.isShared) this.#requireShareable(change.address)
+        return { addresses: this.#withEntry('addresses', change.address, change.isShared || null) }
       case 'path':
         return { paths: this.#withPath(resolve(change.path), change.access) }
       case 'account':
         return { accounts: await this.#withAccount(change.member, change.account) }
     }
+  }
+
+  async #requireUsable(proxy: JobProxy): Promise<void> {
+    const unresolved = ({ message }: Error): string => `its name does not resolve (${message})`
+    const problem = proxy.report.problem ?? (await proxy.resolve().then(() => undefined, unresolved))
+    if (problem !== undefined)
+      throw new RoostError('USAGE', `cannot pass the proxy on to jobs: ${problem}`, {
+        hint: 'name a proxy that needs no login, as in `roost node isolation --proxy http://localhost:3128`',
+      })
+    this.#requireRelay('the proxy')
+  }
+
+  #requireShareable(range: string): void {
+    this.#requireRelay(range)
+    const address = range.replace(/^\[|\].*|\/.*/g, '').replace(/^([^:]*):\d+$/, '$1')
+    if (localScopeOf(address) !== undefined && !/\/0\b/.test(range))
+      throw new RoostError('USAGE', `cannot share ${range}: it is a ${localScopeOf(address)} address`, {
+        hint: 'share a service on this machine as localhost:PORT',
+      })
+  }
+
+  #requireRelay(what: string): void {
+    const { relayProblem } = this.#found
+    if (this.#network === 'none' && relayProblem !== undefined)
+      throw new RoostError('USAGE', `cannot open ${what} to jobs without a network: ${relayProblem}`, {
+        hint: 'on this machine, only `roost node isolation --network host` lets jobs connect to anything',
+      })
   }
 
   #withPath(path: string, access: 'read' | 'write' | 'none'): IsolationSettings['paths'] {
@@ -237,7 +324,7 @@ export class NodeIsolation implements OwnerRules {
   }
 
   /** Returns a stored table with one entry set, or removed if the value is null. */
-  #withEntry<Name extends 'paths' | 'ports' | 'accounts'>(
+  #withEntry<Name extends 'paths' | 'ports' | 'addresses' | 'accounts'>(
     name: Name,
     key: string,
     value: IsolationSettings[Name][string],
@@ -261,6 +348,10 @@ export class NodeIsolation implements OwnerRules {
     const names = new Set(mergedEntries(this.#configured.accounts, settings.accounts).map(([, name]) => name))
     for (const name of names) if (!this.#users.has(name)) this.#users.set(name, await lookUpAccount(name, this.#pool))
     for (const name of this.#users.keys()) if (!names.has(name)) this.#users.delete(name)
+    const setting = settings.proxy ?? this.#configured.proxy
+    const proxy = setting ? new JobProxy(setting, process.env) : undefined
+    await proxy?.resolve().catch((error: unknown) => this.#host.log.warn({ error }, "cannot resolve the jobs' proxy"))
+    this.#proxy = proxy
     this.#changed = settings
   }
 
@@ -287,11 +378,20 @@ export class NodeIsolation implements OwnerRules {
     return this.#mode === 'on' ? (this.#changed.network ?? this.#configured.network ?? 'private') : 'host'
   }
 
+  /** Whether other members' units can connect to nothing at all, so that they need no relay. */
+  get #isOffline(): boolean {
+    return this.#network === 'none' && (!this.#sharesNetwork || this.#found.relayProblem !== undefined)
+  }
+
+  get #sharesNetwork(): boolean {
+    return this.#ports().length + this.#addresses().length > 0 || this.#proxy?.variables !== undefined
+  }
+
   get #problem(): IsolationFacts['problem'] {
     const { isolator, relayProblem } = this.#found
     if (!this.confinesOthers || (this.#mode === 'legacy' && isolator)) return undefined
     if (this.#hostProblem !== undefined) return { text: this.#hostProblem, isNetwork: false }
-    return this.#network === 'private' && relayProblem !== undefined
+    return (this.#network === 'private' || this.#network === 'internet') && relayProblem !== undefined
       ? { text: relayProblem, isNetwork: true }
       : undefined
   }
@@ -314,6 +414,10 @@ export class NodeIsolation implements OwnerRules {
 
   #ports(): number[] {
     return mergedEntries(this.#configured.ports, this.#changed.ports).map(([port]) => Number(port))
+  }
+
+  #addresses(): string[] {
+    return mergedEntries(this.#configured.addresses, this.#changed.addresses).map(([range]) => range)
   }
 
   #accounts(): [member: string, account: string][] {

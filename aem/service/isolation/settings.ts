@@ -4,11 +4,21 @@ import { StateFile } from '../../../lib/common/disk/index.ts'
 import type { Host } from '../../../overlay/contract/index.ts'
 import { RoostError } from '../../../overlay/index.ts'
 import { parseUserIds, USER_IDS_DEFAULT, type UserIds } from '../../execution/index.ts'
-import { accountSchema, networkSchema, pathSchema, portSchema, SHARES_COUNT_MAX } from './schemas.ts'
+import {
+  accountSchema,
+  addressSchema,
+  networkSchema,
+  pathSchema,
+  portSchema,
+  proxySchema,
+  SHARES_COUNT_MAX,
+} from './schemas.ts'
 
 const settingsSchema = z.object({
   enabled: z.boolean().optional(),
   network: networkSchema.optional(),
+  proxy: proxySchema.optional(),
+  addresses: z.record(z.string(), z.literal(true).nullable()).default({}),
   paths: z.record(pathSchema, z.enum(['read', 'write']).nullable()),
   ports: z.record(z.string(), z.literal(true).nullable()),
   accounts: z.record(z.string(), accountSchema.nullable()),
@@ -17,13 +27,15 @@ const settingsSchema = z.object({
 /** The owner's choices, from the configuration file or from commands. In the latter, null removes a configured entry. */
 export type IsolationSettings = z.infer<typeof settingsSchema>
 
-export const NO_SETTINGS: IsolationSettings = { paths: {}, ports: {}, accounts: {} }
+export const NO_SETTINGS: IsolationSettings = { paths: {}, ports: {}, addresses: {}, accounts: {} }
 
 const paths = z.array(pathSchema).max(SHARES_COUNT_MAX).default([])
 const configSchema = z.object({
   isolation: z.strictObject({
     enabled: z.boolean().optional(),
     network: networkSchema.optional(),
+    proxy: proxySchema.optional(),
+    addresses: z.array(addressSchema).max(SHARES_COUNT_MAX).default([]),
     read: paths,
     write: paths,
     ports: z.array(portSchema).max(SHARES_COUNT_MAX).default([]),
@@ -47,10 +59,12 @@ export function configuredSettings({ isolation, accounts, users }: Host['config'
       'CONFIG_MALFORMED',
       `plugins.aem.accounts.${named}: any member can choose this name; write the id from \`roost vo members --json\` or group:NAME, or use \`roost node account\``,
     )
-  const { enabled, network, read, write, ports } = parsed.data.isolation
+  const { enabled, network, proxy, addresses, read, write, ports } = parsed.data.isolation
   return {
     enabled: enabled ?? (users === false ? false : undefined),
     network,
+    proxy,
+    addresses: Object.fromEntries(addresses.map((address) => [address, true])),
     paths: Object.fromEntries([
       ...read.map((path) => [resolve(path), 'read']),
       ...write.map((path) => [resolve(path), 'write']),

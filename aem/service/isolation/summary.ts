@@ -12,9 +12,12 @@ export interface IsolationFacts {
 }
 
 const NETWORKS = {
-  private: "a relay connects them to other machines, but not to this one's services",
+  private:
+    "they can reach the Internet, your LAN and your VPN from this machine's address, but not this machine's services",
+  internet:
+    "they can reach public addresses, their job's other units and what you share, but not your LAN, your VPN or this machine's services",
   host: "they have this machine's network, including its loopback services",
-  none: 'they have no network',
+  none: 'they have no network apart from what you share; roost still transfers their files and images to and from public addresses',
 }
 const TURN_ON = 'isolate them with `roost node isolation on`'
 

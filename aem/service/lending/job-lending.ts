@@ -1,7 +1,9 @@
+import { totalmem } from 'node:os'
 import type { Lending, LendingJobs, LentResource, Log, OfferLimits, Pause } from '../../../overlay/contract/index.ts'
-import { BoundedMap, Mutex } from '../../../overlay/index.ts'
+import { BoundedMap, Mutex, type Attributes } from '../../../overlay/index.ts'
 import {
   findLentProcesses,
+  isMemoryShort,
   MemoryGauge,
   OwnerCpuMeter,
   OwnerIdleMeter,
@@ -12,6 +14,7 @@ import {
 import {
   bytesText,
   parseUnitId,
+  starvationAttributes,
   submittedIdOf,
   type Capacity,
   type JobAgent,
@@ -27,6 +30,7 @@ import {
   measureDisk,
   type DiskLimitDependencies,
 } from './disk-limit.ts'
+import { GuestWatch, SHORT_OF_MEMORY } from './guest-watch.ts'
 import { pauseMarks } from './pause-marks.ts'
 import type { ProcessLimits } from './process-limits.ts'
 
@@ -72,6 +76,21 @@ export class JobLending implements LendingJobs, LendingPort, Capacity {
   readonly #backups = new BackupRepeater({ backUpAgain: (unitId) => this.#dependencies.backUpAgain(unitId) })
   /** Each job's last unit that had to leave for lack of disk. Its files are not results. */
   readonly #shedForDisk = new BoundedMap<JobId, UnitId>(SHED_COUNT_MAX)
+  readonly #guests = new GuestWatch({
+    guests: () => this.#staying().filter(({ order }) => this.#isGuest(order.owner)),
+    totalBytes: totalmem(),
+    isMemoryShort,
+    nowMs: () => performance.now(),
+    move: ({ directory }) => this.#overuse.set(directory, SHORT_OF_MEMORY),
+    kill: async ({ order, directory }) => {
+      this.#killed.add(directory)
+      try {
+        directory.markKilled({ kind: 'oom', reason: 'it has twice left its machine short of memory' })
+      } finally {
+        await this.#dependencies.launcher.signal(order.unitId, 'KILL')
+      }
+    },
+  })
   /** The limits that were last applied, and the units that were running then. */
   #applied: { readonly limits?: OfferLimits; readonly units: ReadonlySet<UnitId> } = { units: new Set() }
   #diskMeasuredMs = -Infinity
@@ -143,6 +162,25 @@ export class JobLending implements LendingJobs, LendingPort, Capacity {
 
   isEvicted(jobId: JobId): boolean {
     return this.#dependencies.lending.evictions?.some(({ job }) => job === submittedIdOf(jobId)) === true
+  }
+
+  blockerOf(jobId: JobId, member: string | undefined): string | undefined {
+    const isKeptAway = member !== undefined && this.#isGuest(member) && this.#guests.keepsAway(jobId)
+    return isKeptAway ? 'the machine has just been short of memory' : undefined
+  }
+
+  starvedMsOf(unitId: UnitId): number | undefined {
+    return this.#guests.starvedMsOf(unitId)
+  }
+
+  /** Returns the attribute from which other nodes learn that a unit is starved. */
+  attributes(): Attributes {
+    return starvationAttributes(this.#guests.starved)
+  }
+
+  /** Sends guests away if memory is short, and lets starved ones offer to move. */
+  async checkGuests(): Promise<void> {
+    if (await this.#guests.check()) await this.#dependencies.agent().reclaim()
   }
 
   overuseOf(unitId: UnitId): string | undefined {
@@ -304,6 +342,10 @@ export class JobLending implements LendingJobs, LendingPort, Capacity {
         await launcher.signal(unitId, 'KILL')
       }
     }
+  }
+
+  #isGuest(owner: string): boolean {
+    return this.#dependencies.processLimits.priority?.appliesTo({ owner }) === true
   }
 
   #staying(): LentUnit[] {

@@ -10,6 +10,7 @@ import { DirectoryPublisher, noticeRelay } from '../peers/index.ts'
 import { Checkpoints, InputReplication } from '../staging/index.ts'
 import { UsageSync } from '../usage-sync.ts'
 import type { Basis } from './basis.ts'
+import type { Machine } from './machine.ts'
 import type { Peers } from './peers.ts'
 import type { Stores } from './stores.ts'
 
@@ -38,7 +39,7 @@ interface Later {
   hasUnsentResults(): boolean
 }
 
-type Earlier = Basis & Stores & Peers
+type Earlier = Basis & Stores & Machine & Peers
 
 /** Builds what stores and announces jobs: their replicated logs and inputs, their records and their notifications. */
 export function createController(earlier: Earlier, later: Later): Controller {
@@ -123,7 +124,7 @@ function createJobLogs(earlier: Earlier, records: DirectoryPublisher, later: Lat
 }
 
 function createNotices(
-  { host, settings, agent, shutdown, cursorStore, controllers }: Earlier,
+  { host, settings, agent, shutdown, cursorStore, controllers, isolation }: Earlier,
   { logGroups, submissionOf }: JobLogs,
 ): Notices {
   const notices = new NoticeSender({
@@ -131,6 +132,7 @@ function createNotices(
     logs: logGroups,
     store: cursorStore,
     mailCommand: settings.mailCommand,
+    allowedPrivate: () => isolation.allowedPrivate(),
     submissionOf,
     warningOf: (jobId) => (agent.view(jobId) ?? logGroups.view(jobId))?.warning?.text,
   })

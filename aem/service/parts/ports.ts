@@ -63,6 +63,7 @@ export function controllerPortsOf(parts: Parts): ControllerPorts {
     readsLeaseTerms: (origin) => logGroups.readsLeaseTerms(origin),
     readsExtendedLeases: (origin) => logGroups.readsExtendedLeases(origin),
     roundTripMsTo: (node) => host.links?.get(node).roundTripMs,
+    reachedFrom: parts.reach.reachedFrom,
     folderWorkersOf: (job) => folders.prefetch.workersOf(job),
     replicasWithoutUpdates: (origin) => logGroups.replicasWithoutUpdates(origin),
     allNodes: () => allNodesOf(host),

@@ -2,6 +2,7 @@ import { startTask } from '../../../lib/common/index.ts'
 import type { Attributes } from '../../../overlay/index.ts'
 import { JOB_FORMAT, JOB_FORMAT_ATTRIBUTE, VOLUMES_ATTRIBUTE, type JobPorts } from '../../protocol/index.ts'
 import { lendingHoursOf, offerAttributes, offerOf } from '../attribute-offer.ts'
+import { GUEST_CHECK_MS } from '../lending/index.ts'
 import { offerMetrics } from '../metrics.ts'
 import { endJobsOfRemovedMembers } from '../removed-members.ts'
 import type { Parts } from './assemble.ts'
@@ -30,6 +31,8 @@ export async function startUpkeep(parts: Parts): Promise<void> {
   void gpus?.refresh()
   const tasks = [
     startTask(host, { name: 'job archive trimming', intervalMs: 3_600_000, firstDelayMs: 0 }, () => archive.trim()),
+    startTask(host, { name: 'job proxy lookup', intervalMs: 60_000 }, () => parts.isolation.resolveProxy()),
+    startTask(host, { name: 'guest job checks', intervalMs: GUEST_CHECK_MS }, async () => parts.lending?.checkGuests()),
     startTask(host, { name: 'checkpoint collection', intervalMs: 60_000 }, () => checkpoints.collectGarbage()),
     startTask(host, { name: 'result backup expiry', intervalMs: 60_000 }, () => results.sweep()),
     startTask(host, { name: 'saved file collection', intervalMs: 5 * 60_000 }, (fail) => savedFiles.sweep(fail)),
@@ -45,6 +48,7 @@ export function advertise(parts: Parts): void {
   const { host, settings, agent, files, shutdown, isolation, folders, launcher, lending, capacity, growth } = parts
   const access = (): Attributes => ({
     ...isolation.attributes(),
+    ...lending?.attributes(),
     ...folders.shared.attributes(isolation.confinesOthers ? (host.trust.user ?? '') : undefined),
   })
   const changing = { attributes: (): Attributes => ({ ...launcher.attributes(), ...access() }) }

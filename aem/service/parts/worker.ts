@@ -1,10 +1,11 @@
 import { join } from 'node:path'
-import { hostIn, JobTrials, ModuleCatalog, StepService, type GpuMonitor, type BackEnd } from '../../execution/index.ts'
+import { JobTrials, ModuleCatalog, StepService, type GpuMonitor, type BackEnd } from '../../execution/index.ts'
 import { FILE_URL, type Capacity } from '../../protocol/index.ts'
 import type { CreateBackEnd } from '../back-end.ts'
 import { monitorGpus } from '../gpus.ts'
 import { JobLending } from '../lending/index.ts'
 import { stepSender } from '../peers/index.ts'
+import { UnitReach } from '../reach/index.ts'
 import type { JobSettings } from '../settings.ts'
 import { LocalUnitMeters } from '../unit-meters.ts'
 import type { Basis } from './basis.ts'
@@ -17,6 +18,7 @@ import type { Stores } from './stores.ts'
 export interface Worker {
   readonly launcher: ReturnType<CreateBackEnd>
   readonly steps: StepService
+  readonly reach: UnitReach
   readonly trials: JobTrials | undefined
   readonly gpus: GpuMonitor | undefined
   readonly lending: JobLending | undefined
@@ -32,9 +34,19 @@ export function createWorker(earlier: Earlier, data: () => Data): Worker {
   const { self, log, dataDir } = host
   const steps = new StepService(stepSender(controllers), (unitId) => agent.requeueFrom(unitId), log)
   shutdown.transfers.defer(() => steps.close())
+  const reach = new UnitReach({
+    host,
+    controllers,
+    networkFor: (member) => earlier.isolation.networkFor(member),
+    running: () => agent.running(),
+    isBatch: settings.backEnd.kind === 'batch',
+  })
+  shutdown.transfers.defer(() => reach.stop())
   const launcher = earlier.createBackEnd({
     ...unitServicesOf(earlier, data),
     steps,
+    hostOf: reach.hostOf,
+    findPeerPort: reach.findPeerPort,
     onExit: (unitId, exit) => {
       const devices = agent.unit(unitId)?.order.devices
       gpus?.released(devices)
@@ -67,7 +79,7 @@ export function createWorker(earlier: Earlier, data: () => Data): Worker {
     launcher,
     show: (prefix, call) => data().jobs.show(prefix, call),
   })
-  return { launcher, steps, trials, gpus, lending, capacity, meters }
+  return { launcher, steps, reach, trials, gpus, lending, capacity, meters }
 }
 
 /** Returns what a back end calls to set up a unit and to answer it. */
@@ -95,7 +107,6 @@ function unitServicesOf(
       const cores = attributes?.['JobCores'] ?? attributes?.['Cores']
       return typeof cores === 'number' ? cores : undefined
     },
-    hostOf: (node) => hostIn(host.nodes.get(node)?.addresses ?? []),
   }
 }
 

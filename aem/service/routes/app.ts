@@ -9,6 +9,7 @@ import { inJobRoutes, routes as inJob } from './in-job.ts'
 import { isolationRoutes, routes as isolation } from './isolation.ts'
 import { routes as jobs, submitAndInspectRoutes } from './jobs.ts'
 import { notificationRoutes, routes as notifications } from './notifications.ts'
+import { routes as reach, reachRoutes } from './reach.ts'
 import { routes as steps, stepRoutes } from './steps.ts'
 import { routes as submitterFiles, submitterFileRoutes } from './submitter-files.ts'
 import { routes as units, unitRoutes } from './units.ts'
@@ -24,6 +25,7 @@ export const JOB_ROUTES: RouteTable = routeTable(
   isolation,
   jobs,
   notifications,
+  reach,
   results,
   steps,
   submitterFiles,
@@ -40,6 +42,7 @@ export function jobRoutes(handlers: RouteHandlers) {
     .route('/', inJobRoutes(handlers))
     .route('/', isolationRoutes(handlers))
     .route('/', notificationRoutes(handlers))
+    .route('/', reachRoutes(handlers))
     .route('/', stepRoutes(handlers))
     .route('/', submitterFileRoutes(handlers))
     .route('/', checkpointRoutes(handlers))

@@ -20,9 +20,10 @@ import type {
 import type { FolderService } from '../folders/index.ts'
 import { pushed, STATEMENT_HEADER } from '../http/index.ts'
 import type { Checkpoints, SandboxCopies, SandboxFiles, SubmitterFiles } from '../staging/index.ts'
-import type { GpuMonitor, JobTrials } from '../../execution/index.ts'
+import type { BackEnd, GpuMonitor, JobTrials } from '../../execution/index.ts'
 import type { ChildApi } from '../children/index.ts'
 import type { NodeIsolation } from '../isolation/index.ts'
+import type { UnitReach } from '../reach/index.ts'
 import type { ResultService } from '../results/index.ts'
 import type { LazySavedFiles } from '../resume/index.ts'
 
@@ -50,6 +51,8 @@ export interface RouteHandlers {
   readonly submitterFiles: SubmitterFiles
   readonly checkpoints: Checkpoints
   readonly notices: NoticeSender
+  readonly reach: UnitReach
+  readonly launcher: Pick<BackEnd, 'ownsPort'>
   readonly steps: StepService
   readonly savedFiles: LazySavedFiles
   readonly sandboxCopies: SandboxCopies

@@ -27,7 +27,7 @@ export const routes = {
     responses,
   }),
   change: route('POST /isolation', {
-    summary: 'Turn isolation on or off, share a path or port, or map a member to a local account',
+    summary: 'Turn isolation on or off, share a path, port or address, or map a member to a local account',
     access: { callers: ['owner'], console: false, client: false },
     audit: { action: 'node.isolation', fields: 'all' },
     description: 'The change overrides the configuration file, and applies to units that start afterwards.',

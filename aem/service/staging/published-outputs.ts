@@ -3,7 +3,7 @@ import type { PublishedFile } from '../../../overlay/contract/index.ts'
 import { RoostError } from '../../../overlay/index.ts'
 import { missingOutputs } from '../../data/disk/index.ts'
 import {
-  hasHostNetwork,
+  transferLimitsOf,
   openVolumeFor,
   listOutputs,
   openOutput,
@@ -48,8 +48,8 @@ export class PublishedOutputs implements Publisher {
       } else if (publishTo !== undefined)
         for (const { name } of await listChecked(directory.work, outputs, directory.stream('stderr')))
           all.push({ name, url: urlBelow(publishTo, name) })
-      const isOutsideOnly = !hasHostNetwork(directory.readConfinement())
-      await new Uploader({ ...this.#dependencies, isOutsideOnly }, order, signal).sendAll(directory.work, all)
+      const limits = transferLimitsOf(directory.readConfinement())
+      await new Uploader({ ...this.#dependencies, limits }, order, signal).sendAll(directory.work, all)
     } finally {
       this.#underWay.delete(unitId)
     }

@@ -1,7 +1,14 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { FileServer, GridFiles, SentFile } from '../../../overlay/contract/index.ts'
 import { asRoostError, RoostError } from '../../../overlay/index.ts'
-import { accessTo, connectTo, openFile, openVolumeFor, type SecretValues } from '../../execution/index.ts'
+import {
+  accessTo,
+  connectTo,
+  openFile,
+  openVolumeFor,
+  type SecretValues,
+  type TransferLimits,
+} from '../../execution/index.ts'
 import { FILE_URL, publicUrl, volumePathOf, type RemoteFile, type UnitOrder } from '../../protocol/index.ts'
 import type { SubmitterFiles } from './submitter-files.ts'
 
@@ -12,8 +19,8 @@ export interface UploadDependencies {
   readonly files: GridFiles
   readonly submitterFiles: Pick<SubmitterFiles, 'send'>
   readonly secretsOf: (order: UnitOrder) => SecretValues
-  /** Refuse servers on this machine, even if the job has network access. */
-  readonly isOutsideOnly?: boolean
+  /** What the machine's owner has closed, even if the job has network access. */
+  readonly limits?: TransferLimits
 }
 
 /** Copies one unit's files to servers, volumes and the submit node. The files also stay in the sandbox. */
@@ -68,7 +75,7 @@ export class Uploader {
   }
 
   async #write(url: string, file: SentFile): Promise<void> {
-    const { files, submitterFiles, secretsOf, isOutsideOnly } = this.#dependencies
+    const { files, submitterFiles, secretsOf, limits } = this.#dependencies
     const order = this.#order
     if (FILE_URL.test(url)) return submitterFiles.send(order, url, file)
     const place = volumePathOf(url)
@@ -81,7 +88,7 @@ export class Uploader {
     if (this.#current?.account !== account) {
       this.#current?.server.close()
       const secrets = order.logins && order.secrets ? secretsOf(order) : {}
-      const access = { ...accessTo(url, order, secrets), ...(isOutsideOnly && { isOutsideOnly }) }
+      const access = { ...accessTo(url, order, secrets), ...(limits?.isOutsideOnly && limits) }
       this.#current = { account, server: await connectTo(url, access, files) }
     }
     const { server } = this.#current

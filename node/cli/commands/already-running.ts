@@ -9,6 +9,7 @@ import type { Status } from '../../api/index.ts'
 import type { Flags } from '../action.ts'
 import { get, send } from '../request.ts'
 import { createSession, type Session } from '../session.ts'
+import { applyNetworkFlag } from './isolation.ts'
 import { readOfferFlags } from './offer-flags.ts'
 
 /** Returns whether the machine is already in the grid of `--join`. Throws if it joined in the other mode. */
@@ -50,6 +51,7 @@ export async function reuseDaemon(session: Session, status: Status, flags: Flags
   const offer = await readOfferFlags(flags, () => get({ fetch }, '/node/offer'))
   if (offer) await send({ fetch }, 'PUT', '/node/offer', offer)
   if (flags['availability']) await send({ fetch }, 'PUT', '/node/availability', { setting: flags['availability'] })
+  await applyNetworkFlag({ host: session.host, fetch }, flags)
 }
 
 export function requireNotRemoved({ grid }: Status): void {

@@ -1,22 +1,44 @@
+import { existsSync } from 'node:fs'
 import { resolve } from 'node:path'
-import type { IsolationChange, IsolationReport } from '../../../overlay/contract/index.ts'
+import { JOB_NETWORKS, type IsolationChange, type IsolationReport } from '../../../overlay/contract/index.ts'
 import { RoostError } from '../../../overlay/index.ts'
 import type { Flags } from '../action.ts'
 import { get, send } from '../request.ts'
 import type { Session } from '../session.ts'
 
-const NETWORKS = ['private', 'host', 'none'] as const
+/** Matches what is meant as an IP address or subnet. The daemon checks the details. */
+const ADDRESS = /^(\d+(\.\d+){3}|\[?[\da-f]*:[\da-f]*:[\da-f:.]*)[\d/\]:]*$/i
 
 /** `roost node isolation [on|off]`. */
 export async function setIsolation(session: Session, [state]: readonly string[], flags: Flags): Promise<void> {
   if (state !== undefined && state !== 'on' && state !== 'off')
     throw new RoostError('USAGE', `isolation can be on or off, not ${JSON.stringify(state)}`)
-  const network = NETWORKS.find((name) => name === flags['network'])
-  if (network !== flags['network']) throw new RoostError('USAGE', '--network must be private, host or none')
-  if (state === undefined && network === undefined)
+  const network = JOB_NETWORKS.find((name) => name === flags['network'])
+  if (network !== flags['network']) throw new RoostError('USAGE', '--network must be private, internet, host or none')
+  const proxy = flags['proxy'] as string | boolean | undefined
+  // The daemon would refuse it too, but only after the request has reached its audit log.
+  if (String(proxy).includes('@'))
+    throw new RoostError('USAGE', '--proxy: leave out the login, which every job could read')
+  if (proxy === '') throw new RoostError('USAGE', '--proxy is empty; give a URL, or use --no-proxy')
+  if (state === undefined && network === undefined && proxy === undefined)
     return apply(session, flags['reset'] ? { type: 'reset' } : undefined)
   if (flags['reset']) throw new RoostError('USAGE', '--reset cannot be combined with another change')
-  await apply(session, { type: 'set', network, ...(state && { enabled: state === 'on' }) })
+  await apply(session, { type: 'set', network, proxy, ...(state && { enabled: state === 'on' }) })
+}
+
+/** Applies the `--network` of `up` or `join` to a daemon that is already running. */
+export async function applyNetworkFlag(session: Pick<Session, 'host' | 'fetch'>, { network }: Flags): Promise<void> {
+  if (network === undefined) return
+  await send(session, 'POST', (await findIsolationRoute(session)).route, { type: 'set', enabled: true, network })
+}
+
+/** Tells the owner of a machine that has just joined what other members' jobs can reach. */
+export function describeIsolation({ detail, network }: IsolationReport): string[] {
+  return [
+    "other members' jobs are isolated from your files and local services; see `roost node isolation`",
+    detail.replace(/^[^;]*; /, ''),
+    ...(network === 'private' ? ['keep them off your LAN and VPN with `roost node isolation --network internet`'] : []),
+  ]
 }
 
 /** `roost node share [PATH]`. */
@@ -60,11 +82,19 @@ export async function findJobRoute(
 
 function sharing(target: string | undefined, access: 'read' | 'write' | 'none'): IsolationChange {
   if (!target) throw new RoostError('USAGE', "missing required argument 'path'")
-  const digits = /^(?:localhost|127\.0\.0\.1):(\d+)$/.exec(target)?.[1]
-  if (digits === undefined) return { type: 'path', path: resolve(target), access }
+  const digits = /^(?:localhost|127\.0\.0\.1|\[::1\]):(\d+)$/.exec(target)?.[1]
+  const isAddress = digits === undefined && ADDRESS.test(target) && !existsSync(target)
+  if (digits === undefined && !isAddress) {
+    if (access !== 'none' && /^[\w.-]+:\d+$/.test(target) && !existsSync(target))
+      throw new RoostError('USAGE', `cannot share ${target}: a name could come to mean any machine`, {
+        hint: 'give its IP address, such as 10.0.5.7:443',
+      })
+    return { type: 'path', path: resolve(target), access }
+  }
+  if (access === 'write') throw new RoostError('USAGE', '--write applies only to paths')
+  if (isAddress) return { type: 'address', address: target, isShared: access === 'read' }
   const port = Number(digits)
   if (port < 1 || port > 65_535) throw new RoostError('USAGE', `${target}: a port is a number from 1 to 65535`)
-  if (access === 'write') throw new RoostError('USAGE', '--write applies only to paths')
   return { type: 'port', port, isShared: access === 'read' }
 }
 
@@ -82,7 +112,11 @@ async function apply(session: Session, change: IsolationChange | undefined): Pro
   for (const { path, isWritable, problem } of report.paths)
     row('shared', `${path}, ${isWritable ? 'writable' : 'read-only'}`, problem)
   for (const port of report.ports) row('shared', `localhost:${port}`)
-  if (report.paths.length + report.ports.length === 0 && report.state === 'on') row('shared', 'nothing')
+  const { paths, ports, addresses = [], proxy } = report
+  for (const address of addresses) row('shared', address)
+  if (paths.length + ports.length + addresses.length === 0 && report.state === 'on') row('shared', 'nothing')
+  if (proxy?.problem) row('proxy', 'none', proxy.problem)
+  else if (proxy) row('proxy', `${proxy.urls.join(', ')}; jobs can reach whatever it can`)
   for (const { name, account, problem } of report.accounts) row('account', `${name} runs as ${account}`, problem)
   if (report.hint !== undefined) output.progress(report.hint)
   if (change) output.progress('this applies to new jobs; running ones keep the access that they have')

@@ -9,7 +9,7 @@ import { get } from '../request.ts'
 import type { Session } from '../session.ts'
 import type { LendingReport } from '../../lending/index.ts'
 import { describeAvailability } from './availability-text.ts'
-import { findIsolationRoute } from './isolation.ts'
+import { describeIsolation, findIsolationRoute } from './isolation.ts'
 import { checkNetworkHook } from './network-hook.ts'
 import { describeOffer } from './offer.ts'
 
@@ -62,8 +62,7 @@ export async function reportStart(
     output.line(`lends    ${describeOffer(lending)}`)
     output.line('         change it with `roost node offer`; take the machine back with `roost node pause`')
   }
-  if (hasJoined && isolation && !isWarned)
-    output.progress("other members' jobs are isolated from your files and local services; see `roost node isolation`")
+  if (hasJoined && isolation && !isWarned) for (const line of describeIsolation(isolation)) output.progress(line)
   for (const warning of warnings) output.progress(`warning: ${warning}`)
   const failures = describeFailedPlugins(status)
   if (failures.length > 0)

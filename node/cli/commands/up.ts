@@ -132,6 +132,7 @@ async function run(
       configuration: { initial: settings, read: (managed) => session.settings(texts, managed) },
       ...(offer && { offer }),
       chosenAvailability: flags['availability'] as AvailabilitySetting | undefined,
+      chosenNetwork: flags['network'] as DaemonOptions['chosenNetwork'],
       ...(typeof flags['join'] === 'string' && { ticket: flags['join'] }),
       ...(typeof flags['grid'] === 'string' && { gridName: flags['grid'] }),
       isClient: flags['client'] === true,
@@ -166,6 +167,7 @@ export async function findOrStart(session: Session, settings: Settings, flags: F
     hasGrid(dataDir) &&
     !offer &&
     !flags['availability'] &&
+    !flags['network'] &&
     !flags['join'] &&
     !flags['grid'] &&
     !hasSettings(session, flags)
@@ -194,10 +196,9 @@ async function startDetached(session: Session, settings: Settings, flags: Flags)
     entry: host.entry,
     args: [
       ...(typeof flags['join'] === 'string' ? ['--join', FROM_ENVIRONMENT] : []),
-      ...given(flags, ['grid', 'forget', 'availability', ...SETTING_FLAGS, ...OFFER_FLAGS]).flatMap(([name, text]) => [
-        `--${name}`,
-        text,
-      ]),
+      ...given(flags, ['grid', 'forget', 'availability', 'network', ...SETTING_FLAGS, ...OFFER_FLAGS]).flatMap(
+        ([name, text]) => [`--${name}`, text],
+      ),
       ...(flags['client'] ? ['--client'] : []),
       ...(flags['mdns'] ? ['--mdns'] : []),
       // The daemon has a different working directory.

@@ -42,29 +42,36 @@ export function addNodeCommands(
   node
     .command('isolation')
     .description("show or change how other members' jobs are isolated on this machine")
-    .addHelpText('after', examples('node isolation', 'node isolation on', 'node isolation --network host'))
+    .addHelpText('after', examples('node isolation', 'node isolation on', 'node isolation --network internet --proxy'))
     .argument('[state]', "on, or off to run them with all rights of the daemon's user")
     .option(
       '--network <kind>',
-      "private (other machines only; the default), host (this machine's services too) or none",
+      "private (the Internet, LAN and VPN; the default), internet (no LAN or VPN), host (this machine's services too) or none",
     )
+    .option('--proxy [url]', "pass a proxy on to jobs (default: the settings in the daemon's environment)")
+    .option('--no-proxy', 'stop passing it on')
     .option('--reset', 'forget what isolation, share and account commands have changed, and use the configuration file')
     .action(lazily(actions.setIsolation))
   node
     .command('share')
-    .description('let isolated jobs read a path, or connect to a local port')
+    .description('let isolated jobs read a path, or connect to a local port or a private address')
     .addHelpText(
       'after',
-      examples('node share /data/imagenet', 'node share /scratch --write', 'node share localhost:3128'),
+      examples(
+        'node share /data/imagenet',
+        'node share /scratch --write',
+        'node share localhost:3128',
+        'node share 10.0.5.0/24',
+      ),
     )
-    .argument('[path]', 'a directory, a file or localhost:PORT (default: list what is shared)')
+    .argument('[path]', 'a directory, a file, localhost:PORT or ADDRESS[/BITS][:PORT] (default: list what is shared)')
     .option('--write', 'let them change it too')
     .action(lazily(actions.sharePath))
   node
     .command('unshare')
-    .description('stop sharing a path or port with new jobs')
+    .description('stop sharing a path, port or address with new jobs')
     .addHelpText('after', examples('node unshare /scratch'))
-    .argument('<path>', 'a shared path, or localhost:PORT')
+    .argument('<path>', 'a shared path, port or address')
     .action(lazily(actions.unsharePath))
   node
     .command('account')

@@ -116,7 +116,7 @@ function describeState(
       }
     case 'relayed':
       return {
-        detail: `other nodes connect through ${relays.join(' and ')} because they cannot dial this node; all features work`,
+        detail: `other nodes connect through ${relays.join(' and ')} because they cannot dial this node; all features work, except jobs that span this and other machines`,
         hint: `for better performance, ${openPort}`,
       }
     case 'cut-off':

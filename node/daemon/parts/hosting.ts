@@ -43,6 +43,7 @@ export async function hostPlugins(earlier: Serving, cleanups: AsyncDisposableSta
       dataDir: data.path,
       restored,
       isFirstStart,
+      chosenNetwork: options.chosenNetwork,
       userDir: options.userDir,
       admitsGuests: () => admitsGuests(data),
       privateDirs: [data.path, options.userDir, ...standardDirectories()],

@@ -1,6 +1,6 @@
 import { readFileSync } from 'node:fs'
 import { expect, test } from 'vitest'
-import { hostIn } from '../../../aem/execution/index.ts'
+import { hostsIn } from '../../../aem/execution/index.ts'
 import { NODE, orderFor, run, startLauncher } from './fixture.ts'
 
 const OTHER = NODE.replace('Fake', 'Real')
@@ -55,5 +55,5 @@ test.each([
   [['/dns4/proxy.example/tcp/443/wss', '/ip4/192.0.2.1/tcp/1'], '192.0.2.1'],
   [['/ip4/192.0.2.7/tcp/1/p2p/x/p2p-circuit'], undefined],
 ])('from %j, the chosen host is %s', (addresses, host) => {
-  expect(hostIn(addresses)).toBe(host)
+  expect(hostsIn(addresses)[0]).toBe(host)
 })

@@ -4,6 +4,9 @@ import { join } from 'node:path'
 import { describe, expect, test } from 'vitest'
 import { Confinements, hasHostNetwork } from '../../../aem/execution/confinement.ts'
 import type { HostCapabilities } from '../../../aem/execution/index.ts'
+import { unlessOverridden } from '../../../aem/execution/proxy-variables.ts'
+import { JobPolicy } from '../../../aem/protocol/index.ts'
+import { subjectOfOrder } from '../../../aem/protocol/policy/subject.ts'
 import { NodeIsolation } from '../../../aem/service/isolation/index.ts'
 import type { Host } from '../../../overlay/contract/index.ts'
 import { NODE, orderFor, quiet, temporaryDirectory } from '../execution/fixture.ts'
@@ -68,7 +71,7 @@ test("a node that cannot isolate runs only its owner's jobs, or none without an 
   const { isolation, confine } = await open({ found: UNABLE })
   expect(confine('owner')).toBeUndefined()
   expect(() => confine('other')).toThrow(/only its owner's jobs.*no namespaces/)
-  expect(isolation.attributes()).toEqual({ OwnerOnly: 'owner' })
+  expect(isolation.attributes()).toEqual({ OwnerOnly: 'owner', JobNetwork: 'private' })
   const ownerless = await open({ found: UNABLE, trust: { user: undefined } })
   expect(() => ownerless.confine('owner')).toThrow('runs no jobs')
 })
@@ -78,6 +81,39 @@ test.each(['host', 'none'] as const)('without a relay, the owner can choose the 
   expect(() => confine('other')).toThrow('old kernel')
   await isolation.change({ type: 'set', network })
   expect(confine('other')).toMatchObject({ hasNetwork: network === 'host', guard: {} })
+})
+
+test('without a network, jobs get a relay only for what is shared, and placement is told', async () => {
+  const { isolation, confine } = await open({ config: { isolation: { network: 'none' } } })
+  expect(confine('other')).toMatchObject({ hasNetwork: false, allowedPrivate: [] })
+  expect(isolation.attributes()).toEqual({ JobNetwork: 'none', NetworkOnlyFor: 'owner' })
+  const nodes = { get: () => ({ attributes: isolation.attributes() }) }
+  const denialFor = (owner: string, network: boolean): unknown =>
+    new JobPolicy(
+      { nodes, policy: { denialOn: () => undefined } } as never,
+      subjectOfOrder(orderFor('true', { owner, isolate: { network } })),
+    ).denialOn({ id: NODE })
+  expect([denialFor('other', true), denialFor('other', false), denialFor('owner', true)]).toEqual([
+    expect.stringContaining('asks for a network'),
+    undefined,
+    undefined,
+  ])
+  await isolation.change({ type: 'port', port: 3128, isShared: true })
+  expect(confine('other')?.guard?.relay).toMatchObject({ scope: 'none', ports: [3128] })
+  expect(confine('other', { isolate: { network: false } })?.guard).toEqual({})
+  expect(isolation.attributes()).toEqual({ JobNetwork: 'none' })
+})
+
+test('passes on a proxy and opens its address, unless jobs would learn a login', async () => {
+  const { isolation, confine } = await open({ config: { isolation: { network: 'internet' } } })
+  await isolation.change({ type: 'set', proxy: '10.0.0.5:3128' })
+  const url = 'http://10.0.0.5:3128'
+  expect(isolation.proxyVariables()).toMatchObject({ https_proxy: url, HTTP_PROXY: url })
+  expect(confine('other')?.guard?.relay?.proxies).toEqual([{ address: '10.0.0.5', port: 3128 }])
+  expect(unlessOverridden(isolation.proxyVariables(), { HTTPS_PROXY: '' })).not.toHaveProperty('https_proxy')
+  await expect(isolation.change({ type: 'set', proxy: 'http://ana:secret@10.0.0.5' })).rejects.toThrow('login')
+  await expect(isolation.change({ type: 'set', proxy: 'ftp://10.0.0.5' })).rejects.toThrow('expected a URL')
+  expect((await isolation.change({ type: 'set', proxy: false })).proxy).toBeUndefined()
 })
 
 test('a job that only selects a GPU node keeps the GPUs that the node lends', async () => {
@@ -96,6 +132,10 @@ test('refuses the jobs of a member whose account cannot be used', async () => {
 
 test.each([
   [{ isolation: { read: ['data'] } }, 'plugins.aem.isolation.read.0: must be an absolute path'],
+  ...['10.0.0.0/33', '10.0.0.5:0', 'nas:445', '10.0.0'].map((range): [Host['config'], string] => [
+    { isolation: { addresses: [range] } },
+    'must be an IP address',
+  ]),
   [{ isolation: { netwrok: 'host' } }, 'netwrok'],
   [{ accounts: { bob: 'bob' } }, 'any member can choose this name'],
   [{ users: '0-5' }, 'plugins.aem.users'],

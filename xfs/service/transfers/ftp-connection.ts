@@ -7,7 +7,7 @@ import type { BorrowedFile, FileServer, SentFile, ServerAccess } from '../../../
 import { Mutex, RoostError, type ErrorCode } from '../../../overlay/index.ts'
 import { temporaryBeside } from '../../copy/index.ts'
 import { safeName } from '../../protocol/index.ts'
-import { outsideAddressOf } from './sites/index.ts'
+import { permittedHostOf } from './sites/index.ts'
 
 /** Leaves room for the 10,000 entries that a job may stage. */
 const LISTING_BYTES_MAX = 4 * 1024 * 1024
@@ -149,12 +149,12 @@ export class FtpConnection implements FileServer {
 
   async #logIn(): Promise<void> {
     const { hostname, port, username } = this.#url
-    const { secret: password = 'anonymous@', isOutsideOnly } = this.#access
+    const { secret: password = 'anonymous@' } = this.#access
     const user = decode(username) || (this.#access.user ?? 'anonymous')
     if (COMMAND_END.test(user + password))
       throw new RoostError('EINVAL', 'an FTP user name or password cannot contain a line break or NUL')
     const name = hostname.replace(/^\[|\]$/g, '')
-    const host = isOutsideOnly ? await outsideAddressOf(name) : name
+    const host = await permittedHostOf(name, Number(port || 21), this.#access)
     if (this.#isClosed) throw new RoostError('CANCELLED', 'the transfer was cancelled')
     await this.#client.connect(host, Number(port || 21))
     if (!(await succeeds(this.#client.login(user, password))))

@@ -26,9 +26,6 @@ sub install_filter {
 
 sub run_command { exec { $ARGV[0] } @ARGV; must 0 }
 
-# Checks whether the owner shares this local port, or it belongs to a name server.
-sub is_shared { my $name = unpack('H*', $_[0]) . "/$_[1]"; grep { $_ eq $name } @{ $settings{shared} } }
-
 # The handlers return an error number or 0 as the call's result, or nothing to let the kernel carry it out.
 sub handle_connect {
   my ($socket, $address) = @_;
@@ -40,7 +37,9 @@ sub handle_connect {
   connect $socket, pack 'x16';
   return $earlier_error if $earlier_error;
   my $is_remote = is_remote $ip;
-  return unless $is_remote || (is_shared($ip, $port) ? !is_bound_in_unit $ip, $port : is_members_port $ip, $port);
+  return unless $is_remote ? is_shared($ip, $port) || is_open($ip, $port) || is_peers_port($ip, $port)
+    : is_shared($ip, $port) ? !is_bound_in_unit($ip, $port)
+    : is_members_port($ip, $port);
   connect_tcp $socket, $address, $is_remote;
   fcntl($socket, F_GETFL, 0) & NONBLOCK ? EINPROGRESS : undef;
 }
@@ -101,7 +100,7 @@ sub handle_call {
     return handle_bind $socket, $address if $call == SYS_bind;
     return handle_listen $socket if $call == SYS_listen;
   } elsif ($call != SYS_bind && $call != SYS_listen) {
-    open_udp $ip, $port if is_shared($ip, $port) || is_remote $ip;
+    open_udp $ip, $port if takes_datagrams $ip, $port;
   }
   return;
 }

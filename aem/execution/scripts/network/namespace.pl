@@ -132,12 +132,24 @@ sub leads_out {
   $kind =~ $settings{virtual}[0] && $link->{is_ethernet} ? $name =~ $settings{outward}[0] : $name !~ $settings{inward}[0];
 }
 
-# Returns the interface (RTA_OIF) of the host's route to an address, or 0 unless its type is RTN_UNICAST.
-sub interface_for {
+# Returns the attributes of the host's route to an address, which are empty unless its type is RTN_UNICAST.
+sub route_to {
   my ($ip) = @_;
   my $route = netlink $host_routing, RTM_GETROUTE, 0, pack('C C x10', family_of($ip), 8 * length $ip), attribute 1, $ip;
   $route or return undef;
-  unpack('x7 C', $route) == 1 ? unpack('l', attributes_in(substr $route, 12)->{4}) : 0;
+  unpack('x7 C', $route) == 1 ? attributes_in substr $route, 12 : {};
+}
+
+# Returns a route's interface (RTA_OIF), or 0 if it has none.
+sub interface_for { my $route = route_to @_ or return undef; unpack('l', $route->{4}) // 0 }
+
+# Checks for RTA_GATEWAY or RTA_VIA.
+sub has_gateway { defined($_[0]{5} // $_[0]{18}) }
+
+# Checks whether the route to an address differs from the default one, by the rules of lib/http/host-only.ts.
+sub has_own_route {
+  my ($route, $usual) = map { route_to $_ } $_[0], grep { length == length $_[0] } map { pack 'H*', $_ } @{ $settings{far} };
+  $usual && $usual->{4} ? $usual->{4} ne $route->{4} || has_gateway($usual) != has_gateway($route) : !has_gateway $route;
 }
 
 # The interfaces that have been judged in the current second.
@@ -151,6 +163,23 @@ sub is_remote {
   $index or return 0;
   ($judged_at, %is_uplink) = time if $judged_at != time;
   $is_uplink{$index} //= grep({ $index == interface_for pack 'H*', $_ } @{ $settings{far} }) || leads_out $index, host_links;
+}
+
+# Checks whether the owner shares this port, or it belongs to a name server or a proxy.
+sub is_shared { my $name = unpack('H*', $_[0]) . "/$_[1]"; grep { $_ eq $name } @{ $settings{shared} } }
+
+sub is_listed {
+  my ($list, $ip, $port) = @_;
+  my $bits = length($ip) . ':' . unpack 'B*', $ip;
+  grep { my ($start, $only) = split m{/}; !rindex($bits, $start, 0) && (!$only || $only == $port) } @{ $settings{$list} };
+}
+
+# Checks whether the machine's owner lets any unit connect to an address of another machine.
+sub is_open {
+  my ($ip, $port) = @_;
+  my ($scope) = @{ $settings{scope} };
+  return 1 if $scope eq 'private' || is_listed allowed => $ip, $port;
+  $scope eq 'internet' && !is_listed(closed => $ip, $port) && !has_own_route $ip;
 }
 
 # Checks whether the unit itself uses a TCP port.

@@ -101,6 +101,8 @@ sub udp_socket {
   $udp{$key}{socket};
 }
 
+sub takes_datagrams { is_shared(@_) || is_remote($_[0]) && is_open @_ }
+
 # Returns the stand-in for a UDP server. Each of its clients gets an outer socket that talks to that server alone.
 sub open_udp {
   my ($ip, $port) = @_;
@@ -109,7 +111,7 @@ sub open_udp {
   my $forward = sub {
     my ($bytes, $client) = @_;
     # The address may have become that of a guest since the unit connected.
-    is_shared($ip, $port) || is_remote $ip or return;
+    takes_datagrams $ip, $port or return;
     my $reply = sub { send open_udp($ip, $port), $_[0], 0, $client };
     send udp_socket("$server$client", sub { $dial->(), $reply }), $bytes, 0;
   };
@@ -122,6 +124,17 @@ sub dial_daemon {
   connect($socket, pack 'S x a*', AF_UNIX, $_[0]) && $socket;
 }
 
+# Returns a daemon's answer about the member's units, which is empty if it gives none.
+sub ask_daemon {
+  my ($name, @words) = @_;
+  my $daemon = dial_daemon $name or return '';
+  syswrite $daemon, "@{ $settings{member} } @words\n";
+  vec(my $bits, fileno $daemon, 1) = 1;
+  select $bits, undef, undef, DAEMON_TIMEOUT_S;
+  sysread $daemon, my $answer, 3;
+  $answer;
+}
+
 # Returns the job's other daemons that run on this machine.
 sub neighbours { @{ $neighbours //= [grep { dial_daemon $_ } @{ $settings{peers} }] } }
 
@@ -131,15 +144,18 @@ sub is_members_port {
   return 0 if is_wildcard $ip;
   my @daemons = is_loopback($ip) ? neighbours : (grep { $_ eq $ip } @host_ips) ? (@{ $settings{node} }, neighbours) : ();
   return 0 if !@daemons || is_bound_in_unit $ip, $port;
-  for my $name (@daemons) {
-    my $daemon = dial_daemon $name or next;
-    syswrite $daemon, "@{ $settings{member} } $port\n";
-    vec(my $bits, fileno $daemon, 1) = 1;
-    select $bits, undef, undef, DAEMON_TIMEOUT_S;
-    sysread $daemon, my $answer, 3;
-    return 1 if $answer eq 'yes';
-  }
+  for my $name (@daemons) { return 1 if ask_daemon($name, $port) eq 'yes' }
   0;
+}
+
+# Checks whether a port on another machine belongs to a unit there. Fails if the machine is one of the job's but the
+# port is not, because programs try again only after a refusal.
+sub is_peers_port {
+  my ($ip, $port) = @_;
+  return 0 if !@{ $settings{peers} };
+  my $answer = ask_daemon $settings{node}[0], $port, unpack 'H*', $ip;
+  fail ECONNREFUSED if $answer eq 'no';
+  $answer eq 'yes';
 }
 
 # Returns the host's addresses at which a server of the unit appears. They include loopback only if the job's nodes

@@ -37,11 +37,23 @@ names_mpi_program() {
   false
 } 2>/dev/null
 
+# Drops roost's choice of interfaces if the user or the site has made one (../../tasks/mpi-variables.ts).
+yield_network() {
+  for _part in btl oob; do
+    _name=OMPI_MCA_${_part}_tcp_if_include
+    [ "$(printenv "$_name")" = "$ROOST_MPI_NETWORK" ] || continue
+    case "$* $(printenv "${_name%include}exclude" >/dev/null && echo "$_name")" in *"$_part"_tcp_if_*) unset "$_name" ;; esac
+    grep -qs "^ *${_part}_tcp_if_" "${_launcher%/*}/../etc/openmpi-mca-params.conf" "$HOME/.openmpi/mca-params.conf" &&
+      unset "$_name"
+  done
+}
+
 # Runs mpirun or mpiexec across nodes whose sandboxes have different paths. Paths in the sandbox become relative, and the
 # ranks start in the directory of their node's MPI daemon, which srun has mapped.
 run_launcher() {
   find_launcher "$1" || { echo "$1: command not found; install MPI on the nodes, or load its module" >&2; exit 127; }
   shift
+  yield_network "$@"
   _root=$(cd "$ROOST_SANDBOX" && pwd -P)
   [ "$ROOST_FOLDER" -ef "$_root" ] && _folder=$ROOST_FOLDER || _folder=$_root
   _rest=$(pwd -P)/ _up=

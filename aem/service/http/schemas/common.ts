@@ -19,7 +19,7 @@ export const amount = z.int().optional()
 
 export const interruption = z.enum(INTERRUPTIONS).optional().openapi({
   description:
-    "Qualifies `running`: frozen by a cut-off worker, suspended for a machine's owner, or on a machine that does not answer.",
+    "Qualifies `running`: frozen by a cut-off worker, suspended for a machine's owner, on a machine that does not answer, or starved of CPU time.",
 })
 
 export const isStale = z.boolean().optional().openapi({

@@ -82,7 +82,7 @@ export const topSchema = z
               .optional()
               .openapi({ description: "The allocated devices, with the unit's memory on shared ones." }),
             startedAtMs: z.number().optional(),
-            interruption: z.enum(['frozen', 'suspended']).optional(),
+            interruption: z.enum(['frozen', 'suspended', 'starved']).optional(),
             reading: z
               .object({ cores: z.number(), memoryBytes: z.number(), processesCount: z.int() })
               .optional()

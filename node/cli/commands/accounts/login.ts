@@ -35,6 +35,7 @@ const DAEMON_FLAGS = [
   'announce',
   'mdns',
   'availability',
+  'network',
   'apiPort',
   'client',
   'cores',

@@ -102,6 +102,22 @@ describe('a departing node', () => {
   })
 })
 
+test('a starved unit keeps running, and moves only once another node is free', async () => {
+  const { grid, origin, start, change, active, run } = await lendingGrid({ hasExactSearch: true })
+  const id = await start()
+  await run(60_000)
+  const starve = async (): Promise<void> => {
+    await change({ starvedMsOf: () => 61_000 })
+    await run(5_000)
+  }
+  await starve()
+  expect(active()).toEqual([id])
+  grid.undrain(origin)
+  await run(10_000)
+  await starve()
+  expect(grid.view(id)).toMatchObject({ state: 'running', units: [{ node: origin }], retried: NO_RETRIES })
+})
+
 describe('a short pause', () => {
   test('suspends jobs at once, admits none, and resumes them in the same attempt', async () => {
     const { grid, start, pause, resume, active, run } = await lendingGrid()

@@ -1,5 +1,5 @@
 export { DiskSite } from './disk-site.ts'
 export { openSite, openSiteWith } from './open-site.ts'
-export { outsideAddressOf } from './outside-address.ts'
+export { permittedHostOf } from './outside-address.ts'
 export { requireOrdinary, type Site, type SiteEntry } from './site.ts'
 export { VolumeSite } from './volume-site.ts'

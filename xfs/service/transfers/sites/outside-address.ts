@@ -1,12 +1,18 @@
 import { lookup } from 'node:dns/promises'
-import { isLocalEndpoint } from '../../../../lib/http/index.ts'
+import { closedEndpoints, describeClosed } from '../../../../lib/http/index.ts'
+import type { ServerAccess } from '../../../../overlay/contract/index.ts'
 import { RoostError } from '../../../../overlay/index.ts'
 
-/** Resolves a host name once, so that the address that was checked is the one that is used. */
-export async function outsideAddressOf(host: string): Promise<string> {
+/** Returns what to connect to. If access is limited, it resolves a name once, so that the checked address is the one used. */
+export async function permittedHostOf(
+  host: string,
+  remotePort: number,
+  { isOutsideOnly, allowedPrivate }: ServerAccess,
+): Promise<string> {
+  if (!isOutsideOnly) return host
   const { address } = await lookup(host).catch((cause: unknown) => {
     throw new RoostError('HOST_UNREACHABLE', `cannot resolve ${host}`, { cause })
   })
-  if (!isLocalEndpoint({ remoteAddress: address })) return address
-  throw new RoostError('DENIED', `${host} is this machine; an isolated unit cannot use it`)
+  if (!closedEndpoints(allowedPrivate)({ remoteAddress: address, remotePort })) return address
+  throw new RoostError('DENIED', `${host} ${describeClosed(allowedPrivate)}; an isolated unit cannot use it`)
 }

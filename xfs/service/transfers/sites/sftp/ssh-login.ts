@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import type { ServerAccess } from '../../../../../overlay/contract/index.ts'
 import { RoostError } from '../../../../../overlay/index.ts'
-import { outsideAddressOf } from '../outside-address.ts'
+import { permittedHostOf } from '../outside-address.ts'
 import { sshArguments, type Account, type SshProcess } from './ssh.ts'
 
 const PRINT_SECRET = `printf '%s\\n' "$ROOST_SSH_SECRET"`
@@ -17,10 +17,10 @@ echo 'the private key is invalid or needs a passphrase' >&2`
  * ends with the connection, and a password is supplied through `SSH_ASKPASS`.
  */
 export async function sshWithLogin(account: Account, access: ServerAccess): Promise<() => SshProcess> {
-  const { secret, hostKeys = [], isOutsideOnly } = access
+  const { secret, hostKeys = [] } = access
   if (account.user === undefined || secret === undefined || hostKeys.length === 0)
     throw new RoostError('EACCES', `\`stage.logins\` needs a user, a secret and a host key for ${account.host}`)
-  const host = isOutsideOnly ? await outsideAddressOf(account.host) : account.host
+  const host = await permittedHostOf(account.host, Number(account.port ?? 22), access)
   const isKey = secret.includes('PRIVATE KEY-----')
   return () => {
     const directory = mkdtempSync(join(tmpdir(), 'roost-ssh-'))

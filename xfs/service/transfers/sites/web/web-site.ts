@@ -2,11 +2,14 @@ import { Readable } from 'node:stream'
 import {
   download,
   DownloadError,
+  closedEndpoints,
+  describeClosed,
   HttpClient,
   RETRY_OPTIONS,
   type DownloadEvent,
   type HttpResponse,
 } from '../../../../../lib/http/index.ts'
+import type { ServerAccess } from '../../../../../overlay/contract/index.ts'
 import { RoostError } from '../../../../../overlay/index.ts'
 import { formatLocation } from '../../location.ts'
 import type { OpenedFile, Site, SiteEntry, WriteOptions } from '../site.ts'
@@ -23,14 +26,15 @@ export class WebSite implements Site {
   readonly #client: HttpClient
 
   /** With `isOutsideOnly`, servers on this machine are refused. */
-  constructor({ isOutsideOnly = false } = {}) {
+  constructor({ isOutsideOnly, allowedPrivate }: ServerAccess = { isOutsideOnly: false }) {
     this.#client = new HttpClient({
       silenceMs: RETRY_OPTIONS.silenceMs,
       // A remote server must not make the daemon copy a local service's data into a volume that others can read.
       localAccess: isOutsideOnly ? 'deny' : 'if-first',
+      isLocal: closedEndpoints(allowedPrivate),
       denied: (host) =>
         isOutsideOnly
-          ? new RoostError('DENIED', `${host} is this machine; an isolated unit cannot use it`)
+          ? new RoostError('DENIED', `${host} ${describeClosed(allowedPrivate)}; an isolated unit cannot use it`)
           : new RoostError('DENIED', `refused a redirect to ${host}, which is the machine that runs the transfer`, {
               hint: 'if this is intended, copy from that URL directly',
             }),
