@@ -1,5 +1,4 @@
 import { closedEndpoints } from '../../lib/http/index.ts'
-import type { ServerAccess } from '../../overlay/contract/index.ts'
 import { RoostError } from '../../overlay/index.ts'
 import { type UnitOrder, principalOf } from '../protocol/index.ts'
 import {
@@ -14,6 +13,7 @@ import {
 } from './isolation/index.ts'
 import type { HostCapabilities } from './host-capabilities.ts'
 import { PROCESS_CHECKPOINTERS } from './process-checkpointers.ts'
+import type { TransferLimits } from './staging/index.ts'
 import type { Confinement } from './unit-directory.ts'
 import { noteInOutput, type Unit } from './unit.ts'
 import { userFor, type UserAssignment } from './user-ids.ts'
@@ -59,9 +59,6 @@ function withoutOverlaps<Mount extends HostMount>(mounts: readonly Mount[], othe
 export function hasHostNetwork(confinement: Confinement | undefined): boolean {
   return confinement === undefined || (confinement.hasNetwork && confinement.guard?.relay === undefined)
 }
-
-/** The servers that the daemon must not contact for a unit. */
-export type TransferLimits = Pick<ServerAccess, 'isOutsideOnly' | 'allowedPrivate'>
 
 export function transferLimitsOf(confinement: Confinement | undefined): TransferLimits {
   return { isOutsideOnly: !hasHostNetwork(confinement), allowedPrivate: confinement?.allowedPrivate }

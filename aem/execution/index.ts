@@ -76,7 +76,8 @@ export {
   OwnerCpuMeter,
   OwnerIdleMeter,
 } from './lending/index.ts'
-export { transferLimitsOf, type TransferLimits } from './confinement.ts'
+export { transferLimitsOf } from './confinement.ts'
+export type { TransferLimits } from './staging/index.ts'
 export { guardProblem, isBelow, SYSTEM_PATHS, type Relay, type SharedMount, type UnitUser } from './isolation/index.ts'
 export { traceOf } from './suspension.ts'
 export { findProcesses } from './unit-processes.ts'

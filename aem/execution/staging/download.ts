@@ -10,10 +10,13 @@ import {
   type Get,
   type RetryOptions,
 } from '../../../lib/http/index.ts'
+import type { ServerAccess } from '../../../overlay/contract/index.ts'
 import { RoostError } from '../../../overlay/index.ts'
 import { diskError } from '../../data/disk/index.ts'
 import { publicUrl, type RemoteFile } from '../../protocol/index.ts'
-import type { TransferLimits } from '../confinement.ts'
+
+/** The servers that the daemon must not contact for a unit. */
+export type TransferLimits = Pick<ServerAccess, 'isOutsideOnly' | 'allowedPrivate'>
 
 interface DownloadOptions extends RetryOptions, Partial<TransferLimits> {
   /** Maximum file size, so that a download cannot fill the node's disk without limit. */

@@ -16,8 +16,7 @@ import {
   type UnitOrder,
   type UnitWait,
 } from '../../protocol/index.ts'
-import type { TransferLimits } from '../confinement.ts'
-import { downloadUrl, DOWNLOAD_OPTIONS, downloadFrom, type FileSource } from './download.ts'
+import { downloadUrl, DOWNLOAD_OPTIONS, downloadFrom, type FileSource, type TransferLimits } from './download.ts'
 import { accessTo, fetchFromServer, type SecretValues } from './servers.ts'
 import { fetchFromVolume } from './volume-inputs.ts'
 

@@ -395,9 +395,13 @@ describe.each(TOKEN_SCOPES)('an API token with the scope %s', (scope) => {
     const wrong: Record<string, string> = {}
     for (const [path, item] of Object.entries<object>(plain.paths))
       for (const [method, { 'x-roost-access': rule }] of Object.entries(item)) {
-        const sample = sampleRequest(`${method.toUpperCase()} ${path}`, plain, { volume: 'missing' })
+        const route = `${method.toUpperCase()} ${path}`
+        const expected = !rule.callers.includes('owner') ? WRONG_KIND : includes(rule.scope) ? REACHED : LACKS_SCOPE
+        // It forwards the daemon's own routes, some of which take effect.
+        if (expected === REACHED && route in rules) continue
+        const sample = sampleRequest(route, plain, { volume: 'missing' })
         const answer = await asToken({ ...sample, path: `/v1${sample.path}` })
-        if (!(includes(rule.scope) ? REACHED : LACKS_SCOPE).test(answer)) wrong[`${method} ${path}`] = answer
+        if (!expected.test(answer)) wrong[route] = answer
       }
     expect(Object.keys(plain.paths)).not.toEqual([])
     expect(wrong).toEqual({})
