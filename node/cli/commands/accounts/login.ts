@@ -37,6 +37,7 @@ const DAEMON_FLAGS = [
   'mdns',
   'boot',
   'availability',
+  'network',
   'apiPort',
   'client',
   'cores',
