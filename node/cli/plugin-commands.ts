@@ -41,6 +41,7 @@ export const LATER_COMMANDS: ReadonlySet<string> = new Set([
   'tes',
   'topic',
   'ui',
+  'uninstall',
 ])
 
 /** Adds every plugin's command names for `roost help`, without loading the command modules. */

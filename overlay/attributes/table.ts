@@ -153,11 +153,14 @@ const LATER_KEYS: ReadonlySet<string> = new Set([
   ),
   ...'alertchannels armbits catalogformat nodepolicy owneronly quotas quotaledger leaderlessvolumes'.split(' '),
   'failedrepairs',
+  'jobnetwork',
   'lenttime',
+  'networkonlyfor',
   'pausedforothers',
   'roostavailability',
   'roostversion',
   'roundtripms',
+  'starvedunits',
 ])
 
 /**

@@ -10,7 +10,7 @@ export async function hold(
   { reason, ...filters }: ActionOptions,
 ): Promise<void> {
   const describe = ({ id }: Job): string => `${shortId(id)} is held`
-  await actOnSelection(context, names, filters, (selected, skipsConflicts) =>
+  await actOnSelection(context, 'job hold', names, filters, (selected, skipsConflicts) =>
     sendJobActionToAll(context, 'hold', { names: selected, reason, describe, skipsConflicts }),
   )
 }
@@ -22,7 +22,7 @@ export async function release(
   filters: ActionOptions = {},
 ): Promise<void> {
   const describe = ({ id, state }: Job): string => `${shortId(id)} is released: ${state}`
-  await actOnSelection(context, names, filters, (selected, skipsConflicts) =>
+  await actOnSelection(context, 'job release', names, filters, (selected, skipsConflicts) =>
     sendJobActionToAll(context, 'release', { names: selected, describe, skipsConflicts }),
   )
 }

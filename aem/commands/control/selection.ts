@@ -19,13 +19,14 @@ function hasFilters({ all, state, parent, node, member, label, since }: JobFilte
  */
 export async function actOnSelection(
   context: CommandContext,
+  command: string,
   names: readonly string[],
   filters: JobFilters,
   act: (names: readonly string[], isSelected: boolean) => Promise<void>,
 ): Promise<void> {
   if (!hasFilters(filters) && names.length === 0)
     throw new RoostError('USAGE', "missing required argument 'jobs'", {
-      hint: 'name the jobs, or select them with --all or a filter such as --state queued',
+      hint: `name the jobs, or select them with --all or a filter; see \`roost help ${command}\``,
     })
   if (!hasFilters(filters)) return act(names, false)
   if (names.length > 0)
