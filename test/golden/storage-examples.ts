@@ -65,12 +65,20 @@ const mergeCommands: CatalogCommand[] = [
   },
 ]
 
+const mergedEnd = { lastIndex: 40, lastTerm: 3 }
+const mergedCommands: CatalogCommand[] = [{ type: 'end-merge', ...sender, source: 'volume.home', ...mergedEnd }]
+const mergedQueries: CatalogQuery[] = [{ type: 'merged', source: 'volume.home' }]
+const mergedReplies: CatalogReply[] = [{ type: 'merged', ends: [mergedEnd] }]
+
 export const storageProtocols = (
   [
     ['3-storage-command', catalogCommand, commands],
     ['3-storage-query', catalogQuery, queries],
     ['3-storage-reply', catalogReply, replies],
     ['6-merge-command', catalogCommand, mergeCommands],
+    ['6-merged-command', catalogCommand, mergedCommands],
+    ['6-merged-query', catalogQuery, mergedQueries],
+    ['6-merged-reply', catalogReply, mergedReplies],
     ['6-trash-command', catalogCommand, trashCommands],
     ['6-trash-query', catalogQuery, trashQueries],
     ['6-trash-reply', catalogReply, trashReplies],

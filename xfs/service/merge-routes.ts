@@ -1,6 +1,6 @@
 import { z } from '@hono/zod-openapi'
 import { createRouter, route } from '../../lib/http/routes/index.ts'
-import type { SetAsideMerges } from '../protocol/index.ts'
+import type { OfflineWork, SetAsideMerges } from '../protocol/index.ts'
 import type { Members } from './members.ts'
 import { asMember, json } from './openapi.ts'
 import { volumeParamsSchema } from './schemas.ts'
@@ -16,19 +16,26 @@ export type MergeOutcome = z.infer<typeof mergeSchema>
 
 export const routes = {
   merge: route('POST /volumes/{volume}/merge', {
-    summary: 'Merge the changes that a recovery has set aside on this machine',
+    summary: 'Merge the changes that this machine has made offline, or that a recovery has set aside on it',
     ...asMember({ callers: ['owner'], console: false }),
     request: { params: volumeParamsSchema },
     responses: json(mergeSchema, 'What was merged'),
   }),
 }
 
+interface MergeRoutesDependencies {
+  readonly merges: SetAsideMerges
+  readonly offline: Pick<OfflineWork, 'mergeNow'>
+  readonly members: Members
+}
+
 /** Creates the route behind `roost fs merge`, relative to `/xfs`. */
-export function mergeRoutes({ merges, members }: { readonly merges: SetAsideMerges; readonly members: Members }) {
+export function mergeRoutes({ merges, offline, members }: MergeRoutesDependencies) {
   return createRouter().openapi(routes.merge, async (context) => {
     const { volume } = context.req.valid('param')
     const records = await merges.mergeNow(volume, members.memberOf(volume, context))
-    const mergedCount = records.reduce((sum, record) => sum + record.mergedCount, 0)
+    const offlineCount = await offline.mergeNow(volume)
+    const mergedCount = records.reduce((sum, record) => sum + record.mergedCount, offlineCount)
     const [conflicts, refused] = [records.flatMap((one) => one.conflicts), records.flatMap((one) => one.refused)]
     const omitted = records.flatMap((one) => one.omitted ?? [])
     const snapshots = records.flatMap((one) => one.snapshots ?? [])

@@ -135,7 +135,7 @@ export async function startFiles(pluginHost: Host): Promise<RunningPlugin> {
       losses: (volume) => repair.losses(volume),
       requestRepair: () => repairLoop.checkSoon(),
     },
-    new CatalogInspector(host, stores, store),
+    new CatalogInspector(host, stores, store, (volume) => merges.cipherOf(volume)),
     () => merges.notes(),
   )
   void collector.run({ isFirstStart: pluginHost.isFirstStart })
@@ -198,7 +198,7 @@ export async function startFiles(pluginHost: Host): Promise<RunningPlugin> {
         historyRoutes({ files, members }),
         maintenanceRoutes({ maintenance, scrubbing, disks, members }),
         snapshotRoutes({ host, volumes, members }),
-        mergeRoutes({ merges, members }),
+        mergeRoutes({ merges, offline, members }),
         spaceRoutes(spaces),
         transferRoutes({ transfers, members, files }),
         treeRoutes({ files, members }),

@@ -18,6 +18,7 @@ import {
   type OwnerRebuild,
   type Rebuild,
   type RecoveryOrders,
+  type LogPosition,
 } from './generations.ts'
 import type { GroupHooks, MergeNote, RecoveryView, SetAsideBranch } from './hooks.ts'
 import { ownerOrderKey, OwnerOrders } from './owner-orders.ts'
@@ -75,7 +76,7 @@ export class GroupRecovery implements RecoveryView {
       this.#superseded().filter(
         (id) => splitGroupId(id).kind === kind && !this.#redundant.has(id) && this.#isOrdered(id),
       ),
-    read: (id) => this.#mutex.run(() => this.#readBranch(id)),
+    read: (id, merged = []) => this.#mutex.run(() => this.#readBranch(id, merged)),
     discard: (id) => this.#mutex.run(() => this.discard(id)),
   }
 
@@ -286,7 +287,7 @@ export class GroupRecovery implements RecoveryView {
     return service
   }
 
-  async #readBranch(id: string): Promise<SetAsideBranch | undefined> {
+  async #readBranch(id: string, merged: readonly LogPosition[]): Promise<SetAsideBranch | undefined> {
     const inspector = this.hooksOf(id)?.inspector
     if (!inspector || !this.#superseded().includes(id)) return undefined
     const [copy, inherited] = [await this.copyOf(id), inheritedFrom(id, this.#rebuilds)]
@@ -294,12 +295,14 @@ export class GroupRecovery implements RecoveryView {
     if (afterIndex === undefined) return undefined
     const replay = async (untilIndex: number): Promise<AnyService> =>
       (await copy.replay(inspector.blank(), () => this.#host.env.sleep(0), untilIndex)).service
-    const sharedIndex = copy.sharedWith(inherited)
+    const isMerged = merged.some((position) => copy.divergenceFrom(position) === undefined)
+    const shared = isMerged ? [Infinity] : [inherited, ...merged].flatMap((position) => copy.sharedWith(position) ?? [])
     return {
       branch: await replay(Infinity),
-      base: sharedIndex === undefined ? undefined : await replay(sharedIndex),
+      base: shared.length === 0 ? undefined : await replay(Math.max(...shared)),
       afterIndex,
       lastIndex: copy.lastIndex,
+      lastTerm: copy.lastTerm,
       liveIndexMin: inherited.generation && inherited.generation * GENERATION_STRIDE,
     }
   }

@@ -1,5 +1,6 @@
 import type { PeerId } from '../../env/index.ts'
 import type { AnyService } from '../model/index.ts'
+import type { LogPosition } from './generations.ts'
 
 /** What a plugin needs to know about rebuilt groups and retiring nodes. */
 export interface RecoveryView {
@@ -17,8 +18,11 @@ export interface RecoveryView {
   readonly branches?: {
     /** Lists the ids of those that may have changes of their own. */
     list(kind: string): string[]
-    /** Replays one with its kind's inspector. Returns undefined if it has no changes of its own. */
-    read(id: string): Promise<SetAsideBranch | undefined>
+    /**
+     * Replays one with its kind's inspector. Returns undefined if it has no changes of its own. `merged` are the ends of
+     * other replicas' logs that have been merged, whose changes count as part of the base.
+     */
+    read(id: string, merged?: readonly LogPosition[]): Promise<SetAsideBranch | undefined>
     discard(id: string): Promise<void>
   }
 }
@@ -30,6 +34,7 @@ export interface SetAsideBranch<Service extends AnyService = AnyService> {
   /** The changes after this index are its own. It is 0 if the log no longer shows where they start. */
   readonly afterIndex: number
   readonly lastIndex: number
+  readonly lastTerm: number
   /** The first log index of the generation that has replaced it, if that descends from this replica's group. */
   readonly liveIndexMin: number | undefined
 }

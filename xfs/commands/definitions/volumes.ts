@@ -80,7 +80,7 @@ export function registerVolumes(fs: Command, context: CommandContext): void {
     .argument('<volume>', 'volume name')
     .action(async (volume: string) => (await import('../scrub.ts')).scrub(context, volumeName(volume)))
   fs.command('merge')
-    .description('merge the changes that a recovery has set aside on this machine, using your key and credentials')
+    .description("merge this machine's offline or set-aside changes now, using your key and credentials")
     .argument('<volume>', 'volume name')
     .action(async (volume: string) => (await import('../merge.ts')).merge(context, volumeName(volume)))
   const replica = fs.command('replica').description('add or remove copies of files on a specific node')

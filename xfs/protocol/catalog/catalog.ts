@@ -316,6 +316,10 @@ export class Catalog implements ReplicatedService<CatalogCommand, CatalogReply, 
         return removeEntry(this.#state, command, by, atMs)
       case 'merge':
         return mergeEntries(this.#state, command, by, index)
+      case 'end-merge':
+        this.#state.requireVolumeOwner(by)
+        this.rebuilds.addMerged(command.source, peer, command)
+        return { type: 'done' }
       case 'undelete':
         return undelete(this.#state, command, by)
       case 'purge-trash':
@@ -418,6 +422,8 @@ export class Catalog implements ReplicatedService<CatalogCommand, CatalogReply, 
         return { type: 'done' }
       case 'snapshots':
         return { type: 'snapshots', ...this.snapshots.list(query.from) }
+      case 'merged':
+        return { type: 'merged', ends: this.rebuilds.mergedOf(query.source) }
       case 'groups':
         return { type: 'groups', names: this.#state.groups.names }
       case 'group':

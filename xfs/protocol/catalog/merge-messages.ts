@@ -57,7 +57,24 @@ const step = shape.record({
 })
 export type MergeStep = ShapeOf<typeof step>
 
+/** The most set-aside replicas of one group whose merges are remembered. */
+export const MERGED_COUNT_MAX = 16
+
+const source = shape.text(128)
+const logEnd = { lastIndex: shape.integer(), lastTerm: shape.integer() }
+
+export const mergeQueries = {
+  /** Lists the ends of the logs of the set-aside group `source` that have been merged. */
+  merged: shape.record({ source }),
+}
+
+export const mergeReplies = {
+  merged: shape.record({ ends: shape.list(shape.record(logEnd), MERGED_COUNT_MAX) }),
+}
+
 export const mergeCommands = {
+  /** Records that a replica of the set-aside group `source` has been merged, so that no other repeats its changes. */
+  'end-merge': shape.record({ ...by, source, ...logEnd }),
   /** Authorises the sending node to act for the volume's owner, `by`, if it had a replica before a rebuild. */
   'begin-merge': shape.record(by),
   /**

@@ -7,7 +7,7 @@ import { CATALOG_FORMAT } from './format.ts'
 import { healthShape } from './health.ts'
 import { historyCommands, historyQueries, historyReplies } from './history-messages.ts'
 import { GROUP_MEMBERS_COUNT_MAX, groupName, GROUPS_COUNT_MAX } from './member-groups.ts'
-import { mergeCommands } from './merge-messages.ts'
+import { mergeCommands, mergeQueries, mergeReplies } from './merge-messages.ts'
 import { PINS_COUNT_MAX } from './pins.ts'
 import { COPIES_COUNT_MAX, placement, replication, schedule, tuning } from './policy.ts'
 import { RESERVATIONS_COUNT_MAX } from './quota.ts'
@@ -304,6 +304,7 @@ export const catalogQuery = shape.union({
   tend: shape.record({}),
   /** Lists snapshots, newest first, starting at the previous reply's `next`. */
   snapshots: shape.record({ from: text }),
+  ...mergeQueries,
   groups: shape.record({}),
   group: shape.record({ name: groupName }),
   /** Reports whether the volume with this id has been removed. */
@@ -404,6 +405,7 @@ export const catalogReply = shape.union({
   }),
   /** When the repair round was requested, by the leader's wall clock. */
   tended: shape.record({ atMs: number }),
+  ...mergeReplies,
   groups: shape.record({ names: shape.list(groupName, GROUPS_COUNT_MAX) }),
   group: shape.record({ members: groupMembers }),
   fate: shape.record({ isRemoved: shape.boolean }),

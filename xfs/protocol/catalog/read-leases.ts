@@ -21,6 +21,7 @@ const INVISIBLE: ReadonlySet<CatalogCommand['type'] | MountChange['type']> = new
   'begin-merge',
   'borrow',
   'draft',
+  'end-merge',
   'drop-copy',
   'fence',
   'grow',

@@ -1,9 +1,12 @@
 import { RoostError, type PeerId, type SortedTable } from '../../../overlay/index.ts'
+import { MERGED_COUNT_MAX } from './merge-messages.ts'
 import type { Authorization } from './node-authorizations.ts'
 
 /** How long a node that merges may act for the volume's owner before it has to ask again, in group time. */
 const MERGE_MS = 600_000
 const MARK: Authorization = { untilMs: 0, saidMs: 0 }
+
+type LogEnd = Readonly<Record<'lastIndex' | 'lastTerm', number>>
 
 /** What a catalog remembers of its rebuilds. It is written into the state from which a generation starts. */
 export class RebuildRecords {
@@ -25,6 +28,21 @@ export class RebuildRecords {
 
   addFormerReplica(volume: string, node: PeerId): void {
     this.#rows.set(`former/${volume}/${node}`, MARK)
+  }
+
+  /** Records the end of a node's set-aside log, which has been merged. The row's two numbers hold its index and term. */
+  addMerged(source: string, node: PeerId, { lastIndex, lastTerm }: LogEnd): void {
+    this.#rows.set(`merged/${source}/${node}`, { untilMs: lastIndex, saidMs: lastTerm })
+  }
+
+  mergedOf(source: string): LogEnd[] {
+    const prefix = `merged/${source}/`
+    const ends: LogEnd[] = []
+    for (const [key, { untilMs: lastIndex, saidMs: lastTerm }] of this.#rows.entriesFrom(prefix)) {
+      if (!key.startsWith(prefix) || ends.length === MERGED_COUNT_MAX) break
+      ends.push({ lastIndex, lastTerm })
+    }
+    return ends
   }
 
   /** Lets a node act for the volume's owner if it had a replica before a rebuild, and so was trusted with all of it. */

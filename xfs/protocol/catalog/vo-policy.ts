@@ -119,6 +119,7 @@ const ACTIONS: Readonly<
   vouch: undefined,
   borrow: undefined,
   'begin-merge': undefined,
+  'end-merge': undefined,
   'add-copy': undefined,
   'drop-copy': undefined,
   trimmed: undefined,

@@ -1,4 +1,11 @@
-import { availabilityOf, RoostError, type GroupState, type NodeInfo, type PeerId } from '../../../overlay/index.ts'
+import {
+  availabilityOf,
+  replicasOf,
+  RoostError,
+  type GroupState,
+  type NodeInfo,
+  type PeerId,
+} from '../../../overlay/index.ts'
 import type { DataHost } from './data-host.ts'
 import type { Volume } from './volume-client.ts'
 
@@ -58,9 +65,15 @@ export function catalogUnreachable(
 ): RoostError {
   const voters = group?.configuration.voters.map(({ peer }) => peer) ?? []
   const namesOf = (peers: readonly PeerId[]): string[] => peers.map((peer) => nodeName(host, peer)).sort()
-  const down = group ? namesOf(voters.filter((peer) => isDown(host.nodes.get(peer)))) : listDownNodes(host)
+  const isAbsent = (peer: PeerId): boolean => isDown(host.nodes.get(peer))
+  // If enough voters are up, this replica has missed a change, and the votes are with one that is down.
+  const hasMajority = 2 * voters.filter(isAbsent).length < voters.length
+  const absent = hasMajority ? replicasOf(group?.configuration).filter(isAbsent) : voters.filter(isAbsent)
+  const down = group ? namesOf(absent) : listDownNodes(host)
   const reason =
-    voters.length > 0 ? `needs ${Math.floor(voters.length / 2) + 1} of ${namesOf(voters).join(', ')}` : 'did not answer'
+    voters.length > 0 && !(hasMajority && down.length > 0)
+      ? `needs ${Math.floor(voters.length / 2) + 1} of ${namesOf(voters).join(', ')}`
+      : 'did not answer'
   const details = down.length > 0 ? `; ${describeDownNodes(down)}` : ''
   return new RoostError('GROUP_UNREACHABLE', `volume ${name} is unreachable: its catalog ${reason}${details}`, {
     cause,

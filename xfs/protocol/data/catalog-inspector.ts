@@ -8,8 +8,9 @@ import {
   type Rebuilding,
 } from '../../../overlay/index.ts'
 import { BLOCK_BYTES, Catalog, MERGE_FORMAT, type Extent, type Inode } from '../catalog/index.ts'
-import { OBJECT_BYTES_MAX } from '../objects.ts'
+import { OBJECT_BYTES_MAX, volumeNameOf } from '../objects.ts'
 import { currentFiles, earlierVersions, snapshotFiles } from './catalog-files.ts'
+import type { ChunkCipher } from './cipher.ts'
 import type { DataHost } from './data-host.ts'
 import type { ObjectStore } from './object-store.ts'
 import type { Stores } from './stores.ts'
@@ -19,8 +20,16 @@ export class CatalogInspector implements GroupInspector<Catalog> {
   readonly #host: DataHost
   readonly #stores: Pick<Stores, 'matching'>
   readonly #store: Pick<ObjectStore, 'get'>
+  readonly #cipherOf: (volume: string) => ChunkCipher | undefined
 
-  constructor(host: DataHost, stores: Pick<Stores, 'matching'>, store: Pick<ObjectStore, 'get'>) {
+  /** `cipherOf` takes the id of an encrypted volume, whose files can be exported only if it returns a cipher. */
+  constructor(
+    host: DataHost,
+    stores: Pick<Stores, 'matching'>,
+    store: Pick<ObjectStore, 'get'>,
+    cipherOf: (volume: string) => ChunkCipher | undefined = () => undefined,
+  ) {
+    this.#cipherOf = cipherOf
     this.#host = host
     this.#stores = stores
     this.#store = store
@@ -125,21 +134,28 @@ export class CatalogInspector implements GroupInspector<Catalog> {
         yield {
           path,
           read: () => {
-            if (keyId) throw new RoostError('DENIED', 'the volume is encrypted')
-            return this.#read(id, catalog, inode)
+            const cipher = keyId && this.#cipherOf(id)
+            const remedy = afterIndex < 0 ? '' : `; run \`roost fs merge ${volumeNameOf(id)}\` here to supply its key`
+            if (keyId && !cipher) throw new RoostError('DENIED', `the volume is encrypted${remedy}`)
+            return this.#read(id, catalog, inode, cipher)
           },
         }
   }
 
-  async *#read(volume: string, { maps }: Catalog, { map, sizeBytes }: Inode): AsyncIterable<Uint8Array> {
+  async *#read(
+    volume: string,
+    { maps }: Catalog,
+    { map, sizeBytes }: Inode,
+    cipher: ChunkCipher | undefined,
+  ): AsyncIterable<Uint8Array> {
     for (let offset = 0; offset < sizeBytes; offset += OBJECT_BYTES_MAX) {
       const block: readonly Extent[] = map === undefined ? [] : maps.block(map, Math.floor(offset / BLOCK_BYTES))
       const extent = block[(offset % BLOCK_BYTES) / OBJECT_BYTES_MAX]
       const chunk = new Uint8Array(Math.min(OBJECT_BYTES_MAX, sizeBytes - offset))
-      if (extent?.hash)
-        chunk.set(
-          (await this.#store.get({ volume, hash: extent.hash })).subarray(0, Math.min(extent.bytes, chunk.length)),
-        )
+      if (extent?.hash) {
+        const stored = await this.#store.get({ volume, hash: extent.hash })
+        chunk.set((cipher?.decrypt(stored) ?? stored).subarray(0, Math.min(extent.bytes, chunk.length)))
+      }
       yield chunk
     }
   }

@@ -45,6 +45,10 @@ export class VolumeKeys {
     this.#keys.set(member, key)
   }
 
+  has(member: PeerId): boolean {
+    return this.#keys.has(member)
+  }
+
   /**
    * Returns the cipher for a member. Throws `KEY_REQUIRED` if the member's key is missing or does not match the volume.
    */

@@ -9,12 +9,13 @@ import {
   type MergeNote,
   type SetAsideBranch,
 } from '../../../overlay/index.ts'
-import { ROOT, type Catalog } from '../catalog/index.ts'
+import { MERGE_FORMAT, ROOT, type Catalog } from '../catalog/index.ts'
 import {
   earlierVersions,
   nodeName,
   VOLUMES_KIND,
   VolumeSession,
+  type ChunkCipher,
   type DataHost,
   type FileReader,
   type FileWriter,
@@ -65,6 +66,7 @@ export class SetAsideMerges {
   readonly #dependencies: SetAsideMergesDependencies
   readonly #mutex = new Mutex()
   readonly #attempts = new Map<string, Attempts>()
+  readonly #ciphers = new Map<string, ChunkCipher>()
   readonly #stopping = new Abort()
 
   constructor(dependencies: SetAsideMergesDependencies) {
@@ -87,10 +89,16 @@ export class SetAsideMerges {
   /** Merges a volume's set-aside replicas now, with a member's key and, if they own the volume, their credentials. */
   async mergeNow(name: string, member: Member): Promise<MergeRecord[]> {
     const { host, volumes } = this.#dependencies
-    await new VolumeSession(volumes.of(name), member, host).cipher()
+    const session = new VolumeSession(volumes.of(name), member, host)
+    this.#ciphers.set((await session.info()).id, await session.cipher())
     const records = []
     for (const id of this.#pending()) if (splitGroupId(id).name === name) records.push(await this.#attempt(id, member))
     return records.filter((record) => record !== undefined)
+  }
+
+  /** Returns the cipher that `mergeNow` has been given for a volume's id. With it, a set-aside replica can be exported. */
+  cipherOf(volume: string): ChunkCipher | undefined {
+    return this.#ciphers.get(volume)
   }
 
   /** Describes the conflicts, and what could not be merged. */
@@ -162,11 +170,14 @@ export class SetAsideMerges {
     const { host, volumes, records } = this.#dependencies
     const branches = host.groups.recovery?.branches
     const { name } = splitGroupId(id)
-    const { owner } = await volumes.of(name).info()
+    const info = await volumes.of(name).info()
+    const { owner } = info
     const acting =
       member?.id === owner ? member : { id: owner, isFormerReplica: true, ...(member?.key && { key: member.key }) }
     const volume = new VolumeSession(volumes.of(name), { ...acting, bypassesBranch: true }, host)
-    const states = (await branches?.read(id)) as SetAsideBranch<Catalog> | undefined
+    const merged =
+      (info.format ?? 0) >= MERGE_FORMAT ? await volume.query('merged', { type: 'merged', source: id }) : undefined
+    const states = (await branches?.read(id, merged?.ends)) as SetAsideBranch<Catalog> | undefined
     if (!states) return undefined
     const before = this.#records().find((one) => one.id === id && one.lastIndex === states.lastIndex)
     const record = before?.refused.length === 0 ? before : await this.#mergeStates(id, states, volume, before)
@@ -185,7 +196,7 @@ export class SetAsideMerges {
   ): Promise<MergeRecord> {
     const { host, reader, writer } = this.#dependencies
     const signal = this.#stopping
-    const { branch, afterIndex, lastIndex, liveIndexMin } = states
+    const { branch, afterIndex, lastIndex, lastTerm, liveIndexMin } = states
     const base = states.base?.volume?.id === branch.volume?.id ? states.base : undefined
     let omitted = before?.omitted ?? []
     if (branch.volume) {
@@ -205,6 +216,9 @@ export class SetAsideMerges {
     // Merging a path again would undo what people have done to it since.
     const rest = before && { ...whole, changedPaths: () => before.refused.map(({ path }) => path) }
     const report = await mergeBranch(rest ?? whole, { volume, reader, writer, signal })
+    // Other machines with the same changes would repeat them, and undo what people have done since.
+    if (report.refused.length === 0 && ((await volume.info()).format ?? 0) >= MERGE_FORMAT)
+      await volume.execute('done', { type: 'end-merge', source: id, lastIndex, lastTerm })
     const conflicts = new Map([...(before?.conflicts ?? []), ...report.conflicts].map((one) => [one.savedAs, one]))
     return {
       id,

@@ -121,16 +121,26 @@ export class OfflineVolume {
       const { branch } = this
       const { nowMs } = this.#dependencies.host.runtime
       if (this.#retired && nowMs > this.#retired.untilMs) this.#retired = undefined
-      if (!branch) return
+      if (!branch || this.#awaitsKey(branch)) return
       try {
         await this.#merge(branch)
         this.problem = undefined
       } catch (thrown) {
         const error = asRoostError(thrown)
         this.problem = error.code === 'GROUP_UNREACHABLE' ? undefined : error
-        if (this.problem) throw thrown
+        // A failed task would back off, and so miss the key's arrival.
+        if (this.problem && !this.#awaitsKey(branch)) throw thrown
       }
     })
+  }
+
+  #awaitsKey({ writer, tip }: OfflineBranch): boolean {
+    return (
+      this.problem?.code === 'KEY_REQUIRED' &&
+      writer !== undefined &&
+      !this.#live.keys.has(writer) &&
+      !!tip.volume?.keyId
+    )
   }
 
   get #live(): Volume {

@@ -1,4 +1,4 @@
-import { runTask, type DefinedValue } from '../../../overlay/index.ts'
+import { RoostError, runTask, type DefinedValue } from '../../../overlay/index.ts'
 import type { Catalog } from '../catalog/index.ts'
 import { VOLUMES_KIND, type CatalogClient, type Member, type OfflineRouter } from '../data/index.ts'
 import { volumeNameOf } from '../objects.ts'
@@ -71,6 +71,20 @@ export class OfflineWork implements OfflineRouter {
     return isAllowed === true && volumes.of(name).group !== undefined
   }
 
+  /** Merges a volume's offline changes at once, and returns their number. Throws if they have to wait. */
+  async mergeNow(name: string): Promise<number> {
+    const volume = this.#volumes.get(name)
+    const changesCount = volume?.branch?.changesCount ?? 0
+    await volume?.merge()
+    if (!volume?.branch || changesCount === 0) return changesCount
+    throw (
+      volume.problem ??
+      new RoostError('VOLUME_OFFLINE', `the offline changes to volume ${name} have not been merged yet`, {
+        hint: 'they merge once the volume has a quorum and no upload is in progress; see `roost status`',
+      })
+    )
+  }
+
   describeUnmerged(): string | undefined {
     const names = [...this.#volumes.values()].flatMap(({ name, branch }) => (branch?.writer ? name : []))
     return names.length > 0 ? `the offline changes to volume ${names.slice(0, NAMED_COUNT_MAX).join(', ')}` : undefined
@@ -96,7 +110,7 @@ export class OfflineWork implements OfflineRouter {
       volume: name,
       ...(branch && { sinceMs: branch.header.sinceMs }),
       unmergedCount: branch?.changesCount ?? 0,
-      ...(problem && { problem: { message: problem.message, hint: problem.hint } }),
+      ...(problem && { problem: { message: problem.message, hint: remedyFor(name, problem) } }),
       conflicts: conflicts.filter(remains),
       damaged: this.#damagedOf(name).map(({ path, reason }) => ({ path, reason })),
     }
@@ -124,6 +138,10 @@ export class OfflineWork implements OfflineRouter {
       await Promise.all(busy().map((one) => one.merge().catch((thrown: unknown) => fail(thrown, `volume ${one.name}`))))
     })
   }
+}
+
+function remedyFor(name: string, { code, hint }: RoostError): string {
+  return code === 'KEY_REQUIRED' ? `run \`roost fs merge ${name}\` on this machine, with the volume's key` : hint
 }
 
 function allows(command: DefinedValue): boolean {

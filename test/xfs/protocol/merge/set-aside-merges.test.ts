@@ -93,6 +93,32 @@ test("after its owner has rebuilt a volume, another member's machine merges its 
   expect([merges.notes(), groupsAt(away).recovery.mayHoldSetAside('volume', VOLUME, away)]).toEqual([[], false])
 })
 
+test('a second machine does not repeat the changes that the first has merged', async () => {
+  const { sim, ids, as, plan, order, groupsAt, startMerges } = await cutOffOwner()
+  const [owner, first, second] = ids
+  await as(first, async (user) => {
+    await user.put({ '/secret': 'away' })
+    await user.remove('/gone')
+  })
+  const ownerRebuilds = (await plan()).map((rebuild) => ({ ...rebuild, owner }))
+  await order([owner], { ownerRebuilds })
+  sim.network.partition([[second]])
+  await order([first], { ownerRebuilds })
+  const merges = startMerges(first)
+  await sim.run(2 * SETTLE_MS)
+  expect(merges.notes()).toEqual([])
+  await as(owner, async (user) => {
+    await user.remove('/secret')
+    await user.put({ '/gone': 'old' })
+  })
+  sim.network.heal()
+  await order([second], { ownerRebuilds })
+  startMerges(second)
+  await sim.run(SETTLE_MS)
+  expect(await as(owner, (user) => user.tree())).toEqual({ '/before': 'old', '/both': 'old', '/gone': 'old' })
+  expect(groupsAt(second).recovery.mayHoldSetAside('volume', VOLUME, second)).toBe(false)
+})
+
 test('a merge applies groups and settings, names what it leaves out, and keeps the replica for its snapshots', async () => {
   const { sim, ids, as, plan, order, groupsAt, daemonAt, startMerges } = await cutOffOwner()
   const [owner, away, third] = ids
