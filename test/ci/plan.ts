@@ -5,8 +5,8 @@ import { globSync } from 'node:fs'
 import { DAEMON_FILE, DAEMON_WORKERS_COUNT, secondsOf } from './durations.ts'
 import { findAffected, selectTests, splitTests } from './selection.ts'
 
-/** The installation and the other tiers leave 22 of 40 minutes. The difference allows for a busy host. */
-const BUDGET_SECONDS = DAEMON_WORKERS_COUNT * 14 * 60
+/** The installation and the other tiers leave 20 of 40 minutes. The difference allows for a busy host. */
+const BUDGET_SECONDS = DAEMON_WORKERS_COUNT * 13 * 60
 const DAY_SECONDS = 86_400
 
 const files = globSync('test/**/*.test.ts')

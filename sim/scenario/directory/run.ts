@@ -131,7 +131,7 @@ function addWarnings(context: ScenarioContext, { directory, routing }: Sections,
   const warnings = [
     directory?.['count'] === 0 && 'No lookup finished, so the directory was not measured. Use more --lookups.',
     !routing?.['multiHopShare'] &&
-      'No lookup took more than one hop, so routing was not tested. Use more --nodes or a smaller cellSize.',
+      'No lookup took more than one hop, so routing was not tested. Use more --nodes, or set a smaller cell size with --protocol.',
     uncaughtErrors.length > 0 && `Uncaught errors in nodes: ${uncaughtErrors.length}. The first: ${uncaughtErrors[0]}`,
   ]
   for (const warning of warnings) context.warnIf?.(() => warning)

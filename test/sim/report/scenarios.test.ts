@@ -13,7 +13,7 @@ const SHORT = { cycles: 6, queries: 6, share: '30%', workload: 10, kill: '30%@2'
 const CASES: [string, SimulateOptions][] = [
   ...[...SCENARIOS.keys()].map((name): [string, SimulateOptions] => [
     name,
-    { files: { cycles: 1, nodes: 5 }, lab: { nodes: 2 } }[name] ?? {},
+    { files: { cycles: 1, nodes: 5 }, lab: { nodes: 2 }, directory: { protocol: 'roost', lookups: 20 } }[name] ?? {},
   ]),
   ['churn', { protocol: 'roost' }],
   ['partition', { protocol: 'central' }],

@@ -102,16 +102,19 @@ test('selection: a small grid answers locally with full recall', async () => {
   })
 })
 
-test('selection: an established grid has full recall', async () => {
-  const given = { cycles: '1', queries: '40', share: '0.05', want: 'all', start: 'established' }
+// With the default cells, a node knows the half of the grid that is its home cell. Smaller ones make groupings worthwhile.
+test.each([
+  ['roost', 0.45, 0.65],
+  ['roost:cellSize=256', 0.75, 1.25],
+])('selection: an established grid has full recall with %s', async (protocol, knownShareMin, knownShareMax) => {
+  const given = { cycles: '1', queries: '40', share: '0.05', want: 'all', start: 'established', protocol }
   const { sections } = await run('selection', 600, given)
   const { contacts, stateDescriptors } = sections['selection'] as unknown as Record<string, Record<string, number>>
   expect(sections['selection']).toMatchObject({ queries: 40, recall: 1, satisfied: 1, wrong: 0 })
-  // A node knows half of the grid from its home cell, and a quarter in each of four groupings. A grown grid needs the
-  // same number of contacts.
-  expect(stateDescriptors!['p50']).toBeGreaterThan(600 / 2 + 4 * (600 / 4))
+  expect(stateDescriptors!['p50']).toBeGreaterThan(600 * knownShareMin)
+  expect(stateDescriptors!['p50']).toBeLessThan(600 * knownShareMax)
   expect(contacts!['mean']).toBeGreaterThan(1)
-  expect(contacts!['mean']).toBeLessThan(3)
+  expect(contacts!['mean']).toBeLessThan(protocol === 'roost' ? 3 : 6)
 })
 
 test('churn: recall stays high while 10% of the nodes are replaced per cycle', async () => {
