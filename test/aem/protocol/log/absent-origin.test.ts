@@ -216,7 +216,7 @@ test('new replicas go to a machine that stays up, and then to one that runs the 
   const [worker] = grid.add({ cores: 1, kind: 'sometimes' }, {}, {}, {}, {})
   await grid.sim.run(60_000)
   grid.crash(origin)
-  await grid.sim.run(30_000)
+  await grid.sim.run(5_000)
   const [server] = grid.add({ kind: 'always' })
   await grid.sim.run(REPAIR_MS)
   grid.expectReplicas(origin, ...first, server!)
