@@ -133,10 +133,13 @@ export class StandingQuery {
     for (const peer of this.#watched.keys()) if (!found.has(peer)) this.#unlist(peer)
     await Promise.all(found.values())
     const { contactCount, failedCount } = stream.stats
+    // Silence shows that this node is cut off before gossip does.
+    const silentCount = [...found.keys()].filter((peer) => this.#watched.get(peer)?.state === 'down').length
+    const isMostlySilent = silentCount > 0 && 2 * silentCount >= found.size
     return {
       costMs:
         contactCount === 0 ? 0 : Math.max(contactCount * SWEEP_MS_PER_CONTACT, found.size * SWEEP_MS_PER_DESCRIPTOR),
-      isComplete: stream.isExhausted && failedCount === 0 && found.size <= CANDIDATE_COUNT_MAX,
+      isComplete: stream.isExhausted && failedCount === 0 && !isMostlySilent && found.size <= CANDIDATE_COUNT_MAX,
     }
   }
 

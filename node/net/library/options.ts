@@ -17,6 +17,7 @@ export function checkInit(init: ResourceDiscoveryInit): void {
 export function checkFindOptions(options: FindOptions): void {
   checkNames(options, ['count', 'rank', 'except', 'timeoutMs', 'signal', 'onEnd'])
   checkInteger('timeoutMs', options.timeoutMs, 1, 3_600_000)
+  if (options.except !== undefined && !Array.isArray(options.except)) throw usageError('except must be a list of peers')
 }
 
 export function checkInteger(name: string, value: number | undefined, min: number, max: number): void {

@@ -8,6 +8,7 @@ import { Reporter } from './callbacks.ts'
 import { seemsCutOff } from './cut-off.ts'
 import { DynamicAttributes } from './dynamic-attributes.ts'
 import { EmbeddedNetwork } from './embedded-network.ts'
+import { usageError } from './options.ts'
 import { startRedialing } from './redialing.ts'
 import type { ResourceDiscoveryComponents, ResourceDiscoveryInit } from './types.ts'
 
@@ -21,6 +22,8 @@ const ENOUGH_PEERS_COUNT = 8
 const TICK_MS = 1_000
 /** How long a search waits for a node. It is longer than a daemon's, because an application may be busy with its own work. */
 const SILENT_MS = 5_000
+/** With a lower `maxConnections`, the neighbours, which are never trimmed, leave too little room for newcomers. */
+const CONNECTIONS_COUNT_MIN = 12
 /** The share of libp2p's `maxConnections` above which idle connections are closed. */
 const TRIM_SHARE = 1 / 2
 /**
@@ -122,6 +125,10 @@ export class OverlayNode {
   join(): void {
     const { network, discovery } = this
     for (const contact of this.#bootstrap) void this.#greet(contact)
+    if (this.#pool.countMax < CONNECTIONS_COUNT_MIN) {
+      const advice = `set connectionManager.maxConnections to at least ${CONNECTIONS_COUNT_MIN}`
+      this.#reporter.report('maxConnections', usageError(`this node may refuse newcomers; ${advice}`))
+    }
     this.#trimmer.start({ countMax: this.#keptCountMax })
     this.#tasks.push(
       this.#trimmer,

@@ -4,6 +4,7 @@ function lookupLabels(what: string): Record<string, Label> {
   return {
     count: [`${what} measured`, 'count'],
     interrupted: [`${what} whose asker or target left`, 'count'],
+    skipped: [`${what} skipped for lack of a live target`, 'count'],
     failed: [`${what} without the right answer`, 'count'],
     successShare: [`${what} that succeeded`, 'share'],
     staleShare: [`${what} with a stale answer`, 'share'],

@@ -32,6 +32,7 @@ export class Lookups {
   readonly #services: Services
   readonly #rng: Rng
   readonly #all: Lookup[] = []
+  readonly #requested: LookupKind[] = []
 
   constructor(grid: DirectoryGrid, services: Services, rng: Rng) {
     this.#grid = grid
@@ -49,8 +50,9 @@ export class Lookups {
     return `${ended.filter(({ verdict }) => verdict !== 'right').length} of ${ended.length} lookups failed`
   }
 
-  /** Starts a lookup of something that exists now. Does nothing if there is no such thing. */
+  /** Starts a lookup of something that exists now. It counts as skipped if there is no such thing. */
   start(kind: LookupKind, cycle: number): void {
+    this.#requested.push(kind)
     if (kind === 'application') {
       const { name, publisher: target } =
         this.#pick(this.#services.applications, (one) => one.isPublished && one.publisher?.endedMs === Infinity) ?? {}
@@ -80,6 +82,7 @@ export class Lookups {
     return {
       count: counted.length,
       interrupted: started.length - counted.length,
+      skipped: this.#requested.filter((kind) => kinds.includes(kind)).length - started.length,
       failed: counted.length - countOf('right'),
       successShare: divide(countOf('right'), counted.length),
       staleShare: divide(countOf('stale'), counted.length),

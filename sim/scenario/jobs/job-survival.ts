@@ -76,6 +76,15 @@ async function playSurvival(context: ScenarioContext): Promise<Sections> {
 
   const accepted = [...nodes.acknowledged]
   const counts = countOutcomes(nodes.acknowledged.keys(), nodes)
+  const controlled = nodes.controlledOrigins()
+  const waitingCount = accepted.filter(
+    ([id, origin]) => controlled.has(origin) && nodes.survivingView(id)?.state === 'queued',
+  ).length
+  context.warnIf?.(
+    () =>
+      waitingCount > 0 &&
+      `Stranded jobs that were only waiting for a free core: ${waitingCount}. Use a smaller --workload, or more --nodes.`,
+  )
   const completed = accepted.flatMap(([id]) => (outcomeOf(id, nodes) === 'completed' ? nodes.survivingView(id)! : []))
   const delays = completed.map(({ submittedAtMs, endedAtMs }) => (endedAtMs! - submittedAtMs) / runMs)
   return {

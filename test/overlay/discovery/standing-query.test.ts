@@ -102,3 +102,18 @@ test('a node that many others watch limits how often it evaluates their queries'
   expect(measuredCount / 30).toBeGreaterThan(10)
   expect(measuredCount / 30).toBeLessThan(25)
 })
+
+test.each([
+  [1, true],
+  [4, false],
+])('with %i of 6 nodes silent, the first sweep is complete: %s', async (silentCount, isComplete) => {
+  const grid = new Grid({ count: 6 })
+  const { simulation, ids } = grid
+  await simulation.run(20_000)
+  for (const id of ids.slice(-silentCount)) simulation.crash(id)
+  const events: MatchEvent[] = []
+  const options = { signal: new Abort(), onEvent: (event: MatchEvent) => events.push(event) }
+  simulation.act(0, () => void grid.at(ids[0]!).watchQuery!('true', options))
+  await simulation.run(15_000)
+  expect(events).toContainEqual({ type: 'synced', matchCount: 6 - silentCount, isComplete })
+})

@@ -146,3 +146,9 @@ test('a report lists the help that its grid got', async () => {
   const report = await simulate('jobs', { ...JOBS, workload: 2, cycles: 1 })
   expect(textOf(outlineOf(report, SCENARIOS.get('jobs')!))).toMatch(/would not get\n- Replica groups[^]*- An oracle/)
 })
+
+test('job-survival warns if jobs are stranded only because the grid is full', async () => {
+  const options = { ...SURVIVAL, nodes: 4, cycles: 2, session: '365d', copies: 1, workload: 600, runtime: '1m' }
+  const { warnings } = await simulate('job-survival', options)
+  expect(warnings?.join(' ')).toContain('only waiting for a free core')
+})

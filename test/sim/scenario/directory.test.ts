@@ -45,6 +45,8 @@ test('reports stale records after failovers, the traffic of lookups, and a grid 
     await run({ ...options, lookups: 200 }),
   ]
   expect(busy.values['directory.failovers']).toBeGreaterThan(0)
+  const { 'directory.count': count, 'directory.interrupted': interrupted, 'directory.skipped': skipped } = busy.values
+  expect(count! + interrupted! + skipped!).toBe(200)
   expect(busy.values['jobRecords.staleShare']).toBeGreaterThan(0)
   expect(busy.values['routing.bytesPerNodePerSecond']).toBeGreaterThan(
     2 * quiet.values['routing.bytesPerNodePerSecond']!,

@@ -81,6 +81,15 @@ test('neither half of a partition calls its answers complete, and both do after 
   for (const node of nodes.slice(0, 2)) await expectToFind(node, 4)
 })
 
+test('reports a connection limit that is too low, and refuses a peer in place of a list', async () => {
+  const messages: string[] = []
+  const onError = ({ message }: Error): void => void messages.push(message)
+  const node = await start({ onError }, { connectionManager: { maxConnections: 5 } })
+  await expect.poll(() => messages.join()).toContain('maxConnections to at least 12')
+  const except = node.peerId as never
+  await expect(node.services.resources.find('true', { except }).next()).rejects.toThrow('except must be a list')
+})
+
 test("grows beyond the connection limit, and keeps the application's streams and keep-alive peers", async () => {
   const limits = { connectionManager: { maxConnections: 12, inboundConnectionThreshold: 1_000 } }
   const first = await start({}, limits)
