@@ -13,7 +13,7 @@ import { unitRendezvous } from './rendezvous.ts'
 import { shortTmpOf } from './short-tmp.ts'
 import type { BuiltEnvironment } from './unit.ts'
 import { userNameOf } from './user-account.ts'
-import { commandsDirectoryOf } from './unit-commands.ts'
+import { commandsDirectoryOf, redirectsRoost } from './unit-commands.ts'
 
 /** The conventional PATH for images that do not set one. */
 const CONTAINER_PATH = '/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin'
@@ -109,8 +109,12 @@ export function unitEnvironment(
     order,
     confinement,
   )
-  if (!order.submitsJobs) return complete
-  return { ...complete, ROOST_SUBMITS_AS: order.owner, PATH: `${commandsDirectoryOf(directory)}:${complete['PATH']}` }
+  if (!order.submitsJobs || (order.isChild && socketPath === undefined)) return complete
+  return {
+    ...complete,
+    ...(redirectsRoost({ order, confinement }) && { ROOST_SUBMITS_AS: order.owner }),
+    PATH: `${commandsDirectoryOf(directory)}:${complete['PATH']}`,
+  }
 }
 
 /** Makes an environment import the project's own code from where the unit sees it. */

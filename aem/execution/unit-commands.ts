@@ -19,8 +19,17 @@ export function commandsDirectoryOf({ peers }: UnitDirectory): string {
   return join(peers.directory, 'bin')
 }
 
+/**
+ * Returns whether `roost` and the SDKs go through the unit's socket. A child that runs without isolation keeps its
+ * owner's own daemon, and only Slurm's commands use the socket.
+ */
+export function redirectsRoost({ order, confinement }: Pick<Unit, 'order' | 'confinement'>): boolean {
+  return !order.isChild || confinement !== undefined
+}
+
 /** Writes the commands. Call it after `supervise`, whose stand-ins it replaces. */
-export function writeCommands({ order, confinement }: Unit, directory: UnitDirectory): void {
+export function writeCommands(unit: Unit, directory: UnitDirectory): void {
+  const { order, confinement } = unit
   const { root, entry } = findInstallation()
   const words = confinement
     ? [join(ISOLATED_PATH, 'bin/node'), join(ISOLATED_PATH, relative(root, entry))]
@@ -28,11 +37,15 @@ export function writeCommands({ order, confinement }: Unit, directory: UnitDirec
   const bin = commandsDirectoryOf(directory)
   mkdirSync(bin, { recursive: true })
   chmodSync(bin, 0o755)
-  for (const name of ['roost', ...SLURM_COMMANDS, ...(order.tasks ? [] : ['scontrol'])]) {
+  for (const name of [
+    ...(redirectsRoost(unit) ? ['roost'] : []),
+    ...SLURM_COMMANDS,
+    ...(order.tasks ? [] : ['scontrol']),
+  ]) {
     const command = [...words, ...(name === 'roost' ? [] : ['slurm', name, '--'])].map(quoted).join(' ')
     const path = join(bin, name)
     rmSync(path, { force: true })
-    writeFileSync(path, `#!/bin/sh\nexec ${command} "$@"\n`)
+    writeFileSync(path, `#!/bin/sh\nROOST_SUBMITS_AS=${quoted(order.owner)} exec ${command} "$@"\n`)
     chmodSync(path, 0o755)
   }
 }

@@ -10,7 +10,7 @@ type WrittenBody = { readonly description?: Pick<JobView['description'], 'parent
  */
 export async function forgetOldJobs(jobs: JobStore, { wallMs, log }: { wallMs: number; log: Log }): Promise<void> {
   const ended: Ended<string>[] = []
-  const unfinished = new Set<JobId | undefined>()
+  const unfinished = new Set<JobId>()
   const parents = new Map<JobId, JobId | undefined>()
   for (const jobId of await jobs.list()) {
     try {
@@ -24,8 +24,10 @@ export async function forgetOldJobs(jobs: JobStore, { wallMs, log }: { wallMs: n
       log.error({ job: jobId, error }, 'failed to read job log')
     }
   }
-  // The children of an unfinished job still count against its limit.
-  const removable = ended.filter(({ id }) => !unfinished.has(parents.get(id)))
+  // While any job of a family may submit more, all of them count against its limit.
+  const rootOf = (id: JobId): JobId => parents.get(id) ?? id
+  const growing = new Set([...unfinished].map(rootOf))
+  const removable = ended.filter(({ id }) => !growing.has(rootOf(id)))
   const removals = expired(removable, JOB_RETENTION, wallMs).map((jobId) =>
     jobs.remove(jobId).catch((error: unknown) => log.warn({ job: jobId, error }, 'failed to remove expired job')),
   )

@@ -18,6 +18,8 @@ export interface HostedController {
 export interface Family {
   readonly leadership: Leadership
   readonly parent: Pick<ControlledJob, 'id' | 'view' | 'statement'>
+  /** The job that holds the owner's grant: the parent, or its first ancestor. */
+  readonly root: Pick<ControlledJob, 'id' | 'statement'>
   readonly children: readonly Pick<ControlledJob, 'id' | 'statement'>[]
 }
 
@@ -73,9 +75,12 @@ export class ControllerSet {
     if (!held) throw new RoostError('CONTROLLER_SUPERSEDED', `this node does not control job ${jobId}`)
     const parent = held.controller.jobs.withUnit(unitId, node)
     const isLive = parent?.view.units.some((unit) => unit.unitId === unitId && mayHoldLease(parent.view, unit))
-    if (!parent?.view.description.children || !isLive)
+    const root = parent?.view.lineage?.submitsJobs ? held.controller.jobs.parentOf(parent.view) : parent
+    if (!parent || !root?.view.description.children || !isLive)
       throw new RoostError('DENIED', `unit ${unitId} is not a running unit of a job with \`children\``)
-    return { leadership: held.leadership, parent, children: held.controller.jobs.childrenOf(jobId) }
+    const family = held.controller.jobs.childrenOf(root.id)
+    const children = root === parent ? family : family.filter(({ view }) => view.lineage?.submitter === jobId)
+    return { leadership: held.leadership, parent, root, children }
   }
 
   requireInterim(): HostedController {

@@ -1,14 +1,15 @@
-import { shape, type Crypto, type PeerId, type Plain } from '../../../overlay/index.ts'
-import { sha256, statement, type JobId } from '../base/index.ts'
+import { RoostError, shape, type Crypto, type PeerId, type Plain } from '../../../overlay/index.ts'
+import { sha256, statement } from '../base/index.ts'
 import {
   readDescription,
   volumePathOf,
   volumesOf,
   withoutSecrets,
+  type ChildLimits,
   type JobDescription,
   type JobFields,
 } from '../jobspec/index.ts'
-import { commitOf, inputFiles, type Submission } from '../model/index.ts'
+import { commitOf, inputFiles, type JobView, type Lineage, type Submission } from '../model/index.ts'
 import { childDenied, grantBodyOf, requireWithinGrant } from './grant.ts'
 
 const requestedBody = shape.record({
@@ -19,8 +20,10 @@ const requestedBody = shape.record({
 })
 
 interface Submitter {
-  readonly id: JobId
+  readonly view: Pick<JobView, 'id' | 'attempt' | 'checkpoints'>
   readonly submission: Submission
+  /** The limits of the job that holds the grant. */
+  readonly limits: ChildLimits
   /** The node that sent the request. */
   readonly node: PeerId
   readonly isTrusted: boolean
@@ -32,35 +35,63 @@ interface Submitter {
  */
 export function childBodyOf(
   request: { readonly body: Plain; readonly nonce: Uint8Array },
-  { id, submission: { controller, description: parent, loans = [] }, node, isTrusted }: Submitter,
+  {
+    view: { id, attempt, checkpoints },
+    submission: { controller, description: parent, loans = [] },
+    limits,
+    node,
+    isTrusted,
+  }: Submitter,
   crypto: Pick<Crypto, 'hash'>,
 ): Plain {
   const { description: raw, inputs, key, fingerprint } = requestedBody(request.body, 'submission')
   const child = readDescription(raw)
   const grant = grantBodyOf(parent, controller)
-  // The parser would only miss its grant.
-  if (child.children) requireWithinGrant(child, grant)
+  requireSharedLimits(child, limits)
   requireParentsVolumes(child, parent)
   const { cores, priority, hasNetwork } = grant
   const hexOf = (value: Plain): string =>
     Array.from(crypto.hash(value), (byte) => byte.toString(16).padStart(2, '0')).join('')
   const commit = commitOf(request.body)
+  const { children: _shared, ...fields } = raw as JobFields
+  // A job that one node wrote and another ran must share no cache with the children of either.
+  const earlierAuthor = parent.parent?.trusted ? node : (parent.parent?.node ?? node)
+  const author = earlierAuthor === node ? node : hexOf([earlierAuthor, node]).slice(0, 40)
+  const description = {
+    ...(priority < 0 && { priority }),
+    ...(!hasNetwork && { isolate: true }),
+    ...fields,
+    // What an untrusted job submits is untrusted too.
+    ...(parent.isolate?.network && !child.isolate && { isolate: { network: true } }),
+    parent: {
+      job: parent.parent?.job ?? id,
+      node: author,
+      ...(cores !== undefined && { cores }),
+      ...(isTrusted && { trusted: true }),
+    },
+  }
+  // The countersignature is checked against the first job's grant, and this job may have fewer rights.
+  if (parent.parent) requireWithinGrant(readDescription(description), grant)
+  const submitsJobs = child.children !== undefined || (child.tasks !== undefined && child.array === undefined)
+  const isRestored = parent.checkpoint !== undefined && Boolean(checkpoints?.kept.length)
   return {
     controller,
-    description: {
-      ...(priority < 0 && { priority }),
-      ...(!hasNetwork && { isolate: true }),
-      ...(raw as JobFields),
-      // What an untrusted job submits is untrusted too.
-      ...(parent.isolate?.network && !child.isolate && { isolate: { network: true } }),
-      parent: { job: id, node, ...(cores !== undefined && { cores }), ...(isTrusted && { trusted: true }) },
-    },
+    description,
+    lineage: { submitter: id, attempt, node, isRestored, hasKey: key !== undefined, submitsJobs } satisfies Lineage,
     inputs,
     key: `${id} ${hexOf(key ?? request.nonce)}`,
     fingerprint: fingerprint ?? hexOf([raw, withoutSecrets(inputs)]),
     ...(commit !== undefined && { commit }),
     loans: loans.filter(({ volume }) => volumesOf(child).includes(volume)),
   }
+}
+
+/** A child with `children` shares the first job's limits, so it cannot be promised lower ones. */
+function requireSharedLimits({ children }: JobDescription, { count, cores = Infinity }: ChildLimits): void {
+  if (children && (children.count < count || (children.cores ?? Infinity) < cores))
+    throw new RoostError('DENIED', 'a job that a job submits cannot have limits of its own for its children', {
+      hint: `all descendants share the first job's limits; pass --children ${count} without --children-cores`,
+    })
 }
 
 /** A grant covers a whole volume, but the parent's program sees only what the parent mounts or opens. */

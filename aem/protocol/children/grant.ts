@@ -39,15 +39,17 @@ export const grantShape = shape.record({
 })
 export type Grant = ShapeOf<typeof grantShape>
 
-/** Returns the grant for a job that is submitted at `controller`. */
+/** Returns the grant for a job that is submitted at `controller`. For a child, it is what the child may pass on. */
 export function grantBodyOf(parent: JobDescription, controller: PeerId): Grant {
-  const { children, priority = 0, reservation, isolate, container } = parent
+  const { priority = 0, reservation, isolate, container } = parent
+  const { cores } = parent.children ?? parent.parent ?? {}
   return {
     controller,
-    ...(children?.cores !== undefined && { cores: children.cores }),
+    ...(cores !== undefined && { cores }),
     priority,
     ...(reservation !== undefined && { reservation }),
-    isIsolated: isolate !== undefined || container !== undefined,
+    isIsolated:
+      isolate !== undefined || container !== undefined || (parent.parent !== undefined && !parent.parent.trusted),
     hasNetwork: isolate?.network ?? true,
   }
 }

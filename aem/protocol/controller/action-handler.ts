@@ -31,7 +31,8 @@ import {
 import type { Placer } from '../placement/index.ts'
 import { isStopping, type JobContext, type RemovalDeadline, retryForever } from '../ports/index.ts'
 import type { ControllerDependencies } from './controller-ports.ts'
-import { appendSentEvent, resizeJob, cancelWithParent } from './job-changes.ts'
+import { cancelMembers, descendantsOf } from './descendants.ts'
+import { appendSentEvent, resizeJob } from './job-changes.ts'
 import type { JobTable } from './job-table.ts'
 import { JobUpdater } from './job-updater.ts'
 
@@ -101,12 +102,8 @@ export class ActionHandler {
       isFinal(view.state) || view.cancelling ? undefined : { type: 'cancelling', by, reason },
     )
     job.wakeAll()
-    await Promise.all(
-      this.#table.childrenOf(job.id).map(async (child) => {
-        await retryForever(this.#context, child.id, () => cancelWithParent(child, by))
-        this.#table.arrayRun(child.id)?.ranges.review()
-      }),
-    )
+    if (job.view.description.children || job.view.lineage?.submitsJobs)
+      await cancelMembers(this.#context, this.#table, job, { select: (family) => descendantsOf([job.id], family), by })
     return job.view
   }
 

@@ -11,28 +11,33 @@ import {
   type JobView,
   type VerifiedSubmission,
 } from '../model/index.ts'
+import { replacedIn } from './descendants.ts'
 
-/** A controller keeps every child until its parent ends, so one parent must not fill its table. */
+/** A controller keeps a whole family for as long as it can grow, so one family must not fill its table. */
 const SUBMISSIONS_COUNT_MAX = 5_000
 
-/** Throws unless a parent, in this state and with these children, may have one more. */
+/** Throws unless the job with the grant, `parent`, may have one more descendant, and `submitter` may still submit it. */
 export function requireAdmissible(
-  { owner, submission: { description } }: VerifiedSubmission,
-  parent: JobView,
+  id: JobId,
+  { owner, submission }: VerifiedSubmission,
+  { parent, submitter }: { readonly parent: JobView; readonly submitter: JobView },
   children: readonly ControlledJob[],
 ): void {
+  const { description, lineage } = submission
   const limits = parent.description.children
-  const isRunningThere = parent.units.some(
-    (unit) => unit.node === description.parent?.node && isUnitWanted(parent, unit),
-  )
+  const isRunningThere =
+    submitter.attempt === lineage?.attempt &&
+    submitter.units.some((unit) => unit.node === lineage.node && isUnitWanted(submitter, unit))
   if (!limits || owner !== parent.owner || !isRunningThere)
-    throw new RoostError('DENIED', `job ${parent.id} cannot submit jobs, because it is being stopped or has ended`)
-  const usedCount = children.reduce((sum, { view }) => sum + jobsCountOf(view.description), 0)
+    throw new RoostError('DENIED', `job ${submitter.id} cannot submit jobs, because it is being stopped or has ended`)
+  const family = children.map(({ view }) => view)
+  const replaced = replacedIn([...family, { id, description, lineage }])
+  const usedCount = family.reduce((sum, view) => sum + (replaced.has(view.id) ? 0 : jobsCountOf(view.description)), 0)
   if (usedCount + jobsCountOf(description) > limits.count)
     throw new RoostError(
       'QUOTA_EXCEEDED',
       `job ${parent.id} may submit ${countText(limits.count, 'job')}; it has submitted ${usedCount} and asks for ${jobsCountOf(description)} more`,
-      { hint: 'submit the parent with a higher --children; each array element counts' },
+      { hint: "submit the parent with a higher --children; each array element and each child's child counts" },
     )
   if (children.length >= SUBMISSIONS_COUNT_MAX)
     throw new RoostError(

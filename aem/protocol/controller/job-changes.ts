@@ -44,8 +44,12 @@ export async function appendSentEvent(
     : `the job has reached its limit of ${SENT_COUNT_MAX} sent events`
 }
 
-/** Cancels a child because its parent was cancelled. */
-export async function cancelWithParent(child: ControlledJob, by: string): Promise<void> {
-  const event = { type: 'cancelling', by, reason: 'its parent was cancelled' } as const
+/** Cancels a child because its parent was cancelled, or for another reason. */
+export async function cancelWithParent(
+  child: ControlledJob,
+  by: string,
+  reason = 'its parent was cancelled',
+): Promise<void> {
+  const event = { type: 'cancelling', by, reason } as const
   if (await child.append((view) => (isFinal(view.state) || view.cancelling ? undefined : event))) child.wakeAll()
 }

@@ -17,6 +17,7 @@ import { ArrayRun } from './array-run.ts'
 import type { ControllerDependencies } from './controller-ports.ts'
 import { firstAttemptOf } from './range-leases.ts'
 import { requireAdmissible } from './child-limits.ts'
+import { submitterOf } from './descendants.ts'
 
 /**
  * The maximum number of jobs that a controller keeps. At the limit it evicts the oldest finished job, or fails with
@@ -44,8 +45,10 @@ export class JobTable {
   /** Unfinished jobs that have nodes. */
   readonly #placed = new Set<JobId>()
   readonly #ended = new EndedJobs()
-  /** The children of each job that has any. */
+  /** The descendants of each job with a grant that has any. */
   readonly #children = new Map<JobId, Set<ControlledJob>>()
+  /** Those of them that are unfinished and may submit more. */
+  readonly #submitting = new Map<JobId, Set<JobId>>()
 
   constructor(
     context: JobContext,
@@ -96,8 +99,25 @@ export class JobTable {
     return this.#jobs.values()
   }
 
+  /** Returns all descendants of the job that holds the grant under which this job submits, or was submitted. */
+  familyOf({ id, description }: Pick<JobView, 'id' | 'description'>): ControlledJob[] {
+    return this.childrenOf(description.parent?.job ?? id)
+  }
+
+  /** Returns all descendants of a job with a grant. */
   childrenOf(jobId: JobId): ControlledJob[] {
     return [...(this.#children.get(jobId) ?? [])]
+  }
+
+  /** Returns who is cancelling or has cancelled one of a job's ancestors. */
+  cancellerAbove(view: JobView): string | undefined {
+    for (let above = this.#submitterOf(view); above; above = this.#submitterOf(above.view))
+      if (above.view.cancelling) return above.view.cancelling.by
+    return undefined
+  }
+
+  #submitterOf(child: Pick<JobView, 'description' | 'lineage'>): ControlledJob | undefined {
+    return this.#jobs.get(submitterOf(child) ?? '')
   }
 
   parentOf({ description: { parent } }: Pick<JobView, 'description'>): ControlledJob | undefined {
@@ -216,19 +236,22 @@ export class JobTable {
     await this.#ports.jobs.remove(jobId)
   }
 
-  /** A child stays until its parent has ended, because it counts against the parent's limit. */
+  /** A family stays until none of it can submit any more, because each child counts against the limit. */
   #mayForget(view: JobView): boolean {
+    if (this.#submitting.has(view.description.parent?.job ?? view.id)) return false
     return isFinal(view.state) && isFinal(this.parentOf(view)?.view.state ?? 'done')
   }
 
-  /** Admits one child at a time, while its parent can be neither cancelled nor requeued. */
+  /** Admits one child of a family at a time, while its submitter can be neither cancelled nor requeued. */
   async #acceptChild(jobId: JobId, checked: VerifiedSubmission): Promise<JobView> {
     const parent = this.parentOf(checked.submission)
-    if (!parent) throw new RoostError('DENIED', `the parent of job ${jobId} is not in this job log`)
-    return parent.whileUnchanged(async (view) => {
-      requireAdmissible(checked, view, this.childrenOf(parent.id))
+    const submitter = this.#submitterOf(checked.submission)
+    if (!parent || !submitter) throw new RoostError('DENIED', `the parent of job ${jobId} is not in this job log`)
+    const admit = async (): Promise<JobView> => {
+      requireAdmissible(jobId, checked, { parent: parent.view, submitter: submitter.view }, this.childrenOf(parent.id))
       return this.#accept(jobId, checked)
-    })
+    }
+    return parent.whileUnchanged(submitter === parent ? admit : () => submitter.whileUnchanged(admit))
   }
 
   async #accept(jobId: JobId, checked: VerifiedSubmission): Promise<JobView> {
@@ -275,6 +298,7 @@ export class JobTable {
     const parent = job.view.description.parent?.job
     if (parent) this.#children.set(parent, (this.#children.get(parent) ?? new Set<ControlledJob>()).add(job))
     this.#countChildren(job.id)
+    this.#countSubmitter(job.view)
     const [first] = events
     if (first?.type === 'submitted') this.#keys.keep(job.id, first)
     if (job.view.array && !isFinal(job.view.state))
@@ -294,6 +318,7 @@ export class JobTable {
   readonly #onEvent = (event: JobEvent, view: JobView): void => {
     this.#count(view)
     if (event.type === 'ended') this.#countChildren(view.id)
+    if (event.type === 'ended') this.#countSubmitter(view)
     if (event.type === 'ended') this.#ports.ends.ended(view.id)
     this.#ports.onJobEvent(event, view)
   }
@@ -305,6 +330,21 @@ export class JobTable {
     else this.#placed.delete(view.id)
     if (this.#mayForget(view)) this.#ended.add(view.id, view.endedAtMs!)
     else this.#ended.delete(view.id)
+  }
+
+  /** Notes whether a child can still submit, and recounts its family if it is the first or last that can. */
+  #countSubmitter({ id, state, lineage, description: { parent } }: JobView): void {
+    if (!parent || !lineage?.submitsJobs) return
+    const wasOpen = this.#submitting.has(parent.job)
+    const submitting = this.#submitting.get(parent.job) ?? new Set<JobId>()
+    if (isFinal(state)) submitting.delete(id)
+    else submitting.add(id)
+    if (submitting.size > 0) this.#submitting.set(parent.job, submitting)
+    else this.#submitting.delete(parent.job)
+    if (wasOpen === submitting.size > 0) return
+    this.#countChildren(parent.job)
+    const root = this.#jobs.get(parent.job)
+    if (root) this.#count(root.view)
   }
 
   #countChildren(jobId: JobId): void {

@@ -26,6 +26,7 @@ import type { WaitQueue } from './wait-queue.ts'
 import { FileSaver } from './file-saver.ts'
 import { resumeOf } from '../jobspec/index.ts'
 import { inheritUpdate } from './job-updater.ts'
+import { mayReplaceOthers, replaceEarlierChildren } from './descendants.ts'
 import { cancelWithParent } from './job-changes.ts'
 import { ServiceKeeper } from './service-keeper.ts'
 
@@ -48,6 +49,7 @@ interface JobLifecycleDependencies {
 export class JobLifecycle {
   readonly #context: JobContext
   readonly #nodes: ControllerDependencies['nodes']
+  readonly #ends: ControllerDependencies['ends']
   readonly #leadership: Leadership
   readonly #table: JobTable
   readonly #placer: Placer
@@ -61,6 +63,7 @@ export class JobLifecycle {
   constructor({ context, ports, leadership, table, placer, queue, reports, graceMs }: JobLifecycleDependencies) {
     this.#context = context
     this.#nodes = ports.nodes
+    this.#ends = ports.ends
     this.#leadership = leadership
     this.#table = table
     this.#placer = placer
@@ -100,13 +103,14 @@ export class JobLifecycle {
       await (isUnplaced(job.view) && !job.view.array ? this.#queue.throttle(say) : say())
     }
     // The previous controller may have failed halfway through a cancellation.
-    const by = this.#table.parentOf(job.view)?.view.cancelling?.by
+    const by = this.#table.cancellerAbove(job.view)
     if (by !== undefined) await retryForever(this.#context, job.id, () => cancelWithParent(job, by))
     await this.drive(job)
   }
 
   /** Runs a job until it ends or is parked. `loggedMs` is when its reason for waiting was last logged. */
   async drive(job: ControlledJob, loggedMs = -Infinity): Promise<void> {
+    if (mayReplaceOthers(job.view)) await replaceEarlierChildren(this.#context, this.#table, this.#ends, job)
     const array = this.#table.arrayRun(job.id)
     if (array) {
       await this.#dependencyWaiter.pass(job)

@@ -6,7 +6,7 @@ export const CHILDREN_MAX = 10_000_000
 
 /** The limits on the jobs that a job submits. */
 export interface ChildLimits {
-  /** How many it may submit over all its attempts. Each array element counts. */
+  /** How many it and its descendants may submit. Each array element counts, unless a later attempt has replaced it. */
   readonly count: number
   /** How many cores they may have at once. Default: no limit. */
   readonly cores?: number
@@ -14,8 +14,9 @@ export interface ChildLimits {
 
 /** What a controller records in a child about the job that submitted it. */
 export interface Parent {
+  /** The job that holds the owner's grant. `Lineage` says which of its family submitted the child. */
   readonly job: JobId
-  /** The node on which the parent ran, and which therefore wrote the child's description. */
+  /** The node on which the submitter ran, and which therefore wrote the description, or a hash if several had a hand in it. */
   readonly node: string
   /** A copy of the parent's limit, which outlasts the parent's log. */
   readonly cores?: number

@@ -169,3 +169,4 @@ export {
   type SiteMappings,
   type UriMap,
 } from './mappings.ts'
+export type { ChildLimits } from './children.ts'

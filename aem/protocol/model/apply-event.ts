@@ -222,7 +222,7 @@ export function leasedViewOf({ array, ...job }: JobView, element: number): JobVi
 }
 
 function firstView(event: JobEvent & { type: 'submitted' }): JobView {
-  const { description, inputs } = readSubmission(event.body)
+  const { description, inputs, lineage } = readSubmission(event.body)
   const commit = commitOf(event.body)
   const array = parseElementId(event.jobId) ? undefined : description.array
   const held = description.hold && !parseElementId(event.jobId) && { by: event.owner, reason: 'submitted on hold' }
@@ -233,6 +233,7 @@ function firstView(event: JobEvent & { type: 'submitted' }): JobView {
     description,
     inputs,
     ...(commit && { commit }),
+    ...(lineage && { lineage }),
     state: 'submitted',
     reason: 'accepted; looking for nodes',
     ...(held && { held, state: 'held', reason: held.reason }),

@@ -169,3 +169,4 @@ export {
   type CopyPermit,
 } from './copy-permit.ts'
 export { provesClaim } from './verify-permit.ts'
+export type { Lineage } from './lineage.ts'

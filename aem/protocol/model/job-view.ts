@@ -18,6 +18,7 @@ import {
   type JobEventPayload,
   type Silence,
 } from './events.ts'
+import type { Lineage } from './lineage.ts'
 import type { InputFile } from './unit-order.ts'
 
 /** A job's state, derived from its log. Times are Unix milliseconds by the controller's clock. */
@@ -33,6 +34,7 @@ export interface JobView extends Resizing {
   readonly inputs: readonly InputFile[]
   /** The Git commit of the job's folder, with `-dirty` if tracked files differed. */
   readonly commit?: string
+  readonly lineage?: Lineage
   readonly state: JobState
   /** A human-readable explanation of the state. */
   readonly reason: string

@@ -32,6 +32,7 @@ import {
   resumeOf,
   type JobDescription,
 } from '../jobspec/index.ts'
+import { lineageOf, type Lineage } from './lineage.ts'
 import type { Assignment } from './unit-log.ts'
 import { inputFiles, type InputFile, type UnitOrder } from './unit-order.ts'
 import { SERVE_ACTION } from './copy-permit.ts'
@@ -82,6 +83,7 @@ export interface Submission {
   readonly loans?: readonly KeyedVolumeGrant[]
   /** For a job with `children`: the owner's signed `job.children` request. */
   readonly grant?: NonNullable<Plain>
+  readonly lineage?: Lineage
 }
 
 /**
@@ -151,6 +153,7 @@ export function readSubmission(value: unknown): Submission {
   if (description.children && !grant) throw malformedJob(['children'], 'the job has no signed grant (`job.children`)')
   if (description.service && serviceGrantOf(value) === undefined)
     throw malformedJob(['service'], `the job has no grant for its name (\`${SERVE_ACTION}\`)`)
+  const lineage = lineageOf(value)
   const requestsOneCore = Number((raw as { readonly cores?: unknown }).cores) === 1
   return {
     controller,
@@ -160,6 +163,7 @@ export function readSubmission(value: unknown): Submission {
     ...(key !== undefined && { key }),
     ...(grant ? { grant } : {}),
     ...(loans && { loans }),
+    ...(lineage && { lineage }),
   }
 }
 
@@ -228,6 +232,7 @@ export function orderOf(submission: Submission, owner: string, assignment: Assig
     ...(assignment.isInterim && { isInterim: true }),
     owner,
     ...(description.children && { submitsJobs: true }),
+    ...(submission.lineage?.submitsJobs && { submitsJobs: true, isChild: true }),
     ...(description.parent && !description.parent.trusted && { writtenBy: description.parent.node }),
     peers,
     ...(hosts && { hosts }),

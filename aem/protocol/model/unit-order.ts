@@ -159,8 +159,10 @@ export interface UnitOrder extends SupervisionOrder, LeaseTerms {
   readonly isInterim?: boolean
   /** The user's key id. */
   readonly owner: string
-  /** Set if the job has `children`. */
+  /** Set if the job has `children`, or shares those of the job that submitted it. */
   readonly submitsJobs?: boolean
+  /** Set in the second case. */
+  readonly isChild?: boolean
   /** For a child that is not trusted like its owner: the node of its parent. */
   readonly writtenBy?: string
   /** The node of each unit, by index. */
@@ -312,6 +314,7 @@ export const unitOrder: Shape<UnitOrder> = shape.record({
   isInterim: shape.optional(shape.boolean),
   owner: shape.peerId,
   submitsJobs: shape.optional(shape.boolean),
+  isChild: shape.optional(shape.boolean),
   writtenBy: shape.optional(shape.text(64)),
   peers: shape.list(shape.peerId, NODES_MAX),
   hosts: shape.optional(unitHosts),

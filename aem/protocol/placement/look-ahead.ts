@@ -10,23 +10,25 @@ type Candidates = FindAnswer['candidates']
 type Candidate = Candidates[number]
 
 /**
- * Orders free nodes by how likely a job is to finish on them: first by their lending hours and then, for a long job, by
+ * Orders free nodes by how likely a job is to finish on them: first by their lending hours and then, for a long job or a parent, by
  * their availability. It excludes no node, so it never leaves one idle.
  */
 export class LookAhead {
   readonly #runMs: number
   readonly #hasLimit: boolean
+  /** Whether a move costs much. A parent that starts again repeats its children's work too. */
+  readonly #prefersSteady: boolean
 
   /** Without a description, all nodes are equal. */
-  constructor(description: Pick<JobDescription, 'limits'> | undefined) {
+  constructor(description: Pick<JobDescription, 'limits' | 'children'> | undefined) {
     this.#runMs = description ? (description.limits.timeMs ?? UNLIMITED_MS) : 0
     this.#hasLimit = description?.limits.timeMs !== undefined
+    this.#prefersSteady = this.#runMs >= LONG_JOB_MS || description?.children !== undefined
   }
 
   /** Returns whether `count` of these nodes are good enough that a wider search is not worth its cost. */
   suffices(nodes: Candidates, count: number): boolean {
-    const mayLeave = (node: Candidate): boolean =>
-      this.#runMs >= LONG_JOB_MS && availabilityOf(node)?.kind === 'sometimes'
+    const mayLeave = (node: Candidate): boolean => this.#prefersSteady && availabilityOf(node)?.kind === 'sometimes'
     return nodes.filter((node) => this.#lackingMs(node) === 0 && !mayLeave(node)).length >= count
   }
 
@@ -51,7 +53,7 @@ export class LookAhead {
     // Whole hours, so that machines with the same schedule are equal.
     const lackingHours = (node: Candidate): number => Math.ceil(this.#lackingMs(node) / 3_600_000)
     const byHours = lackingHours(one) - lackingHours(other)
-    if (byHours !== 0 || this.#runMs < LONG_JOB_MS) return byHours
+    if (byHours !== 0 || !this.#prefersSteady) return byHours
     return compareAvailability(availabilityOf(one), availabilityOf(other))
   }
 

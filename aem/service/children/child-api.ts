@@ -33,6 +33,7 @@ import {
   encodeStatement,
   jobListSchema,
   JOBS_LISTED_DEFAULT,
+  JOBS_LISTED_MAX,
   readForm,
   STATEMENT_HEADER,
   type JobList,
@@ -56,6 +57,8 @@ interface Call extends Family {
   readonly node: PeerId
   /** The parent's submission. */
   readonly submission: Submission
+  /** The submission with the grant. */
+  readonly granted: Submission
   readonly method: string
   readonly url: URL
   readonly request: Request
@@ -80,7 +83,8 @@ export class ChildApi {
     const family = agent.familyOf(unitId, node)
     const { owner, submission } = agent.verify(family.parent.statement)
     const url = new URL(`http://roost${path}`)
-    const call: Call = { ...family, node, submission, method, url, request }
+    const granted = family.root === family.parent ? submission : agent.verify(family.root.statement).submission
+    const call: Call = { ...family, node, submission, granted, method, url, request }
     switch (`${method} ${url.pathname}`) {
       case 'POST /jobs':
         // The signature of a member whose jobs are draining is still valid.
@@ -114,7 +118,8 @@ export class ChildApi {
     const { crypto, check, logGroups, submissions } = this.#dependencies
     const { parent, submission, node, leadership } = call
     const { statement: asked, files } = await readForm(call.request)
-    const submitter = { id: parent.id, submission, node, isTrusted: this.#isTrusted(call) }
+    const limits = call.granted.description.children!
+    const submitter = { view: parent.view, submission, limits, node, isTrusted: this.#isTrusted(call) }
     const body = childBodyOf((asked as unknown as SignedStatement).statement, submitter, crypto)
     const statement = this.#sign(call, SUBMIT_ACTION, body, jobsReadBy(readSubmission(body).description))
     const verified = VerifiedSubmission.verify(statement, check)
@@ -134,13 +139,16 @@ export class ChildApi {
 
   async #list(call: Call): Promise<Response> {
     const { searchParams } = call.url
-    searchParams.set('parent', call.parent.id)
+    const limit = Number(searchParams.get('limit') ?? JOBS_LISTED_DEFAULT)
+    searchParams.set('parent', call.root.id)
+    // The list has the whole family, of which a child sees only a part.
+    if (call.root !== call.parent) searchParams.set('limit', String(JOBS_LISTED_MAX))
     const response = await this.#dispatch(call, { asPeer: true })
     if (!response.ok) return response
-    const { jobs } = (await response.json()) as JobList
     const own = new Set(call.children.map(({ id }) => id))
-    const isWhole = jobs.length < Number(searchParams.get('limit') ?? JOBS_LISTED_DEFAULT) || jobs.length === own.size
-    return Response.json({ jobs: jobs.filter(({ id }) => own.has(id)), unreached: [], isWhole } satisfies JobList)
+    const jobs = ((await response.json()) as JobList).jobs.filter(({ id }) => own.has(id)).slice(0, limit)
+    const isWhole = jobs.length < limit || jobs.length === own.size
+    return Response.json({ jobs, unreached: [], isWhole } satisfies JobList)
   }
 
   /** Lists the parent's reservation, which is the only one that its children may use. */
@@ -221,7 +229,7 @@ export class ChildApi {
       { action, body, atMs: Math.floor(runtime.wallMs), nonce: new Uint8Array(randomBytes(NONCE_BYTES)) },
       {
         owner: call.parent.view.owner,
-        grant: call.submission.grant ?? {},
+        grant: call.granted.grant ?? {},
         delegation: call.leadership.delegation,
         children: call.children.filter(({ id }) => named.has(id)).map(({ statement }) => statement),
       },

@@ -22,6 +22,7 @@ export {
   jobListSchema,
   jobSchema,
   JOBS_LISTED_DEFAULT,
+  JOBS_LISTED_MAX,
   submittedSchema,
   type EventsQuery,
   type Job,

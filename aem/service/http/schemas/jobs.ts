@@ -21,7 +21,7 @@ export const JOB_BYTES_MAX = 16_777_216
 
 /** The default and the maximum length of a job list. A longer list is cut to the newest jobs. */
 export const JOBS_LISTED_DEFAULT = 1_000
-const JOBS_LISTED_MAX = 20_000
+export const JOBS_LISTED_MAX = 20_000
 
 const copies = z.int().openapi({ description: 'The number of replicas of the job log.' })
 

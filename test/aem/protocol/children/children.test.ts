@@ -62,13 +62,23 @@ async function startParent(fields: object, { seed = 1, tamper = (body: any): Pla
   const { crypto } = runtimes.get(origin)!
   const bodyOf = (
     child: object,
-    { key = undefined as string | undefined, node = unit().node!, isTrusted = false } = {},
-  ) =>
-    childBodyOf(
+    {
+      key = undefined as string | undefined,
+      node = undefined as PeerId | undefined,
+      isTrusted = false,
+      from = id,
+    } = {},
+  ) => {
+    const view = agent().view(from)!
+    const { parent } = agent().familyOf(view.units[0]!.unitId!, view.units[0]!.node!)
+    const { submission } = agent().verify(parent.statement)
+    const limits = verified.submission.description.children!
+    return childBodyOf(
       { body: { description: { run, ...child }, inputs: [], key }, nonce: nonce() },
-      { id, submission: verified.submission, node, isTrusted },
+      { view, submission, limits, node: node ?? view.units[0]!.node!, isTrusted },
       crypto,
     )
+  }
   /** Submits children at the same moment, and returns the id or the error of each. */
   async function submit(...bodies: Plain[]): Promise<string[]> {
     const outcomes = bodies.map(
@@ -91,7 +101,7 @@ test('a child gets no more than its parent, and a countersignature opens no othe
   const verify = (...given: Parameters<typeof bodyOf>) => agent().verify(sign(SUBMIT_ACTION, bodyOf(...given)))
   for (const [child, text] of [
     [{ priority: 1 }, 'higher priority'],
-    [{ children: 1 }, 'children of its own'],
+    [{ children: 1 }, 'limits of its own'],
     [{ cores: 3 }, 'allows 2 at once'],
     [{ exclusive: true }, 'whole nodes'],
     [{ reservation: OTHER_JOB }, 'reservation'],
@@ -129,7 +139,7 @@ describe('in a simulated grid', SLOW, () => {
     await expect(update(grid, id!, { cores: 3 })).rejects.toThrow('may use only 2 cores at once')
   })
 
-  test('the count holds for concurrent requests, and after expiry, a failover and a new attempt', async () => {
+  test('the count holds for concurrent requests, expiry and a failover, and a new attempt inherits only keyed children', async () => {
     const { grid, origin, id, agent, unit, bodyOf, submit } = await startParent({ children: 5 })
     const [first, ...others] = await submit(
       bodyOf({}, { key: 'a' }),
@@ -147,12 +157,102 @@ describe('in a simulated grid', SLOW, () => {
     expect(() => agent().familyOf(before.unitId!, before.node!)).toThrow('not a running unit')
     expect(agent().familyOf(unit().unitId!, unit().node!).children).toHaveLength(2)
     const node = grid.ids.find((one) => one !== unit().node)!
-    expect(await submit(bodyOf({}, { key: 'a' }), bodyOf({}, { node }), bodyOf({}), bodyOf({}))).toEqual([
+    const again = [bodyOf({}, { key: 'a' }), bodyOf({}, { node }), bodyOf({ array: '1-4' }), bodyOf({})]
+    expect(await submit(...again)).toEqual([
       first,
       expect.stringContaining('cannot submit jobs'),
       expect.stringMatching(/^\w{26}$/),
       expect.stringContaining('has submitted 5'),
     ])
+  })
+
+  test('a parent that starts again replaces its children, and none runs beside its successor', async () => {
+    const { grid, origin, id, agent, bodyOf, submit, stateOf } = await startParent({ children: 5 })
+    const long = { run: 'exit 0 after 600000' }
+    const [plain, keyed, needed, middle] = await submit(
+      bodyOf(long),
+      bodyOf(long, { key: 'a' }),
+      bodyOf(long),
+      bodyOf({ ...long, children: 5 }),
+    )
+    const [below] = await submit(bodyOf(long, { from: middle }))
+    const earlier = [plain!, middle!, below!, keyed!, needed!]
+    grid.sign('requeue', id, origin)
+    await grid.sim.run(20_000)
+    expect(agent().view(id)).toMatchObject({ state: 'running', attempt: 2 })
+    expect(earlier.map(stateOf)).toEqual(Array(5).fill('running'))
+
+    const [, fresh] = await submit(bodyOf({ after: [needed] }), bodyOf(long))
+    await grid.sim.run(20_000)
+    expect([...earlier, fresh!].map(stateOf)).toEqual([...Array(3).fill('cancelled'), ...Array(3).fill('running')])
+    expect(agent().view(plain!)!.reason).toContain('its parent started again')
+    const lastEndMs = Math.max(...[plain!, middle!, below!].map((job) => agent().view(job)!.endedAtMs!))
+    expect(agent().view(fresh!)!.startedAtMs).toBeGreaterThan(lastEndMs)
+    expect(await submit(bodyOf({}), bodyOf({}))).toEqual([
+      expect.stringMatching(/^\w{26}$/),
+      expect.stringContaining('has submitted 5'),
+    ])
+  })
+
+  test('a new child waits for an earlier one whose machine is silent', async () => {
+    const { grid, origin, id, agent, leader, unit, bodyOf, submit, stateOf } = await startParent({ children: 4 })
+    const earlier = await submit(...[1, 2, 3].map(() => bodyOf({ run: 'exit 0 after 600000', cores: 4 })))
+    grid.sign('requeue', id, origin)
+    await grid.sim.run(20_000)
+    const nodeOf = (job: JobId) => agent().view(job)!.units[0]!.node!
+    const silent = earlier.find((job) => ![leader(), unit().node].includes(nodeOf(job)))!
+    grid.crash(nodeOf(silent))
+    const [fresh] = await submit(bodyOf({}))
+    await grid.sim.run(5_000)
+    expect(agent().view(fresh!)).toMatchObject({ state: 'queued', reason: expect.stringContaining('earlier attempt') })
+    await grid.sim.run(300_000)
+    expect([silent, fresh!].map(stateOf)).toEqual(['cancelled', 'done'])
+  })
+
+  test('descendants share one allowance, after their ancestors have ended and across a failover', async () => {
+    const leg = { run: 'exit 0 after 100000', children: 3 }
+    const { grid, origin, id, agent, bodyOf, submit, stateOf } = await startParent({ ...leg, run: 'exit 0 after 4000' })
+    const [second] = await submit(bodyOf({ ...leg, run: 'exit 0 after 4000', priority: -1 }))
+    expect(() => bodyOf({ priority: 0 }, { from: second })).toThrow('higher priority than its parent (-1)')
+    const [third] = await submit(bodyOf({ ...leg, where: `NodeId != "${origin}"` }, { from: second }))
+    await grid.sim.run(10_000)
+    expect([id, second!].map(stateOf)).toEqual(['done', 'done'])
+    for (const job of [id, second!]) void agent().forget(job)
+    await grid.sim.run(1_000)
+    grid.crash(origin)
+    await grid.sim.run(60_000)
+    const [fourth, fifth] = await submit(bodyOf({}, { from: third }), bodyOf({}, { from: third }))
+    expect(fifth).toContain('has submitted 3')
+    const { unitId, node } = agent().view(third!)!.units[0]!
+    expect(
+      agent()
+        .familyOf(unitId!, node!)
+        .children.map((child) => child.id),
+    ).toEqual([fourth])
+    await grid.sim.run(200_000)
+    void agent().forget(id)
+    await grid.sim.run(1_000)
+    expect(stateOf(id)).toBeUndefined()
+  })
+
+  test('cancelling a child cancels its descendants, and no other', async () => {
+    const { grid, origin, bodyOf, submit, stateOf } = await startParent({ children: 9 })
+    const leg = { run: 'exit 0 after 600000', children: 9 }
+    const [middle, sibling] = await submit(bodyOf(leg), bodyOf(leg))
+    const [below] = await submit(bodyOf(leg, { from: middle }))
+    const [lowest] = await submit(bodyOf({ hold: true }, { from: below }))
+    grid.cancel(middle!, origin)
+    await grid.sim.run(20_000)
+    expect([below!, lowest!, sibling!].map(stateOf)).toEqual(['cancelled', 'cancelled', 'running'])
+  })
+
+  test('a grandchild shares no cache with the children of either node that had a hand in it', async () => {
+    const { grid, agent, unit, bodyOf, submit } = await startParent({ children: 9 })
+    const [middle] = await submit(bodyOf({ children: 9 }))
+    const authorAt = (node: PeerId) => (bodyOf({}, { from: middle, node }) as any).description.parent.node
+    const other = grid.ids.find((node) => node !== unit().node)!
+    expect(agent().view(middle!)!.description.parent!.node).toBe(authorAt(unit().node!))
+    expect(grid.ids).not.toContain(authorAt(other))
   })
 
   test('the child of an untrusted job is untrusted too', async () => {
