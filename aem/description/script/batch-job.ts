@@ -174,7 +174,8 @@ function noteSiteAssumptions(
     return (isOwn && !path.endsWith('/.bashrc')) || /^\s*(mkdir|rm) |\bactivate\b/.test(line)
   })
   noteActivation(draft, script)
-  const hasSbatch = draft.has('children') || 'children' in overrides
+  const isChild = env?.['ROOST_SUBMITS_AS'] !== undefined && !draft.has('array') && !('array' in overrides)
+  const hasSbatch = isChild || draft.has('children') || 'children' in overrides
   noteFirst(
     SUBMISSION,
     'this does not submit to roost; chain jobs with `roost submit --dependency`, or allow sbatch with --children',

@@ -12,7 +12,7 @@ describe.skipIf(whyUnavailable(['snakemake', 'fusermount3', 'bwrap']))('jobs tha
   let here: Machine
 
   beforeAll(async () => {
-    members = await gridOf(3, machines, stablePort, { all: 'plugins: { aem: { cores: 2 } }' })
+    members = await gridOf(3, machines, stablePort, { all: 'plugins: { aem: { cores: 3 } }' })
     here = members[0]!.machine
   })
 
@@ -34,6 +34,27 @@ describe.skipIf(whyUnavailable(['snakemake', 'fusermount3', 'bwrap']))('jobs tha
 
   test("a child is trusted like its owner if only the owner's machines submitted it", async () => {
     expect(await outputOf('n1', [probe()], '--children', '1')).toEqual(['host'])
+  })
+
+  test.each(['n1', 'n2'])('a batch script on %s submits the next leg, within the first allowance', async (node) => {
+    const script = [
+      '#!/bin/sh',
+      `#SBATCH --nodelist=${node}`,
+      'echo leg $1',
+      'sbatch -Q --wait leg.sh $(($1 + 1)) 2>&1',
+    ]
+    const lines = await outputOf(
+      node,
+      [
+        `printf '%s\\n' '${script.join("' '")}' >leg.sh`,
+        'sbatch -Q --wait leg.sh 1 || true',
+        'for id in $(sacct -nXP -o jobid); do roost logs $id; done',
+      ],
+      '--children',
+      '2',
+    )
+    expect(lines.join('\n')).not.toContain('does not submit')
+    expect(lines.join('\n')).toMatch(/leg 2\n[^]*may submit 2 jobs; it has submitted 2/)
   })
 
   test("an isolated job uses its children and none of its owner's other jobs", async () => {
