@@ -29,7 +29,7 @@ import {
   ownsJobsOf,
 } from '../model/index.ts'
 import type { Placer } from '../placement/index.ts'
-import { isStopping, type JobContext, type RemovalDeadline, retryForever } from '../ports/index.ts'
+import { isStopping, type JobContext, type RemovalDeadline } from '../ports/index.ts'
 import type { ControllerDependencies } from './controller-ports.ts'
 import { cancelMembers, descendantsOf } from './descendants.ts'
 import { appendSentEvent, resizeJob } from './job-changes.ts'
