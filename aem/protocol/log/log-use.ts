@@ -1,12 +1,14 @@
 import type { Runtime } from '../../../overlay/index.ts'
 
 /** How often a log's use is sampled. It is asked for with every heartbeat. */
-const SAMPLE_MS = 250
+const SAMPLE_MS = 100
 /**
  * How long this node must have had work from a log before it counts as using it. The use can move the job's controller
- * here, which a short job should not wait for. A longer delay leaves more time in which the submitter must not vanish.
+ * here, which a trivial job should not wait for. A longer delay leaves more time in which the submitter must not vanish.
  */
-const START_MS = 1_500
+const START_MS = 300
+/** The longest pause within one stretch of work. Short array elements leave gaps. */
+const GAP_MS = 1_500
 /** How long the use outlasts the work, so that the controller does not move back and forth between two jobs. */
 const LINGER_MS = 60_000
 
@@ -32,8 +34,7 @@ export class LogUse {
     const use = this.#uses.get(jobLog) ?? { sampledMs: -Infinity, sinceMs: 0, busyMs: -Infinity, usedMs: -Infinity }
     if (nowMs - use.sampledMs >= SAMPLE_MS) {
       if (hasWork()) {
-        // Short array elements leave gaps.
-        if (nowMs - use.busyMs > START_MS) use.sinceMs = nowMs
+        if (nowMs - use.busyMs > GAP_MS) use.sinceMs = nowMs
         use.busyMs = nowMs
         if (nowMs - use.sinceMs >= START_MS || nowMs - use.usedMs < LINGER_MS) use.usedMs = nowMs
       }

@@ -13,14 +13,14 @@ function play(...periods: [hasWork: boolean, forMs: number][]) {
   })
 }
 
-test('short jobs are no use of a log', () => {
-  expect(play([true, 1_000], [false, 3_000], [true, 1_000])).toEqual([false, false, false])
+test('trivial jobs are no use of a log', () => {
+  expect(play([true, 400], [false, 3_000], [true, 400])).toEqual([false, false, false])
 })
 
-test('a stream of short jobs is', () => {
-  expect(play([true, 600], [false, 400], [true, 600], [false, 400], [true, 600]).at(-1)).toBe(true)
+test('a stream of trivial jobs is', () => {
+  expect(play([true, 200], [false, 800], [true, 200]).at(-1)).toBe(true)
 })
 
-test('the use lasts from two seconds into the work until a minute after it', () => {
-  expect(play([true, 2_000], [false, 58_000], [false, 3_000])).toEqual([true, true, false])
+test('the use lasts from half a second into the work until a minute after it', () => {
+  expect(play([true, 600], [false, 58_000], [false, 3_000])).toEqual([true, true, false])
 })
