@@ -3,7 +3,7 @@ export { placedOf, unitName } from './elements.ts'
 export { after, shortId, usageText } from './format.ts'
 export type { ItemList } from './item-files.ts'
 export { expandItems, itemFileOf, itemLabels, listItems, type Expanded } from './items.ts'
-export { readActionRequest, sendJobAction, sendJobActionToAll } from './job-action.ts'
+export { readActionRequest, sendJobAction, sendJobActionToAll, type ActionTargets } from './job-action.ts'
 export {
   allEvents,
   chunksOf,

@@ -1,7 +1,7 @@
 import type { z } from 'zod'
 import type { CommandContext } from '../../overlay/contract/index.ts'
 import { asRoostError, RoostError } from '../../overlay/index.ts'
-import { signedNameOf, type JobAction, type Span, type JobChanges } from '../protocol/index.ts'
+import { isFinal, signedNameOf, type JobAction, type Span, type JobChanges } from '../protocol/index.ts'
 import type { Job } from '../service/index.ts'
 import { shortId } from './format.ts'
 import { requestJson } from './job-api.ts'
@@ -40,43 +40,75 @@ export async function sendJobAction(
   })
 }
 
-/** Applies an action to several jobs, all of which are looked up first. `describe` formats the result for each. */
+/** Enough requests in flight for the job log to commit them in batches. */
+const ACTIONS_AT_ONCE = 32
+
+/** The jobs that a command acts on: named by the user, or listed by its filters. */
+export type ActionTargets =
+  | { readonly names: readonly string[] }
+  /** A listed job whose state does not allow the action is reported and skipped. */
+  | { readonly listed: readonly Pick<Job, 'id' | 'state'>[] }
+
+type ActionRequest = ActionTargets &
+  JobActionParameters & {
+    readonly describe: (job: Job, grid: CommandContext) => string | Promise<string>
+  }
+
+/**
+ * Applies an action to several jobs, all of which are looked up first. `describe` formats the result for each. After a
+ * failure, starts no more requests.
+ */
 export async function sendJobActionToAll(
   context: CommandContext,
   action: JobAction,
-  {
-    names,
-    describe,
-    skipsConflicts = false,
-    ...parameters
-  }: {
-    names: readonly string[]
-    /** Reports a job whose state does not allow the action, and continues with the others. */
-    skipsConflicts?: boolean
-    describe: (job: Job, grid: CommandContext) => string | Promise<string>
-  } & JobActionParameters,
+  { describe, ...request }: ActionRequest,
 ): Promise<void> {
-  const found = await findJobs(context, names)
-  const jobs: { id: string; state: string }[] = []
-  for (const {
-    grid,
-    job: { id },
-  } of found) {
+  const { names, listed, ...parameters } = { names: undefined, listed: undefined, ...request }
+  const found = listed?.map((job) => ({ job, grid: context })) ?? (await findJobs(context, names ?? []))
+  const states = new Map<string, string>()
+  const act = async ({ grid, job: { id } }: (typeof found)[number]): Promise<void> => {
     const job = await sendJobAction(grid, action, { id, ...parameters }).catch((thrown: unknown) => {
       const { code, message } = asRoostError(thrown)
-      if (!skipsConflicts || code !== 'CONFLICT') throw thrown
+      if (!listed || code !== 'CONFLICT') throw thrown
       context.output.progress(`skipped: ${message}`)
     })
-    if (!job) continue
+    if (!job) return
     context.output.line(await describe(job, grid))
     if (job.interruption === 'frozen' || job.interruption === 'out-of-contact')
       context.output.progress(
         `${shortId(id)} is on a machine that is out of contact, so this has yet to take effect there; see \`roost why ${shortId(id)}\``,
         'warning',
       )
-    jobs.push({ id, state: job.state })
+    states.set(id, job.state)
   }
-  context.output.document({ jobs })
+  // A few jobs are handled in the order given.
+  const atOnceCount = found.length > ACTIONS_AT_ONCE ? ACTIONS_AT_ONCE : 1
+  // Cancelling a running job first would start one that is about to be cancelled.
+  const { first = [], last = [] } = Object.groupBy(found, ({ job }) =>
+    action === 'cancel' && !WAITING_STATES.has(job.state) && !isFinal(job.state) ? 'last' : 'first',
+  )
+  for (const some of [first, last]) await forEachUntilFailure(some, atOnceCount, act)
+  context.output.document({
+    jobs: found.flatMap(({ job: { id } }) => (states.has(id) ? { id, state: states.get(id) } : [])),
+  })
+}
+
+const WAITING_STATES: ReadonlySet<string> = new Set(['submitted', 'queued', 'held'])
+
+/** Throws the first failure, once the tasks that had begun have ended. */
+async function forEachUntilFailure<Item>(
+  items: readonly Item[],
+  atOnceCount: number,
+  task: (item: Item) => Promise<void>,
+): Promise<void> {
+  const failures: unknown[] = []
+  let next = 0
+  const work = async (): Promise<void> => {
+    while (next < items.length && failures.length === 0)
+      await task(items[next++]!).catch((thrown: unknown) => failures.push(thrown))
+  }
+  await Promise.all(Array.from({ length: atOnceCount }, work))
+  if (failures.length > 0) throw failures[0]
 }
 
 /** Reads the JSON body of a request from the web console. Throws `USAGE` if it does not match the schema. */

@@ -16,7 +16,7 @@ export async function cancel(
   const describe = ({ id, state, description }: Job): string =>
     `${shortId(id)} ${isFinal(state) ? `has ended: ${state}` : 'is being cancelled'}` +
     (description?.children ? '; any unfinished children are being cancelled' : '')
-  await actOnSelection(context, 'cancel', names, filters, (selected, skipsConflicts) =>
-    sendJobActionToAll(context, 'cancel', { names: selected, reason, describe, skipsConflicts }),
+  await actOnSelection(context, 'cancel', names, filters, (targets) =>
+    sendJobActionToAll(context, 'cancel', { ...targets, reason, describe }),
   )
 }

@@ -10,8 +10,8 @@ export async function hold(
   { reason, ...filters }: ActionOptions,
 ): Promise<void> {
   const describe = ({ id }: Job): string => `${shortId(id)} is held`
-  await actOnSelection(context, 'job hold', names, filters, (selected, skipsConflicts) =>
-    sendJobActionToAll(context, 'hold', { names: selected, reason, describe, skipsConflicts }),
+  await actOnSelection(context, 'job hold', names, filters, (targets) =>
+    sendJobActionToAll(context, 'hold', { ...targets, reason, describe }),
   )
 }
 
@@ -22,8 +22,8 @@ export async function release(
   filters: ActionOptions = {},
 ): Promise<void> {
   const describe = ({ id, state }: Job): string => `${shortId(id)} is released: ${state}`
-  await actOnSelection(context, 'job release', names, filters, (selected, skipsConflicts) =>
-    sendJobActionToAll(context, 'release', { names: selected, describe, skipsConflicts }),
+  await actOnSelection(context, 'job release', names, filters, (targets) =>
+    sendJobActionToAll(context, 'release', { ...targets, describe }),
   )
 }
 

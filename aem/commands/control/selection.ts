@@ -1,8 +1,8 @@
 import type { CommandContext } from '../../../overlay/contract/index.ts'
 import { RoostError } from '../../../overlay/index.ts'
-import { requestJson, requireCoverage } from '../../client/index.ts'
+import { requestJson, requireCoverage, type ActionTargets } from '../../client/index.ts'
 import type { JobList } from '../../service/index.ts'
-import { jobQueryOf, type JobFilters } from '../job-filters.ts'
+import { jobQueryOf, JOBS_COUNT_MAX, type JobFilters } from '../job-filters.ts'
 
 export interface ActionOptions extends JobFilters {
   readonly reason?: string
@@ -22,22 +22,21 @@ export async function actOnSelection(
   command: string,
   names: readonly string[],
   filters: JobFilters,
-  act: (names: readonly string[], isSelected: boolean) => Promise<void>,
+  act: (targets: ActionTargets) => Promise<void>,
 ): Promise<void> {
   if (!hasFilters(filters) && names.length === 0)
     throw new RoostError('USAGE', "missing required argument 'jobs'", {
       hint: `name the jobs, or select them with --all or a filter; see \`roost help ${command}\``,
     })
-  if (!hasFilters(filters)) return act(names, false)
+  if (!hasFilters(filters)) return act({ names })
   if (names.length > 0)
     throw new RoostError('USAGE', 'job ids cannot be combined with --all or filters', { hint: 'give one or the other' })
   const { all: _all, member = 'me', ...rest } = filters
-  const list = await requestJson<JobList>(context, `/jobs?${await jobQueryOf(context, { ...rest, member })}`)
+  const query = await jobQueryOf(context, { ...rest, member })
+  query.set('limit', String(JOBS_COUNT_MAX))
+  const list = await requestJson<JobList>(context, `/jobs?${query}`)
   if (list.jobs.length === 0) context.output.progress('no unfinished job matches')
-  await act(
-    list.jobs.map(({ id }) => id),
-    true,
-  )
+  await act({ listed: list.jobs })
   requireCoverage(context, list, 'the list of matching jobs')
   if (!list.isWhole)
     throw new RoostError('BUSY', `only the newest ${list.jobs.length} matching jobs were covered`, {

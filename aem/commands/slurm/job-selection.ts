@@ -5,14 +5,13 @@ import type { Job, JobList, JobSummary } from '../../service/index.ts'
 import { usageError, CLUSTER_NAME, type Arguments } from '../../slurm/index.ts'
 import { findJob, loadNames, requestJson, requireCoverage, shortId, fetchQueues } from '../../client/index.ts'
 import { userName } from '../invocation.ts'
+import { JOBS_COUNT_MAX } from '../job-filters.ts'
 import { JobRow, type Listing } from './job-row.ts'
 import { runningStateOf, SLURM_STATES, type SlurmState } from './states.ts'
 import { listOf } from './tool.ts'
 
 /** How long squeue and scontrol still list a job after its end, which is Slurm's default `MinJobAge`. */
 export const MIN_JOB_AGE_MS = 300_000
-/** The most jobs that the daemon lists. */
-const JOBS_COUNT_MAX = 20_000
 const REQUESTS_AT_ONCE = 8
 /** If more of an array's elements are in one state, they share a row, because each row may cost a request. */
 const GROUP_ROWS_MAX = 10_000
@@ -103,7 +102,10 @@ export async function actOnJobs(
   if (selection.ids?.some((id) => id.trim() === '')) throw usageError('Invalid job id specified: it is empty')
   const { rows, unknown } = await selectJobs(context, { ...selection, isStrict: true })
   const errors = unknown.map(invalidJob)
-  await mapBatches(rows, (row) => act(row).catch((thrown: unknown) => errors.push(asRoostError(thrown))))
+  // Ending a job may start a pending one that is also selected, so those go first.
+  const { pending = [], others = [] } = Object.groupBy(rows, (row) => (row.isPending ? 'pending' : 'others'))
+  for (const some of [pending.toReversed(), others])
+    await mapBatches(some, (row) => act(row).catch((thrown: unknown) => errors.push(asRoostError(thrown))))
   const [first] = errors
   if (first)
     throw new RoostError(first.code, errors.map(({ message }) => message).join('; '), {
