@@ -1,4 +1,4 @@
-import { parseDurationMs } from '../overlay/attributes/index.ts'
+import { parseUnitDurationMs } from '../lib/terminal/index.ts'
 import { nearest, RoostError } from '../overlay/error/index.ts'
 import { SAMPLING_ATTACKS, type AttackName } from './adversary/index.ts'
 import { compressChurn, readChurn } from './churn/index.ts'
@@ -237,7 +237,7 @@ export function readNodes(scenario: Scenario, text: string | undefined, { shape 
 const DURATION_MS = { min: 10_000, max: 365 * 86_400_000 }
 
 function readDuration(flag: string, text: string): number {
-  const durationMs = /[a-z]$/i.test(text) ? parseDurationMs(text) : undefined
+  const durationMs = parseUnitDurationMs(text)
   if (durationMs !== undefined && durationMs >= DURATION_MS.min && durationMs <= DURATION_MS.max) return durationMs
   throw usage(`${flag}: "${text}" is not a duration from 10s to 365d, with its unit`)
 }

@@ -1,7 +1,7 @@
 import { basename, isAbsolute, normalize, resolve, sep } from 'node:path'
 import type { Command } from 'commander'
 import { RoostError, type Plain } from '../../overlay/index.ts'
-import { inDays } from '../../lib/terminal/index.ts'
+import { portableDuration } from '../../lib/terminal/index.ts'
 import { malformedJob, mergeFields, STAGE_COUNT_MAX, volumePathOf, type JobFields } from '../protocol/index.ts'
 import { anyWholeNumber, collect, wholeNumber } from './arguments.ts'
 import type { InputSource } from '../client/index.ts'
@@ -368,7 +368,7 @@ function valueOf(row: JobOption, options: JobOptions): Plain | undefined {
     .slice(2)
     .replaceAll(/-(.)/g, (_, letter: string) => letter.toUpperCase())
   const value = options[name as keyof JobOptions]
-  return typeof value === 'string' && row.flags.endsWith('<duration>') ? inDays(value) : value
+  return typeof value === 'string' && row.flags.endsWith('<duration>') ? portableDuration(value) : value
 }
 
 function longFlag({ flags }: JobOption): string {

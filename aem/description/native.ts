@@ -1,6 +1,6 @@
 import { LineCounter, parseAllDocuments, parseDocument, type Document, type YAMLError } from 'yaml'
 import { NESTED_TOO_DEEPLY, resolveTrees } from '../../lib/common/yaml/index.ts'
-import { inDays } from '../../lib/terminal/index.ts'
+import { portableDuration } from '../../lib/terminal/index.ts'
 import { asRoostError, RoostError, type Plain } from '../../overlay/index.ts'
 import { malformedJob, mapJob, readDescription, type FieldPath, type Mappings } from '../protocol/index.ts'
 import { slurmSeconds } from './batch-time.ts'
@@ -211,7 +211,7 @@ export function normalizeSpellings(value: Plain, path: FieldPath = []): Plain {
   if (COUNTS.includes(field) && /^[-+]?\d{1,15}$/.test(value)) return Number(value)
   if (BOOLEANS.includes(field) && /^(true|false)$/i.test(value)) return value.toLowerCase() === 'true'
   if (!DURATIONS.includes(field)) return value
-  return value.includes(':') ? normalizeTime(value, path) : inDays(value)
+  return value.includes(':') ? normalizeTime(value, path) : portableDuration(value)
 }
 
 function normalizeTime(text: string, path: FieldPath): string {

@@ -6,7 +6,7 @@ export { agoText, clockText, durationText, inLocalTime, sizeText, timeText } fro
 export {
   durationFlagMs,
   futureMs,
-  inDays,
+  portableDuration,
   parseCount,
   parseLongDurationMs,
   parseUnitDurationMs,

@@ -1,7 +1,15 @@
 import { parseBytes, parseDurationMs, RoostError } from '../../overlay/index.ts'
 
-/** Rewrites weeks (`2w`) and years of 365 days (`1y`) as days, which every daemon reads. Other text is unchanged. */
-export function inDays(text: string): string {
+/** A duration as batch systems write it. With two parts they disagree, and to Slurm all zeros mean no limit. */
+const CLOCK = /^(?=.*[1-9])(?:(\d+)-)?(\d+):(\d\d):(\d\d)$/
+
+/**
+ * Rewrites weeks (`2w`), years of 365 days (`1y`) and `[DAYS-]HH:MM:SS` in the units that every daemon reads. Other
+ * text is unchanged.
+ */
+export function portableDuration(text: string): string {
+  const [, days, hours, minutes, seconds] = CLOCK.exec(text) ?? []
+  if (hours !== undefined) return `${days === undefined ? '' : `${days}d`}${hours}h${minutes}m${seconds}s`
   const rewritten = text.replaceAll(
     /(?<![\d.])(\d+(?:\.\d+)?)\s*(?:(w)|y)/gi,
     (_, count: string, weeks: string | undefined) => `${Number(count) * (weeks ? 7 : 365)}d`,
@@ -9,14 +17,14 @@ export function inDays(text: string): string {
   return parseDurationMs(rewritten) === undefined ? text : rewritten
 }
 
-/** Parses a duration such as `90m`, `1 h 30 min` or `2w`, or a number of seconds. */
+/** Parses a duration such as `90m`, `1 h 30 min`, `1:30:00` or `2w`, or a number of seconds. */
 export function parseLongDurationMs(text: string): number | undefined {
-  return parseDurationMs(inDays(text))
+  return parseDurationMs(portableDuration(text))
 }
 
 /** Parses a duration that has a unit, for values in which a bare number could as well mean days. */
 export function parseUnitDurationMs(text: string): number | undefined {
-  return /[a-z]/i.test(text) ? parseLongDurationMs(text) : undefined
+  return /[a-z:]/i.test(text) ? parseLongDurationMs(text) : undefined
 }
 
 /** Parses the value of a flag. Throws `USAGE` unless it lies between the durations `min` and `max`. */
@@ -48,7 +56,9 @@ export function futureMs(flag: string, text: string): number {
 /** A time of day without a zone is local. A date alone is midnight in UTC. */
 function instantMs(flag: string, text: string, direction: 1 | -1): number {
   const isDate = /^\d{4}-\d{2}-\d{2}/.test(text)
-  const atMs = isDate ? Date.parse(text) : Date.now() + direction * (parseUnitDurationMs(text) ?? NaN)
+  // Here, `08:00:00` would be taken for a time of day.
+  const lengthMs = text.includes(':') ? undefined : parseUnitDurationMs(text)
+  const atMs = isDate ? Date.parse(text) : Date.now() + direction * (lengthMs ?? NaN)
   // `Date.parse` reads 30 February as a day in March.
   const isOverflow = isDate && new Date(text.slice(0, 10)).getUTCDate() !== Number(text.slice(8, 10))
   if (!Number.isNaN(atMs) && !isOverflow) return atMs

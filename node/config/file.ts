@@ -2,7 +2,7 @@ import { readFile } from 'node:fs/promises'
 import { homedir } from 'node:os'
 import { dirname, resolve } from 'node:path'
 import { isMap, isScalar, LineCounter, parseDocument, type Document, type Node, type Pair } from 'yaml'
-import { inDays } from '../../lib/terminal/index.ts'
+import { portableDuration } from '../../lib/terminal/index.ts'
 import { RoostError } from '../../overlay/index.ts'
 import { checkLayer } from './check.ts'
 import { warnIfDigitsLost, type Warn } from './label.ts'
@@ -108,7 +108,7 @@ function offsetOf(document: Document, path: readonly (string | number)[]): numbe
 /** Rewrites quoted numbers, quoted booleans, weeks and times such as `1:30:00` in the form that their settings take. */
 export function normalizeSettings(value: unknown, path: readonly string[] = []): unknown {
   if (typeof value === 'string') {
-    if (DURATIONS.test(path.join('.'))) return inDays(value).replace(/^(\d+):(\d\d):(\d\d)$/, '$1h$2m$3s')
+    if (DURATIONS.test(path.join('.'))) return portableDuration(value)
     if (!SCALARS.test(path.join('.'))) return value
     return /^\d{1,15}$/.test(value) ? Number(value) : /^(true|false)$/i.test(value) ? /^t/i.test(value) : value
   }

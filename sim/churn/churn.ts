@@ -1,4 +1,4 @@
-import { parseDurationMs } from '../../overlay/attributes/index.ts'
+import { parseUnitDurationMs } from '../../lib/terminal/index.ts'
 import { nearest, RoostError } from '../../overlay/error/index.ts'
 import { splitParameters } from '../modules.ts'
 import { readInput } from '../population/index.ts'
@@ -100,7 +100,7 @@ function readPareto(text: string): Churn {
 }
 
 function readDurationMs(text: string): number {
-  const durationMs = /[a-z]$/i.test(text) ? parseDurationMs(text) : undefined
+  const durationMs = parseUnitDurationMs(text)
   if (durationMs !== undefined) return durationMs
   throw new RoostError('USAGE', `--churn: "${text}" is not a duration`, {
     hint: 'write it with a unit, as in 90s, 12h or 2d',

@@ -1,5 +1,5 @@
 import { basename } from 'node:path'
-import { parseDurationMs } from '../../overlay/attributes/index.ts'
+import { parseLongDurationMs } from '../../lib/terminal/index.ts'
 import { capitalised, type Label, lowered } from '../report/index.ts'
 import { plainValue } from '../share.ts'
 import type { Axis, Point } from './plan.ts'
@@ -43,7 +43,7 @@ export function axisLabel(axis: Axis): Label {
 
 /** Returns a numeric value in the unit of its axis. */
 export function axisNumber({ name }: Axis, value: string): number {
-  if (isDuration(name)) return parseDurationMs(value)! / 3_600_000
+  if (isDuration(name)) return parseLongDurationMs(value)! / 3_600_000
   return Number((Number(plainValue(value)) * (isPercent(name) ? 100 : 1)).toPrecision(12))
 }
 

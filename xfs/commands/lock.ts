@@ -4,6 +4,7 @@ import { constants } from 'node:os'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { asRoostError, RoostError, loadMemberNames } from '../../overlay/index.ts'
 import type { CommandContext } from '../../overlay/contract/index.ts'
+import { parseLongDurationMs } from '../../lib/terminal/index.ts'
 import type { HeldLocks, LockedFile } from '../service/index.ts'
 import { GridFiles } from './grid-files.ts'
 import { gridPath, textOf, type GridPath } from './grid-path.ts'
@@ -11,8 +12,8 @@ import { loadNodeNames } from './node-names.ts'
 
 export interface LockCommandOptions {
   readonly shared?: true
-  /** How long to wait for the lock, in seconds. */
-  readonly wait?: number
+  /** How long to wait for the lock. */
+  readonly wait?: string
 }
 
 /** How long the daemon waits for the lock during one request. */
@@ -80,8 +81,7 @@ async function acquireLock(
   location: GridPath,
   { shared, wait }: LockCommandOptions,
 ): Promise<LockedFile> {
-  if (Number.isNaN(wait)) throw new RoostError('USAGE', '--wait must be a whole number of seconds')
-  const untilMs = performance.now() + (wait ?? Infinity) * 1_000
+  const untilMs = performance.now() + (wait === undefined ? Infinity : readWaitMs(wait))
   for (;;) {
     const waitMs = Math.floor(Math.max(0, Math.min(WAIT_MS, untilMs - performance.now())))
     const wanted = { path: location.path, isExclusive: !shared, waitMs }
@@ -124,4 +124,13 @@ async function renewLock(
         cause: thrown,
       })
     })
+}
+
+/** Parses `--wait`. As in flock(1), a bare number is seconds, however large. */
+function readWaitMs(text: string): number {
+  const waitMs = /^\d+$/.test(text) ? Number(text) * 1_000 : parseLongDurationMs(text)
+  if (waitMs !== undefined) return waitMs
+  throw new RoostError('USAGE', `--wait: "${text}" is not a duration`, {
+    hint: 'write 30s or 5m, or 0 to fail at once',
+  })
 }

@@ -1,15 +1,11 @@
-import { durationText, printableLine } from '../../../lib/terminal/index.ts'
+import { durationText, portableDuration, printableLine } from '../../../lib/terminal/index.ts'
 import type { Candidate, CommandContext } from '../../../overlay/contract/index.ts'
 import { shortId, updateJob, type UpdateRequest } from '../../client/index.ts'
-import { slurmSeconds } from '../../description/index.ts'
 import { attributeWarnings, bytesText, countText } from '../../protocol/index.ts'
 
 /** `roost job update JOB`: changes a job, and prints the values that it now has. */
 export async function update(context: CommandContext, name: string, request: UpdateRequest): Promise<void> {
-  const time =
-    typeof request.time === 'string'
-      ? request.time.replace(/\d.*[:-].*/, (text) => String(slurmSeconds(text) ?? text))
-      : request.time
+  const time = typeof request.time === 'string' ? request.time.replace(/\d.*/, portableDuration) : request.time
   const job = await updateJob(context, name, { ...request, time })
   const { limits, memoryBytes = 0, cores, where, priority, array } = job.description!
   const resources = [

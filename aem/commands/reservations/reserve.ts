@@ -1,6 +1,6 @@
 import { RoostError, type Plain, loadMemberNames } from '../../../overlay/index.ts'
 import type { CommandContext } from '../../../overlay/contract/index.ts'
-import { inLocalTime, futureMs, inDays, parseLongDurationMs, timeText } from '../../../lib/terminal/index.ts'
+import { inLocalTime, futureMs, portableDuration, parseLongDurationMs, timeText } from '../../../lib/terminal/index.ts'
 import { isFinal, readDescription } from '../../protocol/index.ts'
 import type { Job, JobList, JobSummary } from '../../service/index.ts'
 import {
@@ -38,7 +38,12 @@ export interface ReserveOptions extends Pick<JobOptions, 'gpus' | 'gpuMemory' | 
 export async function createReservation(context: CommandContext, options: ReserveOptions): Promise<void> {
   const { from = '0s', for: length, spread, pack, allow, ...resources } = options
   const fromMs = startOf(from)
-  const reserve = { from: isoText(fromMs), for: inDays(length), ...(spread && { spread }), ...(pack && { pack }) }
+  const reserve = {
+    from: isoText(fromMs),
+    for: portableDuration(length),
+    ...(spread && { spread }),
+    ...(pack && { pack }),
+  }
   const names = allow?.flatMap((list) => list.split(',')).map((name) => name.trim())
   const raw: Plain = { reserve, ...(names && { allow: names }), ...jobFieldsOf(resources) }
   readDescription(raw)

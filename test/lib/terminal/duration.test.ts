@@ -5,7 +5,7 @@ import { normalizeSpellings } from '../../../aem/description/native.ts'
 import {
   durationFlagMs,
   durationText,
-  inDays,
+  portableDuration,
   pastMs,
   sizeFlagBytes,
   sizeText,
@@ -43,7 +43,16 @@ test('weeks reach daemons as days, from flags, job files and settings', () => {
   expect(jobFieldsOf({ name: '2w', time: '2w' })).toEqual(job)
   expect(normalizeSpellings({ name: '2w', limits: { time: '2w' } })).toEqual(job)
   expect(normalizeSettings({ plugins: { aem: { keep: '1y' } } })).toEqual({ plugins: { aem: { keep: '365d' } } })
-  expect(inDays('2 weeks')).toBe('2 weeks')
+  expect(portableDuration('2 weeks')).toBe('2 weeks')
+})
+
+test('reads a duration as batch systems write it, unless they disagree', () => {
+  expect(['1:30:00', '2-00:00:01', '1:30', '0:00:00'].map(portableDuration)).toEqual([
+    '1h30m00s',
+    '2d00h00m01s',
+    '1:30',
+    '0:00:00',
+  ])
 })
 
 test('rounding carries into the next unit', () => {

@@ -76,11 +76,8 @@ test('whatever prints CSV has both --csv and --format csv', () => {
 })
 
 test('sizes and durations take units', () => {
-  // `fs lock` follows flock(1), and core-hours are a unit of their own.
-  expect(usagesOf(/<(ms|seconds|minutes|hours|days|bytes|[kmg]i?b)>/i)).toEqual([
-    'fs lock -w, --wait <seconds>',
-    'vo quota set --core-hours <hours>',
-  ])
+  // Core-hours are a unit of their own.
+  expect(usagesOf(/<(ms|seconds|minutes|hours|days|bytes|[kmg]i?b)>/i)).toEqual(['vo quota set --core-hours <hours>'])
 })
 
 test('commands print times, sizes and durations with the shared formats', () => {

@@ -24,6 +24,9 @@ test("jobs on another member's machine are updated, and their start estimates fo
   const queued = await submit('echo $SLURM_MEM_PER_NODE')
   await untilIs(queued, 'queued')
 
+  expect(await update(running, '--time', '2w')).toMatch(/time limit 14 d/)
+  expect(await update(running, '--time', '2:00:00')).toMatch(/time limit 2 h\n$/)
+  expect(await update(running, '--time', '1:30')).toMatch(/^[1-9].*invalid time "1:30"/)
   expect(await update(running, '--time', '12h')).toMatch(/^0 \w+ updated: time limit 12 h\n$/)
   expect(await update(running, '--time', '12x')).toMatch(/^[1-9].*invalid time "12x"/)
   expect(await update(running, '--time', '720')).toMatch(/^[1-9].*has no unit/)

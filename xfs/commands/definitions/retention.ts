@@ -11,11 +11,7 @@ export function registerLocking(fs: Command, context: CommandContext): void {
     .argument('<path>', `file to lock (${PATH}); created if it does not exist`)
     .argument('<command...>', 'program and arguments, after --')
     .option('-s, --shared', 'take a shared lock instead of an exclusive one')
-    .option(
-      '-w, --wait <seconds>',
-      'fail if the lock is not acquired within this time; 0 to fail immediately',
-      wholeNumber,
-    )
+    .option('-w, --wait <duration>', 'fail if the lock is not acquired within this time; 0 to fail immediately')
     .action(async (path: string, command: string[], options: LockCommandOptions) =>
       (await import('../lock.ts')).lock(context, path, command, options),
     )
