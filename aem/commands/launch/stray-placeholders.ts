@@ -1,29 +1,65 @@
 import type { Plain } from '../../../overlay/index.ts'
-import { readDescription, type JobFields } from '../../protocol/index.ts'
+import { readDescription, type JobDescription, type JobFields } from '../../protocol/index.ts'
 
-/** The fields in which placeholders work, or braces mean something else. */
-const EXEMPT: ReadonlySet<string> = new Set(['run', 'each', 'where', 'rank'])
 const BRACES = /(?<![${])\{([^{}]*?)(?:\/\/|\/\.|\/|\.)?\}/g
+/** The destinations of outputs have placeholders of their own, and refuse any other. */
+const DESTINATION = /^stage\.(?:to$|upload\.)/
+/** The fields in which `stage.parameters` are replaced. */
+const TRANSFER = /^stage\.(?:from|upload)\b/
+/** The variables that differ between elements. Only a shell expands them. */
+const ELEMENT_VARIABLE = /\$\{?(?:ROOST_ARRAY_INDEX|ROOST_ITEM\w*|SLURM_ARRAY_TASK_ID)\b\}?/
+/** Text that a shell takes as one word without quotes. */
+const PLAIN_WORD = /^[\w${}#./:,=+-]*$/
 
-/** Warns about each placeholder of an array's items that stands outside the command, where it remains text. */
+interface FieldText {
+  readonly path: string
+  readonly text: string
+}
+
+/** Warns about each placeholder of an array that stands where it remains text, and so is the same in all elements. */
 export function strayPlaceholderNotes(raw: JobFields): string[] {
-  if (raw['each'] === undefined) return []
-  const names = new Set(['', '#', ...(readDescription(raw).each?.columns ?? [])])
+  if (raw['each'] === undefined && raw['array'] === undefined) return []
+  const description = readDescription(raw)
+  const { each, stage } = description
+  const isPlaceholder = (name: string, path: string): boolean => {
+    if (DESTINATION.test(path) || (TRANSFER.test(path) && Object.hasOwn(stage.parameters ?? {}, name))) return false
+    if (name === '#') return true
+    // In an expression, `{}` is a list.
+    if (name === '') return each !== undefined && path !== 'where' && path !== 'rank'
+    return each?.columns?.includes(name) === true
+  }
   return Object.entries(raw)
-    .flatMap(([field, value]) => (EXEMPT.has(field) ? [] : textsOf(value, field)))
+    .flatMap(([field, value]) => (field === 'each' || (field === 'run' && each) ? [] : textsOf(value, field)))
     .flatMap(({ path, text }) => {
-      const [found] = [...text.matchAll(BRACES)].find(([, name]) => names.has(name!)) ?? []
-      if (found === undefined) return []
-      const remedy = path.startsWith('env.')
-        ? `put \`env ${path.slice('env.'.length)}=${found}\` before the program instead`
-        : 'placeholders work only in the command'
-      return `${found} in ${path} is not replaced; ${remedy}`
+      const [braces] = [...text.matchAll(BRACES)].find(([, name]) => isPlaceholder(name!, path)) ?? []
+      const found = braces ?? (path.startsWith('env.') ? ELEMENT_VARIABLE.exec(text)?.[0] : undefined)
+      return found === undefined
+        ? []
+        : `${found} in ${path} is not replaced; ${remedyFor(description, { path, text }, found)}`
     })
 }
 
-function textsOf(value: Plain | undefined, path: string): { readonly path: string; readonly text: string }[] {
+/** Says how to get what the placeholder `found` in this field was meant to do. */
+function remedyFor({ each, run }: JobDescription, { path, text }: FieldText, found: string): string {
+  const hasItems = each !== undefined && each.commands === undefined
+  if (!path.startsWith('env.'))
+    return hasItems ? 'placeholders work only in the command' : 'the command finds its index in $ROOST_ARRAY_INDEX'
+  const name = path.slice('env.'.length)
+  const value = hasItems || found.startsWith('$') ? text : text.replaceAll(found, '${ROOST_ARRAY_INDEX}')
+  const assignment = `${name}=${PLAIN_WORD.test(value) ? value : JSON.stringify(value)}`
+  if (each?.commands !== undefined) return `start each line with \`export ${assignment};\` instead`
+  if (typeof run === 'string') return `start the command with \`export ${assignment};\` instead`
+  return value.includes('$')
+    ? `run \`sh -c '${assignment} PROGRAM'\` instead`
+    : `put \`env ${assignment}\` before the program instead`
+}
+
+function textsOf(value: Plain | undefined, path: string): FieldText[] {
   if (typeof value === 'string') return [{ path, text: value }]
   if (Array.isArray(value)) return value.flatMap((item: Plain) => textsOf(item, path))
   if (typeof value !== 'object' || value === null || value instanceof Uint8Array) return []
-  return Object.entries(value).flatMap(([name, item]) => textsOf(item as Plain, `${path}.${name}`))
+  return Object.entries(value).flatMap(([name, item]) => [
+    { path, text: name },
+    ...textsOf(item as Plain, `${path}.${name}`),
+  ])
 }
