@@ -31,7 +31,7 @@ import {
   type SandboxSource,
 } from './staging/index.ts'
 import { leavesHelpers, watchLeftoversPrefix } from './leftovers.ts'
-import { CONTAINER_ROOT, packEnvironment, prepareOverlay, type IsolatedView } from './isolation/index.ts'
+import { CONTAINER_ROOT, packEnvironment, pidPlaceOf, prepareOverlay, type IsolatedView } from './isolation/index.ts'
 import type { HostCapabilities } from './host-capabilities.ts'
 import { startShellShim, watchWrapper, type StartedShim, type ShimOptions } from './shim/index.ts'
 import type { CoresOf, HostOf } from './peers.ts'
@@ -319,6 +319,7 @@ export class UnitSetup {
             {
               ...viewOf(unit, cwd),
               ...overlay,
+              pidPlace: pidPlaceOf(order),
               prefix: [
                 ...(needsLeftoverWatch(unit) ? watchLeftoversPrefix(confinement.image ? CONTAINER_ROOT : '') : []),
                 ...claimTerminalPrefix(order),

@@ -2,6 +2,7 @@ import { existsSync } from 'node:fs'
 import { imageTreeOf } from './image-tree.ts'
 import type { IsolatedView, Isolator, SharedMount } from './isolator.ts'
 import { CONTAINER_ROOT, enterCommand } from './enter-command.ts'
+import { firstPidAroundBubblewrap } from './process-ids.ts'
 import { asCommand, asUser, systemEntries, type Tools } from './tools.ts'
 
 /** Isolates units with bwrap(1), which needs no privileges if the kernel allows unprivileged user namespaces. */
@@ -24,6 +25,7 @@ export class Bubblewrap implements Isolator {
     const hidden = this.#hidden.filter(existsSync)
     const features = [...(user ? ['CAP_SETUID', 'CAP_SETGID'] : []), ...(root ? ['CAP_SYS_CHROOT'] : [])]
     return [
+      ...firstPidAroundBubblewrap(perl, view.pidPlace),
       bwrap!,
       '--die-with-parent',
       '--unshare-ipc',

@@ -22,6 +22,8 @@ export interface IsolatedView {
   readonly root: string
   /** A prefix of the node's own that runs in the view, before privileges are dropped. */
   readonly prefix?: readonly string[]
+  /** Where the command's process ids begin, in millionths of their range (process-ids.ts). Default: at the start. */
+  readonly pidPlace?: number
   readonly hasNetwork: boolean
   /** Gives a unit with network access a namespace of its own, which a relay connects to other machines (guard.ts). */
   readonly isRelayed?: boolean

@@ -2,6 +2,7 @@ import { existsSync } from 'node:fs'
 import { imageTreeOf } from './image-tree.ts'
 import type { HostMount, IsolatedView, Isolator, UnitUser } from './isolator.ts'
 import { CONTAINER_ROOT, enterCommand } from './enter-command.ts'
+import { firstPidInside } from './process-ids.ts'
 import { asCommand, asUser, systemEntries, type Tools } from './tools.ts'
 import { SCRIPTS } from '../scripts/index.ts'
 
@@ -29,6 +30,7 @@ export class Unshare implements Isolator {
       ...['--mount', '--pid', '--ipc', '--uts', '--fork', '--kill-child'],
       ...(view.hasNetwork && !view.isRelayed ? [] : ['--net']),
       ...(user ? [] : ['--user', '--map-root-user']),
+      ...firstPidInside(view.pidPlace),
       ...['/bin/sh', '-c', SCRIPTS['isolate.sh'], 'roost-isolate'],
       ...[view.root, view.work, view.tmp, view.socketDirectory ?? '', view.peersDirectory ?? '', imageRoot ?? ''],
       view.environmentDirectory ?? '',

@@ -14,6 +14,8 @@ const NAMES = [
   'enter-unit.pl',
   'extract-layer.sh',
   'finish-image.sh',
+  'first-pid.pl',
+  'first-pid.sh',
   'fork-server.pl',
   'isolate.sh',
   'leftovers.sh',

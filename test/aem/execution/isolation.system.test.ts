@@ -35,6 +35,13 @@ describe.each(isolators)('isolated by $name, a unit', ({ isolator }) => {
     expect((await see(command)).exit).toEqual(exit)
   })
 
+  test('has another process id than its replicates', async () => {
+    const seen = await Promise.all([0, 1, 2].map((index) => see('echo $$', { index, count: 3 })))
+    const pids = seen.map(({ stdout }) => Number(stdout))
+    expect(new Set(pids).size).toBe(3)
+    expect(Math.min(...pids)).toBeGreaterThan(300)
+  })
+
   test.runIf(forkServer)('is reported as signalled although its wrapper exits normally', async () => {
     const started = startLauncher({ capabilities: { ...capabilities, forkServer } })
     expect(await run(started, isolated('kill -9 $$'))).toEqual({ kind: 'signalled', signal: 'KILL' })
