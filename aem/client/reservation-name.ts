@@ -8,9 +8,11 @@ import {
   type Plain,
 } from '../../overlay/index.ts'
 import type { CommandContext, MemberProfile } from '../../overlay/contract/index.ts'
-import { isJobId, type JobFields } from '../protocol/index.ts'
+import { inLocalTime } from '../../lib/terminal/index.ts'
+import { isJobId, readDescription, type JobFields } from '../protocol/index.ts'
 import type { Job, JobList } from '../service/index.ts'
 import { requireCoverage } from './coverage.ts'
+import { reservationEndNote } from './early-ends.ts'
 import { requestJson, showJob } from './job-api.ts'
 import { shortId } from './format.ts'
 
@@ -51,11 +53,20 @@ async function findUsableReservation(context: CommandContext, text: string): Pro
   })
 }
 
-/** Replaces the reservation that a description names, if any, with its full id. */
+/** Replaces the reservation that a description names, if any, with its full id, and says if it cuts the job short. */
 export async function withReservation(context: CommandContext, raw: Plain): Promise<Plain> {
   const fields = raw as Readonly<Record<string, Plain>>
   if (typeof fields['reservation'] !== 'string') return raw
-  return { ...fields, reservation: (await findUsableReservation(context, fields['reservation'])).id }
+  const { id, reserved } = await findUsableReservation(context, fields['reservation'])
+  // The other fields may still name jobs of the same file.
+  const timing = Object.entries(fields).filter(([name]) => name === 'limits' || name === 'begin')
+  const note = reservationEndNote(
+    readDescription({ run: 'true', ...Object.fromEntries(timing) }),
+    reserved!,
+    Date.now(),
+  )
+  if (note !== undefined) context.output.progress(inLocalTime(note), 'warning')
+  return { ...fields, reservation: id }
 }
 
 /** Resolves the names in a valid description's `allow`, if it has any. */

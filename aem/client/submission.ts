@@ -29,6 +29,7 @@ import {
   type JobFields,
 } from '../protocol/index.ts'
 import type { Submitted } from '../service/index.ts'
+import { queueLimitNotes } from './early-ends.ts'
 import { requestJson } from './job-api.ts'
 import { INPUT_BYTES_MAX, withFolder, type InputSource, type JobWithInputs } from './job-inputs.ts'
 import { encodeStatement } from './statement.ts'
@@ -80,6 +81,9 @@ async function submitJob(context: SubmitContext, given: Omit<Submittable, 'kind'
   const description = readDescription(job.raw)
   const { container, envFrom } = description
   refuseChild(description)
+  if (description.queue)
+    for (const note of queueLimitNotes(readDescription(given.raw), description))
+      context.output?.progress(note, 'warning')
   if (job.isSelfContained) requireSelfContained(job, description)
   // Report a missing secret before anything is uploaded.
   secretValues(description, job.secrets)

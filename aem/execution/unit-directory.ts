@@ -271,10 +271,12 @@ export class UnitDirectory {
       const hasFailed = exit?.kind === 'exited' && exit.code !== 0
       const failure = /^failed (.+)\n/m.exec(text)?.[1] ?? (hasFailed && readWrapperFailure(this.path, exit.code))
       if (failure) return setupFailure(failure)
+      const [, kind, reason] = /^killed (oom|signalled) (.+)\n/m.exec(text) ?? []
+      // Only the signal at the output limit can be handled. A program that exits on it has been stopped all the same.
+      if (hasFailed && kind === 'signalled') return { kind, signal: 'XFSZ', reason: reason! }
       if (exit?.kind !== 'signalled') return exit
       const quotaBytes = readNumber(this.#file('over-quota'))
       if (quotaBytes !== undefined) return { kind: 'over-quota', quotaBytes }
-      const [, kind, reason] = /^killed (oom|signalled) (.+)\n/m.exec(text) ?? []
       if (reason === undefined) return exit
       return kind === 'oom' ? { kind, reason } : { ...exit, reason }
     } catch {

@@ -18,6 +18,7 @@ import {
   type JobAgent,
   type PeerList,
   type UnitEvent,
+  type UnitExit,
   type UnitId,
   type UnitOrder,
   type UsageRecord,
@@ -241,12 +242,13 @@ export const FINALLY: Readonly<Record<string, Check>> = {
     for (const [jobId, log] of allPlacedLogs(grid))
       for (const event of log) {
         if (event.type !== 'unit-exited') continue
-        const process = grid.machines
-          .get(event.node)!
-          .processes.get(`${jobId}.${event.attempt}.${event.unit}` as UnitId)
+        const machine = grid.machines.get(event.node)!
+        const unitId = `${jobId}.${event.attempt}.${event.unit}` as UnitId
+        const process = machine.processes.get(unitId)
         // A worker reports an eviction whatever the process returns, and also if it has not started yet.
         const isEviction = event.exit.kind === 'vanished' && event.exit.reason.startsWith(EVICTED)
         if (isEviction && (process === undefined || process.exit)) continue
+        if (process?.exit && namesLoggedStop(event.exit, machine.unitLogs.get(unitId))) continue
         if (event.exit.kind === 'unstartable' ? process !== undefined : !sameExit(process?.exit, event.exit))
           return `unit ${event.unit} of ${jobId}: reported ${JSON.stringify(event.exit)}, actual ${JSON.stringify(process?.exit)}`
       }
@@ -527,8 +529,16 @@ function occupiesAt(
   return unitLogs.get(unitId)![0]!.atMs + (limits.timeMs ?? Infinity) > atMs
 }
 
-function sameExit(one: unknown, other: unknown): boolean {
-  return JSON.stringify(one) === JSON.stringify(other)
+/** Returns whether an exit gives the reason for which its worker has stopped the unit, in place of the process's status. */
+function namesLoggedStop(exit: UnitExit, log: readonly UnitEvent[] = []): boolean {
+  if (exit.kind !== 'timeout' && exit.kind !== 'signalled') return false
+  return log.some((event) => event.type === 'stopping' && event.reason === exit.reason)
+}
+
+/** Compares a process's exit with its report, to which the worker may have added the origin of a signal. */
+function sameExit(actual: UnitExit | undefined, reported: UnitExit): boolean {
+  if (actual?.kind === 'signalled' && reported.kind === 'signalled') return actual.signal === reported.signal
+  return JSON.stringify(actual) === JSON.stringify(reported)
 }
 
 function words(events: readonly JobEvent[]): string {

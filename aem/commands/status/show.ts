@@ -164,7 +164,8 @@ function attemptRow({ attempt, atMs, outcome, reason, units }: Attempt, submitte
     asking: 'waiting for nodes to confirm',
     placed: parts,
     'given-up': `aborted: ${reason}`,
-    retried: `failed and retried: ${parts}`,
+    // A reason that names no unit is that of a move or a request, which the units' own ends do not show.
+    retried: /^unit \d/.test(reason ?? '') ? `failed and retried: ${parts}` : `stopped and retried: ${reason}`,
     continued: `resumed from a checkpoint in the next attempt: ${reason}`,
   }[outcome]
   return {

@@ -49,12 +49,10 @@ import {
 } from '../ports/index.ts'
 import { findController, type SearchPorts } from '../watch/index.ts'
 import { Refusals, type CapacityReport, type Refusal, type StartEstimate } from '../why/index.ts'
-import { awaitsFinalCopy, EVICTED, startOf, UnitHost } from '../worker/index.ts'
+import { awaitsFinalCopy, EVICTED, OWNER_REMOVED, startOf, UnitHost } from '../worker/index.ts'
 import { ControllerSet, type HostedController, type Family } from './controller-set.ts'
 import { RequestDispatcher } from './dispatcher.ts'
 import { SubmissionIntake } from './submission-intake.ts'
-
-const OWNER_REMOVED = 'its owner may no longer use the grid'
 
 /** The scheduler on one node: a worker that runs units, and a controller for each origin whose jobs the node leads. */
 export class JobAgent implements Service<JobRequest, JobReply> {

@@ -4,6 +4,7 @@ import { inBackground, pauseFor, type JobContext, type LendingPort } from '../po
 import { ReservationCalendar, type Reserved, type ReservingNode } from '../reservations/index.ts'
 import type { Span } from '../jobspec/index.ts'
 import { plus, shareIn, fits, minus, type Resources } from '../scheduling/index.ts'
+import { OVERDUE, RESERVATION_ENDED } from './stop-reasons.ts'
 import type { UnitRecord } from './unit-record.ts'
 
 /**
@@ -62,7 +63,7 @@ export class ReservedUnits {
     for (const unit of this.#node.units()) {
       const { reservation } = unit.order
       if (unit.status.phase === 'running' && reservation !== undefined && !reservations.has(reservation))
-        this.#evict(unit, 'its reservation has ended')
+        this.#evict(unit, RESERVATION_ENDED)
     }
   }
 
@@ -80,7 +81,7 @@ export class ReservedUnits {
       const hasReservedGpu = unit.order.devices?.some(({ id }) => shareIn(spare, id) < 0)
       if (spare.cores >= 0 && spare.memoryBytes >= 0 && !hasReservedGpu) continue
       spare = plus(spare, allocatedTo(unit.order))
-      this.#evict(unit, 'it is past its time limit, and its resources are reserved')
+      this.#evict(unit, OVERDUE)
     }
   }
 

@@ -351,7 +351,10 @@ export class UnitHost {
     if (unit.status.phase !== 'running') return refused('the unit is not running')
     if (signal === 'CONT' && this.#reclaimer?.has(unit)) return refused("the machine's owner has suspended the unit")
     if (signal === 'CONT' && unit.isBeingPacked) return refused('the unit is being checkpointed')
-    if (unit.signalled.isNew(requestId)) await this.#ports.launcher.signal(unitId, signal)
+    if (unit.signalled.isNew(requestId)) {
+      unit.lastSignal = signal
+      await this.#ports.launcher.signal(unitId, signal)
+    }
     return { type: 'noted' }
   }
 

@@ -56,6 +56,8 @@ export class UnitRecord {
   isInterim: boolean
   /** A longer time limit that is being written, which the node's calendar must already respect. 0 means none. */
   extendingMs: number | undefined
+  /** The last signal that was sent on request, as far as this daemon run knows. */
+  lastSignal: string | undefined
   isKilling = false
   /** Whether the unit has lost its lease or its resources, so that it cannot have a long grace period. */
   isEvicted = false

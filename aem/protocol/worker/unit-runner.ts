@@ -24,6 +24,7 @@ import type { UnitRecord } from './unit-record.ts'
 import { UnitReporter } from './unit-reporter.ts'
 import type { UnitRetention } from './unit-retention.ts'
 import { UnitSaver } from './unit-saver.ts'
+import { explainStop } from './stop-reasons.ts'
 import { TimeLimits } from './time-limits.ts'
 import { CopyWatcher, UNHEALTHY } from './copy-watcher.ts'
 import { COPIES_KEPT_COUNT } from './retention-limits.ts'
@@ -169,7 +170,7 @@ export class UnitRunner {
   async finish(unit: UnitRecord, exit: UnitExit): Promise<void> {
     if (unit.isEnding) return
     unit.isEnding = true
-    exit = this.grants?.explain(unit, exit) ?? exit
+    exit = explainStop(unit, this.grants?.explain(unit, exit) ?? exit)
     this.grants?.release(unit)
     if (unit.order.publishTo !== undefined || unit.order.uploads) this.leases.keep(unit)
     const outcome = await publishOutputs(this.#context, unit, exit, this.#ports)

@@ -35,12 +35,18 @@ export function expiryWarning(
   } = job
   const wallMs = Date.now()
   const startMs = Math.max(wallMs, beginMs)
-  if (!service) {
-    const grantedUntilMs = wallMs + VOLUME_GRANT_MS
-    if (startMs + (timeMs ?? 0) <= grantedUntilMs || volumesOf(job).length === 0) return undefined
-    return `the job can use its volumes only until about ${utcText(grantedUntilMs)}`
-  }
   const signedUntilMs = expiryOf(statement, trust)
+  if (!service) {
+    const [endMs, grantedUntilMs] = [startMs + (timeMs ?? 0), wallMs + VOLUME_GRANT_MS]
+    const warnings = [
+      endMs > grantedUntilMs &&
+        volumesOf(job).length > 0 &&
+        `the job can use its volumes only until about ${utcText(grantedUntilMs)}`,
+      endMs > signedUntilMs &&
+        `your signature for this job expires at ${utcText(signedUntilMs)}; after that, it cannot start, move or be retried`,
+    ]
+    return warnings.filter(Boolean).join('\n') || undefined
+  }
   if (signedUntilMs < startMs + (timeMs ?? Infinity))
     return `your signature for this service expires at ${utcText(signedUntilMs)}; submit it again before then`
   return queue && timeMs

@@ -112,6 +112,7 @@ test('a job does not mistake a killed client for the end of its input', async ()
   const id = await client.printed(/^job (\w{26})/m)
   client.child.kill('SIGKILL')
   expect((await owner.run('wait', id)).status).toBe(129)
+  expect((await owner.run('show', id)).stdout).toContain('its connection to `roost run` was lost')
 })
 
 test('the job is cancelled when nothing reads its output', async () => {

@@ -125,14 +125,14 @@ describe('limits', () => {
     expect(text(started, order.unitId, 'stdout').slice(2_999_998)).toBe('y\nend\n')
   })
 
-  test.runIf(canMount())(
-    'oversized output stops the unit, with a message, if the disk cannot punch holes',
-    async () => {
+  test.runIf(canMount()).each(['exec sleep 60', 'sleep 60'])(
+    'oversized output stops the unit, with a message, if the disk cannot punch holes: %s',
+    async (rest) => {
       const disk = temporaryDirectory()
       execFileSync('mount', ['-t', 'ramfs', 'ramfs', disk])
       onTestFinished(() => void execFileSync('umount', ['-l', disk]))
       const started = startLauncher({ root: join(disk, 'units') })
-      const order = orderFor('yes | head -c 3000000; exec sleep 60')
+      const order = orderFor(`trap 'exit 1' XFSZ; yes | head -c 3000000; ${rest}`)
       expect(await run(started, order)).toEqual({
         kind: 'signalled',
         signal: 'XFSZ',

@@ -104,7 +104,10 @@ describe('a reservation', () => {
       expect(grid.services.get(at)!.attributes()).toMatchObject({ FreeCores: 0 })
       if (isCancelled) grid.cancel(reservation, at)
       await grid.sim.run(isCancelled ? 15_000 : 80_000)
-      expect(grid.view(inside)!.state).toBe('failed')
+      expect(grid.view(inside)).toMatchObject({
+        state: 'timeout',
+        reason: 'unit 0: stopped: its reservation has ended',
+      })
       expect(grid.view(reservation)!.state).toBe(isCancelled ? 'cancelled' : 'done')
       expect(grid.services.get(at)!.attributes()).toMatchObject({ FreeCores: 4 })
     }
