@@ -44,10 +44,16 @@ export class Attachment {
     return this.#hasLostInput
   }
 
+  /** Whether the job's command has ever started. */
+  get hasStarted(): boolean {
+    return this.#current !== undefined
+  }
+
   handleEvent(id: string, event: JobEvent): void {
     if (event.type === 'retrying') {
       this.close()
-      if (this.#hasReadInput) this.#failure.resolve('its input cannot be replayed for another attempt')
+      // Only an older controller restarts such a job.
+      if (this.#hasReadInput) this.#failure.resolve(`${event.reason}; its input cannot be replayed for another attempt`)
     }
     if (event.type === 'unit-exited' && event.unit === 0) this.close()
     if (event.type !== 'unit-started' || event.unit !== 0 || this.#hasReadInput) return

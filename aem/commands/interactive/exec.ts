@@ -1,8 +1,9 @@
 import { RoostError } from '../../../overlay/index.ts'
 import type { CommandContext } from '../../../overlay/contract/index.ts'
 import { DEFAULT_SHELL } from '../../protocol/index.ts'
-import { findJob } from '../../client/index.ts'
+import { findJob, showJob } from '../../client/index.ts'
 import { attachTo, localTerminal } from './local-terminal.ts'
+import { warnIfWorkStaysBehind } from './moved-work.ts'
 import { Session } from './session.ts'
 
 export interface ExecOptions {
@@ -24,6 +25,7 @@ export async function exec(
   if (Number.isNaN(unit)) throw new RoostError('USAGE', '--unit must be a unit index, counted from 0')
   const { id } = await findJob(context, name)
   const hasTerminal = mayHaveTerminal && process.stdin.isTTY && process.stdout.isTTY
+  if (hasTerminal) warnIfWorkStaysBehind(context.output, await showJob(context, id))
   const command = words.length === 0 ? DEFAULT_SHELL : words.length === 1 ? ['/bin/sh', '-c', words[0]!] : words
   const request = { command, ...(hasTerminal && { terminal: localTerminal() }) }
   const session = await Session.open({ context, id, unit, signal: context.signal }, request)

@@ -2,7 +2,7 @@ import { asRoostError, RoostError } from '../../../overlay/index.ts'
 import type { CommandContext } from '../../../overlay/contract/index.ts'
 import { inLocalTime } from '../../../lib/terminal/index.ts'
 import { elementCountOf, readDescription, type JobDescription } from '../../protocol/index.ts'
-import { sendJobAction } from '../../client/index.ts'
+import { sendJobAction, shortId } from '../../client/index.ts'
 import { prepareAttachment } from '../interactive/index.ts'
 import { awaitBackups, bringBack, watchJob } from '../results/index.ts'
 import type { ItemProgress } from './item-progress.ts'
@@ -39,6 +39,7 @@ export async function runInForeground(
   whenAborted(context.signal, () => stop('interrupted at the terminal', '; press Ctrl-C again to exit without waiting'))
   whenAborted(streams.closed, () => stop(String(streams.closed.reason)))
   void attachment?.failed.then(stop)
+  const isWorkedIn = interactive !== undefined && (interactive.terminal || interactive.ports.length > 0)
   const isShared = (nodes > 1 && !description.tasks) || array !== undefined
   const ended = await watchJob(watching, id, {
     label: options.label === true || (process.stdout.isTTY === true && isShared && !interactive?.terminal),
@@ -72,6 +73,8 @@ export async function runInForeground(
     ...(progress && { failed: progress.failed }),
   })
   if (state !== 'done') context.output.progress(`job ${id} ${state}: ${inLocalTime(reason)}`)
+  if (isWorkedIn && !stage.here && state !== 'done' && attachment?.hasStarted)
+    context.output.progress(`\`roost get ${shortId(id)} --all\` fetches the files that the job has written`)
   progress?.report(id)
   if (readError) context.output.progress(`${readError.message}; ${readError.hint}`, 'warning')
   const isIncomplete = back?.isComplete === false || readError !== undefined || attachment?.hasLostInput === true

@@ -3,6 +3,7 @@ import { isSetupFailure, shorten } from '../base/index.ts'
 import {
   exitCodeOf,
   hasSavedItself,
+  hasTakenInput,
   isFinal,
   isLost,
   isUnitOver,
@@ -58,6 +59,7 @@ function retryOf(view: JobView): JobView['retrying'] {
   }
   const misplaced = units.find((unit) => isSetupFailure(unit.exit) && mayTryElsewhere(view, unit))
   if (misplaced) return { cause: 'preemption', reason: reasonOf(misplaced) }
+  if (hasTakenInput(view)) return undefined
   const isAwaited = awaitsFinalCheckpoint(view) || !units.every(isUnitOver)
   const isFailed = (unit: UnitView): boolean => exitCodeOf(unit) !== 0 && !(isAwaited && hasSavedItself(view, unit))
   // One matching code is enough. It often makes other units fail with different codes, which may be reported first.

@@ -92,7 +92,7 @@ export function describeWait({ id, description }: JobView, name: string, sinceMs
       ]
     const { frozenMs, moveAfterMs = frozenMs, loseAfterMs = frozenMs } = wait
     const isRunning = wait.type === 'running'
-    const canRequeue = !isRunning && description.retries.nodeLoss > 0
+    const canRequeue = !isRunning && description.retries.nodeLoss > 0 && !description.interactive?.input
     return [
       isRunning
         ? `the job may keep running there until ${at(frozenMs)}`

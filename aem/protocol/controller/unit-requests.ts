@@ -4,6 +4,7 @@ import { parseUnitId, shorten, LEASE_MS, type UnitId } from '../base/index.ts'
 import { RETRIES_COUNT_MAX } from '../jobspec/index.ts'
 import type { ControlledJob, Decision } from '../log/index.ts'
 import {
+  hasTakenInput,
   isActive,
   isFinal,
   isRunning,
@@ -225,6 +226,8 @@ const NO_SUCH_UNIT: JobReply = { type: 'refused', reason: 'this placement attemp
 function preempted(view: JobView, { by, reason }: { by: PeerId; reason: string }): JobEventPayload | undefined {
   if (!isActive(view) || view.checkpoints?.making) return undefined
   if (canBeSaved(view)) return nextCheckpoint(view, { reason, sequel: 'anew' })
+  if (hasTakenInput(view))
+    return { type: 'cancelling', by, reason: shorten(`${reason}; a job that reads your input cannot be moved`) }
   if (view.description.retries.nodeLoss > 0 && view.attempt <= RETRIES_COUNT_MAX)
     return { type: 'retrying', attempt: view.attempt, cause: 'preemption', reason }
   return { type: 'cancelling', by, reason: shorten(`${reason}; the job may not be restarted`) }

@@ -1,11 +1,14 @@
 import { parseDurationMs } from '../../../overlay/index.ts'
 import { malformedJob, type FieldReader } from './fields/index.ts'
+import type { Interactive } from './runtime/index.ts'
 import { isInPlace } from './staging/index.ts'
 
 /** The job format of the nodes that save, store and restore the files of resumable jobs. */
 export const RESUME_FORMAT = 4
 /** The most units of a resumable job. One log event lists a hash for each. */
 export const RESUMED_UNITS_MAX = 256
+
+const ENDLESS_SLEEP = /^(?:exec )?sleep inf(?:inity)?\s*$/
 
 const EVERY_MS_MIN = 1_000
 const EVERY_MS_MAX = 366 * 86_400_000
@@ -38,10 +41,10 @@ function parseInterval(text: unknown): number | undefined {
 }
 
 /** The fields of a description that decide whether it resumes. */
-interface ResumeFields extends Partial<
-  Record<'checkpoint' | 'reserve' | 'attached' | 'interactive' | 'tasks' | 'service', object>
-> {
+interface ResumeFields extends Partial<Record<'checkpoint' | 'reserve' | 'attached' | 'tasks' | 'service', object>> {
+  readonly run?: string | readonly string[]
   readonly resume?: Resume | false
+  readonly interactive?: Interactive
   readonly nodes: number
   readonly graceMs?: number
   readonly stage: Parameters<typeof isInPlace>[0]
@@ -49,12 +52,22 @@ interface ResumeFields extends Partial<
 }
 
 /**
- * Returns how a job's files are carried between its attempts, or undefined if they are not. A batch script, which is
- * recognised by its tasks and grace period, needs no `resume` field, so that older daemons can still run it.
+ * Returns how a job's files are carried between its attempts, or undefined if they are not. It is the default for a batch
+ * script, and for a job that a person works in. They get no `resume` field, so that older daemons can still run them.
  */
 export function resumeOf(job: ResumeFields): Resume | undefined {
   if (job.resume === false || !canResume(job)) return undefined
-  return job.resume ?? (job.tasks && job.graceMs !== undefined && !job.interactive ? {} : undefined)
+  return job.resume ?? (isBatchScript(job) || isWorkspace(job) ? {} : undefined)
+}
+
+function isBatchScript({ tasks, graceMs, interactive }: ResumeFields): boolean {
+  return tasks !== undefined && graceMs !== undefined && !interactive
+}
+
+/** Recognises a server behind a forwarded port, such as JupyterLab, and a job that only waits for `ssh` or `exec`. */
+function isWorkspace({ interactive, run = '' }: ResumeFields): boolean {
+  if (interactive) return interactive.ports.length > 0 && !interactive.input
+  return ENDLESS_SLEEP.test(typeof run === 'string' ? run : run.join(' '))
 }
 
 /** Returns whether a job can have a second attempt that would otherwise lack the files of the first. */

@@ -58,6 +58,7 @@ export {
   isUnitOver,
   isUnitWanted,
   mayHoldLease,
+  hasTakenInput,
   mayRetryLoss,
   jobNotFound,
   type JobUpdate,

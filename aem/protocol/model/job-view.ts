@@ -144,8 +144,16 @@ export function isActive(view: JobView): boolean {
 }
 
 /** Returns whether the job has a retry left for the loss of a node. */
-export function mayRetryLoss({ retried, description }: JobView): boolean {
-  return retried.nodeLoss < description.retries.nodeLoss
+export function mayRetryLoss(view: JobView): boolean {
+  return view.retried.nodeLoss < view.description.retries.nodeLoss && !hasTakenInput(view)
+}
+
+/**
+ * Returns whether the job's command has been connected to its submitter's input. Another attempt could not get that
+ * input again, and its results would take the place of the files that were made with it.
+ */
+export function hasTakenInput({ description, units: [first] }: JobView): boolean {
+  return description.interactive?.input === true && first?.startedAtMs !== undefined
 }
 
 /** Returns whether a unit should keep running. */

@@ -81,7 +81,8 @@ export function startOverWarning(view: JobView): string | undefined {
   if (!units.some(hasRun) || keepsFiles || retrying?.cause === 'exit') return undefined
   const flag = canResume(description) ? '--resume' : '--checkpoint-every'
   const loss = `the job starts over after attempt ${attempt}, losing ${spanText(unsavedWorkMs(view))} of work`
-  return `${loss}; submit it with ${flag} to keep the files that it writes`
+  const fetch = `\`roost get ${view.id} --attempt ${attempt}\` fetches those of this attempt from its machine`
+  return `${loss}; submit it with ${flag} to keep the files that it writes; ${fetch}`
 }
 
 /** Returns the warnings in an event of a job or an array. */

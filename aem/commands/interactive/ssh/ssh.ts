@@ -9,6 +9,7 @@ import { isFinal } from '../../../protocol/index.ts'
 import type { Job } from '../../../service/index.ts'
 import { findJob, jobEnd, pause, shortId, showJob } from '../../../client/index.ts'
 import { exec } from '../exec.ts'
+import { warnIfWorkStaysBehind } from '../moved-work.ts'
 import { loginCommand, SshServer } from './server.ts'
 import { Transport } from './transport.ts'
 
@@ -84,6 +85,8 @@ async function runningJob(context: CommandContext, name: string, unit: number): 
 }
 
 async function proxy(context: CommandContext, job: Job, unit: number): Promise<void> {
+  // ssh shows what its ProxyCommand writes to stderr.
+  warnIfWorkStaysBehind(context.output, job)
   const leaving = new AbortController()
   const signal = AbortSignal.any([context.signal, leaving.signal])
   const transport = new Transport(await hostKey(context), (bytes) => context.output.write('stdout', bytes))

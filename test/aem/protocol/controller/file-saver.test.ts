@@ -72,6 +72,20 @@ test('draining a node moves a job that asked to resume', async () => {
   expect([order.peers.includes(node), doneMs]).toEqual([false, Math.round(first.endedMs - first.beganMs)])
 })
 
+test('a job that only waits for ssh resumes without job format 4', () => {
+  const runs = ['sleep infinity', ['sleep', 'inf'], 'sleep 60', './prepare; sleep infinity']
+  const read = runs.map((run) => readDescription({ run }))
+  expect(read.map(resumeOf)).toEqual([{}, {}, undefined, undefined])
+  expect(read.map(jobFormatOf)).toEqual([1, 1, 1, 1])
+})
+
+test('a server that a person works in takes its files along without being asked to', async () => {
+  const { grid, origin, id, first, started } = await start({ interactive: { ports: ['8888'] } })
+  await grid.sim.run(20_000)
+  grid.sign('requeue', id, origin)
+  expect((await started(2)).doneMs).toBe(Math.round(first.endedMs - first.beganMs))
+})
+
 test('a job gets the files that a rebooted node still has', async () => {
   const { grid, node, first, started, view } = await start({ resume: true })
   await grid.sim.run(30_000)

@@ -152,6 +152,13 @@ describe('a preemption victim', () => {
     expect(await ends(grid, [low!])).toMatchObject([{ state: 'cancelled', attempt: 1, reason }])
   })
 
+  test('is not started again if it has read its input, so that its files remain the results', async () => {
+    const grid = await gridOf(1)
+    const [low] = await submit(grid, [{ run: LONG, cores: 4, interactive: { input: true } }, URGENT])
+    const reason = expect.stringMatching(/^preempted for job .*; a job that reads your input cannot be moved$/)
+    expect(await ends(grid, [low!])).toMatchObject([{ state: 'cancelled', attempt: 1, reason }])
+  })
+
   test('can be one array element, while the others continue', async () => {
     const grid = await gridOf(1)
     const [array] = await submit(grid, [{ run: LONG, array: '1-4' }, URGENT])
