@@ -94,7 +94,10 @@ const JOB_OPTIONS: Readonly<Record<string, readonly JobOption[]>> = {
       help: 'like --here, but use a copy even on a shared file system or in a mounted volume',
       fields: () => ({ stage: { here: 'copy' } }),
     },
-    { flags: '--fresh', help: 'do not send the results of earlier jobs that Git ignores' },
+    {
+      flags: '--fresh',
+      help: 'do not send the results of earlier jobs that Git ignores, or continue a job that ran out of time',
+    },
     { flags: '-y, --yes', help: 'do not ask before sending a home directory or over 1 GiB' },
     {
       flags: '--in <file>',

@@ -318,6 +318,7 @@ export {
   unitSizeOf,
   NAME_CHARS_MAX,
   RETRIES_COUNT_MAX,
+  canContinue,
   canResume,
   resumeOf,
   type Each,

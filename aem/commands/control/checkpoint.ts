@@ -1,7 +1,7 @@
 import { RoostError, type Plain } from '../../../overlay/index.ts'
 import type { CommandContext } from '../../../overlay/contract/index.ts'
 import { sizeText } from '../../../lib/terminal/index.ts'
-import { isFinal } from '../../protocol/index.ts'
+import { canContinue, isFinal, type JobDescription } from '../../protocol/index.ts'
 import type { Job } from '../../service/index.ts'
 import {
   fetchNode,
@@ -76,7 +76,10 @@ async function resubmitFromCheckpoint(context: CommandContext, job: Job, from: n
   const chosen = checkpoints?.kept.findLast(({ number, snapshots }) => !snapshots && number === (from ?? number))
   if (chosen === undefined || job.array || id.includes('_'))
     throw new RoostError('CONFLICT', `cannot restart job ${shortId(id)} (${state}): no such checkpoint`, {
-      hint: 'list its checkpoints with `roost show JOB`; if it has none, submit it again',
+      hint:
+        state === 'timeout' && job.description && canContinue(job.description as JobDescription)
+          ? `continue from its files with \`roost rerun ${shortId(id)}${job.array ? ' --failed' : ''}\``
+          : 'list its checkpoints with `roost show JOB`; if it has none, submit it again',
     })
   const headers = await readingHeaders(context, id)
   const written = await requestJson<Readonly<Record<string, Plain>>>(context, `/jobs/${id}/description`, { headers })

@@ -122,7 +122,7 @@ function registerRerun(program: Command, context: CommandContext): void {
   const rerun = program
     .command('rerun')
     .description(
-      'run a job again, or only its failed elements; uses the current version of its files; streams its output like `run`',
+      'run a job again, or only its failed elements; continues a --resume job that ran out of time; uses the current version of its files; streams its output like `run`',
     )
     .addHelpText('after', examples('rerun @last --failed', 'rerun @last --memory 16GiB --detach'))
     .argument('<job>', JOB)

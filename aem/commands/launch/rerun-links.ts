@@ -42,8 +42,16 @@ export function linkedFilesFor(context: CommandContext, { stage }: JobDescriptio
 
 /** Lets a job start from the files of its dependencies' reruns, instead of those of the runs that they replace. */
 export function withoutStaleResults(context: CommandContext, past: PastJob): PastJob {
-  const { after = [], stage } = past.description
-  if (!stage.results || after.every(({ job }) => latestRunOf(context, job) === job)) return past
+  return hasRerunDependency(context, past.description) ? withoutResults(past) : past
+}
+
+export function hasRerunDependency(context: CommandContext, { after = [] }: JobDescription): boolean {
+  return after.some(({ job }) => latestRunOf(context, job) !== job)
+}
+
+/** Removes the earlier jobs whose files a job started with. */
+export function withoutResults(past: PastJob): PastJob {
+  if (!past.description.stage.results) return past
   const { results: _results, ...rest } = past.raw['stage'] as JobFields
   return { ...past, raw: { ...past.raw, stage: rest } }
 }

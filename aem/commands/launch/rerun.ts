@@ -4,6 +4,7 @@ import { asRoostError, RoostError } from '../../../overlay/index.ts'
 import type { CommandContext } from '../../../overlay/contract/index.ts'
 import { confirmCommand } from '../../../lib/terminal/index.ts'
 import {
+  canContinue,
   isFinal,
   mergeFields,
   readDescription,
@@ -14,11 +15,12 @@ import {
 import { findReservation, itemFileOf, itemLabels, listItems, shortId, type ItemList } from '../../client/index.ts'
 import { jobFieldsOf, type JobOptions } from '../job-options.ts'
 import { withEarlierResults } from '../results/index.ts'
+import { withContinuation } from './continuation.ts'
 import { modifiedMsOf, planFile } from './file-plans.ts'
 import { runInForeground } from './follow.ts'
 import { elementsToRepeat, fetchInputs, fetchItems, fetchPastJob, type PastJob } from './past-job.ts'
 import { checked, recipeOf, submitDetached, wasSignedHere, type Plan, type Recipe } from './plan.ts'
-import { dependenciesFor, linkedFilesFor, withoutStaleResults } from './rerun-links.ts'
+import { dependenciesFor, linkedFilesFor, withoutResults, withoutStaleResults } from './rerun-links.ts'
 import { planCommand } from './run.ts'
 import { withLogins } from './staging-options.ts'
 
@@ -37,7 +39,8 @@ const DROPPED_FIELDS: ReadonlySet<string> = new Set(['after', 'after-mode', 'beg
 
 /**
  * `roost rerun JOB`: submits a job again and follows it like `run`. If it came from this machine, its job file, folder
- * and inputs are read again, because a rerun usually follows a fix. Otherwise the grid's copies are used.
+ * and inputs are read again, because a rerun usually follows a fix. Otherwise the grid's copies are used. A resumable
+ * job that ran out of time also gets the files that it wrote.
  */
 export async function rerun(context: CommandContext, name: string, options: RerunOptions): Promise<void> {
   const { confirm, detach } = options
@@ -77,9 +80,11 @@ export async function planRerun(
     : { items: undefined, elements: wanted }
   if (elements?.length === 0)
     return `job ${shortId(past.job.id)} has nothing to repeat${wanted?.length === 0 ? ': nothing has failed' : ''}`
+  const startsOver = overrides.fresh === true || overrides.resume === false
+  const stored = startsOver && canContinue(past.description) ? withoutResults(past) : past
   const base = recipe
     ? await planFromFiles(context, past, { ...recipe, options: combined(recipe.options, overrides) }, items)
-    : await planFromGrid(context, deps ? withoutStaleResults(context, past) : past, overrides)
+    : await planFromGrid(context, deps ? withoutStaleResults(context, stored) : stored, overrides)
   const { array, wholeArray = array } = readDescription(base.raw)
   if (elements && !wholeArray)
     throw new RoostError('CONFLICT', 'the job file no longer describes an array', {
@@ -97,7 +102,8 @@ export async function planRerun(
     raw: mergeFields(raw, linkedFilesFor(context, past.description)),
     repeats: past.job.id,
   })
-  const plan = { ...unlinked, raw: (await withEarlierResults(context, unlinked)).raw as JobFields }
+  const linked = (await withEarlierResults(context, unlinked)).raw as JobFields
+  const plan = { ...unlinked, raw: startsOver ? linked : withContinuation(context, past, linked, { failed, deps }) }
   warnAboutDestination(context, past, { failed, plan })
   return { plan, isRecorded: Boolean(base.recipe ?? recipe) || wasSignedHere(context, past) }
 }

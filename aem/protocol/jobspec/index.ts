@@ -143,6 +143,7 @@ export {
   type PortMapping,
 } from './runtime/index.ts'
 export { OVERLAY_ROOT, overlayPathFault, overlayShape, type Overlay } from './runtime/index.ts'
+export { canContinue } from './continuation.ts'
 export { canResume, RESUME_FORMAT, RESUMED_UNITS_MAX, resumeOf } from './resume.ts'
 export {
   amend,

@@ -1,4 +1,5 @@
-import { shorten, SIGNAL_NUMBERS } from '../base/index.ts'
+import { shorten, SIGNAL_NUMBERS, submittedIdOf } from '../base/index.ts'
+import { canContinue } from '../jobspec/index.ts'
 import { progressText, type ArrayProgress } from './array-progress.ts'
 import type { FinalState } from './events.ts'
 import { failedHeldUnit } from './held-units.ts'
@@ -42,11 +43,16 @@ export function outcomeOf(view: JobView): Outcome {
   if (!failed) return { state: 'done', exitCode: 0, reason: 'every unit exited with 0' }
   const lost = units.find(isLost)
   const culprit = lost ?? failed
-  return {
-    state: lost ? 'lost' : failed.exit?.kind === 'timeout' ? 'timeout' : 'failed',
-    exitCode: failedCode,
-    reason: `unit ${culprit.index}: ${culprit.reason}`,
-  }
+  const state = lost ? 'lost' : failed.exit?.kind === 'timeout' ? 'timeout' : 'failed'
+  const reason = `unit ${culprit.index}: ${culprit.reason}`
+  return { state, exitCode: failedCode, reason: state === 'timeout' ? withRerunHint(view, reason) : reason }
+}
+
+/** Names the command that continues a job which has run out of time, if there is one. */
+function withRerunHint({ id, description }: JobView, reason: string): string {
+  if (!canContinue(description)) return reason
+  const words = description.array ? `${submittedIdOf(id)} --failed` : id
+  return shorten(`${reason}; continue from its files with \`roost rerun ${words}\``)
 }
 
 /** Returns an array's outcome, which is that of its unsuccessful element with the lowest index. */

@@ -87,6 +87,21 @@ test("rerun --same starts from the files of a dependency's rerun", async () => {
   expect((await project.sh('roost logs @last')).stdout).toBe('new\n')
 })
 
+test('a job that ran out of time names the command that continues it, again and again', async () => {
+  const project = new Project(owner, { '.gitignore': 'state\n' })
+  const first = await project.sh(
+    `roost run ${REMOTE} --here --resume --time 3s 'test -z "$FAIL" || exit 3; echo step >>state; wc -l <state; test "$LAST" || sleep 60'`,
+  )
+  expect(first).toMatchObject({ status: 124, stdout: '1\n' })
+  const [, command] = /continue from its files with `(.*)`/.exec(first.stderr)!
+  expect(await project.sh(command!)).toMatchObject({ status: 124, stdout: '2\n' })
+  // A run that fails does not lose the work of those before it.
+  expect(await project.sh('roost rerun @last --env FAIL=1')).toMatchObject({ status: 3, stdout: '' })
+  const last = await project.sh('roost rerun @last --env FAIL= --env LAST=1 --time 0:01:00')
+  expect(last).toMatchObject({ status: 0, stdout: '3\n' })
+  expect(project.read('state')).toBe('step\n'.repeat(3))
+})
+
 test('a Slurm script gets its arguments, its item and the overridden options', async () => {
   const script = '#!/bin/sh\n#SBATCH -J old -o %x-%a.out\necho {} $SLURM_JOB_NAME "$@"\n'
   const project = new Project(owner, { 'job.sh': script, 'a.csv': '' })
