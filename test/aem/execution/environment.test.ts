@@ -32,6 +32,14 @@ test("the job's variables override the defaults", () => {
   expect(environmentOf({ cores: 2, env })).toMatchObject({ ...env, LOGNAME: 'me' })
 })
 
+test("a job gets the owner's proxy, unless it has its own or no network", () => {
+  const proxy = { https_proxy: 'http://proxy:3128' }
+  const online = { proxy, confinement: { ...confinement, hasNetwork: true } }
+  expect(environmentOf({}, online)).toMatchObject(proxy)
+  expect(environmentOf({ env: { HTTPS_PROXY: 'http://mine' } }, online)).not.toHaveProperty('https_proxy')
+  expect(environmentOf({}, { proxy })).not.toHaveProperty('https_proxy')
+})
+
 test('a job with a home directory of its own keeps the cache there', () => {
   const location = { cachePath: '/cache' }
   expect(environmentOf({}, location)).toMatchObject({ ROOST_CACHE: '/cache', XDG_CACHE_HOME: '/cache' })

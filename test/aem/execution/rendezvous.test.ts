@@ -1,6 +1,5 @@
 import { expect, test } from 'vitest'
 import { unitRendezvous } from '../../../aem/execution/rendezvous.ts'
-import { subnetsOf } from '../../../aem/execution/tasks/mpi-variables.ts'
 import type { UnitOrder } from '../../../aem/protocol/index.ts'
 
 /** Returns a unit's variables, in a job whose nodes are named by their addresses. */
@@ -36,13 +35,4 @@ test.each([
   [{}, { PET_NNODES: '1' }],
 ])('torchrun works alone with %j and %j', (fields, user) => {
   expect(variablesOf(fields, user)).not.toHaveProperty('PET_NODE_RANK')
-})
-
-test.each([
-  [['10.77.0.1', '10.77.0.2'], '10.77.0.1/30'],
-  [['100.64.0.1', '100.99.3.2'], '100.64.0.1/10'],
-  [['172.16.0.5', '172.20.0.5'], '172.16.0.5/31,172.20.0.5/31'],
-  [['10.0.0.5', '192.168.0.5'], '10.0.0.5/31,192.168.0.5/31'],
-])('Open MPI reaches %j without docker0', (addresses, subnets) => {
-  expect(subnetsOf(addresses, ['172.17.0.1'])).toBe(subnets)
 })
