@@ -1,6 +1,6 @@
 import { existsSync } from 'node:fs'
 import { expect, test } from 'vitest'
-import { findEnvironmentTools } from '../aem/execution/environments/environments.ts'
+import { findEnvironmentTools } from '../aem/execution/environments/tools.ts'
 import { hasCondaPackages } from './support/python.ts'
 import { isolators } from './aem/execution/isolators.ts'
 import { cgroupsV1, cgroupsV2 } from './aem/execution/host-capabilities.ts'

@@ -106,9 +106,9 @@ export class Confinements {
     if (isolator === undefined && this.#isForeign(order))
       return `this node runs as root and cannot isolate other members' units${because(isolationProblem)}`
     const tool = order.checkpoint?.tool
-    if (tool !== undefined && PROCESS_CHECKPOINTERS[tool]?.needsRoot && this.#isConfined(order))
+    if (tool !== undefined && PROCESS_CHECKPOINTERS[tool]?.needsRoot && this.isConfined(order))
       return `${tool} needs root, so it can only checkpoint non-isolated units of this node's own user`
-    if (users && this.#isConfined(order) && this.#userFor(order) === undefined)
+    if (users && this.isConfined(order) && this.#userFor(order) === undefined)
       return "all user ids of this node are in use until other members' sandboxes are removed"
     return undefined
   }
@@ -117,7 +117,7 @@ export class Confinements {
   confine(order: UnitOrder): Confinement | undefined {
     const refusal = this.refusalFor(order)
     if (refusal !== undefined) throw new RoostError('UNIT_FAILED', refusal)
-    if (!this.#isConfined(order)) return undefined
+    if (!this.isConfined(order)) return undefined
     const user = this.#userFor(order)
     const { rules } = this.#capabilities
     const shares = rules?.mounts() ?? []
@@ -169,7 +169,7 @@ export class Confinements {
     return { ...confinement, image }
   }
 
-  #isConfined(order: UnitOrder): boolean {
+  isConfined(order: UnitOrder): boolean {
     return order.isolate !== undefined || order.container !== undefined || this.#isForeign(order)
   }
 

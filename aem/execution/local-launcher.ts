@@ -354,7 +354,8 @@ export class LocalLauncher implements BackEnd {
   readonly capacity = { cores: availableParallelism(), memoryBytes: measureTotalMemory() }
 
   checks(): readonly PluginCheck[] {
-    return [...checkCapabilities(this.#dependencies.capabilities ?? {}), ...this.#setup.mounts.checks()]
+    const { capabilities = {}, environments } = this.#dependencies
+    return [...checkCapabilities(capabilities), ...this.#setup.mounts.checks(), ...(environments?.checks() ?? [])]
   }
 
   attributes(): Attributes {

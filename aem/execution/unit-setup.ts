@@ -132,14 +132,20 @@ export class UnitSetup {
     const { tool } = order.checkpoint ?? {}
     if (tool !== undefined && !this.#dependencies.capabilities?.checkpointers?.includes(tool))
       return `this node has no ${tool}`
-    if (order.envFrom && !this.#dependencies.environments?.canBuild(order.envFrom))
-      return `this node cannot build environments with ${environmentToolOf(order.envFrom)}`
     return (
+      this.#environmentRefusalFor(order) ??
       consoleRefusal(order) ??
       this.mounts.refusalFor(order) ??
       this.#dependencies.modules?.refusalFor(order) ??
       this.#confinements.refusalFor(order)
     )
+  }
+
+  #environmentRefusalFor(order: UnitOrder): string | undefined {
+    const { environments } = this.#dependencies
+    if (!order.envFrom) return undefined
+    if (!environments) return `this node cannot build environments with ${environmentToolOf(order.envFrom)}`
+    return environments.refusalFor(order.envFrom, { isConfined: this.#confinements.isConfined(order) })
   }
 
   /** Returns whether a new unit with this order would be confined like a running one. */

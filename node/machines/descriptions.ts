@@ -63,6 +63,7 @@ export const DESCRIPTIONS: Readonly<Record<string, string>> = {
   WaitTime: 'expected seconds to get a core',
   FreeStore: 'bytes free for volumes',
   EnvironmentTools: 'tools that build environments',
+  UnisolatedTools: "tools that build only for its owner's jobs",
   CachedEnvironments: 'environments it has built',
   SharedFileSystems: 'file systems it shares with others',
   Load: 'load average',

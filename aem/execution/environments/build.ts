@@ -133,7 +133,7 @@ async function startTool(directory: UnitDirectory, build: Build, cgroup: Cgroup 
   let [tool, wrapper] = [build.tool, [] as readonly string[]]
   if (confinement) {
     const { user } = confinement
-    // The tool may be in a directory that isolation hides. Both tools are single files.
+    // The tool may be in a directory that isolation hides. tools.ts has checked that a copy works.
     tool = join('/tmp', basename(build.tool))
     await copyFile(build.tool, join(tmp, basename(tool)), constants.COPYFILE_FICLONE)
     await mkdir(view)

@@ -1,9 +1,8 @@
 import { hash } from 'node:crypto'
-import { existsSync } from 'node:fs'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { rm } from 'node:fs/promises'
-import { isAbsolute, join } from 'node:path'
-import type { Log } from '../../../overlay/contract/index.ts'
+import { dirname, join } from 'node:path'
+import type { Log, PluginCheck } from '../../../overlay/contract/index.ts'
 import type { Attributes } from '../../../overlay/index.ts'
 import {
   ENVIRONMENT_ARCHIVE,
@@ -14,17 +13,17 @@ import {
   environmentToolOf,
   submittedIdOf,
   type EnvFrom,
-  type EnvironmentTool,
+  UNISOLATED_TOOLS_ATTRIBUTE,
   trustDomainOf,
 } from '../../protocol/index.ts'
 import { unlessOverridden } from '../proxy-variables.ts'
 import type { HostCapabilities } from '../host-capabilities.ts'
-import { isExecutable } from '../system/index.ts'
 import type { UnitDirectory } from '../unit-directory.ts'
 import { hasEnded, noteInOutput, requireNotCancelled, type BuiltEnvironment, type Unit } from '../unit.ts'
 import { withProjectCode, writeBuiltEnvironment } from './activation.ts'
 import { BuildError, isolatedGpusOf, runBuild } from './build.ts'
 import { EnvironmentCache } from './cache.ts'
+import { EnvironmentTools } from './tools.ts'
 
 /** Variables that configure the installers, their network access, and the compilers that they run. */
 const SETTINGS =
@@ -32,8 +31,6 @@ const SETTINGS =
 /** The daemon's variables that other members' builds may see, unless they contain a login. */
 const SITE_SETTINGS =
   /_PROXY$|^SSL_CERT_|_CA_BUNDLE$|_(INDEX|INDEX_URL|FIND_LINKS|MIRROR|OFFLINE|CHANNELS|CHANNEL_ALIAS|TLS|CERTS?|DOWNLOADS)$/i
-
-const TOOLS: readonly EnvironmentTool[] = ['uv', 'micromamba']
 
 interface EnvironmentsDependencies {
   /** The cache directory. Created with the first build. */
@@ -64,8 +61,6 @@ const CACHE_BYTES_DEFAULT = 32 * 1024 ** 3
 const ADVERTISED_COUNT_MAX = 16
 /** How often a unit that waits for another's build updates its progress and checks whether it was stopped. */
 const WAIT_INTERVAL_MS = 1_000
-/** How soon a newly installed tool is noticed. */
-const TOOLS_AGE_MS_MAX = 5_000
 /** How often a node tries to build for one array. This outlasts a passing fault; later elements fail at once. */
 const ARRAY_BUILDS_COUNT_MAX = 3
 /** How many arrays' failed builds are remembered. */
@@ -80,31 +75,52 @@ export class Environments {
   readonly #busy = new Map<string, { readonly unit: Unit; readonly settled: Promise<unknown> }>()
   /** Failed builds by array and attempt, so that a mistake is not built again for every element. */
   readonly #failures = new Map<string, readonly BuildError[]>()
-  #found = { tools: new Map<EnvironmentTool, string>(), atMs: -Infinity }
+  readonly #tools: EnvironmentTools
 
   private constructor(dependencies: EnvironmentsDependencies) {
     this.#dependencies = dependencies
     this.#bytesMax = dependencies.bytesMax ?? CACHE_BYTES_DEFAULT
     this.#cache = new EnvironmentCache(dependencies.root)
+    const { env, capabilities, root } = dependencies
+    this.#tools = new EnvironmentTools({ env, isolator: capabilities.isolator, scratch: dirname(root) })
   }
 
   static async open(dependencies: EnvironmentsDependencies): Promise<Environments> {
     const environments = new Environments(dependencies)
     await environments.#cache.load((cause) => dependencies.log.warn({ cause }, 'failed to remove an unfinished build'))
+    await environments.#tools.refresh()
     return environments
   }
 
   attributes(): Attributes {
-    const tools = [...this.#tools.keys()]
+    const { tools = [], unisolated = [] } = Object.groupBy(this.#tools.current(), ([, { problem }]) =>
+      problem === undefined ? 'tools' : 'unisolated',
+    )
     const tags = this.#cache.tags.slice(0, ADVERTISED_COUNT_MAX).toSorted()
     return {
-      ...(tools.length > 0 && { [ENVIRONMENT_TOOLS_ATTRIBUTE]: tools }),
+      ...(tools.length > 0 && { [ENVIRONMENT_TOOLS_ATTRIBUTE]: tools.map(([name]) => name) }),
+      ...(unisolated.length > 0 && { [UNISOLATED_TOOLS_ATTRIBUTE]: unisolated.map(([name]) => name) }),
       ...(tags.length > 0 && { [ENVIRONMENTS_ATTRIBUTE]: tags }),
     }
   }
 
-  canBuild(envFrom: EnvFrom): boolean {
-    return this.#tools.has(environmentToolOf(envFrom))
+  /** Returns the reason why this node cannot build a unit's environment, if there is one. */
+  refusalFor(envFrom: EnvFrom, { isConfined }: { readonly isConfined: boolean }): string | undefined {
+    const name = environmentToolOf(envFrom)
+    const tool = this.#tools.current().get(name)
+    if (tool === undefined) return `this node cannot build environments with ${name}`
+    if (tool.problem === undefined || !isConfined) return undefined
+    return `this node's ${name} does not work in isolation; \`roost doctor\` there says why`
+  }
+
+  checks(): PluginCheck[] {
+    const broken = [...this.#tools.current()].filter(([, { problem }]) => problem !== undefined)
+    return broken.map(([name, { path, problem }]) => ({
+      name: 'environments',
+      state: 'warning',
+      detail: `${path} does not work in isolation, so it builds only for your own jobs: ${problem}`,
+      hint: `put the standalone program of ${name} first on the daemon's PATH`,
+    }))
   }
 
   /**
@@ -160,7 +176,7 @@ export class Environments {
     const { capabilities, env, isOwner } = this.#dependencies
     const { order, secrets, confinement } = unit
     const name = environmentToolOf(envFrom)
-    const tool = this.#tools.get(name)
+    const tool = this.#tools.current().get(name)?.path
     if (tool === undefined) throw new BuildError(envFrom, `this node has no ${name}`)
     const own = jobSettings({ ...secrets?.variables, ...order.env }, envFrom.variables)
     const variables = {
@@ -173,12 +189,6 @@ export class Environments {
     const built = await this.#cache.add({ key, tag, order }, (directory) => runBuild(directory, build))
     noteInOutput(unit, `built the environment from ${envFrom.file} with ${name}`)
     return built
-  }
-
-  get #tools(): ReadonlyMap<EnvironmentTool, string> {
-    if (performance.now() - this.#found.atMs > TOOLS_AGE_MS_MAX)
-      this.#found = { tools: findEnvironmentTools(this.#dependencies.env), atMs: performance.now() }
-    return this.#found.tools
   }
 }
 
@@ -196,17 +206,6 @@ function keyOf(unit: Unit, { file, sha256, variables }: EnvFrom): string {
     'sha256',
     JSON.stringify([trustDomainOf(order), system, environmentKindOf(file), sha256, settings, ...vendors]),
   )
-}
-
-/** Finds the tools on the PATH, or in ~/.local/bin, where their installers put them and services do not look. */
-export function findEnvironmentTools({ PATH = '', HOME = '' }: NodeJS.ProcessEnv): Map<EnvironmentTool, string> {
-  const directories = [...PATH.split(':'), join(HOME, '.local/bin')].filter(isAbsolute)
-  const found = new Map<EnvironmentTool, string>()
-  for (const tool of TOOLS) {
-    const file = directories.map((path) => join(path, tool)).find((path) => existsSync(path) && isExecutable(path))
-    if (file !== undefined) found.set(tool, file)
-  }
-  return found
 }
 
 type Variables = Readonly<Record<string, string>>

@@ -1,9 +1,10 @@
-import { chown, mkdir, mkdtemp, readFile, realpath, rm } from 'node:fs/promises'
-import { join } from 'node:path'
+import { chown, copyFile, mkdir, mkdtemp, readFile, realpath, rm, stat } from 'node:fs/promises'
+import { basename, join } from 'node:path'
 import { runProgram } from '../../../lib/common/index.ts'
+import { helperPath } from '../system/index.ts'
 import { Bubblewrap } from './bubblewrap.ts'
 import { guardPrefix, guardProblem } from './guard.ts'
-import { isBelow, NOBODY, SYSTEM_PATHS, type Isolator } from './isolator.ts'
+import { isBelow, NOBODY, SYSTEM_PATHS, type HostMount, type Isolator } from './isolator.ts'
 import { findTools, type Tools } from './tools.ts'
 import { Unshare } from './unshare.ts'
 
@@ -140,6 +141,29 @@ async function probeContainers(isolator: Isolator, location: string): Promise<st
   return status === NOT_FOUND_STATUS ? undefined : `${isolator.name} cannot start containers (${cause})`
 }
 
+/**
+ * Returns why `PROGRAM --version` fails if an isolated unit gets nothing but that file, or undefined if it works.
+ * `location` is a directory for temporary files.
+ */
+export async function probeProgram(isolator: Isolator, location: string, program: string): Promise<string | undefined> {
+  const path = `/run/roost-probe/${basename(program)}`
+  const { status, cause } = await attempt(isolator, location, () => ({
+    command: ['env', '-i', `PATH=${helperPath()}`, 'HOME=/tmp', path, '--version'],
+    file: { source: program, path },
+  }))
+  return status === 0 ? undefined : cause
+}
+
+/** Returns a mount that a probe's user can run. Only a file that is closed to others is copied, which takes longer. */
+async function executableMount({ source, path }: HostMount, directory: string): Promise<HostMount> {
+  const { mode } = await stat(source)
+  if (!NOBODY || (mode & 0o5) === 0o5) return { source: await realpath(source), path }
+  const copy = join(directory, 'program')
+  await copyFile(source, copy)
+  await chown(copy, NOBODY.uid, NOBODY.gid)
+  return { source: copy, path }
+}
+
 /** Runs a probe in isolation. `trialOf` receives an empty directory that is hidden from the probe. */
 async function attempt(
   isolator: Isolator,
@@ -148,16 +172,19 @@ async function attempt(
     readonly command: readonly string[]
     readonly imageRoot?: string
     readonly prefix?: readonly string[]
+    readonly file?: HostMount
   },
 ): Promise<{ readonly status: number | undefined; readonly stdout: string; readonly cause: string }> {
-  const directory = await mkdtemp(join(location, '.trial-'))
+  let directory: string | undefined
   try {
-    const [work, tmp, root] = ['work', 'tmp', 'root'].map((name) => join(directory, name)) as [string, string, string]
+    directory = await realpath(await mkdtemp(join(location, '.trial-')))
+    const [work, tmp, root] = [join(directory, 'work'), join(directory, 'tmp'), join(directory, 'root')]
     for (const path of [work, tmp, root]) await mkdir(path, { mode: 0o700 })
     if (NOBODY) for (const path of [work, tmp]) await chown(path, NOBODY.uid, NOBODY.gid)
-    const { command, imageRoot, prefix = [] } = trialOf(root)
+    const { command, imageRoot, prefix = [], file } = trialOf(root)
+    const hostMounts = file ? [await executableMount(file, directory)] : []
     const own = { work, tmp, root, cwd: work, socketDirectory: undefined, peersDirectory: undefined }
-    const view = { ...own, user: NOBODY, imageRoot, hasNetwork: false }
+    const view = { ...own, user: NOBODY, imageRoot, hostMounts, hasNetwork: false }
     const [program, ...words] = [...prefix, ...isolator.wrap(view), ...command]
     const env = { ...process.env, LC_ALL: 'C' }
     const { status, stdout, stderr, failure } = await runProgram(program!, words, { timeoutMs: TRIAL_MS, env })
@@ -165,6 +192,6 @@ async function attempt(
   } catch (thrown) {
     return { status: undefined, stdout: '', cause: (thrown as Error).message }
   } finally {
-    await rm(directory, { recursive: true, force: true })
+    if (directory) await rm(directory, { recursive: true, force: true })
   }
 }

@@ -1,6 +1,6 @@
 export { packEnvironment } from './environment.ts'
 export { enterView, hasCompleteView } from './enter.ts'
-export { findIsolation } from './find.ts'
+export { findIsolation, probeProgram } from './find.ts'
 export {
   GPU_DRIVER_PATH,
   type GpuAccess,

@@ -2,6 +2,7 @@ import { isStaged } from './basic-fields.ts'
 import type { JobDescription } from './description.ts'
 import {
   ENVIRONMENT_TOOLS_ATTRIBUTE,
+  UNISOLATED_TOOLS_ATTRIBUTE,
   environmentToolOf,
   isRegistryImage,
   supervisionNeeds,
@@ -62,7 +63,8 @@ export function needsOf(description: RequirementFields): Need[] {
   }
   if (description.envFrom) {
     const tool = environmentToolOf(description.envFrom)
-    const expression = `identicalMember("${tool}", ${ENVIRONMENT_TOOLS_ATTRIBUTE})`
+    const has = (attribute: string): string => `identicalMember("${tool}", ${attribute}) =?= true`
+    const expression = `(${has(ENVIRONMENT_TOOLS_ATTRIBUTE)} || ${has(UNISOLATED_TOOLS_ATTRIBUTE)})`
     needs.push({ text: `${tool} (for env-from)`, expression })
   }
   if (checkpoint?.tool !== undefined) {

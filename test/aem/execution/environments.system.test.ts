@@ -1,10 +1,10 @@
 import { hash } from 'node:crypto'
-import { existsSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { copyFileSync, existsSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { buffer } from 'node:stream/consumers'
 import { describe, expect, test } from 'vitest'
 import { archiveOf, collectEnvironmentFiles } from '../../../aem/environment-files/index.ts'
-import { findEnvironmentTools } from '../../../aem/execution/environments/environments.ts'
+import { findEnvironmentTools } from '../../../aem/execution/environments/tools.ts'
 import { Environments, type HostCapabilities } from '../../../aem/execution/index.ts'
 import {
   elementIdOf,
@@ -14,6 +14,7 @@ import {
   type UnitOrder,
 } from '../../../aem/protocol/index.ts'
 import { DiskCipher, encodeSecrets } from '../../../aem/secrets/index.ts'
+import { writeTree } from '../../support/gpus.ts'
 import { leaksOf } from '../../support/leaks.ts'
 import { until } from '../../support/machine.ts'
 import { writeSourcePackage } from '../../support/python-packages.ts'
@@ -159,4 +160,32 @@ describe.runIf(findEnvironmentTools(process.env).has('uv'))('with uv', () => {
       expect(await outputOf(node, command, { ...fields, owner: 'second' })).toBe('310001\nhidden\n0')
     },
   )
+
+  describe.runIf(process.getuid!() === 0).each(isolators)('behind a launcher, under $name', ({ isolator }) => {
+    const capabilities = { isolator, users: { self: NODE, ids: { first: 310_000, last: 310_001 } } }
+
+    /** Starts a node whose uv runs `guard`, and then a program that isolation hides. */
+    function startWithLauncher(guard: string): ReturnType<typeof startNode> {
+      const directory = temporaryDirectory()
+      copyFileSync(findEnvironmentTools(process.env).get('uv')!, `${directory}/uv`)
+      writeTree(directory, { 'shims/uv': `#!/bin/sh\n${guard}\nexec ${directory}/uv "$@"\n` })
+      return startNode({ capabilities, env: { PATH: `${directory}/shims:/usr/bin:/bin`, UV_OFFLINE: '1' } })
+    }
+
+    test("the real program builds other members' environments", async () => {
+      const node = await startWithLauncher('')
+      expect(node.launcher.attributes()['EnvironmentTools']).toEqual(['uv'])
+      expect(await outputOf(node, 'python -m built', { ...(await building('echo ok')), owner: 'guest' })).toBe('ok')
+    })
+
+    test('a tool whose real program is unknown serves only the owner', async () => {
+      const node = await startWithLauncher('[ "$1" != run ] || exit 1')
+      const fields = await building('echo ok')
+      expect(node.launcher.attributes()).not.toHaveProperty('EnvironmentTools')
+      expect(node.launcher.attributes()['UnisolatedTools']).toEqual(['uv'])
+      expect(node.launcher.refusalFor(orderFor('true', { ...fields, owner: 'guest' }))).toMatch('not work in isolation')
+      expect(node.launcher.checks().map(({ detail }) => detail)).toContainEqual(expect.stringMatching(/shims.uv does/))
+      expect(await outputOf(node, 'python -m built', { ...fields, owner: NODE })).toBe('ok')
+    })
+  })
 })

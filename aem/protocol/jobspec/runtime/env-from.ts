@@ -23,6 +23,8 @@ export const ENVIRONMENT_ARCHIVE = '.roost-environment.tar'
 /** The node attributes that list the installed tools and the cached environments (`environmentTag`). */
 export const ENVIRONMENT_TOOLS_ATTRIBUTE = 'EnvironmentTools'
 export const ENVIRONMENTS_ATTRIBUTE = 'CachedEnvironments'
+/** The node attribute that lists the tools that fail in isolation. The node refuses isolated units that need one. */
+export const UNISOLATED_TOOLS_ATTRIBUTE = 'UnisolatedTools'
 
 const FILE_CHARS_MAX = 1_024
 const VARIABLES = { countMax: 100, charsMax: 256 }

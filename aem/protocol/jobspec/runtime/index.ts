@@ -2,6 +2,7 @@ export {
   envFromShape,
   ENVIRONMENT_ARCHIVE,
   ENVIRONMENT_TOOLS_ATTRIBUTE,
+  UNISOLATED_TOOLS_ATTRIBUTE,
   ACTIVE_ENVIRONMENT,
   activePrefix,
   isInstalledEnvironment,
