@@ -29,6 +29,7 @@ export const plugin: Plugin = {
     'grace',
     'hideGpus',
     'testGpus',
+    'unusedGpu',
     'images',
     'isolation',
     'keep',

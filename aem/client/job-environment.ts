@@ -13,10 +13,13 @@ import {
   type CapturedEnvironment,
   collectEnvironmentFiles,
   type EnvironmentFiles,
+  type GpuBuild,
 } from '../environment-files/index.ts'
 import {
   ENVIRONMENT_ARCHIVE,
+  gpuConditionsFor,
   isInstalledEnvironment,
+  listText,
   mergeFields,
   readDescription,
   type EnvFrom,
@@ -56,11 +59,28 @@ export async function withEnvironmentFiles<Result>(
     }
     // A job that runs in place gets only inline inputs.
     const stage = { in: [input.name], ...(!isInline && readDescription(job.raw).stage.here && { here: 'copy' }) }
-    const raw = { ...mergeFields(job.raw as JobFields, { stage }), 'env-from': pinned }
+    const raw = { ...mergeFields(withGpuConditions(job, files.gpuBuild, output), { stage }), 'env-from': pinned }
     return await send({ ...job, raw, inputs: [...job.inputs.filter(({ name }) => name !== input.name), input] })
   } finally {
     await rm(directory, { recursive: true, force: true })
   }
+}
+
+/** Returns the fields of a job, with a `where` that keeps it from the GPUs that its environment cannot use. */
+function withGpuConditions(job: Submittable, build: GpuBuild | undefined, output: Output | undefined): JobFields {
+  const fields = job.raw as JobFields
+  const { gpus, where, env } = readDescription(fields)
+  const choosesBuild = Object.entries(env).some(
+    ([name, value]) => name === 'UV_TORCH_BACKEND' || (/^(UV|PIP)_/.test(name) && value.includes('/whl/')),
+  )
+  if (!gpus?.count || build === undefined || choosesBuild) return fields
+  const { source, limits } = build
+  if (limits === undefined) output?.progress(`${source} is built for CPUs only, and cannot use the GPU`, 'warning')
+  const conditions = limits ? gpuConditionsFor(limits, where) : []
+  if (conditions.length === 0) return fields
+  output?.progress(`${source} needs ${listText(conditions.map(({ text }) => text))}`)
+  const added = conditions.map(({ expression }) => expression).join(' && ')
+  return { ...fields, where: where === 'true' ? added : `(${where}${/\/\/|#/.test(where) ? '\n' : ''}) && ${added}` }
 }
 
 export function environmentFilesOf(

@@ -6,12 +6,11 @@ import { pytorchPageOf } from './pytorch.ts'
 export const BUILD_SETTINGS = '.roost-build-settings'
 
 const SOURCE_OPTION = /^(-[if]|--(index-url|extra-index-url|find-links|no-index))/
+const SHORT_OPTIONS: Readonly<Record<string, string>> = { 'index-url': '|-i', 'find-links': '|-f' }
 const PIN = /^([\w.-]+)\s*(?:\[[^\]]*\])?\s*===?\s*([\w.+!-]+)/
 
 /** Returns the settings for the logical lines of all requirements files. `uvSettings` is the text of uv.toml, if any. */
 export function pipSettingsOf(lines: readonly string[], uvSettings: string): string[] {
-  const valuesOf = (option: string): string[] =>
-    lines.flatMap((line) => new RegExp(`^--${option}[= ]+(\\S+)`).exec(line)?.[1] ?? [])
   const pins = lines.flatMap((line) => {
     const [, name, version] = PIN.exec(line) ?? []
     return name && version ? { name, version } : []
@@ -19,14 +18,20 @@ export function pipSettingsOf(lines: readonly string[], uvSettings: string): str
   const hasSources = lines.some((line) => SOURCE_OPTION.test(line)) || /index|find-links/.test(uvSettings)
   const pages = hasSources ? [] : [...new Set(pins.flatMap((pin) => pytorchPageOf(pin, pins) ?? []))]
   // uv takes a package only from the first index that has it, whereas pip compares all.
-  const comparesIndexes = valuesOf('extra-index-url').length > 0 && !uvSettings.includes('index-strategy')
+  const comparesIndexes = optionValues(lines, 'extra-index-url').length > 0 && !uvSettings.includes('index-strategy')
   return [
     ...(comparesIndexes ? [defaultSetting('UV_INDEX_STRATEGY', 'unsafe-best-match')] : []),
     ...(lines.includes('--pre') ? [defaultSetting('UV_PRERELEASE', 'allow')] : []),
-    ...listSetting('UV_INSECURE_HOST', valuesOf('trusted-host')),
+    ...listSetting('UV_INSECURE_HOST', optionValues(lines, 'trusted-host')),
     ...listSetting('UV_FIND_LINKS', pages, ','),
     ...listSetting('PIP_FIND_LINKS', pages),
   ]
+}
+
+/** Returns the values that logical lines give to an option, which is named in its long form without dashes. */
+export function optionValues(lines: readonly string[], option: string): string[] {
+  const pattern = new RegExp(`^(?:--${option}[=\\s]${SHORT_OPTIONS[option] ?? ''})\\s*(\\S+)`)
+  return lines.flatMap((line) => pattern.exec(line)?.[1] ?? [])
 }
 
 /** Sets a variable unless the machine's owner has. */

@@ -5,10 +5,11 @@ import { isScalar, isSeq, parseDocument, visit } from 'yaml'
 import { RoostError } from '../../overlay/index.ts'
 import { selectFiles } from '../data/folders/scan/index.ts'
 import { bytesText, environmentKindOf } from '../protocol/index.ts'
-import { BUILD_SETTINGS, pipSettingsOf } from './build-settings.ts'
+import { BUILD_SETTINGS, optionValues, pipSettingsOf } from './build-settings.ts'
 import { parsed, textsAt, valuesAt } from './documents.ts'
-import { CONSTRAINTS, ignoredLockNotes, POETRY_LOCK, readPoetryLock } from './lock-files.ts'
-import { DISTRIBUTION, localPathOf, localReferenceOf, requirementLines } from './requirement-line.ts'
+import { gpuBuildOf, type GpuBuild, type Packages } from './gpu-build.ts'
+import { CONSTRAINTS, ignoredLockNotes, POETRY_LOCK, readPoetryLock, uvLockPins } from './lock-files.ts'
+import { DISTRIBUTION, localPathOf, localReferenceOf, requirementIn, requirementLines } from './requirement-line.ts'
 
 /** Directories that Python's tools generate. They change with every local run, which would cause a rebuild. */
 const GENERATED = /(^|\/)(\.git|__pycache__|\.\w+_cache|[^/]*\.egg-info)\//
@@ -27,6 +28,8 @@ export interface EnvironmentFiles {
   readonly variables: readonly string[]
   /** Warnings about what the build will lack or ignore. */
   readonly notes: readonly string[]
+  /** The GPUs that the packages can use, if the files tell. */
+  readonly gpuBuild?: GpuBuild | undefined
 }
 
 /** The limit on an environment's local files in total. */
@@ -50,7 +53,10 @@ export async function collectEnvironmentFiles(main: string): Promise<Environment
     'text' in file && !path.endsWith(BUILD_SETTINGS) ? file.text : '',
   )
   const variables = new Set(texts.join('\n').match(/(?<=\$\{)[A-Za-z_]\w*(?=\})/g))
-  return { main, files: collector.files, variables: [...variables], notes: collector.notes }
+  const { files, notes } = collector
+  // With this setting, uv chooses the build by itself.
+  const gpuBuild = texts.some((text) => text.includes('torch-backend')) ? undefined : gpuBuildOf(collector.requested())
+  return { main, files, variables: [...variables], notes, gpuBuild }
 }
 
 /** Converts a file system error into `FILE_UNREADABLE`. Returns other errors unchanged. */
@@ -68,6 +74,11 @@ class Collector {
   readonly notes: string[] = []
   /** The logical lines of all requirements. */
   readonly #lines: string[] = []
+  /** The dependencies and indexes in pyproject.toml and uv.toml, written as lines of a requirements file. */
+  readonly #projectLines: string[] = []
+  readonly #condaSpecs: string[] = []
+  /** The pins in a lock file, which take the place of the requirements. */
+  #locked: readonly string[] = []
   /** The directory in which the tool runs. */
   readonly #base: string
   #bytes = 0
@@ -83,13 +94,31 @@ class Collector {
     else this.#addRequirements(main)
     const lock = kind === 'project' ? ['uv.lock', POETRY_LOCK].find((name) => this.#has(name)) : undefined
     if (kind !== 'conda') this.#addUvFiles(lock)
-    const uv = this.files.get(join(this.#base, 'uv.toml'))
     const settings = [
-      ...pipSettingsOf(this.#lines, uv && 'text' in uv ? uv.text : ''),
+      ...pipSettingsOf(this.#lines, this.#textOf('uv.toml')),
       ...(lock === POETRY_LOCK ? this.#addPoetryLock() : []),
     ]
     if (settings.length > 0) this.files.set(join(this.#base, BUILD_SETTINGS), { text: `${settings.join('\n')}\n` })
     this.notes.push(...ignoredLockNotes(main, lock ? [lock] : []))
+  }
+
+  requested(): Packages {
+    const lines = this.#locked.length > 0 ? this.#locked : [...this.#lines, ...this.#projectLines]
+    const conda = this.#condaSpecs.flatMap((spec) => requirementIn(spec) ?? [])
+    const extra = [...optionValues(lines, 'extra-index-url'), ...optionValues(lines, 'find-links')]
+    const chosen = this.#textOf('.python-version')
+    return {
+      python: lines.flatMap((line) => requirementIn(line) ?? []),
+      conda,
+      indexes: { main: optionValues(lines, 'index-url'), extra },
+      pythonVersion: conda.find(({ name }) => name === 'python')?.versions ?? `=${chosen.trim()}`,
+    }
+  }
+
+  /** Returns the text of a collected file beside the main one, or an empty string. */
+  #textOf(name: string): string {
+    const file = this.files.get(join(this.#base, name))
+    return file && 'text' in file ? file.text : ''
   }
 
   #has(name: string): boolean {
@@ -99,6 +128,8 @@ class Collector {
   #addUvFiles(lock: string | undefined): void {
     for (const name of ['.python-version', ...(lock === 'uv.lock' ? [lock] : [])].filter((one) => this.#has(one)))
       this.files.set(join(this.#base, name), { text: readText(join(this.#base, name)) })
+    if (lock === 'uv.lock')
+      this.#locked = uvLockPins(parsed(join(this.#base, lock), () => parseToml(this.#textOf(lock))))
     if (this.#has('uv.toml')) this.#addProject(join(this.#base, 'uv.toml'))
   }
 
@@ -106,8 +137,9 @@ class Collector {
   #addPoetryLock(): readonly string[] {
     const file = join(this.#base, POETRY_LOCK)
     const text = readText(file)
-    const { constraints, settings, notes } = readPoetryLock(parsed(file, () => parseToml(text)))
+    const { constraints, required, settings, notes } = readPoetryLock(parsed(file, () => parseToml(text)))
     this.files.set(join(this.#base, CONSTRAINTS), { text: constraints })
+    this.#locked = required
     this.notes.push(...notes)
     return settings
   }
@@ -181,6 +213,10 @@ class Collector {
       const url = /@\s*([^\s;]+)/.exec(line)?.[1]
       if (url !== undefined) add(url, (path) => this.#addPackage(path), 'file:///${PROJECT_ROOT}/')
     }
+    this.#projectLines.push(
+      ...textsAt(document, 'project.dependencies'),
+      ...textsAt(uv, 'index.url', 'index-url', 'extra-index-url').map((url) => `--extra-index-url ${url}`),
+    )
     const flat = valuesAt(uv, 'index').filter((index) => textsAt(index, 'format').includes('flat'))
     for (const links of [...textsAt(uv, 'find-links', 'pip.find-links'), ...textsAt(flat, 'url')])
       add(links, (path) => this.#addLinks(path))
@@ -198,6 +234,7 @@ class Collector {
       if (document.errors[0]) throw document.errors[0]
       if (!isSeq(document.get('dependencies'))) throw new Error('a conda environment needs a list of `dependencies`')
     })
+    this.#condaSpecs.push(...textsAt(document.toJS(), 'dependencies'))
     // `conda env export` records where the environment was.
     for (const name of ['name', 'prefix']) document.delete(name)
     visit(document, {

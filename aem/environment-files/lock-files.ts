@@ -1,8 +1,9 @@
-/** Obeys Poetry's lock file, and names the lock files that no build reads. */
+/** Obeys Poetry's lock file, lists the packages in uv's, and names the lock files that no build reads. */
 import { existsSync, globSync } from 'node:fs'
 import { basename, dirname, join } from 'node:path'
 import { defaultSetting, listSetting } from './build-settings.ts'
 import { textsAt, valuesAt } from './documents.ts'
+import { holdsOnLinux } from './requirement-line.ts'
 
 export const POETRY_LOCK = 'poetry.lock'
 export const CONSTRAINTS = '.roost-constraints.txt'
@@ -21,6 +22,8 @@ const IGNORED_LOCKS = [
 export interface PoetryLock {
   /** A constraints file with the locked versions. */
   readonly constraints: string
+  /** The pins of the packages that are installed without extras. */
+  readonly required: readonly string[]
   readonly settings: readonly string[]
   readonly notes: readonly string[]
 }
@@ -32,7 +35,7 @@ export function readPoetryLock(lock: unknown): PoetryLock {
       (path) => textsAt(one, path)[0],
     )
     const markers = [...new Set(textsAt(one, 'markers', 'markers.*'))]
-    return { name, version, type, url, markers }
+    return { name, version, type, url, markers, isOptional: valuesAt(one, 'optional').includes(true) }
   })
   const lines: string[] = []
   const unpinned: string[] = []
@@ -50,6 +53,7 @@ export function readPoetryLock(lock: unknown): PoetryLock {
   const indexes = [...new Set(packages.flatMap(({ type, url }) => (type === 'legacy' && url ? url : [])))]
   return {
     constraints: `${lines.join('\n')}\n`,
+    required: packages.filter(({ isOptional }) => !isOptional).map(({ name, version }) => `${name}==${version}`),
     settings: [
       ...listSetting('UV_CONSTRAINT', [CONSTRAINTS]),
       ...listSetting('UV_INDEX', indexes),
@@ -61,6 +65,26 @@ export function readPoetryLock(lock: unknown): PoetryLock {
         ? []
         : [`${POETRY_LOCK} is not obeyed for ${unpinned.join(', ')}; for exact versions, use --env-from active`],
   }
+}
+
+/** Returns the pins of the packages that a parsed uv.lock installs on Linux, without the project's extras. */
+export function uvLockPins(lock: unknown): string[] {
+  const textAt = (value: unknown, path: string): string | undefined => textsAt(value, path)[0]
+  const packages = valuesAt(lock, 'package')
+  const byName = Map.groupBy(packages, (one) => textAt(one, 'name'))
+  const roots = packages.filter((one) => textsAt(one, 'source.editable', 'source.virtual').includes('.'))
+  const reached = new Set<unknown>()
+  const edges = new Set(valuesAt(roots, 'dependencies'))
+  for (const edge of edges) {
+    if (!holdsOnLinux(textAt(edge, 'marker') ?? '')) continue
+    const version = textAt(edge, 'version')
+    const variants = byName.get(textAt(edge, 'name')) ?? []
+    const targets = variants.filter((one) => version === undefined || version === textAt(one, 'version'))
+    for (const target of targets) reached.add(target)
+    const paths = ['dependencies', ...textsAt(edge, 'extra').map((extra) => `optional-dependencies.${extra}`)]
+    for (const next of paths.flatMap((path) => valuesAt(targets, path))) edges.add(next)
+  }
+  return [...reached].map((one) => `${textAt(one, 'name')}==${textAt(one, 'version')}`)
 }
 
 /** Warns about each lock file beside the main file, apart from those in `obeyed`. */

@@ -8,11 +8,41 @@ export interface LocalReference {
   withPath(path: string): string
 }
 
+/** A package that an environment asks for. */
+export interface Requirement {
+  /** In lower case, with hyphens. */
+  readonly name: string
+  readonly extras: string
+  /** The version specifier without spaces, such as `>=2.1,<3`. It may be empty. */
+  readonly versions: string
+}
+
 /** The names of wheels and source archives. */
 export const DISTRIBUTION = /\.(whl|zip|tgz|tar(\.(gz|bz2|xz|zst))?)$/i
 
 const OPTION = /^(?:(--(?:requirement|constraint|find-links|editable))[=\s]|(-[rcfe])=?)\s*(.+)$/
 const PACKAGE = /^(?:[\w.-]+\s*(\[[^\]]*\])?\s*@\s*)?(.+?)(\[[^\]]*\])?(\s*;.*|\s+--.*)?$/
+
+const NAMED =
+  /^(?:[^\s:]+::)?([a-z\d][\w.-]*)\s*(?:\[([^\]]*)\])?\s*\(?([<>=!~\d][^;()]*?)?\)?\s*(?:;(.*?))?(?:\s--.*)?$/i
+const OTHER_SYSTEM = /(sys_platform|platform_system)\s*(==\s*["'](darwin|win32|windows)|!=\s*["']linux)/i
+const WHEEL = /([\w.]+)-(\d[^-/]*)-[^/]*\.whl/
+
+/** Parses a requirement of pip or conda. Returns undefined for an option or a source tree, or if it is not for Linux. */
+export function requirementIn(line: string): Requirement | undefined {
+  const wheel = WHEEL.exec(unescape(line))
+  const text = wheel ? `${wheel[1]}==${wheel[2]}${/;.*/.exec(line)?.[0] ?? ''}` : line
+  const [, name, extras = '', versions = '', marker = ''] = NAMED.exec(text) ?? []
+  if (name === undefined || !holdsOnLinux(marker)) return undefined
+  // conda also writes a version after a space.
+  const specifier = versions.replaceAll(/\s/g, '').replace(/^(?=\d)/, '=')
+  return { name: name.toLowerCase().replaceAll(/[-_.]+/g, '-'), extras, versions: specifier }
+}
+
+/** Returns false for an environment marker that plainly selects other systems. */
+export function holdsOnLinux(marker: string): boolean {
+  return marker.split(/\bor\b/).some((alternative) => !OTHER_SYSTEM.test(alternative))
+}
 
 /** Splits a requirements file into logical lines without comments. Continuations leave empty lines, to keep numbers. */
 export function requirementLines(text: string): string[] {

@@ -30,6 +30,7 @@ import { BuildError } from './environments/index.ts'
 import type { RunningUnit } from './exec/index.ts'
 import { checkCapabilities, capabilityAttributes } from './host-capabilities.ts'
 import { ownsPort, servePortRegistry } from './isolation/index.ts'
+import { GpuUse, UNUSED_GPU_MS, type GpuLoads } from './gpus/index.ts'
 import { leftoversWarningIn } from './leftovers.ts'
 import { usedSince, type Reading } from './metering/index.ts'
 import { UPTIME_FILE, type StartedShim } from './shim/index.ts'
@@ -52,6 +53,8 @@ export interface LauncherDependencies extends SetupDependencies {
   readonly onExit: (unitId: UnitId, exit: UnitExit) => void
   /** Checks a port on another machine. If absent, units that are kept off the LAN cannot reach their peers there. */
   readonly findPeerPort?: (member: string, port: number, addressHex: string) => Promise<boolean | undefined>
+  /** Returns what measures the machine's GPUs, once it has started. */
+  readonly gpuLoads?: () => GpuLoads | undefined
 }
 
 export interface LauncherOptions {
@@ -65,6 +68,8 @@ export interface LauncherOptions {
   readonly outputBytesMax: number
   /** The node's disk limit for each sandbox. If absent, only the job's limit applies. */
   readonly diskBytesMax?: number | undefined
+  /** How long a unit may leave a GPU unused before it is warned. 0 turns the warning off. Default: `UNUSED_GPU_MS`. */
+  readonly unusedGpuMs?: number | undefined
 }
 
 export const LAUNCHER_OPTIONS: LauncherOptions = { graceMs: 5_000, outputBytesMax: 1024 ** 3 }
@@ -85,6 +90,7 @@ export class LocalLauncher implements BackEnd {
   readonly #setup: UnitSetup
   readonly #teardown: UnitTeardown
   readonly #watcher: UnitWatcher
+  readonly #gpuUse: GpuUse
   readonly #clock = new UptimeClock()
   readonly #remover = new Remover()
   readonly #unloaded = new UnloadedUnits()
@@ -105,9 +111,11 @@ export class LocalLauncher implements BackEnd {
     })
     const oomKills = new OomKills()
     this.#teardown = new UnitTeardown(this.#setup, dependencies.log, oomKills)
+    this.#gpuUse = new GpuUse(() => dependencies.gpuLoads?.(), options.unusedGpuMs ?? UNUSED_GPU_MS)
     this.#watcher = new UnitWatcher(this.#units, {
       ...options,
       oomKills,
+      gpuUse: this.#gpuUse,
       cgroups: dependencies.capabilities?.cgroups,
       log: dependencies.log,
       settle: (unit) => this.#settle(unit),
@@ -327,8 +335,8 @@ export class LocalLauncher implements BackEnd {
   }
 
   warningOf(unitId: UnitId): string | undefined {
-    const directory = this.#units.get(unitId)?.directory
-    return directory && leftoversWarningIn(directory.stream('stderr'))
+    const unit = this.#units.get(unitId)
+    return unit?.directory && (leftoversWarningIn(unit.directory.stream('stderr')) ?? this.#gpuUse.warningOf(unit))
   }
 
   usageOf(unitId: UnitId): UnitUsage | undefined {

@@ -2,6 +2,7 @@ import type { Log } from '../../overlay/contract/index.ts'
 import { OUTPUT_STREAMS, type UnitId } from '../protocol/index.ts'
 import type { CgroupDriver, OomKills } from './cgroup/index.ts'
 import { DiskQuotas } from './disk-quotas.ts'
+import type { GpuUse } from './gpus/index.ts'
 import { MemoryLimit } from './memory-limit.ts'
 import { readProcesses, type Reading } from './metering/index.ts'
 import { rotate } from './output-rotation.ts'
@@ -22,6 +23,7 @@ interface UnitWatcherDependencies {
   readonly log: Log
   readonly cgroups: CgroupDriver | undefined
   readonly oomKills: OomKills
+  readonly gpuUse: GpuUse
   readonly graceMs: number
   readonly outputBytesMax: number
   readonly diskBytesMax?: number | undefined
@@ -82,6 +84,9 @@ export class UnitWatcher {
     this.#sampler.sample(this.#units.values())
     this.#dependencies.oomKills.poll()
     this.#limitMemory(running)
+    this.#dependencies.gpuUse
+      .sample(running, performance.now())
+      .catch((cause: unknown) => this.#dependencies.log.warn({ cause }, 'failed to measure the use of GPUs'))
     this.#quotas
       .sample(running, (unit, quotaBytes) => this.#killOverQuota(unit, quotaBytes))
       .catch((cause: unknown) =>

@@ -57,6 +57,7 @@ export {
   type UnitExit,
   type UnitId,
   type UnitUsage,
+  listText,
   spanText,
   utcText,
 } from './base/index.ts'
@@ -314,6 +315,8 @@ export {
   PRIORITY_MAX,
   TIME_LIMIT_MS_MAX,
   gpuExpressions,
+  gpuConditionsFor,
+  type GpuLimits,
   hasElement,
   needsOf,
   unitSizeOf,

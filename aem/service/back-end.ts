@@ -16,7 +16,7 @@ import type { JobSettings } from './settings.ts'
 
 /** Creates a back end. If it has `ready`, that resolves once it knows its capacity. */
 export type CreateBackEnd = (
-  dependencies: Dependencies & Pick<LauncherDependencies, 'answerParent' | 'findPeerPort'>,
+  dependencies: Dependencies & Pick<LauncherDependencies, 'answerParent' | 'findPeerPort' | 'gpuLoads'>,
 ) => BackEnd & { ready?(): Promise<void> }
 
 /** Probes what will run this node's units: the configured batch system, or else local processes. */
@@ -68,6 +68,6 @@ export async function prepareBackEnd(
         allowsMounts: backEnd.allowsMounts,
         ...dependencies,
       },
-      { ...LAUNCHER_OPTIONS, diskBytesMax: sandboxBytesMax },
+      { ...LAUNCHER_OPTIONS, diskBytesMax: sandboxBytesMax, unusedGpuMs: backEnd.unusedGpuMs },
     )
 }

@@ -59,6 +59,7 @@ interface LocalSettings {
   readonly images: string | undefined
   readonly environmentBytesMax: number | undefined
   readonly cacheBytesMax: number | undefined
+  readonly unusedGpuMs: number | undefined
 }
 
 /** Reads the plugin's settings. `isUpgraded` is whether the first release created its data. Throws `CONFIG_MALFORMED`. */
@@ -96,6 +97,7 @@ function localSettingsOf(config: Config): LocalSettings {
     images: imagesOf(config),
     environmentBytesMax: cacheBytesOf(config, 'environments'),
     cacheBytesMax: cacheBytesOf(config, 'caches'),
+    unusedGpuMs: unusedGpuOf(config),
   }
 }
 
@@ -125,6 +127,14 @@ function freezeOf({ freeze }: Config): { readonly frozenMsMax?: number } {
     'CONFIG_MALFORMED',
     'plugins.aem.freeze must be a duration from 1s to 365d, or 0 to kill units instead',
   )
+}
+
+/** Reads `plugins.aem.unusedGpu`, the time after which a unit that does not use its GPU is warned. */
+function unusedGpuOf({ unusedGpu }: Config): number | undefined {
+  if (unusedGpu === undefined) return undefined
+  const unusedMs = /^(0[smhd]?|false)$/.test(String(unusedGpu)) ? 0 : parseDurationMs(unusedGpu)
+  if (unusedMs !== undefined) return unusedMs
+  throw new RoostError('CONFIG_MALFORMED', 'plugins.aem.unusedGpu must be a duration such as 10m, or 0 for no warning')
 }
 
 /** Reads `plugins.aem.keep`, the retention time for the sandboxes and output of finished units. */

@@ -24,6 +24,8 @@ interface Card {
   readonly model?: string | undefined
   readonly memoryBytes?: number | undefined
   readonly minor?: number | undefined
+  readonly driver?: string | undefined
+  readonly capability?: number | undefined
 }
 
 /** Queries nvidia-smi. One unknown field fails a whole query, so each query has a simpler fallback. */
@@ -56,6 +58,7 @@ export class NvidiaSmi {
     const { root } = this.#options
     const known = readDriverCards(root)
     const hasMig = listed.some(({ instances }) => instances.length > 0)
+    const versions = await this.#queryVersions()
     const table = hasMig ? await this.#run() : ''
     // CUDA loads this module on first use, but an isolated unit lacks the privileges.
     if (known.length > 0 && !existsSync(join(root, 'dev/nvidia-uvm')))
@@ -63,7 +66,7 @@ export class NvidiaSmi {
     return found.flatMap((card) => {
       const { uuid = card.uuid, instances = [] } = listed.find(({ index }) => index === card.index) ?? {}
       const { minor = card.index } = known.find((one) => uuid && one.uuid === uuid) ?? known[card.index] ?? {}
-      const device = deviceOf({ ...card, uuid, minor })
+      const device = deviceOf({ ...card, uuid, minor, ...versions.get(card.index) })
       // With MIG, CUDA's numbering no longer follows that of nvidia-smi.
       if (instances.length === 0) return hasMig && uuid ? { ...device, selector: uuid } : device
       return instances.map((instance) => migDevice(device, instance, { table, minor, root }))
@@ -94,6 +97,22 @@ export class NvidiaSmi {
       model: textOf(name),
       memoryBytes: bytesOf(total),
     }))
+  }
+
+  /** Returns each card's driver and compute capability by index. Older drivers do not know the latter. */
+  async #queryVersions(): Promise<Map<number, Pick<Card, 'driver' | 'capability'>>> {
+    let rows = (await this.#query('index', 'driver_version', 'compute_cap')).filter(startsWithNumber)
+    if (rows.length === 0 && !this.hasTimedOut)
+      rows = (await this.#query('index', 'driver_version')).filter(startsWithNumber)
+    return new Map(
+      rows.map(([index, driver = '', capability = '']) => [
+        Number(index),
+        {
+          driver: DRIVER_VERSION.exec(driver)?.[0],
+          capability: /^\d+\.\d$/.test(capability) ? Number(capability) : undefined,
+        },
+      ]),
+    )
   }
 
   async #queryLoads(): Promise<string[][]> {
@@ -129,11 +148,13 @@ export class NvidiaSmi {
   }
 }
 
+const DRIVER_VERSION = /\b\d{3,4}(\.\d{1,4}){1,2}\b/
 const CSV = '--format=csv,noheader,nounits'
 
 /** Lists the cards that the kernel driver knows. It does not report their memory, and does not exist under WSL2. */
 export function readNvidiaDriver(root: string): GpuDevice[] {
-  return readDriverCards(root).map(deviceOf)
+  const driver = DRIVER_VERSION.exec(readText(root, 'proc/driver/nvidia/version'))?.[0]
+  return readDriverCards(root).map((card) => deviceOf({ ...card, driver }))
 }
 
 /** Reads the driver's cards in the order of their PCI addresses, which nvidia-smi uses too. */
@@ -146,7 +167,7 @@ function readDriverCards(root: string): Card[] {
   })
 }
 
-function deviceOf({ index, uuid, model, memoryBytes, minor = index }: Card): GpuDevice {
+function deviceOf({ index, uuid, model, memoryBytes, minor = index, driver, capability }: Card): GpuDevice {
   return {
     id: String(index),
     vendor: 'nvidia',
@@ -154,6 +175,8 @@ function deviceOf({ index, uuid, model, memoryBytes, minor = index }: Card): Gpu
     ...(uuid && { uuid }),
     ...(model && { model }),
     ...(memoryBytes && { memoryBytes }),
+    ...(driver && { driver }),
+    ...(capability && { capability }),
     selector: String(index),
     files: [`/dev/nvidia${minor}`],
   }
@@ -182,7 +205,7 @@ function parseListing(listing: string): (Card & { readonly instances: readonly M
 
 /** Describes a MIG instance. Its exact memory and the ids that name its device files are in nvidia-smi's default table. */
 function migDevice(
-  { index, model = 'GPU', files }: GpuDevice,
+  { index, model = 'GPU', files, driver, capability }: GpuDevice,
   { profile, number, uuid }: MigInstance,
   { table, minor, root }: { readonly table: string; readonly minor: number; readonly root: string },
 ): GpuDevice {
@@ -192,7 +215,7 @@ function migDevice(
   const capabilities = readText(root, 'proc/driver/nvidia-caps/mig-minors').matchAll(access)
   const memoryBytes = bytesOf(total) ?? Number(/(\d+)gb/.exec(profile)?.[1]) * 1024 * MIB
   return {
-    ...deviceOf({ index, uuid, model: `${model} MIG ${profile}`, memoryBytes }),
+    ...deviceOf({ index, uuid, model: `${model} MIG ${profile}`, memoryBytes, driver, capability }),
     id: `${index}.${number}`,
     selector: uuid,
     files: [...files, ...Array.from(capabilities, ([, id]) => `/dev/nvidia-caps/nvidia-cap${id}`)],

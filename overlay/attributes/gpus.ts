@@ -11,6 +11,10 @@ export interface GpuDevice {
   readonly uuid?: string
   readonly model?: string
   readonly memoryBytes?: number
+  /** The version of NVIDIA's driver, such as `550.54.14`. */
+  readonly driver?: string
+  /** NVIDIA's compute capability, such as 8.6. */
+  readonly capability?: number
   /** The entry in `CUDA_VISIBLE_DEVICES` or `ROCR_VISIBLE_DEVICES` that selects the device. */
   readonly selector: string
   /** The files in /dev that belong to this device and not to the whole driver. */
@@ -18,7 +22,8 @@ export interface GpuDevice {
 }
 
 /** GPUs of the same model and size. */
-export interface GpuGroup extends Pick<GpuDevice, 'model' | 'memoryBytes'> {
+export interface GpuGroup extends Pick<GpuDevice, 'model' | 'memoryBytes' | 'driver' | 'capability'> {
+  readonly vendor?: GpuDevice['vendor']
   readonly count: number
 }
 
@@ -33,14 +38,24 @@ export function groupGpus(devices: readonly Omit<GpuGroup, 'count'>[]): GpuGroup
   return Array.from(groups.values(), (alike) => ({ ...alike[0], count: alike.length }))
 }
 
-/** Describes a node's GPUs. `GpuModel` and `GpuMemory` are those of the largest card; `GpuDevices` lists all kinds. */
+/**
+ * Describes a node's GPUs. `GpuModel`, `GpuMemory` and `GpuCapability` are those of the largest card that has one;
+ * `GpuDevices` lists all kinds.
+ */
 export function gpuAttributes(groups: readonly GpuGroup[]): Attributes {
-  const [largest] = groups.toSorted((one, other) => (other.memoryBytes ?? 0) - (one.memoryBytes ?? 0))
+  const sorted = groups.toSorted((one, other) => (other.memoryBytes ?? 0) - (one.memoryBytes ?? 0))
+  const [largest] = sorted
+  const [driver] = sorted.flatMap((group) => group.driver ?? [])
+  const [capability] = sorted.flatMap((group) => group.capability ?? [])
+  const vendors = [...new Set(groups.flatMap(({ vendor }) => vendor ?? []))]
   return {
     Gpus: groups.reduce((sum, { count }) => sum + count, 0),
     ...(largest?.model && { GpuModel: largest.model.slice(0, MODEL_CHARS_MAX) }),
     ...(largest?.memoryBytes && { GpuMemory: largest.memoryBytes }),
     ...(largest && { GpuDevices: groups.slice(0, GROUPS_COUNT_MAX).map(gpuGroupText) }),
+    ...(vendors.length > 0 && { GpuVendors: vendors }),
+    ...(driver && { GpuDriver: driver }),
+    ...(capability && { GpuCapability: capability }),
   }
 }
 

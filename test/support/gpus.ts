@@ -28,3 +28,4 @@ export function nvidiaSmi(answers: Readonly<Record<string, string>>): string {
 export const CARDS = '--query-gpu=index,uuid,name,memory.total'
 export const LOADS = '--query-gpu=index,memory.used,utilization.gpu'
 export const PROCESSES = '--query-compute-apps=gpu_uuid,pid,used_memory,process_name'
+export const VERSIONS = '--query-gpu=index,driver_version,compute_cap'

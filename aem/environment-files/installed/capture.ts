@@ -3,8 +3,9 @@ import { basename, join, relative, resolve } from 'node:path'
 import { RoostError } from '../../../overlay/index.ts'
 import { BUILD_SETTINGS } from '../build-settings.ts'
 import { listSources, unreadableError, type EnvironmentFile, type EnvironmentFiles } from '../collect.ts'
-import { pytorchPageOf } from '../pytorch.ts'
-import { DISTRIBUTION, localPathOf } from '../requirement-line.ts'
+import { gpuBuildOf } from '../gpu-build.ts'
+import { pytorchPageOf, type Pin } from '../pytorch.ts'
+import { DISTRIBUTION, localPathOf, requirementIn, type Requirement } from '../requirement-line.ts'
 import { activationScriptsOf, condaFileOf, condaVariablesOf, readCondaPackages } from './conda.ts'
 import { isCompiledHere, normalName, readDistributions, repack, type Distribution } from './distributions.ts'
 import { EDITABLE_HOOK, pathFileOf, type Editable } from './editables.ts'
@@ -73,7 +74,9 @@ class Capture {
     const condaEntries = conda.flatMap(({ files = [] }) =>
       files.flatMap((file) => /site-packages\/([^/]+)/.exec(file)?.[1] ?? []),
     )
-    const lines = await this.#requirements(new Set(condaEntries))
+    const owned = new Set(condaEntries)
+    const distributions = readDistributions(this.#site).filter(({ info }) => !owned.has(basename(info)))
+    const lines = await this.#requirements(distributions, owned)
     const main = `/${basename(prefix).replace(/^\.+/, '')}-packages.${isConda(prefix) ? 'yml' : 'txt'}`
     // Environments that work often break some declared requirement. One from another system may lack packages.
     const isComplete = process.platform === 'linux'
@@ -96,12 +99,18 @@ class Capture {
       if (/^include-system-site-packages *= *true/im.test(textOf(join(prefix, 'pyvenv.cfg'))))
         notes.push(`${prefix} also uses the system's packages, which are not sent; install those that you need in it`)
     }
-    return { prefix, main, files: this.#files, variables: this.#variables, editables: this.#editables, notes }
+    const pinsOf = (packages: readonly Pin[]): Requirement[] =>
+      packages.flatMap(({ name, version }) => requirementIn(`${name}==${version}`) ?? [])
+    const gpuBuild = gpuBuildOf({
+      python: pinsOf(distributions),
+      conda: pinsOf(conda),
+      indexes: { main: [], extra: [] },
+    })
+    return { prefix, main, files: this.#files, variables: this.#variables, editables: this.#editables, notes, gpuBuild }
   }
 
   /** Returns the requirements for everything in site-packages apart from conda's entries. */
-  async #requirements(condaEntries: ReadonlySet<string>): Promise<string[]> {
-    const distributions = readDistributions(this.#site).filter(({ info }) => !condaEntries.has(basename(info)))
+  async #requirements(distributions: readonly Distribution[], condaEntries: ReadonlySet<string>): Promise<string[]> {
     const { directory, env, secrets } = this.#submitter
     const sources = packageSources(this.#prefix, directory, env).map((one) => expandSource(one, env, secrets))
     const { local = [], remote = [] } = Object.groupBy(sources, ({ place }) => place)

@@ -10,7 +10,7 @@ const DESKTOP_BYTES_MAX = 3 * 1024 ** 3
 /** The utilization at which a GPU is busy. Compositing and video playback stay below it. */
 const BUSY_PERCENT = 50
 /** The memory below which a compute process is ignored. A CUDA context alone takes more. */
-const PROCESS_BYTES_MIN = 100 * 1024 ** 2
+export const PROCESS_BYTES_MIN = 100 * 1024 ** 2
 /** Desktop programs and system services that keep a compute context open. */
 const DESKTOP_PROGRAM =
   /(^|\/)(Xorg|Xwayland|gnome-[\w-]+|kwin_\w+|plasmashell|firefox(-\w+)?|chrome|chromium|nvidia-cuda-mps-server)( |$)|--type=gpu-process/
@@ -271,7 +271,7 @@ export function isUsedOutside(
   return computing.length > 0 || utilizationPercent >= BUSY_PERCENT
 }
 
-function isComputing({ name, usedBytes = Infinity }: GpuProcess): boolean {
+export function isComputing({ name, usedBytes = Infinity }: GpuProcess): boolean {
   return usedBytes >= PROCESS_BYTES_MIN && !DESKTOP_PROGRAM.test(name)
 }
 

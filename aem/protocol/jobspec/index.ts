@@ -101,6 +101,7 @@ export {
   earlierJobFor,
   SAME_ELEMENT,
 } from './staging/index.ts'
+export { gpuConditionIn, gpuConditionsFor, type GpuLimits } from './gpu-build.ts'
 export { gpuExpressions, gpuRequest, GPUS_MAX, gpusText, isSuitableGpu, type GpuRequest } from './gpus.ts'
 export { JOB_FORMAT, JOB_FORMAT_ATTRIBUTE, jobFormatOf, ROUNDS_FORMAT } from './job-format.ts'
 export type { Notify } from './notify.ts'

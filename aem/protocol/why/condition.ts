@@ -9,6 +9,7 @@ import {
   type Attributes,
 } from '../../../overlay/index.ts'
 import {
+  gpuConditionIn,
   gpusText,
   isSuitableGpu,
   type Arrangement,
@@ -35,12 +36,20 @@ export interface Wanted extends UnitSize {
 /** Splits a job's requirements into conditions, keeping the order of `where`. */
 export function conditionsOf({ where, needs = [], cores, memoryBytes, gpus }: Wanted): Condition[] {
   return [
-    ...conditionsIn(where),
+    ...conditionsIn(where).map(inWords),
     ...needs.map(needCondition),
     ...sizeConditions('Cores', 'cores', cores),
     ...sizeConditions('Memory', 'memory', memoryBytes),
     ...(gpus?.count ? [gpuCondition(gpus)] : []),
   ]
+}
+
+/** Words a condition that was derived from the job's environment, so that the nodes' values are shown beside it. */
+function inWords(condition: Condition): Condition {
+  const { name, text } = gpuConditionIn(condition.text) ?? {}
+  if (name === undefined) return condition
+  const comparison = { name, operator: '==', constant: true } as const
+  return { ...condition, text: `${text} (for the job's software)`, isImplied: true, comparison }
 }
 
 /** Builds a condition that is shown as the job field it came from, not as an expression. */

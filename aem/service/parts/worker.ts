@@ -47,6 +47,7 @@ export function createWorker(earlier: Earlier, data: () => Data): Worker {
     steps,
     hostOf: reach.hostOf,
     findPeerPort: reach.findPeerPort,
+    gpuLoads: () => gpus,
     onExit: (unitId, exit) => {
       const devices = agent.unit(unitId)?.order.devices
       gpus?.released(devices)
@@ -60,7 +61,7 @@ export function createWorker(earlier: Earlier, data: () => Data): Worker {
   shutdown.scheduler.defer(() => agent.stop())
   const { capabilities } = launcher
   const trials = capabilities && new JobTrials({ self, log, capabilities, root: join(dataDir, 'trials') })
-  const gpus =
+  const gpus: GpuMonitor | undefined =
     settings.backEnd.kind === 'batch'
       ? undefined
       : monitorGpus(host, () => agent.running(), {

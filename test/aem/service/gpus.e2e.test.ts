@@ -1,6 +1,6 @@
 import type { ChildProcess } from 'node:child_process'
 import { afterAll, beforeAll, expect, test } from 'vitest'
-import { CARDS, LOADS, nvidiaSmi, writeTree } from '../../support/gpus.ts'
+import { CARDS, LOADS, nvidiaSmi, VERSIONS, writeTree } from '../../support/gpus.ts'
 import { Machine, until } from '../../support/machine.ts'
 
 const machine = new Machine()
@@ -9,14 +9,18 @@ let daemon: ChildProcess
 /** Sets the memory in use on the second card. The first drives a desktop. */
 function setLoad(mebibytes: number): void {
   const cards = '0, GPU-a, NVIDIA GeForce RTX 3090, 24576\n1, GPU-b, NVIDIA A100-PCIE-40GB, 40960'
-  writeTree(machine.home, { 'bin/nvidia-smi': nvidiaSmi({ [CARDS]: cards, [LOADS]: `0, 900, 7\n1, ${mebibytes}, 0` }) })
+  const versions = '0, 535.183.01, 8.6\n1, 535.183.01, 8.0'
+  const answers = { [CARDS]: cards, [VERSIONS]: versions, [LOADS]: `0, 900, 7\n1, ${mebibytes}, 0` }
+  writeTree(machine.home, { 'bin/nvidia-smi': nvidiaSmi(answers), 'bin/uv': '#!/bin/sh\n' })
 }
 
 beforeAll(async () => {
   setLoad(0)
   writeTree(machine.home, { 'job.yaml': 'run: sleep 300\n', 'modules.yaml': 'run: "true"\nmodules: [absent]' })
   machine.env['PATH'] = `${machine.home}/bin:${machine.env['PATH']}`
-  machine.configure('plugins: { aem: { cores: 6, copies: 1 } }\nsensors: { modules: { run: "echo Modules=[gcc]" } }')
+  machine.configure(
+    'plugins: { aem: { cores: 6, copies: 1, unusedGpu: 2s } }\nsensors: { modules: { run: "echo Modules=[gcc]" } }',
+  )
   daemon = await machine.up()
 })
 
@@ -96,4 +100,38 @@ test('the warning names a missing module, although descriptors do not list modul
   expect((await machine.json('submit', 'modules.yaml')).lacks).toMatch(
     /: no node satisfies `modules: absent`\n.*--ignore-modules$/,
   )
+})
+
+test('a job waits for a driver that its environment can use, unless it has its own condition', async () => {
+  writeTree(machine.home, { 'new.txt': 'torch==2.9.0+cu130\n', 'old.txt': 'torch==2.5.1+cu124\n' })
+  const run = ['run', '-d', '--gpus', '1', '--env-from']
+  const cause = 'no node has NVIDIA driver 580 or newer (for the job\'s software); found "535.183.01"'
+  const { stdout, stderr } = await machine.run(...run, 'new.txt', '--', 'true')
+  expect(stderr).toContain('torch==2.9.0+cu130 needs an NVIDIA GPU, NVIDIA driver 580 or newer and compute capability')
+  expect(stderr).toContain(cause)
+  expect(await print('why', stdout.trim())).toContain(cause)
+  await cancel(stdout.trim())
+  for (const words of [['old.txt'], ['new.txt', '--where', 'GpuDriver =!= undefined']])
+    await reaches((await print(...run, ...words, '--', 'true')).trim(), 'done')
+})
+
+test('a job that leaves its GPU unused gets a warning, which a later use withdraws', async () => {
+  const warning = "no use of the job's GPU was seen"
+  const start = async (): Promise<string> => {
+    const command = `until [ -e ${machine.home}/go ]; do sleep 0.1; done; rm ${machine.home}/go`
+    const id = (await print('run', '-d', '--gpu-model', 'a100', '--', command)).trim()
+    await reaches(id, 'running')
+    await until('it is warned', async () => (await machine.run('logs', id)).stderr.includes(warning))
+    return id
+  }
+  const finish = async (id: string): Promise<string> => {
+    writeTree(machine.home, { go: '' })
+    await reaches(id, 'done')
+    return print('show', id)
+  }
+  expect(await finish(await start())).toContain(warning)
+  const late = await start()
+  setLoad(500)
+  await until('the load is sampled', async () => (await print('top')).includes('500'))
+  expect(await finish(late)).not.toContain(warning)
 })

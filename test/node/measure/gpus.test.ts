@@ -1,7 +1,7 @@
 import { expect, onTestFinished, test } from 'vitest'
 import { MachineGpus, type GpuOptions } from '../../../node/measure/gpus.ts'
 import { temporaryDirectory } from '../../aem/execution/fixture.ts'
-import { CARDS, GIB, LOADS, nvidiaSmi, PROCESSES, writeTree } from '../../support/gpus.ts'
+import { CARDS, GIB, LOADS, nvidiaSmi, PROCESSES, VERSIONS, writeTree } from '../../support/gpus.ts'
 import { SLOW } from '../../support/long-test.ts'
 
 /** The outputs and files in these tests are stand-ins. None was recorded from a real GPU. */
@@ -36,8 +36,25 @@ test.each(['nvidia-smi', 'usr/lib/wsl/lib/nvidia-smi'])('describes mixed cards f
     GpuModel: 'NVIDIA A100',
     GpuMemory: 40 * GIB,
     GpuDevices: ['1 x NVIDIA T400 (2048 MiB)', '1 x NVIDIA A100 (40960 MiB)'],
+    GpuVendors: ['nvidia'],
   })
 })
+
+test.each([
+  [{ 'nvidia-smi': nvidiaSmi({ ...MIXED, [VERSIONS]: '0, 550.54.14, 7.5\n1, 550.54.14, 8.0' }) }, '550.54.14', 8],
+  [{ 'nvidia-smi': nvidiaSmi({ ...MIXED, [VERSIONS]: '0, [N/A], 7.5\n1, [N/A], [N/A]' }) }, undefined, 7.5],
+  [{ 'nvidia-smi': nvidiaSmi({ ...MIXED, '--query-gpu=index,driver_version': '0, 470.82\n1, 470.82' }) }, '470.82'],
+  [
+    { ...DRIVER, 'proc/driver/nvidia/version': 'NVRM version: NVIDIA UNIX x86_64 Kernel Module  535.54.03  Tue' },
+    '535.54.03',
+  ],
+])(
+  'advertises the driver, and the compute capability of the largest card (%#)',
+  async (files, driver, capability?: number) => {
+    const { GpuDriver, GpuCapability } = (await detect(files)).gpus.attributes()
+    expect([GpuDriver, GpuCapability]).toEqual([driver, capability])
+  },
+)
 
 test.each([
   ['works', nvidiaSmi(MIXED), {}],
