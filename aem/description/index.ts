@@ -9,6 +9,7 @@ export {
   SBATCH_OPTIONS,
   SCRIPT_BYTES_MAX,
   slurmBytes,
+  NEXTFLOW_LABEL,
 } from './script/index.ts'
 export { parseSlurmTime, TIME_EXAMPLES } from './start-time.ts'
 export type { Invocation, LocalFiles } from './invocation.ts'

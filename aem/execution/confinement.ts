@@ -23,7 +23,8 @@ interface DefaultMounts {
   readonly cache?: SharedMount | undefined
   /** A second path for the sandbox, which overlaps no other mount. */
   readonly visibleWork?: string
-  readonly accountFiles?: readonly HostMount[]
+  /** Files that are written for the unit, such as its /etc/passwd. */
+  readonly files?: readonly HostMount[]
 }
 
 /** Returns the prefix that runs a command with the given directories and a unit's confinement. */
@@ -31,14 +32,14 @@ export function confinedPrefix(
   isolator: Isolator,
   { hasNetwork, user, image, guard, shares: offered }: Confinement,
   own: Omit<IsolatedView, 'hasNetwork' | 'user' | 'imageRoot'>,
-  { accountFiles = [], cache, visibleWork = own.work }: DefaultMounts = {},
+  { files = [], cache, visibleWork = own.work }: DefaultMounts = {},
 ): string[] {
   // The job's own paths take precedence. Nothing may be mounted inside them unchecked.
   const shares = withoutOverlaps(offered ?? [], own.binds ?? [])
   const taken = [...shares, ...(own.binds ?? []), ...(own.volumes ?? [])]
   if (cache) shares.push(...withoutOverlaps([cache], taken))
   if (visibleWork !== own.work) shares.push({ source: own.work, path: visibleWork, isWritable: true })
-  const hostMounts = withoutOverlaps([...(own.hostMounts ?? []), ...accountFiles], taken)
+  const hostMounts = withoutOverlaps([...(own.hostMounts ?? []), ...files], taken)
   const view = {
     ...own,
     hasNetwork,

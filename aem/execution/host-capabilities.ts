@@ -12,7 +12,15 @@ import {
 } from '../protocol/index.ts'
 import { findCgroups, type CgroupDriver } from './cgroup/index.ts'
 import { Images } from './images/index.ts'
-import { findIsolation, type Isolator, type Relay, type SharedMount, type UnitUser } from './isolation/index.ts'
+import {
+  findIsolation,
+  probeApptainer,
+  type Apptainer,
+  type Isolator,
+  type Relay,
+  type SharedMount,
+  type UnitUser,
+} from './isolation/index.ts'
 import { findProcessCheckpointers } from './process-checkpointers.ts'
 import { ForkServer } from './shim/index.ts'
 import type { UserIds } from './user-ids.ts'
@@ -40,6 +48,8 @@ export interface HostCapabilities {
   readonly images?: Images | undefined
   /** Why containers are unavailable. */
   readonly containersProblem?: string | undefined
+  /** How the machine's Apptainer fares in isolation, if it has both. */
+  readonly apptainer?: Apptainer | undefined
   /** The available process checkpoint tools. */
   readonly checkpointers?: readonly string[]
   /** Set for a root daemon: the member whose units run as root, and the user ids for all others. */
@@ -73,6 +83,7 @@ export async function probeHost({ root, ...places }: HostPaths, log: Log): Promi
     isolator && containersProblem === undefined
       ? await Images.open({ root: places.images, offered: places.offeredImages, isolator })
       : undefined
+  const apptainer = isolator && (await probeApptainer(isolator, root, process.env['PATH'] ?? ''))
   log.info(
     {
       cgroups: cgroups.driver === undefined ? 'none' : `v${cgroups.driver.version}`,
@@ -93,13 +104,14 @@ export async function probeHost({ root, ...places }: HostPaths, log: Log): Promi
     relayProblem: isolation.relayProblem,
     images,
     containersProblem,
+    apptainer,
     checkpointers: findProcessCheckpointers(),
   }
 }
 
 /** Returns a `roost doctor` warning, with a fix, for each missing capability. */
 export function checkCapabilities(capabilities: HostCapabilities): readonly PluginCheck[] {
-  const { cgroupsProblem, forkServer, isolator, isolationProblem, containersProblem, users } = capabilities
+  const { cgroupsProblem, forkServer, isolator, isolationProblem, containersProblem, apptainer, users } = capabilities
   const checks: PluginCheck[] = []
   const warn = (name: string, detail: string, hint: string): void =>
     void checks.push({ name, state: 'warning', detail, hint })
@@ -127,6 +139,12 @@ export function checkCapabilities(capabilities: HostCapabilities): readonly Plug
       'containers',
       `container jobs cannot run here: ${containersProblem}`,
       'fix that and restart the daemon; see docs/operations/lending.md#if-a-node-cannot-isolate',
+    )
+  if (apptainer?.kind === 'fails')
+    warn(
+      'apptainer',
+      `Apptainer does not work in isolated jobs, so it is not advertised: ${apptainer.problem}`,
+      'fix that and restart the daemon; see docs/guides/slurm.md#apptainer',
     )
   return checks
 }

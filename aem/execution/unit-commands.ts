@@ -11,8 +11,9 @@ import type { UnitDirectory } from './unit-directory.ts'
 const ISOLATED_PATH = '/run/roost-client'
 const SLURM_COMMANDS = ['sbatch', 'squeue', 'sacct', 'scancel', 'sinfo', 'sacctmgr', 'sshare']
 /** The parts of an installation that a unit sees. The rest of a checkout may be private. */
-const BUILT_PARTS = ['package.json', 'node_modules', 'dist']
-const SOURCE_PARTS = ['package.json', 'node_modules', 'roost.ts', 'aem', 'lib', 'node', 'overlay', 'plugins', 'xfs']
+const COMMON_PARTS = ['package.json', 'node_modules', 'examples/workflows']
+const BUILT_PARTS = [...COMMON_PARTS, 'dist']
+const SOURCE_PARTS = [...COMMON_PARTS, 'roost.ts', 'aem', 'lib', 'node', 'overlay', 'plugins', 'xfs']
 
 /** Returns the directory that comes first on the unit's PATH. A job with tasks has its `srun` there. */
 export function commandsDirectoryOf({ peers }: UnitDirectory): string {

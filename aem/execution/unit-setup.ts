@@ -31,7 +31,15 @@ import {
   type SandboxSource,
 } from './staging/index.ts'
 import { leavesHelpers, watchLeftoversPrefix } from './leftovers.ts'
-import { CONTAINER_ROOT, packEnvironment, pidPlaceOf, prepareOverlay, type IsolatedView } from './isolation/index.ts'
+import {
+  APPTAINER_STAND_IN_PATH,
+  writeApptainerFiles,
+  CONTAINER_ROOT,
+  packEnvironment,
+  pidPlaceOf,
+  prepareOverlay,
+  type IsolatedView,
+} from './isolation/index.ts'
 import type { HostCapabilities } from './host-capabilities.ts'
 import { startShellShim, watchWrapper, type StartedShim, type ShimOptions } from './shim/index.ts'
 import type { CoresOf, HostOf } from './peers.ts'
@@ -300,6 +308,8 @@ export class UnitSetup {
       hostOf: this.#dependencies.hostOf,
     })
     if (cwd !== realCwd) env['PWD'] = cwd
+    const apptainer = isolator && !confinement.image ? capabilities.apptainer : undefined
+    if (apptainer?.kind === 'fails') env['PATH'] += `:${APPTAINER_STAND_IN_PATH}`
     const outerPath = helperPath()
     // The job's variables must not affect a runner either, which unpacks them itself.
     const isPacked = Boolean(isolator ?? unit.runner)
@@ -334,7 +344,10 @@ export class UnitSetup {
             {
               cache: unit.cache,
               visibleWork,
-              accountFiles: writeAccountFiles(directory, confinement, { isolator, home: env['HOME'] ?? '' }),
+              files: [
+                ...writeAccountFiles(directory, confinement, { isolator, home: env['HOME'] ?? '' }),
+                ...(apptainer ? writeApptainerFiles(apptainer, directory.path) : []),
+              ],
             },
           ),
           ...(confinement.image || unit.runner ? [] : unpack),

@@ -43,6 +43,8 @@ export async function prepareBackEnd(
     },
     log,
   )
+  // This includes an Apptainer that is installed later, which isolated units are not prepared for.
+  if (probed.isolator && probed.apptainer?.kind !== 'works') host.withholdSoftware?.('apptainer')
   const capabilities = await processLimits.confine(probed, backEnd)
   const serveJob: Host['serveJob'] = (...given) => host.serveJob(...given)
   // The daemon's user can log in and out while it runs.

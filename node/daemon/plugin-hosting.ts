@@ -46,6 +46,7 @@ export interface PluginHostingDependencies {
   readonly management?: Host['management']
   readonly lending: Lending
   readonly gpus: Gpus
+  readonly withholdSoftware?: Host['withholdSoftware']
   readonly measure: NonNullable<Host['measure']>
   readonly quotas: Quotas
   readonly applications: DaemonApplications
@@ -138,6 +139,7 @@ export async function leaseHost(
     management: dependencies.management,
     lending: dependencies.lending,
     gpus: dependencies.gpus,
+    withholdSoftware: dependencies.withholdSoftware,
     measure: dependencies.measure,
     quotas: dependencies.quotas,
     mount(wire, protocol, onEvent) {

@@ -27,6 +27,7 @@ export class SelfDescription {
   #options: Options
   readonly #maintenance: Pick<MaintenancePlan, 'attributes'>
   #static: Attributes = {}
+  readonly #withheld = new Set<string>()
   #changes: LabelChanges = { set: {}, removed: [] }
   readonly #mutex = new Mutex()
 
@@ -58,6 +59,13 @@ export class SelfDescription {
     this.gpus.watch(onChange)
   }
 
+  /** Leaves a program out of the measured `Software`. */
+  withholdSoftware(name: string): void {
+    const before = this.#software.length
+    this.#withheld.add(name)
+    if (this.#software.length < before) this.#onChange?.()
+  }
+
   stop(): void {
     this.#onChange = undefined
     this.#versions.stop()
@@ -87,9 +95,15 @@ export class SelfDescription {
     }
   }
 
+  get #software(): readonly string[] {
+    const installed = this.#static['Software']
+    return typeof installed === 'object' ? installed.filter((entry) => !this.#withheld.has(entry.split('/')[0]!)) : []
+  }
+
   get #measured(): Attributes {
     return {
       ...this.#static,
+      ...('Software' in this.#static && { Software: this.#software }),
       RoostVersion: this.#options.version,
       ...this.gpus.attributes(),
       ...this.bandwidth.attributes(),
@@ -97,8 +111,8 @@ export class SelfDescription {
   }
 
   get #withSoftware(): Attributes {
-    const [measured, added] = [this.#static['Software'], this.#options.managed?.software]
-    if (!added || typeof measured !== 'object') return this.#measured
+    const [measured, added] = [this.#software, this.#options.managed?.software]
+    if (!added) return this.#measured
     return { ...this.#measured, Software: [...new Set([...measured, ...added])].slice(0, ATTRIBUTE_SET_COUNT_MAX) }
   }
 

@@ -214,6 +214,8 @@ export interface Host extends ProtocolHost {
   readonly lending?: Lending
   /** This machine's GPUs. Absent on hosts that do not detect them. */
   readonly gpus?: Gpus
+  /** Keeps an installed program out of `Software` until the daemon stops. Absent on hosts that list no software. */
+  readonly withholdSoftware?: ((name: string) => void) | undefined
   /** Measures this machine. Absent on hosts that cannot. */
   readonly measure?: () => MachineReading
   /**

@@ -8,6 +8,7 @@ import {
   submittedIdOf,
   type JobState,
 } from '../../protocol/index.ts'
+import { NEXTFLOW_LABEL } from '../../description/index.ts'
 import type { Job, JobSummary } from '../../service/index.ts'
 import { findJob, readingHeaders, requestJson } from '../../client/index.ts'
 import { runningStateOf, SLURM_STATES, type SlurmState } from './states.ts'
@@ -98,6 +99,9 @@ export class JobRow {
   }
 
   async state(): Promise<SlurmState> {
+    // Nextflow takes a task for lost if it is pending after it has run.
+    if (this.listed.labels[NEXTFLOW_LABEL.name] === NEXTFLOW_LABEL.value && (await this.#awaitsRestart()))
+      return 'SUSPENDED'
     const wasKilled = this.#state === 'failed' && (await this.#summary()).exitCode === EXIT_CODES.killed
     const isOutOfMemory = wasKilled && (await this.job()).units.some(({ exit }) => exit?.kind === 'oom')
     return isOutOfMemory ? 'OUT_OF_MEMORY' : SLURM_STATES[this.#state]
@@ -192,6 +196,13 @@ export class JobRow {
       (await requestJson<Job>(context, `/jobs/${id}`, { headers: await readingHeaders(context, id) })).description
     if (!descriptions.has(id)) descriptions.set(id, fetch())
     return descriptions.get(id)
+  }
+
+  async #awaitsRestart(): Promise<boolean> {
+    if (!this.isPending) return false
+    const { attempt, state } = await this.job()
+    // An attempt is counted once it has been placed.
+    return attempt > (['submitted', 'queued', 'held'].includes(state) ? 0 : 1)
   }
 
   async #summary(): Promise<Job | JobSummary> {

@@ -33,6 +33,12 @@ export function registerSlurm(program: Command, context: CommandContext): void {
     .action(async (_, command: Command) =>
       (await import('./env.ts')).printEnvironment(context, Object.keys(TOOLS), command.optsWithGlobals()),
     )
+  slurm
+    .command('profile')
+    .description("print the path of roost's settings for a workflow engine")
+    .addHelpText('after', examples('slurm profile snakemake'))
+    .argument('<engine>', 'snakemake or nextflow')
+    .action(async (engine: string) => (await import('./profile.ts')).printProfile(context, engine))
   for (const [name, [summary, example, load]] of Object.entries(TOOLS))
     slurm
       .command(name)

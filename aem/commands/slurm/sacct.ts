@@ -28,7 +28,9 @@ export const sacct: Tool = {
     const { options } = args
     if (options.has('helpformat')) return printLines(context, Object.keys(FIELDS))
     const fallback = options.has('brief') ? BRIEF_FORMAT : process.env['SACCT_FORMAT'] || DEFAULT_FORMAT
-    const columns = columnsOf(listOf(args, 'format', 'fields') ?? fallback.split(','), FIELDS)
+    const names = listOf(args, 'format', 'fields') ?? fallback.split(',')
+    const namesElements = isSnakemakeQuery(args, names)
+    const columns = columnsOf(names, namesElements ? { ...FIELDS, JobIDRaw: FIELDS['JobID']! } : FIELDS)
     const [ids, states, filters] = [listOf(args, 'jobs'), listOf(args, 'state'), filtersOf(args)]
     const sinceMs = timeOf(args, 'starttime') ?? (ids ? 0 : new Date().setHours(0, 0, 0, 0))
     // The controller's clock may be ahead of this one.
@@ -39,7 +41,7 @@ export const sacct: Tool = {
       users: options.has('allusers') ? undefined : (filters.users ?? (ids ? undefined : [userName()])),
       states: states && parseStates(states),
       endedSinceMs: sinceMs,
-      arrays: options.has('array') ? 'expanded' : undefined,
+      arrays: options.has('array') || namesElements ? 'expanded' : undefined,
     })
     const inPeriod = rows.filter(
       ({ listed: { submittedAtMs, endedAtMs = Infinity } }) => submittedAtMs <= untilMs && endedAtMs >= sinceMs,
@@ -51,6 +53,14 @@ export const sacct: Tool = {
     ])
     await printColumns(context, args, columns, lines.flat())
   },
+}
+
+/**
+ * Recognises the status query of Snakemake's Slurm executor. It asks for `JobIDRaw`, but looks for `ARRAY_INDEX`. On Slurm
+ * it falls back to the array's number, which belongs to the last element, and takes that one's state for all.
+ */
+function isSnakemakeQuery({ options }: Arguments, names: readonly string[]): boolean {
+  return options.has('allocations') && options.has('name') && names.join().toLowerCase() === 'jobidraw,state'
 }
 
 function timeOf({ options }: Arguments, name: string): number | undefined {

@@ -15,7 +15,7 @@ export const squeue: Tool = {
   program: 'squeue',
   options:
     optionsIn(`account/A= all/a array/r format/o= Format/O= jobs/j= local long/l me name/n= nodelist/w= noheader/h
-    partition/p= qos/q= sort/S= start states/t= users/u=`),
+    only-job-state partition/p= qos/q= sort/S= start states/t= users/u=`),
   async run(session, args) {
     const context = await forViewing(session)
     const { options } = args

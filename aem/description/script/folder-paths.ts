@@ -61,6 +61,13 @@ export class FolderPaths {
     ])
     return splitAtNames(text, [...spellings, ...spellings.map((name) => name.replaceAll(/[ ()'&]/g, '\\$&'))])
   }
+
+  /** Splits a part of a script so that its odd pieces are the absolute path of the submitter's cache directory. */
+  splitAtCache(text: string): string[] {
+    const { XDG_CACHE_HOME: chosen, HOME: home } = this.#invocation.env ?? {}
+    const cache = chosen || `${home}/.cache`
+    return /^\/./.test(cache) ? splitAtNames(text, [posix.resolve(cache)]) : [text]
+  }
 }
 
 export function isLiteral(template: Template): boolean {

@@ -1,4 +1,5 @@
 export { isScript } from './directives.ts'
+export { NEXTFLOW_LABEL } from './nextflow-task.ts'
 export { parseScript } from './script.ts'
 export { hasDialectDirectives } from './dialects/index.ts'
 export { exportVariables } from './exported-variables.ts'

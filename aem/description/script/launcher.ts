@@ -23,6 +23,13 @@ const PRINT_FOLDER = `roost_folder() { case $ROOST_FOLDER in
 *[\\ \\"\\'\\$\\&\\(\\;\\*]*) echo "roost: cannot map the script's paths to $ROOST_FOLDER; use relative paths" >&2; exit 126 ;;
 *) printf %s "$ROOST_FOLDER" ;; esac; }`
 
+/**
+ * Defines a shell function that prints the submitter's cache directory if the node has it, and otherwise the job's. Snakemake
+ * gives each job a path in there, which the job fills again if it is empty.
+ */
+const PRINT_CACHE = `roost_cache() { set -- "$1" "\${ROOST_CACHE:-$TMPDIR}"
+case $2 in *[!A-Za-z0-9/._-]*) ;; *) [ -d "$1" ] || shift ;; esac; printf %s "$1"; }`
+
 export interface ScriptLaunch {
   readonly text: string
   readonly batch: Batch
@@ -42,8 +49,9 @@ export function setLauncher(draft: Draft, launch: ScriptLaunch, origin: Origin, 
   const script = paths?.splitScript(text) ?? [text]
   const isAttached =
     directory !== undefined && Buffer.byteLength(text) > (paths ? BATCH_INLINE_BYTES_MAX : INLINE_BYTES_MAX)
-  const isVerbatim = script.length === 1 && (isAttached || (text.isWellFormed() && !text.includes('\0')))
-  const source = isVerbatim ? text : printingCommands(script)
+  const namesCache = paths !== undefined && paths.splitAtCache(text).length > 1
+  const isVerbatim = script.length === 1 && !namesCache && (isAttached || (text.isWellFormed() && !text.includes('\0')))
+  const source = isVerbatim ? text : printingCommands(script, namesCache ? paths : undefined)
   if (isAttached) draft.addInput({ name: ATTACHED_NAME, file: 'the script', bytes: encodeScript(source) }, origin)
   const write = isAttached
     ? `${isVerbatim ? 'cat' : '.'} "$ROOST_SANDBOX/$1"`
@@ -60,12 +68,19 @@ export function setLauncher(draft: Draft, launch: ScriptLaunch, origin: Origin, 
   draft.set(['run'], ['/bin/sh', '-c', command, 'script', isAttached ? ATTACHED_NAME : source, ...args], origin)
 }
 
-/** Returns shell commands that print a script byte for byte. Its odd pieces name the submit directory. */
-function printingCommands(pieces: readonly string[]): string {
-  const commands = pieces.map((piece, index) =>
-    index % 2 ? `roost_folder ${shellWord([piece])}` : `printf %b ${shellWord([printfEscaped(piece)])}`,
+/**
+ * Returns shell commands that print a script byte for byte. Its odd pieces name the submit directory. With `paths`, it
+ * maps the cache directory too.
+ */
+function printingCommands(pieces: readonly string[], paths: FolderPaths | undefined): string {
+  const printText = (text: string): string[] =>
+    (paths?.splitAtCache(text) ?? [text]).map((piece, index) =>
+      index % 2 ? `roost_cache ${shellWord([piece])}` : `printf %b ${shellWord([printfEscaped(piece)])}`,
+    )
+  const commands = pieces.flatMap((piece, index) =>
+    index % 2 ? `roost_folder ${shellWord([piece])}` : printText(piece),
   )
-  return [...(pieces.length > 1 ? [PRINT_FOLDER] : []), ...commands].join('\n')
+  return [...(pieces.length > 1 ? [PRINT_FOLDER] : []), ...(paths ? [PRINT_CACHE] : []), ...commands].join('\n')
 }
 
 /** Profiles may replace the PATH, and those of module systems replace BASH_ENV, which would have repaired it. */

@@ -10,6 +10,7 @@ import { combine, stageStreams, type Batch } from './batch.ts'
 import { directivesIn, noteInactiveDirectives, type Directive } from './directives.ts'
 import { findDialect, noteIgnoredDialects, readDialect, type DialectJob } from './dialects/index.ts'
 import { setLauncher } from './launcher.ts'
+import { nextflowsNoRequeue, restartableTask } from './nextflow-task.ts'
 import { readPerNodeSbatch } from './per-node.ts'
 import { readSbatch, type SlurmScript } from './sbatch/index.ts'
 import { readVishnu } from './vishnu.ts'
@@ -71,7 +72,9 @@ function parseBatchJob(script: Script, dialectJob?: DialectJob): JobText {
   const reading = startReading(script, true, dialectJob)
   const { draft, text, fields, invocation } = reading
   const translated = dialectJob && readDialect(dialectJob, { text, native: fields }, draft, invocation)
-  const slurm = translated ?? readSbatch(reading.sbatch, draft, invocation, fields)
+  const noRequeue = nextflowsNoRequeue(script.file, reading.sbatch)
+  const directives = reading.sbatch.filter((directive) => directive !== noRequeue)
+  const slurm = translated ?? readSbatch(directives, draft, invocation, fields)
   draft.merge(fields, (path) => originOf(script, path))
   // The first release ran a checkpointed script on every node. One that starts no tasks still relies on that.
   const startsTasks = Boolean(fields['tasks']) || LAUNCHER_CALL.test(script.source)
@@ -81,16 +84,10 @@ function parseBatchJob(script: Script, dialectJob?: DialectJob): JobText {
       'checkpoint: the script calls neither srun nor mpirun, so it runs on every node, without your folder; to run it once, add `#ROOST batch: true`'
     return { ...job, notes: [...job.notes, where(script.file, originOf(script, ['checkpoint']), note)] }
   }
+  const launch = { text, invocation, ...translated, batch: combine(reading.vishnu, slurm.batch, draft) }
   setBatchJob(
     draft,
-    {
-      file: script.file,
-      script: reading,
-      text,
-      invocation,
-      ...translated,
-      batch: combine(reading.vishnu, slurm.batch, draft),
-    },
+    { file: script.file, script: reading, ...launch, ...(noRequeue && restartableTask(launch, draft)) },
     WHOLE,
   )
   const { directory, args, sbatch, overrides } = invocation

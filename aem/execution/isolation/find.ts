@@ -1,11 +1,11 @@
-import { chown, copyFile, mkdir, mkdtemp, readFile, realpath, rm, stat } from 'node:fs/promises'
-import { basename, join } from 'node:path'
-import { runProgram } from '../../../lib/common/index.ts'
+import { readFile, realpath } from 'node:fs/promises'
+import { basename } from 'node:path'
 import { helperPath } from '../system/index.ts'
 import { Bubblewrap } from './bubblewrap.ts'
 import { guardPrefix, guardProblem } from './guard.ts'
-import { isBelow, NOBODY, SYSTEM_PATHS, type HostMount, type Isolator } from './isolator.ts'
+import { isBelow, NOBODY, SYSTEM_PATHS, type Isolator } from './isolator.ts'
 import { findTools, type Tools } from './tools.ts'
+import { runTrial } from './trial.ts'
 import { Unshare } from './unshare.ts'
 
 /**
@@ -23,7 +23,6 @@ interface FoundIsolation {
   readonly relayProblem?: string | undefined
 }
 
-const TRIAL_MS = 10_000
 /** A probe that succeeds if it can write to its sandbox, cannot write to the system, and sees few processes. */
 const TRIAL =
   'touch here && ! touch /etc/roost-trial 2>/dev/null && [ ! -e "$1" ] && [ -e /tmp ] && set -- /proc/[0-9]* && [ $# -lt 9 ] && echo isolated'
@@ -123,21 +122,21 @@ async function probeRelay(isolator: Isolator, { perl = '' }: Tools, location: st
   const problem = guardProblem()
   if (problem !== undefined) return problem
   const prefix = guardPrefix('unit', { member: '', node: '', peers: [], ports: [] })
-  const { status } = await attempt(isolator, location, () => ({ prefix, command: [perl, '-e', RELAY_TRIAL] }))
+  const { status } = await runTrial(isolator, location, () => ({ prefix, command: [perl, '-e', RELAY_TRIAL] }))
   return status === 0
     ? undefined
     : 'a private network needs Linux 5.8 or later, with seccomp notifications and ptrace allowed'
 }
 
 async function probeIsolation(isolator: Isolator, location: string): Promise<string | undefined> {
-  const { stdout, cause } = await attempt(isolator, location, (hidden) => ({
+  const { stdout, cause } = await runTrial(isolator, location, (hidden) => ({
     command: ['sh', '-c', TRIAL, 'trial', hidden],
   }))
   return stdout === 'isolated\n' ? undefined : cause
 }
 
 async function probeContainers(isolator: Isolator, location: string): Promise<string | undefined> {
-  const { status, cause } = await attempt(isolator, location, (imageRoot) => ({ command: ['none'], imageRoot }))
+  const { status, cause } = await runTrial(isolator, location, (imageRoot) => ({ command: ['none'], imageRoot }))
   return status === NOT_FOUND_STATUS ? undefined : `${isolator.name} cannot start containers (${cause})`
 }
 
@@ -147,51 +146,9 @@ async function probeContainers(isolator: Isolator, location: string): Promise<st
  */
 export async function probeProgram(isolator: Isolator, location: string, program: string): Promise<string | undefined> {
   const path = `/run/roost-probe/${basename(program)}`
-  const { status, cause } = await attempt(isolator, location, () => ({
+  const { status, cause } = await runTrial(isolator, location, () => ({
     command: ['env', '-i', `PATH=${helperPath()}`, 'HOME=/tmp', path, '--version'],
     file: { source: program, path },
   }))
   return status === 0 ? undefined : cause
-}
-
-/** Returns a mount that a probe's user can run. Only a file that is closed to others is copied, which takes longer. */
-async function executableMount({ source, path }: HostMount, directory: string): Promise<HostMount> {
-  const { mode } = await stat(source)
-  if (!NOBODY || (mode & 0o5) === 0o5) return { source: await realpath(source), path }
-  const copy = join(directory, 'program')
-  await copyFile(source, copy)
-  await chown(copy, NOBODY.uid, NOBODY.gid)
-  return { source: copy, path }
-}
-
-/** Runs a probe in isolation. `trialOf` receives an empty directory that is hidden from the probe. */
-async function attempt(
-  isolator: Isolator,
-  location: string,
-  trialOf: (empty: string) => {
-    readonly command: readonly string[]
-    readonly imageRoot?: string
-    readonly prefix?: readonly string[]
-    readonly file?: HostMount
-  },
-): Promise<{ readonly status: number | undefined; readonly stdout: string; readonly cause: string }> {
-  let directory: string | undefined
-  try {
-    directory = await realpath(await mkdtemp(join(location, '.trial-')))
-    const [work, tmp, root] = [join(directory, 'work'), join(directory, 'tmp'), join(directory, 'root')]
-    for (const path of [work, tmp, root]) await mkdir(path, { mode: 0o700 })
-    if (NOBODY) for (const path of [work, tmp]) await chown(path, NOBODY.uid, NOBODY.gid)
-    const { command, imageRoot, prefix = [], file } = trialOf(root)
-    const hostMounts = file ? [await executableMount(file, directory)] : []
-    const own = { work, tmp, root, cwd: work, socketDirectory: undefined, peersDirectory: undefined }
-    const view = { ...own, user: NOBODY, imageRoot, hostMounts, hasNetwork: false }
-    const [program, ...words] = [...prefix, ...isolator.wrap(view), ...command]
-    const env = { ...process.env, LC_ALL: 'C' }
-    const { status, stdout, stderr, failure } = await runProgram(program!, words, { timeoutMs: TRIAL_MS, env })
-    return { status, stdout, cause: /\S.{0,160}/.exec(stderr)?.[0] ?? `the probe ${failure ?? 'was not isolated'}` }
-  } catch (thrown) {
-    return { status: undefined, stdout: '', cause: (thrown as Error).message }
-  } finally {
-    if (directory) await rm(directory, { recursive: true, force: true })
-  }
 }

@@ -1,3 +1,4 @@
+export { APPTAINER_STAND_IN_PATH, probeApptainer, writeApptainerFiles, type Apptainer } from './apptainer.ts'
 export { packEnvironment } from './environment.ts'
 export { enterView, hasCompleteView } from './enter.ts'
 export { findIsolation, probeProgram } from './find.ts'

@@ -8,22 +8,27 @@ const LONG_JOB_MS = 3_600_000
 
 type Candidates = FindAnswer['candidates']
 type Candidate = Candidates[number]
+type Terms = Pick<JobDescription, 'limits' | 'children' | 'retries'>
+
+/** Returns whether losing its machine costs a job much: it is long, would repeat its children's work, or may not start again. */
+export function prefersSteady({ limits, children, retries }: Terms): boolean {
+  return (limits.timeMs ?? UNLIMITED_MS) >= LONG_JOB_MS || children !== undefined || retries.nodeLoss === 0
+}
 
 /**
- * Orders free nodes by how likely a job is to finish on them: first by their lending hours and then, for a long job or a parent, by
+ * Orders free nodes by how likely a job is to finish on them: first by their lending hours and then, if it `prefersSteady`, by
  * their availability. It excludes no node, so it never leaves one idle.
  */
 export class LookAhead {
   readonly #runMs: number
   readonly #hasLimit: boolean
-  /** Whether a move costs much. A parent that starts again repeats its children's work too. */
   readonly #prefersSteady: boolean
 
   /** Without a description, all nodes are equal. */
-  constructor(description: Pick<JobDescription, 'limits' | 'children'> | undefined) {
+  constructor(description: Terms | undefined) {
     this.#runMs = description ? (description.limits.timeMs ?? UNLIMITED_MS) : 0
     this.#hasLimit = description?.limits.timeMs !== undefined
-    this.#prefersSteady = this.#runMs >= LONG_JOB_MS || description?.children !== undefined
+    this.#prefersSteady = description !== undefined && prefersSteady(description)
   }
 
   /** Returns whether `count` of these nodes are good enough that a wider search is not worth its cost. */

@@ -27,7 +27,7 @@ import { CandidateCache } from './candidate-cache.ts'
 import { hasLargeFolder } from './folder-locality.ts'
 import { GangLinks } from './gang-links.ts'
 import { InputLocality, nearestFirst, ranksByInput } from './input-locality.ts'
-import { LookAhead } from './look-ahead.ts'
+import { LookAhead, prefersSteady } from './look-ahead.ts'
 import { mainHolderOf, Nearness } from './nearness.ts'
 import type { NodeBlocklist } from './node-blocklist.ts'
 import {
@@ -129,7 +129,9 @@ export class NodeFinder {
 
   /** Returns the key under which a search is cached. Jobs share it only if policies treat them alike. */
   cacheKey(job: ControlledJob, where: string = whereOf(job.view.description)): string {
-    return where + this.policyOf(job).classKey
+    // The best nodes for other jobs include those that may leave.
+    const kind = this.#looksAhead && prefersSteady(job.view.description) ? 'steady ' : ''
+    return kind + where + this.policyOf(job).classKey
   }
 
   async findFor(job: ControlledJob): Promise<Found> {

@@ -58,6 +58,7 @@ export async function hostPlugins(earlier: Serving, cleanups: AsyncDisposableSta
       lending,
       management: isClient ? undefined : management,
       gpus: self.gpus,
+      withholdSoftware: (name) => self.withholdSoftware(name),
       measure: machineMeter(data.path, () => Object.assign({}, ...sensors.states.map(({ reading }) => reading))),
       quotas: quota.quotas,
       applications,

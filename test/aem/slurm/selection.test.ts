@@ -6,7 +6,15 @@ import { RoostError } from '../../../overlay/index.ts'
 
 const NUMBER = '1000000000'
 const idOf = (last: string): string => last.padStart(26, '0')
-const job = (id: string, more = {}) => ({ id, owner: 'me', state: 'done', units: [], submittedAtMs: 1, ...more })
+const job = (id: string, more = {}) => ({
+  id,
+  owner: 'me',
+  state: 'done',
+  labels: {},
+  units: [],
+  submittedAtMs: 1,
+  ...more,
+})
 
 /** Stands for a daemon whose jobs all have one number, which a real one cannot be made to give them. */
 function contextWith(...jobs: { id: string }[]): CommandContext {
