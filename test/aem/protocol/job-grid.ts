@@ -19,6 +19,9 @@ import {
   publicEvent,
   SUBMIT_ACTION,
   unitIdOf,
+  GRANT_ACTION,
+  grantBodyOf,
+  readDescription,
   SERVE_ACTION,
   type CheckStatement,
   type FeedSource,
@@ -259,12 +262,14 @@ export class JobGrid {
   /** Submits a job at a node and returns its future id. The job appears in `acknowledged` if it is accepted. */
   submit(at: PeerId, description: Plain, { watched = false, ...how }: Watching & { watched?: boolean } = {}): JobId {
     const loans = (description as { stage?: Plain }).stage && [GRANT]
-    const { service } = description as { service?: { name: string } }
+    const { service, children } = description as { service?: { name: string }; children?: Plain }
     const serviceGrant = service && this.statement(SERVE_ACTION, { controller: at, name: service.name }, how.user)
+    const grant = children && this.statement(GRANT_ACTION, grantBodyOf(readDescription(description), at), how.user)
     const body = {
       controller: at,
       description,
       ...(serviceGrant && { serviceGrant }),
+      ...(grant && { grant }),
       inputs: [],
       key: how.key,
       ...(loans && { loans }),
