@@ -55,6 +55,8 @@ export function readPoetryLock(lock: unknown): PoetryLock {
     constraints: `${lines.join('\n')}\n`,
     required: packages.filter(({ isOptional }) => !isOptional).map(({ name, version }) => `${name}==${version}`),
     settings: [
+      // uv does not say where a constraint comes from.
+      `echo 'using the versions in ${POETRY_LOCK}; if they conflict with pyproject.toml, update it with: poetry lock' >&2`,
       ...listSetting('UV_CONSTRAINT', [CONSTRAINTS]),
       ...listSetting('UV_INDEX', indexes),
       // The project's own indexes come first, so a public package cannot take the place of a private one.

@@ -67,7 +67,7 @@ export class GpuUse {
     const watch = this.#watches.get(unit)
     if (!watch?.isWarned || watch.unused.size === 0) return undefined
     const count = unit.order.devices?.length ?? 0
-    const span = spanText(watch.watchedMs)
+    const span = `over ${spanText(this.#unusedMs)}`
     if (watch.unused.size < count)
       return `no use of ${watch.unused.size} of the job's ${count} GPUs was seen in ${span}; request fewer, or start a process on each`
     return `no use of the job's ${count > 1 ? 'GPUs' : 'GPU'} was seen in ${span}; check that the program is built for this GPU and its driver, and does not fall back to the CPU`

@@ -21,7 +21,7 @@ async function watch(during: readonly (GpuLoad | undefined)[], seconds = 130): P
 }
 
 test('a desktop on the card does not hide that a unit leaves it unused', async () => {
-  expect((await watch([DESKTOP]))[0]).toMatch("no use of the job's GPU was seen in 2m")
+  expect((await watch([DESKTOP]))[0]).toMatch("no use of the job's GPU was seen in over 2 min")
   expect((await watch([DESKTOP], 100))[0]).toBeUndefined()
 })
 
