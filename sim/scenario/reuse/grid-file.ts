@@ -19,14 +19,18 @@ export interface SavedGrid {
 const MAGIC = 'roost-sim-grid'
 const VERSION = '1'
 const HEADER_BYTES_MAX = 128
+const REVISION = /^revision \w+/
 
 export function encodeGrid(grid: SavedGrid): Buffer {
   const body = gzipSync(serialize(grid), { level: 1 })
   return Buffer.concat([Buffer.from(`${MAGIC} ${VERSION} ${sha256(body)}\n`), body])
 }
 
-/** Decodes the contents of `file`. Throws `USAGE` unless it is an intact grid that was grown with `wanted`. */
-export function decodeGrid(bytes: Buffer, file: string, wanted: GrowthParameters): GridTables {
+/**
+ * Decodes the contents of `file`. Throws `USAGE` unless it is an intact grid that was grown with `wanted`. Only the revision
+ * of the protocols may differ, so that the file outlasts an upgrade.
+ */
+export function decodeGrid(bytes: Buffer, file: string, wanted: GrowthParameters): SavedGrid {
   const refusal = (reason: string, hint = 'delete the file to grow the grid again'): RoostError =>
     new RoostError('USAGE', `--reuse: ${file} ${reason}`, { file, hint })
   const [header = ''] = bytes.toString('latin1', 0, HEADER_BYTES_MAX).split('\n')
@@ -42,8 +46,10 @@ export function decodeGrid(bytes: Buffer, file: string, wanted: GrowthParameters
   } catch {
     throw refusal('cannot be decoded; a newer Node.js may have written it')
   }
-  const differing = Object.keys(wanted).find((name) => saved.parameters[name] !== wanted[name])
-  if (differing === undefined) return saved.tables
+  const differing = Object.keys(wanted).find(
+    (name) => saved.parameters[name]?.replace(REVISION, '') !== wanted[name]!.replace(REVISION, ''),
+  )
+  if (differing === undefined) return saved
   throw refusal(
     `was grown with ${saved.parameters[differing] ?? 'other parameters'}, but this run has ${wanted[differing]}`,
     'use the same parameters, or give --reuse a directory, which keeps one grid for each combination',

@@ -64,13 +64,17 @@ export async function savedTables(
     const bytes = encodeGrid({ parameters, tables: captureTables(grid, apart.network) })
     withFile('write', file, () => writeAtomically(file, bytes))
   }
-  const tables = decodeGrid(
+  const saved = decodeGrid(
     withFile('read', file, () => readFileSync(file)),
     file,
     parameters,
   )
   progress(`${isSaved ? 'reusing' : 'saved'} the grid in ${file}`)
-  return tables
+  if (saved.parameters['protocols'] !== parameters['protocols'])
+    progress(
+      `warning: another version of roost's protocols grew ${file}; delete it to measure a grid that this one grows`,
+    )
+  return saved.tables
 }
 
 async function parametersOf(

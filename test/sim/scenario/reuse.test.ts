@@ -54,6 +54,16 @@ test.each([
   await expect(run(options)).rejects.toMatchObject({ code: 'USAGE', message: expect.stringContaining(message) })
 })
 
+test('uses a file from another version of the protocols, with a warning', async () => {
+  const { parameters, tables } = decodeGrid(readFileSync(file), file, {})
+  const reuse = join(folder, 'older.grid')
+  const protocols = parameters['protocols']!.replace(/revision \w+/, 'revision 0')
+  writeFileSync(reuse, encodeGrid({ parameters: { ...parameters, protocols }, tables }))
+  const lines: string[] = []
+  expect((await run({ reuse, progress: (line) => lines.push(line) })).traceHash).toBe(first.traceHash)
+  expect(lines.join()).toContain("another version of roost's protocols grew")
+})
+
 test('refuses a path that cannot be written', async () => {
   await expect(run({ reuse: join(file, 'below') })).rejects.toThrow('--reuse: cannot write')
 })
@@ -95,7 +105,7 @@ test('a grid of several cells keeps its layout and cells, and queries use them a
   await establish(context, original, nodesCount)
   const saved = captureTables(original, context.simulation.network)
   const [later, restored] = emptyGrid(nodesCount)
-  await restoreTables(later, restored, decodeGrid(encodeGrid({ parameters: {}, tables: saved }), file, {}))
+  await restoreTables(later, restored, decodeGrid(encodeGrid({ parameters: {}, tables: saved }), file, {}).tables)
   const { layouts, memberLists } = captureTables(restored, later.simulation.network)
   expect(memberLists.length).toBeGreaterThan(3)
   expect(memberLists).toEqual(saved.memberLists)
