@@ -92,7 +92,7 @@ stay_awake() {
 
 first_boot() {
   mkdir /etc/roost
-  echo '{software: [], plugins: {xfs: false, monitor: false, fleet: false, shared: false}}' >/etc/roost/config.yaml
+  echo '{software: [], plugins: {aem: {cores: 2}, xfs: false, monitor: false, fleet: false, shared: false}}' >/etc/roost/config.yaml
   for name in owner friend; do useradd --create-home --shell /bin/bash "$name"; done
   echo 'owner ALL=NOPASSWD: ALL' >/etc/sudoers.d/owner
   : >failures
@@ -127,7 +127,7 @@ suspend_machine() {
   wait_for has_woken
   dmesg | grep 'PM: '
   [ "$(job_pid)" = "$job" ]
-  by friend "roost run --where 'Name == \"owner\"' -- echo awake" | grep awake
+  by friend "timeout 300 roost run --where 'Name == \"owner\"' -- echo awake" | grep awake
 }
 
 check_hook() {
