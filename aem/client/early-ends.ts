@@ -12,6 +12,12 @@ export function queueLimitNotes(asked: JobDescription, { queue, limits, service 
   ]
 }
 
+/** Points out a warning signal that is due before the job has started. */
+export function earlySignalNote({ signal, limits: { timeMs } }: JobDescription): string | undefined {
+  if (!signal || !timeMs || signal.beforeMs < timeMs) return undefined
+  return `the job gets ${signal.name} as soon as it starts, because its time limit of ${spanText(timeMs)} is no longer than the ${spanText(signal.beforeMs)} of warning that it asks for`
+}
+
 /** Points out that a job's reservation ends before its time limit, even if the job starts as soon as it may. */
 export function reservationEndNote(
   { limits: { timeMs = Infinity }, beginMs = 0 }: JobDescription,

@@ -29,7 +29,7 @@ import {
   type JobFields,
 } from '../protocol/index.ts'
 import type { Submitted } from '../service/index.ts'
-import { queueLimitNotes } from './early-ends.ts'
+import { earlySignalNote, queueLimitNotes } from './early-ends.ts'
 import { requestJson } from './job-api.ts'
 import { INPUT_BYTES_MAX, withFolder, type InputSource, type JobWithInputs } from './job-inputs.ts'
 import { encodeStatement } from './statement.ts'
@@ -81,9 +81,12 @@ async function submitJob(context: SubmitContext, given: Omit<Submittable, 'kind'
   const description = readDescription(job.raw)
   const { container, envFrom } = description
   refuseChild(description)
-  if (description.queue)
-    for (const note of queueLimitNotes(readDescription(given.raw), description))
-      context.output?.progress(note, 'warning')
+  const notes = [
+    ...(description.queue ? queueLimitNotes(readDescription(given.raw), description) : []),
+    earlySignalNote(description),
+    container?.endsWith('.sif') ? 'a SIF file is no image for --container; run it with `apptainer exec`' : undefined,
+  ]
+  for (const note of notes) if (note !== undefined) context.output?.progress(note, 'warning')
   if (job.isSelfContained) requireSelfContained(job, description)
   // Report a missing secret before anything is uploaded.
   secretValues(description, job.secrets)

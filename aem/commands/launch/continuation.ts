@@ -13,6 +13,9 @@ import { shortId } from '../../client/index.ts'
 import type { PastJob } from './past-job.ts'
 import { hasRerunDependency } from './rerun-links.ts'
 
+/** How much later than a job's clock its start may be logged. */
+const START_LAG_MS = 2_000
+
 /**
  * Lets the rerun of an unfinished, resumable job start with the files that this job started with. If it ran out of
  * time, the files that it wrote are added. As after a dependency, a file that the user has changed since then stays.
@@ -33,6 +36,8 @@ export function withContinuation(
     if (isOutOfTime) output.progress('repeating all elements; --failed continues those that ran out of time')
     return raw
   }
+  if (!isOutOfTime && job.startedAtMs !== undefined)
+    output.progress(`job ${name} did not run out of time, so the new one starts without the files that it wrote`)
   const hasNewInputs = description.after !== undefined && (!deps || hasRerunDependency(context, description))
   if (!isOutOfTime && hasNewInputs) return raw
   const next = readDescription(raw)
@@ -51,8 +56,13 @@ export function withContinuation(
   return mergeFields(raw, { stage: { results: results.slice(-EARLIER_JOBS_MAX) } })
 }
 
-/** Returns whether a job or one of its elements was stopped at its time limit. A job also times out in the queue. */
-function hasRunOutOfTime({ job }: PastJob): boolean {
+/**
+ * Returns whether a job or one of its elements was stopped at its time limit, or a job gave up at the signal that warns of
+ * it. A job also times out in the queue.
+ */
+function hasRunOutOfTime({ job, description: { signal, limits } }: PastJob): boolean {
   if (job.array) return job.array.groups.some(({ state }) => state === 'timeout')
+  const ranMs = (job.endedAtMs ?? NaN) - (job.startedAtMs ?? NaN)
+  if (job.state === 'failed' && signal && limits.timeMs) return ranMs >= limits.timeMs - signal.beforeMs - START_LAG_MS
   return job.state === 'timeout' && job.exitCode !== EXIT_CODES.neverStarted
 }

@@ -6,6 +6,7 @@ import { mergeFields, type JobFields } from '../../protocol/index.ts'
 import { estimateJob, expandItems, findJob, mapForSite, type ItemList } from '../../client/index.ts'
 import { loadWebApp } from '../interactive/index.ts'
 import { jobFieldsOf, localInputs, type JobOptions } from '../job-options.ts'
+import { withEarlierResults } from '../results/index.ts'
 import { runInForeground } from './follow.ts'
 import { checked, submitDetached, type Plan } from './plan.ts'
 import { programNameOf } from './program-name.ts'
@@ -60,7 +61,9 @@ export async function run(home: CommandContext, words: readonly string[], option
 async function withDependencies(context: CommandContext, plan: Plan, names: readonly string[] = []): Promise<Plan> {
   if (names.length === 0) return plan
   const ids = await Promise.all(names.map(async (name) => (await findJob(context, name)).id))
-  return checked({ ...plan, raw: { ...plan.raw, after: [...new Set(ids)].map((job) => ({ job, on: 'done' })) } })
+  const after = [...new Set(ids)].map((job) => ({ job, on: 'done' }))
+  const { raw } = await withEarlierResults(context, { ...plan, raw: { ...plan.raw, after } })
+  return checked({ ...plan, raw: raw as JobFields })
 }
 
 /** Builds the job for a command line. `known` replaces the items of `--each`. */

@@ -83,7 +83,9 @@ interface Input {
 }
 
 /** The errors of a stream whose reader has exited. */
-const CLOSED_PIPE_CODES: readonly (string | undefined)[] = ['EPIPE', 'ERR_STREAM_PREMATURE_CLOSE']
+/** Enough for the magic number of a SIF file, which follows a launch line of 32 bytes. */
+const HEAD_BYTES = 48
+const CLOSED_PIPE_CODES: readonly (string | undefined)[] = ['EPIPE', 'ECANCELED', 'ERR_STREAM_PREMATURE_CLOSE']
 
 /** Runs a command with the decompressed archive on stdin, and returns the number of bytes sent. */
 async function run(
@@ -128,11 +130,12 @@ async function run(
 /** Chooses a decompressor by magic number. Returns undefined for an uncompressed archive. */
 async function decompressorFor(file: string, image: string): Promise<Duplex | undefined> {
   const handle = await open(file)
-  const { buffer } = await handle.read(Buffer.alloc(4), 0, 4, 0).finally(() => handle.close())
+  const { buffer } = await handle.read(Buffer.alloc(HEAD_BYTES), 0, HEAD_BYTES, 0).finally(() => handle.close())
   const start = buffer.toString('hex')
   if (start.startsWith('1f8b')) return createGunzip()
   if (isZstd(buffer)) return Duplex.from(decompressZstd)
   if (start === 'fd377a58' || start.startsWith('425a68'))
     throw unusable(image, 'xz and bzip2 are not supported; use gzip or zstd')
+  if (buffer.includes('SIF_MAGIC')) throw unusable(image, 'it is a SIF file; run it with `apptainer exec` instead')
   return undefined
 }

@@ -8,7 +8,8 @@ export const RESUME_FORMAT = 4
 /** The most units of a resumable job. One log event lists a hash for each. */
 export const RESUMED_UNITS_MAX = 256
 
-const ENDLESS_SLEEP = /^(?:exec )?sleep inf(?:inity)?\s*$/
+/** The usual commands that do nothing for hours. */
+const IDLING = /^(?:exec )?(?:sleep (?:inf(?:inity)?|[\d.]+[hd]|\d{5,})|tail -[fF] \/dev\/null)\s*$/
 
 const EVERY_MS_MIN = 1_000
 const EVERY_MS_MAX = 366 * 86_400_000
@@ -67,7 +68,7 @@ function isBatchScript({ tasks, graceMs, interactive }: ResumeFields): boolean {
 /** Recognises a server behind a forwarded port, such as JupyterLab, and a job that only waits for `ssh` or `exec`. */
 function isWorkspace({ interactive, run = '' }: ResumeFields): boolean {
   if (interactive) return interactive.ports.length > 0 && !interactive.input
-  return ENDLESS_SLEEP.test(typeof run === 'string' ? run : run.join(' '))
+  return IDLING.test(typeof run === 'string' ? run : run.join(' '))
 }
 
 /** Returns whether a job can have a second attempt that would otherwise lack the files of the first. */

@@ -102,6 +102,20 @@ test('a job that ran out of time names the command that continues it, again and 
   expect(project.read('state')).toBe('step\n'.repeat(3))
 })
 
+test('a job that gave up at the warning of its time limit is continued too', async () => {
+  const project = new Project(owner, {})
+  const script = 'cat state && exit; trap "echo saved >state; exit 99" USR1; sleep 60 & wait'
+  expect((await project.sh(`roost run --resume --time 60s --signal USR1@56 '${script}'`)).status).toBe(99)
+  expect(await project.sh('roost rerun @last')).toMatchObject({ status: 0, stdout: 'saved\n' })
+})
+
+test('run --after starts from the files of the job that it waits for', async () => {
+  const project = new Project(owner, { data: 'old\n' })
+  await project.sh(`roost run ${REMOTE} --detach --here 'echo new >data'`)
+  expect((await project.sh(`roost run ${REMOTE} --here --after @last 'cp data result'`)).status).toBe(0)
+  expect(project.read('result')).toBe('new\n')
+})
+
 test('a Slurm script gets its arguments, its item and the overridden options', async () => {
   const script = '#!/bin/sh\n#SBATCH -J old -o %x-%a.out\necho {} $SLURM_JOB_NAME "$@"\n'
   const project = new Project(owner, { 'job.sh': script, 'a.csv': '' })

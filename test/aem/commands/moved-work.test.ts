@@ -20,3 +20,7 @@ test.each([{ resume: true }, { run: 'sleep infinity' }, { checkpoint: true }, { 
   'there is no warning for %j, whose files stay with the job',
   (fields) => expect(warningsFor(fields)).toEqual([]),
 )
+
+test("a person who enters a copy of a folder learns that the job's home does not move", () => {
+  expect(warningsFor({ run: 'sleep 8h', stage: { here: true } })).toEqual([expect.stringContaining('$HOME')])
+})

@@ -234,6 +234,7 @@ describe.runIf(isolator)('an image', () => {
   test.each([
     ['not an archive', Buffer.from('no archive at all'), /tar/],
     ['xz', Buffer.from('fd377a585a0000', 'hex'), /use gzip or zstd/],
+    ['SIF', Buffer.from('#!/usr/bin/env run-singularity\n\0SIF_MAGIC'), /apptainer exec/],
     ['truncated', gzipSync(Buffer.alloc(100_000, 'x')).subarray(0, 60), /export the image again/],
     ['too large', gzipSync(longTar()), /more than 4194304 bytes/],
   ])('that is %s fails with a clear message and leaves nothing behind', async (_, bytes, message) => {

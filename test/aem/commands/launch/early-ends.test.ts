@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { queueLimitNotes, reservationEndNote } from '../../../../aem/client/early-ends.ts'
+import { earlySignalNote, queueLimitNotes, reservationEndNote } from '../../../../aem/client/early-ends.ts'
 import { applyQueue, readDescription, type JobFields } from '../../../../aem/protocol/index.ts'
 import { expiryWarning } from '../../../../aem/service/api/expiry.ts'
 
@@ -17,6 +17,12 @@ test('points out the limits that only the queue has set', () => {
     'queue short stops the job if it uses over 1GiB of memory',
   ])
   expect(notesFor({ time: '10m', memory: '1MiB' })).toEqual([])
+})
+
+test('points out a warning signal that comes at once', () => {
+  const noteFor = (time: string) => earlySignalNote(jobWith({ signal: 'USR1@60', limits: { time } }))
+  expect(noteFor('10s')).toMatch(/^the job gets USR1 as soon as it starts/)
+  expect(noteFor('2m')).toBe(undefined)
 })
 
 test('points out a reservation that ends before the time limit', () => {

@@ -73,10 +73,10 @@ test('draining a node moves a job that asked to resume', async () => {
 })
 
 test('a job that only waits for ssh resumes without job format 4', () => {
-  const runs = ['sleep infinity', ['sleep', 'inf'], 'sleep 60', './prepare; sleep infinity']
+  const runs = ['sleep infinity', ['sleep', '8h'], 'tail -f /dev/null', 'sleep 60', './prepare; sleep infinity']
   const read = runs.map((run) => readDescription({ run }))
-  expect(read.map(resumeOf)).toEqual([{}, {}, undefined, undefined])
-  expect(read.map(jobFormatOf)).toEqual([1, 1, 1, 1])
+  expect(read.map(resumeOf)).toEqual([{}, {}, {}, undefined, undefined])
+  expect(read.map(jobFormatOf)).toEqual([1, 1, 1, 1, 1])
 })
 
 test('a server that a person works in takes its files along without being asked to', async () => {
