@@ -6,7 +6,9 @@ import { createInterface } from 'node:readline'
 import { backoffMs, type Log } from '../../../overlay/index.ts'
 import { showMarker } from './marker.ts'
 
-const LOCK = `exec systemd-inhibit --what=sleep:shutdown --mode=delay --who=roost --why='Handing over to other machines' cat`
+const INHIBIT = "systemd-inhibit --mode=delay --who=roost --why='Handing over to other machines'"
+/** Two locks, because for a combined one logind asks polkit for a right that only a user with a session has. */
+const LOCK = `exec ${INHIBIT} --what=sleep ${INHIBIT} --what=shutdown cat`
 const MONITOR = `exec 3<&0; (read -r _ <&3; kill 0) >&- 2>&- &
   command -v gdbus >/dev/null && exec gdbus monitor --system --dest org.freedesktop.login1 --object-path /org/freedesktop/login1
   exec dbus-monitor --system type=signal,sender=org.freedesktop.login1,path=/org/freedesktop/login1`

@@ -26,7 +26,11 @@ describe.skipIf(whyUnavailable(['dbus-daemon', 'dbus-monitor', 'busctl', 'system
   const emit = (event: string, isOn: boolean): string =>
     call('org.freedesktop.DBus.Mock', 'EmitSignal', 'sssav', MANAGER, `PrepareFor${event}`, 'b', '1', 'b', String(isOn))
   const untilLocks = (count: number): Promise<void> =>
-    until(`${count} locks are held`, () => Number(call(MANAGER, 'ListInhibitors').split(' ')[1]) === count)
+    // The real logind refuses a combined lock to a user without a session.
+    until(`${count} locks of each kind are held`, () => {
+      const words = call(MANAGER, 'ListInhibitors').split(' ')
+      return ['"sleep"', '"shutdown"'].every((what) => words.filter((word) => word === what).length === count)
+    })
   const nodeOf = async (name: string): Promise<any> =>
     (await server.ask('/nodes')).nodes.find((node: any) => node.name === name)
   const untilJob = (id: string, holds: (job: any) => boolean): Promise<void> =>
