@@ -67,8 +67,14 @@ export class SubmitApi {
     }
     // A peer is either a submit node that forwards to its leader, or a client whose job is signed for this node.
     if (caller.via === 'peer' && verified.submission.controller !== self) {
-      this.#requireLeader(caller.peer)
-      const view = await submitJob(form, verified, this.#dependencies)
+      const origin = verified.submission.controller
+      if (caller.peer !== undefined && logGroups.replicasOf(caller.peer).includes(self))
+        this.#requireLeader(caller.peer)
+      const view = await submitJob(form, verified, this.#dependencies).catch((thrown: unknown) => {
+        // Control can leave this node while it stores the inputs.
+        if (caller.peer === origin && asRoostError(thrown).code === 'DENIED') this.#requireLeader(origin)
+        throw thrown
+      })
       return submitted(view, view.controller)
     }
     logGroups.admit(verified.submission.description)
@@ -138,10 +144,8 @@ export class SubmitApi {
   }
 
   /** Rejects a submission forwarded by a submit node that wrongly believes this node leads its job log. */
-  #requireLeader(origin: PeerId | undefined): void {
-    const { logGroups, agent, self } = this.#dependencies
-    if (origin === undefined || !logGroups.replicasOf(origin).includes(self)) return
-    if (!agent.leaderships.some((leadership) => leadership.origin === origin))
+  #requireLeader(origin: PeerId): void {
+    if (!this.#dependencies.agent.leaderships.some((leadership) => leadership.origin === origin))
       throw new RoostError('CONTROLLER_SUPERSEDED', `this node no longer controls the jobs submitted at ${origin}`)
   }
 

@@ -53,6 +53,26 @@ test('a former leader rejects a forwarded submission', async () => {
   await expect(jobs.submit(submission(), asking as never)).rejects.toMatchObject({ code: 'CONTROLLER_SUPERSEDED' })
 })
 
+test('a leader that is replaced while it stores the inputs lets the submitter try again', async () => {
+  const agent = {
+    leaderships: [{ origin }],
+    submitted: async () => undefined,
+    view: () => undefined,
+    submit: () => Promise.reject(new RoostError('DENIED', 'signed for another node')),
+  }
+  const jobs = new SubmitApi({
+    self: other,
+    logGroups: { replicasOf: () => [origin, other] },
+    inputs: { write: async () => void agent.leaderships.pop(), remove: async () => {} },
+    policyOf: () => ({ require: () => {} }),
+    crypto: new ManualEnv(origin).crypto,
+    check,
+    agent,
+  } as never)
+  const asking = { caller: { via: 'peer', peer: origin }, signal: new AbortController().signal }
+  await expect(jobs.submit(submission(), asking as never)).rejects.toMatchObject({ code: 'CONTROLLER_SUPERSEDED' })
+})
+
 test('a singleton waits for the quorum, because its predecessor may be running', async () => {
   const routeSubmission = vi.fn().mockRejectedValue(new RoostError('GROUP_UNREACHABLE', 'no quorum', { certain: true }))
   const jobs = new SubmitApi({
