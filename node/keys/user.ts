@@ -118,7 +118,7 @@ export async function removeMemberCertificate(user: User, fingerprint: string): 
 }
 
 /** Returns the fingerprints of the grids for which the user has a certificate. */
-export async function membershipsOf(user: User): Promise<string[]> {
+export async function membershipsOf(user: Pick<User, 'directory'>): Promise<string[]> {
   const names = await readdir(join(user.directory, CERTIFICATES)).catch(() => [])
   return names.filter((name) => /^[0-9a-f]{64}\.crt$/.test(name)).map((name) => name.slice(0, 64))
 }

@@ -89,12 +89,21 @@ describe.skipIf(whyUnavailable(['apt', 'man', 'nsenter', 'ip', 'fusermount3']))(
     const roost = '~/.local/bin/roost'
     await expect(shell('roost-user', `${roost} uninstall`)).rejects.toThrow('add --yes')
     await expect(shell('roost-user', `${roost} uninstall --delete-data --yes`)).rejects.toThrow('still in a grid')
+    const apart = `ROOST_DATA=~/apart ROOST_PORT=0 ${roost}`
+    await expect(shell('roost-user', `${apart} up --detach; ${roost} uninstall --yes`)).rejects.toThrow(
+      "still uses roost's files",
+    )
+    await shell('roost-user', `${apart} down`)
     await shell(
       'roost-user',
       `touch ~/.local/bin/other; ${roost} up --detach; ${roost} uninstall --yes; ls ~/.local/bin/other`,
     )
-    expect(await left()).toBe('./.config/roost\n./.local/share/roost\n./.local/state/roost\n')
-    await shell('roost-user', 'roost leave --force; roost uninstall --delete-data --yes')
+    expect(await left()).toBe(
+      './.config/roost\n./.local/share/roost\n./.local/share/roost-hosts\n./.local/state/roost\n',
+    )
+    const erase = 'roost uninstall --delete-data --yes'
+    await expect(shell('roost-user', `roost leave --force; ${erase}`)).rejects.toThrow('your only key')
+    await shell('roost-user', `ROOST_DATA=~/apart ROOST_PORT=0 roost leave --force; rm -r ~/apart; ${erase}`)
     expect(await left()).toBe('')
   })
 

@@ -3,6 +3,7 @@ import { dirname, isAbsolute, join } from 'node:path'
 import { RoostError } from '../../../../overlay/index.ts'
 import { siblingsOf, stateDirOf } from '../../../config/index.ts'
 import { configDirectoryPath, contextDataRoots, hasGrid, homeDataRoots, shortHostName } from '../../../data/index.ts'
+import { membershipsOf } from '../../../keys/index.ts'
 import * as services from '../../../service/index.ts'
 import type { Installation, LocalProcess, SetupChange } from '../../../service/index.ts'
 import type { Flags } from '../../action.ts'
@@ -52,6 +53,12 @@ export async function planRemoval(session: Session, flags: Flags): Promise<Remov
     throw new RoostError('CONFLICT', `the node in ${joined.dataDir} is still in a grid, which may need its data`, {
       hint: 'run `roost leave` first, in each context',
     })
+  // A stopped node with a data directory of its own shows only in the user's certificates.
+  for (const directory of (shared ?? unasked) ? [] : common)
+    if ((await membershipsOf({ directory })).length > 0)
+      throw new RoostError('CONFLICT', `you are still in a grid, and ${directory} has your only key for it`, {
+        hint: `run \`roost leave\` first, with the node's --data; if that node is gone, delete ${join(directory, 'certificates')}`,
+      })
   decide(own, unasked)
   decide(common, shared ?? unasked)
   decide(chosen, 'you chose this directory, so it may hold other files; delete it yourself')
