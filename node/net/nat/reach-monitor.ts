@@ -170,7 +170,7 @@ export class ReachMonitor {
     const dialBacks: DialBackResult[] = []
     for (const asked of [selected.slice(0, 2), selected.slice(2, 3), selected.slice(3, 4)]) {
       if (Math.abs(balance(dialBacks)) >= 2) break
-      dialBacks.push(...(await Promise.all(asked.map(({ peer }) => this.#requestDialBack(peer, ports())))))
+      dialBacks.push(...(await Promise.all(asked.map((peer) => this.#requestDialBack(peer, ports())))))
     }
     const answered = dialBacks.filter(({ answer }) => answer !== 'silent')
     if (answered.length === 0) return
@@ -179,11 +179,13 @@ export class ReachMonitor {
     this.#decide(balance(dialBacks) > 0 || this.#dependencies.isReachedByUrl?.() === true)
   }
 
-  async #requestDialBack(peer: PeerId, ports: readonly number[]): Promise<DialBackResult> {
+  async #requestDialBack({ peer, isInbound }: DirectPeer, ports: readonly number[]): Promise<DialBackResult> {
     try {
       const { host, open } = await this.#dependencies.ask(peer, ports)
       const ours = open.filter((port) => ports.includes(port))
-      return { peer, host, open: ours, answer: ours.length > 0 ? 'reached' : 'not-reached' }
+      // A peer that has come through a forwarded port has tried this node's port number on the forwarder.
+      const isForwarded = isInbound && host !== undefined && isPrivate(host) && !this.#dependencies.isNear(host)
+      return { peer, host, open: ours, answer: ours.length > 0 || isForwarded ? 'reached' : 'not-reached' }
     } catch {
       return { peer, host: undefined, open: [], answer: 'silent' }
     }

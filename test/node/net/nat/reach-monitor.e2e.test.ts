@@ -11,7 +11,7 @@ const NEAR = '10.1.'
 const peer = (name: string, host: string, isInbound = false): DirectPeer => ({ peer: name, host, isInbound, ageMs: 0 })
 
 /** Creates a monitor whose peers answer dial-back requests from a table. */
-function watch(answers: Readonly<Record<string, boolean | 'silent'>>) {
+function watch(answers: Readonly<Record<string, boolean | 'silent'>>, host = '192.0.2.1') {
   const conditions = { peers: [] as DirectPeer[], networkLocation: 'here', ports: [7667] }
   const asked: string[] = []
   const verdicts: boolean[] = []
@@ -27,7 +27,7 @@ function watch(answers: Readonly<Record<string, boolean | 'silent'>>) {
     ask: async (name): Promise<DialBackReply> => {
       asked.push(name)
       if (answers[name] === 'silent') throw new Error('no answer')
-      return { host: '192.0.2.1', open: answers[name] ? [7667] : [] }
+      return { host, open: answers[name] ? [7667] : [] }
     },
     relays: { keep: (isWanted) => void kept.push(isWanted), peers: () => [] },
     onVerdict: (isReachable) => void verdicts.push(isReachable),
@@ -78,6 +78,16 @@ describe('reachability', () => {
     conditions.networkLocation = 'elsewhere'
     await pass(2_000)
     expect([asked, verdicts]).toEqual([['a'], [true, false]])
+  })
+
+  test.each([
+    ['192.168.3.254', true],
+    [`${NEAR}0.1`, false],
+  ])('a failed dial-back to %s from a peer that has connected leaves it reachable: %s', async (seenAs, isReachable) => {
+    const { made, conditions } = watch({ a: false }, seenAs)
+    conditions.peers = [peer('a', `${NEAR}0.254`, true)]
+    await made.check()
+    expect(made.isReachable).toBe(isReachable)
   })
 
   test('includes the observed addresses, which are discarded after a move', async () => {
