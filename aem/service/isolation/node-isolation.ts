@@ -1,6 +1,6 @@
 import { join, resolve } from 'node:path'
 import type { StateFile } from '../../../lib/common/disk/index.ts'
-import { localScopeOf } from '../../../lib/http/index.ts'
+import { isLocalEndpoint, localScopeOf } from '../../../lib/http/index.ts'
 import type {
   Host,
   IsolationChange,
@@ -281,6 +281,10 @@ export class NodeIsolation implements OwnerRules {
     if (localScopeOf(address) !== undefined && !/\/0\b/.test(range))
       throw new RoostError('USAGE', `cannot share ${range}: it is a ${localScopeOf(address)} address`, {
         hint: 'share a service on this machine as localhost:PORT',
+      })
+    if (!range.includes('/') && isLocalEndpoint({ remoteAddress: address }))
+      throw new RoostError('USAGE', `cannot share ${range}: it belongs to this machine or one of its containers`, {
+        hint: 'publish the service on localhost, and share it as localhost:PORT',
       })
   }
 

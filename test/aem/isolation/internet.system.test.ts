@@ -134,6 +134,17 @@ describe.skipIf(whyNoNamespaces())('with the network setting `internet`', { time
     expect(await linesOf(TRANSFER, JSON.stringify(allowed), ...targets)).toEqual(open)
   })
 
+  test('a datagram to a closed port is refused, even after a connection to an open one of that machine', async () => {
+    const script = `import socket
+socket.create_connection(('10.1.2.3', 8000))
+own = socket.socket(type=socket.SOCK_DGRAM); own.bind(('', 8001))
+try: own.sendto(b'x', ('10.1.2.3', 8001)); print('sent')
+except OSError as error: print(error.strerror)`
+    const relay = { member: 'ana', node: 'node', peers: [], ports: [], scope: 'internet', allowed: ['10.1.2.3:8000'] }
+    const lines = await linesOf(GUARDED, JSON.stringify(relay), 'unshare', '--net', PYTHON, '-c', script)
+    expect(lines).toEqual(['Network is unreachable'])
+  })
+
   test('`none` leaves only what is shared', async () => {
     const relay = {
       scope: 'none',
@@ -154,6 +165,7 @@ describe.skipIf(whyNoNamespaces())('with the network setting `internet`', { time
     const joined = await bob.run('join', (await alice.json('invite')).ticket, '--network', 'internet')
     try {
       expect(joined.stderr).toContain('but not your LAN, your VPN')
+      expect((await bob.run('node', 'share', `${addressOf(lender)}:8000`)).stderr).toContain('belongs to this machine')
       const submit = async (job: object): Promise<string> => {
         writeFileSync(join(alice.home, 'job.yaml'), JSON.stringify(job))
         return (await alice.json('submit', 'job.yaml')).id

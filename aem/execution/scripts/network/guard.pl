@@ -100,7 +100,8 @@ sub handle_call {
     return handle_bind $socket, $address if $call == SYS_bind;
     return handle_listen $socket if $call == SYS_listen;
   } elsif ($call != SYS_bind && $call != SYS_listen) {
-    open_udp $ip, $port if takes_datagrams $ip, $port;
+    # The route of an earlier connection to that machine would deliver the datagram to the unit itself.
+    if (takes_datagrams $ip, $port) { open_udp $ip, $port } elsif (is_remote $ip) { fail ENETUNREACH }
   }
   return;
 }

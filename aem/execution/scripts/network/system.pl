@@ -24,6 +24,7 @@ sub F_SETFL() { 4 }
 sub EAGAIN() { 11 }
 sub EADDRINUSE() { 98 }
 sub ENETDOWN() { 100 }
+sub ENETUNREACH() { 101 }
 sub ECONNREFUSED() { 111 }
 sub EINPROGRESS() { 115 }
 
