@@ -95,8 +95,14 @@ describe('what needs attention', () => {
       { name: 'new', state: 'queued', reason: '', submittedAtMs: 0, waitingSinceMs: nowMs },
       { name: 'later', state: 'queued', reason: 'starts after job 7m2k is done', submittedAtMs: 0 },
       { name: 'held', state: 'held', submittedAtMs: 0 },
+      { name: 'slow', state: 'running', reason: 'no CPU', interruption: 'starved' },
+      { name: 'paused', state: 'running', reason: '', interruption: 'suspended' },
     ]
-    expect(titles({ jobs })).toEqual([expect.stringContaining('stuck is still waiting'), 'recent failed'])
+    expect(titles({ jobs })).toEqual([
+      'slow is starved',
+      expect.stringContaining('stuck is still waiting'),
+      'recent failed',
+    ])
   })
 
   test('puts faults first, then stalled work, and set-up advice last', () => {
