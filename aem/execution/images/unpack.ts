@@ -134,7 +134,7 @@ async function decompressorFor(file: string, image: string): Promise<Duplex | un
   const start = buffer.toString('hex')
   if (start.startsWith('1f8b')) return createGunzip()
   if (isZstd(buffer)) return Duplex.from(decompressZstd)
-  if (start === 'fd377a58' || start.startsWith('425a68'))
+  if (start.startsWith('fd377a58') || start.startsWith('425a68'))
     throw unusable(image, 'xz and bzip2 are not supported; use gzip or zstd')
   if (buffer.includes('SIF_MAGIC')) throw unusable(image, 'it is a SIF file; run it with `apptainer exec` instead')
   return undefined

@@ -157,6 +157,6 @@ test('--port refuses a busy port, and leaves the port to a job on the same machi
   await once(server, 'listening')
   expect((await owner.run('run', '--port', String(port), 'true')).stderr).toContain('PORT_TAKEN')
   await once(server.close(), 'close')
-  const { stderr } = await new Project(owner).sh(`roost run -i --port ${port} cat`)
+  const { stderr } = await new Project(owner).sh(`roost run --where "far =!= true" -i --port ${port} cat`)
   expect(stderr).toContain('the job runs on this machine')
 })
