@@ -271,7 +271,9 @@ describe.skipIf(!hasChromium)('the Jobs page', () => {
     await other.machine.kill(other.daemon)
     const saving = page.waitForEvent('download', (one) => one.suggestedFilename() === 'large')
     for (const release of held) await release()
-    for (const text of ['of large failed after', '.tar failed after']) await see(text, page.locator('.toasts'))
+    await see('of large failed after', page.locator('.toasts'))
+    // An archive waits two minutes for the machine to return.
+    await page.locator('.toasts').getByText('.tar failed after').waitFor({ timeout: 210_000 })
     expect(await (await saving).failure()).not.toBeNull()
     await page.unrouteAll()
     await see('may be down', page.locator('.toasts'))

@@ -3,7 +3,7 @@ import { useLayoutEffect, useRef } from 'preact/hooks'
 import { elementIdOf } from '../../../../../aem/protocol/index.ts'
 import type { Job } from '../../../../../aem/service/index.ts'
 import { href, useQuery } from '../../../lib/index.ts'
-import { Button, Card, Loaded } from '../../../ui/index.ts'
+import { Button, Card, Loaded, Notice } from '../../../ui/index.ts'
 import type { Names } from '../common/index.ts'
 import { failedUnitOf, hasFailed, lastLines } from './failure.ts'
 import { viewOf } from './line-view.tsx'
@@ -30,7 +30,7 @@ export function StderrTail({ job, names }: Props): JSX.Element | null {
   const parts = [index !== undefined && `element ${index}`, failed.units.length > 1 && `unit ${unit.index}`]
   const source = parts.filter(Boolean).join(', ')
   const logs = href(['jobs', failed.id], { tab: 'logs', unit: String(unit.index) })
-  const path = `/aem/jobs/${failed.id}/units/${unit.index}/output?attempt=${unit.attempt}&stream=stderr`
+  const path = `/aem/jobs/${failed.id}/units/${unit.index}/output?attempt=${unit.attempt}`
   return (
     <Card
       flush
@@ -48,20 +48,30 @@ export function StderrTail({ job, names }: Props): JSX.Element | null {
 }
 
 function Tail({ path }: { readonly path: string }): JSX.Element {
-  const load = async (signal: AbortSignal): Promise<Line[]> => {
-    const reader = new LogReader(path)
+  const read = async (stream: string, signal: AbortSignal): Promise<Line[]> => {
+    const reader = new LogReader(`${path}&stream=${stream}`)
     await reader.update(true, signal)
     return lastLines(reader.buffer.lines)
+  }
+  // A batch script's errors usually go to its standard output.
+  const load = async (signal: AbortSignal): Promise<{ lines: Line[]; isOutput: boolean }> => {
+    const lines = await read('stderr', signal)
+    return lines.length > 0 ? { lines, isOutput: false } : { lines: await read('stdout', signal), isOutput: true }
   }
   const query = useQuery(`end of ${path}`, { load, everyMs: 0 })
   const box = useRef<HTMLDivElement>(null)
   useLayoutEffect(() => box.current?.scrollTo(0, box.current.scrollHeight), [query.isLoading])
   return (
     <Loaded query={query}>
-      {(lines) => (
-        <div class="jobs-log" ref={box} role="log" aria-live="off" aria-label={TITLE} tabIndex={0}>
-          {lines.length > 0 ? lines.map(viewOf) : <span class="muted">The job wrote nothing to standard error.</span>}
-        </div>
+      {({ lines, isOutput }) => (
+        <>
+          {isOutput && lines.length > 0 && (
+            <Notice tone="info" title="Standard error is empty or redirected, so this is the end of standard output" />
+          )}
+          <div class="jobs-log" ref={box} role="log" aria-live="off" aria-label={TITLE} tabIndex={0}>
+            {lines.length > 0 ? lines.map(viewOf) : <span class="muted">The job wrote no output.</span>}
+          </div>
+        </>
       )}
     </Loaded>
   )
