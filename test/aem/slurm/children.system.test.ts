@@ -96,11 +96,11 @@ describe.skipIf(whyUnavailable(['snakemake', 'fusermount3', 'bwrap']))('jobs tha
     const [owner, worker, third] = members as [Member, Member, Member]
     await here.json('fs', 'mk', 'work')
     await here.json('fs', 'put', join(import.meta.dirname, 'workflows/Snakefile'), 'work:/Snakefile')
-    // The parent takes both cores of n2, so its children run on n3.
+    // The parent takes all cores of n2, so its children run on n3.
     const run = `cd /mnt/work
       while sinfo -hN -n n1 -o %T | grep -q idle; do sleep 2; done
       snakemake --slurm -j 2 --scheduler greedy --max-status-checks-per-second 1 && grep ROOST result.txt`
-    const job = { run, cores: 2, children: 2, where: 'Name == "n2"', mounts: ['work:/=/mnt/work'] }
+    const job = { run, cores: 3, children: 2, where: 'Name == "n2"', mounts: ['work:/=/mnt/work'] }
     const { id } = await here.ask('/v1/jobs', { job })
     await here.ask(`/v1/jobs/${id}/wait?until=started`)
     await worker.machine.kill(worker.daemon)

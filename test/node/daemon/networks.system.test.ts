@@ -119,8 +119,12 @@ describe.skipIf(whyNot !== undefined)('a grid', { timeout: 240_000 }, () => {
         .match(/\S+:\d+/g)!
         .filter((address) => !address.startsWith('127.'))
         .sort()
-    expect(listening(oneHost)).toEqual(['0.0.0.0:7667', '[::]:7667'])
-    expect(listening(twoHost)).toEqual([`${addressOf(twoHost)}:7667`, `${addressOf(twoHost)}:7668`])
+    // `net check` has opened a port for a few seconds, to test whether jobs could connect.
+    const soon = { timeout: 30_000 }
+    await expect.poll(() => listening(oneHost), soon).toEqual(['0.0.0.0:7667', '[::]:7667'])
+    await expect
+      .poll(() => listening(twoHost), soon)
+      .toEqual([`${addressOf(twoHost)}:7667`, `${addressOf(twoHost)}:7668`])
 
     internet.allowOnly(officeHost, 'output', 8888)
     const tinyproxy = await startTinyproxy(oneHost, one.home, 7667)
