@@ -45,7 +45,7 @@ test('--commands runs each line, --detach prints the id, and ps --node finds the
   const [{ placedOn, controller }] = await list('placedOn=true')
   const node = await owner.ask(`/nodes/${placedOn.nodes[0]}`)
   expect(node.attributes.far).toBe(true)
-  expect((await other.run('ps', '--node', node.id)).stdout).toMatch(/NODE[^]*commands +running/)
+  expect((await other.run('ps', '--node', node.id)).stdout).toMatch(/NODE[^]*todo +running/)
   expect(await list(`node=${controller}`)).toEqual([])
   await project.sh(`roost cancel ${id}; roost wait ${id}`)
   expect(await list(`node=${node.id}`)).toMatchObject([{ state: 'cancelled', placedOn }])

@@ -38,8 +38,8 @@ test("jobs on another member's machine are updated, and their start estimates fo
   expect(stdout, stderr).toContain('expected to start in about 13 h, based on the time limits of the jobs on n2\n')
   expect(stdout).toMatch(/queued .* in 1[23] h/)
   expect(stdout).toMatch(/ PD \d{4}-\d\d-\d\dT/)
-  expect(stdout).toContain('revision 2 sets its time limit')
-  expect(stdout).toContain('revision=1 timeMs=43200000')
+  expect(stdout).toContain('revision 4 sets its time limit')
+  expect(stdout).toContain('revision=3 timeMs=43200000')
 
   const rules = `forbid (principal, action == Action::"job.submit", resource) when { resource.timeLimitSeconds > 86400 };`
   writeFileSync(join(own.home, 'policy.cedar'), rules)
