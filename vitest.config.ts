@@ -49,13 +49,12 @@ const CPU_BOUND: ProjectOptions = {
 
 /** These grids fill both cores. Linux gives each detached daemon a share of its own, so they would starve other tests. */
 const LARGE_GRIDS = [
-  // Beside three other files on two cores, the daemons of earlier releases lose their elections.
-  'test/compat/stored-data.e2e.test.ts',
-  'test/compat/upgrade.e2e.test.ts',
-
   'test/node/daemon/find.e2e.test.ts',
   'test/node/daemon/cells.e2e.test.ts',
   'test/package.system.test.ts',
+  // Beside three other files on two cores, the daemons of earlier releases lose their elections.
+  'test/compat/stored-data.e2e.test.ts',
+  'test/compat/upgrade.e2e.test.ts',
 ]
 
 function daemonProjects(tier: 'e2e' | 'system', env: Record<string, string> = {}): ProjectOptions[] {

@@ -1,5 +1,5 @@
 import type { Fetch, SignedStatement } from '../../overlay/contract/index.ts'
-import type { Plain } from '../../overlay/index.ts'
+import { RoostError, type Plain } from '../../overlay/index.ts'
 import type { Status } from '../api/index.ts'
 
 type Unsigned = { readonly action: string; readonly body: Plain }
@@ -26,13 +26,22 @@ export async function fetchSubmitNode(fetch: Fetch, { id, isClient }: Status): P
   return isClient ? ((await (await fetch('/gateway')).json()) as { id: string }).id : id
 }
 
-/** Fetches the daemon's status, which identifies its node and grid. */
-export async function fetchStatus(fetch: Fetch): Promise<Status> {
-  return (await (await fetch('/status', { signal: AbortSignal.timeout(STATUS_TIMEOUT_MS) })).json()) as Status
+/** Fetches the daemon's status, which identifies its node and grid. Throws `DAEMON_UNREACHABLE` if the daemon hangs. */
+export async function fetchStatus(fetch: Fetch, timeoutMs = STATUS_TIMEOUT_MS): Promise<Status> {
+  const late = AbortSignal.timeout(timeoutMs)
+  try {
+    return (await (await fetch('/status', { signal: late })).json()) as Status
+  } catch (cause) {
+    if (!late.aborted) throw cause
+    throw new RoostError('DAEMON_UNREACHABLE', `the daemon did not answer within ${timeoutMs / 1_000} s`, {
+      cause,
+      hint: 'check whether this machine is overloaded or its daemon is stopped, and try again',
+    })
+  }
 }
 
 /**
- * The timeout for the status request. It ignores Ctrl-C, because an interrupted command may still need to sign a
- * cancellation.
+ * The timeout for the status request, which allows for a machine that is swapping or overloaded. The request ignores
+ * Ctrl-C, because an interrupted command may still need to sign a cancellation.
  */
-const STATUS_TIMEOUT_MS = 10_000
+const STATUS_TIMEOUT_MS = 60_000

@@ -3,7 +3,7 @@ import { createServer, type RequestListener, type Server } from 'node:http'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterEach, beforeEach, expect, onTestFinished, test } from 'vitest'
-import { socketFetch } from '../../../node/client/index.ts'
+import { fetchStatus, socketFetch } from '../../../node/client/index.ts'
 import { RoostError } from '../../../overlay/index.ts'
 
 let dir: string
@@ -151,4 +151,12 @@ test('Ctrl-C aborts pending requests and bodies', async () => {
   // A request with its own signal is not affected.
   const own = new AbortController()
   await expect((await fetch('/body', { signal: own.signal })).status).toBe(200)
+})
+
+test('a daemon that does not report its status is unreachable, which is not an interruption', async () => {
+  const fetch = await serve(() => {})
+  await expect(fetchStatus(fetch, 50)).rejects.toMatchObject({
+    code: 'DAEMON_UNREACHABLE',
+    message: 'the daemon did not answer within 0.05 s',
+  })
 })
