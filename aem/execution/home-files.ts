@@ -19,7 +19,7 @@ export function warnOfHomeFiles(unit: Unit): boolean {
     writeFileSync(join(directory.path, 'home-noted'), '', { flag: 'wx' })
     const names = files.slice(0, NAMED_COUNT_MAX).map((path) => `~/${path.replaceAll(/\p{Cc}/gu, '?')}`)
     const more = files.length > names.length ? ' and more' : ''
-    noteInOutput(unit, `warning: files left in HOME are not kept: ${names.join(', ')}${more}`)
+    noteInOutput(unit, `warning: files left in HOME are not fetched: ${names.join(', ')}${more}`)
     noteInOutput(unit, `write results to the job's folder${unit.cache ? ', and downloads to ~/.cache' : ''}`)
     return true
   } catch {

@@ -13,6 +13,6 @@ export function warnIfWorkStaysBehind(output: CommandContext['output'], { id, at
       `if job ${name} is moved, it starts without the files that you write in it; \`roost get ${name} --attempt ${attempt}\` then fetches them. With --resume, they move with a job`,
       'warning',
     )
-  else if (job.stage.here && !isInPlace(job.stage))
+  else if (job.checkpoint && job.stage.here && !isInPlace(job.stage))
     output.progress(`keep your work in the folder of job ${name}: its $HOME and /tmp are temporary`, 'warning')
 }

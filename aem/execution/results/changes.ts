@@ -53,7 +53,7 @@ export async function recordBaseline({ path, work }: Sandbox): Promise<void> {
   const stamps: [string, Stamp][] = []
   const slice = new TimeSlice()
   let isRecent = false
-  for (const found of walk(work, '')) {
+  for (const found of walk(work, WHOLE)) {
     if ('problem' in found) continue
     stamps.push([found.name, stampOf(found)])
     isRecent ||= found.stats.isFile() && Math.abs(Date.now() - found.stats.mtimeMs) < CLOCK_TICK_MS
@@ -160,22 +160,30 @@ export async function differenceOf({ path, work }: Sandbox): Promise<Difference>
   if (known) return known
   const unseen = new Map(await load<[string, Stamp][]>(join(path, 'baseline')))
   for (const [name, stamp] of readAmendments(path)) if (unseen.has(name)) unseen.set(name, stamp)
-  const entries = await compare(work, '', unseen)
+  const entries = await compare(work, WHOLE, unseen)
   const removedDirectories = [...unseen].filter(([, stamp]) => isDirectory(stamp)).map(([name]) => name)
   // If the unit was sealed during the walk, its inputs may have been taken away.
   return (await sealed()) ?? { entries, removedDirectories }
 }
 
-/** Lists everything in a cache directory. */
-export function cacheContents({ work }: Sandbox, name: string): Promise<readonly ResultEntry[]> {
-  return compare(work, name, new Map())
+/** Lists everything below a directory of `root`. A pruned directory is listed as a cache, and is not entered. */
+export function contentsOf(root: string, start: string, prunes: Scope['prunes'] = () => false): Promise<ResultEntry[]> {
+  return compare(root, { start, prunes }, new Map())
 }
 
-/** Lists the changes below `start`, and leaves only the entries that are gone in `baseline`. */
-async function compare(work: string, start: string, baseline: Map<string, Stamp>): Promise<ResultEntry[]> {
+/** The part of a tree that a walk visits. */
+interface Scope {
+  readonly start: string
+  readonly prunes: (name: string) => boolean
+}
+
+const WHOLE: Scope = { start: '', prunes: (name) => isCache(name.slice(name.lastIndexOf('/') + 1)) }
+
+/** Lists the changes in a scope, and leaves only the entries that are gone in `baseline`. */
+async function compare(work: string, scope: Scope, baseline: Map<string, Stamp>): Promise<ResultEntry[]> {
   const entries: ResultEntry[] = []
   const slice = new TimeSlice()
-  for (const found of walk(work, start)) {
+  for (const found of walk(work, scope)) {
     const { name } = found
     if (entries.length >= ENTRIES_COUNT_MAX)
       return [...entries, skipped('.', `only the first ${ENTRIES_COUNT_MAX} files of a unit can be fetched`)]
@@ -218,8 +226,8 @@ export interface Found {
 
 type Visit = Found | { readonly name: string; readonly problem: string }
 
-/** Yields the entries below `start` without following links. Caches are entered only if the walk starts in one. */
-function* walk(root: string, start: string): Generator<Visit, void, void> {
+/** Yields the entries in a scope without following links. */
+function* walk(root: string, { start, prunes }: Scope): Generator<Visit, void, void> {
   const directories = [start]
   for (const directory of directories)
     try {
@@ -228,7 +236,7 @@ function* walk(root: string, start: string): Generator<Visit, void, void> {
         const [name, path] = [directory === '' ? part : `${directory}/${part}`, `${opened.path}/${part}`]
         try {
           const stats = lstatSync(diskPath(path))
-          const isPruned = start === '' && isCache(part)
+          const isPruned = prunes(name)
           if (stats.isDirectory() && !isPruned) directories.push(name)
           yield { name, stats, isPruned, target: stats.isSymbolicLink() ? readTarget(path) : undefined }
         } catch (thrown) {

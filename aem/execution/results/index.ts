@@ -6,7 +6,7 @@ export {
   restoreBaseline,
   sealResults,
   withBaselineInside,
-  cacheContents,
+  contentsOf,
   CLOCK_TICK_MS,
   differenceOf,
   amendBaseline,

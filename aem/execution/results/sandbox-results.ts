@@ -4,7 +4,7 @@ import type { UnitOrder } from '../../protocol/index.ts'
 import { ENTRIES_COUNT_MAX, readRange, type ResultEntry } from '../../data/results/index.ts'
 import { listOutputs } from '../staging/index.ts'
 import type { UnitDirectory } from '../unit-directory.ts'
-import { cacheContents, differenceOf, isCache } from './changes.ts'
+import { contentsOf, differenceOf, isCache } from './changes.ts'
 import { openWithin } from './open-within.ts'
 import type { Selector } from './selector.ts'
 
@@ -35,7 +35,7 @@ export class SandboxResults implements UnitResults {
     const { entries, removedDirectories } = await differenceOf(this.#directory)
     for (const entry of entries) {
       const isNamed = entry.type === 'cache' && selector?.names(entry.name)
-      groups.push(isNamed ? await cacheContents(this.#directory, entry.name) : entry)
+      groups.push(isNamed ? await contentsOf(this.#directory.work, entry.name) : entry)
     }
     // The owner removes such a directory only if a job created it and nothing is left in it.
     const removed = this.#order.folder?.here && !this.#order.overlay ? removedDirectories : []

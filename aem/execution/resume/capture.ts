@@ -15,12 +15,13 @@ import {
   type FileEntry,
 } from '../../data/folders/index.ts'
 import type { ResultEntry } from '../../data/results/index.ts'
-import { cacheContents, CLOCK_TICK_MS, differenceOf, openWithin } from '../results/index.ts'
+import { CLOCK_TICK_MS, contentsOf, differenceOf, openWithin } from '../results/index.ts'
+import { listHome, shownName } from './home.ts'
 import type { OpenFiles } from './open-files.ts'
 
 /**
  * Turns what a unit wrote into the entries of a folder snapshot. New and changed entries are below `WRITTEN`, and each
- * deleted input is an empty file below `DELETED`.
+ * deleted input is an empty file below `DELETED`. A temporary home directory is below `TEMPORARY`, which 0.3 ignores.
  *
  * The unit keeps running meanwhile. A file that it has open for writing, or changes during the read, replaces its
  * earlier version only if it starts with that version, as a log does. Without an earlier version, it waits one round.
@@ -28,6 +29,7 @@ import type { OpenFiles } from './open-files.ts'
  */
 export const WRITTEN = 'written'
 export const DELETED = 'deleted'
+export const TEMPORARY = 'tmp'
 
 /** How often a file is read before it counts as unsettled. Small state files are rewritten often, but quickly. */
 const TRIES_COUNT = 3
@@ -58,7 +60,7 @@ interface CaptureOptions {
   /** Absent if the unit has ended. */
   readonly openFiles: Pick<OpenFiles, 'has'> | undefined
   readonly kill?: Kill | undefined
-  /** Restricts the capture to these files. */
+  /** Restricts the capture to these files of the sandbox. */
   readonly only?: ReadonlySet<string> | undefined
   readonly bytesMax: number
   readonly chunking: Chunking
@@ -66,7 +68,13 @@ interface CaptureOptions {
   readonly write: (chunk: Uint8Array) => Promise<void>
 }
 
-type Sandbox = Parameters<typeof differenceOf>[0]
+type Sandbox = Parameters<typeof differenceOf>[0] & { readonly tmp: string }
+
+/** A directory of the unit, and the top-level name under which a snapshot holds its files. */
+interface Area {
+  readonly root: string
+  readonly top: typeof WRITTEN | typeof TEMPORARY
+}
 
 /** Stores the changed chunks of a sandbox. `skipped` explains what cannot be saved. Throws if the files exceed a limit. */
 export async function captureChanges(
@@ -75,23 +83,48 @@ export async function captureChanges(
 ): Promise<Capture & { readonly skipped: readonly string[] }> {
   const atMs = Date.now()
   const changes = await listChanges(sandbox, options)
+  const work = await captureArea({ root: sandbox.work, top: WRITTEN }, changes, options)
+  if (options.only) return { ...work, atMs }
+  const { kept, skipped } = await listHome(sandbox.tmp, options.bytesMax - bytesOf(changes))
+  const home = await captureArea({ root: sandbox.tmp, top: TEMPORARY }, kept, options)
+  return {
+    entries: [...work.entries, ...home.entries],
+    atMs,
+    unsettled: [...work.unsettled, ...home.unsettled],
+    skipped: [...work.skipped, ...skipped, ...home.skipped],
+  }
+}
+
+async function captureArea(
+  area: Area,
+  changes: readonly ResultEntry[],
+  options: CaptureOptions,
+): Promise<Omit<Capture, 'atMs'> & { readonly skipped: readonly string[] }> {
   const { kill, earlier } = options
   const doubtfulFromMs =
-    kill && earlier ? (kill.atMs ?? (await lastWriteMs(sandbox.work, changes))) - kill.withinMs : Infinity
-  const reader = new FileReader(sandbox.work, options, doubtfulFromMs)
+    kill && earlier ? (kill.atMs ?? (await lastWriteMs(area.root, changes))) - kill.withinMs : Infinity
+  const reader = new FileReader(area, options, doubtfulFromMs)
   const tree = new Map<string, Entry>()
   const skipped: string[] = []
   let isIncomplete = false
   for (const change of changes) {
-    const entry = change.type === 'file' ? await reader.read(change) : entryOf(change)
+    const entry = change.type === 'file' ? await reader.read(change) : entryOf(area, change)
     if (typeof entry === 'object') add(tree, entry)
-    else if (entry !== undefined) skipped.push(`${change.name} (${entry})`)
+    else if (entry !== undefined) skipped.push(`${labelOf(area, change.name)} (${entry})`)
     isIncomplete ||= change.type === 'file' && typeof entry !== 'object'
   }
   // The missing file may be the successor of one that the program has already removed.
   if (isIncomplete && options.openFiles)
-    for (const entry of earlier?.entries ?? []) if (entry.path.startsWith(WRITTEN)) add(tree, entry)
-  return { entries: [...tree.values()], atMs, unsettled: reader.unsettled, skipped }
+    for (const entry of earlier?.entries ?? []) if (entry.path.startsWith(area.top)) add(tree, entry)
+  return { entries: [...tree.values()], unsettled: reader.unsettled, skipped }
+}
+
+function labelOf({ top }: Area, name: string): string {
+  return top === TEMPORARY ? shownName(name) : name
+}
+
+function bytesOf(changes: readonly ResultEntry[]): number {
+  return changes.reduce((sum, change) => sum + (change.type === 'file' ? change.bytes : 0), 0)
 }
 
 async function listChanges(sandbox: Sandbox, { only, bytesMax }: CaptureOptions): Promise<ResultEntry[]> {
@@ -99,14 +132,12 @@ async function listChanges(sandbox: Sandbox, { only, bytesMax }: CaptureOptions)
   const groups = [removedDirectories.map((name): ResultEntry => ({ type: 'deleted', name })), entries]
   // Caches are not results, but a script needs the repository that it cloned. Only Python's is sure to be rebuilt.
   for (const { type, name } of entries)
-    if (type === 'cache' && basename(name) !== '__pycache__') groups.push(await cacheContents(sandbox, name))
+    if (type === 'cache' && basename(name) !== '__pycache__') groups.push(await contentsOf(sandbox.work, name))
   const changes = groups.flat().filter(({ name }) => name === '.' || !only || only.has(name))
-  let bytes = 0
-  for (const change of changes) {
-    if (change.type === 'file') bytes += change.bytes
+  for (const change of changes)
     if (change.type === 'skipped' && change.name === '.')
       throw new RoostError('UNIT_FAILED', `the sandbox cannot be listed: ${change.reason}`)
-  }
+  const bytes = bytesOf(changes)
   if (bytes > bytesMax) throw tooLarge(bytes, bytesMax)
   return changes
 }
@@ -126,8 +157,8 @@ export function tooLarge(bytes: number, bytesMax: number): RoostError {
 }
 
 /** Returns the entry for a change without content, or the reason why it cannot be saved. */
-function entryOf(change: Exclude<ResultEntry, { type: 'file' }>): Entry | string | undefined {
-  const common = { path: `${WRITTEN}/${change.name}`, mode: 0o600, mtimeMs: 0 }
+function entryOf({ top }: Area, change: Exclude<ResultEntry, { type: 'file' }>): Entry | string | undefined {
+  const common = { path: `${top}/${change.name}`, mode: 0o600, mtimeMs: 0 }
   if (change.type === 'directory') return { ...common, type: 'directory', mode: change.mode }
   if (change.type === 'link') return { ...common, type: 'link', target: change.target }
   if (change.type === 'deleted')
@@ -145,7 +176,7 @@ function add(tree: Map<string, Entry>, entry: Entry): void {
 
 class FileReader {
   readonly unsettled: string[] = []
-  readonly #work: string
+  readonly #area: Area
   readonly #options: CaptureOptions
   readonly #earlier = new Map<string, FileEntry>()
   readonly #unsettledBefore: ReadonlySet<string>
@@ -154,9 +185,9 @@ class FileReader {
   /** Files written since then may have been cut short by a kill. */
   readonly #doubtfulFromMs: number
 
-  constructor(work: string, options: CaptureOptions, doubtfulFromMs: number) {
+  constructor(area: Area, options: CaptureOptions, doubtfulFromMs: number) {
     this.#doubtfulFromMs = doubtfulFromMs
-    this.#work = work
+    this.#area = area
     this.#options = options
     for (const entry of options.earlier?.entries ?? []) if (entry.type === 'file') this.#earlier.set(entry.path, entry)
     this.#unsettledBefore = new Set(options.earlier?.unsettled)
@@ -165,19 +196,19 @@ class FileReader {
 
   /** Returns the newest sound version of a file, if there is one, or the reason why it cannot be read. */
   async read(change: ResultEntry): Promise<FileEntry | string | undefined> {
-    const earlier = this.#earlier.get(`${WRITTEN}/${change.name}`)
+    const earlier = this.#earlier.get(`${this.#area.top}/${change.name}`)
     for (let tries = 0; tries < TRIES_COUNT; tries++) {
       if (this.#slice.isOver) await this.#slice.next()
       let fd: number
       try {
-        fd = openWithin(this.#work, change.name)
+        fd = openWithin(this.#area.root, change.name)
       } catch (thrown) {
         return asRoostError(thrown).message
       }
       const entry = await this.#readSound(fd, change, earlier).finally(() => closeSync(fd))
       if (entry) return entry
     }
-    this.unsettled.push(change.name)
+    this.unsettled.push(labelOf(this.#area, change.name))
     return earlier
   }
 
@@ -196,8 +227,12 @@ class FileReader {
       return earlier
     if (stats.size > this.#options.bytesMax) throw tooLarge(stats.size, this.#options.bytesMax)
     const losesNothing = async (): Promise<boolean> =>
-      earlier ? stats.size >= earlier.size && this.#startsWith(fd, earlier) : !base && this.#unsettledBefore.has(name)
-    const isDoubtful = this.#options.openFiles?.has(name, stats) || (earlier && this.#mayBeCutShort(stats, earlier))
+      earlier
+        ? stats.size >= earlier.size && this.#startsWith(fd, earlier)
+        : !base && this.#unsettledBefore.has(labelOf(this.#area, name))
+    const isDoubtful =
+      this.#options.openFiles?.has(name, stats, this.#area.top === TEMPORARY) ||
+      (earlier && this.#mayBeCutShort(stats, earlier))
     if (isDoubtful && !(await losesNothing())) return undefined
     const entry = await this.#store(fd, name, stats)
     return entry && (isSameVersion(entry, fstatSync(fd)) || (await losesNothing())) ? entry : undefined
@@ -222,7 +257,7 @@ class FileReader {
     }
     const content = contentOf(chunks, chunking)
     if (content.size < size) return undefined
-    return { type: 'file', path: `${WRITTEN}/${name}`, mode: mode & 0o777, mtimeMs, ...content }
+    return { type: 'file', path: `${this.#area.top}/${name}`, mode: mode & 0o777, mtimeMs, ...content }
   }
 
   async #startsWith(fd: number, earlier: FileEntry): Promise<boolean> {

@@ -10,23 +10,29 @@ const QUIET_MS = 5_000
 export class OpenFiles {
   /** The sandbox's paths as an isolated unit sees them, and as any other does. */
   readonly #roots: readonly string[]
+  readonly #tmpRoots: readonly string[]
   readonly #listProcesses: () => readonly { readonly pid: number }[]
   #paths: ReadonlySet<string> | undefined
   #scannedAtMs = -Infinity
 
   constructor(work: string, listProcesses: () => readonly { readonly pid: number }[]) {
-    this.#roots = [work, new UnitDirectory(dirname(work)).visibleWork, realpathSync(work)]
+    const { visibleWork, tmp } = new UnitDirectory(dirname(work))
+    const real = realpathSync(work)
+    this.#roots = [work, visibleWork, real]
+    this.#tmpRoots = ['/tmp', tmp, new UnitDirectory(dirname(real)).tmp]
     this.#listProcesses = listProcesses
   }
 
-  has(name: string, { ctimeMs }: Stats): boolean {
+  /** `name` is relative to the sandbox or, with `isTemporary`, to the unit's temporary directory. */
+  has(name: string, { ctimeMs }: Stats, isTemporary = false): boolean {
     if (ctimeMs + CLOCK_TICK_MS >= this.#scannedAtMs) {
       this.#scannedAtMs = Date.now()
       const processes = this.#listProcesses()
       this.#paths = processes.length > 0 ? new Set(processes.flatMap(({ pid }) => writtenBy(pid))) : undefined
     }
     const paths = this.#paths
-    return paths ? this.#roots.some((root) => paths.has(`${root}/${name}`)) : Date.now() - ctimeMs < QUIET_MS
+    const roots = isTemporary ? this.#tmpRoots : this.#roots
+    return paths ? roots.some((root) => paths.has(`${root}/${name}`)) : Date.now() - ctimeMs < QUIET_MS
   }
 }
 

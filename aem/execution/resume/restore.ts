@@ -3,14 +3,15 @@ import { rm } from 'node:fs/promises'
 import { join } from 'node:path'
 import { diskPath, parentOf, TimeSlice, type Entry, type Manifest } from '../../data/folders/index.ts'
 import { WorkingCopy } from '../folders/index.ts'
-import { DELETED, WRITTEN } from './capture.ts'
+import { DELETED, TEMPORARY, WRITTEN } from './capture.ts'
+import { isSavedInHome } from './home.ts'
 
 /**
  * Applies captured changes to a sandbox that has its inputs and no process yet. If several manifests have a path, the
  * newest entry wins. They come from other machines, so no link is followed, whether theirs or an input's.
  */
 export async function applyChanges(
-  { path, work }: { readonly path: string; readonly work: string },
+  { path, work, tmp }: { readonly path: string; readonly work: string; readonly tmp: string },
   manifests: readonly Manifest[],
   options: { readonly read: (sha256: string) => Uint8Array; readonly signal: AbortSignal },
 ): Promise<void> {
@@ -21,10 +22,16 @@ export async function applyChanges(
     mkdirSync(scratch, 0o700)
     await WorkingCopy.checkOut(scratch, manifest, options)
     await removeDeleted(work, manifest)
+    const placed = [
+      ...entriesBelow(WRITTEN, manifest).map(([name, entry]) => [`${work}/${name}`, entry] as const),
+      ...entriesBelow(TEMPORARY, manifest)
+        .filter(([name, { type }]) => isSavedInHome(name, type))
+        .map(([name, entry]) => [`${tmp}/${name}`, entry] as const),
+    ]
     // Parents come first, so everything above an entry has just been made a real directory.
-    for (const [name, entry] of entriesBelow(WRITTEN, manifest)) {
+    for (const [name, entry] of placed) {
       if (slice.isOver) await slice.next()
-      const target = diskPath(`${work}/${name}`)
+      const target = diskPath(name)
       const present = lstatSync(target, { throwIfNoEntry: false })
       const isDirectory = entry.type === 'directory'
       if (isDirectory ? present?.isDirectory() : entry.mtimeMs <= (appliedMs.get(name) ?? -Infinity)) continue

@@ -21,6 +21,7 @@ test.each([{ resume: true }, { run: 'sleep infinity' }, { checkpoint: true }, { 
   (fields) => expect(warningsFor(fields)).toEqual([]),
 )
 
-test("a person who enters a copy of a folder learns that the job's home does not move", () => {
-  expect(warningsFor({ run: 'sleep 8h', stage: { here: true } })).toEqual([expect.stringContaining('$HOME')])
+test('the home of a job in a copy of a folder moves with its files, but not with a checkpoint', () => {
+  expect(warningsFor({ run: 'sleep 8h', stage: { here: true } })).toEqual([])
+  expect(warningsFor({ checkpoint: true, stage: { here: true } })).toEqual([expect.stringContaining('$HOME')])
 })

@@ -74,7 +74,7 @@ test('files left in HOME are named once, except caches and settings', async () =
   const order = orderFor('cd; mkdir out .config .runs; touch out/model.pt .runs/log .config/a .cache/b', { folder })
   await run(started, order)
   await startLauncher({ root: started.root }).launcher.recover()
-  expect(text(started, order.unitId, 'stderr').match(/not kept: .*/g)).toEqual([
-    'not kept: ~/out/model.pt, ~/.runs/log',
+  expect(text(started, order.unitId, 'stderr').match(/not fetched: .*/g)).toEqual([
+    'not fetched: ~/out/model.pt, ~/.runs/log',
   ])
 })

@@ -4,7 +4,7 @@ import { join } from 'node:path'
 import { text } from 'node:stream/consumers'
 import { beforeEach, expect, test } from 'vitest'
 import { prepareStreams, redirections } from '../../../../aem/description/shell.ts'
-import { cacheContents } from '../../../../aem/execution/results/changes.ts'
+import { contentsOf } from '../../../../aem/execution/results/changes.ts'
 import {
   recordBaseline,
   redirectVariables,
@@ -70,6 +70,6 @@ test("a log includes its output file, which must be in an isolated unit's sandbo
 test('does not list a directory that has become a link since it was found', async () => {
   writeTree(unit.path, { 'outside/.cache/private': '', 'work/é/.cache/own': '' })
   symlinkSync('../outside', join(unit.work, 'moved'))
-  expect(await cacheContents(unit, 'é/.cache')).toMatchObject([{ type: 'file', name: 'é/.cache/own' }])
-  expect(await cacheContents(unit, 'moved/.cache')).toMatchObject([{ type: 'skipped', name: 'moved/.cache' }])
+  expect(await contentsOf(unit.work, 'é/.cache')).toMatchObject([{ type: 'file', name: 'é/.cache/own' }])
+  expect(await contentsOf(unit.work, 'moved/.cache')).toMatchObject([{ type: 'skipped', name: 'moved/.cache' }])
 })

@@ -12,8 +12,11 @@ import { temporaryDirectory } from '../fixture.ts'
 async function sandboxWith(inputs = 'true') {
   const path = temporaryDirectory()
   const work = join(path, 'work')
+  const tmp = join(path, 'tmp')
   mkdirSync(work)
-  const sh = (command: string): string => execSync(command, { cwd: work, encoding: 'utf8' })
+  mkdirSync(tmp)
+  const env = { ...process.env, HOME: join(tmp, '.home') }
+  const sh = (command: string): string => execSync(command, { cwd: work, encoding: 'utf8', env })
   sh(inputs)
   await recordBaseline({ path, work })
   const chunks = new Map<string, Uint8Array>()
@@ -21,6 +24,7 @@ async function sandboxWith(inputs = 'true') {
   return {
     path,
     work,
+    tmp,
     sh,
     open(name: string, flags: string): number {
       const fd = openSync(join(work, name), flags)
@@ -34,11 +38,11 @@ async function sandboxWith(inputs = 'true') {
       }
       const openFiles = new OpenFiles(work, () => [process])
       return (earlier = await captureChanges(
-        { path, work },
+        { path, work, tmp },
         { earlier, openFiles, bytesMax, write, chunking: 'fixed' },
       ))
     },
-    async restoreTo(other: { path: string; work: string }): Promise<void> {
+    async restoreTo(other: { path: string; work: string; tmp: string }): Promise<void> {
       const manifest = await decodeManifest([...encodeManifest(earlier!.entries).chunks.values()].slice(0, -1))
       await applyChanges(other, [manifest], { read: (name) => chunks.get(name)!, signal: new AbortController().signal })
     },
@@ -65,6 +69,35 @@ test('every kind of change survives two moves, and still counts as a result', as
   const list = "find . -printf '%p %y %l\\n' -type f -printf '%p %m\\n' | sort; grep -r . . | sort"
   expect(third.sh(list)).toBe(first.sh(list))
   expect((await differenceOf(third)).entries).toMatchObject(results.map(({ type, name }) => ({ type, name })))
+})
+
+test('a temporary home moves too, without caches, credentials or other temporary files', async () => {
+  const first = await sandboxWith('mkdir ~')
+  first.sh(`cd; mkdir -p src/.git src/__pycache__ .ssh .vscode-server; ln -s /etc .cache; ln -s src/a.py link
+    for f in notes src/a.py src/.git/HEAD src/__pycache__/a .ssh/id .netrc .vscode-server/x ../scratch; do echo $f >$f; done`)
+  await first.capture()
+  const second = await restored(first, 'mkdir ~')
+  second.sh('rm ~/notes')
+  await second.capture()
+  const list = 'cd ~/..; find . ! -type d | sort; cat ~/link'
+  expect(second.sh('find . ! -name .')).toBe('')
+  expect((await restored(first, 'mkdir ~')).sh('cat ~/notes')).toBe('notes\n')
+  expect((await restored(second, 'mkdir ~')).sh(list)).toBe(
+    './.home/link\n./.home/src/.git/HEAD\n./.home/src/a.py\nsrc/a.py\n',
+  )
+})
+
+test('a large directory in the home is named, and keeps neither the sandbox nor the rest from moving', async () => {
+  const sandbox = await sandboxWith('mkdir ~')
+  sandbox.sh('echo result >out; cd; echo typed >notes; mkdir conda; head -c 5000 /dev/zero >conda/lib')
+  const { skipped } = await sandbox.capture({ bytesMax: 1_000 })
+  expect(skipped).toEqual([expect.stringMatching(/^~\/conda \(there is no room for its/)])
+  expect((await restored(sandbox, 'mkdir ~')).sh('cat out ~/notes; ls ~')).toBe('result\ntyped\nnotes\n')
+})
+
+test('a home that the unit has replaced with a link is not followed', async () => {
+  const sandbox = await sandboxWith('mkdir ../private; echo secret >../private/key; ln -s ../private ~')
+  expect((await sandbox.capture()).entries).toEqual([])
 })
 
 test('only changed chunks are stored again', async () => {
