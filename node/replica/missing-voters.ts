@@ -2,7 +2,8 @@ import type { GroupState, Nodes } from '../../overlay/index.ts'
 
 /**
  * Returns the names of the voters that are down, if they leave a group without a quorum. Starting a standby would not
- * help, so none is named. The configuration of a replica that follows no live leader may be out of date.
+ * help, so none is named. If a majority is up but elects nobody, this replica has missed that the votes went to one of the
+ * voters that are down.
  */
 export function missingVotersOf(
   { configuration: { voters }, leader }: Pick<GroupState, 'configuration' | 'leader'>,
@@ -12,7 +13,8 @@ export function missingVotersOf(
     const node = nodes.get(peer)
     return node?.state === 'dead' || node?.state === 'left' ? node.name : []
   })
-  const hasOtherLeader = leader !== undefined && !voters.some(({ peer }) => peer === leader)
-  if (hasOtherLeader && nodes.get(leader)?.state === 'alive') return []
-  return 2 * down.length >= voters.length ? down.sort() : []
+  const leaderState = leader === undefined ? undefined : nodes.get(leader)?.state
+  if (leaderState === 'alive' && !voters.some(({ peer }) => peer === leader)) return []
+  const isLeaderless = leader === undefined || leaderState === 'dead' || leaderState === 'left'
+  return isLeaderless || 2 * down.length >= voters.length ? down.sort() : []
 }

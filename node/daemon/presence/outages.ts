@@ -23,6 +23,6 @@ export async function listOutages({ groups, nodes, workload }: Parts): Promise<N
     .map(({ id, kind, name, configuration: { voters }, down }) => {
       const title = kind === LEDGER_KIND ? 'quota ledger' : groups.recovery.hooksOf(id)?.inspector?.title(name, names)
       const neededCount = Math.floor(voters.length / 2) + 1 - (voters.length - down.length)
-      return { group: title ?? `${kind} ${name}`, down, neededCount }
+      return { group: title ?? `${kind} ${name}`, down, neededCount: neededCount > 0 ? neededCount : down.length }
     })
 }
