@@ -18,6 +18,12 @@ export function earlySignalNote({ signal, limits: { timeMs } }: JobDescription):
   return `the job gets ${signal.name} as soon as it starts, because its time limit of ${spanText(timeMs)} is no longer than the ${spanText(signal.beforeMs)} of warning that it asks for`
 }
 
+/** Points out a memory limit below what the job says that it needs. */
+export function lowLimitNote({ memoryBytes = 0, limits }: JobDescription): string | undefined {
+  if (limits.memoryBytes === undefined || limits.memoryBytes >= memoryBytes) return undefined
+  return `the job asks for ${bytesText(memoryBytes)} of memory, but is stopped if it uses over ${bytesText(limits.memoryBytes)}`
+}
+
 /** Points out that a job's reservation ends before its time limit, even if the job starts as soon as it may. */
 export function reservationEndNote(
   { limits: { timeMs = Infinity }, beginMs = 0 }: JobDescription,

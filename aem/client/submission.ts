@@ -29,7 +29,7 @@ import {
   type JobFields,
 } from '../protocol/index.ts'
 import type { Submitted } from '../service/index.ts'
-import { earlySignalNote, queueLimitNotes } from './early-ends.ts'
+import { earlySignalNote, lowLimitNote, queueLimitNotes } from './early-ends.ts'
 import { requestJson } from './job-api.ts'
 import { INPUT_BYTES_MAX, withFolder, type InputSource, type JobWithInputs } from './job-inputs.ts'
 import { encodeStatement } from './statement.ts'
@@ -84,6 +84,7 @@ async function submitJob(context: SubmitContext, given: Omit<Submittable, 'kind'
   const notes = [
     ...(description.queue ? queueLimitNotes(readDescription(given.raw), description) : []),
     earlySignalNote(description),
+    lowLimitNote(description),
     container?.endsWith('.sif') ? 'a SIF file is no image for --container; run it with `apptainer exec`' : undefined,
   ]
   for (const note of notes) if (note !== undefined) context.output?.progress(note, 'warning')

@@ -371,6 +371,7 @@ function valueOf(row: JobOption, options: JobOptions): Plain | undefined {
     .slice(2)
     .replaceAll(/-(.)/g, (_, letter: string) => letter.toUpperCase())
   const value = options[name as keyof JobOptions]
+  if (typeof value === 'string' && row.field === 'signal') return value.replace(/(?<=@).+/, portableDuration)
   return typeof value === 'string' && row.flags.endsWith('<duration>') ? portableDuration(value) : value
 }
 

@@ -1,5 +1,10 @@
 import { expect, test } from 'vitest'
-import { earlySignalNote, queueLimitNotes, reservationEndNote } from '../../../../aem/client/early-ends.ts'
+import {
+  earlySignalNote,
+  lowLimitNote,
+  queueLimitNotes,
+  reservationEndNote,
+} from '../../../../aem/client/early-ends.ts'
 import { applyQueue, readDescription, type JobFields } from '../../../../aem/protocol/index.ts'
 import { expiryWarning } from '../../../../aem/service/api/expiry.ts'
 
@@ -23,6 +28,12 @@ test('points out a warning signal that comes at once', () => {
   const noteFor = (time: string) => earlySignalNote(jobWith({ signal: 'USR1@60', limits: { time } }))
   expect(noteFor('10s')).toMatch(/^the job gets USR1 as soon as it starts/)
   expect(noteFor('2m')).toBe(undefined)
+})
+
+test('points out a memory limit below the request', () => {
+  const noteFor = (memory: string) => lowLimitNote(jobWith({ memory, limits: { memory: '1GiB' } }))
+  expect(noteFor('2GiB')).toBe('the job asks for 2GiB of memory, but is stopped if it uses over 1GiB')
+  expect(noteFor('1GiB')).toBe(undefined)
 })
 
 test('points out a reservation that ends before the time limit', () => {
