@@ -16,6 +16,7 @@ import type {
 import { BATCH_COUNT_MAX, fileRouteOf, OBJECT_BYTES_MAX } from '../protocol/index.ts'
 import { textOfKey } from '../encryption/index.ts'
 import type { GridPath, PhysicalName } from './grid-path.ts'
+import { RequestSlots } from './request-slots.ts'
 
 /** How long a signature is reused. This is well below the 5 minutes for which nodes accept it. */
 const SIGNED_MS = 180_000
@@ -25,6 +26,8 @@ const SIGNED_MS = 180_000
 const BATCH_BYTES = 32_768
 /** How many chunks can be in transit when a download breaks off. */
 const PROBED_COUNT = 8
+/** The limit on concurrent JSON requests, each of which takes a connection. */
+const REQUESTS_COUNT_MAX = 64
 /** The default mode of a new file. */
 const NEW_MODE = 0o644
 /** How long one request of a watch waits for a change, and the pause after one that found the grid unreachable. */
@@ -55,6 +58,7 @@ export class GridFiles {
   /** Marks the removals of one command, so that `undelete` can undo exactly those. */
   readonly remover = 1 + Math.floor(Math.random() * 2 ** 47)
   readonly #context: FilesContext
+  readonly #slots = new RequestSlots(REQUESTS_COUNT_MAX)
   readonly #signed = new Map<string, { readonly headers: Promise<Headers>; readonly atMs: number }>()
 
   constructor(context: FilesContext) {
@@ -258,8 +262,8 @@ export class GridFiles {
     return this.#json(volume, path, { method, ...json, ...(signal && { signal }) })
   }
 
-  async #json<Reply>(volume: string, path: string, init: RequestInit = {}): Promise<Reply> {
-    return (await (await this.#fetch(volume, path, init)).json()) as Reply
+  #json<Reply>(volume: string, path: string, init: RequestInit = {}): Promise<Reply> {
+    return this.#slots.run(async () => (await (await this.#fetch(volume, path, init)).json()) as Reply)
   }
 
   async #fetch(volume: string, path: string, init: RequestInit): Promise<Response> {

@@ -1,3 +1,4 @@
+export { BUNDLED_BYTES_MAX, BUNDLED_COUNT_MAX } from './bundle.ts'
 export {
   CAPABILITY_MS,
   capabilityShape,

@@ -17,7 +17,7 @@ export type {
 export type { FileEvents, TrashPage } from './history-routes.ts'
 export type { MergeOutcome } from './merge-routes.ts'
 export type { SnapshotList } from './snapshot-routes.ts'
-export type { FileMetadata, Subtree, SubtreeEntry } from './trees/index.ts'
+export type { FileMetadata, Subtree, SubtreeEntry, WrittenFiles } from './trees/index.ts'
 export { startFiles } from './start.ts'
 export type { DiskList, Scrubbed } from './maintenance-schemas.ts'
 export type { NewTransfer, TransferLocation, TransferReport } from './transfers/index.ts'

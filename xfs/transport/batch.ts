@@ -25,8 +25,8 @@ export function asBatch(requests: readonly Frame[]): Frame[] {
  * Reports whether a request may be batched. An append or a put without a body may not, since it makes the store read
  * an object of any size.
  */
-export function isSmallPut({ method, base, via }: ObjectRequest, bodyBytes: number): boolean {
-  return method === 'put' && (base ?? via) === undefined && bodyBytes > 0 && bodyBytes <= SMALL_OBJECT_BYTES_MAX
+export function isSmallPut({ method, base, via, isBundle }: ObjectRequest, bodyBytes: number): boolean {
+  return method === 'put' && !isBundle && (base ?? via) === undefined && bodyBytes > 0 && bodyBytes <= SMALL_OBJECT_BYTES_MAX
 }
 
 /** Reads the rest of a batch whose first head has been read. Rejects with the same errors as `readHead`. */

@@ -40,14 +40,11 @@ export function startTransport(dependencies: TransportDependencies, { port = 0 }
   const routes = new PeerRoutes(host)
   const channels = new Channels({ host, askInvitation: (peer, signal) => routes.invitation(peer, signal) })
   const ask = createRequestSender({ host, channels, routes })
-  const own = new LocalObjects({ ...dependencies, ask })
+  const objectHost = { self: host.self, runtime: host.runtime, hash: objectHash }
+  const own = new LocalObjects({ ...dependencies, host: objectHost, ask })
   const listener = new Listener({ host, own }, { port })
   return {
-    objects: new GridObjects({
-      host: { self: host.self, runtime: host.runtime, hash: objectHash },
-      own,
-      ask,
-    }),
+    objects: new GridObjects({ host: objectHost, own, ask }),
     routes: objectRoutes({ self: host.self, own, listener }),
     checkPaths: async () => (await import('./path-check.ts')).checkPaths(host, routes),
     async close() {

@@ -1,40 +1,47 @@
 import { readFileSync } from 'node:fs'
 import { isDeepStrictEqual } from 'node:util'
 import { disposable, free } from '../../../overlay/index.ts'
-import type { FileCopier } from '../../copy/index.ts'
+import type { FileCopier, TreeEntry } from '../../copy/index.ts'
 import { openLocalFile, READ_BYTES, readLocal } from '../local-file.ts'
+import { RequestSlots } from '../request-slots.ts'
 import type { Tally } from '../tally.ts'
+import { BUNDLED_UPLOADS_COUNT, BundledUploads } from './bundled-uploads.ts'
 import { matchingLocalBytes } from './download.ts'
 import type { LocalTree } from './local-tree.ts'
 import type { VolumeTree } from './volume-tree.ts'
 
-/** Concurrent uploads. It is high so that the daemon can send small files in batches. */
+/** Concurrent uploads of single files. It is high so that the daemon can send small objects in batches. */
 export const UPLOAD_CONCURRENCY = 64
 
 /** Copies local files to a volume. With `readsBack`, a file counts as unchanged only if it can still be read. */
 export function upload(from: LocalTree, to: VolumeTree, tally: Tally, { readsBack = false } = {}): FileCopier {
+  const bundles = new BundledUploads(to, tally)
+  const slots = new RequestSlots(UPLOAD_CONCURRENCY)
+  const copyAlone = async (source: TreeEntry, path: string, mode: number): Promise<TreeEntry> => {
+    if (source.sizeBytes <= READ_BYTES) {
+      const bytes = await readLocal(source.path, () => readFileSync(source.path))
+      const entry = tally.written(await to.write(path, bytes, { ...source, mode }))
+      tally.bytes(bytes.length)
+      return entry
+    }
+    tally.expect(source.sizeBytes)
+    const file = await openLocalFile(source.path)
+    return tally.written(
+      await to.write(path, disposable(tally.counting(file)), { ...source, mode }).finally(() => file.destroy()),
+    )
+  }
   return {
     from,
     to,
-    concurrency: UPLOAD_CONCURRENCY,
-    async copy(source, path, mode) {
-      if (source.sizeBytes <= READ_BYTES) {
-        const bytes = await readLocal(source.path, () => readFileSync(source.path))
-        const entry = tally.written(await to.write(path, bytes, { ...source, mode }))
-        tally.bytes(bytes.length)
-        return entry
-      }
-      tally.expect(source.sizeBytes)
-      const file = await openLocalFile(source.path)
-      return tally.written(
-        await to.write(path, disposable(tally.counting(file)), { ...source, mode }).finally(() => file.destroy()),
-      )
-    },
-    async hasSameContents(source, existing) {
-      if ((await matchingLocalBytes(to, existing, source.path)) !== source.sizeBytes) return false
-      if (readsBack) for await (const bytes of await to.read(existing)) free(bytes)
-      return true
-    },
+    concurrency: BUNDLED_UPLOADS_COUNT,
+    copy: async (source, path, mode) =>
+      (await bundles.copy(source, path, mode)) ?? slots.run(() => copyAlone(source, path, mode)),
+    hasSameContents: (source, existing) =>
+      slots.run(async () => {
+        if ((await matchingLocalBytes(to, existing, source.path)) !== source.sizeBytes) return false
+        if (readsBack) for await (const bytes of await to.read(existing)) free(bytes)
+        return true
+      }),
   }
 }
 

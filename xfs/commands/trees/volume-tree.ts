@@ -3,8 +3,8 @@ import { posix } from 'node:path'
 import { asRoostError, Batches, RoostError } from '../../../overlay/index.ts'
 import { copiedMode, temporaryBeside, type Tree, type TreeEntry } from '../../copy/index.ts'
 import { volumeCipher } from '../../encryption/index.ts'
-import { below, isInSnapshot, OBJECT_BYTES_MAX, safeName, SMALL_OBJECT_BYTES_MAX } from '../../protocol/index.ts'
-import type { FileChange, FileEntry, FileMetadata, Subtree, SubtreeEntry, VolumeReport } from '../../service/index.ts'
+import { below, isInSnapshot, OBJECT_BYTES_MAX, safeName, SMALL_OBJECT_BYTES_MAX, type SmallFile } from '../../protocol/index.ts'
+import type { FileChange, FileEntry, FileMetadata, Subtree, SubtreeEntry, VolumeReport, WrittenFiles } from '../../service/index.ts'
 import { GridFiles, type FilesContext } from '../grid-files.ts'
 
 /** The errors with which an older daemon or catalog rejects a request that it does not know. */
@@ -21,6 +21,7 @@ export class VolumeTree implements Tree {
   #key: Promise<Uint8Array | undefined> | undefined
   #hasSubtrees = true
   #hasBatchedReads = true
+  #hasBundles = true
   /** With two batches under way, the daemon reads one while this process writes the other. */
   readonly #smallReads = new Batches({
     run: (files: readonly object[]) => this.#readBatch(files),
@@ -86,6 +87,20 @@ export class VolumeTree implements Tree {
   ): Promise<TreeEntry> {
     const entry = await this.grid.write({ volume: this.volume, path }, bytes, { mode, sizeBytes, modifiedMs })
     return toTreeEntry(path, { ...entry, name: posix.basename(path) })
+  }
+
+  /** Writes small files together. A file without a `mode` in the result must be written by itself. */
+  async writeBundle(files: readonly SmallFile[]): Promise<WrittenFiles['files']> {
+    const encoded = files.map(({ bytes, mode, ...file }) => ({
+      ...file,
+      mode: mode & 0o777,
+      contents: Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length).toString('base64'),
+    }))
+    const reply =
+      this.#hasBundles && (await this.#send<WrittenFiles>('POST', 'files', {}, { files: encoded }).catch(ifUnsupported))
+    if (reply) return reply.files
+    this.#hasBundles = false
+    return files.map(() => ({}))
   }
 
   /** Copies a file within the volume by sharing its data. */

@@ -19,6 +19,7 @@ const ACTIONS: Readonly<Partial<Record<CatalogCommand['type'], string | null>>> 
   // Each change in a batch is applied, and recorded, by itself.
   batch: null,
   'mount-batch': null,
+  'write-files': null,
   recall: null,
   stage: null,
   draft: null,

@@ -76,6 +76,7 @@ import {
   purgeTrash,
   undelete,
   writeFile,
+  writeFiles,
   type CatalogHost,
   admitHeir,
   pendingHeirs,
@@ -349,6 +350,10 @@ export class Catalog implements ReplicatedService<CatalogCommand, CatalogReply, 
         return stageExtents(this.#state, command, by, { index, atMs })
       case 'write':
         return writeFile(this.#state, command, by, { index, atMs })
+      case 'write-files':
+        return writeFiles(this.#state, command, (one) =>
+          applyAudited(this.#state, one, context, () => this.#apply(one, context, true)),
+        )
       case 'draft':
         return addToDraft(this.#state, command, by, { index, atMs })
       case 'amend':

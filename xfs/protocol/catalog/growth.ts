@@ -21,6 +21,11 @@ export function growthOf(state: CatalogState, command: CatalogCommand): Growth |
     return writeGrowthOf(state, { by, place: command.to, sizeBytes: inodeAt(state, command.from, by)?.sizeBytes })
   if (command.type === 'mount-batch') return batchGrowthOf(state, command)
   if (command.type === 'merge') return mergeGrowthOf(state, command)
+  if (command.type === 'write-files') {
+    // No space counts as freed, because a file that shrinks can fail while the others succeed.
+    const sizeBytes = command.files.reduce((sum, file) => sum + file.sizeBytes, 0)
+    return { path: command.files[0]?.path ?? '', sizeBytes, freedBytes: 0 }
+  }
   if (command.type === 'put-part') return { path: command.key, sizeBytes: command.sizeBytes, freedBytes: 0 }
   if (command.type === 'put-key') return keyGrowthOf(state, command)
   if (command.type === 'undelete') {

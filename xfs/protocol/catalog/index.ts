@@ -78,7 +78,7 @@ export {
   HISTORY_FORMAT,
   LINEAGE_FORMAT,
   MERGE_FORMAT,
-  MOUNT_FORMAT,
+  BUNDLE_FORMAT, MOUNT_FORMAT,
   STORAGE_COMMANDS,
 } from './format.ts'
 export {

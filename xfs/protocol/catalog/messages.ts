@@ -3,6 +3,7 @@ import { capabilityShape } from '../capability.ts'
 import { parseAcknowledgement } from '../objects.ts'
 import { ACCESS_COUNT_MAX, accessChange, defaultAccess, memberRights } from './access.ts'
 import { bucketCommands, bucketName, bucketQueries, bucketReplies, noteShape } from './bucket/index.ts'
+import { bundleCommands, bundleReplies } from './bundle-messages.ts'
 import { CATALOG_FORMAT } from './format.ts'
 import { healthShape } from './health.ts'
 import { historyCommands, historyQueries, historyReplies } from './history-messages.ts'
@@ -223,6 +224,7 @@ export const catalogCommand = shape.union({
     ifVersion: shape.optional(number),
     modifiedMs: shape.optional(number),
   }),
+  ...bundleCommands,
   /** Adds chunks to a draft for a later `amend`. Without `map`, starts a new draft. */
   draft: shape.record({ ...by, map: shape.optional(number), ...placed }),
   /**
@@ -447,6 +449,7 @@ export const catalogReply = shape.union({
     evictedBytes: shape.optional(number),
   }),
   staged: shape.record({ map: number }),
+  ...bundleReplies,
   file: shape.record({
     entry,
     note: shape.optional(noteShape),

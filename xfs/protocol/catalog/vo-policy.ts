@@ -83,6 +83,7 @@ const ACTIONS: Readonly<
   'make-snapshot': 'fs.write',
   stage: 'fs.write',
   write: 'fs.write',
+  'write-files': 'fs.write',
   draft: 'fs.write',
   amend: 'fs.write',
   pin: 'fs.write',

@@ -12,14 +12,19 @@ export async function runConcurrently(
   concurrency: number = CONCURRENCY,
 ): Promise<void> {
   const inFlight = new Set<Promise<void>>()
+  // Racing all running tasks for each new one would take quadratic time.
+  let onEnd: (() => void) | undefined
   let failure: { readonly thrown: unknown } | undefined
   try {
     for await (const act of items) {
       const one: Promise<void> = act()
         .catch((thrown: unknown) => void (failure ??= { thrown }))
-        .finally(() => inFlight.delete(one))
+        .finally(() => {
+          inFlight.delete(one)
+          onEnd?.()
+        })
       inFlight.add(one)
-      if (inFlight.size >= concurrency) await Promise.race(inFlight)
+      if (inFlight.size >= concurrency) await new Promise<void>((resolve) => (onEnd = resolve))
       if (failure) break
     }
   } finally {

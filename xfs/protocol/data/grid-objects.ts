@@ -1,7 +1,8 @@
 import { asRoostError, RoostError, type PeerId } from '../../../overlay/index.ts'
+import { isBundleSigned } from '../bundle.ts'
 import { isAcknowledged, type Acknowledgement, type ObjectName } from '../objects.ts'
 import type { DataHost } from './data-host.ts'
-import { PERMIT_CONTEXT, type AskObjects, type Objects, type PutOptions, type TransferOptions } from './objects.ts'
+import { PERMIT_CONTEXT, type AskObjects, type Bundle, type Objects, type PutOptions, type TransferOptions } from './objects.ts'
 import type { LocalObjects } from './local-objects.ts'
 
 export interface GridObjectsDependencies {
@@ -57,6 +58,19 @@ export class GridObjects implements Objects {
     const acknowledgement = { volume, hash, store, bytesCount: bytes.length, signature }
     if (isAcknowledged(acknowledgement, host.runtime.crypto)) return acknowledgement
     throw new RoostError('SIGNATURE_INVALID', `store ${store} sent an invalid acknowledgement for object ${hash}`)
+  }
+
+  async putBundle(
+    store: PeerId,
+    { volume, objects, bytes }: Bundle,
+    { capability, ...options }: TransferOptions,
+  ): Promise<Uint8Array> {
+    const { host, own, ask } = this.#dependencies
+    const request = { method: 'put', name: { volume, hash: objects[0]!.hash }, capability, isBundle: true } as const
+    if (store === host.self) return own.answer(store, request, { body: bytes })
+    const signature = await ask(store, request, bytes, options)
+    if (isBundleSigned({ volume, store, objects }, signature, host.runtime.crypto)) return signature
+    throw new RoostError('SIGNATURE_INVALID', `store ${store} sent an invalid acknowledgement for a bundle`)
   }
 
   async get(store: PeerId, name: ObjectName, { capability, ...options }: TransferOptions): Promise<Uint8Array> {

@@ -1,5 +1,6 @@
 import { concat } from 'uint8arrays/concat'
 import { free, RoostError, type PeerId } from '../../../overlay/index.ts'
+import { signBundle, unpackBundle } from '../bundle.ts'
 import { acknowledge, type Acknowledgement, type ObjectName } from '../objects.ts'
 import type { DataHost } from './data-host.ts'
 import type { GetOptions, Allocate, ObjectStore, StorePutOptions } from './object-store.ts'
@@ -11,7 +12,7 @@ const FETCHES_COUNT_MAX = 16
 const FETCH_MS = 30_000
 
 export interface LocalObjectsDependencies {
-  readonly host: Pick<DataHost, 'self' | 'runtime'>
+  readonly host: Pick<DataHost, 'self' | 'runtime' | 'hash'>
   readonly store: ObjectStore
   readonly check: CheckCapability
   readonly ask: AskObjects
@@ -61,11 +62,30 @@ export class LocalObjects {
   ): Promise<Uint8Array> {
     const { method, name, capability, isUnchecked, base, via } = request
     if (method === 'get') return this.get(this.#holderOf(caller, request), capability, name, { allocate, isUnchecked })
+    if (request.isBundle) return this.#putBundle(caller, request, body)
     if (via === undefined) return (await this.put(caller, capability, name, body, { base })).signature
     const bytes = await this.#fetch(caller, via, request)
     const { signature } = await this.put(caller, capability, name, bytes)
     free(bytes)
     return signature
+  }
+
+  /** Stores the objects of a bundle under their hashes, and signs for them all. */
+  async #putBundle(caller: PeerId, { name, capability }: ObjectRequest, body: Uint8Array): Promise<Uint8Array> {
+    const { host, store, check, reclaimer } = this.#dependencies
+    const { volume } = name
+    await check(capability, caller, name, 'write')
+    const parts = unpackBundle(body).map((bytes) => ({ hash: host.hash(bytes), bytesCount: bytes.length, bytes }))
+    // The caller reuses the buffer, so no put may outlast this call.
+    const outcomes = await Promise.allSettled(
+      parts.map(({ hash, bytes }) => {
+        const put = (): Promise<void> => store.put({ volume, hash }, bytes, { isHashed: true })
+        return reclaimer ? reclaimer.guard({ volume, hash }, put) : put()
+      }),
+    )
+    const failure = outcomes.find((outcome) => outcome.status === 'rejected')
+    if (failure) throw failure.reason
+    return signBundle({ volume, store: host.self, objects: parts }, host.runtime.crypto)
   }
 
   /** Returns the node whose capability a reader may use. */

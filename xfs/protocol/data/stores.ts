@@ -9,6 +9,7 @@ import {
   RoostError,
   type PeerId,
 } from '../../../overlay/index.ts'
+import { BUNDLE_FORMAT } from '../catalog/index.ts'
 import { OBJECT_BYTES_MAX } from '../objects.ts'
 import type { StoreOffer } from '../placement.ts'
 import type { DataHost } from './data-host.ts'
@@ -144,6 +145,10 @@ export class Stores {
   /** Reports whether a store accepts an object as another one plus some bytes. */
   canAppend(store: PeerId): boolean {
     return Number(this.#host.nodes.get(store)?.attributes['CatalogFormat']) >= APPEND_FORMAT
+  }
+
+  canBundle(store: PeerId): boolean {
+    return Number(this.#host.nodes.get(store)?.attributes['CatalogFormat']) >= BUNDLE_FORMAT
   }
 
   /** Reports whether another node's store can be relied on to fetch objects and pass them on. */

@@ -1,11 +1,12 @@
 import { z } from '@hono/zod-openapi'
 import { createRouter, jsonBody, route } from '../../../lib/http/routes/index.ts'
+import type { BundleWriter } from '../../protocol/index.ts'
 import type { Files } from '../files.ts'
 import type { Members } from '../members.ts'
-import { AS_MEMBER, json } from '../openapi.ts'
+import { AS_MEMBER, AS_MEMBER_OR_JOB, json } from '../openapi.ts'
 import { listQuerySchema, lookQuerySchema, volumeParamsSchema } from '../schemas.ts'
 import { readMetadata, writeMetadata } from './metadata.ts'
-import { metadataSchema, subtreeSchema } from './schemas.ts'
+import { metadataSchema, smallFilesSchema, subtreeSchema, writtenFilesSchema } from './schemas.ts'
 
 export const routes = {
   subtree: route('GET /volumes/{volume}/subtree', {
@@ -26,10 +27,25 @@ export const routes = {
     request: { params: volumeParamsSchema, query: lookQuerySchema, body: jsonBody(metadataSchema) },
     responses: json(z.object({}), 'The metadata was set'),
   }),
+  writeFiles: route('POST /volumes/{volume}/files', {
+    summary: 'Create or replace up to 256 files of at most 128 KiB, which is much faster than one at a time',
+    ...AS_MEMBER_OR_JOB,
+    request: { params: volumeParamsSchema, body: jsonBody(smallFilesSchema) },
+    responses: json(
+      writtenFilesSchema,
+      'Each file with a `mode` has reached the write quorum. One without was not written, and must be sent by itself',
+    ),
+  }),
+}
+
+interface Dependencies {
+  readonly files: Files
+  readonly members: Members
+  readonly bundles: BundleWriter
 }
 
 /** Creates the routes that copies of whole trees use, relative to `/xfs`. */
-export function treeRoutes({ files, members }: { readonly files: Files; readonly members: Members }) {
+export function treeRoutes({ files, members, bundles }: Dependencies) {
   return createRouter()
     .openapi(routes.subtree, async (context) => {
       const [{ volume }, { path, after = '' }] = [context.req.valid('param'), context.req.valid('query')]
@@ -48,5 +64,13 @@ export function treeRoutes({ files, members }: { readonly files: Files; readonly
       const session = files.session(volume, members.memberOf(volume, context))
       await writeMetadata(session, { path, isLink: isLink === 'true' }, context.req.valid('json'))
       return context.json({}, 200)
+    })
+    .openapi(routes.writeFiles, async (context) => {
+      const { volume } = context.req.valid('param')
+      const session = files.session(volume, members.memberOf(volume, context))
+      const given = context.req
+        .valid('json')
+        .files.map(({ contents, ...file }) => ({ ...file, bytes: Buffer.from(contents, 'base64') }))
+      return context.json({ files: await bundles.write(session, given, context.req.raw.signal) }, 200)
     })
 }

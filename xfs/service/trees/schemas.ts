@@ -1,4 +1,5 @@
 import { z } from '@hono/zod-openapi'
+import { BUNDLED_BYTES_MAX, BUNDLED_COUNT_MAX, PATH_CHARS_MAX } from '../../protocol/index.ts'
 import { entrySchema } from '../schemas.ts'
 
 const { mode, modifiedMs, owner, group, members, defaults } = entrySchema.shape
@@ -51,6 +52,24 @@ export const subtreeSchema = z.object({
     .openapi({ description: 'If false, request the same directory with the last name as `after`.' }),
 })
 
+export const smallFilesSchema = z.object({
+  files: z
+    .array(
+      z.object({
+        path: z.string().min(1).max(PATH_CHARS_MAX),
+        mode: z.int().min(0).max(0o777).openapi({ description: 'The mode, if the file is new.' }),
+        modifiedMs: z.int().min(0),
+        contents: z.base64().max(4 * Math.ceil(BUNDLED_BYTES_MAX / 3)),
+      }),
+    )
+    .max(BUNDLED_COUNT_MAX),
+})
+
+export const writtenFilesSchema = z.object({
+  files: z.array(z.object({ mode: mode.optional(), hasAcl: z.boolean().optional() })),
+})
+
+export type WrittenFiles = z.infer<typeof writtenFilesSchema>
 export type FileMetadata = z.infer<typeof metadataSchema>
 export type SubtreeEntry = z.infer<typeof listedSchema> & { children?: Subtree }
 export interface Subtree {

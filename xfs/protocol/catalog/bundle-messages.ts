@@ -1,0 +1,43 @@
+import { shape } from '../../../overlay/index.ts'
+import { BUNDLED_BYTES_MAX, BUNDLED_COUNT_MAX } from '../bundle.ts'
+import { PATH_CHARS_MAX } from './message-parts.ts'
+import { COPIES_COUNT_MAX } from './policy.ts'
+import { hash } from './rows.ts'
+
+/** The command that commits the files of a bundle; see ../bundle.ts. */
+
+const number = shape.integer()
+const mode = shape.integer(0, 0o7777)
+
+export const bundleCommands = {
+  /**
+   * Creates or replaces small files, each as `write` would. A file that fails does not stop the others. Each store has
+   * signed for the distinct objects of all files, in order. An empty file has an empty hash.
+   */
+  'write-files': shape.record({
+    by: shape.peerId,
+    atMs: number,
+    files: shape.list(
+      shape.record({
+        path: shape.text(PATH_CHARS_MAX),
+        mode,
+        modifiedMs: number,
+        sizeBytes: shape.integer(0, BUNDLED_BYTES_MAX),
+        hash,
+      }),
+      BUNDLED_COUNT_MAX,
+    ),
+    receipts: shape.list(shape.record({ store: shape.peerId, signature: shape.bytes(64) }), COPIES_COUNT_MAX),
+    fence: shape.optional(number),
+  }),
+}
+
+export const bundleReplies = {
+  /** For each file, the mode that it now has and whether it has an ACL. A file that was not written has neither. */
+  'written-files': shape.record({
+    files: shape.list(
+      shape.record({ mode: shape.optional(mode), hasAcl: shape.optional(shape.boolean) }),
+      BUNDLED_COUNT_MAX,
+    ),
+  }),
+}

@@ -1,0 +1,48 @@
+import { RoostError } from '../../../../overlay/index.ts'
+import { isBundleSigned, type BundledObject } from '../../bundle.ts'
+import { ENCRYPTION_OVERHEAD_BYTES } from '../../objects.ts'
+import type { CatalogReply } from '../messages.ts'
+import type { CatalogState, CommandOf } from './state.ts'
+
+/** Checks a bundle's receipts once, and then has `apply` run a `write` for each of its files. */
+export function writeFiles(
+  state: CatalogState,
+  command: CommandOf<'write-files'>,
+  apply: (write: CommandOf<'write'>) => CatalogReply,
+): CatalogReply {
+  requireReceipts(state, command)
+  const { by, atMs, fence } = command
+  const stores = command.receipts.map(({ store }) => store)
+  const places = [...stores.keys()]
+  const files = command.files.map(({ path, hash, ...file }) => {
+    const extents = hash === '' ? [] : [{ hash, bytes: file.sizeBytes, stores: places }]
+    const attested = { stores, extents, isVerified: true, ...(fence !== undefined && { fence }) }
+    try {
+      const reply = apply({ type: 'write', by, atMs, place: { path }, ...file, ...attested })
+      return reply.type === 'entry' ? { mode: reply.entry.mode, ...(reply.entry.members && { hasAcl: true }) } : {}
+    } catch (thrown) {
+      // The sender writes this file by itself, and so learns the reason.
+      if (thrown instanceof RoostError) return {}
+      throw thrown
+    }
+  })
+  return { type: 'written-files', files }
+}
+
+/** Demands the full write quorum. An automatic one is lowered only for single files, which the leader can copy. */
+function requireReceipts(state: CatalogState, { files, receipts }: CommandOf<'write-files'>): void {
+  const { id: volume, quorumCount, keyId } = state.requireVolume()
+  const objects = new Map<string, BundledObject>()
+  for (const { hash, sizeBytes } of files) {
+    const bytesCount = sizeBytes + (keyId ? ENCRYPTION_OVERHEAD_BYTES : 0)
+    if (hash !== '') objects.set(`${hash}/${bytesCount}`, { hash, bytesCount })
+  }
+  const signed = { volume, objects: [...objects.values()] }
+  const signers = new Set(
+    receipts
+      .filter(({ store, signature }) => isBundleSigned({ ...signed, store }, signature, state.host.runtime.crypto))
+      .map(({ store }) => store),
+  )
+  if (signers.size < receipts.length || (objects.size > 0 && signers.size < quorumCount))
+    throw new RoostError('SIGNATURE_INVALID', `a bundle needs valid receipts from ${quorumCount} different stores`)
+}
