@@ -1,11 +1,12 @@
 import type { Host } from '../../overlay/contract/index.ts'
-import { asRoostError, RoostError } from '../../overlay/index.ts'
+import { Abort, asRoostError, RoostError } from '../../overlay/index.ts'
 import {
   BLOCK_BYTES,
   HISTORY_FORMAT,
   lacksServer,
   majorityOf,
   OBJECT_BYTES_MAX,
+  SMALL_OBJECT_BYTES_MAX,
   VolumeSession,
   type Entry,
   type FileReader,
@@ -215,6 +216,30 @@ export class Files {
 
   open(name: string, path: string, member: Member): Promise<OpenFile> {
     return this.#dependencies.reader.open(this.#use(name, member), path)
+  }
+
+  /** Reads several small files. Returns undefined for each that must be read by itself. */
+  async readSmall(
+    name: string,
+    files: readonly { readonly path: string; readonly version: number }[],
+    member: Member,
+  ): Promise<(Uint8Array | undefined)[]> {
+    try {
+      return await this.#dependencies.reader.readSmall(this.#use(name, member), files, new Abort())
+    } catch (thrown) {
+      if (asRoostError(thrown).code === 'GROUP_UNREACHABLE') return files.map(() => undefined)
+      // An older catalog does not know the query, and very long paths do not fit in it.
+      return Promise.all(files.map((file) => this.#readIfSmall(name, file, member).catch(() => undefined)))
+    }
+  }
+
+  async #readIfSmall(
+    name: string,
+    { path, version }: { readonly path: string; readonly version: number },
+    member: Member,
+  ): Promise<Uint8Array | undefined> {
+    const { entry, chunk } = await this.open(name, path, member)
+    return entry.version === version && entry.sizeBytes <= SMALL_OBJECT_BYTES_MAX ? chunk(0, new Abort()) : undefined
   }
 
   /** Fetches one chunk from a specific store. */

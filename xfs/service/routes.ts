@@ -3,8 +3,7 @@ import type { Context } from 'hono'
 import { writePreconditionsOf } from '../../lib/http/index.ts'
 import { createRouter, failure, jsonBody, route } from '../../lib/http/routes/index.ts'
 import type { RouteBindings } from '../../overlay/contract/index.ts'
-import { Abort, LOCAL_OR_PEER, RoostError } from '../../overlay/index.ts'
-import { SMALL_OBJECT_BYTES_MAX, type OpenFile } from '../protocol/index.ts'
+import { LOCAL_OR_PEER, RoostError } from '../../overlay/index.ts'
 import { deliver } from './delivery.ts'
 import { AS_MEMBER, AS_MEMBER_OR_JOB, asMember, bytes, json, READ_AUDIT, SIGNED } from './openapi.ts'
 import { appendPart, deleteFile, putFile, putPart, sendFile } from './file-bytes.ts'
@@ -283,8 +282,8 @@ export function fileRoutes({ files, parts, members }: FileRouteDependencies) {
     .openapi(routes.contents, async (context) => {
       const { volume } = context.req.valid('param')
       const member = members.memberOf(volume, context)
-      const contents = await readSmallFiles(context.req.valid('json').files, (path) => files.open(volume, path, member))
-      return context.json({ contents }, 200)
+      const read = await files.readSmall(volume, context.req.valid('json').files, member)
+      return context.json({ contents: read.map((one) => (one ? Buffer.from(one).toString('base64') : null)) }, 200)
     })
     .openapi(routes.batch, async (context) => {
       const { volume } = context.req.valid('param')
@@ -304,20 +303,4 @@ function decoded(part: string): string {
   } catch (cause) {
     throw new RoostError('USAGE', `${part} is not percent-encoded as UTF-8`, { cause })
   }
-}
-
-/**
- * Reads several small files for one request, since a request costs more than reading such a file. Returns each in
- * base64, or null if it is large, has another version or cannot be read. Requesting that file by itself then says why.
- */
-function readSmallFiles(
-  wanted: readonly { readonly path: string; readonly version: number }[],
-  open: (path: string) => Promise<OpenFile>,
-): Promise<(string | null)[]> {
-  const read = async (path: string, version: number): Promise<string | null> => {
-    const { entry, chunk } = await open(path)
-    if (entry.version !== version || entry.sizeBytes > SMALL_OBJECT_BYTES_MAX) return null
-    return Buffer.from(await chunk(0, new Abort())).toString('base64')
-  }
-  return Promise.all(wanted.map(({ path, version }) => read(path, version).catch(() => null)))
 }

@@ -4,7 +4,9 @@ import { isAbsolute } from 'node:path'
 import { nonZeroRuns } from '../../../lib/common/index.ts'
 import { asRoostError, free, RoostError } from '../../../overlay/index.ts'
 import type { FileCopier, TreeEntry } from '../../copy/index.ts'
+import { SMALL_OBJECT_BYTES_MAX } from '../../protocol/index.ts'
 import { readLocal, writeError } from '../local-file.ts'
+import { RequestSlots } from '../request-slots.ts'
 import type { Tally } from '../tally.ts'
 import { secondsOf, type LocalTree } from './local-tree.ts'
 import type { VolumeTree } from './volume-tree.ts'
@@ -13,6 +15,8 @@ import type { VolumeTree } from './volume-tree.ts'
 const DELIVERED_BYTES_MIN = 8 * 1_048_576
 /** A failed download is kept for the next attempt if it has reached this size. */
 const KEPT_BYTES_MIN = 8 * 1_048_576
+/** The limit on concurrent downloads of files that are not read in batches. Each reads ahead. */
+const LARGE_COUNT_MAX = 32
 const POLL_MS = 200
 /** How often a download starts if its file keeps changing between being looked up and being opened. */
 const TRIES_COUNT_MAX = 20
@@ -22,11 +26,12 @@ const TRIES_COUNT_MAX = 20
  * verifies what an interrupted one has left against the chunks' hashes, so it need not know how that one ended.
  */
 export class Download implements FileCopier {
-  /** Lower than for uploads, because each download reads ahead. */
-  readonly concurrency = 32
+  /** Keeps the batches of small reads full. */
+  readonly concurrency = 192
   readonly from: VolumeTree
   readonly to: LocalTree
   readonly #tally: Tally
+  readonly #slots = new RequestSlots(LARGE_COUNT_MAX)
 
   constructor(from: VolumeTree, to: LocalTree, tally: Tally) {
     this.from = from
@@ -34,7 +39,12 @@ export class Download implements FileCopier {
     this.#tally = tally
   }
 
-  async copy(listed: TreeEntry, path: string, mode: number): Promise<undefined> {
+  copy(listed: TreeEntry, path: string, mode: number): Promise<undefined> {
+    const copy = (): Promise<undefined> => this.#copy(listed, path, mode)
+    return listed.sizeBytes <= SMALL_OBJECT_BYTES_MAX ? copy() : this.#slots.run(copy)
+  }
+
+  async #copy(listed: TreeEntry, path: string, mode: number): Promise<undefined> {
     const part = this.to.parts.pathFor(path)
     try {
       const fd = fs.openSync(part, this.to.parts.adopt(path) ? 'r+' : 'wx', 0o600)
@@ -52,7 +62,7 @@ export class Download implements FileCopier {
   }
 
   async hasSameContents(source: TreeEntry, existing: TreeEntry): Promise<boolean> {
-    return (await matchingLocalBytes(this.from, source, existing.path)) === source.sizeBytes
+    return (await this.#slots.run(() => matchingLocalBytes(this.from, source, existing.path))) === source.sizeBytes
   }
 
   /** Fills the part file, and returns the entry of the version that it then holds. */

@@ -26,7 +26,7 @@ export class VolumeTree implements Tree {
   readonly #smallReads = new Batches({
     run: (files: readonly object[]) => this.#readBatch(files),
     concurrency: 2,
-    countMax: 16,
+    countMax: 64,
   })
 
   constructor(context: FilesContext, volume: string, grid = new GridFiles(context)) {

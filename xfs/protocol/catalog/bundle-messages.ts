@@ -4,7 +4,7 @@ import { PATH_CHARS_MAX } from './message-parts.ts'
 import { COPIES_COUNT_MAX } from './policy.ts'
 import { hash } from './rows.ts'
 
-/** The command that commits the files of a bundle; see ../bundle.ts. */
+/** The messages that write and read many small files at once; see ../bundle.ts. */
 
 const number = shape.integer()
 const mode = shape.integer(0, 0o7777)
@@ -29,6 +29,14 @@ export const bundleCommands = {
     ),
     receipts: shape.list(shape.record({ store: shape.peerId, signature: shape.bytes(64) }), COPIES_COUNT_MAX),
     fence: shape.optional(number),
+  }),
+}
+
+export const bundleQueries = {
+  /** Returns a `block` with the extent of each small file that has this version. Any other has an empty hash. */
+  'open-files': shape.record({
+    by: shape.peerId,
+    files: shape.list(shape.record({ path: shape.text(PATH_CHARS_MAX), version: number }), BUNDLED_COUNT_MAX),
   }),
 }
 

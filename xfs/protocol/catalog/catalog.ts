@@ -52,6 +52,7 @@ import {
   lockHolderOf,
   makeScheduledSnapshot,
   mergeEntries,
+  openSmallFiles,
   putKey,
   putPart,
   rangeOf,
@@ -107,6 +108,7 @@ const STALE_QUERIES: ReadonlySet<CatalogQuery['type']> = new Set([
   'names',
   'find',
   'open',
+  'open-files',
   'block',
   'mount-view',
 ])
@@ -452,6 +454,8 @@ export class Catalog implements ReplicatedService<CatalogCommand, CatalogReply, 
       case 'trash':
       case 'changes':
         return answerHistoryQuery(this.#state, query, peer)
+      case 'open-files':
+        return openSmallFiles(this.#state, query, peer)
       case 'block':
         return readBlock(this.#state, query)
       default:

@@ -3,7 +3,7 @@ import { capabilityShape } from '../capability.ts'
 import { parseAcknowledgement } from '../objects.ts'
 import { ACCESS_COUNT_MAX, accessChange, defaultAccess, memberRights } from './access.ts'
 import { bucketCommands, bucketName, bucketQueries, bucketReplies, noteShape } from './bucket/index.ts'
-import { bundleCommands, bundleReplies } from './bundle-messages.ts'
+import { bundleCommands, bundleQueries, bundleReplies } from './bundle-messages.ts'
 import { CATALOG_FORMAT } from './format.ts'
 import { healthShape } from './health.ts'
 import { historyCommands, historyQueries, historyReplies } from './history-messages.ts'
@@ -330,6 +330,7 @@ export const catalogQuery = shape.union({
   writable: shape.record({ by: shape.peerId, place, sizeBytes: number, ifVersion: shape.optional(number) }),
   /** Opens a file for reading and returns the first block of its map. */
   open: shape.record({ by: shape.peerId, place }),
+  ...bundleQueries,
   /** Returns another block, using the key from `open`. Works even if the file has since been deleted or overwritten. */
   block: shape.record({ map: number, key, block: number }),
   /** Lists the locks on a file. */

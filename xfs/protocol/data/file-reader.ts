@@ -1,5 +1,5 @@
 import { asRoostError, RoostError, shuffle, type AbortSignalLike, type PeerId } from '../../../overlay/index.ts'
-import { BLOCK_EXTENTS_COUNT, type Entry, type Located, type Place } from '../catalog/index.ts'
+import { BLOCK_EXTENTS_COUNT, type Entry, type Extent, type Located, type Place } from '../catalog/index.ts'
 import { OBJECT_BYTES_MAX } from '../objects.ts'
 import { nodeName } from './availability.ts'
 import type { DataHost } from './data-host.ts'
@@ -52,6 +52,24 @@ export class FileReader {
 
   async openAt(volume: VolumeSession, place: Place): Promise<OpenFile> {
     return this.fromReply(volume, await volume.query('file', { type: 'open', place }), place.path)
+  }
+
+  /**
+   * Reads small files of known versions with one query. Returns undefined for one that is large, has another version or
+   * cannot be read; opening it by itself says why.
+   */
+  async readSmall(
+    volume: VolumeSession,
+    files: readonly { readonly path: string; readonly version: number }[],
+    signal: AbortSignalLike,
+  ): Promise<(Uint8Array | undefined)[]> {
+    const { stores, extents } = await volume.query('block', { type: 'open-files', files })
+    const read = async ({ hash, bytes, stores: places }: Extent): Promise<Uint8Array | undefined> => {
+      if (hash === '') return undefined
+      const object = await this.get(volume, { hash, stores: places.map((at) => stores[at]!) }, signal)
+      return object.length >= bytes ? object.subarray(0, bytes) : undefined
+    }
+    return Promise.all(extents.map((extent) => read(extent).catch(() => undefined)))
   }
 
   /** Opens the file that the catalog has described. Errors name it by `path`. */

@@ -12,6 +12,7 @@ const QUERIES: ReadonlySet<CatalogQuery['type']> = new Set([
   'names',
   'find',
   'open',
+  'open-files',
   'block',
   'writable',
   'mount-view',
